@@ -20,8 +20,9 @@ struct rf_engine_error {
 };
 
 /* Opens, locks and recovers. Every start raises the generation, durably.
- * Returns RF_OK; RF_CONFLICT (another process holds the directory); RF_WRONG_VERSION; RF_CORRUPT;
- * RF_IO_ERROR; RF_NO_MEMORY. Thread: the starting one. Blocks: yes. */
+ * Returns RF_OK; RF_CONFLICT (another process holds the directory, or the directory has data but
+ * no identity); RF_WRONG_VERSION; RF_CORRUPT; RF_IO_ERROR; RF_NO_MEMORY.
+ * Thread: the starting one. Blocks: yes. */
 RF_CHECKED struct rf_result rf_engine_open(const struct rf_engine_config *config,
                                            struct rf_engine             **ret_engine,
                                            struct rf_engine_error        *ret_error);

@@ -141,10 +141,10 @@ enum rf_store_status rf_store_put_new(struct rf_store *store, struct rf_store_ta
 /* LOSSES: FOUND, ABSENT; without memory `done` stays as it is: FAILED. */
 void rf_store_list_losses(struct rf_store *store, const struct rf_store_op *op,
                           struct rf_store_done *done);
-/* WHOLE: the loss hides nothing any more. */
-/* RF_STORE_PROMISES. @param ret_seq the log must be durable up to here before the answer goes */
+/* PROMISES, in keyed.c. @param ret_seq the log must be durable up to here before the answer goes */
 void rf_store_promises(struct rf_store *store, const struct rf_store_op *op,
                        struct rf_store_done *done, uint64_t *ret_seq);
+/* WHOLE: the loss hides nothing any more. */
 void rf_store_end_loss(struct rf_store *store, const struct rf_store_op *op,
                        struct rf_store_done *done);
 
@@ -199,7 +199,7 @@ enum rf_store_status rf_store_put_record(struct rf_store *store, const struct rf
 /* Is the key being read from the disk? Then its later operations wait. Cheap when nothing is. */
 bool rf_cold_has(const struct rf_store *store, const struct rf_store_op *op);
 /* The operation waits for its key, or its look-ups, of which at least one is COLD, go on in a thread
- * that may block. Both take over the row's reference. RF_PENDING, or RF_LIMIT, RF_NO_MEMORY
+ * that may block. Both take their own reference to the row. RF_PENDING, or RF_LIMIT, RF_NO_MEMORY
  * (nothing was taken). @param record of the idempotency key; NULL: there is none. */
 RF_CHECKED struct rf_result rf_cold_wait(struct rf_store *store, const struct rf_store_op *op);
 RF_CHECKED struct rf_result rf_cold_start(struct rf_store *store, const struct rf_store_op *op,

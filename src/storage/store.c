@@ -668,7 +668,7 @@ void rf_store_log_end(struct rf_store *store)
 {
     rf_log_queue_end(&store->log);
     if (store->log.resting) {
-        rf_jobs_want_trim(&store->jobs, false); /* a resting log gives its spare segments back */
+        rf_jobs_want_trim(&store->jobs, false); /* an idle log gives its spare segments back */
     }
 }
 

@@ -1,4 +1,5 @@
-/* The unanswered requests of a connection: runs their operations and sends their answers in order. */
+/* The unanswered requests of a connection: runs their operations and gives their answers to the
+ * connection's protocol. Only HTTP/1.1 keeps the order of the requests. */
 #include "server/http/exchange.h"
 
 #include <stdio.h>

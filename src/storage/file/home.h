@@ -64,7 +64,8 @@ static inline uint32_t rf_count_followers(const struct rf_engine_config *config)
     return config->n_followers == NULL ? 0 : atomic_load(config->n_followers);
 }
 
-/* The node. Only token_seed, and the cluster in the identity, change while the engine is open. */
+/* The node. While the engine is open, only token_seed and three fields of the identity change:
+ * cluster, unsure and generation. */
 struct rf_home {
     struct rf_engine_config config;
     struct rf_identity      identity;

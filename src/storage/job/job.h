@@ -62,11 +62,11 @@ struct rf_trim {
     uint32_t          n_garbage;
     bool              old_log; /* all segments of earlier runs */
     bool              spare;   /* the first of `segments` becomes a spare segment of the log */
-    uint64_t unspared[RF_WAL_SPARES_MAX]; /* spare segments that a resting log gives back */
-    uint32_t n_unspared;
-    uint64_t segments[RF_TRIM_MAX];
-    uint32_t n_segments;
-    uint32_t n_done;
+    uint64_t          unspared[RF_WAL_SPARES_MAX]; /* spare segments that an idle log gives back */
+    uint32_t          n_unspared;
+    uint64_t          segments[RF_TRIM_MAX];
+    uint32_t          n_segments;
+    uint32_t          n_done;
 };
 
 /* Damages are put into the manifest. */

@@ -82,15 +82,16 @@ struct rf_job   *rf_jobs_begin(struct rf_jobs *jobs);
 struct rf_result rf_jobs_end(struct rf_jobs *jobs, struct rf_job *job);
 
 /* ---- What the other parts of the store ask for */
-/* The part has other files than before. */
+/* Makes the part due for a look by the merge job: its files have changed, or time has passed. */
 void rf_jobs_files_changed(struct rf_jobs *jobs, struct rf_part *part);
 /* There may be something to delete. @param old_log the segments of earlier runs. */
 void rf_jobs_want_trim(struct rf_jobs *jobs, bool old_log);
 /* At the end of recovery: the segments of earlier runs stay. A flush during recovery may have asked to delete them before all
  * memtables that need them existed. */
 void rf_jobs_keep_old_log(struct rf_jobs *jobs);
-/* During recovery: flushes the partition's largest memtable. Tables are not known yet, so the file gets the usual
- * filter and compression. NULL: there is none that is worth it, or no memory. */
+/* During recovery: flushes the partition's largest memtable. The settings of tables are not known
+ * yet, so the file gets the usual filter and compression.
+ * NULL: there is none that is worth it, or no memory. */
 struct rf_job *rf_jobs_flush_largest(struct rf_jobs *jobs, const struct rf_partition *partition);
 
 /* ---- limits.c: memory and log. The node's limits are shared evenly by its stores. */

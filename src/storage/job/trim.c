@@ -152,7 +152,9 @@ static struct rf_result step_trim(struct rf_job *job)
         rf_wal_spare_name(job->shard, self->unspared[at], name);
         return remove_segment(job, name, false);
     }
-    rf_space_keep_spare(job->space); /* a job without work, to measure the disk */
+    /* A job without work: it makes the spare file if that is missing (file/space.h).
+     * rf_job_step then measures the disk. */
+    rf_space_keep_spare(job->space);
     return rf_result(RF_OK);
 }
 

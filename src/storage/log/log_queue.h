@@ -26,7 +26,7 @@ struct rf_log_queue {
     uint64_t sync_written_us;         /* the same for groups that are written */
     uint64_t now_us;                  /* a clock that never jumps; 0: not known */
     uint64_t group_us;                /* when the last group began; 0: a mark followed it */
-    bool     resting;                 /* a mark followed the last group */
+    bool     resting;                 /* the log is idle: no group has begun for IDLE_US */
     bool     measures; /* the disk is measured after the group that is being written */
     bool
              frees_spare; /* the group found no space: the spare file (file/space.h) is deleted before the next try */

@@ -49,7 +49,7 @@ enum rf_hold {
 /* What jobs are to do with a part. Only they write it. */
 struct rf_part_work {
     bool         flush;       /* the active memtable is to be flushed */
-    bool         look;        /* the files have changed since the strategy was asked */
+    bool         look;        /* the strategy is to be asked: files changed, or time passed */
     bool         major;       /* all files are to be merged into one */
     bool         asked;       /* only an operator wants that, who may cancel it */
     uint32_t     score;       /* of the strategy, when the files changed last */
