@@ -210,9 +210,9 @@ copy_file_slowly() { # from the disk and onto it, at the default of repair.bandw
 cost_for_clients() { # RATE
     local alone file
     calm_down
-    start_clients "$1"; sleep 20; stop_clients; alone=$p99
     start_clients "$1"; copy_file_slowly; stop_clients; file=$p99
     rm "$work/copy"
+    start_clients "$1"; sleep 60; stop_clients; alone=$p99 # as long as a node remembers the latencies of calm times
     start_clients "$1"; copy_disk 50MiB/s; stop_clients
     printf '%-12s %14s %18s %18s %16.0f\n' "$1" "$alone" "$file" "$p99" "$seconds"
     printf '{"bench":"copy","workload":"clients","mib":%s,"rate":%s,"calm_p99_ms":%s,"file_p99_ms":%s,"p99_ms":%s,"seconds":%s}\n' \

@@ -41,7 +41,7 @@ struct rf_fs_ops {
     /* Makes the file's bytes durable (fdatasync). A failure is final: never retried. */
     struct rf_result (*sync)(void *context, struct rf_file file);
     /* A hint for files that are written from front to back: begins to write the range to disk and
-     * waits for what was pushed out before, so that a later `sync` finds little left to do and does
+     * waits for what was pushed out a MiB before, so that a later `sync` finds little left to do and does
      * not hold up that of another file. Promises nothing; but an error of the disk may show here and
      * not again in `sync`. Source: RocksDB's bytes_per_sync. */
     struct rf_result (*push_out)(void *context, struct rf_file file, uint64_t offset,

@@ -67,3 +67,12 @@ uint64_t rf_histogram_value_at(const struct rf_histogram *histogram, uint32_t sh
     rf_assert(histogram->count == 0);
     return 0;
 }
+
+uint64_t rf_histogram_count_above(const struct rf_histogram *histogram, uint64_t value)
+{
+    uint64_t count = 0;
+    for (uint32_t i = bucket_of(value) + 1; i < RF_HISTOGRAM_BUCKETS; i++) {
+        count += histogram->buckets[i];
+    }
+    return count;
+}

@@ -30,4 +30,7 @@ void rf_histogram_merge(struct rf_histogram *histogram, const struct rf_histogra
  * 0 when the histogram is empty; never above `max`. */
 uint64_t rf_histogram_value_at(const struct rf_histogram *histogram, uint32_t share);
 
+/* How many values are larger than `value`. Those in its own bucket do not count. */
+uint64_t rf_histogram_count_above(const struct rf_histogram *histogram, uint64_t value);
+
 #endif

@@ -77,6 +77,17 @@ static void print_rebuild(json_t *rebuild)
     }
 }
 
+/* Nothing when repairs may use all of it. */
+static void print_bandwidth(json_t *bandwidth)
+{
+    if (number_of(bandwidth, "allowed") < number_of(bandwidth, "configured")) {
+        printf(
+            "slowed down for clients: %.1f of %.1f MiB/s are allowed; `repair.yield: off` ends that\n",
+            (double)number_of(bandwidth, "allowed") / 1048576.0,
+            (double)number_of(bandwidth, "configured") / 1048576.0);
+    }
+}
+
 static void print_levels(json_t *questions)
 {
     const char *level = NULL;
@@ -100,6 +111,7 @@ int rf_cmd_repair_status(struct rf_cli *cli)
     }
     print_state(root);
     print_rebuild(json_object_get(root, "rebuild"));
+    print_bandwidth(json_object_get(root, "bandwidth"));
     printf("equal: ");
     print_progress(stdout, root);
     print_levels(json_object_get(root, "questions"));

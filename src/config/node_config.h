@@ -71,6 +71,7 @@ struct rf_node_config {
         int64_t hint_window_ms;
         int64_t interval_ms; /* 0: no comparisons */
         int64_t bandwidth;   /* bytes per second; 0: no limit */
+        int64_t yield;       /* 0 on, 1 off */
     } repair;
     struct {
         int64_t max_ahead_ms;

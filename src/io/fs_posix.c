@@ -176,14 +176,15 @@ static struct rf_result fs_sync(void *context, struct rf_file file)
     return result_of(fdatasync((int)file.handle));
 }
 
+#define PUSH_AHEAD (UINT64_C(1) << 20) /* bytes that may be on their way to the disk */
+
 static struct rf_result fs_push_out(void *context, struct rf_file file, uint64_t offset,
                                     uint64_t size)
 {
     (void)context;
-    uint64_t before = offset < size ? offset : size;
     int rc = sync_file_range((int)file.handle, (off_t)offset, (off_t)size, SYNC_FILE_RANGE_WRITE);
-    if (rc == 0 && before != 0) {
-        rc = sync_file_range((int)file.handle, (off_t)(offset - before), (off_t)before,
+    if (rc == 0 && offset >= PUSH_AHEAD) {
+        rc = sync_file_range((int)file.handle, (off_t)(offset - PUSH_AHEAD), (off_t)size,
                              SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE |
                                  SYNC_FILE_RANGE_WAIT_AFTER);
     }

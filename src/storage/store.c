@@ -690,6 +690,11 @@ struct rf_result rf_store_job_end(struct rf_store *store, struct rf_job *job)
     return rf_jobs_end(&store->jobs, job);
 }
 
+uint64_t rf_store_backlog(const struct rf_store *store)
+{
+    return rf_jobs_backlog(&store->jobs);
+}
+
 uint64_t rf_store_delay_us(const struct rf_store *store)
 {
     return rf_jobs_delay_us(&store->jobs);

@@ -76,6 +76,24 @@ def test_flushed_data_survives_everything(cluster):
     check(n2, "logged", 40)
 
 
+def test_flushes_rest_beside_clients():
+    """S132: a flush that begins while clients use the store pauses between its steps. One that an operator waits for does not."""
+    cluster = one_node()
+    try:
+        node = cluster.nodes[0]
+        reconfigure(node, lambda text: patient(text) + "storage: {memtable: 8MiB}\n")
+        fill(node, "big", 60, "x" * 100_000)
+        work(node, "flush")
+        assert node.metric("ringfort_background_rests_total") == 0
+
+        def rested():
+            fill(node, "big", 10, "x" * 100_000)
+            return node.metric("ringfort_background_rests_total") != 0
+        until(rested, "a flush has rested")
+    finally:
+        cluster.close()
+
+
 def test_paced_merge_leaves_room_for_flushes_and_a_stop():
     """S53, S132: merges pause when `storage.compaction_bandwidth` is used up, while flushes continue. A stop cancels
     the merges; their files remain and are merged after the next start."""

@@ -228,6 +228,31 @@ def limit(node, bandwidth):
     config.write_text(before.replace("interval: 500ms", f"interval: 500ms, bandwidth: {bandwidth}"))
 
 
+def test_repairs_yield_to_clients(configured):
+    """S132: clients begin to use a node while it gives rows. The node does not know their usual latencies, so it lowers its rate to the
+    least one, and shows that. `repair.yield: off` gives the bandwidth back."""
+    cluster = quick(configured, bandwidth="5MiB/s", **{"yield": "on"})
+    writer, other, victim = cluster.nodes
+    allowed = lambda: writer.metric("ringfort_repair_allowed_bytes_per_second") / 2**20
+    victim.kill()
+    many(lambda key: other.put(key, "x" * 500_000), [f"k/{i}" for i in range(300)])
+    other.kill()  # the writer alone gives the rows, for half a minute
+    victim.start()
+    until(lambda: writer.metric("ringfort_repair_sent_bytes_total") > 2**20, "rows move")
+    assert allowed() == 5
+    with subprocess.Popen([BIN / "ringfort", "bench", "--url", writer.url, "--ca", cluster.dir / "ca.crt", "--token-file", cluster.dir / "token",
+                           "--mix", "100:0", "--rate", "70", "--connections", "4", "--seconds", "600"], stdout=subprocess.DEVNULL) as clients:
+        try:
+            until(lambda: allowed() == 4, "the rate has fallen")
+            until(lambda: "slowed down for clients: 4.0 of 5.0 MiB/s" in cluster.ask(writer, "repair", "status"), "the status shows it")
+            config = writer.dir / "ringfort.yaml"
+            config.write_text(config.read_text().replace("yield: on", "yield: off"))
+            assert writer.request("POST", "/admin/v1/config/reload").json()["reloaded"] == ["repair.yield"]
+            assert allowed() == 5
+        finally:
+            clients.terminate()
+
+
 def test_bandwidth(configured):
     """S131: `repair.bandwidth` limits how fast a returned node gets what it missed, and changes with a reload.
     `ringfort repair status` shows progress and rate meanwhile. It also shows the time left, which a node knows only while some ranges of a

@@ -317,6 +317,37 @@ static void slow_receivers_rest(void **state)
     assert_int_equal(HINTS_MAX, rf_control_stats(bench->control).hints_replayed);
 }
 
+/* The walk also rests after a scan that has found nothing but tombstones of delivered hints (S47, S132). */
+static void the_walk_rests_between_tombstones(void **state)
+{
+    struct bench *bench = *state;
+    struct rf_buf rows = {0};
+    keep_many(bench, TARGET, 1);
+    bench->hints[0].flags = RF_ROW_TOMBSTONE;
+    bench->hints[0].value = rf_slice(NULL, 0);
+    rf_row_encode(&rows, &bench->hints[0]);
+    struct rf_blob *blob = rf_blob_copy(rf_buf_slice(&rows));
+    pass(bench, SECOND_US);
+    step(bench, (struct rf_event){.kind = RF_EV_TICK});
+    assert_int_equal(1, bench->n_wanted);
+    struct rf_store_done done = {.kind = RF_STORE_SCAN,
+                                 .status = RF_STORE_FOUND,
+                                 .tag = bench->wanted[--bench->n_wanted].tag,
+                                 .more = true,
+                                 .row = {.value = rf_slice(blob->data, blob->size), .blob = blob}};
+    pass(bench, 5000);
+    step(bench, (struct rf_event){.kind = RF_EV_STORED, .as.stored = done});
+    pass(bench, 4999);
+    step(bench, (struct rf_event){.kind = RF_EV_TICK});
+    assert_int_equal(0, bench->n_wanted);
+    pass(bench, 1);
+    step(bench, (struct rf_event){.kind = RF_EV_TICK});
+    assert_int_equal(1, bench->n_wanted);
+    assert_true(rf_slice_eq(bench->hints[0].key, bench->wanted[0].row.key));
+    rf_blob_drop(blob);
+    rf_buf_fini(&rows);
+}
+
 /* A hint is removed after its target has acknowledged the write, not before (S43). Method: another node
  * acknowledges; the target refuses; the target acknowledges. */
 static void only_the_target_acknowledges(void **state)
@@ -543,6 +574,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(slow_receivers_rest, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(the_walk_rests_between_tombstones, set_up, tear_down),
         cmocka_unit_test_setup_teardown(only_the_target_acknowledges, set_up, tear_down),
         cmocka_unit_test_setup_teardown(newer_hints_stay, set_up, tear_down),
         cmocka_unit_test_setup_teardown(failing_targets_rest_longer, set_up, tear_down),

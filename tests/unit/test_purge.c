@@ -718,6 +718,36 @@ static void close_small(struct small *small)
     rf_disk_free(small->disk);
 }
 
+static void put_hints(struct small *small, uint8_t flags)
+{
+    char key[16];
+    for (uint32_t k = 0; k < 100; k++) {
+        snprintf(key, sizeof(key), "hint%u", k);
+        struct rf_row row = row_of(key, rf_hlc_make(100000, 0), flags != 0 ? "" : "a row");
+        row.flags = flags;
+        row.expiry_ms = 10000000;
+        assert_int_equal(RF_STORE_STORED,
+                         apply_row(small->store, RF_TABLE_HINTS, &row, RF_APPLY_MERGE));
+    }
+}
+
+/* Delivered hints leave memory and disk within a minute, although nothing else is written (S43). Hints that wait stay as they are. */
+static void delivered_hints_go(void **state)
+{
+    (void)state;
+    struct small small = {.disk = rf_disk_new(1)};
+    open_small(&small, 0);
+    put_hints(&small, 0);
+    flush(&small, 100000);
+    assert_int_equal(0, work(&small, 200000));
+    assert_int_equal(1, rf_store_stats(small.store).files);
+    put_hints(&small, RF_ROW_TOMBSTONE);
+    assert_int_equal(0, work(&small, 260000)); /* asks for the flush */
+    assert_int_equal(1, work(&small, 260001));
+    assert_int_equal(0, rf_store_table_bytes(small.store, RF_TABLE_HINTS));
+    close_small(&small);
+}
+
 /* A file whose rows have all expired is deleted without being read or rewritten (D2, S60, S62, S171). */
 static void whole_file_goes(void **state)
 {
@@ -905,6 +935,7 @@ int main(void)
     const struct CMUnitTest tests[] = {cmocka_unit_test(rule_has_exact_bounds),
                                        cmocka_unit_test(estimates_grow),
                                        cmocka_unit_test(whole_file_goes),
+                                       cmocka_unit_test(delivered_hints_go),
                                        cmocka_unit_test(tombstones_go_after_their_grace),
                                        cmocka_unit_test(immortal_values_keep_tombstones),
                                        cmocka_unit_test(expired_values_go_alone),

@@ -303,6 +303,32 @@ static void a_paced_copy_takes_small_steps(void **state)
     stop(bench);
 }
 
+/* S132: a partner that only adds up its rows reads as much as the one that gives them. So the bandwidth of each limits the copy. */
+static void each_partner_sets_the_pace(void **state)
+{
+    (void)state;
+    for (uint32_t limited = 0; limited < NODES; limited += 2) {
+        struct bench   *bench = start(3);
+        struct rf_event slow = {.kind = RF_EV_REPAIR,
+                                .as.repair = {.command = RF_REPAIR_CONFIGURE, .bandwidth = 20000}};
+        command(bench, RF_REPAIR_PAUSE);
+        step(&bench->cluster, limited, &slow);
+        for (uint32_t i = 0; i < 8000; i++) {
+            write_item(bench, i, 7, 8000);
+        }
+        lose_partition(bench, 1, 3);
+        uint32_t took_s = 0;
+        for (; took_s < 1000 && bench->stores[1].loss.id != 0; took_s++) {
+            seconds(bench, 1);
+        }
+        uint64_t bytes = rf_control_stats(bench->cluster.controls[1]).paced_bytes;
+        assert_int_equal(8000, bench->stores[1].n);
+        assert_int_equal(bytes, rf_control_stats(bench->cluster.controls[limited]).paced_bytes);
+        assert_true(took_s >= 20);
+        stop(bench);
+    }
+}
+
 /* A crash of either side amid a rebuild costs only time. */
 static void crashes_amid_a_rebuild(void **state)
 {
@@ -349,6 +375,7 @@ int main(void)
         cmocka_unit_test(deleted_rows_stay_deleted),
         cmocka_unit_test(a_slow_copy_keeps_young_rows),
         cmocka_unit_test(a_paced_copy_takes_small_steps),
+        cmocka_unit_test(each_partner_sets_the_pace),
         cmocka_unit_test(crashes_amid_a_rebuild),
     };
     return cmocka_run_group_tests_name("rebuild", tests, NULL, NULL);

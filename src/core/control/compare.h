@@ -54,6 +54,7 @@ struct rf_compare {
     uint64_t ticket_to;    /* … and up to where */
     uint64_t
         send_us; /* the answer in `body` waits for the node's bandwidth until then; 0: it does not */
+    uint32_t summed_bytes; /* of the question: `bytes` in struct rf_compare_body */
 };
 
 /* ---- Who asks */

@@ -387,6 +387,13 @@ static void refuse_copy(struct rf_control *control, struct rf_compare *compare)
                              : RF_COMPARE_FAILED);
 }
 
+/* When the bandwidth allows the next answer with rows. */
+static uint64_t next_turn_us(const struct rf_control *control)
+{
+    uint64_t latest_us = control->now.mono_us + PACE_MAX_US;
+    return control->repair.pace_us < latest_us ? control->repair.pace_us : latest_us;
+}
+
 static void got_copy(struct rf_control *control, struct rf_survey *survey)
 {
     struct rf_compare *compare = (struct rf_compare *)survey;
@@ -411,9 +418,7 @@ static void got_copy(struct rf_control *control, struct rf_survey *survey)
                                    .window = {0, compare->window.to},
                                    .wanted = rf_buf_slice(&compare->wanted),
                                    .rows = rf_buf_slice(&survey->found)};
-    uint64_t               latest_us = control->now.mono_us + PACE_MAX_US;
-    uint64_t               pace_us = control->repair.pace_us;
-    compare->send_us = body.rows.size == 0 ? 0 : pace_us < latest_us ? pace_us : latest_us;
+    compare->send_us = body.rows.size == 0 ? 0 : next_turn_us(control);
     rf_repair_count(control, compare, body.rows, true);
     answer(control, compare, &body);
 }
@@ -431,6 +436,10 @@ static void summed_copy(struct rf_control *control, struct rf_survey *survey)
     }
     if (total.rows != asked.rows || (uint32_t)total.checks != (uint32_t)asked.checks) {
         body.sums = rf_buf_slice(&compare->sums);
+    } else if (compare->summed_bytes !=
+               0) { /* the disk has read as much as for the rows themselves */
+        compare->send_us = next_turn_us(control);
+        rf_repair_charge(control, compare->summed_bytes);
     }
     answer(control, compare, &body);
 }
@@ -484,6 +493,7 @@ static void copy_rows(struct rf_control *control, struct rf_compare *compare,
     rf_buf_clear(&compare->sums);
     rf_buf_append_slice(&compare->sums, body->sums.size != 0 ? body->sums : body->ids);
     if (body->kind == RF_COMPARE_COPY) {
+        compare->summed_bytes = body->bytes;
         scan_copied(control, compare, body->spans, body->sums.size != 0);
         return;
     }

@@ -25,6 +25,7 @@ void rf_compare_body_encode(struct rf_buf *buf, const struct rf_compare_body *bo
     rf_put_u32(buf, body->share.of);
     rf_put_u32(buf, body->share.number);
     rf_put_u64(buf, body->through);
+    rf_put_u32(buf, body->bytes);
     put_list(buf, body->places);
     put_list(buf, body->spans);
     put_list(buf, body->sums);
@@ -98,6 +99,7 @@ struct rf_result rf_compare_body_decode(struct rf_slice bytes, struct rf_compare
     ret_body->share.of = rf_get_u32(&reader);
     ret_body->share.number = rf_get_u32(&reader);
     ret_body->through = rf_get_u64(&reader);
+    ret_body->bytes = rf_get_u32(&reader);
     ret_body->places = get_list(&reader, 4, RF_COMPARE_LIST_MAX);
     ret_body->spans = get_list(&reader, RF_SPAN_SIZE, RF_COMPARE_LIST_MAX);
     ret_body->sums = get_list(&reader, RF_SUM_SIZE, RF_COMPARE_LIST_MAX);
@@ -106,9 +108,10 @@ struct rf_result rf_compare_body_decode(struct rf_slice bytes, struct rf_compare
     ret_body->rows = get_list(&reader, 1, SIZE_MAX);
     bool known = ret_body->kind >= RF_COMPARE_RANGES && ret_body->kind <= RF_COMPARE_RECORDS &&
                  ret_body->status <= RF_COMPARE_EARLY && ret_body->table >= RF_TABLE_FIRST_USER;
-    bool valid = !reader.bad && known && ret_body->window.from <= ret_body->window.to &&
-                 share_exists(ret_body->share) && places_ascend(ret_body->places) &&
-                 spans_ascend(ret_body->spans) && ids_ascend(ret_body->ids);
+    bool valid = !reader.bad && known && ret_body->bytes <= RF_COMPARE_BYTES &&
+                 ret_body->window.from <= ret_body->window.to && share_exists(ret_body->share) &&
+                 places_ascend(ret_body->places) && spans_ascend(ret_body->spans) &&
+                 ids_ascend(ret_body->ids);
     return rf_result(valid ? RF_OK : RF_CORRUPT);
 }
 

@@ -55,6 +55,8 @@ struct rf_compare_body {
     struct rf_share
              share; /* COPY; else 0. Answer with `more`: of != 0: nothing was given; ask for shares as small as this */
     uint64_t through; /* COPY, answer with `more`: rows up to this token were given */
+    uint32_t
+        bytes; /* COPY with a sum: of the rows that other partners have just given of these spans */
     struct rf_slice
         places; /* RANGES, EQUAL: u32 each, ascending: places in the list of shared ranges; none: all */
     struct rf_slice spans; /* SPANS, IDS, COPY, LOST: rf_span_at, ascending */

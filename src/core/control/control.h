@@ -100,6 +100,7 @@ struct rf_control_stats {
     uint64_t questions[RF_LEVELS]; /* to partners, in comparisons that this node began */
     /* Bodies of all questions and answers of comparisons and copies: sums, ids and rows. */
     uint64_t compare_bytes_sent, compare_bytes_received;
+    uint64_t paced_bytes; /* of rows that counted against repair_bandwidth */
 };
 struct rf_control_stats rf_control_stats(const struct rf_control *control);
 

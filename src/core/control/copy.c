@@ -556,7 +556,9 @@ static void ask_rows(struct rf_control *control, struct rf_compare *talk)
     rf_assert(copy->busy && copy->asked.size != 0);
     if (copy->summed) {
         rf_sum_encode(&sum, sum_of(rf_buf_slice(&copy->ids)));
+        uint64_t given = copy->bytes - copy->bytes_before;
         body.sums = rf_buf_slice(&sum);
+        body.bytes = given < RF_COMPARE_BYTES ? (uint32_t)given : RF_COMPARE_BYTES;
     } else {
         body.ids = rf_buf_slice(&copy->ids);
     }
@@ -627,6 +629,7 @@ static void ask_chunk(struct rf_control *control, struct rf_copy *copy, uint64_t
     copy->partner = 0;
     copy->again = false;
     copy->gave = 0;
+    copy->bytes_before = copy->bytes;
     copy->forgotten = forgotten_up_to(control, copy);
     rf_buf_clear(&copy->given);
     rf_buf_clear(&copy->given_at);

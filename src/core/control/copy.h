@@ -37,17 +37,18 @@ struct rf_copy {
     struct rf_buf       partners;   /* u64 each */
     uint32_t            partner;    /* the next one to ask */
     uint32_t            needed;     /* partners that must give their rows */
-    bool                again;    /* a partner could give its rows later: it is to be asked again */
-    uint32_t            gave;     /* partners that have given all that they have of the chunk */
-    struct rf_buf       rest;     /* spans of the group that are still to be copied */
-    struct rf_buf       chunk;    /* the first of them, which are copied now … */
-    uint64_t            last;     /* … up to this token */
-    uint64_t            reach;    /* a chunk ends at most so many tokens behind its first one */
-    struct rf_buf       own;      /* ids of own rows there, ascending */
-    bool                has_many; /* the chunk ends where their number reached its limit */
-    struct rf_buf       asked, ids; /* the part of both that the partner has not answered yet */
-    bool                summed;     /* it was asked whether it has the same rows */
-    bool                more;       /* it has more rows behind `through` */
+    bool                again; /* a partner could give its rows later: it is to be asked again */
+    uint32_t            gave;  /* partners that have given all that they have of the chunk */
+    uint64_t            bytes_before; /* `bytes` when the chunk began */
+    struct rf_buf       rest;         /* spans of the group that are still to be copied */
+    struct rf_buf       chunk;        /* the first of them, which are copied now … */
+    uint64_t            last;         /* … up to this token */
+    uint64_t            reach;        /* a chunk ends at most so many tokens behind its first one */
+    struct rf_buf       own;          /* ids of own rows there, ascending */
+    bool                has_many;     /* the chunk ends where their number reached its limit */
+    struct rf_buf       asked, ids;   /* the part of both that the partner has not answered yet */
+    bool                summed;       /* it was asked whether it has the same rows */
+    bool                more;         /* it has more rows behind `through` */
     uint64_t            through;
     struct rf_buf
         unknown; /* ids of own rows of whose keys this partner has nothing, or other siblings … */

@@ -37,6 +37,7 @@ static void scan(struct rf_control *control)
     struct rf_handoff *handoff = &control->handoff;
     handoff->batch++;
     handoff->state = RF_HANDOFF_SCAN;
+    handoff->began_us = control->now.mono_us;
     handoff->due_us = control->now.mono_us + BATCH_TIMEOUT_US;
     struct rf_effect *effect = rf_effect_add(control->out, RF_FX_STORE);
     effect->as.store = (struct rf_store_op){
@@ -212,15 +213,6 @@ static void end_batch(struct rf_control *control)
     rest(control, took_us < BATCH_TIMEOUT_US ? took_us : BATCH_TIMEOUT_US);
 }
 
-static void end_partition(struct rf_control *control)
-{
-    if (control->handoff.more) {
-        scan(control);
-    } else {
-        next_partition(control);
-    }
-}
-
 static void scanned(struct rf_control *control, const struct rf_store_done *done)
 {
     struct rf_handoff *handoff = &control->handoff;
@@ -228,18 +220,19 @@ static void scanned(struct rf_control *control, const struct rf_store_done *done
         return;
     }
     rf_assert(handoff->n_items == 0);
-    handoff->more = false;
+    bool more = false; /* the partition has further hints */
     if (done->status == RF_STORE_FOUND) {
         handoff->state = RF_HANDOFF_BATCH;
         handoff->rows = rf_blob_take(done->row.blob);
-        handoff->began_us = control->now.mono_us;
         handoff->due_us = control->now.mono_us + BATCH_TIMEOUT_US;
-        handoff->more = read_rows(control, done);
+        more = read_rows(control, done);
     }
-    if (handoff->n_items == 0) {
+    if (handoff->n_items == 0 && more) {
+        end_batch(control); /* there may be a million tombstones of delivered hints */
+    } else if (handoff->n_items == 0) {
         rf_blob_drop(handoff->rows);
         handoff->rows = NULL;
-        end_partition(control);
+        next_partition(control);
     }
 }
 

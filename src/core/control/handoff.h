@@ -21,7 +21,6 @@ struct rf_handoff {
     uint32_t        partition; /* of the next scan */
     uint64_t        token;
     struct rf_blob *after;  /* the scan begins behind this key; NULL: at the token's beginning */
-    bool            more;   /* the partition has further hints */
     bool            again;  /* a node came back during the walk: another walk follows */
     uint32_t        batch;  /* number of the scan and its batch */
     uint64_t        due_us; /* end of the rest, or timeout; 0: not begun */

@@ -243,7 +243,14 @@ void rf_repair_count(struct rf_control *control, const struct rf_compare *compar
     *(sent ? &status->rows_sent : &status->rows_received) += n;
     *(sent ? &status->bytes_sent : &status->bytes_received) += bytes;
     repair->bytes += bytes;
-    uint64_t bandwidth = control->config.repair_bandwidth;
+    rf_repair_charge(control, bytes);
+}
+
+void rf_repair_charge(struct rf_control *control, uint64_t bytes)
+{
+    struct rf_repair *repair = &control->repair;
+    uint64_t          bandwidth = control->config.repair_bandwidth;
+    control->stats.paced_bytes += bytes;
     uint64_t from_us =
         repair->pace_us > control->now.mono_us ? repair->pace_us : control->now.mono_us;
     repair->pace_us = from_us + (bandwidth == 0 ? 0 : bytes * RF_SECOND_US / bandwidth);

@@ -68,6 +68,8 @@ void rf_repair_note_answer(struct rf_control *control, const struct rf_compare *
 /* Counts rows that were exchanged. @param sent false: received. */
 void rf_repair_count(struct rf_control *control, const struct rf_compare *compare,
                      struct rf_slice rows, bool sent);
+/* Counts bytes against the bandwidth: repair.pace_us moves on. rf_repair_count does this for its rows. */
+void rf_repair_charge(struct rf_control *control, uint64_t bytes);
 /* After a new view: adds the pairs that share ranges now, and removes the others.
  * @param was_away this node may have missed writes: it compares new pairs at once, also those that the partner asks for otherwise */
 void rf_pairs_update(struct rf_repair *repair, bool was_away);

@@ -213,6 +213,8 @@ static const struct metric {
     {"ringfort_row_cache_rows", "Rows in the row caches.", AT(store.cache_rows)},
     {"ringfort_write_delays_total", "Log groups held back because flushes or merges were behind.",
      AT(log_rests)},
+    {"ringfort_background_rests_total",
+     "Pauses of flushes and merges that left the disk to clients.", AT(job_rests)},
     {"ringfort_requests_refused_total",
      "Requests for items that were refused, because the node had more than it could serve.",
      AT(refused)},

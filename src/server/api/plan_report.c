@@ -233,7 +233,7 @@ static void find_alive(const struct rf_control *control, struct report *report)
 void rf_plan_report(struct rf_control_host *host, struct rf_buf *body)
 {
     struct rf_view *view = view_of_plan(host);
-    uint64_t        rate = host->repairs.bandwidth;
+    uint64_t        rate = host->repairs.throttle.bandwidth;
     double          most = 0;
     if (view == NULL) {
         return;

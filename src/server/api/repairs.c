@@ -153,6 +153,10 @@ static enum rf_rc write_list(struct rf_control_host *host, struct repair_ask *as
     rf_json_open(body, NULL, "{");
     rf_json_text(body, "state", state_name(host));
     put_progress(body, &progress, progress.done, progress.total, progress.error);
+    rf_json_open(body, "bandwidth", "{"); /* bytes per second; 0: no limit */
+    rf_json_u64(body, "configured", host->repairs.throttle.bandwidth);
+    rf_json_u64(body, "allowed", host->repairs.throttle.rate);
+    rf_json_close(body, "}");
     put_rebuild(body, host);
     put_questions(body, host);
     rf_json_open(body, "comparisons", "[");
@@ -467,6 +471,10 @@ static enum rf_rc write_metrics(struct rf_control_host *host, struct repair_ask 
     rf_api_metric(&ask->body, "ringfort_repair_on",
                   "0 when replicas are not compared: a pause, or repair.interval is off.",
                   strcmp(state_name(host), "on") == 0);
+    rf_api_metric(
+        &ask->body, "ringfort_repair_allowed_bytes_per_second",
+        "Rate of repairs and copies: repair.bandwidth, or less while they delay clients. 0: no limit.",
+        host->repairs.throttle.rate);
     if (n != 0) {
         rf_buf_append_str(&ask->body,
                           "# HELP ringfort_tombstones_blocked Tables whose deletes stay on disk "

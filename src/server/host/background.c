@@ -1,5 +1,6 @@
 /* Runs a store's jobs and its reads of the disk in libuv's pool of threads. rf_background_kick starts them. */
 #include <stdio.h>
+#include <time.h>
 
 #include "base/assert.h"
 #include "base/log.h"
@@ -11,6 +12,12 @@
 
 #define TURN_BYTES UINT64_C(8388608)
 #define TURNS_PER_S 8u /* turns of a merge under storage.compaction_bandwidth, at least */
+
+#define BACKLOG_USUAL                                                                              \
+    250u /* where flushes and merges begin with the default settings; as rf_store_backlog */
+#define BACKLOG_URGENT 750u    /* from here on jobs do not rest */
+#define REST_US_PER_MIB 62500u /* the longest rests, which allow each job 16 MiB/s */
+#define REST_MIN_US 50u        /* a shorter one is not worth a system call */
 
 static void queue_job(struct rf_work_slot *slot);
 
@@ -55,16 +62,48 @@ bool rf_background_tune(struct rf_task *task, struct rf_thread *thread)
     return true;
 }
 
+/* While clients use the store, flushes and merges go no faster than they must: a burst of them delays every read and every sync of
+ * the log. Their rests shrink with the square of the backlog's distance from BACKLOG_URGENT. An operator's work does not rest. */
+static void adjust_rests(struct rf_shard_host *host)
+{
+    struct rf_background *background = &host->background;
+    uint64_t              rest_us = 0;
+    if (rf_loop_now(&host->base.loop).mono_us < background->used_until_us &&
+        background->waits == NULL) {
+        uint64_t backlog = rf_store_backlog(host->store);
+        uint64_t span = BACKLOG_URGENT - BACKLOG_USUAL;
+        uint64_t left = backlog >= BACKLOG_URGENT  ? 0
+                        : backlog <= BACKLOG_USUAL ? span
+                                                   : BACKLOG_URGENT - backlog;
+        rest_us = REST_US_PER_MIB * left * left / (span * span);
+    }
+    atomic_store_explicit(&background->rest_us_per_mib, (uint32_t)rest_us, memory_order_relaxed);
+}
+
+/* The pool has a thread for each job, so no read waits for one that sleeps. */
+static void rest_after(struct rf_background *background, uint64_t bytes)
+{
+    uint64_t rest_us = atomic_load(&background->rest_us_per_mib) * bytes >> 20;
+    if (rest_us >= REST_MIN_US) {
+        uint64_t        us = rest_us < REST_US_PER_MIB ? rest_us : REST_US_PER_MIB;
+        struct timespec rest = {.tv_nsec = (long)us * 1000};
+        atomic_fetch_add(&background->rests, 1);
+        (void)nanosleep(&rest, NULL); /* a signal only shortens the rest */
+    }
+}
+
 /* Runs a job in the pool: a flush to its end, a long merge in turns, so that the flushes of all
  * shards find a free thread. */
 static void on_work(uv_work_t *request)
 {
     struct rf_work_slot *slot = request->data;
     rf_assert(slot->job != NULL);
-    uint64_t before = rf_job_merged_bytes(slot->job);
     while (!atomic_load(&slot->host->background.stop)) {
+        uint64_t before = rf_job_bytes(slot->job);
         slot->finished = rf_job_step(slot->job);
-        slot->merged_bytes = rf_job_merged_bytes(slot->job) - before;
+        uint64_t bytes = rf_job_bytes(slot->job) - before;
+        rest_after(&slot->host->background, bytes);
+        slot->merged_bytes += rf_job_is_merge(slot->job) ? bytes : 0;
         if (slot->finished || slot->merged_bytes >= slot->turn_bytes) {
             return;
         }
@@ -151,6 +190,7 @@ bool rf_background_work(struct rf_task *task, struct rf_thread *thread)
     } else {
         rf_store_request_flush(host->store);
     }
+    host->background.used_until_us = 0; /* the first job does not rest either */
     work->wait.is_over = work->compaction != NULL ? is_compacted : is_flushed;
     rf_background_kick(host);
     bool over = rf_background_wait(host, &work->wait);
@@ -242,6 +282,7 @@ static void queue_job(struct rf_work_slot *slot)
     slot->turn_bytes =
         rate != 0 && rate / TURNS_PER_S < TURN_BYTES ? rate / TURNS_PER_S : TURN_BYTES;
     slot->finished = false;
+    slot->merged_bytes = 0;
     slot->request.data = slot;
     int queued = uv_queue_work(&slot->host->base.loop.uv, &slot->request, on_work, on_worked);
     rf_assert(queued == 0);
@@ -326,6 +367,7 @@ void rf_background_kick(struct rf_shard_host *host)
         return; /* the thread ends */
     }
     kick_reads(host);
+    adjust_rests(host);
     begin_jobs(host);
     end_waits(host, RF_OK); /* a snapshot may be over without a job of this store */
     if (rf_snapshot_wakes_first(host->store) && host->base.number != 0) {

@@ -10,8 +10,9 @@ struct rf_shard_host;
 
 /* Background jobs at a time, per store: flush, deletion, two merges, and two of a snapshot. */
 #define RF_WORK_SLOTS 6u
-#define RF_READ_SLOTS 16u  /* reads of the disk at a time, per store */
-#define RF_STORE_WAITS 64u /* tasks of one kind that wait for a store at a time */
+#define RF_READ_SLOTS 16u   /* reads of the disk at a time, per store */
+#define RF_USED_US 1000000u /* after an operation for a client, jobs leave room for more */
+#define RF_STORE_WAITS 64u  /* tasks of one kind that wait for a store at a time */
 
 /* One background job of the store on its way through the thread pool. */
 struct rf_work_slot {
@@ -77,7 +78,10 @@ struct rf_background {
     _Atomic bool          stop;    /* the thread ends: jobs give up */
     struct rf_store_wait *waits;
     uint32_t              n_waits[RF_WAIT_KINDS];
-    bool                  merges_off; /* except those that are asked for */
+    uint64_t              used_until_us;   /* clients count as users of the store until then */
+    _Atomic uint32_t      rest_us_per_mib; /* of rows that a flush or merge has written */
+    _Atomic uint64_t      rests;           /* their number */
+    bool                  merges_off;      /* except those that are asked for */
     uint64_t merge_rate;  /* bytes per second, the store's share of the node's; 0: no limit */
     uint64_t merge_at_us; /* when that rate allows the next turn of a merge */
     /* Of the first shard only: the newest ones, at id % RF_COMPACTIONS_KEPT. At most the last one runs. */

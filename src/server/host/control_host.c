@@ -622,7 +622,8 @@ static struct rf_result make_machine(struct rf_control_host *host)
             .rng_seed = rf_engine_node(server->engine) ^ rf_clock_now().mono_us,
     };
     host->repairs.interval_ms = (uint64_t)config->repair.interval_ms;
-    host->repairs.bandwidth = (uint64_t)config->repair.bandwidth;
+    rf_throttle_configure(&host->repairs.throttle, (uint64_t)config->repair.bandwidth,
+                          config->repair.yield == 0);
     snprintf(control.self.name, sizeof(control.self.name), "%s", config->node.name);
     snprintf(control.self.rack, sizeof(control.self.rack), "%s", config->node.rack);
     snprintf(control.self.peer_addr, sizeof(control.self.peer_addr), "%s", config->advertise.peer);

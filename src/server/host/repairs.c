@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "server/host/control_host.h"
+#include "server/host/shard_host.h"
 
 static void command(struct rf_control_host *host, enum rf_repair_command what, uint64_t table)
 {
@@ -160,16 +161,35 @@ void rf_repairs_pause(struct rf_control_host *host, bool pause)
     command(host, pause ? RF_REPAIR_PAUSE : RF_REPAIR_RESUME, 0);
 }
 
+static void configure_machine(struct rf_control_host *host)
+{
+    struct rf_event event = {.kind = RF_EV_REPAIR,
+                             .as.repair = {.command = RF_REPAIR_CONFIGURE,
+                                           .interval_us = host->repairs.interval_ms * 1000,
+                                           .bandwidth = host->repairs.throttle.rate}};
+    rf_control_host_event(host, &event);
+}
+
 void rf_repairs_configure(struct rf_control_host *host, const struct rf_node_config *config)
 {
-    struct rf_event event = {
-        .kind = RF_EV_REPAIR,
-        .as.repair = {.command = RF_REPAIR_CONFIGURE,
-                      .interval_us = (uint64_t)config->repair.interval_ms * 1000,
-                      .bandwidth = (uint64_t)config->repair.bandwidth}};
     host->repairs.interval_ms = (uint64_t)config->repair.interval_ms;
-    host->repairs.bandwidth = (uint64_t)config->repair.bandwidth;
-    rf_control_host_event(host, &event);
+    rf_throttle_configure(&host->repairs.throttle, (uint64_t)config->repair.bandwidth,
+                          config->repair.yield == 0);
+    configure_machine(host);
+}
+
+static void yield_to_clients(struct rf_control_host *host)
+{
+    struct rf_repairs  *repairs = &host->repairs;
+    struct rf_histogram latencies = {0};
+    uint64_t            bytes = rf_control_stats(host->control).paced_bytes;
+    uint64_t            rate = repairs->throttle.rate;
+    rf_shard_host_take_latencies(host->base.server, &latencies);
+    rf_throttle_update(&repairs->throttle, &latencies, bytes - repairs->paced_bytes);
+    repairs->paced_bytes = bytes;
+    if (repairs->throttle.rate != rate) {
+        configure_machine(host);
+    }
 }
 
 /* ---- Deletes that stay on disk ------------------------------------------------------------ */
@@ -265,5 +285,6 @@ void rf_repairs_tick(struct rf_control_host *host)
     } else if (job != NULL) {
         watch_job(host, job);
     }
+    yield_to_clients(host);
     log_blocked(host);
 }

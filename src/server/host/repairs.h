@@ -5,6 +5,7 @@
 #define RF_SERVER_HOST_REPAIRS_H
 
 #include "server/host/thread.h"
+#include "server/host/throttle.h"
 
 #define RF_REPAIR_JOBS 16u  /* kept at a time, the newest ones */
 #define RF_REPAIR_WAITS 64u /* tasks that wait for the end of a job at a time */
@@ -43,7 +44,8 @@ struct rf_repairs {
     uint32_t               n_waits;
     bool                   paused;      /* by an operator */
     uint64_t               interval_ms; /* repair.interval; 0: off */
-    uint64_t               bandwidth;   /* repair.bandwidth, bytes per second; 0: no limit */
+    struct rf_throttle     throttle;
+    uint64_t               paced_bytes; /* as in struct rf_control_stats, at the last tick */
     uint64_t               blocked; /* digest of the nodes in the last line of the log about them */
 };
 
@@ -62,7 +64,7 @@ void                  rf_repairs_cancel(struct rf_control_host *host, struct rf_
 bool rf_repairs_wait(struct rf_control_host *host, struct rf_repair_wait *wait);
 
 void rf_repairs_pause(struct rf_control_host *host, bool pause);
-/* Hands the machine repair.interval and repair.bandwidth. */
+/* Hands the machine repair.interval, and the rate that repair.bandwidth and repair.yield allow. */
 void rf_repairs_configure(struct rf_control_host *host, const struct rf_node_config *config);
 
 /* One for each node that this one shares data with, by node id. */
@@ -75,7 +77,8 @@ struct rf_repair_partner {
 uint32_t rf_repairs_partners(const struct rf_control_host *host,
                              struct rf_repair_partner    **ret_partners);
 
-/* Notices the end of jobs, and logs the nodes that block deletes. To be called about every second. */
+/* Notices the end of jobs, adjusts the rate to the latencies of clients, and logs the nodes that block deletes. To be called
+ * every second. */
 void rf_repairs_tick(struct rf_control_host *host);
 
 #endif

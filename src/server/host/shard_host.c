@@ -106,6 +106,9 @@ static void note_watcher(struct rf_shard_host *host, const struct rf_store_op *o
 static void submit(struct rf_shard_host *host, struct rf_store_op *op)
 {
     struct rf_store_done done;
+    if (rf_id_unpack(op->tag).machine != RF_CONTROL_SHARD) {
+        host->background.used_until_us = rf_loop_now(&host->base.loop).mono_us + RF_USED_US;
+    }
     if (op->watched) {
         note_watcher(host, op);
     } else if (op->kind == RF_STORE_APPLY && host->watches.n_prefixes != 0) {
@@ -425,6 +428,24 @@ static void publish_sizes(struct rf_shard_host *host)
     }
 }
 
+static void move_latencies(struct rf_histogram *to, struct rf_histogram *from)
+{
+    if (from->count != 0) {
+        rf_histogram_merge(to, from);
+        *from = (struct rf_histogram){0};
+    }
+}
+
+void rf_shard_host_take_latencies(struct rf_server *server, struct rf_histogram *latencies)
+{
+    for (uint32_t s = 0; s < server->n_shards; s++) {
+        struct rf_shard_host *host = &server->shard_hosts[s];
+        uv_mutex_lock(&host->published_lock);
+        move_latencies(latencies, &host->published_latencies);
+        uv_mutex_unlock(&host->published_lock);
+    }
+}
+
 void rf_shard_host_publish_stats(struct rf_shard_host *host)
 {
     publish_sizes(host);
@@ -432,6 +453,7 @@ void rf_shard_host_publish_stats(struct rf_shard_host *host)
         .shard = rf_shard_stats(host->shard),
         .store = rf_store_stats(host->store),
         .log_rests = host->log.rests,
+        .job_rests = atomic_load(&host->background.rests),
         .refused = host->clients.crowd.refused,
         .limited = host->clients.quota.refused,
         .merges_off = host->background.merges_off,
@@ -440,6 +462,7 @@ void rf_shard_host_publish_stats(struct rf_shard_host *host)
     memcpy(stats.http_by_class, host->clients.by_class, sizeof(stats.http_by_class));
     uv_mutex_lock(&host->published_lock);
     host->published = stats;
+    move_latencies(&host->published_latencies, &host->clients.latencies);
     uv_mutex_unlock(&host->published_lock);
     log_counters(
         host,

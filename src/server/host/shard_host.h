@@ -3,6 +3,7 @@
 #ifndef RF_SERVER_HOST_SHARD_HOST_H
 #define RF_SERVER_HOST_SHARD_HOST_H
 
+#include "base/histogram.h"
 #include "base/rng.h"
 #include "server/host/watches.h"
 #include "io/listener.h"
@@ -26,7 +27,7 @@ struct rf_shard_host_stats {
     struct rf_shard_stats shard;
     struct rf_store_stats store;
     uint64_t              http_by_class[6];
-    uint64_t              log_rests;
+    uint64_t              log_rests, job_rests;
     uint64_t              refused;    /* requests that were turned away */
     uint64_t              limited;    /* requests above the rate of their role or table */
     uint64_t              merges_off; /* 1 when merges are off */
@@ -90,7 +91,9 @@ struct rf_clients {
     uv_timer_t           sweep;
     uint64_t             request_number;
     struct rf_usage      usage;
-    struct rf_crowd      crowd;
+    struct rf_histogram
+        latencies; /* of operations on items since the counters were last published, in microseconds */
+    struct rf_crowd         crowd;
     struct rf_http_watches *watches; /* server/http/watch.c */
     struct rf_relay        *relays;  /* server/http/relay.h */
     uint32_t                n_relays;
@@ -133,6 +136,7 @@ struct rf_shard_host {
     /* What other threads may read: a copy of the counters, renewed once a second. */
     uv_mutex_t                 published_lock;
     struct rf_shard_host_stats published;
+    struct rf_histogram        published_latencies; /* until rf_shard_host_take_latencies */
     uint64_t                  *table_bytes; /* by table: this thread's share of its `bytes` */
 };
 
@@ -155,6 +159,8 @@ void rf_shard_host_drain(struct rf_shard_host *host);
 
 /* Renews the copy of this thread's counters, and logs those that are events. Called every second. Thread: the host's. */
 void rf_shard_host_publish_stats(struct rf_shard_host *host);
+/* Adds the latencies of clients that all shards have published since the last call. Thread: control's. */
+void rf_shard_host_take_latencies(struct rf_server *server, struct rf_histogram *latencies);
 /* Adds up the copies of all threads. Thread: any. */
 struct rf_shard_host_stats rf_shard_host_sum_stats(struct rf_server *server);
 

@@ -472,9 +472,11 @@ static void note_time(const struct rf_item_op *op)
     struct rf_shard_host      *host = op->exchange->host;
     bool                       read = client->kind == RF_CLIENT_GET;
     if (op->list == NULL && op->watch == NULL && !(read && op->then != NULL)) {
+        uint64_t now_us = rf_loop_now(&host->base.loop).mono_us;
+        rf_histogram_record(&host->clients.latencies, now_us - op->entered_us);
         rf_usage_time(&host->clients.usage, client->table, client->kind,
                       read ? client->strong || client->quorum > 1 : !op->weak,
-                      rf_loop_now(&host->base.loop).mono_us - op->started_us);
+                      now_us - op->started_us);
     }
 }
 

@@ -12,8 +12,7 @@
 
 #define BLOCK_TARGET 2048u /* raw bytes after which a block ends */
 #define TRIES 8u           /* after so many incompressible blocks, only one in so many is tried */
-#define WRITE_SIZE (256u * 1024) /* bytes per call */
-#define PUSH_SIZE (1024u * 1024) /* bytes after which the disk begins to write */
+#define WRITE_SIZE (256u * 1024) /* bytes per call; the disk begins to write them at once */
 
 struct rf_sst_writer {
     struct rf_fs               fs;
@@ -22,7 +21,6 @@ struct rf_sst_writer {
     struct rf_sst_info         info;
     struct rf_buf              out;     /* blocks that are not written yet */
     uint64_t                   written; /* file offset of out's first byte */
-    uint64_t                   pushed;  /* bytes that the disk was asked to write */
     struct rf_buf              index;
     struct rf_buf              newest;      /* u64 each: highest clock value of a group of blocks */
     uint64_t                   max_hlc;     /* of the open group */
@@ -78,14 +76,12 @@ static struct rf_result push_out(struct rf_sst_writer *writer, size_t at_least)
     }
     RF_TRY(writer->fs.ops->pwrite(writer->fs.context, writer->file, rf_buf_slice(&writer->out),
                                   writer->written));
+    if (at_least != 0) { /* else the file is synced next */
+        RF_TRY(writer->fs.ops->push_out(writer->fs.context, writer->file, writer->written,
+                                        writer->out.size));
+    }
     writer->written += writer->out.size;
     rf_buf_clear(&writer->out);
-    rf_assert(writer->pushed <= writer->written);
-    if (writer->written - writer->pushed >= PUSH_SIZE) {
-        RF_TRY(writer->fs.ops->push_out(writer->fs.context, writer->file, writer->pushed,
-                                        writer->written - writer->pushed));
-        writer->pushed = writer->written;
-    }
     return rf_result(RF_OK);
 }
 

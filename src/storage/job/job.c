@@ -91,9 +91,9 @@ bool rf_job_is_merge(const struct rf_job *job)
     return job->ops == &rf_merge_ops && !job->as.rewrite.drop;
 }
 
-uint64_t rf_job_merged_bytes(const struct rf_job *job)
+uint64_t rf_job_bytes(const struct rf_job *job)
 {
-    return rf_job_is_merge(job) ? job->as.rewrite.bytes : 0;
+    return job->ops->step == rf_rewrite_step ? job->as.rewrite.bytes : 0;
 }
 
 /* ---- Begin and end ------------------------------------------------------------------------ */

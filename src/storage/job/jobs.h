@@ -106,7 +106,7 @@ bool rf_jobs_have_room_for_copy(const struct rf_jobs *jobs);
 /* The table was dropped: its memtables and files are looked at again. */
 void rf_jobs_drop_table(struct rf_jobs *jobs, struct rf_store_table *table);
 
-/* These implement rf_store_request_flush, _request_compaction, _set_compaction, _flush_wanted, _compaction_wanted and _delay_us of
+/* These implement rf_store_request_flush, _request_compaction, _set_compaction, _flush_wanted, _compaction_wanted, _backlog and _delay_us of
  * engine.h. */
 void     rf_jobs_request_flush(struct rf_jobs *jobs);
 void     rf_jobs_request_merge(struct rf_jobs *jobs);
@@ -115,6 +115,7 @@ bool     rf_jobs_flush_wanted(const struct rf_jobs *jobs);
 bool     rf_jobs_merge_wanted(const struct rf_jobs *jobs);
 void     rf_jobs_cancel_merge(struct rf_jobs *jobs);
 uint32_t rf_jobs_n_merged(const struct rf_jobs *jobs);
+uint64_t rf_jobs_backlog(const struct rf_jobs *jobs);
 uint64_t rf_jobs_delay_us(const struct rf_jobs *jobs);
 
 #endif

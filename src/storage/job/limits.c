@@ -213,12 +213,17 @@ bool rf_jobs_merge_wanted(const struct rf_jobs *jobs)
 
 /* ---- Delay -------------------------------------------------------------------------------- */
 
-uint64_t rf_jobs_delay_us(const struct rf_jobs *jobs)
+uint64_t rf_jobs_backlog(const struct rf_jobs *jobs)
 {
     uint64_t limit = rf_jobs_memory_max(jobs);
     uint64_t memory = limit / 1000 == 0 ? 0 : jobs->tables->memory / (limit / 1000);
     uint64_t files = jobs->merge.off ? 0 : jobs->merge.score;
-    uint64_t score = memory > files ? memory : files;
+    return memory > files ? memory : files;
+}
+
+uint64_t rf_jobs_delay_us(const struct rf_jobs *jobs)
+{
+    uint64_t score = rf_jobs_backlog(jobs);
     if (score <= 1000) {
         return 0;
     }

@@ -177,6 +177,15 @@ static void flush_late_values(struct rf_jobs *jobs, struct rf_part *part)
     }
 }
 
+/* A delivered hint leaves a tombstone, which every walk over the hints passes again. A flush and a merge remove both (pick.c). */
+static void flush_delivered(struct rf_jobs *jobs, struct rf_part *part)
+{
+    part->work.idle_merges = 0; /* the last merge may have had to keep the tombstones */
+    if (part->active != NULL && rf_memtable_had_dead(part->active)) {
+        jobs->flush.due = rf_part_want_flush(part) || jobs->flush.due;
+    }
+}
+
 /* Marks parts for a new look although their files have not changed: every AGES_MS those in which rows expire, and every
  * ASK_MS all parts, because a strategy may plan by the clock. */
 static void check_ages(struct rf_jobs *jobs)
@@ -193,6 +202,9 @@ static void check_ages(struct rf_jobs *jobs)
     for (struct rf_part *part = NULL; (part = rf_tables_next(jobs->tables, part)) != NULL;) {
         if (ask) {
             flush_late_values(jobs, part);
+        }
+        if (ask && part->table->traits->drops_dead) {
+            flush_delivered(jobs, part);
         }
         if (ask || rf_pick_ages(part)) {
             rf_jobs_files_changed(jobs, part);

@@ -148,6 +148,20 @@ static bool pick_all(const struct rf_part *part, const struct rf_place *place, s
                               rf_former_possible(part, part->files[pick->inputs[0]])));
 }
 
+/* Would a merge of all files drop two thirds of their rows? Each tombstone takes one other row with it. */
+static bool is_mostly_dead(const struct rf_part *part)
+{
+    uint64_t rows = 0, tombstones = 0;
+    if (!part->table->traits->drops_dead || part->work.idle_merges != 0) {
+        return false;
+    }
+    for (uint32_t i = 0; i < part->n_files; i++) {
+        rows += rf_sst_info(part->files[i]->sst)->rows;
+        tombstones += rf_sst_info(part->files[i]->sst)->tombstones;
+    }
+    return tombstones * 3 >= rows;
+}
+
 /* ---- Strategies --------------------------------------------------------------------------- */
 
 static struct rf_run run_of(const struct rf_part *part, const struct rf_data_file *file,
@@ -241,8 +255,9 @@ bool rf_pick(const struct rf_part *part, const struct rf_place *place, uint64_t 
         return pick_by_strategy(part, place, free_bytes, ret_pick) ||
                pick_former(part, place, ret_pick);
     }
-    bool found = ret_pick->n != 0 || (pick_all(part, place, ret_pick) &&
-                                      (part->work.major || ret_pick->n >= OWN_FILES_MAX));
+    bool found = ret_pick->n != 0 ||
+                 (pick_all(part, place, ret_pick) &&
+                  (part->work.major || ret_pick->n >= OWN_FILES_MAX || is_mostly_dead(part)));
     ret_pick->score = part->work.score;
     return found;
 }

@@ -7,12 +7,12 @@
 
 struct rf_job;
 
-/* Does a bounded piece of work (about 1 MiB). True when the job is finished. Thread: any one.
+/* Does a bounded piece of work (about 128 KiB). True when the job is finished. Thread: any one.
  * Blocks: yes. */
 bool rf_job_step(struct rf_job *job);
-/* Is it a merge, for which the limit of bandwidth holds? And the bytes of rows that it has handled; 0 for other jobs.
- * Thread: the one that steps. */
-bool     rf_job_is_merge(const struct rf_job *job);
-uint64_t rf_job_merged_bytes(const struct rf_job *job);
+/* Is it a merge, for which the limit of bandwidth holds? Thread: the one that steps. */
+bool rf_job_is_merge(const struct rf_job *job);
+/* Bytes of rows that a flush or merge has handled; 0 for other jobs. Thread: the one that steps. */
+uint64_t rf_job_bytes(const struct rf_job *job);
 
 #endif

@@ -52,6 +52,7 @@ struct rf_memtable {
     uint64_t        rows;
     uint64_t        first_seq, last_seq;
     uint64_t        min_hlc;
+    bool            had_dead;
 };
 
 struct rf_memtable *rf_memtable_new(void)
@@ -418,6 +419,7 @@ static struct rf_result put(struct rf_memtable *table, uint64_t token, const str
     table->first_seq = seq < table->first_seq ? seq : table->first_seq;
     table->last_seq = seq > table->last_seq ? seq : table->last_seq;
     bool dead = (row->flags & (RF_ROW_TOMBSTONE | RF_ROW_MARKER)) != 0;
+    table->had_dead = table->had_dead || dead;
     if (!dead && row->version.hlc < table->min_hlc) {
         table->min_hlc = row->version.hlc;
     }
@@ -480,6 +482,11 @@ uint64_t rf_memtable_first_seq(const struct rf_memtable *table)
 uint64_t rf_memtable_last_seq(const struct rf_memtable *table)
 {
     return table->last_seq;
+}
+
+bool rf_memtable_had_dead(const struct rf_memtable *table)
+{
+    return table->had_dead;
 }
 
 uint64_t rf_memtable_min_hlc(const struct rf_memtable *table)

@@ -44,6 +44,7 @@ uint64_t rf_memtable_first_seq(const struct rf_memtable *table); /* lowest; UINT
 uint64_t rf_memtable_last_seq(const struct rf_memtable *table);  /* highest */
 /* No value that the memtable has, or had, is older; UINT64_MAX: it has none. */
 uint64_t rf_memtable_min_hlc(const struct rf_memtable *table);
+bool     rf_memtable_had_dead(const struct rf_memtable *table); /* a tombstone or marker was put */
 
 /* Walks the rows in (token, key) order. A put ends the life of all iterators of the table. */
 struct rf_memtable_iter {

@@ -376,11 +376,13 @@ struct rf_result rf_scan_begin(const struct rf_tables *tables, const struct rf_s
     scan->wall_ms = tables->place->wall_ms;
     scan->losses_over = tables->losses.over;
     if (rf_ok(begun) && !count_recent(scan, &part->recent)) {
-        /* No client waits for a scan of spans. If files have some of its rows, it runs outside the owner thread. */
-        scan->result =
-            (op->gather == RF_GATHER_SUMS || op->row.value.size != 0) && scan->n_files != 0
-                ? rf_result(RF_PENDING)
-                : merge_rows(scan, memtables, scan->n_files, true, VISITS_OWNER, take_row);
+        /* No client waits for a scan of spans or of the node's own tables. If files have some of its rows, it runs outside the owner
+         * thread. */
+        bool background =
+            op->gather == RF_GATHER_SUMS || op->row.value.size != 0 || table->traits->own;
+        scan->result = background && scan->n_files != 0 ? rf_result(RF_PENDING)
+                                                        : merge_rows(scan, memtables, scan->n_files,
+                                                                     true, VISITS_OWNER, take_row);
         begun = scan->result.rc == RF_PENDING ? leave_to_run(scan, part) : rf_result(RF_OK);
     }
     if (begun.rc != RF_PENDING && !rf_ok(begun)) {

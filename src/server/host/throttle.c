@@ -1,0 +1,83 @@
+/* An operation is slow when it takes noticeably longer than the p99 of calm times. The rate rises while less than one in a hundred is
+ * slow, and falls while more are. So that limit becomes the p99 of a whole rebuild, unless the least rate is still too high. */
+#include "server/host/throttle.h"
+
+#include "base/assert.h"
+
+#define SLOW_SHARE 10u /* thousandths */
+#define STEP 1.02 /* factor of the rate for each thousandth by which a second misses SLOW_SHARE */
+#define MARGIN_PART 6u     /* a slow operation exceeds the calm p99 by this part of it, … */
+#define MARGIN_MIN_US 500u /* … and by so much at least */
+#define LEAST_PART 16u     /* the least rate is this part of the bandwidth, … */
+#define LEAST_MIN (UINT64_C(4) << 20) /* … and so much at least */
+#define CLIENTS_MIN 50u   /* operations in a second: fewer give no usable share */
+#define CALM_MIN 1000u    /* operations that give a p99 */
+#define CALM_SECONDS 30u  /* the p99 is that of the last 30 to 60 calm seconds with clients */
+#define SETTLE_SECONDS 3u /* flushes and merges of the last rows may still run */
+
+static uint64_t larger(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+static void learn(struct rf_throttle *throttle, const struct rf_histogram *latencies, bool calm)
+{
+    throttle->settling = calm ? throttle->settling - (throttle->settling != 0) : SETTLE_SECONDS;
+    if (throttle->settling != 0 || latencies->count < CLIENTS_MIN) {
+        return;
+    }
+    if (++throttle->n_calm % CALM_SECONDS == 0) {
+        throttle->calm = throttle->recent;
+        throttle->recent = (struct rf_histogram){0};
+    }
+    rf_histogram_merge(&throttle->calm, latencies);
+    rf_histogram_merge(&throttle->recent, latencies);
+}
+
+/* The factor by which the rate changes. Each slow operation costs the same factor, so a bad second is paid for in full. */
+static double change(const struct rf_throttle *throttle, const struct rf_histogram *latencies)
+{
+    if (latencies->count < CLIENTS_MIN) {
+        return 2;
+    }
+    if (throttle->calm.count < CALM_MIN) {
+        return 0; /* until the calm latencies are known */
+    }
+    uint64_t p99_us = rf_histogram_value_at(&throttle->calm, 99000);
+    uint64_t slow =
+        rf_histogram_count_above(latencies, p99_us + larger(p99_us / MARGIN_PART, MARGIN_MIN_US));
+    uint64_t share = (slow * 1000 + latencies->count / 2) / latencies->count;
+    double   factor = 1;
+    rf_assert(share <= 1000);
+    for (uint64_t i = share; i < SLOW_SHARE; i++) {
+        factor *= STEP;
+    }
+    for (uint64_t i = SLOW_SHARE; i < share; i++) {
+        factor /= STEP;
+    }
+    return factor;
+}
+
+void rf_throttle_configure(struct rf_throttle *throttle, uint64_t bandwidth, bool yields)
+{
+    uint64_t least = larger(bandwidth / LEAST_PART, LEAST_MIN);
+    least = yields && least < bandwidth ? least : bandwidth;
+    if (bandwidth != throttle->bandwidth || least != throttle->least) {
+        throttle->bandwidth = bandwidth;
+        throttle->least = least;
+        throttle->rate = bandwidth;
+    }
+}
+
+void rf_throttle_update(struct rf_throttle *throttle, const struct rf_histogram *latencies,
+                        uint64_t bytes)
+{
+    rf_assert(throttle->least <= throttle->rate && throttle->rate <= throttle->bandwidth);
+    /* While next to nothing moves, slow operations have other causes. Seconds at the least rate count as calm, too: so a node learns
+     * the latencies of a load that began during a rebuild. */
+    bool idle = bytes < LEAST_MIN / 4;
+    bool lowest = throttle->rate == throttle->least && throttle->rate != throttle->bandwidth;
+    learn(throttle, latencies, idle || lowest);
+    uint64_t rate = (uint64_t)((double)throttle->rate * (idle ? 2 : change(throttle, latencies)));
+    throttle->rate = rate > throttle->bandwidth ? throttle->bandwidth : larger(rate, throttle->least);
+}

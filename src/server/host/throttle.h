@@ -1,0 +1,32 @@
+/* The rate at which repairs and copies may move rows now: repair.bandwidth, or less while that would delay this node's clients
+ * (docs/decisions/289-background-work-yields-to-clients.md). Pure and without allocation. Thread: one. Blocks: no. */
+#ifndef RF_SERVER_HOST_THROTTLE_H
+#define RF_SERVER_HOST_THROTTLE_H
+
+#include <stdbool.h>
+
+#include "base/histogram.h"
+
+/* Begin with all zero and rf_throttle_configure. Rates are in bytes per second. */
+struct rf_throttle {
+    uint64_t bandwidth; /* repair.bandwidth; 0: no limit */
+    uint64_t least;     /* the rate falls no further: replicas must become whole */
+    uint64_t rate;      /* what is allowed now: from `least` to `bandwidth` */
+    uint32_t settling;  /* calm seconds that must pass until their latencies count */
+    uint64_t n_calm;    /* seconds that have counted */
+    struct rf_histogram calm;   /* their latencies */
+    struct rf_histogram recent; /* the newer ones of these, which replace `calm` from time to time */
+};
+
+/* Takes the settings. If they have changed, the whole bandwidth is allowed at first.
+ * @param bandwidth 0: no limit, and no regard for clients
+ * @param yields false: the rate is always the bandwidth. */
+void rf_throttle_configure(struct rf_throttle *throttle, uint64_t bandwidth, bool yields);
+
+/* Adjusts throttle->rate; call it once a second.
+ * @param latencies of the operations of clients that ended in that second, in microseconds
+ * @param bytes of rows that counted against the rate in that second. */
+void rf_throttle_update(struct rf_throttle *throttle, const struct rf_histogram *latencies,
+                        uint64_t bytes);
+
+#endif

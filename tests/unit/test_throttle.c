@@ -1,0 +1,130 @@
+/* The rate of repairs follows the latencies of clients (S132). A model stands for the machine: each MiB that moves in a second
+ * delays a fixed number of operations. */
+#include "server/host/throttle.h"
+#include "test_util.h"
+
+#define MIB (UINT64_C(1) << 20)
+#define OPERATIONS 2000u /* of clients in a second */
+
+struct model {
+    struct rf_throttle  throttle;
+    uint64_t            usual_us;       /* latency of an operation that nothing delays */
+    uint64_t            delays_per_mib; /* a delayed operation takes ten times as long */
+    struct rf_histogram all;            /* of the last run */
+    uint64_t            bytes;          /* of the last run */
+};
+
+static int set_up(void **state)
+{
+    static struct model model;
+    model = (struct model){.usual_us = 2000, .delays_per_mib = 1};
+    rf_throttle_configure(&model.throttle, 50 * MIB, true);
+    *state = &model;
+    return 0;
+}
+
+/* @param copies whether there are rows to move. @param operations in each second. */
+static void run(struct model *model, uint32_t seconds, bool copies, uint32_t operations)
+{
+    model->all = (struct rf_histogram){0};
+    model->bytes = 0;
+    for (uint32_t s = 0; s < seconds; s++) {
+        struct rf_histogram latencies = {0};
+        uint64_t            bytes = copies ? model->throttle.rate : 0;
+        for (uint32_t i = 0; i < operations; i++) {
+            bool delayed = i < bytes * model->delays_per_mib / MIB;
+            rf_histogram_record(&latencies, model->usual_us * (delayed ? 10 : 1));
+        }
+        rf_throttle_update(&model->throttle, &latencies, bytes);
+        rf_histogram_merge(&model->all, &latencies);
+        model->bytes += bytes;
+    }
+}
+
+/* One in a hundred operations is delayed at 20 MiB/s. The rate settles there, and returns when the copy is over. */
+static void the_rate_is_the_highest_that_keeps_the_p99(void **state)
+{
+    struct model *model = *state;
+    run(model, 10, false, OPERATIONS);
+    run(model, 300, true, OPERATIONS);
+    assert_in_range(model->bytes / 300, 18 * MIB, 22 * MIB);
+    assert_in_range(rf_histogram_count_above(&model->all, 3000), 0, model->all.count * 11 / 1000);
+    run(model, 2, false, OPERATIONS);
+    assert_int_equal(50 * MIB, model->throttle.rate);
+}
+
+static void a_copy_that_delays_nobody_has_all_bandwidth(void **state)
+{
+    struct model *model = *state;
+    run(model, 60, true, 0);
+    assert_int_equal(60 * 50 * MIB, model->bytes);
+    model->delays_per_mib = 0;
+    run(model, 10, false, OPERATIONS);
+    run(model, 60, true, OPERATIONS);
+    assert_int_equal(60 * 50 * MIB, model->bytes);
+}
+
+/* Replicas must become whole, however much that costs the clients. */
+static void the_rate_has_a_floor(void **state)
+{
+    struct model *model = *state;
+    run(model, 10, false, OPERATIONS);
+    model->delays_per_mib = 1000;
+    run(model, 2, true, OPERATIONS);
+    assert_int_equal(4 * MIB, model->throttle.rate);
+    rf_throttle_configure(&model->throttle, 50 * MIB, true); /* a reload of other settings */
+    assert_int_equal(4 * MIB, model->throttle.rate);
+    rf_throttle_configure(&model->throttle, MIB, true);
+    run(model, 10, true, OPERATIONS);
+    assert_int_equal(10 * MIB, model->bytes);
+}
+
+/* Clients come when the copy runs already, and later become slower for other reasons. Each time the rate recovers. */
+static void latencies_are_learned_during_a_copy(void **state)
+{
+    struct model *model = *state;
+    for (uint32_t i = 0; i < 2; i++) {
+        run(model, 1, true, OPERATIONS);
+        assert_int_equal(4 * MIB, model->throttle.rate);
+        run(model, 60, true, OPERATIONS);
+        assert_in_range(model->throttle.rate, 18 * MIB, 22 * MIB);
+        model->usual_us *= 3;
+    }
+}
+
+/* Slow clients of former times are no measure for today. */
+static void old_latencies_are_forgotten(void **state)
+{
+    struct model *model = *state;
+    model->usual_us = 100000;
+    run(model, 100, false, OPERATIONS);
+    model->usual_us = 2000;
+    run(model, 60, false, OPERATIONS);
+    run(model, 60, true, OPERATIONS);
+    assert_in_range(model->throttle.rate, 18 * MIB, 22 * MIB);
+}
+
+static void operators_can_fix_the_rate(void **state)
+{
+    struct model *model = *state;
+    rf_throttle_configure(&model->throttle, 50 * MIB, false);
+    run(model, 10, false, OPERATIONS);
+    run(model, 60, true, OPERATIONS);
+    assert_int_equal(60 * 50 * MIB, model->bytes);
+    rf_throttle_configure(&model->throttle, 0, true);
+    rf_throttle_update(&model->throttle, &model->all, 500 * MIB);
+    assert_int_equal(0, model->throttle.rate); /* no limit */
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup(the_rate_is_the_highest_that_keeps_the_p99, set_up),
+        cmocka_unit_test_setup(a_copy_that_delays_nobody_has_all_bandwidth, set_up),
+        cmocka_unit_test_setup(the_rate_has_a_floor, set_up),
+        cmocka_unit_test_setup(latencies_are_learned_during_a_copy, set_up),
+        cmocka_unit_test_setup(old_latencies_are_forgotten, set_up),
+        cmocka_unit_test_setup(operators_can_fix_the_rate, set_up),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
