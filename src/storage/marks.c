@@ -184,10 +184,10 @@ static struct rf_result load(struct rf_store *store, struct rf_part *saved, uint
         result = rf_merge_rows_start(&merge);
     }
     while (rf_ok(result) && !merge.end) {
-        result = load_row(store, saved->partition->number, &merge.row);
+        result = load_row(store, saved->partition->number, merge.row);
         if (rf_ok(result)) {
-            bool     all = merge.row.key.data[RF_MARKS_KEY - 1] == 0;
-            uint64_t version = merge.row.version.hlc;
+            bool     all = merge.row->key.data[RF_MARKS_KEY - 1] == 0;
+            uint64_t version = merge.row->version.hlc;
             *ret_oldest = all && version < *ret_oldest ? version : *ret_oldest;
             result = rf_merge_rows_next(&merge);
         }

@@ -92,7 +92,7 @@ static const char full_node[] =
     "storage: {memtable: 64MiB, memtable_total: 256MiB, block_cache: 64MiB, wal_max: 1GiB,\n"
     "          partitions: 16, durability: group, disk_reserve: 5%, compaction: on,\n"
     "          compaction_bandwidth: none}\n"
-    "repair: {hint_window: 3h, interval: 5s, bandwidth: 50MiB/s}\n"
+    "repair: {hint_window: 3h, interval: 5s, bandwidth: 50MiB/s, yield: on}\n"
     "clock: {max_ahead: 500ms, test_offset: 0}\n"
     "log: {level: info, format: logfmt}\n"
     "plugins: {dir: /usr/lib/ringfort/plugins, allow_io: false}\n"

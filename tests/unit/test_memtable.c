@@ -254,7 +254,11 @@ static void same_as_a_sorted_array(void **state)
                                  .key = rf_slice_str(key),
                                  .value = rf_slice(value, size)};
             struct rf_row found;
+            if (i % 4 != 0) { /* for this token, for another one, or not at all */
+                rf_memtable_expect(table, i % 4 == 1 ? rf_rng_next(&rng) : token);
+            }
             assert_rc_ok(rf_memtable_put(table, token, &row, seq));
+            assert_int_equal(hlc, rf_memtable_max_hlc(table));
             struct model_row *want = model_put(model, token, key);
             want->hlc = hlc;
             want->seq = seq;

@@ -455,7 +455,9 @@ static void count_rows(struct world *world, enum kind kind, uint64_t *ret_live, 
                                    .partition = p,
                                    .token_last = UINT64_MAX,
                                    .max_bytes = 1 << 20};
-        assert_rc_ok(rf_lsm_ops.submit(store_of(world), &op, &done));
+        if (rf_lsm_ops.submit(store_of(world), &op, &done).rc == RF_PENDING) {
+            done = finish_one(store_of(world)); /* hints are read outside the owner thread */
+        }
         demand(world, done.status == RF_STORE_FOUND || done.status == RF_STORE_ABSENT);
         struct rf_slice rows = done.row.value;
         struct rf_row   row;

@@ -193,6 +193,8 @@ static void newest_wins(void **state)
     row = row_of("k", 20, "");
     row.flags = RF_ROW_TOMBSTONE;
     assert_int_equal(RF_STORE_STORED, apply_row(store, TEST_TABLE, &row, RF_APPLY_MERGE));
+    /* A write with the memtable's highest clock value must still be compared with its rows. */
+    assert_int_equal(RF_STORE_STORED, put(store, "k", 20, "loses"));
     done = read_key(store, TEST_TABLE, rf_slice_str("k"));
     assert_int_equal(RF_ROW_TOMBSTONE, done.row.flags);
     rf_blob_drop(done.row.blob);

@@ -10,8 +10,8 @@
 #define MARGIN_MIN_US 500u /* … and by so much at least */
 #define LEAST_PART 16u     /* the least rate is this part of the bandwidth, … */
 #define LEAST_MIN (UINT64_C(4) << 20) /* … and so much at least */
-#define CLIENTS_MIN 50u   /* operations in a second: fewer give no usable share */
-#define CALM_MIN 1000u    /* operations that give a p99 */
+#define CLIENTS_MIN 50u               /* operations in a second: fewer give no usable share */
+#define CALM_MIN 1000u                /* operations that give a p99 */
 #define CALM_SECONDS 30u  /* the p99 is that of the last 30 to 60 calm seconds with clients */
 #define SETTLE_SECONDS 3u /* flushes and merges of the last rows may still run */
 
@@ -79,5 +79,6 @@ void rf_throttle_update(struct rf_throttle *throttle, const struct rf_histogram 
     bool lowest = throttle->rate == throttle->least && throttle->rate != throttle->bandwidth;
     learn(throttle, latencies, idle || lowest);
     uint64_t rate = (uint64_t)((double)throttle->rate * (idle ? 2 : change(throttle, latencies)));
-    throttle->rate = rate > throttle->bandwidth ? throttle->bandwidth : larger(rate, throttle->least);
+    throttle->rate =
+        rate > throttle->bandwidth ? throttle->bandwidth : larger(rate, throttle->least);
 }

@@ -9,13 +9,14 @@
 
 /* Begin with all zero and rf_throttle_configure. Rates are in bytes per second. */
 struct rf_throttle {
-    uint64_t bandwidth; /* repair.bandwidth; 0: no limit */
-    uint64_t least;     /* the rate falls no further: replicas must become whole */
-    uint64_t rate;      /* what is allowed now: from `least` to `bandwidth` */
-    uint32_t settling;  /* calm seconds that must pass until their latencies count */
-    uint64_t n_calm;    /* seconds that have counted */
-    struct rf_histogram calm;   /* their latencies */
-    struct rf_histogram recent; /* the newer ones of these, which replace `calm` from time to time */
+    uint64_t            bandwidth; /* repair.bandwidth; 0: no limit */
+    uint64_t            least;     /* the rate falls no further: replicas must become whole */
+    uint64_t            rate;      /* what is allowed now: from `least` to `bandwidth` */
+    uint32_t            settling;  /* calm seconds that must pass until their latencies count */
+    uint64_t            n_calm;    /* seconds that have counted */
+    struct rf_histogram calm;      /* their latencies */
+    struct rf_histogram
+        recent; /* the newer ones of these, which replace `calm` from time to time */
 };
 
 /* Takes the settings. If they have changed, the whole bandwidth is allowed at first.

@@ -33,9 +33,10 @@ void rf_bloom_add(uint8_t *bits, size_t size, uint64_t hash)
 {
     rf_assert(size != 0 && size % RF_BLOOM_LINE == 0);
     uint8_t *line = bits + line_of(size, hash);
+#pragma GCC unroll 8
     for (unsigned word = 0; word < 8; word++) {
-        size_t bit = bit_of(hash, word);
-        line[word * 8 + bit / 8] |= (uint8_t)(1u << (bit % 8));
+        uint8_t *at = line + 8 * (size_t)word;
+        rf_store_le(at, rf_load_le(at, 8) | UINT64_C(1) << bit_of(hash, word), 8);
     }
 }
 

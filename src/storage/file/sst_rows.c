@@ -19,34 +19,22 @@ enum column { TOKENS, ENDS, KEY_SIZES, FLAGS, HLCS, WRITERS, EXPIRIES };
 
 /* ---- Building ----------------------------------------------------------------------------- */
 
-/* What the columns store of one row. */
-struct entry {
-    uint64_t token, hlc, expiry_ms;
-    uint32_t end;
-    uint16_t key_size;
-    uint8_t  flags, writer;
-};
-
-/* The columns of a directory: from where they count, and how many bits a field has. */
-struct shape {
-    uint64_t hlc;
-    uint32_t
+/* The values that the columns of a directory are relative to. */
+struct bases {
+    uint64_t hlc, key_size;
+    uint64_t
         stride; /* bytes of the smallest row; ends count what is beyond so many bytes per row */
-    uint16_t key_size;
-    uint8_t  token_shift;
-    uint8_t  bits[RF_SST_COLUMNS];
+    uint32_t token_shift;
 };
 
 void rf_sst_rows_fini(struct rf_sst_rows_builder *builder)
 {
     rf_buf_fini(&builder->body);
-    rf_buf_fini(&builder->entries);
 }
 
 void rf_sst_rows_clear(struct rf_sst_rows_builder *builder)
 {
     rf_buf_clear(&builder->body);
-    rf_buf_clear(&builder->entries);
     builder->n = 0;
     builder->n_writers = 0;
 }
@@ -75,28 +63,25 @@ struct rf_result rf_sst_rows_add(struct rf_sst_rows_builder *builder, uint64_t t
     rf_assert(builder->n < RF_SST_ROWS_MAX);
     rf_assert(row->key.size >= 1 && row->key.size <= RF_ROW_KEY_MAX);
     rf_assert(builder->body.size + row->key.size + row->value.size <= UINT32_MAX);
-    rf_buf_append_slice(&builder->body, row->key);
-    rf_buf_append_slice(&builder->body, row->value);
-    struct entry entry = {
-        .token = token,
-        .hlc = row->version.hlc,
-        .expiry_ms = row->expiry_ms,
-        .end = (uint32_t)builder->body.size,
-        .key_size = (uint16_t)row->key.size,
-        .flags = row->flags,
-        .writer = writer_number(builder, row->version.writer),
-    };
-    rf_buf_append(&builder->entries, &entry, sizeof(entry));
-    bool hashed = rf_hash64(row->key, builder->token_seed) == token;
-    builder->hashed = hashed && (builder->n == 0 || builder->hashed);
+    struct rf_buf *body = &builder->body;
+    uint32_t       n = builder->n;
+    if (row->value.data == row->key.data + row->key.size) { /* as in memtables and blocks */
+        rf_buf_append(body, row->key.data, row->key.size + row->value.size);
+    } else {
+        rf_buf_append_slice(body, row->key);
+        rf_buf_append_slice(body, row->value);
+    }
+    builder->columns[TOKENS][n] = token;
+    builder->columns[ENDS][n] = body->size;
+    builder->columns[KEY_SIZES][n] = row->key.size;
+    builder->columns[FLAGS][n] = row->flags;
+    builder->columns[HLCS][n] = row->version.hlc;
+    builder->columns[WRITERS][n] = writer_number(builder, row->version.writer);
+    builder->columns[EXPIRIES][n] = row->expiry_ms;
+    builder->hashed =
+        (n == 0 || builder->hashed) && rf_hash64(row->key, builder->token_seed) == token;
     builder->n++;
-    return rf_result(builder->body.failed || builder->entries.failed ? RF_NO_MEMORY : RF_OK);
-}
-
-static const struct entry *entries_of(const struct rf_sst_rows_builder *builder)
-{
-    rf_assert(builder->n >= 1);
-    return (const struct entry *)(const void *)builder->entries.data;
+    return rf_result(body->failed ? RF_NO_MEMORY : RF_OK);
 }
 
 static uint32_t digits_of(uint64_t value)
@@ -104,61 +89,54 @@ static uint32_t digits_of(uint64_t value)
     return value == 0 ? 0 : 64 - (uint32_t)__builtin_clzll(value);
 }
 
-static void fields_of(const struct rf_sst_rows_builder *builder, const struct shape *shape,
-                      uint32_t number, uint64_t ret_fields[RF_SST_COLUMNS])
+static uint64_t min_of(uint64_t a, uint64_t b)
 {
-    const struct entry *first = entries_of(builder);
-    const struct entry *entry = &first[number];
-    rf_assert(number < builder->n && entry->token >= first->token && entry->hlc >= shape->hlc);
-    ret_fields[TOKENS] = (entry->token - first->token) >> shape->token_shift;
-    ret_fields[ENDS] = entry->end - (number + UINT64_C(1)) * shape->stride;
-    ret_fields[KEY_SIZES] = (uint64_t)(entry->key_size - shape->key_size);
-    ret_fields[FLAGS] = entry->flags;
-    ret_fields[HLCS] = entry->hlc - shape->hlc;
-    ret_fields[WRITERS] = entry->writer;
-    ret_fields[EXPIRIES] = entry->expiry_ms;
+    return a < b ? a : b;
 }
 
-/* Computes the base values that the columns are relative to. */
-static struct shape bases_of(const struct rf_sst_rows_builder *builder)
+static struct bases bases_of(const struct rf_sst_rows_builder *builder)
 {
-    const struct entry *entries = entries_of(builder);
-    struct shape        shape = {.hlc = UINT64_MAX, .stride = UINT32_MAX, .key_size = UINT16_MAX};
-    uint64_t            differ = 0; /* bits of the tokens */
-    uint32_t            start = 0;
-    for (uint32_t i = 0; i < builder->n; start = entries[i++].end) {
-        const struct entry *entry = &entries[i];
-        uint32_t            size = entry->end - start;
-        shape.hlc = entry->hlc < shape.hlc ? entry->hlc : shape.hlc;
-        shape.stride = size < shape.stride ? size : shape.stride;
-        shape.key_size = entry->key_size < shape.key_size ? entry->key_size : shape.key_size;
-        differ |= entry->token - entries->token;
+    const uint64_t *tokens = builder->columns[TOKENS];
+    const uint64_t *ends = builder->columns[ENDS];
+    struct bases    bases = {.hlc = UINT64_MAX, .key_size = UINT64_MAX, .stride = UINT64_MAX};
+    uint64_t        differ = 0; /* bits of the tokens */
+    uint64_t        start = 0;
+    for (uint32_t i = 0; i < builder->n; start = ends[i++]) {
+        rf_assert(tokens[i] >= tokens[0]);
+        bases.hlc = min_of(bases.hlc, builder->columns[HLCS][i]);
+        bases.stride = min_of(bases.stride, ends[i] - start);
+        bases.key_size = min_of(bases.key_size, builder->columns[KEY_SIZES][i]);
+        differ |= tokens[i] - tokens[0];
     }
-    uint32_t digits = digits_of(entries[builder->n - 1].token - entries->token);
+    uint32_t digits = digits_of(tokens[builder->n - 1] - tokens[0]);
     if (builder->hashed) {
-        shape.token_shift = digits > SEARCH_BITS ? (uint8_t)(digits - SEARCH_BITS) : 0;
+        bases.token_shift = digits > SEARCH_BITS ? digits - SEARCH_BITS : 0;
     } else {
-        shape.token_shift = differ == 0 ? 0 : (uint8_t)__builtin_ctzll(differ);
+        bases.token_shift = differ == 0 ? 0 : (uint32_t)__builtin_ctzll(differ);
     }
-    return shape;
+    return bases;
 }
 
-static struct shape shape_of(const struct rf_sst_rows_builder *builder)
+/* Turns the values of the columns into their fields, and returns the bits that the fields of each column need. */
+static void make_fields(struct rf_sst_rows_builder *builder, const struct bases *bases,
+                        uint8_t ret_bits[RF_SST_COLUMNS])
 {
-    struct shape shape = bases_of(builder);
-    uint64_t     any[RF_SST_COLUMNS] = {0};
+    uint64_t first = builder->columns[TOKENS][0];
+    uint64_t any[RF_SST_COLUMNS] = {0};
     for (uint32_t i = 0; i < builder->n; i++) {
-        uint64_t fields[RF_SST_COLUMNS];
-        fields_of(builder, &shape, i, fields);
+        builder->columns[TOKENS][i] = (builder->columns[TOKENS][i] - first) >> bases->token_shift;
+        builder->columns[ENDS][i] -= (i + 1) * bases->stride;
+        builder->columns[KEY_SIZES][i] -= bases->key_size;
+        builder->columns[HLCS][i] -= bases->hlc;
+#pragma GCC unroll 8
         for (uint32_t c = 0; c < RF_SST_COLUMNS; c++) {
-            any[c] |= fields[c];
+            any[c] |= builder->columns[c][i];
         }
     }
     for (uint32_t c = 0; c < RF_SST_COLUMNS; c++) {
         uint32_t bits = digits_of(any[c]);
-        shape.bits[c] = bits > ODD_BITS_MAX ? 64 : (uint8_t)bits;
+        ret_bits[c] = bits > ODD_BITS_MAX ? 64 : (uint8_t)bits;
     }
-    return shape;
 }
 
 static size_t column_size(uint32_t n, uint32_t bits)
@@ -171,45 +149,42 @@ size_t rf_sst_rows_directory_max(const struct rf_sst_rows_builder *builder)
     return FIXED + 8 * ((size_t)builder->n_writers + (size_t)builder->n * RF_SST_COLUMNS);
 }
 
-/* Adds a field's bits to a column of zeros. */
-static void put_field(uint8_t *column, uint32_t number, uint32_t bits, uint64_t value)
+/* Writes n fields of so many bits each. Each is written with 8 bytes, so the column needs room for 8 n bytes. */
+static void put_column(uint8_t *to, const uint64_t *fields, uint32_t n, uint32_t bits)
 {
-    size_t at = (size_t)number * bits;
-    rf_assert(bits == 64 || value >> bits == 0);
-    for (uint32_t done = 0; done < bits;) {
-        column[(at + done) / 8] |= (uint8_t)(value >> done << (at + done) % 8);
-        done += 8 - (uint32_t)((at + done) % 8);
+    uint64_t open = 0; /* the bits of the last byte, which is not full yet */
+    uint32_t n_open = 0;
+    rf_assert(bits <= ODD_BITS_MAX || bits == 64);
+    for (uint32_t i = 0; i < n && bits != 0; i++) {
+        uint64_t word = open | fields[i] << n_open;
+        uint32_t full = (n_open + bits) / 8;
+        rf_store_le(to, word, 8);
+        to += full;
+        open = full == 8 ? 0 : word >> 8 * full;
+        n_open = (n_open + bits) % 8;
     }
 }
 
-size_t rf_sst_rows_directory(const struct rf_sst_rows_builder *builder, uint8_t *to)
+size_t rf_sst_rows_directory(struct rf_sst_rows_builder *builder, uint8_t *to)
 {
-    struct shape shape = shape_of(builder);
-    size_t       at = FIXED + 8 * (size_t)builder->n_writers;
-    size_t       columns[RF_SST_COLUMNS];
-    for (uint32_t c = 0; c < RF_SST_COLUMNS; c++) {
-        columns[c] = at;
-        at += column_size(builder->n, shape.bits[c]);
-    }
-    rf_assert(at <= rf_sst_rows_directory_max(builder));
-    memset(to, 0, at);
+    rf_assert(builder->n >= 1);
+    struct bases bases = bases_of(builder);
+    size_t       at = FIXED;
     to[0] = (uint8_t)builder->n;
     to[1] = (uint8_t)builder->n_writers;
-    to[2] = (uint8_t)(shape.token_shift | (builder->hashed ? HASHED : 0));
-    memcpy(to + WIDTHS, shape.bits, RF_SST_COLUMNS);
-    rf_store_le(to + 10, shape.stride, 4);
-    rf_store_le(to + 14, shape.key_size, 2);
-    rf_store_le(to + 16, shape.hlc, 8);
-    for (uint32_t i = 0; i < builder->n_writers; i++) {
-        rf_store_le(to + FIXED + 8 * (size_t)i, builder->writers[i], 8);
+    to[2] = (uint8_t)(bases.token_shift | (builder->hashed ? HASHED : 0));
+    make_fields(builder, &bases, to + WIDTHS);
+    rf_store_le(to + 10, bases.stride, 4);
+    rf_store_le(to + 14, bases.key_size, 2);
+    rf_store_le(to + 16, bases.hlc, 8);
+    for (uint32_t i = 0; i < builder->n_writers; i++, at += 8) {
+        rf_store_le(to + at, builder->writers[i], 8);
     }
-    for (uint32_t i = 0; i < builder->n; i++) {
-        uint64_t fields[RF_SST_COLUMNS];
-        fields_of(builder, &shape, i, fields);
-        for (uint32_t c = 0; c < RF_SST_COLUMNS; c++) {
-            put_field(to + columns[c], i, shape.bits[c], fields[c]);
-        }
+    for (uint32_t c = 0; c < RF_SST_COLUMNS; c++) {
+        put_column(to + at, builder->columns[c], builder->n, to[WIDTHS + c]);
+        at += column_size(builder->n, to[WIDTHS + c]);
     }
+    rf_assert(at <= rf_sst_rows_directory_max(builder));
     return at;
 }
 

@@ -21,11 +21,11 @@
 struct rf_sst_rows_builder {
     uint64_t      token_seed; /* of the hash that makes tokens of keys; set once */
     struct rf_buf body;
-    struct rf_buf entries; /* struct entry each */
     uint32_t      n;
     uint32_t      n_writers;
     bool          hashed; /* all tokens are hashes of their keys */
     uint64_t      writers[RF_SST_ROWS_MAX];
+    uint64_t      columns[RF_SST_COLUMNS][RF_SST_ROWS_MAX];
 };
 
 void rf_sst_rows_fini(struct rf_sst_rows_builder *builder);
@@ -36,8 +36,9 @@ size_t rf_sst_rows_size(const struct rf_sst_rows_builder *builder);
  * RF_OK, RF_NO_MEMORY. */
 RF_CHECKED struct rf_result rf_sst_rows_add(struct rf_sst_rows_builder *builder, uint64_t token,
                                             const struct rf_row *row);
-/* Writes the directory, n >= 1, and returns its size, which is not above `directory_max`. */
-size_t rf_sst_rows_directory(const struct rf_sst_rows_builder *builder, uint8_t *to);
+/* Writes the directory, n >= 1, and returns its size. `to` has room for `directory_max` bytes. The builder keeps its body,
+ * and must be cleared before it takes more rows. */
+size_t rf_sst_rows_directory(struct rf_sst_rows_builder *builder, uint8_t *to);
 size_t rf_sst_rows_directory_max(const struct rf_sst_rows_builder *builder);
 
 /* ---- Reading ------------------------------------------------------------------------------ */

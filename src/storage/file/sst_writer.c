@@ -12,6 +12,7 @@
 
 #define BLOCK_TARGET 2048u /* raw bytes after which a block ends */
 #define TRIES 8u           /* after so many incompressible blocks, only one in so many is tried */
+#define RARE_TRIES 64u     /* the same, for a second step */
 #define WRITE_SIZE (256u * 1024) /* bytes per call; the disk begins to write them at once */
 
 struct rf_sst_writer {
@@ -69,27 +70,31 @@ static uint64_t offset_of_next(const struct rf_sst_writer *writer)
     return writer->written + writer->out.size;
 }
 
-static struct rf_result push_out(struct rf_sst_writer *writer, size_t at_least)
+/* Writes whole multiples of `unit` bytes. For aligned writes the kernel takes a few large pages instead of many small ones. */
+static struct rf_result push_out(struct rf_sst_writer *writer, size_t unit)
 {
-    if (writer->out.size < at_least || writer->out.size == 0) {
+    struct rf_slice bytes = rf_slice(writer->out.data, writer->out.size / unit * unit);
+    if (bytes.size == 0) {
         return rf_result(RF_OK);
     }
-    RF_TRY(writer->fs.ops->pwrite(writer->fs.context, writer->file, rf_buf_slice(&writer->out),
-                                  writer->written));
-    if (at_least != 0) { /* else the file is synced next */
+    RF_TRY(writer->fs.ops->pwrite(writer->fs.context, writer->file, bytes, writer->written));
+    if (unit == WRITE_SIZE) { /* else the file is synced next */
         RF_TRY(writer->fs.ops->push_out(writer->fs.context, writer->file, writer->written,
-                                        writer->out.size));
+                                        bytes.size));
     }
-    writer->written += writer->out.size;
-    rf_buf_clear(&writer->out);
+    writer->written += bytes.size;
+    rf_buf_consume(&writer->out, bytes.size);
     return rf_result(RF_OK);
 }
 
 /* Compresses into the output if that saves an eighth or more; returns the size, 0: no. A table of images or encrypted values has
- * nothing to save: after some such blocks only every eighth is tried. */
+ * nothing to save: after some such blocks only every eighth is tried, later every 64th. */
 static uint32_t compress(struct rf_sst_writer *writer, struct rf_slice raw, uint8_t *to)
 {
-    bool tries = writer->unpacked < TRIES || writer->info.n_blocks % TRIES == 0;
+    uint32_t every = writer->unpacked < TRIES        ? 1
+                     : writer->unpacked < RARE_TRIES ? TRIES
+                                                     : RARE_TRIES;
+    bool     tries = writer->info.n_blocks % every == 0;
     if (writer->options.codec != RF_SST_LZ4 || raw.size < 64 || !tries) {
         return 0;
     }
@@ -314,7 +319,7 @@ struct rf_result rf_sst_writer_finish(struct rf_sst_writer *writer, struct rf_ss
     if (writer->out.failed) {
         return rf_result(RF_NO_MEMORY);
     }
-    RF_TRY(push_out(writer, 0));
+    RF_TRY(push_out(writer, 1));
     RF_TRY(writer->fs.ops->sync(writer->fs.context, writer->file));
     rf_assert(writer->written == writer->info.file_size);
     *ret_info = writer->info;

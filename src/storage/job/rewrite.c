@@ -193,29 +193,23 @@ static bool is_former(struct rf_rewrite *self, uint64_t token)
     return !kept && !rf_marks_find(self->marks, token, &self->kept);
 }
 
-/* An expired value goes, its marker stays (D2). Of siblings, each expires alone (write_row). False: the whole row can be
- * left out. */
-static bool prepare_row(struct rf_job *job, uint64_t token, struct rf_row *row)
+/* Can the whole row be left out? Counts it then. */
+static bool leave_out(struct rf_job *job, uint64_t token, const struct rf_row *row)
 {
     struct rf_rewrite *self = &job->as.rewrite;
     rf_slow_assert(rf_partition_of(job->home, token) == job->part->partition->number);
     if (self->drops_former && is_former(self, token)) {
         self->former++;
-        return false;
+        return true;
     }
     if (may_leave_out(job, token, row)) {
         self->dropped++;
         /* A hint that was delivered is a tombstone; others have expired. */
         self->expired_hints +=
             self->policy.id == RF_TABLE_HINTS && (row->flags & RF_ROW_TOMBSTONE) == 0;
-        return false;
+        return true;
     }
-    if (row->flags == 0 && rf_row_is_dead(row, job->wall_ms)) {
-        row->flags = RF_ROW_MARKER;
-        row->value = rf_slice(NULL, 0);
-        self->expired++;
-    }
-    return true;
+    return false;
 }
 
 static struct rf_result open_output(struct rf_job *job)
@@ -269,11 +263,20 @@ static struct rf_result close_output(struct rf_job *job)
     return rf_result(RF_OK);
 }
 
-static struct rf_result add_row(struct rf_job *job, struct rf_row row)
+/* An expired value goes, its marker stays (D2). Of siblings, each expires alone (write_row). */
+static struct rf_result add_row(struct rf_job *job, const struct rf_row *row)
 {
     struct rf_rewrite *self = &job->as.rewrite;
-    if (!prepare_row(job, self->merge.token, &row)) {
+    struct rf_row      marker;
+    if (leave_out(job, self->merge.token, row)) {
         return rf_result(RF_OK);
+    }
+    if (row->flags == 0 && rf_row_is_dead(row, job->wall_ms)) {
+        marker = *row;
+        marker.flags = RF_ROW_MARKER;
+        marker.value = rf_slice(NULL, 0);
+        row = &marker;
+        self->expired++;
     }
     bool full = self->writer != NULL && self->output_max_bytes != 0 &&
                 self->n_outputs + 1 < self->max_outputs &&
@@ -285,7 +288,7 @@ static struct rf_result add_row(struct rf_job *job, struct rf_row row)
         RF_TRY(open_output(job));
     }
     self->rows++;
-    return rf_sst_writer_add(self->writer, self->merge.token, &row);
+    return rf_sst_writer_add(self->writer, self->merge.token, row);
 }
 
 /* Leaves out what all owners have seen for long, if this merge has all rows of the key: an older value in another file would
@@ -317,16 +320,16 @@ static struct rf_result write_row(struct rf_job *job)
 {
     struct rf_rewrite *self = &job->as.rewrite;
     struct rf_row      row;
-    if ((self->merge.row.flags & RF_ROW_SET) == 0) {
+    if ((self->merge.row->flags & RF_ROW_SET) == 0) {
         return add_row(job, self->merge.row);
     }
-    RF_TRY(rf_set_drop_expired(&self->merge.row, job->wall_ms, &row));
-    self->expired += row.value.data != self->merge.row.value.data;
+    RF_TRY(rf_set_drop_expired(self->merge.row, job->wall_ms, &row));
+    self->expired += row.value.data != self->merge.row->value.data;
     struct rf_result added = forget_seen(job, &row);
     bool             left = rf_row_exists(&row);
     self->dropped += rf_ok(added) && !left;
     if (rf_ok(added) && left) {
-        added = add_row(job, row);
+        added = add_row(job, &row);
     }
     rf_blob_drop(row.blob);
     return added;
@@ -346,7 +349,7 @@ static struct rf_result write_some(struct rf_job *job)
     struct rf_rewrite *self = &job->as.rewrite;
     size_t             bytes = 0;
     while (!self->merge.end && bytes < STEP_BYTES) {
-        bytes += rf_row_size(&self->merge.row);
+        bytes += rf_row_size(self->merge.row);
         RF_TRY(write_row(job));
         RF_TRY(rf_merge_rows_next(&self->merge));
     }

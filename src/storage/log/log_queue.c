@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/prefetch.h"
 
 #define RETRY_MS 200u /* a group that found no space or descriptor is written again after this */
 #define IDLE_US                                                                                    \
@@ -66,6 +67,7 @@ static bool push(struct rf_done_list *done, const struct rf_store_done *item)
     bool fits = has_room(done);
     if (fits) {
         done->list[done->n++] = *item;
+        rf_prefetch_row(&done->list[done->n], sizeof(*item)); /* for the next one */
     }
     return fits;
 }

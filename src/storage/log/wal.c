@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/prefetch.h"
 #include "storage/file/whole_file.h"
 
 #define WAL_MAGIC 0x57414c00u
@@ -239,6 +240,8 @@ struct rf_result rf_wal_append(struct rf_wal *wal, const struct rf_wal_record *r
         group->buf.size = before;
         return rf_result(RF_NO_MEMORY);
     }
+    /* The place of the next record is in the cache of the thread that wrote an earlier group, or in none. */
+    rf_prefetch_row(group->buf.data + group->buf.size, group->buf.size - before);
     note_part(wal, group, record->partition);
     group->n++;
     *ret_seq = wal->next_seq++;

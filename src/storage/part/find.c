@@ -54,7 +54,8 @@ void rf_search_init(struct rf_search *search, struct rf_find_room *room, uint64_
                                  .token = token,
                                  .key = key,
                                  .key_hash = rf_sst_key_hash(token, key),
-                                 .floor_hlc = floor == NULL ? 0 : floor->version.hlc};
+                                 .floor_hlc = floor == NULL ? 0 : floor->version.hlc,
+                                 .joins = floor != NULL && (floor->flags & RF_ROW_SET) != 0};
 }
 
 /* Notes that the look-up may have missed versions of the key up to `hlc`. */
@@ -101,12 +102,18 @@ static bool is_best(struct rf_search *search, const struct rf_row *row)
                                                           : rf_row_compare(row, best) > 0;
 }
 
+/* Are all rows of the memtable too old to matter? That is usual for a write. A trace still shows where the key's row was. */
+static bool is_too_old(const struct rf_search *search, const struct rf_memtable *memtable)
+{
+    return rf_memtable_max_hlc(memtable) < search->floor_hlc && !search->joins && !search->traced;
+}
+
 static void search_memtable(struct rf_search *search, const struct rf_memtable *memtable,
                             enum rf_trace_from from)
 {
     struct rf_row row;
     uint64_t      seq = 0;
-    if (memtable == NULL) {
+    if (memtable == NULL || is_too_old(search, memtable)) {
         return;
     }
     search->memtables++;
@@ -234,7 +241,8 @@ enum rf_find rf_tables_search(struct rf_tables *tables, const struct rf_store_ta
                               struct rf_search *search, bool cached_only, uint32_t *ret_file)
 {
     struct rf_part *part = rf_table_part(tables, table, search->token);
-    rf_assert(rf_shard_of(tables->place->home, part->partition->number) == tables->place->shard);
+    rf_slow_assert(rf_shard_of(tables->place->home, part->partition->number) ==
+                   tables->place->shard);
     if (search->room == &tables->room) {
         rf_tables_offer_blocks(tables);
     }
@@ -242,8 +250,13 @@ enum rf_find rf_tables_search(struct rf_tables *tables, const struct rf_store_ta
         search->room->blocks[i].cached_only = cached_only;
         search->room->blocks[i].cache = tables->block_cache;
     }
+    if (part->active != NULL && is_too_old(search, part->active)) {
+        rf_memtable_expect(part->active, search->token); /* only a write has a floor by now */
+    }
     for (uint32_t i = 0; i < part->n_files; i++) {
-        rf_sst_prefetch(part->files[i]->sst, search->token, search->key_hash);
+        if (rf_sst_max_hlc(part->files[i]->sst) >= search->floor_hlc) {
+            rf_sst_prefetch(part->files[i]->sst, search->token, search->key_hash);
+        }
     }
     if (search->traced) {
         rf_trace_begin(search);

@@ -24,13 +24,14 @@ struct rf_search {
     struct rf_find_room *room;
     uint64_t             token;
     struct rf_slice      key;
-    uint64_t             key_hash;      /* for the files' filters */
-    uint64_t             floor_hlc;     /* older rows do not matter */
-    struct rf_row        best;          /* version 0: none yet; borrows the room or a memtable */
-    uint64_t             seq;           /* of best, in the log; 0: durable */
-    uint32_t asked, skipped, negatives; /* files: read, too old, refused by the filter */
-    bool     unreadable;                /* a block of a file could not be read */
-    uint64_t unreadable_hlc; /* highest version that may be in it; UINT64_MAX: not known */
+    uint64_t             key_hash;  /* for the files' filters */
+    uint64_t             floor_hlc; /* older rows do not matter */
+    bool          joins; /* the floor is a row with siblings: it needs older rows of memtables */
+    struct rf_row best;  /* version 0: none yet; borrows the room or a memtable */
+    uint64_t      seq;   /* of best, in the log; 0: durable */
+    uint32_t      asked, skipped, negatives; /* files: read, too old, refused by the filter */
+    bool          unreadable;                /* a block of a file could not be read */
+    uint64_t      unreadable_hlc; /* highest version that may be in it; UINT64_MAX: not known */
     /* For the trace. */
     bool     traced;
     uint8_t  memtables;
@@ -51,8 +52,8 @@ void rf_find_room_fini(struct rf_find_room *room);
 /* Copies the faults of `from` into `room`; false without memory. */
 bool rf_find_room_take(struct rf_find_room *room, const struct rf_find_room *from);
 
-/* Prepares the look-up of a key. @param floor rows older than it do not matter, so that files
- * without newer ones are not asked (D1, D7); NULL: all matter. @param room not in use by another look-up. */
+/* Prepares the look-up of a key. @param floor rows older than it do not matter, so that files and
+ * memtables without newer ones are not asked (D1, D7); NULL: all matter. @param room not in use by another look-up. */
 void rf_search_init(struct rf_search *search, struct rf_find_room *room, uint64_t token,
                     struct rf_slice key, const struct rf_row *floor);
 /* Asks one file, unless its versions or its filter make that needless. False: the block is not in memory, and the

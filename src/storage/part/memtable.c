@@ -3,6 +3,7 @@
 #include "base/arena.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/prefetch.h"
 #include "format/set.h"
 
 /* A B+ tree (Bayer and McCreight 1972; the form with all data in the leaves) whose nodes hold the
@@ -11,27 +12,26 @@
  * O(log n). What costs time is memory that is in no cache: a node's lines are fetched all at once when
  * it is entered, so that a search waits once per level, and the upper levels are in the caches.
  *
- * Nodes never lose entries, and everything lives in the arena until the table is freed. */
+ * Nodes never lose entries, and everything lives in the arenas until the table is freed. */
 #define FANOUT 48u
 #define HALF (FANOUT / 2)
 #define GROUP 8u       /* tokens; see find_token */
 #define HEIGHT_MAX 14u /* 24^14 rows */
-#define LINE 64u       /* bytes of a cache line */
-#define AHEAD 4u       /* rows that a walk fetches before it gets there */
+#define AHEAD 20u      /* rows that a walk fetches before it gets there */
 #define MEMTABLE_MAGIC 0x4d454d54u
-#define FIRST_CHUNK 1024u
+#define FIRST_CHUNK 256u
 
 _Static_assert(FANOUT % GROUP == 0, "a node has whole groups");
+_Static_assert(AHEAD < HALF, "a walk looks no further than into the next leaf");
 _Static_assert(HALF * 2 == FANOUT, "a split gives both halves as many entries");
 
-/* A row. Its key and its value follow it in memory; a longer value that replaced the first one lies elsewhere. */
+/* A row. Its key and its value follow it in memory. */
 struct cell {
-    uint64_t       seq;
-    uint64_t       hlc, writer, expiry_ms;
-    const uint8_t *value;
-    uint32_t       value_size;
-    uint16_t       key_size;
-    uint8_t        flags;
+    uint64_t seq;
+    uint64_t hlc, writer, expiry_ms;
+    uint32_t value_size;
+    uint16_t key_size;
+    uint8_t  flags;
 };
 
 /* Entry i of a leaf is a row. Entry i of an inner node stands for the rows at or after it and before
@@ -47,12 +47,16 @@ struct node {
 
 struct rf_memtable {
     uint32_t        magic;
-    struct rf_arena arena;
-    struct node    *root; /* NULL while empty */
+    struct rf_arena cells;
+    struct rf_arena nodes; /* apart from the cells, so that searches touch fewer pages */
+    struct node    *root;  /* NULL while empty */
     uint64_t        rows;
     uint64_t        first_seq, last_seq;
-    uint64_t        min_hlc;
+    uint64_t        min_hlc, max_hlc;
     bool            had_dead;
+    struct node
+            *expected; /* the leaf for all keys of expected_token, until the next put; or NULL */
+    uint64_t expected_token;
 };
 
 struct rf_memtable *rf_memtable_new(void)
@@ -61,7 +65,8 @@ struct rf_memtable *rf_memtable_new(void)
     if (table != NULL) {
         table->magic = MEMTABLE_MAGIC;
         table->first_seq = table->min_hlc = UINT64_MAX;
-        rf_arena_init(&table->arena, FIRST_CHUNK);
+        rf_arena_init(&table->cells, FIRST_CHUNK);
+        rf_arena_init(&table->nodes, FIRST_CHUNK);
     }
     return table;
 }
@@ -72,7 +77,8 @@ void rf_memtable_free(struct rf_memtable *table)
         return;
     }
     rf_assert(table->magic == MEMTABLE_MAGIC);
-    rf_arena_fini(&table->arena);
+    rf_arena_fini(&table->cells);
+    rf_arena_fini(&table->nodes);
     table->magic = 0;
     rf_mem_free(table);
 }
@@ -91,16 +97,13 @@ static void row_of(const struct cell *cell, struct rf_row *ret_row)
         .expiry_ms = cell->expiry_ms,
         .flags = cell->flags,
         .key = key_of(cell),
-        .value = rf_slice(cell->value, cell->value_size),
+        .value = rf_slice(key_of(cell).data + cell->key_size, cell->value_size),
     };
 }
 
-/* Asks for memory that will be read soon. */
-static void fetch(const void *at, size_t size)
+static size_t size_of(const struct cell *cell)
 {
-    for (size_t done = 0; done < size; done += LINE) {
-        __builtin_prefetch((const uint8_t *)at + done);
-    }
+    return sizeof(*cell) + cell->key_size + cell->value_size;
 }
 
 /* The first entry from `from` (0 or 1) on whose token is not below; n when there is none. It counts the lower tokens, first by
@@ -156,7 +159,7 @@ static const struct node *find_leaf(const struct rf_memtable *table, uint64_t to
     const struct node *node = table->root;
     while (node != NULL && node->height != 0) {
         node = node->children[child_for(node, token, key)];
-        fetch(node, sizeof(*node));
+        rf_prefetch(node, sizeof(*node));
     }
     return node;
 }
@@ -167,7 +170,7 @@ static bool is_at(const struct node *leaf, uint32_t at, uint64_t token, struct r
     if (at >= leaf->n || leaf->tokens[at] != token) {
         return false;
     }
-    fetch(leaf->cells[at], sizeof(struct cell) + LINE); /* with its key and more */
+    rf_prefetch(leaf->cells[at], sizeof(struct cell) + RF_CACHE_LINE); /* with its key and more */
     return rf_slice_eq(key_of(leaf->cells[at]), key);
 }
 
@@ -179,12 +182,12 @@ static const struct node *prefetch_below(const struct node *node, uint64_t token
     bool     same = at < node->n && node->tokens[at] == token;
     if (node->height == 0) {
         if (same) {
-            fetch(node->cells[at], sizeof(struct cell) + 2 * LINE);
+            rf_prefetch(node->cells[at], sizeof(struct cell) + 2 * RF_CACHE_LINE);
         }
         return NULL;
     }
     const struct node *child = node->children[same ? at : at - 1];
-    fetch(child, sizeof(*child));
+    rf_prefetch(child, sizeof(*child));
     return child;
 }
 
@@ -203,12 +206,32 @@ void rf_memtable_prefetch(struct rf_memtable_probe *probes, uint32_t n)
     }
 }
 
+void rf_memtable_expect(struct rf_memtable *table, uint64_t token)
+{
+    struct node *node = table->root;
+    rf_assert(table->magic == MEMTABLE_MAGIC);
+    table->expected = NULL;
+    for (uint32_t height = node == NULL ? 0 : node->height; height != 0; height--) {
+        rf_prefetch(node->children, FANOUT * sizeof(node->children[0]));
+        uint32_t at = find_token(node, 1, token);
+        if (at < node->n && node->tokens[at] == token) {
+            return; /* the leaf depends on the key */
+        }
+        node = node->children[at - 1];
+    }
+    table->expected = node;
+    table->expected_token = token;
+    if (node != NULL) {
+        rf_prefetch(node, sizeof(*node));
+    }
+}
+
 /* ---- Growing ------------------------------------------------------------------------------ */
 
 static struct node *new_node(struct rf_memtable *table, uint32_t height)
 {
     size_t       children = height == 0 ? 0 : FANOUT * sizeof(struct node *);
-    struct node *node = rf_arena_alloc(&table->arena, sizeof(*node) + children);
+    struct node *node = rf_arena_alloc(&table->nodes, sizeof(*node) + children);
     rf_assert(height <= HEIGHT_MAX);
     if (node != NULL) {
         node->n = 0;
@@ -294,10 +317,16 @@ static struct node *roomy_root(struct rf_memtable *table)
  * that a split never has to go up again. NULL without memory. */
 static struct node *roomy_leaf(struct rf_memtable *table, uint64_t token, struct rf_slice key)
 {
-    struct node *node = roomy_root(table);
+    struct node *node = table->expected;
+    table->expected = NULL;
+    if (node != NULL && table->expected_token == token && node->n < FANOUT) {
+        rf_slow_assert(node == find_leaf(table, token, key));
+        return node;
+    }
+    node = roomy_root(table);
     while (node != NULL && node->height != 0) {
         uint32_t at = child_for(node, token, key);
-        fetch(node->children[at], sizeof(*node));
+        rf_prefetch(node->children[at], sizeof(*node));
         if (node->children[at]->n == FANOUT) {
             if (!split_child(table, node, at)) {
                 return NULL;
@@ -331,67 +360,70 @@ static void copy(uint8_t *to, struct rf_slice from)
 static struct cell *new_cell(struct rf_memtable *table, const struct rf_row *row, uint64_t seq)
 {
     struct cell *cell =
-        rf_arena_alloc(&table->arena, sizeof(*cell) + row->key.size + row->value.size);
+        rf_arena_alloc(&table->cells, sizeof(*cell) + row->key.size + row->value.size);
     if (cell == NULL) {
         return NULL;
     }
     uint8_t *key = (uint8_t *)(cell + 1);
-    *cell = (struct cell){.key_size = (uint16_t)row->key.size, .value = key + row->key.size};
+    cell->key_size = (uint16_t)row->key.size;
     set_cell(cell, row, seq);
     copy(key, row->key);
     copy(key + row->key.size, row->value);
+    rf_prefetch_row(table->cells.at, size_of(cell)); /* for the next cell */
     return cell;
 }
 
 /* ---- Rows --------------------------------------------------------------------------------- */
 
-/* Replaces the key's row. The new value reuses the bytes of the old one if it fits. */
-static struct rf_result replace_row(struct rf_memtable *table, struct cell *cell,
+/* Replaces the row of a leaf's entry. A longer value gets a new cell; inner nodes may go on using the key of the old one. */
+static struct rf_result replace_row(struct rf_memtable *table, struct cell **place,
                                     const struct rf_row *row, uint64_t seq)
 {
-    uint8_t *to = (uint8_t *)(uintptr_t)cell->value;
+    struct cell *cell = *place;
+    rf_assert(row->key.size == cell->key_size);
     if (row->value.size > cell->value_size) {
-        to = rf_arena_alloc(&table->arena, row->value.size);
-        if (to == NULL) {
+        cell = new_cell(table, row, seq);
+        if (cell == NULL) {
             return rf_result(RF_NO_MEMORY);
         }
+        *place = cell;
+    } else {
+        copy((uint8_t *)(cell + 1) + cell->key_size, row->value);
+        set_cell(cell, row, seq);
     }
-    copy(to, row->value);
-    cell->value = to;
-    set_cell(cell, row, seq);
     return rf_result(RF_OK);
 }
 
 /* The key has siblings: what both rows hold stays. */
-static struct rf_result join_row(struct rf_memtable *table, struct cell *cell,
+static struct rf_result join_row(struct rf_memtable *table, struct cell **place,
                                  const struct rf_row *row, uint64_t seq)
 {
     struct rf_row old, sum;
-    row_of(cell, &old);
+    row_of(*place, &old);
     rf_assert(rf_slice_eq(old.key, row->key));
     RF_TRY(rf_row_join(&old, row, &sum));
     struct rf_result replaced = rf_result(RF_OK);
     if (sum.key.data != old.key.data) { /* otherwise the new row adds nothing */
-        replaced = replace_row(table, cell, &sum, seq);
+        replaced = replace_row(table, place, &sum, seq);
     }
     rf_blob_drop(sum.blob);
     return replaced;
 }
 
-static struct rf_result put_over(struct rf_memtable *table, struct cell *cell,
+static struct rf_result put_over(struct rf_memtable *table, struct cell **place,
                                  const struct rf_row *row, uint64_t seq, bool if_newer)
 {
-    if (((row->flags | cell->flags) & RF_ROW_SET) != 0) {
-        return join_row(table, cell, row, seq);
+    if (((row->flags | (*place)->flags) & RF_ROW_SET) != 0) {
+        return join_row(table, place, row, seq);
     }
     if (if_newer) {
         struct rf_row old;
-        row_of(cell, &old);
+        row_of(*place, &old);
         if (rf_row_compare(row, &old) <= 0) {
             return rf_result(RF_OK);
         }
     }
-    return replace_row(table, cell, row, seq);
+    return replace_row(table, place, row, seq);
 }
 
 static struct rf_result put(struct rf_memtable *table, uint64_t token, const struct rf_row *row,
@@ -407,7 +439,7 @@ static struct rf_result put(struct rf_memtable *table, uint64_t token, const str
     uint32_t at = leaf->n == 0 ? 0 : find_entry(leaf, 0, token, row->key, false);
     /* A row of this key can be in no other leaf: an entry above stands for all from its own on. */
     if (is_at(leaf, at, token, row->key)) {
-        RF_TRY(put_over(table, leaf->cells[at], row, seq, if_newer));
+        RF_TRY(put_over(table, &leaf->cells[at], row, seq, if_newer));
     } else {
         struct cell *cell = new_cell(table, row, seq);
         if (cell == NULL) {
@@ -418,6 +450,7 @@ static struct rf_result put(struct rf_memtable *table, uint64_t token, const str
     }
     table->first_seq = seq < table->first_seq ? seq : table->first_seq;
     table->last_seq = seq > table->last_seq ? seq : table->last_seq;
+    table->max_hlc = row->version.hlc > table->max_hlc ? row->version.hlc : table->max_hlc;
     bool dead = (row->flags & (RF_ROW_TOMBSTONE | RF_ROW_MARKER)) != 0;
     table->had_dead = table->had_dead || dead;
     if (!dead && row->version.hlc < table->min_hlc) {
@@ -439,9 +472,10 @@ bool rf_memtable_reserve(struct rf_memtable *table, const struct rf_row *row)
     const struct node *root = table->root;
     /* Every node on the way to the leaf may be split, and a full root gets one above it. */
     size_t nodes = root == NULL ? 1 : root->height + (root->n == FANOUT ? 2 : 0);
-    size_t node_size = sizeof(*root) + FANOUT * sizeof(struct node *);
+    size_t node_size = sizeof(*root) + (nodes > 1 ? FANOUT * sizeof(struct node *) : 0);
     size_t cell_size = sizeof(struct cell) + row->key.size + row->value.size + 8;
-    return rf_arena_reserve(&table->arena, nodes * node_size + cell_size);
+    return rf_arena_reserve(&table->nodes, nodes * node_size) &&
+           rf_arena_reserve(&table->cells, cell_size);
 }
 
 struct rf_result rf_memtable_put_if_newer(struct rf_memtable *table, uint64_t token,
@@ -466,7 +500,7 @@ bool rf_memtable_get(const struct rf_memtable *table, uint64_t token, struct rf_
 
 size_t rf_memtable_bytes(const struct rf_memtable *table)
 {
-    return sizeof(*table) + table->arena.total;
+    return sizeof(*table) + table->cells.total + table->nodes.total;
 }
 
 uint64_t rf_memtable_rows(const struct rf_memtable *table)
@@ -494,6 +528,11 @@ uint64_t rf_memtable_min_hlc(const struct rf_memtable *table)
     return table->min_hlc;
 }
 
+uint64_t rf_memtable_max_hlc(const struct rf_memtable *table)
+{
+    return table->max_hlc;
+}
+
 /* Moves the iterator to the next leaf when it is at the end of one. */
 static void settle(struct rf_memtable_iter *iter)
 {
@@ -501,8 +540,8 @@ static void settle(struct rf_memtable_iter *iter)
     if (leaf != NULL && iter->at == leaf->n) {
         iter->leaf = leaf->next;
         iter->at = 0;
-        if (leaf->next != NULL) {
-            fetch(leaf->next->next, sizeof(*leaf));
+        if (leaf->next != NULL && leaf->next->next != NULL) {
+            rf_prefetch(leaf->next->next, sizeof(*leaf));
         }
     }
 }
@@ -540,9 +579,12 @@ void rf_memtable_iter_next(struct rf_memtable_iter *iter)
 {
     const struct node *leaf = iter->leaf;
     rf_assert(leaf != NULL && iter->at < leaf->n);
-    iter->at++;
-    if (iter->at + AHEAD < leaf->n) {
-        fetch(leaf->cells[iter->at + AHEAD], sizeof(struct cell) + 2 * LINE);
+    size_t   size = size_of(leaf->cells[iter->at++]); /* rows of a table are often alike */
+    uint32_t ahead = iter->at + AHEAD;
+    if (ahead < leaf->n) {
+        rf_prefetch_row(leaf->cells[ahead], size);
+    } else if (leaf->next != NULL) {
+        rf_prefetch_row(leaf->next->cells[ahead - leaf->n], size);
     }
     settle(iter);
 }

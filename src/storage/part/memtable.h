@@ -37,6 +37,8 @@ struct rf_memtable_probe {
 /* Brings the memory that the look-ups will read into the processor's caches. It goes down all trees level by level, so the waits for
  * memory overlap. Changes no table. */
 void rf_memtable_prefetch(struct rf_memtable_probe *probes, uint32_t n);
+/* A put with this token will follow. Finds its leaf and begins to fetch it, without waiting for the memory. Thread: owner. */
+void rf_memtable_expect(struct rf_memtable *table, uint64_t token);
 
 size_t   rf_memtable_bytes(const struct rf_memtable *table); /* memory held */
 uint64_t rf_memtable_rows(const struct rf_memtable *table);
@@ -45,6 +47,8 @@ uint64_t rf_memtable_last_seq(const struct rf_memtable *table);  /* highest */
 /* No value that the memtable has, or had, is older; UINT64_MAX: it has none. */
 uint64_t rf_memtable_min_hlc(const struct rf_memtable *table);
 bool     rf_memtable_had_dead(const struct rf_memtable *table); /* a tombstone or marker was put */
+/* No row of the memtable is newer; 0: it has none. */
+uint64_t rf_memtable_max_hlc(const struct rf_memtable *table);
 
 /* Walks the rows in (token, key) order. A put ends the life of all iterators of the table. */
 struct rf_memtable_iter {

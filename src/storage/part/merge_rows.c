@@ -19,7 +19,7 @@ void rf_merge_rows_fini(struct rf_merge_rows *merge)
         }
     }
     rf_mem_free(merge->sources);
-    rf_blob_drop(merge->joined);
+    rf_blob_drop(merge->joined.blob);
     *merge = (struct rf_merge_rows){.end = true};
 }
 
@@ -40,11 +40,14 @@ static void load_row(struct rf_merge_rows_source *source)
     if (source->is_sst) {
         source->end = source->sst.end;
         source->token = source->sst.token;
-        source->row = source->sst.row;
-        return;
+        source->row = &source->sst.row;
+    } else {
+        source->end =
+            !rf_memtable_iter_row(&source->memtable, &source->token, &source->memtable_row);
+        source->seq = source->end ? 0 : rf_memtable_iter_seq(&source->memtable);
+        source->row = &source->memtable_row;
     }
-    source->end = !rf_memtable_iter_row(&source->memtable, &source->token, &source->row);
-    source->seq = source->end ? 0 : rf_memtable_iter_seq(&source->memtable);
+    source->token = source->end ? UINT64_MAX : source->token;
 }
 
 /* Takes the result of reading a source. Skips damaged or unreadable blocks as long as `may_skip` allows it, and returns
@@ -67,7 +70,7 @@ struct rf_result rf_merge_rows_add_sst(struct rf_merge_rows *merge, const struct
     rf_assert(merge->n < merge->cap);
     uint32_t                     number = merge->n++;
     struct rf_merge_rows_source *source = &merge->sources[number];
-    *source = (struct rf_merge_rows_source){.is_sst = true, .end = true};
+    *source = (struct rf_merge_rows_source){.is_sst = true, .end = true, .token = UINT64_MAX};
     struct rf_result sought = rf_sst_seek(sst, token, key, cached_only, &source->sst);
     source->sst.above = merge->above;
     RF_TRY(pass_damage(merge, number, sought));
@@ -80,8 +83,10 @@ struct rf_result rf_merge_rows_add_whole_sst(struct rf_merge_rows *merge, const 
     rf_assert(merge->n < merge->cap);
     uint32_t                     number = merge->n++;
     struct rf_merge_rows_source *source = &merge->sources[number];
-    *source = (struct rf_merge_rows_source){
-        .is_sst = true, .end = true, .sst = {.sst = sst, .at_block = UINT64_MAX}};
+    *source = (struct rf_merge_rows_source){.is_sst = true,
+                                            .end = true,
+                                            .token = UINT64_MAX,
+                                            .sst = {.sst = sst, .at_block = UINT64_MAX}};
     RF_TRY(pass_damage(merge, number, rf_sst_next_block(&source->sst)));
     load_row(source);
     return rf_result(RF_OK);
@@ -104,7 +109,7 @@ static int compare_places(const struct rf_merge_rows_source *a,
     if (a->token != b->token) {
         return a->token < b->token ? -1 : 1;
     }
-    return rf_slice_cmp(a->row.key, b->row.key);
+    return rf_slice_cmp(a->row->key, b->row->key);
 }
 
 /* The key has siblings: joins its rows in all sources. */
@@ -116,18 +121,18 @@ static struct rf_result join_current(struct rf_merge_rows *merge)
         if (!source->current) {
             continue;
         }
-        rf_assert(source->token == merge->token && rf_row_exists(&source->row));
-        RF_TRY(rf_row_join(&merge->row, &source->row, &sum));
-        rf_blob_drop(merge->joined);
-        merge->joined = sum.blob;
-        merge->row = sum;
+        rf_assert(source->token == merge->token && rf_row_exists(source->row));
+        RF_TRY(rf_row_join(merge->row, source->row, &sum));
+        rf_blob_drop(merge->joined.blob);
+        merge->joined = sum;
+        merge->row = &merge->joined;
         merge->seq = source->seq > merge->seq ? source->seq : merge->seq;
     }
     return rf_result(RF_OK);
 }
 
 /* Finds the smallest key, and the newest of its rows. */
-static struct rf_result choose(struct rf_merge_rows *merge)
+static struct rf_result choose_by_key(struct rf_merge_rows *merge)
 {
     struct rf_merge_rows_source *best = NULL;
     uint8_t                      flags = 0; /* of all rows of the key, when there are several */
@@ -142,8 +147,8 @@ static struct rf_result choose(struct rf_merge_rows *merge)
             best = source;
             flags = 0;
         } else if (order == 0) {
-            flags |= source->row.flags | best->row.flags;
-            best = rf_row_compare(&source->row, &best->row) > 0 ? source : best;
+            flags |= source->row->flags | best->row->flags;
+            best = rf_row_compare(source->row, best->row) > 0 ? source : best;
         }
     }
     merge->end = best == NULL;
@@ -157,26 +162,60 @@ static struct rf_result choose(struct rf_merge_rows *merge)
     return (flags & RF_ROW_SET) != 0 ? join_current(merge) : rf_result(RF_OK);
 }
 
+/* As choose_by_key. Usually one source alone has the lowest token. Which one is random, so the search for it has no branches. */
+static struct rf_result choose(struct rf_merge_rows *merge)
+{
+    uint64_t lowest = UINT64_MAX;
+    uint64_t second = UINT64_MAX;
+    uint32_t best = 0;
+    for (uint32_t i = 0; i < merge->n; i++) {
+        uint64_t token = merge->sources[i].token;
+        uint64_t higher = token < lowest ? lowest : token;
+        best ^= (best ^ i) & -(uint32_t)(token < lowest);
+        second = higher < second ? higher : second;
+        lowest = token < lowest ? token : lowest;
+    }
+    merge->only = lowest == second ? NULL : &merge->sources[best];
+    if (merge->only == NULL) {
+        return choose_by_key(merge);
+    }
+    rf_assert(!merge->only->end);
+    merge->end = false;
+    merge->token = lowest;
+    merge->row = merge->only->row;
+    merge->seq = merge->only->seq;
+    return rf_result(RF_OK);
+}
+
 struct rf_result rf_merge_rows_start(struct rf_merge_rows *merge)
 {
     return choose(merge);
 }
 
+static struct rf_result advance(struct rf_merge_rows *merge, struct rf_merge_rows_source *source)
+{
+    if (source->is_sst) {
+        struct rf_result read = rf_sst_next(&source->sst);
+        RF_TRY(rf_ok(read) ? read : pass_damage(merge, (uint32_t)(source - merge->sources), read));
+    } else {
+        rf_memtable_iter_next(&source->memtable);
+    }
+    load_row(source);
+    rf_slow_assert(source->token >= merge->token);
+    return rf_result(RF_OK);
+}
+
 struct rf_result rf_merge_rows_next(struct rf_merge_rows *merge)
 {
     rf_assert(!merge->end);
+    if (merge->only != NULL) {
+        RF_TRY(advance(merge, merge->only));
+        return choose(merge);
+    }
     for (uint32_t i = 0; i < merge->n; i++) {
-        struct rf_merge_rows_source *source = &merge->sources[i];
-        if (!source->current) {
-            continue;
+        if (merge->sources[i].current) {
+            RF_TRY(advance(merge, &merge->sources[i]));
         }
-        if (source->is_sst) {
-            RF_TRY(pass_damage(merge, i, rf_sst_next(&source->sst)));
-        } else {
-            rf_memtable_iter_next(&source->memtable);
-        }
-        load_row(source);
-        rf_slow_assert(source->end || source->token >= merge->token);
     }
     return choose(merge);
 }

@@ -7,15 +7,16 @@
 #include "storage/file/sst_reader.h"
 
 struct rf_merge_rows_source {
-    bool                      is_sst;
-    bool                      end;
-    bool                      current; /* its row has the merge's current key */
-    const struct rf_memtable *table;   /* that `memtable` walks */
+    bool is_sst;
+    bool end;
+    bool current; /* its row has the merge's current key; not set when the merge has `only` */
+    const struct rf_memtable *table; /* that `memtable` walks */
     struct rf_memtable_iter   memtable;
     struct rf_sst_iter        sst;
-    uint64_t                  token;
-    struct rf_row             row;
-    uint64_t                  seq; /* WAL sequence; 0: durable already */
+    struct rf_row             memtable_row;
+    uint64_t                  token; /* UINT64_MAX at the end */
+    const struct rf_row      *row;   /* memtable_row, or that of `sst` */
+    uint64_t                  seq;   /* WAL sequence; 0: durable already */
 };
 
 struct rf_merge_rows {
@@ -28,11 +29,12 @@ struct rf_merge_rows {
     bool (*may_skip)(void *argument, uint32_t source, uint64_t block, enum rf_rc why);
     void    *skip_argument;
     uint64_t above; /* versions up to this one may be left out; set before sources are added */
-    struct rf_blob *joined; /* holds the current row if that was joined from several */
+    struct rf_merge_rows_source *only; /* no other source has the current token; or NULL */
+    struct rf_row joined; /* the current row if that was joined from several; owns its blob */
     /* The current row, unless `end` is set. It borrows its source until the next step. */
-    uint64_t      token;
-    struct rf_row row;
-    uint64_t      seq;
+    uint64_t             token;
+    const struct rf_row *row;
+    uint64_t             seq;
 };
 
 /* @param max_sources how many will be added. RF_OK, RF_NO_MEMORY. */

@@ -17,18 +17,17 @@ void rf_recent_fini(struct rf_recent *recent)
 /* Twice the room, if there is memory. */
 static void grow(struct rf_recent *recent)
 {
-    struct rf_recent bigger = *recent;
-    bigger.cap = recent->cap == 0 ? CAP_MIN : recent->cap * 2;
-    bigger.ring = RF_NEW_ARRAY(struct rf_recent_version, bigger.cap);
-    rf_assert(bigger.cap <= RF_RECENT_MAX);
-    if (bigger.ring == NULL) {
+    uint32_t                  cap = recent->cap == 0 ? CAP_MIN : recent->cap * 2;
+    struct rf_recent_version *ring = rf_mem_realloc(recent->ring, sizeof(*ring) * cap);
+    rf_assert(cap <= RF_RECENT_MAX);
+    if (ring == NULL) {
         return;
     }
-    for (uint64_t n = recent->first; n != recent->end; n++) {
-        bigger.ring[n & (bigger.cap - 1)] = *rf_recent_at(recent, n);
+    for (uint64_t n = recent->first; n != recent->end; n++) { /* stays, or goes to the new half */
+        ring[n & (cap - 1)] = ring[n & (recent->cap - 1)];
     }
-    rf_mem_free(recent->ring);
-    *recent = bigger;
+    recent->ring = ring;
+    recent->cap = cap;
 }
 
 /* Makes room for one more version. False: there is no memory at all. */
@@ -62,6 +61,8 @@ static void add_version(struct rf_recent *recent, uint64_t token, const struct r
     }
     uint64_t check = rf_row_check(token, row, (struct rf_window){hlc - 1, hlc});
     recent->ring[recent->end++ & (recent->cap - 1)] = (struct rf_recent_version){token, hlc, check};
+    __builtin_prefetch(
+        &recent->ring[(recent->end + 4) & (recent->cap - 1)]); /* for later versions */
 }
 
 static void add_set(struct rf_recent *recent, uint64_t token, const struct rf_row *row,

@@ -80,14 +80,14 @@ static bool is_behind(const struct place *place, const struct rf_merge_rows *mer
 {
     return merge->token != place->token
                ? merge->token > place->token
-               : rf_slice_cmp(merge->row.key, rf_buf_slice(&place->key)) > 0;
+               : rf_slice_cmp(merge->row->key, rf_buf_slice(&place->key)) > 0;
 }
 
 /* Is the row one that an earlier operation has visited? */
 static bool is_visited(const struct rf_store_op *op, const struct rf_merge_rows *merge)
 {
     return op->row.key.size != 0 && merge->token == op->token &&
-           rf_slice_cmp(merge->row.key, op->row.key) <= 0;
+           rf_slice_cmp(merge->row->key, op->row.key) <= 0;
 }
 
 /* Is the row an expired record of an idempotency key? Nobody needs a copy: a new owner follows no ballot below it
@@ -100,27 +100,27 @@ static bool is_over(const struct rf_scan *scan, const struct rf_row *row)
 /* Adds the merge's current row to the result if its version is in the window. False: the result is full. */
 static bool take_row(struct rf_scan *scan, const struct rf_merge_rows *merge)
 {
-    uint64_t check = rf_row_check(merge->token, &merge->row, scan->op.window);
+    uint64_t check = rf_row_check(merge->token, merge->row, scan->op.window);
     rf_assert(scan->span < scan->n_spans && !merge->end);
     /* Also of a row above the window: after a power cut, what it replaced could count again. */
     scan->max_seq = merge->seq > scan->max_seq ? merge->seq : scan->max_seq;
-    if (check == 0 || is_over(scan, &merge->row) ||
-        rf_purge_row(&scan->policy, &merge->row, scan->wall_ms)) {
+    if (check == 0 || is_over(scan, merge->row) ||
+        rf_purge_row(&scan->policy, merge->row, scan->wall_ms)) {
         return true; /* another replica may have purged it already */
     }
     bool   ids = scan->op.gather == RF_GATHER_IDS;
-    size_t size = ids ? RF_ROW_ID_SIZE : rf_row_size(&merge->row);
+    size_t size = ids ? RF_ROW_ID_SIZE : rf_row_size(merge->row);
     if (scan->sums != NULL) {
         rf_sum_add(&scan->sums[scan->span], (struct rf_sum){1, check});
     } else if (found_size(scan) != 0 && found_size(scan) + size > scan->op.max_bytes) {
         return false;
     } else if (ids) {
-        rf_row_id_encode(&scan->found,
-                         (struct rf_row_id){merge->token, merge->row.version.hlc, (uint32_t)check});
-        set_place(&scan->last, merge->token, merge->row.key);
+        rf_row_id_encode(&scan->found, (struct rf_row_id){merge->token, merge->row->version.hlc,
+                                                          (uint32_t)check});
+        set_place(&scan->last, merge->token, merge->row->key);
     } else {
-        rf_row_encode(&scan->found, &merge->row);
-        set_place(&scan->last, merge->token, merge->row.key);
+        rf_row_encode(&scan->found, merge->row);
+        set_place(&scan->last, merge->token, merge->row->key);
     }
     return true;
 }
@@ -129,15 +129,15 @@ static bool take_row(struct rf_scan *scan, const struct rf_merge_rows *merge)
  * files. False: there are enough, or no memory (scan->result). */
 static bool copy_row(struct rf_scan *scan, const struct rf_merge_rows *merge)
 {
-    if (merge->row.version.hlc <= scan->op.window.from) {
+    if (merge->row->version.hlc <= scan->op.window.from) {
         return true;
     }
     if (scan->copied > (scan->op.gather == RF_GATHER_ROWS ? scan->op.max_bytes : COPY_MAX)) {
         return false;
     }
-    scan->copied += rf_row_size(&merge->row);
-    scan->result = rf_memtable_put(scan->copies, merge->token, &merge->row, merge->seq);
-    set_place(&scan->last, merge->token, merge->row.key);
+    scan->copied += rf_row_size(merge->row);
+    scan->result = rf_memtable_put(scan->copies, merge->token, merge->row, merge->seq);
+    set_place(&scan->last, merge->token, merge->row->key);
     return rf_ok(scan->result);
 }
 
@@ -175,7 +175,7 @@ static struct rf_result visit_rows(struct rf_scan *scan, struct rf_merge_rows *m
         bool taken = is_visited(&scan->op, merge) || take(scan, merge);
         scan->more = !taken || ++visits >= max_visits;
         if (taken && scan->more) {
-            set_place(&scan->last, merge->token, merge->row.key);
+            set_place(&scan->last, merge->token, merge->row->key);
         }
         if (scan->more) {
             return scan->result;
