@@ -125,6 +125,7 @@ report() { # NAME
         "$1" "$mib" "$there" "$equal" "$received" "$bytes" "$p99" "$calm" >>"$keep"
 }
 calm_down() { # all replicas are equal, and no merge runs
+    rm -rf "$work/lost"
     "$bin/ringfort" repair start "${third[@]}" >"$work/repair" 2>&1 || { cat "$work/repair" >&2; exit 1; }
     wait_for_merges
 }
@@ -188,6 +189,8 @@ PYTHON
 copy_disk() { # BANDWIDTH: n3 loses its disk. Sets seconds, and the CPU of sources and target
     local before begin
     set_bandwidth "$1"
+    "$bin/ringfort" dev stop n3 >/dev/null
+    mv "$RINGFORT_DEV_DIR/n3/data" "$work/lost" # calm_down deletes it: that stalls the disk, which all nodes share here
     before=$(cpu $(pids n1 n2)) begin=$(date +%s.%N)
     "$bin/ringfort" dev replace n3 >/dev/null 2>&1
     seconds=$(since "$begin" "$(date +%s.%N)") sources=$(since "$before" "$(cpu $(pids n1 n2))") target=$(cpu $(pids n3))
@@ -212,7 +215,7 @@ cost_for_clients() { # RATE
     calm_down
     start_clients "$1"; copy_file_slowly; stop_clients; file=$p99
     rm "$work/copy"
-    start_clients "$1"; sleep 60; stop_clients; alone=$p99 # as long as a node remembers the latencies of calm times
+    start_clients "$1"; sleep 60; stop_clients; alone=$p99 # longer than a node remembers the latencies of calm times
     start_clients "$1"; copy_disk 50MiB/s; stop_clients
     printf '%-12s %14s %18s %18s %16.0f\n' "$1" "$alone" "$file" "$p99" "$seconds"
     printf '{"bench":"copy","workload":"clients","mib":%s,"rate":%s,"calm_p99_ms":%s,"file_p99_ms":%s,"p99_ms":%s,"seconds":%s}\n' \

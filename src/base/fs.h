@@ -12,7 +12,8 @@
 enum rf_open_flags {
     RF_OPEN_READ = 1,
     RF_OPEN_WRITE = 2,
-    RF_OPEN_CREATE = 4, /* makes the file; fails when it exists already */
+    RF_OPEN_CREATE = 4,   /* makes the file; fails when it exists already */
+    RF_OPEN_UNCACHED = 8, /* a hint: what push_out has written need not stay in memory */
 };
 
 /* An open file, as a number of the host. */

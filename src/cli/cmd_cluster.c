@@ -184,7 +184,8 @@ static void print_report(json_t *plan)
         print_table(table);
     }
     if (json_object_get(plan, "seconds") != NULL) {
-        printf("\nit takes about %.0f s at repair.bandwidth\n", number_of(plan, "seconds"));
+        printf("\nit takes about %.0f s at repair.bandwidth, and longer beside many clients\n",
+               number_of(plan, "seconds"));
     }
 }
 

@@ -19,6 +19,7 @@
 
 /* Beside the descriptor in a handle: the file system is one that keeps everything in memory. */
 #define IN_MEMORY (INT64_C(1) << 32)
+#define UNCACHED (INT64_C(1) << 33) /* also there: RF_OPEN_UNCACHED */
 
 static struct rf_result result_of_errno(int error)
 {
@@ -70,7 +71,8 @@ static struct rf_result fs_open(void *context, const char *path, unsigned flags,
     struct statfs system;
     bool          in_memory = mode == O_RDONLY && fstatfs(fd, &system) == 0 &&
                      (system.f_type == TMPFS_MAGIC || system.f_type == RAMFS_MAGIC);
-    *ret_file = (struct rf_file){in_memory ? fd | IN_MEMORY : fd};
+    *ret_file = (struct rf_file){fd | (in_memory ? IN_MEMORY : 0) |
+                                 ((flags & RF_OPEN_UNCACHED) != 0 ? UNCACHED : 0)};
     return rf_result(RF_OK);
 }
 
@@ -184,9 +186,13 @@ static struct rf_result fs_push_out(void *context, struct rf_file file, uint64_t
     (void)context;
     int rc = sync_file_range((int)file.handle, (off_t)offset, (off_t)size, SYNC_FILE_RANGE_WRITE);
     if (rc == 0 && offset >= PUSH_AHEAD) {
-        rc = sync_file_range((int)file.handle, (off_t)(offset - PUSH_AHEAD), (off_t)size,
+        off_t behind = (off_t)(offset - PUSH_AHEAD);
+        rc = sync_file_range((int)file.handle, behind, (off_t)size,
                              SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE |
                                  SYNC_FILE_RANGE_WAIT_AFTER);
+        if (rc == 0 && (file.handle & UNCACHED) != 0) {
+            (void)posix_fadvise((int)file.handle, behind, (off_t)size, POSIX_FADV_DONTNEED);
+        }
     }
     /* A file system without it: fdatasync does all of the work. Other errors are taken from the
      * file's error state here, fdatasync would not report them again. */

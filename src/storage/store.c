@@ -512,6 +512,7 @@ static struct rf_result take_rows(struct rf_store *store, struct rf_store_table 
     uint64_t           last = 0; /* sequence of the log */
     struct rf_store_op one = {.kind = RF_STORE_APPLY, .mode = RF_APPLY_REPAIR, .table = op->table};
     done->status = RF_STORE_STORED;
+    rf_jobs_rows_copied(&store->jobs, &table->parts[op->partition], rest.size);
     while (rest.size != 0 && done->status == RF_STORE_STORED) {
         struct rf_lookup     row;
         struct rf_store_done stored = {.status = RF_STORE_FAILED};

@@ -87,7 +87,7 @@ def test_flushes_rest_beside_clients():
         assert node.metric("ringfort_background_rests_total") == 0
 
         def rested():
-            fill(node, "big", 10, "x" * 100_000)
+            fill(node, f"more/{time.monotonic_ns()}", 10, "x" * 100_000)
             return node.metric("ringfort_background_rests_total") != 0
         until(rested, "a flush has rested")
     finally:

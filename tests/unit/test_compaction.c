@@ -157,6 +157,44 @@ static void strategies_are_asked_every_minute(void **state)
     close_place(&place);
 }
 
+/* Takes 100 KB of a partner, and flushes them. */
+static void copy_file(struct place *place)
+{
+    static char          value[100000];
+    struct rf_buf        rows = {0};
+    struct rf_store_done done;
+    struct rf_row        row = row_of("copied", place->hlc++, "");
+    row.value = rf_slice(value, sizeof(value));
+    rf_row_encode(&rows, &row);
+    struct rf_store_op op = {
+        .kind = RF_STORE_TAKE, .table = TEST_TABLE, .row.value = rf_buf_slice(&rows)};
+    (void)rf_lsm_ops.submit(place->store, &op, &done).rc;
+    run_log(place);
+    flush(place);
+    work(place);
+    rf_buf_fini(&rows);
+}
+
+/* Merges wait while a copy fills the partition, until it is over or they are far behind. */
+static void merges_wait_for_a_copy(void **state)
+{
+    (void)state;
+    struct place place;
+    open_place(&place, 1, 0);
+    for (unsigned i = 0; i < 4; i++) {
+        copy_file(&place);
+    }
+    assert_int_equal(4, rf_store_stats(place.store).files);
+    set_store_time(place.store, 1000000 + 5000);
+    work(&place);
+    assert_int_equal(1, rf_store_stats(place.store).compactions);
+    strategy.options[PRESSURE] = 700;
+    copy_file(&place);
+    copy_file(&place);
+    assert_int_equal(2, rf_store_stats(place.store).compactions);
+    close_place(&place);
+}
+
 /* Two merges, a flush and a deletion run at the same time, never two in one partition, and all rows stay
  * readable (S53, S56). Method: start all possible jobs and run their steps in turn. */
 static void jobs_run_side_by_side(void **state)
@@ -542,7 +580,7 @@ static struct rf_result count_write(void *context, struct rf_file file, struct r
     return disk_ops->pwrite(context, file, bytes, offset);
 }
 
-/* A table file is written back every MiB, so its last sync has little to write (S132). */
+/* A table file is written back every 256 KiB, so its last sync has little to write (S132). */
 static void output_is_pushed_out(void **state)
 {
     (void)state;
@@ -566,8 +604,8 @@ static void output_is_pushed_out(void **state)
     }
     assert_rc_ok(rf_sst_writer_finish(writer, &info));
     rf_sst_writer_free(writer);
-    assert_in_range(n_pushes, 6, 8);
-    assert_true(most_left < 3 * MIB / 2);
+    assert_in_range(n_pushes, 29, 32);
+    assert_true(most_left < MIB / 2);
     rf_disk_free(disk);
 }
 
@@ -575,6 +613,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(strategies_are_asked_every_minute),
+        cmocka_unit_test(merges_wait_for_a_copy),
         cmocka_unit_test(jobs_run_side_by_side),
         cmocka_unit_test(furthest_behind_goes_first),
         cmocka_unit_test(score_follows_the_files),

@@ -291,8 +291,11 @@ static void hints_go_away(void **state)
     row = row_of("hint", 100, "");
     row.flags = RF_ROW_TOMBSTONE;
     apply_row(store, RF_TABLE_HINTS, &row, RF_APPLY_MERGE);
-    flush(files, 1); /* the tombstone stays, because the other file may contain the hint */
-    assert_int_equal(2, rf_store_stats(store).files);
+    flush(
+        files,
+        1); /* keeps the tombstone, since the other file may have the hint; then both are merged */
+    assert_int_equal(1, rf_store_stats(store).compactions);
+    assert_int_equal(1, rf_store_stats(store).files);
     rf_store_request_compaction(store);
     assert_int_equal(0, run_store_jobs(store, 4000));
     assert_int_equal(0, rf_store_stats(store).files);

@@ -4,6 +4,7 @@
 #define _GNU_SOURCE
 #include <fcntl.h>
 #include <linux/magic.h>
+#include <sys/mman.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/vfs.h>
@@ -62,6 +63,33 @@ static void check(const char *dir, bool can_forget)
     fs.ops->close(NULL, file);
 }
 
+/* Of a file that is written with RF_OPEN_UNCACHED, only the end stays in memory. */
+static void check_uncached(const char *dir)
+{
+    static uint8_t bytes[256 * 1024], pages[32 * sizeof(bytes) / 4096];
+    struct rf_fs   fs = rf_fs_posix();
+    struct rf_file file;
+    char           path[128];
+    size_t         size = 32 * sizeof(bytes);
+    size_t         page = (size_t)sysconf(_SC_PAGESIZE);
+    size_t         resident = 0;
+    snprintf(path, sizeof(path), "%s/uncached", dir);
+    assert_rc_ok(
+        fs.ops->open(NULL, path, RF_OPEN_WRITE | RF_OPEN_CREATE | RF_OPEN_UNCACHED, &file));
+    for (uint64_t at = 0; at < size; at += sizeof(bytes)) {
+        assert_rc_ok(fs.ops->pwrite(NULL, file, rf_slice(bytes, sizeof(bytes)), at));
+        assert_rc_ok(fs.ops->push_out(NULL, file, at, sizeof(bytes)));
+    }
+    void *map = mmap(NULL, size, PROT_READ, MAP_SHARED, (int)file.handle, 0);
+    assert_int_equal(0, mincore(map, size, pages));
+    for (size_t i = 0; i < size / page; i++) {
+        resident += (pages[i] & 1) * page;
+    }
+    assert_in_range(resident, 0, size / 2);
+    munmap(map, size);
+    fs.ops->close(NULL, file);
+}
+
 static void make_dir(const char *dir, const char *name, char ret_path[96])
 {
     snprintf(ret_path, 96, "%s/%s", dir, name);
@@ -94,6 +122,9 @@ static void file_systems(void **state)
         assert_int_equal(0, umount(overlay));
     }
     check(plain, on_disk);
+    if (system.f_type == EXT4_SUPER_MAGIC) { /* an overlay writes nothing before the sync */
+        check_uncached(plain);
+    }
     remove_temp_dir(dir);
 }
 

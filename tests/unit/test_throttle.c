@@ -86,13 +86,13 @@ static void latencies_are_learned_during_a_copy(void **state)
     for (uint32_t i = 0; i < 2; i++) {
         run(model, 1, true, OPERATIONS);
         assert_int_equal(4 * MIB, model->throttle.rate);
-        run(model, 60, true, OPERATIONS);
+        run(model, 90, true, OPERATIONS);
         assert_in_range(model->throttle.rate, 18 * MIB, 22 * MIB);
         model->usual_us *= 3;
     }
 }
 
-/* Slow clients of former times are no measure for today. */
+/* Neither slow clients of former times nor a stall just before the copy are a measure for it. */
 static void old_latencies_are_forgotten(void **state)
 {
     struct model *model = *state;
@@ -100,6 +100,9 @@ static void old_latencies_are_forgotten(void **state)
     run(model, 100, false, OPERATIONS);
     model->usual_us = 2000;
     run(model, 60, false, OPERATIONS);
+    model->usual_us = 100000;
+    run(model, 3, false, OPERATIONS);
+    model->usual_us = 2000;
     run(model, 60, true, OPERATIONS);
     assert_in_range(model->throttle.rate, 18 * MIB, 22 * MIB);
 }

@@ -11,7 +11,7 @@ struct rf_shard_host;
 /* Background jobs at a time, per store: flush, deletion, two merges, and two of a snapshot. */
 #define RF_WORK_SLOTS 6u
 #define RF_READ_SLOTS 16u   /* reads of the disk at a time, per store */
-#define RF_USED_US 1000000u /* after an operation for a client, jobs leave room for more */
+#define RF_USED_US 1000000u /* jobs rest for so long after the last operation for a client */
 #define RF_STORE_WAITS 64u  /* tasks of one kind that wait for a store at a time */
 
 /* One background job of the store on its way through the thread pool. */

@@ -11,9 +11,9 @@
 #define LEAST_PART 16u     /* the least rate is this part of the bandwidth, … */
 #define LEAST_MIN (UINT64_C(4) << 20) /* … and so much at least */
 #define CLIENTS_MIN 50u               /* operations in a second: fewer give no usable share */
-#define CALM_MIN 1000u                /* operations that give a p99 */
-#define CALM_SECONDS 30u  /* the p99 is that of the last 30 to 60 calm seconds with clients */
-#define SETTLE_SECONDS 3u /* flushes and merges of the last rows may still run */
+#define WINDOW_MIN 1000u              /* operations that give a p99 */
+#define WINDOW_SECONDS 10u            /* of each window but the first */
+#define SETTLE_SECONDS 3u             /* flushes and merges of the last rows may still run */
 
 static uint64_t larger(uint64_t a, uint64_t b)
 {
@@ -26,12 +26,31 @@ static void learn(struct rf_throttle *throttle, const struct rf_histogram *laten
     if (throttle->settling != 0 || latencies->count < CLIENTS_MIN) {
         return;
     }
-    if (++throttle->n_calm % CALM_SECONDS == 0) {
-        throttle->calm = throttle->recent;
-        throttle->recent = (struct rf_histogram){0};
+    rf_histogram_merge(&throttle->window, latencies);
+    bool long_enough = ++throttle->window_s >= WINDOW_SECONDS || throttle->n_windows == 0;
+    if (long_enough && throttle->window.count >= WINDOW_MIN) {
+        throttle->p99_us[throttle->n_windows++ % RF_THROTTLE_WINDOWS] =
+            rf_histogram_value_at(&throttle->window, 99000);
+        throttle->window = (struct rf_histogram){0};
+        throttle->window_s = 0;
     }
-    rf_histogram_merge(&throttle->calm, latencies);
-    rf_histogram_merge(&throttle->recent, latencies);
+}
+
+/* The median of the last windows. The failure that comes before a rebuild often spoils one of them. */
+static uint64_t calm_p99_us(const struct rf_throttle *throttle)
+{
+    uint64_t n =
+        throttle->n_windows < RF_THROTTLE_WINDOWS ? throttle->n_windows : RF_THROTTLE_WINDOWS;
+    uint64_t sorted[RF_THROTTLE_WINDOWS] = {0};
+    rf_assert(n != 0);
+    for (uint64_t i = 0; i < n; i++) {
+        uint64_t at = i;
+        for (; at != 0 && sorted[at - 1] > throttle->p99_us[i]; at--) {
+            sorted[at] = sorted[at - 1];
+        }
+        sorted[at] = throttle->p99_us[i];
+    }
+    return sorted[(n - 1) / 2];
 }
 
 /* The factor by which the rate changes. Each slow operation costs the same factor, so a bad second is paid for in full. */
@@ -40,10 +59,10 @@ static double change(const struct rf_throttle *throttle, const struct rf_histogr
     if (latencies->count < CLIENTS_MIN) {
         return 2;
     }
-    if (throttle->calm.count < CALM_MIN) {
+    if (throttle->n_windows == 0) {
         return 0; /* until the calm latencies are known */
     }
-    uint64_t p99_us = rf_histogram_value_at(&throttle->calm, 99000);
+    uint64_t p99_us = calm_p99_us(throttle);
     uint64_t slow =
         rf_histogram_count_above(latencies, p99_us + larger(p99_us / MARGIN_PART, MARGIN_MIN_US));
     uint64_t share = (slow * 1000 + latencies->count / 2) / latencies->count;

@@ -7,16 +7,19 @@
 
 #include "base/histogram.h"
 
+#define RF_THROTTLE_WINDOWS 5u
+
 /* Begin with all zero and rf_throttle_configure. Rates are in bytes per second. */
 struct rf_throttle {
     uint64_t            bandwidth; /* repair.bandwidth; 0: no limit */
     uint64_t            least;     /* the rate falls no further: replicas must become whole */
     uint64_t            rate;      /* what is allowed now: from `least` to `bandwidth` */
     uint32_t            settling;  /* calm seconds that must pass until their latencies count */
-    uint64_t            n_calm;    /* seconds that have counted */
-    struct rf_histogram calm;      /* their latencies */
-    struct rf_histogram
-        recent; /* the newer ones of these, which replace `calm` from time to time */
+    struct rf_histogram window;    /* latencies of calm seconds, until there are enough for a p99 */
+    uint32_t            window_s;  /* the number of these seconds */
+    uint64_t
+        p99_us[RF_THROTTLE_WINDOWS]; /* of the last windows, at n_windows % RF_THROTTLE_WINDOWS */
+    uint64_t n_windows;
 };
 
 /* Takes the settings. If they have changed, the whole bandwidth is allowed at first.

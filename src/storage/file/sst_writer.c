@@ -55,8 +55,8 @@ struct rf_result rf_sst_writer_new(struct rf_fs fs, const char *path,
                                         .bloom_seed = options->bloom_seed,
                                         .token_seed = options->token_seed};
     writer->rows.token_seed = options->token_seed;
-    struct rf_result opened =
-        fs.ops->open(fs.context, path, RF_OPEN_WRITE | RF_OPEN_CREATE, &writer->file);
+    unsigned flags = RF_OPEN_WRITE | RF_OPEN_CREATE | (options->uncached ? RF_OPEN_UNCACHED : 0);
+    struct rf_result opened = fs.ops->open(fs.context, path, flags, &writer->file);
     if (!rf_ok(opened)) {
         rf_mem_free(writer);
         return opened;

@@ -17,6 +17,7 @@ struct rf_sst_options {
     uint32_t          bloom_bits_per_key; /* 0 … 64; 0: no filter */
     uint64_t          bloom_seed;
     uint64_t token_seed; /* tokens equal to rf_hash64(key, this) take less room; any seed works */
+    bool     uncached;   /* the file need not stay in the page cache */
 };
 
 /* Makes the file, which must not exist. RF_OK, RF_NO_MEMORY, or as rf_fs. */

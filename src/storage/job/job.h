@@ -45,7 +45,9 @@ struct rf_rewrite {
     struct rf_span
          kept; /* the range of the last row that stayed: the next rows are mostly in it, too */
     bool drop; /* the inputs are not needed any more: there is no output */
-    bool commit_tried; /* it is not known whether the manifest names the outputs */
+    bool
+                          uncached; /* the rows came by a copy: they must not push those that clients read out of the page cache */
+    bool                  commit_tried; /* it is not known whether the manifest names the outputs */
     struct rf_merge_rows  merge;
     struct rf_sst_writer *writer;
     uint64_t              writing;  /* number of its file */

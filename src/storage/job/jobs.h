@@ -84,6 +84,8 @@ struct rf_result rf_jobs_end(struct rf_jobs *jobs, struct rf_job *job);
 /* ---- What the other parts of the store ask for */
 /* Makes the part due for a look by the merge job: its files have changed, or time has passed. */
 void rf_jobs_files_changed(struct rf_jobs *jobs, struct rf_part *part);
+/* The part has taken rows of a partner. During a large copy its merges wait. */
+void rf_jobs_rows_copied(struct rf_jobs *jobs, struct rf_part *part, size_t bytes);
 /* There may be something to delete. @param old_log the segments of earlier runs. */
 void rf_jobs_want_trim(struct rf_jobs *jobs, bool old_log);
 /* At the end of recovery: the segments of earlier runs stay. A flush during recovery may have asked to delete them before all

@@ -9,6 +9,9 @@
 #define SMALL_FILE (1u << 20) /* bytes; a part with RF_FILES_MAX files gets no more smaller ones */
 #define AGES_MS 5000u         /* how often files are looked at for what has expired */
 #define LEVELS 16u            /* more than strategies have */
+#define COPY_BYTES 65536u     /* so many bytes of a partner at once are part of a large copy */
+#define COPY_SCORE 700u       /* from this score on merges wait for no copy */
+#define COPIED_MS 60000u      /* so long after a large copy, merges mostly have its rows */
 #define ASK_MS 60000u         /* how often a strategy is asked about files that have not changed */
 
 static void set_score(struct rf_jobs *jobs, struct rf_part *part, uint32_t score)
@@ -123,6 +126,11 @@ static uint32_t max_outputs_of(const struct rf_part *part, const struct rf_pick 
     return (uint32_t)(n < most ? n : most);
 }
 
+static bool was_copied(const struct rf_jobs *jobs, const struct rf_part *part, uint64_t within_ms)
+{
+    return part->work.copied_ms != 0 && jobs->place->mono_ms - part->work.copied_ms < within_ms;
+}
+
 static struct rf_job *begin_of(struct rf_jobs *jobs, struct rf_part *part)
 {
     struct rf_pick pick;
@@ -144,6 +152,7 @@ static struct rf_job *begin_of(struct rf_jobs *jobs, struct rf_part *part)
     bool               former = false;
     part->work.major = part->work.major && pick.drop; /* the major merge follows the drop */
     self->drop = pick.drop;
+    self->uncached = was_copied(jobs, part, COPIED_MS);
     self->output_level = pick.output_level;
     self->output_max_bytes = pick.output_max_bytes;
     for (uint32_t i = 0; i < pick.n; i++) {
@@ -186,7 +195,7 @@ static void flush_delivered(struct rf_jobs *jobs, struct rf_part *part)
     }
 }
 
-/* Marks parts for a new look although their files have not changed: every AGES_MS those in which rows expire, and every
+/* Marks parts for a new look although their files have not changed: every AGES_MS those in which rows expire or that have waited for a copy, and every
  * ASK_MS all parts, because a strategy may plan by the clock. */
 static void check_ages(struct rf_jobs *jobs)
 {
@@ -206,7 +215,7 @@ static void check_ages(struct rf_jobs *jobs)
         if (ask && part->table->traits->drops_dead) {
             flush_delivered(jobs, part);
         }
-        if (ask || rf_pick_ages(part)) {
+        if (ask || part->work.look || rf_pick_ages(part)) {
             rf_jobs_files_changed(jobs, part);
         }
     }
@@ -225,6 +234,19 @@ static bool comes_before(const struct rf_part *a, const struct rf_part *b)
     return a->work.score > b->work.score;
 }
 
+void rf_jobs_rows_copied(struct rf_jobs *jobs, struct rf_part *part, size_t bytes)
+{
+    if (bytes >= COPY_BYTES) {
+        part->work.copied_ms = jobs->place->mono_ms;
+    }
+}
+
+/* While a copy fills the part, its files pile up: one large merge afterwards rewrites fewer rows than many small ones now. */
+static bool waits_for_copy(const struct rf_jobs *jobs, const struct rf_part *part)
+{
+    return was_copied(jobs, part, AGES_MS) && part->work.score < COPY_SCORE;
+}
+
 /* The part that needs a merge most. NULL: none that could begin. */
 static struct rf_part *most_wanted(const struct rf_jobs *jobs)
 {
@@ -232,8 +254,9 @@ static struct rf_part *most_wanted(const struct rf_jobs *jobs)
     struct rf_part            *best = NULL;
     for (struct rf_part *part = NULL; (part = rf_tables_next(jobs->tables, part)) != NULL;) {
         const struct rf_part_work *work = &part->work;
-        bool                       wanted = work->major || (work->look && !jobs->merge.off);
-        bool                       free_now =
+        bool                       wanted =
+            work->major || (work->look && !jobs->merge.off && !waits_for_copy(jobs, part));
+        bool free_now =
             work->hold == RF_HOLD_NONE && !part->partition->busy && part->partition != kept;
         if (wanted && free_now && (best == NULL || comes_before(part, best))) {
             best = part;

@@ -229,6 +229,7 @@ static struct rf_result open_output(struct rf_job *job)
         .bloom_bits_per_key = self->policy.bloom_bits_per_key,
         .bloom_seed = job->home->identity.node ^ self->writing,
         .token_seed = atomic_load(&job->home->token_seed),
+        .uncached = self->uncached,
     };
     rf_manifest_sst_path(manifest, self->writing, path);
     return rf_sst_writer_new(job->home->config.fs, path, &options, &self->writer);

@@ -55,6 +55,7 @@ struct rf_part_work {
     uint32_t     score;       /* of the strategy, when the files changed last */
     uint32_t     idle_merges; /* that left all rows as they were, since the last flush */
     enum rf_hold hold;
+    uint64_t copied_ms; /* when rows of a large copy came last, by the monotonic clock; 0: never */
 };
 
 /* Ranges that the node has given up. Only former.c writes it. */
