@@ -460,7 +460,7 @@ static int run_scale(const struct arguments *arguments)
     return gossip_ok(&result) && ok ? 0 : 1;
 }
 
-/* 1,200 nodes have 2 GB, and each event needs the memory of another node. With pages of 4 KiB the processor mostly waits for their
+/* 1,200 nodes have more than 1 GB, and each event needs the memory of another node. With pages of 4 KiB the processor mostly waits for their
  * addresses. So the heap grows once, and asks for huge pages; only pages that are used take memory. A failure changes nothing. */
 static void use_huge_pages(uint32_t n_nodes)
 {

@@ -43,11 +43,12 @@ static struct rf_result saved(struct rf_model_store *store, uint32_t partition,
 static void begin(struct rf_marks *marks, const struct rf_store_op *op, struct rf_store_done *done)
 {
     struct rf_buf buf = {0};
+    (void)rf_buf_reserve(&buf, 512); /* mostly enough */
+    rf_blob_begin(&buf);
     rf_marks_begin(marks, op->node, op->window.to, &buf);
-    done->row.blob = rf_blob_copy(rf_buf_slice(&buf));
+    done->row.blob = rf_blob_end(&buf);
     rf_assert(done->row.blob != NULL);
     done->row.value = rf_slice(done->row.blob->data, done->row.blob->size);
-    rf_buf_fini(&buf);
 }
 
 struct rf_result rf_model_marks(struct rf_model_store *store, const struct rf_store_op *op,

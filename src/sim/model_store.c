@@ -188,7 +188,12 @@ void rf_model_change(struct rf_model_store *store, uint64_t table, uint64_t toke
 {
     struct rf_model_pending pending = {.seq = store->seq, .is_row = true};
     pending.row = (struct rf_model_row){.table = table, .token = token};
-    rf_assert(rf_ok(rf_row_copy(row, &pending.row.row)));
+    if (table == RF_TABLE_META && row->value.size != 0 && row->blob != NULL) {
+        pending.row.row = *row; /* the state of a control machine: large, in a blob of its own */
+        rf_blob_take(row->blob);
+    } else {
+        rf_assert(rf_ok(rf_row_copy(row, &pending.row.row)));
+    }
     map_merge(&store->live, &pending.row);
     push_waiting(store, &pending);
 }

@@ -58,7 +58,9 @@ static void post(struct rf_sim *sim, struct rf_sim_node *from, struct rf_sim_nod
 static struct rf_blob *encode(struct rf_sim *sim, struct rf_sim_node *from,
                               const struct rf_message *message)
 {
-    struct rf_blob *frame = rf_message_frame(message);
+    rf_buf_clear(&sim->frame);
+    rf_message_encode(&sim->frame, message);
+    struct rf_blob *frame = sim->frame.failed ? NULL : rf_blob_copy(rf_buf_slice(&sim->frame));
     rf_assert(frame != NULL);
     from->sent_bytes += frame->size;
     sim->result.messages++;
@@ -79,8 +81,10 @@ void rf_sim_link_event(struct rf_sim *sim, struct rf_sim_node *node, uint32_t pe
     }
 }
 
-/* Keeps the dialed link's state: a dead peer refuses, a live one is connected to again. */
-static bool link_works(struct rf_sim *sim, struct rf_sim_node *from, struct rf_sim_node *to)
+/* Keeps the dialed link's state: a dead peer refuses, a live one is connected to again. No request waits for a probe, so
+ * one on a link that is known to be down causes no further report. */
+static bool link_works(struct rf_sim *sim, struct rf_sim_node *from, struct rf_sim_node *to,
+                       enum rf_message_kind kind)
 {
     if (sim->links == NULL) {
         return to->up;
@@ -89,7 +93,7 @@ static bool link_works(struct rf_sim *sim, struct rf_sim_node *from, struct rf_s
     bool     up = to->up;
     if (up && *link != RF_SIM_LINK_UP) {
         rf_sim_link_event(sim, from, to->index, true, REFUSED_US);
-    } else if (!up) {
+    } else if (!up && (*link != RF_SIM_LINK_DOWN || kind != RF_MSG_PROBE)) {
         rf_sim_link_event(sim, from, to->index, false, REFUSED_US);
     }
     *link = up ? RF_SIM_LINK_UP : RF_SIM_LINK_DOWN;
@@ -100,7 +104,7 @@ void rf_sim_send(struct rf_sim *sim, struct rf_sim_node *from, uint32_t shard, u
                  const struct rf_message *message)
 {
     (void)shard;
-    if (to >= sim->n_nodes || !link_works(sim, from, &sim->nodes[to])) {
+    if (to >= sim->n_nodes || !link_works(sim, from, &sim->nodes[to], message->kind)) {
         return;
     }
     struct rf_blob *frame = encode(sim, from, message);

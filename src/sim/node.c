@@ -93,7 +93,7 @@ void rf_sim_push(struct rf_sim *sim, struct rf_sim_node *node, uint32_t machine,
 static uint64_t mail_delay(struct rf_sim *sim, struct rf_sim_node *node, uint32_t from, uint32_t to)
 {
     uint64_t  at_us = sim->now_us + 1 + rf_sim_random(sim, MAIL_DELAY_US);
-    uint64_t *last = &node->mail_at_us[from][to];
+    uint64_t *last = &node->machines[from].mail_at_us[to];
     *last = at_us > *last ? at_us : *last;
     return *last - sim->now_us;
 }
@@ -706,8 +706,8 @@ static void stop_machines(struct rf_sim *sim, struct rf_sim_node *node)
     node->control = NULL;
     for (uint32_t m = 0; m <= sim->options.n_shards; m++) {
         rf_queue_consume(&node->machines[m].queue, node->machines[m].queue.n);
+        memset(node->machines[m].mail_at_us, 0, sizeof(node->machines[m].mail_at_us));
     }
-    memset(node->mail_at_us, 0, sizeof(node->mail_at_us));
 }
 
 void rf_sim_node_crash(struct rf_sim *sim, struct rf_sim_node *node)
@@ -726,7 +726,7 @@ void rf_sim_node_crash(struct rf_sim *sim, struct rf_sim_node *node)
             rf_sim_link_event(sim, &sim->nodes[peer], node->index, false,
                               rf_sim_random(sim, 20000));
         }
-        *link = RF_SIM_LINK_DOWN;
+        *link = *link == RF_SIM_LINK_UP ? RF_SIM_LINK_DOWN : RF_SIM_LINK_NONE;
         sim->links[node->index * sim->n_nodes + peer] = RF_SIM_LINK_NONE;
     }
     rf_sim_clients_lost(sim, node->index);

@@ -1,6 +1,5 @@
-/* Virtual time: a heap of events, ordered by time and then by the order of scheduling. Its
- * entries hold the time themselves, and have four children each: with 1,200 nodes nearly half of the run went into
- * waiting for the memory of events that were only compared. */
+/* Virtual time: events, ordered by time and then by the order of scheduling. Most of them are due within a millisecond. These are in
+ * a wheel with a list for each microsecond. Later ones wait in a heap, and move to the wheel when their time is near. */
 #include "base/mem.h"
 #include "sim/sim_private.h"
 
@@ -47,44 +46,99 @@ static void sift_down(struct rf_sim_queue *queue, uint32_t at)
     queue->heap[at] = place;
 }
 
-struct rf_sim_event *rf_sim_schedule(struct rf_sim *sim, enum rf_sim_kind kind, uint64_t delay_us)
+static void put_far(struct rf_sim_queue *queue, uint64_t at_us, struct rf_sim_event *event)
 {
-    struct rf_sim_queue *queue = &sim->queue;
-    struct rf_sim_event *event = queue->free;
-    if (event != NULL) {
-        queue->free = event->next_free;
-        event->frame = NULL;
-        event->next_free = NULL;
-    } else {
-        event = RF_NEW(struct rf_sim_event);
-        rf_assert(event != NULL);
-    }
     if (queue->n == queue->cap) {
         queue->cap = queue->cap == 0 ? 256 : queue->cap * 2;
         queue->heap = rf_mem_realloc(queue->heap, sizeof(*queue->heap) * queue->cap);
         rf_assert(queue->heap != NULL);
     }
-    event->kind = kind;
-    queue->heap[queue->n] = (struct rf_sim_place){sim->now_us + delay_us, queue->order++, event};
+    queue->heap[queue->n] = (struct rf_sim_place){at_us, queue->order++, event};
     sift_up(queue, queue->n++);
-    return event;
 }
 
-struct rf_sim_event *rf_sim_pop(struct rf_sim *sim)
+static struct rf_sim_place take_far(struct rf_sim_queue *queue)
 {
-    struct rf_sim_queue *queue = &sim->queue;
-    if (queue->n == 0) {
-        return NULL;
-    }
+    rf_assert(queue->n != 0);
     struct rf_sim_place first = queue->heap[0];
     queue->heap[0] = queue->heap[--queue->n];
     if (queue->n != 0) {
         sift_down(queue, 0);
-        __builtin_prefetch(queue->heap[0].event); /* it is mostly the next one */
+        __builtin_prefetch(queue->heap[0].event);
     }
-    rf_assert(first.at_us >= sim->now_us);
-    sim->now_us = first.at_us;
-    return first.event;
+    return first;
+}
+
+static void put_near(struct rf_sim_queue *queue, uint64_t at_us, struct rf_sim_event *event)
+{
+    uint32_t            slot = (uint32_t)(at_us % RF_SIM_WHEEL_US);
+    struct rf_sim_list *list = &queue->wheel[slot];
+    event->next = NULL;
+    *(list->first == NULL ? &list->first : &list->last->next) = event;
+    list->last = event;
+    queue->used[slot / 64] |= UINT64_C(1) << slot % 64;
+}
+
+/* The time of the next event; UINT64_MAX: there is none. */
+static uint64_t next_us(const struct rf_sim_queue *queue, uint64_t now_us)
+{
+    for (uint64_t at_us = now_us; at_us - now_us < RF_SIM_WHEEL_US; at_us = (at_us | 63) + 1) {
+        uint64_t used = queue->used[at_us % RF_SIM_WHEEL_US / 64] >> at_us % 64;
+        if (used != 0) {
+            return at_us + (uint64_t)__builtin_ctzll(used);
+        }
+    }
+    return queue->n == 0 ? UINT64_MAX : queue->heap[0].at_us;
+}
+
+/* Events enter the wheel before anything else can be scheduled for their time, so ties keep their order. */
+static void advance(struct rf_sim *sim, uint64_t to_us)
+{
+    struct rf_sim_queue *queue = &sim->queue;
+    rf_assert(to_us >= sim->now_us);
+    sim->now_us = to_us;
+    while (queue->n != 0 && queue->heap[0].at_us - to_us < RF_SIM_WHEEL_US) {
+        struct rf_sim_place place = take_far(queue);
+        put_near(queue, place.at_us, place.event);
+    }
+}
+
+struct rf_sim_event *rf_sim_schedule(struct rf_sim *sim, enum rf_sim_kind kind, uint64_t delay_us)
+{
+    struct rf_sim_queue *queue = &sim->queue;
+    struct rf_sim_event *event = queue->free;
+    if (event != NULL) {
+        queue->free = event->next;
+    } else {
+        event = RF_NEW(struct rf_sim_event);
+        rf_assert(event != NULL);
+    }
+    event->kind = kind;
+    if (delay_us < RF_SIM_WHEEL_US) {
+        put_near(queue, sim->now_us + delay_us, event);
+    } else {
+        put_far(queue, sim->now_us + delay_us, event);
+    }
+    return event;
+}
+
+struct rf_sim_event *rf_sim_pop(struct rf_sim *sim, uint64_t until_us)
+{
+    struct rf_sim_queue *queue = &sim->queue;
+    uint64_t             at_us = next_us(queue, sim->now_us);
+    if (at_us > until_us) {
+        advance(sim, until_us > sim->now_us ? until_us : sim->now_us);
+        return NULL;
+    }
+    advance(sim, at_us);
+    uint32_t             slot = (uint32_t)(at_us % RF_SIM_WHEEL_US);
+    struct rf_sim_event *event = queue->wheel[slot].first;
+    rf_assert(event != NULL);
+    queue->wheel[slot].first = event->next;
+    if (event->next == NULL) {
+        queue->used[slot / 64] &= ~(UINT64_C(1) << slot % 64);
+    }
+    return event;
 }
 
 /* Drops what the event still owns. */
@@ -97,20 +151,26 @@ void rf_sim_recycle(struct rf_sim *sim, struct rf_sim_event *event)
     } else if (event->kind == RF_SIM_STORE) {
         rf_blob_drop(event->as.store.row.blob);
     }
-    event->next_free = sim->queue.free;
+    event->next = sim->queue.free;
     sim->queue.free = event;
 }
 
 void rf_sim_queue_fini(struct rf_sim *sim)
 {
+    struct rf_sim_queue *queue = &sim->queue;
     struct rf_sim_event *event = NULL;
-    sim->now_us = 0;
-    while ((event = rf_sim_pop(sim)) != NULL) {
-        rf_sim_recycle(sim, event);
+    for (uint32_t i = 0; i < queue->n; i++) {
+        rf_sim_recycle(sim, queue->heap[i].event);
     }
-    while ((event = sim->queue.free) != NULL) {
-        sim->queue.free = event->next_free;
+    for (uint32_t slot = 0; slot < RF_SIM_WHEEL_US; slot++) {
+        while ((event = queue->wheel[slot].first) != NULL) {
+            queue->wheel[slot].first = event->next;
+            rf_sim_recycle(sim, event);
+        }
+    }
+    while ((event = queue->free) != NULL) {
+        queue->free = event->next;
         rf_mem_free(event);
     }
-    rf_mem_free(sim->queue.heap);
+    rf_mem_free(queue->heap);
 }

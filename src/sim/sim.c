@@ -67,7 +67,7 @@ static void do_node_event(struct rf_sim *sim, struct rf_sim_event *event)
                                     event->as.event.as.view->tables[0].layout);
         }
         rf_sim_push(sim, node, event->machine, &event->as.event);
-        event->as.event = (struct rf_event){0}; /* the machine's queue has its references now */
+        event->as.event.kind = RF_EV_TICK; /* the machine's queue has its references now */
     } else if (event->kind == RF_SIM_STORE) {
         rf_sim_submit(sim, node, event->machine, &event->as.store);
     } else if (event->kind == RF_SIM_SYNC) {
@@ -110,16 +110,18 @@ static void do_event(struct rf_sim *sim, struct rf_sim_event *event)
 
 void rf_sim_until(struct rf_sim *sim, uint64_t at_us)
 {
-    while (!sim->result.violated && sim->queue.n != 0 && sim->queue.heap[0].at_us <= at_us) {
-        struct rf_sim_event *event = rf_sim_pop(sim);
-        uint64_t             facts[3] = {sim->now_us, event->kind,
-                                         (uint64_t)event->node << 32 | event->machine};
+    struct rf_sim_event *event = NULL;
+    while (!sim->result.violated && (event = rf_sim_pop(sim, at_us)) != NULL) {
+        uint64_t facts[3] = {sim->now_us, event->kind,
+                             (uint64_t)event->node << 32 | event->machine};
         sim->trace = rf_hash64(rf_slice(facts, sizeof(facts)), sim->trace);
         sim->result.events++;
         do_event(sim, event);
         rf_sim_recycle(sim, event);
     }
-    sim->now_us = sim->now_us < at_us ? at_us : sim->now_us;
+    if (sim->result.violated && sim->now_us < at_us) {
+        sim->now_us = at_us; /* loops that wait for a time end; no event runs any more */
+    }
 }
 
 /* ---- Life --------------------------------------------------------------------------------- */
@@ -278,6 +280,7 @@ void rf_sim_fini(struct rf_sim *sim)
     rf_mem_free(sim->blocked);
     rf_mem_free(sim->lags);
     rf_buf_fini(&sim->state);
+    rf_buf_fini(&sim->frame);
 }
 
 /* ---- The end: everybody agrees ------------------------------------------------------------ */

@@ -35,18 +35,18 @@ enum rf_sim_kind {
 };
 
 struct rf_sim_event {
-    enum rf_sim_kind kind;
-    uint32_t         node;
-    uint32_t         incarnation; /* of the node; another one drops the event */
-    uint32_t         machine;     /* shard, or n_shards for control; CLIENT: number */
-    uint32_t         from;        /* FRAME: sending node */
-    uint64_t         link;        /* FRAME: where an answer goes */
-    struct rf_blob  *frame;
+    enum rf_sim_kind     kind;
+    uint32_t             node;
+    uint32_t             incarnation; /* of the node; another one drops the event */
+    uint32_t             machine;     /* shard, or n_shards for control; CLIENT: number */
+    uint32_t             from;        /* FRAME: sending node */
+    uint64_t             link;        /* FRAME: where an answer goes */
+    struct rf_blob      *frame;
+    struct rf_sim_event *next; /* of the same time, or among the free ones */
     union {
         struct rf_event    event; /* MAIL */
         struct rf_store_op store; /* STORE */
     } as;
-    struct rf_sim_event *next_free;
 };
 
 struct rf_sim_place {
@@ -55,8 +55,16 @@ struct rf_sim_place {
     struct rf_sim_event *event;
 };
 
+struct rf_sim_list {
+    struct rf_sim_event *first, *last;
+};
+
+#define RF_SIM_WHEEL_US 1024u
+
 struct rf_sim_queue {
-    struct rf_sim_place *heap;
+    struct rf_sim_list   wheel[RF_SIM_WHEEL_US]; /* near events, by their time modulo its size */
+    uint64_t             used[RF_SIM_WHEEL_US / 64]; /* a bit for each list that has events */
+    struct rf_sim_place *heap;                       /* later events */
     uint32_t             n, cap;
     uint64_t             order;
     struct rf_sim_event *free;
@@ -68,6 +76,7 @@ struct rf_sim_machine {
     struct rf_event_queue queue;
     uint64_t run_at_us;    /* it is to run then; UINT64_MAX: only when something happens */
     uint64_t events_us[2]; /* times of its next RUNs in the queue, ascending; UINT64_MAX: none */
+    uint64_t mail_at_us[RF_SIM_SHARDS_MAX + 1]; /* when its last mail to each machine arrives */
 };
 
 struct rf_sim_node {
@@ -88,13 +97,12 @@ struct rf_sim_node {
     uint64_t              slow_us;         /* extra delay of everything this node sends */
     uint64_t              sync_us;         /* extra time of a sync */
     uint64_t              paused_until_us; /* machines do not run before */
+    uint64_t              sent_bytes;
     struct rf_control    *control;
     struct rf_shard      *shards[RF_SIM_SHARDS_MAX];
     struct rf_sim_store  *store; /* NULL in gossip at scale */
     bool                  syncing[RF_SIM_SHARDS_MAX];
     struct rf_sim_machine machines[RF_SIM_SHARDS_MAX + 1];
-    uint64_t              mail_at_us[RF_SIM_SHARDS_MAX + 1][RF_SIM_SHARDS_MAX + 1];
-    uint64_t              sent_bytes;
     uint64_t              takes; /* how often its store has got rows of a partner */
     char                  address[RF_ADDR_MAX + 1];
 };
@@ -211,6 +219,7 @@ struct rf_sim {
     struct rf_sim_view    *views;
     uint32_t               n_views, cap_views;
     struct rf_effect       effects[RF_SIM_EFFECTS];
+    struct rf_buf          frame;                           /* the one that was encoded last */
     struct rf_event_queue  idle_queues[RF_SIM_IDLE_QUEUES]; /* empty, with their memory; node.c */
     uint32_t               n_idle_queues;
     uint64_t               trace; /* hash of all that happened */
@@ -251,7 +260,8 @@ bool     rf_sim_chance(struct rf_sim *sim, uint32_t ppm);
 
 /* --- queue.c */
 struct rf_sim_event *rf_sim_schedule(struct rf_sim *sim, enum rf_sim_kind kind, uint64_t delay_us);
-struct rf_sim_event *rf_sim_pop(struct rf_sim *sim); /* NULL when empty */
+/* Takes the next event, and sets the time to it. NULL: there is none up to `until_us`, which is the time then. */
+struct rf_sim_event *rf_sim_pop(struct rf_sim *sim, uint64_t until_us);
 void                 rf_sim_recycle(struct rf_sim *sim, struct rf_sim_event *event);
 void                 rf_sim_queue_fini(struct rf_sim *sim);
 

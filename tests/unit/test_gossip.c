@@ -648,6 +648,79 @@ static void exchanges_serve_both(void **state)
     assert_int_equal(heartbeat, cluster->controls[0]->members.pulses.list[2]);
 }
 
+/* A message that has no recent entries. */
+static void gossip_to(struct cluster *cluster, uint32_t to, uint32_t from,
+                      enum rf_message_kind kind, uint64_t set_hash, struct rf_buf *rest)
+{
+    struct rf_buf body = {0};
+    rf_put_u64(&body, rf_control_cluster(cluster->controls[0]));
+    rf_put_varint(&body, 1);
+    rf_put_u64(&body, set_hash);
+    rf_put_varint(&body, 0);
+    rf_buf_append_slice(&body, rf_buf_slice(rest));
+    struct rf_event event = {
+        .kind = RF_EV_MESSAGE,
+        .as.message = {.kind = kind, .link = from, .body = rf_buf_slice(&body)}};
+    set_sender(&event, from);
+    step(cluster, to, &event);
+    rf_buf_fini(&body);
+    rf_buf_fini(rest);
+}
+
+/* Heartbeats go on while the sets of members differ, as when a rack returns: a digest has them. One of another run does not count.
+ * Method: digests with node 2 alone, first in its next generation. */
+static void digests_carry_heartbeats(void **state)
+{
+    struct cluster                *cluster = *state;
+    const struct rf_members       *members = &cluster->controls[0]->members;
+    const struct rf_shared_member *shared = members->entries[2].shared;
+    uint32_t                       pulse = members->pulses.list[2];
+    for (uint32_t later = 2; later-- > 0;) {
+        struct rf_buf digest = {0};
+        rf_put_u8(&digest, 1);
+        rf_put_varint(&digest, 1);
+        rf_put_u64(&digest, shared->name_hash);
+        rf_put_varint(&digest, shared->member.generation + later);
+        rf_put_varint(&digest, shared->member.version);
+        rf_put_u32(&digest, shared->tie);
+        rf_put_varint(&digest, pulse + 40);
+        gossip_to(cluster, 0, 1, RF_MSG_GOSSIP_ACK, 0, &digest);
+        assert_int_equal(later != 0 ? pulse : pulse + 40, members->pulses.list[2]);
+    }
+    deliver(cluster);
+}
+
+/* Lags of any length arrive, for every place in a large table. Method: nodes 0 and 1 know 300 more members, of which node 1 has
+ * heartbeats of all sizes. They travel in its answer to node 0. */
+static void heartbeats_of_all_sizes_arrive(void **state)
+{
+    struct cluster          *cluster = *state;
+    const struct rf_members *first = &cluster->controls[0]->members;
+    const struct rf_members *second = &cluster->controls[1]->members;
+    struct rf_buf            rest = {0};
+    for (uint32_t i = 0; i < 300; i += 20) {
+        send_members(cluster, i, 20, 20);
+    }
+    rf_gossip_put_all(cluster->controls[0], &rest);
+    struct rf_reader reader = rf_reader(rf_buf_slice(&rest));
+    assert_true(
+        rf_gossip_take_entries(cluster->controls[1], &reader, (uint32_t)rf_get_varint(&reader)));
+    rf_buf_fini(&rest);
+    assert_int_equal(first->set_hash, second->set_hash);
+    for (uint32_t i = NODES; i < second->n; i++) {
+        second->pulses.list[i] = ((1u << 29) - (1u << i % 29)) << 2 | i % 3;
+    }
+    rf_put_varint(&rest, 0);
+    for (uint32_t i = 0; i < first->n; i++) {
+        rf_put_u8(&rest, 0);
+    }
+    gossip_to(cluster, 1, 0, RF_MSG_GOSSIP_SYN, first->set_hash, &rest);
+    deliver(cluster);
+    for (uint32_t i = NODES; i < first->n; i++) {
+        assert_int_equal(((1u << 29) - (1u << i % 29)) << 2 | i % 3, first->pulses.list[i]);
+    }
+}
+
 /* A node that starts with members from its disk considers them alive until they have been silent for the
  * normal time. Method: the others do not run. */
 static void known_members_are_waited_for(void **state)
@@ -740,6 +813,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(convergence_is_final, set_up, tear_down),
         cmocka_unit_test_setup_teardown(heartbeats_do_not_grow_on_their_way, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(digests_carry_heartbeats, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(heartbeats_of_all_sizes_arrive, set_up, tear_down),
         cmocka_unit_test_setup_teardown(lost_members_form_nothing, set_up, tear_down),
         cmocka_unit_test_setup_teardown(one_version_with_two_contents, set_up, tear_down),
         cmocka_unit_test_setup_teardown(many_return_at_once, set_up, tear_down),

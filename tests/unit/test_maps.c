@@ -493,6 +493,49 @@ static void announcements_survive_a_dead_member(void **state)
     }
 }
 
+/* To how many members does node 0 pass on an announcement of node 1, which comes so much later than the last event? */
+static uint32_t count_passed_on(struct cluster *cluster, uint64_t later_us)
+{
+    struct rf_effect  list[RF_EFFECTS_MIN];
+    struct rf_effects effects = {.list = list, .max = RF_EFFECTS_MIN};
+    struct rf_buf     body = {0};
+    uint32_t          n = 0;
+    rf_put_u8(&body, RF_MAP_SOON);
+    rf_put_u64(&body, rf_control_cluster(cluster->controls[0]));
+    rf_put_varint(&body, 1);
+    rf_put_u8(&body, 1);
+    cluster->now.mono_us += later_us;
+    cluster->now.wall_ms += later_us / 1000;
+    struct rf_event event = {.kind = RF_EV_MESSAGE,
+                             .now = cluster->now,
+                             .as.message = {.kind = RF_MSG_MAP,
+                                            .wall_ms = cluster->now.wall_ms,
+                                            .body = rf_buf_slice(&body)}};
+    set_sender(&event, 1);
+    assert_rc_ok(rf_control_step(cluster->controls[0], &event, 1, &effects));
+    for (uint32_t i = 0; i < effects.n; i++) {
+        n += list[i].kind == RF_FX_SEND && list[i].as.message.kind == RF_MSG_MAP;
+        if (list[i].kind == RF_FX_STORE) {
+            rf_blob_drop(list[i].as.store.row.blob);
+        }
+    }
+    rf_buf_fini(&body);
+    return n;
+}
+
+/* When many members propose at once, a group gets one announcement in 100 ms. */
+static void fresh_announcements_are_not_repeated(void **state)
+{
+    struct cluster *cluster = *state;
+    for (uint32_t first = 0; first < 300; first += 20) {
+        send_members(cluster, first, 20, 20);
+    }
+    uint32_t group = count_passed_on(cluster, 200000);
+    assert_int_not_equal(0, group);
+    assert_int_equal(0, count_passed_on(cluster, 60000));
+    assert_int_equal(group, count_passed_on(cluster, 60000));
+}
+
 /* A host without memory loses completions of the store: here the first one of each node. The nodes write their state again, and agree
  * on the next map. */
 static void lost_completions_stop_no_map(void **state)
@@ -535,6 +578,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(survivors_go_on_alone, set_up, tear_down),
         cmocka_unit_test_setup_teardown(read_only_nodes_follow, set_up, tear_down),
         cmocka_unit_test_setup_teardown(announcements_survive_a_dead_member, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(fresh_announcements_are_not_repeated, set_up, tear_down),
         cmocka_unit_test_setup_teardown(lost_completions_stop_no_map, set_up, tear_down),
     };
     return cmocka_run_group_tests_name("maps", tests, NULL, NULL);

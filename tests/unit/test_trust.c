@@ -303,10 +303,11 @@ static void others_are_not_taken_in(void **state)
             rf_put_varint(&body, 0);
         }
         rf_put_varint(&body, heartbeat + 1000);
+        uint32_t lag = 1000 << 2; /* it contains no news about node 0 */
         for (uint32_t m = 0; m < NODES; m++) {
-            uint64_t lag = m == 0 ? 1000 : 0; /* it contains no news about node 0 */
-            rf_put_varint(&body, lag << 2);
+            rf_put_u8(&body, m == 0 ? (uint8_t)(lag | 0x80) : 0);
         }
+        rf_put_varint(&body, lag >> 7);
         struct rf_event syn = {.kind = RF_EV_MESSAGE,
                                .as.message = {.kind = RF_MSG_GOSSIP_SYN,
                                               .link = 1,

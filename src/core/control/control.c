@@ -94,9 +94,6 @@ void rf_control_free(struct rf_control *control)
         return;
     }
     rf_assert(control->magic == RF_CONTROL_MAGIC);
-    for (uint32_t i = 0; i < sizeof(control->scratch) / sizeof(control->scratch[0]); i++) {
-        rf_buf_fini(&control->scratch[i]);
-    }
     rf_rates_fini(control);
     rf_handoff_fini(control);
     rf_move_fini(control);
@@ -287,18 +284,23 @@ static void round_if_due(struct rf_control *control)
 /* What the shards do not know yet goes to them, as far as there is room in the effects. */
 static void send_news(struct rf_control *control)
 {
-    for (uint32_t i = 0; i < control->members.n && control->members.n_news != 0; i++) {
+    uint8_t *news = control->members.pulses.news;
+    for (uint32_t i = 0; control->members.n_news != 0; i++) {
+        while (i + 8 <= control->members.n && rf_load_le(news + i, 8) == 0) {
+            i += 8;
+        }
+        rf_assert(i < control->members.n);
         struct rf_node_entry *entry = &control->members.entries[i];
-        if (entry->news == 0) {
+        if (news[i] == 0) {
             continue;
         }
         if (control->out->max - control->out->n < 3) {
             return; /* the next step goes on */
         }
-        if ((entry->news & RF_NEWS_MOVED) != 0) {
+        if ((news[i] & RF_NEWS_MOVED) != 0) {
             rf_effect_add(control->out, RF_FX_MOVED)->node = rf_entry_member(entry)->node;
         }
-        if ((entry->news & RF_NEWS_ALIVE) != 0) {
+        if ((news[i] & RF_NEWS_ALIVE) != 0) {
             struct rf_effect *effect = rf_effect_add(control->out, RF_FX_ALIVE);
             effect->node = rf_entry_member(entry)->node;
             effect->as.up = entry->alive;
@@ -307,15 +309,14 @@ static void send_news(struct rf_control *control)
             }
             rf_repair_alive(control, effect->node, entry->alive);
         }
-        if ((entry->news & RF_NEWS_STORAGE) != 0) {
+        if ((news[i] & RF_NEWS_STORAGE) != 0) {
             struct rf_effect *effect = rf_effect_add(control->out, RF_FX_STORAGE);
             effect->node = rf_entry_member(entry)->node;
             effect->as.storage = rf_members_storage(&control->members, i);
         }
-        entry->news = 0;
+        news[i] = 0;
         control->members.n_news--;
     }
-    rf_assert(control->members.n_news == 0);
 }
 
 static uint64_t next_wake_us(const struct rf_control *control)
@@ -385,11 +386,11 @@ struct rf_result rf_control_step(struct rf_control *control, const struct rf_eve
     rf_assert(control->magic == RF_CONTROL_MAGIC);
     rf_assert(ret_effects->max >= RF_EFFECTS_MIN);
     control->out = ret_effects;
-    control->n_scratch = 0;
+    control->n_bodies = 0;
     control->confirms.used = control->confirms.published; /* in the step before */
     ret_effects->n = 0;
     ret_effects->consumed = 0;
-    /* One message per step: bodies are views into `scratch`, and one message causes at most two. */
+    /* One message per step: it has only RF_BODIES_MAX bodies, and one message causes at most two. */
     for (uint32_t i = 0; i < n_events && i == 0; i++) {
         control->now = events[i].now;
         control->members.now_us = events[i].now.mono_us;
@@ -448,11 +449,11 @@ size_t rf_control_memory(const struct rf_control *control)
 {
     size_t bytes =
         sizeof(*control) +
-        (sizeof(struct rf_node_entry) + 2 * sizeof(uint32_t) + 1) * control->members.cap +
+        (sizeof(struct rf_node_entry) + 2 * sizeof(uint32_t) + 2) * control->members.cap +
         2 * sizeof(uint16_t) * control->members.index_room;
     bytes += sizeof(struct rf_map_member) * (control->maps.map.n + control->maps.taken.n);
-    for (uint32_t i = 0; i < sizeof(control->scratch) / sizeof(control->scratch[0]); i++) {
-        bytes += control->scratch[i].cap;
+    for (uint32_t i = 0; i < RF_BODIES_MAX; i++) {
+        bytes += rf_member_pool_space(control->members.pool)->bodies[i].cap;
     }
     return bytes;
 }

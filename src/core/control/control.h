@@ -38,9 +38,10 @@ struct rf_control_config {
     uint64_t rng_seed;
     uint64_t
         process; /* random number of this process: one that uses a copied directory has another */
-    uint64_t               secret;   /* of the data directory, never sent: key of the proofs */
-    uint64_t               began_us; /* its start, by the monotonic clock; 0: the first step */
-    struct rf_member_pool *pool; /* shared with other machines of the thread; NULL: an own one */
+    uint64_t secret;   /* of the data directory, never sent: key of the proofs */
+    uint64_t began_us; /* its start, by the monotonic clock; 0: the first step */
+    /* Shared with other machines of the thread; NULL: an own one. Bodies of messages live until the next step of any of them. */
+    struct rf_member_pool *pool;
     /* The cluster that this node's durable identity names; 0: none. Without a state the node asks its
      * seeds for this one, joins no other, and forms none. */
     uint64_t cluster;

@@ -2,9 +2,9 @@
  *
  * SYN and ACK carry the epoch of the map, the hash of the member set, the few entries that changed last, while they are news, and the heartbeats of all members
  * in name order, as what each lacks to the highest, with the state of its storage in the two low bits (mostly one
- * byte each, 1.3 KB at 1,200 nodes). Heartbeats count only when both sides hold the same set: the receiver compares
+ * byte each, 1.3 KB at 1,200 nodes). These count only when both sides hold the same set: the receiver compares
  * after it has taken in the recent entries. The asker that still differs after the ACK answers with a digest of its
- * set (name hash, generation, version, tie), and the other side sends what is newer and asks for what is missing
+ * set (name hash, generation, version, tie, pulse), and the other side sends what is newer and asks for what is missing
  * (DELTA).
  *
  * ACK: u8 kind (0 heartbeats, 1 digest). */
@@ -13,7 +13,9 @@
 #define ACK_HEARTBEATS 0
 #define ACK_DIGEST 1
 #define DELTA_ENTRIES_MAX 512u
-#define VARINT_MAX 10u /* bytes */
+#define LAG_BYTES_MAX 5u
+#define MARKED 0x80u /* in a byte of a varint: more follow */
+#define CHUNK 256u   /* heartbeats that are taken in together */
 #define NEWS_ROUNDS                                                                                \
     32u /* a change has reached all of 1,200 members after 21 rounds, mostly after 12 */
 
@@ -22,7 +24,7 @@
 static void put_entry(const struct rf_control *control, struct rf_buf *body,
                       const struct rf_node_entry *entry)
 {
-    rf_member_encode(body, rf_entry_member(entry));
+    rf_buf_append_slice(body, rf_buf_slice(&entry->shared->bytes));
     rf_put_varint(body, *rf_members_pulse(&control->members, entry));
 }
 
@@ -35,10 +37,29 @@ void rf_gossip_put_all(struct rf_control *control, struct rf_buf *body)
     }
 }
 
+/* Nearly all entries that arrive are those that this node has: only their pulses count. False: the next one is another. */
+static bool take_known(struct rf_members *members, struct rf_reader *reader)
+{
+    struct rf_node_entry *entry = rf_members_by_node(members, rf_member_peek_node(reader->rest));
+    if (entry == NULL || (uint32_t)(entry - members->entries) == members->self ||
+        !rf_member_begins(reader->rest, entry->shared)) {
+        return false;
+    }
+    (void)rf_get_bytes(reader, entry->shared->bytes.size);
+    uint64_t pulse = rf_get_varint(reader);
+    if (!reader->bad) {
+        rf_members_beat(members, entry, pulse);
+    }
+    return true;
+}
+
 /* Gossip spreads members and what they change in their own entries. Who owns tokens is decided by the map. */
 bool rf_gossip_take_entries(struct rf_control *control, struct rf_reader *reader, uint32_t n)
 {
     for (uint32_t i = 0; i < n; i++) {
+        if (take_known(&control->members, reader)) {
+            continue;
+        }
         struct rf_member member = {0};
         if (!rf_ok(rf_member_decode(reader, &member))) {
             return false;
@@ -49,7 +70,7 @@ bool rf_gossip_take_entries(struct rf_control *control, struct rf_reader *reader
         }
         (void)rf_twin_merge(control, &member, pulse);
     }
-    return true;
+    return !reader->bad;
 }
 
 /* @param about NULL, or our entry for the receiver. Digests do not have the address, so that they would not show the
@@ -97,142 +118,144 @@ static bool take_head(struct rf_control *control, const struct rf_message *messa
     return true;
 }
 
-/* 1,200 heartbeats go out and come in twice per second and node: written without a call each. */
+/* ---- Heartbeats ---------------------------------------------------------------------------- */
+
+/* 1,200 of them go out and come in twice per second and node. So the loops over all have no branches, and the compiler uses vectors. */
+
+/* The next byte from `at` on whose highest bit is set; `n`: there is none. */
+static uint32_t next_marked(const uint8_t *bytes, uint32_t at, uint32_t n)
+{
+    for (; at + 8 <= n; at += 8) {
+        uint64_t marks = rf_load_le(bytes + at, 8) & UINT64_C(0x8080808080808080);
+        if (marks != 0) {
+            return at + (uint32_t)__builtin_ctzll(marks) / 8;
+        }
+    }
+    while (at < n && bytes[at] < MARKED) {
+        at++;
+    }
+    return at;
+}
+
+static uint32_t highest_heartbeat(const uint32_t *pulses, uint32_t n)
+{
+    int32_t highest = 0; /* all processors can compare vectors of signed numbers */
+    for (size_t i = 0; i < n; i++) {
+        int32_t heartbeat = (int32_t)(pulses[i] >> 2);
+        highest = heartbeat > highest ? heartbeat : highest;
+    }
+    return (uint32_t)highest;
+}
+
+/* What the heartbeat lacks to the highest, with the state of the storage; and from such a lag the pulse again. */
+static uint32_t mirror(uint32_t pulse, uint32_t highest)
+{
+    return (highest << 2) - (pulse & ~3u) + (pulse & 3);
+}
+
+static void make_firsts(const uint32_t *restrict pulses, uint32_t n, uint32_t highest,
+                        uint8_t *restrict ret_firsts)
+{
+    for (size_t i = 0; i < n; i++) {
+        uint32_t lag = mirror(pulses[i], highest);
+        ret_firsts[i] = (uint8_t)(lag | (lag >> 7 != 0 ? MARKED : 0));
+    }
+}
+
+/* The lags are varints. The first bytes of all come first, then the other bytes of those that have more. */
 static void put_heartbeats(struct rf_control *control, struct rf_buf *body)
 {
     const uint32_t *pulses = control->members.pulses.list;
     uint32_t        n = control->members.n;
-    uint32_t        highest = 0;
-    for (uint32_t i = 0; i < n; i++) {
-        highest = pulses[i] > highest ? pulses[i] : highest;
-    }
-    highest >>= 2;
+    uint32_t        highest = highest_heartbeat(pulses, n);
     rf_assert(n != 0 && highest >= pulses[0] >> 2);
     rf_put_varint(body, highest);
-    uint8_t *start = rf_buf_reserve(body, (size_t)n * VARINT_MAX);
-    uint8_t *at = start;
-    if (start == NULL) {
+    uint8_t *firsts = rf_buf_reserve(body, (size_t)n * LAG_BYTES_MAX);
+    if (firsts == NULL) {
         return;
     }
-    for (uint32_t i = 0; i < n; i++) {
-        uint32_t lag = (highest - (pulses[i] >> 2)) << 2 | (pulses[i] & 3);
-        while (lag >= 0x80) {
-            *at++ = (uint8_t)(lag | 0x80);
-            lag >>= 7;
+    make_firsts(pulses, n, highest, firsts);
+    uint8_t *at = firsts + n;
+    for (uint32_t i = next_marked(firsts, 0, n); i < n; i = next_marked(firsts, i + 1, n)) {
+        uint32_t rest = mirror(pulses[i], highest) >> 7;
+        for (; rest >= MARKED; rest >>= 7) {
+            *at++ = (uint8_t)(rest | MARKED);
         }
-        *at++ = (uint8_t)lag;
+        *at++ = (uint8_t)rest;
     }
-    body->size += (size_t)(at - start);
+    rf_assert((size_t)(at - firsts) <= (size_t)n * LAG_BYTES_MAX);
+    body->size += (size_t)(at - firsts);
 }
 
-/* Lags of one byte each become pulses. */
-static void add_short(const uint8_t *restrict lags, uint32_t n, uint32_t highest,
-                      uint32_t *restrict ret_pulses)
+/* A lag above the highest heartbeat is false, and becomes pulse 0, which is never newer. */
+static void read_firsts(const uint8_t *restrict firsts, uint32_t n, uint32_t highest,
+                        uint32_t *restrict ret_pulses)
 {
-    for (uint32_t i = 0; i < n; i++) {
-        uint32_t lag = lags[i];
-        ret_pulses[i] = (highest - (lag >> 2)) << 2 | (lag & 3);
+    for (size_t i = 0; i < n; i++) {
+        ret_pulses[i] = firsts[i] >> 2 > (int32_t)highest ? 0 : mirror(firsts[i], highest);
     }
 }
 
-/* Reads pulses while their lags have one or two bytes, as they do up to 4,096 heartbeats behind the highest. Returns their number. */
-static uint32_t read_near(struct rf_reader *reader, uint32_t highest, uint32_t n,
-                          uint32_t *ret_pulses)
+/* Makes pulses from the first bytes of their lags, and from the other bytes, which the reader has. False: it is damaged. */
+static bool read_pulses(const uint8_t *firsts, uint32_t n, uint32_t highest,
+                        struct rf_reader *reader, uint32_t *ret_pulses)
 {
-    const uint8_t *bytes = reader->rest.data;
-    size_t         at = 0, size = reader->rest.size;
-    uint32_t       i = 0;
-    rf_assert(highest <= RF_PULSE_MAX >> 2);
-    for (; i < n && at + 2 <= size; i++) {
-        uint32_t lag = bytes[at];
-        uint32_t used = 1;
-        if (lag >= 0x80) {
-            lag = (lag & 0x7f) | (uint32_t)bytes[at + 1] << 7;
-            used = 2;
+    rf_assert(n <= CHUNK && highest <= RF_PULSE_MAX >> 2);
+    read_firsts(firsts, n, highest, ret_pulses);
+    for (uint32_t i = next_marked(firsts, 0, n); i < n; i = next_marked(firsts, i + 1, n)) {
+        uint64_t rest = rf_get_varint(reader);
+        uint32_t lag = (uint32_t)rest << 7 | (firsts[i] & ~MARKED);
+        if (rest > UINT32_MAX >> 7 || lag >> 2 > highest) {
+            return false;
         }
-        if (lag >= 1u << 14 || lag >> 2 > highest) {
-            break;
-        }
-        ret_pulses[i] = (highest - (lag >> 2)) << 2 | (lag & 3);
-        at += used;
+        ret_pulses[i] = mirror(lag, highest);
     }
-    rf_assert(at <= size);
-    (void)rf_get_bytes(reader, at);
-    return i;
+    return !reader->bad;
 }
 
-/* Reads up to `n` pulses. Returns their number, which is lower at the end of the message, and where it is damaged. One that is too high to
- * be true is read as RF_PULSE_MAX. */
-static uint32_t read_pulses(struct rf_reader *reader, uint64_t highest, uint32_t n,
-                            uint32_t *ret_pulses)
-{
-    uint8_t  all = 0;
-    uint32_t i = n < reader->rest.size ? n : (uint32_t)reader->rest.size;
-    for (uint32_t k = 0; k < i; k++) {
-        all |= reader->rest.data[k];
-    }
-    if (i == n && all < 0x80 && highest >= all >> 2 && highest <= RF_PULSE_MAX >> 2) {
-        add_short(reader->rest.data, n, (uint32_t)highest, ret_pulses);
-        (void)rf_get_bytes(reader, n);
-        return n;
-    }
-    i = highest <= RF_PULSE_MAX >> 2 ? read_near(reader, (uint32_t)highest, n, ret_pulses) : 0;
-    for (; i < n && reader->rest.size != 0; i++) {
-        uint64_t lag = rf_get_varint(reader);
-        if (reader->bad || lag >> 2 > highest) {
-            reader->rest.size = 0;
-            break;
-        }
-        uint64_t heartbeat = highest - (lag >> 2);
-        ret_pulses[i] =
-            heartbeat > RF_PULSE_MAX >> 2 ? RF_PULSE_MAX : (uint32_t)(heartbeat << 2 | (lag & 3));
-    }
-    return i;
-}
-
-/* Takes in those that only show that members are alive. About every second one is newer, in no order that a processor could foresee, so
- * there is no branch. Returns whether others are left. */
-static bool take_usual(const uint32_t *restrict pulses, uint32_t n, uint32_t now,
+/* Takes in those that only show that members are alive. Marks the other newer ones. */
+static void take_usual(const uint32_t *restrict pulses, uint32_t n, uint32_t now,
                        const uint8_t *restrict watched, uint32_t *restrict known,
-                       uint32_t *restrict changed)
+                       uint32_t *restrict changed, uint8_t *restrict ret_left)
 {
-    uint32_t left = 0;
-    for (uint32_t i = 0; i < n; i++) {
+    for (size_t i = 0; i < n; i++) {
         uint32_t before = known[i];
         uint32_t newer = (int32_t)(pulses[i] >> 2) > (int32_t)(before >> 2) ? UINT32_MAX : 0;
-        uint32_t special = newer & (watched[i] | ((pulses[i] ^ before) & 3));
-        uint32_t mask = special == 0 ? newer : 0;
-        left |= special;
-        known[i] = before ^ ((before ^ pulses[i]) & mask);
-        changed[i] ^= (changed[i] ^ now) & mask;
+        uint32_t usual = (watched[i] | ((pulses[i] ^ before) & 3)) == 0 ? newer : 0;
+        ret_left[i] = (uint8_t)(newer ^ usual);
+        known[i] = before ^ ((before ^ pulses[i]) & usual);
+        changed[i] ^= (changed[i] ^ now) & usual;
     }
-    return left != 0;
 }
 
 static void take_heartbeats(struct rf_control *control, struct rf_reader *reader)
 {
-    uint32_t pulses[256];
-    uint64_t highest = rf_get_varint(reader);
-    uint32_t n = 0;
-    rf_assert(control->members.n <= RF_MEMBERS_MAX);
-    for (uint32_t first = 0; first < control->members.n; first += n) {
-        n = control->members.n - first < 256 ? control->members.n - first : 256;
-        n = read_pulses(reader, highest, n, pulses);
-        if (n == 0) {
+    struct rf_members      *members = &control->members;
+    const struct rf_pulses *known = &members->pulses;
+    uint32_t                pulses[CHUNK];
+    uint8_t                 left[CHUNK];
+    uint64_t                highest = rf_get_varint(reader);
+    struct rf_slice         firsts = rf_get_bytes(reader, members->n);
+    /* A heartbeat that is too high to be true is read as the highest possible one. */
+    highest = highest > RF_PULSE_MAX >> 2 ? RF_PULSE_MAX >> 2 : highest;
+    for (uint32_t first = 0; first < firsts.size; first += CHUNK) {
+        uint32_t n = members->n - first < CHUNK ? members->n - first : CHUNK;
+        if (!read_pulses(firsts.data + first, n, (uint32_t)highest, reader, pulses)) {
             return;
         }
-        const struct rf_pulses *known = &control->members.pulses;
-        bool                    left = take_usual(pulses, n, rf_pulse_time(control->now.mono_us),
-                                                  known->watched + first, known->list + first, known->changed + first);
-        for (uint32_t i = 0; i < n && left; i++) {
-            if (first + i != control->members.self) {
-                rf_members_beat(&control->members, &control->members.entries[first + i], pulses[i]);
-            } else if (pulses[i] >> 2 > control->members.pulses.list[first + i] >> 2) {
+        take_usual(pulses, n, rf_pulse_time(control->now.mono_us), known->watched + first,
+                   known->list + first, known->changed + first, left);
+        for (uint32_t i = next_marked(left, 0, n); i < n; i = next_marked(left, i + 1, n)) {
+            if (first + i != members->self) {
+                rf_members_beat(members, &members->entries[first + i], pulses[i]);
+            } else {
                 rf_twin_beat(control, pulses[i] >> 2);
             }
         }
     }
 }
+
+/* ---- Exchange ----------------------------------------------------------------------------- */
 
 static void put_digest(struct rf_control *control, struct rf_buf *body)
 {
@@ -243,10 +266,9 @@ static void put_digest(struct rf_control *control, struct rf_buf *body)
         rf_put_varint(body, shared->member.generation);
         rf_put_varint(body, shared->member.version);
         rf_put_u32(body, shared->tie);
+        rf_put_varint(body, control->members.pulses.list[i]);
     }
 }
-
-/* ---- Exchange ----------------------------------------------------------------------------- */
 
 /* A random other member: live ones, and now and then a dead one, so that a healed partition or a
  * returned node is found again. */
@@ -307,11 +329,13 @@ struct comparison {
     uint32_t n_wants;
 };
 
-/* Reads a digest; appends the name hashes of what we lack. False when it is damaged. */
+/* Reads a digest; appends the name hashes of what we lack, and takes in the pulses of entries that both sides have. False when it is damaged. */
 static bool compare_digest(struct rf_control *control, struct rf_reader *reader,
                            struct comparison *comparison, struct rf_buf *wants)
 {
-    uint64_t n = rf_get_varint(reader);
+    struct rf_members *members = &control->members;
+    uint32_t           next = 0;
+    uint64_t           n = rf_get_varint(reader);
     if (n > RF_MEMBERS_MAX) {
         return false;
     }
@@ -320,18 +344,27 @@ static bool compare_digest(struct rf_control *control, struct rf_reader *reader,
         uint64_t generation = rf_get_varint(reader);
         uint64_t version = rf_get_varint(reader);
         uint32_t tie = rf_get_u32(reader);
+        uint64_t pulse = rf_get_varint(reader);
         if (reader->bad) {
             return false;
         }
-        const struct rf_node_entry *entry = rf_members_by_name_hash(&control->members, hash);
+        /* Both sides have their members in one order, and most of them are the same. */
+        struct rf_node_entry *entry =
+            next < members->n && members->entries[next].shared->name_hash == hash
+                ? &members->entries[next]
+                : rf_members_by_name_hash(members, hash);
+        next = entry == NULL ? next : (uint32_t)(entry - members->entries) + 1;
         int order = entry == NULL ? 1 : rf_member_order(generation, version, tie, entry->shared);
         if (order > 0 && comparison->n_wants < DELTA_ENTRIES_MAX) {
             rf_put_u64(wants, hash);
             comparison->n_wants++;
         }
         if (entry != NULL && order >= 0) {
-            uint32_t at = (uint32_t)(entry - control->members.entries);
+            uint32_t at = (uint32_t)(entry - members->entries);
             comparison->known[at / 8] |= (uint8_t)(1u << (at % 8));
+            if (order == 0 && at != members->self) {
+                rf_members_beat(members, entry, pulse);
+            }
         }
     }
     return true;

@@ -63,8 +63,7 @@ struct rf_control {
     struct rf_twin           twin;
     struct rf_clock_watch    clock_watch;
     struct rf_control_stats  stats;
-    struct rf_buf            scratch[8]; /* bodies of this step's messages */
-    uint32_t                 n_scratch;
+    uint32_t                 n_bodies; /* of the pool, that this step has used */
     struct rf_effects       *out;
 };
 

@@ -14,6 +14,8 @@
 #define GROUPS 48u
 #define PASSING 2u
 #define ANNOUNCED_MAX (GROUPS * PASSING) /* RF_EFFECTS_MIN has room for these */
+/* A group gets no further announcement for so long: many members may propose at once. */
+#define FRESH_US 100000u
 
 struct rf_buf *rf_maps_body(struct rf_control *control, enum rf_map_message kind, uint64_t epoch)
 {
@@ -245,9 +247,14 @@ void rf_maps_announce(struct rf_control *control)
 
 void rf_maps_soon(struct rf_control *control, struct rf_reader *reader)
 {
-    bool passes_on = rf_get_u8(reader) != 0;
+    bool      passes_on = rf_get_u8(reader) != 0;
+    uint64_t *announced_us = &control->maps.announced_us;
     rf_effect_add(control->out, RF_FX_CHANGES);
-    if (!reader->bad && passes_on) {
+    if (reader->bad || (*announced_us != 0 && control->now.mono_us - *announced_us < FRESH_US)) {
+        return;
+    }
+    *announced_us = control->now.mono_us;
+    if (passes_on) {
         announce(control, false);
     }
 }

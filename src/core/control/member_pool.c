@@ -5,12 +5,13 @@
 #include "base/mem.h"
 #include "core/control/member_codec.h"
 
-#define N_BUCKETS 1024u /* at most RF_MEMBERS_MAX members: chains of 4 */
+#define N_BUCKETS RF_MEMBERS_MAX
 
 struct rf_member_pool {
     struct rf_shared_member *buckets[N_BUCKETS];
     uint64_t                 n;
     struct rf_map_pool       maps;
+    struct rf_pool_space     space;
 };
 
 struct rf_member_pool *rf_member_pool_new(void)
@@ -21,7 +22,15 @@ struct rf_member_pool *rf_member_pool_new(void)
 void rf_member_pool_free(struct rf_member_pool *pool)
 {
     rf_assert(pool == NULL || (pool->n == 0 && pool->maps.first == NULL));
+    for (uint32_t i = 0; pool != NULL && i < RF_BODIES_MAX; i++) {
+        rf_buf_fini(&pool->space.bodies[i]);
+    }
     rf_mem_free(pool);
+}
+
+struct rf_pool_space *rf_member_pool_space(struct rf_member_pool *pool)
+{
+    return &pool->space;
 }
 
 struct rf_map_pool *rf_member_pool_maps(struct rf_member_pool *pool)
@@ -56,23 +65,51 @@ static bool members_equal(const struct rf_member *a, const struct rf_member *b)
     return entries_equal(a, b) && a->state == b->state && strcmp(a->tokens_of, b->tokens_of) == 0;
 }
 
+static struct rf_shared_member **bucket_of(struct rf_member_pool *pool, uint64_t node)
+{
+    return &pool->buckets[rf_node_hash(node) % N_BUCKETS];
+}
+
+bool rf_member_begins(struct rf_slice bytes, const struct rf_shared_member *shared)
+{
+    return bytes.size >= shared->bytes.size &&
+           memcmp(bytes.data, shared->bytes.data, shared->bytes.size) == 0;
+}
+
+struct rf_shared_member *rf_member_pool_find(struct rf_member_pool *pool, struct rf_slice bytes,
+                                             uint64_t map_digest)
+{
+    struct rf_shared_member *at = *bucket_of(pool, rf_member_peek_node(bytes));
+    while (at != NULL && !(at->fits == map_digest && rf_member_begins(bytes, at))) {
+        at = at->next;
+    }
+    if (at != NULL) {
+        rf_assert(at->refs != 0);
+        at->refs++;
+    }
+    return at;
+}
+
 struct rf_shared_member *rf_member_pool_take(struct rf_member_pool  *pool,
                                              const struct rf_member *member)
 {
-    uint64_t                  hash = rf_member_hash(member);
-    struct rf_shared_member **bucket = &pool->buckets[hash % N_BUCKETS];
+    struct rf_shared_member **bucket = bucket_of(pool, member->node);
     for (struct rf_shared_member *at = *bucket; at != NULL; at = at->next) {
-        if (at->hash == hash && members_equal(&at->member, member)) {
+        if (members_equal(&at->member, member)) {
             at->refs++;
             return at;
         }
     }
-    struct rf_shared_member *shared = RF_NEW(struct rf_shared_member);
+    struct rf_buf bytes = {0};
+    rf_member_encode(&bytes, member);
+    struct rf_shared_member *shared = bytes.failed ? NULL : RF_NEW(struct rf_shared_member);
     if (shared == NULL) {
+        rf_buf_fini(&bytes);
         return NULL;
     }
     shared->member = *member;
-    shared->hash = hash;
+    shared->bytes = bytes;
+    shared->hash = rf_member_hash(member);
     shared->name_hash = rf_member_name_hash(member->name);
     shared->tie = tie_of(member);
     shared->refs = 1;
@@ -91,13 +128,14 @@ void rf_member_pool_drop(struct rf_member_pool *pool, struct rf_shared_member *s
     if (--shared->refs != 0) {
         return;
     }
-    struct rf_shared_member **link = &pool->buckets[shared->hash % N_BUCKETS];
+    struct rf_shared_member **link = bucket_of(pool, shared->member.node);
     while (*link != shared) {
         rf_assert(*link != NULL);
         link = &(*link)->next;
     }
     *link = shared->next;
     pool->n--;
+    rf_buf_fini(&shared->bytes);
     rf_mem_free(shared);
 }
 

@@ -10,23 +10,47 @@
 struct rf_member_pool;
 
 struct rf_shared_member {
-    struct rf_member         member;
+    struct rf_shared_member *next;      /* in its bucket */
     uint64_t                 hash;      /* of the whole entry: summed up in a set's hash */
     uint64_t                 name_hash; /* how digests name it */
-    uint32_t                 tie;
-    uint32_t                 refs;
-    struct rf_shared_member *next; /* in its bucket */
+    uint64_t      fits;  /* digest of a map that places the member as it is here, or 0; members.c */
+    struct rf_buf bytes; /* rf_member_encode */
+    uint32_t      tie;
+    uint32_t      refs;
+    struct rf_member member;
 };
+
+#define RF_BODIES_MAX 8u
+#define RF_PLACE_HINTS 16384u
+
+/* The machines of a pool never run at the same time, so they share working memory, too. */
+struct rf_pool_space {
+    struct rf_buf bodies[RF_BODIES_MAX]; /* of the messages of the last step */
+    /* By the hash of a node id: the place at which a table of members had it last. */
+    uint16_t places[RF_PLACE_HINTS];
+};
+
+/* Node ids are random, but not in their low bits. */
+static inline uint64_t rf_node_hash(uint64_t node)
+{
+    return (node >> 8) * 0x9e3779b97f4a7c15u >> 32;
+}
 
 /* NULL without memory. */
 struct rf_member_pool *rf_member_pool_new(void);
 /* Every reference must have been dropped. NULL is allowed. */
-void                rf_member_pool_free(struct rf_member_pool *pool);
-struct rf_map_pool *rf_member_pool_maps(struct rf_member_pool *pool);
+void                  rf_member_pool_free(struct rf_member_pool *pool);
+struct rf_map_pool   *rf_member_pool_maps(struct rf_member_pool *pool);
+struct rf_pool_space *rf_member_pool_space(struct rf_member_pool *pool);
 
 /* The object equal to the member, with one more reference; NULL without memory. */
 struct rf_shared_member *rf_member_pool_take(struct rf_member_pool  *pool,
                                              const struct rf_member *member);
+/* An object that fits the map with this digest and whose bytes the slice begins with, with one more reference; NULL: there is none. */
+struct rf_shared_member *rf_member_pool_find(struct rf_member_pool *pool, struct rf_slice bytes,
+                                             uint64_t map_digest);
+/* Does the slice begin with the bytes of the member? */
+bool rf_member_begins(struct rf_slice bytes, const struct rf_shared_member *shared);
 void rf_member_pool_drop(struct rf_member_pool *pool, struct rf_shared_member *shared);
 
 uint64_t rf_member_name_hash(const char *name);

@@ -42,12 +42,6 @@ static void put_index(uint16_t *table, uint32_t cap, uint64_t hash, uint32_t ent
     table[at] = (uint16_t)(entry + 1);
 }
 
-/* Node ids are random, but not in their low bits. */
-static uint64_t node_hash(uint64_t node)
-{
-    return (node >> 8) * 0x9e3779b97f4a7c15u >> 32;
-}
-
 /* Makes both hash tables anew, at most half full. False without memory. */
 static bool build_index(struct rf_members *members)
 {
@@ -70,7 +64,7 @@ static bool build_index(struct rf_members *members)
     memset(members->by_hash, 0, sizeof(uint16_t) * cap);
     for (uint32_t i = 0; i < members->n; i++) {
         const struct rf_shared_member *shared = members->entries[i].shared;
-        put_index(members->by_node, cap, node_hash(shared->member.node), i);
+        put_index(members->by_node, cap, rf_node_hash(shared->member.node), i);
         put_index(members->by_hash, cap, shared->name_hash, i);
     }
     members->index_cap = cap;
@@ -79,14 +73,21 @@ static bool build_index(struct rf_members *members)
 
 struct rf_node_entry *rf_members_by_node(struct rf_members *members, uint64_t node)
 {
+    uint16_t *hint =
+        &rf_member_pool_space(members->pool)->places[rf_node_hash(node) % RF_PLACE_HINTS];
+    /* The tables of one pool are nearly equal, and their own indexes are seldom in the cache. */
+    if (*hint < members->n && members->entries[*hint].node == node) {
+        return &members->entries[*hint];
+    }
     if (members->index_cap == 0 && !build_index(members)) {
         return NULL;
     }
     uint32_t mask = members->index_cap - 1;
-    for (uint32_t at = (uint32_t)node_hash(node) & mask; members->by_node[at] != 0;
+    for (uint32_t at = (uint32_t)rf_node_hash(node) & mask; members->by_node[at] != 0;
          at = (at + 1) & mask) {
         struct rf_node_entry *entry = &members->entries[members->by_node[at] - 1];
         if (entry->node == node) {
+            *hint = (uint16_t)(entry - members->entries);
             return entry;
         }
     }
@@ -127,6 +128,7 @@ static void move_entries(struct rf_members *members, uint32_t to, uint32_t from)
     memmove(&pulses->list[to], &pulses->list[from], sizeof(*pulses->list) * n);
     memmove(&pulses->changed[to], &pulses->changed[from], sizeof(*pulses->changed) * n);
     memmove(&pulses->watched[to], &pulses->watched[from], sizeof(*pulses->watched) * n);
+    memmove(&pulses->news[to], &pulses->news[from], sizeof(*pulses->news) * n);
 }
 
 /* Room for one more entry. */
@@ -143,7 +145,8 @@ static bool grow_entries(struct rf_members *members)
     if (!grow((void **)&members->entries, sizeof(*members->entries) * cap) ||
         !grow((void **)&pulses->list, sizeof(*pulses->list) * cap) ||
         !grow((void **)&pulses->changed, sizeof(*pulses->changed) * cap) ||
-        !grow((void **)&pulses->watched, sizeof(*pulses->watched) * cap)) {
+        !grow((void **)&pulses->watched, sizeof(*pulses->watched) * cap) ||
+        !grow((void **)&pulses->news, sizeof(*pulses->news) * cap)) {
         return false;
     }
     members->cap = cap;
@@ -160,7 +163,9 @@ static struct rf_node_entry *insert(struct rf_members *members, struct rf_shared
         return NULL;
     }
     uint32_t at = lower_bound(members, shared->member.name);
-    move_entries(members, at + 1, at);
+    if (at != members->n) {
+        move_entries(members, at + 1, at);
+    }
     members->n++;
     members->index_cap = 0;
     if (members->self != RF_NO_MEMBER && members->self >= at) {
@@ -171,6 +176,7 @@ static struct rf_node_entry *insert(struct rf_members *members, struct rf_shared
     members->pulses.list[at] = 0;
     members->pulses.changed[at] = 0;
     members->pulses.watched[at] = 0;
+    members->pulses.news[at] = 0;
     members->set_hash += shared->hash;
     return &members->entries[at];
 }
@@ -213,8 +219,9 @@ static void remember_recent(struct rf_members *members, uint64_t node)
 
 static void add_news(struct rf_members *members, struct rf_node_entry *entry, unsigned what)
 {
-    members->n_news += entry->news == 0 && what != 0;
-    entry->news = (uint8_t)(entry->news | what);
+    uint8_t *news = &members->pulses.news[entry - members->entries];
+    members->n_news += *news == 0 && what != 0;
+    *news = (uint8_t)(*news | what);
 }
 
 void rf_members_set_probe(struct rf_members *members, struct rf_node_entry *entry,
@@ -248,7 +255,6 @@ void rf_members_set_storage(struct rf_members *members, struct rf_node_entry *en
 
 void rf_members_beat(struct rf_members *members, struct rf_node_entry *entry, uint64_t pulse)
 {
-    bool suspected = !entry->alive || entry->probe != RF_PROBE_NONE;
     rf_assert(members->self == RF_NO_MEMBER || entry != &members->entries[members->self]);
     if (pulse >> 2 <= *rf_members_pulse(members, entry) >> 2 || pulse > RF_PULSE_MAX) {
         return;
@@ -256,7 +262,8 @@ void rf_members_beat(struct rf_members *members, struct rf_node_entry *entry, ui
     rf_members_set_storage(members, entry, (uint8_t)(pulse & 3));
     *rf_members_pulse(members, entry) = (uint32_t)pulse;
     members->pulses.changed[entry - members->entries] = rf_pulse_time(members->now_us);
-    if (suspected) { /* also when it was not dead yet: shards may ask it again */
+    if (members->pulses.watched[entry - members->entries] !=
+        0) { /* also when it was not dead yet: shards may ask it again */
         rf_members_set_alive(members, entry, true);
     }
 }
@@ -291,7 +298,7 @@ static void remove_entry(struct rf_members *members, struct rf_node_entry *entry
     rf_assert(at < members->n);
     rf_assert(at != members->self);
     forget_recent(members, rf_entry_member(entry)->node);
-    members->n_news -= entry->news != 0;
+    members->n_news -= members->pulses.news[at] != 0;
     members->set_hash -= entry->shared->hash;
     rf_member_pool_drop(members->pool, entry->shared);
     move_entries(members, at, at + 1);
@@ -312,48 +319,45 @@ static bool has_name(const struct rf_node_entry *entry, const char *name)
     return entry != NULL && strcmp(rf_entry_member(entry)->name, name) == 0;
 }
 
-/* Removes who can never return, and nodes that have the name of a member in the map, and are not that one. */
-static void remove_others(struct rf_members *members, const struct rf_map *map)
+/* Can the node never return, or does its name belong to another member of the map? */
+static bool must_go(const struct rf_map *map, const struct rf_member *member,
+                    const struct rf_map_member *place)
 {
-    for (uint32_t i = 0; i < map->n; i++) {
-        const struct rf_map_member *place = &map->members[i];
-        bool                        gone = rf_map_is_gone(map, place->node);
-        struct rf_node_entry       *entry = rf_members_by_node(members, place->node);
-        if (!gone && !has_name(entry, place->name)) {
-            entry = rf_members_by_name(members, place->name);
-            gone = entry != NULL;
-        }
-        if (gone && entry != NULL && !is_self(members, entry)) {
-            remove_entry(members, entry);
-        }
+    if (rf_map_is_gone(map, member->node)) {
+        return true;
     }
+    return (place == NULL || strcmp(place->name, member->name) != 0) &&
+           rf_map_by_name(map, member->name) != NULL;
 }
 
 bool rf_members_use_map(struct rf_members *members, const struct rf_map *map)
 {
     rf_assert(map->epoch != 0);
     rf_assert(members->self == RF_NO_MEMBER || members->self < members->n);
+    uint64_t digest = rf_map_digest(map);
     members->map = map;
     members->changed = true;
     members->unsaved = true;
-    remove_others(members, map);
-    uint32_t next = 0; /* mostly both are in one order */
-    for (uint32_t i = 0; i < members->n; i++) {
-        struct rf_node_entry       *entry = &members->entries[i];
-        const struct rf_member     *member = rf_entry_member(entry);
-        const struct rf_map_member *place = next < map->n && map->members[next].node == member->node
-                                                ? &map->members[next]
-                                                : rf_map_find(map, member->node);
-        next = place == NULL ? next : (uint32_t)(place - map->members) + 1;
-        if (is_placed(member, place)) {
-            continue; /* nearly always */
+    for (uint32_t i = members->n; i-- > 0;) {
+        struct rf_node_entry *entry = &members->entries[i];
+        if (entry->shared->fits == digest) {
+            continue; /* another machine of the pool has looked at it */
         }
-        struct rf_shared_member *placed = take_placed(members, member, place);
-        if (placed == NULL) {
-            return false;
+        const struct rf_map_member *place = rf_map_find(map, entry->node);
+        bool                        goes = must_go(map, rf_entry_member(entry), place);
+        if (goes && !is_self(members, entry)) {
+            remove_entry(members, entry);
+            continue;
         }
-        rf_member_pool_drop(members->pool, entry->shared);
-        entry->shared = placed;
+        if (!is_placed(rf_entry_member(entry), place)) {
+            struct rf_shared_member *placed = take_placed(members, rf_entry_member(entry), place);
+            if (placed == NULL) {
+                return false;
+            }
+            rf_member_pool_drop(members->pool, entry->shared);
+            entry->shared = placed;
+        }
+        entry->shared->fits = goes ? 0 : digest;
     }
     return true;
 }
@@ -471,6 +475,24 @@ bool rf_members_load(struct rf_members *members, const struct rf_member *member,
     return entry != NULL;
 }
 
+bool rf_members_load_known(struct rf_members *members, struct rf_reader *reader, uint64_t self)
+{
+    rf_assert(members->map->epoch == 0 || members->map->share != NULL); /* it keeps its digest */
+    struct rf_shared_member *shared =
+        rf_member_pool_find(members->pool, reader->rest, rf_map_digest(members->map));
+    if (shared == NULL || shared->member.node == self ||
+        lower_bound(members, shared->member.name) != members->n) {
+        rf_member_pool_drop(members->pool, shared);
+        return false;
+    }
+    size_t size = shared->bytes.size;
+    if (insert(members, shared) == NULL) {
+        return false;
+    }
+    (void)rf_get_bytes(reader, size);
+    return true;
+}
+
 /* ---- Life ----------------------------------------------------------------------------------- */
 
 bool rf_members_init(struct rf_members *members, struct rf_member_pool *pool)
@@ -495,6 +517,7 @@ void rf_members_fini(struct rf_members *members)
     rf_mem_free(members->pulses.list);
     rf_mem_free(members->pulses.changed);
     rf_mem_free(members->pulses.watched);
+    rf_mem_free(members->pulses.news);
     rf_mem_free(members->by_node);
     rf_mem_free(members->by_hash);
 }
@@ -507,11 +530,11 @@ void rf_members_check(const struct rf_members *members)
     rf_assert(members->n <= members->cap);
     for (uint32_t i = 0; i < members->n; i++) {
         const struct rf_node_entry *entry = &members->entries[i];
-        n_news += entry->news != 0;
+        n_news += members->pulses.news[i] != 0;
         rf_assert(entry->node == rf_entry_member(entry)->node);
         rf_assert(i == 0 ||
                   strcmp(rf_entry_member(entry - 1)->name, rf_entry_member(entry)->name) < 0);
-        rf_assert(members->pulses.watched[i] || (entry->alive && entry->probe == RF_PROBE_NONE) ||
+        rf_assert(members->pulses.watched[i] == (!entry->alive || entry->probe != RF_PROBE_NONE) ||
                   i == members->self);
         hash += entry->shared->hash;
     }

@@ -5,6 +5,7 @@
 
 #include "core/control/member_pool.h"
 #include "core/event.h"
+#include "format/codec.h"
 #include "ring/map.h"
 
 #define RF_RECENT_MAX 8u /* changed entries that ride along with every exchange of gossip */
@@ -20,7 +21,6 @@ struct rf_node_entry {
     uint64_t map_used;      /* epoch of the map with which it serves requests, or a lower one */
     uint8_t  probe;         /* enum rf_probe_state */
     bool     alive;
-    uint8_t  news; /* RF_NEWS_*: changes that the shards have not got yet */
 };
 
 /* What each exchange of gossip reads and writes of all members: in small arrays of its own, because with 1,200 members most of the time
@@ -29,7 +29,8 @@ struct rf_pulses {
     uint32_t *list;    /* heartbeat x 4 + enum rf_storage_state at that time */
     uint32_t *changed; /* when the heartbeat last moved: rf_pulse_time */
     uint8_t
-        *watched; /* 1: a newer one is news: the member is dead or asked about, or is this node */
+        *watched;  /* 1: a newer one is news: the member is dead or asked about, or is this node */
+    uint8_t *news; /* RF_NEWS_*: changes that the shards have not got yet */
 };
 
 #define RF_NEWS_ALIVE 1u
@@ -106,6 +107,9 @@ bool rf_members_merge(struct rf_members *members, const struct rf_member *member
 bool rf_members_put_own(struct rf_members *members, const struct rf_member *member);
 /* An entry of the stored state, whose name is not in the table yet. False without memory. */
 bool rf_members_load(struct rf_members *members, const struct rf_member *member, bool own);
+/* The same without decoding, if the pool has the next entry of the reader, as that of another node than `self`, and its name is
+ * above all in the table. False: nothing has changed. */
+bool rf_members_load_known(struct rf_members *members, struct rf_reader *reader, uint64_t self);
 /* A heartbeat of another node; a newer one shows that it is alive. */
 void rf_members_beat(struct rf_members *members, struct rf_node_entry *entry, uint64_t pulse);
 /* What the storage of a node takes, this one included: enum rf_storage_state. */

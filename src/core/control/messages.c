@@ -3,12 +3,11 @@
 
 struct rf_buf *rf_control_body(struct rf_control *control)
 {
-    uint32_t max = sizeof(control->scratch) / sizeof(control->scratch[0]);
-    rf_assert(control->n_scratch <= max);
-    if (control->n_scratch == max) {
+    rf_assert(control->n_bodies <= RF_BODIES_MAX);
+    if (control->n_bodies == RF_BODIES_MAX) {
         return NULL;
     }
-    struct rf_buf *body = &control->scratch[control->n_scratch++];
+    struct rf_buf *body = &rf_member_pool_space(control->members.pool)->bodies[control->n_bodies++];
     rf_buf_clear(body);
     return body;
 }

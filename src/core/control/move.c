@@ -91,9 +91,7 @@ static bool list_reports(struct rf_control *control, const struct rf_view *view)
     struct rf_move *move = &control->move;
     uint32_t        n = view->ring->n_members;
     bool           *gets = RF_NEW_ARRAY(bool, n + 1);
-    move->reports = RF_NEW_ARRAY(struct rf_move_report, n + 1);
-    if (gets == NULL || move->reports == NULL) {
-        rf_mem_free(gets);
+    if (gets == NULL) {
         return false;
     }
     for (uint32_t t = 0; t < view->n_tables; t++) {
@@ -107,15 +105,24 @@ static bool list_reports(struct rf_control *control, const struct rf_view *view)
             mark_copying(view, table, gets);
         }
     }
+    uint32_t n_gets = 0;
+    uint16_t self = rf_ring_by_node(view->ring, control->config.self.node);
+    /* A node that cannot use a table does not know who copies it. Its own report names the table. */
+    if (self != RF_NO_MEMBER && control->config.unusable != NULL) {
+        gets[self] = true;
+    }
     for (uint32_t i = 0; i < n; i++) {
-        /* A node that cannot use a table does not know who copies it. Its own report names the table. */
-        bool self = view->ring->members[i].node == control->config.self.node;
-        if (gets[i] || (self && control->config.unusable != NULL)) {
+        n_gets += gets[i];
+    }
+    move->reports = RF_NEW_ARRAY(struct rf_move_report, n_gets + 1);
+    for (uint32_t i = 0; i < n && move->reports != NULL; i++) {
+        if (gets[i]) {
             move->reports[move->n_reports++].node = view->ring->members[i].node;
         }
     }
+    rf_assert(move->n_reports <= n_gets);
     rf_mem_free(gets);
-    return true;
+    return move->reports != NULL;
 }
 
 #define LISTS                                                                                      \
@@ -413,11 +420,11 @@ static void end_step(struct rf_control *control)
     struct rf_move      *move = &control->move;
     const struct rf_map *map = rf_control_map(control);
     struct rf_map        next = {0};
-    bool ended = map->layout == move->epoch && rf_map_is_moving(map) && !move->unplaced &&
-                 control->config.unusable == NULL;
+    bool ended = map->layout == move->epoch && !move->unplaced && control->config.unusable == NULL;
     for (uint32_t i = 0; i < move->n_reports; i++) {
         ended = ended && move->reports[i].ended && move->reports[i].epoch == move->epoch;
     }
+    ended = ended && rf_map_is_moving(map);
     move->ended_us = !ended ? 0 : move->ended_us == 0 ? control->now.mono_us : move->ended_us;
     if (!ended || !is_our_turn(control) || !rf_ok(rf_map_copy(map, &next))) {
         return;
@@ -452,7 +459,7 @@ void rf_move_run(struct rf_control *control)
         control->out->max - control->out->n >= ALL_MAX + 8) {
         report(control);
     }
-    for (uint32_t i = 0; i < RF_MOVE_SHARES; i++) {
+    for (uint32_t i = 0; i < RF_MOVE_SHARES && move->n_tables != 0; i++) {
         if (control->out->max - control->out->n >= RF_EFFECTS_MIN / 4) {
             run_copy(control, &move->copies[i]);
         }
@@ -466,7 +473,7 @@ uint64_t rf_move_wake_us(const struct rf_control *control)
         return UINT64_MAX;
     }
     uint64_t wake_us = move->report_us;
-    for (uint32_t i = 0; i < RF_MOVE_SHARES; i++) {
+    for (uint32_t i = 0; i < RF_MOVE_SHARES && move->n_tables != 0; i++) {
         const struct rf_move_copy *one = &move->copies[i];
         uint64_t at_us = one->retry_us != 0 ? one->retry_us : rf_copy_wake_us(&one->copy);
         wake_us = at_us < wake_us ? at_us : wake_us;

@@ -4,18 +4,19 @@
 #include "core/control/machine.h"
 
 #define STATE_FORMAT 2u
+#define MEMBER_BYTES 80u /* about, in the map and the table together */
 #define RETRY_US 1000000u
 #define REST_US 10000u    /* after a write, for each member: changes of entries only */
 #define LOST_US 10000000u /* without a completion of the store */
 
 static void put_map(struct rf_buf *buf, const struct rf_map *map)
 {
-    struct rf_buf bytes = {0};
-    rf_map_encode(&bytes, map);
-    rf_put_u32(buf, (uint32_t)bytes.size);
-    rf_buf_append_slice(buf, rf_buf_slice(&bytes));
-    buf->failed = buf->failed || bytes.failed;
-    rf_buf_fini(&bytes);
+    rf_put_u32(buf, 0);
+    size_t start = buf->size;
+    rf_map_encode(buf, map);
+    if (!buf->failed) {
+        rf_store_le(buf->data + start - 4, buf->size - start, 4);
+    }
 }
 
 /* The first map, with these members as owners. */
@@ -59,7 +60,7 @@ static void encode_state(const struct rf_control *control, struct rf_buf *buf)
     rf_agree_put_state(&control->agree.vote, buf);
     rf_put_u32(buf, control->members.n);
     for (uint32_t i = 0; i < control->members.n; i++) {
-        rf_member_encode(buf, rf_entry_member(&control->members.entries[i]));
+        rf_buf_append_slice(buf, rf_buf_slice(&control->members.entries[i].shared->bytes));
     }
 }
 
@@ -78,7 +79,11 @@ struct rf_result rf_state_load(struct rf_control *control, struct rf_slice state
     if (n > RF_MEMBERS_MAX) {
         return rf_result(RF_CORRUPT);
     }
+    control->members.map = &control->maps.map;
     for (uint32_t i = 0; i < n; i++) {
+        if (rf_members_load_known(&control->members, &reader, control->config.self.node)) {
+            continue;
+        }
         struct rf_member member = {0};
         RF_TRY(rf_member_decode(&reader, &member));
         if (rf_members_by_name(&control->members, member.name) != NULL) {
@@ -159,9 +164,12 @@ void rf_state_run(struct rf_control *control)
     rf_assert(state->done <= state->begun);
     rf_assert(rf_maps_newest(control)->epoch != 0);
     struct rf_buf encoded = {0};
+    size_t        key_size = sizeof(RF_KEY_CLUSTER) - 1;
+    (void)rf_buf_reserve(&encoded, (size_t)MEMBER_BYTES * (control->members.n + 1));
+    rf_blob_begin(&encoded);
+    rf_buf_append(&encoded, RF_KEY_CLUSTER, key_size);
     encode_state(control, &encoded);
-    size_t          key_size = sizeof(RF_KEY_CLUSTER) - 1;
-    struct rf_blob *blob = encoded.failed ? NULL : rf_blob_new(key_size + encoded.size);
+    struct rf_blob *blob = rf_blob_end(&encoded);
     state->retry_us = control->now.mono_us + RETRY_US;
     if (blob != NULL) {
         state->begun++;
@@ -169,8 +177,6 @@ void rf_state_run(struct rf_control *control)
         state->began_us = control->now.mono_us;
         control->members.unsaved = false;
         state->changed = false;
-        memcpy(blob->data, RF_KEY_CLUSTER, key_size);
-        memcpy(blob->data + key_size, encoded.data, encoded.size);
         struct rf_effect *effect = rf_effect_add(control->out, RF_FX_STORE);
         struct rf_slice   key = rf_slice(blob->data, key_size);
         effect->as.store = (struct rf_store_op){
@@ -181,11 +187,10 @@ void rf_state_run(struct rf_control *control)
             .token = rf_ring_token(0, key),
             .row = {.version = {next_state_hlc(control), 1},
                     .key = key,
-                    .value = rf_slice(blob->data + key_size, encoded.size),
+                    .value = rf_slice(blob->data + key_size, blob->size - key_size),
                     .blob = blob},
         };
     }
-    rf_buf_fini(&encoded);
 }
 
 void rf_state_stored(struct rf_control *control, const struct rf_store_done *done)
