@@ -13,6 +13,7 @@ static void encode_again(const struct rf_compare_body *body)
     require(rf_ok(rf_compare_body_decode(rf_buf_slice(&bytes), &again)));
     require(again.kind == body->kind && again.status == body->status && again.more == body->more);
     require(again.table == body->table && again.digest == body->digest);
+    require(again.through == body->through && again.bytes == body->bytes);
     require(again.window.from == body->window.from && again.window.to == body->window.to);
     require(rf_slice_eq(again.places, body->places) && rf_slice_eq(again.spans, body->spans));
     require(rf_slice_eq(again.sums, body->sums) && rf_slice_eq(again.ids, body->ids));

@@ -80,7 +80,7 @@ hint = frame(6, struct.pack("<IIQQBQ", 100, 9, 1, 5, 0, 512), row(b"k", b"v"))
 seeds("message", data, hello, gossip, traced, keyed, hint, frame(37, struct.pack("<Q", 512), b""), frame(999, b"", b""))
 def compare(kind, places=b"", spans=b"", sums=b"", ids=b"", wanted=b"", rows=b""):
     lists = [places, spans, sums, ids, wanted, rows]
-    return struct.pack("<BBBQQQQ", kind, 0, 0, 16, 5, 1, 1 << 50) + b"".join(bytes([len(one)]) + one for one in lists)
+    return struct.pack("<BBBQQQQQIIQI", kind, 0, 0, 16, 0, 5, 1, 1 << 50, 0, 0, 0, 0) + b"".join(bytes([len(one)]) + one for one in lists)
 seeds("compare", compare(1, places=struct.pack("<II", 0, 3), sums=struct.pack("<QQQQ", 1, 2, 3, 4)),
       compare(3, spans=struct.pack("<QQQQ", 0, 5, 9, 9), ids=struct.pack("<QQIQQI", 1, 2, 3, 9, 5, 6), wanted=b"\3"),
       compare(5, rows=row(b"k", b"v") + row(b"l", b"")), compare(5, rows=two[:120]))

@@ -342,7 +342,10 @@ static void check_scan(struct model *model, unsigned t, uint32_t partition)
     uint64_t         last = 0;
     settle_log(model, store);
     while (done.more) {
-        demand(model, rf_ok(rf_lsm_ops.submit(store, &op, &done)));
+        if (rf_lsm_ops.submit(store, &op, &done).rc == RF_PENDING) {
+            demand(model, tables[t] == RF_TABLE_HINTS); /* they are read outside the owner thread */
+            done = finish_one(store);
+        }
         if (done.status != RF_STORE_FOUND) {
             bool lost = may_be_silent(model) && t == 0 && done.status == RF_STORE_CANNOT_SAY;
             demand(model, done.status == RF_STORE_ABSENT || lost || may_fail(model));
