@@ -10,18 +10,19 @@
 
 static bool is_token_char(uint8_t c)
 {
-    return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '-' ||
-           c == '.' || (c != 0 && strchr("!#$%&'*+^_`|~", c) != NULL);
+    /* One bit for each character below 128: digits, letters and !#$%&'*+-.^_`|~ */
+    static const uint64_t bits[4] = {UINT64_C(0x03ff6cfa00000000), UINT64_C(0x57ffffffc7fffffe)};
+    return (bits[c / 64] >> c % 64 & 1) != 0;
 }
 
-static bool is_token(struct rf_slice text)
+/* Returns how many characters at the front belong to a token. */
+static size_t token_size(struct rf_slice text)
 {
-    for (size_t i = 0; i < text.size; i++) {
-        if (!is_token_char(text.data[i])) {
-            return false;
-        }
+    size_t n = 0;
+    while (n < text.size && is_token_char(text.data[n])) {
+        n++;
     }
-    return text.size != 0;
+    return n;
 }
 
 static uint8_t lower(uint8_t c)
@@ -89,8 +90,12 @@ static inline bool equals_lower(struct rf_slice text, const char *name)
 static struct rf_result take_line(struct rf_slice *rest, struct rf_slice *ret_line)
 {
     size_t i = 0;
-    while (rest->size - i >= 8 && rf_eight_printable(rest->data + i)) {
-        i += 8;
+    for (; rest->size - i >= 8; i += 8) {
+        uint64_t unprintable = rf_eight_unprintable(rest->data + i);
+        if (unprintable != 0) {
+            i += (size_t)__builtin_ctzll(unprintable) / 8;
+            break;
+        }
     }
     for (; i < rest->size; i++) {
         uint8_t c = rest->data[i];
@@ -185,7 +190,7 @@ static struct rf_result parse_request_line(struct rf_slice line, struct rf_http_
     struct rf_slice method = rf_slice(line.data, (size_t)(first - line.data));
     struct rf_slice rest = rf_slice(first + 1, line.size - method.size - 1);
     const uint8_t  *second = rest.size == 0 ? NULL : memchr(rest.data, ' ', rest.size);
-    if (second == NULL || !is_token(method)) {
+    if (second == NULL || method.size == 0 || token_size(method) != method.size) {
         return rf_result(RF_BAD_REQUEST);
     }
     struct rf_slice target = rf_slice(rest.data, (size_t)(second - rest.data));
@@ -220,12 +225,9 @@ static struct rf_result parse_header_line(struct rf_slice line, struct rf_http_r
     if (line.data[0] == ' ' || line.data[0] == '\t') {
         return rf_result(RF_BAD_REQUEST); /* obs-fold */
     }
-    const uint8_t *colon = memchr(line.data, ':', line.size);
-    if (colon == NULL) {
-        return rf_result(RF_BAD_REQUEST);
-    }
-    struct rf_slice name = rf_slice(line.data, (size_t)(colon - line.data));
-    if (!is_token(name)) {
+    struct rf_slice name = rf_slice(line.data, token_size(line));
+    const uint8_t  *colon = line.data + name.size;
+    if (name.size == 0 || name.size == line.size || *colon != ':') {
         return rf_result(RF_BAD_REQUEST); /* also a space before the colon */
     }
     if (request->n_headers == RF_HTTP_HEADERS_MAX) {

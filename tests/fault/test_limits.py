@@ -11,6 +11,7 @@ import ssl
 import struct
 import subprocess
 import threading
+import time
 
 import pytest
 import requests
@@ -119,6 +120,22 @@ def test_a_full_node_stops(configured):
         late.close()
         until(lambda: has_ended(n1), "the node has ended")
         assert "LeakSanitizer" not in n1.log()
+
+
+def test_health_on_a_connection_that_has_rested(configured):
+    """S157: a connection whose write was refused does not rest again while it asks for health only. With rests of 200 ms, ten
+    requests could never be answered within a second."""
+    with full_node(configured) as (cluster, _, late):
+        def ten_within_a_second():
+            start = time.monotonic()
+            for _ in range(10):
+                late.sendall(b"GET /health/live HTTP/1.1\r\nHost: a\r\n\r\n")
+                assert statuses(late, 1) == [200]
+            return time.monotonic() - start < 1
+
+        put(late, cluster, "late")
+        assert statuses(late, 1) == [503]
+        until(ten_within_a_second, "health is answered without rests")
 
 
 def test_a_batch_leaves_room(configured):

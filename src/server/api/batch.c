@@ -24,13 +24,17 @@ static void finish(struct rf_exchange *exchange)
     struct rf_buf body = {0};
     bool          siblings = false;
     rf_assert(exchange->batch.n_over == exchange->n_ops && exchange->batch.n_running == 0);
+    const struct rf_buf *results = &exchange->batch.results;
+    bool                 wanted = exchange->conn != NULL;
+    (void)rf_buf_reserve(&body, wanted ? results->size + exchange->n_ops + 64 : 0);
+    body.failed = body.failed || results->failed;
     rf_json_open(&body, NULL, "{");
     rf_json_open(&body, "results", "[");
-    for (uint32_t i = 0; exchange->conn != NULL && i < exchange->n_ops; i++) {
+    for (uint32_t i = 0; wanted && !body.failed && i < exchange->n_ops; i++) {
+        const struct rf_item_op *op = &exchange->ops[i];
         rf_buf_append_str(&body, i == 0 ? "" : ",");
-        rf_buf_append_slice(&body, rf_buf_slice(&exchange->ops[i].result));
-        body.failed = body.failed || exchange->ops[i].result.failed;
-        siblings = siblings || exchange->ops[i].siblings;
+        rf_buf_append_slice(&body, rf_slice(results->data + op->result_at, op->result_size));
+        siblings = siblings || op->siblings;
     }
     rf_json_close(&body, "]");
     /* Without siblings, an import needs no idempotency key (docs/decisions/231). */
@@ -46,13 +50,14 @@ static void finish(struct rf_exchange *exchange)
 
 static void put_result(struct rf_item_op *op, uint16_t status, struct rf_slice body)
 {
-    struct rf_buf *result = &op->result;
-    rf_buf_reserve(result, body.size + 32);
-    rf_json_open(result, NULL, "{");
-    rf_json_u64(result, "status", status);
-    rf_json_name(result, "body");
-    rf_buf_append_slice(result, body);
-    rf_json_close(result, "}");
+    struct rf_buf *results = &op->exchange->batch.results;
+    op->result_at = results->size;
+    rf_buf_append_str(results, "{\"status\":");
+    rf_buf_append_u64(results, status);
+    rf_buf_append_str(results, ",\"body\":");
+    rf_buf_append_slice(results, body);
+    rf_buf_append_str(results, "}");
+    op->result_size = results->size - op->result_at;
 }
 
 static void end_op(struct rf_item_op *op)
@@ -64,8 +69,7 @@ static void end_op(struct rf_item_op *op)
     if (exchange->n_ops == 0) { /* the batch is still being made */
         return;
     }
-    exchange->batch.result_bytes += op->result.size;
-    rf_exchange_hold(exchange, exchange->held + op->result.size);
+    rf_exchange_hold(exchange, exchange->held + op->result_size);
     if (exchange->conn != NULL) {
         rf_exchange_count(exchange->conn);
     }
@@ -101,7 +105,7 @@ void rf_api_item_result(struct rf_item_op *op, uint16_t status, struct rf_slice 
         rf_exchange_answer(op->exchange, status, "application/json", body, etag);
         return;
     }
-    bool full = exchange->batch.result_bytes + body.size > ANSWER_MAX;
+    bool full = exchange->batch.results.size + body.size > ANSWER_MAX;
     if (exchange->conn != NULL && op->client.kind == RF_CLIENT_GET &&
         (full || !rf_admit_has_room(exchange->host, exchange->held + body.size))) {
         rf_api_item_problem(op, full ? RF_TOO_LARGE : RF_OVERLOADED,

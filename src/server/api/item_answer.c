@@ -384,6 +384,14 @@ static bool answer_raw(struct rf_item_op *op, const struct rf_reply *reply,
     return one;
 }
 
+static void quote(const char tag[RF_TAG_SIZE], char ret_quoted[RF_TAG_SIZE + 2])
+{
+    size_t size = strlen(tag);
+    ret_quoted[0] = '"';
+    memcpy(ret_quoted + 1, tag, size);
+    memcpy(ret_quoted + 1 + size, "\"", 2);
+}
+
 void rf_api_item_answer(struct rf_item_op *op, const struct rf_reply *reply)
 {
     struct rf_buf       *body = &op->exchange->host->clients.body;
@@ -395,7 +403,7 @@ void rf_api_item_answer(struct rf_item_op *op, const struct rf_reply *reply)
     struct rf_buf        context = {0};
     if (!op->exchange->batch.is) { /* its results have no headers, and no conditions */
         rf_api_tag(reply, tag);
-        snprintf(quoted, sizeof(quoted), "\"%s\"", tag);
+        quote(tag, quoted);
     }
     if (rc == RF_OK && op->client.kind == RF_CLIENT_GET) {
         if (!rf_condition_holds(op->condition, tag)) {

@@ -1,27 +1,21 @@
+#define OPENSSL_SUPPRESS_DEPRECATED /* SHA256_Init: see rf_access_hash */
 #include "server/http/access.h"
 
 #include <openssl/crypto.h>
-#include <openssl/evp.h>
+#include <openssl/sha.h>
 #include <stdio.h>
 
 #include "base/assert.h"
 #include "server/http/connection.h"
 
-/* SHA256() looks its algorithm up on each call, which takes longer than the hash. */
+/* SHA256() and EVP_Digest look the algorithm up, take a lock and allocate on each call, which costs several times as much as the hash. */
 void rf_access_hash(struct rf_slice token, uint8_t ret_hash[32])
 {
-    static _Atomic(EVP_MD *) sha256;
-    EVP_MD                  *known = atomic_load(&sha256);
-    if (known == NULL) {
-        EVP_MD *fetched = EVP_MD_fetch(NULL, "SHA256", NULL);
-        if (atomic_compare_exchange_strong(&sha256, &known, fetched)) {
-            known = fetched;
-        } else { /* another thread was faster */
-            EVP_MD_free(fetched);
-        }
-    }
-    int done = EVP_Digest(token.data, token.size, ret_hash, NULL, known, NULL);
-    rf_assert(done == 1);
+    SHA256_CTX context;
+    bool       done = SHA256_Init(&context) == 1 &&
+                SHA256_Update(&context, token.data, token.size) == 1 &&
+                SHA256_Final(ret_hash, &context) == 1;
+    rf_assert(done);
 }
 
 struct rf_result rf_auth_check(const struct rf_auth *auth, struct rf_slice header, uint64_t wall_ms,
@@ -84,7 +78,8 @@ static enum rf_rc identify(struct rf_exchange *exchange, char ret_detail[200])
     } else if (header.data == NULL && role[0] != 0 && !is_of_other_page(exchange->request)) {
         snprintf(principal, sizeof(exchange->principal), "role:%.58s", role); /* of a certificate */
     } else if (rf_ok(rf_auth_check(auth, header, wall_ms, &token))) {
-        snprintf(principal, sizeof(exchange->principal), "%s", token->id);
+        _Static_assert(sizeof(token->id) <= sizeof(exchange->principal), "an id fits");
+        memcpy(principal, token->id, sizeof(token->id));
         role = token->role;
         exchange->expires_ms = token->expires_ms;
     } else if (header.data != NULL && rf_shard_view(exchange->host->shard) == NULL) {

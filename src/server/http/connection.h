@@ -67,6 +67,7 @@ struct rf_http_conn {
     uint64_t             rests_until_us; /* 0: it does not rest */
     struct rf_http_conn *next_resting, *previous_resting;
     uint32_t             n_refusals; /* that wait for the answers to earlier requests */
+    bool                 for_items;  /* HTTP/1.1: its last request was for items */
     bool                 has_waited; /* HTTP/2: since its last request that was let in */
     /* What it holds (admit.h). */
     uint64_t held;     /* by exchanges and the request that comes in */
@@ -112,9 +113,6 @@ void rf_exchange_go_on(struct rf_http_conn *http);
 void rf_exchange_leave(struct rf_http_conn *http);
 /* Renews what the connection counts for. */
 void rf_exchange_count(struct rf_http_conn *http);
-
-/* The time for the Date header; made once a second. */
-const char *rf_exchange_date(struct rf_shard_host *host);
 
 /* --- receive.c */
 /* Checks everything that the head decides: route, credential, media type, size and room for the body. Returns RF_OK, or the

@@ -82,12 +82,12 @@ void rf_crowd_leave(struct rf_shard_host *host, uint64_t since_us)
 
 /* ---- Who is turned away ----------------------------------------------------------------------- */
 
+/* The answer is made once. It has no Date, which a 5xx may leave out (RFC 9110, 6.6.1): each byte is encrypted and copied. */
 struct rf_slice rf_crowd_refusal(struct rf_shard_host *host)
 {
     struct rf_crowd *crowd = &host->clients.crowd;
-    uint64_t         now_s = rf_loop_now(&host->base.loop).wall_ms / 1000;
     crowd->refused++;
-    if (now_s != crowd->refusal_s || crowd->refusal.size == 0) {
+    if (crowd->refusal.size == 0 || crowd->refusal.failed) {
         struct rf_buf body = {0};
         rf_problem_json(&body, RF_OVERLOADED, "the node has more requests than it can serve", "-",
                         rf_slice_str("\"write_outcome\":\"not_applied\""));
@@ -95,13 +95,12 @@ struct rf_slice rf_crowd_refusal(struct rf_shard_host *host)
         rf_http_write(&crowd->refusal, &(struct rf_http_response){
                                            .status = 503,
                                            .content_type = "application/problem+json",
-                                           .date = rf_exchange_date(host),
                                            .body = rf_buf_slice(&body),
                                            .keep_alive = true,
                                            .fields = {{"Retry-After", "1"}},
                                        });
+        crowd->refusal.failed = crowd->refusal.failed || body.failed;
         rf_buf_fini(&body);
-        crowd->refusal_s = now_s;
     }
     return rf_buf_slice(&crowd->refusal);
 }
@@ -146,7 +145,7 @@ bool rf_crowd_lasts(const struct rf_http_conn *http)
 {
     const struct rf_crowd *crowd = &http->host->clients.crowd;
     uint64_t               now_us = rf_loop_now(&http->host->base.loop).mono_us;
-    return crowd->turn == http &&
+    return crowd->turn == http && http->for_items &&
            (rf_crowd_is_full(http->host) || now_us - crowd->full_us < PERIOD_US);
 }
 

@@ -31,7 +31,8 @@ enum rf_verdict {
 enum rf_verdict rf_crowd_judge(const struct rf_http_conn *http);
 /* Returns whether a request for items that cannot wait must be refused. */
 bool rf_crowd_refuses(const struct rf_http_conn *http);
-/* Returns whether the connection should rest again after its turn, because the thread was full a moment ago. */
+/* Returns whether the connection should rest again after its turn, because the thread was full a moment ago. A connection
+ * whose last request was not for items is read at once. */
 bool rf_crowd_lasts(const struct rf_http_conn *http);
 
 /* The whole answer for who is turned away. Valid until the next call. */

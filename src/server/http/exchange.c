@@ -71,6 +71,7 @@ void rf_exchange_drop_ops(struct rf_exchange *exchange)
     }
     if (exchange->batch.is) {
         rf_mem_free(exchange->ops);
+        rf_buf_fini(&exchange->batch.results);
     }
     exchange->ops = NULL;
     exchange->n_ops = 0;
@@ -535,7 +536,8 @@ void rf_exchange_leave(struct rf_http_conn *http)
     rf_assert(http->held == 0);
 }
 
-const char *rf_exchange_date(struct rf_shard_host *host)
+/* The time for the Date header; made once a second. */
+static const char *date_of(struct rf_shard_host *host)
 {
     uint64_t now_s = rf_loop_now(&host->base.loop).wall_ms / 1000;
     if (now_s != host->clients.date_s) {
@@ -561,7 +563,7 @@ void rf_exchange_answer(struct rf_exchange *exchange, uint16_t status, const cha
     struct rf_http_response response = {
         .status = status,
         .content_type = content_type,
-        .date = rf_exchange_date(host),
+        .date = date_of(host),
         .body = body,
         .keep_alive = exchange->keep_alive,
         .keep_alive_asked = exchange->keep_alive_asked,

@@ -46,10 +46,11 @@ struct rf_item_op {
     struct rf_client_op *
         then; /* a conditional write; `client` is that, or the read before it. NULL: another request */
     void (*on_reply)(struct rf_item_op *op, const struct rf_reply *reply);
-    void *list; /* of a listing: api/list.c; one block of memory. NULL: it is none */
+    void         *list;   /* of a listing: api/list.c; one block of memory. NULL: it is none */
+    struct rf_buf result; /* of a listing: JSON */
     /* In a batch: */
-    const struct rf_item_op *after;  /* an earlier one on the same item; NULL: there is none */
-    struct rf_buf            result; /* JSON */
+    const struct rf_item_op *after; /* an earlier one on the same item; NULL: there is none */
+    size_t                   result_at, result_size; /* in batch.results of the exchange */
 };
 
 /* How fast a client takes answers. */
@@ -72,13 +73,13 @@ struct rf_exchange {
     bool               audited; /* the log gets its outcome */
     bool               flows;   /* its answer has begun and is not done: events.h */
     struct {
-        bool     is; /* the operations are a batch: `ops` is on the heap */
-        bool     waits;
-        bool     elsewhere; /* it has a table that this node cannot use */
-        uint32_t n_begun;   /* operations, from the first one on, that do not wait any more */
-        uint32_t n_running;
-        uint32_t n_over; /* with a result */
-        uint64_t result_bytes;
+        bool          is; /* the operations are a batch: `ops` is on the heap */
+        bool          waits;
+        bool          elsewhere; /* it has a table that this node cannot use */
+        uint32_t      n_begun;   /* operations, from the first one on, that do not wait any more */
+        uint32_t      n_running;
+        uint32_t      n_over;  /* with a result */
+        struct rf_buf results; /* JSON, in the order in which the operations have ended */
     } batch;
     const struct rf_route        *route;           /* NULL: none was found */
     const struct rf_http_request *request;         /* valid until the handler returns */

@@ -250,6 +250,7 @@ static size_t turn_away(struct rf_http_conn *http, const struct rf_http_request 
     if (!plain || size > SKIP_MAX) {
         return 0; /* rf_receive_head refuses it */
     }
+    http->for_items = true;
     http->started_us = 0;
     http->skip = size > bytes.size ? size - bytes.size : 0;
     answer_refusal(http);
@@ -284,6 +285,7 @@ static size_t take_head(struct rf_http_conn *http, struct rf_slice bytes)
     uint64_t size = request.head_size + request.content_length;
     bool     whole = !request.chunked && size <= bytes.size;
     rc = rf_receive_head(exchange, &request, detail);
+    http->for_items = exchange->route != NULL && exchange->route->right == RF_RIGHT_ITEMS;
     if (rc != RF_OK) {
         http->no_more = !request.keep_alive;
         return refuse_head(exchange, bytes, rc, detail[0] == 0 ? NULL : detail);
