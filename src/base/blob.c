@@ -61,7 +61,9 @@ void rf_blob_drop(struct rf_blob *blob)
         return;
     }
     rf_assert(blob->magic == RF_BLOB_MAGIC);
-    if (atomic_fetch_sub_explicit(&blob->refs, 1, memory_order_acq_rel) == 1) {
+    /* Nobody else can change the count of a last reference, and to read it costs less. */
+    if (atomic_load_explicit(&blob->refs, memory_order_acquire) == 1 ||
+        atomic_fetch_sub_explicit(&blob->refs, 1, memory_order_acq_rel) == 1) {
         blob->magic = 0;
         rf_mem_free(blob);
     }

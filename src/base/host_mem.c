@@ -1,19 +1,18 @@
 #include "base/mem.h"
 
-#include <stdatomic.h>
 #include <stdlib.h>
 
-static _Atomic uint64_t allocations;
+static _Thread_local uint64_t allocations;
 
 void *rf_mem_alloc(size_t size)
 {
-    atomic_fetch_add_explicit(&allocations, 1, memory_order_relaxed);
+    allocations++;
     return calloc(1, size);
 }
 
 void *rf_mem_realloc(void *ptr, size_t size)
 {
-    atomic_fetch_add_explicit(&allocations, 1, memory_order_relaxed);
+    allocations++;
     return realloc(ptr, size);
 }
 
@@ -24,5 +23,5 @@ void rf_mem_free(void *ptr)
 
 uint64_t rf_mem_allocations(void)
 {
-    return atomic_load_explicit(&allocations, memory_order_relaxed);
+    return allocations;
 }

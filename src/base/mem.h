@@ -13,7 +13,7 @@ void *rf_mem_alloc(size_t size);
 /* Grows or shrinks; new bytes are not zeroed. NULL leaves the old block as it was. */
 void *rf_mem_realloc(void *ptr, size_t size);
 void  rf_mem_free(void *ptr);
-/* Allocations made so far by this process: for tests that prove "no allocation in steady state". */
+/* Allocations made so far by this thread: for tests that prove "no allocation in steady state". */
 uint64_t rf_mem_allocations(void);
 
 #define RF_NEW(type) ((type *)rf_mem_alloc(sizeof(type)))

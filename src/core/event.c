@@ -8,7 +8,8 @@ struct rf_effect *rf_effect_add(struct rf_effects *effects, enum rf_effect_kind 
     rf_assert(effects->list != NULL);
     rf_assert(effects->n < effects->max);
     struct rf_effect *effect = &effects->list[effects->n++];
-    *effect = (struct rf_effect){.kind = kind};
+    memset(effect, 0, sizeof(*effect));
+    effect->kind = kind;
     return effect;
 }
 
@@ -136,19 +137,32 @@ void rf_queue_give_back(struct rf_event_queue *queue, uint32_t places)
     queue->kept -= places;
 }
 
-void rf_queue_push(struct rf_event_queue *queue, const struct rf_event *event)
+struct rf_event *rf_queue_add(struct rf_event_queue *queue, enum rf_event_kind kind,
+                              struct rf_time now)
 {
-    bool client = event->kind == RF_EV_CLIENT;
+    bool client = kind == RF_EV_CLIENT;
     rf_assert(queue->n_clients <= queue->n);
     bool has_place = client && queue->n_clients < queue->kept;
     if (!has_place && !make_room(queue, 1)) {
-        rf_event_drop(event);
-        return;
+        return NULL;
     }
     rf_assert(queue->n < queue->cap);
     close_gap(queue);
-    queue->list[queue->n++] = *event;
+    struct rf_event *event = &queue->list[queue->n++];
     queue->n_clients += client;
+    event->kind = kind;
+    event->now = now;
+    return event;
+}
+
+void rf_queue_push(struct rf_event_queue *queue, const struct rf_event *event)
+{
+    struct rf_event *added = rf_queue_add(queue, event->kind, event->now);
+    if (added == NULL) {
+        rf_event_drop(event);
+    } else {
+        added->as = event->as;
+    }
 }
 
 void rf_queue_consume(struct rf_event_queue *queue, uint32_t n)

@@ -214,7 +214,7 @@ struct rf_effects {
 
 #define RF_EFFECTS_MIN 128u
 
-/* Appends an empty effect; the caller of a step made room. */
+/* Appends an effect whose other bytes are 0; the caller of a step made room. */
 struct rf_effect *rf_effect_add(struct rf_effects *effects, enum rf_effect_kind kind);
 
 /* ---- For hosts ---------------------------------------------------------------------------- */
@@ -251,6 +251,10 @@ void rf_queue_give_back(struct rf_event_queue *queue, uint32_t places);
 /* Takes over the event's references. A client's request has a place that was kept for it. Without memory another event is
  * dropped, and then counts as a lost message. */
 void rf_queue_push(struct rf_event_queue *queue, const struct rf_event *event);
+/* As rf_queue_push, without a copy of the whole event: the caller fills in the member of `as` that belongs to the kind. NULL: there is
+ * no memory. */
+struct rf_event *rf_queue_add(struct rf_event_queue *queue, enum rf_event_kind kind,
+                              struct rf_time now);
 /* Removes the first n events and drops what they own. */
 void rf_queue_consume(struct rf_event_queue *queue, uint32_t n);
 void rf_queue_fini(struct rf_event_queue *queue);

@@ -8,103 +8,125 @@
  * that kind, and behind them a row or a body. Every kind's fields begin with the same three. A reader takes
  * the fields that it knows and skips the rest, so that later releases can append some. */
 
-#define IDEM_SIZE (2 * RF_IDEM_HASH + 25u) /* bytes */
+#define IDEM_SIZE (2 * RF_IDEM_HASH + 25u)           /* bytes */
+#define FIELDS_MAX (96u + IDEM_SIZE + RF_TRACE_SIZE) /* bytes of any kind, beside a context */
 
 /* ---- Writing ------------------------------------------------------------------------------ */
 
-static void put_idem(struct rf_buf *buf, const struct rf_idem *idem)
+/* The fields are written into room that was reserved once. Each function advances *to. */
+static inline void put(uint8_t **to, uint64_t value, size_t n)
 {
-    rf_buf_append(buf, idem->hash, sizeof(idem->hash));
-    rf_buf_append(buf, idem->body, sizeof(idem->body));
-    rf_put_u64(buf, idem->ballot.hlc);
-    rf_put_u64(buf, idem->ballot.writer);
-    rf_put_u64(buf, idem->until_ms);
-    rf_put_u8(buf, idem->whole);
+    rf_store_le(*to, value, n);
+    *to += n;
 }
 
-static void put_request(struct rf_buf *buf, const struct rf_message *message)
+static void put_bytes(uint8_t **to, struct rf_slice bytes)
 {
-    rf_put_u32(buf, message->budget_ms);
-    rf_put_u32(buf, message->sent_ms);
-    rf_put_u64(buf, message->table);
-    rf_put_u64(buf, message->layout);
-    rf_put_u8(buf, message->traced);
+    if (bytes.size != 0) {
+        memcpy(*to, bytes.data, bytes.size);
+        *to += bytes.size;
+    }
+}
+
+static void put_slice16(uint8_t **to, struct rf_slice bytes)
+{
+    put(to, bytes.size, 2);
+    put_bytes(to, bytes);
+}
+
+static void put_idem(uint8_t **to, const struct rf_idem *idem)
+{
+    put_bytes(to, rf_slice(idem->hash, sizeof(idem->hash)));
+    put_bytes(to, rf_slice(idem->body, sizeof(idem->body)));
+    put(to, idem->ballot.hlc, 8);
+    put(to, idem->ballot.writer, 8);
+    put(to, idem->until_ms, 8);
+    put(to, idem->whole, 1);
+}
+
+static void put_request(uint8_t **to, const struct rf_message *message)
+{
+    put(to, message->budget_ms, 4);
+    put(to, message->sent_ms, 4);
+    put(to, message->table, 8);
+    put(to, message->layout, 8);
+    put(to, message->traced, 1);
     if (message->kind == RF_MSG_READ) {
-        rf_put_u8(buf, message->digest);
-        rf_put_u8(buf, message->watched);
+        put(to, message->digest, 1);
+        put(to, message->watched, 1);
     } else if (message->kind == RF_MSG_HINT) {
-        rf_put_u64(buf, message->hint_target);
+        put(to, message->hint_target, 8);
     } else if (message->kind == RF_MSG_LIST) {
-        rf_put_u32(buf, message->partition);
-        rf_put_u32(buf, message->n_partitions);
-        rf_put_u32(buf, message->max_bytes);
-        rf_put_u64(buf, message->token);
-        rf_put_u64(buf, message->token_last);
-        rf_put_u8(buf, message->watched);
-        rf_put_slice16(buf, message->context);
+        put(to, message->partition, 4);
+        put(to, message->n_partitions, 4);
+        put(to, message->max_bytes, 4);
+        put(to, message->token, 8);
+        put(to, message->token_last, 8);
+        put(to, message->watched, 1);
+        put_slice16(to, message->context);
     } else {
         if (message->kind == RF_MSG_UPDATE) {
-            rf_put_u8(buf, message->sees_all);
-            rf_put_slice16(buf, message->context);
+            put(to, message->sees_all, 1);
+            put_slice16(to, message->context);
         } else {
-            rf_put_u8(buf, message->mode);
+            put(to, message->mode, 1);
         }
         if (rf_idem_is_set(&message->idem)) {
-            put_idem(buf, &message->idem);
+            put_idem(to, &message->idem);
         }
     }
 }
 
-static void put_answer(struct rf_buf *buf, const struct rf_message *message)
+static void put_answer(uint8_t **to, const struct rf_message *message)
 {
-    rf_put_u8(buf, message->status);
-    rf_put_u64(buf, message->row.version.hlc);
-    rf_put_u64(buf, message->row.version.writer);
+    put(to, message->status, 1);
+    put(to, message->row.version.hlc, 8);
+    put(to, message->row.version.writer, 8);
     if (message->kind == RF_MSG_READ_ACK) {
-        rf_put_u8(buf, message->digest);
-        rf_put_u64(buf, message->value_hash);
+        put(to, message->digest, 1);
+        put(to, message->value_hash, 8);
     } else if (message->kind == RF_MSG_UPDATE_ACK) {
-        rf_put_u64(buf, message->dot.hlc);
-        rf_put_u64(buf, message->dot.writer);
+        put(to, message->dot.hlc, 8);
+        put(to, message->dot.writer, 8);
     } else if (message->kind == RF_MSG_LIST_ACK) {
-        rf_put_u64(buf, message->token);
-        rf_put_u8(buf, message->more);
-        rf_put_slice16(buf, message->context);
+        put(to, message->token, 8);
+        put(to, message->more, 1);
+        put_slice16(to, message->context);
     }
     rf_assert(message->trace.size == 0 || message->trace.size == RF_TRACE_SIZE);
-    rf_buf_append_slice(buf, message->trace);
+    put_bytes(to, message->trace);
 }
 
-static void put_fields(struct rf_buf *buf, const struct rf_message *message)
+static void put_fields(uint8_t **to, const struct rf_message *message)
 {
-    rf_put_u64(buf, message->request_id);
-    rf_put_u64(buf, message->hlc);
-    rf_put_u64(buf, message->wall_ms);
+    put(to, message->request_id, 8);
+    put(to, message->hlc, 8);
+    put(to, message->wall_ms, 8);
     switch (message->kind) {
     case RF_MSG_WRITE:
     case RF_MSG_UPDATE:
     case RF_MSG_READ:
     case RF_MSG_HINT:
     case RF_MSG_LIST:
-        put_request(buf, message);
+        put_request(to, message);
         break;
     case RF_MSG_WRITE_ACK:
     case RF_MSG_UPDATE_ACK:
     case RF_MSG_READ_ACK:
     case RF_MSG_HINT_ACK:
     case RF_MSG_LIST_ACK:
-        put_answer(buf, message);
+        put_answer(to, message);
         break;
     case RF_MSG_CHANGED:
-        rf_put_u64(buf, message->token);
+        put(to, message->token, 8);
         break;
     case RF_MSG_FORM_ASK:
     case RF_MSG_FORM_SAY:
-        rf_put_u64(buf, message->seed);
+        put(to, message->seed, 8);
         break;
     case RF_MSG_PROBE:
     case RF_MSG_PROBE_ACK:
-        rf_put_u64(buf, message->probed);
+        put(to, message->probed, 8);
         break;
     case RF_MSG_HELLO:
     case RF_MSG_UNKNOWN_KIND:
@@ -127,11 +149,16 @@ static void put_fields(struct rf_buf *buf, const struct rf_message *message)
 
 void rf_message_encode(struct rf_buf *buf, const struct rf_message *message)
 {
-    size_t start = buf->size;
-    rf_put_u64(buf, 0); /* size and checksum */
-    rf_put_u16(buf, (uint16_t)message->kind);
-    rf_put_u16(buf, 0);
-    put_fields(buf, message);
+    size_t   start = buf->size;
+    size_t   room = RF_FRAME_HEADER + FIELDS_MAX + message->context.size;
+    uint8_t *to = rf_buf_reserve(buf, room);
+    if (to == NULL) {
+        return;
+    }
+    to += RF_FRAME_HEADER;
+    put_fields(&to, message);
+    buf->size = (size_t)(to - buf->data);
+    rf_assert(buf->size - start <= room);
     size_t fields = buf->size - start - RF_FRAME_HEADER;
     if (message->row.key.size != 0) {
         rf_row_encode(buf, &message->row);
@@ -147,6 +174,7 @@ void rf_message_encode(struct rf_buf *buf, const struct rf_message *message)
     uint8_t *frame = buf->data + start;
     rf_assert(size <= RF_FRAME_MAX);
     rf_store_le(frame, size, 4);
+    rf_store_le(frame + 8, message->kind, 2);
     rf_store_le(frame + 10, fields, 2);
     rf_store_le(frame + 4, rf_crc32c(0, rf_slice(frame + 8, size - 8)), 4);
 }

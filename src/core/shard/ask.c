@@ -11,31 +11,28 @@ static struct rf_message *send(struct rf_shard *shard, const struct rf_slot *slo
     uint64_t          left_us =
         slot->deadline_us > shard->now.mono_us ? slot->deadline_us - shard->now.mono_us : 0;
     effect->node = node;
-    effect->as.message = (struct rf_message){
-        .kind = kind,
-        .request_id = rf_slot_id(shard, slot),
-        .hlc = shard->clock.last,
-        .wall_ms = shard->now.wall_ms,
-        .budget_ms = 1 + (uint32_t)(left_us / 1000),
-        .sent_ms = (uint32_t)(shard->now.mono_us / 1000),
-        .table = slot->table->id,
-        .layout = slot->table->layout,
-    };
-    return &effect->as.message;
+    struct rf_message *message = &effect->as.message;
+    message->kind = kind;
+    message->request_id = rf_slot_id(shard, slot);
+    message->hlc = shard->clock.last;
+    message->wall_ms = shard->now.wall_ms;
+    message->budget_ms = 1 + (uint32_t)(left_us / 1000);
+    message->sent_ms = (uint32_t)(shard->now.mono_us / 1000);
+    message->table = slot->table->id;
+    message->layout = slot->table->layout;
+    return message;
 }
 
 static struct rf_store_op *store(struct rf_shard *shard, const struct rf_slot *slot,
                                  enum rf_store_kind kind)
 {
-    struct rf_effect *effect = rf_effect_add(shard->out, RF_FX_STORE);
-    effect->as.store = (struct rf_store_op){
-        .kind = kind,
-        .tag = rf_slot_id(shard, slot),
-        .table = slot->table->id,
-        .layout = slot->table->layout,
-        .token = slot->token,
-    };
-    return &effect->as.store;
+    struct rf_store_op *op = &rf_effect_add(shard->out, RF_FX_STORE)->as.store;
+    op->kind = kind;
+    op->tag = rf_slot_id(shard, slot);
+    op->table = slot->table->id;
+    op->layout = slot->table->layout;
+    op->token = slot->token;
+    return op;
 }
 
 /* In a table with `performs_once`, the owners agree on who performs a write. That agreement uses a record with another

@@ -307,13 +307,12 @@ static void note_answer(struct rf_slot *slot, struct rf_replica *replica,
     }
 }
 
-static void on_row(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica *replica,
-                   const struct rf_answer *answer)
+/* Notes an answer that may change the winner with which replicas were repaired. */
+static void note_answer_after_repairs(struct rf_slot *slot, struct rf_replica *replica,
+                                      const struct rf_answer *answer)
 {
     const struct rf_replica *winner = winner_of(slot);
     struct rf_replica        before = {0};
-    rf_peer_answered_read(shard, replica, true);
-    rf_explain_answered(shard, slot, replica, answer);
     if (winner != NULL) {
         before = *winner;
         rf_blob_take(before.row.blob);
@@ -321,6 +320,18 @@ static void on_row(struct rf_shard *shard, struct rf_slot *slot, struct rf_repli
     note_answer(slot, replica, answer);
     reopen_repairs(slot, &before, winner_of(slot));
     rf_blob_drop(before.row.blob);
+}
+
+static void on_row(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica *replica,
+                   const struct rf_answer *answer)
+{
+    rf_peer_answered_read(shard, replica, true);
+    rf_explain_answered(shard, slot, replica, answer);
+    if (rf_slot_has(slot, RF_REPLICA_REPAIRING) || rf_slot_has(slot, RF_REPLICA_REPAIRED)) {
+        note_answer_after_repairs(slot, replica, answer);
+    } else {
+        note_answer(slot, replica, answer);
+    }
     evaluate(shard, slot);
 }
 

@@ -21,20 +21,18 @@ static struct rf_message *answer(struct rf_shard *shard, uint64_t link, uint64_t
                                  enum rf_message_kind kind, enum rf_store_status status,
                                  const struct rf_row *row)
 {
-    struct rf_effect *effect = rf_effect_add(shard->out, RF_FX_ANSWER);
-    effect->as.message = (struct rf_message){
-        .kind = kind,
-        .status = (uint8_t)status,
-        .link = link,
-        .request_id = request_id,
-        .hlc = shard->clock.last,
-        .wall_ms = shard->now.wall_ms,
-    };
+    struct rf_message *message = &rf_effect_add(shard->out, RF_FX_ANSWER)->as.message;
+    message->kind = kind;
+    message->status = (uint8_t)status;
+    message->link = link;
+    message->request_id = request_id;
+    message->hlc = shard->clock.last;
+    message->wall_ms = shard->now.wall_ms;
     if (row != NULL) {
-        effect->as.message.row = *row;
+        message->row = *row;
         rf_blob_take(row->blob);
     }
-    return &effect->as.message;
+    return message;
 }
 
 static enum rf_message_kind ack_of(enum rf_message_kind kind)

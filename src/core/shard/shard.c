@@ -424,6 +424,18 @@ static bool handle(struct rf_shard *shard, const struct rf_event *event)
     return true;
 }
 
+#define AHEAD 4u /* events */
+
+/* Asks for the memory that an event will need. With many requests under way, their slots have left the cache when the answers come. */
+static void prefetch(const struct rf_shard *shard, const struct rf_event *event)
+{
+    if (event->kind == RF_EV_STORED) {
+        rf_slot_prefetch(shard, event->as.stored.tag);
+    } else if (event->kind == RF_EV_MESSAGE && rf_message_is_answer(event->as.message.kind)) {
+        rf_slot_prefetch(shard, event->as.message.request_id);
+    }
+}
+
 /* May the first write that waits for the clock go on, or must it fail? */
 static bool is_clock_decided(struct rf_shard *shard)
 {
@@ -564,6 +576,9 @@ struct rf_result rf_shard_step(struct rf_shard *shard, const struct rf_event *ev
     bool full = false;
     for (uint32_t i = 0; i < n_events && !full; i++) {
         shard->now = events[i].now;
+        if (i + AHEAD < n_events) {
+            prefetch(shard, &events[i + AHEAD]);
+        }
         full = !has_room(shard) || !handle(shard, &events[i]);
         ret_effects->consumed += !full;
     }

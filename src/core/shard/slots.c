@@ -25,6 +25,20 @@ struct rf_slot *rf_slot_by_id(struct rf_shard *shard, uint64_t id)
     return slot->state != RF_SLOT_FREE && slot->generation == parts.generation ? slot : NULL;
 }
 
+#define LINE 64u /* bytes of a line of the cache */
+
+void rf_slot_prefetch(const struct rf_shard *shard, uint64_t id)
+{
+    struct rf_id parts = rf_id_unpack(id);
+    if (parts.purpose != RF_ID_REQUEST || parts.index >= shard->slots.max) {
+        return;
+    }
+    const uint8_t *slot = (const uint8_t *)&shard->slots.list[parts.index];
+    for (size_t at = 0; at < offsetof(struct rf_slot, replicas[3]); at += LINE) {
+        __builtin_prefetch(slot + at);
+    }
+}
+
 /* ---- The table ------------------------------------------------------------------------------ */
 
 bool rf_slots_init(struct rf_slots *slots, uint32_t max)

@@ -280,6 +280,8 @@ void rf_slot_note_rest(struct rf_shard *shard, uint64_t until_us);
 uint64_t rf_slot_id(const struct rf_shard *shard, const struct rf_slot *slot);
 /* The slot of an id, whatever attempt it names; NULL: that request has ended. */
 struct rf_slot *rf_slot_by_id(struct rf_shard *shard, uint64_t id);
+/* Lets the processor fetch the slot of an id, with its first three replicas. The id may be that of anything else. */
+void rf_slot_prefetch(const struct rf_shard *shard, uint64_t id);
 /* The replica of the slot that lives on this node; NULL when none does. */
 struct rf_replica *rf_slot_replica(struct rf_slot *slot, uint64_t node);
 /* Replicas that are UNASKED and have left the cluster become DOWN, and the request may start again. */
