@@ -1,5 +1,6 @@
 #include "io/conn.h"
 
+#include <errno.h>
 #include <openssl/err.h>
 #include <stdio.h>
 #include <netinet/in.h>
@@ -21,7 +22,9 @@
 #define HELLO_HEADER 9u         /* of its record, 5 bytes, and of the message, 4 */
 #define KEEP_MAX (256u * 1024)  /* bytes of a buffer that is kept for the next answer */
 #define PIECE                                                                                      \
-    (64u * 1024) /* bytes that are encrypted before they are sent: they stay in the cache */
+    (64u * 1024)        /* bytes that are encrypted before they are sent: they stay in the cache */
+#define GATHER_READS 3u /* in one turn: the thread is busy */
+#define GATHER_US 600u  /* after so long, what has gathered is sent although more input comes */
 #define BACKLOG_MAX (4u * 1024 * 1024) /* bytes waiting for a slow reader: then reading stops */
 
 struct write_job {
@@ -46,9 +49,10 @@ struct rf_conn {
     bool                            handshaken, first_seen, dirty, paused, stopped;
     bool                            closing, close_after_flush, closed;
     bool                            linger, lingering;
-    bool                            ended; /* the other side sends no more */
-    uint8_t          hello[HELLO_HEADER];  /* the first bytes from the other side … */
-    uint8_t          n_hello;              /* … as far as they have come */
+    bool                            gathers; /* rf_conn_gather */
+    bool                            ended;   /* the other side sends no more */
+    uint8_t          hello[HELLO_HEADER];    /* the first bytes from the other side … */
+    uint8_t          n_hello;                /* … as far as they have come */
     uv_shutdown_t    shutdown;
     char             why[256];
     char             remote[64];
@@ -72,18 +76,60 @@ static void clear_errors(void)
 
 static void flush_conn(struct rf_conn *conn);
 
+/* Decides once in a turn, so that the log and all links go on together. */
+bool rf_loop_gathers(struct rf_loop *loop)
+{
+    struct rf_gathering *gathering = &loop->gathering;
+    if (!gathering->decided) {
+        bool began = uv_is_active((uv_handle_t *)&gathering->poll_again) != 0;
+        gathering->since_us = began ? gathering->since_us : rf_loop_now(loop).mono_us;
+        gathering->goes_on = gathering->n_reads >= (began ? 1 : GATHER_READS) &&
+                             rf_clock_now().mono_us - gathering->since_us < GATHER_US;
+        gathering->decided = true;
+    }
+    return gathering->goes_on;
+}
+
+/* While an idle handle is active, libuv polls without sleeping. */
+static void on_idle(uv_idle_t *handle)
+{
+    (void)handle;
+}
+
+static void end_gathering_turn(struct rf_gathering *gathering)
+{
+    if (gathering->decided && gathering->goes_on) {
+        uv_idle_start(&gathering->poll_again, on_idle);
+    } else {
+        uv_idle_stop(&gathering->poll_again);
+    }
+    gathering->decided = false;
+    gathering->n_reads = 0;
+}
+
+/* Returns the next connection whose output is to be sent now; NULL: there is none. Links come before clients. */
+static struct rf_conn *take_dirty(struct rf_loop *loop)
+{
+    bool             links = loop->gathering.dirty != NULL && !rf_loop_gathers(loop);
+    struct rf_conn **list = links ? &loop->gathering.dirty : &loop->dirty;
+    struct rf_conn  *conn = *list;
+    if (conn != NULL) {
+        *list = conn->next_dirty;
+        conn->dirty = false;
+    }
+    return conn;
+}
+
 static void on_prepare(uv_prepare_t *handle)
 {
     struct rf_loop *loop = handle->data;
     if (loop->on_turn != NULL) {
         loop->on_turn(loop->turn_user);
     }
-    while (loop->dirty != NULL) {
-        struct rf_conn *conn = loop->dirty;
-        loop->dirty = conn->next_dirty;
-        conn->dirty = false;
+    for (struct rf_conn *conn = take_dirty(loop); conn != NULL; conn = take_dirty(loop)) {
         flush_conn(conn);
     }
+    end_gathering_turn(&loop->gathering);
     loop->busy_us = loop->now_known ? rf_clock_now().mono_us - loop->now.mono_us : 0;
     loop->worked_us += loop->busy_us;
     loop->now_known = false; /* the loop may sleep now */
@@ -110,6 +156,8 @@ struct rf_result rf_loop_init(struct rf_loop *loop)
     }
     uv_prepare_init(&loop->uv, &loop->flush);
     loop->flush.data = loop;
+    uv_idle_init(&loop->uv, &loop->gathering.poll_again);
+    uv_unref((uv_handle_t *)&loop->gathering.poll_again);
     uv_prepare_start(&loop->flush, on_prepare);
     uv_unref((uv_handle_t *)&loop->flush);
     return rf_result(RF_OK);
@@ -119,6 +167,7 @@ void rf_loop_fini(struct rf_loop *loop)
 {
     rf_assert(loop->n_conns == 0);
     uv_close((uv_handle_t *)&loop->flush, NULL);
+    uv_close((uv_handle_t *)&loop->gathering.poll_again, NULL);
     uv_run(&loop->uv, UV_RUN_DEFAULT);
     int rc = uv_loop_close(&loop->uv);
     rf_assert(rc == 0);
@@ -150,9 +199,14 @@ static void on_closed(uv_handle_t *handle)
     free_if_done(conn);
 }
 
+static struct rf_conn **dirty_list(const struct rf_conn *conn)
+{
+    return conn->gathers ? &conn->loop->gathering.dirty : &conn->loop->dirty;
+}
+
 static void unlink_dirty(struct rf_conn *conn)
 {
-    struct rf_conn **link = &conn->loop->dirty;
+    struct rf_conn **link = dirty_list(conn);
     while (*link != NULL && *link != conn) {
         link = &(*link)->next_dirty;
     }
@@ -233,8 +287,8 @@ static void mark_dirty(struct rf_conn *conn)
 {
     if (!conn->dirty && !conn->closing) {
         conn->dirty = true;
-        conn->next_dirty = conn->loop->dirty;
-        conn->loop->dirty = conn;
+        conn->next_dirty = *dirty_list(conn);
+        *dirty_list(conn) = conn;
     }
 }
 
@@ -285,6 +339,23 @@ static void on_written(uv_write_t *request, int status)
     free_if_done(conn);
 }
 
+/* Returns how many bytes the socket has taken, or a negative code of libuv. send(2) takes a shorter way through the kernel than the
+ * write(2) of uv_try_write. */
+static ssize_t send_now(struct rf_conn *conn, struct rf_slice bytes)
+{
+    uv_os_fd_t fd = -1;
+    int        rc = uv_fileno((uv_handle_t *)&conn->tcp, &fd);
+    if (rc != 0) {
+        return rc;
+    }
+    ssize_t sent = send(fd, bytes.data, bytes.size, MSG_NOSIGNAL);
+    if (sent >= 0) {
+        return sent;
+    }
+    return errno == EAGAIN || errno == EINTR || errno == ENOBUFS ? 0
+                                                                 : uv_translate_sys_error(errno);
+}
+
 /* Sends the bytes: at once as far as the socket takes them, the rest when it is ready. */
 static void send_bytes(struct rf_conn *conn, struct rf_slice bytes)
 {
@@ -293,15 +364,12 @@ static void send_bytes(struct rf_conn *conn, struct rf_slice bytes)
         return;
     }
     if (conn->backlog == 0) {
-        uv_buf_t piece = uv_buf_init((char *)(uintptr_t)bytes.data, (unsigned)bytes.size);
-        int      sent = uv_try_write(stream, &piece, 1);
-        if (sent < 0 && sent != UV_EAGAIN) {
-            close_now(conn, uv_strerror(sent));
+        ssize_t sent = send_now(conn, bytes);
+        if (sent < 0) {
+            close_now(conn, uv_strerror((int)sent));
             return;
         }
-        if (sent > 0) {
-            bytes = rf_slice(bytes.data + sent, bytes.size - (size_t)sent);
-        }
+        bytes = rf_slice(bytes.data + sent, bytes.size - (size_t)sent);
     }
     if (bytes.size == 0) {
         return;
@@ -359,8 +427,8 @@ static void encrypt_out(struct rf_conn *conn)
             close_now(conn, why);
             break;
         }
-        at += n;
-        if (at < conn->out.size) {
+        at += n; /* one record */
+        if (at < conn->out.size && conn->loop->cipher.size >= PIECE) {
             send_cipher(conn);
         }
     }
@@ -548,6 +616,7 @@ static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *space)
     if (size == 0) {
         return;
     }
+    conn->loop->gathering.n_reads++;
     conn->busy++;
     struct rf_slice bytes = rf_slice(space->base, size < 0 ? 0 : (size_t)size);
     if (size == UV_EOF && !conn->lingering) {
@@ -780,6 +849,12 @@ void rf_conn_close(struct rf_conn *conn, const char *why)
     }
     conn->close_after_flush = true;
     mark_dirty(conn);
+}
+
+void rf_conn_gather(struct rf_conn *conn)
+{
+    rf_assert(conn->magic == CONN_MAGIC && !conn->dirty);
+    conn->gathers = true;
 }
 
 void rf_conn_linger(struct rf_conn *conn)

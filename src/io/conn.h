@@ -14,19 +14,29 @@
 
 struct rf_conn;
 
+/* Private to conn.c: see rf_loop_gathers. */
+struct rf_gathering {
+    struct rf_conn *dirty;            /* connections that gather, and have plaintext to send */
+    uv_idle_t       poll_again;       /* active: the last turn has left work for this one */
+    uint64_t        since_us;         /* the start of the first turn that has left work */
+    uint32_t        n_reads;          /* in this turn */
+    bool            decided, goes_on; /* in this turn */
+};
+
 /* Per thread: the loop, and what all of its connections share. */
 struct rf_loop {
-    uv_loop_t       uv;
-    uv_prepare_t    flush;  /* runs before the loop sleeps */
-    struct rf_conn *dirty;  /* connections with plaintext to send */
-    struct rf_buf   cipher; /* scratch of the turn */
-    uint8_t        *read_space;
-    uint8_t        *plain_space;
-    uint32_t        n_conns;
-    struct rf_time  now; /* of this turn, when now_known */
-    bool            now_known;
-    uint64_t        busy_us;   /* how long the last turn took */
-    uint64_t        worked_us; /* all turns together */
+    uv_loop_t           uv;
+    uv_prepare_t        flush;  /* runs before the loop sleeps */
+    struct rf_conn     *dirty;  /* connections with plaintext to send */
+    struct rf_buf       cipher; /* scratch of the turn */
+    struct rf_gathering gathering;
+    uint8_t            *read_space;
+    uint8_t            *plain_space;
+    uint32_t            n_conns;
+    struct rf_time      now; /* of this turn, when now_known */
+    bool                now_known;
+    uint64_t            busy_us;   /* how long the last turn took */
+    uint64_t            worked_us; /* all turns together */
     /* Called at the end of every turn, before what was written in it is sent. May be NULL. */
     void (*on_turn)(void *user);
     void *turn_user;
@@ -35,6 +45,10 @@ struct rf_loop {
 RF_CHECKED struct rf_result rf_loop_init(struct rf_loop *loop);
 /* The time of this turn of the loop. The clock is read by the first call in a turn. */
 struct rf_time rf_loop_now(struct rf_loop *loop);
+/* Returns whether work that costs less in larger portions should wait for the next turn. That is so while input keeps coming, for
+ * less than a millisecond and one more turn. After `true` the loop does not sleep, so the work never waits while the thread is idle
+ * (docs/decisions/275). Only to be called from on_turn. */
+bool rf_loop_gathers(struct rf_loop *loop);
 /* All connections and handles must be closed and the loop have run out. */
 void rf_loop_fini(struct rf_loop *loop);
 
@@ -93,6 +107,9 @@ void rf_conn_resume(struct rf_conn *conn);
 /* Reads once from the socket of a paused connection, unless it keeps many bytes already. So rf_conn_resume shows all that has come,
  * in one call of on_data. Not to be called from a callback of the connection. Blocks: no. */
 void rf_conn_read_ahead(struct rf_conn *conn);
+/* From now on its output waits while rf_loop_gathers: for a link that carries the messages of many requests. No output may be
+ * waiting. */
+void rf_conn_gather(struct rf_conn *conn);
 /* When it is closed later: end only our half first and read on, throwing away, until the other side
  * closes too (or rf_conn_abort). A socket closed with unread bytes resets the connection, and the
  * other side may lose our last answer. */

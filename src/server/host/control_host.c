@@ -19,6 +19,7 @@
 #include "server/host/rights.h"
 #include "storage/file/whole_file.h"
 
+#define EFFECTS_MAX 512u
 #define DRAIN_MAX_US 10000000u /* a stop waits so long for requests under way */
 
 static void on_stop_timer(uv_timer_t *timer);
@@ -356,7 +357,7 @@ static void log_damaged_hints(struct rf_control_host *host, uint64_t times)
 static void run_machine(struct rf_control_host *host)
 {
     watch_storage(host);
-    struct rf_effects effects = {.list = host->effects, .max = RF_EFFECTS_MAX};
+    struct rf_effects effects = {.list = host->effects, .max = EFFECTS_MAX};
     do {
         enum rf_rc rc =
             rf_control_step(host->control, host->queue.list, host->queue.n, &effects).rc;
@@ -655,7 +656,7 @@ struct rf_result rf_control_host_init(struct rf_control_host *host, struct rf_se
     RF_TRY(rf_thread_init(&host->base, server, server->n_shards));
     host->base.on_mail = on_mail;
     host->base.on_timer = on_timer;
-    host->effects = RF_NEW_ARRAY(struct rf_effect, RF_EFFECTS_MAX);
+    host->effects = RF_NEW_ARRAY(struct rf_effect, EFFECTS_MAX);
     host->tables = RF_NEW_ARRAY(struct rf_table, RF_TABLES_MAX);
     if (host->effects == NULL || host->tables == NULL) {
         return rf_result(RF_NO_MEMORY);

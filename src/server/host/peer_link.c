@@ -395,6 +395,7 @@ static enum rf_rc take_frames(struct rf_link *link, struct rf_blob *shared)
             answer_unknown(link, &event.as.message);
         } else {
             route_frame(link, &event, rest, shared);
+            rf_shard_host_catch_up(link->host);
         }
     }
     return RF_OK;
@@ -459,6 +460,7 @@ static void on_ready(struct rf_conn *conn)
         return;
     }
     if (link->dialed || !rf_tls_is_http(rf_conn_ssl(conn))) {
+        rf_conn_gather(conn);
         send_hello(link);
     } else if (is_member(link) && link->host->base.server->client_ops->adopt(link->host, conn)) {
         free_link(link);

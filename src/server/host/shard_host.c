@@ -14,7 +14,10 @@
 #include "server/host/reload.h"
 
 #define HINTS_MAX_BYTES (UINT64_C(1) << 30) /* hints that a node keeps for one other node */
-#define ROUNDS_MAX 1000u                    /* steps of the machine in one turn of the loop */
+#define ROUNDS_MAX 4000u                    /* steps of the machine in one turn of the loop */
+/* Steps are small, so that events and effects stay in the processor's cache (docs/decisions/276). */
+#define CATCH_UP_EVENTS 32u
+#define EFFECTS_MAX 160u
 
 struct rf_shard_host *rf_shard_host_of(struct rf_thread *thread)
 {
@@ -79,9 +82,13 @@ static void route_stored(struct rf_shard_host *host, const struct rf_store_done 
     uint32_t to = rf_id_waiter(done->tag, host->base.server->n_shards);
     rf_assert(to <= host->base.server->n_shards);
     if (to == host->base.number) {
-        struct rf_event event = {
-            .kind = RF_EV_STORED, .now = rf_loop_now(&host->base.loop), .as.stored = *done};
-        rf_queue_push(&host->queue, &event);
+        struct rf_event *event =
+            rf_queue_add(&host->queue, RF_EV_STORED, rf_loop_now(&host->base.loop));
+        if (event == NULL) {
+            rf_blob_drop(done->row.blob);
+        } else {
+            event->as.stored = *done;
+        }
         return;
     }
     struct rf_mail mail = {.kind = RF_MAIL_STORED, .as.stored = *done};
@@ -117,6 +124,8 @@ static void submit(struct rf_shard_host *host, struct rf_store_op *op)
     }
     if (rf_ok(rf_lsm_ops.submit(host->store, op, &done))) {
         route_stored(host, &done);
+    } else {
+        host->log_has_more = true;
     }
 }
 
@@ -238,7 +247,7 @@ static uint32_t prefetch(struct rf_shard_host *host, const struct rf_effects *ef
 
 static void step_machine(struct rf_shard_host *host)
 {
-    struct rf_effects effects = {.list = host->effects, .max = RF_EFFECTS_MAX};
+    struct rf_effects effects = {.list = host->effects, .max = EFFECTS_MAX};
     enum rf_rc        rc = rf_shard_step(host->shard, host->queue.list, host->queue.n, &effects).rc;
     rf_assert(rc == RF_OK || rc == RF_MORE);
     rf_queue_consume(&host->queue, effects.consumed);
@@ -249,13 +258,27 @@ static void step_machine(struct rf_shard_host *host)
     rf_thread_wake_at(&host->base, effects.wake_at_us);
 }
 
+void rf_shard_host_catch_up(struct rf_shard_host *host)
+{
+    if (host->queue.n < CATCH_UP_EVENTS || host->base.loop.on_turn == NULL) {
+        return;
+    }
+    for (uint32_t round = 0; round < ROUNDS_MAX && host->queue.n != 0; round++) {
+        step_machine(host);
+    }
+}
+
 static void kick_log(struct rf_shard_host *host)
 {
+    if (host->log_has_more && rf_loop_gathers(&host->base.loop)) {
+        return;
+    }
+    host->log_has_more = false;
     uint64_t now_us = rf_loop_now(&host->base.loop).mono_us;
     rf_thread_wake_at(&host->base, rf_shard_log_kick(&host->log, now_us));
 }
 
-/* At the end of a loop turn: steps the machine with all that the turn brought, until its queue is empty. Effects
+/* At the end of a loop turn: steps the machine with the events that wait, until its queue is empty. Effects
  * may add events, and so may the log. So one step handles many events, messages to one peer share a TLS record,
  * and writes of one turn share a log group. */
 static void end_turn(void *user)
@@ -516,7 +539,7 @@ static struct rf_result make_machine(struct rf_shard_host *host)
         .hlc_ceiling = rf_highest_ceiling(own_version, server->engine),
         .rng_seed = server->run + host->base.number, /* ids that no former run has made */
     };
-    host->effects = RF_NEW_ARRAY(struct rf_effect, RF_EFFECTS_MAX);
+    host->effects = RF_NEW_ARRAY(struct rf_effect, EFFECTS_MAX);
     host->table_bytes = RF_NEW_ARRAY(uint64_t, RF_TABLES_MAX);
     if (host->effects == NULL || host->table_bytes == NULL) {
         return rf_result(RF_NO_MEMORY);

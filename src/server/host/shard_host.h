@@ -12,7 +12,6 @@
 #include "server/host/server.h"
 #include "server/host/usage.h"
 
-#define RF_EFFECTS_MAX 512u
 #define RF_LINKS_MAX 8192u
 
 #define RF_EVENT_READERS 32u /* per thread */
@@ -46,8 +45,7 @@ struct rf_crowd {
     uint64_t full_us;   /* when it was full last */
     uint64_t refused;   /* requests, since the start of the node */
 
-    struct rf_buf        refusal; /* the whole answer; made once a second, for its date */
-    uint64_t             refusal_s;
+    struct rf_buf        refusal;      /* the whole answer */
     struct rf_http_conn *first, *last; /* connections that rest, in the order in which that ends */
     uv_timer_t           rest;
     struct rf_http_conn *turn;     /* the connection that is read now, after its rest; NULL: none */
@@ -124,15 +122,16 @@ struct rf_shard_host {
     struct rf_event_queue queue;
     struct rf_effect     *effects;
     struct rf_shard_log   log;
-    bool                  read_only;      /* the store's log has failed, and that is logged */
-    uint64_t              drops_logged;   /* hints_dropped in the last line about them */
-    uint64_t              ahead_logged;   /* versions_ahead in the last line about them */
-    uint64_t              layouts_logged; /* layout_refusals in the last line about them */
-    struct rf_live        live;
-    struct rf_background  background;
-    struct rf_clients     clients;
-    struct rf_links       peers;
-    bool                  drained; /* serves no clients any more */
+    bool           log_has_more; /* operations may have joined its open group since the last kick */
+    bool           read_only;    /* the store's log has failed, and that is logged */
+    uint64_t       drops_logged; /* hints_dropped in the last line about them */
+    uint64_t       ahead_logged; /* versions_ahead in the last line about them */
+    uint64_t       layouts_logged; /* layout_refusals in the last line about them */
+    struct rf_live live;
+    struct rf_background background;
+    struct rf_clients    clients;
+    struct rf_links      peers;
+    bool                 drained; /* serves no clients any more */
     /* What other threads may read: a copy of the counters, renewed once a second. */
     uv_mutex_t                 published_lock;
     struct rf_shard_host_stats published;
@@ -166,6 +165,9 @@ struct rf_shard_host_stats rf_shard_host_sum_stats(struct rf_server *server);
 
 /* Hands the store's completions to the threads that wait for them. Thread: the host's. */
 void rf_shard_host_take_done(struct rf_shard_host *host);
+/* Steps the machine before the end of the turn, if many events wait. Output is still sent at the end of the turn. Not to be called
+ * from an effect, or from a callback of a client's connection: replies change these. */
+void rf_shard_host_catch_up(struct rf_shard_host *host);
 
 /* --- peer_link.c */
 RF_CHECKED struct rf_result rf_links_init(struct rf_shard_host *host, char ret_why[256]);
