@@ -31,7 +31,9 @@
 
 /* ---- Configuration ------------------------------------------------------------------------ */
 
-/* Sets the places of tables from YAML files. Tables that operators have defined have their fingerprint in the cluster's map. */
+/* Checks the placement plugin of each table from a YAML file against its `places`: the stored
+ * fingerprint of the plugin's answers (config/fixed.h). Tables that operators have defined have
+ * their fingerprint in the cluster's map. */
 static void set_places(struct rf_server *server)
 {
     for (uint32_t t = 0; t < server->n_tables; t++) {
@@ -298,6 +300,8 @@ static uint32_t count_threads(const struct rf_node_config *config)
 /* A server whose start failed. The process ends without freeing it; the pointer keeps leak checks quiet. */
 static struct rf_server *volatile unfinished;
 
+/* Starts the node, serves, and stops it. rf_server_run calls it again only when the data directory
+ * was older than the cluster's record of this node (raise_generation in host/control_host.c). */
 static int run_once(const char *config_path, const struct rf_process *process, enum rf_end *ret_end)
 {
     struct rf_server *server = RF_NEW(struct rf_server);

@@ -235,8 +235,9 @@ static struct rf_result lose_doubted(struct rf_engine *engine)
                              &engine->home.identity);
 }
 
-/* Refuses the start after an I/O error in the log or a manifest. Acknowledged writes may be nowhere else, and the error
- * may pass. So nothing is recorded as lost, unless an operator decides that. */
+/* Refuses the start after an I/O error in the log, in a manifest, or in a table file that a damaged
+ * manifest may have named. Acknowledged writes may be nowhere else, and the error may pass. So
+ * nothing is recorded as lost, unless an operator decides that. */
 static struct rf_result refuse(const struct rf_engine *engine, struct rf_engine_error *error,
                                struct rf_result why)
 {

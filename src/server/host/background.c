@@ -91,8 +91,8 @@ static void rest_after(struct rf_background *background, uint64_t bytes)
     }
 }
 
-/* Runs a job in the pool: a flush to its end, a long merge in turns, so that the flushes of all
- * shards find a free thread. */
+/* Runs a job in the pool. A merge runs in turns of slot->turn_bytes, so that continue_job can pause
+ * it for storage.compaction_bandwidth. Any other job runs to its end. */
 static void on_work(uv_work_t *request)
 {
     struct rf_work_slot *slot = request->data;

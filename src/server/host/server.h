@@ -133,8 +133,8 @@ struct rf_server {
  * 0 stopped as asked, 1 failed, 2 the configuration is wrong (all problems printed). */
 int rf_server_run(const char *config_path);
 
-/* Notes what the directory's data depends on, if there is something new: from when on the node belongs to a
- * cluster. Thread: control's. Blocks. */
+/* Writes the settings that the directory's data depends on (config/fixed.h), if server->fixed has
+ * new ones. Call it only when the node belongs to a cluster. Thread: control's. Blocks. */
 void rf_server_keep_fixed(struct rf_server *server);
 
 /* The thread with that number (shards first, control last). */
