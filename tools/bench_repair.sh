@@ -186,11 +186,14 @@ open(file, "a").write(json.dumps(row) + "\n")
 print(f"{name:24} {seconds:9.1f} {row['mb_per_s']:9} {row['mb_per_cpu_s_from']:15} {row['mb_per_cpu_s_to']:15}")
 PYTHON
 }
+lose_disk() { # of n3
+    "$bin/ringfort" dev stop n3 >/dev/null
+    mv "$RINGFORT_DEV_DIR/n3/data" "$work/lost" # calm_down deletes it: that stalls the disk, which all nodes share here
+}
 copy_disk() { # BANDWIDTH: n3 loses its disk. Sets seconds, and the CPU of sources and target
     local before begin
     set_bandwidth "$1"
-    "$bin/ringfort" dev stop n3 >/dev/null
-    mv "$RINGFORT_DEV_DIR/n3/data" "$work/lost" # calm_down deletes it: that stalls the disk, which all nodes share here
+    lose_disk
     before=$(cpu $(pids n1 n2)) begin=$(date +%s.%N)
     "$bin/ringfort" dev replace n3 >/dev/null 2>&1
     seconds=$(since "$begin" "$(date +%s.%N)") sources=$(since "$before" "$(cpu $(pids n1 n2))") target=$(cpu $(pids n3))
@@ -210,16 +213,28 @@ copy_file_slowly() { # from the disk and onto it, at the default of repair.bandw
     dd if="$work/nginx/file" iflag=nocache count=0 status=none
     { "${fetch[@]}" --limit-rate 50M --max-time 20 || true; } | dd of="$work/copy" bs=256K iflag=fullblock oflag=dsync status=none
 }
+# A write waits for both remaining nodes while the third has no data. So clients are also measured while the copy stands still.
 cost_for_clients() { # RATE
-    local alone file
+    local stopped rebuilt whole begin
     calm_down
-    start_clients "$1"; copy_file_slowly; stop_clients; file=$p99
+    set_bandwidth 1KiB/s
+    lose_disk
+    "$bin/ringfort" dev replace n3 >/dev/null 2>&1 &
+    local replacing=$!
+    started+=("$replacing")
+    until "$bin/ringfort" status "${third[@]}" >/dev/null 2>&1; do sleep 1; done
+    start_clients "$1"; sleep 60; stop_clients; stopped=$p99
+    begin=$SECONDS
+    start_clients "$1"; set_bandwidth 50MiB/s; wait "$replacing"; stop_clients; rebuilt=$p99
+    seconds=$((SECONDS - begin))
+    unset 'started[-1]'
+    calm_down
+    start_clients "$1"; sleep 60; stop_clients; whole=$p99
+    start_clients "$1"; copy_file_slowly; stop_clients
     rm "$work/copy"
-    start_clients "$1"; sleep 60; stop_clients; alone=$p99 # longer than a node remembers the latencies of calm times
-    start_clients "$1"; copy_disk 50MiB/s; stop_clients
-    printf '%-12s %14s %18s %18s %16.0f\n' "$1" "$alone" "$file" "$p99" "$seconds"
-    printf '{"bench":"copy","workload":"clients","mib":%s,"rate":%s,"calm_p99_ms":%s,"file_p99_ms":%s,"p99_ms":%s,"seconds":%s}\n' \
-        "$mib" "$1" "$alone" "$file" "$p99" "$seconds" >>"$keep"
+    printf '%-12s %14s %18s %18s %18s %12s\n' "$1" "$whole" "$p99" "$stopped" "$rebuilt" "$seconds"
+    printf '{"bench":"copy","workload":"clients","mib":%s,"rate":%s,"calm_p99_ms":%s,"file_p99_ms":%s,"stopped_p99_ms":%s,"p99_ms":%s,"seconds":%s}\n' \
+        "$mib" "$1" "$whole" "$p99" "$stopped" "$rebuilt" "$seconds" >>"$keep"
 }
 
 bench_nginx $((port + 30)) ok
@@ -243,6 +258,6 @@ calm_down
 rm -f "$work/clients"
 "${load[@]}" --seconds 10 >/dev/null
 half=$(awk -v peak="$(of_clients ops_per_s)" 'BEGIN { printf "%.0f", peak / 2 }')
-printf '\n%-12s %14s %18s %18s %16s\n' 'requests/s' 'p99 ms alone' 'beside the file' 'beside a rebuild' 'its seconds'
+printf '\n%-12s %14s %18s %18s %18s %12s\n' 'requests/s' 'p99 ms alone' 'beside the file' 'rebuild stopped' 'rebuild running' 'its seconds'
 cost_for_clients "$light"
 cost_for_clients "$half"

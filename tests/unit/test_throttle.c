@@ -70,7 +70,9 @@ static void the_rate_has_a_floor(void **state)
     struct model *model = *state;
     run(model, 10, false, OPERATIONS);
     model->delays_per_mib = 1000;
-    run(model, 2, true, OPERATIONS);
+    run(model, 1, true, OPERATIONS); /* this may be a stall of the disk */
+    assert_in_range(model->throttle.rate, 25 * MIB, 30 * MIB);
+    run(model, 4, true, OPERATIONS);
     assert_int_equal(4 * MIB, model->throttle.rate);
     rf_throttle_configure(&model->throttle, 50 * MIB, true); /* a reload of other settings */
     assert_int_equal(4 * MIB, model->throttle.rate);
@@ -84,7 +86,7 @@ static void latencies_are_learned_during_a_copy(void **state)
 {
     struct model *model = *state;
     for (uint32_t i = 0; i < 2; i++) {
-        run(model, 1, true, OPERATIONS);
+        run(model, 3, true, OPERATIONS);
         assert_int_equal(4 * MIB, model->throttle.rate);
         run(model, 90, true, OPERATIONS);
         assert_in_range(model->throttle.rate, 18 * MIB, 22 * MIB);

@@ -2,6 +2,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/prefetch.h"
 #include "core/shard/machine.h"
 #include "format/set.h"
 
@@ -25,18 +26,13 @@ struct rf_slot *rf_slot_by_id(struct rf_shard *shard, uint64_t id)
     return slot->state != RF_SLOT_FREE && slot->generation == parts.generation ? slot : NULL;
 }
 
-#define LINE 64u /* bytes of a line of the cache */
-
 void rf_slot_prefetch(const struct rf_shard *shard, uint64_t id)
 {
     struct rf_id parts = rf_id_unpack(id);
     if (parts.purpose != RF_ID_REQUEST || parts.index >= shard->slots.max) {
         return;
     }
-    const uint8_t *slot = (const uint8_t *)&shard->slots.list[parts.index];
-    for (size_t at = 0; at < offsetof(struct rf_slot, replicas[3]); at += LINE) {
-        __builtin_prefetch(slot + at);
-    }
+    rf_prefetch(&shard->slots.list[parts.index], offsetof(struct rf_slot, replicas[3]));
 }
 
 /* ---- The table ------------------------------------------------------------------------------ */

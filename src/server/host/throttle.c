@@ -5,6 +5,7 @@
 #include "base/assert.h"
 
 #define SLOW_SHARE 10u /* thousandths */
+#define SHARE_MAX 40u  /* no second counts as worse: disks also stall for other reasons */
 #define STEP 1.02 /* factor of the rate for each thousandth by which a second misses SLOW_SHARE */
 #define MARGIN_PART 6u     /* a slow operation exceeds the calm p99 by this part of it, … */
 #define MARGIN_MIN_US 500u /* … and by so much at least */
@@ -53,7 +54,7 @@ static uint64_t calm_p99_us(const struct rf_throttle *throttle)
     return sorted[(n - 1) / 2];
 }
 
-/* The factor by which the rate changes. Each slow operation costs the same factor, so a bad second is paid for in full. */
+/* The factor by which the rate changes. Each slow operation costs the same factor. */
 static double change(const struct rf_throttle *throttle, const struct rf_histogram *latencies)
 {
     if (latencies->count < CLIENTS_MIN) {
@@ -66,8 +67,8 @@ static double change(const struct rf_throttle *throttle, const struct rf_histogr
     uint64_t slow =
         rf_histogram_count_above(latencies, p99_us + larger(p99_us / MARGIN_PART, MARGIN_MIN_US));
     uint64_t share = (slow * 1000 + latencies->count / 2) / latencies->count;
-    double   factor = 1;
-    rf_assert(share <= 1000);
+    share = share < SHARE_MAX ? share : SHARE_MAX;
+    double factor = 1;
     for (uint64_t i = share; i < SLOW_SHARE; i++) {
         factor *= STEP;
     }
