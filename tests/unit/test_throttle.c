@@ -109,6 +109,20 @@ static void old_latencies_are_forgotten(void **state)
     assert_in_range(model->throttle.rate, 18 * MIB, 22 * MIB);
 }
 
+/* The machine was slow for a whole minute before the copy, and is well again when the copy runs. */
+static void a_bad_minute_is_forgotten_during_a_copy(void **state)
+{
+    struct model *model = *state;
+    model->usual_us = 100000;
+    run(model, 60, false, OPERATIONS);
+    model->usual_us = 2000;
+    model->delays_per_mib = 0;
+    run(model, 40, true, OPERATIONS);
+    model->delays_per_mib = 1;
+    run(model, 60, true, OPERATIONS);
+    assert_in_range(model->throttle.rate, 18 * MIB, 22 * MIB);
+}
+
 static void operators_can_fix_the_rate(void **state)
 {
     struct model *model = *state;
@@ -129,6 +143,7 @@ int main(void)
         cmocka_unit_test_setup(the_rate_has_a_floor, set_up),
         cmocka_unit_test_setup(latencies_are_learned_during_a_copy, set_up),
         cmocka_unit_test_setup(old_latencies_are_forgotten, set_up),
+        cmocka_unit_test_setup(a_bad_minute_is_forgotten_during_a_copy, set_up),
         cmocka_unit_test_setup(operators_can_fix_the_rate, set_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

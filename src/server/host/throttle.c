@@ -21,22 +21,6 @@ static uint64_t larger(uint64_t a, uint64_t b)
     return a > b ? a : b;
 }
 
-static void learn(struct rf_throttle *throttle, const struct rf_histogram *latencies, bool calm)
-{
-    throttle->settling = calm ? throttle->settling - (throttle->settling != 0) : SETTLE_SECONDS;
-    if (throttle->settling != 0 || latencies->count < CLIENTS_MIN) {
-        return;
-    }
-    rf_histogram_merge(&throttle->window, latencies);
-    bool long_enough = ++throttle->window_s >= WINDOW_SECONDS || throttle->n_windows == 0;
-    if (long_enough && throttle->window.count >= WINDOW_MIN) {
-        throttle->p99_us[throttle->n_windows++ % RF_THROTTLE_WINDOWS] =
-            rf_histogram_value_at(&throttle->window, 99000);
-        throttle->window = (struct rf_histogram){0};
-        throttle->window_s = 0;
-    }
-}
-
 /* The median of the last windows. The failure that comes before a rebuild often spoils one of them. */
 static uint64_t calm_p99_us(const struct rf_throttle *throttle)
 {
@@ -52,6 +36,34 @@ static uint64_t calm_p99_us(const struct rf_throttle *throttle)
         sorted[at] = throttle->p99_us[i];
     }
     return sorted[(n - 1) / 2];
+}
+
+/* Adds a second to the window. Returns its p99 and empties it when it is complete; else 0. */
+static uint64_t fill(struct rf_throttle_window *window, const struct rf_histogram *latencies,
+                     uint32_t seconds)
+{
+    rf_histogram_merge(&window->latencies, latencies);
+    if (++window->seconds < seconds || window->latencies.count < WINDOW_MIN) {
+        return 0;
+    }
+    uint64_t p99_us = rf_histogram_value_at(&window->latencies, 99000);
+    *window = (struct rf_throttle_window){0};
+    return larger(p99_us, 1);
+}
+
+/* A window that was not calm counts only if it is faster than the calm ones: then those had other delays, which are over. */
+static void learn(struct rf_throttle *throttle, const struct rf_histogram *latencies, bool calm)
+{
+    throttle->settling = calm ? throttle->settling - (throttle->settling != 0) : SETTLE_SECONDS;
+    calm = throttle->settling == 0;
+    if (latencies->count < CLIENTS_MIN || (!calm && throttle->n_windows == 0)) {
+        return;
+    }
+    uint64_t p99_us = fill(calm ? &throttle->calm : &throttle->busy, latencies,
+                           throttle->n_windows == 0 ? 1 : WINDOW_SECONDS);
+    if (p99_us != 0 && (calm || p99_us < calm_p99_us(throttle))) {
+        throttle->p99_us[throttle->n_windows++ % RF_THROTTLE_WINDOWS] = p99_us;
+    }
 }
 
 /* The factor by which the rate changes. Each slow operation costs the same factor. */

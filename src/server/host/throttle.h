@@ -9,14 +9,19 @@
 
 #define RF_THROTTLE_WINDOWS 5u
 
+/* Latencies of several seconds, until there are enough for a p99. */
+struct rf_throttle_window {
+    struct rf_histogram latencies;
+    uint32_t            seconds;
+};
+
 /* Begin with all zero and rf_throttle_configure. Rates are in bytes per second. */
 struct rf_throttle {
-    uint64_t            bandwidth; /* repair.bandwidth; 0: no limit */
-    uint64_t            least;     /* the rate falls no further: replicas must become whole */
-    uint64_t            rate;      /* what is allowed now: from `least` to `bandwidth` */
-    uint32_t            settling;  /* calm seconds that must pass until their latencies count */
-    struct rf_histogram window;    /* latencies of calm seconds, until there are enough for a p99 */
-    uint32_t            window_s;  /* the number of these seconds */
+    uint64_t bandwidth; /* repair.bandwidth; 0: no limit */
+    uint64_t least;     /* the rate falls no further: replicas must become whole */
+    uint64_t rate;      /* what is allowed now: from `least` to `bandwidth` */
+    uint32_t settling;  /* calm seconds that must pass until their latencies count */
+    struct rf_throttle_window calm, busy; /* of such seconds, and of the others */
     uint64_t
         p99_us[RF_THROTTLE_WINDOWS]; /* of the last windows, at n_windows % RF_THROTTLE_WINDOWS */
     uint64_t n_windows;
