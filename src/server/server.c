@@ -338,7 +338,7 @@ static int run_once(const char *config_path, const struct rf_process *process, e
         return 1;
     }
     if (rf_engine_cluster(server->engine) != 0) {
-        rf_server_keep_fixed(server); /* new tables */
+        rf_server_keep_fixed(server); /* saves the fixed settings of new tables */
     }
     rf_log(RF_LOG_INFO, "started", "client=%s peer=%s processors=%u threads=%u tables=%u",
            server->config.listen.client, server->config.listen.peer, rf_processors(""),

@@ -19,7 +19,7 @@ struct rf_twin {
     bool        ended;      /* the host is ending this process */
     bool
         unconfirmed; /* at a start with data: no member has confirmed yet that it is not from the past */
-    uint64_t serve_at_us; /* … then it counts as confirmed: nobody answers; 0: not set yet */
+    uint64_t serve_at_us; /* `unconfirmed` ends then, unless a claim is open; 0: not set yet */
     char     addresses[RF_TWIN_ADDRESSES][RF_ADDR_MAX + 1];
     uint32_t n_addresses;
 };

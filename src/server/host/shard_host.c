@@ -268,6 +268,8 @@ void rf_shard_host_catch_up(struct rf_shard_host *host)
     }
 }
 
+/* Begins the next group of the log. While input keeps coming, the group waits for further turns of
+ * the loop, so that more writes share its sync (docs/decisions/275). */
 static void kick_log(struct rf_shard_host *host)
 {
     if (host->log_has_more && rf_loop_gathers(&host->base.loop)) {

@@ -161,9 +161,10 @@ struct rf_pick {
     uint64_t output_max_bytes; /* 0: one file */
     bool     drop;             /* nothing in the inputs is needed any more: there is no output */
 };
-/* Chooses the next merge of the part. Files without a needed row come first. All files are taken when an operator has asked
- * for that, or when one of the node's own tables has too many, or mostly dead rows. Otherwise it takes the plan of the table's strategy, or else
- * one file with many former rows. False: there is nothing to merge.
+/* Chooses the next merge of the part. Files without a needed row come first. All files are taken
+ * for a major merge, or when one of the node's own tables has too many, or mostly dead rows.
+ * Otherwise it takes the plan of the table's strategy, or else one file with many former rows.
+ * False: there is nothing to merge.
  * @param free_bytes of the disk, for merges. */
 bool rf_pick(const struct rf_part *part, const struct rf_place *place, uint64_t free_bytes,
              struct rf_pick *ret_pick);

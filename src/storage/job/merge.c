@@ -221,8 +221,9 @@ static void check_ages(struct rf_jobs *jobs)
     }
 }
 
-/* Merges that an operator asked for come first, and then those that are furthest behind. As long as no writer is slowed down,
- * the operator's merges go partition by partition, because their progress counts partitions. */
+/* Major merges come first, and then those that are furthest behind. As long as no writer is slowed
+ * down, major merges go partition by partition, because the progress of an operator's compaction
+ * counts partitions. */
 static bool comes_before(const struct rf_part *a, const struct rf_part *b)
 {
     if (a->work.major != b->work.major) {

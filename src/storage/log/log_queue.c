@@ -7,7 +7,7 @@
 
 #define RETRY_MS 200u /* a group that found no space or descriptor is written again after this */
 #define IDLE_US                                                                                    \
-    1000000u /* after this time without a group, a mark notes that the last one is durable */
+    1000000u /* after this time without a group, a log mark notes that the last one is durable */
 
 static void fini_list(struct rf_done_list *done)
 {
@@ -179,7 +179,8 @@ static bool is_sync_due(const struct rf_log_queue *queue)
            (queue->sync_open_us <= queue->now_us || queue->sync_written_us <= queue->now_us);
 }
 
-/* When no group has followed the last one for a while, a mark notes that the last one was durable. */
+/* When no group has followed the last one for a while, a log mark notes that the last one was
+ * durable. */
 static bool begin_idle_mark(struct rf_log_queue *queue)
 {
     if (queue->group_us == 0 || queue->now_us < queue->group_us + IDLE_US ||
