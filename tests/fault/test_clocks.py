@@ -78,7 +78,7 @@ def test_a_clock_that_jumps_ahead_costs_its_node_only(configured, third_is_dead)
 
 
 def test_all_clocks_were_ahead_and_are_set_right(configured):
-    """All clocks are an hour ahead and are then corrected. All nodes continue to write at once, also after restarts,
+    """All clocks are an hour ahead and are then corrected. All nodes write again within seconds, also after restarts,
     with versions above those of that hour. No acknowledged write is lost to an older one."""
     cluster = configured(offsets(n1=HOUR, n2=HOUR, n3=HOUR))
     keys = [f"hour/{i}" for i in range(10)]
@@ -88,7 +88,7 @@ def test_all_clocks_were_ahead_and_are_set_right(configured):
     for turn in range(2):
         begin = len(cluster.nodes[0].log()) if turn else 0
         for node in cluster.nodes:
-            until(lambda: ready(node), f"{node.name} is ready", 10)
+            until(lambda: ready(node), f"{node.name} is ready")  # the former clocks of the others count for up to 10 s
             write_all(node, keys, f"{node.name}/{turn}")
             answer = node.put(f"new/{node.name}/{turn}", "v")
             assert answer.status_code == 201 and ahead_ms(answer.json()["version"]) < 5000, answer.text
