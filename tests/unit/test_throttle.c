@@ -73,10 +73,10 @@ static void the_rate_has_a_floor(void **state)
     run(model, 1, true, OPERATIONS); /* this may be a stall of the disk */
     assert_in_range(model->throttle.rate, 25 * MIB, 30 * MIB);
     run(model, 4, true, OPERATIONS);
-    assert_int_equal(4 * MIB, model->throttle.rate);
+    assert_int_equal(50 * MIB / 4, model->throttle.rate);
     rf_throttle_configure(&model->throttle, 50 * MIB, true); /* a reload of other settings */
-    assert_int_equal(4 * MIB, model->throttle.rate);
-    rf_throttle_configure(&model->throttle, MIB, true);
+    assert_int_equal(50 * MIB / 4, model->throttle.rate);
+    rf_throttle_configure(&model->throttle, MIB, true); /* less than the floor of 4 MiB/s */
     run(model, 10, true, OPERATIONS);
     assert_int_equal(10 * MIB, model->bytes);
 }
@@ -87,7 +87,7 @@ static void latencies_are_learned_during_a_copy(void **state)
     struct model *model = *state;
     for (uint32_t i = 0; i < 2; i++) {
         run(model, 3, true, OPERATIONS);
-        assert_int_equal(4 * MIB, model->throttle.rate);
+        assert_int_equal(50 * MIB / 4, model->throttle.rate);
         run(model, 90, true, OPERATIONS);
         assert_in_range(model->throttle.rate, 18 * MIB, 22 * MIB);
         model->usual_us *= 3;
