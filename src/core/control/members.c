@@ -262,8 +262,8 @@ void rf_members_beat(struct rf_members *members, struct rf_node_entry *entry, ui
     rf_members_set_storage(members, entry, (uint8_t)(pulse & 3));
     *rf_members_pulse(members, entry) = (uint32_t)pulse;
     members->pulses.changed[entry - members->entries] = rf_pulse_time(members->now_us);
-    if (members->pulses.watched[entry - members->entries] !=
-        0) { /* also when it was not dead yet: shards may ask it again */
+    /* Also when it was not dead yet: shards may ask it again. */
+    if (members->pulses.watched[entry - members->entries] != 0) {
         rf_members_set_alive(members, entry, true);
     }
 }

@@ -43,11 +43,10 @@ struct rf_rewrite {
     bool drops_dead;  /* dead rows go when no other file has an older one, settled or not */
     bool drops_former; /* rows of ranges that the node has given up go (part/former.h) */
     struct rf_span
-         kept; /* the range of the last row that stayed: the next rows are mostly in it, too */
-    bool drop; /* the inputs are not needed any more: there is no output */
-    bool
-                          uncached; /* the rows came by a copy: they must not push those that clients read out of the page cache */
-    bool                  commit_tried; /* it is not known whether the manifest names the outputs */
+         kept;     /* the range of the last row that stayed: the next rows are mostly in it, too */
+    bool drop;     /* the inputs are not needed any more: there is no output */
+    bool uncached; /* the rows came by a copy: the output does not stay in the page cache */
+    bool commit_tried; /* it is not known whether the manifest names the outputs */
     struct rf_merge_rows  merge;
     struct rf_sst_writer *writer;
     uint64_t              writing;  /* number of its file */

@@ -195,8 +195,8 @@ static void flush_delivered(struct rf_jobs *jobs, struct rf_part *part)
     }
 }
 
-/* Marks parts for a new look although their files have not changed: every AGES_MS those in which rows expire or that have waited for a copy, and every
- * ASK_MS all parts, because a strategy may plan by the clock. */
+/* Marks parts for a new look although their files have not changed: every AGES_MS those in which rows expire or that have waited
+ * for a copy, and every ASK_MS all parts, because a strategy may plan by the clock. */
 static void check_ages(struct rf_jobs *jobs)
 {
     uint64_t now_ms = jobs->place->mono_ms;
