@@ -19,7 +19,7 @@
 
 /* Beside the descriptor in a handle: the file system is one that keeps everything in memory. */
 #define IN_MEMORY (INT64_C(1) << 32)
-#define UNCACHED (INT64_C(1) << 33) /* also there: RF_OPEN_UNCACHED */
+#define UNCACHED (INT64_C(1) << 33) /* in a handle: it was opened with RF_OPEN_UNCACHED */
 
 static struct rf_result result_of_errno(int error)
 {

@@ -436,8 +436,8 @@ static void summed_copy(struct rf_control *control, struct rf_survey *survey)
     }
     if (total.rows != asked.rows || (uint32_t)total.checks != (uint32_t)asked.checks) {
         body.sums = rf_buf_slice(&compare->sums);
-    } else if (compare->summed_bytes !=
-               0) { /* the disk has read as much as for the rows themselves */
+    } else if (compare->summed_bytes != 0) {
+        /* The disk has read as much for the sum as it would for the rows themselves. */
         compare->send_us = next_turn_us(control);
         rf_repair_charge(control, compare->summed_bytes);
     }

@@ -12,7 +12,7 @@
 
 #define BLOCK_TARGET 2048u /* raw bytes after which a block ends */
 #define TRIES 8u           /* after so many incompressible blocks, only one in so many is tried */
-#define RARE_TRIES 64u     /* the same, for a second step */
+#define RARE_TRIES 64u     /* a longer run of them, after which even fewer are tried */
 #define WRITE_SIZE (256u * 1024) /* bytes per call; the disk begins to write them at once */
 
 struct rf_sst_writer {
