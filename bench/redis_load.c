@@ -135,8 +135,7 @@ static bool take_option(struct tool *tool, int option)
         tool->config.pipeline = (uint32_t)number;
         break;
     case 's':
-        tool->config.run_us = (uint64_t)number * 1000000;
-        break;
+        return rf_bench_seconds_parse(optarg, &tool->config.run_us);
     case 'f':
         tool->config.keys = RF_LOAD_SEQUENTIAL;
         tool->config.run_us = 0; /* fallthrough */

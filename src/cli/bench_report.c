@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
+#include <time.h>
 
 struct rf_result rf_bench_pids_parse(const char *text, struct rf_bench_pids *ret_pids)
 {
@@ -22,20 +22,26 @@ struct rf_result rf_bench_pids_parse(const char *text, struct rf_bench_pids *ret
     return rf_result(RF_OK);
 }
 
+bool rf_bench_seconds_parse(const char *text, uint64_t *ret_us)
+{
+    char  *end = NULL;
+    double seconds = strtod(text, &end);
+    if (*end != 0 || !(seconds >= 0.001 && seconds <= 86400)) {
+        return false;
+    }
+    *ret_us = (uint64_t)(seconds * 1e6);
+    return true;
+}
+
+/* The process's clock counts nanoseconds. /proc/PID/stat has only ticks of 10 ms, which is too coarse for short runs. */
 static uint64_t process_cpu_us(int pid)
 {
-    char               path[64];
-    unsigned long long user = 0;
-    unsigned long long system = 0;
-    snprintf(path, sizeof(path), "/proc/%d/stat", pid);
-    FILE *file = fopen(path, "re");
-    if (file == NULL) {
+    clockid_t       clock = 0;
+    struct timespec used;
+    if (clock_getcpuclockid(pid, &clock) != 0 || clock_gettime(clock, &used) != 0) {
         return 0;
     }
-    int got = fscanf(file, "%*d (%*[^)]) %*c %*d %*d %*d %*d %*d %*u %*u %*u %*u %*u %llu %llu",
-                     &user, &system);
-    fclose(file);
-    return got == 2 ? (user + system) * 1000000 / (unsigned long long)sysconf(_SC_CLK_TCK) : 0;
+    return (uint64_t)used.tv_sec * 1000000 + (uint64_t)used.tv_nsec / 1000;
 }
 
 uint64_t rf_bench_cpu_us(const struct rf_bench_pids *pids)

@@ -13,6 +13,8 @@ struct rf_bench_pids {
 
 /* Parses a list of process ids such as "12,13,14". */
 RF_CHECKED struct rf_result rf_bench_pids_parse(const char *text, struct rf_bench_pids *ret_pids);
+/* Parses the length of a run, such as "10" or "0.2", into microseconds. False: it is no number from 0.001 to 86400. */
+bool rf_bench_seconds_parse(const char *text, uint64_t *ret_us);
 /* User and system time of all these processes so far, in microseconds. One that has ended counts 0. */
 uint64_t rf_bench_cpu_us(const struct rf_bench_pids *pids);
 

@@ -252,7 +252,7 @@ static void print_help(FILE *to)
         "  --ca, --token-file, --token, --table as for every command\n"
         "  --connections N      keep-alive connections, default 64\n"
         "  --threads N          threads of this client, default 1\n"
-        "  --seconds N          how long, default 10\n"
+        "  --seconds N          how long, such as 0.5; default 10\n"
         "  --requests N         how many, instead of how long\n"
         "  --mix GET:PUT        percent of each, default 50:50\n"
         "  --fill               put every key once, in order (with --keys)\n"
@@ -386,9 +386,7 @@ static bool take_number(struct bench *bench, int option)
         load->threads = (uint32_t)value;
         return ok;
     case OPT_SECONDS:
-        ok = take_count(optarg, 1, 86400, &value);
-        load->run_us = value * 1000000;
-        return ok;
+        return rf_bench_seconds_parse(optarg, &load->run_us);
     case OPT_REQUESTS:
         load->run_us = 0;
         return take_count(optarg, 1, UINT64_C(1) << 40, &load->requests);
