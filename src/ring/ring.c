@@ -52,27 +52,29 @@ void rf_ring_drop(struct rf_ring *ring)
 }
 
 /* Heap sort, in place and without recursion: the C library's qsort may allocate, and the core
- * library must not import it. 1,200 members or 307,200 tokens: 60 ms at most, on a ring change. */
+ * library must not import it. */
 struct sorter {
     void *context;
     bool (*less)(void *context, uint32_t a, uint32_t b);
     void (*swap)(void *context, uint32_t a, uint32_t b);
+    uint32_t first; /* index of the first row to sort */
 };
 
 static void sift_down(const struct sorter *sorter, uint32_t root, uint32_t end)
 {
+    uint32_t first = sorter->first;
     for (;;) {
         uint32_t child = 2 * root + 1;
         if (child >= end) {
             return;
         }
-        if (child + 1 < end && sorter->less(sorter->context, child, child + 1)) {
+        if (child + 1 < end && sorter->less(sorter->context, first + child, first + child + 1)) {
             child++;
         }
-        if (!sorter->less(sorter->context, root, child)) {
+        if (!sorter->less(sorter->context, first + root, first + child)) {
             return;
         }
-        sorter->swap(sorter->context, root, child);
+        sorter->swap(sorter->context, first + root, first + child);
         root = child;
     }
 }
@@ -83,7 +85,7 @@ static void sort_rows(const struct sorter *sorter, uint32_t n)
         sift_down(sorter, i, n);
     }
     for (uint32_t end = n; end > 1; end--) {
-        sorter->swap(sorter->context, 0, end - 1);
+        sorter->swap(sorter->context, sorter->first, sorter->first + end - 1);
         sift_down(sorter, 0, end - 1);
     }
 }
@@ -129,35 +131,40 @@ static bool has_tokens(const struct rf_member *member)
            member->state == RF_MEMBER_LEAVING;
 }
 
-static void fill_tokens(struct rf_ring *ring)
+/* One pass of a counting sort by the top bits of the tokens. The first pass counts the tokens of each bucket in `starts`.
+ * For the second one, `starts` has the ends of the buckets; it places each token before the end, and lowers the end. */
+static void spread_tokens(struct rf_ring *ring, bool place)
 {
-    uint32_t at = 0;
     for (uint32_t m = 0; m < ring->n_members; m++) {
-        if (!has_tokens(&ring->members[m])) {
-            continue;
-        }
-        for (uint16_t v = 0; v < ring->members[m].vnodes; v++) {
-            ring->tokens[at] = vnode_token(ring->seed, &ring->members[m], v);
-            ring->owners[at] = (uint16_t)m;
-            at++;
+        uint16_t n = has_tokens(&ring->members[m]) ? ring->members[m].vnodes : 0;
+        for (uint16_t v = 0; v < n; v++) {
+            uint64_t  token = vnode_token(ring->seed, &ring->members[m], v);
+            uint32_t *start = &ring->starts[token >> ring->shift];
+            if (place) {
+                ring->tokens[--*start] = token;
+                ring->owners[*start] = (uint16_t)m;
+            } else {
+                ++*start;
+            }
         }
     }
-    rf_assert(at == ring->n_tokens);
-    sort_rows(&(struct sorter){ring, token_less, token_swap}, ring->n_tokens);
 }
 
-/* A radix table over the top bits of tokens: a look-up starts next to its answer. */
-static void fill_starts(struct rf_ring *ring)
+/* Sorts the tokens, and fills the radix table over their top bits: a look-up starts next to its answer. Tokens are hashes, so a
+ * bucket has one or two on average. */
+static void fill_tokens(struct rf_ring *ring)
 {
     uint32_t n_starts = 1u << (64 - ring->shift);
-    uint32_t position = 0;
+    spread_tokens(ring, false);
     for (uint32_t i = 0; i < n_starts; i++) {
-        while (position < ring->n_tokens && ring->tokens[position] >> ring->shift < i) {
-            position++;
-        }
-        ring->starts[i] = position;
+        ring->starts[i + 1] += ring->starts[i];
     }
-    ring->starts[n_starts] = ring->n_tokens;
+    spread_tokens(ring, true);
+    rf_assert(ring->starts[0] == 0 && ring->starts[n_starts] == ring->n_tokens);
+    for (uint32_t i = 0; i < n_starts; i++) {
+        sort_rows(&(struct sorter){ring, token_less, token_swap, ring->starts[i]},
+                  ring->starts[i + 1] - ring->starts[i]);
+    }
 }
 
 static bool node_less(void *context, uint32_t a, uint32_t b)
@@ -179,7 +186,7 @@ static void fill_by_node(struct rf_ring *ring)
     for (uint32_t m = 0; m < ring->n_members; m++) {
         ring->by_node[m] = (uint16_t)m;
     }
-    sort_rows(&(struct sorter){ring, node_less, node_swap}, ring->n_members);
+    sort_rows(&(struct sorter){ring, node_less, node_swap, 0}, ring->n_members);
 }
 
 static uint64_t ring_digest(const struct rf_ring *ring)
@@ -232,9 +239,8 @@ struct rf_result rf_ring_build(const struct rf_member *members, uint32_t n_membe
         return rf_result(RF_NO_MEMORY);
     }
     memcpy(ring->members, members, sizeof(*members) * n_members);
-    sort_rows(&(struct sorter){ring, member_less, member_swap}, n_members);
+    sort_rows(&(struct sorter){ring, member_less, member_swap, 0}, n_members);
     fill_tokens(ring);
-    fill_starts(ring);
     fill_by_node(ring);
     ring->digest = ring_digest(ring);
     *ret_ring = ring;
