@@ -11,6 +11,7 @@
 #define WAL_MAGIC 0x57414c00u
 #define GROUP_LIMIT (32u * 1024 * 1024) /* an open group beyond this pushes back */
 #define SMALL_GROUP (256u * 1024)       /* its checksum and copy take less than waking a thread */
+#define ZEROS (64u * 1024)              /* bytes that are written ahead of small groups */
 #define PATH_SIZE 4096u
 
 #define BLOCK                                                                                      \
@@ -74,6 +75,7 @@ struct rf_wal {
     uint64_t       run_spare;   /* the spare segment that rf_wal_run may use; 0: none */
     uint64_t       run_took;    /* the spare segment that it has used up; 0: none */
     uint64_t       allocated;   /* space that `file` has; UINT64_MAX: no more is asked for */
+    uint64_t       used;        /* up to where blocks of `file` have been written before */
     uint64_t       run_bytes;   /* by which the segment grew */
     uint64_t       run_durable; /* up to where a finished segment was made durable; 0: none was */
     enum rf_rc     run_result;
@@ -373,6 +375,7 @@ static struct rf_result open_spare(struct rf_wal *wal, const char *path)
     }
     wal->recycled = true;
     wal->allocated = size;
+    wal->used = size;
     return result;
 }
 
@@ -387,6 +390,7 @@ static struct rf_result open_file(struct rf_wal *wal)
     path_of(wal, name, path);
     wal->recycled = false;
     wal->allocated = 0;
+    wal->used = 0;
     if (wal->run_spare != 0) {
         struct rf_result opened = open_spare(wal, path);
         if (opened.rc == RF_LIMIT) {
@@ -487,6 +491,21 @@ static void allocate(struct rf_wal *wal, uint64_t end)
     }
 }
 
+/* The first sync of an allocated block must also write the file's metadata, which nearly doubles its cost. So zeros are written
+ * ahead of small groups, and one sync pays for many blocks (docs/decisions/023). A failure does not matter. */
+static void write_zeros(struct rf_wal *wal)
+{
+    static const uint8_t zeros[ZEROS];
+    struct rf_fs         fs = wal->config.fs;
+    if (wal->offset <= wal->used || wal->run_bytes > ZEROS / 4 || wal->allocated == UINT64_MAX) {
+        return;
+    }
+    uint64_t end = (wal->offset / ZEROS + 1) * ZEROS;
+    wal->used = end < wal->allocated ? end : wal->allocated;
+    rf_assert(wal->offset <= wal->used);
+    (void)fs.ops->pwrite(fs.context, wal->file, rf_slice(zeros, wal->used - wal->offset), wal->offset).rc;
+}
+
 static struct rf_result write_group(struct rf_wal *wal)
 {
     struct group *group = &wal->writing;
@@ -506,6 +525,8 @@ static struct rf_result write_group(struct rf_wal *wal)
         wal->file_dirty = true;
         if (group->closed) {
             cut_former_life(wal);
+        } else if (wal->sync) {
+            write_zeros(wal);
         }
     }
     return wal->sync ? sync_file(wal) : rf_result(RF_OK);
