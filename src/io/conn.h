@@ -58,8 +58,8 @@ struct rf_conn_callbacks {
     /* Plaintext: everything not yet consumed. Returns how many bytes it has consumed; the rest is
      * kept and shown again with what follows. */
     size_t (*on_data)(struct rf_conn *conn, struct rf_slice bytes);
-    /* Over, for whatever reason ("" when we closed it); the connection is freed afterwards. Called
-     * exactly once, never from inside another call into this module except rf_conn_dial's failure. */
+    /* The connection is over; this module frees it afterwards. `why` is the reason, or the text that rf_conn_close or
+     * rf_conn_abort got, which may be "". The loop calls it exactly once, never from inside another call into this module. */
     void (*on_close)(struct rf_conn *conn, const char *why);
     /* Before the handshake: the first bytes are no TLS. May write plain text with
      * rf_conn_write_plain; the connection is closed after it. May be NULL. */
@@ -74,7 +74,7 @@ struct rf_conn_callbacks {
 /* A new connection for a client that has connected. NULL without memory.
  * @param fd its socket (rf_listener_cb); taken over on all paths.
  * @param context NULL: no TLS, plain TCP; on_ready then comes with the first bytes.
- * @param out_max bytes that may wait for a slow reader before reading from it stops. */
+ * The connection stops reading while more than 4 MiB wait for a slow reader. */
 struct rf_conn *rf_conn_accept(struct rf_loop *loop, int fd, SSL_CTX *context,
                                const struct rf_conn_callbacks *callbacks, void *user);
 /* Dials host:port. NULL without memory; other failures come through on_close.

@@ -18,7 +18,7 @@ struct rf_result rf_engine_fail(struct rf_engine_error *error, struct rf_result 
     return result;
 }
 
-/* The log of one shard, of this run or an earlier one. */
+/* What recovery has read of one shard's log. Earlier runs wrote that log, and may have had more shards than this run has. */
 struct read_log {
     struct rf_wal_history history;
     uint64_t              last_segment;

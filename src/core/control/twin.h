@@ -6,7 +6,8 @@
 
 struct rf_control;
 
-#define RF_TWIN_ADDRESSES 32u /* half of them: the tries of the first second after a start */
+/* rf_twin_address fills at most half of the addresses; the others remain for claims. */
+#define RF_TWIN_ADDRESSES 32u
 
 struct rf_twin {
     const char *address;    /* asked for its process; NULL: no claim is open */
@@ -24,7 +25,8 @@ struct rf_twin {
     uint32_t n_addresses;
 };
 
-/* Our own entry as the last run stored it. */
+/* rf_state_load calls this with the node's own entry from the last run. It sets `unconfirmed`, so the node does not serve yet. If
+ * the node had another address then, it also opens a claim. */
 void rf_twin_stored(struct rf_control *control, const struct rf_member *stored);
 /* Takes in the entry of a member, of another one or of this node itself. False as rf_members_merge. */
 bool rf_twin_merge(struct rf_control *control, const struct rf_member *member, uint64_t pulse);
@@ -32,8 +34,8 @@ bool rf_twin_merge(struct rf_control *control, const struct rf_member *member, u
 void rf_twin_beat(struct rf_control *control, uint64_t heartbeat);
 /* Our own entry for a generation, with its proof. */
 void rf_twin_set_generation(struct rf_control *control, uint64_t generation);
-/* Before this node may serve, its shards have no view, and do not know the addresses of members: the message that was just sent to the
- * member goes to its address, or to that of another one. */
+/* While `unconfirmed` is set, the shards have no view and know no member's address. So this turns the last effect, a SEND to `node`,
+ * into a SEND_ADDR. When half of `addresses` is in use, the message goes to one of those addresses, which may be another member's. */
 void rf_twin_address(struct rf_control *control, uint64_t node);
 /* An exchange with another member is complete: if it knows a later run of this node, a claim is open now. If it has a newer map, this
  * node serves when it has that, too: who lost a right meanwhile must not use it here. After three rounds of gossip (at least 1 s) it serves

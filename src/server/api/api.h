@@ -22,8 +22,8 @@ void rf_api_raw_put(struct rf_exchange *exchange);
 void rf_api_raw_delete(struct rf_exchange *exchange);
 /* item_answer.c: the reply to an operation of item.c. */
 void rf_api_item_answer(struct rf_item_op *op, const struct rf_reply *reply);
-/* The end of an operation: answers its request, or becomes its result in a batch (batch.c). @param extra further members as JSON
- * text; NULL: none @param etag NULL: none */
+/* batch.c defines these two for all operations. They answer the request, or store the operation's result if it belongs to a
+ * batch. @param extra further members as JSON text; NULL: none @param etag NULL: none */
 void rf_api_item_result(struct rf_item_op *op, uint16_t status, struct rf_slice body,
                         const struct rf_http_field *etag);
 void rf_api_item_problem(struct rf_item_op *op, enum rf_rc rc, const char *detail,

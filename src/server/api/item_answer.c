@@ -29,7 +29,7 @@ static void put_key(struct rf_buf *body, struct rf_slice key)
     }
 }
 
-/* The answer to HEAD has the length of the body only: the value takes its place there, and is not encoded. */
+/* An answer to HEAD sends only the length of the body. So for HEAD this counts the bytes of the encoded value, and writes none. */
 static void put_value(struct rf_buf *body, const struct rf_item_op *op, struct rf_slice value)
 {
     rf_buf_append_str(body, "\"value\":\"");
@@ -302,7 +302,8 @@ static bool put_result(struct rf_buf *body, const struct rf_item_op *op,
     return true;
 }
 
-/* Of a set, a hash. It changes when a value expires. */
+/* The tag of a row is its version. The tag of a set of siblings is a hash of the set. The number of values that have not expired
+ * seeds that hash, so the tag changes when a value expires. */
 void rf_api_tag(const struct rf_reply *reply, char ret_tag[RF_TAG_SIZE])
 {
     _Static_assert(RF_TAG_SIZE == RF_VERSION_TEXT, "a tag is a version");
@@ -401,7 +402,8 @@ void rf_api_item_answer(struct rf_item_op *op, const struct rf_reply *reply)
     char                 quoted[RF_TAG_SIZE + 2];
     struct rf_http_field etag = {"ETag", quoted};
     struct rf_buf        context = {0};
-    if (!op->exchange->batch.is) { /* its results have no headers, and no conditions */
+    /* Only a single request needs the tag: the results of a batch have no headers and no conditions. */
+    if (!op->exchange->batch.is) {
         rf_api_tag(reply, tag);
         quote(tag, quoted);
     }

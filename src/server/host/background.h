@@ -89,7 +89,7 @@ struct rf_background {
     uint64_t             last_compaction; /* id; 0: there was none */
 };
 
-/* Threads that all shards' jobs and reads need at a time: jobs never keep a read waiting. */
+/* The pool has so many threads for reads, and one more for each work slot of each shard. So no job keeps a read waiting. */
 #define RF_POOL_READERS 16u
 /* Sizes libuv's pool of threads; before anything uses it. Thread: the starting one. */
 void rf_background_init(uint32_t n_shards);

@@ -165,9 +165,9 @@ struct rf_shard_host_stats rf_shard_host_sum_stats(struct rf_server *server);
 
 /* Hands the store's completions to the threads that wait for them. Thread: the host's. */
 void rf_shard_host_take_done(struct rf_shard_host *host);
-/* Steps the machine before the end of the turn, if many events wait. Output is still sent at the end of the turn. Not to be called
- * from an effect, or from a callback of a client's connection: replies change these. No effect may call rf_conn_read_ahead: the
- * link's bytes are still in the buffers of the loop. */
+/* Steps the machine before the end of the turn, if many events wait. Output is still sent at the end of the turn. peer_link.c
+ * calls it while it reads a link. Do not call it from an effect, or from a callback of a client's connection: a reply changes that
+ * connection. No effect may call rf_conn_read_ahead: that would overwrite the loop's buffers, which still hold the link's bytes. */
 void rf_shard_host_catch_up(struct rf_shard_host *host);
 
 /* --- peer_link.c */

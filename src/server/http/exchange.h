@@ -1,5 +1,5 @@
-/* One HTTP request and its answer. A handler (server/api) finishes its exchange, at once or when
- * an event brings the answer; answers are sent in the order of the requests. Thread: that of the host. */
+/* One HTTP request and its answer. A handler (server/api) finishes its exchange, at once or when an event brings the answer.
+ * HTTP/1.1 sends the answers in the order of the requests; HTTP/2 sends each when it is ready. Thread: that of the host. */
 #ifndef RF_SERVER_HTTP_EXCHANGE_H
 #define RF_SERVER_HTTP_EXCHANGE_H
 
@@ -43,8 +43,9 @@ struct rf_item_op {
     bool                  raw;       /* a read is answered with the bytes of the value */
     struct rf_condition  *condition; /* NULL: none */
     struct rf_watch      *watch;     /* the client waits for a change: watch.h. NULL: it does not */
-    struct rf_client_op *
-        then; /* a conditional write; `client` is that, or the read before it. NULL: another request */
+    /* A conditional write reads the item first (api/conditional.c). `then` keeps the write, while `client` holds the read and
+     * the write in turn. NULL: the operation is no conditional write. */
+    struct rf_client_op *then;
     void (*on_reply)(struct rf_item_op *op, const struct rf_reply *reply);
     void         *list;   /* of a listing: api/list.c; one block of memory. NULL: it is none */
     struct rf_buf result; /* of a listing: JSON */

@@ -192,9 +192,10 @@ static size_t refuse_head(struct rf_exchange *exchange, struct rf_slice bytes, e
     struct rf_http_conn          *http = exchange->conn;
     const struct rf_http_request *request = exchange->request;
     uint64_t                      size = request->head_size + request->content_length;
-    bool                          known = !request->expect_continue;
+    /* A client that waits for "100 Continue" may or may not send its body after a refusal. So that body cannot be skipped. */
+    bool body_follows = !request->expect_continue;
     if (http->only_refused || request->chunked ||
-        (size > bytes.size && (!known || size > SKIP_MAX))) {
+        (size > bytes.size && (!body_follows || size > SKIP_MAX))) {
         rf_http1_end(exchange);
         size = bytes.size;
     }
@@ -230,14 +231,15 @@ static bool is_for_items(const struct rf_http_conn *http, const struct rf_http_r
            route->right == RF_RIGHT_ITEMS;
 }
 
-/* Lets a request for items wait when the node has too much to do, and refuses it when that was in vain, at a small part of the
- * cost of other answers. Returns the bytes used. 0: it is let in, or waits, or needs an answer of its own. */
+/* When the node has too much to do, a request for items waits. If there is still no room after the wait, this refuses it with a
+ * prepared 503, which costs little. Returns the bytes used. 0: it is let in, or waits, or needs an answer of its own. */
 static size_t turn_away(struct rf_http_conn *http, const struct rf_http_request *request,
                         struct rf_slice bytes)
 {
     enum rf_verdict verdict = rf_crowd_judge(http);
     uint64_t        size = request->head_size + request->content_length;
-    bool plain = request->keep_alive && !request->keep_alive_asked && !request->chunked &&
+    /* The prepared 503 has a body, keeps the connection open, and has no CORS fields. The request must have a known length. */
+    bool fits_prepared = request->keep_alive && !request->keep_alive_asked && !request->chunked &&
                  !request->expect_continue && request->method != RF_HTTP_HEAD &&
                  http->host->live.cors_origins.n == 0;
     if (verdict == RF_VERDICT_SERVE || http->only_refused || !is_for_items(http, request)) {
@@ -247,7 +249,7 @@ static size_t turn_away(struct rf_http_conn *http, const struct rf_http_request 
         rf_crowd_rest(http);
         return 0;
     }
-    if (!plain || size > SKIP_MAX) {
+    if (!fits_prepared || size > SKIP_MAX) {
         return 0; /* rf_receive_head refuses it */
     }
     http->for_items = true;

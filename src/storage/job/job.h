@@ -46,7 +46,8 @@ struct rf_rewrite {
          kept;     /* the range of the last row that stayed: the next rows are mostly in it, too */
     bool drop;     /* the inputs are not needed any more: there is no output */
     bool uncached; /* the rows came by a copy: the output does not stay in the page cache */
-    bool commit_tried; /* it is not known whether the manifest names the outputs */
+    /* The job has called rf_manifest_commit. If that failed, the manifest may or may not name the outputs. */
+    bool commit_tried;
     struct rf_merge_rows  merge;
     struct rf_sst_writer *writer;
     uint64_t              writing;  /* number of its file */
