@@ -101,12 +101,12 @@ enum rf_store_status {
     RF_STORE_PLUGIN_FAILED, /* the plugin trapped, took too long or gave a wrong answer; nothing was changed */
     RF_STORE_PLUGIN_OFF, /* the plugin is switched off, and the table cannot be written without it */
     RF_STORE_OTHER_BODY, /* the idempotency key belongs to another request */
-    /* Of a replica, never of its store: */
-    RF_STORE_BUSY,  /* too many requests; nothing was done */
+    /* core/shard/replica.c answers with these. A store does so only where that is noted: */
+    RF_STORE_BUSY,  /* too many requests; nothing was done. Also of its store, for a read past its deadline */
     RF_STORE_AHEAD, /* the stamp is too far ahead of its clock (D7) */
     RF_STORE_DIFFERS, /* it has other owners for the table than the requester (rule M1 of docs/topology.md). Also of its
                          store, when op.layout is not the present one */
-    RF_STORE_TOO_OLD, /* a version below its clock - tombstone_grace: newer deletes may be forgotten */
+    RF_STORE_TOO_OLD, /* a version below its clock - tombstone_grace: newer deletes may be forgotten. Also of its store: op.late */
     RF_STORE_NO_TABLE, /* it cannot use the table, for want of a plugin, or does not know it yet */
 };
 

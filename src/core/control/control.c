@@ -265,7 +265,7 @@ static void round_if_due(struct rf_control *control)
     control->next_round_us = control->now.mono_us + control->config.gossip_interval_us;
     if (control->clock_watch.verdict.state == RF_CLOCK_UNKNOWN || control->twin.unconfirmed) {
         control->next_round_us =
-            control->now.mono_us + RF_FORM_INTERVAL_US; /* requests wait for it */
+            control->now.mono_us + RF_FORM_INTERVAL_US; /* sooner: clients wait for an exchange */
     }
     if (control->members.self != RF_NO_MEMBER) {
         control->members.pulses.list[control->members.self] += 4;
@@ -390,7 +390,7 @@ struct rf_result rf_control_step(struct rf_control *control, const struct rf_eve
     control->confirms.used = control->confirms.published; /* in the step before */
     ret_effects->n = 0;
     ret_effects->consumed = 0;
-    /* One message per step: it has only RF_BODIES_MAX bodies, and one message causes at most two. */
+    /* A step takes only one event: it has only RF_BODIES_MAX buffers for bodies of messages, and one event may need several. */
     for (uint32_t i = 0; i < n_events && i == 0; i++) {
         control->now = events[i].now;
         control->members.now_us = events[i].now.mono_us;

@@ -10,6 +10,8 @@
  *   When no other process answers, the claim is about a former run of this node whose data is not in this directory. Then
  *   acknowledged writes may be missing: the host makes the generation of the claim durable and begins anew above it, and
  *   the store answers "cannot say" until it is repaired (D10).
+ *   A start at a new address also opens a claim, for the old address (rf_twin_stored). Its generation is below that of this run,
+ *   so the node goes on unchanged when no other process answers.
  * - Nobody with this data directory made it: it is false. This node goes on in a generation above it. */
 #include "core/control/machine.h"
 

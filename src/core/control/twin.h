@@ -37,9 +37,9 @@ void rf_twin_set_generation(struct rf_control *control, uint64_t generation);
 /* While `unconfirmed` is set, the shards have no view and know no member's address. So this turns the last effect, a SEND to `node`,
  * into a SEND_ADDR. When half of `addresses` is in use, the message goes to one of those addresses, which may be another member's. */
 void rf_twin_address(struct rf_control *control, uint64_t node);
-/* An exchange with another member is complete: if it knows a later run of this node, a claim is open now. If it has a newer map, this
- * node serves when it has that, too: who lost a right meanwhile must not use it here. After three rounds of gossip (at least 1 s) it serves
- * without it. */
+/* Called when an exchange of gossip is complete. Clears `unconfirmed`, unless a claim is open (see twin.c) or a member has a newer
+ * map, which may have revoked a client's rights. After three intervals of gossip (at least 1 s) rf_twin_run clears `unconfirmed`
+ * without an exchange and without that map, unless a claim is open. */
 void rf_twin_exchanged(struct rf_control *control);
 /* May this node serve requests (rule L7 of docs/repair.md)? */
 bool rf_twin_may_serve(const struct rf_control *control);

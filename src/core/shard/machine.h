@@ -44,7 +44,7 @@ struct rf_shard {
     bool                    clock_waits;   /* some slot may be in WAIT_CLOCK */
     bool               asked_left; /* some request may wait for a node that has left the cluster */
     uint64_t           view_wait_until_us; /* until then none of the slots in WAIT_VIEW can go on */
-    bool               has_watched;        /* a client has: it learns of changes */
+    bool               has_watched;        /* a client has watched a key; until then no RF_FX_CHANGED is made */
     uint64_t           changes_until_us;   /* owners may change before then */
     struct rf_blob    *ceiling_key;
     struct rf_rng      rng;

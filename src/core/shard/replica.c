@@ -187,9 +187,9 @@ static enum rf_apply_mode apply_mode(uint8_t mode)
                                             : RF_APPLY_MERGE;
 }
 
-/* Is it a row that comes too late (rule C4)? What this node coordinates itself needs no check: while it stands still,
- * nothing is purged, because it takes part in no comparison. A client's timestamp is the exception:
- * is_stamped_too_old in admit.c checks it. */
+/* Is it a row that comes too late (rule C4)? A coordinator's write to its own store needs no check. Such a write is late only
+ * if the process was suspended, and a suspended node takes part in no comparison, so no newer delete was purged. A client's
+ * timestamp is the exception: is_stamped_too_old in admit.c checks it. */
 static bool is_too_old(const struct rf_shard *shard, const struct rf_message *message)
 {
     enum rf_store_kind kind = kind_of(message);

@@ -22,8 +22,9 @@ extern const struct rf_slot_ops rf_list_ops;        /* a page of a listing */
 /* --- stamp.c */
 /* This node's wall clock, as of now. */
 enum rf_clock_state rf_shard_clock(const struct rf_shard *shard);
-/* Is this a stamp that no right clock makes? Two of them are at most 2 x max_ahead apart, and stamp at most as much
- * ahead of themselves; the second is for a small max_ahead. A node whose own clock may be wrong cannot judge. */
+/* Is the stamp more than 4 x max_ahead + 1 s ahead of this node's wall clock? No right clock makes such a stamp: two right
+ * clocks differ by at most 2 x max_ahead, and each stamps at most as far ahead of itself. The 1 s is a margin for a small
+ * max_ahead. Returns false while this node's own clock may be wrong. */
 bool rf_shard_is_ahead(const struct rf_shard *shard, uint64_t hlc);
 /* Is the version older than this node's hybrid clock minus the table's tombstone_grace? Then a newer delete may have
  * been purged, and a row that a coordinator sends so late could bring the deleted item back (rule C4 of docs/repair.md). */

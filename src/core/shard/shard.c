@@ -305,11 +305,12 @@ static void on_message_answer(struct rf_shard *shard, const struct rf_message *m
     if (message->kind == RF_MSG_LIST_ACK) {
         answer.row.key = message->context;
     }
-    /* The answer of an agreement may have a record, with a key of its own. */
-    bool other = message->kind != RF_MSG_WRITE_ACK && message->kind != RF_MSG_LIST_ACK &&
-                 slot != NULL && answer.row.key.size != 0 &&
-                 !rf_slice_eq(answer.row.key, slot->op.row.key);
-    if (message->kind == RF_MSG_UNKNOWN_KIND || other || !rf_message_check(message)) {
+    /* An answer with a row of another key counts as a failure. Two kinds are exempt: a WRITE_ACK may carry the record of an
+     * idempotency key, and a LIST_ACK carries the key where the listing goes on. */
+    bool wrong_key = message->kind != RF_MSG_WRITE_ACK && message->kind != RF_MSG_LIST_ACK &&
+                     slot != NULL && answer.row.key.size != 0 &&
+                     !rf_slice_eq(answer.row.key, slot->op.row.key);
+    if (message->kind == RF_MSG_UNKNOWN_KIND || wrong_key || !rf_message_check(message)) {
         if (slot != NULL && waits_for(slot, message->from)) {
             go_on_without(shard, slot, message->from);
         }

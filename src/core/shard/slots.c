@@ -199,7 +199,7 @@ void rf_slot_release(struct rf_shard *shard, struct rf_slot *slot)
 void rf_slot_reply(struct rf_shard *shard, struct rf_slot *slot, enum rf_rc rc,
                    const struct rf_row *row)
 {
-    /* The client is shown the counts of the owners that have decided. */
+    /* While owners change, the reply has the counts of group 1 if group 0 has its quorum, else those of group 0. */
     uint32_t group = slot->acks.in[0] >= slot->needed.in[0] && slot->size.in[1] != 0;
     rf_assert(slot->state != RF_SLOT_FREE && slot->state != RF_SLOT_ANSWERED);
     rf_assert(rc != RF_OK || row != NULL);

@@ -151,7 +151,7 @@ struct rf_keyed {
 struct rf_slot {
     uint32_t generation; /* part of the id: answers to a former user of the slot are void */
     uint8_t  state;      /* enum rf_slot_state */
-    uint8_t attempt; /* part of the id. Write: +1 for each question; read: +1 for each new winner */
+    uint8_t attempt; /* part of the id. Write: +1 for each round of messages; read: +1 for each new winner */
 
     const struct rf_slot_ops *ops;
     struct rf_client_op       op;   /* row holds a blob reference */
@@ -282,7 +282,7 @@ uint64_t rf_slot_id(const struct rf_shard *shard, const struct rf_slot *slot);
 struct rf_slot *rf_slot_by_id(struct rf_shard *shard, uint64_t id);
 /* Lets the processor fetch the slot of an id, with its first three replicas. The id may be that of anything else. */
 void rf_slot_prefetch(const struct rf_shard *shard, uint64_t id);
-/* The replica of the slot that lives on this node; NULL when none does. */
+/* Returns the slot's replica on the node with the id `node`; NULL: that node is no replica. */
 struct rf_replica *rf_slot_replica(struct rf_slot *slot, uint64_t node);
 /* Replicas that are UNASKED and have left the cluster become DOWN, and the request may start again. */
 void rf_slot_pass_over_left(struct rf_slot *slot);

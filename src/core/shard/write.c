@@ -72,8 +72,8 @@ static bool is_ordered(const struct rf_slot *slot)
            (slot->size.in[1] != 0 && is_ordered_among(slot->table, 1, slot->size.in[1]));
 }
 
-/* Can a strong read have shown the first stamp? By this time, or after a change of the owners, one of the two groups would
- * have to hold it. A replica that was not asked, or is full, did not get it from this node. But a strong read that
+/* Can a strong read have shown the first stamp? Only if rf_shown_by replicas may hold it, among the owners before a change or
+ * among those after it. A replica that was not asked, or is full, did not get it from this node. But a strong read that
  * found the stamp elsewhere may have written it there. */
 static bool may_be_shown(const struct rf_slot *slot)
 {
@@ -94,7 +94,8 @@ static bool may_be_shown(const struct rf_slot *slot)
 
 /* May replicas store the first stamp without a round of comparison? They may if their answers will prove whether a read can
  * have seen a refused stamp. The answers cannot prove that while owners change or are about to, or while a replica is down,
- * not yet reached or unable to take the write (decision 195). */
+ * not yet reached or unable to take the write (decision 195). Nor can they if W > R: a read may then show a stamp that
+ * fewer than W replicas hold (decision 055). */
 static bool may_store_at_once(const struct rf_shard *shard, const struct rf_slot *slot)
 {
     struct rf_counts shown = rf_quorum(slot, rf_shown_by);
@@ -360,7 +361,7 @@ static void fail(struct rf_shard *shard, struct rf_slot *slot)
     bool             too_old = slot->op.timestamp_ms != 0 && is_refused(slot, RF_STORE_TOO_OLD);
     struct rf_counts compared = rf_sum(slot->acks, slot->as.write.refusals);
     rf_assert(rf_reach(slot->size, compared));
-    if (few) { /* the client asked for fewer answers than the comparison needs */
+    if (few) { /* too few replicas have compared: the error reports the counts of the comparison */
         slot->needed = rf_quorum(slot, compared_by);
         slot->acks = compared;
     } else if (comparing) {

@@ -550,7 +550,8 @@ static void on_watch(uv_timer_t *timer)
     rf_hooks_pause(host->base.server->hooks, rf_engine_disk(host->base.server->engine).low);
     rf_repairs_tick(host);
     rf_topology_watch(host);
-    /* Again, if there was no memory. Before the first view, the map of the disk may have tokens that were revoked since. */
+    /* Repeats the call in `publish`, which may have found no memory. Not before the first view: the map from the disk may still
+     * have bearer tokens that were revoked since. */
     if (host->view != NULL) {
         rf_rights_follow(host);
     }

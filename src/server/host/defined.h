@@ -20,7 +20,7 @@ RF_CHECKED struct rf_result rf_defined_drop(struct rf_server *server);
 /* Applies the definitions of the control machine's map: to be called before each new view is built. Blocks: loads
  * plugins, writes a file. */
 void rf_defined_follow(struct rf_control_host *host);
-/* Sets the tables of which views are made. Returns false without memory. */
+/* Sets the tables of which views are made. */
 void rf_defined_list(struct rf_control_host *host);
 /* Can the table get this definition? RF_OK; RF_INVALID_VALUE, RF_CONFLICT or RF_NO_MEMORY with a sentence.
  * @param table the name, a NUL, and the definition  @param n_owners nodes with data

@@ -189,7 +189,8 @@ static void flush_late_values(struct rf_jobs *jobs, struct rf_part *part)
 /* A delivered hint leaves a tombstone, which every walk over the hints passes again. A flush and a merge remove both (pick.c). */
 static void flush_delivered(struct rf_jobs *jobs, struct rf_part *part)
 {
-    part->work.idle_merges = 0; /* the last merge may have had to keep the tombstones */
+    /* After a merge that had to keep the tombstones, is_mostly_dead (pick.c) asks for no other until this count is 0 again. */
+    part->work.idle_merges = 0;
     if (part->active != NULL && rf_memtable_had_dead(part->active)) {
         jobs->flush.due = rf_part_want_flush(part) || jobs->flush.due;
     }

@@ -47,7 +47,8 @@ static bool hides_older(const struct rf_part *part, const struct rf_sst_info *in
 }
 
 /* Returns the version up to which all owners have the file's dead rows, so that they may go; 0: none. With siblings it
- * is always 0: another file may hold an old value beside a newer one, so merges decide row by row. */
+ * is always 0: another file may hold an old value beside a newer one, so merges decide row by row.
+ * The longer wait (RF_SETTLING_HINTS) is safe for sets, too: `siblings` is false while a table lacks its conflict plugin. */
 static uint64_t floor_of(const struct rf_part *part, const struct rf_sst_info *info)
 {
     struct rf_span span = {info->first_token, info->last_token};

@@ -37,7 +37,8 @@ static struct rf_result step_record(struct rf_job *job)
     return rf_manifest_commit(job->home->config.fs, &job->part->partition->manifest, edits, n);
 }
 
-/* Scans pass over some bad blocks, not over a file full of them: it is written anew. */
+/* Asks for a major merge when the repaired loss covers all tokens of an open file. The merge removes the file's bad blocks, of which
+ * a scan can skip only a few (FAULTS_MAX in part/scan.c). */
 static void merge_if_bad(struct rf_jobs *jobs, struct rf_part *part, const struct rf_damage *damage)
 {
     for (uint32_t i = 0; i < part->n_files; i++) {

@@ -32,8 +32,8 @@ struct rf_job *rf_rewrite_new(struct rf_jobs *jobs, const struct rf_job_ops *ops
     self->kept = (struct rf_span){1, 0}; /* none */
     self->policy = part->table->policy;
     self->keeps_all = part->losses.all;
-    /* A crash must not replay an older row from a log without the one that is left out: the segments of earlier
-     * runs are gone, and everything logged in this run is durable. */
+    /* A restart must not replay a value from the log without the tombstone that this job leaves out. So the segments of earlier
+     * runs must be gone, and everything logged in this run must be durable. */
     self->drops_dead = part->table->traits->drops_dead && atomic_load(&jobs->old_log->gone) &&
                        rf_wal_durable_seq(jobs->log->wal) + 1 == rf_wal_next_seq(jobs->log->wal);
     self->forgets_seen =

@@ -104,7 +104,7 @@ bool rf_wal_segment_parse(const char *name, uint32_t *ret_shard, uint64_t *ret_s
 struct rf_wal_history {
     uint64_t secret;
     bool     met;                        /* a group was read */
-    bool     bad_start;                  /* there were bytes before any group, but no group */
+    bool     bad_start;                  /* no group was read yet, and a segment was torn */
     bool     closed;                     /* it ends in order */
     uint64_t next_seq;                   /* expected next */
     uint64_t floor;                      /* older sequences were deleted in order */

@@ -9,7 +9,7 @@
 struct rf_table_policy {
     uint64_t              id;
     struct rf_plugin_use *conflict;
-    struct rf_plugin_use *compaction; /* NULL: tables of users are not compacted */
+    struct rf_plugin_use *compaction; /* NULL: only compaction_default is asked */
     struct rf_plugin_use
                      *compaction_default; /* asked when `compaction` gives no plan; may be NULL */
     uint32_t          bloom_bits_per_key; /* 0: no filter */

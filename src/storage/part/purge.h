@@ -28,7 +28,8 @@ bool rf_purge_settled_file(const struct rf_sst_info *info, uint64_t floor, uint6
 uint64_t rf_purge_immortal_rows(const struct rf_sst_info *info);
 
 /* Estimates from the file's bounds, as if rows were spread evenly between them: values that have
- * expired, and tombstones and markers that may go. Both are 0 right after a merge at wall_ms. */
+ * expired; tombstones and markers that may go by max_ttl (purgeable); those that may go by the floor (settled).
+ * The first two are 0 right after a merge at wall_ms, unless the merge had to keep such rows. */
 uint64_t rf_purge_expired_rows(const struct rf_sst_info *info, uint64_t wall_ms);
 uint64_t rf_purge_purgeable_rows(const struct rf_table_policy *policy,
                                  const struct rf_sst_info *info, uint64_t wall_ms);
