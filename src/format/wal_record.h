@@ -1,7 +1,7 @@
 /* A group of records, the unit of the write-ahead log (docs/formats/wal.md). Its header lists the partitions of
  * the group with the last sequence that each of them had before. The header has a check of its own, which depends
- * on the secret of the log, so that no value can contain a forged one. A group is written and synced as a whole. A
- * torn group is cut as a whole: none of its records was acknowledged. */
+ * on the secret of the log, so that no value can contain a forged one. A group is written as a whole. Recovery ignores
+ * a torn group and the rest of its segment. The bytes stay in the file (except: rf_wal_cut); the next run begins a new segment. */
 #ifndef RF_FORMAT_WAL_RECORD_H
 #define RF_FORMAT_WAL_RECORD_H
 

@@ -109,7 +109,7 @@ void rf_store_set_layout(struct rf_store *store, uint64_t table, uint64_t layout
 /* The table's settings; NULL: the store does not know the table. Thread: owner. */
 const struct rf_table_policy *rf_store_policy(const struct rf_store *store, uint64_t table);
 
-/* A row of RF_TABLE_META as recovery left it; false when there is none. For the start only, before
+/* A row of RF_TABLE_META as recovery left it; false when none can be read, or without memory. For the start only, before
  * the stores are used. ret_row borrows the engine's memory. Blocks: may read a file. */
 bool rf_engine_meta(struct rf_engine *engine, const char *key, struct rf_row *ret_row);
 

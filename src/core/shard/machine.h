@@ -38,7 +38,7 @@ struct rf_shard {
     uint64_t                awake_us; /* the first step after a time without any */
     struct rf_view         *view;
     struct rf_hlc           clock;
-    struct rf_clock_verdict clock_verdict; /* before the first one the clock is believed */
+    struct rf_clock_verdict clock_verdict; /* RIGHT at the start; control judges the clock before it publishes the first view */
     uint32_t                clock_falls;   /* of `clock`, when `writer` was made */
     uint64_t                writer;        /* id in the versions of this shard */
     bool                    clock_waits;   /* some slot may be in WAIT_CLOCK */

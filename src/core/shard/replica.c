@@ -345,8 +345,9 @@ static void serve(struct rf_shard *shard, const struct rf_message *message, enum
 {
     struct rf_service *service = take_service(shard, message);
     op->late = age == AGE_SIBLINGS;
-    if (age ==
-        AGE_STAMP) { /* refused also without a newer row, unless a strong read has brought this one here */
+    /* The store must not take a first stamp that is too old. Without a newer row it answers ABSENT, which rf_replica_stored turns
+     * into NEWER, so the coordinator stamps again. If a strong read has written this row here already, REFUSE answers STORED. */
+    if (age == AGE_STAMP) {
         service->old_stamp = message->row.version;
         op->mode = op->mode == RF_APPLY_COMPARE ? RF_APPLY_COMPARE : RF_APPLY_REFUSE;
     }

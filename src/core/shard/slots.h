@@ -49,7 +49,7 @@ struct rf_replica {
     uint8_t  groups;   /* RF_OWNER_… */
 
     /* Writes */
-    bool     refused; /* it is alive and refused the row; it gets a hint only if its map differed */
+    bool     refused; /* it answered FULL, AHEAD, DIFFERS, TOO_OLD or NO_TABLE; NEWER counts in rf_write.refusals instead */
     bool     promised;   /* with an idempotency key: it follows our ballot */
     bool     distrusted; /* with an idempotency key: it promises, but does not accept */
     uint64_t holder;     /* HINTING: the stand-in */
@@ -174,7 +174,7 @@ struct rf_slot {
     bool    superseded; /* a newer version wins */
     bool    replayed;   /* completed under the version of a former request */
     bool    yields;     /* conditional: it completes another client's write, which came first */
-    uint8_t tries;      /* before this one */
+    uint8_t tries;      /* earlier stamps that replicas were asked to store; in keyed.c: failed tries to agree */
     union {
         struct rf_write  write;
         struct rf_keyed  keyed;

@@ -194,7 +194,8 @@ bool rf_background_work(struct rf_task *task, struct rf_thread *thread)
     rf_background_kick(host);
     bool over = rf_background_wait(host, &work->wait);
     if (over && work->compaction != NULL && work->wait.rc != RF_OK) {
-        rf_store_cancel_compaction(host->store); /* nobody can cancel a job that has failed */
+        /* The wait was refused, so the operator's compaction has failed. No later call would take its request back. */
+        rf_store_cancel_compaction(host->store);
     }
     return over;
 }

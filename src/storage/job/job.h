@@ -36,10 +36,10 @@ struct rf_rewrite {
             *lost; /* a copy of the part's. Dead rows of their tokens stay: they may shadow rows
                                     that can be read again one day */
     uint32_t n_lost;
-    uint64_t memory_min_hlc; /* no value in other memtables is older: dead ones may hide such */
+    uint64_t memory_min_hlc; /* dead rows from this version on stay: they may hide a memtable's value */
     bool     keeps_all;      /* more is lost than is known: all dead rows stay */
     bool
-        forgets_seen; /* what siblings have replaced may go: no memtable has a value that it hides */
+        forgets_seen; /* records of replaced siblings may go: no memtable holds such a sibling */
     bool drops_dead;  /* dead rows go when no other file has an older one, settled or not */
     bool drops_former; /* rows of ranges that the node has given up go (part/former.h) */
     struct rf_span

@@ -108,8 +108,8 @@ bool rf_jobs_have_room_for_copy(const struct rf_jobs *jobs);
 /* The table was dropped: its memtables and files are looked at again. */
 void rf_jobs_drop_table(struct rf_jobs *jobs, struct rf_store_table *table);
 
-/* These implement rf_store_request_flush, _request_compaction, _set_compaction, _flush_wanted, _compaction_wanted, _backlog and _delay_us of
- * engine.h. */
+/* These implement, in this order, rf_store_request_flush, _request_compaction, _set_compaction, _flush_wanted, _compaction_wanted,
+ * _cancel_compaction, _n_compacted, _backlog and _delay_us of engine.h. */
 void     rf_jobs_request_flush(struct rf_jobs *jobs);
 void     rf_jobs_request_merge(struct rf_jobs *jobs);
 void     rf_jobs_set_merging(struct rf_jobs *jobs, bool on);

@@ -1,4 +1,5 @@
-/* Limits of memory and log: what must be flushed when one is reached, and how much writers are slowed down. */
+/* Limits of memory and log: what must be flushed when one is reached, and how much writers are slowed down.
+ * This file also takes an operator's requests for flushes and major merges. */
 #include "base/assert.h"
 #include "storage/job/jobs.h"
 

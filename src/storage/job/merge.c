@@ -49,7 +49,7 @@ void rf_jobs_files_changed(struct rf_jobs *jobs, struct rf_part *part)
 static void drop_inputs(struct rf_jobs *jobs, struct rf_job *job)
 {
     struct rf_rewrite *self = &job->as.rewrite;
-    rf_tables_offer_blocks(jobs->tables); /* they may borrow from files that go now */
+    rf_tables_offer_blocks(jobs->tables); /* the last look-up's blocks may refer to an input */
     for (uint32_t i = 0; i < self->n_inputs; i++) {
         if (self->drop && rf_former_whole(job->part, self->inputs[i])) {
             jobs->counters.former_rows += rf_sst_info(self->inputs[i]->sst)->rows;

@@ -48,7 +48,8 @@ static bool hides_older(const struct rf_part *part, const struct rf_sst_info *in
 
 /* Returns the version up to which all owners have the file's dead rows, so that they may go; 0: none. With siblings it
  * is always 0: another file may hold an old value beside a newer one, so merges decide row by row.
- * The longer wait (RF_SETTLING_HINTS) is safe for sets, too: `siblings` is false while a table lacks its conflict plugin. */
+ * While a table lacks its conflict plugin, `siblings` is false although the file may have rows with siblings. So this function
+ * always uses the longer wait that such rows need (RF_SETTLING_HINTS). */
 static uint64_t floor_of(const struct rf_part *part, const struct rf_sst_info *info)
 {
     struct rf_span span = {info->first_token, info->last_token};

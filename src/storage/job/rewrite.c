@@ -235,7 +235,7 @@ static struct rf_result open_output(struct rf_job *job)
     return rf_sst_writer_new(job->home->config.fs, path, &options, &self->writer);
 }
 
-/* Finishes the open file and opens it for reading: each file is read back before the manifest names it. */
+/* Finishes the output file and opens it for reading. That checks its footer, index and filter, but not its data blocks. */
 static struct rf_result close_output(struct rf_job *job)
 {
     char               path[RF_MANIFEST_PATH];
@@ -292,8 +292,8 @@ static struct rf_result add_row(struct rf_job *job, const struct rf_row *row)
     return rf_sst_writer_add(self->writer, self->merge.token, row);
 }
 
-/* Leaves out what all owners have seen for long, if this merge has all rows of the key: an older value in another file would
- * return. *row may get version 0. */
+/* Removes the settled records of seen writes from a row with siblings. The records stay if another file, a memtable or a lost block
+ * may hold a replaced value of the key, because that value would return. *row gets version 0 when nothing is left. */
 static struct rf_result forget_seen(const struct rf_job *job, struct rf_row *row)
 {
     const struct rf_rewrite *self = &job->as.rewrite;

@@ -188,7 +188,8 @@ static size_t pass_bad_place(struct reading *reading, size_t at, bool unused)
     uint64_t            expected =
         begin && found != SIZE_MAX ? next.segment_first_seq : reading->history->next_seq;
     if (found != SIZE_MAX && next.first_seq == expected) {
-        return found; /* nothing is missing: a mark in a block of its own, or a lost mark */
+        /* No record is missing: the bytes were a damaged log mark, or padding before one (it begins at a multiple of 4096). */
+        return found;
     }
     if (found != SIZE_MAX && is_covered(reading, found, expected)) {
         note_damage(reading, at);

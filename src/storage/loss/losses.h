@@ -101,7 +101,7 @@ void rf_losses_end(struct rf_losses *losses, uint64_t id);
 /* In a table that forgets, lost rows matter as long as present ones: ends losses that have only older versions.
  * @param newest for losses whose highest version is not known: that of any row now, at most. */
 void rf_losses_age(struct rf_losses *losses, uint64_t newest, uint64_t forgotten);
-/* Nothing needs to be remembered of the file any more: it is gone. */
+/* The file is gone: removes its damages that are `whole` and `recorded`. Its other damages stay. */
 void rf_losses_forget_file(struct rf_losses *losses, uint64_t file);
 /* The disk will not give the file of the damage any more: it is to be recorded. */
 void rf_losses_close(struct rf_losses *losses, uint64_t id);
