@@ -1,6 +1,7 @@
 /* How the core carries out merges: side by side in different partitions, split into files, limited by disk
  * space, written back in steps, and with slower writers when merges are behind (S53, S56, S63, S132,
  * S141). */
+#include "space_util.h"
 #include "store_util.h"
 
 #include "base/log.h"
@@ -609,6 +610,75 @@ static void output_is_pushed_out(void **state)
     rf_disk_free(disk);
 }
 
+/* The files of one of the node's own tables stay as they are while the disk has no room for their merge. No job fails. */
+static void own_tables_wait_for_space(void **state)
+{
+    struct place place;
+    (void)state;
+    open_place(&place, 1, 0);
+    rf_store_set_compaction(place.store, false);
+    for (unsigned i = 0; i < 4; i++) {
+        struct rf_row row = row_of("name", place.hlc++, "value");
+        assert_int_equal(RF_STORE_STORED,
+                         apply_row(place.store, RF_TABLE_META, &row, RF_APPLY_MERGE));
+        flush(&place);
+    }
+    work(&place);
+    rf_log_setup((enum rf_log_level)(RF_LOG_ERROR + 1), NULL);
+    leave_free(place.engine, place.disk, 100);
+    rf_store_set_compaction(place.store, true);
+    assert_int_equal(0, run_store_jobs(place.store, 1100000));
+    assert_int_equal(0, rf_store_stats(place.store).compactions);
+    leave_free(place.engine, place.disk, 100u << 20);
+    assert_int_equal(0, run_store_jobs(place.store, 1200000));
+    assert_int_equal(1, rf_store_stats(place.store).compactions);
+    rf_log_setup(RF_LOG_INFO, NULL);
+    close_place(&place);
+}
+
+/* Rewrites the first file without end, if the first option is set. */
+static int32_t pick_again(const struct rf_compaction_in *in, struct rf_compaction_out *out)
+{
+    out->inputs[0] = 0;
+    out->n_inputs = *(const uint64_t *)in->options != 0;
+    return RF_OK;
+}
+
+/* A plugin is blamed for merges that remove no row only if it has planned them. Method: one file with a tombstone that must
+ * stay is merged 40 times for an operator, for the default strategy in place of a plugin that is off, and for the plugin. */
+static void plugins_are_blamed_for_their_own_merges(void **state)
+{
+    static const struct rf_compaction_ops ops = {.pick = pick_again};
+    struct rf_plugin_use                  plugin = {.plugin = "again", .ops = &ops};
+    struct rf_plugin_use                  other = {.plugin = "other", .ops = &ops, .options = {1}};
+    struct rf_table_policy                policy = {
+                       .id = TEST_TABLE, .compaction = &plugin, .compaction_default = &other};
+    struct rf_row dead = row_of("key", 100, "");
+    struct place  place;
+    (void)state;
+    open_place(&place, 1, 0);
+    assert_rc_ok(rf_store_set_policy(place.store, &policy));
+    dead.flags = RF_ROW_TOMBSTONE;
+    assert_int_equal(RF_STORE_STORED, apply_row(place.store, TEST_TABLE, &dead, RF_APPLY_MERGE));
+    flush(&place);
+    rf_log_setup((enum rf_log_level)(RF_LOG_ERROR + 1), NULL);
+    for (unsigned planner = 0; planner < 3; planner++) {
+        plugin.off = planner == 1;
+        plugin.options[0] = planner == 2;
+        while (rf_store_stats(place.store).compactions < 40 * (planner + 1)) {
+            if (planner == 0) {
+                rf_store_request_compaction(place.store);
+            }
+            struct rf_job *job = rf_store_job_begin(place.store);
+            assert_non_null(job);
+            finish(&place, job);
+        }
+        assert_int_equal(planner == 2, atomic_load(&plugin.failures[RF_OP_PICK]));
+    }
+    rf_log_setup(RF_LOG_INFO, NULL);
+    close_place(&place);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -628,6 +698,8 @@ int main(void)
         cmocka_unit_test(flushes_freeze_little),
         cmocka_unit_test(a_long_merge_delays_no_other_flush),
         cmocka_unit_test(output_is_pushed_out),
+        cmocka_unit_test(own_tables_wait_for_space),
+        cmocka_unit_test(plugins_are_blamed_for_their_own_merges),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

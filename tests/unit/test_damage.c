@@ -3,6 +3,7 @@
  * given their rows. The same holds for blocks that the disk cannot read (EIO), but only until it can read them
  * again. */
 #include "mem_util.h"
+#include "space_util.h"
 #include "store_util.h"
 
 #include "base/log.h"
@@ -857,6 +858,39 @@ static void closed_after_its_rebuild(void **state)
     drop(&damage);
 }
 
+/* A file whose blocks are all bad is merged after its rebuild, also while merges are off. When that merge fails it is
+ * repeated, and it waits while the disk has no room for it. */
+static void bad_file_is_merged_in_the_end(void **state)
+{
+    (void)state;
+    struct damage  damage;
+    struct rf_job *job = NULL;
+    make(&damage);
+    struct rf_store *store = store_of(&damage);
+    rf_store_set_compaction(store, false);
+    assert_int_equal(RF_STORE_STORED, put(store, "key0", 100, "one block"));
+    flush(&damage);
+    assert_int_equal(RF_STORE_STORED, put(store, "second file", 10, "v"));
+    flush(&damage);
+    assert_true(rf_disk_flip(damage.disk, FILE_1, 40, 3));
+    assert_int_equal(RF_STORE_CANNOT_SAY, get(&damage, 0).status);
+    end_loss(&damage, loss_of(&damage).id);
+    while ((job = rf_store_job_begin(store)) != NULL) {
+        test_mem_countdown = rf_job_is_merge(job);
+        while (!rf_job_step(job)) {
+        }
+        (void)rf_store_job_end(store, job).rc;
+    }
+    assert_int_equal(1, rf_store_stats(store).failed_jobs);
+    leave_free(damage.base.engine, damage.disk, 100);
+    assert_int_equal(0, run_store_jobs(store, 100000));
+    assert_int_equal(2, rf_store_stats(store).files);
+    leave_free(damage.base.engine, damage.disk, 100u << 20);
+    assert_int_equal(0, run_store_jobs(store, 200000));
+    assert_int_equal(1, rf_store_stats(store).files);
+    drop(&damage);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -883,6 +917,7 @@ int main(void)
         cmocka_unit_test(rebuilt_block),
         cmocka_unit_test(rebuilt_file),
         cmocka_unit_test(closed_after_its_rebuild),
+        cmocka_unit_test(bad_file_is_merged_in_the_end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,15 +1,17 @@
 /* A node deletes the rows of ranges that other nodes own now (rule M13 of docs/topology.md). The store keeps the lower half of
  * all tokens, and gives up the upper half. */
+#include "space_util.h"
 #include "store_util.h"
 
 #include "format/codec.h"
-#include "io/fs_posix.h"
 
 #define KEYS 200u
 #define BEFORE 7u /* layouts of the table */
 #define AFTER 8u
 #define LATER 9u
 #define HALF (UINT64_C(1) << 63)
+
+static struct rf_disk *disk;
 
 static struct rf_store *store_of(struct store_fixture *fixture)
 {
@@ -21,8 +23,8 @@ static int set_up(void **state)
     static struct store_fixture fixture;
     char                        key[16];
     fixture = (struct store_fixture){0};
-    make_temp_dir(fixture.dir);
-    fixture.config = small_config(rf_fs_posix(), fixture.dir);
+    disk = rf_disk_new(1);
+    fixture.config = small_config(rf_disk_fs(disk), "/node");
     open_engine(&fixture);
     /* What the cache has of a range must go with the range. */
     const struct rf_table_policy cached = {
@@ -43,7 +45,7 @@ static int tear_down(void **state)
 {
     struct store_fixture *fixture = *state;
     rf_engine_close(fixture->engine);
-    remove_temp_dir(fixture->dir);
+    rf_disk_free(disk);
     return 0;
 }
 
@@ -245,6 +247,49 @@ static void ranges_come_back(void **state)
     assert_int_equal(KEYS, count(store, false) + count(store, true));
 }
 
+/* A change of owners stops an operator's merge. The merge is repeated, unless the operator has cancelled it meanwhile. */
+static void stopped_merges_are_repeated(void **state)
+{
+    struct rf_store *store = store_of(*state);
+    uint64_t         token = middle_token();
+    for (uint64_t cancels = 0; cancels < 2; cancels++) {
+        const struct rf_span kept[] = {{0, token - 1}, {token + 1, UINT64_MAX}};
+        uint64_t             layout = LATER + 2 * cancels;
+        struct rf_job       *job = NULL;
+        rf_store_set_layout(store, TEST_TABLE, layout);
+        give_spans(store, layout, kept, 2);
+        assert_int_equal(0, run_store_jobs(store, 10000 * layout));
+        rf_store_request_compaction(store);
+        assert_non_null(job = rf_store_job_begin(store));
+        assert_true(rf_job_is_merge(job));
+        if (cancels != 0) {
+            rf_store_cancel_compaction(store);
+        }
+        rf_store_set_layout(store, TEST_TABLE, layout + 1);
+        give_spans(store, layout + 1, kept, 2);
+        assert_true(rf_job_step(job));
+        assert_rc(RF_CONFLICT, rf_store_job_end(store, job));
+        assert_int_equal(0, run_store_jobs(store, 10000 * (layout + 1)));
+        assert_int_equal(4, rf_store_stats(store).compactions);
+        assert_false(rf_store_compaction_wanted(store));
+    }
+}
+
+/* A file with former rows stays as it is while the disk has no room to write it anew. No job fails. */
+static void former_rows_wait_for_space(void **state)
+{
+    struct store_fixture *fixture = *state;
+    struct rf_store      *store = store_of(fixture);
+    rf_store_set_layout(store, TEST_TABLE, AFTER);
+    give_ranges(store, AFTER, HALF - 1);
+    leave_free(fixture->engine, disk, 100);
+    assert_int_equal(0, run_store_jobs(store, 100000));
+    assert_int_equal(0, rf_store_stats(store).former_rows);
+    leave_free(fixture->engine, disk, 100u << 20);
+    assert_int_equal(0, run_store_jobs(store, 200000));
+    assert_int_equal(0, count(store, true));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -253,6 +298,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(few_rows_go_with_any_merge, set_up, tear_down),
         cmocka_unit_test_setup_teardown(unknown_ranges_stay, set_up, tear_down),
         cmocka_unit_test_setup_teardown(ranges_come_back, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(stopped_merges_are_repeated, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(former_rows_wait_for_space, set_up, tear_down),
     };
     return cmocka_run_group_tests_name("former", tests, NULL, NULL);
 }

@@ -45,6 +45,8 @@ struct rf_rewrite {
     struct rf_span
          kept;     /* the range of the last row that stayed: the next rows are mostly in it, too */
     bool drop;     /* the inputs are not needed any more: there is no output */
+    bool major;    /* it is the merge that an operator has asked for */
+    bool planned;  /* by the table's plugin */
     bool uncached; /* the rows came by a copy: the output does not stay in the page cache */
     /* The job has called rf_manifest_commit. If that failed, the manifest may or may not name the outputs. */
     bool commit_tried;
@@ -160,14 +162,17 @@ struct rf_pick {
     uint32_t output_level;
     uint64_t output_max_bytes; /* 0: one file */
     bool     drop;             /* nothing in the inputs is needed any more: there is no output */
+    bool     planned;          /* by the table's plugin */
 };
 /* Chooses the next merge of the part. Files without a needed row come first. All files are taken
- * for a major merge, or when one of the node's own tables has too many, or mostly dead rows.
+ * for a major merge, when one is bad, or when one of the node's own tables has too many, or mostly dead rows.
  * Otherwise it takes the plan of the table's strategy, or else one file with many former rows.
  * False: there is nothing to merge.
- * @param free_bytes of the disk, for merges. */
+ * @param free_bytes of the disk, for merges. Only a major merge may need more: it fails, and the operator gets the reason. */
 bool rf_pick(const struct rf_part *part, const struct rf_place *place, uint64_t free_bytes,
              struct rf_pick *ret_pick);
+/* Does the part have a bad file, and can its merge begin? */
+bool rf_pick_has_bad(const struct rf_part *part, const struct rf_place *place, uint64_t free_bytes);
 /* How far behind the part's merges are, in thousandths, by its strategy. */
 uint32_t rf_pick_score(const struct rf_part *part, const struct rf_place *place,
                        uint64_t free_bytes);

@@ -158,7 +158,6 @@ bool rf_jobs_flush_wanted(const struct rf_jobs *jobs)
 void rf_jobs_request_merge(struct rf_jobs *jobs)
 {
     for (struct rf_part *part = NULL; (part = rf_tables_next(jobs->tables, part)) != NULL;) {
-        part->work.asked = part->work.asked || !part->work.major;
         part->work.major = part->n_files != 0;
         jobs->merge.due = jobs->merge.due || part->work.major;
     }
@@ -167,7 +166,7 @@ void rf_jobs_request_merge(struct rf_jobs *jobs)
 void rf_jobs_cancel_merge(struct rf_jobs *jobs)
 {
     for (struct rf_part *part = NULL; (part = rf_tables_next(jobs->tables, part)) != NULL;) {
-        part->work.major = part->work.major && !part->work.asked;
+        part->work.major = false;
     }
 }
 

@@ -74,7 +74,9 @@ static void count_idle_merges(struct rf_part *part, const struct rf_rewrite *sel
         rows += rf_sst_info(self->inputs[i]->sst)->rows;
     }
     rf_assert(self->drop || self->rows <= rows);
-    part->work.idle_merges = self->drop || self->rows < rows ? 0 : part->work.idle_merges + 1;
+    bool counts = self->planned || part->table->traits->own; /* own: for is_mostly_dead in pick.c */
+    bool idle = counts && !self->drop && self->rows == rows;
+    part->work.idle_merges = idle ? part->work.idle_merges + 1 : 0;
     if (strategy != NULL && part->work.idle_merges > LEVELS * (part->n_files + 1)) {
         part->work.idle_merges = 0;
         rf_guard_blame(strategy, RF_OP_PICK, "it merges again and again, and no row changes");
@@ -88,6 +90,10 @@ static void end_merge(struct rf_jobs *jobs, struct rf_job *job, struct rf_result
     jobs->merge.running--;
     if (self->drops_former) {
         rf_former_end(job->part);
+    }
+    if (self->major && result.rc != RF_CONFLICT) {
+        job->part->work.major =
+            false; /* a merge that was given up is repeated; a failure is reported */
     }
     if (!rf_ok(result)) {
         rf_rewrite_undo(jobs, job);
@@ -150,7 +156,8 @@ static struct rf_job *begin_of(struct rf_jobs *jobs, struct rf_part *part)
     }
     struct rf_rewrite *self = &job->as.rewrite;
     bool               former = false;
-    part->work.major = part->work.major && pick.drop; /* the major merge follows the drop */
+    self->major = part->work.major && !pick.drop; /* the major merge follows the drop */
+    self->planned = pick.planned;
     self->drop = pick.drop;
     self->uncached = was_copied(jobs, part, COPIED_MS);
     self->output_level = pick.output_level;
@@ -249,6 +256,13 @@ static bool waits_for_copy(const struct rf_jobs *jobs, const struct rf_part *par
     return was_copied(jobs, part, AGES_MS) && part->work.score < COPY_SCORE;
 }
 
+/* A bad file keeps scans from working, so its merge does not wait like the others. */
+static bool may_look(const struct rf_jobs *jobs, const struct rf_part *part)
+{
+    return (!jobs->merge.off && !waits_for_copy(jobs, part)) ||
+           rf_pick_has_bad(part, jobs->place, rf_space_for_merges(jobs->disk->space));
+}
+
 /* The part that needs a merge most. NULL: none that could begin. */
 static struct rf_part *most_wanted(const struct rf_jobs *jobs)
 {
@@ -256,9 +270,8 @@ static struct rf_part *most_wanted(const struct rf_jobs *jobs)
     struct rf_part            *best = NULL;
     for (struct rf_part *part = NULL; (part = rf_tables_next(jobs->tables, part)) != NULL;) {
         const struct rf_part_work *work = &part->work;
-        bool                       wanted =
-            work->major || (work->look && !jobs->merge.off && !waits_for_copy(jobs, part));
-        bool free_now =
+        bool                       wanted = work->major || (work->look && may_look(jobs, part));
+        bool                       free_now =
             work->hold == RF_HOLD_NONE && !part->partition->busy && part->partition != kept;
         if (wanted && free_now && (best == NULL || comes_before(part, best))) {
             best = part;

@@ -104,13 +104,14 @@ static bool pick_dropped(const struct rf_part *part, const struct rf_place *plac
 /* Picks the file with the largest share of former rows, to rewrite it alone. The strategy might not merge that file for a
  * long time. */
 static bool pick_former(const struct rf_part *part, const struct rf_place *place,
-                        struct rf_pick *pick)
+                        uint64_t free_bytes, struct rf_pick *pick)
 {
     uint32_t most = FORMER_MIN - 1;
     uint32_t score = pick->score;
     for (uint32_t i = 0; i < part->n_files && rf_former_known(part); i++) {
         uint32_t share = rf_former_share(part, part->files[i]);
-        if (share > most && may_merge(part->files[i], place)) {
+        if (share > most && may_merge(part->files[i], place) &&
+            rf_sst_info(part->files[i]->sst)->file_size <= free_bytes) {
             most = share;
             *pick = (struct rf_pick){
                 .inputs = {i}, .n = 1, .score = score, .output_level = part->files[i]->level};
@@ -148,6 +149,32 @@ static bool pick_all(const struct rf_part *part, const struct rf_place *place, s
     return pick->n >= 2 ||
            (first != NULL && (first->expiring + first->tombstones != 0 ||
                               rf_former_possible(part, part->files[pick->inputs[0]])));
+}
+
+static bool fits(const struct rf_part *part, const struct rf_pick *pick, uint64_t free_bytes)
+{
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < pick->n; i++) {
+        bytes += rf_sst_info(part->files[pick->inputs[i]]->sst)->file_size;
+    }
+    return bytes <= free_bytes;
+}
+
+/* Picks all files of the part if one of them is bad (record.c). */
+static bool pick_bad(const struct rf_part *part, const struct rf_place *place, uint64_t free_bytes,
+                     struct rf_pick *pick)
+{
+    bool bad = false;
+    for (uint32_t i = 0; i < part->n_files && i < RF_FILES_MAX; i++) {
+        bad = bad || (part->files[i]->bad && may_merge(part->files[i], place));
+    }
+    return bad && pick_all(part, place, pick) && fits(part, pick, free_bytes);
+}
+
+bool rf_pick_has_bad(const struct rf_part *part, const struct rf_place *place, uint64_t free_bytes)
+{
+    struct rf_pick pick;
+    return pick_bad(part, place, free_bytes, &pick);
 }
 
 /* Would a merge of all files drop two thirds of their rows? Each tombstone takes one other row with it. */
@@ -189,9 +216,10 @@ static struct rf_run run_of(const struct rf_part *part, const struct rf_data_fil
 
 /* Asks the strategy about the newest files of the part. The default one is asked when that fails, or plans nothing
  * although there are RF_FILES_MAX files: each file stays open, and reads look into all of them. False: there is no
- * plan. */
+ * plan. @param ret_by_plugin the plan is that of the table's plugin */
 static bool ask_strategy(const struct rf_part *part, const struct rf_place *place,
-                         uint64_t free_bytes, struct rf_compaction_out *ret_plan)
+                         uint64_t free_bytes, struct rf_compaction_out *ret_plan,
+                         bool *ret_by_plugin)
 {
     uint32_t       n = part->n_files < RF_FILES_MAX ? part->n_files : RF_FILES_MAX;
     struct rf_run *runs = RF_NEW_ARRAY(struct rf_run, n);
@@ -211,6 +239,7 @@ static bool ask_strategy(const struct rf_part *part, const struct rf_place *plac
         planned = rf_compaction_pick(policy->compaction_default, &in, ret_plan) || planned;
     }
     rf_mem_free(runs);
+    *ret_by_plugin = enough;
     return planned;
 }
 
@@ -224,7 +253,8 @@ uint32_t rf_pick_score(const struct rf_part *part, const struct rf_place *place,
                        uint64_t free_bytes)
 {
     struct rf_compaction_out plan;
-    if (has_strategy(part) && ask_strategy(part, place, free_bytes, &plan)) {
+    bool                     by_plugin = false;
+    if (has_strategy(part) && ask_strategy(part, place, free_bytes, &plan, &by_plugin)) {
         return plan.pressure;
     }
     return part->n_files * 1000 / UNMERGED_MAX;
@@ -234,14 +264,16 @@ static bool pick_by_strategy(const struct rf_part *part, const struct rf_place *
                              uint64_t free_bytes, struct rf_pick *pick)
 {
     struct rf_compaction_out plan;
-    if (!has_strategy(part) || !ask_strategy(part, place, free_bytes, &plan)) {
+    bool                     by_plugin = false;
+    if (!has_strategy(part) || !ask_strategy(part, place, free_bytes, &plan, &by_plugin)) {
         pick->score = part->n_files * 1000 / UNMERGED_MAX;
         return false;
     }
     *pick = (struct rf_pick){.n = plan.n_inputs,
                              .score = plan.pressure,
                              .output_level = plan.output_level,
-                             .output_max_bytes = plan.output_max_bytes};
+                             .output_max_bytes = plan.output_max_bytes,
+                             .planned = by_plugin};
     memcpy(pick->inputs, plan.inputs, sizeof(*plan.inputs) * plan.n_inputs);
     return pick->n != 0;
 }
@@ -253,13 +285,15 @@ bool rf_pick(const struct rf_part *part, const struct rf_place *place, uint64_t 
      * strategy decides; when it plans nothing, a file with former rows is rewritten. */
     bool own = part->table->traits->own;
     rf_assert(!part->partition->busy && part->work.hold == RF_HOLD_NONE);
-    if (!pick_dropped(part, place, ret_pick) && !part->work.major && !own) {
+    bool found = pick_dropped(part, place, ret_pick) || pick_bad(part, place, free_bytes, ret_pick);
+    if (!found && !part->work.major && !own) {
         return pick_by_strategy(part, place, free_bytes, ret_pick) ||
-               pick_former(part, place, ret_pick);
+               pick_former(part, place, free_bytes, ret_pick);
     }
-    bool found = ret_pick->n != 0 ||
-                 (pick_all(part, place, ret_pick) &&
-                  (part->work.major || ret_pick->n >= OWN_FILES_MAX || is_mostly_dead(part)));
+    if (!found && pick_all(part, place, ret_pick)) {
+        bool due = ret_pick->n >= OWN_FILES_MAX || is_mostly_dead(part);
+        found = part->work.major || (due && fits(part, ret_pick, free_bytes));
+    }
     ret_pick->score = part->work.score;
     return found;
 }

@@ -45,8 +45,7 @@ static void merge_if_bad(struct rf_jobs *jobs, struct rf_part *part, const struc
         const struct rf_sst_info *info = rf_sst_info(part->files[i]->sst);
         if (info->file == damage->file && info->first_token == damage->first_token &&
             info->last_token == damage->last_token) {
-            part->work.major = true;
-            part->work.asked = false;
+            part->files[i]->bad = true;
             rf_jobs_files_changed(jobs, part);
         }
     }

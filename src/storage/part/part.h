@@ -23,6 +23,7 @@ struct rf_data_file {
     bool damaged;        /* not merged: what it has lost is not recorded, or no other node has it */
     /* Written by background jobs only: */
     bool     busy;      /* input of a merge */
+    bool     bad;       /* a loss covered all of it and is over: it is to be written anew */
     uint64_t unread_ms; /* when a merge did not get a block of it; 0: never */
     /* Written by former.c only: the part of the file that the node has given up, in thousandths, under this layout. */
     uint32_t former_share;
@@ -48,11 +49,10 @@ enum rf_hold {
 
 /* What jobs are to do with a part. Only they write it. */
 struct rf_part_work {
-    bool         flush;       /* the active memtable is to be flushed */
-    bool         look;        /* the strategy is to be asked: files changed, or time passed */
-    bool         major;       /* all files are to be merged into one */
-    bool         asked;       /* only an operator wants that, who may cancel it */
-    uint32_t     score;       /* of the strategy, when the files changed last */
+    bool         flush; /* the active memtable is to be flushed */
+    bool         look;  /* the strategy is to be asked: files changed, or time passed */
+    bool         major; /* an operator wants all files merged into one; until that has ended */
+    uint32_t     score; /* of the strategy, when the files changed last */
     uint32_t     idle_merges; /* that left all rows as they were, since the last flush */
     enum rf_hold hold;
     uint64_t copied_ms; /* when rows of a large copy came last, by the monotonic clock; 0: never */
