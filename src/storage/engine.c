@@ -265,6 +265,18 @@ bool rf_engine_cluster_unsure(const struct rf_engine *engine)
     return engine->home.identity.unsure;
 }
 
+/* Writes the identity while the node runs. A raise is not in home.identity, because it concerns only the next start. */
+static struct rf_result rewrite_identity(const struct rf_engine *engine,
+                                         struct rf_identity      identity)
+{
+    if (engine->raised != 0) {
+        identity.generation =
+            engine->raised > identity.generation ? engine->raised : identity.generation;
+        identity.doubt = true;
+    }
+    return rf_identity_write(engine->home.config.fs, engine->home.config.dir, &identity);
+}
+
 struct rf_result rf_engine_keep_cluster(struct rf_engine *engine, uint64_t cluster)
 {
     struct rf_identity identity = engine->home.identity;
@@ -277,7 +289,7 @@ struct rf_result rf_engine_keep_cluster(struct rf_engine *engine, uint64_t clust
     }
     identity.cluster = cluster;
     identity.unsure = false;
-    RF_TRY(rf_identity_write(engine->home.config.fs, engine->home.config.dir, &identity));
+    RF_TRY(rewrite_identity(engine, identity));
     engine->home.identity.cluster = cluster; /* other threads read the other fields */
     engine->home.identity.unsure = false;
     return rf_result(RF_OK);
@@ -290,7 +302,7 @@ struct rf_result rf_engine_keep_generation(struct rf_engine *engine, uint64_t ge
     identity.generation = generation;
     __atomic_store_n(&engine->home.identity.generation, generation,
                      __ATOMIC_RELAXED); /* other threads read the generation */
-    return rf_identity_write(engine->home.config.fs, engine->home.config.dir, &identity);
+    return rewrite_identity(engine, identity);
 }
 
 uint64_t rf_engine_secret(const struct rf_engine *engine)
@@ -300,11 +312,9 @@ uint64_t rf_engine_secret(const struct rf_engine *engine)
 
 struct rf_result rf_engine_raise(struct rf_engine *engine, uint64_t generation)
 {
-    struct rf_identity identity = engine->home.identity;
-    rf_assert(generation >= identity.generation);
-    identity.generation = generation;
-    identity.doubt = true;
-    return rf_identity_write(engine->home.config.fs, engine->home.config.dir, &identity);
+    rf_assert(generation >= engine->home.identity.generation);
+    engine->raised = generation;
+    return rewrite_identity(engine, engine->home.identity);
 }
 
 const struct rf_log_run *rf_engine_log_run(const struct rf_engine *engine)

@@ -49,9 +49,8 @@ RF_CHECKED struct rf_result rf_engine_keep_generation(struct rf_engine *engine,
 uint64_t rf_engine_secret(const struct rf_engine *engine);
 /* The cluster knows this node in a generation that is not below ours: the directory was put back from a
  * backup, or was used elsewhere. The next start goes above it and declares all rows lost, since
- * acknowledged writes may be missing (D10). Only the file changes, so a later rf_engine_keep_cluster or
- * rf_engine_keep_generation could undo this: the caller must close the engine and open it again.
- * RF_OK, RF_IO_ERROR, RF_DISK_RESERVE. Thread: that of rf_engine_keep_cluster. Blocks: yes. */
+ * acknowledged writes may be missing (D10). Later writes of the identity keep both. The process
+ * begins anew. RF_OK, RF_IO_ERROR, RF_DISK_RESERVE. Thread: that of rf_engine_keep_cluster. Blocks: yes. */
 RF_CHECKED struct rf_result rf_engine_raise(struct rf_engine *engine, uint64_t generation);
 /* For who reads the logs from outside (storage/log/stream.h). Valid until the engine is closed. Thread: any. */
 const struct rf_log_run *rf_engine_log_run(const struct rf_engine *engine);

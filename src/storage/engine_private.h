@@ -72,6 +72,7 @@ struct rf_engine {
     struct rf_home home;
     struct rf_file lock;
     bool           locked;
+    uint64_t       raised;         /* the generation of rf_engine_raise; 0: it was not called */
     char unread[RF_MANIFEST_PATH]; /* a file that the start needs, and the disk did not give */
     struct rf_recovery   recovery;
     struct rf_partition *partitions; /* n_partitions */

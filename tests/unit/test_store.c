@@ -352,6 +352,22 @@ static void identity_keeps_the_cluster(void **state)
     assert_false(rf_engine_cluster_unsure(fixture->engine));
 }
 
+/* The node still runs for a moment after rf_engine_raise. No later write of the identity takes the raise back. */
+static void identity_keeps_a_raise(void **state)
+{
+    struct store_fixture *fixture = *state;
+    for (uint64_t raised = 100; raised <= 200; raised += 100) {
+        uint64_t own = rf_engine_generation(fixture->engine);
+        assert_rc_ok(rf_engine_raise(fixture->engine, raised));
+        assert_rc_ok(raised == 100 ? rf_engine_keep_cluster(fixture->engine, 77)
+                                   : rf_engine_keep_generation(fixture->engine, own + 1));
+        reopen_engine(fixture);
+        assert_int_equal(raised + 1, rf_engine_generation(fixture->engine));
+        assert_int_equal(4, rf_engine_recovery(fixture->engine).lost_partitions);
+    }
+    assert_int_equal(77, rf_engine_cluster(fixture->engine));
+}
+
 /* ---- Scans -------------------------------------------------------------------------------- */
 
 /* The parts of a scan contain together exactly the rows of the partition, in order. */
@@ -543,6 +559,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(meta_and_lock, make_store, drop_store),
         cmocka_unit_test_setup_teardown(identity_is_checked, make_store, drop_store),
         cmocka_unit_test_setup_teardown(identity_keeps_the_cluster, make_store, drop_store),
+        cmocka_unit_test_setup_teardown(identity_keeps_a_raise, make_store, drop_store),
         cmocka_unit_test_setup_teardown(scan_in_pieces, make_store, drop_store),
         cmocka_unit_test_setup_teardown(reserve_is_for_repairs, make_store, drop_store),
         cmocka_unit_test_setup_teardown(large_writes_with_a_key, make_store, drop_store),
