@@ -4,6 +4,7 @@
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/file.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -39,7 +40,8 @@ static struct state    state;
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* of `state` and `changed` */
 static bool            changed;
 static bool            starts_failed;
-static char            path[4200]; /* "": nothing is remembered */
+static char            path[4200];   /* "": nothing is remembered */
+static _Atomic int     kept_fd = -1; /* of the file, open until the process ends */
 
 static uint64_t wall_ms(void)
 {
@@ -69,17 +71,17 @@ static uint64_t hash_of(const struct state *of)
         rf_slice((const uint8_t *)of + sizeof(of->hash), sizeof(*of) - sizeof(of->hash)), 0);
 }
 
-/* Only functions that a signal handler may call. A file that is only half written counts as none. */
+/* Only functions that a signal handler may call. A file that is only half written counts as none. The first process that writes
+ * keeps a lock on the file: a second one gets here before the storage engine refuses it the directory. */
 static bool write_file(struct state *copy)
 {
     copy->magic = MAGIC;
     copy->hash = hash_of(copy);
-    int  fd = path[0] == 0 ? -1 : open(path, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
-    bool written = fd >= 0 && write(fd, copy, sizeof(*copy)) == (ssize_t)sizeof(*copy);
-    if (fd >= 0) {
-        close(fd);
+    if (kept_fd < 0 && path[0] != 0) {
+        kept_fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     }
-    return written;
+    return kept_fd >= 0 && flock(kept_fd, LOCK_EX | LOCK_NB) == 0 &&
+           pwrite(kept_fd, copy, sizeof(*copy), 0) == (ssize_t)sizeof(*copy);
 }
 
 void rf_quarantine_open(const char *data_dir)

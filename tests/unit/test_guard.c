@@ -464,6 +464,35 @@ static void test_starts_that_fail(void **state)
     assert_int_equal(run(expect_enabled), 0);
 }
 
+static void run_beside_a_second_process(void)
+{
+    int  started[2];
+    char byte = 0;
+    rf_assert(pipe(started) == 0);
+    pid_t second = fork();
+    if (second == 0) {
+        rf_assert(read(started[0], &byte, 1) == 1);
+        struct rf_plugin_use use = start_server("bad");
+        rf_quarantine_blame_death(&use, RF_OP_PICK, "SIGSEGV");
+        _exit(0);
+    }
+    int status = 0;
+    (void)start_server("bad");
+    rf_quarantine_ready();
+    rf_quarantine_save();
+    rf_assert(write(started[1], &byte, 1) == 1);
+    rf_assert(waitpid(second, &status, 0) == second && status == 0);
+    raise(SIGKILL);
+}
+
+/* A second process with the same data directory, which the storage engine will refuse, does not change the file. */
+static void test_second_process(void **state)
+{
+    (void)state;
+    assert_int_equal(run(run_beside_a_second_process), SIGKILL);
+    assert_int_equal(run(expect_enabled), 0);
+}
+
 static void call_and_be_killed(void)
 {
     int32_t              rc = 0;
@@ -512,6 +541,7 @@ int main(void)
         cmocka_unit_test(test_slow_calls),
         cmocka_unit_test(test_quarantine),
         cmocka_unit_test(test_starts_that_fail),
+        cmocka_unit_test(test_second_process),
         cmocka_unit_test(test_killed_during_a_call),
         cmocka_unit_test(test_own_faults_end_the_server),
     };
