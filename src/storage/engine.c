@@ -367,7 +367,7 @@ static bool keep_meta(struct rf_engine *engine, struct rf_blob *blob)
     return true;
 }
 
-bool rf_engine_meta(struct rf_engine *engine, const char *key, struct rf_row *ret_row)
+struct rf_result rf_engine_meta(struct rf_engine *engine, const char *key, struct rf_meta *ret_meta)
 {
     struct rf_slice   name = rf_slice_str(key);
     uint64_t          token = rf_hash64(name, 0);
@@ -378,17 +378,23 @@ bool rf_engine_meta(struct rf_engine *engine, const char *key, struct rf_row *re
 
     const struct rf_store_table *table = rf_tables_find(tables, RF_TABLE_META);
     rf_search_init(&search, &tables->room, token, name, NULL);
-    (void)rf_tables_search(tables, table, &search, false, NULL);
-    if (!rf_row_exists(&search.best) || !rf_ok(rf_row_copy(&search.best, &copy))) {
-        return false;
+    enum rf_find found = rf_tables_search(tables, table, &search, false, NULL);
+    if (found == RF_FIND_CANNOT_SAY && search.n_faults == 0) {
+        return rf_result(RF_NO_MEMORY); /* no block is the cause */
     }
+    uint64_t hlc = search.best.version.hlc;
+    uint64_t lost = rf_tables_lost_hlc(tables, table, &search, hlc);
+    *ret_meta = (struct rf_meta){.hlc = lost > hlc && lost < RF_HLC_END ? lost : hlc};
+    if (!rf_row_exists(&search.best)) {
+        return rf_result(RF_OK);
+    }
+    RF_TRY(rf_row_copy(&search.best, &copy));
     if (!keep_meta(engine, copy.blob)) {
         rf_blob_drop(copy.blob);
-        return false;
+        return rf_result(RF_NO_MEMORY);
     }
-    *ret_row = copy;
-    ret_row->blob = NULL; /* the engine holds the row's blob */
-    return true;
+    ret_meta->value = copy.value;
+    return rf_result(RF_OK);
 }
 
 struct rf_recovery rf_engine_recovery(const struct rf_engine *engine)

@@ -108,9 +108,15 @@ void rf_store_set_layout(struct rf_store *store, uint64_t table, uint64_t layout
 /* The table's settings; NULL: the store does not know the table. Thread: owner. */
 const struct rf_table_policy *rf_store_policy(const struct rf_store *store, uint64_t table);
 
-/* A row of RF_TABLE_META as recovery left it; false when none can be read, or without memory. For the start only, before
- * the stores are used. ret_row borrows the engine's memory. Blocks: may read a file. */
-bool rf_engine_meta(struct rf_engine *engine, const char *key, struct rf_row *ret_row);
+/* A row of RF_TABLE_META as recovery left it (decision 298). */
+struct rf_meta {
+    struct rf_slice
+        value; /* of the newest row that can be read; empty: there is none. Borrows the engine's memory */
+    uint64_t hlc; /* of that row, or the highest that a damaged or unread block may hide; 0: none */
+};
+/* For the start only, before the stores are used. RF_OK, RF_NO_MEMORY. Blocks: may read a file. */
+RF_CHECKED struct rf_result rf_engine_meta(struct rf_engine *engine, const char *key,
+                                           struct rf_meta *ret_meta);
 
 /* What recovery found, for the log. */
 struct rf_recovery {

@@ -136,6 +136,13 @@ static inline void assert_value(struct rf_store *store, const char *key, const c
     rf_blob_drop(done.row.blob);
 }
 
+static inline struct rf_meta meta_of(struct rf_engine *engine, const char *key)
+{
+    struct rf_meta meta = {0};
+    assert_rc_ok(rf_engine_meta(engine, key, &meta));
+    return meta;
+}
+
 static inline void open_engine(struct store_fixture *fixture)
 {
     struct rf_table_policy policy = {.id = TEST_TABLE};

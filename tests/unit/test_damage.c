@@ -891,6 +891,65 @@ static void bad_file_is_merged_in_the_end(void **state)
     drop(&damage);
 }
 
+/* Two files have a row of the node's own table: "old" in version 100, and "new" in version 200. */
+static void make_own_rows(struct damage *damage)
+{
+    make(damage);
+    for (uint64_t hlc = 100; hlc <= 200; hlc += 100) {
+        struct rf_row row = row_of("name", hlc, hlc == 100 ? "old" : "new");
+        assert_int_equal(RF_STORE_STORED,
+                         apply_row(store_of(damage), RF_TABLE_META, &row, RF_APPLY_MERGE));
+        flush(damage);
+    }
+    fill(damage); /* the log begins other segments, and the one with these rows goes */
+    reopen(damage);
+}
+
+/* The newest of the node's own rows is in a damaged block, in a block that the disk does not give, or in a damaged file. A start
+ * gets the older value, and a version that is not below the hidden one: a clock that continues there does not go back. */
+static void own_rows_keep_their_version(void **state)
+{
+    (void)state;
+    for (unsigned way = 0; way < 3; way++) {
+        struct damage damage;
+        make_own_rows(&damage);
+        if (way == 1) {
+            assert_true(rf_disk_spoil(damage.disk, FILE_2, 0, 512));
+        } else {
+            assert_true(
+                rf_disk_flip(damage.disk, FILE_2, way == 0 ? 40 : file_size(&damage) - 100, 3));
+            reopen(&damage);
+        }
+        struct rf_meta meta = meta_of(damage.base.engine, "name");
+        assert_slice(meta.value, "old");
+        assert_int_equal(200, meta.hlc);
+        drop(&damage);
+    }
+}
+
+/* Memory runs out at each allocation in turn while a start reads one of the node's own rows. It gets the newest row, or an error. */
+static void own_rows_need_memory(void **state)
+{
+    (void)state;
+    unsigned n_refused = 0;
+    bool     failed = true;
+    for (unsigned n = 1; failed; n++) {
+        struct damage  damage;
+        struct rf_meta meta = {0};
+        make_own_rows(&damage);
+        test_mem_countdown = n;
+        struct rf_result read = rf_engine_meta(damage.base.engine, "name", &meta);
+        failed = test_mem_countdown == 0;
+        test_mem_countdown = 0;
+        if (rf_ok(read)) {
+            assert_slice(meta.value, "new");
+        }
+        n_refused += read.rc == RF_NO_MEMORY;
+        drop(&damage);
+    }
+    assert_in_range(n_refused, 3, 100); /* the block, the copy, and the engine's list */
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -918,6 +977,8 @@ int main(void)
         cmocka_unit_test(rebuilt_file),
         cmocka_unit_test(closed_after_its_rebuild),
         cmocka_unit_test(bad_file_is_merged_in_the_end),
+        cmocka_unit_test(own_rows_keep_their_version),
+        cmocka_unit_test(own_rows_need_memory),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

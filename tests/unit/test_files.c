@@ -476,8 +476,7 @@ static void damaged_log(void **state)
     apply_row(store_of(files), RF_TABLE_META, &row, RF_APPLY_MERGE);
     flush(files, 1);
     reopen(files);
-    assert_true(rf_engine_meta(files->base.engine, "name", &row)); /* no other node has this row */
-    assert_slice(row.value, "v");
+    assert_slice(meta_of(files->base.engine, "name").value, "v"); /* no other node has this row */
 }
 
 /* Writes rows to every partition except `without`, one group each, until each has `n`. */

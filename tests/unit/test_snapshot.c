@@ -256,7 +256,6 @@ static void survives_compaction(void **state)
     struct fixture   *self = test_malloc(sizeof(*self));
     uint64_t          lsns[STORES];
     struct rf_row     meta = row_of("cluster", 7, "members");
-    struct rf_row     found;
     struct rf_engine *engine = NULL;
     setup(self, 5);
     struct rf_store *owner = store_of_key(self->engine, "cluster");
@@ -282,10 +281,9 @@ static void survives_compaction(void **state)
     assert_rc_ok(restore(self, "/d/snapshots/one", "/r", true));
     assert_state(self, "/r", lsns);
     engine = open_at(self->config, "/r", 1);
-    assert_true(rf_engine_meta(engine, "cluster", &found));
     assert_true(rf_engine_cluster(engine) == 99);
     assert_true(rf_engine_node(engine) == rf_engine_node(self->engine));
-    assert_slice(found.value, "members");
+    assert_slice(meta_of(engine, "cluster").value, "members");
     rf_engine_close(engine);
     teardown(self);
     test_free(self);

@@ -281,9 +281,8 @@ static void meta_and_lock(void **state)
     assert_rc(RF_CONFLICT, rf_engine_open(&fixture->config, &second, &fixture->error));
     assert_non_null(strstr(fixture->error.text, "another process"));
     reopen_engine(fixture);
-    assert_true(rf_engine_meta(fixture->engine, "ceiling/000", &row));
-    assert_int_equal(99, row.version.hlc);
-    assert_false(rf_engine_meta(fixture->engine, "ceiling/001", &row));
+    assert_int_equal(99, meta_of(fixture->engine, "ceiling/000").hlc);
+    assert_int_equal(0, meta_of(fixture->engine, "ceiling/001").hlc);
 }
 
 /* A damaged identity file is refused and not replaced. */

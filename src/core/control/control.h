@@ -51,7 +51,7 @@ struct rf_control_config {
     const char
         *unusable; /* a table that this node cannot use, and is not in `tables`; NULL: none */
     struct rf_slice state;     /* encoded rf_cluster_state of the last run; empty at first start */
-    uint64_t        state_hlc; /* of the stored row that held it; 0: none */
+    uint64_t        state_hlc; /* no stored row of the state is newer; 0: there is none */
 };
 
 /* Appends the encoding of a cluster state; a full buffer shows in buf->failed. */

@@ -599,7 +599,7 @@ static struct rf_result make_machine(struct rf_control_host *host)
 {
     struct rf_server            *server = host->base.server;
     const struct rf_node_config *config = &server->config;
-    struct rf_row                state = {0};
+    struct rf_meta               state = {0};
     struct rf_control_config     control = {
             .self = {.node = rf_engine_node(server->engine),
                      .generation = rf_engine_generation(server->engine),
@@ -632,10 +632,10 @@ static struct rf_result make_machine(struct rf_control_host *host)
     snprintf(control.self.client_addr, sizeof(control.self.client_addr), "%s",
              config->advertise.client);
     rf_seed_names_init(host, &control);
-    if (rf_engine_meta(server->engine, RF_KEY_CLUSTER, &state)) {
-        control.state = state.value;
-        control.state_hlc = state.version.hlc;
-    } else {
+    RF_TRY(rf_engine_meta(server->engine, RF_KEY_CLUSTER, &state));
+    control.state = state.value;
+    control.state_hlc = state.hlc;
+    if (state.value.size == 0) {
         log_lost_state(server, &control);
     }
     return rf_control_new(&control, &host->control);

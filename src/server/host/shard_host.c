@@ -518,15 +518,23 @@ struct rf_shard_host_stats rf_shard_host_sum_stats(struct rf_server *server)
 
 /* ---- Life --------------------------------------------------------------------------------- */
 
-static struct rf_version own_version(void *engine, const char *key)
+struct own_rows {
+    struct rf_engine *engine;
+    bool              failed; /* there was no memory to read one */
+};
+
+static struct rf_version own_version(void *context, const char *key)
 {
-    struct rf_row row;
-    return rf_engine_meta(engine, key, &row) ? row.version : (struct rf_version){0, 0};
+    struct own_rows *rows = context;
+    struct rf_meta   meta = {0};
+    rows->failed = rows->failed || !rf_ok(rf_engine_meta(rows->engine, key, &meta));
+    return (struct rf_version){.hlc = meta.hlc};
 }
 
 static struct rf_result make_machine(struct rf_shard_host *host)
 {
     struct rf_server      *server = host->base.server;
+    struct own_rows        rows = {.engine = server->engine};
     struct rf_shard_config config = {
         .node = rf_engine_node(server->engine),
         .shard = (uint8_t)host->base.number,
@@ -538,12 +546,12 @@ static struct rf_result make_machine(struct rf_shard_host *host)
         .hint_window_ms = (uint64_t)server->config.repair.hint_window_ms,
         .idempotency_window_ms = rf_idempotency_window_ms(server),
         .hints_max_bytes = HINTS_MAX_BYTES / server->n_shards,
-        .hlc_ceiling = rf_highest_ceiling(own_version, server->engine),
+        .hlc_ceiling = rf_highest_ceiling(own_version, &rows),
         .rng_seed = server->run + host->base.number, /* ids that no former run has made */
     };
     host->effects = RF_NEW_ARRAY(struct rf_effect, EFFECTS_MAX);
     host->table_bytes = RF_NEW_ARRAY(uint64_t, RF_TABLES_MAX);
-    if (host->effects == NULL || host->table_bytes == NULL) {
+    if (rows.failed || host->effects == NULL || host->table_bytes == NULL) {
         return rf_result(RF_NO_MEMORY);
     }
     return rf_shard_new(&config, &host->shard);
