@@ -28,6 +28,7 @@
 
 #define SEGMENT_MAX (16u * 1024 * 1024) /* bytes of a WAL segment */
 #define WAL_ALLOCATE (1u << 20)         /* docs/decisions/023 */
+#define NO_THREAD "a thread cannot be started: check the limits of processes and of memory"
 
 /* ---- Configuration ------------------------------------------------------------------------ */
 
@@ -90,6 +91,19 @@ static bool load_config(struct rf_server *server, const char *path)
 
 /* ---- Start and stop ----------------------------------------------------------------------- */
 
+/* Logs why the start fails. Returns false. */
+static bool fail_start(const char *why)
+{
+    rf_log(RF_LOG_ERROR, "start_failed", "text=\"%s\"", why);
+    return false;
+}
+
+static bool get_random(void *ret_bytes, size_t size)
+{
+    return getrandom(ret_bytes, size, 0) == (ssize_t)size ||
+           fail_start("the kernel gives no random numbers: getrandom failed");
+}
+
 static void log_recovery(const struct rf_engine *engine)
 {
     struct rf_recovery found = rf_engine_recovery(engine);
@@ -131,17 +145,25 @@ static uint32_t mark_interval_ms(const struct rf_server *server)
     return (uint32_t)(interval_ms > least_ms ? interval_ms : least_ms);
 }
 
+static struct rf_result add_tables(struct rf_server *server)
+{
+    for (uint32_t t = 0; t < server->n_tables; t++) {
+        RF_TRY(rf_engine_add_table(server->engine, &server->tables[t].policy));
+    }
+    return rf_defined_drop(server);
+}
+
 static bool open_engine(struct rf_server *server)
 {
     const struct rf_node_config *config = &server->config;
     struct rf_engine_error       error;
     uint64_t                     random[2] = {0};
-    if (getrandom(random, sizeof(random), 0) != sizeof(random)) {
+    if (!get_random(random, sizeof(random))) {
         return false;
     }
     uint64_t *tables = RF_NEW_ARRAY(uint64_t, server->n_tables + 1);
     if (tables == NULL) {
-        return false;
+        return fail_start("out of memory");
     }
     for (uint32_t t = 0; t < server->n_tables; t++) {
         tables[t] = server->tables[t].policy.id;
@@ -181,13 +203,9 @@ static bool open_engine(struct rf_server *server)
                "directory is made\"",
                engine.n_partitions, rf_engine_n_partitions(server->engine));
     }
-    for (uint32_t t = 0; t < server->n_tables; t++) {
-        if (!rf_ok(rf_engine_add_table(server->engine, &server->tables[t].policy))) {
-            return false;
-        }
-    }
-    if (!rf_ok(rf_defined_drop(server))) {
-        return false;
+    struct rf_result added = add_tables(server);
+    if (!rf_ok(added)) {
+        return fail_start(rf_rc_text(added.rc));
     }
     start_hooks(server);
     return true;
@@ -201,32 +219,29 @@ static bool start_threads(struct rf_server *server)
     server->n_log_threads = (server->n_shards + RF_LOGS_PER_THREAD - 1) / RF_LOGS_PER_THREAD;
     server->log_threads = RF_NEW_ARRAY(struct rf_log_thread, server->n_log_threads);
     if (server->shard_hosts == NULL || server->control == NULL || server->log_threads == NULL) {
-        return false;
+        return fail_start("out of memory");
     }
     if (!rf_ok(rf_listen_probe(server->config.listen.client, why)) ||
         !rf_ok(rf_listen_probe(server->config.listen.peer, why))) {
-        rf_log(RF_LOG_ERROR, "start_failed", "text=\"%s\"", why);
-        return false;
+        return fail_start(why);
     }
     for (uint32_t s = 0; s < server->n_shards; s++) {
         if (!rf_ok(rf_shard_host_init(&server->shard_hosts[s], server, s, why))) {
-            rf_log(RF_LOG_ERROR, "start_failed", "text=\"%s\"", why);
-            return false;
+            return fail_start(why);
         }
     }
     if (!rf_ok(rf_control_host_init(server->control, server, why))) {
-        rf_log(RF_LOG_ERROR, "start_failed", "text=\"%s\"", why);
-        return false;
+        return fail_start(why);
     }
     rf_assert(server->n_log_threads * RF_LOGS_PER_THREAD >= server->n_shards);
     for (uint32_t i = 0; i < server->n_log_threads; i++) {
         if (!rf_ok(rf_log_thread_start(&server->log_threads[i]))) {
-            return false;
+            return fail_start(NO_THREAD);
         }
     }
     for (uint32_t s = 0; s < server->n_shards; s++) {
         if (!rf_ok(rf_shard_host_start(&server->shard_hosts[s]))) {
-            return false;
+            return fail_start(NO_THREAD);
         }
     }
     return true;
@@ -307,6 +322,7 @@ static int run_once(const char *config_path, const struct rf_process *process, e
     struct rf_server *server = RF_NEW(struct rf_server);
     take_signals();
     if (server == NULL) {
+        (void)fail_start("out of memory");
         return 1;
     }
     if (!load_config(server, config_path)) {
@@ -327,7 +343,8 @@ static int run_once(const char *config_path, const struct rf_process *process, e
     rf_log_keep();
     server->n_shards = count_threads(&server->config);
     rf_assert(server->n_shards >= 1 && server->n_shards <= RF_REQUEST_THREADS_MAX);
-    if (getrandom(&server->run, sizeof(server->run), 0) != sizeof(server->run)) {
+    if (!get_random(&server->run, sizeof(server->run))) {
+        unfinished = server;
         return 1;
     }
     rf_background_init(server->n_shards);
@@ -355,7 +372,7 @@ int rf_server_run(const char *config_path)
     struct rf_process process = {.began_us = rf_clock_now().mono_us};
     enum rf_end       end = RF_END_AGAIN;
     int               code = 0;
-    if (getrandom(&process.number, sizeof(process.number), 0) != sizeof(process.number)) {
+    if (!get_random(&process.number, sizeof(process.number))) {
         return 1;
     }
     while (end == RF_END_AGAIN) {

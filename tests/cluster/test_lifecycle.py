@@ -569,6 +569,21 @@ def test_port_in_use(own, tmp_path):
     assert code == 1 and f"cannot listen on 127.0.0.1:{node.port}: bind: Address already in use" in text
 
 
+@pytest.mark.parametrize("function, reason", [
+    ("long getrandom(void) { return -1; }", "the kernel gives no random numbers"),
+    ("int uv_thread_create(void) { return -1; }", "a thread cannot be started")])
+def test_failed_start_has_a_reason(own, tmp_path, monkeypatch, function, reason):
+    """The last line of the log has the reason when the system refuses what a start needs."""
+    (tmp_path / "refuse.c").write_text(function)
+    subprocess.run(["cc", "-shared", "-fPIC", "-o", tmp_path / "refuse.so", tmp_path / "refuse.c"], check=True)
+    own.nodes[0].stop()
+    with monkeypatch.context() as patch:
+        patch.setenv("LD_PRELOAD", str(tmp_path / "refuse.so"))
+        patch.setenv("ASAN_OPTIONS", "verify_asan_link_order=0:" + os.environ.get("ASAN_OPTIONS", ""))
+        code, text = start_fails(own.nodes[0].dir / "ringfort.yaml")
+    assert code == 1 and reason in text.splitlines()[-1], text
+
+
 def test_files_that_the_user_may_not_read(own):
     """When another user restored the files, the start is refused with the reason, and nothing changes. With the right
     owner or mode all data is available. (Root without its capabilities is also bound by file modes.)"""
