@@ -16,8 +16,9 @@ def test_routes(shared):
     node = shared.nodes[0]
     answer = node.request("POST", PATH, json={"table": "default", "full": False})
     assert answer.status_code == 202, answer.text
+    assert answer.json()["eta_seconds"] != 0, "a job that has just started has an estimate, or null"
     job = node.request("GET", answer.headers["Location"] + "?wait=true").json()
-    assert job["state"] == "done" and job["table"] == "default" and job["errors"] == []
+    assert job["state"] == "done" and job["table"] == "default" and job["errors"] == [] and job["eta_seconds"] == 0
     assert job["progress"]["done"] == job["progress"]["total"] and job["progress"]["unit"] == "ranges"
     assert job["ended_at_ms"] >= job["began_at_ms"] and {"id", "rate", "eta_seconds"} <= set(job)
     assert node.request("POST", PATH + "?wait=true").json()["state"] == "done"

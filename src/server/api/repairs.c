@@ -50,7 +50,7 @@ static const char *state_name(const struct rf_control_host *host)
 
 /* The members that every long job has. */
 static void put_progress(struct rf_buf *body, const struct rf_repair_progress *progress,
-                         uint64_t done, uint64_t total, const char *error)
+                         uint64_t done, uint64_t total, bool finished, const char *error)
 {
     rf_json_open(body, "progress", "{");
     rf_json_u64(body, "done", done);
@@ -62,7 +62,7 @@ static void put_progress(struct rf_buf *body, const struct rf_repair_progress *p
         rf_json_u64(body, "eta_seconds", (progress->eta_ms + 999) / 1000);
     } else {
         rf_json_name(body, "eta_seconds");
-        rf_buf_append_str(body, done == total ? "0" : "null"); /* null: not known */
+        rf_buf_append_str(body, finished ? "0" : "null"); /* null: not known */
     }
     rf_json_open(body, "errors", "[");
     if (error[0] != 0) {
@@ -93,7 +93,7 @@ static void put_job(struct rf_buf *body, const struct rf_control_host *host,
     if (!runs) {
         rf_json_u64(body, "ended_at_ms", job->ended_ms);
     }
-    put_progress(body, &progress, job->done, job->total,
+    put_progress(body, &progress, job->done, job->total, !runs && job->done == job->total,
                  job->error[0] != 0 ? job->error : progress.error);
     rf_json_close(body, "}");
 }
@@ -152,7 +152,8 @@ static enum rf_rc write_list(struct rf_control_host *host, struct repair_ask *as
     struct rf_buf            *body = &ask->body;
     rf_json_open(body, NULL, "{");
     rf_json_text(body, "state", state_name(host));
-    put_progress(body, &progress, progress.done, progress.total, progress.error);
+    put_progress(body, &progress, progress.done, progress.total, progress.done == progress.total,
+                 progress.error);
     rf_json_open(body, "bandwidth", "{"); /* bytes per second; 0: no limit */
     rf_json_u64(body, "configured", host->repairs.throttle.bandwidth);
     rf_json_u64(body, "allowed", host->repairs.throttle.rate);
