@@ -97,11 +97,14 @@ uint64_t rf_row_check(uint64_t token, const struct rf_row *row, struct rf_window
 
 /* ---- Encodings ---------------------------------------------------------------------------- */
 
+/* Without memory, spans, sums and ids are left out whole: readers of these lists assert their sizes. */
 void rf_span_encode(struct rf_buf *buf, struct rf_span span)
 {
     rf_assert(span.first <= span.last);
-    rf_put_u64(buf, span.first);
-    rf_put_u64(buf, span.last);
+    if (rf_buf_reserve(buf, RF_SPAN_SIZE) != NULL) {
+        rf_put_u64(buf, span.first);
+        rf_put_u64(buf, span.last);
+    }
 }
 
 struct rf_span rf_span_at(struct rf_slice spans, uint32_t i)
@@ -113,8 +116,10 @@ struct rf_span rf_span_at(struct rf_slice spans, uint32_t i)
 
 void rf_sum_encode(struct rf_buf *buf, struct rf_sum sum)
 {
-    rf_put_u64(buf, sum.rows);
-    rf_put_u64(buf, sum.checks);
+    if (rf_buf_reserve(buf, RF_SUM_SIZE) != NULL) {
+        rf_put_u64(buf, sum.rows);
+        rf_put_u64(buf, sum.checks);
+    }
 }
 
 struct rf_sum rf_sum_at(struct rf_slice sums, uint32_t i)
@@ -126,9 +131,11 @@ struct rf_sum rf_sum_at(struct rf_slice sums, uint32_t i)
 
 void rf_row_id_encode(struct rf_buf *buf, struct rf_row_id id)
 {
-    rf_put_u64(buf, id.token);
-    rf_put_u64(buf, id.hlc);
-    rf_put_u32(buf, id.check);
+    if (rf_buf_reserve(buf, RF_ROW_ID_SIZE) != NULL) {
+        rf_put_u64(buf, id.token);
+        rf_put_u64(buf, id.hlc);
+        rf_put_u32(buf, id.check);
+    }
 }
 
 struct rf_row_id rf_row_id_at(struct rf_slice ids, uint32_t i)

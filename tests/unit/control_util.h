@@ -41,6 +41,8 @@ struct cluster {
     struct rf_effect list[RF_EFFECTS_MIN];
     /* Carries out STORE and PUBLISH in place of this file; NULL: they do nothing. */
     void (*host)(struct cluster *cluster, uint32_t node, const struct rf_effect *effect);
+    /* Called before and after each step of a machine; may be NULL. */
+    void (*around_step)(uint32_t node);
     uint64_t wake_at_us[MACHINES];
     /* Writes of the state end at once, or when the test lets them. */
     bool                 holds_writes;
@@ -202,7 +204,13 @@ static inline void step(struct cluster *cluster, uint32_t node, struct rf_event 
 {
     struct rf_effects effects = {.list = cluster->list, .max = RF_EFFECTS_MIN};
     event->now = cluster->now;
+    if (cluster->around_step != NULL) {
+        cluster->around_step(node);
+    }
     assert_rc_ok(rf_control_step(cluster->controls[node], event, 1, &effects));
+    if (cluster->around_step != NULL) {
+        cluster->around_step(node);
+    }
     cluster->wake_at_us[node] = effects.wake_at_us;
     for (uint32_t i = 0; i < effects.n; i++) {
         carry_out(cluster, node, &cluster->list[i]);

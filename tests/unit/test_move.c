@@ -330,6 +330,64 @@ static void replaced_siblings_need_memory(void **state)
     stop(bench);
 }
 
+static unsigned countdown; /* test_mem_countdown while the machine of node 0 does not run */
+
+static void swap_countdown(uint32_t node)
+{
+    if (node == 0) {
+        unsigned other = test_mem_countdown;
+        test_mem_countdown = countdown;
+        countdown = other;
+    }
+}
+
+/* Node 0 gets ranges, and allocation number n of its machine fails (0: none). Returns how many rows it deletes that all owners
+ * have forgotten. */
+static uint32_t copy_without_memory(unsigned n)
+{
+    struct bench *bench = begin(3);
+    uint32_t      deleted = 0;
+    pause_comparisons(bench);
+    for (uint32_t i = 0; i < 100; i++) {
+        char          key[16];
+        struct rf_row row = {.version = {rf_hlc_make(bench->cluster.now.wall_ms, 0), 0x100}};
+        snprintf(key, sizeof(key), "k%u", 100 + i);
+        row.key = rf_slice_str(key);
+        put(bench, 0, &row);
+        write_item(bench, i, 15, 10);
+    }
+    bench->cluster.now.wall_ms += 2 * GRACE_MS;
+    give_command(bench, RF_TOPOLOGY_LEAVE, 3);
+    struct rf_event commit = {.kind = RF_EV_TOPOLOGY,
+                              .as.topology = {.command = RF_TOPOLOGY_COMMIT, .ticket = 1}};
+    step(&bench->cluster, 0, &commit);
+    settle(bench); /* the members agree; copies begin with the next view */
+    assert_true(rf_map_is_moving(rf_control_map(bench->cluster.controls[0])));
+    countdown = n;
+    bench->cluster.around_step = swap_countdown;
+    if (!pass(bench, 10)) {
+        give_view(bench, 0); /* without memory for a view, copies begin with the next one */
+        assert_true(pass(bench, 120));
+    }
+    for (uint32_t i = 0; i < 100; i++) {
+        assert_true(has_item(bench, 0, i, 0));
+        deleted += has_item(bench, 0, 100 + i, RF_ROW_TOMBSTONE);
+    }
+    stop(bench);
+    return deleted;
+}
+
+/* M6 and M11, when memory runs out: a copy skips no tokens and no forgotten deletes. Method: each allocation fails in turn. */
+static void copies_need_memory(void **state)
+{
+    (void)state;
+    uint32_t deleted = copy_without_memory(0);
+    assert_int_not_equal(0, deleted);
+    for (unsigned n = 1; countdown == 0; n++) {
+        assert_int_equal(deleted, copy_without_memory(n));
+    }
+}
+
 /* The stores of all nodes still have the former map: writes that they have admitted with it may not be stored yet. */
 static struct bench *leave_early(void)
 {
@@ -702,6 +760,7 @@ int main(void)
         cmocka_unit_test(forgotten_deletes_stay_deleted),
         cmocka_unit_test(replaced_siblings_do_not_return),
         cmocka_unit_test(replaced_siblings_need_memory),
+        cmocka_unit_test(copies_need_memory),
         cmocka_unit_test(waits_for_owners),
         cmocka_unit_test(waits_for_usable_tables),
         cmocka_unit_test(others_end_the_step),

@@ -229,7 +229,7 @@ static void replace_left(struct rf_control *control, struct rf_copy *copy)
     for (uint32_t i = 0; i < left.size / RF_ROW_ID_SIZE; i++) {
         rf_add_token(&spans, rf_row_id_at(left, i).token);
     }
-    if (spans.failed) {
+    if (spans.failed || copy->left.failed) {
         finish(control, copy, 0, "not enough memory");
     } else if (spans.size == 0) {
         end_chunk(control, copy);
@@ -556,6 +556,10 @@ static void ask_rows(struct rf_control *control, struct rf_compare *talk)
     rf_assert(copy->busy && copy->asked.size != 0);
     if (copy->summed) {
         rf_sum_encode(&sum, sum_of(rf_buf_slice(&copy->ids)));
+        if (sum.failed) {
+            rf_compare_stop(control, talk, "not enough memory");
+            return;
+        }
         uint64_t given = copy->bytes - copy->bytes_before;
         body.sums = rf_buf_slice(&sum);
         body.bytes = given < RF_COMPARE_BYTES ? (uint32_t)given : RF_COMPARE_BYTES;

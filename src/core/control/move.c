@@ -146,6 +146,7 @@ static bool list_tables(struct rf_control *control, const struct rf_view *view)
             rf_ranges_kept(view, of, self, &table->ranges);
         }
         if (table->ranges.failed) {
+            rf_buf_fini(&table->ranges);
             return false;
         }
         table->width = width_of(rf_buf_slice(&table->ranges));
