@@ -52,6 +52,7 @@ static bool hides_older(const struct rf_part *part, const struct rf_sst_info *in
  * always uses the longer wait that such rows need (RF_SETTLING_HINTS). */
 static uint64_t floor_of(const struct rf_part *part, const struct rf_sst_info *info)
 {
+    /* It waits for hints, as sets do: a file does not show whether it has sets from a time when the table kept siblings. */
     struct rf_span span = {info->first_token, info->last_token};
     uint64_t       floor = rf_purge_floor(&part->table->policy,
                                           rf_marks_settled(part->marks, RF_SETTLING_HINTS, span));
