@@ -156,6 +156,7 @@ static bool fits(const struct rf_part *part, const struct rf_pick *pick, uint64_
 {
     uint64_t bytes = 0;
     for (uint32_t i = 0; i < pick->n; i++) {
+        rf_assert(pick->inputs[i] < part->n_files);
         bytes += rf_sst_info(part->files[pick->inputs[i]]->sst)->file_size;
     }
     return bytes <= free_bytes;
