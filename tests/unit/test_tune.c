@@ -108,6 +108,64 @@ static void acknowledgements_keep_their_promise(void **state)
     drop(&fixture);
 }
 
+/* D5: a log mark that begins a new segment syncs the full one. An operation that waits for this sync needs no further group. */
+static void a_mark_ends_the_wait_for_a_sync(void **state)
+{
+    (void)state;
+    struct fixture       fixture;
+    struct rf_store_done done;
+    char                 value[5000] = "";
+    memset(value, 'x', sizeof(value) - 1);
+    struct rf_row row = row_of("a", 1, value);
+    make(&fixture, RF_SYNC_NONE);
+    struct rf_store *store = store_of(&fixture);
+    rf_store_set_log_time(store, 1000);
+    assert_int_equal(RF_STORE_STORED, put(store, "a", 1, value)); /* fills the segment */
+    rf_store_set_log_time(store, 5000000);
+    assert_true(rf_store_log_begin(store));
+    change_sync(&fixture, RF_SYNC_GROUP);
+    assert_int_equal(RF_PENDING, start_apply(store, TEST_TABLE, &row, RF_APPLY_MERGE, &done).rc);
+    rf_store_log_run(store);
+    rf_store_log_end(store);
+    assert_false(rf_store_log_begin(store));
+    assert_int_equal(1, rf_lsm_ops.poll(store, &done, 1));
+    assert_int_equal(RF_STORE_STORED, done.status);
+    rf_blob_drop(done.row.blob);
+    drop(&fixture);
+}
+
+/* Returns the calls of the disk that a put causes. */
+static uint64_t calls_of_put(struct fixture *fixture, uint64_t hlc, const char *value)
+{
+    uint64_t before = rf_disk_calls(fixture->disk);
+    assert_int_equal(RF_STORE_STORED, put(store_of(fixture), "a", hlc, value));
+    return rf_disk_calls(fixture->disk) - before;
+}
+
+/* Decision 023: the log writes zeros ahead of small groups that are synced, once in 64 KiB. Other groups cause none. */
+static void zeros_precede_small_synced_groups(void **state)
+{
+    (void)state;
+    struct fixture fixture;
+    static char    large[70000];
+    uint64_t       hlc = 1;
+    memset(large, 'x', sizeof(large) - 1);
+    make(&fixture, RF_SYNC_GROUP);
+    fixture.base.config.segment_max = fixture.base.config.wal_allocate = 1 << 20;
+    cut_power(&fixture);
+    (void)calls_of_put(&fixture, hlc++, "opens the segment");
+    assert_int_equal(2, calls_of_put(&fixture, hlc++, "a write and a sync"));
+    assert_int_equal(2, calls_of_put(&fixture, hlc++, large));
+    change_sync(&fixture, RF_SYNC_NONE);
+    assert_int_equal(1, calls_of_put(&fixture, hlc++, "only a write"));
+    change_sync(&fixture, RF_SYNC_GROUP);
+    assert_int_equal(3, calls_of_put(&fixture, hlc++, "with zeros"));
+    assert_int_equal(2, calls_of_put(&fixture, hlc++, "over the zeros"));
+    cut_power(&fixture);
+    assert_value(store_of(&fixture), "a", "over the zeros");
+    drop(&fixture);
+}
+
 static uint64_t flush_some(struct fixture *fixture, uint64_t hlc)
 {
     char value[900], key[16];
@@ -254,6 +312,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(acknowledgements_keep_their_promise),
+        cmocka_unit_test(a_mark_ends_the_wait_for_a_sync),
+        cmocka_unit_test(zeros_precede_small_synced_groups),
         cmocka_unit_test(files_follow),
         cmocka_unit_test(cache_follows),
         cmocka_unit_test(merges_can_be_off),
