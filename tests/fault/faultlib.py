@@ -210,7 +210,8 @@ class Load:
 class RetryingLoad(Load):
     """Clients that try a failed operation again on the other nodes, one after the other. `unserved` contains the tries of
     operations that no node has served, `late` those that more than one member has refused, and `times` of each operation when
-    it began, and how long it took with all tries."""
+    it began, and how long it took with all tries. A node that is down, has left or is still starting does not count as a member:
+    the nodes of a rack that returns all start at the same time."""
 
     def __init__(self, *args, **kwargs):
         super().__init__(*args, **kwargs)
@@ -230,7 +231,7 @@ class RetryingLoad(Load):
         self.times.append((tries[0].begin, tries[-1].end - tries[0].begin))
         if tries[-1].outcome != "ok":
             self.unserved.append(tries)
-        elif sum(op.status != 0 and op.why != "RF-NODE-LEFT" for op in tries[:-1]) > 1:
+        elif sum(op.status != 0 and op.why not in ("RF-NODE-LEFT", "RF-STARTING") for op in tries[:-1]) > 1:
             self.late.append(tries)
         return tries[-1]
 
