@@ -17,6 +17,7 @@
 
 #define CONN_MAGIC 0x434f4e4eu
 #define READ_SIZE (64u * 1024)
+#define WAITING_MAX (16u * 1024) /* bytes that were read, and wait for the reads of other sockets */
 #define PLAIN_SIZE (16u * 1024) /* one TLS record */
 #define HELLO_MAX (16u * 1024)  /* bytes of a client's first message */
 #define HELLO_HEADER 9u         /* of its record, 5 bytes, and of the message, 4 */
@@ -75,6 +76,7 @@ static void clear_errors(void)
 /* ---- The loop ----------------------------------------------------------------------------- */
 
 static void flush_conn(struct rf_conn *conn);
+static void take_reads(struct rf_reads *reads);
 
 /* Decides once in a turn, so that the log and all links go on together. */
 bool rf_loop_gathers(struct rf_loop *loop)
@@ -135,6 +137,11 @@ static void on_prepare(uv_prepare_t *handle)
     loop->now_known = false; /* the loop may sleep now */
 }
 
+static void on_check(uv_check_t *handle)
+{
+    take_reads(handle->data);
+}
+
 struct rf_time rf_loop_now(struct rf_loop *loop)
 {
     if (!loop->now_known) {
@@ -147,10 +154,10 @@ struct rf_time rf_loop_now(struct rf_loop *loop)
 struct rf_result rf_loop_init(struct rf_loop *loop)
 {
     *loop = (struct rf_loop){0};
-    loop->read_space = rf_mem_alloc(READ_SIZE);
+    loop->reads.space = rf_mem_alloc(WAITING_MAX + READ_SIZE);
     loop->plain_space = rf_mem_alloc(PLAIN_SIZE);
-    if (loop->read_space == NULL || loop->plain_space == NULL || uv_loop_init(&loop->uv) != 0) {
-        rf_mem_free(loop->read_space);
+    if (loop->reads.space == NULL || loop->plain_space == NULL || uv_loop_init(&loop->uv) != 0) {
+        rf_mem_free(loop->reads.space);
         rf_mem_free(loop->plain_space);
         return rf_result(RF_NO_MEMORY);
     }
@@ -158,6 +165,10 @@ struct rf_result rf_loop_init(struct rf_loop *loop)
     loop->flush.data = loop;
     uv_idle_init(&loop->uv, &loop->gathering.poll_again);
     uv_unref((uv_handle_t *)&loop->gathering.poll_again);
+    uv_check_init(&loop->uv, &loop->reads.after_poll);
+    loop->reads.after_poll.data = &loop->reads;
+    uv_check_start(&loop->reads.after_poll, on_check);
+    uv_unref((uv_handle_t *)&loop->reads.after_poll);
     uv_prepare_start(&loop->flush, on_prepare);
     uv_unref((uv_handle_t *)&loop->flush);
     return rf_result(RF_OK);
@@ -165,14 +176,15 @@ struct rf_result rf_loop_init(struct rf_loop *loop)
 
 void rf_loop_fini(struct rf_loop *loop)
 {
-    rf_assert(loop->n_conns == 0);
+    rf_assert(loop->n_conns == 0 && loop->reads.n == 0);
+    uv_close((uv_handle_t *)&loop->reads.after_poll, NULL);
     uv_close((uv_handle_t *)&loop->flush, NULL);
     uv_close((uv_handle_t *)&loop->gathering.poll_again, NULL);
     uv_run(&loop->uv, UV_RUN_DEFAULT);
     int rc = uv_loop_close(&loop->uv);
     rf_assert(rc == 0);
     rf_buf_fini(&loop->cipher);
-    rf_mem_free(loop->read_space);
+    rf_mem_free(loop->reads.space);
     rf_mem_free(loop->plain_space);
 }
 
@@ -610,40 +622,68 @@ static bool announces_too_much(struct rf_conn *conn, struct rf_slice bytes)
            ((uint32_t)size[0] << 16 | (uint32_t)size[1] << 8 | size[2]) > HELLO_MAX;
 }
 
+static void take_input(struct rf_conn *conn, struct rf_slice bytes)
+{
+    rf_assert(conn->magic == CONN_MAGIC && !conn->closed);
+    if (conn->closing || conn->lingering || looks_plain(conn, bytes)) {
+        return;
+    }
+    if (announces_too_much(conn, bytes)) {
+        close_now(conn, "the first message of the TLS handshake is too large");
+        return;
+    }
+    conn->busy++;
+    conn->io.in = bytes.data;
+    conn->io.in_size = bytes.size;
+    if (conn->handshaken || handshake(conn)) {
+        decrypt_in(conn);
+    }
+    send_cipher(conn); /* handshake messages, key updates */
+    conn->busy--;
+}
+
+/* Hands out what was read. The connections still exist, because libuv ends closed ones only after the check of a turn. */
+static void take_reads(struct rf_reads *reads)
+{
+    for (uint32_t i = 0; i < reads->n; i++) {
+        take_input(reads->list[i].conn, reads->list[i].bytes);
+    }
+    reads->n = 0;
+    reads->size = 0;
+}
+
+/* Small reads wait until the other ready sockets are read. The kernel's code then runs many times in a row, and so does ours, which
+ * keeps both in the processor's caches (docs/decisions/300). */
 static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *space)
 {
-    struct rf_conn *conn = stream->data;
+    struct rf_conn  *conn = stream->data;
+    struct rf_reads *reads = &conn->loop->reads;
     if (size == 0) {
         return;
     }
     conn->loop->gathering.n_reads++;
-    conn->busy++;
-    struct rf_slice bytes = rf_slice(space->base, size < 0 ? 0 : (size_t)size);
-    if (size == UV_EOF && !conn->lingering) {
+    if (size > 0) {
+        rf_assert(reads->n < RF_READS_MAX);
+        reads->list[reads->n].conn = conn;
+        reads->list[reads->n++].bytes = rf_slice(space->base, (size_t)size);
+        reads->size += (size_t)size;
+    }
+    if (size < 0 || reads->n == RF_READS_MAX || reads->size > WAITING_MAX) {
+        take_reads(reads);
+    }
+    if (size == UV_EOF && !conn->lingering && !conn->closing) {
         end_input(conn);
     } else if (size < 0) {
         close_now(conn, size == UV_EOF ? "" : uv_strerror((int)size));
-    } else if (conn->lingering || looks_plain(conn, bytes)) {
-        /* nothing of it is read */
-    } else if (announces_too_much(conn, bytes)) {
-        close_now(conn, "the first message of the TLS handshake is too large");
-    } else {
-        conn->io.in = bytes.data;
-        conn->io.in_size = bytes.size;
-        if (conn->handshaken || handshake(conn)) {
-            decrypt_in(conn);
-        }
-        send_cipher(conn); /* handshake messages, key updates */
     }
-    conn->busy--;
-    free_if_done(conn);
 }
 
 static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_space)
 {
-    const struct rf_conn *conn = handle->data;
+    const struct rf_reads *reads = &((const struct rf_conn *)handle->data)->loop->reads;
     (void)suggested;
-    *ret_space = uv_buf_init((char *)conn->loop->read_space, READ_SIZE);
+    rf_assert(reads->size <= WAITING_MAX);
+    *ret_space = uv_buf_init((char *)reads->space + reads->size, READ_SIZE);
 }
 
 static void start_reading(struct rf_conn *conn)
@@ -680,18 +720,32 @@ void rf_conn_pause(struct rf_conn *conn)
     }
 }
 
+static bool has_read(const struct rf_conn *conn)
+{
+    const struct rf_reads *reads = &conn->loop->reads;
+    for (uint32_t i = 0; i < reads->n; i++) {
+        if (reads->list[i].conn == conn) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void rf_conn_read_ahead(struct rf_conn *conn)
 {
     uv_os_fd_t fd = -1;
+    uv_buf_t   space;
     rf_assert(conn->magic == CONN_MAGIC && conn->busy == 0);
     if (!conn->paused || conn->closing || conn->close_after_flush || conn->ended ||
-        conn->in.size >= PLAIN_SIZE || uv_fileno((uv_handle_t *)&conn->tcp, &fd) != 0) {
+        conn->in.size >= PLAIN_SIZE || has_read(conn) ||
+        uv_fileno((uv_handle_t *)&conn->tcp, &fd) != 0) {
         return;
     }
-    uv_buf_t space = uv_buf_init((char *)conn->loop->read_space, READ_SIZE);
-    ssize_t  size = read(fd, space.base, space.len);
+    on_alloc((uv_handle_t *)&conn->tcp, READ_SIZE, &space);
+    ssize_t size = read(fd, space.base, space.len);
     if (size > 0) { /* libuv finds the end of a connection when reading goes on */
-        on_read((uv_stream_t *)&conn->tcp, size, &space);
+        conn->loop->gathering.n_reads++;
+        take_input(conn, rf_slice(space.base, (size_t)size));
     }
 }
 

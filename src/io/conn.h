@@ -1,6 +1,6 @@
 /* TLS streams over TCP on a libuv loop. Everything here belongs to the loop's thread.
  *
- * Reading: the loop's shared buffer is decrypted at once and handed to `on_data`; bytes stay with
+ * Reading: the loop reads its ready sockets into a shared buffer, then decrypts the bytes and hands them to `on_data`. Bytes stay with
  * the connection only when `on_data` leaves some. Writing: plaintext gathers until the end of the
  * loop turn, then goes out with one write for all that is ready. */
 #ifndef RF_IO_CONN_H
@@ -23,6 +23,20 @@ struct rf_gathering {
     bool            decided, goes_on; /* in this turn */
 };
 
+#define RF_READS_MAX 32u
+
+/* Private to conn.c: bytes that were read in this turn, and are not decrypted yet. */
+struct rf_reads {
+    uv_check_t after_poll;
+    uint8_t   *space;
+    size_t     size; /* bytes of `space` in use */
+    uint32_t   n;
+    struct {
+        struct rf_conn *conn;
+        struct rf_slice bytes;
+    } list[RF_READS_MAX];
+};
+
 /* Per thread: the loop, and what all of its connections share. */
 struct rf_loop {
     uv_loop_t           uv;
@@ -30,7 +44,7 @@ struct rf_loop {
     struct rf_conn     *dirty;  /* connections with plaintext to send */
     struct rf_buf       cipher; /* scratch of the turn */
     struct rf_gathering gathering;
-    uint8_t            *read_space;
+    struct rf_reads     reads;
     uint8_t            *plain_space;
     uint32_t            n_conns;
     struct rf_time      now; /* of this turn, when now_known */
