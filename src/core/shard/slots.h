@@ -12,7 +12,7 @@ struct rf_slot;
 
 enum rf_slot_state {
     RF_SLOT_FREE,
-    RF_SLOT_WAIT_CLOCK, /* a write that waits for a durable clock ceiling */
+    RF_SLOT_WAIT_CLOCK, /* a write waits for a stamp: the clock is RF_CLOCK_UNKNOWN, or rf_hlc_next returned false */
     RF_SLOT_WAIT_VIEW,  /* owners change: it starts again soon, or with the next view */
     RF_SLOT_RUNNING,    /* the client waits */
     RF_SLOT_ANSWERED,   /* the client has its answer; late replicas are still expected */

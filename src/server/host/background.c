@@ -13,7 +13,7 @@
 #define TURN_BYTES UINT64_C(8388608)
 #define TURNS_PER_S 8u /* turns of a merge under storage.compaction_bandwidth, at least */
 
-#define BACKLOG_USUAL 250u     /* of rf_store_backlog: here jobs begin by default */
+#define BACKLOG_USUAL 250u     /* up to this rf_store_backlog, jobs take the longest rests */
 #define BACKLOG_URGENT 750u    /* from here on jobs do not rest */
 #define REST_US_PER_MIB 62500u /* the longest rests, which allow each job 16 MiB/s */
 #define REST_MIN_US 50u        /* a shorter one is not worth a system call */

@@ -8,7 +8,8 @@
 
 struct rf_shard_host;
 
-/* Background jobs at a time, per store: flush, deletion, two merges, and two of a snapshot. */
+/* Background jobs at a time, per store: flush, deletion, two merges, and two of a snapshot. The short jobs of
+ * storage/job/record.c and retry.c share these slots. */
 #define RF_WORK_SLOTS 6u
 #define RF_READ_SLOTS 16u   /* reads of the disk at a time, per store */
 #define RF_USED_US 1000000u /* jobs rest for so long after the last operation for a client */
