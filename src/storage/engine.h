@@ -204,8 +204,9 @@ uint32_t rf_store_n_compacted(const struct rf_store *store);
 /* When it is off (at first it is on) only merges begin that were asked for, and files that pile up do not slow writers
  * down (S131). Thread: owner. */
 void rf_store_set_compaction(struct rf_store *store, bool on);
-/* Is there a flush or merge that was asked for, and is not over? */
+/* Does a memtable wait for its flush, or is one being flushed? */
 bool rf_store_flush_wanted(const struct rf_store *store);
+/* Does a part wait for its major merge, or does one run? */
 bool rf_store_compaction_wanted(const struct rf_store *store);
 
 /* After job_begin and job_end: is the store done with its part of a snapshot? Then the thread of the first store must

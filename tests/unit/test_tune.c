@@ -272,6 +272,62 @@ static void merges_can_be_off(void **state)
     drop(&fixture);
 }
 
+static void finish_job(struct rf_store *store, struct rf_job *job)
+{
+    assert_non_null(job);
+    while (!rf_job_step(job)) {
+    }
+    assert_rc_ok(rf_store_job_end(store, job));
+}
+
+/* Under steady writes some merge always runs. An operator's compaction must end all the same. */
+static void a_compaction_does_not_wait_for_other_merges(void **state)
+{
+    (void)state;
+    struct rf_plugin_use strategy = {
+        .ops = &(const struct rf_compaction_ops){.pick = pick_all_of_two}};
+    struct fixture fixture;
+    make(&fixture, RF_SYNC_GROUP);
+    fixture.policy.compaction = &strategy;
+    assert_rc_ok(rf_engine_add_table(fixture.base.engine, &fixture.policy));
+    struct rf_store *store = store_of(&fixture);
+    rf_store_set_compaction(store, false);
+    (void)flush_some(&fixture, 100);
+    (void)flush_some(&fixture, 200);
+    rf_store_set_compaction(store, true);
+    struct rf_job *merge = rf_store_job_begin(store);
+    assert_int_equal(1, store->jobs.merge.running);
+    assert_false(rf_store_compaction_wanted(store));
+    finish_job(store, merge);
+    drop(&fixture);
+}
+
+/* D15: segments that a flush frees are deleted, also when the flush ends while the inputs of a merge are being deleted. */
+static void a_flush_during_a_deletion_frees_its_segments(void **state)
+{
+    (void)state;
+    struct fixture fixture;
+    char           value[5000] = "";
+    memset(value, 'x', sizeof(value) - 1);
+    make(&fixture, RF_SYNC_GROUP);
+    struct rf_store *store = store_of(&fixture);
+    (void)flush_some(&fixture, 100);
+    (void)flush_some(&fixture, 200);
+    rf_store_request_compaction(store);
+    finish_job(store, rf_store_job_begin(store));
+    struct rf_job *deletion = rf_store_job_begin(store);
+    assert_true(store->jobs.trim.running);
+    for (uint64_t i = 0; i < 5; i++) {
+        assert_int_equal(RF_STORE_STORED, put(store, "a", 300 + i, value));
+    }
+    rf_store_request_flush(store);
+    finish_job(store, rf_store_job_begin(store));
+    finish_job(store, deletion);
+    assert_int_equal(0, run_store_jobs(store, 1));
+    assert_true(rf_wal_live_bytes(store->log.wal) < 2 * sizeof(value));
+    drop(&fixture);
+}
+
 /* A compaction merges all tables of one partition before it begins the next, so its progress rises from the start. */
 static void compactions_go_by_partitions(void **state)
 {
@@ -317,6 +373,8 @@ int main(void)
         cmocka_unit_test(files_follow),
         cmocka_unit_test(cache_follows),
         cmocka_unit_test(merges_can_be_off),
+        cmocka_unit_test(a_compaction_does_not_wait_for_other_merges),
+        cmocka_unit_test(a_flush_during_a_deletion_frees_its_segments),
         cmocka_unit_test(compactions_go_by_partitions),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

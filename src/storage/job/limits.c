@@ -208,7 +208,7 @@ bool rf_jobs_merge_wanted(const struct rf_jobs *jobs)
             return true;
         }
     }
-    return jobs->merge.running != 0;
+    return false;
 }
 
 /* ---- Delay -------------------------------------------------------------------------------- */

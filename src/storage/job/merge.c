@@ -92,8 +92,8 @@ static void end_merge(struct rf_jobs *jobs, struct rf_job *job, struct rf_result
         rf_former_end(job->part);
     }
     if (self->major && result.rc != RF_CONFLICT) {
-        job->part->work.major =
-            false; /* a merge that was given up is repeated; a failure is reported */
+        /* A merge that was given up is repeated; a failure is reported. */
+        job->part->work.major = false;
     }
     if (!rf_ok(result)) {
         rf_rewrite_undo(jobs, job);

@@ -183,7 +183,8 @@ static void end_trim(struct rf_jobs *jobs, struct rf_job *job, struct rf_result 
         rf_wal_give_spare(jobs->log->wal, self->segments[0]);
     }
     rf_wal_forget(jobs->log->wal, self->n_segments);
-    jobs->trim.due = jobs->trim.n_garbage != 0 || self->old_log || self->n_segments != 0;
+    bool may_be_more = jobs->trim.n_garbage != 0 || self->old_log || self->n_segments != 0;
+    jobs->trim.due = jobs->trim.due || may_be_more;
 }
 
 static const struct rf_job_ops trim_ops = {.name = "deletion", .step = step_trim, .end = end_trim};
