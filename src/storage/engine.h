@@ -87,7 +87,7 @@ struct rf_snapshots;
 struct rf_snapshots *rf_engine_snapshots(struct rf_engine *engine);
 
 /* Makes the table known to the store, or gives it other settings, also while it is used. With policy.dropped all of its
- * rows leave the disk in the next jobs. The policy's plugins are used until the engine is closed. RF_OK; RF_CONFLICT:
+ * rows leave the disk in the next jobs, unless merges are off. The policy's plugins are used until the engine is closed. RF_OK; RF_CONFLICT:
  * the table was dropped; RF_NO_MEMORY: the table may be known, but has no row cache. Thread: owner. Blocks: no. */
 RF_CHECKED struct rf_result rf_store_set_policy(struct rf_store              *store,
                                                 const struct rf_table_policy *policy);
@@ -201,8 +201,8 @@ void rf_store_request_compaction(struct rf_store *store);
 void rf_store_cancel_compaction(struct rf_store *store);
 /* Partitions of the store in which no such merge is to come, and no merge runs. Thread: owner. */
 uint32_t rf_store_n_compacted(const struct rf_store *store);
-/* When it is off (at first it is on) only merges begin that were asked for, and files that pile up do not slow writers
- * down (S131). Thread: owner. */
+/* When it is off (at first it is on), merges begin only on request or in a part with a bad file (job/record.c), and files that
+ * pile up do not slow writers down (S131). Thread: owner. */
 void rf_store_set_compaction(struct rf_store *store, bool on);
 /* Does a memtable wait for its flush, or is one being flushed? */
 bool rf_store_flush_wanted(const struct rf_store *store);

@@ -396,8 +396,8 @@ void rf_server_keep_fixed(struct rf_server *server)
     }
 }
 
-/* Called when the cluster's state is durable: writes the cluster's id into the node's identity
- * file, too. */
+/* Writes the cluster's id into the node's identity file, if it is not there yet. on_mail calls this after every completion with
+ * RF_STORE_STORED, such as that of the cluster's state. */
 static void keep_cluster(struct rf_control_host *host)
 {
     struct rf_engine *engine = host->base.server->engine;

@@ -158,8 +158,8 @@ static struct rf_job *begin_of(struct rf_jobs *jobs, struct rf_part *part)
     bool               former = false;
     self->major = part->work.major && !pick.drop; /* the major merge follows the drop */
     self->planned = pick.planned;
-    rf_assert(!self->planned || (!self->major && !self->drop));
     self->drop = pick.drop;
+    rf_assert(!self->planned || (!self->major && !self->drop));
     self->uncached = was_copied(jobs, part, COPIED_MS);
     self->output_level = pick.output_level;
     self->output_max_bytes = pick.output_max_bytes;

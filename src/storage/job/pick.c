@@ -283,8 +283,8 @@ static bool pick_by_strategy(const struct rf_part *part, const struct rf_place *
 bool rf_pick(const struct rf_part *part, const struct rf_place *place, uint64_t free_bytes,
              struct rf_pick *ret_pick)
 {
-    /* Files that can be deleted unread come first. A major merge, and one of the node's own tables, take all files. Otherwise the
-     * strategy decides; when it plans nothing, a file with former rows is rewritten. */
+    /* Files that can be deleted unread come first. All files are taken when one is bad, for a major merge, and in the node's own
+     * tables. Otherwise the strategy decides; when it plans nothing, a file with former rows is rewritten. */
     bool own = part->table->traits->own;
     rf_assert(!part->partition->busy && part->work.hold == RF_HOLD_NONE);
     bool found = pick_dropped(part, place, ret_pick) || pick_bad(part, place, free_bytes, ret_pick);
