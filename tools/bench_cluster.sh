@@ -6,9 +6,9 @@ set -euo pipefail
 bin=$1 bench=cluster systems='ringfort|redis|nginx'
 shift
 . "$(dirname "$(readlink -f "$0")")/bench_lib.sh"
-bench_options "$@"
+bench_options --seconds 0.2 "$@"
 bench_begin
-keys=50000 turns=4 measured=()
+keys=50000 turns=20 measured=()
 declare -A pids at # of each system: its processes, its first port
 
 wants() { [ -z "$only" ] || [ "$only" = "$1" ]; }
@@ -73,20 +73,18 @@ ask_nginx() { # ARGS...: it answers with a fixed body
         --value-bytes "$bytes" "$@"
 }
 
-measure() { # SYSTEM: one turn
-    local row=(--system "$1" --pids "${pids[$1]}" --json "$keep" --seconds "$seconds")
-    case $1 in
-    ringfort-interval)
-        row[1]=ringfort
-        ask_ringfort "$1" "${row[@]}" --mix 0:100 --workload put-interval ;;
-    ringfort*)
-        ask_ringfort "$1" "${row[@]}" --mix 0:100
-        ask_ringfort "$1" "${row[@]}" --mix 100:0
-        ask_ringfort "$1" "${row[@]}" --mix 100:0 --strong ;;
-    redis*)
-        ask_redis "$1" "${row[@]}" --put --wait 1 --workload put
-        ask_redis "$1" "${row[@]}" ;;
-    nginx) ask_nginx "${row[@]}" --workload get ;;
+# The machine's speed changes within seconds. So turns are short, and the loads that are compared follow each other.
+loads=(ringfort:put redis-tls-fsync:put ringfort-interval:put-interval redis-tls:put redis-tls:get ringfort:get nginx:get ringfort:get-strong
+       "ringfort-$(nproc)-threads:"{get-strong,get,put} redis-plain:{put,get} redis-plain-fsync:put)
+measure() { # SYSTEM WORKLOAD: one turn
+    local row=(--system "${1%-interval}" --workload "$2" --pids "${pids[$1]}" --json "$keep" --seconds "$seconds")
+    case $1:$2 in
+    ringfort*:put*) ask_ringfort "$1" "${row[@]}" --mix 0:100 ;;
+    ringfort*:get) ask_ringfort "$1" "${row[@]}" --mix 100:0 ;;
+    ringfort*:get-strong) ask_ringfort "$1" "${row[@]}" --mix 100:0 --strong ;;
+    redis*:put) ask_redis "$1" "${row[@]}" --put --wait 1 ;;
+    redis*:get) ask_redis "$1" "${row[@]}" ;;
+    nginx:get) ask_nginx "${row[@]}" ;;
     esac | grep -E '^[a-z]'
 }
 
@@ -122,7 +120,9 @@ for bytes in 100 1024; do
         esac >/dev/null
     done
     for _ in $(seq $turns); do
-        for system in "${measured[@]}"; do measure "$system"; done
+        for load in "${loads[@]}"; do
+            [ -z "${pids[${load%:*}]:-}" ] || measure "${load%:*}" "${load#*:}"
+        done
     done
     [ -z "${nginx:-}" ] || { kill "$nginx"; wait "$nginx" 2>/dev/null || true; }
 done
