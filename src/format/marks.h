@@ -2,9 +2,9 @@
  * rows. A *range* is a token interval with one set of owners; the *partners* are the other owners. A range without
  * partners has one mark, with partner 0.
  *
- * Rules C1, C2, P1 and P2 of docs/repair.md live here, for the real store and for the simulator's. A store calls
- * rf_marks_late for every row that it stores. When marks have fallen, it writes the row of rf_marks_save_falls into
- * RF_TABLE_MARKS, in the group of the log that has the row itself. Thread: owner. Blocks: no. */
+ * Rules C1, C2, P1 and P2 of docs/repair.md live here, for the real store and for the simulator's. A store checks every row that it
+ * stores: the real one in rf_store_note_late (storage/marks.c), the simulator's with rf_marks_late. When marks have fallen, the store
+ * writes the row of rf_marks_save_falls into RF_TABLE_MARKS, in the same group of the log. Thread: owner. Blocks: no. */
 #ifndef RF_FORMAT_MARKS_H
 #define RF_FORMAT_MARKS_H
 

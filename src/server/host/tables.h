@@ -4,9 +4,9 @@
 
 #include "server/host/server.h"
 
-/* Loads every *.yaml of config.tables_dir into server->tables (sorted by name). Wrong files are
- * problems. A table whose plugin is missing or refused is kept with its `problem` and degraded: the
- * other tables work. RF_OK, RF_CONFIG_INVALID, RF_NO_MEMORY. Blocks. */
+/* Fills server->tables (sorted by name) with the tables that operators had defined when the last run ended (defined.h), and
+ * with every *.yaml of config.tables_dir. Wrong files are problems. A table whose plugin is missing or refused is kept with its
+ * `problem` and degraded: the other tables work. RF_OK, RF_CONFIG_INVALID, RF_NO_MEMORY. Blocks. */
 RF_CHECKED struct rf_result rf_tables_load(struct rf_server *server, struct rf_problems *problems);
 void                        rf_tables_free(struct rf_server *server);
 /* Makes an entry of a checked file. @param fixed gets lines of settings that may not change (config/fixed.h) */

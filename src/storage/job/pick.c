@@ -48,11 +48,10 @@ static bool hides_older(const struct rf_part *part, const struct rf_sst_info *in
 
 /* Returns the version up to which all owners have the file's dead rows, so that they may go; 0: none. With siblings it
  * is always 0: another file may hold an old value beside a newer one, so merges decide row by row.
- * While a table lacks its conflict plugin, `siblings` is false although the file may have rows with siblings. So this function
- * always uses the longer wait that such rows need (RF_SETTLING_HINTS). */
+ * A file may have rows with siblings although `siblings` is false: the table kept siblings earlier, or lacks its conflict plugin.
+ * So this function always uses the longer wait that such rows need (RF_SETTLING_HINTS). */
 static uint64_t floor_of(const struct rf_part *part, const struct rf_sst_info *info)
 {
-    /* It waits for hints, as sets do: a file does not show whether it has sets from a time when the table kept siblings. */
     struct rf_span span = {info->first_token, info->last_token};
     uint64_t       floor = rf_purge_floor(&part->table->policy,
                                           rf_marks_settled(part->marks, RF_SETTLING_HINTS, span));

@@ -1,7 +1,7 @@
 /* Damages go into the manifest. */
 #include "storage/job/job.h"
 
-#define RETRY_MS 1000u /* after a failed record, or when no partition was free */
+#define RETRY_MS 1000u /* pause after a failed job, or when there was no memory to note a loss */
 
 /* A file that could not be opened, and whose rows other nodes have given, goes for good: if it could be read one day, it
  * would bring back rows whose deletes are forgotten. */

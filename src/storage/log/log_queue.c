@@ -304,7 +304,8 @@ void rf_log_queue_end(struct rf_log_queue *queue)
         queue->sync_written_us = UINT64_MAX;
     }
     release(queue, &queue->writing);
-    /* A log mark that began a segment has synced the one before. No further group would come for those who wait for that. */
+    /* Operations in `open` may wait only for a sync of earlier records. A log mark that begins a new segment syncs the old one.
+     * If all records are durable now, no further group follows, so these operations are released here. */
     if (rf_wal_durable_seq(queue->wal) + 1 == rf_wal_next_seq(queue->wal)) {
         release(queue, &queue->open);
     }
