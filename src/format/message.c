@@ -10,6 +10,8 @@
 
 #define IDEM_SIZE (2 * RF_IDEM_HASH + 25u)           /* bytes */
 #define FIELDS_MAX (96u + IDEM_SIZE + RF_TRACE_SIZE) /* bytes of any kind, beside a context */
+#define BUNDLED 0x8000u /* in the kind: the fields are followed by an entry for each message */
+#define BUNDLE_FIELDS_MAX 64u /* bytes */
 
 /* ---- Writing ------------------------------------------------------------------------------ */
 
@@ -147,6 +149,18 @@ static void put_fields(uint8_t **to, const struct rf_message *message)
     }
 }
 
+/* Fills in the header of the frame that begins at `start` and ends with the buffer. */
+static void end_frame(struct rf_buf *buf, size_t start, uint32_t kind, size_t fields)
+{
+    size_t   size = buf->size - start;
+    uint8_t *frame = buf->data + start;
+    rf_assert(size <= RF_FRAME_MAX);
+    rf_store_le(frame, size, 4);
+    rf_store_le(frame + 8, kind, 2);
+    rf_store_le(frame + 10, fields, 2);
+    rf_store_le(frame + 4, rf_crc32c(0, rf_slice(frame + 8, size - 8)), 4);
+}
+
 void rf_message_encode(struct rf_buf *buf, const struct rf_message *message)
 {
     size_t   start = buf->size;
@@ -170,13 +184,7 @@ void rf_message_encode(struct rf_buf *buf, const struct rf_message *message)
         buf->size = start;
         return;
     }
-    size_t   size = buf->size - start;
-    uint8_t *frame = buf->data + start;
-    rf_assert(size <= RF_FRAME_MAX);
-    rf_store_le(frame, size, 4);
-    rf_store_le(frame + 8, message->kind, 2);
-    rf_store_le(frame + 10, fields, 2);
-    rf_store_le(frame + 4, rf_crc32c(0, rf_slice(frame + 8, size - 8)), 4);
+    end_frame(buf, start, message->kind, fields);
 }
 
 struct rf_blob *rf_message_frame(const struct rf_message *message)
@@ -185,6 +193,116 @@ struct rf_blob *rf_message_frame(const struct rf_message *message)
     rf_blob_begin(&buf);
     rf_message_encode(&buf, message);
     return rf_blob_end(&buf);
+}
+
+/* ---- Writing bundles ---------------------------------------------------------------------- */
+
+/* Returns the bytes of the message's entry in a bundle; 0: it needs a frame of its own. */
+static size_t entry_size(const struct rf_message *message)
+{
+    const struct rf_row *row = &message->row;
+    bool                 has_row = row->key.size != 0;
+    if (message->traced || message->watched || message->trace.size != 0) {
+        return 0;
+    }
+    switch ((int)message->kind) {
+    case RF_MSG_READ:
+        return has_row ? 8 + 1 + 2 + row->key.size : 0;
+    case RF_MSG_WRITE:
+        return has_row && !rf_idem_is_set(&message->idem) ? 8 + rf_row_size(row) : 0;
+    case RF_MSG_READ_ACK:
+        return has_row ? 8 + 3 + 8 + rf_row_size(row) : rf_row_exists(row) ? 0 : 8 + 3;
+    case RF_MSG_WRITE_ACK:
+        return has_row ? 0 : 8 + 1 + 16;
+    default:
+        return 0;
+    }
+}
+
+static void put_row(uint8_t **to, const struct rf_row *row)
+{
+    rf_row_encode_at(*to, row);
+    *to += rf_row_size(row);
+}
+
+static void put_entry(uint8_t **to, const struct rf_message *message)
+{
+    put(to, message->request_id, 8);
+    if (message->kind == RF_MSG_READ) {
+        put(to, message->digest, 1);
+        put_slice16(to, message->row.key);
+    } else if (message->kind == RF_MSG_WRITE) {
+        put_row(to, &message->row);
+    } else if (message->kind == RF_MSG_READ_ACK) {
+        put(to, message->status, 1);
+        put(to, message->digest, 1);
+        put(to, message->row.key.size != 0, 1);
+        if (message->row.key.size != 0) {
+            put(to, message->value_hash, 8);
+            put_row(to, &message->row);
+        }
+    } else {
+        put(to, message->status, 1);
+        put(to, message->row.version.hlc, 8);
+        put(to, message->row.version.writer, 8);
+    }
+}
+
+/* The lowest byte of an id names the thread that waits for the answer (core/request_id.h). A frame goes to one thread. */
+static bool is_same_thread(uint64_t a, uint64_t b)
+{
+    return (uint8_t)a == (uint8_t)b;
+}
+
+bool rf_bundle_begin(struct rf_bundle *bundle, const struct rf_message *first)
+{
+    size_t size = entry_size(first);
+    bundle->n = 1;
+    bundle->size = size == 0 ? RF_BUNDLE_BYTES : RF_FRAME_HEADER + BUNDLE_FIELDS_MAX + size;
+    bundle->messages[0] = first;
+    return bundle->size < RF_BUNDLE_BYTES;
+}
+
+bool rf_bundle_add(struct rf_bundle *bundle, const struct rf_message *message)
+{
+    const struct rf_message *first = bundle->messages[0];
+    size_t                   size = entry_size(message);
+    bool                     alike = message->kind == first->kind && message->mode == first->mode &&
+                 message->table == first->table && message->layout == first->layout &&
+                 message->budget_ms == first->budget_ms && message->sent_ms == first->sent_ms &&
+                 is_same_thread(message->request_id, first->request_id);
+    if (!alike || size == 0 || bundle->n == RF_BUNDLE_MAX ||
+        bundle->size + size > RF_BUNDLE_BYTES) {
+        return false;
+    }
+    bundle->size += size;
+    bundle->messages[bundle->n++] = message;
+    return true;
+}
+
+void rf_bundle_encode(struct rf_buf *buf, const struct rf_bundle *bundle)
+{
+    rf_assert(bundle->n >= 1 && bundle->n <= RF_BUNDLE_MAX);
+    const struct rf_message *last = bundle->messages[bundle->n - 1];
+    if (bundle->n == 1) {
+        rf_message_encode(buf, last);
+        return;
+    }
+    size_t   start = buf->size;
+    uint8_t *frame = rf_buf_reserve(buf, bundle->size);
+    if (frame == NULL) {
+        return;
+    }
+    uint8_t *to = frame + RF_FRAME_HEADER;
+    put_fields(&to, last);
+    size_t fields = (size_t)(to - frame) - RF_FRAME_HEADER;
+    rf_assert(fields <= BUNDLE_FIELDS_MAX);
+    for (uint32_t i = 0; i < bundle->n; i++) {
+        put_entry(&to, bundle->messages[i]);
+    }
+    rf_assert((size_t)(to - frame) <= bundle->size);
+    buf->size += (size_t)(to - frame);
+    end_frame(buf, start, last->kind | BUNDLED, fields);
 }
 
 /* ---- Reading ------------------------------------------------------------------------------ */
@@ -203,7 +321,7 @@ struct rf_result rf_frame_size(struct rf_slice bytes, size_t *ret_size)
 }
 
 /* A word that must be 0 or 1. */
-static bool get_flag(struct rf_reader *reader)
+static inline bool get_flag(struct rf_reader *reader)
 {
     uint8_t flag = rf_get_u8(reader);
     reader->bad = reader->bad || flag > 1;
@@ -340,6 +458,42 @@ static struct rf_result get_message(struct rf_reader *fields, struct rf_slice re
     return has_row ? get_row(rest, message) : rf_result(RF_OK);
 }
 
+static bool can_bundle(enum rf_message_kind kind)
+{
+    return kind == RF_MSG_READ || kind == RF_MSG_WRITE || kind == RF_MSG_READ_ACK ||
+           kind == RF_MSG_WRITE_ACK;
+}
+
+struct rf_result rf_bundle_next(struct rf_message *message)
+{
+    if (!can_bundle(message->kind) || message->body.size == 0) {
+        return rf_result(RF_NOT_FOUND);
+    }
+    struct rf_reader reader = rf_reader(message->body);
+    uint64_t         id = rf_get_u64(&reader);
+    bool             has_row = message->kind == RF_MSG_WRITE;
+    bool             good = is_same_thread(id, message->request_id);
+    message->request_id = id;
+    message->row = (struct rf_row){0};
+    if (message->kind == RF_MSG_READ) {
+        message->digest = get_flag(&reader);
+        message->row.key = rf_get_slice16(&reader);
+        good = good && message->row.key.size != 0 && message->row.key.size <= RF_ROW_KEY_MAX;
+    } else if (message->kind == RF_MSG_READ_ACK) {
+        message->status = rf_get_u8(&reader);
+        message->digest = get_flag(&reader);
+        has_row = get_flag(&reader);
+        message->value_hash = has_row ? rf_get_u64(&reader) : 0;
+    } else if (message->kind == RF_MSG_WRITE_ACK) {
+        message->status = rf_get_u8(&reader);
+        message->row.version.hlc = rf_get_u64(&reader);
+        message->row.version.writer = rf_get_u64(&reader);
+    }
+    message->body = reader.rest;
+    good = good && !reader.bad && (!has_row || rf_ok(rf_row_decode(&message->body, &message->row)));
+    return rf_result(good ? RF_OK : RF_CORRUPT);
+}
+
 struct rf_result rf_message_decode(struct rf_slice frame, struct rf_message *ret_message)
 {
     size_t size = 0;
@@ -352,14 +506,23 @@ struct rf_result rf_message_decode(struct rf_slice frame, struct rf_message *ret
         return rf_result(RF_CORRUPT);
     }
     *ret_message = (struct rf_message){0};
-    ret_message->kind = (enum rf_message_kind)rf_get_u16(&reader);
+    uint16_t kind = rf_get_u16(&reader);
+    bool     bundled = (kind & BUNDLED) != 0 && can_bundle((enum rf_message_kind)(kind & ~BUNDLED));
+    ret_message->kind = (enum rf_message_kind)(bundled ? kind & ~BUNDLED : kind);
     uint16_t         fields_size = rf_get_u16(&reader);
     struct rf_reader fields = rf_reader(rf_get_bytes(&reader, fields_size));
     fields.bad = reader.bad;
     ret_message->request_id = rf_get_u64(&fields);
     ret_message->hlc = rf_get_u64(&fields);
     ret_message->wall_ms = rf_get_u64(&fields);
-    struct rf_result result = get_message(&fields, reader.rest, ret_message);
+    struct rf_result result =
+        get_message(&fields, bundled ? rf_slice(NULL, 0) : reader.rest, ret_message);
+    if (bundled && rf_ok(result)) {
+        ret_message->body = reader.rest;
+        /* The limit bounds the events that one frame makes. */
+        bool good = size <= RF_BUNDLE_BYTES && rf_ok(rf_bundle_next(ret_message));
+        return rf_result(good ? RF_OK : RF_CORRUPT);
+    }
     if (result.rc == RF_WRONG_VERSION) {
         *ret_message = (struct rf_message){.request_id = ret_message->request_id};
     }

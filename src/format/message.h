@@ -46,10 +46,6 @@ enum rf_message_kind {
     RF_MSG_RATE_ACK = 46,
 };
 
-/* D11: a digest is the row without its value, whose hash travels in `value_hash`. A replica may answer
- * with the whole row all the same: small values, deletes. */
-#define RF_DIGEST_ABOVE 64u /* bytes of value: up to here the whole row is cheaper */
-
 /* Modes of a WRITE that stores no row: RF_STORE_PREPARE, RF_STORE_ACCEPT or RF_STORE_RECALL is asked. */
 #define RF_WRITE_PREPARE 3u
 #define RF_WRITE_ACCEPT 4u
@@ -111,7 +107,7 @@ struct rf_message {
 
     uint64_t        probed; /* PROBE, PROBE_ACK: the node in question */
     uint64_t        seed;   /* FORM_ASK, FORM_SAY: the asker's number for the seed that it asks */
-    struct rf_slice body;   /* HELLO and control kinds */
+    struct rf_slice body;   /* HELLO and control kinds; in a bundle: the messages behind this one */
     struct rf_slice
         body_end; /* of the sender: what follows `body`. The receiver finds it in `body` */
 
@@ -143,11 +139,33 @@ void rf_message_encode(struct rf_buf *buf, const struct rf_message *message);
 /* The message as one frame, with one reference; NULL without memory. */
 struct rf_blob *rf_message_frame(const struct rf_message *message);
 
+/* A bundle is one frame with several messages of one kind, which share most fields: plain reads, writes, or their answers
+ * (docs/decisions/294). It is no longer than the frames that a node takes from one that it does not know as a member yet. */
+#define RF_BUNDLE_BYTES 4096u
+#define RF_BUNDLE_MAX 64u /* messages */
+
+/* Messages for one frame; they are borrowed. */
+struct rf_bundle {
+    uint32_t                 n;
+    size_t                   size; /* of the frame, at most */
+    const struct rf_message *messages[RF_BUNDLE_MAX];
+};
+
+/* Begins with a message of any kind. Returns whether others may be added. */
+bool rf_bundle_begin(struct rf_bundle *bundle, const struct rf_message *first);
+/* False: the message is not added, because it differs too much from the first one, or the frame is full. */
+bool rf_bundle_add(struct rf_bundle *bundle, const struct rf_message *message);
+/* Appends the frame; a single message as rf_message_encode does. All messages get the clocks of the last one. */
+void rf_bundle_encode(struct rf_buf *buf, const struct rf_bundle *bundle);
+/* Replaces a decoded message by the next one of its frame. Fields that the receiver's host has set stay, except row.blob.
+ * Returns RF_OK, RF_NOT_FOUND after the last one, or RF_CORRUPT (the message is undefined then). */
+RF_CHECKED struct rf_result rf_bundle_next(struct rf_message *message);
+
 /* How long is the frame at the front of these bytes? Returns RF_OK with ret_size (header included),
  * RF_MORE when fewer than 4 bytes are there, RF_CORRUPT for an impossible length. */
 RF_CHECKED struct rf_result rf_frame_size(struct rf_slice bytes, size_t *ret_size);
 
-/* Decodes one whole frame. ret_message borrows the bytes; from and link are 0.
+/* Decodes one whole frame, or the first message of a bundle. ret_message borrows the bytes; from and link are 0.
  * Returns RF_OK, RF_CORRUPT (checksum, structure; ret_message is undefined), or RF_WRONG_VERSION: an undamaged message of a kind that
  * this release does not know; ret_message has its request_id and nothing else. */
 RF_CHECKED struct rf_result rf_message_decode(struct rf_slice    frame,

@@ -4,6 +4,7 @@
 #ifndef RF_FORMAT_STORE_OP_H
 #define RF_FORMAT_STORE_OP_H
 
+#include "base/hash.h"
 #include "format/compare.h"
 #include "format/idempotency.h"
 #include "format/trace.h"
@@ -137,6 +138,7 @@ struct rf_store_op {
     struct rf_slice
         context; /* UPDATE: what the writer has seen (rf_set_context), inside row.blob; may be empty */
     bool sees_all; /* UPDATE: the store has every acknowledged value of the key */
+    bool digest;   /* READ: the store may answer with a digest (rf_store_make_digest) */
     /* For hosts, who note who watches which keys (server/host/watches.h). READ, SCAN: */
     bool     watched; /* SCAN: keys with the prefix `context` */
     uint64_t watch_link, watch_id;
@@ -164,8 +166,10 @@ struct rf_store_done {
                                   go on. MARKS: value = ticket and marks (rf_marks_begin) */
     struct rf_version dot; /* UPDATED, and SEEN of an UPDATE: names the write in the set */
     bool              more; /* SCAN: there may be more behind `token` and row.key */
-    bool traced;    /* APPLY, READ: row.blob ends with an encoded trace; it may hold nothing else */
-    uint64_t token; /* SCAN found; APPLY: as in the operation */
+    bool traced; /* APPLY, READ: row.blob ends with an encoded trace; it may hold nothing else */
+    bool digest; /* READ found: row is without its value, which has the hash `value_hash` */
+    uint64_t value_hash;
+    uint64_t token;          /* SCAN found; APPLY: as in the operation */
     uint64_t other_prefixes; /* APPLY: as in the operation */
 };
 
@@ -177,6 +181,19 @@ static inline struct rf_store_done rf_store_failed(const struct rf_store_op *op)
                                   .status = RF_STORE_FAILED,
                                   .token = op->token,
                                   .other_prefixes = op->other_prefixes};
+}
+
+/* D11: a digest is the row without its value, and the hash of the value. A replica may answer with the whole row all the same: small
+ * values, deletes. */
+#define RF_DIGEST_ABOVE 64u /* bytes of value: up to here the whole row is cheaper */
+
+/* Makes a digest of the row that a READ has found. */
+static inline void rf_store_make_digest(struct rf_store_done *done)
+{
+    done->digest = true;
+    done->value_hash = rf_hash64(done->row.value, 0);
+    done->row.value = rf_slice(NULL, 0);
+    done->row.flags &= (uint8_t)~RF_ROW_SET; /* there is no set in it */
 }
 
 /* The trace (rf_trace_decode) that came with a completion, in its blob; empty when none did: the operation

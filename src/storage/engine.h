@@ -100,8 +100,7 @@ RF_CHECKED struct rf_result rf_store_tune(struct rf_store              *store,
 #define RF_PREFETCH_MAX 16u
 /* Brings the memory that n <= RF_PREFETCH_MAX reads or writes of keys will need into the processor's caches. The caller submits them
  * next; it keeps them meanwhile. Changes nothing. Thread: owner. Blocks: no. */
-void rf_store_prefetch(const struct rf_store *store, const struct rf_store_op *const *ops,
-                       uint32_t n);
+void rf_store_prefetch(struct rf_store *store, const struct rf_store_op *const *ops, uint32_t n);
 /* The owners of the table have changed: from now on operations with another layout are refused, also those that wait for the
  * disk. Thread: owner. Blocks: no. */
 void rf_store_set_layout(struct rf_store *store, uint64_t table, uint64_t layout);

@@ -1,5 +1,5 @@
 /* Operations of one shard's store: apply, read, scan. They enter at `submit` (rf_lsm_ops) and go through rf_store_start,
- * start_on_key and rf_store_finish. The functions at the end pass calls of engine.h on to the log and the jobs. */
+ * start_on_key and finish. The functions at the end pass calls of engine.h on to the log and the jobs. */
 #include "base/mem.h"
 #include "format/set.h"
 #include "format/table_traits.h"
@@ -366,7 +366,13 @@ static struct rf_result finish_read(struct rf_store *store, struct rf_store_tabl
         return rf_result(RF_OK);
     }
     store->memtable_hits += search->seq != 0;
-    if (!rf_ok(rf_row_copy(&search->best, &done->row))) {
+    if (op->digest && search->best.value.size > RF_DIGEST_ABOVE && table->cache == NULL &&
+        op->trace == RF_TRACE_OFF && op->row.blob != NULL) { /* nothing needs a copy of the row */
+        done->row = search->best;
+        done->row.key = op->row.key;
+        done->row.blob = rf_blob_take(op->row.blob);
+        rf_store_make_digest(done);
+    } else if (!rf_ok(rf_row_copy(&search->best, &done->row))) {
         done->status = RF_STORE_FAILED;
         return rf_result(RF_OK);
     }
@@ -415,16 +421,11 @@ static struct rf_result scan_partition(struct rf_store *store, const struct rf_s
 
 /* ---- One operation ------------------------------------------------------------------------ */
 
-struct rf_result rf_store_finish(struct rf_store *store, const struct rf_store_op *op,
-                                 const struct rf_lookup *row, const struct rf_lookup *record,
-                                 struct rf_store_done *done)
+static struct rf_result finish(struct rf_store *store, struct rf_store_table *table,
+                               const struct rf_store_op *op, const struct rf_lookup *row,
+                               const struct rf_lookup *record, struct rf_store_done *done)
 {
-    struct rf_store_table *table = rf_tables_find(&store->tables, op->table);
-    rf_assert(table != NULL && done->tag == op->tag);
-    if (is_refused(store, table, op)) { /* the layout may have changed during a read of the disk */
-        done->status = RF_STORE_DIFFERS;
-        return rf_result(RF_OK);
-    }
+    rf_assert(table->id == op->table && done->tag == op->tag);
     if (op->kind == RF_STORE_PREPARE) {
         return rf_store_prepare(store, op, row, record, done);
     }
@@ -449,6 +450,19 @@ struct rf_result rf_store_finish(struct rf_store *store, const struct rf_store_o
     return apply(store, table, op, &row->search, record, done, &seq)
                ? rf_log_queue_wait(&store->log, table->policy.sync, seq, done)
                : rf_result(RF_OK);
+}
+
+struct rf_result rf_store_finish(struct rf_store *store, const struct rf_store_op *op,
+                                 const struct rf_lookup *row, const struct rf_lookup *record,
+                                 struct rf_store_done *done)
+{
+    struct rf_store_table *table = rf_tables_find(&store->tables, op->table);
+    rf_assert(table != NULL);
+    if (is_refused(store, table, op)) { /* the layout may have changed during a read of the disk */
+        done->status = RF_STORE_DIFFERS;
+        return rf_result(RF_OK);
+    }
+    return finish(store, table, op, row, record, done);
 }
 
 /* The record of the operation's idempotency key. */
@@ -499,7 +513,7 @@ static struct rf_result start_on_key(struct rf_store *store, struct rf_store_tab
     }
     bool cold = row.found == RF_FIND_COLD || (record != NULL && record->found == RF_FIND_COLD);
     return cold ? rf_cold_start(store, op, &row, record)
-                : rf_store_finish(store, op, &row, record, done);
+                : finish(store, table, op, &row, record, done);
 }
 
 /* Stores the rows of a partner. Rows whose look-up would wait for the disk are not stored; they go back to the caller in
@@ -590,15 +604,17 @@ struct rf_result rf_store_start(struct rf_store *store, const struct rf_store_op
     return rf_result(RF_OK); /* a limit is reached, or there is no memory: FAILED */
 }
 
-void rf_store_prefetch(const struct rf_store *store, const struct rf_store_op *const *ops,
-                       uint32_t n)
+void rf_store_prefetch(struct rf_store *store, const struct rf_store_op *const *ops, uint32_t n)
 {
     struct rf_memtable_probe probes[RF_PREFETCH_MAX];
     uint32_t                 n_probes = 0;
     rf_assert(store->magic == RF_STORE_MAGIC && n <= RF_PREFETCH_MAX);
+    const struct rf_store_table *table = NULL;
     for (uint32_t i = 0; i < n; i++) {
-        const struct rf_store_table *table = rf_tables_find(&store->tables, ops[i]->table);
-        const struct rf_memtable    *active =
+        if (table == NULL || table->id != ops[i]->table) {
+            table = rf_tables_find(&store->tables, ops[i]->table);
+        }
+        struct rf_memtable *active =
             table == NULL ? NULL : rf_table_part(&store->tables, table, ops[i]->token)->active;
         if (active != NULL) {
             probes[n_probes++] =
@@ -611,15 +627,11 @@ void rf_store_prefetch(const struct rf_store *store, const struct rf_store_op *c
 static struct rf_result submit(void *argument, struct rf_store_op *op,
                                struct rf_store_done *ret_done)
 {
-    struct rf_store     *store = argument;
-    struct rf_store_done done;
+    struct rf_store *store = argument;
     rf_assert(store->magic == RF_STORE_MAGIC);
-    struct rf_result result = rf_store_start(store, op, &done);
+    struct rf_result result = rf_store_start(store, op, ret_done);
     rf_blob_drop(op->row.blob);
     op->row.blob = NULL;
-    if (rf_ok(result)) {
-        *ret_done = done;
-    }
     return result;
 }
 

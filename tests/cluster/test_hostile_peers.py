@@ -12,6 +12,7 @@ from edge import Raw, crc32c, frame, frames, hello, make_cert
 
 WRITE, WRITE_ACK, READ, READ_ACK, HINT, UNKNOWN, SYN, ACK, DELTA, ASK, SAY, PROBE, PROBE_ACK = 2, 3, 4, 5, 6, 8, 32, 33, 34, 35, 36, 37, 38
 LIST, LIST_ACK, CHANGED = 11, 12, 13
+BUNDLED = 0x8000
 DIFFERS = 19  # has other owners than the sender
 
 
@@ -112,6 +113,19 @@ def test_strangers_store_nothing(shared, tmp_path):
     assert node.put("after", "x").status_code == 201
     assert [{k: n[k] for k in ("id", "name", "alive")} for n in node.status()["nodes"]] == [{k: n[k] for k in ("id", "name", "alive")} for n in nodes]
     peer.close()
+
+
+def test_bundles_are_answered(shared, tmp_path):
+    """The answers to a bundle share a frame, whose fields are those of the last one. A damaged entry ends the link."""
+    node = shared.nodes[0]
+    peer = Peer(node, make_cert(shared.dir, "ringfort://dev/node/n9", tmp_path / "leaf"), "n9", 0x7700)
+    fields = struct.pack("<IIQQBBB", 2000, 0, table_id("default"), 0, 0, 0, 0)
+    entries = b"".join(struct.pack("<QBH", number << 16, 0, 1) + b"k" for number in (1, 2, 3))
+    peer.send(frame(BUNDLED | READ, entries, fields, 3 << 16))
+    answers = [(kind, struct.unpack_from("<Q", last)[0], last[24]) for kind, last in frames(peer, 2) if kind != 1]
+    assert answers == [(BUNDLED | READ_ACK, 3 << 16, DIFFERS)]
+    peer.send(frame(BUNDLED | READ, entries[:-1], fields, 3 << 16))
+    until_closed(peer)
 
 
 class Liar:

@@ -21,6 +21,9 @@ static void decode(struct rf_slice frame)
     if (message.kind == RF_MSG_HELLO && rf_ok(rf_hello_decode(message.body, &hello))) {
         require(hello.name.size != 0 && hello.node != 0);
     }
+    while (rf_ok(rf_bundle_next(&message))) {
+        require(message.row.key.size <= RF_ROW_KEY_MAX && message.body.size < frame.size);
+    }
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -77,7 +77,8 @@ gossip = frame(32, b"", b"body")
 traced = frame(5, struct.pack("<BQQBQQ", 2, 5, 6, 1, 7, 0) + trace, row(b"k", b""))
 keyed = frame(2, struct.pack("<IIQQBBQ", 100, 9, 1, 5, 1, 4, 0) + bytes(range(32)) + struct.pack("<QQQ", 7, 8, 9), row(b"k", b""))
 hint = frame(6, struct.pack("<IIQQBQ", 100, 9, 1, 5, 0, 512), row(b"k", b"v"))
-seeds("message", data, hello, gossip, traced, keyed, hint, frame(37, struct.pack("<Q", 512), b""), frame(999, b"", b""))
+seeds("message", data, hello, gossip, traced, keyed, hint, frame(37, struct.pack("<Q", 512), b""), frame(999, b"", b""),
+      frame(0x8002, struct.pack("<IIQQBB", 100, 9, 1, 5, 0, 1), (struct.pack("<Q", 1) + row(b"k", b"v")) * 2))
 def compare(kind, places=b"", spans=b"", sums=b"", ids=b"", wanted=b"", rows=b""):
     lists = [places, spans, sums, ids, wanted, rows]
     return struct.pack("<BBBQQQQQIIQI", kind, 0, 0, 16, 0, 5, 1, 1 << 50, 0, 0, 0, 0) + b"".join(bytes([len(one)]) + one for one in lists)

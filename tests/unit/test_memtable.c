@@ -257,6 +257,10 @@ static void same_as_a_sorted_array(void **state)
             if (i % 4 != 0) { /* for this token, for another one, or not at all */
                 rf_memtable_expect(table, i % 4 == 1 ? rf_rng_next(&rng) : token);
             }
+            /* The leaf that this notes may be split before its token is looked up. */
+            char                     other[40];
+            struct rf_memtable_probe probe = {.table = table, .token = pick_key(&rng, kind, other)};
+            rf_memtable_prefetch(&probe, 1);
             assert_rc_ok(rf_memtable_put(table, token, &row, seq));
             assert_int_equal(hlc, rf_memtable_max_hlc(table));
             struct model_row *want = model_put(model, token, key);
@@ -268,7 +272,8 @@ static void same_as_a_sorted_array(void **state)
             assert_int_equal(lowest, rf_memtable_first_seq(table));
             assert_int_equal(model->n, rf_memtable_rows(table));
             assert_true(rf_memtable_bytes(table) < 4096 + given * 2);
-            token = pick_key(&rng, kind, key);
+            token = probe.token;
+            memcpy(key, other, sizeof(key));
             unsigned at = model_find(model, token, key);
             bool     there = at < model->n && compare_to(&model->rows[at], token, key) == 0;
             assert_int_equal(there,

@@ -172,6 +172,162 @@ static void later_releases(void **state)
     rf_buf_fini(&buf);
 }
 
+/* ---- Bundles ---------------------------------------------------------------------------------- */
+
+static const enum rf_message_kind bundled_kinds[] = {RF_MSG_READ, RF_MSG_WRITE, RF_MSG_READ_ACK,
+                                                     RF_MSG_WRITE_ACK};
+
+/* The i-th message of a bundle. Answers to reads are in turn a row, a digest, and no row. */
+static struct rf_message bundled_message(enum rf_message_kind kind, uint32_t i)
+{
+    static const char text[] = "abcdefghijklmnopqrstuvwxyz";
+    struct rf_message one = {
+        .kind = kind, .request_id = (uint64_t)i << 16 | 3, .hlc = 5, .wall_ms = 6};
+    struct rf_row row = {.version = {100 + i, 9},
+                         .expiry_ms = i,
+                         .key = rf_slice(text, 1 + i % 20),
+                         .value = rf_slice(text, i % 7)};
+    if (!rf_message_is_answer(kind)) {
+        one.budget_ms = 1999;
+        one.sent_ms = 77;
+        one.table = 43;
+        one.layout = 44;
+        one.mode = kind == RF_MSG_WRITE;
+        one.digest = kind == RF_MSG_READ && i % 2 == 0;
+        one.row = kind == RF_MSG_WRITE ? row : (struct rf_row){.key = row.key};
+        return one;
+    }
+    one.status = (uint8_t)(i % 5);
+    if (kind == RF_MSG_WRITE_ACK) {
+        one.row.version = row.version;
+    } else if (i % 3 != 2) {
+        one.row = row;
+        one.digest = i % 3 == 1;
+        one.value_hash = one.digest ? i : 0;
+    }
+    return one;
+}
+
+/* Encodes as many of `max` messages as one frame takes. Returns their number. */
+static uint32_t encode_bundle(struct rf_buf *buf, enum rf_message_kind kind, uint32_t max)
+{
+    static struct rf_message messages[RF_BUNDLE_MAX + 1];
+    struct rf_bundle         bundle;
+    messages[0] = bundled_message(kind, 0);
+    assert_true(rf_bundle_begin(&bundle, &messages[0]));
+    for (bool added = true; added && bundle.n < max;) {
+        messages[bundle.n] = bundled_message(kind, bundle.n);
+        added = rf_bundle_add(&bundle, &messages[bundle.n]);
+    }
+    rf_buf_clear(buf);
+    rf_bundle_encode(buf, &bundle);
+    return bundle.n;
+}
+
+/* The receiver gets each message of a bundle as it was sent. */
+static void bundles_round_trip(void **state)
+{
+    (void)state;
+    struct rf_buf buf = {0};
+    for (uint32_t k = 0; k < 4; k++) {
+        for (uint32_t max = 1; max <= RF_BUNDLE_MAX + 1; max++) {
+            uint32_t          n = encode_bundle(&buf, bundled_kinds[k], max);
+            struct rf_message back;
+            assert_int_equal(max < RF_BUNDLE_MAX ? max : RF_BUNDLE_MAX, n);
+            assert_rc_ok(rf_message_decode(rf_buf_slice(&buf), &back));
+            for (uint32_t i = 0; i < n; i++) {
+                struct rf_message sent = bundled_message(bundled_kinds[k], i);
+                sent.body = back.body;
+                assert_same(&sent, &back);
+                assert_rc(i + 1 < n ? RF_OK : RF_NOT_FOUND, rf_bundle_next(&back));
+            }
+        }
+    }
+    rf_buf_fini(&buf);
+}
+
+/* A message stays out of a bundle that would lose one of its fields, bring it to another thread, or become too long. */
+static void bundles_take_only_alike_messages(void **state)
+{
+    (void)state;
+    static const uint8_t    large[RF_BUNDLE_BYTES];
+    const struct rf_message first = bundled_message(RF_MSG_WRITE, 0);
+    struct rf_message       others[11];
+    struct rf_bundle        bundle;
+    for (uint32_t i = 0; i < 11; i++) {
+        others[i] = first;
+    }
+    others[0].kind = RF_MSG_READ;
+    others[1].mode++;
+    others[2].table++;
+    others[3].layout++;
+    others[4].budget_ms++;
+    others[5].sent_ms++;
+    others[6].request_id++;
+    others[7].traced = true;
+    others[8].watched = true;
+    others[9].idem = data_message().idem;
+    others[10].row.value = rf_slice(large, sizeof(large));
+    for (uint32_t i = 0; i < 11; i++) {
+        assert_true(rf_bundle_begin(&bundle, &first));
+        assert_false(rf_bundle_add(&bundle, &others[i]));
+        assert_int_equal(i < 7, rf_bundle_begin(&bundle, &others[i]));
+        assert_false(rf_bundle_add(&bundle, &first));
+    }
+}
+
+/* Gives the frame a right size and checksum. Returns the number of its messages; 0: it is refused. */
+static uint32_t count_messages(struct rf_buf *buf)
+{
+    struct rf_message back;
+    uint32_t          n = 0;
+    rf_store_le(buf->data, buf->size, 4);
+    rf_store_le(buf->data + 4, rf_crc32c(0, rf_slice(buf->data + 8, buf->size - 8)), 4);
+    enum rf_rc rc = rf_message_decode(rf_buf_slice(buf), &back).rc;
+    for (; rc == RF_OK; rc = rf_bundle_next(&back).rc) {
+        n++;
+    }
+    return rc == RF_NOT_FOUND ? n : 0;
+}
+
+/* A bundle is refused when it ends anywhere but behind a message, or has a message for another thread. */
+static void wrong_bundles_are_refused(void **state)
+{
+    (void)state;
+    struct rf_buf buf = {0};
+    for (uint32_t k = 0; k < 4; k++) {
+        uint32_t expected = encode_bundle(&buf, bundled_kinds[k], 4);
+        size_t   first_id = RF_FRAME_HEADER + rf_load_le(buf.data + 10, 2);
+        buf.data[first_id] ^= 1;
+        assert_int_equal(0, count_messages(&buf));
+        buf.data[first_id] ^= 1;
+        for (; buf.size >= RF_FRAME_HEADER; buf.size--) {
+            uint32_t n = count_messages(&buf);
+            assert_true(n == 0 || n == expected--);
+        }
+        assert_int_equal(0, expected);
+    }
+    rf_buf_fini(&buf);
+}
+
+/* A frame with the same entry again and again is taken up to RF_BUNDLE_BYTES. */
+static void long_bundles_are_refused(void **state)
+{
+    (void)state;
+    struct rf_buf buf = {0};
+    uint8_t       entry[8 + 1 + 16];
+    uint32_t      n = encode_bundle(&buf, RF_MSG_WRITE_ACK, 2);
+    memcpy(entry, buf.data + buf.size - sizeof(entry), sizeof(entry));
+    for (; buf.size <= RF_BUNDLE_BYTES; n++) {
+        assert_int_equal(n, count_messages(&buf));
+        rf_buf_append(&buf, entry, sizeof(entry));
+    }
+    assert_int_equal(0, count_messages(&buf));
+    rf_buf_fini(&buf);
+}
+
+/* ---- Versions and damage ---------------------------------------------------------------------- */
+
 /* Two releases use the highest version that both support. Without a common one there is no link. */
 static void versions_agree(void **state)
 {
@@ -366,10 +522,18 @@ static void wal_groups(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(round_trips),    cmocka_unit_test(damage_is_found),
-        cmocka_unit_test(later_releases), cmocka_unit_test(versions_agree),
-        cmocka_unit_test(frame_sizes),    cmocka_unit_test(hello),
-        cmocka_unit_test(traces),         cmocka_unit_test(wal_groups),
+        cmocka_unit_test(round_trips),
+        cmocka_unit_test(damage_is_found),
+        cmocka_unit_test(later_releases),
+        cmocka_unit_test(versions_agree),
+        cmocka_unit_test(frame_sizes),
+        cmocka_unit_test(hello),
+        cmocka_unit_test(traces),
+        cmocka_unit_test(wal_groups),
+        cmocka_unit_test(bundles_round_trip),
+        cmocka_unit_test(bundles_take_only_alike_messages),
+        cmocka_unit_test(wrong_bundles_are_refused),
+        cmocka_unit_test(long_bundles_are_refused),
     };
     return cmocka_run_group_tests_name("message", tests, NULL, NULL);
 }

@@ -544,6 +544,36 @@ static void records_that_are_over_stay(void **state)
     assert_int_equal(3, n);
 }
 
+/* A read for which a digest is enough gets the hash of a long value, and the key of the request: nothing is copied. A short value
+ * comes whole. */
+static void digests_need_no_copy(void **state)
+{
+    struct rf_store *store = rf_engine_store(((struct store_fixture *)*state)->engine, 0);
+    char             value[RF_DIGEST_ABOVE + 2] = {0};
+    for (size_t size = RF_DIGEST_ABOVE; size <= RF_DIGEST_ABOVE + 1; size++) {
+        bool                 is_long = size > RF_DIGEST_ABOVE;
+        struct rf_row        key = {.key = rf_slice_str("k")};
+        struct rf_store_done done;
+        struct rf_store_op   op = {.kind = RF_STORE_READ,
+                                   .digest = true,
+                                   .table = TEST_TABLE,
+                                   .token = rf_hash64(key.key, 0)};
+        memset(value, 'v', size);
+        assert_int_equal(RF_STORE_STORED, put(store, "k", size, value));
+        assert_rc_ok(rf_row_copy(&key, &op.row));
+        struct rf_blob *request = rf_blob_take(op.row.blob);
+        assert_rc_ok(rf_lsm_ops.submit(store, &op, &done));
+        assert_int_equal(RF_STORE_FOUND, done.status);
+        assert_int_equal(size, done.row.version.hlc);
+        assert_slice(done.row.key, "k");
+        assert_slice(done.row.value, is_long ? "" : value);
+        assert_true(done.digest == is_long && (done.row.blob == request) == is_long);
+        assert_true(!is_long || done.value_hash == rf_hash64(rf_slice_str(value), 0));
+        rf_blob_drop(done.row.blob);
+        rf_blob_drop(request);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -559,6 +589,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(identity_is_checked, make_store, drop_store),
         cmocka_unit_test_setup_teardown(identity_keeps_the_cluster, make_store, drop_store),
         cmocka_unit_test_setup_teardown(identity_keeps_a_raise, make_store, drop_store),
+        cmocka_unit_test_setup_teardown(digests_need_no_copy, make_store, drop_store),
         cmocka_unit_test_setup_teardown(scan_in_pieces, make_store, drop_store),
         cmocka_unit_test_setup_teardown(reserve_is_for_repairs, make_store, drop_store),
         cmocka_unit_test_setup_teardown(large_writes_with_a_key, make_store, drop_store),

@@ -252,9 +252,56 @@ static bool any_waits(const struct rf_slot *slot)
     return false;
 }
 
+/* Have both answered with the same row, or both with none? Keeps the hashes that it needs. */
+static bool is_same(struct rf_replica *a, struct rf_replica *b)
+{
+    if (a->row.version.hlc != b->row.version.hlc ||
+        a->row.version.writer != b->row.version.writer || a->row.expiry_ms != b->row.expiry_ms ||
+        a->row.flags != b->row.flags) {
+        return false;
+    }
+    if (!a->digest && !b->digest) {
+        return rf_slice_eq(a->row.value, b->row.value);
+    }
+    a->value_hash = hash_of(a);
+    b->value_hash = hash_of(b);
+    return a->value_hash == b->value_hash;
+}
+
+/* Does what `advance` would do, in one pass, for nearly all reads: those whose answers are all the same, with a whole row among them.
+ * False: this is no such read, and nothing was done. */
+static bool advance_equal(struct rf_shard *shard, struct rf_slot *slot)
+{
+    struct rf_replica *winner = NULL;
+    struct rf_counts   answers = {{0, 0}};
+    for (struct rf_replica *replica = slot->replicas; replica < slot->replicas + slot->n;
+         replica++) {
+        if (replica->state == RF_REPLICA_ASKED || replica->state == RF_REPLICA_DOWN) {
+            continue;
+        }
+        if (replica->state != RF_REPLICA_OK || rf_is_arriving(replica) ||
+            (winner != NULL && !is_same(winner, replica))) {
+            return false;
+        }
+        winner = winner == NULL || winner->digest ? replica : winner;
+        rf_count(&answers, replica);
+    }
+    if (winner == NULL || winner->digest || rf_row_exists(&slot->joined.row)) {
+        return false;
+    }
+    slot->acks = answers;
+    if (slot->state == RF_SLOT_RUNNING && rf_reach(answers, slot->needed) &&
+        decided(slot, &(struct tally){answers, answers})) {
+        rf_read_reply(shard, slot, rf_row_exists(&winner->row) ? &winner->row : NULL);
+    }
+    return true;
+}
+
 static void evaluate(struct rf_shard *shard, struct rf_slot *slot)
 {
-    advance(shard, slot);
+    if (!advance_equal(shard, slot)) {
+        advance(shard, slot);
+    }
     if (rf_slot_start_again(shard, slot) || any_waits(slot)) {
         return;
     }

@@ -1,5 +1,4 @@
 /* The replica side: a peer's request becomes a store operation, its completion the answer. */
-#include "base/hash.h"
 #include "core/hint.h"
 #include "core/lag.h"
 #include "core/message_check.h"
@@ -90,10 +89,8 @@ static bool is_stamp_refused(const struct rf_shard *shard, const struct rf_messa
 
 /* Nodes that have different maps, or place a table in different ways, have different owners for a key (M1). A hint may be
  * kept anywhere, and counts for no quorum when it is delivered: its messages have no layout. */
-static bool is_layout_different(const struct rf_shard *shard, const struct rf_message *message)
+static bool is_layout_different(const struct rf_table *table, const struct rf_message *message)
 {
-    const struct rf_table *table =
-        shard->view == NULL ? NULL : rf_view_table_by_id(shard->view, message->table);
     return table != NULL && table->layout != message->layout && table->layout != 0 &&
            message->layout != 0;
 }
@@ -105,19 +102,14 @@ static bool is_plausible(const struct rf_shard *shard, const struct rf_message *
            message->idem.until_ms <= rf_hlc_ms(message->idem.ballot.hlc) + WINDOW_MAX_MS;
 }
 
-/* A table that this node cannot use is in no view of it. */
-static bool is_table_unknown(const struct rf_shard *shard, const struct rf_message *message)
-{
-    return shard->view != NULL && rf_view_table_by_id(shard->view, message->table) == NULL;
-}
-
 /* A request that this node can serve: known table, and a hint only for another member. */
-static bool is_valid(const struct rf_shard *shard, const struct rf_message *message)
+static bool is_valid(const struct rf_shard *shard, const struct rf_table *table,
+                     const struct rf_message *message)
 {
-    if (shard->view == NULL || rf_view_table_by_id(shard->view, message->table) == NULL) {
+    if (table == NULL) {
         return false;
     }
-    bool siblings = rf_view_table_by_id(shard->view, message->table)->keeps_siblings;
+    bool siblings = table->keeps_siblings;
     bool keyed = is_agreement(message) || rf_idem_is_set(&message->idem);
     if ((message->kind == RF_MSG_UPDATE && !siblings) ||
         (message->kind == RF_MSG_LIST && message->n_partitions != shard->config.n_partitions)) {
@@ -190,21 +182,21 @@ static enum rf_apply_mode apply_mode(uint8_t mode)
 /* Is it a row that comes too late (rule C4)? A coordinator's write to its own store needs no check. Such a write is late only
  * if the process was suspended, and a suspended node takes part in no comparison, so no newer delete was purged. A client's
  * timestamp is the exception: is_stamped_too_old in admit.c checks it. */
-static bool is_too_old(const struct rf_shard *shard, const struct rf_message *message)
+static bool is_too_old(const struct rf_shard *shard, const struct rf_table *table,
+                       const struct rf_message *message)
 {
     enum rf_store_kind kind = kind_of(message);
     return message->kind != RF_MSG_HINT && (kind == RF_STORE_APPLY || kind == RF_STORE_UPDATE) &&
-           rf_shard_is_too_old(shard, rf_view_table_by_id(shard->view, message->table),
-                               message->row.version.hlc);
+           rf_shard_is_too_old(shard, table, message->row.version.hlc);
 }
 
 /* Is it a hint for a key that this node does not own? The row is not needed: a node copies a range when it becomes an
  * owner. */
-static bool is_misdirected(const struct rf_shard *shard, const struct rf_message *message)
+static bool is_misdirected(const struct rf_shard *shard, const struct rf_table *table,
+                           const struct rf_message *message)
 {
-    const struct rf_ring  *ring = shard->view->ring;
-    const struct rf_table *table = rf_view_table_by_id(shard->view, message->table);
-    struct rf_owners       owners;
+    const struct rf_ring *ring = shard->view->ring;
+    struct rf_owners      owners;
     if (message->mode != RF_WRITE_HINTED || table->replicas == NULL) {
         return false;
     }
@@ -247,51 +239,62 @@ static uint64_t record_time_ms(const struct rf_shard *shard, const struct rf_mes
     return ballot_ms < shard->now.wall_ms ? ballot_ms : shard->now.wall_ms;
 }
 
-/* Makes the store operation for a request. False: no memory, or too many hints for their target. */
-static bool make_op(struct rf_shard *shard, const struct rf_message *message,
-                    struct rf_store_op *ret_op)
+/* Adds the store operation for a hint. NULL: no memory, or too many hints for its target. */
+static struct rf_store_op *add_hint_op(struct rf_shard *shard, const struct rf_message *message)
 {
-    *ret_op = (struct rf_store_op){
-        .kind = kind_of(message),
-        .mode = apply_mode(message->mode),
-        .table = message->table,
-        .layout = message->layout,
-        .row = message->row,
-        .trace = message->traced && message->kind != RF_MSG_HINT ? RF_TRACE_ON : RF_TRACE_OFF,
-    };
-    if (message->kind == RF_MSG_HINT) {
-        uint64_t expiry_ms = shard->now.wall_ms + shard->config.hint_window_ms;
-        ret_op->mode = RF_APPLY_MERGE;
-        ret_op->table = RF_TABLE_HINTS;
-        ret_op->layout = 0;
-        ret_op->token = rf_hint_token(message->hint_target);
-        return rf_peer_take_hint(shard, message->hint_target, rf_row_size(&message->row)) &&
-               rf_ok(rf_hint_make(message->hint_target, message->table, &message->row, expiry_ms,
-                                  &ret_op->row));
+    uint64_t      expiry_ms = shard->now.wall_ms + shard->config.hint_window_ms;
+    struct rf_row hint = {0};
+    if (!rf_peer_take_hint(shard, message->hint_target, rf_row_size(&message->row)) ||
+        !rf_ok(
+            rf_hint_make(message->hint_target, message->table, &message->row, expiry_ms, &hint))) {
+        return NULL;
     }
+    struct rf_store_op *op = &rf_effect_add(shard->out, RF_FX_STORE)->as.store;
+    op->kind = RF_STORE_APPLY;
+    op->mode = RF_APPLY_MERGE;
+    op->table = RF_TABLE_HINTS;
+    op->token = rf_hint_token(message->hint_target);
+    op->row = hint;
+    return op;
+}
+
+/* Adds the store operation for a request. NULL as for add_hint_op. */
+static struct rf_store_op *add_op(struct rf_shard *shard, const struct rf_message *message)
+{
+    if (message->kind == RF_MSG_HINT) {
+        return add_hint_op(shard, message);
+    }
+    struct rf_store_op *op = &rf_effect_add(shard->out, RF_FX_STORE)->as.store;
+    op->kind = kind_of(message);
+    op->mode = apply_mode(message->mode);
+    op->table = message->table;
+    op->layout = message->layout;
+    op->row = message->row;
+    op->trace = message->traced ? RF_TRACE_ON : RF_TRACE_OFF;
     if (message->kind == RF_MSG_WRITE || message->kind == RF_MSG_UPDATE) {
-        ret_op->context = message->context;
-        ret_op->sees_all = message->sees_all;
-        ret_op->idem = message->idem;
-        ret_op->idem.now_ms = record_time_ms(shard, message);
+        op->context = message->context;
+        op->sees_all = message->sees_all;
+        op->idem = message->idem;
+        op->idem.now_ms = record_time_ms(shard, message);
     }
     if (message->kind == RF_MSG_READ) {
-        ret_op->deadline_us = rf_message_deadline_us(message, shard->now);
+        op->deadline_us = rf_message_deadline_us(message, shard->now);
+        op->digest = message->digest;
     }
-    ret_op->token = message->kind == RF_MSG_LIST
-                        ? message->token
-                        : rf_ring_token(shard->view->ring->seed, message->row.key);
+    op->token = message->kind == RF_MSG_LIST
+                    ? message->token
+                    : rf_ring_token(shard->view->ring->seed, message->row.key);
     if (message->kind == RF_MSG_LIST) {
-        ret_op->context = message->context;
+        op->context = message->context;
     }
-    ret_op->watched = message->watched;
-    ret_op->watch_link = message->link;
-    ret_op->watch_id = message->request_id;
-    ret_op->token_last = message->token_last;
-    ret_op->partition = message->partition;
-    ret_op->max_bytes = message->max_bytes < LIST_MAX ? message->max_bytes : LIST_MAX;
+    op->watched = message->watched;
+    op->watch_link = message->link;
+    op->watch_id = message->request_id;
+    op->token_last = message->token_last;
+    op->partition = message->partition;
+    op->max_bytes = message->max_bytes < LIST_MAX ? message->max_bytes : LIST_MAX;
     rf_blob_take(message->row.blob);
-    return true;
+    return op;
 }
 
 /* Whether a row is too old (rule C4), and how the replica treats it then. */
@@ -304,10 +307,11 @@ enum age {
     AGE_REFUSED,
 };
 
-static enum age judge_age(struct rf_shard *shard, const struct rf_message *message)
+static enum age judge_age(struct rf_shard *shard, const struct rf_table *table,
+                          const struct rf_message *message)
 {
     bool hint = message->mode == RF_WRITE_HINTED;
-    if (!is_too_old(shard, message)) {
+    if (!is_too_old(shard, table, message)) {
         return AGE_FINE;
     }
     if (is_dead_repair(shard, message)) {
@@ -323,9 +327,10 @@ static enum age judge_age(struct rf_shard *shard, const struct rf_message *messa
 
 /* Refuses the request, and returns true, if the sender has another layout or its stamp is too far ahead of this node's
  * clock. */
-static bool is_at_odds(struct rf_shard *shard, const struct rf_message *message)
+static bool is_at_odds(struct rf_shard *shard, const struct rf_table *table,
+                       const struct rf_message *message)
 {
-    bool                 differs = is_layout_different(shard, message);
+    bool                 differs = is_layout_different(table, message);
     enum rf_store_status why = differs ? RF_STORE_DIFFERS : RF_STORE_AHEAD;
     if (!differs && !is_stamp_refused(shard, message)) {
         return false;
@@ -339,7 +344,7 @@ static bool is_at_odds(struct rf_shard *shard, const struct rf_message *message)
     return true;
 }
 
-/* Starts the operation of the store; rf_replica_stored answers. */
+/* Completes the operation for the store with its tag; rf_replica_stored answers. */
 static void serve(struct rf_shard *shard, const struct rf_message *message, enum age age,
                   struct rf_store_op *op)
 {
@@ -357,7 +362,6 @@ static void serve(struct rf_shard *shard, const struct rf_message *message, enum
         op->row.value = rf_slice(NULL, 0);
     }
     op->tag = service_id(shard, service);
-    rf_effect_add(shard->out, RF_FX_STORE)->as.store = *op;
 }
 
 void rf_replica_message(struct rf_shard *shard, const struct rf_message *message, bool member)
@@ -374,24 +378,29 @@ void rf_replica_message(struct rf_shard *shard, const struct rf_message *message
     shard->stats.replica_writes +=
         kind_of(message) == RF_STORE_APPLY && message->kind == RF_MSG_WRITE;
     shard->stats.replica_reads += message->kind == RF_MSG_READ;
-    if (member && is_at_odds(shard, message)) {
+    /* A table that this node cannot use is in no view of it. */
+    const struct rf_table *table =
+        shard->view == NULL ? NULL : rf_view_table_by_id(shard->view, message->table);
+    if (member && is_at_odds(shard, table, message)) {
         return;
     }
-    struct rf_store_op op;
-    bool               busy = !has_free_service(shard);
-    bool     valid = member && rf_message_check(message) && !busy && is_valid(shard, message);
-    enum age age = valid ? judge_age(shard, message) : AGE_FINE;
-    if (age == AGE_REFUSED || (valid && is_misdirected(shard, message))) {
+    bool busy = !has_free_service(shard);
+    bool valid = member && rf_message_check(message) && !busy && is_valid(shard, table, message);
+    enum age age = valid ? judge_age(shard, table, message) : AGE_FINE;
+    if (age == AGE_REFUSED || (valid && is_misdirected(shard, table, message))) {
         refuse_row(shard, message);
-    } else if (valid && make_op(shard, message, &op)) {
-        serve(shard, message, age, &op);
+        return;
+    }
+    struct rf_store_op *op = valid ? add_op(shard, message) : NULL;
+    if (op != NULL) {
+        serve(shard, message, age, op);
     } else {
         /* The sender may be joining or may just have left. DIFFERS makes it start again with the newest map. */
         answer(shard, message->link, message->request_id, ack_of(message->kind),
-               !member                            ? RF_STORE_DIFFERS
-               : busy                             ? RF_STORE_BUSY
-               : is_table_unknown(shard, message) ? RF_STORE_NO_TABLE
-                                                  : RF_STORE_FAILED,
+               !member         ? RF_STORE_DIFFERS
+               : busy          ? RF_STORE_BUSY
+               : table == NULL ? RF_STORE_NO_TABLE
+                               : RF_STORE_FAILED,
                NULL);
     }
 }
@@ -415,6 +424,13 @@ void rf_replica_stored(struct rf_shard *shard, const struct rf_store_done *done)
     if (!service->used || service_id(shard, service) != done->tag) {
         return; /* it counted as lost */
     }
+    struct rf_store_done digest;
+    if (service->digest && done->status == RF_STORE_FOUND &&
+        done->row.value.size > RF_DIGEST_ABOVE) { /* the store has not made it */
+        digest = *done;
+        rf_store_make_digest(&digest);
+        done = &digest;
+    }
     shard->stats.hints_stored += service->kind == RF_MSG_HINT && done->status == RF_STORE_STORED;
     struct rf_message *message =
         answer(shard, service->link, service->request_id,
@@ -427,13 +443,8 @@ void rf_replica_stored(struct rf_shard *shard, const struct rf_store_done *done)
         message->status = RF_STORE_NEWER;
         message->row.version = service->old_stamp;
     }
-    if (service->digest && done->status == RF_STORE_FOUND &&
-        done->row.value.size > RF_DIGEST_ABOVE) {
-        message->digest = true;
-        message->value_hash = rf_hash64(done->row.value, 0);
-        message->row.value = rf_slice(NULL, 0);
-        message->row.flags &= (uint8_t)~RF_ROW_SET; /* there is no set in it */
-    }
+    message->digest = done->digest;
+    message->value_hash = done->value_hash;
     if (service->traced) {
         message->trace = rf_store_done_trace(done); /* it lies in the row's blob */
     }

@@ -158,6 +158,9 @@ struct rf_slot *rf_slot_acquire(struct rf_shard *shard)
     struct rf_slot *slot = &slots->list[slots->free];
     rf_assert(slot->state == RF_SLOT_FREE);
     slots->free = slot->next;
+    if (slots->free != RF_NO_SLOT) { /* for the next operation of a batch */
+        rf_prefetch(&slots->list[slots->free], offsetof(struct rf_slot, replicas[3]));
+    }
     /* All but the replicas, which are filled in when it is known how many there are. */
     uint32_t generation = slot->generation;
     memset(slot, 0, offsetof(struct rf_slot, replicas));

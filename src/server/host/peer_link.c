@@ -35,6 +35,8 @@
 #define RETRY_MIN_US 50000u /* the longest pause after one failure; it doubles */
 #define RETRY_MAX_US 2000000u
 
+_Static_assert(RF_BUNDLE_BYTES <= STRANGER_MAX, "a node that joins may send bundles");
+
 enum link_state { LINK_IDLE, LINK_DIALING, LINK_UP };
 
 struct rf_link {
@@ -292,36 +294,30 @@ static void on_hello(struct rf_link *link, const struct rf_message *message)
 /* ---- Frames in ---------------------------------------------------------------------------- */
 
 /* Passes a message to the thread that handles it: an answer to the thread that asked, a control message to the control
- * thread, a peer's request to this thread. The message of `event` and `frame` point into `shared`, which is borrowed. */
-static void route_frame(struct rf_link *link, struct rf_event *event, struct rf_slice frame,
-                        struct rf_blob *shared)
+ * thread, a peer's request to this thread. The message and `frame` point into `shared`, which is borrowed.
+ * Returns RF_OK, or RF_CORRUPT for a damaged bundle. */
+static enum rf_rc route_frame(struct rf_link *link, struct rf_message *message,
+                              struct rf_slice frame, struct rf_blob *shared)
 {
-    struct rf_message    *message = &event->as.message;
     struct rf_shard_host *host = link->host;
     uint32_t              n_shards = host->base.server->n_shards;
     uint32_t              to = rf_message_receiver(message, n_shards, host->base.number);
     rf_assert(link->state == LINK_UP);
     if (to == host->base.number) {
-        event->kind = RF_EV_MESSAGE;
         message->from = link->node;
         message->link = handle_of(link);
         if (message->budget_ms != 0) {
             message->waited_ms =
                 rf_lag_note(&link->lag, rf_loop_now(&host->base.loop), message->sent_ms);
         }
-        /* An acknowledgement without a row or trace borrows nothing. */
-        bool borrows =
-            message->row.key.size != 0 || message->trace.size != 0 || message->context.size != 0;
-        message->row.blob = borrows ? rf_blob_take(shared) : NULL;
-        rf_shard_host_event(host, event);
-        return;
+        return rf_shard_host_messages(host, message, shared);
     }
     /* A frame that was read alone, as those with many rows are, need not be copied again. */
     struct rf_blob *blob = to > n_shards                ? NULL
                            : frame.size == shared->size ? rf_blob_take(shared)
                                                         : rf_blob_copy(frame);
     if (blob == NULL) {
-        return;
+        return RF_OK;
     }
     struct rf_mail mail = {
         .kind = RF_MAIL_FRAME,
@@ -333,6 +329,7 @@ static void route_frame(struct rf_link *link, struct rf_event *event, struct rf_
     if (!rf_thread_mail(&host->base, to, &mail)) {
         rf_blob_drop(blob);
     }
+    return RF_OK;
 }
 
 /* Returns the largest frame that the other side may send. A frame is buffered until it is complete, so this bounds the
@@ -368,7 +365,7 @@ static enum rf_rc whole_frames(struct rf_slice bytes, size_t *ret_size)
 static void answer_unknown(struct rf_link *link, const struct rf_message *message)
 {
     struct rf_message answer = {.kind = RF_MSG_UNKNOWN_KIND, .request_id = message->request_id};
-    rf_link_answer(link->host, handle_of(link), &answer);
+    rf_link_answer(link->host, handle_of(link), &(struct rf_bundle){.n = 1, .messages = {&answer}});
 }
 
 /* Handles the frames in `shared` up to the first bad one. Returns RF_OK, or the reason to close the link. */
@@ -376,25 +373,26 @@ static enum rf_rc take_frames(struct rf_link *link, struct rf_blob *shared)
 {
     size_t at = 0;
     while (at < shared->size && link->conn != NULL && !link->refused) {
-        struct rf_event event; /* the message is decoded in place, because it is large */
-        size_t          size = 0;
-        struct rf_slice rest = rf_slice(shared->data + at, shared->size - at);
-        enum rf_rc      rc = rf_frame_size(rest, &size).rc;
+        struct rf_message message;
+        size_t            size = 0;
+        struct rf_slice   rest = rf_slice(shared->data + at, shared->size - at);
+        enum rf_rc        rc = rf_frame_size(rest, &size).rc;
         rf_assert(rc == RF_OK && size <= rest.size); /* whole_frames has seen it */
         rest.size = size;
-        rc = rf_message_decode(rest, &event.as.message).rc;
+        rc = rf_message_decode(rest, &message).rc;
         if (rc != RF_OK && rc != RF_WRONG_VERSION) {
             return rc;
         }
         at += size;
-        if (rc == RF_OK && event.as.message.kind == RF_MSG_HELLO) {
-            on_hello(link, &event.as.message);
+        if (rc == RF_OK && message.kind == RF_MSG_HELLO) {
+            on_hello(link, &message);
         } else if (link->state != LINK_UP) {
             return RF_BAD_REQUEST;
         } else if (rc == RF_WRONG_VERSION) {
-            answer_unknown(link, &event.as.message);
+            answer_unknown(link, &message);
+        } else if (route_frame(link, &message, rest, shared) != RF_OK) {
+            return RF_CORRUPT;
         } else {
-            route_frame(link, &event, rest, shared);
             rf_shard_host_catch_up(link->host);
         }
     }
@@ -706,12 +704,12 @@ static void report_if_down(struct rf_link *link)
     }
 }
 
-void rf_link_send(struct rf_shard_host *host, uint64_t node, const struct rf_message *message)
+void rf_link_send(struct rf_shard_host *host, uint64_t node, const struct rf_bundle *bundle)
 {
     struct rf_link *link = dialed_link(host, node, NULL);
     struct rf_buf  *room = room_on(link);
     if (room != NULL) {
-        rf_message_encode(room, message);
+        rf_bundle_encode(room, bundle);
     } else {
         report_if_down(link);
     }
@@ -736,12 +734,12 @@ void rf_link_send_addr(struct rf_shard_host *host, const char *address, struct r
     }
 }
 
-void rf_link_answer(struct rf_shard_host *host, uint64_t handle, const struct rf_message *message)
+void rf_link_answer(struct rf_shard_host *host, uint64_t handle, const struct rf_bundle *bundle)
 {
     struct rf_link *link = link_by_handle(host, handle);
     struct rf_buf  *room = link == NULL || link->state != LINK_UP ? NULL : room_on(link);
     if (room != NULL) {
-        rf_message_encode(room, message);
+        rf_bundle_encode(room, bundle);
     }
 }
 

@@ -18,6 +18,7 @@
 /* Steps are small, so that events and effects stay in the processor's cache (docs/decisions/276). */
 #define CATCH_UP_EVENTS 32u
 #define EFFECTS_MAX 160u
+#define BUNDLE_GAP 24u /* effects that are searched for the next message of a bundle */
 
 struct rf_shard_host *rf_shard_host_of(struct rf_thread *thread)
 {
@@ -35,12 +36,15 @@ struct rf_thread *rf_server_thread(struct rf_server *server, uint32_t number)
 
 /* A message for a link of another thread goes as an encoded frame. */
 static void mail_frame(struct rf_shard_host *host, uint32_t to, enum rf_mail_kind kind,
-                       uint64_t node, const struct rf_message *message)
+                       uint64_t node, const struct rf_bundle *bundle)
 {
-    struct rf_blob *blob = rf_message_frame(message);
+    struct rf_buf frame = {0};
+    rf_blob_begin(&frame);
+    rf_bundle_encode(&frame, bundle);
+    struct rf_blob *blob = rf_blob_end(&frame);
     struct rf_mail  mail = {
          .kind = kind,
-         .as.frame = {.node = node, .link = message->link, .blob = blob},
+         .as.frame = {.node = node, .link = bundle->messages[0]->link, .blob = blob},
     };
     if (blob == NULL || !rf_thread_mail(&host->base, to, &mail)) {
         rf_blob_drop(blob);
@@ -55,15 +59,16 @@ static void notify_watchers(struct rf_shard_host *host, uint64_t token)
     while (rf_watches_take(&host->watches, token, now_us, &watcher)) {
         struct rf_message notice = {
             .kind = RF_MSG_CHANGED, .link = watcher.link, .request_id = watcher.id, .token = token};
+        struct rf_bundle alone = {.n = 1, .messages = {&notice}};
         uint32_t to = watcher.link == 0 ? rf_id_waiter(watcher.id, host->base.server->n_shards)
                                         : rf_link_handle_thread(watcher.link);
         if (to != host->base.number) {
             mail_frame(host, to, watcher.link == 0 ? RF_MAIL_FRAME : RF_MAIL_ANSWER,
-                       rf_engine_node(host->base.server->engine), &notice);
+                       rf_engine_node(host->base.server->engine), &alone);
         } else if (watcher.link == 0) {
             host->base.server->client_ops->changed(host, token, false);
         } else {
-            rf_link_answer(host, watcher.link, &notice);
+            rf_link_answer(host, watcher.link, &alone);
         }
     }
 }
@@ -170,29 +175,44 @@ static void do_store(struct rf_shard_host *host, struct rf_store_op *op)
     }
 }
 
+/* Sends the message of effect `at`, together with later ones that take the same way and fit into its frame. Notes these in `sent`. */
+static void send_bundle(struct rf_shard_host *host, const struct rf_effects *effects, uint32_t at,
+                        bool sent[EFFECTS_MAX])
+{
+    const struct rf_effect  *first = &effects->list[at];
+    const struct rf_message *message = &first->as.message;
+    struct rf_bundle         bundle;
+    /* The control thread takes one message from a frame. */
+    bool grows = rf_bundle_begin(&bundle, message) &&
+                 rf_id_unpack(message->request_id).machine != RF_CONTROL_SHARD;
+    for (uint32_t i = at + 1; grows && i < effects->n && i <= at + BUNDLE_GAP; i++) {
+        const struct rf_effect *next = &effects->list[i];
+        if (next->kind == first->kind && next->node == first->node &&
+            next->as.message.link == message->link) {
+            grows = sent[i] = rf_bundle_add(&bundle, &next->as.message);
+            at = i;
+        }
+    }
+    bool     asks = first->kind == RF_FX_SEND;
+    uint32_t owner = asks ? rf_link_thread(host->base.server, first->node)
+                          : rf_link_handle_thread(message->link);
+    if (owner != host->base.number) {
+        mail_frame(host, owner, asks ? RF_MAIL_SEND : RF_MAIL_ANSWER, first->node, &bundle);
+    } else if (asks) {
+        rf_link_send(host, first->node, &bundle);
+    } else {
+        rf_link_answer(host, message->link, &bundle);
+    }
+}
+
 static void do_effect(struct rf_shard_host *host, struct rf_effect *effect)
 {
     struct rf_server *server = host->base.server;
-    uint32_t          owner = 0;
     struct rf_event   event;
     switch (effect->kind) {
     case RF_FX_SEND:
-        owner = rf_link_thread(server, effect->node);
-        if (owner == host->base.number) {
-            rf_link_send(host, effect->node, &effect->as.message);
-        } else {
-            mail_frame(host, owner, RF_MAIL_SEND, effect->node, &effect->as.message);
-        }
-        rf_blob_drop(effect->as.message.row.blob);
-        break;
     case RF_FX_ANSWER:
-        owner = rf_link_handle_thread(effect->as.message.link);
-        if (owner == host->base.number) {
-            rf_link_answer(host, effect->as.message.link, &effect->as.message);
-        } else {
-            mail_frame(host, owner, RF_MAIL_ANSWER, 0, &effect->as.message);
-        }
-        rf_blob_drop(effect->as.message.row.blob);
+        rf_blob_drop(effect->as.message.row.blob); /* send_bundle has encoded it */
         break;
     case RF_FX_STORE:
         do_store(host, &effect->as.store);
@@ -251,8 +271,13 @@ static void step_machine(struct rf_shard_host *host)
     enum rf_rc        rc = rf_shard_step(host->shard, host->queue.list, host->queue.n, &effects).rc;
     rf_assert(rc == RF_OK || rc == RF_MORE);
     rf_queue_consume(&host->queue, effects.consumed);
+    bool sent[EFFECTS_MAX] = {0};
     for (uint32_t i = 0, seen = 0; i < effects.n; i++) {
+        enum rf_effect_kind kind = effects.list[i].kind;
         seen = i < seen ? seen : prefetch(host, &effects, i);
+        if ((kind == RF_FX_SEND || kind == RF_FX_ANSWER) && !sent[i]) {
+            send_bundle(host, &effects, i, sent);
+        }
         do_effect(host, &effects.list[i]);
     }
     rf_thread_wake_at(&host->base, effects.wake_at_us);
@@ -311,6 +336,25 @@ void rf_shard_host_event(struct rf_shard_host *host, struct rf_event *event)
 {
     event->now = rf_loop_now(&host->base.loop);
     rf_queue_push(&host->queue, event);
+}
+
+enum rf_rc rf_shard_host_messages(struct rf_shard_host *host, struct rf_message *message,
+                                  struct rf_blob *frame)
+{
+    struct rf_time now = rf_loop_now(&host->base.loop);
+    enum rf_rc     rc = RF_OK;
+    for (; rc == RF_OK; rc = rf_bundle_next(message).rc) {
+        struct rf_event *event = rf_queue_add(&host->queue, RF_EV_MESSAGE, now);
+        /* An acknowledgement without a row or trace borrows nothing. */
+        bool borrows =
+            message->row.key.size != 0 || message->trace.size != 0 || message->context.size != 0;
+        if (event != NULL) { /* else the message is lost */
+            event->as.message = *message;
+            event->as.message.body = rf_slice(NULL, 0);
+            event->as.message.row.blob = borrows ? rf_blob_take(frame) : NULL;
+        }
+    }
+    return rc == RF_NOT_FOUND ? RF_OK : rc;
 }
 
 struct event_task {
@@ -401,7 +445,8 @@ static void on_mail(struct rf_thread *thread, struct rf_mail *mail)
     case RF_MAIL_FRAME:
         if (rf_event_from_frame(mail->as.frame.blob, mail->as.frame.node, 0, mail->as.frame.link,
                                 &event)) {
-            rf_shard_host_event(host, &event);
+            (void)rf_shard_host_messages(host, &event.as.message, mail->as.frame.blob);
+            rf_blob_drop(mail->as.frame.blob);
         }
         break;
     default:

@@ -169,6 +169,10 @@ void rf_shard_host_take_done(struct rf_shard_host *host);
  * calls it while it reads a link. Do not call it from an effect, or from a callback of a client's connection: a reply changes that
  * connection. No effect may call rf_conn_read_ahead: that would overwrite the loop's buffers, which still hold the link's bytes. */
 void rf_shard_host_catch_up(struct rf_shard_host *host);
+/* Makes events of a decoded message and of those behind it in its bundle. @param frame borrowed; the message points into it.
+ * Returns RF_OK, or RF_CORRUPT when one of the later messages is damaged. */
+enum rf_rc rf_shard_host_messages(struct rf_shard_host *host, struct rf_message *message,
+                                  struct rf_blob *frame);
 
 /* --- peer_link.c */
 RF_CHECKED struct rf_result rf_links_init(struct rf_shard_host *host, char ret_why[256]);
@@ -183,10 +187,10 @@ void rf_links_greet(struct rf_shard_host *host);
 void rf_link_seen(struct rf_shard_host *host, uint64_t node);
 void rf_links_close(struct rf_shard_host *host);
 void rf_links_fini(struct rf_shard_host *host);
-void rf_link_send(struct rf_shard_host *host, uint64_t node, const struct rf_message *message);
+void rf_link_send(struct rf_shard_host *host, uint64_t node, const struct rf_bundle *bundle);
 void rf_link_send_frame(struct rf_shard_host *host, uint64_t node, struct rf_slice frame);
 void rf_link_send_addr(struct rf_shard_host *host, const char *address, struct rf_slice frame);
-void rf_link_answer(struct rf_shard_host *host, uint64_t link, const struct rf_message *message);
+void rf_link_answer(struct rf_shard_host *host, uint64_t link, const struct rf_bundle *bundle);
 void rf_link_answer_frame(struct rf_shard_host *host, uint64_t link, struct rf_slice frame);
 /* The thread that owns the dialed link to a node, and the thread that owns a link handle. */
 uint32_t rf_link_thread(const struct rf_server *server, uint64_t node);

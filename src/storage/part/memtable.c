@@ -18,6 +18,8 @@
 #define GROUP 8u       /* tokens; see find_token */
 #define HEIGHT_MAX 14u /* 24^14 rows */
 #define AHEAD 20u      /* rows that a walk fetches before it gets there */
+#define EXPECTED 16u   /* leaves */
+#define NO_ENTRY UINT32_MAX
 #define MEMTABLE_MAGIC 0x4d454d54u
 #define FIRST_CHUNK 256u
 
@@ -45,6 +47,12 @@ struct node {
     struct node *children[]; /* FANOUT of an inner node, none of a leaf */
 };
 
+/* The leaf for all keys of a token, as a prefetch has found it. So the look-up that follows need not search it again. */
+struct expected {
+    uint64_t     token;
+    struct node *leaf; /* NULL: none */
+};
+
 struct rf_memtable {
     uint32_t        magic;
     struct rf_arena cells;
@@ -54,9 +62,7 @@ struct rf_memtable {
     uint64_t        first_seq, last_seq;
     uint64_t        min_hlc, max_hlc;
     bool            had_dead;
-    struct node
-            *expected; /* the leaf for all keys of expected_token, until the next put; or NULL */
-    uint64_t expected_token;
+    struct expected expected[EXPECTED]; /* by expected_at; forgotten when a node is split */
 };
 
 struct rf_memtable *rf_memtable_new(void)
@@ -164,6 +170,19 @@ static const struct node *find_leaf(const struct rf_memtable *table, uint64_t to
     return node;
 }
 
+/* The lowest bits of a token are the same in a whole partition. */
+static uint32_t expected_at(uint64_t token)
+{
+    return (uint32_t)(token >> 8) % EXPECTED;
+}
+
+/* NULL: no prefetch has found it. */
+static struct node *expected_leaf(const struct rf_memtable *table, uint64_t token)
+{
+    const struct expected *expected = &table->expected[expected_at(token)];
+    return expected->token == token ? expected->leaf : NULL;
+}
+
 /* Is (token, key) the leaf's entry `at`? Looks at the cell only when the token is the same. */
 static bool is_at(const struct node *leaf, uint32_t at, uint64_t token, struct rf_slice key)
 {
@@ -174,34 +193,69 @@ static bool is_at(const struct node *leaf, uint32_t at, uint64_t token, struct r
     return rf_slice_eq(key_of(leaf->cells[at]), key);
 }
 
-/* Takes a probe one level down, by its token alone. Returns the child; NULL after a leaf. */
-static const struct node *prefetch_below(const struct node *node, uint64_t token)
+/* Does the leaf have the key's row? *ret_at is its entry, or where that belongs. Two keys seldom have one token. */
+static bool find_row(const struct node *leaf, uint64_t token, struct rf_slice key, uint32_t *ret_at)
 {
-    uint32_t from = node->height != 0; /* as child_for does */
-    uint32_t at = node->n <= from ? from : find_token(node, from, token);
-    bool     same = at < node->n && node->tokens[at] == token;
-    if (node->height == 0) {
-        if (same) {
-            rf_prefetch(node->cells[at], sizeof(struct cell) + 2 * RF_CACHE_LINE);
-        }
-        return NULL;
+    *ret_at = find_token(leaf, 0, token);
+    if (*ret_at == leaf->n || leaf->tokens[*ret_at] != token) {
+        return false;
     }
-    const struct node *child = node->children[same ? at : at - 1];
-    rf_prefetch(child, sizeof(*child));
-    return child;
+    if (is_at(leaf, *ret_at, token, key)) {
+        return true;
+    }
+    *ret_at = find_entry(leaf, 0, token, key, false);
+    return is_at(leaf, *ret_at, token, key);
+}
+
+/* Takes a probe one step down, by its token alone. It fetches only what the next step reads: the tokens of a node, then the one pointer
+ * that they select. Returns false when the probe has ended. */
+static bool advance(struct rf_memtable_probe *probe)
+{
+    struct node *node = probe->node;
+    if (probe->entry != NO_ENTRY && node->height == 0) {
+        rf_prefetch(node->cells[probe->entry], sizeof(struct cell) + 3 * RF_CACHE_LINE);
+        return false;
+    }
+    if (probe->entry != NO_ENTRY) {
+        probe->node = node->children[probe->entry];
+        probe->entry = NO_ENTRY;
+        rf_prefetch(probe->node, offsetof(struct node, cells) + RF_CACHE_LINE);
+        return true;
+    }
+    uint32_t from = node->height != 0; /* as child_for does */
+    uint32_t at = node->n <= from ? from : find_token(node, from, probe->token);
+    bool     same = at < node->n && node->tokens[at] == probe->token;
+    if (node->height != 0) {
+        probe->by_key = probe->by_key || same;
+        probe->entry = same ? at : at - 1;
+        __builtin_prefetch(&node->children[probe->entry]);
+        return true;
+    }
+    if (!probe->by_key) {
+        probe->table->expected[expected_at(probe->token)] = (struct expected){probe->token, node};
+    }
+    probe->entry = at;
+    rf_prefetch(&node->cells[at],
+                same ? 1 : (node->n + 1 - at) * sizeof(node->cells[0])); /* a put moves them */
+    return same;
 }
 
 void rf_memtable_prefetch(struct rf_memtable_probe *probes, uint32_t n)
 {
     for (uint32_t i = 0; i < n; i++) {
         rf_assert(probes[i].table->magic == MEMTABLE_MAGIC);
-        probes[i].at = probes[i].table->root;
+        probes[i].node = probes[i].table->root;
+        probes[i].entry = NO_ENTRY;
+        probes[i].by_key = false;
     }
     for (bool more = true; more;) {
         more = false;
         for (struct rf_memtable_probe *probe = probes; probe < probes + n; probe++) {
-            probe->at = probe->at == NULL ? NULL : prefetch_below(probe->at, probe->token);
-            more = more || probe->at != NULL;
+            if (probe->node != NULL && advance(probe)) {
+                more = true;
+            } else {
+                probe->node = NULL;
+            }
         }
     }
 }
@@ -210,8 +264,10 @@ void rf_memtable_expect(struct rf_memtable *table, uint64_t token)
 {
     struct node *node = table->root;
     rf_assert(table->magic == MEMTABLE_MAGIC);
-    table->expected = NULL;
-    for (uint32_t height = node == NULL ? 0 : node->height; height != 0; height--) {
+    if (node == NULL || expected_leaf(table, token) != NULL) {
+        return;
+    }
+    for (uint32_t height = node->height; height != 0; height--) {
         rf_prefetch(node->children, FANOUT * sizeof(node->children[0]));
         uint32_t at = find_token(node, 1, token);
         if (at < node->n && node->tokens[at] == token) {
@@ -219,11 +275,8 @@ void rf_memtable_expect(struct rf_memtable *table, uint64_t token)
         }
         node = node->children[at - 1];
     }
-    table->expected = node;
-    table->expected_token = token;
-    if (node != NULL) {
-        rf_prefetch(node, sizeof(*node));
-    }
+    table->expected[expected_at(token)] = (struct expected){token, node};
+    rf_prefetch(node, sizeof(*node));
 }
 
 /* ---- Growing ------------------------------------------------------------------------------ */
@@ -282,6 +335,7 @@ static bool split_child(struct rf_memtable *table, struct node *parent, uint32_t
                   child->height == 0 ? NULL : child->children[i]);
         child->tokens[i] = UINT64_MAX;
     }
+    memset(table->expected, 0, sizeof(table->expected));
     right->n = FANOUT - HALF;
     right->next = child->next;
     child->next = right;
@@ -317,9 +371,8 @@ static struct node *roomy_root(struct rf_memtable *table)
  * that a split never has to go up again. NULL without memory. */
 static struct node *roomy_leaf(struct rf_memtable *table, uint64_t token, struct rf_slice key)
 {
-    struct node *node = table->expected;
-    table->expected = NULL;
-    if (node != NULL && table->expected_token == token && node->n < FANOUT) {
+    struct node *node = expected_leaf(table, token);
+    if (node != NULL && node->n < FANOUT) {
         rf_slow_assert(node == find_leaf(table, token, key));
         return node;
     }
@@ -436,9 +489,9 @@ static struct rf_result put(struct rf_memtable *table, uint64_t token, const str
     if (leaf == NULL) {
         return rf_result(RF_NO_MEMORY);
     }
-    uint32_t at = leaf->n == 0 ? 0 : find_entry(leaf, 0, token, row->key, false);
+    uint32_t at = 0;
     /* A row of this key can be in no other leaf: an entry above stands for all from its own on. */
-    if (is_at(leaf, at, token, row->key)) {
+    if (leaf->n != 0 && find_row(leaf, token, row->key, &at)) {
         RF_TRY(put_over(table, &leaf->cells[at], row, seq, if_newer));
     } else {
         struct cell *cell = new_cell(table, row, seq);
@@ -488,9 +541,11 @@ bool rf_memtable_get(const struct rf_memtable *table, uint64_t token, struct rf_
                      struct rf_row *ret_row, uint64_t *ret_seq)
 {
     rf_assert(table->magic == MEMTABLE_MAGIC);
-    const struct node *leaf = find_leaf(table, token, key);
-    uint32_t           at = leaf == NULL ? 0 : find_entry(leaf, 0, token, key, false);
-    if (leaf == NULL || !is_at(leaf, at, token, key)) {
+    const struct node *leaf = expected_leaf(table, token);
+    uint32_t           at = 0;
+    rf_slow_assert(leaf == NULL || leaf == find_leaf(table, token, key));
+    leaf = leaf != NULL ? leaf : find_leaf(table, token, key);
+    if (leaf == NULL || !find_row(leaf, token, key, &at)) {
         return false;
     }
     row_of(leaf->cells[at], ret_row);

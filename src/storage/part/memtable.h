@@ -30,12 +30,15 @@ bool rf_memtable_get(const struct rf_memtable *table, uint64_t token, struct rf_
 
 /* A look-up that will follow soon. */
 struct rf_memtable_probe {
-    const struct rf_memtable *table;
-    uint64_t                  token;
-    const void               *at; /* for rf_memtable_prefetch */
+    struct rf_memtable *table;
+    uint64_t            token;
+    /* For rf_memtable_prefetch: */
+    void    *node;
+    uint32_t entry;
+    bool     by_key; /* the leaf depends on the key */
 };
 /* Brings the memory that the look-ups will read into the processor's caches. It goes down all trees level by level, so the waits for
- * memory overlap. Changes no table. */
+ * memory overlap. The tables note the leaves that it has found, so none may be frozen. Thread: owner. */
 void rf_memtable_prefetch(struct rf_memtable_probe *probes, uint32_t n);
 /* A put with this token will follow. Finds its leaf and begins to fetch it, without waiting for the memory. Thread: owner. */
 void rf_memtable_expect(struct rf_memtable *table, uint64_t token);
