@@ -39,6 +39,13 @@ void rf_buf_append_u64(struct rf_buf *buf, uint64_t value)
 {
     char digits[20];
     int  at = 20;
+    for (; value >= 10000; value /= 10000) { /* each division waits for the one before */
+        uint32_t four = (uint32_t)(value % 10000);
+        digits[--at] = (char)('0' + four % 10);
+        digits[--at] = (char)('0' + four / 10 % 10);
+        digits[--at] = (char)('0' + four / 100 % 10);
+        digits[--at] = (char)('0' + four / 1000);
+    }
     do {
         digits[--at] = (char)('0' + value % 10);
         value /= 10;

@@ -1,6 +1,7 @@
 #include "base/hash.h"
 
 #include <string.h>
+#define XXH_INLINE_ALL /* keys are short: a call into the shared library costs as much as their hash */
 #include <xxhash.h>
 
 uint64_t rf_hash64(struct rf_slice bytes, uint64_t seed)

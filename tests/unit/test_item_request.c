@@ -221,7 +221,7 @@ static void context_of_the_header(void **state)
         static const char *const queries[] = {"key=k", "key=k&context=abc", "key=k&context=abd"};
         rf_item_fini(&item);
         item = (struct rf_item_request){.kind = RF_CLIENT_DELETE};
-        rf_item_take(&item, "context", rf_slice_str("abc"));
+        rf_item_take(&item, RF_FIELD_CONTEXT, rf_slice_str("abc"));
         rf_item_parse(&item, rf_slice_str(queries[i]), rf_slice(NULL, 0));
         assert_slice(rf_buf_slice(&item.context), "abc");
         assert_int_equal(i == 2 ? RF_BAD_REQUEST : RF_OK, item.rc);
@@ -264,7 +264,7 @@ static void queries(void **state)
     assert_good();
     assert_true(rf_slice_eq(rf_buf_slice(&item.key), rf_slice("a\0\xff b", 5)));
     assert_true(item.strong && item.quorum == 2);
-    assert_true(rf_item_given(&item, "consistency"));
+    assert_true(rf_item_given(&item, RF_FIELD_CONSISTENCY));
     parse(RF_CLIENT_DELETE, "key_b64=YQ==&w=1&timestamp=5", "", 0);
     assert_good();
     assert_int_equal(5, item.timestamp_ms);

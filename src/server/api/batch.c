@@ -157,12 +157,12 @@ static void make_op(struct rf_exchange *exchange, struct rf_item_op *op, uint32_
         return;
     }
     rf_item_parse(&item, rf_slice(NULL, 0), batch->operations[number]);
-    if (batch->table.data != NULL && !rf_item_given(&item, "table")) {
-        rf_item_take(&item, "table", batch->table);
+    if (batch->table.data != NULL && !rf_item_given(&item, RF_FIELD_TABLE)) {
+        rf_item_take(&item, RF_FIELD_TABLE, batch->table);
     }
     if (batch->consistency.data != NULL && item.kind == RF_CLIENT_GET &&
-        !rf_item_given(&item, "consistency")) {
-        rf_item_take(&item, "consistency", batch->consistency);
+        !rf_item_given(&item, RF_FIELD_CONSISTENCY)) {
+        rf_item_take(&item, RF_FIELD_CONSISTENCY, batch->consistency);
     }
     rf_api_make_op(exchange, op, &item, keyed, number);
     rf_item_fini(&item);

@@ -97,7 +97,12 @@ struct rf_slice rf_batch_verb(struct rf_slice operation)
     struct rf_scan  cursor = {operation.data, operation.data, operation.data + operation.size};
     struct rf_slice name;
     struct rf_slice text;
-    bool            good = rf_scan_take(&cursor, '{');
+    if (operation.size >= 11 && memcmp(operation.data, "{\"op\":\"", 7) == 0 &&
+        (memcmp(operation.data + 7, "put\"", 4) == 0 ||
+         memcmp(operation.data + 7, "get\"", 4) == 0)) {
+        return rf_slice(operation.data + 7, 3); /* as nearly all clients write it */
+    }
+    bool good = rf_scan_take(&cursor, '{');
     while (good && rf_scan_string(&cursor, &name) && rf_scan_take(&cursor, ':')) {
         if (rf_slice_is(name, "op")) {
             return rf_scan_string(&cursor, &text) ? text : rf_slice(NULL, 0);

@@ -347,7 +347,7 @@ static bool fill_op(struct rf_exchange *exchange, struct rf_item_op *op,
     bool    strong = item->strong;
     uint8_t quorum = read ? table->read_quorum : table->write_quorum;
     rf_assert(exchange->n_ops == 0 && item->quorum <= table->n);
-    if (read && !rf_item_given(item, "consistency")) {
+    if (read && !rf_item_given(item, RF_FIELD_CONSISTENCY)) {
         strong = table->default_strong;
     }
     rf_blob_take(row->blob);
@@ -464,7 +464,7 @@ static enum rf_rc take_headers(const struct rf_exchange *exchange, struct rf_ite
         return RF_UNSUPPORTED_MEDIA;
     }
     if (context.data != NULL) {
-        rf_item_take(item, "context", context);
+        rf_item_take(item, RF_FIELD_CONTEXT, context);
     }
     return RF_OK;
 }
@@ -472,19 +472,20 @@ static enum rf_rc take_headers(const struct rf_exchange *exchange, struct rf_ite
 /* Takes table and key from the path, and value and ttl as they are. */
 static void take_raw(const struct rf_exchange *exchange, struct rf_item_request *item)
 {
-    static const char *const names[RF_CAPTURES_MAX] = {"table", "key"};
-    struct rf_slice          ttl = rf_http_header(exchange->request, "ringfort-ttl");
+    static const char *const        names[RF_CAPTURES_MAX] = {"table", "key"};
+    static const enum rf_item_field fields[RF_CAPTURES_MAX] = {RF_FIELD_TABLE, RF_FIELD_KEY};
+    struct rf_slice                 ttl = rf_http_header(exchange->request, "ringfort-ttl");
     for (uint32_t i = 0; i < RF_CAPTURES_MAX; i++) {
         struct rf_buf text = {0};
         if (rf_ok(rf_http_decode(exchange->captured[i], false, &text))) {
-            rf_item_take(item, names[i], rf_buf_slice(&text));
+            rf_item_take(item, fields[i], rf_buf_slice(&text));
         } else {
             rf_item_error(item, names[i], "has a broken escape: use % and two hex digits");
         }
         rf_buf_fini(&text);
     }
     if (ttl.data != NULL) {
-        rf_item_take(item, "ttl", ttl);
+        rf_item_take(item, RF_FIELD_TTL, ttl);
     }
     if (item->kind == RF_CLIENT_PUT) {
         rf_item_take_raw(item, exchange->body);

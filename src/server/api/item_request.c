@@ -20,6 +20,7 @@ enum { GET = 1u << RF_CLIENT_GET, PUT = 1u << RF_CLIENT_PUT, DELETE = 1u << RF_C
 
 struct field {
     const char *name;
+    uint8_t     name_size;
     uint8_t     in_query, in_body; /* of which kinds of request */
     void (*take)(struct rf_item_request *item, const struct written *value);
 };
@@ -262,21 +263,22 @@ static void take_op(struct rf_item_request *item, const struct written *value)
     (void)value;
 }
 
+#define NAME(text) text, sizeof(text) - 1
 static const struct field fields[] = {
-    {"key", GET | DELETE, PUT | DELETE, take_key},
-    {"key_b64", GET | DELETE, PUT | DELETE, take_key_b64},
-    {"table", GET | PUT | DELETE, PUT | DELETE, take_table},
-    {"value", 0, PUT, take_value},
-    {"ttl", 0, PUT, take_ttl},
-    {"w", PUT | DELETE, PUT | DELETE, take_w},
-    {"r", GET, 0, take_r},
-    {"consistency", GET, 0, take_consistency},
-    {"timestamp", DELETE, PUT | DELETE, take_timestamp},
-    {"context", PUT | DELETE, PUT | DELETE, take_context},
-    {"explain", GET | PUT | DELETE, 0, take_explain},
-    {"wait", GET, 0, take_wait},
-    {"after", GET, 0, take_after},
-    {"op", 0, 0, take_op},
+    [RF_FIELD_KEY] = {NAME("key"), GET | DELETE, PUT | DELETE, take_key},
+    [RF_FIELD_KEY_B64] = {NAME("key_b64"), GET | DELETE, PUT | DELETE, take_key_b64},
+    [RF_FIELD_TABLE] = {NAME("table"), GET | PUT | DELETE, PUT | DELETE, take_table},
+    [RF_FIELD_VALUE] = {NAME("value"), 0, PUT, take_value},
+    [RF_FIELD_TTL] = {NAME("ttl"), 0, PUT, take_ttl},
+    [RF_FIELD_W] = {NAME("w"), PUT | DELETE, PUT | DELETE, take_w},
+    [RF_FIELD_R] = {NAME("r"), GET, 0, take_r},
+    [RF_FIELD_CONSISTENCY] = {NAME("consistency"), GET, 0, take_consistency},
+    [RF_FIELD_TIMESTAMP] = {NAME("timestamp"), DELETE, PUT | DELETE, take_timestamp},
+    [RF_FIELD_CONTEXT] = {NAME("context"), PUT | DELETE, PUT | DELETE, take_context},
+    [RF_FIELD_EXPLAIN] = {NAME("explain"), GET | PUT | DELETE, 0, take_explain},
+    [RF_FIELD_WAIT] = {NAME("wait"), GET, 0, take_wait},
+    [RF_FIELD_AFTER] = {NAME("after"), GET, 0, take_after},
+    [RF_FIELD_OP] = {NAME("op"), 0, 0, take_op},
 };
 #define N_FIELDS (sizeof(fields) / sizeof(fields[0]))
 
@@ -294,14 +296,21 @@ static bool is_known(const struct rf_item_request *item, const struct field *fie
     return (kinds & 1u << item->kind) != 0;
 }
 
-/* Most names differ in their first letter: comparing it here saves most calls. */
-static bool is_name(const struct field *field, const char *name)
+/* Names are too short for a call of the library. */
+static bool is_name(const struct field *field, struct rf_slice name)
 {
-    return field->name[0] == name[0] && strcmp(field->name, name) == 0;
+    if (field->name_size != name.size) {
+        return false;
+    }
+    size_t same = 0;
+    while (same < name.size && name.data[same] == (uint8_t)field->name[same]) {
+        same++;
+    }
+    return same == name.size;
 }
 
 /* The field of that name in this place; NULL when there is none. */
-static const struct field *find_field(const struct rf_item_request *item, const char *name,
+static const struct field *find_field(const struct rf_item_request *item, struct rf_slice name,
                                       bool in_query)
 {
     for (size_t i = 0; i < N_FIELDS; i++) {
@@ -327,7 +336,7 @@ static void describe_unknown(const struct rf_item_request *item, const char *nam
     const char *meant = rf_did_you_mean(name, known, n);
     size_t      at = in_query ? (size_t)snprintf(ret_text, 200, "unknown parameter '%s'; ", name)
                               : (size_t)snprintf(ret_text, 200, "unknown member; ");
-    if (in_query && find_field(item, name, false) != NULL) {
+    if (in_query && find_field(item, rf_slice_str(name), false) != NULL) {
         snprintf(ret_text + at, 200 - at, "it belongs into the body");
         return;
     }
@@ -382,26 +391,21 @@ static void take_field(struct rf_item_request *item, const struct field *field,
     field->take(item, value);
 }
 
-bool rf_item_given(const struct rf_item_request *item, const char *field)
+bool rf_item_given(const struct rf_item_request *item, enum rf_item_field field)
 {
-    for (size_t i = 0; i < N_FIELDS; i++) {
-        if (is_name(&fields[i], field)) {
-            return (item->given >> i & 1) != 0;
-        }
-    }
-    rf_unreachable();
+    return (item->given >> field & 1) != 0;
 }
 
 /* ---- The query ---------------------------------------------------------------------------- */
 
-void rf_item_take(struct rf_item_request *item, const char *name, struct rf_slice text)
+void rf_item_take(struct rf_item_request *item, enum rf_item_field field, struct rf_slice text)
 {
     struct written      value = {.is_text = true, .text = text};
-    const struct field *field = find_field(item, name, true);
-    field = field == NULL ? find_field(item, name, false) : field;
-    if (field != NULL) { /* a read ignores what is for writes */
+    const struct field *known = &fields[field];
+    if (is_known(item, known, true) ||
+        is_known(item, known, false)) { /* a read ignores what is for writes */
         value.is_number = rf_slice_number(text, &value.number);
-        take_field(item, field, &value);
+        take_field(item, known, &value);
         item->from_query = item->given;
     }
 }
@@ -416,7 +420,7 @@ static void take_parameter(struct rf_item_request *item, const struct rf_buf *na
         memcpy(label, name->data, n);
     }
     label[n] = 0;
-    const struct field *field = strlen(label) == name->size ? find_field(item, label, true) : NULL;
+    const struct field *field = find_field(item, rf_buf_slice(name), true);
     if (field == NULL) {
         char detail[200];
         describe_unknown(item, label, true, detail);
@@ -488,7 +492,7 @@ static bool take_whole(const json_t *json, uint64_t *ret_number)
 static void take_member(struct rf_item_request *item, const char *name, const json_t *json)
 {
     struct written      value = {.is_text = json_is_string(json)};
-    const struct field *field = find_field(item, name, false);
+    const struct field *field = find_field(item, rf_slice_str(name), false);
     if (field == NULL) {
         char text[200];
         describe_unknown(item, name, false, text);
@@ -513,8 +517,12 @@ struct scan {
     struct written      values[N_FIELDS];
 };
 
-static bool scan_char(struct scan *scan, uint8_t wanted)
+static inline bool scan_char(struct scan *scan, uint8_t wanted)
 {
+    if (scan->at < scan->end && *scan->at == wanted) {
+        scan->at++;
+        return true;
+    }
     while (scan->at < scan->end &&
            (*scan->at == ' ' || *scan->at == '\t' || *scan->at == '\n' || *scan->at == '\r')) {
         scan->at++;
@@ -557,14 +565,10 @@ static bool scan_number(struct scan *scan, uint64_t *ret_number)
 static bool scan_member(struct scan *scan, const struct rf_item_request *item)
 {
     struct rf_slice name;
-    char            text[16];
-    if (!scan_string(scan, &name) || name.size == 0 || name.size >= sizeof(text) ||
-        !scan_char(scan, ':') || scan->n == N_FIELDS) {
+    if (!scan_string(scan, &name) || !scan_char(scan, ':') || scan->n == N_FIELDS) {
         return false;
     }
-    memcpy(text, name.data, name.size);
-    text[name.size] = 0;
-    const struct field *field = find_field(item, text, false);
+    const struct field *field = find_field(item, name, false);
     struct written     *value = &scan->values[scan->n];
     *value = (struct written){0};
     for (uint32_t i = 0; i < scan->n; i++) {
@@ -582,7 +586,10 @@ static bool scan_member(struct scan *scan, const struct rf_item_request *item)
  * not as simple as that. */
 static bool scan_body(struct rf_item_request *item, struct rf_slice body)
 {
-    struct scan scan = {.at = body.data, .end = body.data + body.size};
+    struct scan scan; /* to clear its lists would cost every request */
+    scan.at = body.data;
+    scan.end = body.data + body.size;
+    scan.n = 0;
     if (body.size == 0 || item->library_only || !scan_char(&scan, '{')) {
         return false;
     }
@@ -605,14 +612,14 @@ static bool scan_body(struct rf_item_request *item, struct rf_slice body)
         }
     }
     if (bytes != NULL) {
-        take_field(item, find_field(item, "value", false), bytes);
+        take_field(item, &fields[RF_FIELD_VALUE], bytes);
     }
     return true;
 }
 
 static void need_value(struct rf_item_request *item)
 {
-    if (item->kind == RF_CLIENT_PUT && !rf_item_given(item, "value")) {
+    if (item->kind == RF_CLIENT_PUT && !rf_item_given(item, RF_FIELD_VALUE)) {
         rf_item_error(item, "value", "is missing (base64 of the bytes; \"\" for none)");
     }
 }
@@ -660,14 +667,17 @@ static void parse_body(struct rf_item_request *item, struct rf_slice body)
 
 void rf_item_parse(struct rf_item_request *item, struct rf_slice query, struct rf_slice body)
 {
-    parse_query(item, query);
+    if (query.size != 0) {
+        parse_query(item, query);
+    }
     item->from_query = item->given;
     bool has_body = item->batch || item->kind == RF_CLIENT_PUT ||
                     (item->kind == RF_CLIENT_DELETE && body.size != 0);
     if (has_body && !item->raw && item->rc == RF_OK) {
         parse_body(item, body);
     }
-    if (item->rc == RF_OK && !rf_item_given(item, "key") && !rf_item_given(item, "key_b64")) {
+    if (item->rc == RF_OK && !rf_item_given(item, RF_FIELD_KEY) &&
+        !rf_item_given(item, RF_FIELD_KEY_B64)) {
         rf_item_error(item, "key", "is missing");
     }
     rf_assert((item->from_query & ~item->given) == 0);

@@ -13,6 +13,23 @@
 #define RF_ITEM_ERRORS_MAX 16u  /* further ones are left out */
 #define RF_TTL_MAX_S 315360000u /* ten years */
 
+enum rf_item_field {
+    RF_FIELD_KEY,
+    RF_FIELD_KEY_B64,
+    RF_FIELD_TABLE,
+    RF_FIELD_VALUE,
+    RF_FIELD_TTL,
+    RF_FIELD_W,
+    RF_FIELD_R,
+    RF_FIELD_CONSISTENCY,
+    RF_FIELD_TIMESTAMP,
+    RF_FIELD_CONTEXT,
+    RF_FIELD_EXPLAIN,
+    RF_FIELD_WAIT,
+    RF_FIELD_AFTER,
+    RF_FIELD_OP,
+};
+
 /* Collects the problems of a request, so that one answer can name them together. */
 struct rf_item_request {
     enum rf_client_kind kind;
@@ -31,7 +48,7 @@ struct rf_item_request {
     bool            batch;        /* one operation of a batch: all fields are in the body */
     bool            raw;          /* the value came as it is: there is no JSON body */
     bool            library_only; /* for tests: no short cut around the JSON library */
-    uint32_t        given;        /* bit per field of the table in item_request.c */
+    uint32_t        given;        /* a bit for each enum rf_item_field */
     uint32_t        from_query;   /* those of them that the query gave */
     uint32_t        n_errors;
     struct rf_buf   errors;      /* JSON array items: {"pointer", "detail"} */
@@ -44,10 +61,10 @@ struct rf_item_request {
  * RF_BAD_REQUEST. The problems are in rc, detail and errors. The caller calls fini. */
 void rf_item_parse(struct rf_item_request *item, struct rf_slice query, struct rf_slice body);
 /* Takes a field from the path or a header. To be called before rf_item_parse: query and body may repeat it. */
-void rf_item_take(struct rf_item_request *item, const char *name, struct rf_slice text);
+void rf_item_take(struct rf_item_request *item, enum rf_item_field field, struct rf_slice text);
 /* Takes the bytes of the value, in place of a JSON body. */
 void rf_item_take_raw(struct rf_item_request *item, struct rf_slice value);
-bool rf_item_given(const struct rf_item_request *item, const char *field);
+bool rf_item_given(const struct rf_item_request *item, enum rf_item_field field);
 /* One more {"pointer", "detail"}; `field` is the member's or parameter's name. */
 void rf_item_error(struct rf_item_request *item, const char *field, const char *text);
 void rf_item_fini(struct rf_item_request *item);

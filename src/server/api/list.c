@@ -117,7 +117,7 @@ static const char *take_parameter(struct list *list, struct rf_item_request *ite
                                   struct rf_slice name, struct rf_slice value)
 {
     if (rf_slice_is(name, "wait") || rf_slice_is(name, "after")) {
-        rf_item_take(item, rf_slice_is(name, "wait") ? "wait" : "after", value);
+        rf_item_take(item, rf_slice_is(name, "wait") ? RF_FIELD_WAIT : RF_FIELD_AFTER, value);
         return item->errors.size == 0
                    ? NULL
                    : "wait is a time from 1ms to 999s, and after the version of a listing";
@@ -387,7 +387,7 @@ static enum rf_rc prepare(struct rf_exchange *exchange, struct rf_item_request *
     if (list->limit == 0) {
         list->limit = item->wait_ms != 0 ? LIMIT_MAX : LIMIT_DEFAULT;
     }
-    rf_item_take(item, "table", exchange->captured[0]);
+    rf_item_take(item, RF_FIELD_TABLE, exchange->captured[0]);
     if (item->errors.size == 0) {
         item->rc = rf_access_item(exchange->role, RF_MAY_READ, item->table, rf_slice(NULL, 0),
                                   item->detail);

@@ -119,14 +119,18 @@ static uint64_t unread(const struct rf_http_conn *http)
 
 static void start(struct rf_item_op *op)
 {
-    struct rf_event event = {.kind = RF_EV_CLIENT, .as.client = op->client};
-    rf_blob_take(op->client.row.blob); /* for the event */
+    struct rf_shard_host *host = op->exchange->host;
+    struct rf_event      *event =
+        rf_queue_add(&host->queue, RF_EV_CLIENT, rf_loop_now(&host->base.loop));
+    if (event != NULL) { /* rf_exchange_run has kept a place */
+        event->as.client = op->client;
+        rf_blob_take(op->client.row.blob);
+    }
     op->state = RF_OP_RUNNING;
-    op->entered_us = rf_crowd_enter(op->exchange->host);
+    op->entered_us = rf_crowd_enter(host);
     if (op->exchange->conn != NULL && op->client.kind == RF_CLIENT_GET) {
         op->exchange->conn->n_reads++;
     }
-    rf_shard_host_event(op->exchange->host, &event);
 }
 
 static void wait(struct rf_item_op *op)
