@@ -413,6 +413,26 @@ static void recent_versions_are_counted_in_any_order(void **state)
     assert_int_equal(20, sum_of(self, tables[0], 99, true).rows);
 }
 
+/* 20 keys are overwritten again and again. Sums count every version. Ids name every version while there are few, and then only the
+ * rows. */
+static void ids_of_overwritten_keys_come_from_rows(void **state)
+{
+    struct gathering *self = *state;
+    struct question   question = {
+          .gather = RF_GATHER_IDS, .window = {99, UINT64_MAX}, .max_bytes = 1u << 20};
+    rf_span_encode(&question.spans, (struct rf_span){0, UINT64_MAX});
+    for (unsigned n = 1; n <= 5000; n++) {
+        put_version(self, TEST_TABLE, n);
+        if (n == 200 || n == 5000) {
+            struct answer answer = ask(self, &question);
+            assert_int_equal(n == 200 ? 200 : 20, answer.found.size / RF_ROW_ID_SIZE);
+            assert_int_equal(n, sum_of(self, TEST_TABLE, 99, false).rows);
+            rf_buf_fini(&answer.found);
+        }
+    }
+    rf_buf_fini(&question.spans);
+}
+
 /* The same siblings come to two replicas: to the first one alone, to the second one joined. */
 static void recent_siblings_are_counted_alone(void **state)
 {
@@ -540,6 +560,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(no_answer_takes_long, set_up, tear_down),
         cmocka_unit_test_setup_teardown(recent_versions_are_counted_in_any_order, set_up,
                                         tear_down),
+        cmocka_unit_test_setup_teardown(ids_of_overwritten_keys_come_from_rows, set_up, tear_down),
         cmocka_unit_test_setup_teardown(recent_siblings_are_counted_alone, set_up, tear_down),
         cmocka_unit_test_setup_teardown(forgotten_versions_are_read_from_rows, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_damaged_block_is_lost, set_up, tear_down),

@@ -258,16 +258,32 @@ static uint32_t find_span(const struct rf_scan *scan, uint64_t token)
     return low;
 }
 
+/* Ids are asked for a few spans at a time, and each question would go through all recent versions. After many overwrites the rows of the
+ * spans are far fewer (docs/decisions/296). */
+static bool prefers_rows(const struct rf_scan *scan, const struct rf_part *part)
+{
+    uint64_t versions = part->recent.end - part->recent.first;
+    uint64_t rows = (part->active == NULL ? 0 : rf_memtable_rows(part->active)) +
+                    (part->frozen == NULL ? 0 : rf_memtable_rows(part->frozen));
+    return scan->op.gather == RF_GATHER_IDS && scan->n_files == 0 && versions > VISITS_OWNER &&
+           versions > rows;
+}
+
 /* Counts the versions that came lately, without visiting rows. False: that is no answer. */
 static bool count_recent(struct rf_scan *scan, const struct rf_recent *recent)
 {
     const struct rf_store_op *op = &scan->op;
-    if (op->exact || op->gather == RF_GATHER_ROWS || op->row.key.size != 0 ||
+    if (op->exact || op->gather == RF_GATHER_ROWS || op->row.key.size != 0 || scan->n_spans == 0 ||
         !rf_recent_has(recent, op->window)) {
         return false;
     }
+    uint64_t lowest = rf_span_at(scan->spans, 0).first;
+    uint64_t width = rf_span_at(scan->spans, scan->n_spans - 1).last - lowest;
     for (uint64_t n = recent->first; n != recent->end; n++) {
         const struct rf_recent_version *version = rf_recent_at(recent, n);
+        if (version->token - lowest > width) { /* outside the spans, as most versions are */
+            continue;
+        }
         if (version->hlc <= op->window.from || version->hlc > op->window.to ||
             version->token < op->token || version->token > op->token_last) {
             continue;
@@ -375,7 +391,7 @@ struct rf_result rf_scan_begin(const struct rf_tables *tables, const struct rf_s
     scan->policy = table->policy;
     scan->wall_ms = tables->place->wall_ms;
     scan->losses_over = tables->losses.over;
-    if (rf_ok(begun) && !count_recent(scan, &part->recent)) {
+    if (rf_ok(begun) && (prefers_rows(scan, part) || !count_recent(scan, &part->recent))) {
         /* No client waits for a scan of spans or of the node's own tables. If files have some of its rows, it runs outside the owner
          * thread. */
         bool background =
