@@ -82,7 +82,7 @@ rf_room(policy rf_base rf_format Threads::Threads)
 # Its assembler and its variables refer to each other by name.
 set_source_files_properties(src/policy/switch.c PROPERTIES COMPILE_OPTIONS -fno-lto)
 # These loop over all members or tokens. Without the option, gcc 12 at -O2 uses vectors only where it knows the number of rounds.
-set_source_files_properties(src/ring/ranges.c src/core/control/gossip.c PROPERTIES COMPILE_OPTIONS -ftree-vectorize)
+set_source_files_properties(src/ring/ranges.c src/core/control/gossip.c src/core/control/detector.c PROPERTIES COMPILE_OPTIONS -ftree-vectorize)
 rf_room(ring rf_base rf_policy)
 rf_room(core rf_base rf_format rf_ring)
 rf_room(storage rf_base rf_format rf_policy PkgConfig::LZ4)

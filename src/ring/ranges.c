@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
+#include "base/vectors.h"
 #include "format/codec.h"
 #include "format/marks.h"
 
@@ -60,43 +61,39 @@ static uint8_t find_partners(const struct rf_ring *ring, const struct rf_owners 
     return groups;
 }
 
-#define BLOCK 64u /* positions that are looked at together */
+#define BLOCK 128u /* owners that are looked at together */
 
-static bool is_in(const uint16_t *rows, uint32_t copies, uint32_t first, uint32_t end,
-                  uint16_t member)
+/* The first place from `at` on where the member is in the list; `n`: there is none. Of 300,000 positions it owns a few hundred, so the
+ * others must cost next to nothing. */
+RF_WIDE_VECTORS
+static size_t find_member(const uint16_t *list, size_t at, size_t n, uint16_t member)
 {
-    uint16_t found = 0; /* as wide as the rows, so that the compiler compares eight at a time */
-    if (rows == NULL) {
-        return false;
-    }
-    for (size_t i = (size_t)first * copies; i < (size_t)end * copies; i++) {
-        found |= rows[i] == member ? UINT16_MAX : 0;
-    }
-    return found != 0;
-}
-
-/* Does the member own one of these positions, before or after a change? */
-static bool owns_any(const struct rf_table *table, uint32_t first, uint32_t end, uint16_t member)
-{
-    return is_in(table->replicas, table->n_placed, first, end, member) ||
-           is_in(table->next, table->n_next, first, end, member);
-}
-
-/* The first position from `p` on that the member owns; `n`: there is none. Of 300,000 positions it owns a few hundred, so the others
- * must cost next to nothing. */
-static uint32_t next_owned(const struct rf_table *table, uint32_t p, uint32_t n, uint16_t member)
-{
-    while (p < n) {
-        uint32_t end = n - p < BLOCK ? n : p + BLOCK;
-        if (owns_any(table, p, end, member)) {
-            while (!owns_any(table, p, p + 1, member)) {
-                p++;
-            }
-            return p;
+    for (; at + BLOCK <= n; at += BLOCK) {
+        uint16_t found = 0; /* as wide as the members, so that the compiler compares many at a time */
+        for (size_t i = 0; i < BLOCK; i++) {
+            found |= list[at + i] == member ? UINT16_MAX : 0;
         }
-        p = end;
+        if (found != 0) {
+            break;
+        }
     }
-    return n;
+    while (at < n && list[at] != member) {
+        at++;
+    }
+    return at;
+}
+
+/* The first position from `p` on, and below `n`, whose owners include the member; `n`: there is none. @param rows NULL: no owners */
+static uint32_t next_in(const uint16_t *rows, size_t copies, uint32_t p, uint32_t n, uint16_t member)
+{
+    return rows == NULL || copies == 0 ? n : (uint32_t)(find_member(rows, p * copies, n * copies, member) / copies);
+}
+
+/* The first position from `p` on that can belong to such ranges of the member; `n`: there is none. */
+static uint32_t next_owned(const struct rf_table *table, enum ranges which, uint32_t p, uint32_t n, uint16_t member)
+{
+    return which == ARRIVING ? next_in(table->next, table->n_next, p, n, member)
+                             : next_in(table->replicas, table->n_placed, p, n, member);
 }
 
 static void add_position(const struct rf_view *view, const struct rf_table *table, uint32_t p,
@@ -123,7 +120,7 @@ static void add_ranges(const struct rf_view *view, const struct rf_table *table,
         return;
     }
     uint32_t n = ring->n_tokens;
-    for (uint32_t p = next_owned(table, 0, n, self); p < n; p = next_owned(table, p + 1, n, self)) {
+    for (uint32_t p = next_owned(table, which, 0, n, self); p < n; p = next_owned(table, which, p + 1, n, self)) {
         uint64_t first = p == 0 ? 0 : ring->tokens[p - 1];
         if (ring->tokens[p] !=
             first) { /* of two vnodes with one token, the second one owns nothing */

@@ -90,11 +90,16 @@ static void sort_rows(const struct sorter *sorter, uint32_t n)
     }
 }
 
+int rf_ring_order(const struct rf_member *a, const struct rf_member *b)
+{
+    int order = strcmp(a->name, b->name);
+    return order != 0 ? order : (a->node > b->node) - (a->node < b->node);
+}
+
 static bool member_less(void *context, uint32_t a, uint32_t b)
 {
     const struct rf_ring *ring = context;
-    int                   order = strcmp(ring->members[a].name, ring->members[b].name);
-    return order != 0 ? order < 0 : ring->members[a].node < ring->members[b].node;
+    return rf_ring_order(&ring->members[a], &ring->members[b]) < 0;
 }
 
 static void member_swap(void *context, uint32_t a, uint32_t b)

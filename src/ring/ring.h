@@ -55,6 +55,9 @@ uint32_t rf_ring_find(const struct rf_ring *ring, uint64_t token);
 uint32_t rf_ring_walk(const struct rf_ring *ring, uint32_t position, uint16_t *ret_members,
                       uint32_t max);
 
+/* The order of the members in every ring. < 0: `a` comes first; 0: they have the same name and id. */
+int rf_ring_order(const struct rf_member *a, const struct rf_member *b);
+
 /* Index of a member; RF_NO_MEMBER when unknown. */
 uint16_t rf_ring_by_node(const struct rf_ring *ring, uint64_t node);
 

@@ -37,8 +37,7 @@ struct rf_model_store {
     uint64_t                 synced;
     uint64_t                 id;         /* of this life: the store in its dots … */
     uint64_t                 last_stamp; /* … and the last stamp that its clock gave */
-    struct rf_repair_memo    repairs;
-    struct rf_promises       promises;
+    struct rf_promises      *promises; /* 64 KB; NULL: none was asked for in this life */
     struct rf_version        promised; /* the highest promise, also of former runs */
     struct rf_version        bound;    /* after a crash: nothing lower is promised */
     struct rf_store_done    *ready;
@@ -50,6 +49,7 @@ struct rf_model_store {
         kept[MODEL_PARTITIONS_MAX]; /* layout under which the marks name all ranges of the node */
     uint64_t purged;
     uint64_t given_up; /* rows of ranges that other nodes own now */
+    struct rf_repair_memo    repairs;
 };
 
 /* --- model_store.c */

@@ -118,6 +118,7 @@ void rf_model_free(struct rf_model_store *store)
     rf_mem_free(store->durable.rows);
     rf_mem_free(store->waiting);
     rf_mem_free(store->ready);
+    rf_mem_free(store->promises);
     store->magic = 0;
     rf_mem_free(store);
 }
@@ -332,13 +333,22 @@ static bool is_known(const struct rf_store_op *op, const struct rf_row *record)
     return record != NULL && rf_row_live(record, op->idem.now_ms);
 }
 
+static struct rf_promises *promises_of(struct rf_model_store *store)
+{
+    if (store->promises == NULL) {
+        store->promises = RF_NEW(struct rf_promises);
+        rf_assert(store->promises != NULL);
+    }
+    return store->promises;
+}
+
 /* As in the real store (D17): SEEN for a known key; NEWER for a higher ballot or a newer row; else PROMISED. */
 static struct rf_result prepare(struct rf_model_store *store, const struct rf_store_op *op,
                                 struct rf_store_done *done)
 {
     const struct rf_model_row *row = map_find(&store->live, op->table, op->token, op->row.key);
     const struct rf_row       *record = record_of(store, op);
-    struct rf_version          higher = rf_promise_bound(&store->promises, op->idem.hash);
+    struct rf_version          higher = rf_promise_bound(promises_of(store), op->idem.hash);
     bool                       known = is_known(op, record);
     struct rf_row              seen = known ? *record : (struct rf_row){0};
     bool past = known && rf_idem_record_is_past(&op->idem, op->row.version, &seen);
@@ -358,7 +368,7 @@ static struct rf_result prepare(struct rf_model_store *store, const struct rf_st
     if (rf_ballot_compare(higher, op->idem.ballot) > 0 || (newer && (!known || past))) {
         return rf_result(RF_OK);
     }
-    rf_promise_give(&store->promises, &op->idem);
+    rf_promise_give(promises_of(store), &op->idem);
     if (rf_ballot_compare(op->idem.ballot, store->promised) > 0) {
         store->promised = op->idem.ballot;
     }
@@ -384,7 +394,7 @@ static void promises(struct rf_model_store *store, const struct rf_store_op *op,
 static struct rf_result accept_version(struct rf_model_store *store, const struct rf_store_op *op,
                                        struct rf_store_done *done)
 {
-    struct rf_version promised = rf_promise_of(&store->promises, op->idem.hash);
+    struct rf_version promised = rf_promise_of(promises_of(store), op->idem.hash);
     done->status = RF_STORE_OVERTAKEN;
     if (rf_ballot_compare(promised, op->idem.ballot) != 0) {
         return rf_result(RF_OK);
@@ -592,7 +602,8 @@ void rf_model_crash(struct rf_model_store *store, struct rf_rng *rng)
     drop_waiting(store);
     store->synced = store->seq;
     store->repairs = (struct rf_repair_memo){0};
-    store->promises = (struct rf_promises){0};
+    rf_mem_free(store->promises);
+    store->promises = NULL;
     store->bound = store->promised;
     map_clear(&store->live);
     for (uint32_t i = 0; i < store->durable.n; i++) {

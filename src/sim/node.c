@@ -203,6 +203,25 @@ static void saw_rows(struct rf_sim *sim, struct rf_slice rows)
     }
 }
 
+/* Most nodes store the same state of the cluster, 100 KB with 1,200 members: their stores share one copy. */
+static void share_state(struct rf_sim *sim, struct rf_row *row)
+{
+    for (uint32_t i = 0; i < RF_SIM_STATES; i++) {
+        const struct rf_row *kept = &sim->states[i];
+        if (rf_slice_eq(kept->key, row->key) && rf_slice_eq(kept->value, row->value)) {
+            rf_blob_drop(row->blob);
+            row->key = kept->key;
+            row->value = kept->value;
+            row->blob = rf_blob_take(kept->blob);
+            return;
+        }
+    }
+    struct rf_row *oldest = &sim->states[sim->n_states++ % RF_SIM_STATES];
+    rf_blob_drop(oldest->blob);
+    *oldest = *row;
+    rf_blob_take(row->blob);
+}
+
 void rf_sim_submit(struct rf_sim *sim, struct rf_sim_node *node, uint32_t shard,
                    struct rf_store_op *op)
 {
@@ -217,6 +236,8 @@ void rf_sim_submit(struct rf_sim *sim, struct rf_sim_node *node, uint32_t shard,
         node->takes++;
     } else if (op->kind == RF_STORE_UPDATE) {
         rf_sim_begin_update(sim, node, op);
+    } else if (op->table == RF_TABLE_META && op->row.value.size != 0) {
+        share_state(sim, &op->row);
     }
     bool at_once = rf_ok(rf_sim_store_submit(node->store, shard, op, &done));
     if (!at_once || done.status == RF_STORE_STORED) {
@@ -583,10 +604,11 @@ static void start_shards(struct rf_sim *sim, struct rf_sim_node *node)
         struct rf_shard_config config = {
             .node = node->id,
             .shard = (uint8_t)s,
-            .max_requests = is_large ? 2 * RF_SIM_CLIENTS_MAX : MAX_REQUESTS,
+            .max_requests = is_large ? RF_SIM_CLIENTS_MAX : MAX_REQUESTS,
             .n_partitions = rf_sim_partitions(sim),
             .max_replica_ops = MAX_REQUESTS,
             .max_members = is_large ? sim->n_nodes + 1 : 0, /* one node gets a second id */
+            .max_explains = is_large ? 2 : 0,
             .request_timeout_us = RF_SIM_TIMEOUT_US,
             .max_ahead_ms = RF_SIM_MAX_AHEAD_MS,
             .hint_window_ms = hint_window_ms(sim),

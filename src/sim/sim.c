@@ -264,6 +264,9 @@ void rf_sim_fini(struct rf_sim *sim)
     for (uint32_t i = 0; i < sim->n_idle_queues; i++) {
         rf_queue_fini(&sim->idle_queues[i]);
     }
+    for (uint32_t i = 0; i < RF_SIM_STATES; i++) {
+        rf_blob_drop(sim->states[i].blob);
+    }
     rf_member_pool_free(sim->pool);
     rf_sim_queue_fini(sim);
     rf_sim_views_fini(sim);

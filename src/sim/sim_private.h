@@ -15,6 +15,7 @@
 
 #define RF_SIM_SHARDS_MAX 8u
 #define RF_SIM_IDLE_QUEUES 256u
+#define RF_SIM_STATES 4u
 #define RF_SIM_TABLE 4711u             /* id of the one user table */
 #define RF_SIM_EPOCH_MS 1750000000000u /* wall clock at virtual time 0 */
 #define RF_SIM_EFFECTS RF_EFFECTS_MIN  /* small, so that steps have to answer RF_MORE */
@@ -222,6 +223,8 @@ struct rf_sim {
     struct rf_buf          frame;                           /* the one that was encoded last */
     struct rf_event_queue  idle_queues[RF_SIM_IDLE_QUEUES]; /* empty, with their memory; node.c */
     uint32_t               n_idle_queues;
+    struct rf_row states[RF_SIM_STATES]; /* the last different ones that nodes have stored; node.c */
+    uint32_t n_states;
     uint64_t               trace; /* hash of all that happened */
     /* Workload. */
     struct rf_sim_client clients[RF_SIM_CLIENTS_MAX];

@@ -62,6 +62,9 @@ static void raised(struct rf_control *control, struct rf_survey *survey)
     struct rf_compare     *compare = (struct rf_compare *)survey;
     struct rf_compare_body body = {.sums = rf_buf_slice(&compare->wanted)};
     rf_repair_note_answer(control, compare);
+    if (compare->sums.size == RF_SUM_SIZE && compare->places.size != 0) {
+        compare->due_us = 0; /* all is equal, and no question follows: the slot is the first to be used again */
+    }
     answer(control, compare, &body);
 }
 
@@ -518,6 +521,9 @@ static struct rf_compare *find_slot(struct rf_control *control, uint64_t partner
         }
         if (!compare->used && (free == NULL || compare->due_us < free->due_us)) {
             free = compare;
+        }
+        if (compare->partner == 0) {
+            break; /* neither this slot nor those behind it were ever used */
         }
     }
     return free;

@@ -2,8 +2,10 @@
  * probed directly, and two others are asked for the heartbeat that they know (after SWIM, Das et al.
  * 2002); it is dead when the probes have failed and dead_after is over. Only our own monotonic clock
  * counts; a recovered node shows by its moving heartbeat. */
+#include "base/vectors.h"
 #include "core/control/machine.h"
 
+#define BLOCK 64u /* members that are looked at together */
 #define PROBE_ROUNDS 3u
 #define PROBE_EFFECTS (1u + RF_PROBE_HELPERS)
 /* The rest of the step needs these without asking whether there is room: a question to all voters, a new view, the state. */
@@ -34,19 +36,37 @@ static void ask_helpers(struct rf_control *control, uint64_t first, const struct
     }
 }
 
-/* The next member from `index` on that has been silent for so long that it may have to be looked at. */
+/* Has one of BLOCK members been silent for the time `silent` or longer, and is not dead yet? */
+RF_WIDE_VECTORS
+static bool has_silent(const struct rf_pulses *pulses, size_t first, uint32_t now, uint32_t silent)
+{
+    uint32_t found = 0;
+    for (size_t i = first; i < first + BLOCK; i++) {
+        found |= (now - pulses->changed[i] >= silent) & (pulses->watched[i] != RF_WATCHED_DEAD);
+    }
+    return found != 0;
+}
+
+/* The next member from `index` on that is not dead yet, and has been silent for so long that it may have to be looked at. */
 static uint32_t next_silent(const struct rf_control *control, uint32_t index)
 {
-    const uint32_t *changed = control->members.pulses.changed;
+    const struct rf_pulses *pulses = &control->members.pulses;
     uint32_t        now = rf_pulse_time(control->now.mono_us);
     uint64_t        probes_us = PROBE_ROUNDS * control->config.gossip_interval_us;
     uint64_t        suspect_us = control->config.dead_after_us > 2 * probes_us
                                      ? control->config.dead_after_us - probes_us
                                      : control->config.dead_after_us;
-    while (index < control->members.n && now - changed[index] < rf_pulse_time(suspect_us)) {
-        index++;
+    uint32_t silent = rf_pulse_time(suspect_us);
+    while (index < control->members.n) {
+        if (index % BLOCK == 0 && index + BLOCK <= control->members.n &&
+            !has_silent(pulses, index, now, silent)) {
+            index += BLOCK;
+        } else if (now - pulses->changed[index] < silent || pulses->watched[index] == RF_WATCHED_DEAD) {
+            index++;
+        } else {
+            break;
+        }
     }
-    rf_assert(index >= control->members.n || now - changed[index] >= rf_pulse_time(suspect_us));
     return index;
 }
 

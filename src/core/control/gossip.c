@@ -8,6 +8,7 @@
  * (DELTA).
  *
  * ACK: u8 kind (0 heartbeats, 1 digest). */
+#include "base/vectors.h"
 #include "core/control/machine.h"
 
 #define ACK_HEARTBEATS 0
@@ -137,6 +138,7 @@ static uint32_t next_marked(const uint8_t *bytes, uint32_t at, uint32_t n)
     return at;
 }
 
+RF_WIDE_VECTORS
 static uint32_t highest_heartbeat(const uint32_t *pulses, uint32_t n)
 {
     int32_t highest = 0; /* all processors can compare vectors of signed numbers */
@@ -153,6 +155,7 @@ static uint32_t mirror(uint32_t pulse, uint32_t highest)
     return (highest << 2) - (pulse & ~3u) + (pulse & 3);
 }
 
+RF_WIDE_VECTORS
 static void make_firsts(const uint32_t *restrict pulses, uint32_t n, uint32_t highest,
                         uint8_t *restrict ret_firsts)
 {
@@ -188,6 +191,7 @@ static void put_heartbeats(struct rf_control *control, struct rf_buf *body)
 }
 
 /* A lag above the highest heartbeat is false, and becomes pulse 0, which is never newer. */
+RF_WIDE_VECTORS
 static void read_firsts(const uint8_t *restrict firsts, uint32_t n, uint32_t highest,
                         uint32_t *restrict ret_pulses)
 {
@@ -214,6 +218,7 @@ static bool read_pulses(const uint8_t *firsts, uint32_t n, uint32_t highest,
 }
 
 /* Takes in those that only show that members are alive. Marks the other newer ones. */
+RF_WIDE_VECTORS
 static void take_usual(const uint32_t *restrict pulses, uint32_t n, uint32_t now,
                        const uint8_t *restrict watched, uint32_t *restrict known,
                        uint32_t *restrict changed, uint8_t *restrict ret_left)
@@ -291,6 +296,7 @@ static struct rf_node_entry *choose_partner(struct rf_control *control)
 void rf_gossip_round(struct rf_control *control)
 {
     rf_assert(control->cluster != 0);
+    rf_members_prefetch_recent(&control->members);
     struct rf_node_entry *partner = choose_partner(control);
     struct rf_buf        *body = partner == NULL ? NULL : rf_control_body(control);
     control->forming.gossips_with = body == NULL ? 0 : rf_entry_member(partner)->node;
@@ -478,6 +484,7 @@ void rf_gossip_message(struct rf_control *control, const struct rf_message *mess
     if (control->cluster == 0) {
         return;
     }
+    rf_members_prefetch_recent(&control->members);
     if (message->kind == RF_MSG_GOSSIP_SYN) {
         on_syn(control, message);
     } else if (message->kind == RF_MSG_GOSSIP_ACK) {

@@ -71,10 +71,22 @@ static bool build_index(struct rf_members *members)
     return true;
 }
 
+static uint16_t *hint_of(const struct rf_members *members, uint64_t node)
+{
+    return &rf_member_pool_space(members->pool)->places[rf_node_hash(node) % RF_PLACE_HINTS];
+}
+
+void rf_members_prefetch_recent(const struct rf_members *members)
+{
+    for (uint32_t i = 0; i < members->n_recent; i++) {
+        uint16_t place = *hint_of(members, members->recent[i]);
+        __builtin_prefetch(&members->entries[place < members->n ? place : 0]);
+    }
+}
+
 struct rf_node_entry *rf_members_by_node(struct rf_members *members, uint64_t node)
 {
-    uint16_t *hint =
-        &rf_member_pool_space(members->pool)->places[rf_node_hash(node) % RF_PLACE_HINTS];
+    uint16_t *hint = hint_of(members, node);
     /* The tables of one pool are nearly equal, and their own indexes are seldom in the cache. */
     if (*hint < members->n && members->entries[*hint].node == node) {
         return &members->entries[*hint];
@@ -131,16 +143,11 @@ static void move_entries(struct rf_members *members, uint32_t to, uint32_t from)
     memmove(&pulses->news[to], &pulses->news[from], sizeof(*pulses->news) * n);
 }
 
-/* Room for one more entry. */
-static bool grow_entries(struct rf_members *members)
+bool rf_members_reserve(struct rf_members *members, uint32_t cap)
 {
-    if (members->n == RF_MEMBERS_MAX) {
-        return false;
-    }
-    if (members->n < members->cap) {
+    if (cap <= members->cap) {
         return true;
     }
-    uint32_t          cap = members->cap == 0 ? 8 : members->cap + members->cap / 2;
     struct rf_pulses *pulses = &members->pulses;
     if (!grow((void **)&members->entries, sizeof(*members->entries) * cap) ||
         !grow((void **)&pulses->list, sizeof(*pulses->list) * cap) ||
@@ -151,6 +158,13 @@ static bool grow_entries(struct rf_members *members)
     }
     members->cap = cap;
     return true;
+}
+
+/* Room for one more entry. */
+static bool grow_entries(struct rf_members *members)
+{
+    return members->n < RF_MEMBERS_MAX &&
+           (members->n < members->cap || rf_members_reserve(members, members->n + members->n / 2 + 8));
 }
 
 /* A new entry at its place by name; takes over the reference. NULL at the limit or without memory. */
@@ -224,12 +238,17 @@ static void add_news(struct rf_members *members, struct rf_node_entry *entry, un
     *news = (uint8_t)(*news | what);
 }
 
+static uint8_t watched_of(const struct rf_node_entry *entry)
+{
+    return !entry->alive ? RF_WATCHED_DEAD : entry->probe != RF_PROBE_NONE ? RF_WATCHED_LIVE : 0;
+}
+
 void rf_members_set_probe(struct rf_members *members, struct rf_node_entry *entry,
                           enum rf_probe_state probe)
 {
     rf_assert(entry >= members->entries);
     entry->probe = (uint8_t)probe;
-    members->pulses.watched[entry - members->entries] = !entry->alive || probe != RF_PROBE_NONE;
+    members->pulses.watched[entry - members->entries] = watched_of(entry);
 }
 
 void rf_members_set_alive(struct rf_members *members, struct rf_node_entry *entry, bool alive)
@@ -450,7 +469,7 @@ bool rf_members_merge(struct rf_members *members, const struct rf_member *member
 static void set_self(struct rf_members *members, const struct rf_node_entry *entry)
 {
     members->self = (uint32_t)(entry - members->entries);
-    members->pulses.watched[members->self] = 1;
+    members->pulses.watched[members->self] = RF_WATCHED_LIVE;
 }
 
 bool rf_members_put_own(struct rf_members *members, const struct rf_member *member)
@@ -534,7 +553,7 @@ void rf_members_check(const struct rf_members *members)
         rf_assert(entry->node == rf_entry_member(entry)->node);
         rf_assert(i == 0 ||
                   strcmp(rf_entry_member(entry - 1)->name, rf_entry_member(entry)->name) < 0);
-        rf_assert(members->pulses.watched[i] == (!entry->alive || entry->probe != RF_PROBE_NONE) ||
+        rf_assert(members->pulses.watched[i] == watched_of(entry) ||
                   i == members->self);
         hash += entry->shared->hash;
     }

@@ -17,8 +17,8 @@ struct rf_node_entry {
     uint64_t node; /* as in `shared`: look-ups by id need not wait for that memory */
     uint64_t probe_until_us;
     uint64_t hint_retry_us; /* its hints wait until then */
-    uint32_t hint_failures; /* of their delivery, in a row */
     uint64_t map_used;      /* epoch of the map with which it serves requests, or a lower one */
+    uint32_t hint_failures; /* of the delivery of its hints, in a row */
     uint8_t  probe;         /* enum rf_probe_state */
     bool     alive;
 };
@@ -29,9 +29,12 @@ struct rf_pulses {
     uint32_t *list;    /* heartbeat x 4 + enum rf_storage_state at that time */
     uint32_t *changed; /* when the heartbeat last moved: rf_pulse_time */
     uint8_t
-        *watched;  /* 1: a newer one is news: the member is dead or asked about, or is this node */
+        *watched;  /* not 0: a newer one is news; RF_WATCHED_… */
     uint8_t *news; /* RF_NEWS_*: changes that the shards have not got yet */
 };
+
+#define RF_WATCHED_LIVE 1u /* the member is asked about, or is this node */
+#define RF_WATCHED_DEAD 2u
 
 #define RF_NEWS_ALIVE 1u
 #define RF_NEWS_STORAGE 2u
@@ -77,6 +80,8 @@ void rf_members_check(const struct rf_members *members);
 struct rf_node_entry *rf_members_by_name(const struct rf_members *members, const char *name);
 struct rf_node_entry *rf_members_by_node(struct rf_members *members, uint64_t node);
 struct rf_node_entry *rf_members_by_name_hash(struct rf_members *members, uint64_t hash);
+/* Lets the processor fetch the recent entries, all at once: each message of gossip has them. */
+void rf_members_prefetch_recent(const struct rf_members *members);
 
 static inline const struct rf_member *rf_entry_member(const struct rf_node_entry *entry)
 {
@@ -105,6 +110,8 @@ bool rf_members_use_map(struct rf_members *members, const struct rf_map *map);
 bool rf_members_merge(struct rf_members *members, const struct rf_member *member, uint64_t pulse);
 /* Our own entry, new or changed. False without memory. */
 bool rf_members_put_own(struct rf_members *members, const struct rf_member *member);
+/* Makes room for so many entries. False without memory. */
+bool rf_members_reserve(struct rf_members *members, uint32_t cap);
 /* An entry of the stored state, whose name is not in the table yet. False without memory. */
 bool rf_members_load(struct rf_members *members, const struct rf_member *member, bool own);
 /* The same without decoding, if the pool has the next entry of the reader, as that of another node than `self`, and its name is

@@ -171,6 +171,7 @@ struct rf_repair_extent rf_repair_note_marks(struct rf_control *control, uint64_
     if (pair != NULL && extent.lowest != UINT64_MAX) {
         pair->status.oldest_equal_ms = rf_hlc_ms(extent.lowest);
         pair->status.ranges_behind = n_behind;
+        control->repair.fell_behind = control->repair.fell_behind || n_behind != 0;
     }
     return extent;
 }

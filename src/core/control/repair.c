@@ -45,6 +45,7 @@ static void update_pass(struct rf_control *control)
     struct rf_repair         *repair = &control->repair;
     struct rf_repair_progress progress = count_ranges(repair);
     uint64_t                  left = progress.total - progress.done;
+    repair->fell_behind = false;
     if (left == 0 || left > repair->pass_left) {
         repair->pass_left = left;
         repair->pass_since_us = control->now.mono_us;
@@ -343,7 +344,9 @@ void rf_repair_run(struct rf_control *control)
     if (control->now.mono_us >= repair->judge_at_us) {
         repair->judge_at_us = control->now.mono_us + RF_SECOND_US;
         update_rate(control);
-        update_pass(control);
+        if (repair->pass_left != 0 || repair->fell_behind) {
+            update_pass(control);
+        }
         update_absent(control);
         update_behind(control);
     }

@@ -42,8 +42,7 @@ struct rf_repair {
     bool              is_full; /* the comparison is a part of the full one that its pair wants */
     bool              differs; /* the comparison has found ranges that do */
     bool              raised;  /* it has raised marks */
-    struct rf_compare served[RF_SERVED_MAX];
-    uint32_t          n_served; /* of them that are used: mostly none, and steps need not look */
+    uint32_t          n_served; /* of `served` that are used: mostly none, and steps need not look */
     bool              paused;
     bool              absent_noted; /* the status of each pair shows whether its partner is dead */
     bool              behind; /* this node has missed writes: eventual reads should not ask it */
@@ -55,8 +54,10 @@ struct rf_repair {
     uint64_t          pace_us;   /* repair.bandwidth permits more rows from then on, in and out */
     uint64_t          pass_left; /* ranges that were left when the pass under way began, at … */
     uint64_t          pass_since_us; /* … this time */
+    bool fell_behind; /* a range has, since those that are left were counted */
     /* Counters of former pairs, and of copies to arriving owners. */
     struct rf_repair_status unpaired;
+    struct rf_compare served[RF_SERVED_MAX];
 };
 
 void rf_repair_init(struct rf_control *control);

@@ -79,6 +79,9 @@ struct rf_result rf_state_load(struct rf_control *control, struct rf_slice state
     if (n > RF_MEMBERS_MAX) {
         return rf_result(RF_CORRUPT);
     }
+    if (!rf_members_reserve(&control->members, n + 8)) { /* a few may join */
+        return rf_result(RF_NO_MEMORY);
+    }
     control->members.map = &control->maps.map;
     for (uint32_t i = 0; i < n; i++) {
         if (rf_members_load_known(&control->members, &reader, control->config.self.node)) {

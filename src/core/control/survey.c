@@ -1,5 +1,6 @@
 #include "core/control/survey.h"
 
+#include "base/mem.h"
 #include "core/control/machine.h"
 #include "core/message_check.h"
 #include "format/codec.h"
@@ -34,6 +35,8 @@ void rf_survey_fini(struct rf_survey *survey)
 {
     rf_survey_stop(survey);
     rf_buf_fini(&survey->found);
+    rf_mem_free(survey->tickets);
+    survey->tickets = NULL;
 }
 
 static void finish(struct rf_control *control, struct rf_survey *survey, bool failed)
@@ -121,7 +124,7 @@ static void ask_next(struct rf_control *control, struct rf_survey *survey)
         if (has_share(control, survey)) {
             uint8_t ticket[8];
             bool    raises = survey->op.kind == RF_STORE_RAISE;
-            rf_store_le(ticket, survey->tickets[survey->partition], 8);
+            rf_store_le(ticket, raises ? survey->tickets[survey->partition] : 0, 8);
             if (!ask_partition(control, survey, survey->partition, 0,
                                rf_slice(ticket, raises ? sizeof(ticket) : 0))) {
                 finish(control, survey, true);
@@ -146,7 +149,11 @@ void rf_survey_ask(struct rf_control *control, struct rf_survey *survey,
     survey->op.row = (struct rf_row){0};
     survey->input = input;
     survey->list = input == NULL ? rf_slice(NULL, 0) : rf_slice(input->data, input->size);
-    if (op->row.value.size != 0 && input == NULL) {
+    bool has_tickets = op->kind == RF_STORE_MARKS || op->kind == RF_STORE_RAISE;
+    if (has_tickets && survey->tickets == NULL) {
+        survey->tickets = RF_NEW_ARRAY(uint64_t, control->config.n_partitions);
+    }
+    if ((op->row.value.size != 0 && input == NULL) || (has_tickets && survey->tickets == NULL)) {
         finish(control, survey, true);
         return;
     }

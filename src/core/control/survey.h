@@ -37,7 +37,7 @@ struct rf_survey {
     struct rf_buf
         found; /* SCAN: sums, ids or rows; MARKS: u64 for each range, the lowest of all partitions;
                   LOSSES: u32 partition and struct rf_loss, each */
-    uint64_t tickets[RF_PARTITIONS_MAX]; /* of the last MARKS, for RAISE */
+    uint64_t *tickets; /* of the last MARKS, for RAISE: one for each partition; NULL before the first */
     uint64_t promised;                   /* PROMISES: the highest ballot of all partitions */
 };
 

@@ -5,10 +5,11 @@
 
 /* ---- Records ------------------------------------------------------------------------------ */
 
-bool rf_explains_init(struct rf_explains *explains)
+bool rf_explains_init(struct rf_explains *explains, uint32_t max)
 {
-    explains->list = RF_NEW_ARRAY(struct rf_explain, RF_EXPLAINS_MAX);
-    for (uint32_t i = 0; explains->list != NULL && i < RF_EXPLAINS_MAX; i++) {
+    explains->max = max;
+    explains->list = RF_NEW_ARRAY(struct rf_explain, max);
+    for (uint32_t i = 0; explains->list != NULL && i < explains->max; i++) {
         explains->list[i].next = explains->free;
         explains->free = &explains->list[i];
     }
@@ -17,7 +18,7 @@ bool rf_explains_init(struct rf_explains *explains)
 
 void rf_explains_fini(struct rf_explains *explains)
 {
-    for (uint32_t i = 0; explains->list != NULL && i < RF_EXPLAINS_MAX; i++) {
+    for (uint32_t i = 0; explains->list != NULL && i < explains->max; i++) {
         rf_view_drop(explains->list[i].view);
     }
     rf_mem_free(explains->list);
@@ -145,7 +146,7 @@ void rf_explains_check(const struct rf_explains *explains, const struct rf_slots
         rf_assert(explain == NULL || explain->slot == &slots->list[i]);
         n += explain != NULL && !explain->replied;
     }
-    rf_assert(n == RF_EXPLAINS_MAX);
+    rf_assert(n == explains->max);
 }
 
 /* ---- What happens ------------------------------------------------------------------------- */

@@ -12,12 +12,13 @@ struct rf_replica;
 struct rf_answer;
 
 struct rf_explains {
-    struct rf_explain *list; /* RF_EXPLAINS_MAX */
+    struct rf_explain *list;
+    uint32_t max;
     struct rf_explain *free;
     struct rf_explain *replied; /* of the last step's replies: free again in the next step */
 };
 
-bool rf_explains_init(struct rf_explains *explains);
+bool rf_explains_init(struct rf_explains *explains, uint32_t max);
 void rf_explains_fini(struct rf_explains *explains);
 void rf_explains_check(const struct rf_explains *explains, const struct rf_slots *slots);
 void rf_explains_reclaim(struct rf_explains *explains);

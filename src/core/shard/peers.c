@@ -14,38 +14,49 @@
 bool rf_peers_init(struct rf_peers *peers, uint32_t max)
 {
     peers->list = RF_NEW_ARRAY(struct rf_peer, max);
-    peers->spare = RF_NEW_ARRAY(struct rf_peer, max);
-    return peers->list != NULL && peers->spare != NULL;
+    return peers->list != NULL;
 }
 
 void rf_peers_fini(struct rf_peers *peers)
 {
     rf_mem_free(peers->list);
-    rf_mem_free(peers->spare);
 }
 
-/* One walk over both views by ascending id finds each member again; into the spare array, since an index may change
- * either way. */
+/* Both rings have their members in one order. So the peers that stay move to the front, and then, from the last one on, to their new
+ * places. Most views have the same members as the one before, and nothing moves. */
 void rf_peers_move(struct rf_shard *shard, const struct rf_view *view)
 {
     const struct rf_ring *old = shard->view == NULL ? NULL : shard->view->ring;
     const struct rf_ring *ring = view->ring;
-    struct rf_peers      *peers = &shard->peers;
-    struct rf_peer       *moved = peers->spare;
-    uint32_t              o = 0;
+    struct rf_peer       *list = shard->peers.list;
+    uint32_t              same = 0;
     rf_assert(ring->n_members <= shard->config.max_members);
-    memset(moved, 0, sizeof(*moved) * ring->n_members);
-    for (uint32_t m = 0; old != NULL && m < ring->n_members; m++) {
-        uint64_t node = ring->members[ring->by_node[m]].node;
-        while (o < old->n_members && old->members[old->by_node[o]].node < node) {
-            o++;
+    if (old == NULL) {
+        return; /* nothing is known of anybody */
+    }
+    while (same < old->n_members && same < ring->n_members &&
+           old->members[same].node == ring->members[same].node) {
+        same++;
+    }
+    uint16_t places[RF_MEMBERS_MAX]; /* the new one of each peer that stays */
+    uint32_t kept = same;
+    for (uint32_t o = same, m = same; o < old->n_members && m < ring->n_members;) {
+        int order = rf_ring_order(&old->members[o], &ring->members[m]);
+        if (order == 0 && kept != o) {
+            list[kept] = list[o];
         }
-        if (o < old->n_members && old->members[old->by_node[o]].node == node) {
-            moved[ring->by_node[m]] = peers->list[old->by_node[o]];
+        places[kept] = (uint16_t)m;
+        kept += order == 0;
+        o += order <= 0;
+        m += order >= 0;
+    }
+    for (uint32_t m = ring->n_members; m-- > same;) {
+        if (kept == same || places[kept - 1] != m) {
+            list[m] = (struct rf_peer){0};
+        } else if (--kept != m) {
+            list[m] = list[kept];
         }
     }
-    peers->spare = peers->list;
-    peers->list = moved;
 }
 
 struct rf_peer *rf_peer_of(const struct rf_shard *shard, uint64_t node)

@@ -25,8 +25,7 @@ struct rf_peer {
 };
 
 struct rf_peers {
-    struct rf_peer *list;  /* by member index of the shard's view */
-    struct rf_peer *spare; /* for the next view */
+    struct rf_peer *list; /* by member index of the shard's view */
 };
 
 bool rf_peers_init(struct rf_peers *peers, uint32_t max);

@@ -35,7 +35,7 @@ static bool make_parts(struct rf_shard *shard)
     shard->timers.heap = RF_NEW_ARRAY(struct rf_timer, shard->timers.max);
     bool slots = rf_slots_init(&shard->slots, shard->config.max_requests);
     bool peers = rf_peers_init(&shard->peers, shard->config.max_members);
-    bool explains = rf_explains_init(&shard->explains);
+    bool explains = rf_explains_init(&shard->explains, shard->config.max_explains);
     return make_services(shard) && slots && peers && explains && shard->ceiling_key != NULL &&
            shard->timers.heap != NULL;
 }
@@ -53,6 +53,7 @@ struct rf_result rf_shard_new(const struct rf_shard_config *config, struct rf_sh
     shard->magic = RF_SHARD_MAGIC;
     shard->config = *config;
     shard->config.max_members = config->max_members == 0 ? RF_MEMBERS_MAX : config->max_members;
+    shard->config.max_explains = config->max_explains == 0 ? RF_EXPLAINS_MAX : config->max_explains;
     shard->rng.state = config->rng_seed;
     shard->writer = config->node | config->shard;
     rf_hlc_init(&shard->clock, config->hlc_ceiling, config->max_ahead_ms);
