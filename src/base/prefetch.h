@@ -10,12 +10,26 @@
 #define RF_PREFETCH_ROW_MAX                                                                        \
     1280u /* bytes; in a longer copy the processor fetches ahead by itself */
 
+/* The line with this byte. gcc removes calls of a function that does nothing but __builtin_prefetch: the empty statement prevents that. */
+static inline void rf_prefetch_line(const void *at)
+{
+    __builtin_prefetch(at);
+    __asm__ volatile("");
+}
+
 static inline void rf_prefetch(const void *at, size_t size)
 {
 #pragma GCC unroll 16
     for (size_t done = 0; done < size; done += RF_CACHE_LINE) {
-        __builtin_prefetch((const uint8_t *)at + done);
+        rf_prefetch_line((const uint8_t *)at + done);
     }
+}
+
+/* All cache lines from `first` up to and with `last`. */
+static inline void rf_prefetch_span(const void *first, const void *last)
+{
+    rf_prefetch(first, (size_t)((const uint8_t *)last - (const uint8_t *)first));
+    rf_prefetch_line(last);
 }
 
 /* For a row or record of about `size` bytes, which may begin anywhere in a cache line. */
@@ -23,7 +37,7 @@ static inline void rf_prefetch_row(const void *at, size_t size)
 {
     size = size < RF_PREFETCH_ROW_MAX ? size : RF_PREFETCH_ROW_MAX;
     for (size_t done = 0; done < size + RF_CACHE_LINE; done += RF_CACHE_LINE) {
-        __builtin_prefetch((const uint8_t *)at + done);
+        rf_prefetch_line((const uint8_t *)at + done);
     }
 }
 

@@ -69,7 +69,8 @@ RF_WIDE_VECTORS
 static size_t find_member(const uint16_t *list, size_t at, size_t n, uint16_t member)
 {
     for (; at + BLOCK <= n; at += BLOCK) {
-        uint16_t found = 0; /* as wide as the members, so that the compiler compares many at a time */
+        uint16_t found =
+            0; /* as wide as the members, so that the compiler compares many at a time */
         for (size_t i = 0; i < BLOCK; i++) {
             found |= list[at + i] == member ? UINT16_MAX : 0;
         }
@@ -84,13 +85,17 @@ static size_t find_member(const uint16_t *list, size_t at, size_t n, uint16_t me
 }
 
 /* The first position from `p` on, and below `n`, whose owners include the member; `n`: there is none. @param rows NULL: no owners */
-static uint32_t next_in(const uint16_t *rows, size_t copies, uint32_t p, uint32_t n, uint16_t member)
+static uint32_t next_in(const uint16_t *rows, size_t copies, uint32_t p, uint32_t n,
+                        uint16_t member)
 {
-    return rows == NULL || copies == 0 ? n : (uint32_t)(find_member(rows, p * copies, n * copies, member) / copies);
+    return rows == NULL || copies == 0
+               ? n
+               : (uint32_t)(find_member(rows, p * copies, n * copies, member) / copies);
 }
 
 /* The first position from `p` on that can belong to such ranges of the member; `n`: there is none. */
-static uint32_t next_owned(const struct rf_table *table, enum ranges which, uint32_t p, uint32_t n, uint16_t member)
+static uint32_t next_owned(const struct rf_table *table, enum ranges which, uint32_t p, uint32_t n,
+                           uint16_t member)
 {
     return which == ARRIVING ? next_in(table->next, table->n_next, p, n, member)
                              : next_in(table->replicas, table->n_placed, p, n, member);
@@ -120,7 +125,8 @@ static void add_ranges(const struct rf_view *view, const struct rf_table *table,
         return;
     }
     uint32_t n = ring->n_tokens;
-    for (uint32_t p = next_owned(table, which, 0, n, self); p < n; p = next_owned(table, which, p + 1, n, self)) {
+    for (uint32_t p = next_owned(table, which, 0, n, self); p < n;
+         p = next_owned(table, which, p + 1, n, self)) {
         uint64_t first = p == 0 ? 0 : ring->tokens[p - 1];
         if (ring->tokens[p] !=
             first) { /* of two vnodes with one token, the second one owns nothing */

@@ -61,7 +61,9 @@ static void partition(struct rf_sim *sim, bool one_way)
 
 static void unblock(struct rf_sim *sim)
 {
-    memset(sim->blocked, 0, (size_t)sim->n_nodes * sim->n_nodes);
+    if (sim->blocked != NULL) {
+        memset(sim->blocked, 0, (size_t)sim->n_nodes * sim->n_nodes);
+    }
 }
 
 #define SKEW_MAX_MS 4000 /* above it a clock is wrong for the others */

@@ -37,9 +37,9 @@ struct rf_model_store {
     uint64_t                 synced;
     uint64_t                 id;         /* of this life: the store in its dots … */
     uint64_t                 last_stamp; /* … and the last stamp that its clock gave */
-    struct rf_promises      *promises; /* 64 KB; NULL: none was asked for in this life */
-    struct rf_version        promised; /* the highest promise, also of former runs */
-    struct rf_version        bound;    /* after a crash: nothing lower is promised */
+    struct rf_promises      *promises;   /* 64 KB; NULL: none was asked for in this life */
+    struct rf_version        promised;   /* the highest promise, also of former runs */
+    struct rf_version        bound;      /* after a crash: nothing lower is promised */
     struct rf_store_done    *ready;
     uint32_t                 n_ready, cap_ready;
     struct rf_marks         *marks[MODEL_PARTITIONS_MAX]; /* of the table of users */
@@ -47,9 +47,9 @@ struct rf_model_store {
     uint64_t                 settled_ms;                  /* when marks were saved last */
     uint64_t
         kept[MODEL_PARTITIONS_MAX]; /* layout under which the marks name all ranges of the node */
-    uint64_t purged;
-    uint64_t given_up; /* rows of ranges that other nodes own now */
-    struct rf_repair_memo    repairs;
+    uint64_t              purged;
+    uint64_t              given_up; /* rows of ranges that other nodes own now */
+    struct rf_repair_memo repairs;
 };
 
 /* --- model_store.c */

@@ -37,7 +37,7 @@ static bool is_doubled(const struct rf_message *message)
 }
 
 static void post(struct rf_sim *sim, struct rf_sim_node *from, struct rf_sim_node *to,
-                 struct rf_blob *frame, bool may_double)
+                 const struct rf_message *message, struct rf_blob *frame, bool may_double)
 {
     if (sim->blocked != NULL && sim->blocked[from->index * sim->n_nodes + to->index] != 0) {
         return;
@@ -52,6 +52,7 @@ static void post(struct rf_sim *sim, struct rf_sim_node *from, struct rf_sim_nod
         event->from = from->index;
         event->link = make_link(from);
         event->frame = rf_blob_take(frame);
+        rf_sim_expect(sim, event, message);
     }
 }
 
@@ -78,6 +79,7 @@ void rf_sim_link_event(struct rf_sim *sim, struct rf_sim_node *node, uint32_t pe
         event->as.event = (struct rf_event){.kind = RF_EV_LINK};
         event->as.event.as.peer.node = sim->nodes[peer].id;
         event->as.event.as.peer.up = up;
+        rf_sim_expect(sim, event, NULL);
     }
 }
 
@@ -108,7 +110,7 @@ void rf_sim_send(struct rf_sim *sim, struct rf_sim_node *from, uint32_t shard, u
         return;
     }
     struct rf_blob *frame = encode(sim, from, message);
-    post(sim, from, &sim->nodes[to], frame, is_doubled(message));
+    post(sim, from, &sim->nodes[to], message, frame, is_doubled(message));
     rf_blob_drop(frame);
 }
 
@@ -117,7 +119,7 @@ void rf_sim_answer(struct rf_sim *sim, struct rf_sim_node *from, const struct rf
     struct rf_sim_node *to = &sim->nodes[(uint32_t)message->link];
     struct rf_blob     *frame = encode(sim, from, message);
     if (to->up && to->incarnation == message->link >> 32) {
-        post(sim, from, to, frame, true);
+        post(sim, from, to, message, frame, true);
     }
     rf_blob_drop(frame);
 }

@@ -8,6 +8,7 @@
 
 #define RUN_DELAY_US 60u /* a machine runs within this after an event: events gather in its queue */
 #define MAIL_DELAY_US 40u
+#define RUNS_AT_ONCE 64u /* of a node whose machines keep each other busy; then time goes on */
 #define SYNC_US 150u
 #define READ_US 3000u /* a read of the disk */
 #define MAX_REQUESTS 96u
@@ -86,7 +87,20 @@ void rf_sim_push(struct rf_sim *sim, struct rf_sim_node *node, uint32_t machine,
 {
     rf_assert(node->up);
     push_event(sim, &node->machines[machine], event);
-    run_at(sim, node, machine, sim->now_us + rf_sim_random(sim, RUN_DELAY_US));
+    if (node == sim->at_once) {
+        sim->ready |= 1u << machine;
+    } else {
+        run_at(sim, node, machine, sim->now_us + rf_sim_random(sim, RUN_DELAY_US));
+    }
+}
+
+void rf_sim_take_mail(struct rf_sim *sim, struct rf_sim_node *node, uint32_t machine,
+                      const struct rf_event *event)
+{
+    if (event->kind == RF_EV_VIEW) {
+        rf_sim_store_set_layout(node->store, machine, event->as.view->tables[0].layout);
+    }
+    rf_sim_push(sim, node, machine, event);
 }
 
 /* When mail from one machine to another arrives: never before mail that was sent earlier. */
@@ -102,6 +116,10 @@ static uint64_t mail_delay(struct rf_sim *sim, struct rf_sim_node *node, uint32_
 static void send_event(struct rf_sim *sim, struct rf_sim_node *node, uint32_t from, uint32_t to,
                        const struct rf_event *event)
 {
+    if (node == sim->at_once) {
+        rf_sim_take_mail(sim, node, to, event);
+        return;
+    }
     struct rf_sim_event *mail = rf_sim_schedule(sim, RF_SIM_MAIL, mail_delay(sim, node, from, to));
     mail->node = node->index;
     mail->incarnation = node->incarnation;
@@ -261,7 +279,7 @@ static void do_store(struct rf_sim *sim, struct rf_sim_node *node, uint32_t mach
                      struct rf_store_op *op)
 {
     uint32_t owner = rf_store_op_shard(op, rf_sim_partitions(sim), sim->options.n_shards);
-    if (owner == machine) {
+    if (owner == machine || node == sim->at_once) {
         rf_sim_submit(sim, node, owner, op);
         return;
     }
@@ -481,10 +499,26 @@ void rf_sim_run_machine(struct rf_sim *sim, struct rf_sim_node *node, uint32_t m
             effects.wake_at_us > node->mono_us ? effects.wake_at_us - node->mono_us : 0;
         run_at(sim, node, machine, wake_us <= sim->now_us ? sim->now_us + 1 : wake_us);
     }
-    if (state->queue.n != 0) {
-        run_at(sim, node, machine, sim->now_us + 1);
-    } else {
+    if (state->queue.n == 0) {
         release_queue(sim, state);
+    } else if (node == sim->at_once) {
+        sim->ready |= 1u << machine;
+    } else {
+        run_at(sim, node, machine, sim->now_us + 1);
+    }
+}
+
+void rf_sim_run_ready(struct rf_sim *sim, struct rf_sim_node *node)
+{
+    rf_assert(sim->ready == 0 || node == sim->at_once);
+    for (uint32_t runs = 0; sim->ready != 0; runs++) {
+        uint32_t machine = (uint32_t)__builtin_ctz(sim->ready);
+        sim->ready &= ~(1u << machine);
+        if (runs >= RUNS_AT_ONCE || sim->now_us < node->paused_until_us) {
+            run_at(sim, node, machine, sim->now_us + 1);
+        } else if (node->machines[machine].queue.n != 0) {
+            rf_sim_run_machine(sim, node, machine);
+        }
     }
 }
 

@@ -59,14 +59,11 @@ static bool is_stale(const struct rf_sim *sim, const struct rf_sim_event *event)
 static void do_node_event(struct rf_sim *sim, struct rf_sim_event *event)
 {
     struct rf_sim_node *node = &sim->nodes[event->node];
+    sim->at_once = sim->n_nodes > RF_SIM_DELAYS_MAX ? node : NULL;
     if (event->kind == RF_SIM_FRAME) {
         rf_sim_deliver(sim, event);
     } else if (event->kind == RF_SIM_MAIL) {
-        if (event->as.event.kind == RF_EV_VIEW) {
-            rf_sim_store_set_layout(node->store, event->machine,
-                                    event->as.event.as.view->tables[0].layout);
-        }
-        rf_sim_push(sim, node, event->machine, &event->as.event);
+        rf_sim_take_mail(sim, node, event->machine, &event->as.event);
         event->as.event.kind = RF_EV_TICK; /* the machine's queue has its references now */
     } else if (event->kind == RF_SIM_STORE) {
         rf_sim_submit(sim, node, event->machine, &event->as.store);
@@ -79,6 +76,8 @@ static void do_node_event(struct rf_sim *sim, struct rf_sim_event *event)
     } else if (rf_sim_is_due(sim, node, event->machine)) {
         rf_sim_run_machine(sim, node, event->machine);
     }
+    rf_sim_run_ready(sim, node);
+    sim->at_once = NULL;
 }
 
 static void do_event(struct rf_sim *sim, struct rf_sim_event *event)
@@ -112,10 +111,10 @@ void rf_sim_until(struct rf_sim *sim, uint64_t at_us)
 {
     struct rf_sim_event *event = NULL;
     while (!sim->result.violated && (event = rf_sim_pop(sim, at_us)) != NULL) {
-        uint64_t facts[3] = {sim->now_us, event->kind,
-                             (uint64_t)event->node << 32 | event->machine};
-        sim->trace = rf_hash64(rf_slice(facts, sizeof(facts)), sim->trace);
+        uint64_t what = (uint64_t)event->kind << 56 | (uint64_t)event->machine << 32 | event->node;
+        sim->trace = rf_sim_mix(rf_sim_mix(sim->trace, sim->now_us), what);
         sim->result.events++;
+        rf_sim_warm(sim);
         do_event(sim, event);
         rf_sim_recycle(sim, event);
     }
@@ -246,9 +245,12 @@ bool rf_sim_init(struct rf_sim *sim)
     rf_assert(sim->nodes != NULL);
     if (!sim->gossip_only) {
         sim->links = RF_NEW_ARRAY(uint8_t, (size_t)sim->n_nodes * sim->n_nodes);
-        sim->blocked = RF_NEW_ARRAY(uint8_t, (size_t)sim->n_nodes * sim->n_nodes);
         sim->lags = RF_NEW_ARRAY(struct rf_lag, (size_t)sim->n_nodes * sim->n_nodes);
-        rf_assert(sim->links != NULL && sim->blocked != NULL && sim->lags != NULL);
+        rf_assert(sim->links != NULL && sim->lags != NULL);
+    }
+    if (!sim->gossip_only && sim->options.scenario != RF_SIM_RACK) { /* which blocks nothing */
+        sim->blocked = RF_NEW_ARRAY(uint8_t, (size_t)sim->n_nodes * sim->n_nodes);
+        rf_assert(sim->blocked != NULL);
     }
     for (uint32_t i = 0; i < sim->n_nodes; i++) {
         rf_sim_node_init(sim, i);

@@ -15,6 +15,9 @@
 
 #define RF_SIM_SHARDS_MAX 8u
 #define RF_SIM_IDLE_QUEUES 256u
+#define RF_SIM_EXPECTED 64u
+/* With more nodes, the threads of a node give each other work without a delay (docs/decisions/290). */
+#define RF_SIM_DELAYS_MAX 256u
 #define RF_SIM_STATES 4u
 #define RF_SIM_TABLE 4711u             /* id of the one user table */
 #define RF_SIM_EPOCH_MS 1750000000000u /* wall clock at virtual time 0 */
@@ -106,6 +109,14 @@ struct rf_sim_node {
     struct rf_sim_machine machines[RF_SIM_SHARDS_MAX + 1];
     uint64_t              takes; /* how often its store has got rows of a partner */
     char                  address[RF_ADDR_MAX + 1];
+};
+
+/* What is known of an event that comes soon; warm.c. */
+struct rf_sim_expected {
+    const struct rf_sim_node *node;  /* NULL: none */
+    uint64_t                  from;  /* id of the sender of a message; else 0 */
+    uint32_t                  needs; /* which parts of the node */
+    uint32_t                  stage; /* the next one */
 };
 
 struct rf_sim_view {
@@ -223,9 +234,16 @@ struct rf_sim {
     struct rf_buf          frame;                           /* the one that was encoded last */
     struct rf_event_queue  idle_queues[RF_SIM_IDLE_QUEUES]; /* empty, with their memory; node.c */
     uint32_t               n_idle_queues;
-    struct rf_row states[RF_SIM_STATES]; /* the last different ones that nodes have stored; node.c */
+    struct rf_row
+             states[RF_SIM_STATES]; /* the last different ones that nodes have stored; node.c */
     uint32_t n_states;
-    uint64_t               trace; /* hash of all that happened */
+    struct rf_sim_expected
+             expected[RF_SIM_EXPECTED]; /* events whose memory is being fetched; warm.c */
+    uint32_t n_expected;
+    /* In large clusters: the node whose event is handled, else NULL; and a bit for each of its machines that has got work. */
+    struct rf_sim_node *at_once;
+    uint32_t            ready;
+    uint64_t            trace; /* hash of all that happened */
     /* Workload. */
     struct rf_sim_client clients[RF_SIM_CLIENTS_MAX];
     uint32_t             n_clients, n_keys;
@@ -260,6 +278,13 @@ void rf_sim_violation(struct rf_sim *sim, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 uint64_t rf_sim_random(struct rf_sim *sim, uint64_t n); /* 0 … n-1 */
 bool     rf_sim_chance(struct rf_sim *sim, uint32_t ppm);
+
+/* A cheap hash: every fact changes the result, and so does their order. */
+static inline uint64_t rf_sim_mix(uint64_t hash, uint64_t fact)
+{
+    uint64_t mixed = (hash ^ fact) * UINT64_C(0x9e3779b97f4a7c15);
+    return mixed ^ mixed >> 32;
+}
 
 /* --- queue.c */
 struct rf_sim_event *rf_sim_schedule(struct rf_sim *sim, enum rf_sim_kind kind, uint64_t delay_us);
@@ -302,6 +327,11 @@ void rf_sim_node_erase(struct rf_sim *sim, struct rf_sim_node *node);
 /* Queues an event for a machine (its references pass over) and lets it run soon. */
 void rf_sim_push(struct rf_sim *sim, struct rf_sim_node *node, uint32_t machine,
                  const struct rf_event *event);
+/* The same for an event from another machine of the node. */
+void rf_sim_take_mail(struct rf_sim *sim, struct rf_sim_node *node, uint32_t machine,
+                      const struct rf_event *event);
+/* Runs the machines of sim->at_once that have got work, until none has any. */
+void rf_sim_run_ready(struct rf_sim *sim, struct rf_sim_node *node);
 /* A RUN of the machine has come. True: it is to run now. */
 bool rf_sim_is_due(struct rf_sim *sim, struct rf_sim_node *node, uint32_t machine);
 void rf_sim_run_machine(struct rf_sim *sim, struct rf_sim_node *node, uint32_t machine);
@@ -310,6 +340,14 @@ void rf_sim_submit(struct rf_sim *sim, struct rf_sim_node *node, uint32_t shard,
 void rf_sim_work(struct rf_sim *sim, struct rf_sim_node *node, uint32_t shard);
 void rf_sim_sync_done(struct rf_sim *sim, struct rf_sim_node *node, uint32_t shard);
 void rf_sim_read_done(struct rf_sim *sim, struct rf_sim_node *node, uint32_t shard);
+
+/* --- warm.c */
+/* The event comes within a millisecond: the processor begins to fetch the memory of its node. Changes no run.
+ * @param message FRAME: what it carries; else NULL */
+void rf_sim_expect(struct rf_sim *sim, const struct rf_sim_event *event,
+                   const struct rf_message *message);
+/* Before each event: fetches the next stage for those that are expected. */
+void rf_sim_warm(struct rf_sim *sim);
 
 /* --- views.c */
 struct rf_view *rf_sim_view_of(struct rf_sim *sim, const struct rf_control *control);

@@ -11,9 +11,8 @@ static uint64_t members_digest(const struct rf_control *control)
     uint64_t digest = rf_control_cluster(control) ^ rf_map_digest(rf_control_map(control));
     for (uint32_t i = 0; i < rf_control_n_members(control); i++) {
         const struct rf_member *member = rf_control_member(control, i);
-        uint64_t                facts[3] = {member->node, member->state, member->vnodes};
-        digest = rf_hash64(rf_slice_str(member->name), digest);
-        digest = rf_hash64(rf_slice(facts, sizeof(facts)), digest);
+        uint64_t                shape = (uint64_t)member->state << 16 | member->vnodes;
+        digest = rf_sim_mix(rf_sim_mix(digest, member->node), shape); /* the id implies the name */
     }
     return digest;
 }

@@ -63,7 +63,8 @@ static void raised(struct rf_control *control, struct rf_survey *survey)
     struct rf_compare_body body = {.sums = rf_buf_slice(&compare->wanted)};
     rf_repair_note_answer(control, compare);
     if (compare->sums.size == RF_SUM_SIZE && compare->places.size != 0) {
-        compare->due_us = 0; /* all is equal, and no question follows: the slot is the first to be used again */
+        compare->due_us =
+            0; /* all is equal, and no question follows: the slot is the first to be used again */
     }
     answer(control, compare, &body);
 }

@@ -5,7 +5,6 @@
 #include "base/vectors.h"
 #include "core/control/machine.h"
 
-#define BLOCK 64u /* members that are looked at together */
 #define PROBE_ROUNDS 3u
 #define PROBE_EFFECTS (1u + RF_PROBE_HELPERS)
 /* The rest of the step needs these without asking whether there is room: a question to all voters, a new view, the state. */
@@ -36,36 +35,40 @@ static void ask_helpers(struct rf_control *control, uint64_t first, const struct
     }
 }
 
-/* Has one of BLOCK members been silent for the time `silent` or longer, and is not dead yet? */
-RF_WIDE_VECTORS
-static bool has_silent(const struct rf_pulses *pulses, size_t first, uint32_t now, uint32_t silent)
+/* For so long a member is silent before it may have to be looked at; rf_pulse_time. */
+static uint32_t suspect_time(const struct rf_control *control)
 {
-    uint32_t found = 0;
-    for (size_t i = first; i < first + BLOCK; i++) {
-        found |= (now - pulses->changed[i] >= silent) & (pulses->watched[i] != RF_WATCHED_DEAD);
-    }
-    return found != 0;
+    uint64_t probes_us = PROBE_ROUNDS * control->config.gossip_interval_us;
+    uint64_t dead_us = control->config.dead_after_us;
+    return rf_pulse_time(dead_us > 2 * probes_us ? dead_us - probes_us : dead_us);
 }
 
-/* The next member from `index` on that is not dead yet, and has been silent for so long that it may have to be looked at. */
+/* For how long the member has been silent; 0 when it is dead already, or is this node. */
+static uint32_t silence_of(const struct rf_pulses *pulses, size_t index, uint32_t now)
+{
+    return (now - pulses->changed[index]) &
+           (pulses->watched[index] == RF_WATCHED_NEVER ? 0 : UINT32_MAX);
+}
+
+RF_WIDE_VECTORS
+static uint32_t longest_silence(const struct rf_pulses *pulses, uint32_t n, uint32_t now)
+{
+    uint32_t longest = 0;
+    for (size_t i = 0; i < n; i++) {
+        uint32_t silence = silence_of(pulses, i, now);
+        longest = silence > longest ? silence : longest;
+    }
+    return longest;
+}
+
+/* The next member from `index` on that has been silent for so long that it may have to be looked at. */
 static uint32_t next_silent(const struct rf_control *control, uint32_t index)
 {
-    const struct rf_pulses *pulses = &control->members.pulses;
-    uint32_t        now = rf_pulse_time(control->now.mono_us);
-    uint64_t        probes_us = PROBE_ROUNDS * control->config.gossip_interval_us;
-    uint64_t        suspect_us = control->config.dead_after_us > 2 * probes_us
-                                     ? control->config.dead_after_us - probes_us
-                                     : control->config.dead_after_us;
-    uint32_t silent = rf_pulse_time(suspect_us);
-    while (index < control->members.n) {
-        if (index % BLOCK == 0 && index + BLOCK <= control->members.n &&
-            !has_silent(pulses, index, now, silent)) {
-            index += BLOCK;
-        } else if (now - pulses->changed[index] < silent || pulses->watched[index] == RF_WATCHED_DEAD) {
-            index++;
-        } else {
-            break;
-        }
+    uint32_t now = rf_pulse_time(control->now.mono_us);
+    uint32_t suspect = suspect_time(control);
+    while (index < control->members.n &&
+           silence_of(&control->members.pulses, index, now) < suspect) {
+        index++;
     }
     return index;
 }
@@ -108,6 +111,12 @@ static bool look_at(struct rf_control *control, struct rf_node_entry *entry)
 
 void rf_detector_round(struct rf_control *control)
 {
+    const struct rf_members *members = &control->members;
+    if (longest_silence(&members->pulses, members->n, rf_pulse_time(control->now.mono_us)) <
+        suspect_time(control)) {
+        control->detector_at = RF_NO_MEMBER;
+        return;
+    }
     control->detector_at = 0;
     rf_detector_go_on(control);
 }
@@ -201,6 +210,9 @@ static void on_probe(struct rf_control *control, const struct rf_message *messag
         rf_twin_asked(control, message);
     } else {
         struct rf_reader reader = rf_reader(message->body);
+        for (size_t at = 0; at + sizeof(uint64_t) <= reader.rest.size; at += sizeof(uint64_t)) {
+            rf_members_prefetch(&control->members, rf_load_le(reader.rest.data + at, 8));
+        }
         while (reader.rest.size >= sizeof(uint64_t)) {
             uint64_t                    node = rf_get_u64(&reader);
             const struct rf_node_entry *other = rf_members_by_node(&control->members, node);

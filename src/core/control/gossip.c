@@ -16,7 +16,6 @@
 #define DELTA_ENTRIES_MAX 512u
 #define LAG_BYTES_MAX 5u
 #define MARKED 0x80u /* in a byte of a varint: more follow */
-#define CHUNK 256u   /* heartbeats that are taken in together */
 #define NEWS_ROUNDS                                                                                \
     32u /* a change has reached all of 1,200 members after 21 rounds, mostly after 12 */
 
@@ -190,73 +189,66 @@ static void put_heartbeats(struct rf_control *control, struct rf_buf *body)
     body->size += (size_t)(at - firsts);
 }
 
-/* A lag above the highest heartbeat is false, and becomes pulse 0, which is never newer. */
+/* Takes in the heartbeats whose lags have one byte and which only show that members are alive. Marks the other newer ones, and all
+ * longer lags. A lag above the highest heartbeat is false, and never newer. */
 RF_WIDE_VECTORS
-static void read_firsts(const uint8_t *restrict firsts, uint32_t n, uint32_t highest,
-                        uint32_t *restrict ret_pulses)
-{
-    for (size_t i = 0; i < n; i++) {
-        ret_pulses[i] = firsts[i] >> 2 > (int32_t)highest ? 0 : mirror(firsts[i], highest);
-    }
-}
-
-/* Makes pulses from the first bytes of their lags, and from the other bytes, which the reader has. False: it is damaged. */
-static bool read_pulses(const uint8_t *firsts, uint32_t n, uint32_t highest,
-                        struct rf_reader *reader, uint32_t *ret_pulses)
-{
-    rf_assert(n <= CHUNK && highest <= RF_PULSE_MAX >> 2);
-    read_firsts(firsts, n, highest, ret_pulses);
-    for (uint32_t i = next_marked(firsts, 0, n); i < n; i = next_marked(firsts, i + 1, n)) {
-        uint64_t rest = rf_get_varint(reader);
-        uint32_t lag = (uint32_t)rest << 7 | (firsts[i] & ~MARKED);
-        if (rest > UINT32_MAX >> 7 || lag >> 2 > highest) {
-            return false;
-        }
-        ret_pulses[i] = mirror(lag, highest);
-    }
-    return !reader->bad;
-}
-
-/* Takes in those that only show that members are alive. Marks the other newer ones. */
-RF_WIDE_VECTORS
-static void take_usual(const uint32_t *restrict pulses, uint32_t n, uint32_t now,
+static void take_usual(const uint8_t *restrict firsts, uint32_t n, uint32_t highest, uint32_t now,
                        const uint8_t *restrict watched, uint32_t *restrict known,
                        uint32_t *restrict changed, uint8_t *restrict ret_left)
 {
     for (size_t i = 0; i < n; i++) {
+        uint32_t first = firsts[i];
         uint32_t before = known[i];
-        uint32_t newer = (int32_t)(pulses[i] >> 2) > (int32_t)(before >> 2) ? UINT32_MAX : 0;
-        uint32_t usual = (watched[i] | ((pulses[i] ^ before) & 3)) == 0 ? newer : 0;
-        ret_left[i] = (uint8_t)(newer ^ usual);
-        known[i] = before ^ ((before ^ pulses[i]) & usual);
+        int32_t  heartbeat = (int32_t)highest - (int32_t)(first >> 2);
+        uint32_t newer = heartbeat > (int32_t)(before >> 2) ? UINT32_MAX : 0;
+        uint32_t usual = (watched[i] | (first & MARKED) | ((first ^ before) & 3)) == 0 ? newer : 0;
+        ret_left[i] = (uint8_t)((newer ^ usual) | first);
+        known[i] = before ^ ((before ^ (uint32_t)heartbeat << 2) & ~3u & usual);
         changed[i] ^= (changed[i] ^ now) & usual;
     }
 }
 
+/* Takes in one heartbeat, from the first byte of its lag and the further ones that the reader has. False: it is damaged. */
+static bool take_other(struct rf_control *control, uint32_t index, uint8_t first, uint32_t highest,
+                       struct rf_reader *reader)
+{
+    struct rf_members *members = &control->members;
+    uint64_t           rest = (first & MARKED) != 0 ? rf_get_varint(reader) : 0;
+    uint32_t           lag = (uint32_t)rest << 7 | (first & ~MARKED);
+    uint32_t           pulse = mirror(lag, highest);
+    uint32_t           before = members->pulses.list[index];
+    uint32_t           newer = pulse >> 2 > before >> 2 ? UINT32_MAX : 0;
+    if (reader->bad || rest > UINT32_MAX >> 7 || lag >> 2 > highest) {
+        return false;
+    }
+    if (((members->pulses.watched[index] | ((pulse ^ before) & 3)) & newer) == 0) {
+        /* Half of them are newer, so a branch would be foreseen wrongly. */
+        uint32_t *changed = &members->pulses.changed[index];
+        members->pulses.list[index] = before ^ ((before ^ pulse) & newer);
+        *changed ^= (*changed ^ rf_pulse_time(control->now.mono_us)) & newer;
+    } else if (index != members->self) {
+        rf_members_beat(members, &members->entries[index], pulse);
+    } else {
+        rf_twin_beat(control, pulse >> 2);
+    }
+    return true;
+}
+
 static void take_heartbeats(struct rf_control *control, struct rf_reader *reader)
 {
-    struct rf_members      *members = &control->members;
-    const struct rf_pulses *known = &members->pulses;
-    uint32_t                pulses[CHUNK];
-    uint8_t                 left[CHUNK];
+    const struct rf_pulses *known = &control->members.pulses;
+    uint8_t                 left[RF_MEMBERS_MAX];
     uint64_t                highest = rf_get_varint(reader);
-    struct rf_slice         firsts = rf_get_bytes(reader, members->n);
+    struct rf_slice         firsts = rf_get_bytes(reader, control->members.n);
+    uint32_t                n = (uint32_t)firsts.size;
+    rf_assert(n <= RF_MEMBERS_MAX);
     /* A heartbeat that is too high to be true is read as the highest possible one. */
     highest = highest > RF_PULSE_MAX >> 2 ? RF_PULSE_MAX >> 2 : highest;
-    for (uint32_t first = 0; first < firsts.size; first += CHUNK) {
-        uint32_t n = members->n - first < CHUNK ? members->n - first : CHUNK;
-        if (!read_pulses(firsts.data + first, n, (uint32_t)highest, reader, pulses)) {
-            return;
-        }
-        take_usual(pulses, n, rf_pulse_time(control->now.mono_us), known->watched + first,
-                   known->list + first, known->changed + first, left);
-        for (uint32_t i = next_marked(left, 0, n); i < n; i = next_marked(left, i + 1, n)) {
-            if (first + i != members->self) {
-                rf_members_beat(members, &members->entries[first + i], pulses[i]);
-            } else {
-                rf_twin_beat(control, pulses[i] >> 2);
-            }
-        }
+    take_usual(firsts.data, n, (uint32_t)highest, rf_pulse_time(control->now.mono_us),
+               known->watched, known->list, known->changed, left);
+    uint32_t i = next_marked(left, 0, n);
+    while (i < n && take_other(control, i, firsts.data[i], (uint32_t)highest, reader)) {
+        i = next_marked(left, i + 1, n);
     }
 }
 
@@ -272,6 +264,14 @@ static void put_digest(struct rf_control *control, struct rf_buf *body)
         rf_put_varint(body, shared->member.version);
         rf_put_u32(body, shared->tie);
         rf_put_varint(body, control->members.pulses.list[i]);
+    }
+}
+
+/* Each message has the recent entries. */
+static void prefetch(const struct rf_members *members)
+{
+    for (uint32_t i = 0; i < members->n_recent; i++) {
+        rf_members_prefetch(members, members->recent[i]);
     }
 }
 
@@ -296,7 +296,7 @@ static struct rf_node_entry *choose_partner(struct rf_control *control)
 void rf_gossip_round(struct rf_control *control)
 {
     rf_assert(control->cluster != 0);
-    rf_members_prefetch_recent(&control->members);
+    prefetch(&control->members);
     struct rf_node_entry *partner = choose_partner(control);
     struct rf_buf        *body = partner == NULL ? NULL : rf_control_body(control);
     control->forming.gossips_with = body == NULL ? 0 : rf_entry_member(partner)->node;
@@ -484,7 +484,7 @@ void rf_gossip_message(struct rf_control *control, const struct rf_message *mess
     if (control->cluster == 0) {
         return;
     }
-    rf_members_prefetch_recent(&control->members);
+    prefetch(&control->members);
     if (message->kind == RF_MSG_GOSSIP_SYN) {
         on_syn(control, message);
     } else if (message->kind == RF_MSG_GOSSIP_ACK) {

@@ -54,18 +54,18 @@ struct rf_control {
     uint32_t                 n_bodies; /* of the pool, that this step has used */
     struct rf_effects       *out;
     /* Large parts come last, so that a step touches few pages. */
-    struct rf_members        members;
-    struct rf_maps           maps;
-    struct rf_agree          agree;
-    struct rf_confirms       confirms;
-    struct rf_clock_watch    clock_watch;
-    struct rf_rates          rates;
-    struct rf_handoff        handoff;
-    struct rf_rebuild        rebuild;
-    struct rf_move           move;
-    struct rf_twin           twin;
-    struct rf_repair         repair;
-    struct rf_forming        forming;
+    struct rf_members     members;
+    struct rf_maps        maps;
+    struct rf_agree       agree;
+    struct rf_confirms    confirms;
+    struct rf_clock_watch clock_watch;
+    struct rf_rates       rates;
+    struct rf_handoff     handoff;
+    struct rf_rebuild     rebuild;
+    struct rf_move        move;
+    struct rf_twin        twin;
+    struct rf_repair      repair;
+    struct rf_forming     forming;
 };
 
 /* The time by which hints and rows are given up because they are old (core/clock.h). */

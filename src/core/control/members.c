@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/prefetch.h"
 #include "core/control/member_codec.h"
 
 /* ---- Look-ups ------------------------------------------------------------------------------- */
@@ -76,11 +77,12 @@ static uint16_t *hint_of(const struct rf_members *members, uint64_t node)
     return &rf_member_pool_space(members->pool)->places[rf_node_hash(node) % RF_PLACE_HINTS];
 }
 
-void rf_members_prefetch_recent(const struct rf_members *members)
+void rf_members_prefetch(const struct rf_members *members, uint64_t node)
 {
-    for (uint32_t i = 0; i < members->n_recent; i++) {
-        uint16_t place = *hint_of(members, members->recent[i]);
-        __builtin_prefetch(&members->entries[place < members->n ? place : 0]);
+    uint16_t place = *hint_of(members, node);
+    if (place < members->n) {
+        rf_prefetch_line(&members->entries[place].node);
+        rf_prefetch_line(&members->pulses.list[place]);
     }
 }
 
@@ -164,7 +166,8 @@ bool rf_members_reserve(struct rf_members *members, uint32_t cap)
 static bool grow_entries(struct rf_members *members)
 {
     return members->n < RF_MEMBERS_MAX &&
-           (members->n < members->cap || rf_members_reserve(members, members->n + members->n / 2 + 8));
+           (members->n < members->cap ||
+            rf_members_reserve(members, members->n + members->n / 2 + 8));
 }
 
 /* A new entry at its place by name; takes over the reference. NULL at the limit or without memory. */
@@ -240,7 +243,7 @@ static void add_news(struct rf_members *members, struct rf_node_entry *entry, un
 
 static uint8_t watched_of(const struct rf_node_entry *entry)
 {
-    return !entry->alive ? RF_WATCHED_DEAD : entry->probe != RF_PROBE_NONE ? RF_WATCHED_LIVE : 0;
+    return !entry->alive ? RF_WATCHED_NEVER : entry->probe != RF_PROBE_NONE ? RF_WATCHED_ASKED : 0;
 }
 
 void rf_members_set_probe(struct rf_members *members, struct rf_node_entry *entry,
@@ -469,7 +472,7 @@ bool rf_members_merge(struct rf_members *members, const struct rf_member *member
 static void set_self(struct rf_members *members, const struct rf_node_entry *entry)
 {
     members->self = (uint32_t)(entry - members->entries);
-    members->pulses.watched[members->self] = RF_WATCHED_LIVE;
+    members->pulses.watched[members->self] = RF_WATCHED_NEVER;
 }
 
 bool rf_members_put_own(struct rf_members *members, const struct rf_member *member)
@@ -553,8 +556,7 @@ void rf_members_check(const struct rf_members *members)
         rf_assert(entry->node == rf_entry_member(entry)->node);
         rf_assert(i == 0 ||
                   strcmp(rf_entry_member(entry - 1)->name, rf_entry_member(entry)->name) < 0);
-        rf_assert(members->pulses.watched[i] == watched_of(entry) ||
-                  i == members->self);
+        rf_assert(members->pulses.watched[i] == watched_of(entry) || i == members->self);
         hash += entry->shared->hash;
     }
     rf_assert(hash == members->set_hash);

@@ -28,13 +28,12 @@ struct rf_node_entry {
 struct rf_pulses {
     uint32_t *list;    /* heartbeat x 4 + enum rf_storage_state at that time */
     uint32_t *changed; /* when the heartbeat last moved: rf_pulse_time */
-    uint8_t
-        *watched;  /* not 0: a newer one is news; RF_WATCHED_… */
-    uint8_t *news; /* RF_NEWS_*: changes that the shards have not got yet */
+    uint8_t  *watched; /* not 0: a newer one is news; RF_WATCHED_… */
+    uint8_t  *news;    /* RF_NEWS_*: changes that the shards have not got yet */
 };
 
-#define RF_WATCHED_LIVE 1u /* the member is asked about, or is this node */
-#define RF_WATCHED_DEAD 2u
+#define RF_WATCHED_ASKED 1u /* the member is asked about */
+#define RF_WATCHED_NEVER 2u /* it is never asked about: it is dead, or is this node */
 
 #define RF_NEWS_ALIVE 1u
 #define RF_NEWS_STORAGE 2u
@@ -80,8 +79,8 @@ void rf_members_check(const struct rf_members *members);
 struct rf_node_entry *rf_members_by_name(const struct rf_members *members, const char *name);
 struct rf_node_entry *rf_members_by_node(struct rf_members *members, uint64_t node);
 struct rf_node_entry *rf_members_by_name_hash(struct rf_members *members, uint64_t hash);
-/* Lets the processor fetch the recent entries, all at once: each message of gossip has them. */
-void rf_members_prefetch_recent(const struct rf_members *members);
+/* Lets the processor fetch the entry of a node, so that several look-ups wait for memory at the same time. */
+void rf_members_prefetch(const struct rf_members *members, uint64_t node);
 
 static inline const struct rf_member *rf_entry_member(const struct rf_node_entry *entry)
 {

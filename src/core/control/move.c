@@ -13,7 +13,7 @@
 #define ALL_MAX 64u     /* in larger clusters some owners get the reports, not all members */
 #define SOME 10u
 #define WIDTH_SHIFT 20
-#define BLOCK 32u /* positions of the ring that are compared together */
+#define BLOCK 16u /* positions of the ring that are compared together */
 
 static uint64_t width_of(struct rf_slice ranges)
 {

@@ -61,6 +61,9 @@ static void update_absent(struct rf_control *control)
     }
     control->repair.absent_noted = true;
     for (uint32_t p = 0; p < control->repair.n_pairs; p++) {
+        rf_members_prefetch(&control->members, control->repair.pairs[p].status.partner);
+    }
+    for (uint32_t p = 0; p < control->repair.n_pairs; p++) {
         struct rf_repair_status *status = &control->repair.pairs[p].status;
         if (!rf_repair_can_answer(control, status->partner)) {
             status->error = no_answer;
@@ -278,7 +281,7 @@ static bool give_ranges(struct rf_control *control)
         struct rf_store_op op = {.kind = RF_STORE_RANGES,
                                  .table = table->id,
                                  .layout = table->layout,
-                                 .row.value = rf_repair_ranges(table)};
+                                 .row = {.value = rf_repair_ranges(table), .blob = table->ranges}};
         /* Also when the store has not answered in time. */
         if (control->now.mono_us >= repair->give_at_us) {
             repair->give_at_us = control->now.mono_us + GIVE_US;

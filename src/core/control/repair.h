@@ -39,25 +39,25 @@ struct rf_repair {
     struct rf_buf           group; /* u32 each: the ranges in question in the list of shared ones */
     uint32_t                group_size; /* ranges in it at the beginning */
     uint64_t                began_us;
-    bool              is_full; /* the comparison is a part of the full one that its pair wants */
-    bool              differs; /* the comparison has found ranges that do */
-    bool              raised;  /* it has raised marks */
-    uint32_t          n_served; /* of `served` that are used: mostly none, and steps need not look */
-    bool              paused;
-    bool              absent_noted; /* the status of each pair shows whether its partner is dead */
-    bool              behind; /* this node has missed writes: eventual reads should not ask it */
-    uint64_t          judge_at_us;  /* … when that is looked at the next time */
-    uint64_t          old_since_us; /* it has ranges that were not equal for long; 0: it has none */
-    uint64_t          bytes;        /* of rows that were exchanged since … */
-    uint64_t          since_us;     /* … this time */
-    uint64_t          rate;         /* bytes per second before that */
-    uint64_t          pace_us;   /* repair.bandwidth permits more rows from then on, in and out */
-    uint64_t          pass_left; /* ranges that were left when the pass under way began, at … */
-    uint64_t          pass_since_us; /* … this time */
-    bool fell_behind; /* a range has, since those that are left were counted */
+    bool     is_full;  /* the comparison is a part of the full one that its pair wants */
+    bool     differs;  /* the comparison has found ranges that do */
+    bool     raised;   /* it has raised marks */
+    uint32_t n_served; /* of `served` that are used: mostly none, and steps need not look */
+    bool     paused;
+    bool     absent_noted;  /* the status of each pair shows whether its partner is dead */
+    bool     behind;        /* this node has missed writes: eventual reads should not ask it */
+    uint64_t judge_at_us;   /* … when that is looked at the next time */
+    uint64_t old_since_us;  /* it has ranges that were not equal for long; 0: it has none */
+    uint64_t bytes;         /* of rows that were exchanged since … */
+    uint64_t since_us;      /* … this time */
+    uint64_t rate;          /* bytes per second before that */
+    uint64_t pace_us;       /* repair.bandwidth permits more rows from then on, in and out */
+    uint64_t pass_left;     /* ranges that were left when the pass under way began, at … */
+    uint64_t pass_since_us; /* … this time */
+    bool     fell_behind;   /* a range has, since those that are left were counted */
     /* Counters of former pairs, and of copies to arriving owners. */
     struct rf_repair_status unpaired;
-    struct rf_compare served[RF_SERVED_MAX];
+    struct rf_compare       served[RF_SERVED_MAX];
 };
 
 void rf_repair_init(struct rf_control *control);

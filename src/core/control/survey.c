@@ -143,7 +143,10 @@ void rf_survey_ask(struct rf_control *control, struct rf_survey *survey,
                    const struct rf_store_op *op, rf_survey_end *end)
 {
     rf_assert(control->config.n_partitions <= RF_PARTITIONS_MAX);
-    struct rf_blob *input = op->row.value.size == 0 ? NULL : rf_blob_copy(op->row.value);
+    struct rf_blob *input = op->row.value.size == 0 ? NULL
+                            : op->row.blob != NULL  ? rf_blob_take(op->row.blob)
+                                                    : rf_blob_copy(op->row.value);
+    rf_assert(input == NULL || input->size == op->row.value.size);
     begin(survey, end);
     survey->op = *op;
     survey->op.row = (struct rf_row){0};

@@ -37,15 +37,16 @@ struct rf_survey {
     struct rf_buf
         found; /* SCAN: sums, ids or rows; MARKS: u64 for each range, the lowest of all partitions;
                   LOSSES: u32 partition and struct rf_loss, each */
-    uint64_t *tickets; /* of the last MARKS, for RAISE: one for each partition; NULL before the first */
-    uint64_t promised;                   /* PROMISES: the highest ballot of all partitions */
+    uint64_t
+        *tickets; /* of the last MARKS, for RAISE: one for each partition; NULL before the first */
+    uint64_t promised; /* PROMISES: the highest ballot of all partitions */
 };
 
 /* The token of a row of the table; records of idempotency keys have that of their item. */
 uint64_t rf_survey_token(const struct rf_control *control, uint64_t table,
                          const struct rf_row *row);
 /* Asks all partitions of survey->share, except that a SCAN stops when it has found op->max_bytes.
- * @param op row.value is copied; partition, tag and token of a SCAN are set here. */
+ * @param op row.value is copied, unless it is all of row.blob; partition, tag and token of a SCAN are set here. */
 void rf_survey_ask(struct rf_control *control, struct rf_survey *survey,
                    const struct rf_store_op *op, rf_survey_end *end);
 /* Stores encoded rows of a table, which a partner has sent; `failed` when one of them could not be stored, or is none.

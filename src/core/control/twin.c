@@ -59,8 +59,9 @@ static void open_claim(struct rf_control *control, const struct rf_member *claim
 void rf_twin_address(struct rf_control *control, uint64_t node)
 {
     struct rf_twin             *twin = &control->twin;
-    const struct rf_node_entry *entry = rf_members_by_node(&control->members, node);
-    if (!twin->unconfirmed || entry == NULL) {
+    const struct rf_node_entry *entry =
+        twin->unconfirmed ? rf_members_by_node(&control->members, node) : NULL;
+    if (entry == NULL) {
         return;
     }
     struct rf_effect *effect = &control->out->list[control->out->n - 1];

@@ -13,7 +13,7 @@ struct rf_answer;
 
 struct rf_explains {
     struct rf_explain *list;
-    uint32_t max;
+    uint32_t           max;
     struct rf_explain *free;
     struct rf_explain *replied; /* of the last step's replies: free again in the next step */
 };

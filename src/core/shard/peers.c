@@ -41,7 +41,8 @@ void rf_peers_move(struct rf_shard *shard, const struct rf_view *view)
     uint16_t places[RF_MEMBERS_MAX]; /* the new one of each peer that stays */
     uint32_t kept = same;
     for (uint32_t o = same, m = same; o < old->n_members && m < ring->n_members;) {
-        int order = rf_ring_order(&old->members[o], &ring->members[m]);
+        bool stays = old->members[o].node == ring->members[m].node;
+        int  order = stays ? 0 : rf_ring_order(&old->members[o], &ring->members[m]);
         if (order == 0 && kept != o) {
             list[kept] = list[o];
         }

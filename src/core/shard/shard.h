@@ -18,7 +18,7 @@ struct rf_shard_config {
     uint32_t n_partitions;    /* of the node's store */
     uint32_t max_replica_ops; /* served for peers at a time, 1 … 65,536 */
     uint32_t max_members;     /* of any view; 0: RF_MEMBERS_MAX */
-    uint32_t max_explains; /* requests that are explained at a time; 0: RF_EXPLAINS_MAX */
+    uint32_t max_explains;    /* requests that are explained at a time; 0: RF_EXPLAINS_MAX */
     uint64_t request_timeout_us;
     uint64_t max_ahead_ms;          /* clock.max_ahead */
     uint64_t hint_window_ms;        /* hints older than this expire */
