@@ -423,6 +423,16 @@ struct rf_result rf_marks_set_ranges(struct rf_marks **marks, struct rf_slice ra
 
 /* ---- Comparisons -------------------------------------------------------------------------- */
 
+/* So many marks of ranges that are not shared. */
+static void put_zeros(struct rf_buf *buf, size_t n)
+{
+    uint8_t *to = n == 0 ? NULL : rf_buf_reserve(buf, n * sizeof(uint64_t));
+    if (to != NULL) {
+        memset(to, 0, n * sizeof(uint64_t));
+        buf->size += n * sizeof(uint64_t);
+    }
+}
+
 void rf_marks_begin(struct rf_marks *marks, uint64_t partner, uint64_t top, struct rf_buf *ret_buf)
 {
     marks->head.watch = top > marks->head.watch ? top : marks->head.watch;
@@ -430,15 +440,11 @@ void rf_marks_begin(struct rf_marks *marks, uint64_t partner, uint64_t top, stru
     struct rf_shared_walk walk = {.rest = marks->ranges, .partner = partner};
     uint32_t              n = 0;
     while (rf_shared_next(&walk)) {
-        for (; n < walk.place; n++) {
-            rf_put_u64(ret_buf, 0);
-        }
+        put_zeros(ret_buf, walk.place - n);
         rf_put_u64(ret_buf, mark_in(&marks->runs, walk.span, partner));
-        n++;
+        n = walk.passed;
     }
-    for (; n < walk.passed; n++) {
-        rf_put_u64(ret_buf, 0);
-    }
+    put_zeros(ret_buf, walk.passed - n);
 }
 
 static void raise_span(struct rf_marks *marks, uint64_t partner, uint64_t top, uint64_t ticket,

@@ -8,8 +8,8 @@
 #include "core/shard/machine.h"
 #include "sim/sim_private.h"
 
-#define NODES_MIN 128u /* smaller clusters fit into the cache */
-#define RANGES_MAX 4096u /* bytes */
+#define NODES_MIN 128u    /* smaller clusters fit into the cache */
+#define RANGES_MAX 4096u  /* bytes */
 #define PULSES_FIRST 256u /* bytes; the processor fetches the rest by itself */
 
 enum needs { CONTROL = 1, SHARD = 2, STORE = 4, PULSES = 8, COMPARISON = 16, ANSWER = 32 };
@@ -19,14 +19,20 @@ static uint32_t needs_of(const struct rf_sim *sim, const struct rf_sim_event *ev
 {
     if (message == NULL) {
         return event->kind == RF_SIM_WORK || event->kind == RF_SIM_SYNC ? STORE
-               : event->kind == RF_SIM_FRAME || event->kind == RF_SIM_CLIENT || event->kind == RF_SIM_FAULT ? 0
-               : event->machine != sim->options.n_shards ? SHARD : CONTROL;
+               : event->kind == RF_SIM_FRAME || event->kind == RF_SIM_CLIENT ||
+                       event->kind == RF_SIM_FAULT
+                   ? 0
+               : event->machine != sim->options.n_shards ? SHARD
+                                                         : CONTROL;
     }
     return message->kind == RF_MSG_GOSSIP_SYN ? CONTROL | PULSES
-           : message->kind == RF_MSG_COMPARE ? CONTROL | STORE | COMPARISON | ANSWER
-           : message->kind == RF_MSG_GOSSIP_ACK || message->kind == RF_MSG_COMPARE_ACK || message->kind == RF_MSG_PROBE_ACK ? 0
+           : message->kind == RF_MSG_COMPARE  ? CONTROL | STORE | COMPARISON | ANSWER
+           : message->kind == RF_MSG_GOSSIP_ACK || message->kind == RF_MSG_COMPARE_ACK ||
+                   message->kind == RF_MSG_PROBE_ACK
+               ? 0
            : rf_message_is_control(message->kind) ? CONTROL
-           : rf_message_is_answer(message->kind) ? 0 : SHARD | STORE;
+           : rf_message_is_answer(message->kind)  ? 0
+                                                  : SHARD | STORE;
 }
 
 /* What every step reads. */
@@ -68,7 +74,8 @@ static uint32_t needs_of_timer(const struct rf_sim *sim, const struct rf_sim_nod
            (control->repair.next_us <= at_us ? STORE | COMPARISON : 0u);
 }
 
-static inline void fetch_members(const struct rf_members *members, const struct rf_sim_expected *next)
+static inline void fetch_members(const struct rf_members      *members,
+                                 const struct rf_sim_expected *next)
 {
     rf_prefetch(members->entries, 2 * RF_CACHE_LINE); /* the clock is judged by the first ones */
     if (next->from != 0) {
@@ -107,7 +114,8 @@ static void fetch_parts(const struct rf_sim *sim, struct rf_sim_expected *next)
     }
     if ((next->needs & COMPARISON) != 0) {
         const struct rf_repair *repair = &control->repair;
-        rf_prefetch((next->needs & ANSWER) != 0 ? &repair->served[0] : &repair->own, sizeof(struct rf_compare));
+        rf_prefetch((next->needs & ANSWER) != 0 ? &repair->served[0] : &repair->own,
+                    sizeof(struct rf_compare));
     }
     if ((next->needs & STORE) != 0 && next->node->store != NULL) {
         rf_sim_store_prefetch(next->node->store, false);
@@ -120,11 +128,13 @@ static void fetch_lists(const struct rf_sim *sim, const struct rf_sim_expected *
     if ((next->needs & STORE) != 0 && next->node->store != NULL) {
         rf_sim_store_prefetch(next->node->store, true);
     }
-    if ((next->needs & CONTROL) != 0 && repair->n_tables != 0 && repair->judge_at_us <= soon_us(sim, next->node)) {
+    if ((next->needs & CONTROL) != 0 && repair->n_tables != 0 &&
+        repair->judge_at_us <= soon_us(sim, next->node)) {
         rf_prefetch(repair->tables[0].newest, 6 * RF_CACHE_LINE);
     }
     if ((next->needs & COMPARISON) != 0 && repair->n_tables != 0) {
-        const struct rf_compare *talk = (next->needs & ANSWER) != 0 ? &repair->served[0] : &repair->own;
+        const struct rf_compare *talk =
+            (next->needs & ANSWER) != 0 ? &repair->served[0] : &repair->own;
         size_t size = (size_t)repair->tables[0].n_ranges * 40;
         rf_prefetch(repair->tables[0].ranges, size < RANGES_MAX ? size : RANGES_MAX);
         rf_prefetch_line(talk->survey.tickets);
@@ -133,11 +143,13 @@ static void fetch_lists(const struct rf_sim *sim, const struct rf_sim_expected *
         rf_prefetch_line(talk->sums.data);
         rf_prefetch_line(talk->wanted.data);
         rf_prefetch_line(talk->body.data);
-        rf_prefetch(talk->survey.found.data, talk->survey.found.cap < 512 ? talk->survey.found.cap : 512);
+        rf_prefetch(talk->survey.found.data,
+                    talk->survey.found.cap < 512 ? talk->survey.found.cap : 512);
     }
 }
 
-void rf_sim_expect(struct rf_sim *sim, const struct rf_sim_event *event, const struct rf_message *message)
+void rf_sim_expect(struct rf_sim *sim, const struct rf_sim_event *event,
+                   const struct rf_message *message)
 {
     uint32_t needs = sim->n_nodes < NODES_MIN ? 0 : needs_of(sim, event, message);
     if (needs == 0 || sim->n_expected == RF_SIM_EXPECTED) {
@@ -145,8 +157,11 @@ void rf_sim_expect(struct rf_sim *sim, const struct rf_sim_event *event, const s
     }
     /* A timer came near a moment ago, so its first stage is a pause in which the node arrives. */
     const struct rf_sim_node *node = &sim->nodes[event->node];
-    sim->expected[sim->n_expected++] = (struct rf_sim_expected){
-        .node = node, .from = message != NULL ? sim->nodes[event->from].id : 0, .needs = needs, .stage = message != NULL};
+    sim->expected[sim->n_expected++] =
+        (struct rf_sim_expected){.node = node,
+                                 .from = message != NULL ? sim->nodes[event->from].id : 0,
+                                 .needs = needs,
+                                 .stage = message != NULL};
     rf_prefetch_span(node, &node->machines[sim->options.n_shards + 1]);
 }
 

@@ -119,8 +119,7 @@ void rf_compare_rest(struct rf_control *control, struct rf_compare *compare, rf_
 bool rf_compare_choose(struct rf_control *control, struct rf_compare *compare,
                        struct rf_slice places)
 {
-    const struct rf_repair_table *table = rf_repair_table(control, compare->table);
-    struct rf_shared_walk walk = {.rest = rf_repair_ranges(table), .partner = compare->partner};
+    struct rf_shared_walk walk = rf_repair_walk(control, compare->table, compare->partner);
     size_t                at = 0;
     rf_assert(places.size % 4 == 0);
     rf_buf_clear(&compare->places);

@@ -139,8 +139,7 @@ static void marked(struct rf_control *control, struct rf_survey *survey)
 static void compare_ranges(struct rf_control *control, struct rf_compare *compare,
                            const struct rf_compare_body *body)
 {
-    const struct rf_repair_table *table = rf_repair_table(control, compare->table);
-    struct rf_slice               ranges = rf_repair_ranges(table);
+    struct rf_slice ranges = rf_repair_walk(control, compare->table, compare->partner).rest;
     if (rf_ranges_shared(ranges, compare->partner).digest != body->digest ||
         !rf_compare_choose(control, compare, body->places) || compare->spans.size == 0) {
         refuse(control, compare, RF_COMPARE_OTHER);

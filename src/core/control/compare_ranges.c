@@ -118,8 +118,8 @@ static void partner_raised(struct rf_control *control, struct rf_compare *compar
 
 static uint64_t shared_digest(const struct rf_control *control, const struct rf_compare *compare)
 {
-    const struct rf_repair_table *table = rf_repair_table(control, compare->table);
-    return rf_ranges_shared(rf_repair_ranges(table), compare->partner).digest;
+    struct rf_slice ranges = rf_repair_walk(control, compare->table, compare->partner).rest;
+    return rf_ranges_shared(ranges, compare->partner).digest;
 }
 
 /* Both sides have the same rows now. Where a row has come late, the tickets are void, and the next comparison proves
@@ -288,8 +288,7 @@ static void choose_group(struct rf_control *control, struct rf_compare *compare,
                          struct rf_slice marks, struct band band)
 {
     struct rf_repair     *repair = &control->repair;
-    struct rf_slice       ranges = rf_repair_ranges(rf_repair_table(control, compare->table));
-    struct rf_shared_walk walk = {.rest = ranges, .partner = compare->partner};
+    struct rf_shared_walk walk = rf_repair_walk(control, compare->table, compare->partner);
     rf_assert(band.from <= band.to && band.max != 0);
     compare->window.from = UINT64_MAX;
     rf_buf_clear(&repair->group);

@@ -83,26 +83,83 @@ static struct rf_repair_pair *add_pair(struct rf_repair *repair, uint64_t table,
     return pair;
 }
 
-/* Counts the ranges that are shared with each partner, and adds the pairs that are missing. */
+/* The ranges of one table that are shared with a partner. */
+struct sharing {
+    uint64_t              partner;
+    uint32_t              ranges;
+    struct rf_pair_extent extent;
+};
+
+/* Counts a range. @param list ascending by partner, with room for another one */
+static void note_shared(struct sharing *list, uint32_t *n, uint64_t partner,
+                        struct rf_pair_extent range)
+{
+    uint32_t low = 0;
+    for (uint32_t high = *n; low < high;) {
+        uint32_t middle = low + (high - low) / 2;
+        bool     below = list[middle].partner < partner;
+        low = below ? middle + 1 : low;
+        high = below ? high : middle;
+    }
+    if (low == *n || list[low].partner != partner) {
+        memmove(&list[low + 1], &list[low], sizeof(*list) * ((*n)++ - low));
+        list[low] = (struct sharing){.partner = partner, .extent = range};
+    }
+    list[low].ranges++;
+    list[low].extent.end = range.end;
+}
+
+/* Counts the ranges that are shared with each partner, and adds the pairs that are missing. They are added in their order: each one
+ * that went between the others would move hundreds of them. */
 static bool add_pairs(struct rf_repair *repair, const struct rf_repair_table *table, bool wanted)
 {
-    struct rf_slice ranges = rf_repair_ranges(table);
-    struct rf_range range;
-    while (rf_ranges_next(&ranges, &range)) {
+    struct rf_slice       all = rf_repair_ranges(table);
+    struct rf_slice       rest = all;
+    struct rf_range       range;
+    struct rf_pair_extent extent = {0};
+    uint32_t              n = 0;
+    struct sharing       *list = RF_NEW_ARRAY(struct sharing, repair->view->ring->n_members + 1);
+    if (list == NULL) {
+        return false;
+    }
+    for (; rf_ranges_next(&rest, &range); extent.place++) {
+        extent.first = extent.end;
+        extent.end = (uint32_t)(all.size - rest.size);
         for (uint32_t i = 0; i < range.n_partners || i == 0; i++) {
             uint64_t partner = range.n_partners == 0 ? 0 : range.partners[i];
-            if ((partner & RF_PARTNER_ARRIVING) != 0) {
-                continue; /* it has not got the rows yet */
+            rf_assert(n <= repair->view->ring->n_members);
+            if ((partner & RF_PARTNER_ARRIVING) == 0) { /* else it has not got the rows yet */
+                note_shared(list, &n, partner, extent);
             }
-            struct rf_repair_pair *pair = rf_repair_pair(repair, table->id, partner);
-            pair = pair != NULL ? pair : add_pair(repair, table->id, partner, wanted);
-            if (pair == NULL) {
-                return false;
-            }
-            pair->status.ranges++;
         }
     }
-    return true;
+    uint32_t done = 0;
+    for (; done < n; done++) {
+        struct rf_repair_pair *pair = rf_repair_pair(repair, table->id, list[done].partner);
+        pair = pair != NULL ? pair : add_pair(repair, table->id, list[done].partner, wanted);
+        if (pair == NULL) {
+            break;
+        }
+        pair->status.ranges = list[done].ranges;
+        pair->extent = list[done].extent;
+    }
+    rf_mem_free(list);
+    return done == n;
+}
+
+struct rf_shared_walk rf_repair_walk(const struct rf_control *control, uint64_t table,
+                                     uint64_t partner)
+{
+    const struct rf_repair_pair *pair = rf_repair_pair(&control->repair, table, partner);
+    struct rf_shared_walk        walk = {.rest = rf_repair_ranges(rf_repair_table(control, table)),
+                                         .partner = partner};
+    if (pair != NULL) {
+        rf_assert(pair->extent.first < pair->extent.end && pair->extent.end <= walk.rest.size);
+        walk.rest =
+            rf_slice(walk.rest.data + pair->extent.first, pair->extent.end - pair->extent.first);
+        walk.passed = pair->extent.place;
+    }
+    return walk;
 }
 
 static void add_counters(struct rf_repair_status *sum, const struct rf_repair_status *status)
@@ -158,8 +215,7 @@ struct rf_repair_extent rf_repair_note_marks(struct rf_control *control, uint64_
                                              uint64_t partner, struct rf_slice marks)
 {
     struct rf_repair_pair  *pair = rf_repair_pair(&control->repair, table, partner);
-    struct rf_slice         ranges = rf_repair_ranges(rf_repair_table(control, table));
-    struct rf_shared_walk   walk = {.rest = ranges, .partner = partner};
+    struct rf_shared_walk   walk = rf_repair_walk(control, table, partner);
     uint32_t                n_behind = 0;
     struct rf_repair_extent extent = {UINT64_MAX, 0};
     uint64_t               *newest = rf_repair_table(control, table)->newest;

@@ -4,6 +4,7 @@
 #define RF_CORE_CONTROL_PAIRS_H
 
 #include "core/control/control.h"
+#include "format/marks.h"
 
 struct rf_compare;
 struct rf_repair;
@@ -21,6 +22,12 @@ struct rf_repair_table {
     uint32_t  n_ranges;
 };
 
+/* The part of a table's ranges from the first one that is shared with a partner to the last one. */
+struct rf_pair_extent {
+    uint32_t place;      /* of the first one */
+    uint32_t first, end; /* bytes */
+};
+
 /* One table and one partner. Both sides have it; the node with the smaller id asks. */
 struct rf_repair_pair {
     struct rf_repair_status status;
@@ -30,9 +37,10 @@ struct rf_repair_pair {
     uint32_t                group;    /* ranges that are compared at a time when they are old */
     uint32_t                turn;
     bool
-             wanted; /* the first comparison, or one that an operator wants: now, whichever side begins otherwise … */
-    bool     full;      /* … of all rows, whatever marks exist */
-    uint32_t full_next; /* shared ranges that the full one has behind it */
+                          wanted; /* the first comparison, or one that an operator wants: now, whichever side begins otherwise … */
+    bool                  full;      /* … of all rows, whatever marks exist */
+    uint32_t              full_next; /* shared ranges that the full one has behind it */
+    struct rf_pair_extent extent;
     uint64_t
         wanted_ms; /* an operator waits until the pair is equal up to this time; 0: none does */
 };
@@ -48,6 +56,9 @@ uint64_t rf_repair_layout(const struct rf_control *control, uint64_t table);
 /* NULL: they share no ranges. */
 struct rf_repair_pair *rf_repair_pair(const struct rf_repair *repair, uint64_t table,
                                       uint64_t partner);
+/* Begins a walk over the ranges that are shared with the partner. All partitions must have the table's ranges. */
+struct rf_shared_walk rf_repair_walk(const struct rf_control *control, uint64_t table,
+                                     uint64_t partner);
 /* With how many partners does this node share ranges of the table? */
 uint32_t rf_repair_partners(const struct rf_repair *repair, uint64_t table);
 /* Is the partner alive? Partner 0 is nobody, who is always there. */
