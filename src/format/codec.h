@@ -132,6 +132,16 @@ static inline void rf_put_u64(struct rf_buf *buf, uint64_t value)
     rf_put_le(buf, value, 8);
 }
 
+/* Writes at most 10 bytes, and returns their end. */
+static inline uint8_t *rf_store_varint(uint8_t *to, uint64_t value)
+{
+    for (; value >= 0x80; value >>= 7) {
+        *to++ = (uint8_t)(value | 0x80);
+    }
+    *to = (uint8_t)value;
+    return to + 1;
+}
+
 static inline void rf_put_varint(struct rf_buf *buf, uint64_t value)
 {
     while (value >= 0x80) {

@@ -272,7 +272,8 @@ static bool is_news(const struct rf_model_row *old, const struct rf_row *row)
         return true;
     }
     rf_assert(rf_ok(rf_row_join(&old->row, row, &joined)));
-    bool same = joined.blob == old->row.blob;
+    /* Equal states of the cluster share a blob, whatever their versions are. */
+    bool same = joined.blob == old->row.blob && joined.version.hlc == old->row.version.hlc;
     rf_blob_drop(joined.blob);
     return !same;
 }

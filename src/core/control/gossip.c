@@ -8,12 +8,14 @@
  * (DELTA).
  *
  * ACK: u8 kind (0 heartbeats, 1 digest). */
+#include "base/prefetch.h"
 #include "base/vectors.h"
 #include "core/control/machine.h"
 
 #define ACK_HEARTBEATS 0
 #define ACK_DIGEST 1
 #define DELTA_ENTRIES_MAX 512u
+#define AHEAD 8u /* entries */
 #define LAG_BYTES_MAX 5u
 #define MARKED 0x80u /* in a byte of a varint: more follow */
 #define NEWS_ROUNDS                                                                                \
@@ -179,11 +181,7 @@ static void put_heartbeats(struct rf_control *control, struct rf_buf *body)
     make_firsts(pulses, n, highest, firsts);
     uint8_t *at = firsts + n;
     for (uint32_t i = next_marked(firsts, 0, n); i < n; i = next_marked(firsts, i + 1, n)) {
-        uint32_t rest = mirror(pulses[i], highest) >> 7;
-        for (; rest >= MARKED; rest >>= 7) {
-            *at++ = (uint8_t)(rest | MARKED);
-        }
-        *at++ = (uint8_t)rest;
+        at = rf_store_varint(at, mirror(pulses[i], highest) >> 7);
     }
     rf_assert((size_t)(at - firsts) <= (size_t)n * LAG_BYTES_MAX);
     body->size += (size_t)(at - firsts);
@@ -254,17 +252,31 @@ static void take_heartbeats(struct rf_control *control, struct rf_reader *reader
 
 /* ---- Exchange ----------------------------------------------------------------------------- */
 
+/* The entry that a walk over all members needs soon. */
+static void prefetch_ahead(const struct rf_members *members, uint32_t index)
+{
+    if (index + AHEAD < members->n) {
+        const struct rf_shared_member *shared = members->entries[index + AHEAD].shared;
+        rf_prefetch_span(&shared->name_hash, &shared->member.version);
+    }
+}
+
 static void put_digest(struct rf_control *control, struct rf_buf *body)
 {
-    rf_put_varint(body, control->members.n);
-    for (uint32_t i = 0; i < control->members.n; i++) {
-        const struct rf_shared_member *shared = control->members.entries[i].shared;
-        rf_put_u64(body, shared->name_hash);
-        rf_put_varint(body, shared->member.generation);
-        rf_put_varint(body, shared->member.version);
-        rf_put_u32(body, shared->tie);
-        rf_put_varint(body, control->members.pulses.list[i]);
+    const struct rf_members *members = &control->members;
+    rf_put_varint(body, members->n);
+    uint8_t *at = rf_buf_reserve(body, (size_t)members->n * (RF_SUMMARY_MAX + LAG_BYTES_MAX));
+    if (at == NULL) {
+        return;
     }
+    for (uint32_t i = 0; i < members->n; i++) {
+        const struct rf_shared_member *shared = members->entries[i].shared;
+        prefetch_ahead(members, i);
+        memcpy(at, shared->summary, RF_SUMMARY_MAX);
+        at = rf_store_varint(at + shared->summary_size, members->pulses.list[i]);
+    }
+    body->size = (size_t)(at - body->data);
+    rf_assert(body->size <= body->cap);
 }
 
 /* Each message has the recent entries. */
@@ -346,6 +358,7 @@ static bool compare_digest(struct rf_control *control, struct rf_reader *reader,
         return false;
     }
     for (uint64_t i = 0; i < n; i++) {
+        prefetch_ahead(members, next);
         uint64_t hash = rf_get_u64(reader);
         uint64_t generation = rf_get_varint(reader);
         uint64_t version = rf_get_varint(reader);

@@ -90,6 +90,17 @@ struct rf_shared_member *rf_member_pool_find(struct rf_member_pool *pool, struct
     return at;
 }
 
+static void make_summary(struct rf_shared_member *shared)
+{
+    uint8_t *at = shared->summary;
+    rf_store_le(at, shared->name_hash, 8);
+    at = rf_store_varint(at + 8, shared->member.generation);
+    at = rf_store_varint(at, shared->member.version);
+    rf_store_le(at, shared->tie, 4);
+    shared->summary_size = (uint32_t)(at + 4 - shared->summary);
+    rf_assert(shared->summary_size <= RF_SUMMARY_MAX);
+}
+
 struct rf_shared_member *rf_member_pool_take(struct rf_member_pool  *pool,
                                              const struct rf_member *member)
 {
@@ -112,6 +123,7 @@ struct rf_shared_member *rf_member_pool_take(struct rf_member_pool  *pool,
     shared->hash = rf_member_hash(member);
     shared->name_hash = rf_member_name_hash(member->name);
     shared->tie = tie_of(member);
+    make_summary(shared);
     shared->refs = 1;
     shared->next = *bucket;
     *bucket = shared;

@@ -9,12 +9,16 @@
 
 struct rf_member_pool;
 
+#define RF_SUMMARY_MAX 32u /* bytes */
+
 struct rf_shared_member {
     struct rf_shared_member *next;      /* in its bucket */
     uint64_t                 hash;      /* of the whole entry: summed up in a set's hash */
     uint64_t                 name_hash; /* how digests name it */
     uint64_t      fits;  /* digest of a map that places the member as it is here, or 0; members.c */
     struct rf_buf bytes; /* rf_member_encode */
+    uint8_t       summary[RF_SUMMARY_MAX]; /* as in digests: name hash, generation, version, tie */
+    uint32_t      summary_size;
     uint32_t      tie;
     uint32_t      refs;
     struct rf_member member;
