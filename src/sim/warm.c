@@ -2,37 +2,50 @@
  * wait for dozens of cache lines, one after another. But events are known some time before they come, so their memory is fetched early.
  * That takes stages, because each one follows pointers that the one before has fetched; one stage runs before each event.
  *
- * Nothing here changes a run. When the machines change and this file does not, large clusters only get slower (docs/decisions/291). */
+ * Nothing here changes a run. When the machines change and this file does not, large clusters only get slower (docs/decisions/290). */
 #include "base/prefetch.h"
 #include "core/control/machine.h"
 #include "core/shard/machine.h"
 #include "sim/sim_private.h"
 
-#define NODES_MIN 128u    /* smaller clusters fit into the cache */
-#define RANGES_MAX 4096u  /* bytes */
-#define PULSES_FIRST 256u /* bytes; the processor fetches the rest by itself */
+#define NODES_MIN 128u     /* smaller clusters fit into the cache */
+#define RANGES_FIRST 2048u /* bytes: all ranges of a node with 16 vnodes */
+#define LIST_FIRST 384u    /* bytes of other lists; the processor fetches the rest by itself */
 
-enum needs { CONTROL = 1, SHARD = 2, STORE = 4, PULSES = 8, COMPARISON = 16, ANSWER = 32 };
+/* Parts of a node. */
+enum needs {
+    CONTROL = 1,
+    SHARD = 2,
+    STORE = 4,
+    PULSES = 8,
+    COMPARISON = 16,
+    SERVED = 32, /* the node answers in that comparison */
+};
 
-static uint32_t needs_of(const struct rf_sim *sim, const struct rf_sim_event *event,
-                         const struct rf_message *message)
+static uint32_t needs_of_message(enum rf_message_kind kind)
 {
-    if (message == NULL) {
-        return event->kind == RF_SIM_WORK || event->kind == RF_SIM_SYNC ? STORE
-               : event->kind == RF_SIM_FRAME || event->kind == RF_SIM_CLIENT ||
-                       event->kind == RF_SIM_FAULT
-                   ? 0
-               : event->machine != sim->options.n_shards ? SHARD
-                                                         : CONTROL;
+    if (kind == RF_MSG_GOSSIP_SYN) {
+        return CONTROL | PULSES;
     }
-    return message->kind == RF_MSG_GOSSIP_SYN ? CONTROL | PULSES
-           : message->kind == RF_MSG_COMPARE  ? CONTROL | STORE | COMPARISON | ANSWER
-           : message->kind == RF_MSG_GOSSIP_ACK || message->kind == RF_MSG_COMPARE_ACK ||
-                   message->kind == RF_MSG_PROBE_ACK
-               ? 0
-           : rf_message_is_control(message->kind) ? CONTROL
-           : rf_message_is_answer(message->kind)  ? 0
-                                                  : SHARD | STORE;
+    if (kind == RF_MSG_COMPARE) {
+        return CONTROL | STORE | COMPARISON | SERVED;
+    }
+    bool answers =
+        rf_message_is_control(kind)
+            ? kind == RF_MSG_GOSSIP_ACK || kind == RF_MSG_COMPARE_ACK || kind == RF_MSG_PROBE_ACK
+            : rf_message_is_answer(kind);
+    if (answers) {
+        return 0; /* who has just asked is in the cache */
+    }
+    return rf_message_is_control(kind) ? CONTROL : SHARD | STORE;
+}
+
+static uint32_t needs_of_event(const struct rf_sim *sim, const struct rf_sim_event *event)
+{
+    if (event->kind == RF_SIM_RUN || event->kind == RF_SIM_MAIL) {
+        return event->machine == sim->options.n_shards ? CONTROL : SHARD;
+    }
+    return event->kind == RF_SIM_WORK || event->kind == RF_SIM_SYNC ? STORE : 0;
 }
 
 /* What every step reads. */
@@ -87,9 +100,9 @@ static inline void fetch_members(const struct rf_members      *members,
     for (uint32_t i = 0; i < members->n_recent; i++) {
         rf_members_prefetch(members, members->recent[i]);
     }
-    rf_prefetch(members->pulses.list, PULSES_FIRST);
-    rf_prefetch(members->pulses.changed, PULSES_FIRST);
-    rf_prefetch(members->pulses.watched, PULSES_FIRST);
+    rf_prefetch(members->pulses.list, LIST_FIRST);
+    rf_prefetch(members->pulses.changed, LIST_FIRST);
+    rf_prefetch(members->pulses.watched, LIST_FIRST);
 }
 
 static void fetch_machines(const struct rf_sim *sim, const struct rf_sim_expected *next)
@@ -114,7 +127,7 @@ static void fetch_parts(const struct rf_sim *sim, struct rf_sim_expected *next)
     }
     if ((next->needs & COMPARISON) != 0) {
         const struct rf_repair *repair = &control->repair;
-        rf_prefetch((next->needs & ANSWER) != 0 ? &repair->served[0] : &repair->own,
+        rf_prefetch((next->needs & SERVED) != 0 ? &repair->served[0] : &repair->own,
                     sizeof(struct rf_compare));
     }
     if ((next->needs & STORE) != 0 && next->node->store != NULL) {
@@ -130,32 +143,30 @@ static void fetch_lists(const struct rf_sim *sim, const struct rf_sim_expected *
     }
     if ((next->needs & CONTROL) != 0 && repair->n_tables != 0 &&
         repair->judge_at_us <= soon_us(sim, next->node)) {
-        rf_prefetch(repair->tables[0].newest, 6 * RF_CACHE_LINE);
+        rf_prefetch(repair->tables[0].newest, LIST_FIRST);
     }
     if ((next->needs & COMPARISON) != 0 && repair->n_tables != 0) {
         const struct rf_compare *talk =
-            (next->needs & ANSWER) != 0 ? &repair->served[0] : &repair->own;
-        size_t size = (size_t)repair->tables[0].n_ranges * 40;
-        rf_prefetch(repair->tables[0].ranges, size < RANGES_MAX ? size : RANGES_MAX);
+            (next->needs & SERVED) != 0 ? &repair->served[0] : &repair->own;
+        rf_prefetch(repair->tables[0].ranges, RANGES_FIRST);
         rf_prefetch_line(talk->survey.tickets);
         rf_prefetch_line(talk->places.data);
         rf_prefetch_line(talk->spans.data);
         rf_prefetch_line(talk->sums.data);
         rf_prefetch_line(talk->wanted.data);
         rf_prefetch_line(talk->body.data);
-        rf_prefetch(talk->survey.found.data,
-                    talk->survey.found.cap < 512 ? talk->survey.found.cap : 512);
+        rf_prefetch(talk->survey.found.data, LIST_FIRST);
     }
 }
 
 void rf_sim_expect(struct rf_sim *sim, const struct rf_sim_event *event,
                    const struct rf_message *message)
 {
-    uint32_t needs = sim->n_nodes < NODES_MIN ? 0 : needs_of(sim, event, message);
-    if (needs == 0 || sim->n_expected == RF_SIM_EXPECTED) {
+    uint32_t needs = message != NULL ? needs_of_message(message->kind) : needs_of_event(sim, event);
+    if (sim->n_nodes < NODES_MIN || needs == 0 || sim->n_expected == RF_SIM_EXPECTED) {
         return;
     }
-    /* A timer came near a moment ago, so its first stage is a pause in which the node arrives. */
+    /* rf_sim_warm follows at once when a timer comes near. So a timer begins with stage 0, which only leaves time to fetch the node. */
     const struct rf_sim_node *node = &sim->nodes[event->node];
     sim->expected[sim->n_expected++] =
         (struct rf_sim_expected){.node = node,

@@ -221,6 +221,55 @@ static void slow_replica_is_not_waited_for(void **state)
     assert_in_range(n_slow, 50, 300);
 }
 
+/* A view of the nodes with these numbers; the name of each is its last digit, so 11 has the name of 1. */
+static struct rf_view *view_of(const uint32_t *numbers, const struct rf_table *table)
+{
+    struct rf_member members[TEST_NODES_MAX] = {0};
+    struct rf_ring  *ring = NULL;
+    struct rf_view  *view = NULL;
+    uint32_t         n = 0;
+    for (; numbers[n] != 0; n++) {
+        members[n] = (struct rf_member){.node = test_node_id(numbers[n]),
+                                        .generation = 1,
+                                        .state = RF_MEMBER_NORMAL,
+                                        .vnodes = 8};
+        snprintf(members[n].name, sizeof(members[n].name), "n%u", numbers[n] % 10);
+    }
+    assert_rc_ok(rf_ring_build(members, n, 7, &ring));
+    assert_rc_ok(rf_view_build(ring, 0, table, 1, NULL, &view));
+    rf_ring_drop(ring);
+    return view;
+}
+
+/* Members come and go in front of others, between them and behind them, so their indexes change in both directions. */
+static void peers_keep_their_state_in_new_views(void **state)
+{
+    static const uint32_t views[][TEST_NODES_MAX] = {
+        {2, 4, 6},        {2, 4, 6}, {1, 2, 3, 4, 6, 7}, {3, 4, 5, 7}, {2, 3, 14, 5, 8},
+        {1, 2, 4, 14, 8}, {8, 9}};
+    struct rf_table table = test_table(TABLE);
+    struct bench   *bench = *state;
+    bool            was_member[20] = {false};
+    for (size_t v = 0; v < sizeof(views) / sizeof(views[0]); v++) {
+        struct rf_view *view = view_of(views[v], &table);
+        bool            is_member[20] = {false};
+        step(bench, (struct rf_event){.kind = RF_EV_VIEW, .as.view = view});
+        for (const uint32_t *number = views[v]; *number != 0; number++) {
+            struct rf_event full = {
+                .kind = RF_EV_STORAGE,
+                .as.peer = {.node = test_node_id(*number),
+                            .storage = (enum rf_storage_state)(1 + *number % 3)}};
+            uint16_t member = rf_ring_by_node(view->ring, full.as.peer.node);
+            assert_int_equal(was_member[*number] ? full.as.peer.storage : RF_STORAGE_OK,
+                             rf_shard_storage(bench->shard, member));
+            step(bench, full);
+            is_member[*number] = true;
+        }
+        memcpy(was_member, is_member, sizeof(was_member));
+        rf_view_drop(view);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -230,6 +279,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(half_of_the_answers_suffice, set_up, tear_down),
         cmocka_unit_test_setup_teardown(own_pause_is_nobodys_fault, set_up, tear_down),
         cmocka_unit_test_setup_teardown(slow_replica_is_not_waited_for, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(peers_keep_their_state_in_new_views, set_up, tear_down),
     };
     return cmocka_run_group_tests_name("circuit", tests, NULL, NULL);
 }

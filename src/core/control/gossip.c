@@ -240,6 +240,9 @@ static void take_heartbeats(struct rf_control *control, struct rf_reader *reader
     struct rf_slice         firsts = rf_get_bytes(reader, control->members.n);
     uint32_t                n = (uint32_t)firsts.size;
     rf_assert(n <= RF_MEMBERS_MAX);
+    if (n == 0) {
+        return; /* the message is too short */
+    }
     /* A heartbeat that is too high to be true is read as the highest possible one. */
     highest = highest > RF_PULSE_MAX >> 2 ? RF_PULSE_MAX >> 2 : highest;
     take_usual(firsts.data, n, (uint32_t)highest, rf_pulse_time(control->now.mono_us),
