@@ -105,7 +105,7 @@ static void assert_two_agree(struct cluster *cluster)
 static void set_dead(struct rf_control *control, uint32_t member)
 {
     control->members.entries[member].alive = false;
-    control->members.pulses.watched[member] = 1;
+    control->members.pulses.watched[member] = RF_WATCHED_NEVER;
 }
 
 /* Two nodes with different entries of the same version still converge, although heartbeats count only between
@@ -753,6 +753,7 @@ static void silence_is_looked_into(void **state)
         entry = &control->members.entries[silent];
         control->members.pulses.changed[silent] = rf_pulse_time(cluster->now.mono_us);
         entry->alive = true;
+        control->members.pulses.watched[silent] = 0;
         for (uint32_t second = 1; second <= (answers != 0 ? 60 : 12); second++) {
             uint32_t counts[20 + 1] = {0};
             uint32_t n_helpers = 0;
