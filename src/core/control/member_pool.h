@@ -1,5 +1,5 @@
 /* Immutable member entries, shared by reference count: equal members are one object. A control
- * machine keeps pointers (1,200 members: 68 KB instead of 480 KB), and the simulator lets all its
+ * machine keeps pointers (1,200 members: 58 KB instead of 480 KB), and the simulator lets all its
  * control machines share one pool, which has their maps, too. Thread: one for a pool. Blocks: no. */
 #ifndef RF_CORE_CONTROL_MEMBER_POOL_H
 #define RF_CORE_CONTROL_MEMBER_POOL_H
