@@ -103,7 +103,7 @@ enum rf_store_status {
     RF_STORE_PLUGIN_OFF, /* the plugin is switched off, and the table cannot be written without it */
     RF_STORE_OTHER_BODY, /* the idempotency key belongs to another request */
     /* core/shard/replica.c answers with these. A store does so only where that is noted: */
-    RF_STORE_BUSY,  /* too many requests; nothing was done. Also of its store, for a read past its deadline */
+    RF_STORE_BUSY, /* too many requests; nothing was done. Also of its store, for a read past its deadline */
     RF_STORE_AHEAD, /* the stamp is too far ahead of its clock (D7) */
     RF_STORE_DIFFERS, /* it has other owners for the table than the requester (rule M1 of docs/topology.md). Also of its
                          store, when op.layout is not the present one */

@@ -22,6 +22,65 @@ static const uint8_t values[256] = {
     ['8'] = 0x7c, ['9'] = 0x7d, ['+'] = 0x7e, ['/'] = 0x7f,
 };
 
+#ifdef __x86_64__
+#include <tmmintrin.h>
+
+/* Twelve bytes and sixteen characters at a time, after Mula and Lemire, "Faster Base64 Encoding and Decoding Using AVX2 Instructions"
+ * (2018). Both functions read and write 16 bytes in each round, and leave the end of the text to the caller. */
+#define HAS_VECTORS() __builtin_cpu_supports("ssse3")
+
+/* Returns how many groups of three bytes it has encoded. */
+__attribute__((target("ssse3"))) static size_t encode_vectors(struct rf_slice bytes, uint8_t *to)
+{
+    const __m128i spread = _mm_setr_epi8(1, 0, 2, 1, 4, 3, 5, 4, 7, 6, 8, 7, 10, 9, 11, 10);
+    const __m128i offsets =
+        _mm_setr_epi8(71, -4, -4, -4, -4, -4, -4, -4, -4, -4, -4, -19, -16, 65, 0, 0);
+    size_t n = 0;
+    for (; 3 * n + 16 <= bytes.size; n += 4) {
+        __m128i in = _mm_shuffle_epi8(_mm_loadu_si128((const void *)(bytes.data + 3 * n)), spread);
+        __m128i digits =
+            _mm_mulhi_epu16(in & _mm_set1_epi32(0x0fc0fc00), _mm_set1_epi32(0x04000040)) |
+            _mm_mullo_epi16(in & _mm_set1_epi32(0x003f03f0), _mm_set1_epi32(0x01000010));
+        __m128i range = _mm_subs_epu8(digits, _mm_set1_epi8(51)) |
+                        (_mm_cmplt_epi8(digits, _mm_set1_epi8(26)) & _mm_set1_epi8(13));
+        _mm_storeu_si128((void *)(to + 4 * n),
+                         _mm_add_epi8(digits, _mm_shuffle_epi8(offsets, range)));
+    }
+    return n;
+}
+
+/* Returns how many groups of four characters it has decoded. It stops before a character that is not in the alphabet. */
+__attribute__((target("ssse3"))) static size_t decode_vectors(struct rf_slice text, uint8_t *to)
+{
+    const __m128i by_low =
+        _mm_setr_epi8(21, 17, 17, 17, 17, 17, 17, 17, 17, 17, 19, 26, 27, 27, 27, 26);
+    const __m128i by_high = _mm_setr_epi8(16, 16, 1, 2, 4, 8, 4, 8, 16, 16, 16, 16, 16, 16, 16, 16);
+    const __m128i offsets = _mm_setr_epi8(0, 16, 19, 4, -65, -65, -71, -71, 0, 0, 0, 0, 0, 0, 0, 0);
+    const __m128i pack = _mm_setr_epi8(2, 1, 0, 6, 5, 4, 10, 9, 8, 14, 13, 12, -1, -1, -1, -1);
+    size_t        n = 0;
+    for (; 4 * n + 24 <= text.size;
+         n += 4) { /* the two groups behind a round have at least four bytes */
+        __m128i in = _mm_loadu_si128((const void *)(text.data + 4 * n));
+        __m128i high = _mm_srli_epi32(in, 4) & _mm_set1_epi8(15);
+        __m128i wrong =
+            _mm_shuffle_epi8(by_low, in & _mm_set1_epi8(15)) & _mm_shuffle_epi8(by_high, high);
+        if (_mm_movemask_epi8(_mm_cmpgt_epi8(wrong, _mm_setzero_si128())) != 0) {
+            break;
+        }
+        __m128i range = _mm_add_epi8(high, _mm_cmpeq_epi8(in, _mm_set1_epi8('/')));
+        __m128i digits = _mm_add_epi8(in, _mm_shuffle_epi8(offsets, range));
+        __m128i bits = _mm_madd_epi16(_mm_maddubs_epi16(digits, _mm_set1_epi32(0x01400140)),
+                                      _mm_set1_epi32(0x00011000));
+        _mm_storeu_si128((void *)(to + 3 * n), _mm_shuffle_epi8(bits, pack));
+    }
+    return n;
+}
+#else
+#define HAS_VECTORS() false
+#define encode_vectors(bytes, to) 0u
+#define decode_vectors(text, to) 0u
+#endif
+
 void rf_base64_encode(struct rf_buf *buf, struct rf_slice bytes)
 {
     uint8_t       *to = rf_buf_reserve(buf, rf_base64_size(bytes.size));
@@ -30,6 +89,12 @@ void rf_base64_encode(struct rf_buf *buf, struct rf_slice bytes)
     rf_assert(left <= SIZE_MAX / 2);
     if (to == NULL) {
         return;
+    }
+    size_t done = HAS_VECTORS() ? encode_vectors(bytes, to) : 0;
+    if (done != 0) {
+        from += 3 * done;
+        left -= 3 * done;
+        to += 4 * done;
     }
     for (; left >= 3; left -= 3, from += 3, to += 4) {
         uint32_t bits = (uint32_t)from[0] << 16 | (uint32_t)from[1] << 8 | from[2];
@@ -72,7 +137,10 @@ struct rf_result rf_base64_decode(struct rf_slice text, uint8_t *to, size_t *ret
         padding++;
     }
     rf_assert(text.size >= 4 && padding <= 2);
-    for (const uint8_t *end = from + text.size - 4; from != end; from += 4, to += 3) {
+    size_t done = HAS_VECTORS() ? decode_vectors(text, to) : 0;
+    from += 4 * done;
+    to += 3 * done;
+    for (const uint8_t *end = text.data + text.size - 4; from != end; from += 4, to += 3) {
         uint32_t bits = htonl(decode_four(from, &valid) << 8);
         memcpy(to, &bits, 4); /* the next round overwrites the fourth byte */
     }

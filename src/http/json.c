@@ -1,8 +1,12 @@
 #include "http/json.h"
 
 #include <endian.h>
+#ifdef __SSE2__
+#include <emmintrin.h>
+#endif
 
 #include "base/assert.h"
+#include "http/eight.h"
 
 /* ---- Strings ------------------------------------------------------------------------------ */
 
@@ -10,16 +14,20 @@
 static size_t plain_of_sixteen(const uint8_t *at)
 {
     int8_t __attribute__((vector_size(16))) text, odd;
-    uint64_t halves[2];
     memcpy(&text, at, sizeof(text));
     odd = (text < 0x20) | (text == 0x7f) | (text == '"') |
           (text == '\\'); /* from 0x80 on: negative */
+#ifdef __SSE2__
+    return (size_t)__builtin_ctz((unsigned)_mm_movemask_epi8((__m128i)odd) | 1u << 16);
+#else
+    uint64_t halves[2];
     memcpy(halves, &odd, sizeof(halves));
     if ((halves[0] | halves[1]) == 0) {
         return 16;
     }
     size_t half = halves[0] == 0;
     return 8 * half + (size_t)__builtin_ctzll(le64toh(halves[half])) / 8;
+#endif
 }
 
 static bool is_plain(uint8_t c)
@@ -35,6 +43,9 @@ size_t rf_json_plain(const uint8_t *at, size_t left)
         if (plain != 16) {
             return n + plain;
         }
+    }
+    if (n != 0) { /* the last 16 overlap some that are plain */
+        return left - 16 + plain_of_sixteen(at + left - 16);
     }
     while (n < left && is_plain(at[n])) {
         n++;
@@ -163,9 +174,14 @@ void rf_json_bool(struct rf_buf *buf, const char *name, bool value)
 
 void rf_hex16(char text[16], uint64_t value)
 {
-    static const char digits[] = "0123456789abcdef";
-    for (int i = 15; i >= 0; i--, value >>= 4) {
-        text[i] = digits[value & 15];
+    for (size_t half = 0; half < 2; half++, value <<= 32) {
+        uint64_t digits = value >> 32; /* each digit gets a byte of its own */
+        digits = (digits | digits << 16) & UINT64_C(0x0000ffff0000ffff);
+        digits = (digits | digits << 8) & UINT64_C(0x00ff00ff00ff00ff);
+        digits = (digits | digits << 4) & RF_EIGHT(15);
+        uint64_t letters = (digits + RF_EIGHT(6)) >> 4 & RF_EIGHT(1);
+        uint64_t eight = htobe64(digits + RF_EIGHT('0') + letters * ('a' - '0' - 10));
+        memcpy(text + 8 * half, &eight, sizeof(eight));
     }
 }
 

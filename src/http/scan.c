@@ -7,7 +7,7 @@
 
 static bool is_blank(uint8_t c)
 {
-    return c == ' ' || c == '\t' || c == '\n' || c == '\r';
+    return c <= ' ' && (c == ' ' || c == '\t' || c == '\n' || c == '\r');
 }
 
 /* Does the character end a number, or a word such as true? */
@@ -25,7 +25,9 @@ void rf_scan_blanks(struct rf_scan *scan)
 
 bool rf_scan_take(struct rf_scan *scan, uint8_t wanted)
 {
-    rf_scan_blanks(scan);
+    if (scan->at < scan->end && is_blank(*scan->at)) {
+        rf_scan_blanks(scan);
+    }
     bool found = scan->at < scan->end && *scan->at == wanted;
     scan->at += found;
     return found;
@@ -55,7 +57,6 @@ static bool skip_nested(struct rf_scan *scan)
     uint32_t        depth = 0;
     struct rf_slice text;
     do {
-        rf_scan_blanks(scan);
         if (scan->at == scan->end) {
             return false;
         }

@@ -18,10 +18,10 @@
 #define CONN_MAGIC 0x434f4e4eu
 #define READ_SIZE (64u * 1024)
 #define WAITING_MAX (16u * 1024) /* bytes that were read, and wait for the reads of other sockets */
-#define PLAIN_SIZE (16u * 1024) /* one TLS record */
-#define HELLO_MAX (16u * 1024)  /* bytes of a client's first message */
-#define HELLO_HEADER 9u         /* of its record, 5 bytes, and of the message, 4 */
-#define KEEP_MAX (256u * 1024)  /* bytes of a buffer that is kept for the next answer */
+#define PLAIN_SIZE (16u * 1024)  /* one TLS record */
+#define HELLO_MAX (16u * 1024)   /* bytes of a client's first message */
+#define HELLO_HEADER 9u          /* of its record, 5 bytes, and of the message, 4 */
+#define KEEP_MAX (256u * 1024)   /* bytes of a buffer that is kept for the next answer */
 #define PIECE                                                                                      \
     (64u * 1024)        /* bytes that are encrypted before they are sent: they stay in the cache */
 #define GATHER_READS 3u /* in one turn: the thread is busy */

@@ -21,7 +21,7 @@ struct fixture {
     struct rf_loop loop;
     struct end     ends[N];
     uint32_t       n_data;
-    uint32_t       unread_at_first; /* sockets that were not read when the first bytes were handed out */
+    uint32_t unread_at_first; /* sockets that were not read when the first bytes were handed out */
     void (*on_data)(struct fixture *fixture, struct end *end);
 };
 

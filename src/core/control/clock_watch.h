@@ -20,12 +20,13 @@ struct rf_clock_peer {
 };
 
 struct rf_clock_watch {
-    uint64_t                max_ahead_ms;
-    struct rf_clock_verdict verdict;  /* the last one; RIGHT until go_on in control.c judges, before the first view */
-    bool                    accepted; /* by an operator, whatever the others say: this base */
-    int64_t                 accepted_base_ms;
-    uint32_t                n;
-    struct rf_clock_peer    peers[RF_CLOCK_PEERS];
+    uint64_t max_ahead_ms;
+    struct rf_clock_verdict
+         verdict;  /* the last one; RIGHT until go_on in control.c judges, before the first view */
+    bool accepted; /* by an operator, whatever the others say: this base */
+    int64_t              accepted_base_ms;
+    uint32_t             n;
+    struct rf_clock_peer peers[RF_CLOCK_PEERS];
 };
 
 /* @param max_ahead_ms clock.max_ahead. */

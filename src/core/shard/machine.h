@@ -32,29 +32,30 @@ struct rf_service {
 };
 
 struct rf_shard {
-    uint32_t                magic;
-    struct rf_shard_config  config;
-    struct rf_time          now;
-    uint64_t                awake_us; /* the first step after a time without any */
-    struct rf_view         *view;
-    struct rf_hlc           clock;
-    struct rf_clock_verdict clock_verdict; /* RIGHT at the start; control judges the clock before it publishes the first view */
-    uint32_t                clock_falls;   /* of `clock`, when `writer` was made */
-    uint64_t                writer;        /* id in the versions of this shard */
-    bool                    clock_waits;   /* some slot may be in WAIT_CLOCK */
-    bool               asked_left; /* some request may wait for a node that has left the cluster */
-    uint64_t           view_wait_until_us; /* until then none of the slots in WAIT_VIEW can go on */
-    bool               has_watched;        /* a client has watched a key; until then no RF_FX_CHANGED is made */
-    uint64_t           changes_until_us;   /* owners may change before then */
-    struct rf_blob    *ceiling_key;
-    struct rf_rng      rng;
-    struct rf_slots    slots;
-    struct rf_timers   timers;
-    struct rf_peers    peers;
-    struct rf_explains explains;
-    struct rf_service *services; /* config.max_replica_ops */
-    uint32_t           free_service;
-    uint64_t           services_judged_us; /* when lost ones were looked for */
+    uint32_t               magic;
+    struct rf_shard_config config;
+    struct rf_time         now;
+    uint64_t               awake_us; /* the first step after a time without any */
+    struct rf_view        *view;
+    struct rf_hlc          clock;
+    struct rf_clock_verdict
+        clock_verdict; /* RIGHT at the start; control judges the clock before it publishes the first view */
+    uint32_t clock_falls;        /* of `clock`, when `writer` was made */
+    uint64_t writer;             /* id in the versions of this shard */
+    bool     clock_waits;        /* some slot may be in WAIT_CLOCK */
+    bool     asked_left;         /* some request may wait for a node that has left the cluster */
+    uint64_t view_wait_until_us; /* until then none of the slots in WAIT_VIEW can go on */
+    bool     has_watched;      /* a client has watched a key; until then no RF_FX_CHANGED is made */
+    uint64_t changes_until_us; /* owners may change before then */
+    struct rf_blob       *ceiling_key;
+    struct rf_rng         rng;
+    struct rf_slots       slots;
+    struct rf_timers      timers;
+    struct rf_peers       peers;
+    struct rf_explains    explains;
+    struct rf_service    *services; /* config.max_replica_ops */
+    uint32_t              free_service;
+    uint64_t              services_judged_us; /* when lost ones were looked for */
     struct rf_shard_stats stats;
     struct rf_effects    *out; /* of the step that runs */
 };

@@ -24,7 +24,8 @@ struct rf_shard_config {
     uint64_t hint_window_ms;        /* hints older than this expire */
     uint64_t idempotency_window_ms; /* how long an idempotency key is known */
     uint64_t hints_max_bytes;       /* kept by this shard for one target; 0: no limit */
-    uint64_t hlc_ceiling;           /* highest durable ceiling of all shards (rf_highest_ceiling); 0 at the first start */
+    uint64_t
+        hlc_ceiling; /* highest durable ceiling of all shards (rf_highest_ceiling); 0 at the first start */
     uint64_t rng_seed;
 };
 

@@ -13,9 +13,9 @@ struct rf_slot;
 enum rf_slot_state {
     RF_SLOT_FREE,
     RF_SLOT_WAIT_CLOCK, /* a write waits for a stamp: the clock is RF_CLOCK_UNKNOWN, or rf_hlc_next returned false */
-    RF_SLOT_WAIT_VIEW,  /* owners change: it starts again soon, or with the next view */
-    RF_SLOT_RUNNING,    /* the client waits */
-    RF_SLOT_ANSWERED,   /* the client has its answer; late replicas are still expected */
+    RF_SLOT_WAIT_VIEW, /* owners change: it starts again soon, or with the next view */
+    RF_SLOT_RUNNING,   /* the client waits */
+    RF_SLOT_ANSWERED,  /* the client has its answer; late replicas are still expected */
 };
 
 enum rf_replica_state {
@@ -49,7 +49,8 @@ struct rf_replica {
     uint8_t  groups;   /* RF_OWNER_… */
 
     /* Writes */
-    bool     refused; /* it answered FULL, AHEAD, DIFFERS, TOO_OLD or NO_TABLE; NEWER counts in rf_write.refusals instead */
+    bool
+             refused; /* it answered FULL, AHEAD, DIFFERS, TOO_OLD or NO_TABLE; NEWER counts in rf_write.refusals instead */
     bool     promised;   /* with an idempotency key: it follows our ballot */
     bool     distrusted; /* with an idempotency key: it promises, but does not accept */
     uint64_t holder;     /* HINTING: the stand-in */
@@ -151,7 +152,8 @@ struct rf_keyed {
 struct rf_slot {
     uint32_t generation; /* part of the id: answers to a former user of the slot are void */
     uint8_t  state;      /* enum rf_slot_state */
-    uint8_t attempt; /* part of the id. Write: +1 for each round of messages; read: +1 for each new winner */
+    uint8_t
+        attempt; /* part of the id. Write: +1 for each round of messages; read: +1 for each new winner */
 
     const struct rf_slot_ops *ops;
     struct rf_client_op       op;   /* row holds a blob reference */
@@ -170,11 +172,12 @@ struct rf_slot {
     bool may_apply; /* some replica may have stored it, or will */
     bool storing;   /* replicas were asked to store the row: who misses it gets a hint */
     bool
-            resent; /* an earlier try may have stored the row: a refusal does not prove that a replica never had it */
-    bool    superseded; /* a newer version wins */
-    bool    replayed;   /* completed under the version of a former request */
-    bool    yields;     /* conditional: it completes another client's write, which came first */
-    uint8_t tries;      /* earlier stamps that replicas were asked to store; in keyed.c: failed tries to agree */
+         resent; /* an earlier try may have stored the row: a refusal does not prove that a replica never had it */
+    bool superseded; /* a newer version wins */
+    bool replayed;   /* completed under the version of a former request */
+    bool yields;     /* conditional: it completes another client's write, which came first */
+    uint8_t
+        tries; /* earlier stamps that replicas were asked to store; in keyed.c: failed tries to agree */
     union {
         struct rf_write  write;
         struct rf_keyed  keyed;

@@ -240,8 +240,8 @@ static size_t turn_away(struct rf_http_conn *http, const struct rf_http_request 
     uint64_t        size = request->head_size + request->content_length;
     /* The prepared 503 has a body, keeps the connection open, and has no CORS fields. The request must have a known length. */
     bool fits_prepared = request->keep_alive && !request->keep_alive_asked && !request->chunked &&
-                 !request->expect_continue && request->method != RF_HTTP_HEAD &&
-                 http->host->live.cors_origins.n == 0;
+                         !request->expect_continue && request->method != RF_HTTP_HEAD &&
+                         http->host->live.cors_origins.n == 0;
     if (verdict == RF_VERDICT_SERVE || http->only_refused || !is_for_items(http, request)) {
         return 0;
     }

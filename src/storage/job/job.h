@@ -36,12 +36,12 @@ struct rf_rewrite {
             *lost; /* a copy of the part's. Dead rows of their tokens stay: they may shadow rows
                                     that can be read again one day */
     uint32_t n_lost;
-    uint64_t memory_min_hlc; /* dead rows from this version on stay: they may hide a memtable's value */
-    bool     keeps_all;      /* more is lost than is known: all dead rows stay */
-    bool
-        forgets_seen; /* records of replaced siblings may go: no memtable holds such a sibling */
-    bool drops_dead;  /* dead rows go when no other file has an older one, settled or not */
-    bool drops_former; /* rows of ranges that the node has given up go (part/former.h) */
+    uint64_t
+         memory_min_hlc; /* dead rows from this version on stay: they may hide a memtable's value */
+    bool keeps_all;      /* more is lost than is known: all dead rows stay */
+    bool forgets_seen;   /* records of replaced siblings may go: no memtable holds such a sibling */
+    bool drops_dead;     /* dead rows go when no other file has an older one, settled or not */
+    bool drops_former;   /* rows of ranges that the node has given up go (part/former.h) */
     struct rf_span
          kept;     /* the range of the last row that stayed: the next rows are mostly in it, too */
     bool drop;     /* the inputs are not needed any more: there is no output */
@@ -49,7 +49,7 @@ struct rf_rewrite {
     bool planned;  /* by the table's plugin */
     bool uncached; /* the rows came by a copy: the output does not stay in the page cache */
     /* The job has called rf_manifest_commit. If that failed, the manifest may or may not name the outputs. */
-    bool commit_tried;
+    bool                  commit_tried;
     struct rf_merge_rows  merge;
     struct rf_sst_writer *writer;
     uint64_t              writing;  /* number of its file */

@@ -8,7 +8,8 @@
 
 /* A deletion that found no file descriptor is tried again after this time. Shard 0 also measures the disk so often. */
 #define RETRY_MS 1000u
-#define FAILED_MS 60000u /* a deletion that failed for another reason is tried again after so long */
+#define FAILED_MS                                                                                  \
+    60000u /* a deletion that failed for another reason is tried again after so long */
 #define WAL_PATH (RF_PATH_SIZE + RF_WAL_NAME_SIZE + 8u)
 
 void rf_trim_add(struct rf_jobs *jobs, const struct rf_partition *partition, uint64_t file)

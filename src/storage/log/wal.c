@@ -503,7 +503,9 @@ static void write_zeros(struct rf_wal *wal)
     uint64_t end = (wal->offset / ZEROS + 1) * ZEROS;
     wal->used = end < wal->allocated ? end : wal->allocated;
     rf_assert(wal->offset <= wal->used);
-    (void)fs.ops->pwrite(fs.context, wal->file, rf_slice(zeros, wal->used - wal->offset), wal->offset).rc;
+    (void)fs.ops
+        ->pwrite(fs.context, wal->file, rf_slice(zeros, wal->used - wal->offset), wal->offset)
+        .rc;
 }
 
 static struct rf_result write_group(struct rf_wal *wal)
