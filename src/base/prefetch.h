@@ -21,14 +21,14 @@ static inline void rf_prefetch(const void *at, size_t size)
 {
 #pragma GCC unroll 16
     for (size_t done = 0; done < size; done += RF_CACHE_LINE) {
-        rf_prefetch_line((const uint8_t *)at + done);
+        rf_prefetch_line((const void *)((uintptr_t)at + done));
     }
 }
 
 /* All cache lines from `first` up to and with `last`. */
 static inline void rf_prefetch_span(const void *first, const void *last)
 {
-    rf_prefetch(first, (size_t)((const uint8_t *)last - (const uint8_t *)first));
+    rf_prefetch(first, (uintptr_t)last - (uintptr_t)first);
     rf_prefetch_line(last);
 }
 
@@ -37,7 +37,7 @@ static inline void rf_prefetch_row(const void *at, size_t size)
 {
     size = size < RF_PREFETCH_ROW_MAX ? size : RF_PREFETCH_ROW_MAX;
     for (size_t done = 0; done < size + RF_CACHE_LINE; done += RF_CACHE_LINE) {
-        rf_prefetch_line((const uint8_t *)at + done);
+        rf_prefetch_line((const void *)((uintptr_t)at + done));
     }
 }
 

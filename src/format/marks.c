@@ -146,7 +146,7 @@ static uint32_t find_run(const struct runs *runs, uint64_t token)
     uint32_t high = runs->n;
     while (low < high) {
         uint32_t middle = low + (high - low) / 2;
-        rf_prefetch_line(&runs->list[low + (middle - low) / 2]); /* one of them is next */
+        rf_prefetch_line(&runs->list[low + (middle - low) / 2]); /* the search reads one of these two next */
         rf_prefetch_line(&runs->list[middle + (high - middle) / 2]);
         if (runs->list[middle].span.last < token) {
             low = middle + 1;
@@ -423,7 +423,7 @@ struct rf_result rf_marks_set_ranges(struct rf_marks **marks, struct rf_slice ra
 
 /* ---- Comparisons -------------------------------------------------------------------------- */
 
-/* So many marks of ranges that are not shared. */
+/* Appends n zero marks, for ranges that the partner does not share. */
 static void put_zeros(struct rf_buf *buf, size_t n)
 {
     uint8_t *to = n == 0 ? NULL : rf_buf_reserve(buf, n * sizeof(uint64_t));

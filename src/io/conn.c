@@ -24,6 +24,8 @@
 #define KEEP_MAX (256u * 1024)   /* bytes of a buffer that is kept for the next answer */
 #define PIECE                                                                                      \
     (64u * 1024)        /* bytes that are encrypted before they are sent: they stay in the cache */
+#define SHORT_SIZE 2048u /* bytes of output that share the buffer of encrypted bytes, … */
+#define SHORTS_MAX 32u   /* … with so many connections */
 #define GATHER_READS 3u /* in one turn: the thread is busy */
 #define GATHER_US 600u  /* after so long, what has gathered is sent although more input comes */
 #define BACKLOG_MAX (4u * 1024 * 1024) /* bytes waiting for a slow reader: then reading stops */
@@ -76,6 +78,7 @@ static void clear_errors(void)
 /* ---- The loop ----------------------------------------------------------------------------- */
 
 static void flush_conn(struct rf_conn *conn);
+static struct rf_conn *send_short_output(struct rf_conn *conn);
 static void take_reads(struct rf_reads *reads);
 
 /* Decides once in a turn, so that the log and all links go on together. */
@@ -127,6 +130,12 @@ static void on_prepare(uv_prepare_t *handle)
     struct rf_loop *loop = handle->data;
     if (loop->on_turn != NULL) {
         loop->on_turn(loop->turn_user);
+    }
+    while (loop->gathering.dirty != NULL && !rf_loop_gathers(loop)) {
+        flush_conn(take_dirty(loop));
+    }
+    for (struct rf_conn *next = loop->dirty; next != NULL;) {
+        next = send_short_output(next);
     }
     for (struct rf_conn *conn = take_dirty(loop); conn != NULL; conn = take_dirty(loop)) {
         flush_conn(conn);
@@ -448,6 +457,33 @@ static void encrypt_out(struct rf_conn *conn)
     if (conn->out.cap > KEEP_MAX) {
         rf_buf_fini(&conn->out);
     }
+}
+
+/* Encrypts the short output of several connections, and then sends it: see on_read for the reason. They stay in the list of
+ * dirty connections, and flush_conn does the rest. Returns the first connection of that list that it has not looked at. */
+static struct rf_conn *send_short_output(struct rf_conn *conn)
+{
+    struct rf_buf  *cipher = &conn->loop->cipher;
+    struct rf_conn *conns[SHORTS_MAX];
+    size_t          ends[SHORTS_MAX + 1] = {0};
+    uint32_t        n = 0;
+    rf_assert(cipher->size == 0);
+    for (; conn != NULL && n < SHORTS_MAX && cipher->size < PIECE / 2; conn = conn->next_dirty) {
+        if (conn->handshaken && conn->ssl != NULL && conn->out.size <= SHORT_SIZE && !conn->out.failed) {
+            encrypt_out(conn); /* sends nothing by itself below PIECE */
+            conns[n++] = conn;
+            ends[n] = cipher->size;
+        }
+    }
+    for (uint32_t i = 0; i < n; i++) {
+        if (cipher->failed) {
+            close_now(conns[i], "no memory");
+        } else if (ends[i] != ends[i + 1]) {
+            send_bytes(conns[i], rf_slice(cipher->data + ends[i], ends[i + 1] - ends[i]));
+        }
+    }
+    rf_buf_clear(cipher);
+    return conn;
 }
 
 static void flush_conn(struct rf_conn *conn)

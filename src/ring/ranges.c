@@ -93,7 +93,7 @@ static uint32_t next_in(const uint16_t *rows, size_t copies, uint32_t p, uint32_
                : (uint32_t)(find_member(rows, p * copies, n * copies, member) / copies);
 }
 
-/* The first position from `p` on that can belong to such ranges of the member; `n`: there is none. */
+/* The first position from `p` on where the member may have a range of the kind `which`; `n`: there is none. */
 static uint32_t next_owned(const struct rf_table *table, enum ranges which, uint32_t p, uint32_t n,
                            uint16_t member)
 {

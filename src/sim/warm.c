@@ -35,7 +35,7 @@ static uint32_t needs_of_message(enum rf_message_kind kind)
             ? kind == RF_MSG_GOSSIP_ACK || kind == RF_MSG_COMPARE_ACK || kind == RF_MSG_PROBE_ACK
             : rf_message_is_answer(kind);
     if (answers) {
-        return 0; /* who has just asked is in the cache */
+        return 0; /* the node has just asked, so its memory is in the cache */
     }
     return rf_message_is_control(kind) ? CONTROL : SHARD | STORE;
 }

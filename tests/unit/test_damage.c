@@ -860,9 +860,8 @@ static void closed_after_its_rebuild(void **state)
 
 /* A file whose blocks are all bad is merged after its rebuild, also while merges are off. When that merge fails it is
  * repeated, and it waits while the disk has no room for it. */
-static void bad_file_is_merged_in_the_end(void **state)
+static void merge_bad_file(uint32_t n_others)
 {
-    (void)state;
     struct damage  damage;
     struct rf_job *job = NULL;
     make(&damage);
@@ -870,8 +869,10 @@ static void bad_file_is_merged_in_the_end(void **state)
     rf_store_set_compaction(store, false);
     assert_int_equal(RF_STORE_STORED, put(store, "key0", 100, "one block"));
     flush(&damage);
-    assert_int_equal(RF_STORE_STORED, put(store, "second file", 10, "v"));
-    flush(&damage);
+    for (uint32_t i = 0; i < n_others; i++) {
+        assert_int_equal(RF_STORE_STORED, put(store, "in another file", 10 + i, "v"));
+        flush(&damage);
+    }
     assert_true(rf_disk_flip(damage.disk, FILE_1, 40, 3));
     assert_int_equal(RF_STORE_CANNOT_SAY, get(&damage, 0).status);
     end_loss(&damage, loss_of(&damage).id);
@@ -884,11 +885,19 @@ static void bad_file_is_merged_in_the_end(void **state)
     assert_int_equal(1, rf_store_stats(store).failed_jobs);
     leave_free(damage.base.engine, damage.disk, 100);
     assert_int_equal(0, run_store_jobs(store, 100000));
-    assert_int_equal(2, rf_store_stats(store).files);
+    assert_int_equal(n_others + 1, rf_store_stats(store).files);
     leave_free(damage.base.engine, damage.disk, 100u << 20);
     assert_int_equal(0, run_store_jobs(store, 200000));
-    assert_int_equal(1, rf_store_stats(store).files);
+    assert_int_equal(n_others, rf_store_stats(store).files);
     drop(&damage);
+}
+
+/* The merge needs no second file, and leaves other files alone. */
+static void bad_file_is_merged_in_the_end(void **state)
+{
+    (void)state;
+    merge_bad_file(0);
+    merge_bad_file(2);
 }
 
 /* Two files have a row of the node's own table: "old" in version 100, and "new" in version 200. */

@@ -1,6 +1,9 @@
 /* Parsing of HTTP requests. Ambiguous ones are refused (S4, S10, the error table of the API). */
 #include "test_util.h"
 
+#include <ctype.h>
+#include <openssl/evp.h>
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -356,6 +359,35 @@ static void base64(void **state)
     assert_rc(RF_INVALID_VALUE, rf_base64_decode(rf_slice("QQ\0=", 4), back, &size));
 }
 
+/* Long texts go through vectors. They agree with OpenSSL, and no place of a text takes a character outside the alphabet. */
+static void long_base64(void **state)
+{
+    (void)state;
+    uint8_t bytes[300], back[300], expected[401];
+    size_t  size = 0;
+    for (size_t n = 0; n <= sizeof(bytes); n++) {
+        struct rf_buf text = {0};
+        for (size_t i = 0; i < n; i++) {
+            bytes[i] = (uint8_t)(i * 37 + n);
+        }
+        rf_base64_encode(&text, rf_slice(bytes, n));
+        size = (size_t)EVP_EncodeBlock(expected, bytes, (int)n);
+        assert_true(rf_slice_eq(rf_slice(expected, size), rf_buf_slice(&text)));
+        assert_rc_ok(rf_base64_decode(rf_buf_slice(&text), back, &size));
+        assert_true(rf_slice_eq(rf_slice(bytes, n), rf_slice(back, size)));
+        rf_buf_fini(&text);
+    }
+    for (size_t at = 0; at < 60; at++) {
+        uint8_t kept = expected[at];
+        for (int c = 0; c < 256; c++) {
+            expected[at] = (uint8_t)c;
+            bool valid = (c < 128 && isalnum(c) != 0) || c == '+' || c == '/';
+            assert_int_equal(valid, rf_ok(rf_base64_decode(rf_slice(expected, 64), back, &size)));
+        }
+        expected[at] = kept;
+    }
+}
+
 static void writes(const char *text, size_t size, const char *expected)
 {
     struct rf_buf buf = {0};
@@ -508,7 +540,8 @@ int main(void)
         cmocka_unit_test(keep_alive),       cmocka_unit_test(ambiguous_forms),
         cmocka_unit_test(request_lines),    cmocka_unit_test(limits),
         cmocka_unit_test(percent_decoding), cmocka_unit_test(queries),
-        cmocka_unit_test(base64),           cmocka_unit_test(json_strings),
+        cmocka_unit_test(base64),
+ cmocka_unit_test(long_base64),           cmocka_unit_test(json_strings),
         cmocka_unit_test(plain_text),       cmocka_unit_test(addresses_of_urls),
     };
     return cmocka_run_group_tests_name("http", tests, NULL, NULL);

@@ -62,7 +62,7 @@ static void raised(struct rf_control *control, struct rf_survey *survey)
     struct rf_compare     *compare = (struct rf_compare *)survey;
     struct rf_compare_body body = {.sums = rf_buf_slice(&compare->wanted)};
     rf_repair_note_answer(control, compare);
-    /* When all is equal, no question follows. With more partners than slots, the next one gets this slot, which is in the cache. */
+    /* When all is equal, no question follows. With more partners than slots, the next partner reuses this slot, which is in the cache. */
     bool is_over = compare->sums.size == RF_SUM_SIZE && compare->places.size != 0;
     if (is_over && control->repair.n_pairs > RF_SERVED_MAX) {
         compare->due_us = 0;

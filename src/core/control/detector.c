@@ -35,7 +35,7 @@ static void ask_helpers(struct rf_control *control, uint64_t first, const struct
     }
 }
 
-/* For so long a member is silent before it may have to be looked at; rf_pulse_time. */
+/* Returns how long a member may be silent before the detector looks at it, in units of rf_pulse_time. */
 static uint32_t suspect_time(const struct rf_control *control)
 {
     uint64_t probes_us = PROBE_ROUNDS * control->config.gossip_interval_us;

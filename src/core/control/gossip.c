@@ -220,7 +220,7 @@ static bool take_other(struct rf_control *control, uint32_t index, uint8_t first
         return false;
     }
     if (((members->pulses.watched[index] | ((pulse ^ before) & 3)) & newer) == 0) {
-        /* Half of them are newer, so a branch would be foreseen wrongly. */
+        /* Half of the heartbeats are newer, so the processor would mispredict a branch. */
         uint32_t *changed = &members->pulses.changed[index];
         members->pulses.list[index] = before ^ ((before ^ pulse) & newer);
         *changed ^= (*changed ^ rf_pulse_time(control->now.mono_us)) & newer;
@@ -282,7 +282,7 @@ static void put_digest(struct rf_control *control, struct rf_buf *body)
     rf_assert(body->size <= body->cap);
 }
 
-/* Each message has the recent entries. */
+/* Prefetches the recently changed entries, which every message of gossip carries. */
 static void prefetch(const struct rf_members *members)
 {
     for (uint32_t i = 0; i < members->n_recent; i++) {

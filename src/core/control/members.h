@@ -28,7 +28,7 @@ struct rf_node_entry {
 struct rf_pulses {
     uint32_t *list;    /* heartbeat x 4 + enum rf_storage_state at that time */
     uint32_t *changed; /* when the heartbeat last moved: rf_pulse_time */
-    uint8_t  *watched; /* not 0: a newer one is news; RF_WATCHED_… */
+    uint8_t  *watched; /* RF_WATCHED_…; not 0: a newer heartbeat changes the member's state */
     uint8_t  *news;    /* RF_NEWS_*: changes that the shards have not got yet */
 };
 

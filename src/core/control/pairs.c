@@ -36,7 +36,7 @@ static uint32_t seek_pair(const struct rf_repair *repair, uint64_t table, uint64
     while (low < high) {
         uint32_t                       middle = low + (high - low) / 2;
         const struct rf_repair_status *status = &repair->pairs[middle].status;
-        rf_prefetch_line(&repair->pairs[low + (middle - low) / 2]); /* one of them is next */
+        rf_prefetch_line(&repair->pairs[low + (middle - low) / 2]); /* the search reads one of these two next */
         rf_prefetch_line(&repair->pairs[middle + (high - middle) / 2]);
         bool below = status->table != table ? status->table < table : status->partner < partner;
         low = below ? middle + 1 : low;
@@ -191,10 +191,9 @@ void rf_pairs_update(struct rf_repair *repair, bool was_away)
         repair->pairs[p].status.ranges = 0;
         repair->pairs[p].full_next = 0; /* places in the former list */
     }
-    for (uint32_t t = 0; t < repair->n_tables; t++) {
-        if (!add_pairs(repair, &repair->tables[t], was_away)) {
-            break; /* without memory a pair is missing until the next view */
-        }
+    repair->pairs_missing = false;
+    for (uint32_t t = 0; t < repair->n_tables && !repair->pairs_missing; t++) {
+        repair->pairs_missing = !add_pairs(repair, &repair->tables[t], was_away);
     }
     for (uint32_t p = 0; p < repair->n_pairs; p++) {
         struct rf_repair_status *status = &repair->pairs[p].status;

@@ -346,6 +346,9 @@ void rf_repair_run(struct rf_control *control)
     }
     if (control->now.mono_us >= repair->judge_at_us) {
         repair->judge_at_us = control->now.mono_us + RF_SECOND_US;
+        if (repair->pairs_missing && !repair->own.used) {
+            rf_pairs_update(repair, true);
+        }
         update_rate(control);
         if (repair->pass_left != 0 || repair->fell_behind) {
             update_pass(control);

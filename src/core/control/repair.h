@@ -54,7 +54,8 @@ struct rf_repair {
     uint64_t pace_us;       /* repair.bandwidth permits more rows from then on, in and out */
     uint64_t pass_left;     /* ranges that were left when the pass under way began, at … */
     uint64_t pass_since_us; /* … this time */
-    bool     fell_behind;   /* a range has, since those that are left were counted */
+    bool     fell_behind;   /* a range has fallen behind since update_pass last counted */
+    bool     pairs_missing; /* rf_pairs_update found no memory; it is repeated each second */
     /* Counters of former pairs, and of copies to arriving owners. */
     struct rf_repair_status unpaired;
     struct rf_compare       served[RF_SERVED_MAX];

@@ -398,7 +398,7 @@ static void close_clients(struct rf_shard_host *host)
 static void fini_clients(struct rf_shard_host *host)
 {
     uv_close((uv_handle_t *)&host->clients.sweep, NULL);
-    rf_exchange_free_orphans(host);
+    rf_exchange_free_all(host);
     rf_crowd_fini(host);
     rf_events_fini(host);
     rf_http_watches_close(host);

@@ -102,8 +102,8 @@ struct rf_exchange *rf_exchange_new(struct rf_http_conn *http);
 /* The exchange is over: its answer is sent, or the client does not want it any more. What the machine still works on is
  * completed without it. */
 void rf_exchange_end(struct rf_exchange *exchange);
-/* Frees the exchanges that still ran when their clients went. To be called when the threads have ended and all connections are closed. */
-void rf_exchange_free_orphans(struct rf_shard_host *host);
+/* Frees the exchanges that still ran when their clients went, and the spare ones. To be called when the threads have ended and all connections are closed. */
+void rf_exchange_free_all(struct rf_shard_host *host);
 /* Bytes that the exchange holds for its client from now on. */
 void rf_exchange_hold(struct rf_exchange *exchange, uint64_t bytes);
 /* Call it after an answer is ready or bytes were sent. Sends ready answers, starts waiting operations, and resumes

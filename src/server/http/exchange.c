@@ -20,13 +20,43 @@
 /* So many operations of a batch may always run at once. They share messages to other nodes and syncs of the log: with a limit
  * of 64, a batch of 100 writes cost a third more. */
 #define BATCH_RUNNING 256u
+/* Ended exchanges that a thread keeps. They are too large for the allocator's lists per thread. A build with ASan keeps none, so
+ * that it finds each use of an ended one. */
+#ifdef __SANITIZE_ADDRESS__
+#define SPARES_MAX 0
+#else
+#define SPARES_MAX 64
+#endif
 #define FAILURES_PER_S 10u /* lines in the log */
 
 /* ---- Life --------------------------------------------------------------------------------- */
 
+static struct rf_exchange *take_memory(struct rf_shard_host *host)
+{
+    struct rf_exchange *exchange = host->clients.spares;
+    if (exchange == NULL) {
+        return RF_NEW(struct rf_exchange);
+    }
+    host->clients.spares = exchange->next;
+    host->clients.n_spares--;
+    *exchange = (struct rf_exchange){0};
+    return exchange;
+}
+
+static void give_memory(struct rf_shard_host *host, struct rf_exchange *exchange)
+{
+    if (host->clients.n_spares == SPARES_MAX) {
+        rf_mem_free(exchange);
+        return;
+    }
+    exchange->next = host->clients.spares;
+    host->clients.spares = exchange;
+    host->clients.n_spares++;
+}
+
 struct rf_exchange *rf_exchange_new(struct rf_http_conn *http)
 {
-    struct rf_exchange *exchange = RF_NEW(struct rf_exchange);
+    struct rf_exchange *exchange = take_memory(http->host);
     if (exchange == NULL) {
         return NULL;
     }
@@ -98,7 +128,7 @@ static void free_exchange(struct rf_exchange *exchange)
     rf_exchange_drop_ops(exchange);
     rf_buf_fini(&exchange->response);
     exchange->magic = 0;
-    rf_mem_free(exchange);
+    give_memory(exchange->host, exchange);
 }
 
 /* Counts the connection's memory in the budget of all clients. With HTTP/2 a client can have many small exchanges, so
@@ -374,11 +404,14 @@ static void detach(struct rf_exchange *exchange)
     }
 }
 
-void rf_exchange_free_orphans(struct rf_shard_host *host)
+void rf_exchange_free_all(struct rf_shard_host *host)
 {
     rf_assert(host->clients.conns == NULL);
     while (host->clients.orphans != NULL) {
         free_exchange(host->clients.orphans);
+    }
+    while (host->clients.spares != NULL) {
+        rf_mem_free(take_memory(host));
     }
 }
 

@@ -46,7 +46,7 @@ struct rf_rewrite {
          kept;     /* the range of the last row that stayed: the next rows are mostly in it, too */
     bool drop;     /* the inputs are not needed any more: there is no output */
     bool major;    /* it is the merge that an operator has asked for */
-    bool planned;  /* by the table's plugin */
+    bool planned;  /* the table's plugin planned the merge */
     bool uncached; /* the rows came by a copy: the output does not stay in the page cache */
     /* The job has called rf_manifest_commit. If that failed, the manifest may or may not name the outputs. */
     bool                  commit_tried;
@@ -162,7 +162,7 @@ struct rf_pick {
     uint32_t output_level;
     uint64_t output_max_bytes; /* 0: one file */
     bool     drop;             /* nothing in the inputs is needed any more: there is no output */
-    bool     planned;          /* by the table's plugin */
+    bool     planned;          /* the table's plugin planned the merge */
 };
 /* Chooses the next merge of the part. Files without a needed row come first. All files are taken
  * for a major merge, when one is bad, or when one of the node's own tables has too many, or mostly dead rows.

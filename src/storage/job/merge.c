@@ -156,7 +156,8 @@ static struct rf_job *begin_of(struct rf_jobs *jobs, struct rf_part *part)
     }
     struct rf_rewrite *self = &job->as.rewrite;
     bool               former = false;
-    self->major = part->work.major && !pick.drop; /* the major merge follows the drop */
+    /* The major merge follows a drop, and the merge of a bad file. */
+    self->major = part->work.major && !pick.drop && !part->files[pick.inputs[0]]->bad;
     self->planned = pick.planned;
     self->drop = pick.drop;
     rf_assert(!self->planned || (!self->major && !self->drop));

@@ -161,15 +161,18 @@ static bool fits(const struct rf_part *part, const struct rf_pick *pick, uint64_
     return bytes <= free_bytes;
 }
 
-/* Picks all files of the part if one of them is bad (record.c). */
+/* Picks a bad file (record.c), to rewrite it alone. */
 static bool pick_bad(const struct rf_part *part, const struct rf_place *place, uint64_t free_bytes,
                      struct rf_pick *pick)
 {
-    bool bad = false;
-    for (uint32_t i = 0; i < part->n_files && i < RF_FILES_MAX; i++) {
-        bad = bad || (part->files[i]->bad && may_merge(part->files[i], place));
+    for (uint32_t i = 0; i < part->n_files; i++) {
+        const struct rf_data_file *file = part->files[i];
+        if (file->bad && may_merge(file, place) && rf_sst_info(file->sst)->file_size <= free_bytes) {
+            *pick = (struct rf_pick){.inputs = {i}, .n = 1, .output_level = file->level};
+            return true;
+        }
     }
-    return bad && pick_all(part, place, pick) && fits(part, pick, free_bytes);
+    return false;
 }
 
 bool rf_pick_has_bad(const struct rf_part *part, const struct rf_place *place, uint64_t free_bytes)
@@ -282,8 +285,8 @@ static bool pick_by_strategy(const struct rf_part *part, const struct rf_place *
 bool rf_pick(const struct rf_part *part, const struct rf_place *place, uint64_t free_bytes,
              struct rf_pick *ret_pick)
 {
-    /* Files that can be deleted unread come first. All files are taken when one is bad, for a major merge, and in the node's own
-     * tables. Otherwise the strategy decides; when it plans nothing, a file with former rows is rewritten. */
+    /* Files that can be deleted unread come first, and then a bad file. A major merge, and one of the node's own tables, take all
+     * files. Otherwise the strategy decides; when it plans nothing, a file with former rows is rewritten. */
     bool own = part->table->traits->own;
     rf_assert(!part->partition->busy && part->work.hold == RF_HOLD_NONE);
     bool found = pick_dropped(part, place, ret_pick) || pick_bad(part, place, free_bytes, ret_pick);

@@ -37,8 +37,8 @@ static struct rf_result step_record(struct rf_job *job)
     return rf_manifest_commit(job->home->config.fs, &job->part->partition->manifest, edits, n);
 }
 
-/* Marks an open file as bad when the repaired loss covers all of its tokens. pick_bad in pick.c then picks all files of the part.
- * That merge removes the file's damaged blocks, of which a scan can skip only a few (FAULTS_MAX in part/scan.c). */
+/* Marks an open file as bad when the repaired loss covers all of its tokens. pick_bad in pick.c then picks it.
+ * Its merge removes the file's damaged blocks, of which a scan can skip only a few (FAULTS_MAX in part/scan.c). */
 static void merge_if_bad(struct rf_jobs *jobs, struct rf_part *part, const struct rf_damage *damage)
 {
     for (uint32_t i = 0; i < part->n_files; i++) {
