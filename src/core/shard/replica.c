@@ -395,7 +395,8 @@ void rf_replica_message(struct rf_shard *shard, const struct rf_message *message
     if (op != NULL) {
         serve(shard, message, age, op);
     } else {
-        /* The sender may be joining or may just have left. DIFFERS makes it start again with the newest map. */
+        /* `member` is false when the sender is joining or has just left, or when this node is starting and has no view yet.
+         * DIFFERS lets the sender start again with the newest map. */
         answer(shard, message->link, message->request_id, ack_of(message->kind),
                !member         ? RF_STORE_DIFFERS
                : busy          ? RF_STORE_BUSY

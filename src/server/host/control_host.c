@@ -604,7 +604,7 @@ static struct rf_result make_machine(struct rf_control_host *host)
             .self = {.node = rf_engine_node(server->engine),
                      .generation = rf_engine_generation(server->engine),
                      .version = 1,
-                     .state = RF_MEMBER_JOINING,
+                     .state = RF_MEMBER_JOINING, /* after a restart the stored map replaces it */
                      .vnodes = (uint16_t)config->cluster.vnodes},
             .gossip_interval_us = (uint64_t)config->cluster.gossip_interval_ms * 1000,
             .dead_after_us = (uint64_t)config->cluster.dead_after_ms * 1000,
