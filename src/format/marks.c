@@ -146,7 +146,8 @@ static uint32_t find_run(const struct runs *runs, uint64_t token)
     uint32_t high = runs->n;
     while (low < high) {
         uint32_t middle = low + (high - low) / 2;
-        rf_prefetch_line(&runs->list[low + (middle - low) / 2]); /* the search reads one of these two next */
+        rf_prefetch_line(
+            &runs->list[low + (middle - low) / 2]); /* the search reads one of these two next */
         rf_prefetch_line(&runs->list[middle + (high - middle) / 2]);
         if (runs->list[middle].span.last < token) {
             low = middle + 1;

@@ -23,11 +23,11 @@
 #define HELLO_HEADER 9u          /* of its record, 5 bytes, and of the message, 4 */
 #define KEEP_MAX (256u * 1024)   /* bytes of a buffer that is kept for the next answer */
 #define PIECE                                                                                      \
-    (64u * 1024)        /* bytes that are encrypted before they are sent: they stay in the cache */
+    (64u * 1024)         /* bytes that are encrypted before they are sent: they stay in the cache */
 #define SHORT_SIZE 2048u /* bytes of output that share the buffer of encrypted bytes, … */
 #define SHORTS_MAX 32u   /* … with so many connections */
-#define GATHER_READS 3u /* in one turn: the thread is busy */
-#define GATHER_US 600u  /* after so long, what has gathered is sent although more input comes */
+#define GATHER_READS 3u  /* in one turn: the thread is busy */
+#define GATHER_US 600u   /* after so long, what has gathered is sent although more input comes */
 #define BACKLOG_MAX (4u * 1024 * 1024) /* bytes waiting for a slow reader: then reading stops */
 
 struct write_job {
@@ -77,9 +77,9 @@ static void clear_errors(void)
 
 /* ---- The loop ----------------------------------------------------------------------------- */
 
-static void flush_conn(struct rf_conn *conn);
+static void            flush_conn(struct rf_conn *conn);
 static struct rf_conn *send_short_output(struct rf_conn *conn);
-static void take_reads(struct rf_reads *reads);
+static void            take_reads(struct rf_reads *reads);
 
 /* Decides once in a turn, so that the log and all links go on together. */
 bool rf_loop_gathers(struct rf_loop *loop)
@@ -469,7 +469,8 @@ static struct rf_conn *send_short_output(struct rf_conn *conn)
     uint32_t        n = 0;
     rf_assert(cipher->size == 0);
     for (; conn != NULL && n < SHORTS_MAX && cipher->size < PIECE / 2; conn = conn->next_dirty) {
-        if (conn->handshaken && conn->ssl != NULL && conn->out.size <= SHORT_SIZE && !conn->out.failed) {
+        if (conn->handshaken && conn->ssl != NULL && conn->out.size <= SHORT_SIZE &&
+            !conn->out.failed) {
             encrypt_out(conn); /* sends nothing by itself below PIECE */
             conns[n++] = conn;
             ends[n] = cipher->size;

@@ -248,7 +248,8 @@ bool rf_sim_init(struct rf_sim *sim)
         sim->lags = RF_NEW_ARRAY(struct rf_lag, (size_t)sim->n_nodes * sim->n_nodes);
         rf_assert(sim->links != NULL && sim->lags != NULL);
     }
-    if (!sim->gossip_only && sim->options.scenario != RF_SIM_RACK) { /* that scenario blocks no links */
+    if (!sim->gossip_only &&
+        sim->options.scenario != RF_SIM_RACK) { /* that scenario blocks no links */
         sim->blocked = RF_NEW_ARRAY(uint8_t, (size_t)sim->n_nodes * sim->n_nodes);
         rf_assert(sim->blocked != NULL);
     }

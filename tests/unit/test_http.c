@@ -534,15 +534,23 @@ static void addresses_of_urls(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(chunked_bodies),   cmocka_unit_test(heads_in_pieces),
-        cmocka_unit_test(valid_forms),      cmocka_unit_test(absolute_form),
-        cmocka_unit_test(accepted_media),   cmocka_unit_test(peeking),
-        cmocka_unit_test(keep_alive),       cmocka_unit_test(ambiguous_forms),
-        cmocka_unit_test(request_lines),    cmocka_unit_test(limits),
-        cmocka_unit_test(percent_decoding), cmocka_unit_test(queries),
+        cmocka_unit_test(chunked_bodies),
+        cmocka_unit_test(heads_in_pieces),
+        cmocka_unit_test(valid_forms),
+        cmocka_unit_test(absolute_form),
+        cmocka_unit_test(accepted_media),
+        cmocka_unit_test(peeking),
+        cmocka_unit_test(keep_alive),
+        cmocka_unit_test(ambiguous_forms),
+        cmocka_unit_test(request_lines),
+        cmocka_unit_test(limits),
+        cmocka_unit_test(percent_decoding),
+        cmocka_unit_test(queries),
         cmocka_unit_test(base64),
- cmocka_unit_test(long_base64),           cmocka_unit_test(json_strings),
-        cmocka_unit_test(plain_text),       cmocka_unit_test(addresses_of_urls),
+        cmocka_unit_test(long_base64),
+        cmocka_unit_test(json_strings),
+        cmocka_unit_test(plain_text),
+        cmocka_unit_test(addresses_of_urls),
     };
     return cmocka_run_group_tests_name("http", tests, NULL, NULL);
 }

@@ -36,7 +36,8 @@ static uint32_t seek_pair(const struct rf_repair *repair, uint64_t table, uint64
     while (low < high) {
         uint32_t                       middle = low + (high - low) / 2;
         const struct rf_repair_status *status = &repair->pairs[middle].status;
-        rf_prefetch_line(&repair->pairs[low + (middle - low) / 2]); /* the search reads one of these two next */
+        rf_prefetch_line(
+            &repair->pairs[low + (middle - low) / 2]); /* the search reads one of these two next */
         rf_prefetch_line(&repair->pairs[middle + (high - middle) / 2]);
         bool below = status->table != table ? status->table < table : status->partner < partner;
         low = below ? middle + 1 : low;

@@ -86,8 +86,8 @@ struct rf_clients {
     struct rf_http_conn *conns;
     uint32_t             n_conns;
     struct rf_exchange  *orphans; /* their clients are gone, and they still run */
-    struct rf_exchange *spares; /* memory of ended exchanges, for the next ones */
-    uint32_t n_spares;
+    struct rf_exchange  *spares;  /* memory of ended exchanges, for the next ones */
+    uint32_t             n_spares;
     uv_timer_t           sweep;
     uint64_t             request_number;
     struct rf_usage      usage;

@@ -167,7 +167,8 @@ static bool pick_bad(const struct rf_part *part, const struct rf_place *place, u
 {
     for (uint32_t i = 0; i < part->n_files; i++) {
         const struct rf_data_file *file = part->files[i];
-        if (file->bad && may_merge(file, place) && rf_sst_info(file->sst)->file_size <= free_bytes) {
+        if (file->bad && may_merge(file, place) &&
+            rf_sst_info(file->sst)->file_size <= free_bytes) {
             *pick = (struct rf_pick){.inputs = {i}, .n = 1, .output_level = file->level};
             return true;
         }
