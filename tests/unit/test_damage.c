@@ -834,6 +834,18 @@ static void rebuilt_file(void **state)
     drop(&damage);
 }
 
+static void run_jobs_and_fail_merges(struct rf_store *store)
+{
+    struct rf_job *job = NULL;
+    while ((job = rf_store_job_begin(store)) != NULL) {
+        test_mem_countdown = rf_job_is_merge(job);
+        while (!rf_job_step(job)) {
+        }
+        (void)rf_store_job_end(store, job).rc;
+    }
+    assert_int_equal(1, rf_store_stats(store).failed_jobs);
+}
+
 /* A file had a bad block, whose rows other nodes have given, and then cannot be opened. No merge removes it, so it goes with a
  * rebuild of its own. Else deletes among its tokens would stay for ever. */
 static void closed_after_its_rebuild(void **state)
@@ -846,7 +858,7 @@ static void closed_after_its_rebuild(void **state)
     assert_true(rf_disk_flip(damage.disk, FILE_1, 40, 3));
     assert_int_equal(RF_STORE_CANNOT_SAY, get(&damage, 0).status);
     end_loss(&damage, loss_of(&damage).id);
-    run_jobs(&damage, 2);
+    run_jobs_and_fail_merges(store_of(&damage));
     assert_true(rf_disk_flip(damage.disk, FILE_1, file_size(&damage) - 100, 3));
     reopen(&damage);
     struct rf_loss loss = loss_of(&damage);
@@ -862,8 +874,7 @@ static void closed_after_its_rebuild(void **state)
  * repeated, and it waits while the disk has no room for it. */
 static void merge_bad_file(uint32_t n_others)
 {
-    struct damage  damage;
-    struct rf_job *job = NULL;
+    struct damage damage;
     make(&damage);
     struct rf_store *store = store_of(&damage);
     rf_store_set_compaction(store, false);
@@ -876,13 +887,7 @@ static void merge_bad_file(uint32_t n_others)
     assert_true(rf_disk_flip(damage.disk, FILE_1, 40, 3));
     assert_int_equal(RF_STORE_CANNOT_SAY, get(&damage, 0).status);
     end_loss(&damage, loss_of(&damage).id);
-    while ((job = rf_store_job_begin(store)) != NULL) {
-        test_mem_countdown = rf_job_is_merge(job);
-        while (!rf_job_step(job)) {
-        }
-        (void)rf_store_job_end(store, job).rc;
-    }
-    assert_int_equal(1, rf_store_stats(store).failed_jobs);
+    run_jobs_and_fail_merges(store);
     leave_free(damage.base.engine, damage.disk, 100);
     assert_int_equal(0, run_store_jobs(store, 100000));
     assert_int_equal(n_others + 1, rf_store_stats(store).files);

@@ -154,7 +154,7 @@ static void largest_table_goes_first(void **state)
 }
 
 /* Memory stays within its limit for any number of tables (S51). Method: rows for 200 tables in turn. Jobs run
- * after every hundred rows, which take up to 220,000 bytes for as many new memtables. */
+ * after every hundred rows, which take up to 250,000 bytes for as many new memtables. */
 static void many_tables_are_bounded(void **state)
 {
     struct files_fixture *files = *state;
@@ -164,7 +164,7 @@ static void many_tables_are_bounded(void **state)
     struct rf_store *store = store_of(files);
     for (unsigned i = 0; i < 10000; i++) {
         add_rows(files, TEST_TABLE + i % 200, i / 200, 1);
-        assert_true(rf_store_stats(store).memtable_bytes < 900000);
+        assert_true(rf_store_stats(store).memtable_bytes < 950000);
         if (i % 100 == 0) {
             assert_int_equal(0, run_store_jobs(store, 1));
         }

@@ -152,6 +152,11 @@ static void open_model(struct model *model)
                                      .lz4 = model->seed % 2 == 0};
     model->config.n_shards = 1 + (uint32_t)below(model, 3);
     struct rf_result opened = rf_engine_open(&model->config, &model->engine, &error);
+    /* A torn manifest may have named a file with a bad sector. The start is then refused until the disk gives that file. */
+    if (model->spoiled && opened.rc == RF_IO_ERROR && strstr(error.text, ".sst, and") != NULL) {
+        rf_disk_mend(model->disk);
+        opened = rf_engine_open(&model->config, &model->engine, &error);
+    }
     if (!rf_ok(opened)) {
         fail_msg("seed %llu: %s", (unsigned long long)model->seed, error.text);
     }
