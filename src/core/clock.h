@@ -21,7 +21,7 @@ struct rf_clock_verdict {
     uint8_t state;    /* enum rf_clock_state */
     bool    compared; /* another member has agreed with this base */
     int64_t base_ms;  /* with `compared` */
-    int64_t ahead_ms; /* OFF: of the member that sent something last; negative: behind */
+    int64_t ahead_ms; /* OFF: this clock minus the member's clock that was measured last; else 0 */
     bool    alone;    /* the cluster has no other member */
 };
 

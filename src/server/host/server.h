@@ -121,7 +121,7 @@ struct rf_server {
     _Atomic bool left;       /* the node has given up its data and its place in the cluster */
     _Atomic bool refused;    /* the cluster does not admit it; the log has the reason */
     _Atomic uint8_t  clock;  /* enum rf_clock_state: are writes stamped (D7)? */
-    _Atomic int64_t  clock_ahead_ms; /* of another member's clock, when this one is off */
+    _Atomic int64_t  clock_ahead_ms; /* this clock minus another member's, when this one is off */
     _Atomic uint32_t n_clients;      /* connections */
     _Atomic uint64_t client_bytes;   /* what they make the node hold (server/http/admit.h) */
     _Atomic uint64_t cluster;        /* id; 0 before admission */

@@ -164,8 +164,8 @@ struct rf_pick {
     bool     drop;             /* nothing in the inputs is needed any more: there is no output */
     bool     planned;          /* the table's plugin planned the merge */
 };
-/* Chooses the next merge of the part. Files without a needed row come first. All files are taken
- * for a major merge, when one is bad, or when one of the node's own tables has too many, or mostly dead rows.
+/* Chooses the next merge of the part. Files without a needed row come first, then a bad file, which is rewritten alone.
+ * All files are taken for a major merge, or when one of the node's own tables has too many, or mostly dead rows.
  * Otherwise it takes the plan of the table's strategy, or else one file with many former rows.
  * False: there is nothing to merge.
  * @param free_bytes of the disk, for merges. Only a major merge may need more: it fails, and the operator gets the reason. */
