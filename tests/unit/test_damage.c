@@ -888,16 +888,21 @@ static void merge_bad_file(uint32_t n_others)
     assert_int_equal(RF_STORE_CANNOT_SAY, get(&damage, 0).status);
     end_loss(&damage, loss_of(&damage).id);
     run_jobs_and_fail_merges(store);
+    if (n_others != 0) { /* the file is still bad after a restart */
+        reopen(&damage);
+        store = store_of(&damage);
+        rf_store_set_compaction(store, false);
+    }
     leave_free(damage.base.engine, damage.disk, 100);
     assert_int_equal(0, run_store_jobs(store, 100000));
-    assert_int_equal(n_others + 1, rf_store_stats(store).files);
+    assert_true(rf_manifest_holds(&damage.base.engine->partitions[0].manifest, 1));
     leave_free(damage.base.engine, damage.disk, 100u << 20);
     assert_int_equal(0, run_store_jobs(store, 200000));
-    assert_int_equal(n_others, rf_store_stats(store).files);
+    assert_false(rf_manifest_holds(&damage.base.engine->partitions[0].manifest, 1));
     drop(&damage);
 }
 
-/* The merge needs no second file, and leaves other files alone. */
+/* The merge needs no second file, and also follows a restart. */
 static void bad_file_is_merged_in_the_end(void **state)
 {
     (void)state;

@@ -290,8 +290,9 @@ static void do_apply(struct model *model)
     struct rf_store *store = store_of(model, key);
     struct rf_result result = rf_lsm_ops.submit(store, &op, &done);
     if (rf_ok(result) && done.status == RF_STORE_NEWER) {
-        demand(model, op.mode == RF_APPLY_REFUSE_IF_NEWER &&
-                          done.row.version.hlc + may_be_silent(model) > hlc);
+        /* A block that cannot be read may have a newer row with the same hlc. */
+        bool unread = may_be_silent(model) || may_fail(model);
+        demand(model, op.mode == RF_APPLY_REFUSE_IF_NEWER && done.row.version.hlc + unread > hlc);
         return;
     }
     if (rf_ok(result)) {

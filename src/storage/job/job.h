@@ -162,6 +162,7 @@ struct rf_pick {
     uint32_t output_level;
     uint64_t output_max_bytes; /* 0: one file */
     bool     drop;             /* nothing in the inputs is needed any more: there is no output */
+    bool     bad;              /* the only input is a bad file */
     bool     planned;          /* the table's plugin planned the merge */
 };
 /* Chooses the next merge of the part. Files without a needed row come first, then a bad file, which is rewritten alone.

@@ -157,7 +157,7 @@ static struct rf_job *begin_of(struct rf_jobs *jobs, struct rf_part *part)
     struct rf_rewrite *self = &job->as.rewrite;
     bool               former = false;
     /* A drop or the merge of a bad file is not the major merge: work.major stays set, so a later job performs that. */
-    self->major = part->work.major && !pick.drop && !part->files[pick.inputs[0]]->bad;
+    self->major = part->work.major && !pick.drop && !pick.bad;
     self->planned = pick.planned;
     self->drop = pick.drop;
     rf_assert(!self->planned || (!self->major && !self->drop));

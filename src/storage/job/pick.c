@@ -161,15 +161,30 @@ static bool fits(const struct rf_part *part, const struct rf_pick *pick, uint64_
     return bytes <= free_bytes;
 }
 
-/* Picks a bad file (record.c), to rewrite it alone. */
+/* A file is bad when a repaired loss covers all of its tokens. Its merge removes the damaged blocks, of which a scan can skip only a
+ * few (FAULTS_MAX in part/scan.c). */
+static bool is_bad(const struct rf_part *part, const struct rf_sst_info *info)
+{
+    for (uint32_t i = 0; i < part->losses.n_damages; i++) {
+        const struct rf_damage *damage = &part->losses.damages[i];
+        if (damage->whole && damage->recorded && damage->file == info->file &&
+            damage->first_token == info->first_token && damage->last_token == info->last_token) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Picks a bad file, to rewrite it alone. */
 static bool pick_bad(const struct rf_part *part, const struct rf_place *place, uint64_t free_bytes,
                      struct rf_pick *pick)
 {
     for (uint32_t i = 0; i < part->n_files; i++) {
         const struct rf_data_file *file = part->files[i];
-        if (file->bad && may_merge(file, place) &&
+        if (is_bad(part, rf_sst_info(file->sst)) && may_merge(file, place) &&
             rf_sst_info(file->sst)->file_size <= free_bytes) {
-            *pick = (struct rf_pick){.inputs = {i}, .n = 1, .output_level = file->level};
+            *pick =
+                (struct rf_pick){.inputs = {i}, .n = 1, .bad = true, .output_level = file->level};
             return true;
         }
     }

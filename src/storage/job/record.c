@@ -37,20 +37,6 @@ static struct rf_result step_record(struct rf_job *job)
     return rf_manifest_commit(job->home->config.fs, &job->part->partition->manifest, edits, n);
 }
 
-/* Marks an open file as bad when the repaired loss covers all of its tokens. pick_bad in pick.c then picks it.
- * Its merge removes the file's damaged blocks, of which a scan can skip only a few (FAULTS_MAX in part/scan.c). */
-static void merge_if_bad(struct rf_jobs *jobs, struct rf_part *part, const struct rf_damage *damage)
-{
-    for (uint32_t i = 0; i < part->n_files; i++) {
-        const struct rf_sst_info *info = rf_sst_info(part->files[i]->sst);
-        if (info->file == damage->file && info->first_token == damage->first_token &&
-            info->last_token == damage->last_token) {
-            part->files[i]->bad = true;
-            rf_jobs_files_changed(jobs, part);
-        }
-    }
-}
-
 /* Takes over one damage as it was recorded. Once it is over, it is only needed as long as its file is there. */
 static void end_damage(struct rf_jobs *jobs, struct rf_part *part, const struct rf_damage *damage)
 {
@@ -61,7 +47,7 @@ static void end_damage(struct rf_jobs *jobs, struct rf_part *part, const struct 
             rf_trim_add(jobs, part->partition, damage->file);
         }
     } else if (damage->whole) {
-        merge_if_bad(jobs, part, damage);
+        rf_jobs_files_changed(jobs, part); /* the file may be bad now: see is_bad in pick.c */
     }
 }
 

@@ -23,7 +23,6 @@ struct rf_data_file {
     bool damaged;        /* not merged: what it has lost is not recorded, or no other node has it */
     /* Written by background jobs only: */
     bool     busy;      /* input of a merge */
-    bool     bad;       /* a loss covered all of it and is over: it is to be written anew */
     uint64_t unread_ms; /* when a merge did not get a block of it; 0: never */
     /* Written by former.c only: the part of the file that the node has given up, in thousandths, under this layout. */
     uint32_t former_share;
