@@ -145,7 +145,7 @@ struct rf_store_op {
     uint64_t other_prefixes; /* APPLY: comes back in the completion */
     bool late; /* REPAIR of a set that comes too late: TOO_OLD when it would bring back a value */
     uint64_t token_last; /* SCAN: inclusive */
-    uint32_t partition;  /* SCAN and what follows it */
+    uint32_t partition;  /* the kinds for which rf_store_op_of_partition is true */
     uint32_t max_bytes;  /* SCAN of ROWS or IDS: gathers at most so many bytes, at least one row */
     enum rf_gather   gather; /* SCAN */
     struct rf_window window; /* SCAN: versions that count; zero: all */

@@ -2,8 +2,9 @@
  * RF_TABLE_MARKS make them durable. A crash may leave marks on the disk that claim less than memory did, never more: a fall is
  * in the same group of the log as the row that is its reason, and a rise is written down later.
  *
- * What has settled is also durable in the log, since the row that saved its mark was logged behind it. So a crash cannot replay an
- * older row without a dead one that was purged: segments of the log go in their order (P3). Thread: owner. */
+ * A mark settles only when its saved row is durable in the log. The rows below the mark were logged before that row, so they are
+ * durable, too. Segments are deleted in their order. So a restart that replays an old value also replays the dead row that hides
+ * it, even if a merge has purged that dead row (P3). Thread: owner. */
 #include "format/codec.h"
 #include "storage/engine_private.h"
 #include "storage/part/merge_rows.h"

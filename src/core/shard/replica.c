@@ -344,7 +344,8 @@ static bool is_at_odds(struct rf_shard *shard, const struct rf_table *table,
     return true;
 }
 
-/* Completes the operation for the store with its tag; rf_replica_stored answers. */
+/* Takes a service for the request, and puts its id into op->tag. When the store has completed `op`, rf_replica_stored finds the
+ * service by that tag and answers the peer. */
 static void serve(struct rf_shard *shard, const struct rf_message *message, enum age age,
                   struct rf_store_op *op)
 {

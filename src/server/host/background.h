@@ -12,7 +12,7 @@ struct rf_shard_host;
  * storage/job/record.c and retry.c share these slots. */
 #define RF_WORK_SLOTS 6u
 #define RF_READ_SLOTS 16u   /* reads of the disk at a time, per store */
-#define RF_USED_US 1000000u /* jobs rest for so long after the last operation for a client */
+#define RF_USED_US 1000000u /* a store counts as used by clients for so long; see adjust_rests */
 #define RF_STORE_WAITS 64u  /* tasks of one kind that wait for a store at a time */
 
 /* One background job of the store on its way through the thread pool. */
@@ -81,7 +81,7 @@ struct rf_background {
     uint32_t              n_waits[RF_WAIT_KINDS];
     uint64_t              used_until_us;   /* clients count as users of the store until then */
     _Atomic uint32_t      rest_us_per_mib; /* of rows that a flush or merge has written */
-    _Atomic uint64_t      rests;           /* their number */
+    _Atomic uint64_t      rests;           /* how often a job has rested */
     bool                  merges_off;      /* except those that are asked for */
     uint64_t merge_rate;  /* bytes per second, the store's share of the node's; 0: no limit */
     uint64_t merge_at_us; /* when that rate allows the next turn of a merge */

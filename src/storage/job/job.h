@@ -166,8 +166,8 @@ struct rf_pick {
     bool     planned;          /* the table's plugin planned the merge */
 };
 /* Chooses the next merge of the part. Files without a needed row come first, then a bad file, which is rewritten alone.
- * All files are taken for a major merge, or when one of the node's own tables has too many, or mostly dead rows.
- * Otherwise it takes the plan of the table's strategy, or else one file with many former rows.
+ * It takes all files, up to RF_FILES_MAX, for a major merge, or when one of the node's own tables has too many files or mostly
+ * dead rows. Otherwise it takes the plan of the table's strategy, or else one file with many former rows.
  * False: there is nothing to merge.
  * @param free_bytes of the disk, for merges. Only a major merge may need more: it fails, and the operator gets the reason. */
 bool rf_pick(const struct rf_part *part, const struct rf_place *place, uint64_t free_bytes,

@@ -132,7 +132,7 @@ bool rf_pick_ages(const struct rf_part *part)
     return false;
 }
 
-/* Picks all files of the part that can be merged. False: merging them would gain nothing. */
+/* Picks all files that can be merged among the part's newest RF_FILES_MAX. False: merging them would gain nothing. */
 static bool pick_all(const struct rf_part *part, const struct rf_place *place, struct rf_pick *pick)
 {
     *pick = (struct rf_pick){0};

@@ -444,8 +444,8 @@ void rf_rewrite_take_outputs(struct rf_jobs *jobs, struct rf_job *job)
     rf_jobs_files_changed(jobs, job->part);
 }
 
-/* Notes the block at which the merge failed. A later merge skips a damaged block. After EIO the file is left out of
- * merges for a while, or it would keep the others from being merged (retry.c). */
+/* Notes the block at which the merge failed. A later merge skips a damaged block. After EIO, may_merge in pick.c leaves the file
+ * out for a while, so that the other files can be merged. retry.c ends that wait when it can read the block. */
 static void note_unreadable(struct rf_job *job)
 {
     const struct rf_rewrite *self = &job->as.rewrite;
