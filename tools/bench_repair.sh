@@ -4,11 +4,12 @@
 #   comparison of all rows. Hints are off: comparisons do all the work. The bytes are those of all their messages;
 # * how fast a node with an empty disk gets its data again, beside a file that is copied over TLS;
 # * what both copies cost clients, when these are few and when they use half of what the cluster can serve.
-# Usage: tools/bench_repair.sh BIN [--json FILE] [--mib N] [--missed "N N …"] [--full]
+# Usage: tools/bench_repair.sh BIN [--json FILE] [--mib N] [--missed "N N …"] [--full] [--other-disk DIR]
+# All nodes share one disk. With --other-disk, a last rebuild goes into DIR, as if the node had a disk of its own.
 set -euo pipefail
 bin=$1
 shift
-bench=repair rows='' mib=256 missed="0 1 1000 100000" value=1000 light=500
+bench=repair rows='' mib=256 missed="0 1 1000 100000" value=1000 light=500 other=''
 here=$(dirname "$(readlink -f "$0")")
 # shellcheck source=tools/bench_lib.sh
 . "$here/bench_lib.sh"
@@ -17,8 +18,9 @@ while (($#)); do
     --json) rows=$(realpath -m "$2"); shift 2 ;;
     --mib) mib=$2; shift 2 ;;
     --missed) missed=$2; shift 2 ;;
+    --other-disk) other=$(realpath "$2"); shift 2 ;;
     --full) mib=10240 missed="0 1 1000 1000000"; shift ;;
-    *) echo "usage: ./dev bench repair [--json FILE] [--mib N] [--missed 'N N'] [--full]" >&2; exit 64 ;;
+    *) echo "usage: ./dev bench repair [--json FILE] [--mib N] [--missed 'N N'] [--full] [--other-disk DIR]" >&2; exit 64 ;;
     esac
 done
 bench_begin
@@ -214,11 +216,12 @@ copy_file_slowly() { # from the disk and onto it, at the default of repair.bandw
     { "${fetch[@]}" --limit-rate 50M --max-time 20 || true; } | dd of="$work/copy" bs=256K iflag=fullblock oflag=dsync status=none
 }
 # A write waits for both remaining nodes while the third has no data. So clients are also measured while the copy stands still.
-cost_for_clients() { # RATE
+cost_for_clients() { # RATE [DIR]; DIR: the new data directory
     local stopped rebuilt whole begin
     calm_down
     set_bandwidth 1KiB/s
     lose_disk
+    [ -z "${2:-}" ] || sed -i "s|data_dir: data|data_dir: $2|" "$RINGFORT_DEV_DIR/n3/ringfort.yaml"
     "$bin/ringfort" dev replace n3 >/dev/null 2>&1 &
     local replacing=$!
     started+=("$replacing")
@@ -232,9 +235,9 @@ cost_for_clients() { # RATE
     start_clients "$1"; sleep 60; stop_clients; whole=$p99
     start_clients "$1"; copy_file_slowly; stop_clients
     rm "$work/copy"
-    printf '%-12s %14s %18s %18s %18s %12s\n' "$1" "$whole" "$p99" "$stopped" "$rebuilt" "$seconds"
-    printf '{"bench":"copy","workload":"clients","mib":%s,"rate":%s,"calm_p99_ms":%s,"file_p99_ms":%s,"stopped_p99_ms":%s,"p99_ms":%s,"seconds":%s}\n' \
-        "$mib" "$1" "$whole" "$p99" "$stopped" "$rebuilt" "$seconds" >>"$keep"
+    printf '%-12s %14s %18s %18s %18s %12s\n' "$1${2:+, other}" "$whole" "$p99" "$stopped" "$rebuilt" "$seconds"
+    printf '{"bench":"copy","workload":"%s","mib":%s,"rate":%s,"calm_p99_ms":%s,"file_p99_ms":%s,"stopped_p99_ms":%s,"p99_ms":%s,"seconds":%s}\n' \
+        "clients${2:+, other disk}" "$mib" "$1" "$whole" "$p99" "$stopped" "$rebuilt" "$seconds" >>"$keep"
 }
 
 bench_nginx $((port + 30)) ok
@@ -261,3 +264,8 @@ half=$(awk -v peak="$(of_clients ops_per_s)" 'BEGIN { printf "%.0f", peak / 2 }'
 printf '\n%-12s %14s %18s %18s %18s %12s\n' 'requests/s' 'p99 ms alone' 'beside the file' 'rebuild stopped' 'rebuild running' 'its seconds'
 cost_for_clients "$light"
 cost_for_clients "$half"
+if [ -n "$other" ]; then
+    other=$(mktemp -d "$other/ringfort-bench.XXXXXX")
+    trap 'bench_end; rm -rf "$other"' EXIT
+    cost_for_clients "$light" "$other"
+fi

@@ -272,6 +272,26 @@ static void merges_can_be_off(void **state)
     drop(&fixture);
 }
 
+/* While merges are off, a part may get more files than one merge takes. A compaction leaves one file all the same. */
+static void a_compaction_takes_any_number_of_files(void **state)
+{
+    (void)state;
+    struct fixture fixture;
+    make(&fixture, RF_SYNC_GROUP);
+    struct rf_store *store = store_of(&fixture);
+    rf_store_set_compaction(store, false);
+    for (uint64_t i = 1; i <= RF_FILES_MAX + 5; i++) {
+        assert_int_equal(RF_STORE_STORED, put(store, "a", i, "v"));
+        rf_store_request_flush(store);
+        assert_int_equal(0, run_store_jobs(store, 1));
+    }
+    assert_int_equal(RF_FILES_MAX + 5, rf_store_stats(store).files);
+    rf_store_request_compaction(store);
+    assert_int_equal(0, run_store_jobs(store, 1));
+    assert_int_equal(1, rf_store_stats(store).files);
+    drop(&fixture);
+}
+
 static void finish_job(struct rf_store *store, struct rf_job *job)
 {
     assert_non_null(job);
@@ -375,6 +395,7 @@ int main(void)
         cmocka_unit_test(merges_can_be_off),
         cmocka_unit_test(a_compaction_does_not_wait_for_other_merges),
         cmocka_unit_test(a_flush_during_a_deletion_frees_its_segments),
+        cmocka_unit_test(a_compaction_takes_any_number_of_files),
         cmocka_unit_test(compactions_go_by_partitions),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
