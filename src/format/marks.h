@@ -85,7 +85,7 @@ void rf_marks_save_failed(struct rf_marks *marks);
 /* Takes over a row of an earlier run, in any order. RF_OK, RF_NO_MEMORY, RF_CORRUPT. */
 RF_CHECKED struct rf_result rf_marks_load(struct rf_marks **marks, const struct rf_row *row);
 
-/* The keys of these rows: i < RF_MARKS_ROWS. And the table whose marks a row has. */
+/* The key of such a row is u64 table, u8 i. Row 0 is that of rf_marks_save, row 1 that of rf_marks_save_falls. */
 #define RF_MARKS_ROWS 2u
 #define RF_MARKS_KEY 9u /* bytes */
 void     rf_marks_key(uint64_t table, uint32_t i, uint8_t ret_key[RF_MARKS_KEY]);

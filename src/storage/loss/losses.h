@@ -28,9 +28,9 @@ struct rf_damage {
     uint64_t file; /* 0: rows of the log; their tokens and versions are not known */
     uint64_t first_token, last_token;
     uint64_t max_hlc;  /* no lost row is newer */
-    bool     recorded; /* in the manifest, as it is now */
+    bool     recorded; /* the manifest has its present state, or it is `closed`: no job has to write it */
     bool     whole; /* other nodes have given the rows. The file may still have the damaged block */
-    bool closed; /* a file that the disk did not give at the start: not recorded, and tried again */
+    bool closed; /* its file gave EIO at the start. The manifest lacks this damage; job/retry.c tries the file again */
     struct rf_tries tries; /* to open a closed file */
 };
 
@@ -103,7 +103,7 @@ void rf_losses_end(struct rf_losses *losses, uint64_t id);
 void rf_losses_age(struct rf_losses *losses, uint64_t newest, uint64_t forgotten);
 /* The file is gone: removes its damages that are `whole` and `recorded`. Its other damages stay. */
 void rf_losses_forget_file(struct rf_losses *losses, uint64_t file);
-/* The disk will not give the file of the damage any more: it is to be recorded. */
+/* Gives up the file of a `closed` damage as lost. Clears `closed` and `recorded`, so that a job writes the damage to the manifest. */
 void rf_losses_close(struct rf_losses *losses, uint64_t id);
 /* The file is open after all: nothing of it is lost. */
 void rf_losses_remove(struct rf_losses *losses, uint64_t id);
