@@ -387,7 +387,8 @@ struct rf_result rf_control_step(struct rf_control *control, const struct rf_eve
     rf_assert(ret_effects->max >= RF_EFFECTS_MIN);
     control->out = ret_effects;
     control->n_bodies = 0;
-    control->confirms.used = control->confirms.published; /* in the step before */
+    /* The host has carried out every RF_FX_PUBLISH of earlier steps, so the published map counts as used. */
+    control->confirms.used = control->confirms.published;
     ret_effects->n = 0;
     ret_effects->consumed = 0;
     /* A step takes only one event: it has only RF_BODIES_MAX buffers for bodies of messages, and one event may need several. */

@@ -80,7 +80,7 @@ static bool is_first_stamp(const struct rf_message *message)
 }
 
 /* A first stamp comes from the coordinator's clock alone. Further ones, repairs and hints may have to be above
- * a version from the future that is stored already, and are never refused for their version (D7). */
+ * a version from the future that is stored already, and are never refused as too far ahead (D7). */
 static bool is_stamp_refused(const struct rf_shard *shard, const struct rf_message *message)
 {
     return (message->kind == RF_MSG_UPDATE || is_first_stamp(message)) &&

@@ -20,7 +20,7 @@ enum rf_slot_state {
 
 enum rf_replica_state {
     RF_REPLICA_DOWN,    /* not asked: control considers it dead, or its circuit is open */
-    RF_REPLICA_UNASKED, /* eventual read: a further choice */
+    RF_REPLICA_UNASKED, /* may be asked: admit.c gives this state to every replica that is not DOWN */
     RF_REPLICA_ASKED,
     RF_REPLICA_OK,        /* write: acknowledged; read: answered, row is set */
     RF_REPLICA_NEWER,     /* write: refused, it knows a newer version */
@@ -166,7 +166,7 @@ struct rf_slot {
     struct rf_counts needed;  /* answers */
     struct rf_counts acks;    /* answers that count */
     bool     may_start_again; /* a replica has another map, has left, or is busy during a change */
-    uint64_t rests_until_us;  /* WAIT_VIEW; a write that is about to go there */
+    uint64_t rests_until_us;  /* end of the wait in RF_SLOT_WAIT_VIEW, or of the wait in waits_for_others (write.c) */
 
     /* Writes */
     bool may_apply; /* some replica may have stored it, or will */
