@@ -162,11 +162,12 @@ struct rf_slot {
     uint64_t                  token;
     uint64_t                  deadline_us;
 
-    struct rf_counts size;    /* replicas */
-    struct rf_counts needed;  /* answers */
-    struct rf_counts acks;    /* answers that count */
-    bool     may_start_again; /* a replica has another map, has left, or is busy during a change */
-    uint64_t rests_until_us;  /* end of the wait in RF_SLOT_WAIT_VIEW, or of the wait in waits_for_others (write.c) */
+    struct rf_counts size;   /* replicas */
+    struct rf_counts needed; /* answers */
+    struct rf_counts acks;   /* answers that count */
+    bool may_start_again;    /* a replica has another map, has left, or is busy during a change */
+    uint64_t
+        rests_until_us; /* end of the wait in RF_SLOT_WAIT_VIEW, or of the wait in waits_for_others (write.c) */
 
     /* Writes */
     bool may_apply; /* some replica may have stored it, or will */

@@ -94,9 +94,10 @@ static void publish(struct rf_control_host *host)
     rf_defined_follow(host);
     rf_rights_follow(host);
     rf_engine_set_token_seed(server->engine, seed);
-    if (!rf_ok(rf_control_view(host->control, seed, host->tables, host->n_tables, host->view,
-                               &view))) {
-        rf_log(RF_LOG_ERROR, "ring_not_built", "text=\"out of memory; the old ring stays in use\"");
+    host->view_missing = !rf_ok(
+        rf_control_view(host->control, seed, host->tables, host->n_tables, host->view, &view));
+    if (host->view_missing) {
+        rf_log(RF_LOG_ERROR, "ring_not_built", "text=\"out of memory; the node tries again\"");
         return;
     }
     rf_assert(view->n_tables == host->n_tables);
@@ -109,7 +110,7 @@ static void publish(struct rf_control_host *host)
            (unsigned long long)view->ring->digest);
     for (uint32_t s = 0; s < server->n_shards; s++) {
         struct rf_event event = {.kind = RF_EV_VIEW, .as.view = rf_view_take(view)};
-        rf_shard_host_send_event(&host->base, s, &event);
+        host->view_missing |= !rf_shard_host_send_event(&host->base, s, &event);
     }
     struct rf_event event = {
         .kind = RF_EV_VIEW, .now = rf_clock_now(), .as.view = rf_view_take(view)};
@@ -550,6 +551,9 @@ static void on_watch(uv_timer_t *timer)
     rf_hooks_pause(host->base.server->hooks, rf_engine_disk(host->base.server->engine).low);
     rf_repairs_tick(host);
     rf_topology_watch(host);
+    if (host->view_missing) {
+        publish(host);
+    }
     /* Repeats the call in `publish`, which may have found no memory. Not before the first view: the map from the disk may still
      * have bearer tokens that were revoked since. */
     if (host->view != NULL) {

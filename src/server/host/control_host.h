@@ -19,6 +19,7 @@ struct rf_control_host {
     uint32_t              n_tables;
     const char           *unusable; /* a table that this node cannot use; NULL: none */
     struct rf_view       *view;     /* the last one that was published; one reference, or NULL */
+    bool                  view_missing; /* a thread lacks the newest view, for want of memory */
     uv_signal_t           sigterm, sigint, sighup;
     uv_timer_t            stop_timer, watch_timer, reload_timer, rates_timer;
     bool                  stopping;

@@ -387,17 +387,18 @@ static void release_event(struct rf_task *task)
     rf_event_drop(&((struct event_task *)task)->event);
 }
 
-void rf_shard_host_send_event(struct rf_thread *from, uint32_t to, const struct rf_event *event)
+bool rf_shard_host_send_event(struct rf_thread *from, uint32_t to, const struct rf_event *event)
 {
     rf_assert(to <= from->server->n_shards);
     struct event_task *task = RF_NEW(struct event_task);
     if (task == NULL) {
         rf_event_drop(event);
-        return;
+        return false;
     }
     *task =
         (struct event_task){.task = {.run = run_event, .release = release_event}, .event = *event};
     rf_task_send(from, to, &task->task);
+    return true;
 }
 
 /* ---- Mail and timer ----------------------------------------------------------------------- */

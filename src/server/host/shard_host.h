@@ -151,8 +151,8 @@ void rf_shard_host_fini(struct rf_shard_host *host); /* after the thread has end
 /* Queues an event for this thread's machine and stamps it with the current time. References pass
  * over. The machine runs at the end of the loop's turn. */
 void rf_shard_host_event(struct rf_shard_host *host, struct rf_event *event);
-/* Sends an event to the machine of another thread; references pass over. Without memory it is lost. */
-void rf_shard_host_send_event(struct rf_thread *from, uint32_t to, const struct rf_event *event);
+/* Sends an event to the machine of another thread; references pass over. False: there was no memory, and it is lost. */
+bool rf_shard_host_send_event(struct rf_thread *from, uint32_t to, const struct rf_event *event);
 /* The host of a shard's thread. */
 struct rf_shard_host *rf_shard_host_of(struct rf_thread *thread);
 /* Serves no clients any more, finishes what is under way. Thread: the host's. */

@@ -27,11 +27,13 @@ struct rf_damage {
     uint64_t id;   /* its number, ascending in the partition */
     uint64_t file; /* 0: rows of the log; their tokens and versions are not known */
     uint64_t first_token, last_token;
-    uint64_t max_hlc;  /* no lost row is newer */
-    bool     recorded; /* the manifest has its present state, or it is `closed`: no job has to write it */
-    bool     whole; /* other nodes have given the rows. The file may still have the damaged block */
-    bool closed; /* its file gave EIO at the start. The manifest lacks this damage; job/retry.c tries the file again */
-    struct rf_tries tries; /* to open a closed file */
+    uint64_t max_hlc; /* no lost row is newer */
+    bool
+        recorded; /* the manifest has its present state, or it is `closed`: no job has to write it */
+    bool whole;   /* other nodes have given the rows. The file may still have the damaged block */
+    bool
+                    closed; /* its file gave EIO at the start. The manifest lacks this damage; job/retry.c tries the file again */
+    struct rf_tries tries;  /* to open a closed file */
 };
 
 /* A block that the disk did not give. */

@@ -48,11 +48,11 @@ enum rf_hold {
 
 /* What jobs are to do with a part. Only they write it. */
 struct rf_part_work {
-    bool         flush; /* the active memtable is to be flushed */
-    bool         look;  /* the strategy is to be asked: files changed, or time passed */
-    bool         major; /* an operator wants all files merged into one; until that has ended */
-    uint32_t     score; /* rf_pick_score (job/job.h), as of the last flush, merge or `look` */
-    uint32_t     idle_merges; /* merges in a row that removed no row (job/merge.c); a flush resets it */
+    bool     flush;       /* the active memtable is to be flushed */
+    bool     look;        /* the strategy is to be asked: files changed, or time passed */
+    bool     major;       /* an operator wants all files merged into one; until that has ended */
+    uint32_t score;       /* rf_pick_score (job/job.h), as of the last flush, merge or `look` */
+    uint32_t idle_merges; /* merges in a row that removed no row (job/merge.c); a flush resets it */
     enum rf_hold hold;
     uint64_t copied_ms; /* when rows of a large copy came last, by the monotonic clock; 0: never */
 };
