@@ -111,7 +111,7 @@ void rf_exchange_hold(struct rf_exchange *exchange, uint64_t bytes);
 void rf_exchange_go_on(struct rf_http_conn *http);
 /* The connection ends: frees its exchanges, but for those that the machine still works on. */
 void rf_exchange_leave(struct rf_http_conn *http);
-/* Renews what the connection counts for. */
+/* Updates the connection's bytes in the memory budget of all clients (admit.h). */
 void rf_exchange_count(struct rf_http_conn *http);
 
 /* --- receive.c */

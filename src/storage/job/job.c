@@ -145,10 +145,11 @@ struct rf_result rf_jobs_end(struct rf_jobs *jobs, struct rf_job *job)
 {
     struct rf_result result = job->done ? job->result : rf_result(RF_CONFLICT);
     bool             failed = job->done && !rf_ok(result) && result.rc != RF_CONFLICT;
-    bool logged = (jobs->disk->lacking & RF_SPACE_FLUSH) != 0 && result.rc == RF_DISK_RESERVE;
+    /* rf_space_found_none has already reported that flushes find no space. */
+    bool reported = (jobs->disk->lacking & RF_SPACE_FLUSH) != 0 && result.rc == RF_DISK_RESERVE;
     rf_assert(job->jobs == jobs);
     jobs->counters.failed += failed;
-    if (failed && !logged) {
+    if (failed && !reported) {
         rf_log(RF_LOG_ERROR, "job_failed", "shard=%u kind=%s partition=%u text=\"%s\"", job->shard,
                job->ops->name, job->part == NULL ? 0 : job->part->partition->number,
                rf_rc_text(result.rc));

@@ -146,7 +146,7 @@ void rf_trim_add(struct rf_jobs *jobs, const struct rf_partition *partition, uin
 struct rf_job   *rf_rewrite_new(struct rf_jobs *jobs, const struct rf_job_ops *ops,
                                 struct rf_part *part, uint32_t n_inputs, uint32_t max_outputs);
 struct rf_result rf_rewrite_step(struct rf_job *job);
-/* Puts the new files into the part, after what they replace is out. Owner. */
+/* Puts the new files into the part. The caller removes the inputs or the frozen memtable that they replace. Owner. */
 void rf_rewrite_take_outputs(struct rf_jobs *jobs, struct rf_job *job);
 /* Takes back what a failed job has made. Owner. */
 void rf_rewrite_undo(struct rf_jobs *jobs, struct rf_job *job);

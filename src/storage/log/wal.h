@@ -73,8 +73,8 @@ struct rf_wal_stats rf_wal_stats(const struct rf_wal *wal);
 uint64_t rf_wal_live_bytes(const struct rf_wal *wal);
 /* Last sequence of the oldest segment of this run; 0 when there is none. Owner. */
 uint64_t rf_wal_oldest_seq(const struct rf_wal *wal);
-/* The oldest complete segment whose records are all below `seq`: it may be deleted. False: none.
- * Owner. */
+/* Returns true, and the segment's number, if the segment at `index` (0: the oldest) is complete and all its records are below
+ * `seq`. The caller may then delete it. Owner. */
 bool rf_wal_unneeded(const struct rf_wal *wal, uint64_t seq, uint32_t index, uint64_t *ret_segment);
 #define RF_WAL_SPARES_MAX 2u /* files kept for later segments */
 /* Can the log use another spare segment? Owner. */
