@@ -182,7 +182,8 @@ def test_bad_sector(cluster, monkeypatch, tmp_path):
           "n3 has all")
     n3.stop()
     bad = tmp_path / "bad"
-    bad.write_text("\n".join(map(str, user_files(n3.dir / "data"))))
+    files = user_files(n3.dir / "data")
+    bad.write_text("\n".join(map(str, files)))
     source = pathlib.Path(__file__).with_name("bad_sector.c")
     subprocess.run(["cc", "-shared", "-fPIC", "-o", tmp_path / "bad_sector.so", source, "-ldl"], check=True)
     monkeypatch.setenv("LD_PRELOAD", str(tmp_path / "bad_sector.so"))
@@ -194,8 +195,7 @@ def test_bad_sector(cluster, monkeypatch, tmp_path):
     check_all(cluster)
     assert n3.metric("ringfort_unreadable_blocks_total") != 0
     assert n3.log().count("event=block_unreadable") in range(1, 10)
-    until(lambda: n3.metric("ringfort_rebuilt_ranges_total") == len(user_files(n3.dir / "data")),
-          "the rows of all blocks are copied", 180)
+    until(lambda: n3.metric("ringfort_rebuilt_ranges_total") == len(files), "the rows of all blocks are copied", 180)
     n1.kill()
     n2.kill()
     for i in range(60):

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "sim/disk.h"
 #include "storage/engine_private.h"
+#include "storage/job/job.h"
 
 struct fixture {
     struct store_fixture   base;
