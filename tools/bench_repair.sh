@@ -56,7 +56,7 @@ of_clients() { # NAME: a figure of the last load
 }
 start_clients() { # [RATE]: gets and puts through n1 at a constant rate, until stop_clients
     rm -f "$work/clients"
-    "${load[@]}" --rate "${1:-$light}" --seconds 86400 >/dev/null &
+    "${load[@]}" --rate "${1:-$light}" --seed $RANDOM --seconds 86400 >/dev/null &
     clients=$!
     started+=("$clients")
 }
