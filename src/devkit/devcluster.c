@@ -214,6 +214,21 @@ static bool exists(const struct rf_devcluster *dev, uint32_t node)
     return access(path, F_OK) == 0;
 }
 
+/* Returns the number of seeds for this node. Running nodes come first: those that have left keep their folders, and could fill the list. */
+static uint32_t choose_seeds(const struct rf_devcluster *dev, uint32_t node,
+                             uint32_t ret_seeds[SEEDS_MAX])
+{
+    uint32_t n = 0;
+    for (int pass = 0; pass < 2; pass++) {
+        for (uint32_t i = 0; n < SEEDS_MAX && (i <= node || i < dev->n_nodes); i++) {
+            if ((i == node || exists(dev, i)) && (rf_dev_pid(dev, i) != 0) == (pass == 0)) {
+                ret_seeds[n++] = i;
+            }
+        }
+    }
+    return n;
+}
+
 /* Writes the configuration of node `to` with the lines of node `from`. The seeds become nodes that exist now. */
 static struct rf_result copy_config(const struct rf_devcluster *dev, uint32_t from, uint32_t to,
                                     char why[256])
@@ -240,11 +255,10 @@ static struct rf_result copy_config(const struct rf_devcluster *dev, uint32_t fr
             continue;
         }
         at += (size_t)snprintf(text + at, sizeof(text) - at, "%.*s", (int)(seeds + 8 - line), line);
-        for (uint32_t i = 0, n = 0; n < SEEDS_MAX && (i <= to || i < dev->n_nodes); i++) {
-            if (i == to || exists(dev, i)) {
-                at += (size_t)snprintf(text + at, sizeof(text) - at, "%s\"127.0.0.1:%u\"",
-                                       n++ == 0 ? "" : ", ", dev->base_port + 2 * i + 1);
-            }
+        uint32_t chosen[SEEDS_MAX];
+        for (uint32_t i = 0, n = choose_seeds(dev, to, chosen); i < n; i++) {
+            at += (size_t)snprintf(text + at, sizeof(text) - at, "%s\"127.0.0.1:%u\"",
+                                   i == 0 ? "" : ", ", dev->base_port + 2 * chosen[i] + 1);
         }
         at += (size_t)snprintf(text + at, sizeof(text) - at, "%s", end);
     }

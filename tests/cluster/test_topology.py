@@ -27,6 +27,15 @@ def has_left(node):
         return False
 
 
+def test_seeds_of_a_new_node(cluster):
+    """`dev add` names running nodes first. The list has a limit, and after many changes the oldest nodes have all stopped."""
+    n1, n2, n3 = cluster.nodes
+    n1.stop()
+    new = cluster.add("--spare")
+    seeds = re.search(r"seeds: \[(.*)\]", (new.dir / "ringfort.yaml").read_text())[1]
+    assert [int(port) for port in re.findall(r":(\d+)", seeds)] == [node.peer_port for node in (n2, n3, n1, new)]
+
+
 def test_refusals(shared):
     """Each refusal names the node, and what to do. Nothing is planned after it."""
     node = shared.nodes[0]

@@ -28,7 +28,7 @@ struct rf_job *rf_rewrite_new(struct rf_jobs *jobs, const struct rf_job_ops *ops
         return NULL;
     }
     struct rf_rewrite *self = &job->as.rewrite;
-    self->merge.end = true; /* a drop goes to `commit` without reading a row */
+    self->merge.end = true;              /* a drop goes to `commit` without reading a row */
     self->kept = (struct rf_span){1, 0}; /* none */
     self->policy = part->table->policy;
     self->keeps_all = part->losses.all;
