@@ -872,7 +872,7 @@ static void closed_after_its_rebuild(void **state)
 
 /* A file whose blocks are all bad is merged after its rebuild, also while merges are off. When that merge fails it is
  * repeated, and it waits while the disk has no room for it. */
-static void merge_bad_file(uint32_t n_others)
+static void merge_bad_file(bool restart)
 {
     struct damage damage;
     make(&damage);
@@ -880,15 +880,13 @@ static void merge_bad_file(uint32_t n_others)
     rf_store_set_compaction(store, false);
     assert_int_equal(RF_STORE_STORED, put(store, "key0", 100, "one block"));
     flush(&damage);
-    for (uint32_t i = 0; i < n_others; i++) {
-        assert_int_equal(RF_STORE_STORED, put(store, "in another file", 10 + i, "v"));
-        flush(&damage);
-    }
+    assert_int_equal(RF_STORE_STORED, put(store, "second file", 10, "v"));
+    flush(&damage);
     assert_true(rf_disk_flip(damage.disk, FILE_1, 40, 3));
     assert_int_equal(RF_STORE_CANNOT_SAY, get(&damage, 0).status);
     end_loss(&damage, loss_of(&damage).id);
     run_jobs_and_fail_merges(store);
-    if (n_others != 0) { /* the file is still bad after a restart */
+    if (restart) {
         reopen(&damage);
         store = store_of(&damage);
         rf_store_set_compaction(store, false);
@@ -902,12 +900,12 @@ static void merge_bad_file(uint32_t n_others)
     drop(&damage);
 }
 
-/* The merge needs no second file, and also follows a restart. */
+/* The file is still bad after a restart. */
 static void bad_file_is_merged_in_the_end(void **state)
 {
     (void)state;
-    merge_bad_file(0);
-    merge_bad_file(2);
+    merge_bad_file(false);
+    merge_bad_file(true);
 }
 
 /* Two files have a row of the node's own table: "old" in version 100, and "new" in version 200. */

@@ -162,10 +162,9 @@ struct rf_pick {
     uint32_t output_level;
     uint64_t output_max_bytes; /* 0: one file */
     bool     drop;             /* nothing in the inputs is needed any more: there is no output */
-    bool     bad;              /* the only input is a bad file */
     bool     planned;          /* the table's plugin planned the merge */
 };
-/* Chooses the next merge of the part. Files without a needed row come first, then a bad file, which is rewritten alone.
+/* Chooses the next merge of the part. Files without a needed row come first, then all files if one is bad.
  * It takes all files, up to RF_FILES_MAX, for a major merge, or when one of the node's own tables has too many files or mostly
  * dead rows. Otherwise it takes the plan of the table's strategy, or else one file with many former rows.
  * False: there is nothing to merge.

@@ -156,9 +156,9 @@ static struct rf_job *begin_of(struct rf_jobs *jobs, struct rf_part *part)
     }
     struct rf_rewrite *self = &job->as.rewrite;
     bool               former = false;
-    /* work.major stays set for a later job after a drop, the merge of a bad file, or a merge that could not take all files. */
+    /* work.major stays set for a later job after a drop, or after a merge that could not take all files. */
     bool cut = pick.n >= 2 && part->n_files > RF_FILES_MAX;
-    self->major = part->work.major && !pick.drop && !pick.bad && !cut;
+    self->major = part->work.major && !pick.drop && !cut;
     self->planned = pick.planned;
     self->drop = pick.drop;
     rf_assert(!self->planned || (!self->major && !self->drop));

@@ -175,20 +175,16 @@ static bool is_bad(const struct rf_part *part, const struct rf_sst_info *info)
     return false;
 }
 
-/* Picks a bad file, to rewrite it alone. */
+/* Picks all files of the part if one of them is bad. */
 static bool pick_bad(const struct rf_part *part, const struct rf_place *place, uint64_t free_bytes,
                      struct rf_pick *pick)
 {
-    for (uint32_t i = 0; i < part->n_files; i++) {
+    bool bad = false;
+    for (uint32_t i = 0; i < part->n_files && i < RF_FILES_MAX; i++) {
         const struct rf_data_file *file = part->files[i];
-        if (is_bad(part, rf_sst_info(file->sst)) && may_merge(file, place) &&
-            rf_sst_info(file->sst)->file_size <= free_bytes) {
-            *pick =
-                (struct rf_pick){.inputs = {i}, .n = 1, .bad = true, .output_level = file->level};
-            return true;
-        }
+        bad = bad || (is_bad(part, rf_sst_info(file->sst)) && may_merge(file, place));
     }
-    return false;
+    return bad && pick_all(part, place, pick) && fits(part, pick, free_bytes);
 }
 
 bool rf_pick_has_bad(const struct rf_part *part, const struct rf_place *place, uint64_t free_bytes)
@@ -301,7 +297,7 @@ static bool pick_by_strategy(const struct rf_part *part, const struct rf_place *
 bool rf_pick(const struct rf_part *part, const struct rf_place *place, uint64_t free_bytes,
              struct rf_pick *ret_pick)
 {
-    /* Files that can be deleted unread come first, and then a bad file. A major merge, and one of the node's own tables, take all
+    /* Files that can be deleted unread come first. A part with a bad file, a major merge, and one of the node's own tables, take all
      * files. Otherwise the strategy decides; when it plans nothing, a file with former rows is rewritten. */
     bool own = part->table->traits->own;
     rf_assert(!part->partition->busy && part->work.hold == RF_HOLD_NONE);
