@@ -858,7 +858,7 @@ static void closed_after_its_rebuild(void **state)
     assert_true(rf_disk_flip(damage.disk, FILE_1, 40, 3));
     assert_int_equal(RF_STORE_CANNOT_SAY, get(&damage, 0).status);
     end_loss(&damage, loss_of(&damage).id);
-    run_jobs_and_fail_merges(store_of(&damage));
+    run_jobs(&damage, 2);
     assert_true(rf_disk_flip(damage.disk, FILE_1, file_size(&damage) - 100, 3));
     reopen(&damage);
     struct rf_loss loss = loss_of(&damage);
