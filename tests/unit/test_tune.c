@@ -12,6 +12,7 @@ struct fixture {
     struct store_fixture   base;
     struct rf_disk        *disk;
     struct rf_table_policy policy;
+    struct rf_plugin_use   strategy;
 };
 
 static struct rf_store *store_of(struct fixture *fixture)
@@ -235,19 +236,25 @@ static int32_t pick_all_of_two(const struct rf_compaction_in *in, struct rf_comp
     return RF_OK;
 }
 
+/* Makes a store whose strategy would merge any two files. */
+static struct rf_store *make_with_merges_off(struct fixture *fixture)
+{
+    static const struct rf_compaction_ops ops = {.pick = pick_all_of_two};
+    make(fixture, RF_SYNC_GROUP);
+    fixture->strategy = (struct rf_plugin_use){.ops = &ops};
+    fixture->policy.compaction = &fixture->strategy;
+    assert_rc_ok(rf_engine_add_table(fixture->base.engine, &fixture->policy));
+    rf_store_set_compaction(store_of(fixture), false);
+    return store_of(fixture);
+}
+
 /* S131: when merges are switched off, none begins by itself, and writers are not slowed down for them. A
  * requested merge still runs, unless it is cancelled. After merges are switched on, the delayed ones run. */
 static void merges_can_be_off(void **state)
 {
     (void)state;
-    struct rf_plugin_use strategy = {
-        .ops = &(const struct rf_compaction_ops){.pick = pick_all_of_two}};
-    struct fixture fixture;
-    make(&fixture, RF_SYNC_GROUP);
-    fixture.policy.compaction = &strategy;
-    assert_rc_ok(rf_engine_add_table(fixture.base.engine, &fixture.policy));
-    struct rf_store *store = store_of(&fixture);
-    rf_store_set_compaction(store, false);
+    struct fixture   fixture;
+    struct rf_store *store = make_with_merges_off(&fixture);
     for (uint64_t i = 1; i <= 3; i++) {
         (void)flush_some(&fixture, i * 100);
     }
@@ -305,14 +312,8 @@ static void finish_job(struct rf_store *store, struct rf_job *job)
 static void a_compaction_does_not_wait_for_other_merges(void **state)
 {
     (void)state;
-    struct rf_plugin_use strategy = {
-        .ops = &(const struct rf_compaction_ops){.pick = pick_all_of_two}};
-    struct fixture fixture;
-    make(&fixture, RF_SYNC_GROUP);
-    fixture.policy.compaction = &strategy;
-    assert_rc_ok(rf_engine_add_table(fixture.base.engine, &fixture.policy));
-    struct rf_store *store = store_of(&fixture);
-    rf_store_set_compaction(store, false);
+    struct fixture   fixture;
+    struct rf_store *store = make_with_merges_off(&fixture);
     (void)flush_some(&fixture, 100);
     (void)flush_some(&fixture, 200);
     rf_store_set_compaction(store, true);
