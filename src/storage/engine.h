@@ -200,7 +200,7 @@ void rf_store_request_compaction(struct rf_store *store);
 void rf_store_cancel_compaction(struct rf_store *store);
 /* Partitions of the store in which no such merge is to come, and no merge runs. Thread: owner. */
 uint32_t rf_store_n_compacted(const struct rf_store *store);
-/* When it is off (at first it is on), merges begin only on request or in a part with a bad file (job/pick.c), and files that
+/* When it is off (at first it is on), merges begin only on request, and files that
  * pile up do not slow writers down (S131). Thread: owner. */
 void rf_store_set_compaction(struct rf_store *store, bool on);
 /* Does a memtable wait for its flush, or is one being flushed? */

@@ -812,6 +812,59 @@ static void rebuilt_block(void **state)
     drop(&damage);
 }
 
+/* Has a scan of all rows an answer? */
+static bool can_scan(struct damage *damage)
+{
+    struct rf_store_done done;
+    struct rf_store_op   op = {.kind = RF_STORE_SCAN,
+                               .gather = RF_GATHER_IDS,
+                               .table = TEST_TABLE,
+                               .token_last = UINT64_MAX,
+                               .max_bytes = 1 << 20};
+    if (rf_lsm_ops.submit(store_of(damage), &op, &done).rc == RF_PENDING) {
+        done = finish_one(store_of(damage));
+    }
+    rf_blob_drop(done.row.blob);
+    return done.status == RF_STORE_FOUND;
+}
+
+/* S139: only comparisons read a file of which half is damaged or unreadable. They note every such block, more than one scan has
+ * room for. After the rebuilds they work again, although no merge has removed the blocks. */
+static void found_by_scans(void **state)
+{
+    (void)state;
+    static char value[5000]; /* a block for each row */
+    memset(value, 'v', sizeof(value) - 1);
+    for (unsigned unreadable = 0; unreadable < 2; unreadable++) {
+        struct damage damage;
+        char          key[16];
+        make(&damage);
+        struct rf_store *store = store_of(&damage);
+        rf_store_set_compaction(store, false);
+        for (unsigned i = 0; i < 200; i++) {
+            snprintf(key, sizeof(key), "key%u", i);
+            assert_int_equal(RF_STORE_STORED, put(store, key, 100 + i, value));
+        }
+        flush(&damage);
+        struct rf_part *part = &rf_tables_find(&store->tables, TEST_TABLE)->parts[0];
+        assert_int_equal(1, part->n_files);
+        uint64_t half = rf_sst_info(part->files[0]->sst)->index_offset / 2;
+        for (uint64_t at = 0; at < half; at += 20) {
+            assert_true(unreadable != 0 ? rf_disk_spoil(damage.disk, FILE_1, 0, half)
+                                        : rf_disk_flip(damage.disk, FILE_1, at, 3));
+        }
+        for (uint64_t round = 1; !can_scan(&damage); round++) {
+            assert_in_range(round, 1, 20);
+            run_jobs(&damage, round * 11000);
+            for (uint64_t id; (id = loss_of(&damage).id) != 0;) {
+                end_loss(&damage, id);
+            }
+        }
+        assert_in_range(part->losses.n_damages, 90, 110);
+        drop(&damage);
+    }
+}
+
 /* A file that could not be opened goes with its rebuild: what it has may have been deleted and forgotten meanwhile. */
 static void rebuilt_file(void **state)
 {
@@ -853,6 +906,7 @@ static void closed_after_its_rebuild(void **state)
     (void)state;
     struct damage damage;
     make(&damage);
+    rf_store_set_compaction(store_of(&damage), false);
     assert_int_equal(RF_STORE_STORED, put(store_of(&damage), "key0", 100, "one block"));
     flush(&damage);
     assert_true(rf_disk_flip(damage.disk, FILE_1, 40, 3));
@@ -870,9 +924,9 @@ static void closed_after_its_rebuild(void **state)
     drop(&damage);
 }
 
-/* A file whose blocks are all bad is merged after its rebuild, also while merges are off. When that merge fails it is
+/* A file whose blocks are all bad is merged after its rebuild. When that merge fails it is
  * repeated, and it waits while the disk has no room for it. */
-static void merge_bad_file(bool restart)
+static void merge_bad_file(uint32_t n_others)
 {
     struct damage damage;
     make(&damage);
@@ -880,16 +934,18 @@ static void merge_bad_file(bool restart)
     rf_store_set_compaction(store, false);
     assert_int_equal(RF_STORE_STORED, put(store, "key0", 100, "one block"));
     flush(&damage);
-    assert_int_equal(RF_STORE_STORED, put(store, "second file", 10, "v"));
-    flush(&damage);
+    for (uint32_t i = 0; i < n_others; i++) {
+        assert_int_equal(RF_STORE_STORED, put(store, "in another file", 10 + i, "v"));
+        flush(&damage);
+    }
     assert_true(rf_disk_flip(damage.disk, FILE_1, 40, 3));
     assert_int_equal(RF_STORE_CANNOT_SAY, get(&damage, 0).status);
     end_loss(&damage, loss_of(&damage).id);
+    rf_store_set_compaction(store, true);
     run_jobs_and_fail_merges(store);
-    if (restart) {
+    if (n_others != 0) { /* the file is still bad after a restart */
         reopen(&damage);
         store = store_of(&damage);
-        rf_store_set_compaction(store, false);
     }
     leave_free(damage.base.engine, damage.disk, 100);
     assert_int_equal(0, run_store_jobs(store, 100000));
@@ -900,12 +956,12 @@ static void merge_bad_file(bool restart)
     drop(&damage);
 }
 
-/* The file is still bad after a restart. */
+/* The merge needs no second file, and also follows a restart. */
 static void bad_file_is_merged_in_the_end(void **state)
 {
     (void)state;
-    merge_bad_file(false);
-    merge_bad_file(true);
+    merge_bad_file(0);
+    merge_bad_file(2);
 }
 
 /* Two files have a row of the node's own table: "old" in version 100, and "new" in version 200. */
@@ -991,6 +1047,7 @@ int main(void)
         cmocka_unit_test(file_comes_back_amid_a_look_up),
         cmocka_unit_test(unread_for_long),
         cmocka_unit_test(rebuilt_block),
+        cmocka_unit_test(found_by_scans),
         cmocka_unit_test(rebuilt_file),
         cmocka_unit_test(closed_after_its_rebuild),
         cmocka_unit_test(bad_file_is_merged_in_the_end),

@@ -401,7 +401,7 @@ void rf_sst_give_up_block(struct rf_sst *sst, uint64_t number)
     atomic_store(&given_up[number], 1);
 }
 
-static bool is_given_up(const struct rf_sst *sst, uint64_t number)
+bool rf_sst_block_given_up(const struct rf_sst *sst, uint64_t number)
 {
     const _Atomic uint8_t *given_up = atomic_load_explicit(&sst->given_up, memory_order_acquire);
     return given_up != NULL && atomic_load(&given_up[number]) != 0;
@@ -439,7 +439,7 @@ static struct rf_result read_block(const struct rf_sst *sst, uint64_t number,
     size_t                   raw_size = 0;
     block->rows.n = 0;
     block->number = number;
-    if (is_given_up(sst, number)) {
+    if (rf_sst_block_given_up(sst, number)) {
         return rf_result(RF_CORRUPT);
     }
     uint64_t *place = &fence_at(sst, number)->place;

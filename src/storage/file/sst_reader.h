@@ -93,6 +93,8 @@ RF_CHECKED struct rf_result rf_sst_get(const struct rf_sst *sst, struct rf_sst_b
 /* The rows of a data block count as lost: from now on each read of it is RF_CORRUPT, whatever the disk gives or a cache has.
  * Thread: owner, while others may read. */
 void rf_sst_give_up_block(struct rf_sst *sst, uint64_t number);
+/* Thread: any. */
+bool rf_sst_block_given_up(const struct rf_sst *sst, uint64_t number);
 
 /* Reads data block `number` and checks all that can be checked: checksum, structure, every row decodes,
  * order, tokens within the block's bounds, keys in the filter. ret_offset: of the block in the file;

@@ -162,17 +162,16 @@ struct rf_pick {
     uint32_t output_level;
     uint64_t output_max_bytes; /* 0: one file */
     bool     drop;             /* nothing in the inputs is needed any more: there is no output */
+    bool     bad;              /* the only input is a bad file */
     bool     planned;          /* the table's plugin planned the merge */
 };
-/* Chooses the next merge of the part. Files without a needed row come first, then all files if one is bad.
+/* Chooses the next merge of the part. Files without a needed row come first, then a bad file, which is rewritten alone.
  * It takes all files, up to RF_FILES_MAX, for a major merge, or when one of the node's own tables has too many files or mostly
  * dead rows. Otherwise it takes the plan of the table's strategy, or else one file with many former rows.
  * False: there is nothing to merge.
  * @param free_bytes of the disk, for merges. Only a major merge may need more: it fails, and the operator gets the reason. */
 bool rf_pick(const struct rf_part *part, const struct rf_place *place, uint64_t free_bytes,
              struct rf_pick *ret_pick);
-/* Does the part have a bad file, and can its merge begin? */
-bool rf_pick_has_bad(const struct rf_part *part, const struct rf_place *place, uint64_t free_bytes);
 /* How far behind the part's merges are, in thousandths, by its strategy. */
 uint32_t rf_pick_score(const struct rf_part *part, const struct rf_place *place,
                        uint64_t free_bytes);

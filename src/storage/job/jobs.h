@@ -37,7 +37,7 @@ struct rf_jobs {
     } flush;
     struct {
         bool     due; /* a part may want one */
-        bool     off; /* merges begin only in parts with a major merge or a bad file */
+        bool     off; /* merges begin only in parts with a major merge */
         uint32_t running;
         uint64_t retry_at_ms; /* after a failed one */
         uint64_t ages_at_ms;  /* when to look again for rows that have expired */

@@ -156,9 +156,9 @@ static struct rf_job *begin_of(struct rf_jobs *jobs, struct rf_part *part)
     }
     struct rf_rewrite *self = &job->as.rewrite;
     bool               former = false;
-    /* work.major stays set for a later job after a drop, or after a merge that could not take all files. */
+    /* work.major stays set for a later job after a drop, the merge of a bad file, or a merge that could not take all files. */
     bool cut = pick.n >= 2 && part->n_files > RF_FILES_MAX;
-    self->major = part->work.major && !pick.drop && !cut;
+    self->major = part->work.major && !pick.drop && !pick.bad && !cut;
     self->planned = pick.planned;
     self->drop = pick.drop;
     rf_assert(!self->planned || (!self->major && !self->drop));
@@ -259,13 +259,6 @@ static bool waits_for_copy(const struct rf_jobs *jobs, const struct rf_part *par
     return was_copied(jobs, part, AGES_MS) && part->work.score < COPY_SCORE;
 }
 
-/* A bad file keeps scans from working, so its merge does not wait like the others. */
-static bool may_look(const struct rf_jobs *jobs, const struct rf_part *part)
-{
-    return (!jobs->merge.off && !waits_for_copy(jobs, part)) ||
-           rf_pick_has_bad(part, jobs->place, rf_space_for_merges(jobs->disk->space));
-}
-
 /* The part that needs a merge most. NULL: none that could begin. */
 static struct rf_part *most_wanted(const struct rf_jobs *jobs)
 {
@@ -273,8 +266,9 @@ static struct rf_part *most_wanted(const struct rf_jobs *jobs)
     struct rf_part            *best = NULL;
     for (struct rf_part *part = NULL; (part = rf_tables_next(jobs->tables, part)) != NULL;) {
         const struct rf_part_work *work = &part->work;
-        bool                       wanted = work->major || (work->look && may_look(jobs, part));
-        bool                       free_now =
+        bool                       wanted =
+            work->major || (work->look && !jobs->merge.off && !waits_for_copy(jobs, part));
+        bool free_now =
             work->hold == RF_HOLD_NONE && !part->partition->busy && part->partition != kept;
         if (wanted && free_now && (best == NULL || comes_before(part, best))) {
             best = part;

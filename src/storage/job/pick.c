@@ -161,8 +161,8 @@ static bool fits(const struct rf_part *part, const struct rf_pick *pick, uint64_
     return bytes <= free_bytes;
 }
 
-/* A file is bad when a repaired loss covers all of its tokens. Its merge removes the damaged blocks, of which a scan can skip only a
- * few (FAULTS_MAX in part/scan.c). */
+/* A file is bad when a repaired loss covers all of its tokens. While it exists, no merge drops a dead row of these tokens
+ * (is_lost in rewrite.c). */
 static bool is_bad(const struct rf_part *part, const struct rf_sst_info *info)
 {
     for (uint32_t i = 0; i < part->losses.n_damages; i++) {
@@ -175,22 +175,20 @@ static bool is_bad(const struct rf_part *part, const struct rf_sst_info *info)
     return false;
 }
 
-/* Picks all files of the part if one of them is bad. */
+/* Picks a bad file, to rewrite it alone. */
 static bool pick_bad(const struct rf_part *part, const struct rf_place *place, uint64_t free_bytes,
                      struct rf_pick *pick)
 {
-    bool bad = false;
-    for (uint32_t i = 0; i < part->n_files && i < RF_FILES_MAX; i++) {
+    for (uint32_t i = 0; i < part->n_files; i++) {
         const struct rf_data_file *file = part->files[i];
-        bad = bad || (is_bad(part, rf_sst_info(file->sst)) && may_merge(file, place));
+        if (is_bad(part, rf_sst_info(file->sst)) && may_merge(file, place) &&
+            rf_sst_info(file->sst)->file_size <= free_bytes) {
+            *pick =
+                (struct rf_pick){.inputs = {i}, .n = 1, .bad = true, .output_level = file->level};
+            return true;
+        }
     }
-    return bad && pick_all(part, place, pick) && fits(part, pick, free_bytes);
-}
-
-bool rf_pick_has_bad(const struct rf_part *part, const struct rf_place *place, uint64_t free_bytes)
-{
-    struct rf_pick pick;
-    return pick_bad(part, place, free_bytes, &pick);
+    return false;
 }
 
 /* Would a merge of all files drop two thirds of their rows? Each tombstone takes one other row with it. */
@@ -297,7 +295,7 @@ static bool pick_by_strategy(const struct rf_part *part, const struct rf_place *
 bool rf_pick(const struct rf_part *part, const struct rf_place *place, uint64_t free_bytes,
              struct rf_pick *ret_pick)
 {
-    /* Files that can be deleted unread come first. A part with a bad file, a major merge, and one of the node's own tables, take all
+    /* Files that can be deleted unread come first, and then a bad file. A major merge, and one of the node's own tables, take all
      * files. Otherwise the strategy decides; when it plans nothing, a file with former rows is rewritten. */
     bool own = part->table->traits->own;
     rf_assert(!part->partition->busy && part->work.hold == RF_HOLD_NONE);

@@ -11,7 +11,7 @@
 #define VISITS_OTHER 65536u
 #define VISITS_OF_SEEK 16u  /* a seek takes as long as so many rows */
 #define COPY_MAX (1u << 20) /* bytes of rows that are copied for sums and ids */
-#define FAULTS_MAX 32u      /* unreadable blocks; with more the scan fails */
+#define FAULTS_MAX 32u      /* new unreadable blocks; with more the scan fails, and notes these */
 
 /* A block that could not be read, and was left out. */
 struct fault {
@@ -195,11 +195,14 @@ static bool leave_out(void *argument, uint32_t source, uint64_t block, enum rf_r
 {
     struct rf_scan *scan = argument;
     rf_assert(source >= scan->n_memtables && source - scan->n_memtables < scan->n_files);
+    struct rf_data_file *file = scan->files[source - scan->n_memtables];
+    if (rf_sst_block_given_up(file->sst, block)) {
+        return true; /* its loss is noted already */
+    }
     if (scan->n_faults == FAULTS_MAX) {
         return false;
     }
-    scan->faults[scan->n_faults++] =
-        (struct fault){scan->files[source - scan->n_memtables], block, why == RF_CORRUPT};
+    scan->faults[scan->n_faults++] = (struct fault){file, block, why == RF_CORRUPT};
     return true;
 }
 
@@ -455,13 +458,16 @@ static bool is_lost(const struct rf_scan *scan, const struct rf_losses *losses, 
     return lost;
 }
 
-/* Notes damaged blocks, and judges what the answer lacks. False: it cannot be used. */
+/* Notes damaged and unreadable blocks, and judges what the answer lacks. False: it cannot be used. */
 static bool judge(struct rf_scan *scan, struct rf_part *part)
 {
     bool usable = true;
     for (uint32_t i = 0; i < scan->n_faults; i++) {
-        if (scan->faults[i].damaged) {
-            rf_part_note_damage(part, scan->faults[i].file, scan->faults[i].block);
+        const struct fault *fault = &scan->faults[i];
+        if (fault->damaged) {
+            rf_part_note_damage(part, fault->file, fault->block);
+        } else if (!rf_losses_has_block(&part->losses, fault->file->sst, fault->block)) {
+            rf_unread_note(&part->losses, fault->file->sst, fault->block, true);
         }
     }
     if (!part->table->traits->replicated || scan->op.lost_too) {
