@@ -88,3 +88,18 @@ def test_failed_log_write(configured):
     for i in range(20):
         assert n3.value(f"later/{i}", consistency="strong") == b"v"
         assert n3.value(f"before/{i}", consistency="strong") == b"v" * 500
+
+
+def test_failed_log_ends_a_compaction(configured):
+    """No job begins after the log has failed. So an operator's compaction that is under way fails, and does not run for ever."""
+    cluster = configured(lambda text, name: text + "storage: {compaction_bandwidth: 1KiB/s}\n", nodes=1)
+    node = cluster.nodes[0]
+    for _ in range(2):
+        for i in range(200):
+            assert node.put(f"before/{i}", "v" * 5000).status_code == 201
+        assert node.request("POST", "/admin/v1/flush").status_code == 200
+    job = node.request("POST", "/admin/v1/compactions").headers["Location"]
+    resource.prlimit(node.pid, resource.RLIMIT_FSIZE, (4096, resource.RLIM_INFINITY))
+    for i in range(100):  # the logs of all shards fail
+        assert node.put(f"after/{i}", "v").status_code != 201
+    until(lambda: node.request("GET", job).json()["state"] == "failed", "the compaction has failed")

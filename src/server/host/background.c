@@ -154,10 +154,17 @@ void rf_background_drain(struct rf_shard_host *host)
     }
 }
 
+/* No job begins after the log has failed, so work that is still wanted then has failed, too. */
+static enum rf_rc failure_of(const struct rf_shard_host *host, bool wanted, enum rf_rc of_job)
+{
+    return of_job == RF_OK && wanted && rf_store_read_only(host->store) ? RF_IO_ERROR : of_job;
+}
+
 static bool is_flushed(struct rf_store_wait *wait, struct rf_shard_host *host, enum rf_rc failure)
 {
-    wait->rc = failure;
-    return failure != RF_OK || !rf_store_flush_wanted(host->store);
+    bool wanted = rf_store_flush_wanted(host->store);
+    wait->rc = failure_of(host, wanted, failure);
+    return wait->rc != RF_OK || !wanted;
 }
 
 static bool is_compacted(struct rf_store_wait *wait, struct rf_shard_host *host, enum rf_rc failure)
@@ -168,12 +175,13 @@ static bool is_compacted(struct rf_store_wait *wait, struct rf_shard_host *host,
         atomic_fetch_add(&work->compaction->n_done, n_done - work->n_done);
         work->n_done = n_done;
     }
-    wait->rc = failure;
-    if (failure != RF_OK || atomic_load(&work->compaction->cancelled)) {
+    bool wanted = rf_store_compaction_wanted(host->store);
+    wait->rc = failure_of(host, wanted, failure);
+    if (wait->rc != RF_OK || atomic_load(&work->compaction->cancelled)) {
         rf_store_cancel_compaction(host->store);
         return true;
     }
-    return !rf_store_compaction_wanted(host->store);
+    return !wanted;
 }
 
 bool rf_background_work(struct rf_task *task, struct rf_thread *thread)
@@ -418,7 +426,8 @@ void rf_background_finish(struct rf_shard_host *host)
 void rf_background_open(struct rf_shard_host *host)
 {
     const struct rf_node_config *config = &host->base.server->config;
-    tune_merges(host, config->storage.compaction == 0, config->storage.compaction_bandwidth);
+    bool on = config->storage.compaction == 0; /* the index of its choice in "on|off" */
+    tune_merges(host, on, config->storage.compaction_bandwidth);
     for (uint32_t i = 0; i < RF_WORK_SLOTS; i++) {
         host->background.slots[i].host = host;
         uv_timer_init(&host->base.loop.uv, &host->background.slots[i].pause);
