@@ -156,8 +156,8 @@ bool rf_store_read_only(const struct rf_store *store);
  * grows smoothly, with the square of the part of the highest score (of the strategies, and of memory) that is above
  * 1000, up to 200 ms. Thread: owner. Blocks: no. */
 uint64_t rf_store_delay_us(const struct rf_store *store);
-/* That highest score: how far flushes and merges are behind, in thousandths of where writers begin to wait. Thread: owner.
- * Blocks: no. */
+/* That highest score: how far flushes and merges are behind, in thousandths of where writers begin to wait. The files of a large
+ * copy count less for some minutes. Thread: owner. Blocks: no. */
 uint64_t rf_store_backlog(const struct rf_store *store);
 
 /* ---- Cold reads --------------------------------------------------------------------------- */

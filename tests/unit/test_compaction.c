@@ -196,6 +196,25 @@ static void merges_wait_for_a_copy(void **state)
     close_place(&place);
 }
 
+/* The files that a copy has piled up are no backlog, unless writers would have to wait soon, or the copy is long over. */
+static void files_of_a_copy_are_no_backlog(void **state)
+{
+    (void)state;
+    struct place place;
+    open_place(&place, 1, 0);
+    strategy.options[PRESSURE] = 600;
+    copy_file(&place);
+    assert_in_range(rf_store_backlog(place.store), 0, 100);
+    set_store_time(place.store, 1000000 + 300000);
+    assert_int_equal(300, rf_store_backlog(place.store));
+    set_store_time(place.store, 1000000 + 600000);
+    assert_int_equal(600, rf_store_backlog(place.store));
+    strategy.options[PRESSURE] = 950;
+    copy_file(&place);
+    assert_int_equal(950, rf_store_backlog(place.store));
+    close_place(&place);
+}
+
 /* Two merges, a flush and a deletion run at the same time, never two in one partition, and all rows stay
  * readable (S53, S56). Method: start all possible jobs and run their steps in turn. */
 static void jobs_run_side_by_side(void **state)
@@ -684,6 +703,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(strategies_are_asked_every_minute),
         cmocka_unit_test(merges_wait_for_a_copy),
+        cmocka_unit_test(files_of_a_copy_are_no_backlog),
         cmocka_unit_test(jobs_run_side_by_side),
         cmocka_unit_test(furthest_behind_goes_first),
         cmocka_unit_test(score_follows_the_files),

@@ -42,6 +42,7 @@ struct rf_jobs {
         uint64_t retry_at_ms; /* after a failed one */
         uint64_t ages_at_ms;  /* when to look again for rows that have expired */
         uint64_t ask_at_ms;   /* when to ask all strategies again */
+        uint64_t copied_ms;   /* the latest of all parts */
         uint32_t score;       /* highest of all parts; above 1000 writers are slowed down */
     } merge;
     struct {
@@ -86,6 +87,8 @@ struct rf_result rf_jobs_end(struct rf_jobs *jobs, struct rf_job *job);
 void rf_jobs_files_changed(struct rf_jobs *jobs, struct rf_part *part);
 /* The part has taken rows of a partner. During a large copy its merges wait. */
 void rf_jobs_rows_copied(struct rf_jobs *jobs, struct rf_part *part, size_t bytes);
+/* How far the merges are behind: the highest score of a part, or less during and after a large copy. */
+uint32_t rf_jobs_merge_backlog(const struct rf_jobs *jobs);
 /* There may be something to delete. @param old_log the segments of earlier runs. */
 void rf_jobs_want_trim(struct rf_jobs *jobs, bool old_log);
 /* At the end of recovery: the segments of earlier runs stay. A flush during recovery may have asked to delete them before all

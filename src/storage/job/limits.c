@@ -217,7 +217,7 @@ uint64_t rf_jobs_backlog(const struct rf_jobs *jobs)
 {
     uint64_t limit = rf_jobs_memory_max(jobs);
     uint64_t memory = limit / 1000 == 0 ? 0 : jobs->tables->memory / (limit / 1000);
-    uint64_t files = jobs->merge.off ? 0 : jobs->merge.score;
+    uint64_t files = jobs->merge.off ? 0 : rf_jobs_merge_backlog(jobs);
     return memory > files ? memory : files;
 }
 

@@ -11,7 +11,8 @@
 #define LEVELS 16u            /* more than strategies have */
 #define COPY_BYTES 65536u     /* so many bytes of a partner at once are part of a large copy */
 #define COPY_SCORE 700u       /* from this score on merges wait for no copy */
-#define COPIED_MS 60000u      /* so long after a large copy, merges mostly have its rows */
+#define COPIED_MS 600000u     /* so long after a large copy, merges mostly have its rows */
+#define COPIED_SCORE 950u     /* up to this score the files of a copy count less in the backlog */
 #define ASK_MS 60000u         /* how often a strategy is asked about files that have not changed */
 
 static void set_score(struct rf_jobs *jobs, struct rf_part *part, uint32_t score)
@@ -249,8 +250,23 @@ static bool comes_before(const struct rf_part *a, const struct rf_part *b)
 void rf_jobs_rows_copied(struct rf_jobs *jobs, struct rf_part *part, size_t bytes)
 {
     if (bytes >= COPY_BYTES) {
-        part->work.copied_ms = jobs->place->mono_ms;
+        part->work.copied_ms = jobs->merge.copied_ms = jobs->place->mono_ms;
     }
+}
+
+/* A copy lets files pile up on purpose, so their score is no reason to hurry. Up to COPY_SCORE it counts as 0, and above that it rises
+ * to meet the true score at COPIED_SCORE. This discount fades over COPIED_MS. */
+uint32_t rf_jobs_merge_backlog(const struct rf_jobs *jobs)
+{
+    uint32_t score = jobs->merge.score;
+    uint64_t age_ms = jobs->place->mono_ms - jobs->merge.copied_ms;
+    if (jobs->merge.copied_ms == 0 || age_ms >= COPIED_MS || score >= COPIED_SCORE) {
+        return score;
+    }
+    uint32_t least =
+        score <= COPY_SCORE ? 0 : (score - COPY_SCORE) * COPIED_SCORE / (COPIED_SCORE - COPY_SCORE);
+    rf_assert(least <= score);
+    return least + (uint32_t)((score - least) * age_ms / COPIED_MS);
 }
 
 /* While a copy fills the part, its files pile up: one large merge afterwards rewrites fewer rows than many small ones now. */
@@ -280,7 +296,9 @@ static struct rf_part *most_wanted(const struct rf_jobs *jobs)
 struct rf_job *rf_merge_begin(struct rf_jobs *jobs)
 {
     check_ages(jobs);
-    if (!jobs->merge.due || jobs->flush.waits || jobs->merge.running == RF_MERGES_MAX ||
+    /* The files of a copy are merged one part after the other. */
+    uint32_t most = rf_jobs_merge_backlog(jobs) < jobs->merge.score ? 1 : RF_MERGES_MAX;
+    if (!jobs->merge.due || jobs->flush.waits || jobs->merge.running >= most ||
         jobs->place->mono_ms < jobs->merge.retry_at_ms) {
         return NULL;
     }

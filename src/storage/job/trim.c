@@ -169,7 +169,8 @@ static void end_trim(struct rf_jobs *jobs, struct rf_job *job, struct rf_result 
     if (self->only_looks) {
         return;
     }
-    if (!rf_ok(result)) { /* the next try begins with the same segment */
+    if (!rf_ok(result)) {
+        /* The next try begins with the same segment. Spare segments that this job has taken or made may stay until the next start. */
         jobs->trim.due = true;
         jobs->trim.retry_at_ms =
             jobs->place->mono_ms + (result.rc == RF_LIMIT ? RETRY_MS : FAILED_MS);
