@@ -307,43 +307,6 @@ static bool next(struct walk *walk)
     return !walk->bad;
 }
 
-bool rf_shared_next(struct rf_shared_walk *walk)
-{
-    /* The loop has only local variables: it passes hundreds of ranges for each one that it finds. */
-    const size_t    head = 3 * sizeof(uint64_t);
-    const uint64_t  partner = walk->partner;
-    struct rf_slice rest = walk->rest;
-    const uint8_t  *range = NULL;
-    uint32_t        passed = walk->passed;
-    bool            shared = false;
-    while (!shared && rest.size >= head) {
-        range = rest.data;
-        uint64_t n = rf_load_le(range + 16, 8);
-        size_t   size = head + 2 * 8;
-        /* Three copies are usual. With a branch, the processor reads the next range before it has this one's size. */
-        if (n == 2 && size <= rest.size) {
-            shared = rf_load_le(range + head, 8) == partner ||
-                     rf_load_le(range + head + 8, 8) == partner;
-        } else {
-            size = head + (size_t)n * 8;
-            rf_assert(n <= RF_PARTNERS_MAX && size <= rest.size);
-            shared = n == 0 && partner == 0;
-            for (uint64_t i = 0; i < n; i++) {
-                shared = shared || rf_load_le(range + head + i * 8, 8) == partner;
-            }
-        }
-        rest = rf_slice(range + size, rest.size - size);
-        passed++;
-    }
-    walk->rest = rest;
-    walk->passed = passed;
-    walk->place = shared ? passed - 1 : UINT32_MAX;
-    if (shared) {
-        walk->span = (struct rf_span){rf_load_le(range, 8), rf_load_le(range + 8, 8)};
-    }
-    return shared;
-}
-
 static struct rf_result check_list(struct rf_slice ranges, bool saved)
 {
     struct walk walk = walk_of(ranges, saved);
@@ -381,7 +344,7 @@ static void inherit(const struct rf_marks *marks, struct run *range)
     for (uint32_t k = 0; k < range->n; k++) {
         range->owners[k].mark = mark_in(runs, range->span, range->owners[k].partner);
     }
-    range->last_ticket = marks->tickets; /* they name places in the former list */
+    range->last_ticket = marks->tickets; /* they were for the former ranges */
     memset(range->saved, 0xff, sizeof(range->saved));
     memset(range->settled, 0xff, sizeof(range->settled));
     limit_all(range, lowest_mark(range));
@@ -424,28 +387,15 @@ struct rf_result rf_marks_set_ranges(struct rf_marks **marks, struct rf_slice ra
 
 /* ---- Comparisons -------------------------------------------------------------------------- */
 
-/* Appends n zero marks, for ranges that the partner does not share. */
-static void put_zeros(struct rf_buf *buf, size_t n)
+void rf_marks_begin(struct rf_marks *marks, uint64_t partner, uint64_t top, struct rf_slice spans,
+                    struct rf_buf *ret_buf)
 {
-    uint8_t *to = n == 0 ? NULL : rf_buf_reserve(buf, n * sizeof(uint64_t));
-    if (to != NULL) {
-        memset(to, 0, n * sizeof(uint64_t));
-        buf->size += n * sizeof(uint64_t);
-    }
-}
-
-void rf_marks_begin(struct rf_marks *marks, uint64_t partner, uint64_t top, struct rf_buf *ret_buf)
-{
+    rf_assert(spans.size % RF_SPAN_SIZE == 0);
     marks->head.watch = top > marks->head.watch ? top : marks->head.watch;
     rf_put_u64(ret_buf, ++marks->tickets);
-    struct rf_shared_walk walk = {.rest = marks->ranges, .partner = partner};
-    uint32_t              n = 0;
-    while (rf_shared_next(&walk)) {
-        put_zeros(ret_buf, walk.place - n);
-        rf_put_u64(ret_buf, mark_in(&marks->runs, walk.span, partner));
-        n = walk.passed;
+    for (uint32_t i = 0; i < spans.size / RF_SPAN_SIZE; i++) {
+        rf_put_u64(ret_buf, mark_in(&marks->runs, rf_span_at(spans, i), partner));
     }
-    put_zeros(ret_buf, walk.passed - n);
 }
 
 static void raise_span(struct rf_marks *marks, uint64_t partner, uint64_t top, uint64_t ticket,
@@ -465,33 +415,12 @@ static void raise_span(struct rf_marks *marks, uint64_t partner, uint64_t top, u
 }
 
 void rf_marks_raise(struct rf_marks *marks, uint64_t partner, uint64_t top, uint64_t ticket,
-                    struct rf_slice ranges)
+                    struct rf_slice spans)
 {
-    const struct rf_shared_walk first = {.rest = marks->ranges, .partner = partner};
-    struct rf_reader            reader = rf_reader(ranges);
-    struct rf_shared_walk       walk = first;
-    struct rf_span span = {1, 0}; /* neighbours are raised together; at first there are none */
     rf_assert(top <= marks->head.watch && ticket <= marks->tickets);
-    while (reader.rest.size != 0) {
-        uint32_t i = rf_get_u32(&reader);
-        rf_assert(!reader.bad);
-        if (i < walk.passed && i != walk.place) { /* they are not in their order */
-            walk = first;
-        }
-        while (walk.passed <= i && rf_shared_next(&walk)) {
-        }
-        if (walk.passed == 0 || walk.place != i) {
-            continue; /* there is no such range */
-        }
-        bool neighbour = span.first <= span.last && span.last + 1 == walk.span.first;
-        if (!neighbour && span.first <= span.last) {
-            raise_span(marks, partner, top, ticket, span);
-        }
-        span.first = neighbour ? span.first : walk.span.first;
-        span.last = walk.span.last;
-    }
-    if (span.first <= span.last) {
-        raise_span(marks, partner, top, ticket, span);
+    rf_assert(spans.size % RF_SPAN_SIZE == 0);
+    for (uint32_t i = 0; i < spans.size / RF_SPAN_SIZE; i++) {
+        raise_span(marks, partner, top, ticket, rf_span_at(spans, i));
     }
 }
 

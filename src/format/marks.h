@@ -17,18 +17,6 @@ struct rf_marks; /* NULL: no ranges are known yet; nothing counts as equal */
 /* Ranges as the core gives them (RF_STORE_RANGES), ascending, without overlap, each within one interval of the ring:
  * { u64 first token, u64 last token, u64 n partners, u64 partner × n }. */
 
-/* A walk over the ranges of such a list that are shared with one partner. In a cluster of 1,200 nodes these are one or two of 768,
- * and each comparison goes through the list several times. Begin with { .rest = the list, .partner = … }. */
-struct rf_shared_walk {
-    struct rf_slice rest;
-    uint64_t        partner; /* 0: ranges without partners */
-    uint32_t        passed;  /* ranges, the present one included */
-    uint32_t        place; /* of the present one in the list; UINT32_MAX: there is none any more */
-    struct rf_span  span;
-};
-/* Goes to the next one. False: there is none. */
-bool rf_shared_next(struct rf_shared_walk *walk);
-
 /* Takes over new ranges, also for the first time (*marks NULL). What was equal stays equal: where a range is cut or joined,
  * the lowest mark of its parts holds; a partner that is new there has mark 0. The marks must be saved afterwards
  * (rf_marks_save), so that a partner that leaves and returns is new after a crash, too.
@@ -41,15 +29,17 @@ void                        rf_marks_free(struct rf_marks *marks);
 struct rf_marks *rf_marks_copy(const struct rf_marks *marks);
 void             rf_marks_check(const struct rf_marks *marks);
 
-/* A comparison with a partner up to `top` begins (RF_STORE_MARKS). Appends u64 ticket, then for each range, in their
- * order, u64 mark with this partner (0: none). Rows that arrive later at or below `top` void the ticket for their range.
- * @param partner 0: of the ranges without partners. */
-void rf_marks_begin(struct rf_marks *marks, uint64_t partner, uint64_t top, struct rf_buf *ret_buf);
-/* The ranges are equal up to `top` (RF_STORE_RAISE). Ranges whose ticket is void, and marks that are higher, stay.
+/* A comparison with a partner up to `top` begins (RF_STORE_MARKS). Appends u64 ticket, then for each span the lowest u64 mark with this
+ * partner (0: none). Rows that arrive later at or below `top` void the ticket for their range.
+ * @param partner 0: of the ranges without partners
+ * @param spans encoded (rf_span_encode); each is a range. */
+void rf_marks_begin(struct rf_marks *marks, uint64_t partner, uint64_t top, struct rf_slice spans,
+                    struct rf_buf *ret_buf);
+/* The spans are equal up to `top` (RF_STORE_RAISE). Ranges whose ticket is void, and marks that are higher, stay.
  * @param top as given to rf_marks_begin, or lower
- * @param ranges u32 each: their places in the list of ranges. */
+ * @param spans encoded; each is a range, or several neighbours. */
 void rf_marks_raise(struct rf_marks *marks, uint64_t partner, uint64_t top, uint64_t ticket,
-                    struct rf_slice ranges);
+                    struct rf_slice spans);
 /* The partner has lost its rows of the span: its marks there are 0 from now on. True: save the marks.
  * @param partner UINT64_MAX: all of them, since this replica has lost its own. */
 bool rf_marks_forget(struct rf_marks *marks, uint64_t partner, struct rf_span span);

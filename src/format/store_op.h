@@ -42,9 +42,8 @@ enum rf_store_kind {
      * without memory: */
     RF_STORE_RANGES, /* row.value: the ranges of the table that this node owns, and their partners. `layout`: rows of
                         all other ranges may go while that is the table's layout; 0: none may */
-    RF_STORE_MARKS, /* begins a comparison with `node` up to window.to; done.row.value: ticket and marks */
-    RF_STORE_RAISE, /* equal with `node` up to window.to, if nothing came late; row.value: u64 ticket, then u32 for each
-                       range */
+    RF_STORE_MARKS, /* begins a comparison with `node` up to window.to; row.value: spans; done.row.value: ticket and marks */
+    RF_STORE_RAISE, /* equal with `node` up to window.to, if nothing came late; row.value: u64 ticket, then spans */
     RF_STORE_FORGET, /* `node` has lost its rows from `token` to `token_last`: marks with it are 0, durably */
     /* Of one partition, for rebuilding what was lost: */
     RF_STORE_LOSSES, /* FOUND: row.value has a struct rf_loss for each loss of each table; or ABSENT */

@@ -174,15 +174,3 @@ bool rf_ranges_next(struct rf_slice *ranges, struct rf_range *ret_range)
     *ranges = reader.rest;
     return !reader.bad;
 }
-
-struct rf_shared_ranges rf_ranges_shared(struct rf_slice ranges, uint64_t partner)
-{
-    struct rf_shared_ranges shared = {0};
-    struct rf_shared_walk   walk = {.rest = ranges, .partner = partner};
-    while (rf_shared_next(&walk)) {
-        uint64_t span[2] = {walk.span.first, walk.span.last};
-        shared.n++;
-        shared.digest = rf_hash64(rf_slice(span, sizeof(span)), shared.digest);
-    }
-    return shared;
-}

@@ -36,11 +36,4 @@ void rf_ranges_kept(const struct rf_view *view, const struct rf_table *table, ui
 /* Takes the first range from the front of an encoded list. False: the list is empty (or not a list). */
 bool rf_ranges_next(struct rf_slice *ranges, struct rf_range *ret_range);
 
-/* The ranges that are shared with a partner. Both sides have the same digest when they agree on all of them. */
-struct rf_shared_ranges {
-    uint32_t n;
-    uint64_t digest;
-};
-struct rf_shared_ranges rf_ranges_shared(struct rf_slice ranges, uint64_t partner);
-
 #endif

@@ -45,7 +45,7 @@ static void begin(struct rf_marks *marks, const struct rf_store_op *op, struct r
     struct rf_buf buf = {0};
     (void)rf_buf_reserve(&buf, 512); /* mostly enough */
     rf_blob_begin(&buf);
-    rf_marks_begin(marks, op->node, op->window.to, &buf);
+    rf_marks_begin(marks, op->node, op->window.to, op->row.value, &buf);
     done->row.blob = rf_blob_end(&buf);
     rf_assert(done->row.blob != NULL);
     done->row.value = rf_slice(done->row.blob->data, done->row.blob->size);

@@ -8,9 +8,8 @@
 #include "core/shard/machine.h"
 #include "sim/sim_private.h"
 
-#define NODES_MIN 128u     /* smaller clusters fit into the cache */
-#define RANGES_FIRST 2048u /* bytes: all ranges of a node with 16 vnodes */
-#define LIST_FIRST 384u    /* bytes of other lists; the processor fetches the rest by itself */
+#define NODES_MIN 128u  /* smaller clusters fit into the cache */
+#define LIST_FIRST 384u /* bytes of other lists; the processor fetches the rest by itself */
 
 /* Parts of a node. */
 enum needs {
@@ -148,7 +147,6 @@ static void fetch_lists(const struct rf_sim *sim, const struct rf_sim_expected *
     if ((next->needs & COMPARISON) != 0 && repair->n_tables != 0) {
         const struct rf_compare *talk =
             (next->needs & SERVED) != 0 ? &repair->served[0] : &repair->own;
-        rf_prefetch(repair->tables[0].ranges, RANGES_FIRST);
         rf_prefetch_line(talk->survey.tickets);
         rf_prefetch_line(talk->places.data);
         rf_prefetch_line(talk->spans.data);

@@ -101,7 +101,7 @@ static void begin(struct rf_part *part, const struct rf_store_op *op, struct rf_
 {
     struct rf_buf buf = {0};
     rf_assert(op->kind == RF_STORE_MARKS && part->marks != NULL);
-    rf_marks_begin(part->marks, op->node, op->window.to, &buf);
+    rf_marks_begin(part->marks, op->node, op->window.to, op->row.value, &buf);
     done->row.blob = buf.failed ? NULL : rf_blob_copy(rf_buf_slice(&buf));
     if (done->row.blob != NULL) {
         done->row.value = rf_slice(done->row.blob->data, done->row.blob->size);
@@ -114,7 +114,7 @@ static void raise(struct rf_part *part, const struct rf_store_op *op, struct rf_
 {
     struct rf_reader reader = rf_reader(op->row.value);
     uint64_t         ticket = rf_get_u64(&reader);
-    rf_assert(!reader.bad && reader.rest.size % 4 == 0);
+    rf_assert(!reader.bad);
     rf_marks_raise(part->marks, op->node, op->window.to, ticket, reader.rest);
     done->status = RF_STORE_STORED;
 }

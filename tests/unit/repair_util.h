@@ -245,7 +245,7 @@ static inline void do_store(struct bench *bench, uint32_t node, const struct rf_
     } else if (op->kind == RF_STORE_RANGES) {
         assert_rc_ok(rf_marks_set_ranges(marks, op->row.value, NULL));
     } else if (op->kind == RF_STORE_MARKS) {
-        rf_marks_begin(*marks, op->node, op->window.to, &buf);
+        rf_marks_begin(*marks, op->node, op->window.to, op->row.value, &buf);
     } else if (op->kind == RF_STORE_RAISE) {
         raise_marks(*marks, op);
     } else if (op->kind == RF_STORE_LOSSES) {

@@ -47,18 +47,31 @@ static struct rf_marks *two_ranges(void)
     return give_ranges(NULL, 2);
 }
 
-/* Begins a comparison. The mark of the i-th range in *ret_mark. */
+static struct rf_span range_at(uint64_t i)
+{
+    return (struct rf_span){i * 10, i * 10 + 9};
+}
+
+/* Begins a comparison, and returns its ticket. */
+static uint64_t begin_span(struct rf_marks *marks, uint64_t partner, uint64_t top,
+                           struct rf_span span, uint64_t *ret_mark)
+{
+    struct rf_buf spans = {0}, buf = {0};
+    rf_span_encode(&spans, span);
+    rf_marks_begin(marks, partner, top, rf_buf_slice(&spans), &buf);
+    assert_int_equal(buf.size, 16);
+    uint64_t ticket = rf_load_le(buf.data, 8);
+    *ret_mark = rf_load_le(buf.data + 8, 8);
+    rf_buf_fini(&spans);
+    rf_buf_fini(&buf);
+    return ticket;
+}
+
+/* The mark of the i-th range in *ret_mark. */
 static uint64_t begin(struct rf_marks *marks, uint64_t partner, uint64_t top, uint32_t i,
                       uint64_t *ret_mark)
 {
-    struct rf_buf buf = {0};
-    rf_marks_begin(marks, partner, top, &buf);
-    assert_false(buf.failed);
-    assert_true(buf.size >= 16 + 8 * i);
-    uint64_t ticket = rf_load_le(buf.data, 8);
-    *ret_mark = rf_load_le(buf.data + 8 + (size_t)8 * i, 8);
-    rf_buf_fini(&buf);
-    return ticket;
+    return begin_span(marks, partner, top, range_at(i), ret_mark);
 }
 
 static uint64_t mark_of(struct rf_marks *marks, uint64_t partner, uint32_t i)
@@ -68,13 +81,20 @@ static uint64_t mark_of(struct rf_marks *marks, uint64_t partner, uint32_t i)
     return mark;
 }
 
+static void raise_span(struct rf_marks *marks, uint64_t partner, uint64_t top, uint64_t ticket,
+                       struct rf_span span)
+{
+    struct rf_buf spans = {0};
+    rf_span_encode(&spans, span);
+    rf_marks_raise(marks, partner, top, ticket, rf_buf_slice(&spans));
+    rf_marks_check(marks);
+    rf_buf_fini(&spans);
+}
+
 static void raise_range(struct rf_marks *marks, uint64_t partner, uint64_t top, uint64_t ticket,
                         uint32_t i)
 {
-    uint8_t range[4];
-    rf_store_le(range, i, 4);
-    rf_marks_raise(marks, partner, top, ticket, rf_slice(range, 4));
-    rf_marks_check(marks);
+    raise_span(marks, partner, top, ticket, range_at(i));
 }
 
 /* The first range is found equal with the partner. */
@@ -320,18 +340,19 @@ static void test_partner_forgets(void **state)
     rf_marks_free(marks);
 }
 
-/* A comparison names the ranges that are equal by their places, in any order. */
+/* A comparison names the equal ranges in any order. Tokens that the node does not own are ignored. */
 static void test_many_ranges_at_once(void **state)
 {
     struct rf_marks *marks = give_ranges(NULL, 6);
     const uint32_t   equal[] = {0, 1, 4, 2, 77, 2};
-    uint8_t          places[sizeof(equal)];
+    struct rf_buf    spans = {0};
     uint64_t         mark;
     (void)state;
     for (size_t i = 0; i < sizeof(equal) / 4; i++) {
-        rf_store_le(places + 4 * i, equal[i], 4);
+        rf_span_encode(&spans, range_at(equal[i]));
     }
-    rf_marks_raise(marks, B, 10, begin(marks, B, 10, 0, &mark), rf_slice(places, sizeof(places)));
+    rf_marks_raise(marks, B, 10, begin(marks, B, 10, 0, &mark), rf_buf_slice(&spans));
+    rf_buf_fini(&spans);
     rf_marks_check(marks);
     for (uint32_t i = 0; i < 6; i++) {
         assert_int_equal(mark_of(marks, B, i), i == 3 || i == 5 ? 0 : 10);
@@ -346,7 +367,7 @@ static void test_range_without_partners(void **state)
     struct rf_marks *marks = NULL;
     struct rf_buf    buf = {0};
     (void)state;
-    add_range(&buf, 0, UINT64_MAX, 0, NULL);
+    add_range(&buf, 0, 9, 0, NULL);
     set_ranges(&marks, &buf);
     compare(marks, 0, 10);
     rf_marks_settle(marks, RF_SETTLING_READS);
@@ -447,6 +468,7 @@ struct model {
     struct rf_marks   *marks;
     struct disk        disk;
     struct model_token tokens[TOKENS];
+    struct rf_span     ranges[TOKENS];
     uint32_t           n_ranges;
     uint64_t           clock, watch;
     struct {
@@ -525,7 +547,7 @@ static void model_set_ranges(struct model *model)
         model_join(model, first, last);
         if (!gap) {
             add_range(&buf, first, last, n, partners);
-            model->n_ranges++;
+            model->ranges[model->n_ranges++] = (struct rf_span){first, last};
         }
     }
     set_ranges(&model->marks, &buf);
@@ -541,7 +563,12 @@ static void model_begin(struct model *model)
     uint64_t partner = rf_rng_below(&model->rng, PARTNERS);
     uint64_t top = model->clock - rf_rng_below(&model->rng, 4);
     model->watch = top > model->watch ? top : model->watch;
-    rf_marks_begin(model->marks, partner, top, &buf);
+    struct rf_buf spans = {0};
+    for (uint32_t range = 0; range < model->n_ranges; range++) {
+        rf_span_encode(&spans, model->ranges[range]);
+    }
+    rf_marks_begin(model->marks, partner, top, rf_buf_slice(&spans), &buf);
+    rf_buf_fini(&spans);
     assert_int_equal(buf.size, 8 + 8 * model->n_ranges);
     model->tickets[i].number = rf_load_le(buf.data, 8);
     model->tickets[i].partner = partner;
@@ -566,7 +593,7 @@ static void model_raise(struct model *model)
     uint32_t range = (uint32_t)rf_rng_below(&model->rng, model->n_ranges);
     uint64_t partner = model->tickets[i].partner;
     uint64_t top = model->tickets[i].top;
-    raise_range(model->marks, partner, top, model->tickets[i].number, range);
+    raise_span(model->marks, partner, top, model->tickets[i].number, model->ranges[range]);
     for (uint32_t t = 0; t < TOKENS; t++) {
         struct model_token *token = &model->tokens[t];
         if (token->range == range && token->partner[partner] && !model->tickets[i].void_at[t] &&

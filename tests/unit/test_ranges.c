@@ -118,29 +118,48 @@ static void ranges_are_those_of_the_view(void **state)
     }
 }
 
+struct shared {
+    uint32_t n;
+    uint64_t digest;
+};
+
+/* @param partner 0: the ranges without partners */
+static struct shared shared_with(struct rf_slice ranges, uint64_t partner)
+{
+    struct shared   shared = {0};
+    struct rf_range range;
+    while (rf_ranges_next(&ranges, &range)) {
+        bool has = range.n_partners == 0 && partner == 0;
+        for (uint32_t i = 0; i < range.n_partners; i++) {
+            has = has || range.partners[i] == partner;
+        }
+        shared.n += has;
+        shared.digest = has ? (shared.digest * 31 + range.first) * 31 + range.last : shared.digest;
+    }
+    return shared;
+}
+
 /* Two nodes agree on the ranges that they share, also when their other ranges differ, and every pair shares others. */
 static void both_sides_share_the_same(void **state)
 {
     (void)state;
-    struct rf_view         *view = make_view(NODES, 3);
-    struct rf_buf           bufs[NODES] = {0};
-    struct rf_shared_ranges last = {0};
+    struct rf_view *view = make_view(NODES, 3);
+    struct rf_buf   bufs[NODES] = {0};
+    struct shared   last = {0};
     for (uint32_t m = 0; m < NODES; m++) {
         rf_ranges_of(view, &view->tables[0], view->ring->members[m].node, &bufs[m]);
     }
     for (uint32_t a = 0; a < NODES; a++) {
         for (uint32_t b = 0; b < a; b++) {
-            struct rf_shared_ranges left =
-                rf_ranges_shared(rf_buf_slice(&bufs[a]), view->ring->members[b].node);
-            struct rf_shared_ranges right =
-                rf_ranges_shared(rf_buf_slice(&bufs[b]), view->ring->members[a].node);
+            struct shared left = shared_with(rf_buf_slice(&bufs[a]), view->ring->members[b].node);
+            struct shared right = shared_with(rf_buf_slice(&bufs[b]), view->ring->members[a].node);
             assert_true(left.n != 0);
             assert_int_equal(left.n, right.n);
             assert_true(left.digest == right.digest);
             assert_true(left.digest != last.digest);
             last = left;
         }
-        assert_int_equal(0, rf_ranges_shared(rf_buf_slice(&bufs[a]), 0).n);
+        assert_int_equal(0, shared_with(rf_buf_slice(&bufs[a]), 0).n);
     }
     for (uint32_t m = 0; m < NODES; m++) {
         rf_buf_fini(&bufs[m]);
@@ -212,7 +231,7 @@ static void alone_and_unknown(void **state)
     rf_ranges_of(view, &view->tables[0], 0x4200, &buf);
     assert_int_equal(0, buf.size);
     rf_ranges_of(view, &view->tables[0], 0x100, &buf);
-    assert_int_equal(17, rf_ranges_shared(rf_buf_slice(&buf), 0).n);
+    assert_int_equal(17, shared_with(rf_buf_slice(&buf), 0).n);
     rf_buf_fini(&buf);
     rf_view_drop(view);
 }

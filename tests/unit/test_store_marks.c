@@ -177,13 +177,17 @@ static bool read_item(struct world *world, uint32_t key, struct item *ret_item)
     return true;
 }
 
+static struct rf_span range_at(uint64_t r)
+{
+    return (struct rf_span){r << 62, (r << 62) + (UINT64_MAX >> 2)};
+}
+
 static bool set_ranges(struct world *world)
 {
     bool          done_all = true;
     struct rf_buf buf = {0};
     for (uint64_t r = 0; r < N_RANGES; r++) {
-        rf_put_u64(&buf, r << 62);
-        rf_put_u64(&buf, (r << 62) + (UINT64_MAX >> 2));
+        rf_span_encode(&buf, range_at(r));
         rf_put_u64(&buf, 2);
         rf_put_u64(&buf, nodes[0]);
         rf_put_u64(&buf, nodes[1]);
@@ -206,6 +210,13 @@ static bool begin(struct world *world, uint32_t partner, uint32_t partition, uin
     struct rf_store_done done;
     struct rf_store_op   op = {
           .kind = RF_STORE_MARKS, .partition = partition, .node = nodes[partner], .window = {0, top}};
+    struct rf_buf spans = {0};
+    for (uint32_t r = 0; r < N_RANGES; r++) {
+        rf_span_encode(&spans, range_at(r));
+    }
+    op.row.blob = rf_blob_copy(rf_buf_slice(&spans));
+    op.row.value = rf_slice(op.row.blob->data, op.row.blob->size);
+    rf_buf_fini(&spans);
     if (!run(world, &op, &done)) {
         return false;
     }
@@ -227,7 +238,7 @@ static bool raise_range(struct world *world, uint32_t partner, uint32_t partitio
     struct rf_store_op   op = {
           .kind = RF_STORE_RAISE, .partition = partition, .node = nodes[partner], .window = {0, top}};
     rf_put_u64(&buf, ticket);
-    rf_put_u32(&buf, range);
+    rf_span_encode(&buf, range_at(range));
     op.row.blob = rf_blob_copy(rf_buf_slice(&buf));
     op.row.value = rf_slice(op.row.blob->data, op.row.blob->size);
     rf_buf_fini(&buf);

@@ -116,38 +116,49 @@ void rf_compare_rest(struct rf_control *control, struct rf_compare *compare, rf_
 
 /* ---- Questions ---------------------------------------------------------------------------- */
 
-bool rf_compare_choose(struct rf_control *control, struct rf_compare *compare,
-                       struct rf_slice places)
+void rf_compare_choose(struct rf_compare *compare, struct rf_shared shared, uint32_t place)
 {
-    struct rf_shared_walk walk = rf_repair_walk(control, compare->table, compare->partner);
-    size_t                at = 0;
-    rf_assert(places.size % 4 == 0);
-    rf_buf_clear(&compare->places);
-    rf_buf_clear(&compare->spans);
-    for (uint32_t shared = 0; rf_shared_next(&walk); shared++) {
-        bool chosen = places.size == 0;
-        if (at < places.size && rf_load_le(places.data + at, 4) == shared) {
-            chosen = true;
-            at += 4;
-        }
-        if (chosen) {
-            rf_put_u32(&compare->places, walk.place);
-            rf_span_encode(&compare->spans, walk.span);
-        }
-    }
-    return at == places.size && !compare->places.failed && !compare->spans.failed;
+    rf_assert(compare->used);
+    rf_put_u32(&compare->places, place);
+    rf_span_encode(&compare->spans, rf_shared_span(shared, place));
 }
 
-/* Neighbouring ranges are one span, of which a store adds up the rows faster. */
-static void join_spans(struct rf_slice spans, struct rf_buf *ret_joined)
+/* Asks the store about marks, and frees the spans. */
+static void ask_about(struct rf_control *control, struct rf_compare *compare,
+                      enum rf_store_kind kind, struct rf_buf *spans, rf_survey_end *end)
 {
-    uint32_t n = (uint32_t)(spans.size / RF_SPAN_SIZE);
-    for (uint32_t i = 0; i < n; i++) {
-        struct rf_span span = rf_span_at(spans, i);
-        while (i + 1 < n && rf_span_at(spans, i + 1).first == span.last + 1) {
-            span.last = rf_span_at(spans, ++i).last;
-        }
-        rf_span_encode(ret_joined, span);
+    struct rf_store_op op = {.kind = kind,
+                             .table = compare->table,
+                             .node = compare->partner,
+                             .window = compare->window,
+                             .row.value = rf_buf_slice(spans)};
+    if (spans->failed) {
+        rf_survey_fail(control, &compare->survey, end);
+    } else {
+        rf_survey_ask(control, &compare->survey, &op, end);
+    }
+    rf_buf_fini(spans);
+}
+
+void rf_compare_ask_marks(struct rf_control *control, struct rf_compare *compare,
+                          rf_survey_end *end)
+{
+    struct rf_shared shared = rf_repair_shared(control, compare->table, compare->partner);
+    struct rf_buf    spans = {0};
+    for (uint32_t place = 0; place < shared.n; place++) {
+        rf_span_encode(&spans, rf_shared_span(shared, place));
+    }
+    ask_about(control, compare, RF_STORE_MARKS, &spans, end);
+}
+
+/* Appends a range, or extends the last span by it. A store handles one span faster than its parts. */
+static void append_joined(struct rf_buf *spans, struct rf_span range)
+{
+    uint8_t *last = spans->size == 0 || spans->failed ? NULL : spans->data + spans->size - 8;
+    if (last != NULL && rf_load_le(last, 8) + 1 == range.first) {
+        rf_store_le(last, range.last, 8);
+    } else {
+        rf_span_encode(spans, range);
     }
 }
 
@@ -163,7 +174,9 @@ void rf_compare_add_up(struct rf_control *control, struct rf_compare *compare, b
                              .window = compare->window,
                              .row.value = spans};
     if (!each) {
-        join_spans(spans, &joined);
+        for (uint32_t i = 0; i < spans.size / RF_SPAN_SIZE; i++) {
+            append_joined(&joined, rf_span_at(spans, i));
+        }
         op.row.value = joined.failed ? spans : rf_buf_slice(&joined);
     }
     rf_survey_ask(control, &compare->survey, &op, end);
@@ -188,13 +201,13 @@ void rf_compare_list(struct rf_control *control, struct rf_compare *compare, enu
 void rf_compare_raise(struct rf_control *control, struct rf_compare *compare,
                       struct rf_slice places, rf_survey_end *end)
 {
-    struct rf_store_op op = {.kind = RF_STORE_RAISE,
-                             .table = compare->table,
-                             .node = compare->partner,
-                             .window = compare->window,
-                             .row.value = places};
+    struct rf_shared shared = rf_repair_shared(control, compare->table, compare->partner);
+    struct rf_buf    spans = {0};
     rf_assert(places.size % 4 == 0);
-    rf_survey_ask(control, &compare->survey, &op, end);
+    for (size_t at = 0; at < places.size; at += 4) {
+        append_joined(&spans, rf_shared_span(shared, (uint32_t)rf_load_le(places.data + at, 4)));
+    }
+    ask_about(control, compare, RF_STORE_RAISE, &spans, end);
 }
 
 static void count_question(struct rf_control *control, const struct rf_compare_body *body)

@@ -4,6 +4,7 @@
 #define RF_CORE_CONTROL_COMPARE_H
 
 #include "core/control/compare_body.h"
+#include "core/control/pairs.h"
 #include "core/control/survey.h"
 
 struct rf_compare;
@@ -25,7 +26,7 @@ struct rf_compare {
     struct rf_window window;
     uint64_t         due_us; /* the rest is over, or the question has failed; UINT64_MAX: neither */
     uint64_t         began_us; /* this question or batch */
-    struct rf_buf    places;   /* u32 each: places of the ranges in question in the node's list */
+    struct rf_buf    places;   /* u32 each: places of the ranges in question (struct rf_shared) */
     struct rf_buf    spans;    /* their tokens, or those of the batch */
     struct rf_buf    sums;     /* of the spans: own ones, or those of who asks */
     struct rf_buf    body;     /* of the last message */
@@ -89,17 +90,18 @@ void rf_compare_keep_rows(struct rf_compare *compare, const struct rf_message *m
                           struct rf_slice rows);
 void rf_compare_drop_rows(struct rf_compare *compare);
 
-/* Fills `places` and `spans` with ranges that are shared with the partner.
- * @param places u32 each, in the list of shared ranges; none: all. False: there are no such, or no memory. */
-bool rf_compare_choose(struct rf_control *control, struct rf_compare *compare,
-                       struct rf_slice places);
+/* Adds a shared range to `places` and `spans`. */
+void rf_compare_choose(struct rf_compare *compare, struct rf_shared shared, uint32_t place);
+/* Asks for a ticket, and for this side's marks of all shared ranges. */
+void rf_compare_ask_marks(struct rf_control *control, struct rf_compare *compare,
+                          rf_survey_end *end);
 /* Adds up the rows of the chosen ranges: a sum for each, or, quicker, one or a few for all. */
 void rf_compare_add_up(struct rf_control *control, struct rf_compare *compare, bool each,
                        rf_survey_end *end);
 /* Lists ids or rows of the conversation's table and window. */
 void rf_compare_list(struct rf_control *control, struct rf_compare *compare, enum rf_gather gather,
                      struct rf_slice spans, rf_survey_end *end);
-/* Raises this side's marks of ranges that are equal. @param places u32 each, in the node's list */
+/* Raises this side's marks of ranges that are equal. @param places u32 each, ascending */
 void rf_compare_raise(struct rf_control *control, struct rf_compare *compare,
                       struct rf_slice places, rf_survey_end *end);
 /* A COMPARE_ACK or ROWS_ACK for this conversation. */

@@ -124,9 +124,9 @@ static void marked(struct rf_control *control, struct rf_survey *survey)
     compare->ticket_table = compare->table;
     compare->ticket_to = compare->window.to;
     for (size_t at = 0; at < places.size; at += 4) {
-        size_t   place = rf_load_le(places.data + at, 4);
-        uint64_t mark =
-            place * 8 < survey->found.size ? rf_load_le(survey->found.data + place * 8, 8) : 0;
+        size_t place = rf_load_le(places.data + at, 4);
+        rf_assert(place < survey->found.size / 8);
+        uint64_t mark = rf_load_le(survey->found.data + place * 8, 8);
         lowest = mark < lowest ? mark : lowest;
     }
     if (lowest < compare->window.from) {
@@ -137,12 +137,28 @@ static void marked(struct rf_control *control, struct rf_survey *survey)
     rf_compare_add_up(control, compare, compare->sums.size != RF_SUM_SIZE, summed);
 }
 
+/* Chooses the ranges that the question names. False: there are no such, or no memory. @param places none: all */
+static bool choose(struct rf_compare *compare, struct rf_shared shared, struct rf_slice places)
+{
+    uint32_t n = places.size == 0 ? shared.n : (uint32_t)(places.size / 4);
+    rf_buf_clear(&compare->places);
+    rf_buf_clear(&compare->spans);
+    for (uint32_t i = 0; i < n; i++) {
+        uint32_t place =
+            places.size == 0 ? i : (uint32_t)rf_load_le(places.data + (size_t)i * 4, 4);
+        if (place >= shared.n) {
+            return false;
+        }
+        rf_compare_choose(compare, shared, place);
+    }
+    return n != 0 && !compare->places.failed && !compare->spans.failed;
+}
+
 static void compare_ranges(struct rf_control *control, struct rf_compare *compare,
                            const struct rf_compare_body *body)
 {
-    struct rf_slice ranges = rf_repair_walk(control, compare->table, compare->partner).rest;
-    if (rf_ranges_shared(ranges, compare->partner).digest != body->digest ||
-        !rf_compare_choose(control, compare, body->places) || compare->spans.size == 0) {
+    struct rf_shared shared = rf_repair_shared(control, compare->table, compare->partner);
+    if (rf_shared_digest(shared) != body->digest || !choose(compare, shared, body->places)) {
         refuse(control, compare, RF_COMPARE_OTHER);
         return;
     }
@@ -164,13 +180,9 @@ static void compare_ranges(struct rf_control *control, struct rf_compare *compar
         refuse(control, compare, RF_COMPARE_FAILED);
         return;
     }
-    struct rf_store_op op = {.kind = RF_STORE_MARKS,
-                             .table = compare->table,
-                             .node = compare->partner,
-                             .window = compare->window};
     rf_buf_clear(&compare->sums);
     rf_buf_append_slice(&compare->sums, body->sums);
-    rf_survey_ask(control, &compare->survey, &op, marked);
+    rf_compare_ask_marks(control, compare, marked);
 }
 
 /* ---- What are your sums? ------------------------------------------------------------------ */

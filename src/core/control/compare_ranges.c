@@ -118,8 +118,7 @@ static void partner_raised(struct rf_control *control, struct rf_compare *compar
 
 static uint64_t shared_digest(const struct rf_control *control, const struct rf_compare *compare)
 {
-    struct rf_slice ranges = rf_repair_walk(control, compare->table, compare->partner).rest;
-    return rf_ranges_shared(ranges, compare->partner).digest;
+    return rf_shared_digest(rf_repair_shared(control, compare->table, compare->partner));
 }
 
 /* Both sides have the same rows now. Where a row has come late, the tickets are void, and the next comparison proves
@@ -128,7 +127,7 @@ static void reconciled(struct rf_control *control, struct rf_compare *compare)
 {
     struct rf_compare_body body = {.kind = RF_COMPARE_EQUAL,
                                    .digest = shared_digest(control, compare),
-                                   .places = rf_buf_slice(&control->repair.group)};
+                                   .places = rf_buf_slice(&compare->places)};
     rf_compare_ask(control, compare, &body, partner_raised);
 }
 
@@ -150,7 +149,6 @@ static void split(struct rf_repair *repair, struct rf_compare *compare, struct r
     struct rf_slice spans = rf_buf_slice(&compare->spans);
     size_t          kept = 0;
     rf_assert(here.size == there.size);
-    rf_assert(compare->places.size == repair->group.size);
     rf_assert(compare->places.size / 4 == here.size / RF_SUM_SIZE);
     rf_buf_clear(&repair->equal);
     for (uint32_t i = (uint32_t)(here.size / RF_SUM_SIZE); i-- > 0;) {
@@ -168,12 +166,10 @@ static void split(struct rf_repair *repair, struct rf_compare *compare, struct r
             rf_buf_append(&repair->equal, compare->places.data + at, 4);
         } else if (a.rows != RF_SUM_LOST && b.rows != RF_SUM_LOST) {
             memmove(compare->places.data + kept, compare->places.data + at, 4);
-            memmove(repair->group.data + kept, repair->group.data + at, 4);
             kept += 4;
         }
     }
     compare->places.size = kept;
-    repair->group.size = kept;
 }
 
 static void summed_all(struct rf_control *control, struct rf_survey *survey);
@@ -185,12 +181,11 @@ static void got_sums(struct rf_control *control, struct rf_compare *compare,
 /* Asks whether both sides have the same rows. */
 static void ask_ranges(struct rf_control *control, struct rf_compare *compare)
 {
-    struct rf_repair      *repair = &control->repair;
     struct rf_compare_body body = {.kind = RF_COMPARE_RANGES,
                                    .digest = shared_digest(control, compare),
-                                   .places = rf_buf_slice(&repair->group),
+                                   .places = rf_buf_slice(&compare->places),
                                    .sums = rf_buf_slice(&compare->sums)};
-    if (repair->group.size / 4 == own_pair(control)->status.ranges) {
+    if (compare->places.size / 4 == own_pair(control)->status.ranges) {
         body.places = rf_slice(NULL, 0);
     }
     rf_compare_ask(control, compare, &body, got_sums);
@@ -283,21 +278,20 @@ static struct band choose_band(const struct rf_control *control, struct rf_repai
     return band;
 }
 
-/* Puts the shared ranges whose marks are in the band into the group, and begins at the lowest of their marks. */
+/* Chooses the shared ranges whose marks are in the band, and begins at the lowest of their marks. */
 static void choose_group(struct rf_control *control, struct rf_compare *compare,
                          struct rf_slice marks, struct band band)
 {
-    struct rf_repair     *repair = &control->repair;
-    struct rf_shared_walk walk = rf_repair_walk(control, compare->table, compare->partner);
+    struct rf_shared shared = rf_repair_shared(control, compare->table, compare->partner);
     rf_assert(band.from <= band.to && band.max != 0);
+    rf_assert(marks.size / 8 == shared.n);
     compare->window.from = UINT64_MAX;
-    rf_buf_clear(&repair->group);
-    for (uint32_t shared = 0; rf_shared_next(&walk); shared++) {
-        size_t   at = (size_t)walk.place * 8;
-        uint64_t mark = at < marks.size ? rf_load_le(marks.data + at, 8) : 0;
-        if (shared >= band.first && mark >= band.from && mark <= band.to &&
-            repair->group.size / 4 < band.max) {
-            rf_put_u32(&repair->group, shared);
+    rf_buf_clear(&compare->places);
+    rf_buf_clear(&compare->spans);
+    for (uint32_t place = band.first; place < shared.n; place++) {
+        uint64_t mark = rf_load_le(marks.data + (size_t)place * 8, 8);
+        if (mark >= band.from && mark <= band.to && compare->places.size / 4 < band.max) {
+            rf_compare_choose(compare, shared, place);
             compare->window.from = mark < compare->window.from ? mark : compare->window.from;
         }
     }
@@ -317,12 +311,11 @@ static void marked(struct rf_control *control, struct rf_survey *survey)
         rf_repair_note_marks(control, compare->table, compare->partner, marks);
     choose_group(control, compare, marks,
                  choose_band(control, pair, extent.lowest, extent.highest));
-    if (repair->group.failed ||
-        !rf_compare_choose(control, compare, rf_buf_slice(&repair->group))) {
+    if (compare->places.failed || compare->spans.failed) {
         rf_compare_stop(control, compare, "not enough memory");
         return;
     }
-    repair->group_size = (uint32_t)(repair->group.size / 4);
+    repair->group_size = (uint32_t)(compare->places.size / 4);
     repair->is_full = pair->full;
     compare->window.from = pair->full ? 0 : compare->window.from;
     if (compare->window.from >= compare->window.to) {
@@ -347,7 +340,5 @@ void rf_repair_begin(struct rf_control *control, struct rf_repair_pair *pair)
     rf_compare_begin(control, own, pair->status.table, pair->status.partner, pair->timeout_us,
                      ended);
     own->window = (struct rf_window){0, rf_hlc_make(control->now.wall_ms - SETTLE_MS, 0)};
-    struct rf_store_op op = {
-        .kind = RF_STORE_MARKS, .table = own->table, .node = own->partner, .window = own->window};
-    rf_survey_ask(control, &own->survey, &op, marked);
+    rf_compare_ask_marks(control, own, marked);
 }

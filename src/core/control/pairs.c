@@ -1,5 +1,6 @@
 #include "core/control/pairs.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "base/prefetch.h"
 #include "core/control/machine.h"
@@ -84,83 +85,109 @@ static struct rf_repair_pair *add_pair(struct rf_repair *repair, uint64_t table,
     return pair;
 }
 
-/* The ranges of one table that are shared with a partner. */
+/* One range and one of its partners. */
 struct sharing {
-    uint64_t              partner;
-    uint32_t              ranges;
-    struct rf_pair_extent extent;
+    uint64_t           partner;
+    struct rf_range_at range;
 };
 
-/* Counts a range. @param list ascending by partner, with room for another one */
-static void note_shared(struct sharing *list, uint32_t *n, uint64_t partner,
-                        struct rf_pair_extent range)
+/* Lists each range with each partner that has its rows. Returns the length of the list. */
+static uint32_t list_sharings(const struct rf_repair_table *table, struct sharing *ret_list)
 {
-    uint32_t low = 0;
-    for (uint32_t high = *n; low < high;) {
-        uint32_t middle = low + (high - low) / 2;
-        bool     below = list[middle].partner < partner;
-        low = below ? middle + 1 : low;
-        high = below ? high : middle;
-    }
-    if (low == *n || list[low].partner != partner) {
-        memmove(&list[low + 1], &list[low], sizeof(*list) * ((*n)++ - low));
-        list[low] = (struct sharing){.partner = partner, .extent = range};
-    }
-    list[low].ranges++;
-    list[low].extent.end = range.end;
-}
-
-/* Counts the ranges that are shared with each partner, and adds the pairs that are missing. They are added in their order: each one
- * that went between the others would move hundreds of them. */
-static bool add_pairs(struct rf_repair *repair, const struct rf_repair_table *table, bool wanted)
-{
-    struct rf_slice       all = rf_repair_ranges(table);
-    struct rf_slice       rest = all;
-    struct rf_range       range;
-    struct rf_pair_extent extent = {0};
-    uint32_t              n = 0;
-    struct sharing       *list = RF_NEW_ARRAY(struct sharing, repair->view->ring->n_members + 1);
-    if (list == NULL) {
-        return false;
-    }
-    for (; rf_ranges_next(&rest, &range); extent.place++) {
-        extent.first = extent.end;
-        extent.end = (uint32_t)(all.size - rest.size);
+    struct rf_slice    all = rf_repair_ranges(table);
+    struct rf_range    range;
+    struct rf_range_at at = {0};
+    uint32_t           n = 0;
+    for (struct rf_slice rest = all; rf_ranges_next(&rest, &range); at.number++) {
         for (uint32_t i = 0; i < range.n_partners || i == 0; i++) {
             uint64_t partner = range.n_partners == 0 ? 0 : range.partners[i];
-            rf_assert(n <= repair->view->ring->n_members);
-            if ((partner & RF_PARTNER_ARRIVING) == 0) { /* else it has not got the rows yet */
-                note_shared(list, &n, partner, extent);
+            if ((partner & RF_PARTNER_ARRIVING) == 0) {
+                ret_list[n++] = (struct sharing){partner, at};
             }
         }
+        at.offset = (uint32_t)(all.size - rest.size);
     }
-    uint32_t done = 0;
-    for (; done < n; done++) {
-        struct rf_repair_pair *pair = rf_repair_pair(repair, table->id, list[done].partner);
-        pair = pair != NULL ? pair : add_pair(repair, table->id, list[done].partner, wanted);
-        if (pair == NULL) {
-            break;
-        }
-        pair->status.ranges = list[done].ranges;
-        pair->extent = list[done].extent;
-    }
-    rf_mem_free(list);
-    return done == n;
+    return n;
 }
 
-struct rf_shared_walk rf_repair_walk(const struct rf_control *control, uint64_t table,
-                                     uint64_t partner)
+/* Sorts by partner, and keeps the order of each partner's ranges: a radix sort, a byte at a time. @param room as large as the list */
+static void sort_sharings(struct sharing *list, struct sharing *room, uint32_t n)
+{
+    for (uint32_t shift = 0; shift < 64; shift += 8) {
+        struct sharing *from = shift % 16 == 0 ? list : room;
+        struct sharing *to = shift % 16 == 0 ? room : list;
+        uint32_t        next[257] = {0};
+        for (uint32_t i = 0; i < n; i++) {
+            next[(from[i].partner >> shift & 255) + 1]++;
+        }
+        for (uint32_t byte = 1; byte < 256; byte++) {
+            next[byte] += next[byte - 1];
+        }
+        for (uint32_t i = 0; i < n; i++) {
+            to[next[from[i].partner >> shift & 255]++] = from[i];
+        }
+    }
+}
+
+/* Notes the ranges that are shared with each partner, and adds the pairs that are missing. They are added in their order: each one
+ * that went between the others would move hundreds of them. */
+static bool add_pairs(struct rf_repair *repair, struct rf_repair_table *table, bool wanted)
+{
+    size_t          most = table->ranges->size / 8 - 2 * (size_t)table->n_ranges + 1;
+    struct sharing *list = rf_mem_alloc(2 * most * sizeof(*list));
+    uint32_t        n = list == NULL ? 0 : list_sharings(table, list);
+    rf_assert(n < most);
+    if (table->shared == NULL && list != NULL) {
+        table->shared = RF_NEW_ARRAY(struct rf_range_at, n + 1);
+    }
+    bool                   added = list != NULL && table->shared != NULL;
+    struct rf_repair_pair *pair = NULL;
+    if (added) {
+        sort_sharings(list, list + most, n);
+    }
+    for (uint32_t i = 0; i < n && added; i++) {
+        if (i == 0 || list[i].partner != list[i - 1].partner) {
+            pair = rf_repair_pair(repair, table->id, list[i].partner);
+            pair = pair != NULL ? pair : add_pair(repair, table->id, list[i].partner, wanted);
+            added = pair != NULL;
+        }
+        if (added) {
+            pair->first_shared = i - pair->status.ranges++;
+            table->shared[i] = list[i].range;
+        }
+    }
+    rf_mem_free(list);
+    return added;
+}
+
+struct rf_shared rf_repair_shared(const struct rf_control *control, uint64_t table,
+                                  uint64_t partner)
 {
     const struct rf_repair_pair *pair = rf_repair_pair(&control->repair, table, partner);
-    struct rf_shared_walk        walk = {.rest = rf_repair_ranges(rf_repair_table(control, table)),
-                                         .partner = partner};
+    struct rf_shared             shared = {.table = rf_repair_table(control, table)};
+    rf_assert(shared.table != NULL);
     if (pair != NULL) {
-        rf_assert(pair->extent.first < pair->extent.end && pair->extent.end <= walk.rest.size);
-        walk.rest =
-            rf_slice(walk.rest.data + pair->extent.first, pair->extent.end - pair->extent.first);
-        walk.passed = pair->extent.place;
+        shared.list = shared.table->shared + pair->first_shared;
+        shared.n = pair->status.ranges;
     }
-    return walk;
+    return shared;
+}
+
+struct rf_span rf_shared_span(struct rf_shared shared, uint32_t place)
+{
+    rf_assert(place < shared.n);
+    const uint8_t *range = shared.table->ranges->data + shared.list[place].offset;
+    return rf_span_at(rf_slice(range, RF_SPAN_SIZE), 0);
+}
+
+uint64_t rf_shared_digest(struct rf_shared shared)
+{
+    uint64_t digest = 0;
+    for (uint32_t place = 0; place < shared.n; place++) {
+        const uint8_t *range = shared.table->ranges->data + shared.list[place].offset;
+        digest = rf_hash64(rf_slice(range, RF_SPAN_SIZE), digest);
+    }
+    return digest;
 }
 
 static void add_counters(struct rf_repair_status *sum, const struct rf_repair_status *status)
@@ -215,16 +242,16 @@ struct rf_repair_extent rf_repair_note_marks(struct rf_control *control, uint64_
                                              uint64_t partner, struct rf_slice marks)
 {
     struct rf_repair_pair  *pair = rf_repair_pair(&control->repair, table, partner);
-    struct rf_shared_walk   walk = rf_repair_walk(control, table, partner);
+    struct rf_shared        shared = rf_repair_shared(control, table, partner);
     uint32_t                n_behind = 0;
     struct rf_repair_extent extent = {UINT64_MAX, 0};
-    uint64_t               *newest = rf_repair_table(control, table)->newest;
-    while (rf_shared_next(&walk) && ((size_t)walk.place + 1) * 8 <= marks.size) {
-        uint64_t mark = rf_load_le(marks.data + (size_t)walk.place * 8, 8);
-        rf_assert(walk.place < rf_repair_table(control, table)->n_ranges);
+    for (uint32_t place = 0; place < shared.n && place < marks.size / 8; place++) {
+        uint64_t  mark = rf_load_le(marks.data + (size_t)place * 8, 8);
+        uint64_t *newest = &shared.table->newest[shared.list[place].number];
+        rf_assert(shared.list[place].number < shared.table->n_ranges);
         extent.lowest = mark < extent.lowest ? mark : extent.lowest;
         extent.highest = mark > extent.highest ? mark : extent.highest;
-        newest[walk.place] = mark + 1 > newest[walk.place] ? mark + 1 : newest[walk.place];
+        *newest = mark + 1 > *newest ? mark + 1 : *newest;
         n_behind += rf_hlc_ms(mark) + RF_BEHIND_MS < control->now.wall_ms;
     }
     if (pair != NULL && extent.lowest != UINT64_MAX) {
@@ -243,8 +270,8 @@ void rf_repair_note_equal(struct rf_control *control, struct rf_repair_pair *pai
     rf_assert(compare->places.size % 4 == 0);
     for (size_t at = 0; at < compare->places.size; at += 4) {
         uint64_t place = rf_load_le(compare->places.data + at, 4);
-        rf_assert(place < table->n_ranges);
-        table->newest[place] = compare->window.to + 1;
+        rf_assert(place < pair->status.ranges);
+        table->newest[table->shared[pair->first_shared + place].number] = compare->window.to + 1;
     }
     if (compare->places.size / 4 == pair->status.ranges) {
         pair->status.oldest_equal_ms = rf_hlc_ms(compare->window.to);

@@ -11,6 +11,12 @@ struct rf_repair;
 
 #define RF_BEHIND_MS 180000u /* a range that was equal longer ago is behind */
 
+/* Where a range is in the list of its table. */
+struct rf_range_at {
+    uint32_t number;
+    uint32_t offset; /* bytes */
+};
+
 /* A table as this node stores it. */
 struct rf_repair_table {
     uint64_t        id;
@@ -18,14 +24,17 @@ struct rf_repair_table {
     uint64_t        layout; /* rows of other ranges may go under this one; 0: none may */
     bool            given;  /* all partitions have them */
     /* For each range: the highest mark with any partner that was seen since the start, + 1; 0: none was seen. */
-    uint64_t *newest;
-    uint32_t  n_ranges;
+    uint64_t           *newest;
+    uint32_t            n_ranges;
+    struct rf_range_at *shared; /* the ranges of each pair, one pair after another */
 };
 
-/* The part of a table's ranges from the first one that is shared with a partner to the last one. */
-struct rf_pair_extent {
-    uint32_t place;      /* of the first one */
-    uint32_t first, end; /* bytes */
+/* The ranges that a pair shares, ascending. Both sides have the same list, and name a range by its *place* in it. In a cluster of 1,200
+ * nodes these are about two of a node's 768. Valid until the next view. */
+struct rf_shared {
+    const struct rf_repair_table *table;
+    const struct rf_range_at     *list;
+    uint32_t                      n;
 };
 
 /* One table and one partner. Both sides have it; the node with the smaller id asks. */
@@ -37,10 +46,10 @@ struct rf_repair_pair {
     uint32_t                group;    /* ranges that are compared at a time when they are old */
     uint32_t                turn;
     bool
-                          wanted; /* the first comparison, or one that an operator wants: now, whichever side begins otherwise … */
-    bool                  full;      /* … of all rows, whatever marks exist */
-    uint32_t              full_next; /* shared ranges that the full one has behind it */
-    struct rf_pair_extent extent;
+             wanted; /* the first comparison, or one that an operator wants: now, whichever side begins otherwise … */
+    bool     full;         /* … of all rows, whatever marks exist */
+    uint32_t full_next;    /* shared ranges that the full one has behind it */
+    uint32_t first_shared; /* where its ranges begin in the table's `shared` */
     uint64_t
         wanted_ms; /* an operator waits until the pair is equal up to this time; 0: none does */
 };
@@ -56,9 +65,13 @@ uint64_t rf_repair_layout(const struct rf_control *control, uint64_t table);
 /* NULL: they share no ranges. */
 struct rf_repair_pair *rf_repair_pair(const struct rf_repair *repair, uint64_t table,
                                       uint64_t partner);
-/* Begins a walk over the ranges that are shared with the partner. All partitions must have the table's ranges. */
-struct rf_shared_walk rf_repair_walk(const struct rf_control *control, uint64_t table,
-                                     uint64_t partner);
+/* All partitions must have the table's ranges. The list is empty when there is no such pair. */
+struct rf_shared rf_repair_shared(const struct rf_control *control, uint64_t table,
+                                  uint64_t partner);
+/* @param place below shared.n */
+struct rf_span rf_shared_span(struct rf_shared shared, uint32_t place);
+/* Both sides have the same digest when they agree on all of the ranges. */
+uint64_t rf_shared_digest(struct rf_shared shared);
 /* With how many partners does this node share ranges of the table? */
 uint32_t rf_repair_partners(const struct rf_repair *repair, uint64_t table);
 /* Is the partner alive? Partner 0 is nobody, who is always there. */
@@ -66,7 +79,7 @@ bool rf_repair_can_answer(struct rf_control *control, uint64_t partner);
 /* The ranges in question are equal: that counts when they are all that the pair shares. */
 void rf_repair_note_equal(struct rf_control *control, struct rf_repair_pair *pair,
                           const struct rf_compare *compare);
-/* Notes how far both sides are. @param marks u64 for each of the table's ranges, with this partner. */
+/* Notes how far both sides are. @param marks u64 for each shared range. */
 struct rf_repair_extent {
     uint64_t lowest, highest; /* marks of shared ranges */
 };

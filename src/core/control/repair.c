@@ -114,6 +114,7 @@ static void free_tables(struct rf_repair_table *tables, uint32_t n)
     for (uint32_t t = 0; t < n; t++) {
         rf_blob_drop(tables[t].ranges);
         rf_mem_free(tables[t].newest);
+        rf_mem_free(tables[t].shared);
     }
     rf_mem_free(tables);
 }
@@ -346,7 +347,7 @@ void rf_repair_run(struct rf_control *control)
     }
     if (control->now.mono_us >= repair->judge_at_us) {
         repair->judge_at_us = control->now.mono_us + RF_SECOND_US;
-        if (repair->pairs_missing && !repair->own.used) {
+        if (repair->pairs_missing && !repair->own.used && repair->n_served == 0) {
             rf_pairs_update(repair, true);
         }
         update_rate(control);
@@ -538,7 +539,6 @@ void rf_repair_fini(struct rf_control *control)
     }
     free_tables(repair->tables, repair->n_tables);
     rf_mem_free(repair->pairs);
-    rf_buf_fini(&repair->group);
     rf_buf_fini(&repair->equal);
     rf_view_drop(repair->view);
     *repair = (struct rf_repair){0};
@@ -560,7 +560,7 @@ void rf_repair_check(const struct rf_control *control)
     rf_assert(repair->n_pairs <= repair->cap_pairs);
     rf_assert(repair->n_tables == 0 || repair->view != NULL);
     rf_assert(!repair->behind || repair->old_since_us != 0);
-    rf_assert(repair->group.size % 4 == 0 && repair->equal.size % 4 == 0);
+    rf_assert(repair->equal.size % 4 == 0);
     for (uint32_t t = 0; t < repair->n_tables; t++) {
         rf_assert(repair->tables[t].ranges != NULL && repair->tables[t].newest != NULL);
     }

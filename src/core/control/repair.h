@@ -33,11 +33,10 @@ struct rf_repair {
     uint64_t                giving_table;
     uint64_t                give_at_us; /* a survey has failed: the next one */
     struct rf_compare       own;
-    uint32_t                pair;    /* of the last own comparison */
-    uint64_t                next_us; /* no pair is due before */
-    struct rf_buf           equal;   /* u32 each: ranges whose sums are equal */
-    struct rf_buf           group; /* u32 each: the ranges in question in the list of shared ones */
-    uint32_t                group_size; /* ranges in it at the beginning */
+    uint32_t                pair;       /* of the last own comparison */
+    uint64_t                next_us;    /* no pair is due before */
+    struct rf_buf           equal;      /* u32 each: places of the ranges whose sums are equal */
+    uint32_t                group_size; /* ranges in question at the beginning */
     uint64_t                began_us;
     bool     is_full;  /* the comparison is a part of the full one that its pair wants */
     bool     differs;  /* the comparison has found ranges that do */

@@ -176,6 +176,12 @@ void rf_survey_ask(struct rf_control *control, struct rf_survey *survey,
     ask_next(control, survey);
 }
 
+void rf_survey_fail(struct rf_control *control, struct rf_survey *survey, rf_survey_end *end)
+{
+    begin(survey, end);
+    finish(control, survey, true);
+}
+
 /* ---- Answers of partitions ---------------------------------------------------------------- */
 
 /* The sums of one partition are added to those of the others. */
@@ -203,11 +209,7 @@ static void add_marks(struct rf_survey *survey, uint32_t partition, struct rf_sl
         rf_buf_append_slice(&survey->found, reader.rest);
         return;
     }
-    if (reader.rest.size != survey->found.size) { /* it has other ranges: nothing counts */
-        rf_buf_clear(&survey->found);
-        survey->found.failed = true;
-        return;
-    }
+    rf_assert(survey->found.failed || reader.rest.size == survey->found.size);
     for (size_t at = 0; at < survey->found.size; at += 8) {
         uint64_t mark = rf_get_u64(&reader);
         if (mark < rf_load_le(survey->found.data + at, 8)) {

@@ -35,7 +35,7 @@ struct rf_survey {
     bool lost;    /* rows of these spans may be missing here: IDS and ROWS are not complete */
     bool more;    /* there are more ids or rows than were asked for */
     struct rf_buf
-        found; /* SCAN: sums, ids or rows; MARKS: u64 for each range, the lowest of all partitions;
+        found; /* SCAN: sums, ids or rows; MARKS: u64 for each span, the lowest of all partitions;
                   LOSSES: u32 partition and struct rf_loss, each */
     uint64_t
         *tickets; /* of the last MARKS, for RAISE: one for each partition; NULL before the first */
@@ -49,6 +49,8 @@ uint64_t rf_survey_token(const struct rf_control *control, uint64_t table,
  * @param op row.value is copied, unless it is all of row.blob; partition, tag and token of a SCAN are set here. */
 void rf_survey_ask(struct rf_control *control, struct rf_survey *survey,
                    const struct rf_store_op *op, rf_survey_end *end);
+/* Ends as a survey that has failed, when there was no memory for its question. */
+void rf_survey_fail(struct rf_control *control, struct rf_survey *survey, rf_survey_end *end);
 /* Stores encoded rows of a table, which a partner has sent; `failed` when one of them could not be stored, or is none.
  * @param rows inside `blob`, of which the survey takes a reference. */
 void rf_survey_apply(struct rf_control *control, struct rf_survey *survey, uint64_t table,
