@@ -145,9 +145,10 @@ struct rf_store_op {
     bool late; /* REPAIR of a set that comes too late: TOO_OLD when it would bring back a value */
     uint64_t token_last; /* SCAN: inclusive */
     uint32_t partition;  /* the kinds for which rf_store_op_of_partition is true */
-    uint32_t max_bytes;  /* SCAN of ROWS or IDS: gathers at most so many bytes, at least one row */
-    enum rf_gather   gather; /* SCAN */
-    struct rf_window window; /* SCAN: versions that count; zero: all */
+    uint32_t
+                     max_bytes; /* SCAN of ROWS or IDS: gathers at most so many bytes, at least one row. Of SUMS: reads about so many from files; 0: any number */
+    enum rf_gather   gather;    /* SCAN */
+    struct rf_window window;    /* SCAN: versions that count; zero: all */
     bool
         exact; /* SCAN: of rows; else SUMS and IDS may also have versions that were replaced lately */
     bool     lost_too; /* SCAN: also where rows may be missing: gathers what can be read */
@@ -167,6 +168,7 @@ struct rf_store_done {
     bool              more; /* SCAN: there may be more behind `token` and row.key */
     bool traced; /* APPLY, READ: row.blob ends with an encoded trace; it may hold nothing else */
     bool digest; /* READ found: row is without its value, which has the hash `value_hash` */
+    uint32_t read_bytes; /* SCAN: of the rows that it has visited, if some were in files */
     uint64_t value_hash;
     uint64_t token;          /* SCAN found; APPLY: as in the operation */
     uint64_t other_prefixes; /* APPLY: as in the operation */

@@ -54,8 +54,9 @@ struct bench {
     bool                 writes_all; /* all owners must acknowledge a write; else a majority */
     bool                 siblings;   /* the table keeps them */
     uint32_t             n_tables;   /* all have the same rows and marks */
-    uint32_t overwrite;    /* a tenth of so many items is written again after each scan for sums */
-    uint32_t lose;         /* after so many messages one is lost; 0: none */
+    uint32_t overwrite; /* a tenth of so many items is written again after each scan for sums */
+    uint32_t row_bytes; /* that a scan reads from files for each row; 0: all rows are in memory */
+    uint32_t lose;      /* after so many messages one is lost; 0: none */
     bool     loses_ranges; /* the stores answer no RF_STORE_RANGES */
 };
 
@@ -155,11 +156,14 @@ static inline void scan(struct bench *bench, struct store *store, const struct r
             (token == op->token && rf_slice_eq(row->key, op->row.key))) {
             continue;
         }
-        if (op->gather != RF_GATHER_SUMS && buf->size >= op->max_bytes) {
+        if (op->gather != RF_GATHER_SUMS
+                ? buf->size >= op->max_bytes
+                : op->max_bytes != 0 && done->read_bytes >= op->max_bytes) {
             done->more = true;
             break;
         }
         store->n_rows_scanned++;
+        done->read_bytes += bench->row_bytes;
         done->token = token;
         done->row.key = row->key;
         sums[span].rows++;

@@ -582,6 +582,40 @@ static void full_comparison_amid_an_ordinary_one(void **state)
     stop(bench);
 }
 
+/* S132: sums of old rows keep to the bandwidth, where reading counts a quarter. All ranges together take longer than a question may, so
+ * they are compared in smaller groups, and no comparison fails. */
+static void sums_keep_to_the_bandwidth(void **state)
+{
+    struct bench      *bench = start(3);
+    struct rf_control *control = bench->cluster.controls[0];
+    struct rf_event    event = {.kind = RF_EV_REPAIR,
+                                .as.repair = {.command = RF_REPAIR_CONFIGURE,
+                                              .interval_us = 5000000,
+                                              .bandwidth = 1000000}};
+    (void)state;
+    for (uint32_t i = 0; i < 1000; i++) {
+        write_item(bench, i, 7, 10);
+    }
+    seconds(bench, 20);
+    rf_blob_drop(bench->stores[2].rows[--bench->stores[2].n].blob);
+    for (uint32_t node = 0; node < NODES; node++) {
+        step(&bench->cluster, node, &event);
+    }
+    bench->row_bytes = 100000; /* so a node reads 40 rows a second */
+    event.as.repair.command = RF_REPAIR_FULL;
+    step(&bench->cluster, 0, &event);
+    uint32_t before = bench->stores[0].n_rows_scanned;
+    for (uint32_t tenths = 1; rf_control_repair_progress(control).full; tenths++) {
+        pass_ms(bench, 100);
+        assert_in_range(tenths, 1, 4000);
+        assert_true(tenths > 30 || bench->stores[0].n_rows_scanned - before <= 4 * tenths + 22);
+        assert_string_equal("", rf_control_repair_progress(control).error);
+    }
+    assert_int_equal(0, count_differences(bench));
+    assert_true(control->repair.pairs[0].group < control->repair.pairs[0].status.ranges);
+    stop(bench);
+}
+
 /* Only one partner has a backlog. The node that got the command counts as equal with the other one only when that has the
  * backlog, too. @param holder the partner's bit */
 static void assert_backlog_reaches_all(uint32_t holder)
@@ -725,6 +759,7 @@ int main(void)
         cmocka_unit_test(switched_off),
         cmocka_unit_test(full_comparison_finds_what_vanished),
         cmocka_unit_test(full_comparison_amid_an_ordinary_one),
+        cmocka_unit_test(sums_keep_to_the_bandwidth),
         cmocka_unit_test(a_command_ends_when_all_have_the_rows),
         cmocka_unit_test(time_left),
         cmocka_unit_test(overwrites_and_expiries_cost_nothing),

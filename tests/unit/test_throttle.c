@@ -81,17 +81,19 @@ static void the_rate_has_a_floor(void **state)
     assert_int_equal(10 * MIB, model->bytes);
 }
 
-/* Clients come when the copy runs already, and later become slower for other reasons. Each time the rate recovers. */
-static void latencies_are_learned_during_a_copy(void **state)
+/* Clients come when the copy runs already. Their latencies beside it are no measure, so the rate stays at its floor until a calm time. */
+static void latencies_beside_a_copy_are_not_calm(void **state)
 {
     struct model *model = *state;
-    for (uint32_t i = 0; i < 2; i++) {
-        run(model, 3, true, OPERATIONS);
-        assert_int_equal(50 * MIB / 4, model->throttle.rate);
-        run(model, 90, true, OPERATIONS);
-        assert_in_range(model->throttle.rate, 18 * MIB, 22 * MIB);
-        model->usual_us *= 3;
-    }
+    run(model, 90, true, OPERATIONS);
+    assert_int_equal(50 * MIB / 4, model->throttle.rate);
+    run(model, 10, false, OPERATIONS);
+    run(model, 90, true, OPERATIONS);
+    assert_in_range(model->throttle.rate, 18 * MIB, 22 * MIB);
+    model->usual_us *= 3; /* even the least rate delays them */
+    run(model, 10, true, OPERATIONS);
+    run(model, 90, true, OPERATIONS);
+    assert_int_equal(90 * 50 * MIB / 4, model->bytes);
 }
 
 /* Neither slow clients of former times nor a stall just before the copy are a measure for it. */
@@ -141,7 +143,7 @@ int main(void)
         cmocka_unit_test_setup(the_rate_is_the_highest_that_keeps_the_p99, set_up),
         cmocka_unit_test_setup(a_copy_that_delays_nobody_has_all_bandwidth, set_up),
         cmocka_unit_test_setup(the_rate_has_a_floor, set_up),
-        cmocka_unit_test_setup(latencies_are_learned_during_a_copy, set_up),
+        cmocka_unit_test_setup(latencies_beside_a_copy_are_not_calm, set_up),
         cmocka_unit_test_setup(old_latencies_are_forgotten, set_up),
         cmocka_unit_test_setup(a_bad_minute_is_forgotten_during_a_copy, set_up),
         cmocka_unit_test_setup(operators_can_fix_the_rate, set_up),

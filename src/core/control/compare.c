@@ -6,7 +6,8 @@
 #include "format/codec.h"
 #include "format/marks.h"
 
-#define CUTS 16u /* parts of a span with too many rows */
+#define STEP_BYTES (1024u * 1024) /* that paced sums read at a time */
+#define CUTS 16u                  /* parts of a span with too many rows */
 
 struct work {
     struct rf_span span;
@@ -162,7 +163,7 @@ static void append_joined(struct rf_buf *spans, struct rf_span range)
     }
 }
 
-void rf_compare_add_up(struct rf_control *control, struct rf_compare *compare, bool each,
+void rf_compare_add_up(struct rf_control *control, struct rf_compare *compare, enum rf_summing how,
                        rf_survey_end *end)
 {
     struct rf_buf joined = {0};
@@ -173,7 +174,11 @@ void rf_compare_add_up(struct rf_control *control, struct rf_compare *compare, b
                              .table = compare->table,
                              .window = compare->window,
                              .row.value = spans};
-    if (!each) {
+    if (how != RF_SUM_PARTS && control->config.repair_bandwidth != 0 &&
+        !rf_survey_is_recent(control, compare->window)) {
+        op.max_bytes = STEP_BYTES;
+    }
+    if (how == RF_SUM_ALL) {
         for (uint32_t i = 0; i < spans.size / RF_SPAN_SIZE; i++) {
             append_joined(&joined, rf_span_at(spans, i));
         }
@@ -376,7 +381,7 @@ static void cut(struct rf_control *control, struct rf_compare *compare, struct r
             break;
         }
     }
-    rf_compare_add_up(control, compare, true, summed);
+    rf_compare_add_up(control, compare, RF_SUM_PARTS, summed);
 }
 
 /* ---- Ids and rows ------------------------------------------------------------------------- */

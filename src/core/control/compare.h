@@ -95,8 +95,13 @@ void rf_compare_choose(struct rf_compare *compare, struct rf_shared shared, uint
 /* Asks for a ticket, and for this side's marks of all shared ranges. */
 void rf_compare_ask_marks(struct rf_control *control, struct rf_compare *compare,
                           rf_survey_end *end);
-/* Adds up the rows of the chosen ranges: a sum for each, or, quicker, one or a few for all. */
-void rf_compare_add_up(struct rf_control *control, struct rf_compare *compare, bool each,
+enum rf_summing {
+    RF_SUM_ALL,  /* one sum or a few for all chosen ranges, which is quicker */
+    RF_SUM_EACH, /* a sum for each of them */
+    RF_SUM_PARTS, /* a sum for each span of a batch. It is not paced: the conversation rests between its batches */
+};
+/* Adds up the rows of `spans`. Reads of files count against the bandwidth, unless the window is recent. */
+void rf_compare_add_up(struct rf_control *control, struct rf_compare *compare, enum rf_summing how,
                        rf_survey_end *end);
 /* Lists ids or rows of the conversation's table and window. */
 void rf_compare_list(struct rf_control *control, struct rf_compare *compare, enum rf_gather gather,

@@ -134,7 +134,8 @@ static void marked(struct rf_control *control, struct rf_survey *survey)
         answer(control, compare, &body);
         return;
     }
-    rf_compare_add_up(control, compare, compare->sums.size != RF_SUM_SIZE, summed);
+    rf_compare_add_up(control, compare,
+                      compare->sums.size == RF_SUM_SIZE ? RF_SUM_ALL : RF_SUM_EACH, summed);
 }
 
 /* Chooses the ranges that the question names. False: there are no such, or no memory. @param places none: all */
@@ -569,7 +570,7 @@ static void begin(struct rf_control *control, struct rf_compare *compare,
     } else if (body->kind == RF_COMPARE_SPANS && body->spans.size != 0) {
         rf_buf_clear(&compare->spans);
         rf_buf_append_slice(&compare->spans, body->spans);
-        rf_compare_add_up(control, compare, true, summed_spans);
+        rf_compare_add_up(control, compare, RF_SUM_PARTS, summed_spans);
     } else if (body->kind == RF_COMPARE_IDS && body->spans.size != 0) {
         ask_ids(control, compare, body);
     } else if (copies(body) && body->spans.size != 0) {

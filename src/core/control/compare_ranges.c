@@ -11,6 +11,7 @@
 #define PARTNER_US 1000000u     /* … or this for each partner above so many … */
 #define ROUND_MAX_US 150000000u /* … but no longer than this, which is below RF_BEHIND_MS */
 #define RECENT_MAX_US 50000000u /* in this time marks stay recent */
+#define SHRINK 8u               /* a group that is too large for the bandwidth is divided by this */
 #define REST_US 100000u /* at least, before the next comparison of a pair that is not equal yet */
 
 static struct rf_repair_pair *own_pair(struct rf_control *control)
@@ -178,6 +179,14 @@ static void summed_each(struct rf_control *control, struct rf_survey *survey);
 static void got_sums(struct rf_control *control, struct rf_compare *compare,
                      const struct rf_compare_body *answer);
 
+/* Several ranges may have more rows than the bandwidth allows in the time of one question. */
+static void add_up_all(struct rf_control *control, struct rf_compare *compare)
+{
+    compare->survey.may_give_up = compare->places.size > 4;
+    compare->due_us = control->now.mono_us + compare->timeout_us;
+    rf_compare_add_up(control, compare, RF_SUM_ALL, summed_all);
+}
+
 /* Asks whether both sides have the same rows. */
 static void ask_ranges(struct rf_control *control, struct rf_compare *compare)
 {
@@ -204,7 +213,7 @@ static void got_sums(struct rf_control *control, struct rf_compare *compare,
             return;
         }
         compare->window.from = answer->window.from; /* C1 */
-        rf_compare_add_up(control, compare, false, summed_all);
+        add_up_all(control, compare);
         return;
     }
     if (answer->sums.size != own.size) {
@@ -216,7 +225,8 @@ static void got_sums(struct rf_control *control, struct rf_compare *compare,
         return;
     }
     if (own.size != compare->spans.size) {
-        rf_compare_add_up(control, compare, true, summed_each);
+        compare->survey.may_give_up = false;
+        rf_compare_add_up(control, compare, RF_SUM_EACH, summed_each);
         return;
     }
     split(repair, compare, answer->sums);
@@ -236,8 +246,24 @@ static void summed_each(struct rf_control *control, struct rf_survey *survey)
     ask_ranges(control, compare);
 }
 
+/* The comparison begins again with the first few of its ranges. */
+static void shrink_group(struct rf_control *control, struct rf_compare *compare)
+{
+    uint32_t n = (uint32_t)(compare->places.size / 4 + SHRINK - 1) / SHRINK;
+    rf_assert(n != 0 && n < compare->places.size / 4);
+    own_pair(control)->group = control->repair.group_size = n;
+    compare->places.size = (size_t)n * 4;
+    compare->spans.size = (size_t)n * RF_SPAN_SIZE;
+    control->repair.began_us = control->now.mono_us;
+    add_up_all(control, compare);
+}
+
 static void summed_all(struct rf_control *control, struct rf_survey *survey)
 {
+    if (survey->more) {
+        shrink_group(control, (struct rf_compare *)survey);
+        return;
+    }
     struct rf_sum sum = rf_sums_total(rf_buf_slice(&survey->found));
     rf_assert(!survey->asking);
     rf_buf_clear(&survey->found);
@@ -324,7 +350,7 @@ static void marked(struct rf_control *control, struct rf_survey *survey)
     } else if (compare->partner == 0) {          /* nobody else has these ranges */
         raise_places(control, compare, rf_buf_slice(&compare->places), raised_last);
     } else {
-        rf_compare_add_up(control, compare, false, summed_all);
+        add_up_all(control, compare);
     }
 }
 

@@ -361,8 +361,10 @@ void rf_repair_run(struct rf_control *control)
         rf_compare_stop(control, &repair->own, no_answer);
         repair->absent_noted = false;
     }
+    bool went_on = rf_survey_run(control, &repair->own.survey); /* a step has room for one */
     rf_compare_run(control, &repair->own);
     for (uint32_t i = 0; i < RF_SERVED_MAX && repair->n_served != 0; i++) {
+        went_on = went_on || rf_survey_run(control, &repair->served[i].survey);
         rf_compare_expire(control, &repair->served[i]);
     }
     if (!give_ranges(control) || repair->own.used || !begins(control) ||
@@ -373,6 +375,12 @@ void rf_repair_run(struct rf_control *control)
     if (pair != NULL) {
         rf_repair_begin(control, pair);
     }
+}
+
+/* @param other_us 0: never */
+static uint64_t earlier(uint64_t at_us, uint64_t other_us)
+{
+    return other_us != 0 && other_us < at_us ? other_us : at_us;
 }
 
 uint64_t rf_repair_wake_us(const struct rf_control *control)
@@ -391,10 +399,10 @@ uint64_t rf_repair_wake_us(const struct rf_control *control)
         }
     }
     for (uint32_t i = 0; i < RF_SERVED_MAX && repair->n_served != 0; i++) {
-        uint64_t send_us = repair->served[i].send_us;
-        wake_us = send_us != 0 && send_us < wake_us ? send_us : wake_us;
+        wake_us = earlier(wake_us, repair->served[i].send_us);
+        wake_us = earlier(wake_us, repair->served[i].survey.wake_us);
     }
-    return wake_us;
+    return earlier(wake_us, repair->own.survey.wake_us);
 }
 
 /* ---- Events ------------------------------------------------------------------------------- */

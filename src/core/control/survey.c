@@ -11,6 +11,8 @@
 #define RECENT_MS 60000u /* stores remember the versions of about so long */
 #define TAKE_ROWS 128u /* that a store takes with one operation: requests of clients wait for it */
 #define TAKE_BYTES (64u * 1024)
+#define RESTS_US 4000000u /* a paced survey rests no longer: the partner must not give up */
+#define READ_PART 4u      /* a row that is only read counts so much less than one that is moved */
 
 static uint64_t make_tag(const struct rf_survey *survey, uint32_t partition)
 {
@@ -28,6 +30,7 @@ void rf_survey_stop(struct rf_survey *survey)
     survey->input = NULL;
     survey->asking = false;
     survey->n_open = 0;
+    survey->wake_us = 0;
     survey->number++;
 }
 
@@ -35,6 +38,7 @@ void rf_survey_fini(struct rf_survey *survey)
 {
     rf_survey_stop(survey);
     rf_buf_fini(&survey->found);
+    rf_buf_fini(&survey->next_key);
     rf_mem_free(survey->tickets);
     survey->tickets = NULL;
 }
@@ -65,14 +69,28 @@ static void begin(struct rf_survey *survey, rf_survey_end *end)
 
 /* ---- Questions to partitions -------------------------------------------------------------- */
 
+bool rf_survey_is_recent(const struct rf_control *control, struct rf_window window)
+{
+    return rf_hlc_ms(window.from) + RECENT_MS > control->now.wall_ms;
+}
+
+static bool is_paced(const struct rf_survey *survey)
+{
+    const struct rf_store_op *op = &survey->op;
+    return op->kind == RF_STORE_SCAN && op->gather == RF_GATHER_SUMS && op->max_bytes != 0;
+}
+
 /* How many partitions are asked at a time. Where the answer follows from memory they are asked at once, since waking the
  * threads takes longer than the work. Losses must come in the order of partitions. Rows, and ids and sums that reach far back, visit files:
  * a few at a time, because reads of clients use the same threads. */
 static uint32_t window_of(const struct rf_control *control, const struct rf_survey *survey)
 {
     const struct rf_store_op *op = &survey->op;
+    if (is_paced(survey)) {
+        return 1;
+    }
     if (op->kind == RF_STORE_SCAN) {
-        bool recent = rf_hlc_ms(op->window.from) + RECENT_MS > control->now.wall_ms;
+        bool recent = rf_survey_is_recent(control, op->window);
         return op->gather == RF_GATHER_SUMS && recent ? RF_SURVEY_WINDOW : FILES_WINDOW;
     }
     return op->kind == RF_STORE_LOSSES ? 1 : RF_SURVEY_WINDOW;
@@ -162,6 +180,7 @@ void rf_survey_ask(struct rf_control *control, struct rf_survey *survey,
     }
     if (op->kind == RF_STORE_SCAN) {
         survey->op.token_last = UINT64_MAX;
+        survey->rests_end_us = control->now.mono_us + RESTS_US;
     }
     if (op->kind == RF_STORE_SCAN && op->gather == RF_GATHER_SUMS) {
         uint32_t n = (uint32_t)(survey->list.size / RF_SPAN_SIZE);
@@ -239,6 +258,46 @@ static void add_losses(struct rf_survey *survey, uint32_t partition, struct rf_s
     }
 }
 
+bool rf_survey_run(struct rf_control *control, struct rf_survey *survey)
+{
+    if (survey->wake_us == 0 || control->now.mono_us < survey->wake_us) {
+        return false;
+    }
+    struct rf_slice key = rf_buf_slice(&survey->next_key);
+    rf_assert(survey->asking && survey->n_open == 1 && survey->partition != 0);
+    survey->wake_us = 0;
+    if (key.size == 0) {
+        survey->n_open--;
+        ask_next(control, survey);
+    } else if (!ask_partition(control, survey, survey->partition - 1, survey->next_token, key)) {
+        finish(control, survey, true);
+    }
+    return true;
+}
+
+/* Counts what a partition has read against the bandwidth. False: the survey goes on at once. */
+static bool rest_after(struct rf_control *control, struct rf_survey *survey,
+                       const struct rf_store_done *done)
+{
+    rf_repair_charge(control, done->read_bytes / READ_PART);
+    if (control->now.mono_us >= survey->rests_end_us) {
+        survey->more = survey->may_give_up;
+        if (survey->more) {
+            finish(control, survey, false);
+        }
+        return survey->more;
+    }
+    uint64_t pace_us = control->repair.pace_us;
+    rf_buf_clear(&survey->next_key);
+    rf_buf_append_slice(&survey->next_key, done->more ? done->row.key : rf_slice(NULL, 0));
+    if (survey->next_key.failed || pace_us <= control->now.mono_us) {
+        return false;
+    }
+    survey->next_token = done->token;
+    survey->wake_us = pace_us < survey->rests_end_us ? pace_us : survey->rests_end_us;
+    return true;
+}
+
 static void scanned(struct rf_control *control, struct rf_survey *survey, uint32_t partition,
                     const struct rf_store_done *done)
 {
@@ -250,6 +309,9 @@ static void scanned(struct rf_control *control, struct rf_survey *survey, uint32
         add_ids(survey, done->row.value);
     } else if (done->status == RF_STORE_FOUND) {
         rf_buf_append_slice(&survey->found, done->row.value);
+    }
+    if (is_paced(survey) && done->read_bytes != 0 && rest_after(control, survey, done)) {
+        return;
     }
     bool full = survey->op.gather != RF_GATHER_SUMS && survey->found.size >= survey->op.max_bytes;
     if (done->more && !full) { /* goes on behind the last row of the answer */

@@ -29,11 +29,20 @@ struct rf_survey {
     uint32_t           partition; /* the next one to ask */
     uint32_t           n_open;    /* operations under way */
 
+    /* Sums with op.max_bytes are *paced*: the survey rests after each answer, as the node's bandwidth demands. */
+    bool
+        may_give_up; /* set by the caller: it ends with `more` when it has used up its time for rests */
+    uint64_t rests_end_us; /* it rests no more from then on */
+    uint64_t wake_us;      /* it rests until then; 0: it does not */
+    uint64_t
+        next_token; /* after the rest, the partition before `partition` goes on behind this token … */
+    struct rf_buf next_key; /* … and key; none: the next partition begins */
+
     /* The result, valid until the next question. */
     bool failed;  /* a partition could not answer */
     bool differs; /* … because it has not got the map of the operation's layout yet */
     bool lost;    /* rows of these spans may be missing here: IDS and ROWS are not complete */
-    bool more;    /* there are more ids or rows than were asked for */
+    bool more;    /* there are more ids or rows than were asked for; of sums: they are incomplete */
     struct rf_buf
         found; /* SCAN: sums, ids or rows; MARKS: u64 for each span, the lowest of all partitions;
                   LOSSES: u32 partition and struct rf_loss, each */
@@ -45,6 +54,8 @@ struct rf_survey {
 /* The token of a row of the table; records of idempotency keys have that of their item. */
 uint64_t rf_survey_token(const struct rf_control *control, uint64_t table,
                          const struct rf_row *row);
+/* Do the stores usually have all versions of the window in memory? */
+bool rf_survey_is_recent(const struct rf_control *control, struct rf_window window);
 /* Asks all partitions of survey->share, except that a SCAN stops when it has found op->max_bytes.
  * @param op row.value is copied, unless it is all of row.blob; partition, tag and token of a SCAN are set here. */
 void rf_survey_ask(struct rf_control *control, struct rf_survey *survey,
@@ -58,6 +69,8 @@ void rf_survey_apply(struct rf_control *control, struct rf_survey *survey, uint6
 /* A completion for this survey. */
 void rf_survey_stored(struct rf_control *control, struct rf_survey *survey,
                       const struct rf_store_done *done);
+/* Goes on if a rest is over, and returns true then. */
+bool rf_survey_run(struct rf_control *control, struct rf_survey *survey);
 /* Forgets the question; the end is not called. */
 void rf_survey_stop(struct rf_survey *survey);
 void rf_survey_fini(struct rf_survey *survey);

@@ -105,11 +105,8 @@ void rf_throttle_update(struct rf_throttle *throttle, const struct rf_histogram 
                         uint64_t bytes)
 {
     rf_assert(throttle->least <= throttle->rate && throttle->rate <= throttle->bandwidth);
-    /* While next to nothing moves, slow operations have other causes. Seconds at the least rate count as calm, too: so a node learns
-     * the latencies of a load that began during a rebuild. */
-    bool idle = bytes < LEAST_MIN / 4;
-    bool lowest = throttle->rate == throttle->least && throttle->rate != throttle->bandwidth;
-    learn(throttle, latencies, idle || lowest);
+    bool idle = bytes < LEAST_MIN / 4; /* then slow operations have other causes */
+    learn(throttle, latencies, idle);
     uint64_t rate = (uint64_t)((double)throttle->rate * (idle ? 2 : change(throttle, latencies)));
     throttle->rate =
         rate > throttle->bandwidth ? throttle->bandwidth : larger(rate, throttle->least);

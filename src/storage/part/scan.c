@@ -51,7 +51,8 @@ struct rf_scan {
     struct rf_buf    found; /* behind the head of the blob that it becomes (begin_found) */
     struct place     last;  /* with `more`: where to go on */
     bool             more;
-    uint64_t         max_seq; /* of the log: highest sequence that has one of the rows */
+    uint64_t         read_bytes; /* of the rows that take_row has got, if the scan has files */
+    uint64_t         max_seq;    /* of the log: highest sequence that has one of the rows */
     struct rf_result result;
 };
 
@@ -102,6 +103,7 @@ static bool take_row(struct rf_scan *scan, const struct rf_merge_rows *merge)
 {
     uint64_t check = rf_row_check(merge->token, merge->row, scan->op.window);
     rf_assert(scan->span < scan->n_spans && !merge->end);
+    scan->read_bytes += scan->n_files == 0 ? 0 : rf_row_size(merge->row);
     /* Also of a row above the window: after a power cut, what it replaced could count again. */
     scan->max_seq = merge->seq > scan->max_seq ? merge->seq : scan->max_seq;
     if (check == 0 || is_over(scan, merge->row) ||
@@ -173,7 +175,9 @@ static struct rf_result visit_rows(struct rf_scan *scan, struct rf_merge_rows *m
     while (!merge->end && scan->span < scan->n_spans && merge->token <= scan->op.token_last &&
            !(scan->is_cut && is_behind(&scan->cut, merge))) {
         bool taken = is_visited(&scan->op, merge) || take(scan, merge);
-        scan->more = !taken || ++visits >= max_visits;
+        bool read_enough =
+            scan->sums != NULL && scan->op.max_bytes != 0 && scan->read_bytes >= scan->op.max_bytes;
+        scan->more = !taken || ++visits >= max_visits || read_enough;
         if (taken && scan->more) {
             set_place(&scan->last, merge->token, merge->row->key);
         }
@@ -360,6 +364,7 @@ static struct rf_result leave_to_run(struct rf_scan *scan, const struct rf_part 
     scan->n_faults = 0;
     scan->span = 0;
     scan->max_seq = 0;
+    scan->read_bytes = 0;
     scan->result = rf_result(RF_OK);
     scan->copies = rf_memtable_new();
     if (scan->copies == NULL) {
@@ -530,6 +535,7 @@ uint64_t rf_scan_answer(const struct rf_tables *tables, struct rf_scan *scan,
     }
     done->status = RF_STORE_FOUND;
     done->more = scan->more;
+    done->read_bytes = scan->read_bytes < UINT32_MAX ? (uint32_t)scan->read_bytes : UINT32_MAX;
     done->token = scan->last.token;
     return scan->max_seq;
 }
