@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <netdb.h>
+#include <netinet/tcp.h>
 #include <openssl/err.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -86,7 +87,8 @@ void rf_http_client_fini(struct rf_http_client *client)
     client->context = NULL;
 }
 
-/* Returns a socket with the client's time limit, or -1. */
+/* Returns a socket with the client's time limit, or -1. Without TCP_NODELAY, the last TLS record of a large request would wait 40 ms for
+ * a delayed acknowledgement. */
 static int open_socket(const struct rf_http_client *client, int family)
 {
     struct timeval limit = {client->timeout_ms / 1000, (client->timeout_ms % 1000) * 1000};
@@ -94,6 +96,9 @@ static int open_socket(const struct rf_http_client *client, int family)
     if (fd >= 0) {
         setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit));
         setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit));
+    }
+    if (fd >= 0 && family != AF_UNIX) {
+        setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
     }
     return fd;
 }

@@ -608,6 +608,7 @@ static void start_control(struct rf_sim *sim, struct rf_sim_node *node)
         .n_partitions = sim->gossip_only ? 0 : rf_sim_partitions(sim),
         .hint_interval_us = 2000000,
         .repair_interval_us = rf_sim_compares(sim) ? 5000000 : 0,
+        .repair_bandwidth = sim->options.engine && sim->options.seed % 2 != 0 ? 200000 : 0,
         .rng_seed = rf_rng_next(&sim->rng),
         .process = node->id + node->generation,
         .secret = rf_sim_secret(node),
