@@ -112,13 +112,26 @@ static void add_request(const void *context, const struct rf_load_request *reque
     add_value(items, request->random, out);
 }
 
-/* Answers must have a Content-Length: those of Ringfort and of the compared servers have one. */
+/* Returns the first result of a batch whose status is not 2xx; NULL: there is none. */
+static const char *failed_result(const char *at, const char *end)
+{
+    static const char start[] = "{\"status\":";
+    while ((at = memmem(at, (size_t)(end - at), start, sizeof(start) - 1)) != NULL) {
+        at += sizeof(start) - 1;
+        if (end - at >= 3 && *at != '2') {
+            return at;
+        }
+    }
+    return NULL;
+}
+
+/* A batch fails as a whole when one of its operations fails.
+ * Answers must have a Content-Length: those of Ringfort and of the compared servers have one. */
 static size_t take_answer(const void *context, struct rf_slice bytes, enum rf_load_answer *ret_kind,
                           char ret_why[256])
 {
     const char *head = (const char *)bytes.data;
     const char *end = memmem(bytes.data, bytes.size, "\r\n\r\n", 4);
-    (void)context;
     if (bytes.size >= 7 && memcmp(head, "HTTP/1.", 7) != 0) {
         snprintf(ret_why, 256, "the answer is not HTTP/1.1");
         return SIZE_MAX;
@@ -131,12 +144,16 @@ static size_t take_answer(const void *context, struct rf_slice bytes, enum rf_lo
     if (bytes.size < size) {
         return 0;
     }
-    *ret_kind = head[9] == '2' ? RF_LOAD_DONE
-                : memcmp(head + 9, "503", 3) == 0 || memcmp(head + 9, "429", 3) == 0
-                    ? RF_LOAD_REFUSED
-                    : RF_LOAD_FAILED;
+    bool        batch = ((const struct items *)context)->batch != 0 && head[9] == '2';
+    const char *failed = batch ? failed_result(end, head + size) : NULL;
+    const char *status = failed != NULL ? failed : head + 9;
+    const char *text = failed != NULL ? failed + 3 : end + 4;
+    int         length = head + size - text < 200 ? (int)(head + size - text) : 200;
+    *ret_kind = status[0] == '2'                                                 ? RF_LOAD_DONE
+                : memcmp(status, "503", 3) == 0 || memcmp(status, "429", 3) == 0 ? RF_LOAD_REFUSED
+                                                                                 : RF_LOAD_FAILED;
     if (*ret_kind != RF_LOAD_DONE) {
-        snprintf(ret_why, 256, "HTTP %.3s: %.*s", head + 9, body < 200 ? (int)body : 200, end + 4);
+        snprintf(ret_why, 256, "HTTP %.3s: %.*s", status, length, text);
     }
     return size;
 }

@@ -34,8 +34,9 @@ struct store {
     uint32_t         n_taken; /* rows that partners have sent */
     struct rf_loss   loss;    /* id 0: none */
     uint32_t         loss_partition;
-    struct rf_row    record;   /* of an idempotency key; without key: none */
-    uint64_t         promised; /* the highest ballot */
+    bool             unreadable; /* scans of partition 0 fail, as with too many bad blocks */
+    struct rf_row    record;     /* of an idempotency key; without key: none */
+    uint64_t         promised;   /* the highest ballot */
     uint64_t
         layout; /* it refuses to give rows for another one, as the real store does; 0: it gives them */
 };
@@ -143,6 +144,10 @@ static inline void scan(struct bench *bench, struct store *store, const struct r
     store->n_scans++;
     if (op->layout != 0 && store->layout != 0 && op->layout != store->layout) {
         done->status = RF_STORE_DIFFERS;
+        return;
+    }
+    if (store->unreadable && op->partition == 0) {
+        done->status = RF_STORE_CANNOT_SAY;
         return;
     }
     done->status = RF_STORE_FOUND;

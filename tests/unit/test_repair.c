@@ -407,6 +407,20 @@ static void lost_rows_do_not_count(void **state)
     stop(bench);
 }
 
+/* D14: a partition that cannot be read does not count as empty. Else its deletes could be purged, although the partners lack them. */
+static void unreadable_rows_do_not_count(void **state)
+{
+    (void)state;
+    struct bench *bench = start(3);
+    bench->stores[1].unreadable = true;
+    seconds(bench, 20);
+    assert_int_equal(0, oldest_equal_ms(bench, 1));
+    bench->stores[1].unreadable = false;
+    seconds(bench, 20);
+    assert_int_not_equal(0, oldest_equal_ms(bench, 1));
+    stop(bench);
+}
+
 /* A node that was equal with nobody for three minutes has the state `behind`, until it has caught up. Method: its store may
  * have lost rows, so that no comparison succeeds. */
 static void a_node_is_behind(void **state)
@@ -754,6 +768,7 @@ int main(void)
         cmocka_unit_test(a_returned_node_is_compared_at_once),
         cmocka_unit_test(a_started_node_refuses_until_it_can_answer),
         cmocka_unit_test(lost_rows_do_not_count),
+        cmocka_unit_test(unreadable_rows_do_not_count),
         cmocka_unit_test(a_node_is_behind),
         cmocka_unit_test(a_new_node_is_not_behind),
         cmocka_unit_test(switched_off),

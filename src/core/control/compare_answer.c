@@ -475,16 +475,18 @@ static uint32_t copy_bytes(const struct rf_control *control)
 static void scan_copied(struct rf_control *control, struct rf_compare *compare,
                         struct rf_slice spans, bool sums)
 {
-    struct rf_store_op op = {
-        .kind = RF_STORE_SCAN,
-        .gather = sums ? RF_GATHER_SUMS : RF_GATHER_ROWS,
-        .table = copied_table(compare),
-        .layout =
-            compare->kind == RF_COMPARE_RECORDS ? 0 : rf_repair_layout(control, compare->table),
-        .window = RF_WINDOW_ALL,
-        .max_bytes =
-            compare->kind == RF_COMPARE_RECORDS ? RF_COMPARE_RECORD_BYTES : copy_bytes(control),
-        .row.value = spans};
+    struct rf_store_op op = {.kind = RF_STORE_SCAN,
+                             .gather = sums ? RF_GATHER_SUMS : RF_GATHER_ROWS,
+                             .table = copied_table(compare),
+                             .layout = compare->kind == RF_COMPARE_RECORDS
+                                           ? 0
+                                           : rf_repair_layout(control, compare->table),
+                             .window = RF_WINDOW_ALL,
+                             .row.value = spans};
+    if (!sums) { /* sums have no limit: summed_copy keeps their pace */
+        op.max_bytes =
+            compare->kind == RF_COMPARE_RECORDS ? RF_COMPARE_RECORD_BYTES : copy_bytes(control);
+    }
     rf_survey_ask(control, &compare->survey, &op, sums ? summed_copy : got_copy);
 }
 

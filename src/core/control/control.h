@@ -34,7 +34,8 @@ struct rf_control_config {
     uint32_t    n_partitions;       /* of the store, for hints; 0: no handoff */
     uint64_t    hint_interval_us;   /* between two walks over the stored hints */
     uint64_t    repair_interval_us; /* between two comparisons with a partner; 0: no comparisons */
-    uint64_t repair_bandwidth; /* bytes of rows per second that comparisons may send; 0: no limit */
+    uint64_t
+        repair_bandwidth; /* bytes of rows per second that comparisons and copies may move; 0: no limit */
     uint64_t rng_seed;
     uint64_t
         process; /* random number of this process: one that uses a copied directory has another */

@@ -218,6 +218,16 @@ static void add_sums(struct rf_survey *survey, struct rf_slice sums)
     }
 }
 
+/* A partition has no sums, because it could not read too many blocks. It must not count as empty. */
+static void lose_sums(struct rf_survey *survey)
+{
+    size_t n = survey->found.size / RF_SUM_SIZE;
+    survey->found.size = 0;
+    for (size_t i = 0; i < n; i++) {
+        rf_sum_encode(&survey->found, (struct rf_sum){.rows = RF_SUM_LOST});
+    }
+}
+
 /* The mark of the node for a range is the lowest of its partitions. */
 static void add_marks(struct rf_survey *survey, uint32_t partition, struct rf_slice answer)
 {
@@ -279,7 +289,12 @@ bool rf_survey_run(struct rf_control *control, struct rf_survey *survey)
 static bool rest_after(struct rf_control *control, struct rf_survey *survey,
                        const struct rf_store_done *done)
 {
+    struct rf_repair *repair = &control->repair;
+    uint64_t          most_us =
+        repair->pace_us > survey->rests_end_us ? repair->pace_us : survey->rests_end_us;
     rf_repair_charge(control, done->read_bytes / READ_PART);
+    /* What the survey does not wait for must not hold up later rows. */
+    repair->pace_us = repair->pace_us < most_us ? repair->pace_us : most_us;
     if (control->now.mono_us >= survey->rests_end_us) {
         survey->more = survey->may_give_up;
         if (survey->more) {
@@ -287,7 +302,7 @@ static bool rest_after(struct rf_control *control, struct rf_survey *survey,
         }
         return survey->more;
     }
-    uint64_t pace_us = control->repair.pace_us;
+    uint64_t pace_us = repair->pace_us;
     rf_buf_clear(&survey->next_key);
     rf_buf_append_slice(&survey->next_key, done->more ? done->row.key : rf_slice(NULL, 0));
     if (survey->next_key.failed || pace_us <= control->now.mono_us) {
@@ -303,6 +318,9 @@ static void scanned(struct rf_control *control, struct rf_survey *survey, uint32
 {
     if (done->status == RF_STORE_CANNOT_SAY) {
         survey->lost = true;
+        if (survey->op.gather == RF_GATHER_SUMS) {
+            lose_sums(survey);
+        }
     } else if (survey->op.gather == RF_GATHER_SUMS) {
         add_sums(survey, done->row.value);
     } else if (done->status == RF_STORE_FOUND && survey->op.gather == RF_GATHER_IDS) {

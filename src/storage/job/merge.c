@@ -296,13 +296,15 @@ static struct rf_part *most_wanted(const struct rf_jobs *jobs)
 struct rf_job *rf_merge_begin(struct rf_jobs *jobs)
 {
     check_ages(jobs);
-    /* The files of a copy are merged one part after the other. */
-    uint32_t most = rf_jobs_merge_backlog(jobs) < jobs->merge.score ? 1 : RF_MERGES_MAX;
-    if (!jobs->merge.due || jobs->flush.waits || jobs->merge.running >= most ||
+    if (!jobs->merge.due || jobs->flush.waits || jobs->merge.running == RF_MERGES_MAX ||
         jobs->place->mono_ms < jobs->merge.retry_at_ms) {
         return NULL;
     }
     for (struct rf_part *part; (part = most_wanted(jobs)) != NULL;) {
+        if (jobs->merge.running != 0 && !part->work.major &&
+            rf_jobs_merge_backlog(jobs) < jobs->merge.score) {
+            return NULL; /* the files of a copy are merged one part after the other */
+        }
         struct rf_job *job = begin_of(jobs, part);
         if (job != NULL || part->work.look) {
             return job; /* without memory there is none, and the part is looked at again */
