@@ -69,6 +69,8 @@ def test_failures_are_reported(shared):
     missing = run(shared, "--mix", "100:0", "--requests", "20", "--table", "nowhere", check=False)
     assert missing.returncode == 1
     assert "20 requests failed" in missing.stderr and "nowhere" in missing.stderr
+    batches = run(shared, "--mix", "100:0", "--requests", "20", "--table", "nowhere", "--batch", "5", check=False)
+    assert batches.returncode == 1 and "20 requests failed" in batches.stderr  # although each batch has the status 200
     nobody = subprocess.run([BIN / "ringfort", "bench", "--url", f"https://127.0.0.1:{free_ports(1)}",
                              "--requests", "1"], capture_output=True, text=True)
     assert nobody.returncode == 69 and "refused" in nobody.stderr
