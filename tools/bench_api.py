@@ -59,12 +59,15 @@ def watchers(rows, pid, n):
 def batches(rows):
     turns = {}
     for row in map(json.loads, open(rows)):
-        if row["system"] in ("single", "batch"):
+        if row["system"] in ("single", "few", "batch"):
             turns.setdefault(row["workload"], {}).setdefault(row["system"], []).append(row["cpu_us_per_op"])
-    print(f"{'CPU us per item':16} {'single':>8} {'in 100':>8} {'ratio':>8}  (aim: 5)")
+    print(f"{'CPU us per item':16} {'in 100':>8} {'single, 16 clients':>20} {'ratio':>6} {'single, 64 clients':>20} {'ratio':>6}  (aim: 5)")
     for workload, cpu in turns.items():
-        ratio = statistics.median(single / batch for single, batch in zip(cpu["single"], cpu["batch"]))
-        print(f"{workload:16} {statistics.median(cpu['single']):8.1f} {statistics.median(cpu['batch']):8.1f} {ratio:8.1f}")
+        print(f"{workload:16} {statistics.median(cpu['batch']):8.1f}", end="")
+        for system in ("few", "single"):
+            ratio = statistics.median(single / batch for single, batch in zip(cpu[system], cpu["batch"]))
+            print(f" {statistics.median(cpu[system]):20.1f} {ratio:6.1f}", end="")
+        print()
     print(f"\n{'MB per second of':16} {'all CPU':>8} {'command':>8} {'nodes':>8} {'clock':>8}  (aim: 50)")
 
 

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Measures what batches, export, import and waiting clients cost three nodes.
-# Batches of 100 and single requests take turns, because the speed of a shared machine changes; figures are medians.
+# Batches of 100 and single requests take turns, because the speed of a shared machine changes; figures are medians. 16 clients send the
+# batches. Single requests come from as many, and from 64, which lets them share more messages and syncs.
 # Export and import count the megabytes of their lines, and the CPU time of the command and all three nodes together.
 # Usage: tools/bench_api.sh BIN [--json FILE] [--seconds N]
 set -euo pipefail
@@ -18,7 +19,7 @@ pids=$(cat "$RINGFORT_DEV_DIR"/n*/pid | paste -sd,)
 "$bin/ringfort" bench --fill --batch 100 --connections 4 >/dev/null
 for workload in 'get --mix 100:0' 'get-strong --mix 100:0 --strong' 'put --mix 0:100'; do
     for _ in $(seq "$seconds"); do
-        for system in single 'batch --batch 100 --connections 16'; do
+        for system in single 'few --connections 16' 'batch --batch 100 --connections 16'; do
             # shellcheck disable=SC2086
             "$bin/ringfort" bench --bench api --workload $workload --system $system --pids "$pids" --seconds 1 \
                 --json "$keep" >/dev/null
