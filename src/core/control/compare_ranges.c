@@ -182,7 +182,7 @@ static void got_sums(struct rf_control *control, struct rf_compare *compare,
 /* Several ranges may have more rows than the bandwidth allows in the time of one question. */
 static void add_up_all(struct rf_control *control, struct rf_compare *compare)
 {
-    compare->survey.may_give_up = compare->places.size > 4;
+    compare->survey.may_give_up = compare->places.size / 4 > 1;
     compare->due_us = control->now.mono_us + compare->timeout_us;
     rf_compare_add_up(control, compare, RF_SUM_ALL, summed_all);
 }
