@@ -1,10 +1,9 @@
 #include "ring/ranges.h"
 
 #include "base/assert.h"
-#include "base/hash.h"
 #include "base/vectors.h"
 #include "format/codec.h"
-#include "format/marks.h"
+#include "format/compare.h"
 
 static void add_range(uint64_t first, uint64_t last, const uint64_t *partners, uint32_t n,
                       struct rf_buf *ret_buf)

@@ -218,7 +218,7 @@ static void add_sums(struct rf_survey *survey, struct rf_slice sums)
     }
 }
 
-/* A partition has no sums, because it could not read too many blocks. It must not count as empty. */
+/* A partition has no sums, because too many of its blocks are unreadable. It must not count as empty. */
 static void lose_sums(struct rf_survey *survey)
 {
     size_t n = survey->found.size / RF_SUM_SIZE;
