@@ -11,6 +11,7 @@
 #include "server/http/admit.h"
 #include "server/http/connection.h"
 #include "server/http/crowd.h"
+#include "server/http/events.h"
 #include "server/http/watch.h"
 
 #define VALUE_MAX (64u * 1024)
@@ -69,6 +70,7 @@ static void run_item(struct rf_exchange *exchange)
 static const struct rf_route routes[] = {
     {.method = RF_HTTP_GET, .path = "/", .handler = answer_now},
     {.method = RF_HTTP_GET, .path = "/much", .handler = answer_much},
+    {.method = RF_HTTP_GET, .path = "/events", .handler = rf_events_begin},
     {.method = RF_HTTP_GET, .path = "/item", .right = RF_RIGHT_ITEMS, .handler = run_item},
     {.method = RF_HTTP_POST,
      .path = "/item",
@@ -121,6 +123,10 @@ static void start_host(void)
     require(rf_http_watches_open(&host));
     rf_crowd_init(&host);
     host.clients.crowd.max = 1000;
+    rf_events_init(&host);
+    for (int i = 0; i < 3; i++) {
+        rf_log(RF_LOG_ERROR, "example", "text=\"clients read this line as an event\"");
+    }
 }
 
 /* In place of the TLS handshake, which would choose HTTP/2. */
@@ -186,6 +192,7 @@ static void end_client(int client, uint8_t choices, size_t heap_before)
         run_turn(client, choices, heap_before);
     }
     if (host.clients.conns != NULL) {
+        rf_events_hurry(host.clients.conns); /* as when a token is revoked */
         uint64_t now_us = rf_loop_now(&host.base.loop).mono_us;
         rf_http2.check_time(host.clients.conns, now_us + hour_us);
         run_turn(client, choices, heap_before);
@@ -200,6 +207,9 @@ static void end_client(int client, uint8_t choices, size_t heap_before)
     require(host.clients.conns == NULL && host.base.loop.n_conns == 0);
     require(host.queue.n == 0 && host.queue.kept == 0 && host.clients.crowd.inside == 0);
     require(server.client_bytes == 0 && server.n_clients == 0);
+    for (uint32_t i = 0; i < RF_EVENT_READERS; i++) {
+        require(host.clients.readers[i].exchange == NULL);
+    }
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -157,6 +157,7 @@ get = [h2(HEADERS, ended | head_ended, 2 * i + 1, h2_head(b"/item")) for i in ra
 length = b"\x0f\x0d\x0565536"  # content-length
 post = [h2(HEADERS, head_ended, 2 * i + 1, h2_head(b"/item", b"\x83", length)) for i in range(120)]
 reset = [h2(RESET, 0, 2 * i + 1, struct.pack(">I", 8)) for i in range(120)]
+events = [h2(HEADERS, ended | head_ended, 2 * i + 1, h2_head(b"/events", rest=b"\0\x0dlast-event-id\x010")) for i in range(20)]
 no_window = h2(SETTINGS, 0, 0, struct.pack(">HI", 4, 0))
 seeds("http2", b"\0" + h2(HEADERS, ended | head_ended, 1, h2_head(b"/")) + get[1] + h2(PING, 0, 0, bytes(8)),
       b"\4" + h2(HEADERS, head_ended, 1, h2_head(b"/item", b"\x83")) + h2(0, 0, 1, b"body") + h2(0, ended, 1, b"."),
@@ -167,4 +168,5 @@ seeds("http2", b"\0" + h2(HEADERS, ended | head_ended, 1, h2_head(b"/")) + get[1
       b"\x0c" + no_window + get[0] + h2(WINDOW, 0, 1, struct.pack(">I", 1)) * 9 + h2(WINDOW, 0, 0, b"\x7f\xff\xff\xff"),
       b"\0" + h2(HEADERS, ended | head_ended, 1, h2_head(b"/", rest=b"\x40\1b\x7f\xa1\x1e" + b"c" * 4000 + b"\xbe" * 9000)),
       b"\0" + get[0] + h2(GOAWAY, 0, 0, bytes(8)) + get[1],
-      b"\1" + no_window + b"".join(h2(HEADERS, ended | head_ended, 2 * i + 1, h2_head(b"/much")) for i in range(100)))
+      b"\1" + no_window + b"".join(h2(HEADERS, ended | head_ended, 2 * i + 1, h2_head(b"/much")) for i in range(100)),
+      b"\x18" + events[0] + get[1] + reset[0] + events[2], b"\x1c" + no_window + b"".join(events) + h2(WINDOW, 0, 1, struct.pack(">I", 20)))

@@ -298,7 +298,7 @@ static void a_paced_copy_takes_small_steps(void **state)
         largest = store->n - before > largest ? store->n - before : largest;
     }
     assert_int_equal(16000, store->n);
-    assert_in_range(largest, 1, 40);
+    assert_in_range(largest, 1, 16);
     assert_in_range(store->n_rows_scanned, 1, 20000);
     stop(bench);
 }

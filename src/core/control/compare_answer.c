@@ -3,7 +3,7 @@
 #include "format/codec.h"
 
 #define ANSWER_US 60000000u /* a question that takes longer is given up */
-#define COPY_BYTES_MIN (128u * 1024)
+#define COPY_BYTES_MIN (32u * 1024)
 #define PACE_MAX_US                                                                                \
     4000000u /* an answer waits no longer for bandwidth: who asks must not give up */
 
@@ -461,10 +461,10 @@ static void summed_copy(struct rf_control *control, struct rf_survey *survey)
     answer(control, compare, &body);
 }
 
-/* Clients wait while a message is read, encrypted or stored. So a message has no more rows than the bandwidth allows in 5 ms. */
+/* Clients wait while a message is read, encrypted or stored. So a message has no more rows than the bandwidth allows in 2.5 ms. */
 static uint32_t copy_bytes(const struct rf_control *control)
 {
-    uint64_t bytes = control->config.repair_bandwidth / 200;
+    uint64_t bytes = control->config.repair_bandwidth / 400;
     return bytes == 0 || bytes > RF_COMPARE_BYTES ? RF_COMPARE_BYTES
            : bytes < COPY_BYTES_MIN               ? COPY_BYTES_MIN
                                                   : (uint32_t)bytes;

@@ -158,6 +158,12 @@ uint32_t rf_row_ids_through(struct rf_slice ids, uint64_t last)
     return low;
 }
 
+bool rf_row_ids_have(struct rf_slice ids, uint64_t token)
+{
+    uint32_t end = rf_row_ids_through(ids, token);
+    return end != 0 && rf_row_id_at(ids, end - 1).token == token;
+}
+
 static bool are_sorted(struct rf_slice ids)
 {
     uint32_t n = (uint32_t)(ids.size / RF_ROW_ID_SIZE);

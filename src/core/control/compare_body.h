@@ -87,6 +87,8 @@ static inline bool rf_sum_equal(struct rf_sum a, struct rf_sum b)
 void rf_row_ids_sort(struct rf_buf *ids);
 /* How many ids have tokens up to `last`? Tokens ascend. */
 uint32_t rf_row_ids_through(struct rf_slice ids, uint64_t last);
+/* Is there an id with this token? Tokens ascend. */
+bool rf_row_ids_have(struct rf_slice ids, uint64_t token);
 /* < 0: a comes first; 0: they are equal. */
 int rf_row_id_compare(struct rf_row_id a, struct rf_row_id b);
 /* Adds a span of one token, unless it is the last one already. Tokens ascend. */

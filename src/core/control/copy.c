@@ -8,7 +8,6 @@
 
 #include "core/control/machine.h"
 #include "format/codec.h"
-#include "format/set.h"
 
 #define TIMEOUT_US (10u * RF_SECOND_US) /* doubled after a failed copy */
 #define TIMEOUT_MAX_US (160u * RF_SECOND_US)
@@ -35,7 +34,7 @@ static void finish(struct rf_control *control, struct rf_copy *copy, uint64_t pa
     copy->end(control, copy, why);
 }
 
-/* ---- Rows that nobody else has -------------------------------------------------------------- */
+/* ---- Forgotten deletes ---------------------------------------------------------------------- */
 
 static void replaced(struct rf_control *control, struct rf_survey *survey)
 {
@@ -46,54 +45,6 @@ static void replaced(struct rf_control *control, struct rf_survey *survey)
         return;
     }
     replace_left(control, copy);
-}
-
-/* Is there an id with this token? They ascend. */
-static bool has_token(struct rf_slice ids, uint64_t token)
-{
-    uint32_t end = rf_row_ids_through(ids, token);
-    return end != 0 && rf_row_id_at(ids, end - 1).token == token;
-}
-
-/* Is it one of the rows that no partner has? */
-static bool is_left(const struct rf_copy *copy, uint64_t token, const struct rf_row *row)
-{
-    struct rf_slice left = rf_buf_slice(&copy->left);
-    uint64_t        check = rf_row_check(token, row, RF_WINDOW_ALL);
-    bool            found = false;
-    for (uint32_t i = 0; i < left.size / RF_ROW_ID_SIZE && !found; i++) {
-        struct rf_row_id id = rf_row_id_at(left, i);
-        found = id.token == token && id.hlc == row->version.hlc && id.check == (uint32_t)check;
-    }
-    return found;
-}
-
-/* Removes the ids up to the token. */
-static void pass_ids(struct rf_buf *ids, uint64_t last)
-{
-    size_t passed = (size_t)rf_row_ids_through(rf_buf_slice(ids), last) * RF_ROW_ID_SIZE;
-    if (passed != 0 && passed != ids->size) {
-        memmove(ids->data, ids->data + passed, ids->size - passed);
-    }
-    ids->size -= passed;
-}
-
-/* Removes the ids of the rows. They come partition by partition, so their tokens do not ascend. */
-static void pass_rows(const struct rf_control *control, struct rf_buf *ids, struct rf_slice rows)
-{
-    struct rf_row row;
-    while (rows.size != 0 && rf_ok(rf_row_decode(&rows, &row))) {
-        uint64_t token = rf_ring_token(control->repair.view->ring->seed, row.key);
-        size_t   end = (size_t)rf_row_ids_through(rf_buf_slice(ids), token) * RF_ROW_ID_SIZE;
-        size_t   start = end;
-        while (start != 0 &&
-               rf_row_id_at(rf_buf_slice(ids), (uint32_t)(start / RF_ROW_ID_SIZE) - 1).token ==
-                   token) {
-            start -= RF_ROW_ID_SIZE;
-        }
-        memmove(ids->data + start, ids->data + end, ids->size - end);
-        ids->size -= end - start;
-    }
 }
 
 static bool copies_siblings(const struct rf_control *control, const struct rf_copy *copy)
@@ -113,96 +64,18 @@ static uint64_t forgotten_up_to(const struct rf_control *control, const struct r
     return floor < copy->work.max_hlc ? floor : copy->work.max_hlc;
 }
 
-/* Joins what partners have given of the key. False: no memory. */
-static bool join_given(const struct rf_copy *copy, uint64_t token, struct rf_slice key,
-                       struct rf_row *ret_row)
-{
-    struct rf_slice places = rf_buf_slice(&copy->given_at);
-    struct rf_row   sum = {0};
-    bool            ok = true;
-    for (uint32_t i = rf_row_ids_through(places, token); ok && i-- > 0;) {
-        struct rf_row_id at = rf_row_id_at(places, i);
-        struct rf_slice  rest = rf_slice(copy->given.data + at.hlc, copy->given.size - at.hlc);
-        struct rf_row    row, joined;
-        if (at.token != token) {
-            break;
-        }
-        ok = rf_ok(rf_row_decode(&rest, &row));
-        if (ok && rf_slice_eq(row.key, key)) {
-            ok = rf_ok(rf_row_join(&sum, &row, &joined));
-            rf_blob_drop(ok ? sum.blob : NULL);
-            sum = ok ? joined : sum;
-        }
-    }
-    *ret_row = sum;
-    return ok;
-}
-
-/* Of each key, makes a row that has seen the forgotten values, and has not got them. What no partner has of a write that is older
- * than tombstone_grace was replaced, and the write that replaced it is forgotten. False: no memory. */
-static bool drop_values(const struct rf_control *control, struct rf_copy *copy,
-                        struct rf_slice rows, struct rf_buf *made)
-{
-    struct rf_row row, known, less;
-    bool          ok = true;
-    rf_assert(copies_siblings(control, copy));
-    while (ok && rows.size != 0 && rf_ok(rf_row_decode(&rows, &row))) {
-        uint64_t token = rf_ring_token(control->repair.view->ring->seed, row.key);
-        if (!has_token(rf_buf_slice(&copy->left), token)) {
-            continue;
-        }
-        struct rf_result result = join_given(copy, token, row.key, &known)
-                                      ? rf_set_drop_unknown(&row, &known, copy->forgotten, &less)
-                                      : rf_result(RF_NO_MEMORY);
-        if (rf_ok(result)) {
-            if (less.flags != row.flags || less.value.data != row.value.data) {
-                rf_row_encode(made, &less);
-                copy->n_replaced++;
-            }
-            rf_blob_drop(less.blob);
-        }
-        ok = result.rc != RF_NO_MEMORY;
-        rf_blob_drop(known.blob);
-    }
-    return ok && !made->failed;
-}
-
-/* Makes tombstones of the same versions. False: no memory. */
-static bool make_tombstones(const struct rf_control *control, struct rf_copy *copy,
-                            struct rf_slice rows, struct rf_buf *made)
-{
-    struct rf_row row;
-    while (rows.size != 0 && rf_ok(rf_row_decode(&rows, &row))) {
-        uint64_t token = rf_ring_token(control->repair.view->ring->seed, row.key);
-        if (is_left(copy, token, &row) && (row.flags & RF_ROW_TOMBSTONE) == 0) {
-            row.flags = RF_ROW_TOMBSTONE;
-            row.value = rf_slice(NULL, 0);
-            row.expiry_ms = 0;
-            rf_row_encode(made, &row);
-            copy->n_replaced++;
-        }
-    }
-    return !made->failed;
-}
-
 static void got_left(struct rf_control *control, struct rf_survey *survey)
 {
     struct rf_copy *copy = (struct rf_copy *)survey;
     struct rf_buf   made = {0};
     struct rf_slice rows = rf_buf_slice(&survey->found);
-    rf_assert(copy->busy && copy->left.size != 0);
-    if (survey->failed ||
-        !(copies_siblings(control, copy) ? drop_values(control, copy, rows, &made)
-                                         : make_tombstones(control, copy, rows, &made))) {
+    rf_assert(copy->busy);
+    if (survey->failed || !rf_forgotten_replace(&copy->forgotten, copies_siblings(control, copy),
+                                                rows, survey->more, &made)) {
         rf_buf_fini(&made);
         finish(control, copy, 0,
                survey->failed ? "the store could not read its rows" : "not enough memory");
         return;
-    }
-    if (survey->more) {
-        pass_rows(control, &copy->left, rows);
-    } else {
-        rf_buf_clear(&copy->left);
     }
     struct rf_blob *blob = made.size == 0 ? NULL : rf_blob_copy(rf_buf_slice(&made));
     bool            failed = made.size != 0 && blob == NULL;
@@ -219,17 +92,15 @@ static void got_left(struct rf_control *control, struct rf_survey *survey)
     }
 }
 
-/* A row that is older than tombstone_grace, and of whose key no partner has anything, was deleted, and the delete is
- * forgotten: a tombstone of the same version takes its place. Where a partner has an older version, no delete can be
- * forgotten, and a tombstone would hide that version, which may be an acknowledged one. */
+/* Reads the rows that no partner has, in order to replace them. The chunk ends when none is left. */
 static void replace_left(struct rf_control *control, struct rf_copy *copy)
 {
-    struct rf_slice left = rf_buf_slice(&copy->left);
+    struct rf_slice left = rf_buf_slice(&copy->forgotten.left);
     struct rf_buf   spans = {0};
     for (uint32_t i = 0; i < left.size / RF_ROW_ID_SIZE; i++) {
         rf_add_token(&spans, rf_row_id_at(left, i).token);
     }
-    if (spans.failed || copy->left.failed) {
+    if (spans.failed || copy->forgotten.left.failed) {
         finish(control, copy, 0, "not enough memory");
     } else if (spans.size == 0) {
         end_chunk(control, copy);
@@ -247,25 +118,6 @@ static void replace_left(struct rf_control *control, struct rf_copy *copy)
     rf_buf_fini(&spans);
 }
 
-/* Younger rows stay: a hint may be their only other copy, and no delete that is newer can be forgotten yet. Of siblings, the newest one
- * says nothing about the others: drop_values() looks at each. */
-static void find_forgotten(struct rf_control *control, struct rf_copy *copy)
-{
-    struct rf_slice left = rf_buf_slice(&copy->left);
-    size_t          kept = 0;
-    rf_assert(copy->busy);
-    for (uint32_t i = 0; i < left.size / RF_ROW_ID_SIZE && copy->forgotten != 0; i++) {
-        struct rf_row_id id = rf_row_id_at(left, i);
-        if (id.hlc <= copy->forgotten || copies_siblings(control, copy)) {
-            memmove(copy->left.data + kept, left.data + (size_t)i * RF_ROW_ID_SIZE, RF_ROW_ID_SIZE);
-            kept += RF_ROW_ID_SIZE;
-        }
-    }
-    copy->left.size = kept;
-    rf_row_ids_sort(&copy->given_at);
-    replace_left(control, copy);
-}
-
 /* ---- Lists ---------------------------------------------------------------------------------- */
 
 /* Removes the tokens up to `last` from ascending spans. This must need no memory: a list that is empty counts as copied. */
@@ -281,6 +133,16 @@ static void pass_spans(struct rf_buf *spans, uint64_t last)
                            (struct rf_span){span.first > last ? span.first : last + 1, span.last});
         }
     }
+}
+
+/* Removes the ids up to the token. */
+static void pass_ids(struct rf_buf *ids, uint64_t last)
+{
+    size_t passed = (size_t)rf_row_ids_through(rf_buf_slice(ids), last) * RF_ROW_ID_SIZE;
+    if (passed != 0 && passed != ids->size) {
+        memmove(ids->data, ids->data + passed, ids->size - passed);
+    }
+    ids->size -= passed;
 }
 
 /* The chunk is the part of the rest up to the token. */
@@ -324,7 +186,7 @@ static void add_own(struct rf_control *control, struct rf_copy *copy)
     while (rows.size != 0 && rf_ok(rf_row_decode(&rows, &row))) {
         uint64_t token = rf_survey_token(control, copy->work.table, &row);
         uint32_t check = (uint32_t)rf_row_check(token, &row, RF_WINDOW_ALL);
-        if (!siblings || !has_token(rf_slice(copy->own.data, size), token)) {
+        if (!siblings || !rf_row_ids_have(rf_slice(copy->own.data, size), token)) {
             rf_row_id_encode(&copy->own, (struct rf_row_id){token, row.version.hlc, check});
         }
     }
@@ -334,52 +196,7 @@ static void add_own(struct rf_control *control, struct rf_copy *copy)
     }
 }
 
-/* The partner has other siblings of a key than this node, and gives them. */
-static void note_given(struct rf_control *control, struct rf_copy *copy, struct rf_slice rows)
-{
-    const struct rf_buf *mine = copy->gave == 0 ? &copy->own : &copy->left;
-    struct rf_row        row;
-    while (rows.size != 0) {
-        const uint8_t *from = rows.data;
-        if (!rf_ok(rf_row_decode(&rows, &row))) {
-            break;
-        }
-        uint64_t        token = rf_survey_token(control, copy->work.table, &row);
-        struct rf_slice ids = rf_buf_slice(mine);
-        uint32_t        end = rf_row_ids_through(ids, token);
-        if (!has_token(ids, token)) {
-            continue;
-        }
-        rf_row_id_encode(&copy->given_at, (struct rf_row_id){token, copy->given.size, 0});
-        rf_buf_append(&copy->given, from, (size_t)(rows.data - from));
-        while (end-- > 0 && rf_row_id_at(ids, end).token == token) {
-            rf_row_id_encode(&copy->unknown, rf_row_id_at(ids, end));
-        }
-    }
-}
-
 /* ---- One partner ---------------------------------------------------------------------------- */
-
-/* Both lists are sorted; ids may be there twice. */
-static void keep_common(struct rf_buf *left, struct rf_slice others)
-{
-    struct rf_slice own = rf_buf_slice(left);
-    uint32_t        n = (uint32_t)(others.size / RF_ROW_ID_SIZE);
-    uint32_t        o = 0;
-    size_t          kept = 0;
-    rf_assert(own.size % RF_ROW_ID_SIZE == 0 && others.size % RF_ROW_ID_SIZE == 0);
-    for (uint32_t i = 0; i < own.size / RF_ROW_ID_SIZE; i++) {
-        struct rf_row_id id = rf_row_id_at(own, i);
-        while (o < n && rf_row_id_compare(rf_row_id_at(others, o), id) < 0) {
-            o++;
-        }
-        if (o < n && rf_row_id_compare(rf_row_id_at(others, o), id) == 0) {
-            memmove(left->data + kept, own.data + (size_t)i * RF_ROW_ID_SIZE, RF_ROW_ID_SIZE);
-            kept += RF_ROW_ID_SIZE;
-        }
-    }
-    left->size = kept;
-}
 
 /* Goes on with smaller shares of the tokens, of which the group is copied one after another. */
 static void split(struct rf_control *control, struct rf_copy *copy, uint32_t of)
@@ -396,8 +213,9 @@ static void talked(struct rf_control *control, struct rf_compare *talk, const ch
 {
     struct rf_copy *copy = (struct rf_copy *)talk;
     rf_assert(copy->busy);
-    rf_row_ids_sort(&copy->unknown);
-    if (why != NULL || copy->unknown.failed || copy->given.failed || copy->given_at.failed) {
+    if (why == NULL && rf_forgotten_end_partner(&copy->forgotten, copy->gave == 0)) {
+        copy->gave++;
+    } else {
         copy->waits_for = talk->partner;
         copy->why = why != NULL ? why : "not enough memory";
         copy->again = copy->again || !rf_compare_gives_nothing(control, talk, talk->partner);
@@ -406,11 +224,6 @@ static void talked(struct rf_control *control, struct rf_compare *talk, const ch
                 copy->timeout_us * 2 < TIMEOUT_MAX_US ? copy->timeout_us * 2 : TIMEOUT_MAX_US;
         }
         forget_rest(control, copy);
-    } else if (copy->gave++ == 0) {
-        rf_buf_clear(&copy->left);
-        rf_buf_append_slice(&copy->left, rf_buf_slice(&copy->unknown));
-    } else {
-        keep_common(&copy->left, rf_buf_slice(&copy->unknown));
     }
     ask_partner(control, copy);
 }
@@ -517,11 +330,12 @@ static void got_rows(struct rf_control *control, struct rf_compare *talk,
     }
     for (uint32_t i = 0; i < ids.size / RF_ROW_ID_SIZE; i++) {
         if (rf_bit_at(answer->wanted, i)) {
-            rf_row_id_encode(&copy->unknown, rf_row_id_at(ids, i));
+            rf_row_id_encode(&copy->forgotten.unknown, rf_row_id_at(ids, i));
         }
     }
     if (copies_siblings(control, copy)) {
-        note_given(control, copy, answer->rows);
+        const struct rf_buf *own = copy->gave == 0 ? &copy->own : &copy->forgotten.left;
+        rf_forgotten_note_given(&copy->forgotten, rf_buf_slice(own), answer->rows);
     }
     copy->more = answer->more;
     copy->through = answer->through;
@@ -586,7 +400,8 @@ static void ask_partner(struct rf_control *control, struct rf_copy *copy)
     rf_assert(copy->busy && !copy->talk.used);
     rf_assert(copy->partner <= n && copy->gave <= copy->needed);
     if (copy->gave == copy->needed) {
-        find_forgotten(control, copy);
+        rf_forgotten_keep_old(&copy->forgotten, copies_siblings(control, copy));
+        replace_left(control, copy);
         return;
     }
     while (copy->partner < n && !rf_repair_can_answer(control, partner_at(copy, copy->partner))) {
@@ -598,7 +413,7 @@ static void ask_partner(struct rf_control *control, struct rf_copy *copy)
     }
     if (copy->partner < n) {
         uint64_t partner = partner_at(copy, copy->partner++);
-        rf_buf_clear(&copy->unknown);
+        rf_buf_clear(&copy->forgotten.unknown);
         rf_buf_clear(&copy->asked);
         rf_buf_clear(&copy->ids);
         rf_buf_append_slice(&copy->asked, rf_buf_slice(&copy->chunk));
@@ -613,8 +428,7 @@ static void ask_partner(struct rf_control *control, struct rf_copy *copy)
         }
         ask_when_due(control, copy);
     } else if (copy->accepted && !copy->again) {
-        rf_buf_clear(&copy->left); /* who is missing may have these rows */
-        find_forgotten(control, copy);
+        end_chunk(control, copy); /* no row is replaced: a missing partner may have it */
     } else {
         finish(control, copy, copy->waits_for, copy->why);
     }
@@ -634,9 +448,8 @@ static void ask_chunk(struct rf_control *control, struct rf_copy *copy, uint64_t
     copy->again = false;
     copy->gave = 0;
     copy->bytes_before = copy->bytes;
-    copy->forgotten = forgotten_up_to(control, copy);
-    rf_buf_clear(&copy->given);
-    rf_buf_clear(&copy->given_at);
+    rf_forgotten_begin(&copy->forgotten, control->repair.view->ring->seed,
+                       forgotten_up_to(control, copy));
     ask_partner(control, copy);
 }
 
@@ -914,15 +727,12 @@ void rf_copy_fini(struct rf_copy *copy)
     rf_buf_fini(&copy->own);
     rf_buf_fini(&copy->asked);
     rf_buf_fini(&copy->ids);
-    rf_buf_fini(&copy->unknown);
-    rf_buf_fini(&copy->left);
-    rf_buf_fini(&copy->given);
-    rf_buf_fini(&copy->given_at);
+    rf_forgotten_fini(&copy->forgotten);
 }
 
 void rf_copy_check(const struct rf_copy *copy)
 {
-    rf_assert(copy->partners.size % 8 == 0 && copy->left.size % RF_ROW_ID_SIZE == 0);
+    rf_assert(copy->partners.size % 8 == 0 && copy->forgotten.left.size % RF_ROW_ID_SIZE == 0);
     rf_assert(copy->rest.size % RF_SPAN_SIZE == 0 && copy->chunk.size % RF_SPAN_SIZE == 0);
     rf_assert(copy->timeout_us >= TIMEOUT_US && copy->timeout_us <= TIMEOUT_MAX_US);
 }

@@ -4,6 +4,7 @@
 #define RF_CORE_CONTROL_COPY_H
 
 #include "core/control/compare.h"
+#include "core/control/forgotten.h"
 
 struct rf_copy;
 
@@ -50,21 +51,11 @@ struct rf_copy {
     bool                summed;       /* it was asked whether it has the same rows */
     bool                more;         /* it has more rows behind `through` */
     uint64_t            through;
-    struct rf_buf
-        unknown; /* ids of own rows of whose keys this partner has nothing, or other siblings … */
-    struct rf_buf left; /* … and no partner so far */
-    struct rf_buf
-        given; /* tables with siblings: rows of partners whose keys have other own rows … */
-    struct rf_buf
-        given_at; /* … and where each begins: ids with its token, and the place as clock */
-    /* Deletes up to this version may be forgotten. It is set before the first partner is asked for the chunk: a row that is younger
-     * then may still reach that partner after its answer, and be acknowledged. */
-    uint64_t    forgotten;
+    struct rf_forgotten forgotten;
     uint64_t    waits_for; /* the partner without which the last try could not end; 0: none */
     const char *why;
-    uint64_t    n_replaced; /* forgotten deletes, since the start */
-    uint64_t    bytes;      /* of rows that have come, since the copy began */
-    uint64_t    copied;     /* tokens that are done since then, in units of 2^20 */
+    uint64_t    bytes;  /* of rows that have come, since the copy began */
+    uint64_t    copied; /* tokens that are done since then, in units of 2^20 */
 };
 
 /* @param slot of its surveys. */

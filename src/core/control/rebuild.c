@@ -371,7 +371,7 @@ struct rf_rebuild_status rf_control_rebuild(const struct rf_control *control)
     const struct rf_rebuild *rebuild = &control->rebuild;
     return (struct rf_rebuild_status){.losses = rebuild->n_losses,
                                       .rebuilt = rebuild->n_done,
-                                      .replaced = rebuild->copy.n_replaced,
+                                      .replaced = rebuild->copy.forgotten.n_replaced,
                                       .waits_for = rebuild->waits_for,
                                       .why = rebuild->why};
 }

@@ -8,8 +8,8 @@
 #include "storage/job/job.h"
 #include "storage/part/purge.h"
 
-#define STEP_BYTES (128u * 1024) /* of rows handled by one step */
-#define RETRY_MS 1000u           /* a failed job is tried again after this */
+#define STEP_BYTES (32u * 1024) /* of rows in one step; a request may wait for its processor */
+#define RETRY_MS 1000u          /* a failed job is tried again after this */
 
 /* ---- Life --------------------------------------------------------------------------------- */
 

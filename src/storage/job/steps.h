@@ -7,7 +7,7 @@
 
 struct rf_job;
 
-/* Does a bounded piece of work (about 128 KiB). True when the job is finished. Thread: any one.
+/* Does a bounded piece of work (about 32 KiB). True when the job is finished. Thread: any one.
  * Blocks: yes. */
 bool rf_job_step(struct rf_job *job);
 /* Is it a merge, for which the limit of bandwidth holds? Thread: the one that steps. */
