@@ -3,8 +3,9 @@
 # the clients: one process for each of them, and at least two.
 # The peak is the rate at which clients get answers when each sends its next request after an answer. Then requests
 # come at 1, 2, 3 and 5 times that rate, whatever the answers are. Those answered within a second count as served.
-# Clients of the peak send 8 requests in one TLS record. So one more load, at 3 times the rate, has bursts of 8 requests.
-# The speed of a shared machine changes, so the peak is measured again after each load: shares are of the mean of both.
+# Clients of the peak send 8 requests in one TLS record; the others send each request when it is due.
+# The speed of a shared machine changes by a third within seconds. So each round has all loads in random order, for 3 s each, and
+# the table has means. The peak and 3 times its rate come twice in a round. --seconds is the number of rounds.
 # Usage: tools/bench_overload.sh BIN [--json FILE] [--seconds N]
 set -euo pipefail
 shopt -s inherit_errexit
@@ -22,13 +23,13 @@ taskset -c "$nodes" "$bin/ringfort" dev up --port "$port" >"$work/env"
 pids=$(cat "$RINGFORT_DEV_DIR"/n*/pid | paste -sd,)
 urls=()
 for i in 0 1 2; do urls+=(--url "https://127.0.0.1:$((port + 2 * i))"); done
-clients=$((half > 2 ? half : 2))
-load() { # WORKLOAD MIX CONNECTIONS PIPELINE [RATE BURST]: shares the load among the client processes, and adds one row to the file
+clients=$((half > 2 ? half : 2)) turn=3
+load() { # WORKLOAD MIX CONNECTIONS PIPELINE [RATE]: shares the load among the client processes, and adds one row to the file
     local i running=()
     for i in $(seq $clients); do
         taskset -c "$client" "$bin/ringfort" bench --bench overload --workload "$1" "${urls[@]}" --pids "$pids" --mix "$2" \
-            --connections $(($3 / clients)) --pipeline "$4" ${5:+--rate $(($5 / clients)) --burst "$6"} \
-            --seconds "$seconds" --seed "$i" --json "$work/client$i" >/dev/null 2>&1 &
+            --connections $(($3 / clients)) --pipeline "$4" ${5:+--rate $(($5 / clients))} \
+            --seconds $turn --seed "$i" --json "$work/client$i" >/dev/null 2>&1 &
         running+=($!)
     done
     wait "${running[@]}" || true # failures are expected
@@ -44,32 +45,41 @@ row["cpu_us_per_op"] = round(rows[0]["cpu_us_per_op"] * rows[0]["ops_per_s"] / m
 print(json.dumps(row, separators=(",", ":")))' $clients >>"$keep"
     rm "$work"/client*
 }
-field() { sed "s/.*\"$1\":\([0-9.]*\).*/\1/" <<<"$2"; } # NAME ROW
-peak() { # MIX
-    load "peak $1" "$1" 256 8
-    field good_per_s "$(tail -n 1 "$keep")"
+mean_peak() { # MIX
+    python3 -c '
+import json, statistics, sys
+print(round(statistics.mean(row["good_per_s"] for row in map(json.loads, sys.stdin) if row["workload"] == sys.argv[1])))' "$1 peak" <"$keep"
+}
+report() { # MIX
+    python3 - "$keep" "$1" $turn "$pids" <<'PYTHON'
+import json, re, statistics, sys
+file, mix, seconds, pids = sys.argv[1:]
+rows = [json.loads(line) for line in open(file)]
+loads = {name: [row for row in rows if row["workload"] == f"{mix} {name}"] for name in ("peak", "x1", "x2", "x3", "x5")}
+best = max(statistics.mean(row["good_per_s"] for row in turns) for turns in loads.values())
+for name, turns in loads.items():
+    mean = {field: statistics.mean(row[field] for row in turns) for field in ("good_per_s", "refused", "errors", "p50_us", "p99_us")}
+    error = statistics.pstdev(row["good_per_s"] for row in turns) / max(len(turns) - 1, 1) ** 0.5
+    print(f"{mix + ' ' + name:12} {mean['good_per_s']:9.0f} {mean['good_per_s'] / best:8.0%} {error / best:6.0%}",
+          f"{mean['refused'] / int(seconds):9.0f} {(mean['errors'] - mean['refused']) / int(seconds):9.0f}",
+          f"{mean['p50_us'] / 1000:7.0f} {mean['p99_us'] / 1000:7.0f}")
+kib = max(int(re.search(r"VmHWM:\s*(\d+)", open(f"/proc/{pid}/status").read())[1]) for pid in pids.split(","))
+print(f"most memory of a node so far: {kib // 1024} MiB")
+PYTHON
 }
 
-printf '%-22s %9s %8s %9s %9s %8s %8s %9s\n' 'offered' 'served/s' 'of peak' 'refused/s' 'others/s' 'p50 ms' 'p99 ms' 'memory'
-row() { # NAME PEAK ROW
-    local memory
-    memory=$(for pid in ${pids//,/ }; do cat "/proc/$pid/status"; done |
-        awk '/VmHWM/ && $2 > most { most = $2 } END { print most / 1024 }')
-    awk -v name="$1" -v peak="$2" -v good="$(field good_per_s "$3")" -v refused="$(field refused "$3")" \
-        -v errors="$(field errors "$3")" -v p50="$(field p50_us "$3")" -v p99="$(field p99_us "$3")" -v seconds="$seconds" -v memory="$memory" 'BEGIN {
-        printf "%-22s %9d %7d%% %9d %9d %8d %8d %5d MiB\n", name, good, 100 * good / peak, refused / seconds,
-            (errors - refused) / seconds, p50 / 1000, p99 / 1000, memory }'
-}
+printf '%-12s %9s %8s %6s %9s %9s %7s %7s\n' 'GET:PUT load' 'served/s' 'of best' 'error' 'refused/s' 'others/s' 'p50 ms' 'p99 ms'
 for mix in 0:100 50:50; do
     "$bin/ringfort" bench "${urls[@]}" --fill >/dev/null
-    before=$(peak $mix)
-    row "$mix peak" "$before" "$(tail -n 1 "$keep")"
-    for offer in 1 2 3 '3 8' 5; do
-        read -r times burst <<<"$offer"
-        load "$mix x$times${burst:+ burst $burst}" $mix 1024 64 $((before * times)) "${burst:-1}"
-        loaded=$(tail -n 1 "$keep")
-        after=$(peak $mix)
-        row "$mix $times x peak${burst:+, by $burst}" $(((before + after) / 2)) "$loaded"
-        before=$after
+    load "$mix peak" $mix 256 8
+    for _ in $(seq "$seconds"); do
+        for offer in $(shuf -e peak peak 1 2 3 3 5); do
+            if [ "$offer" = peak ]; then
+                load "$mix peak" $mix 256 8
+            else
+                load "$mix x$offer" $mix 1024 64 $(($(mean_peak $mix) * offer))
+            fi
+        done
     done
+    report $mix
 done

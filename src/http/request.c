@@ -25,6 +25,11 @@ static size_t token_size(struct rf_slice text)
     return n;
 }
 
+static bool is_target_char(uint8_t c)
+{
+    return c > 0x20 && c < 0x7f && c != '#';
+}
+
 static uint8_t lower(uint8_t c)
 {
     return c >= 'A' && c <= 'Z' ? (uint8_t)(c + 32) : c;
@@ -167,8 +172,7 @@ static struct rf_result parse_target(struct rf_slice target, struct rf_http_requ
     }
     RF_TRY(skip_authority(&target));
     for (size_t i = 0; i < target.size; i++) {
-        uint8_t c = target.data[i];
-        if (c <= 0x20 || c >= 0x7f || c == '#') {
+        if (!is_target_char(target.data[i])) {
             return rf_result(RF_BAD_REQUEST);
         }
     }
@@ -346,6 +350,25 @@ struct rf_result rf_http_parse(struct rf_slice bytes, struct rf_http_request *re
     request->head_size = (size_t)(rest.data - bytes.data);
     rf_assert(request->head_size <= bytes.size && request->n_headers <= RF_HTTP_HEADERS_MAX);
     return interpret(request, http_1_0);
+}
+
+size_t rf_http_alike(struct rf_slice bytes, const uint8_t *head,
+                     const struct rf_http_request *request)
+{
+    size_t front = (size_t)(request->query.data - head); /* method, path and any '?' */
+    size_t back = request->head_size - front - request->query.size;
+    size_t end = front;
+    rf_assert(front != 0 && front + request->query.size < request->head_size);
+    if (bytes.size < front + back || memcmp(bytes.data, head, front) != 0) {
+        return 0;
+    }
+    while (head[front - 1] == '?' && end < bytes.size - back && is_target_char(bytes.data[end])) {
+        end++;
+    }
+    bool fits = end <= RF_HTTP_TARGET_MAX && end + back <= RF_HTTP_HEAD_MAX;
+    return fits && memcmp(bytes.data + end, head + request->head_size - back, back) == 0
+               ? end + back
+               : 0;
 }
 
 bool rf_http_decidable(struct rf_slice bytes, size_t *seen)

@@ -22,6 +22,7 @@
 #define HELLO_MAX (16u * 1024)   /* bytes of a client's first message */
 #define HELLO_HEADER 9u          /* of its record, 5 bytes, and of the message, 4 */
 #define KEEP_MAX (256u * 1024)   /* bytes of a buffer that is kept for the next answer */
+#define SPARE_MAX (32u * 1024)   /* bytes of a buffer that connections share */
 #define PIECE                                                                                      \
     (64u * 1024)         /* bytes that are encrypted before they are sent: they stay in the cache */
 #define SHORT_SIZE 2048u /* bytes of output that share the buffer of encrypted bytes, … */
@@ -72,6 +73,29 @@ static void clear_errors(void)
 {
     if (ERR_peek_error() != 0) {
         ERR_clear_error();
+    }
+}
+
+/* ---- Buffers ------------------------------------------------------------------------------ */
+
+/* Connections share their empty buffers. So the next one that needs a buffer gets memory that is still in the processor's caches. */
+static struct rf_buf *borrow(struct rf_loop *loop, struct rf_buf *buf)
+{
+    if (buf->cap == 0 && !buf->failed && loop->n_spares != 0) {
+        *buf = loop->spares[--loop->n_spares];
+    }
+    return buf;
+}
+
+/* Empties the buffer. A large one is not shared, because a slow client could hold it for a few bytes. */
+static void give_back(struct rf_loop *loop, struct rf_buf *buf)
+{
+    rf_buf_clear(buf);
+    if (buf->cap > KEEP_MAX) {
+        rf_buf_fini(buf);
+    } else if (buf->cap != 0 && buf->cap <= SPARE_MAX && loop->n_spares < RF_SPARES_MAX) {
+        loop->spares[loop->n_spares++] = *buf;
+        *buf = (struct rf_buf){0};
     }
 }
 
@@ -192,6 +216,9 @@ void rf_loop_fini(struct rf_loop *loop)
     uv_run(&loop->uv, UV_RUN_DEFAULT);
     int rc = uv_loop_close(&loop->uv);
     rf_assert(rc == 0);
+    while (loop->n_spares != 0) {
+        rf_buf_fini(&loop->spares[--loop->n_spares]);
+    }
     rf_buf_fini(&loop->cipher);
     rf_mem_free(loop->reads.space);
     rf_mem_free(loop->plain_space);
@@ -453,10 +480,7 @@ static void encrypt_out(struct rf_conn *conn)
             send_cipher(conn);
         }
     }
-    rf_buf_clear(&conn->out);
-    if (conn->out.cap > KEEP_MAX) {
-        rf_buf_fini(&conn->out);
-    }
+    give_back(conn->loop, &conn->out);
 }
 
 /* Encrypts the short output of several connections, and then sends it: see on_read for the reason. They stay in the list of
@@ -519,7 +543,7 @@ struct rf_buf *rf_conn_out(struct rf_conn *conn)
 {
     rf_assert(conn->magic == CONN_MAGIC);
     mark_dirty(conn);
-    return &conn->out;
+    return borrow(conn->loop, &conn->out);
 }
 
 void rf_conn_write_plain(struct rf_conn *conn, struct rf_slice bytes)
@@ -540,26 +564,34 @@ struct rf_slice rf_conn_kept(const struct rf_conn *conn)
 
 /* ---- Reading ------------------------------------------------------------------------------ */
 
-/* Hands plaintext out: directly when nothing is kept, else behind what is kept. */
-static void deliver(struct rf_conn *conn, struct rf_slice bytes)
+static void deliver_kept(struct rf_conn *conn)
 {
-    if (conn->in.size == 0 && !conn->paused) {
-        size_t used = conn->callbacks->on_data(conn, bytes);
-        rf_assert(used <= bytes.size);
-        bytes = rf_slice(bytes.data + used, bytes.size - used);
-        rf_buf_append_slice(&conn->in, bytes);
-    } else {
-        rf_buf_append_slice(&conn->in, bytes);
-        if (!conn->paused && !conn->closing) {
-            size_t used = conn->callbacks->on_data(conn, rf_buf_slice(&conn->in));
-            rf_buf_consume(&conn->in, used);
-        }
-    }
     if (conn->in.failed) {
         close_now(conn, "no memory");
     }
-    if (conn->in.size == 0 && conn->in.cap > PLAIN_SIZE) {
-        rf_buf_fini(&conn->in);
+    if (conn->in.size != 0 && !conn->paused && !conn->closing) {
+        rf_buf_consume(&conn->in, conn->callbacks->on_data(conn, rf_buf_slice(&conn->in)));
+    }
+    if (conn->in.size == 0) {
+        give_back(conn->loop, &conn->in);
+    }
+}
+
+/* Hands plaintext out: directly when nothing is kept, else behind what is kept. */
+static void deliver(struct rf_conn *conn, struct rf_slice bytes)
+{
+    if (conn->in.size != 0 || conn->paused) {
+        rf_buf_append_slice(borrow(conn->loop, &conn->in), bytes);
+        deliver_kept(conn);
+        return;
+    }
+    size_t used = conn->callbacks->on_data(conn, bytes);
+    rf_assert(used <= bytes.size);
+    if (used != bytes.size) {
+        rf_buf_append(&conn->in, bytes.data + used, bytes.size - used);
+    }
+    if (conn->in.failed) {
+        close_now(conn, "no memory");
     }
 }
 
@@ -793,10 +825,7 @@ void rf_conn_resume(struct rf_conn *conn)
     }
     conn->paused = false;
     conn->busy++;
-    if (conn->in.size != 0) {
-        size_t used = conn->callbacks->on_data(conn, rf_buf_slice(&conn->in));
-        rf_buf_consume(&conn->in, used);
-    }
+    deliver_kept(conn);
     if (!conn->paused && !conn->closing && conn->stopped && conn->backlog < BACKLOG_MAX) {
         start_reading(conn);
     }

@@ -17,14 +17,14 @@ void rf_forgotten_begin(struct rf_forgotten *self, uint64_t seed, uint64_t up_to
 
 void rf_forgotten_note_given(struct rf_forgotten *self, struct rf_slice own, struct rf_slice rows)
 {
-    struct rf_row        row;
+    struct rf_row row;
     while (rows.size != 0) {
         const uint8_t *from = rows.data;
         if (!rf_ok(rf_row_decode(&rows, &row))) {
             break;
         }
-        uint64_t        token = rf_ring_token(self->seed, row.key);
-        uint32_t        end = rf_row_ids_through(own, token);
+        uint64_t token = rf_ring_token(self->seed, row.key);
+        uint32_t end = rf_row_ids_through(own, token);
         if (!rf_row_ids_have(own, token)) {
             continue;
         }
@@ -117,8 +117,7 @@ static bool join_given(const struct rf_forgotten *self, uint64_t token, struct r
 
 /* Of each key, makes a row that has seen the forgotten values, and has not got them. What no partner has of a write that is older
  * than tombstone_grace was replaced, and the write that replaced it is forgotten. False: no memory. */
-static bool drop_values(struct rf_forgotten *self,
-                        struct rf_slice rows, struct rf_buf *made)
+static bool drop_values(struct rf_forgotten *self, struct rf_slice rows, struct rf_buf *made)
 {
     struct rf_row row, known, less;
     bool          ok = true;
@@ -158,8 +157,7 @@ static bool is_left(const struct rf_forgotten *self, uint64_t token, const struc
 }
 
 /* Makes tombstones of the same versions. False: no memory. */
-static bool make_tombstones(struct rf_forgotten *self,
-                            struct rf_slice rows, struct rf_buf *made)
+static bool make_tombstones(struct rf_forgotten *self, struct rf_slice rows, struct rf_buf *made)
 {
     struct rf_row row;
     while (rows.size != 0 && rf_ok(rf_row_decode(&rows, &row))) {
@@ -179,7 +177,7 @@ static bool make_tombstones(struct rf_forgotten *self,
 static void pass_rows(struct rf_forgotten *self, struct rf_slice rows)
 {
     struct rf_buf *ids = &self->left;
-    struct rf_row row;
+    struct rf_row  row;
     while (rows.size != 0 && rf_ok(rf_row_decode(&rows, &row))) {
         uint64_t token = rf_ring_token(self->seed, row.key);
         size_t   end = (size_t)rf_row_ids_through(rf_buf_slice(ids), token) * RF_ROW_ID_SIZE;

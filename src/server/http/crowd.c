@@ -89,7 +89,7 @@ struct rf_slice rf_crowd_refusal(struct rf_shard_host *host)
     crowd->refused++;
     if (crowd->refusal.size == 0 || crowd->refusal.failed) {
         struct rf_buf body = {0};
-        rf_problem_json(&body, RF_OVERLOADED, "the node has more requests than it can serve", "-",
+        rf_problem_json(&body, RF_OVERLOADED, "the node is overloaded", "-",
                         rf_slice_str("\"write_outcome\":\"not_applied\""));
         rf_buf_clear(&crowd->refusal);
         rf_http_write(&crowd->refusal, &(struct rf_http_response){
