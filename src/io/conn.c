@@ -22,7 +22,6 @@
 #define HELLO_MAX (16u * 1024)   /* bytes of a client's first message */
 #define HELLO_HEADER 9u          /* of its record, 5 bytes, and of the message, 4 */
 #define KEEP_MAX (256u * 1024)   /* bytes of a buffer that is kept for the next answer */
-#define SPARE_MAX (32u * 1024)   /* bytes of a buffer that connections share */
 #define PIECE                                                                                      \
     (64u * 1024)         /* bytes that are encrypted before they are sent: they stay in the cache */
 #define SHORT_SIZE 2048u /* bytes of output that share the buffer of encrypted bytes, … */
@@ -76,26 +75,11 @@ static void clear_errors(void)
     }
 }
 
-/* ---- Buffers ------------------------------------------------------------------------------ */
-
-/* Connections share their empty buffers. So the next one that needs a buffer gets memory that is still in the processor's caches. */
-static struct rf_buf *borrow(struct rf_loop *loop, struct rf_buf *buf)
-{
-    if (buf->cap == 0 && !buf->failed && loop->n_spares != 0) {
-        *buf = loop->spares[--loop->n_spares];
-    }
-    return buf;
-}
-
-/* Empties the buffer. A large one is not shared, because a slow client could hold it for a few bytes. */
 static void give_back(struct rf_loop *loop, struct rf_buf *buf)
 {
-    rf_buf_clear(buf);
+    rf_spares_take(&loop->spares, buf);
     if (buf->cap > KEEP_MAX) {
         rf_buf_fini(buf);
-    } else if (buf->cap != 0 && buf->cap <= SPARE_MAX && loop->n_spares < RF_SPARES_MAX) {
-        loop->spares[loop->n_spares++] = *buf;
-        *buf = (struct rf_buf){0};
     }
 }
 
@@ -216,9 +200,7 @@ void rf_loop_fini(struct rf_loop *loop)
     uv_run(&loop->uv, UV_RUN_DEFAULT);
     int rc = uv_loop_close(&loop->uv);
     rf_assert(rc == 0);
-    while (loop->n_spares != 0) {
-        rf_buf_fini(&loop->spares[--loop->n_spares]);
-    }
+    rf_spares_fini(&loop->spares);
     rf_buf_fini(&loop->cipher);
     rf_mem_free(loop->reads.space);
     rf_mem_free(loop->plain_space);
@@ -543,7 +525,7 @@ struct rf_buf *rf_conn_out(struct rf_conn *conn)
 {
     rf_assert(conn->magic == CONN_MAGIC);
     mark_dirty(conn);
-    return borrow(conn->loop, &conn->out);
+    return rf_spares_lend(&conn->loop->spares, &conn->out);
 }
 
 void rf_conn_write_plain(struct rf_conn *conn, struct rf_slice bytes)
@@ -581,7 +563,7 @@ static void deliver_kept(struct rf_conn *conn)
 static void deliver(struct rf_conn *conn, struct rf_slice bytes)
 {
     if (conn->in.size != 0 || conn->paused) {
-        rf_buf_append_slice(borrow(conn->loop, &conn->in), bytes);
+        rf_buf_append_slice(rf_spares_lend(&conn->loop->spares, &conn->in), bytes);
         deliver_kept(conn);
         return;
     }

@@ -11,6 +11,7 @@
 
 #include "base/buf.h"
 #include "base/time.h"
+#include "io/spares.h"
 
 struct rf_conn;
 
@@ -24,7 +25,6 @@ struct rf_gathering {
 };
 
 #define RF_READS_MAX 32u
-#define RF_SPARES_MAX 64u
 
 /* Private to conn.c: bytes that were read in this turn, and are not decrypted yet. */
 struct rf_reads {
@@ -41,11 +41,10 @@ struct rf_reads {
 /* Per thread: the loop, and what all of its connections share. */
 struct rf_loop {
     uv_loop_t           uv;
-    uv_prepare_t        flush;                 /* runs before the loop sleeps */
-    struct rf_conn     *dirty;                 /* connections with plaintext to send */
-    struct rf_buf       cipher;                /* scratch of the turn */
-    struct rf_buf       spares[RF_SPARES_MAX]; /* empty buffers for the plaintext of connections */
-    uint32_t            n_spares;
+    uv_prepare_t        flush;  /* runs before the loop sleeps */
+    struct rf_conn     *dirty;  /* connections with plaintext to send */
+    struct rf_buf       cipher; /* scratch of the turn */
+    struct rf_spares    spares; /* for plaintext */
     struct rf_gathering gathering;
     struct rf_reads     reads;
     uint8_t            *plain_space;

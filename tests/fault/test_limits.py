@@ -95,8 +95,10 @@ def test_turns_of_a_full_node(configured):
     with full_node(configured) as (cluster, early, late):
         for i in range(20):
             put(late, cluster, f"late{i}")
+        for _ in range(5):  # equal heads take a shorter way
+            put(late, cluster, "late0")
         late.sendall(b"GET /health/live HTTP/1.1\r\nHost: a\r\n\r\n")
-        assert statuses(late, 21) == [503] * 20 + [200]
+        assert statuses(late, 26) == [503] * 25 + [200]
         for node in cluster.nodes[1:]:
             node.thaw()
         assert statuses(early, 4) == [201] * 4

@@ -20,7 +20,8 @@ seeds("http",
       "POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\nContent-Length: 5\r\n\r\n",
       "GET / HTTP/1.0\r\nConnection: keep-alive\r\n\r\n", "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n",
       "GET / HTTP/1.1\r\nHost: a\r\nX: 1\r\n folded\r\n\r\n",
-      "DELETE /api/v1/item?key=a HTTP/1.1\r\nHost: a\r\nIdempotency-Key: \"8e03978e-40d5\"\r\n\r\n")
+      "DELETE /api/v1/item?key=a HTTP/1.1\r\nHost: a\r\nIdempotency-Key: \"8e03978e-40d5\"\r\n\r\n",
+      "GET /a?key=1 HTTP/1.1\r\nHost: a\r\n\r\nGET /a?key=23 HTTP/1.1\r\nHost: a\r\n\r\n")
 seeds("item", b"\0key=a&consistency=strong&r=2&table=t&explain=true",
       b"\1table=t\0{\"key\":\"k\\u0000\",\"value\":\"AP8=\",\"ttl\":60,\"w\":2,\"timestamp\":1700000000000}",
       b"\1\0{\"key_b64\":\"/wA=\",\"value\":\"\",\"a/b~c\":[[[]]]}", b"\2key_b64=YQ==&w=1&timestamp=5",

@@ -246,11 +246,11 @@ static void a_slow_copy_keeps_young_rows(void **state)
     struct bench         *bench = start(3);
     const struct rf_copy *copy = &bench->cluster.controls[1]->rebuild.copy;
     struct rf_event       slow = {.kind = RF_EV_REPAIR,
-                                  .as.repair = {.command = RF_REPAIR_CONFIGURE, .bandwidth = 10000}};
+                                  .as.repair = {.command = RF_REPAIR_CONFIGURE, .bandwidth = 4000}};
     command(bench, RF_REPAIR_PAUSE);
     step(&bench->cluster, 1, &slow);
     for (uint32_t i = 0; i < 400; i++) {
-        write_item(bench, i, i % 2 == 0 ? 7 : 2, 1000);
+        write_item(bench, i, i % 2 == 0 ? 7 : 2, 400); /* a partition fits into one message */
     }
     lose_partition(bench, 1, 0);
     for (uint32_t i = 0; i < 300 && copy->gave == 0; i++) {
@@ -258,7 +258,7 @@ static void a_slow_copy_keeps_young_rows(void **state)
         bench->cluster.now.wall_ms += 100;
         settle(bench);
     }
-    assert_true(copy->busy && copy->gave == 1 && copy->left.size != 0);
+    assert_true(copy->busy && copy->gave == 1 && copy->forgotten.left.size != 0);
     bench->cluster.now.wall_ms += GRACE_MS;
     for (uint32_t i = 0; i < 30 && copy->gave == 1; i++) {
         seconds(bench, 1);
