@@ -8,16 +8,17 @@
 
 struct model {
     struct rf_throttle  throttle;
-    uint64_t            usual_us;       /* latency of an operation that nothing delays */
-    uint64_t            delays_per_mib; /* a delayed operation takes ten times as long */
-    struct rf_histogram all;            /* of the last run */
-    uint64_t            bytes;          /* of the last run */
+    uint64_t            usual_us; /* latency of an operation that nothing delays */
+    uint64_t            delays_per_mib;
+    uint64_t            delayed_percent; /* latency of a delayed operation, of the usual one */
+    struct rf_histogram all;             /* of the last run */
+    uint64_t            bytes;           /* of the last run */
 };
 
 static int set_up(void **state)
 {
     static struct model model;
-    model = (struct model){.usual_us = 2000, .delays_per_mib = 1};
+    model = (struct model){.usual_us = 2000, .delays_per_mib = 1, .delayed_percent = 1000};
     rf_throttle_configure(&model.throttle, 50 * MIB, true);
     *state = &model;
     return 0;
@@ -33,7 +34,8 @@ static void run(struct model *model, uint32_t seconds, bool copies, uint32_t ope
         uint64_t            bytes = copies ? model->throttle.rate : 0;
         for (uint32_t i = 0; i < operations; i++) {
             bool delayed = i < bytes * model->delays_per_mib / MIB;
-            rf_histogram_record(&latencies, model->usual_us * (delayed ? 10 : 1));
+            rf_histogram_record(&latencies,
+                                model->usual_us * (delayed ? model->delayed_percent : 100) / 100);
         }
         rf_throttle_update(&model->throttle, &latencies, bytes);
         rf_histogram_merge(&model->all, &latencies);
@@ -51,6 +53,17 @@ static void the_rate_is_the_highest_that_keeps_the_p99(void **state)
     assert_in_range(rf_histogram_count_above(&model->all, 3000), 0, model->all.count * 11 / 1000);
     run(model, 2, false, OPERATIONS);
     assert_int_equal(50 * MIB, model->throttle.rate);
+}
+
+/* Clients of a nearly idle cluster notice 0.4 ms. */
+static void small_delays_count(void **state)
+{
+    struct model *model = *state;
+    model->usual_us = 1000;
+    model->delayed_percent = 140;
+    run(model, 10, false, OPERATIONS);
+    run(model, 60, true, OPERATIONS);
+    assert_in_range(model->throttle.rate, 18 * MIB, 22 * MIB);
 }
 
 static void a_copy_that_delays_nobody_has_all_bandwidth(void **state)
@@ -141,6 +154,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(the_rate_is_the_highest_that_keeps_the_p99, set_up),
+        cmocka_unit_test_setup(small_delays_count, set_up),
         cmocka_unit_test_setup(a_copy_that_delays_nobody_has_all_bandwidth, set_up),
         cmocka_unit_test_setup(the_rate_has_a_floor, set_up),
         cmocka_unit_test_setup(latencies_beside_a_copy_are_not_calm, set_up),
