@@ -1,13 +1,16 @@
 #include "base/arena.h"
 
 #include "base/mem.h"
+#include "base/prefetch.h"
 
 #define CHUNK_MAX (1024u * 1024)
 
 struct rf_arena_chunk {
     struct rf_arena_chunk *next;
-    size_t                 size; /* bytes behind this struct */
+    size_t                 size; /* bytes from the next cache line on */
 };
+
+#define OVERHEAD (sizeof(struct rf_arena_chunk) + RF_CACHE_LINE - 8) /* of a chunk, at most */
 
 void rf_arena_init(struct rf_arena *arena, size_t first)
 {
@@ -29,12 +32,12 @@ void rf_arena_fini(struct rf_arena *arena)
 static struct rf_arena_chunk *make_chunk(struct rf_arena *arena, size_t size)
 {
     size_t                 body = size > arena->next_size ? size : arena->next_size;
-    struct rf_arena_chunk *chunk = rf_mem_realloc(NULL, sizeof(*chunk) + body); /* not zeroed */
+    struct rf_arena_chunk *chunk = rf_mem_realloc(NULL, OVERHEAD + body); /* not zeroed */
     if (chunk == NULL) {
         return NULL;
     }
     chunk->size = body;
-    arena->total += sizeof(*chunk) + body;
+    arena->total += OVERHEAD + body;
     /* New chunks have a quarter of the size of all others together: so less than a fifth of the memory is unused. */
     size_t quarter = arena->total / 4;
     arena->next_size = quarter > CHUNK_MAX          ? CHUNK_MAX
@@ -57,7 +60,7 @@ static bool next_chunk(struct rf_arena *arena, size_t size)
     }
     chunk->next = arena->chunks;
     arena->chunks = chunk;
-    arena->at = (uint8_t *)(chunk + 1);
+    arena->at = (uint8_t *)(chunk + 1) + -(uintptr_t)(chunk + 1) % RF_CACHE_LINE;
     arena->left = chunk->size;
     return true;
 }
@@ -81,7 +84,7 @@ bool rf_arena_reserve(struct rf_arena *arena, size_t size)
     }
     struct rf_arena_chunk *chunk = make_chunk(arena, size);
     if (chunk != NULL && arena->spare != NULL) { /* it is too small */
-        arena->total -= sizeof(*chunk) + arena->spare->size;
+        arena->total -= OVERHEAD + arena->spare->size;
         rf_mem_free(arena->spare);
     }
     arena->spare = chunk != NULL ? chunk : arena->spare;

@@ -21,7 +21,7 @@ struct rf_arena {
 /* @param first size of the first chunk in bytes. */
 void rf_arena_init(struct rf_arena *arena, size_t first);
 void rf_arena_fini(struct rf_arena *arena);
-/* `size` bytes aligned to 8, not zeroed; NULL without memory. */
+/* `size` bytes aligned to 8, not zeroed; NULL without memory. While all sizes are whole cache lines, each block begins with one. */
 void *rf_arena_alloc(struct rf_arena *arena, size_t size);
 /* The next blocks will find memory, as long as their sizes, each rounded up to 8 bytes, do not exceed `size` together. False
  * without memory. */

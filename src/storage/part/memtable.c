@@ -9,14 +9,15 @@
 /* A B+ tree (Bayer and McCreight 1972; the form with all data in the leaves) whose nodes hold the
  * tokens side by side, with the leaves in a list in order. It is as fast for tokens of a few narrow
  * ranges, as a node of a large cluster has them, as for uniform ones, and for hostile keys it stays
- * O(log n). What costs time is memory that is in no cache: a node's lines are fetched all at once when
- * it is entered, so that a search waits once per level, and the upper levels are in the caches.
+ * O(log n). What costs time is memory that is in no cache. A single search fetches all lines of a node at once, so
+ * it waits once per level. Searches that run side by side fetch only the three lines that they read (rf_memtable_prefetch).
  *
  * Nodes never lose entries, and everything lives in the arenas until the table is freed. */
-#define FANOUT 48u
+#define FANOUT 56u
 #define HALF (FANOUT / 2)
-#define GROUP 8u       /* tokens; see find_token */
-#define HEIGHT_MAX 14u /* 24^14 rows */
+#define GROUP 8u /* tokens in a cache line */
+#define FENCES (FANOUT / GROUP - 1)
+#define HEIGHT_MAX 14u /* 28^14 rows */
 #define AHEAD 20u      /* rows that a walk fetches before it gets there */
 #define EXPECTED 16u   /* leaves */
 #define NO_ENTRY UINT32_MAX
@@ -42,10 +43,13 @@ struct node {
     uint32_t     n;
     uint32_t     height;         /* 0: a leaf */
     struct node *next;           /* of a leaf: the next one, in order */
+    uint64_t     fences[FENCES]; /* the last token of each group but the last */
     uint64_t     tokens[FANOUT]; /* from n on: UINT64_MAX */
     struct cell *cells[FANOUT];
     struct node *children[]; /* FANOUT of an inner node, none of a leaf */
 };
+
+_Static_assert(offsetof(struct node, tokens) == RF_CACHE_LINE, "each group is one cache line");
 
 /* The leaf for all keys of a token, as a prefetch has found it. So the look-up that follows need not search it again. */
 struct expected {
@@ -112,24 +116,37 @@ static size_t size_of(const struct cell *cell)
     return sizeof(*cell) + cell->key_size + cell->value_size;
 }
 
-/* The first entry from `from` (0 or 1) on whose token is not below; n when there is none. It counts the lower tokens, first by
- * groups, then within one group. So no comparison waits for another, and no branch depends on tokens: they are random, half of the
- * guesses would be wrong. */
-static uint32_t find_token(const struct node *node, uint32_t from, uint64_t token)
+/* These two count the lower tokens, first by groups, then within one group. So no comparison waits for another, and no branch depends
+ * on tokens: they are random, half of the guesses would be wrong. */
+
+/* The first entry of the group in which find_token ends. It reads only the node's first cache line. */
+static inline uint32_t find_group(const struct node *node, uint64_t token)
 {
-    uint32_t first = 0;
-    rf_slow_assert(from <= 1 && from < node->n && node->n <= FANOUT);
+    uint32_t lower = 0;
 #pragma GCC unroll 8
-    for (uint32_t last = GROUP - 1; last < FANOUT - 1; last += GROUP) {
-        first += node->tokens[last] < token;
+    for (uint32_t i = 0; i < FENCES; i++) {
+        rf_slow_assert(node->fences[i] == node->tokens[i * GROUP + GROUP - 1]);
+        lower += node->fences[i] < token;
     }
-    first *= GROUP;
+    return lower * GROUP;
+}
+
+static inline uint32_t find_in_group(const struct node *node, uint32_t first, uint32_t from,
+                                     uint64_t token)
+{
+    rf_slow_assert(from <= 1 && from < node->n && node->n <= FANOUT);
     uint32_t at = first + (uint32_t)((first < from) | (node->tokens[first] < token));
 #pragma GCC unroll 8
     for (uint32_t i = 1; i < GROUP; i++) {
         at += node->tokens[first + i] < token;
     }
     return at;
+}
+
+/* The first entry from `from` (0 or 1) on whose token is not below; n when there is none. */
+static uint32_t find_token(const struct node *node, uint32_t from, uint64_t token)
+{
+    return find_in_group(node, find_group(node, token), from, token);
 }
 
 /* The first entry from `from` on that is not before (token, key), or with `above`, that is after it. */
@@ -207,54 +224,72 @@ static bool find_row(const struct node *leaf, uint64_t token, struct rf_slice ke
     return is_at(leaf, *ret_at, token, key);
 }
 
-/* Takes a probe one step down, by its token alone. It fetches only what the next step reads: the tokens of a node, then the one pointer
- * that they select. Returns false when the probe has ended. */
-static bool advance(struct rf_memtable_probe *probe)
+/* Finds the probe's group in its node, and fetches the group's tokens and pointers. */
+static void enter_group(struct rf_memtable_probe *probe)
 {
-    struct node *node = probe->node;
-    if (probe->entry != NO_ENTRY && node->height == 0) {
-        rf_prefetch(node->cells[probe->entry], sizeof(struct cell) + 3 * RF_CACHE_LINE);
-        return false;
+    const struct node *node = probe->node;
+    probe->group = find_group(node, probe->token);
+    rf_prefetch_line(&node->tokens[probe->group]);
+    if (node->height == 0) {
+        rf_prefetch_line(&node->cells[probe->group]);
+    } else {
+        rf_prefetch_line(&node->children[probe->group]);
+        rf_prefetch_line(&node->children[probe->group] - 1);
     }
-    if (probe->entry != NO_ENTRY) {
-        probe->node = node->children[probe->entry];
-        probe->entry = NO_ENTRY;
-        rf_prefetch(probe->node, offsetof(struct node, cells) + RF_CACHE_LINE);
-        return true;
-    }
-    uint32_t from = node->height != 0; /* as child_for does */
-    uint32_t at = node->n <= from ? from : find_token(node, from, probe->token);
-    bool     same = at < node->n && node->tokens[at] == probe->token;
-    if (node->height != 0) {
-        probe->by_key = probe->by_key || same;
-        probe->entry = same ? at : at - 1;
-        __builtin_prefetch(&node->children[probe->entry]);
-        return true;
-    }
+}
+
+/* Goes down to a child, by the token alone, and fetches its first line. */
+static void enter_child(struct rf_memtable_probe *probe)
+{
+    const struct node *node = probe->node;
+    uint32_t           at = find_in_group(node, probe->group, 1, probe->token);
+    bool               same = at < node->n && node->tokens[at] == probe->token;
+    probe->by_key = probe->by_key || same;
+    probe->node = node->children[same ? at : at - 1];
+    rf_prefetch_line(probe->node);
+}
+
+/* Notes the leaf. Fetches the row, or else the entries that a put would move. */
+static void end_probe(struct rf_memtable_probe *probe)
+{
+    struct node *leaf = probe->node;
+    uint32_t     at = find_in_group(leaf, probe->group, 0, probe->token);
     if (!probe->by_key) {
-        probe->table->expected[expected_at(probe->token)] = (struct expected){probe->token, node};
+        probe->table->expected[expected_at(probe->token)] = (struct expected){probe->token, leaf};
     }
-    probe->entry = at;
-    rf_prefetch(&node->cells[at],
-                same ? 1 : (node->n + 1 - at) * sizeof(node->cells[0])); /* a put moves them */
-    return same;
+    if (at < leaf->n && leaf->tokens[at] == probe->token) {
+        rf_prefetch(leaf->cells[at], sizeof(struct cell) + 3 * RF_CACHE_LINE);
+    } else {
+        for (uint32_t i = probe->group + GROUP; i <= leaf->n && i < FANOUT; i += GROUP) {
+            rf_prefetch_line(&leaf->tokens[i]);
+            rf_prefetch_line(&leaf->cells[i]);
+        }
+    }
+    probe->node = NULL;
 }
 
 void rf_memtable_prefetch(struct rf_memtable_probe *probes, uint32_t n)
 {
+    uint32_t top = 0;
     for (uint32_t i = 0; i < n; i++) {
+        struct node *root = probes[i].table->root;
         rf_assert(probes[i].table->magic == MEMTABLE_MAGIC);
-        probes[i].node = probes[i].table->root;
-        probes[i].entry = NO_ENTRY;
+        probes[i].node = root;
         probes[i].by_key = false;
+        top = root != NULL && root->height > top ? root->height : top;
     }
-    for (bool more = true; more;) {
-        more = false;
-        for (struct rf_memtable_probe *probe = probes; probe < probes + n; probe++) {
-            if (probe->node != NULL && advance(probe)) {
-                more = true;
-            } else {
-                probe->node = NULL;
+    for (uint32_t level = 0; level <= top; level++) {
+        for (uint32_t i = 0; i < n; i++) {
+            if (probes[i].node != NULL) {
+                enter_group(&probes[i]);
+            }
+        }
+        for (uint32_t i = 0; i < n; i++) {
+            const struct node *node = probes[i].node;
+            if (node != NULL && node->height != 0) {
+                enter_child(&probes[i]);
+            } else if (node != NULL) {
+                end_probe(&probes[i]);
             }
         }
     }
@@ -290,6 +325,7 @@ static struct node *new_node(struct rf_memtable *table, uint32_t height)
         node->n = 0;
         node->height = height;
         node->next = NULL;
+        memset(node->fences, 0xff, sizeof(node->fences));
         memset(node->tokens, 0xff, sizeof(node->tokens));
     }
     return node;
@@ -306,6 +342,14 @@ static void set_entry(struct node *node, uint32_t at, uint64_t token, struct cel
     }
 }
 
+/* Entries `first` to `last` have changed. */
+static void set_fences(struct node *node, uint32_t first, uint32_t last)
+{
+    for (uint32_t i = first / GROUP; i <= last / GROUP && i < FENCES; i++) {
+        node->fences[i] = node->tokens[i * GROUP + GROUP - 1];
+    }
+}
+
 static void insert_entry(struct node *node, uint32_t at, uint64_t token, struct cell *cell,
                          struct node *child)
 {
@@ -317,6 +361,7 @@ static void insert_entry(struct node *node, uint32_t at, uint64_t token, struct 
         memmove(&node->children[at + 1], &node->children[at], behind * sizeof(node->children[0]));
     }
     set_entry(node, at, token, cell, child);
+    set_fences(node, at, node->n);
     node->n++;
 }
 
@@ -335,6 +380,8 @@ static bool split_child(struct rf_memtable *table, struct node *parent, uint32_t
                   child->height == 0 ? NULL : child->children[i]);
         child->tokens[i] = UINT64_MAX;
     }
+    set_fences(child, HALF, FANOUT - 1);
+    set_fences(right, 0, HALF - 1);
     memset(table->expected, 0, sizeof(table->expected));
     right->n = FANOUT - HALF;
     right->next = child->next;

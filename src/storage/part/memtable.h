@@ -34,7 +34,7 @@ struct rf_memtable_probe {
     uint64_t            token;
     /* For rf_memtable_prefetch: */
     void    *node;
-    uint32_t entry;
+    uint32_t group;
     bool     by_key; /* the leaf depends on the key */
 };
 /* Brings the memory that the look-ups will read into the processor's caches. It goes down all trees level by level, so the waits for
