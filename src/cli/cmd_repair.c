@@ -70,6 +70,15 @@ static void print_rebuild(json_t *rebuild)
                number_of(rebuild, "losses"), why == NULL ? "" : "  ! ",
                why == NULL ? "" : json_string_value(why));
     }
+    json_t *copying = json_object_get(rebuild, "copying");
+    if (copying != NULL) {
+        printf("  the present one: %lld %%, %.1f MiB have come", number_of(copying, "percent"),
+               (double)number_of(copying, "bytes") / 1048576.0);
+        if (number_of(copying, "eta_seconds") != 0) {
+            printf(", %lld s left", number_of(copying, "eta_seconds"));
+        }
+        putchar('\n');
+    }
     if (json_object_get(rebuild, "waits_for") != NULL) {
         printf("  ! waits for %s; when its rows are gone for good: `ringfort repair start "
                "--accept-loss`\n",

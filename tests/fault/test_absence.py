@@ -186,6 +186,18 @@ def test_rows_travel_both_ways(configured):
         assert questions(other, level) + questions(victim, level) > 0, level
 
 
+def test_a_new_table_raises_no_alarm(configured):
+    """Nodes that have never compared a table block its deletes only after they have had ten seconds and the grace for that, however long
+    they have been running."""
+    first = quick(configured, grace="2s", interval="off").nodes[0]
+    blocked = lambda: [one["tables"] for one in first.status()["repair"]["tombstones_blocked_by"]]
+    until(lambda: blocked() == [1, 1], "the alarm for the first table")
+    made = time.monotonic()
+    assert first.request("PUT", "/admin/v1/tables/young", data="version: 1\ntable: young\ntombstone_grace: 2s\n").ok
+    until(lambda: blocked() == [2, 2], "the alarm for the new table")
+    assert time.monotonic() - made > 10
+
+
 def test_deletes_leave_the_disk(configured):
     """Deletes leave the files of all nodes after tombstone_grace, and not while a node is away: an alarm names it. When it
     returns, the items stay deleted, on every node. A write that is repeated with its Idempotency-Key after the purge does not

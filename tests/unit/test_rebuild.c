@@ -303,6 +303,38 @@ static void a_paced_copy_takes_small_steps(void **state)
     stop(bench);
 }
 
+/* A rebuild has waited for a partner. While its rows come, the status has their progress and the time left, not the former reason. */
+static void a_running_rebuild_shows_its_progress(void **state)
+{
+    (void)state;
+    struct bench   *bench = start(3);
+    struct rf_event slow = {.kind = RF_EV_REPAIR,
+                            .as.repair = {.command = RF_REPAIR_CONFIGURE, .bandwidth = 100000}};
+    step(&bench->cluster, 1, &slow);
+    for (uint32_t i = 0; i < 8000; i++) {
+        write_item(bench, i, 7, 4000);
+    }
+    crash(bench, 2);
+    seconds(bench, 20);
+    lose_partition(bench, 1, 3);
+    seconds(bench, 20);
+    assert_non_null(rf_control_rebuild(bench->cluster.controls[1]).why);
+    start_again(bench, 2, 2);
+    struct rf_rebuild_status status = {0};
+    for (uint32_t i = 0; i < 300 && status.percent < 50; i++) {
+        seconds(bench, 1);
+        status = rf_control_rebuild(bench->cluster.controls[1]);
+    }
+    assert_true(status.copying && status.percent < 70 && status.bytes != 0);
+    assert_true(status.why == NULL && status.waits_for == 0);
+    uint64_t half_ms = bench->cluster.now.wall_ms;
+    for (uint32_t i = 0; i < 300 && bench->stores[1].loss.id != 0; i++) {
+        seconds(bench, 1);
+    }
+    assert_in_range(bench->cluster.now.wall_ms - half_ms, status.eta_ms / 2, status.eta_ms * 2);
+    stop(bench);
+}
+
 /* S132: a partner that only adds up its rows reads as much as the one that gives them. So the bandwidth of each limits the copy. */
 static void each_partner_sets_the_pace(void **state)
 {
@@ -371,6 +403,7 @@ int main(void)
         cmocka_unit_test(copies_from_enough_partners),
         cmocka_unit_test(waits_for_writes_under_way),
         cmocka_unit_test(waits_for_partners),
+        cmocka_unit_test(a_running_rebuild_shows_its_progress),
         cmocka_unit_test(live_partners_are_asked_again),
         cmocka_unit_test(deleted_rows_stay_deleted),
         cmocka_unit_test(a_slow_copy_keeps_young_rows),

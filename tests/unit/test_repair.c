@@ -630,6 +630,78 @@ static void sums_keep_to_the_bandwidth(void **state)
     stop(bench);
 }
 
+/* S127: some ranges have lost rows, so their marks stay the lowest. The others get old during an absence, and are repaired all the same. */
+static void lost_ranges_hold_up_no_others(void **state)
+{
+    struct bench *bench = start(3);
+    struct store *store = &bench->stores[1];
+    (void)state;
+    seconds(bench, 10);
+    lose_unknown(store);
+    store->loss.span.last = UINT64_MAX / 2;
+    seconds(bench, 300);
+    crash(bench, 1);
+    for (uint32_t i = 0; i < 1000; i++) {
+        write_item(bench, i, 5, 10);
+    }
+    seconds(bench, 120);
+    start_now(bench, 1);
+    seconds(bench, 60);
+    assert_in_range(store->n, 400, 600);
+    stop(bench);
+}
+
+/* S132: sums of ranges with lost rows prove nothing. They use a small part of the bandwidth, which the rebuild needs. */
+static void lost_ranges_are_seldom_read(void **state)
+{
+    struct bench   *bench = start(3);
+    struct rf_event event = {.kind = RF_EV_REPAIR,
+                             .as.repair = {.command = RF_REPAIR_CONFIGURE,
+                                           .interval_us = 5000000,
+                                           .bandwidth = 1000000}};
+    (void)state;
+    lose_unknown(&bench->stores[1]);
+    for (uint32_t i = 0; i < 1000; i++) {
+        write_item(bench, i, 7, 10);
+    }
+    seconds(bench, 20);
+    for (uint32_t node = 0; node < NODES; node++) {
+        step(&bench->cluster, node, &event);
+    }
+    bench->row_bytes = 100000; /* so a node may read 4 rows in 100 ms */
+    bench->stores[1].n_rows_scanned = 0;
+    for (uint32_t i = 0; i < 6000; i++) {
+        pass_ms(bench, 100);
+    }
+    assert_in_range(bench->stores[1].n_rows_scanned, 1, 6000 * 4 / 4);
+    stop(bench);
+}
+
+/* S131: a pause also ends the comparison that is under way, and is no error. */
+static void a_pause_acts_at_once(void **state)
+{
+    struct bench *bench = start(3);
+    (void)state;
+    seconds(bench, 10);
+    slow_down(bench);
+    for (uint32_t i = 0; i < 3000; i++) {
+        write_item(bench, i, 3, 2000);
+    }
+    seconds(bench, 5);
+    command(bench, 0, RF_REPAIR_START, 0);
+    pass_ms(bench, 200);
+    assert_true(bench->cluster.controls[0]->repair.own.used);
+    command(bench, 0, RF_REPAIR_PAUSE, 0);
+    uint32_t n = bench->stores[2].n;
+    seconds(bench, 100);
+    assert_int_equal(n, bench->stores[2].n);
+    assert_string_equal("", rf_control_repair_progress(bench->cluster.controls[0]).error);
+    command(bench, 0, RF_REPAIR_RESUME, 0);
+    seconds(bench, 200);
+    assert_int_equal(0, count_differences(bench));
+    stop(bench);
+}
+
 /* Only one partner has a backlog. The node that got the command counts as equal with the other one only when that has the
  * backlog, too. @param holder the partner's bit */
 static void assert_backlog_reaches_all(uint32_t holder)
@@ -775,6 +847,9 @@ int main(void)
         cmocka_unit_test(full_comparison_finds_what_vanished),
         cmocka_unit_test(full_comparison_amid_an_ordinary_one),
         cmocka_unit_test(sums_keep_to_the_bandwidth),
+        cmocka_unit_test(lost_ranges_hold_up_no_others),
+        cmocka_unit_test(lost_ranges_are_seldom_read),
+        cmocka_unit_test(a_pause_acts_at_once),
         cmocka_unit_test(a_command_ends_when_all_have_the_rows),
         cmocka_unit_test(time_left),
         cmocka_unit_test(overwrites_and_expiries_cost_nothing),

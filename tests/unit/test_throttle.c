@@ -86,9 +86,9 @@ static void the_rate_has_a_floor(void **state)
     run(model, 1, true, OPERATIONS); /* this may be a stall of the disk */
     assert_in_range(model->throttle.rate, 25 * MIB, 30 * MIB);
     run(model, 4, true, OPERATIONS);
-    assert_int_equal(50 * MIB / 4, model->throttle.rate);
+    assert_int_equal(50 * MIB / 8, model->throttle.rate);
     rf_throttle_configure(&model->throttle, 50 * MIB, true); /* a reload of other settings */
-    assert_int_equal(50 * MIB / 4, model->throttle.rate);
+    assert_int_equal(50 * MIB / 8, model->throttle.rate);
     rf_throttle_configure(&model->throttle, MIB, true); /* less than the floor of 4 MiB/s */
     run(model, 10, true, OPERATIONS);
     assert_int_equal(10 * MIB, model->bytes);
@@ -99,14 +99,14 @@ static void latencies_beside_a_copy_are_not_calm(void **state)
 {
     struct model *model = *state;
     run(model, 90, true, OPERATIONS);
-    assert_int_equal(50 * MIB / 4, model->throttle.rate);
+    assert_int_equal(50 * MIB / 8, model->throttle.rate);
     run(model, 10, false, OPERATIONS);
     run(model, 90, true, OPERATIONS);
     assert_in_range(model->throttle.rate, 18 * MIB, 22 * MIB);
     model->usual_us *= 3; /* even the least rate delays them */
     run(model, 10, true, OPERATIONS);
     run(model, 90, true, OPERATIONS);
-    assert_int_equal(90 * 50 * MIB / 4, model->bytes);
+    assert_int_equal(90 * 50 * MIB / 8, model->bytes);
 }
 
 /* Neither slow clients of former times nor a stall just before the copy are a measure for it. */

@@ -13,6 +13,8 @@
 #define RECENT_MAX_US 50000000u /* in this time marks stay recent */
 #define SHRINK 8u               /* a group that is too large for the bandwidth is divided by this */
 #define REST_US 100000u /* at least, before the next comparison of a pair that is not equal yet */
+/* After a group with only lost ranges, the old ranges rest so many times as long as it took. */
+#define LOST_RESTS 4u
 
 static struct rf_repair_pair *own_pair(struct rf_control *control)
 {
@@ -61,6 +63,7 @@ static void ended(struct rf_control *control, struct rf_compare *compare, const 
     }
     pair->status.differences += repair->differs;
     pair->status.error = why;
+    pair->old.first = repair->old_behind != 0 ? repair->old_behind : pair->old.first;
     if (why != NULL) {
         pair->failures += pair->failures < RF_RETRIES_DOUBLED;
         pair->due_us = control->now.mono_us + ((uint64_t)RF_SECOND_US << (pair->failures - 1));
@@ -80,11 +83,18 @@ static void ended(struct rf_control *control, struct rf_compare *compare, const 
     pair->wanted = pair->full;
     pair->status.comparisons++;
     pair->timeout_us = RF_COMPARE_TIMEOUT_US;
-    if (took_us < RF_SECOND_US && pair->group < pair->status.ranges) {
+    if (took_us < RF_SECOND_US && repair->group_size != 0 && pair->group < pair->status.ranges) {
         pair->group *= 2;
     }
+    if (!repair->raised && !repair->is_full &&
+        control->now.mono_us >=
+            pair->old_due_us) { /* such sums would take the bandwidth of the rebuild */
+        pair->old_due_us = control->now.mono_us + LOST_RESTS * took_us;
+    }
+    bool has_old =
+        repair->group_size != pair->status.ranges && control->now.mono_us >= pair->old_due_us;
     bool again = (pair->full && !repair->is_full) ||
-                 (repair->raised && (repair->differs || repair->group_size != pair->status.ranges));
+                 (repair->raised && (repair->differs || has_old || pair->full));
     pair->due_us = again ? control->now.mono_us + (took_us > REST_US ? took_us : REST_US)
                          : repair->began_us + interval_us(control, pair);
     if (pair->status.oldest_equal_ms < pair->wanted_ms) {
@@ -252,6 +262,9 @@ static void shrink_group(struct rf_control *control, struct rf_compare *compare)
     uint32_t n = (uint32_t)(compare->places.size / 4 + SHRINK - 1) / SHRINK;
     rf_assert(n != 0 && n < compare->places.size / 4);
     own_pair(control)->group = control->repair.group_size = n;
+    if (control->repair.old_behind != 0) {
+        control->repair.old_behind = (uint32_t)rf_load_le(compare->places.data + (size_t)n * 4, 4);
+    }
     compare->places.size = (size_t)n * 4;
     compare->spans.size = (size_t)n * RF_SPAN_SIZE;
     control->repair.began_us = control->now.mono_us;
@@ -273,53 +286,77 @@ static void summed_all(struct rf_control *control, struct rf_survey *survey)
 
 /* ---- Which ranges ------------------------------------------------------------------------- */
 
-/* Ranges that are compared now. */
-struct band {
-    uint64_t from, to; /* of their marks */
-    uint32_t first;    /* place in the list of shared ranges */
-    uint32_t max;      /* number */
-};
-
-/* Ranges that were equal a moment ago are compared together. Older ones follow in turn with them, the oldest first, and
- * in groups, so that a crash or a broken link costs little. */
-static struct band choose_band(const struct rf_control *control, struct rf_repair_pair *pair,
-                               uint64_t lowest, uint64_t highest)
+static uint64_t mark_at(struct rf_slice marks, uint32_t place)
 {
-    uint64_t    recent = rf_hlc_make(control->now.wall_ms - RECENT_MS, 0);
-    struct band band = {0, UINT64_MAX, 0, UINT32_MAX};
-    if (pair->full) {
-        band.first = pair->full_next;
-        band.max = pair->group;
-        return band;
-    }
-    if (lowest >= recent) {
-        return band;
-    }
-    if (highest >= recent && pair->turn++ % 2 == 0) {
-        band.from = recent;
-        return band;
-    }
-    band.to = lowest + rf_hlc_make(RECENT_MS, 0);
-    band.max = pair->group;
-    return band;
+    rf_assert(place < marks.size / 8);
+    return rf_load_le(marks.data + (size_t)place * 8, 8);
 }
 
-/* Chooses the shared ranges whose marks are in the band, and begins at the lowest of their marks. */
-static void choose_group(struct rf_control *control, struct rf_compare *compare,
-                         struct rf_slice marks, struct band band)
+/* Sets pair->old to the band of the next group of old ranges. A pass goes over all of them, the oldest first, and then begins again. So
+ * ranges that stay old, because their rows are lost, hold up no others. @param recent the lowest mark that is not old; `lowest` is below it */
+static void find_old_band(struct rf_repair_pair *pair, struct rf_slice marks, uint64_t lowest,
+                          uint64_t recent)
+{
+    struct rf_band *band = &pair->old;
+    uint64_t        end = pair->old_end < recent ? pair->old_end : recent;
+    uint64_t        next = end; /* the lowest mark above the band */
+    rf_assert(lowest < recent);
+    band->max = pair->group;
+    for (uint32_t place = 0; place < marks.size / 8; place++) {
+        uint64_t mark = mark_at(marks, place);
+        if (place >= band->first && mark >= band->from && mark <= band->to && mark < end) {
+            return;
+        }
+        next = mark > band->to && mark < next ? mark : next;
+    }
+    if (next == end) {
+        next = lowest;
+        pair->old_end = recent;
+    }
+    *band = (struct rf_band){next, next + rf_hlc_make(RECENT_MS, 0), 0, pair->group};
+}
+
+/* Chooses the shared ranges whose marks are in the band, and begins at the lowest of their marks. Returns the place behind the last
+ * one that it has looked at. */
+static uint32_t choose_group(struct rf_control *control, struct rf_compare *compare,
+                             struct rf_slice marks, struct rf_band band)
 {
     struct rf_shared shared = rf_repair_shared(control, compare->table, compare->partner);
+    uint32_t         place = band.first;
     rf_assert(band.from <= band.to && band.max != 0);
     rf_assert(marks.size / 8 == shared.n);
-    compare->window.from = UINT64_MAX;
-    rf_buf_clear(&compare->places);
-    rf_buf_clear(&compare->spans);
-    for (uint32_t place = band.first; place < shared.n; place++) {
-        uint64_t mark = rf_load_le(marks.data + (size_t)place * 8, 8);
-        if (mark >= band.from && mark <= band.to && compare->places.size / 4 < band.max) {
+    for (; place < shared.n && compare->places.size / 4 < band.max; place++) {
+        uint64_t mark = mark_at(marks, place);
+        if (mark >= band.from && mark <= band.to) {
             rf_compare_choose(compare, shared, place);
             compare->window.from = mark < compare->window.from ? mark : compare->window.from;
         }
+    }
+    return place;
+}
+
+/* Ranges that were equal a moment ago are compared together. Older ones follow in turn with them, in groups, so that a crash or a
+ * broken link costs little. While all ranges are old and rest, none is chosen. */
+static void choose_ranges(struct rf_control *control, struct rf_compare *compare,
+                          struct rf_slice marks)
+{
+    struct rf_repair_pair  *pair = own_pair(control);
+    struct rf_repair_extent extent =
+        rf_repair_note_marks(control, compare->table, compare->partner, marks);
+    uint64_t recent = rf_hlc_make(control->now.wall_ms - RECENT_MS, 0);
+    bool     rests = control->now.mono_us < pair->old_due_us;
+    compare->window.from = UINT64_MAX;
+    rf_buf_clear(&compare->places);
+    rf_buf_clear(&compare->spans);
+    if (pair->full) {
+        choose_group(control, compare, marks,
+                     (struct rf_band){0, UINT64_MAX, pair->full_next, pair->group});
+    } else if (extent.lowest >= recent || rests ||
+               (extent.highest >= recent && pair->turn++ % 2 == 0)) {
+        choose_group(control, compare, marks, (struct rf_band){recent, UINT64_MAX, 0, UINT32_MAX});
+    } else {
+        find_old_band(pair, marks, extent.lowest, recent);
+        control->repair.old_behind = choose_group(control, compare, marks, pair->old);
     }
 }
 
@@ -333,10 +370,7 @@ static void marked(struct rf_control *control, struct rf_survey *survey)
         rf_compare_stop(control, compare, "the store does not know its ranges");
         return;
     }
-    struct rf_repair_extent extent =
-        rf_repair_note_marks(control, compare->table, compare->partner, marks);
-    choose_group(control, compare, marks,
-                 choose_band(control, pair, extent.lowest, extent.highest));
+    choose_ranges(control, compare, marks);
     if (compare->places.failed || compare->spans.failed) {
         rf_compare_stop(control, compare, "not enough memory");
         return;
@@ -346,7 +380,7 @@ static void marked(struct rf_control *control, struct rf_survey *survey)
     compare->window.from = pair->full ? 0 : compare->window.from;
     if (compare->window.from >= compare->window.to) {
         compare->window.from = compare->window.to;
-        rf_compare_stop(control, compare, NULL); /* a clock went back */
+        rf_compare_stop(control, compare, NULL); /* no range is chosen, or a clock went back */
     } else if (compare->partner == 0) {          /* nobody else has these ranges */
         raise_places(control, compare, rf_buf_slice(&compare->places), raised_last);
     } else {
@@ -360,6 +394,7 @@ void rf_repair_begin(struct rf_control *control, struct rf_repair_pair *pair)
     struct rf_compare *own = &repair->own;
     rf_assert(!own->used && pair->status.ranges != 0);
     repair->began_us = control->now.mono_us;
+    repair->old_behind = 0;
     repair->is_full = false;
     repair->differs = false;
     repair->raised = false;

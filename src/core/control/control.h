@@ -116,6 +116,8 @@ struct rf_repair_status {
     uint32_t ranges_behind;   /* not equal for three minutes or longer */
     bool     full;            /* a comparison of all rows is wanted, and has not ended */
     uint64_t oldest_equal_ms; /* all ranges are equal up to this time; 0: never compared */
+    uint64_t
+        unproven_us; /* since when that is 0, by the monotonic clock: the pair is new, or one side has lost rows */
     const char
             *error; /* static: why the last comparison failed, or why none can begin; else NULL */
     uint64_t comparisons;                /* since the start, like all that follows */
@@ -146,6 +148,10 @@ struct rf_rebuild_status {
     uint64_t replaced;  /* rows whose deletes the partners have forgotten already */
     uint64_t waits_for; /* node id of a partner without which the last try could not end; 0: none */
     const char *why;    /* it could not; NULL: nothing waits */
+    bool        copying; /* the rows of one loss are coming; then: */
+    uint32_t    percent; /* of its tokens that are done */
+    uint64_t    bytes;   /* of rows that have come for it */
+    uint64_t    eta_ms;  /* until it is over; 0: not known */
 };
 struct rf_rebuild_status rf_control_rebuild(const struct rf_control *control);
 

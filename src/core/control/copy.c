@@ -736,3 +736,12 @@ void rf_copy_check(const struct rf_copy *copy)
     rf_assert(copy->rest.size % RF_SPAN_SIZE == 0 && copy->chunk.size % RF_SPAN_SIZE == 0);
     rf_assert(copy->timeout_us >= TIMEOUT_US && copy->timeout_us <= TIMEOUT_MAX_US);
 }
+
+uint64_t rf_copy_estimate(uint64_t so_far, uint64_t copied, uint64_t width)
+{
+    while (width >= 1u << 20) {
+        width >>= 1;
+        copied >>= 1;
+    }
+    return copied == 0 || copied >= width ? so_far : so_far * width / copied;
+}

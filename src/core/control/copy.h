@@ -71,5 +71,8 @@ void     rf_copy_stop(struct rf_control *control, struct rf_copy *copy);
 void     rf_copy_run(struct rf_control *control, struct rf_copy *copy); /* in every step */
 uint64_t rf_copy_wake_us(const struct rf_copy *copy);
 void     rf_copy_check(const struct rf_copy *copy);
+/* Estimates the bytes or the time of a whole copy from those of its first part. Returns `so_far` while nothing is copied.
+ * @param copied, width tokens that are done, and all of them, in one unit */
+uint64_t rf_copy_estimate(uint64_t so_far, uint64_t copied, uint64_t width);
 
 #endif

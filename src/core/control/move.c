@@ -280,16 +280,6 @@ static void describe(struct rf_control *control, char *ret_why, bool *ret_blocke
     }
 }
 
-/* Bytes of the table, as far as can be said from the part that is copied. */
-static uint64_t estimate(uint64_t bytes, uint64_t copied, uint64_t width)
-{
-    while (width >= 1u << 20) {
-        width >>= 1;
-        copied >>= 1;
-    }
-    return copied == 0 || copied >= width ? bytes : bytes * width / copied;
-}
-
 static void add_progress(const struct rf_move *move, uint32_t t, struct rf_move_report *report)
 {
     const struct rf_move_table *table = &move->tables[t];
@@ -303,7 +293,7 @@ static void add_progress(const struct rf_move *move, uint32_t t, struct rf_move_
         }
     }
     report->done += bytes;
-    report->total += estimate(bytes, copied, table->width);
+    report->total += rf_copy_estimate(bytes, copied, table->width);
     report->ended = report->ended && table->ended == RF_MOVE_SHARES;
 }
 

@@ -61,10 +61,11 @@ uint32_t rf_repair_partners(const struct rf_repair *repair, uint64_t table)
     return seek_pair(repair, table, UINT64_MAX) - seek_pair(repair, table, 0);
 }
 
-static struct rf_repair_pair *add_pair(struct rf_repair *repair, uint64_t table, uint64_t partner,
+static struct rf_repair_pair *add_pair(struct rf_control *control, uint64_t table, uint64_t partner,
                                        bool wanted)
 {
-    uint32_t at = seek_pair(repair, table, partner);
+    struct rf_repair *repair = &control->repair;
+    uint32_t          at = seek_pair(repair, table, partner);
     rf_assert(at <= repair->n_pairs);
     if (repair->n_pairs == repair->cap_pairs) {
         uint32_t cap = repair->cap_pairs == 0 ? 16 : repair->cap_pairs * 2;
@@ -77,10 +78,11 @@ static struct rf_repair_pair *add_pair(struct rf_repair *repair, uint64_t table,
     }
     struct rf_repair_pair *pair = &repair->pairs[at];
     memmove(pair + 1, pair, sizeof(*pair) * (repair->n_pairs - at));
-    *pair = (struct rf_repair_pair){.status = {.table = table, .partner = partner},
-                                    .timeout_us = RF_COMPARE_TIMEOUT_US,
-                                    .wanted = wanted,
-                                    .group = GROUP};
+    *pair = (struct rf_repair_pair){
+        .status = {.table = table, .partner = partner, .unproven_us = control->now.mono_us},
+        .timeout_us = RF_COMPARE_TIMEOUT_US,
+        .wanted = wanted,
+        .group = GROUP};
     repair->n_pairs++;
     return pair;
 }
@@ -131,7 +133,7 @@ static void sort_sharings(struct sharing *list, struct sharing *room, uint32_t n
 
 /* Notes the ranges that are shared with each partner, and adds the pairs that are missing. They are added in their order: each one
  * that went between the others would move hundreds of them. */
-static bool add_pairs(struct rf_repair *repair, struct rf_repair_table *table, bool wanted)
+static bool add_pairs(struct rf_control *control, struct rf_repair_table *table, bool wanted)
 {
     size_t          most = table->ranges->size / 8 - 2 * (size_t)table->n_ranges + 1;
     struct sharing *list = rf_mem_alloc(2 * most * sizeof(*list));
@@ -147,8 +149,8 @@ static bool add_pairs(struct rf_repair *repair, struct rf_repair_table *table, b
     }
     for (uint32_t i = 0; i < n && added; i++) {
         if (i == 0 || list[i].partner != list[i - 1].partner) {
-            pair = rf_repair_pair(repair, table->id, list[i].partner);
-            pair = pair != NULL ? pair : add_pair(repair, table->id, list[i].partner, wanted);
+            pair = rf_repair_pair(&control->repair, table->id, list[i].partner);
+            pair = pair != NULL ? pair : add_pair(control, table->id, list[i].partner, wanted);
             added = pair != NULL;
         }
         if (added) {
@@ -212,16 +214,17 @@ struct rf_repair_status rf_control_repair_sum(const struct rf_control *control)
 }
 
 /* Pairs that are left stay as they are, with their counters. */
-void rf_pairs_update(struct rf_repair *repair, bool was_away)
+void rf_pairs_update(struct rf_control *control, bool was_away)
 {
-    uint32_t kept = 0;
+    struct rf_repair *repair = &control->repair;
+    uint32_t          kept = 0;
     for (uint32_t p = 0; p < repair->n_pairs; p++) {
         repair->pairs[p].status.ranges = 0;
         repair->pairs[p].full_next = 0; /* places in the former list */
     }
     repair->pairs_missing = false;
     for (uint32_t t = 0; t < repair->n_tables && !repair->pairs_missing; t++) {
-        repair->pairs_missing = !add_pairs(repair, &repair->tables[t], was_away);
+        repair->pairs_missing = !add_pairs(control, &repair->tables[t], was_away);
     }
     for (uint32_t p = 0; p < repair->n_pairs; p++) {
         struct rf_repair_status *status = &repair->pairs[p].status;
@@ -255,6 +258,9 @@ struct rf_repair_extent rf_repair_note_marks(struct rf_control *control, uint64_
         n_behind += rf_hlc_ms(mark) + RF_BEHIND_MS < control->now.wall_ms;
     }
     if (pair != NULL && extent.lowest != UINT64_MAX) {
+        if (pair->status.oldest_equal_ms != 0 && extent.lowest == 0) {
+            pair->status.unproven_us = control->now.mono_us;
+        }
         pair->status.oldest_equal_ms = rf_hlc_ms(extent.lowest);
         pair->status.ranges_behind = n_behind;
         control->repair.fell_behind = control->repair.fell_behind || n_behind != 0;

@@ -37,6 +37,13 @@ struct rf_shared {
     uint32_t                      n;
 };
 
+/* Shared ranges that are compared together. */
+struct rf_band {
+    uint64_t from, to; /* of their marks */
+    uint32_t first;    /* place in the list of shared ranges */
+    uint32_t max;      /* number */
+};
+
 /* One table and one partner. Both sides have it; the node with the smaller id asks. */
 struct rf_repair_pair {
     struct rf_repair_status status;
@@ -45,6 +52,10 @@ struct rf_repair_pair {
     uint32_t                failures; /* in a row, as far as they matter */
     uint32_t                group;    /* ranges that are compared at a time when they are old */
     uint32_t                turn;
+    struct rf_band          old; /* where the pass over the old ranges goes on */
+    uint64_t
+        old_end; /* it ends at this mark; ranges that get old meanwhile wait for the next pass */
+    uint64_t old_due_us; /* it rests until then, after a group in which rows are lost */
     bool
              wanted; /* the first comparison, or one that an operator wants: now, whichever side begins otherwise … */
     bool     full;         /* … of all rows, whatever marks exist */
@@ -96,7 +107,7 @@ void rf_repair_count(struct rf_control *control, const struct rf_compare *compar
 void rf_repair_charge(struct rf_control *control, uint64_t bytes);
 /* After a new view: adds the pairs that share ranges now, and removes the others.
  * @param was_away this node may have missed writes: it compares new pairs at once, also those that the partner asks for otherwise */
-void rf_pairs_update(struct rf_repair *repair, bool was_away);
+void rf_pairs_update(struct rf_control *control, bool was_away);
 void rf_pairs_check(const struct rf_control *control);
 
 #endif

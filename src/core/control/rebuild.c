@@ -150,6 +150,7 @@ static void inform_partner(struct rf_control *control)
                                     .owns = true,
                                     .max_hlc = rebuild->now.loss.max_hlc};
         rebuild->copy.accepted = rebuild->now.accepted;
+        rebuild->began_us = control->now.mono_us;
         rf_copy_begin(control, &rebuild->copy, &work, copied);
         return;
     }
@@ -200,12 +201,14 @@ static void start(struct rf_control *control, const struct rf_lost_part *part)
     rebuild->busy = true;
     rebuild->now = *part;
     rebuild->partner = 0;
+    rebuild->width = 0;
     rebuild->copy.talk.survey.share = share_of(control);
     rf_buf_clear(&rebuild->partners);
     struct rf_slice ranges = ranges_of(control);
     while (rf_ranges_next(&ranges, &range)) {
         if (clip(rebuild, &range, &span)) {
             add_partners(&rebuild->partners, &range);
+            rebuild->width += ((span.last - span.first) >> 20) / control->config.n_partitions;
         }
     }
     for (uint32_t i = 0; i < rebuild->partners.size / 8 && !rebuild->now.accepted; i++) {
@@ -369,9 +372,22 @@ void rf_rebuild_check(const struct rf_control *control)
 struct rf_rebuild_status rf_control_rebuild(const struct rf_control *control)
 {
     const struct rf_rebuild *rebuild = &control->rebuild;
-    return (struct rf_rebuild_status){.losses = rebuild->n_losses,
-                                      .rebuilt = rebuild->n_done,
-                                      .replaced = rebuild->copy.forgotten.n_replaced,
-                                      .waits_for = rebuild->waits_for,
-                                      .why = rebuild->why};
+    const struct rf_copy    *copy = &rebuild->copy;
+    struct rf_rebuild_status status = {.losses = rebuild->n_losses,
+                                       .rebuilt = rebuild->n_done,
+                                       .replaced = copy->forgotten.n_replaced,
+                                       .copying =
+                                           copy->busy && (copy->bytes != 0 || copy->copied != 0)};
+    if (!status.copying) { /* else the reason of an earlier try is over */
+        status.waits_for = rebuild->waits_for;
+        status.why = rebuild->why;
+        return status;
+    }
+    uint64_t took_ms = (control->now.mono_us - rebuild->began_us) / 1000;
+    rf_assert(rebuild->busy && rebuild->began_us <= control->now.mono_us);
+    status.percent =
+        copy->copied < rebuild->width ? (uint32_t)(copy->copied * 100 / rebuild->width) : 100;
+    status.bytes = copy->bytes;
+    status.eta_ms = rf_copy_estimate(took_ms, copy->copied, rebuild->width) - took_ms;
+    return status;
 }

@@ -255,7 +255,7 @@ void rf_repair_view(struct rf_control *control, struct rf_view *view)
     free_tables(repair->tables, repair->n_tables);
     repair->tables = tables;
     repair->n_tables = view->n_tables;
-    rf_pairs_update(repair, !is_new(control));
+    rf_pairs_update(control, !is_new(control));
 }
 
 static void gave(struct rf_control *control, struct rf_survey *survey)
@@ -338,6 +338,17 @@ static bool begins(const struct rf_control *control)
     return control->config.repair_interval_us != 0 && !control->repair.paused;
 }
 
+/* A pause acts at once (S131). The comparison that it ends has not failed, and begins again right after it. */
+static void interrupt(struct rf_control *control)
+{
+    struct rf_compare     *own = &control->repair.own;
+    struct rf_repair_pair *pair = rf_repair_pair(&control->repair, own->table, own->partner);
+    rf_assert(own->used && pair != NULL);
+    struct rf_repair_pair before = *pair;
+    rf_compare_stop(control, own, "paused");
+    *pair = before;
+}
+
 void rf_repair_run(struct rf_control *control)
 {
     struct rf_repair *repair = &control->repair;
@@ -348,7 +359,7 @@ void rf_repair_run(struct rf_control *control)
     if (control->now.mono_us >= repair->judge_at_us) {
         repair->judge_at_us = control->now.mono_us + RF_SECOND_US;
         if (repair->pairs_missing && !repair->own.used && repair->n_served == 0) {
-            rf_pairs_update(repair, true);
+            rf_pairs_update(control, true);
         }
         update_rate(control);
         if (repair->pass_left != 0 || repair->fell_behind) {
@@ -360,6 +371,9 @@ void rf_repair_run(struct rf_control *control)
     if (repair->own.used && !rf_repair_can_answer(control, repair->own.partner)) {
         rf_compare_stop(control, &repair->own, no_answer);
         repair->absent_noted = false;
+    }
+    if (repair->own.used && !begins(control)) {
+        interrupt(control);
     }
     bool went_on = rf_survey_run(control, &repair->own.survey); /* a step has room for one */
     rf_compare_run(control, &repair->own);
@@ -435,6 +449,7 @@ void rf_repair_alive(struct rf_control *control, uint64_t node, bool alive)
         repair->absent_noted = repair->absent_noted && pair == NULL;
         if (pair != NULL && alive) {
             pair->due_us = 0;
+            pair->old_due_us = 0;
             pair->failures = 0;
             repair->next_us = 0;
         }
@@ -485,6 +500,7 @@ static void command_pairs(struct rf_control *control, enum rf_repair_command com
         pair->status.error = pair->wanted ? pair->status.error : NULL; /* no try may follow */
         pair->full = command == RF_REPAIR_FULL && pair->status.partner != 0;
         pair->full_next = 0;
+        pair->old_due_us = 0;
         /* A comparison that is under way has chosen its ranges before the command. */
         repair->is_full = repair->is_full && pair->status.table != repair->own.table;
         pair->due_us = command != RF_REPAIR_CANCEL ? 0 : pair->due_us;

@@ -37,7 +37,9 @@ struct rf_repair {
     uint64_t                next_us;    /* no pair is due before */
     struct rf_buf           equal;      /* u32 each: places of the ranges whose sums are equal */
     uint32_t                group_size; /* ranges in question at the beginning */
-    uint64_t                began_us;
+    uint32_t
+        old_behind; /* they are old, and the pass goes on at this place after them; 0: they are not */
+    uint64_t began_us;
     bool     is_full;  /* the comparison is a part of the full one that its pair wants */
     bool     differs;  /* the comparison has found ranges that do */
     bool     raised;   /* it has raised marks */

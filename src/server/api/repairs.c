@@ -137,6 +137,15 @@ static void put_rebuild(struct rf_buf *body, const struct rf_control_host *host)
     rf_json_open(body, "rebuild", "{");
     rf_json_u64(body, "losses", rebuild.losses);
     rf_json_u64(body, "rebuilt", rebuild.rebuilt);
+    if (rebuild.copying) {
+        rf_json_open(body, "copying", "{");
+        rf_json_u64(body, "percent", rebuild.percent);
+        rf_json_u64(body, "bytes", rebuild.bytes);
+        if (rebuild.eta_ms != 0) {
+            rf_json_u64(body, "eta_seconds", (rebuild.eta_ms + 999) / 1000);
+        }
+        rf_json_close(body, "}");
+    }
     if (rebuild.why != NULL) {
         rf_json_text(body, "why", rebuild.why);
     }

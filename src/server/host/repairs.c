@@ -213,8 +213,8 @@ static bool blocks(const struct rf_control_host *host, const struct rf_repair_st
     struct rf_time          now = rf_clock_now();
     uint64_t                since_ms =
         now.wall_ms > status->oldest_equal_ms ? now.wall_ms - status->oldest_equal_ms : 0;
-    if (status->oldest_equal_ms == 0) { /* never compared: this node may have started just now */
-        since_ms = now.mono_us / 1000 - server->started_ms;
+    if (status->oldest_equal_ms == 0) {
+        since_ms = (now.mono_us - status->unproven_us) / 1000;
     }
     uint64_t lag_ms = LAG_MS + 2 * host->repairs.interval_ms;
     return status->partner != 0 && since_ms > lag_ms &&

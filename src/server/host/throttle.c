@@ -9,7 +9,7 @@
 #define STEP 1.02 /* factor of the rate for each thousandth by which a second misses SLOW_SHARE */
 #define MARGIN_PART 6u     /* a slow operation exceeds the calm p99 by this part of it, … */
 #define MARGIN_MIN_US 100u /* … and by so much at least */
-#define LEAST_PART 4u      /* the least rate is this part of the bandwidth, … */
+#define LEAST_PART 8u      /* the least rate is this part of the bandwidth, … */
 #define LEAST_MIN (UINT64_C(4) << 20) /* … and so much at least */
 #define CLIENTS_MIN 50u               /* operations in a second: fewer give no usable share */
 #define WINDOW_MIN 1000u              /* operations that give a p99 */
