@@ -26,7 +26,11 @@ export class RingfortError extends Error {
 
 export class Conflict extends RingfortError {}
 
-const errorOf = (status, problem) => new (status === 412 ? Conflict : RingfortError)(status, problem);
+/** inDoubt: an earlier try of the request may have been applied. */
+function errorOf(status, problem, inDoubt) {
+  const outcome = inDoubt && problem.write_outcome ? { write_outcome: "unknown" } : {};
+  return new (status === 412 ? Conflict : RingfortError)(status, { ...problem, ...outcome });
+}
 
 function noAnswer({ method }, why) {
   return new RingfortError(0, { detail: `no node answers: ${why}`, write_outcome: method === "GET" ? undefined : "unknown" });
@@ -119,16 +123,18 @@ export class Client {
 
   /** Tries until a node has answered. A write with a condition that may have succeeded is not repeated: it would find itself. */
   async #send(request, nodes = []) {
-    for (let attempt = 1; ; attempt++) {
+    for (let attempt = 1, inDoubt = false; ; attempt++) {
       if (this.closed) throw noAnswer(request, "the client is closed");
       const url = this.#target(nodes);
       const began = Date.now();
       let answer;
       try {
         answer = await this.#once(url, request);
-        if (attempt === this.tries || this.#isFinal(request, answer, Date.now() - began)) return answer;
+        if (attempt === this.tries || this.#isFinal(request, answer, Date.now() - began)) return { ...answer, inDoubt };
+        inDoubt ||= answer.body.write_outcome === "unknown";
       } catch (error) {
         if (attempt === this.tries || (request.conditional && !error.unsent)) throw noAnswer(request, error.message);
+        inDoubt ||= !error.unsent;
       }
       await pause(this.#rest(url, attempt, answer));
     }
@@ -148,8 +154,8 @@ export class Client {
   }
 
   async #checked(answer) {
-    const { status, body } = await answer;
-    if (status >= 400 || "retryable" in body) throw errorOf(status, body);
+    const { status, body, inDoubt } = await answer;
+    if (status >= 400 || "retryable" in body) throw errorOf(status, body, inDoubt);
     return body;
   }
 
@@ -231,8 +237,9 @@ export class Client {
   async batch(operations, { consistency } = {}) {
     const list = operations.map(({ op, key, value, ttl, context }) => ({ op, ...keyOf(key), value: value === undefined ? value : toBase64(value), ttl, context }));
     const json = { operations: list, table: this.table, consistency };
-    const { results } = await this.#checked(this.#send({ method: "POST", path: "/api/v1/batch", json, headers: { "Idempotency-Key": randomUUID() } }));
-    return results.map(({ status, body }, i) => (status < 400 ? itemOf({ ...list[i], ...body }, operations[i].key) : errorOf(status, body)));
+    const answer = await this.#send({ method: "POST", path: "/api/v1/batch", json, headers: { "Idempotency-Key": randomUUID() } });
+    const { results } = await this.#checked(answer);
+    return results.map(({ status, body }, i) => (status < 400 ? itemOf({ ...list[i], ...body }, operations[i].key) : errorOf(status, body, answer.inDoubt)));
   }
 
   async *items({ prefix, values = false } = {}) {

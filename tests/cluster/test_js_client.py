@@ -36,6 +36,13 @@ console.log(JSON.stringify(shown));"""
 
 
 ITEM = {"key": "a", "value": "MQ==", "version": "1"}
+REFUSED = {"retryable": False, "write_outcome": "not_applied"}
+DOUBTS = [  # of three puts and a batch; None: the connection ends without an answer
+    (503, {}, {**REFUSED, "retryable": True}), (507, {}, REFUSED),
+    (504, {}, {"retryable": True, "write_outcome": "unknown"}), (507, {}, REFUSED),
+    None, (507, {}, REFUSED),
+    None, (200, {}, {"results": [{"status": 507, "body": REFUSED}]})]
+OUTCOMES = ["not_applied", "unknown", "unknown", "unknown"]  # of DOUBTS
 ANSWERS = [  # of nodes, and of proxies before them: status, header, body
     (429, {"Retry-After": "1"}, {"retryable": True}), (408, {}, {"retryable": True}), (201, {}, ITEM),  # put
     (200, {}, None),  # put: nobody knows whether a node has it
@@ -44,8 +51,8 @@ ANSWERS = [  # of nodes, and of proxies before them: status, header, body
 
 
 @contextlib.contextmanager
-def answering(cluster, folder):
-    """Two servers that give ANSWERS, one after the other. Yields their URLs, and a list of requests: (port, time, Idempotency-Key)."""
+def answering(cluster, folder, answers):
+    """Two servers that give the answers, one after the other. Yields their URLs, and a list of requests: (port, time, Idempotency-Key)."""
     asked = []
 
     class Handler(http.server.BaseHTTPRequestHandler):
@@ -53,8 +60,12 @@ def answering(cluster, folder):
 
         def do_POST(self):
             self.rfile.read(int(self.headers.get("Content-Length", 0)))
-            status, headers, body = ANSWERS[len(asked)]
+            answer = answers[len(asked)]
             asked.append((self.server.server_port, time.monotonic(), self.headers["Idempotency-Key"]))
+            if answer is None:
+                self.close_connection = True
+                return
+            status, headers, body = answer
             text = json.dumps(body).encode() if body else b""
             self.send_response(status)
             for name, value in {**headers, "Content-Length": len(text)}.items():
@@ -72,10 +83,12 @@ def answering(cluster, folder):
     for server in servers:
         server.socket = context.wrap_socket(server.socket, server_side=True)
         threading.Thread(target=server.serve_forever).start()
-    yield [f"https://127.0.0.1:{server.server_port}" for server in servers], asked
-    for server in servers:
-        server.shutdown()
-        server.server_close()
+    try:
+        yield [f"https://127.0.0.1:{server.server_port}" for server in servers], asked
+    finally:
+        for server in servers:
+            server.shutdown()
+            server.server_close()
 
 
 def check_asked(asked):
@@ -160,7 +173,7 @@ def test_watch(shared):
 
 def test_answers(shared, tmp_path):
     """What is repeated, where and when: as in Python."""
-    with answering(shared, tmp_path) as (urls, asked):
+    with answering(shared, tmp_path, ANSWERS) as (urls, asked):
         assert run(shared, f"""
             const site = new Client({json.dumps(urls)}, options);
             show((await site.put("a", "1")).version);
@@ -171,6 +184,17 @@ def test_answers(shared, tmp_path):
             site.close();
         """) == ["1", 200, "unknown", "1", "1", "2"]
         check_asked(asked)
+
+
+def test_the_outcome_of_all_tries(shared, tmp_path):
+    """D17: a write is `not_applied` only if none of its tries can have been applied."""
+    with answering(shared, tmp_path, DOUBTS) as (urls, _):
+        assert run(shared, f"""
+            const site = new Client({json.dumps(urls)}, options);
+            for (let i = 0; i < 3; i++) await site.put("a", "1").catch((error) => show(error.writeOutcome));
+            show((await site.batch([{{ op: "put", key: "a", value: "1" }}]))[0].writeOutcome);
+            site.close();
+        """) == OUTCOMES
 
 
 def test_close(shared):

@@ -10,7 +10,7 @@ import time
 
 import pytest
 from conftest import Cluster, patient, until
-from test_js_client import answering, check_asked, install, silent
+from test_js_client import ANSWERS, DOUBTS, OUTCOMES, answering, check_asked, install, silent
 from test_siblings import carts  # noqa: F401 (a fixture)
 
 ROOT = pathlib.Path(__file__).parents[2]
@@ -100,7 +100,7 @@ def test_watch(shared):
 
 def test_answers(shared, tmp_path):
     """What is repeated, where and when: as in JavaScript."""
-    with answering(shared, tmp_path) as (urls, asked), ringfort.Client(**options(shared, urls=urls)) as store:
+    with answering(shared, tmp_path, ANSWERS) as (urls, asked), ringfort.Client(**options(shared, urls=urls)) as store:
         assert store.put("a", b"1").version == "1"
         with pytest.raises(ringfort.Error) as empty:
             store.put("a", b"1")
@@ -109,6 +109,22 @@ def test_answers(shared, tmp_path):
         seen = store.watch("a")
         assert [next(seen).version, next(seen).version] == ["1", "2"]
         check_asked(asked)
+
+
+def test_the_outcome_of_all_tries(shared, tmp_path):
+    """D17: a write is `not_applied` only if none of its tries can have been applied. That holds for both clients."""
+    async def outcomes(store, done):
+        found = []
+        for _ in range(3):
+            with pytest.raises(ringfort.Error) as failed:
+                await done(store.put("a", b"1"))
+            found.append(failed.value.write_outcome)
+        found.append((await done(store.batch([store.Put("a", b"1")])))[0].write_outcome)
+        await done(store.close())
+        return found
+    with answering(shared, tmp_path, DOUBTS * 2) as (urls, _):
+        assert asyncio.run(outcomes(ringfort.Client(**options(shared, urls=urls)), lambda result: asyncio.sleep(0, result))) == OUTCOMES
+        assert asyncio.run(outcomes(ringfort.AsyncClient(**options(shared, urls=urls)), lambda result: result)) == OUTCOMES
 
 
 def test_close(shared):

@@ -27,6 +27,7 @@ Change = Callable[[Optional[bytes]], bytes]
 WAIT_S = 30  # for one request of `watch`
 AVOID_S = 5.0  # for which a node that did not answer is asked last
 RING_S = 60.0  # after which the ring is read again: it says which nodes are alive
+IN_DOUBT = "ringfort_in_doubt"  # extension of a response: an earlier try of its request may have been applied
 
 
 class Error(Exception):
@@ -110,8 +111,14 @@ def _body(response: httpx.Response) -> dict[str, Any]:
             "write_outcome": "unknown"}
 
 
-def _error(status: int, problem: dict[str, Any]) -> Error:
+def _error(response: httpx.Response, status: int, problem: dict[str, Any]) -> Error:
+    if problem.get("write_outcome") and response.extensions.get(IN_DOUBT):
+        problem = {**problem, "write_outcome": "unknown"}
     return (Conflict if status == 412 else Error)(status, problem)
+
+
+def _is_unsent(error: Exception) -> bool:
+    return isinstance(error, (httpx.ConnectError, httpx.ConnectTimeout))
 
 
 def _no_answer(request: Request, error: object) -> Error:
@@ -122,7 +129,7 @@ def _no_answer(request: Request, error: object) -> Error:
 def _checked(response: httpx.Response) -> dict[str, Any]:
     body = _body(response)
     if response.status_code >= 400 or "retryable" in body:
-        raise _error(response.status_code, body)
+        raise _error(response, response.status_code, body)
     return body
 
 
@@ -217,8 +224,7 @@ class _Methods:
         return not problem.get("retryable") or (request.once and problem.get("write_outcome") == "unknown")
 
     def _may_repeat(self, request: Request, error: Exception, attempt: int) -> bool:
-        unsent = isinstance(error, (httpx.ConnectError, httpx.ConnectTimeout))
-        return attempt + 1 < self._tries and (unsent or not request.once)
+        return attempt + 1 < self._tries and (_is_unsent(error) or not request.once)
 
     # ---- Methods
 
@@ -266,7 +272,7 @@ class _Methods:
         body = {"operations": list(operations), "table": self._table, **_some(consistency=consistency)}
         response = yield Request("POST", "/api/v1/batch", json=body, headers={"Idempotency-Key": uuid.uuid4().hex})
         results = _checked(response)["results"]
-        return [_item({**operation, **one["body"]}) if one["status"] < 400 else _error(one["status"], one["body"])
+        return [_item({**operation, **one["body"]}) if one["status"] < 400 else _error(response, one["status"], one["body"])
                 for operation, one in zip(body["operations"], results)]
 
     def _page(self, prefix: str, values: bool, cursor: Optional[str]) -> Steps[tuple[list[Item], Optional[str]]]:
@@ -292,16 +298,20 @@ class Client(_Methods):
         self._http.close()
 
     def _send(self, request: Request) -> httpx.Response:
+        in_doubt = False
         for attempt in range(self._tries):
             url = self._target(request)
             response: Optional[httpx.Response] = None
             try:
                 response = self._http.request(request.method, url + request.path, **self._arguments(request))
                 if self._is_final(request, response, attempt):
+                    response.extensions = {**response.extensions, IN_DOUBT: in_doubt}
                     return response
+                in_doubt = in_doubt or _body(response).get("write_outcome") == "unknown"
             except httpx.TransportError as error:
                 if not self._may_repeat(request, error, attempt):
                     raise _no_answer(request, error) from error
+                in_doubt = in_doubt or not _is_unsent(error)
             time.sleep(self._rest(url, attempt, response))
         raise AssertionError
 
@@ -368,16 +378,20 @@ class AsyncClient(_Methods):
         await self._http.aclose()
 
     async def _send(self, request: Request) -> httpx.Response:
+        in_doubt = False
         for attempt in range(self._tries):
             url = self._target(request)
             response: Optional[httpx.Response] = None
             try:
                 response = await self._http.request(request.method, url + request.path, **self._arguments(request))
                 if self._is_final(request, response, attempt):
+                    response.extensions = {**response.extensions, IN_DOUBT: in_doubt}
                     return response
+                in_doubt = in_doubt or _body(response).get("write_outcome") == "unknown"
             except httpx.TransportError as error:
                 if not self._may_repeat(request, error, attempt):
                     raise _no_answer(request, error) from error
+                in_doubt = in_doubt or not _is_unsent(error)
             await asyncio.sleep(self._rest(url, attempt, response))
         raise AssertionError
 
