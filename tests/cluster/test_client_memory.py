@@ -9,6 +9,7 @@ import time
 import pytest
 from conftest import until
 from edge import Raw, one_node, reconfigure
+from test_metrics import scrape
 
 MB = 1_000_000
 BUDGET = 32 << 20
@@ -253,6 +254,33 @@ def test_heads_in_small_pieces(node, connect):
     in_body = f"POST /api/v1/item HTTP/1.1\r\nHost: a\r\n{auth}Content-Length: {size}\r\n\r\n", body
     # A node that waits for the processor reads many pieces at once, and needs less time. Parsing anew would show in each pair.
     assert any(seconds(*in_head) < 2 * seconds(*in_body) for _ in range(4))
+
+
+def test_listings_that_wait(node, connect):
+    """The state of pipelined listings counts in the budget, also before they begin."""
+    listing = f"GET /api/v1/tables/default/items HTTP/1.1\r\nHost: a\r\nAuthorization: Bearer {node.cluster.token}\r\n\r\n"
+    refusals = lambda: sum(scrape(node)["ringfort_client_refusals_total"]["samples"].values())
+    before = refusals()
+    for _ in range(130):  # 48 MB
+        connect().send(get(node, "never&wait=300s&after=none") + listing * 60)
+    until(lambda: node.metric("ringfort_client_memory_bytes") > BUDGET * 0.9, "they count")
+    until(lambda: refusals() > before, "some are refused")
+    assert node.metric("ringfort_client_memory_bytes") < BUDGET * 1.2
+
+
+def test_requests_do_not_begin_long_after_a_revocation(node, connect):
+    """A client that reads nothing cannot keep a write for a time when its token is gone: the node ends its connection."""
+    assert node.put("ballast", b"x" * MB).ok
+    token = node.request("POST", "/admin/v1/tokens", json={"id": "leaver", "role": "admin"}).json()["token"]
+    body = '{"operations":[{"op":"put","key":"late","value":""}]}'
+    requests = get(node, "ballast") * 40 + f"POST /api/v1/batch HTTP/1.1\r\nHost: a\r\nAuthorization: Bearer {token}\r\nContent-Length: {len(body)}\r\n\r\n{body}"
+    one = connect().send(requests.replace(node.cluster.token, token))
+    until(lambda: node.metric("ringfort_client_memory_bytes") > MB, "answers wait")
+    assert node.request("DELETE", "/admin/v1/tokens/leaver").ok
+    until(lambda: node.metric("ringfort_client_memory_bytes") == 0, "the connection has ended", 40)
+    while one.more():
+        one.kept = b""
+    assert node.get("late").status_code == 404
 
 
 def test_waiting_for_changes(node, connect):

@@ -1,6 +1,7 @@
 """HTTP/2 (docs/decisions/174): real clients get the same answers as with HTTP/1.1, many at a time, and no client can make a node
 work or hold memory for nothing."""
 import asyncio
+import functools
 import os
 import socket
 import ssl
@@ -289,6 +290,29 @@ def test_a_client_without_a_window(node):
         size += len(event.data)
     one.close()
     until(lambda: node.metric("ringfort_client_memory_bytes") == 0, "nothing is held")
+
+
+def test_heads_count_in_the_budget():
+    """A stranger opens streams with large heads, and sends no bodies. The node refuses them when limits.client_memory is used up."""
+    with one_node(lambda text: with_limits(text, "client_memory: 32MiB, header_timeout: 10m")) as own:
+        node, many, refused = own.nodes[0], [], 0
+        for _ in range(30):  # 40 MB
+            one = Http2(node)
+            one.auth = ("x-large", "a" * 15000)
+            one.h2.encoder.encode = functools.partial(one.h2.encoder.encode, huffman=False)  # that would take a minute
+            many.append(one)
+            for _ in range(90):
+                one.ask("/health/live", end=False)
+                one.flush()
+            assert one.status(one.ask("/health/live")) in (200, 503)  # the node has seen all heads
+            refused += sum(isinstance(event, h2.events.ResponseReceived) and dict(event.headers)[":status"] == "503" for event in one.seen)
+        assert refused and 30 * MB < node.metric("ringfort_client_memory_bytes") < 36 * MB
+        other = Http2(node)
+        many.append(other)
+        assert other.status(other.ask("/health/live")) == 200, "a connection that holds little is served"
+        for one in many:
+            one.close()
+        until(lambda: node.metric("ringfort_client_memory_bytes") == 0, "nothing is held")
 
 
 def test_slow_body():

@@ -78,6 +78,15 @@ def test_every_request_is_served(cluster):
     assert third.request("GET", raw + "a", headers={"Authorization": "Bearer no"}).status_code == 401
 
 
+def test_a_relayed_refusal_names_its_limit(cluster):
+    """S154: the 429 of the other member keeps its header fields."""
+    assert cluster.nodes[0].request("PUT", "/admin/v1/tables/calm", data=CARTS.replace("carts", "calm") + "requests_per_second: 1\n").ok
+    limited, = until(lambda: [one for one in [cluster.nodes[2].get("k", table="calm")] if one.status_code == 429], "a refusal")
+    assert limited.headers["Ringfort-Coordinator"] != "n3" and limited.headers["RateLimit-Policy"] == '"table calm";q=1;w=1'
+    assert limited.headers["RateLimit"] == f'"table calm";r=0;t={limited.headers["Retry-After"]}'
+    assert cluster.nodes[0].request("DELETE", "/admin/v1/tables/calm").ok
+
+
 def test_the_socket_needs_no_token_elsewhere(cluster):
     """A request from the unix socket is served by the other member, too, whatever token and origin it names."""
     with httpx.Client(transport=httpx.HTTPTransport(uds=str(cluster.nodes[2].dir / "data/admin.sock")), timeout=60) as local:

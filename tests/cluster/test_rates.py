@@ -77,6 +77,16 @@ def test_refusals_say_when(cluster):
     assert limited[0].headers["RateLimit-Policy"] == '"role admin";q=2;w=1'
 
 
+def test_refused_operations_of_a_batch_count(shared):
+    """The metrics count each refused operation of a batch for its token, although the batch gets 200."""
+    first = shared.nodes[0]
+    set_role(first, "looker", allow=["read"])
+    client = make_token(shared, first, "looker-1", "looker")
+    operations = [{"op": op, "key": "k"} for op in ("delete", "get", "delete")]
+    assert client.ask(first, "POST", "/api/v1/batch", json={"operations": operations}).status_code == 200
+    assert scrape(first)["ringfort_client_refusals_total"]["samples"].get((("principal", "looker-1"), ("status", "403"))) == 2
+
+
 def test_a_large_batch_is_paid_back_in_time(shared):
     """A batch takes 100 seconds of a limit in advance. Its client obeys Retry-After, and the node keeps its share: the time that is
     left does not grow."""

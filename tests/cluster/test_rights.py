@@ -1,5 +1,8 @@
 """Roles and tokens: what a client may do, the same on every node (docs/operating.md)."""
 import base64
+import calendar
+import concurrent.futures
+import itertools
 import pathlib
 import re
 import threading
@@ -263,6 +266,30 @@ def test_waits_end_with_their_token(shared):
     assert first.request("PUT", "/api/v1/tables/default/items/secret", data=b"2").ok
     waiting.join()
     assert answers[0].status_code in (304, 401)
+
+
+@pytest.mark.parametrize("name", ["item", "prefix"])
+def test_waits_end_when_their_token_expires(shared, name):
+    """A client that waits does not get what is written after the end of its token."""
+    first, items, names = shared.nodes[0], "/api/v1/tables/default/items", (f"brief-{name}-{i}" for i in itertools.count())
+
+    def wait():
+        """Returns the status of the wait; None if the token has ended too early, after a stall."""
+        key = next(names)
+        after = first.request("GET", f"{items}?prefix={key}&wait=1s").headers["ETag"].strip('"') if name == "prefix" else "none"
+        end = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + 3))
+        made = first.request("POST", "/admin/v1/tokens", json={"id": key, "role": "admin", "expires": end})
+        if not made.ok:
+            return None
+        waiter, other = (Client(shared, made.json()["token"]) for _ in range(2))
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            path = f"{items}?prefix={key}&" if name == "prefix" else f"{items}/{key}?"
+            answer = pool.submit(waiter.ask, first, "GET", f"{path}wait=25s&after={after}")
+            until(lambda: time.time() > calendar.timegm(time.strptime(end, "%Y-%m-%dT%H:%M:%SZ")) + 1, "the token has ended")
+            assert other.item(first, "GET", key).status_code == 401
+            assert first.put(key, "secret").ok
+            return None if answer.result().status_code == 401 else answer.result().status_code
+    assert until(wait, "a wait that began in time") == 304
 
 
 def test_admin_calls_leave_a_trail(shared):

@@ -95,17 +95,18 @@ def leave_together(cluster, nodes):
 
 class Op:
     """One operation of one client, with its start, end and result."""
-    __slots__ = ("kind", "key", "value", "begin", "end", "status", "version", "outcome", "node", "why")
+    __slots__ = ("kind", "key", "value", "begin", "end", "status", "version", "outcome", "node", "why", "expects")
 
-    def __init__(self, kind, key, value, node):
-        self.kind, self.key, self.value, self.node = kind, key, value, node
+    def __init__(self, kind, key, value, node, expects=None):
+        """`expects` is the version that a conditional put replaces; "": the item must not exist."""
+        self.kind, self.key, self.value, self.node, self.expects = kind, key, value, node, expects
         self.begin = time.monotonic()
         self.end = self.version = self.status = self.why = None
         self.outcome = "unknown"
 
     def __repr__(self):
         return (f"{self.kind} {self.key}={self.value} by {self.node} [{self.begin:.4f} {self.end:.4f}] "
-                f"{self.status} {self.outcome} version={self.version} {self.why or ''}")
+                f"{self.status} {self.outcome} version={self.version} expects={self.expects} {self.why or ''}")
 
 
 def rank(version, tombstone):
@@ -121,9 +122,9 @@ class Client:
         self.nodes = [Node(cluster, node.number) for node in cluster.nodes]
         self.history, self.name, self.counter = history, name, itertools.count()
 
-    def run(self, kind, key, node):
+    def run(self, kind, key, node, expects=None):
         value = f"{self.name}-{next(self.counter)}" if kind == "put" else None
-        op = Op(kind, key, value, node.name)
+        op = Op(kind, key, value, node.name, expects)
         try:
             answer = self.send(op, node)
             op.status = answer.status_code
@@ -139,7 +140,9 @@ class Client:
     def send(op, node):
         if op.kind == "put":
             body = {"key": op.key, "value": base64.b64encode(op.value.encode()).decode()}
-            return node.request("POST", "/api/v1/item", json=body, timeout=TIMEOUT)
+            tag = op.expects and op.expects.replace("-0-", "-")  # see rank
+            headers = {} if tag is None else {"If-Match": f'"{tag}"'} if tag else {"If-None-Match": "*"}
+            return node.request("POST", "/api/v1/item", json=body, headers=headers, timeout=TIMEOUT)
         if op.kind == "delete":
             return node.request("DELETE", "/api/v1/item", params={"key": op.key}, timeout=TIMEOUT)
         return node.request("GET", "/api/v1/item", params={"key": op.key, "consistency": "strong"},
@@ -207,6 +210,15 @@ class Load:
         until(lambda: self.failure or self.acked(now, first=first, **kwargs) >= count, f"{count} operations more", seconds)
 
 
+class ConditionalLoad(Load):
+    """Clients that read an item, and replace exactly that version through any node."""
+
+    def one(self, client, rng):
+        key = rng.choice(self.keys)
+        read = client.run("get", key, client.nodes[rng.choice(self.nodes)])
+        return client.run("put", key, client.nodes[rng.choice(self.nodes)], read.version or "") if read.outcome == "ok" else read
+
+
 class RetryingLoad(Load):
     """Clients that try a failed operation again on the other nodes, one after the other. `unserved` contains the tries of
     operations that no node has served, `late` those that more than one member has refused, and `times` of each operation when
@@ -242,7 +254,8 @@ def check_history(history):
     2. An acknowledged write has a higher version than every write that was acknowledged before it began.
     3. A strong read is never older than a write acknowledged, or a version read, before it began.
     4. An absent item was deleted, by a delete that is not older than the writes acknowledged before.
-    5. Every write takes effect once, between its start and its end: each key is linearizable."""
+    5. Every write takes effect once, between its start and its end: each key is linearizable.
+    6. A conditional write directly follows the version that it expects, and gets 412 only if another write may have replaced that (D24)."""
     by_key = {}
     for op in history:
         by_key.setdefault(op.key, []).append(op)
@@ -250,6 +263,7 @@ def check_history(history):
         check_values(ops)
         check_order(ops)
         check_absent(ops)
+        check_conditions(ops)
     check_linearizable(history)
 
 
@@ -316,6 +330,20 @@ def check_absent(ops):
         possible = [op for op in deletes if op.begin < read.end and
                     (op.outcome == "unknown" or (op.outcome == "ok" and op.version >= highest.version))]
         assert possible, f"lost: absent after\n{highest}\n{read}"
+
+
+def check_conditions(ops):
+    """For keys that are never deleted. A write with an unknown outcome counts when it was read."""
+    versions = {op.value: op.version for op in ops if op.outcome == "ok" and op.version}
+    order = ["", *sorted({op.version for op in ops if op.outcome == "ok" and op.version})]
+    following = dict(zip(order, order[1:]))
+    writes = [op for op in ops if op.kind == "put" and op.outcome in ("ok", "unknown")]
+    for op in (op for op in ops if op.expects is not None):
+        if op.value in versions:
+            assert following.get(op.expects) == versions[op.value], f"another version came between:\n{op}\n{around(ops, op)}"
+        elif op.status == 412:
+            rivals = (one for one in writes if one.begin < op.end and one.expects in (None, op.expects))
+            assert any(rivals), f"refused, but nobody has replaced that version:\n{op}\n{around(ops, op)}"
 
 
 def final_reads(cluster, history, keys):

@@ -15,7 +15,7 @@ import time
 
 import pytest
 import requests
-from cluster_conftest import BIN, attempt, has_ended, patient, until
+from cluster_conftest import BIN, attempt, has_ended, patient, until, with_limits
 from faultlib import ConfiguredCluster, add_lines, ready, settled
 
 
@@ -646,3 +646,17 @@ def test_read_only_file_system():
         n3.start()
         settled(cluster)
         assert n3.value("k") == b"v"
+
+
+def test_ten_thousand_waiting_clients(configured, tmp_path):
+    """D25: each costs a node less than 20 KiB. The node is of the release build, because a sanitizer needs memory of its own."""
+    release = BIN.parents[1] / "release" / "bin"
+    if not (release / "ringfortd").exists():
+        pytest.skip("needs `./dev build release`")
+    if resource.getrlimit(resource.RLIMIT_NOFILE)[1] < 16384:
+        pytest.skip("needs 16,384 descriptors")
+    cluster = configured(lambda text, name: with_limits(patient(text), "max_connections: 11000"), nodes=1, programs=release)
+    node, rows = cluster.nodes[0], tmp_path / "rows"
+    names = {"RINGFORT_URL": node.url, "RINGFORT_CA": str(cluster.dir / "ca.crt"), "RINGFORT_TOKEN": cluster.token}
+    subprocess.run([BIN.parents[2] / "tools/bench_api.py", "watchers", rows, str(node.pid), "10000"], env={**os.environ, **names}, check=True)
+    assert json.loads(rows.read_text())["bytes_per_client"] < 20 * 1024

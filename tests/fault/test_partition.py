@@ -4,7 +4,7 @@ import time
 import pytest
 from cluster_conftest import until
 from conftest import SECONDS
-from faultlib import Client, Load, check_history, replicas_equal, settled
+from faultlib import Client, ConditionalLoad, Load, check_history, replicas_equal, settled
 from netlib import PartitionedCluster, alive_is, need_namespaces
 
 
@@ -82,17 +82,18 @@ def test_everyone_alone(net):
     finish(net, load)
 
 
-def test_lossy_links(net):
-    """S102, S105, D9: a tenth to a third of all packets between nodes is lost, and sometimes a node is cut off. Every
+@pytest.mark.parametrize("clients, kinds", [(Load, ("put", "delete", "get")), (ConditionalLoad, ("put",))], ids=["plain", "conditional"])
+def test_lossy_links(net, clients, kinds):
+    """S102, S105, D9, D24: a tenth to a third of all packets between nodes is lost, and sometimes a node is cut off. Every
     write still takes effect once, and reads never go back."""
-    with Load(net, clients=6, keys=4) as load:
+    with clients(net, clients=6, keys=4) as load:
         begin, turn = time.monotonic(), 0
         while turn < 3 or time.monotonic() < begin + SECONDS:
             net.lose(10 + 10 * (turn % 3))
-            load.progress(60)
+            load.progress(60, kinds=kinds)
             net.isolate(turn % 3)
-            load.progress(30)
+            load.progress(30, kinds=kinds)
             net.heal()
             turn += 1
-        load.progress(30)
+        load.progress(30, kinds=kinds)
     finish(net, load)

@@ -44,6 +44,8 @@ struct list {
     uint8_t  key[RF_KEY_MAX];
 };
 
+_Static_assert(sizeof(struct list) <= RF_LIST_BYTES, "all of it counts in the budget");
+
 /* ---- Cursors -------------------------------------------------------------------------------- */
 
 static void go_to(struct list *list, uint64_t token, struct rf_slice key)
@@ -310,7 +312,7 @@ static bool rests(struct rf_item_op *op, enum rf_rc rc)
     list->partition = 0;
     go_to(list, 0, rf_slice(NULL, 0));
     rf_buf_fini(&op->result);
-    rf_exchange_hold(op->exchange, 0);
+    rf_exchange_hold(op->exchange, RF_LIST_BYTES);
     if (!prepare_next(op)) {
         rf_exchange_problem(op->exchange, RF_NO_MEMORY, NULL, NULL);
         return true;
@@ -351,7 +353,7 @@ static void on_rows(struct rf_item_op *op, const struct rf_reply *reply)
         rf_exchange_problem(op->exchange, rc, why, NULL);
         return;
     }
-    rf_exchange_hold(op->exchange, op->result.size);
+    rf_exchange_hold(op->exchange, RF_LIST_BYTES + op->result.size);
     if (op->exchange->conn != NULL) {
         rf_exchange_count(op->exchange->conn);
     }
@@ -418,6 +420,10 @@ static enum rf_rc prepare(struct rf_exchange *exchange, struct rf_item_request *
 
 void rf_api_list(struct rf_exchange *exchange)
 {
+    if (!rf_receive_has_room(exchange, RF_LIST_BYTES)) {
+        rf_exchange_problem(exchange, RF_OVERLOADED, "limits.client_memory is reached", NULL);
+        return;
+    }
     struct rf_item_request item = {.kind = RF_CLIENT_GET};
     struct list           *list = RF_NEW(struct list);
     enum rf_rc             rc = list == NULL ? RF_NO_MEMORY : prepare(exchange, &item, list);

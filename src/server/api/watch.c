@@ -85,16 +85,26 @@ static void on_reply(struct rf_item_op *op, const struct rf_reply *reply)
     }
 }
 
+/* A wait ends when its token expires: the client must not see what is written later. */
+static uint64_t allowed_wait_ms(const struct rf_exchange *exchange, uint64_t wait_ms,
+                                uint64_t wall_ms)
+{
+    if (exchange->expires_ms == 0) {
+        return wait_ms;
+    }
+    return sooner(wait_ms, exchange->expires_ms > wall_ms ? exchange->expires_ms - wall_ms : 0);
+}
+
 bool rf_api_make_watch(struct rf_item_op *op, const struct rf_item_request *item)
 {
     struct rf_watch *watch = RF_NEW(struct rf_watch);
-    uint64_t         now_us = rf_loop_now(&op->exchange->host->base.loop).mono_us;
+    struct rf_time   now = rf_loop_now(&op->exchange->host->base.loop);
     if (watch == NULL) {
         return false;
     }
     _Static_assert(sizeof(watch->after) == sizeof(item->after), "both hold a version");
     memcpy(watch->after, item->after, sizeof(watch->after));
-    watch->ends_us = now_us + item->wait_ms * 1000;
+    watch->ends_us = now.mono_us + allowed_wait_ms(op->exchange, item->wait_ms, now.wall_ms) * 1000;
     rf_assert(item->wait_ms != 0 && op->watch == NULL);
     op->watch = watch;
     op->on_reply = op->list != NULL ? op->on_reply : on_reply;

@@ -22,6 +22,7 @@
 #define LINGER_US 2000000u       /* after the last answer, for the client to close */
 #define MEMBER_IDLE_US 60000000u /* for another member, which closes the connection before */
 #define IMPATIENT_US 2000000u    /* for a client that does not read, when memory or time is short */
+#define RIGHTS_MS 2000u /* after the end of a right, requests that had it may still begin */
 #define LOCAL_PATH_SIZE (RF_PATH_MAX + 16)
 
 /* Answers the requests that wait for something: changes of items, and events. */
@@ -303,6 +304,21 @@ static bool is_reading(struct rf_http_conn *http, uint64_t now_us)
     return now_us - http->reading_us <= rf_http_patience_us(http);
 }
 
+/* Rights are checked when a request comes. A client that reads slowly could make it begin hours after they have ended. */
+static bool has_outdated_request(const struct rf_http_conn *http)
+{
+    uint64_t wall_ms = rf_loop_now(&http->host->base.loop).wall_ms;
+    for (const struct rf_exchange *at = http->first; http->n_waiting != 0 && at != NULL;
+         at = at->next) {
+        bool waits =
+            at->batch.is ? at->batch.waits : at->n_ops != 0 && at->ops->state == RF_OP_WAITING;
+        if (waits && at->expires_ms != 0 && at->expires_ms < wall_ms - RIGHTS_MS) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* The limits of handshakes and requests are on the total time, so a client cannot extend them by sending a byte now and
  * then (slowloris). */
 static void sweep_one(struct rf_http_conn *http, uint64_t now_us)
@@ -313,6 +329,8 @@ static void sweep_one(struct rf_http_conn *http, uint64_t now_us)
     bool sent = rf_conn_backlog(http->conn) == 0;
     if (!is_reading(http, now_us)) {
         rf_conn_abort(http->conn, "the client does not read its answers");
+    } else if (has_outdated_request(http)) {
+        rf_conn_abort(http->conn, "requests have not begun while their rights were certain");
     } else if (!http->ready && idle_us > rf_receive_limit_us(http, NULL)) {
         rf_conn_close(http->conn, "the TLS handshake took too long");
     } else if (http->ready && http->no_more && sent && idle_us > LINGER_US) {
@@ -366,11 +384,18 @@ static struct rf_result open_clients(struct rf_shard_host *host, char ret_why[25
                      host->base.server->config.listen.client, on_client, host, ret_why);
 }
 
+/* Rights have ended, and those of any request may be among them. One whose body is still coming is checked again anyhow. */
 static void hurry_clients(struct rf_shard_host *host)
 {
     struct rf_http_conn *next = NULL;
+    uint64_t             wall_ms = rf_loop_now(&host->base.loop).wall_ms;
     for (struct rf_http_conn *http = host->clients.conns; http != NULL; http = next) {
         next = http->next;
+        for (struct rf_exchange *at = http->first; at != NULL; at = at->next) {
+            if (at->incoming == NULL && (at->expires_ms == 0 || at->expires_ms > wall_ms)) {
+                at->expires_ms = wall_ms;
+            }
+        }
         hurry(http);
     }
     rf_thread_wake_at(&host->base, 0); /* requests behind the answered ones may have begun */

@@ -13,9 +13,11 @@ struct rf_incoming {
     struct rf_buf          head;
     struct rf_buf          body;
     uint64_t               max; /* bytes of the body, as the limits were at its start */
-    uint64_t               since_us;
-    struct rf_chunked      chunked;        /* HTTP/1.1 */
-    bool                   wants_continue; /* the client waits for "100 Continue" */
+    uint64_t
+        own; /* bytes beside the body that count in the budget: with HTTP/2 a connection has many heads */
+    uint64_t          since_us;
+    struct rf_chunked chunked;        /* HTTP/1.1 */
+    bool              wants_continue; /* the client waits for "100 Continue" */
 };
 
 /* A version of HTTP. All functions may end the connection. */
@@ -121,7 +123,12 @@ enum rf_rc rf_receive_head(struct rf_exchange *exchange, const struct rf_http_re
                            char ret_detail[200]);
 /* Finds the route of a head that is not complete or is refused, as far as it has one: problems of writes name their outcome. */
 void rf_receive_peek(struct rf_exchange *exchange, struct rf_slice head);
-/* Makes exchange->incoming for the body that comes. Copies the head. RF_OK, RF_NO_MEMORY. */
+/* Returns whether limits.client_memory has room for a new request that will hold `size` bytes. The first 32 KiB of a connection do not count. */
+bool rf_receive_has_room(const struct rf_exchange *exchange, uint64_t size);
+/* Bytes of the connection's exchanges themselves, as far as they count: with HTTP/2 a client can have many small ones for a long time. */
+uint64_t rf_exchange_own_bytes(const struct rf_http_conn *http);
+/* Makes exchange->incoming for the body that comes. Copies the head. RF_OK, RF_NO_MEMORY; with HTTP/2 also RF_OVERLOADED,
+ * when the budget has no room for the head. */
 enum rf_rc rf_receive_begin(struct rf_exchange *exchange, struct rf_slice head);
 /* A body without a length has grown: RF_OK, or RF_OVERLOADED when there is no room for more. */
 enum rf_rc rf_receive_grow(struct rf_exchange *exchange);

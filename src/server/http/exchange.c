@@ -131,11 +131,15 @@ static void free_exchange(struct rf_exchange *exchange)
     give_memory(exchange->host, exchange);
 }
 
-/* Counts the connection's memory in the budget of all clients. With HTTP/2 a client can have many small exchanges, so
- * their own size counts, too. */
+uint64_t rf_exchange_own_bytes(const struct rf_http_conn *http)
+{
+    return http->protocol->in_order ? 0 : http->n_exchanges * sizeof(struct rf_exchange);
+}
+
+/* Counts the connection's memory in the budget of all clients. */
 void rf_exchange_count(struct rf_http_conn *http)
 {
-    uint64_t own = http->protocol->in_order ? 0 : http->n_exchanges * sizeof(struct rf_exchange);
+    uint64_t own = rf_exchange_own_bytes(http);
     rf_admit_count(http->host, http->held + own + rf_conn_backlog(http->conn), &http->counted);
 }
 
@@ -287,6 +291,9 @@ static uint64_t held_by(const struct rf_item_op *op)
 {
     if (op->exchange->batch.is) {
         return sizeof(*op) + op->client.row.blob->size;
+    }
+    if (op->list != NULL) {
+        return RF_LIST_BYTES;
     }
     return op->then != NULL ? op->then->row.value.size : op->client.row.value.size;
 }

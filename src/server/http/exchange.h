@@ -11,6 +11,7 @@
 #define RF_EXCHANGE_MAGIC 0x45584348u
 #define RF_ITEM_OP_MAGIC 0x49544f50u
 #define RF_PAGE_FIELDS 4u
+#define RF_LIST_BYTES (6u * 1024) /* that the state of a listing holds, at most */
 
 enum rf_op_state {
     RF_OP_WAITING, /* for earlier requests of the connection, or for room: see rf_exchange_run */
@@ -93,9 +94,10 @@ struct rf_exchange {
         relayed; /* to another member; nothing behind it on its connection begins before its answer */
     uint64_t number;        /* of the thread's requests: for rf_exchange_id */
     char     principal[64]; /* id of the token; "" : none was asked for */
-    uint64_t expires_ms;    /* of the token, by the wall clock; 0: the client has shown none */
-    char     trace[33]; /* id of the trace that the request belongs to (traceparent); "": none */
-    uint8_t  origin;    /* of http.cors_origins: its index + 1; 0: none (cors.h) */
+    uint64_t
+            expires_ms; /* of its rights, by the wall clock: those of the token, or when rights were revoked; 0: never */
+    char    trace[33]; /* id of the trace that the request belongs to (traceparent); "": none */
+    uint8_t origin;    /* of http.cors_origins: its index + 1; 0: none (cors.h) */
     struct rf_incoming *incoming; /* connection.h; NULL: its body has come */
     struct rf_buf       response; /* what could not be sent at once */
     struct {

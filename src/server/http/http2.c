@@ -66,7 +66,10 @@ static bool is_left(const struct rf_exchange *exchange, uint64_t now_us)
         nghttp2_session_get_stream_remote_window_size(http2->session, exchange->stream.id);
     bool     waits = window > 0 && exchange->stream.n_sent < exchange->response.size;
     uint64_t since_us = waits ? http2->pace.since_us : exchange->stream.pace.since_us;
-    return exchange->done && now_us - since_us > rf_http_patience_us(exchange->conn);
+    bool     gone =
+        exchange->conn->ended &&
+        exchange->stream.n_sent == exchange->response.size; /* it cannot end its request any more */
+    return exchange->done && (gone || now_us - since_us > rf_http_patience_us(exchange->conn));
 }
 
 /* ---- Answers ------------------------------------------------------------------------------ */
@@ -315,7 +318,8 @@ static int on_field(nghttp2_session *session, const nghttp2_frame *frame, const 
         rf_buf_append_slice(&http2->fields, value);
         rf_buf_append_str(&http2->fields, "\r\n");
     }
-    return http2->fields.size <= FIELDS_MAX ? 0 : NGHTTP2_ERR_CALLBACK_FAILURE;
+    size_t size = http2->method.size + http2->path.size + http2->fields.size;
+    return size <= FIELDS_MAX ? 0 : NGHTTP2_ERR_CALLBACK_FAILURE;
 }
 
 /* Parses the head that has come. */
@@ -358,6 +362,9 @@ static int take_request(struct rf_http_conn *http, int32_t id, bool whole)
     exchange->keep_alive = !http->only_refused;
     if (rc == RF_OK && !whole) {
         rc = rf_receive_begin(exchange, rf_buf_slice(&http2->head));
+        if (rc == RF_OVERLOADED) {
+            snprintf(detail, 200, "limits.client_memory is reached");
+        }
         rf_exchange_count(http); /* the next request of these bytes may have a body, too */
     }
     if (rc != RF_OK) {
@@ -516,8 +523,19 @@ static void drain(struct rf_http_conn *http)
     rf_exchange_go_on(http);
 }
 
+static void free_head(struct rf_http2_session *http2)
+{
+    rf_buf_fini(&http2->method);
+    rf_buf_fini(&http2->path);
+    rf_buf_fini(&http2->fields);
+    rf_buf_fini(&http2->head);
+}
+
 static void check_time(struct rf_http_conn *http, uint64_t now_us)
 {
+    if (http->started_us == 0) {
+        free_head(http->http2); /* it may have been large, and does not count in the budget */
+    }
     if (http->first == NULL && http->started_us == 0) {
         return;
     }
@@ -541,10 +559,7 @@ static void fini(struct rf_http_conn *http)
 {
     struct rf_http2_session *http2 = http->http2;
     nghttp2_session_del(http2->session);
-    rf_buf_fini(&http2->method);
-    rf_buf_fini(&http2->path);
-    rf_buf_fini(&http2->fields);
-    rf_buf_fini(&http2->head);
+    free_head(http2);
     rf_mem_free(http2);
     http->http2 = NULL;
 }

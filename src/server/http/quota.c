@@ -25,6 +25,18 @@ static enum rf_rc refuse(struct rf_exchange *exchange, const struct rf_rate *rat
     return RF_RATE_LIMITED;
 }
 
+void rf_quota_relay(struct rf_exchange *exchange, const char *policy, const char *state,
+                    const char *retry)
+{
+    struct rf_quota *quota = &exchange->host->clients.quota;
+    exchange->limited = policy != NULL && state != NULL && retry != NULL;
+    if (exchange->limited) {
+        snprintf(quota->policy, sizeof(quota->policy), "%s", policy);
+        snprintf(quota->state, sizeof(quota->state), "%s", state);
+        snprintf(quota->retry, sizeof(quota->retry), "%s", retry);
+    }
+}
+
 static uint64_t now_ns(const struct rf_exchange *exchange)
 {
     return rf_loop_now(&exchange->host->base.loop).mono_us * 1000;

@@ -12,5 +12,9 @@ void rf_quota_batch(struct rf_exchange *exchange, uint32_t n);
 /* An operation on the table. As rf_quota_role. */
 enum rf_rc rf_quota_table(struct rf_exchange *exchange, const struct rf_table *table,
                           char ret_detail[200]);
+/* Gives the answer that follows at once the fields RateLimit-Policy, RateLimit and Retry-After of another member's answer. The texts are
+ * copied. If one is NULL, the answer gets none of them. */
+void rf_quota_relay(struct rf_exchange *exchange, const char *policy, const char *state,
+                    const char *retry);
 
 #endif

@@ -17,10 +17,11 @@
 
 /* ---- Heads -------------------------------------------------------------------------------- */
 
-/* Returns whether the budget has room for the body. The first 32 KiB of a connection do not count. */
-static bool has_room(const struct rf_exchange *exchange, uint64_t size)
+bool rf_receive_has_room(const struct rf_exchange *exchange, uint64_t size)
 {
-    bool counts = size != 0 && exchange->conn->held + size > RF_HOLD_FREE;
+    uint64_t own = rf_exchange_own_bytes(exchange->conn);
+    bool     counts =
+        own > RF_HOLD_FREE || (size != 0 && exchange->conn->held + own + size > RF_HOLD_FREE);
     return rf_admit_has_room(exchange->host,
                              counts && size <= RF_HOLD_FREE ? RF_HOLD_FREE + 1 : size);
 }
@@ -83,7 +84,7 @@ static enum rf_rc accept_head(struct rf_exchange *exchange, char ret_detail[200]
         }
         return RF_TOO_LARGE;
     }
-    if (!has_room(exchange, request->content_length)) {
+    if (!rf_receive_has_room(exchange, request->content_length)) {
         snprintf(ret_detail, 200, "limits.client_memory is reached");
         return RF_OVERLOADED;
     }
@@ -163,11 +164,16 @@ void rf_receive_forget(struct rf_exchange *exchange)
 enum rf_rc rf_receive_begin(struct rf_exchange *exchange, struct rf_slice head)
 {
     rf_assert(exchange->incoming == NULL && exchange->route != NULL);
+    uint64_t own = exchange->conn->protocol->in_order ? 0 : sizeof(struct rf_incoming) + head.size;
+    if (own != 0 && !rf_receive_has_room(exchange, own + exchange->request->content_length)) {
+        return RF_OVERLOADED;
+    }
     struct rf_incoming *incoming = exchange->incoming = RF_NEW(struct rf_incoming);
     if (incoming == NULL) {
         return RF_NO_MEMORY;
     }
     incoming->max = rf_admit_body_max(exchange->host, exchange->route);
+    incoming->own = own;
     incoming->since_us = rf_loop_now(&exchange->host->base.loop).mono_us;
     rf_buf_append_slice(&incoming->head, head); /* the request's slices point into it */
     rf_buf_reserve(&incoming->body, exchange->request->content_length);
@@ -179,13 +185,13 @@ enum rf_rc rf_receive_begin(struct rf_exchange *exchange, struct rf_slice head)
     rf_assert(rc == RF_OK && incoming->request.head_size == head.size);
     exchange->request = &incoming->request;
     incoming->wants_continue = incoming->request.expect_continue;
-    rf_exchange_hold(exchange, incoming->request.content_length);
+    rf_exchange_hold(exchange, own + incoming->request.content_length);
     return RF_OK;
 }
 
 enum rf_rc rf_receive_grow(struct rf_exchange *exchange)
 {
-    uint64_t size = exchange->incoming->body.size;
+    uint64_t size = exchange->incoming->own + exchange->incoming->body.size;
     if (size > exchange->held) {
         uint64_t held = size + GROW_STEP;
         if (!rf_admit_has_room(exchange->host, held - exchange->held)) {

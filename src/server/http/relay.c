@@ -11,6 +11,7 @@
 #include "io/tls.h"
 #include "server/http/admit.h"
 #include "server/http/connection.h"
+#include "server/http/quota.h"
 
 #define RELAYS_MAX 256u   /* connections of a thread; one request at a time on each */
 #define WAITS_MAX 128u    /* of them for requests that wait for a change */
@@ -138,6 +139,8 @@ static void answer(struct rf_relay *relay, struct task *task, const struct rf_bu
     exchange->context = field_of(head, "Ringfort-Context");
     exchange->ttl = field_of(head, "Ringfort-TTL");
     exchange->coordinator = relay->name;
+    rf_quota_relay(exchange, field_of(head, "RateLimit-Policy"), field_of(head, "RateLimit"),
+                   field_of(head, "Retry-After"));
     rf_exchange_answer(exchange, status, field_of(head, "Content-Type"), body,
                        field.value == NULL ? NULL : &field);
     free_task(task);
