@@ -41,6 +41,11 @@ def memory(node, what):
         return next(int(line.split()[1]) * 1024 for line in status if line.startswith(what))
 
 
+def refusals(node):
+    """The number of answers with 503."""
+    return sum(n for labels, n in scrape(node)["ringfort_client_refusals_total"]["samples"].items() if ("status", "503") in labels)
+
+
 class Growth:
     """Measures the largest growth of the server's resident memory since it was created."""
 
@@ -179,16 +184,14 @@ def test_bodies_together(node, connect):
 
 def test_chunked_bodies_together(node, connect):
     """Chunked bodies have no length to count at first, but stay within the budget all the same."""
-    many = [connect() for _ in range(8)]
+    before, many = refusals(node), [connect() for _ in range(8)]
     for one in many:
         one.send(f"POST /api/v1/item HTTP/1.1\r\nHost: a\r\nAuthorization: Bearer {node.cluster.token}\r\n"
                  "Transfer-Encoding: chunked\r\n\r\n")
         send_all(one, b"7A1200\r\n" + b"x" * (8 * MB - 1))
     until(lambda: node.metric("ringfort_client_memory_bytes") > BUDGET / 2, "the bodies have come")
     assert node.metric("ringfort_client_memory_bytes") <= BUDGET
-    many[-1].socket.settimeout(30)
-    answer = many[-1].response()
-    assert answer is None or answer[0] == 503  # the connection may be reset before the client reads
+    until(lambda: refusals(node) >= before + 4, "half of them are refused")  # any half: the node reads several at a time
 
 
 def post(node, body):
@@ -259,12 +262,11 @@ def test_heads_in_small_pieces(node, connect):
 def test_listings_that_wait(node, connect):
     """The state of pipelined listings counts in the budget, also before they begin."""
     listing = f"GET /api/v1/tables/default/items HTTP/1.1\r\nHost: a\r\nAuthorization: Bearer {node.cluster.token}\r\n\r\n"
-    refusals = lambda: sum(scrape(node)["ringfort_client_refusals_total"]["samples"].values())
-    before = refusals()
+    before = refusals(node)
     for _ in range(130):  # 48 MB
         connect().send(get(node, "never&wait=300s&after=none") + listing * 60)
     until(lambda: node.metric("ringfort_client_memory_bytes") > BUDGET * 0.9, "they count")
-    until(lambda: refusals() > before, "some are refused")
+    until(lambda: refusals(node) > before, "some are refused")
     assert node.metric("ringfort_client_memory_bytes") < BUDGET * 1.2
 
 
