@@ -3,8 +3,8 @@
 # the clients: one process for each of them, and at least two.
 # The peak is the rate at which clients get answers when each sends its next request after an answer. Then requests
 # come at 1, 2, 3 and 5 times that rate, whatever the answers are. Those answered within a second count as served.
-# There are two kinds of clients, each with its own peak: those that send each request alone, and those that send 8 in one TLS
-# record. The latter cost a node less at any load.
+# Clients of the peak send 8 requests in one TLS record; the others send each request when it is due. That costs a node more at
+# any load. So the load "x3 burst" has clients like those of the peak: their requests fall due 8 at a time.
 # The speed of a shared machine changes by a third within seconds. So each round has all loads in random order, for 3 s each, and
 # the table has means. The peak and 3 times its rate come twice in a round. --seconds is the number of rounds.
 # Usage: tools/bench_overload.sh BIN [--json FILE] [--seconds N]
@@ -25,12 +25,11 @@ pids=$(cat "$RINGFORT_DEV_DIR"/n*/pid | paste -sd,)
 urls=()
 for i in 0 1 2; do urls+=(--url "https://127.0.0.1:$((port + 2 * i))"); done
 clients=$((half > 2 ? half : 2)) turn=3
-load() { # WORKLOAD OPTIONS [RATE]: shares the load among the client processes, and adds one row to the file
+load() { # WORKLOAD MIX CONNECTIONS PIPELINE [RATE [BURST]]: shares the load among the client processes, and adds one row to the file
     local i running=()
     for i in $(seq $clients); do
-        # shellcheck disable=SC2086
-        taskset -c "$client" "$bin/ringfort" bench --bench overload --workload "$1" "${urls[@]}" --pids "$pids" $2 \
-            ${3:+--rate $(($3 / clients))} \
+        taskset -c "$client" "$bin/ringfort" bench --bench overload --workload "$1" "${urls[@]}" --pids "$pids" --mix "$2" \
+            --connections $(($3 / clients)) --pipeline "$4" ${5:+--rate $(($5 / clients)) --burst "${6:-1}"} \
             --seconds $turn --seed "$i" --json "$work/client$i" >/dev/null 2>&1 &
         running+=($!)
     done
@@ -47,22 +46,22 @@ row["cpu_us_per_op"] = round(rows[0]["cpu_us_per_op"] * rows[0]["ops_per_s"] / m
 print(json.dumps(row, separators=(",", ":")))' $clients >>"$keep"
     rm "$work"/client*
 }
-mean_peak() { # KIND
+mean_peak() { # MIX
     python3 -c '
 import json, statistics, sys
 print(round(statistics.mean(row["good_per_s"] for row in map(json.loads, sys.stdin) if row["workload"] == sys.argv[1])))' "$1 peak" <"$keep"
 }
-report() { # KIND
+report() { # MIX
     python3 - "$keep" "$1" $turn "$pids" <<'PYTHON'
 import json, re, statistics, sys
-file, kind, seconds, pids = sys.argv[1:]
+file, mix, seconds, pids = sys.argv[1:]
 rows = [json.loads(line) for line in open(file)]
-loads = {name: [row for row in rows if row["workload"] == f"{kind} {name}"] for name in ("peak", "x1", "x2", "x3", "x5")}
+loads = {name: [row for row in rows if row["workload"] == f"{mix} {name}"] for name in ("peak", "x1", "x2", "x3", "x5", "x3 burst")}
 best = max(statistics.mean(row["good_per_s"] for row in turns) for turns in loads.values())
 for name, turns in loads.items():
     mean = {field: statistics.mean(row[field] for row in turns) for field in ("good_per_s", "refused", "errors", "p50_us", "p99_us")}
     error = statistics.pstdev(row["good_per_s"] for row in turns) / max(len(turns) - 1, 1) ** 0.5
-    print(f"{kind + ' ' + name:20} {mean['good_per_s']:9.0f} {mean['good_per_s'] / best:8.0%} {error / best:6.0%}",
+    print(f"{mix + ' ' + name:15} {mean['good_per_s']:9.0f} {mean['good_per_s'] / best:8.0%} {error / best:6.0%}",
           f"{mean['refused'] / int(seconds):9.0f} {(mean['errors'] - mean['refused']) / int(seconds):9.0f}",
           f"{mean['p50_us'] / 1000:7.0f} {mean['p99_us'] / 1000:7.0f}")
 kib = max(int(re.search(r"VmHWM:\s*(\d+)", open(f"/proc/{pid}/status").read())[1]) for pid in pids.split(","))
@@ -70,21 +69,20 @@ print(f"most memory of a node so far: {kib // 1024} MiB")
 PYTHON
 }
 
-printf '%-20s %9s %8s %6s %9s %9s %7s %7s\n' 'GET:PUT, burst, load' 'served/s' 'of best' 'error' 'refused/s' 'others/s' 'p50 ms' 'p99 ms'
-for kind in '0:100 1' '0:100 8' '50:50 1' '50:50 8'; do
-    read -r mix burst <<<"$kind"
-    closed="--mix $mix --connections $(((burst == 1 ? 1024 : 256) / clients)) --pipeline $burst"
-    open="--mix $mix --connections $((1024 / clients)) --pipeline 64 --burst $burst"
+printf '%-15s %9s %8s %6s %9s %9s %7s %7s\n' 'GET:PUT load' 'served/s' 'of best' 'error' 'refused/s' 'others/s' 'p50 ms' 'p99 ms'
+for mix in 0:100 50:50; do
     "$bin/ringfort" bench "${urls[@]}" --fill >/dev/null
-    load "$kind peak" "$closed"
+    load "$mix peak" $mix 256 8
     for _ in $(seq "$seconds"); do
-        for offer in $(shuf -e peak peak 1 2 3 3 5); do
+        for offer in $(shuf -e peak peak 1 2 3 3 5 burst burst); do
             if [ "$offer" = peak ]; then
-                load "$kind peak" "$closed"
+                load "$mix peak" $mix 256 8
+            elif [ "$offer" = burst ]; then
+                load "$mix x3 burst" $mix 1024 64 $(($(mean_peak $mix) * 3)) 8
             else
-                load "$kind x$offer" "$open" $(($(mean_peak "$kind") * offer))
+                load "$mix x$offer" $mix 1024 64 $(($(mean_peak $mix) * offer))
             fi
         done
     done
-    report "$kind"
+    report $mix
 done
