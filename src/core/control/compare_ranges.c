@@ -86,9 +86,8 @@ static void ended(struct rf_control *control, struct rf_compare *compare, const 
     if (took_us < RF_SECOND_US && repair->group_size != 0 && pair->group < pair->status.ranges) {
         pair->group *= 2;
     }
-    if (!repair->raised && !repair->is_full &&
-        control->now.mono_us >=
-            pair->old_due_us) { /* such sums would take the bandwidth of the rebuild */
+    /* Sums of lost ranges prove nothing, and would take the bandwidth of their rebuild. */
+    if (!repair->raised && !repair->is_full && control->now.mono_us >= pair->old_due_us) {
         pair->old_due_us = control->now.mono_us + LOST_RESTS * took_us;
     }
     bool has_old =

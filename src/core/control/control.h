@@ -116,8 +116,8 @@ struct rf_repair_status {
     uint32_t ranges_behind;   /* not equal for three minutes or longer */
     bool     full;            /* a comparison of all rows is wanted, and has not ended */
     uint64_t oldest_equal_ms; /* all ranges are equal up to this time; 0: never compared */
-    uint64_t
-        unproven_us; /* since when that is 0, by the monotonic clock: the pair is new, or one side has lost rows */
+    /* Since when oldest_equal_ms is 0, by the monotonic clock: the pair is new, or one side has lost rows. */
+    uint64_t unproven_us;
     const char
             *error; /* static: why the last comparison failed, or why none can begin; else NULL */
     uint64_t comparisons;                /* since the start, like all that follows */

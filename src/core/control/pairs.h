@@ -52,10 +52,9 @@ struct rf_repair_pair {
     uint32_t                failures; /* in a row, as far as they matter */
     uint32_t                group;    /* ranges that are compared at a time when they are old */
     uint32_t                turn;
-    struct rf_band          old; /* where the pass over the old ranges goes on */
-    uint64_t
-        old_end; /* it ends at this mark; ranges that get old meanwhile wait for the next pass */
-    uint64_t old_due_us; /* it rests until then, after a group in which rows are lost */
+    struct rf_band          old;        /* where the pass over the old ranges goes on */
+    uint64_t                old_end;    /* the pass ends at this mark */
+    uint64_t                old_due_us; /* the pass rests until then, after lost ranges */
     bool
              wanted; /* the first comparison, or one that an operator wants: now, whichever side begins otherwise … */
     bool     full;         /* … of all rows, whatever marks exist */
