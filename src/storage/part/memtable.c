@@ -20,7 +20,6 @@
 #define HEIGHT_MAX 14u /* 28^14 rows */
 #define AHEAD 20u      /* rows that a walk fetches before it gets there */
 #define EXPECTED 16u   /* leaves */
-#define NO_ENTRY UINT32_MAX
 #define MEMTABLE_MAGIC 0x4d454d54u
 #define FIRST_CHUNK 256u
 
