@@ -122,9 +122,13 @@ target_link_libraries(ringfortd PRIVATE rf_server)
 add_executable(ringfort-plugin-host src/hooks/main.c) # the process of a hook
 target_link_libraries(ringfort-plugin-host PRIVATE rf_hooks)
 
+# Everything that tests with real processes need: all but the unit tests.
+add_custom_target(programs DEPENDS ringfortd ringfort-plugin-host ringfort ringfort-sim)
+
 # Plugins: each is one shared object, built with the public headers only.
 function(rf_plugin_of name folder)
     add_library(${name} MODULE ${ARGN})
+    add_dependencies(programs ${name})
     target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR}/include)
     target_compile_options(${name} PRIVATE -Wall -Wextra -Werror -Wshadow -Wconversion
         -Wstrict-prototypes -Wmissing-prototypes -fvisibility=hidden)
@@ -181,9 +185,14 @@ install(DIRECTORY docs etc include plugins clients DESTINATION share/doc/ringfor
 pkg_check_modules(CMOCKA IMPORTED_TARGET cmocka)
 if(CMOCKA_FOUND AND CMAKE_BUILD_TYPE STREQUAL "Debug" AND NOT RF_FUZZ)
     file(GLOB unit_tests CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/unit/test_*.c)
+    enable_testing()
+    add_library(select_cases OBJECT tests/unit/select_cases.c)
+    target_link_libraries(select_cases PRIVATE rf_flags PkgConfig::CMOCKA)
     foreach(source ${unit_tests})
         get_filename_component(name ${source} NAME_WE)
-        add_executable(${name} ${source})
+        add_executable(${name} ${source} $<TARGET_OBJECTS:select_cases>)
+        add_test(NAME ${name} COMMAND ${name} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
+        set_tests_properties(${name} PROPERTIES TIMEOUT 900)
         target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR}/tests/unit)
         target_link_libraries(${name} PRIVATE rf_server rf_cli rf_sim PkgConfig::CMOCKA)
         target_compile_definitions(${name} PRIVATE
@@ -208,6 +217,7 @@ if(CMOCKA_FOUND AND CMAKE_BUILD_TYPE STREQUAL "Debug" AND NOT RF_FUZZ)
     rf_example(hook-print io_plugin.h RF_HOOK_PLUGIN)
     add_executable(ringfortd-next src/server/main.c tests/cluster/next_release.c)
     target_link_libraries(ringfortd-next PRIVATE rf_server)
+    add_dependencies(programs ringfortd-next)
     # Only compiled: the programs for ./dev bench have to follow the interfaces that they use.
     add_library(bench_sources OBJECT bench/engine.c bench/engine_ringfort.c bench/guard.c bench/redis_load.c bench/start.c bench/tiers.c)
     target_link_libraries(bench_sources PRIVATE rf_cli rf_storage rf_plugins rf_io rf_policy)

@@ -8,7 +8,7 @@ import subprocess
 import sys
 
 root = pathlib.Path(__file__).resolve().parent.parent
-files = [f for f in subprocess.check_output(["git", "ls-files"], cwd=root, text=True).splitlines() if (root / f).is_file()]
+files = subprocess.check_output([root / "tools/list_files.sh"], text=True).splitlines()
 text = {f: (root / f).read_text(errors="replace") for f in files if re.search(r"\.(c|h|def|md|py|sh|txt)$", f)}
 words = {word for f in text if not f.endswith(".md") for word in re.findall(r"\b(?:rf|RF)_\w+", text[f])}
 ends = {"/".join(f.split("/")[i:]) for f in files for i in range(f.count("/") + 1)}

@@ -3,6 +3,7 @@
 # [ROUNDS] | plugins [FAILURES] | grow [NODES [SEED]] | changes [MINUTES [SEED [NODES]]]. Each round is one fault; 1,000
 # kills take about half an hour.
 # tools/soak.sh sim [SEEDS] [FIRST] does so with simulated clusters. RINGFORT_BIN selects the build.
+# tools/soak.sh timing runs the tests that compare latencies, rates or CPU times, one at a time. Keep the machine quiet meanwhile.
 set -euo pipefail
 cd "$(dirname "$(readlink -f "$0")")/.."
 case "${1:-}" in
@@ -10,10 +11,18 @@ kill | freeze) ;;
 plugins) script=soak_plugins.py default=10000 ;;
 grow) script=soak_grow.py default=24 ;;
 changes) script=soak_changes.py default=10 ;;
-sim) ;;
-*) echo "usage: ./dev soak kill|freeze|plugins|grow|changes|sim [ROUNDS, NODES to grow to, MINUTES of changes, or SEEDS]" >&2; exit 64 ;;
+sim | timing) ;;
+*) echo "usage: ./dev soak kill|freeze|plugins|grow|changes|sim|timing [ROUNDS, NODES to grow to, MINUTES of changes, or SEEDS]" >&2; exit 64 ;;
 esac
 export RINGFORT_BIN="${RINGFORT_BIN:-$PWD/build/release/bin}"
+if [ "$1" = timing ]; then
+    rc=0
+    mapfile -t programs < <(grep -l 'cmocka_unit_test(timing_' tests/unit/test_*.c | sed 's,.*/,,; s/\.c$//')
+    ./dev build dev "${programs[@]}"
+    for program in "${programs[@]}"; do RF_TEST='timing_*' "build/dev/bin/$program" || rc=1; done
+    for folder in cluster fault; do /usr/bin/python3 -m pytest -q -s -m timing "tests/$folder" || rc=1; done
+    exit $rc
+fi
 if [ "$1" = sim ]; then exec /usr/bin/python3 tools/soak_sim.py "${2:-1000}" "${@:3}"; fi
 if [ -n "${script:-}" ]; then exec /usr/bin/python3 "tests/fault/$script" "${2:-$default}" "${@:3}"; fi
 exec /usr/bin/python3 tests/fault/soak.py "$1" "${2:-1000}"

@@ -1,65 +1,103 @@
 #!/usr/bin/env bash
-# Runs all tests, or the named groups: lint unit sim fuzz cluster fault. The group tsan (cluster tests with the thread
-# sanitizer, about 20 minutes) runs only when it is named. The exit code is 0 only if all tests passed.
+# Runs tests. The exit code is 0 only if all of them passed. Each argument is one of these:
+#   a group      lint unit abi sim fuzz cluster fault (together the default), check, tsan, clang
+#   a file       tests/unit/test_wal.c, tests/cluster/test_items.py, tests/cluster/test_items.py::test_ttl
+#   a name       test_wal, test_ttl: all unit programs, cases of them, Python files and Python functions of that name
 set -uo pipefail
 cd "$(dirname "$(readlink -f "$0")")/.."
-groups=("$@")
-((${#groups[@]})) || groups=(lint unit sim fuzz cluster fault)
 export ASAN_OPTIONS=detect_leaks=1:abort_on_error=0 UBSAN_OPTIONS=print_stacktrace=1
-failed=() passed=0
+export RINGFORT_BIN=$PWD/build/dev/bin
+cores=$(nproc)
+# Tests with real processes wait most of the time, so more of them run at once than there are cores.
+workers=${RF_TEST_WORKERS:-$((cores < 8 ? cores : 8))}
+results=$(mktemp)
+trap 'rm -f "$results"' EXIT
+mkdir -p build/test
 
-build() { printf '\n== building %s (build/%s.log)\n' "$1" "$1"; ./dev build "$1" || exit 1; }
-check() { # NAME COMMAND...
-    local name=$1 start=$SECONDS; shift
-    if "$@"; then passed=$((passed + 1)); printf 'ok    %s (%d s)\n' "$name" $((SECONDS - start))
-    else failed+=("$name"); printf 'FAIL  %s\n' "$name"; fi
+build() { printf '== building %s (build/%s.log)\n' "$*" "$1"; ./dev build "$@" || exit 1; }
+check() { # NAME COMMAND...: keeps the output in build/test, and prints it only when the command fails
+    local name=$1 start=$SECONDS log=build/test/${1//[^a-zA-Z0-9_.-]/_}.log
+    shift
+    if "$@" >"$log" 2>&1 </dev/null; then
+        grep -E '^(SKIPPED|WARNING)' "$log"
+        printf 'ok    %s (%d s) %s\n' "$name" $((SECONDS - start)) "$(grep -Eo '^[0-9]+ passed.* in|tests passed.*' "$log" | sed 's/ in$//; s/.*out of \(.*\)/\1 passed/')"
+        echo "ok $name" >>"$results"
+    else
+        cat "$log"
+        printf 'FAIL  %s\n' "$name"
+        echo "failed $name" >>"$results"
+    fi
 }
-unit() { # PROGRAM: prints its output only when it fails
-    local name log start=$SECONDS; name=$(basename "$1") log=$(mktemp)
-    if timeout -k 10 600 "$1" >"$log" 2>&1; then printf 'ok    %s (%d s)\n' "$name" $((SECONDS - start))
-    else cat "$log"; printf '\nFAIL  %s\n' "$name"; fi
-    rm -f "$log"
-}
-suite() { # FOLDER: tests with real processes; they wait most of the time, so two suites run side by side
-    local start=$SECONDS
-    if RINGFORT_BIN="$PWD/build/dev/bin" timeout -k 10 3000 /usr/bin/python3 -m pytest -q -rs -p no:cacheprovider "tests/$1"; then
-        printf 'ok    %s (%d s)\n' "$1" $((SECONDS - start))
-    else printf '\nFAIL  %s\n' "$1"; fi
-}
-export -f unit suite
-count() { # prints the output of programs that ran side by side, and counts their results
-    local line
-    while IFS= read -r line; do
-        printf '%s\n' "$line"
-        case $line in 'ok    '*) passed=$((passed + 1)) ;; 'FAIL  '*) failed+=("${line#FAIL  }") ;; esac
-    done
-}
-wants() { local g; for g in "${groups[@]}"; do [ "$g" = "$1" ] && return 0; done; return 1; }
+run_pytest() { timeout --foreground -k 10 3000 /usr/bin/python3 -m pytest -q -rsfE --durations=20 "$@"; }
+run_ctest() { ctest --test-dir build/dev --output-on-failure --no-tests=error -j "$cores" "$@"; }
+suite() { run_pytest -n "$workers" --dist loadfile "$@"; } # the tests of a file may share a cluster
 
-if wants lint; then
-    build release
-    check lint ./dev lint
-    build clang
-    passed=$((passed + 1))
-fi
-if wants unit || wants sim || wants cluster || wants fault; then build dev; fi
-if wants fault; then build release; fi # for the test with 24 nodes
-if wants unit; then
-    count < <(printf 'unit %s\n' build/dev/bin/test_* | tools/side_by_side.sh)
-    check abi timeout -k 10 1800 /usr/bin/python3 -m pytest -q -p no:cacheprovider tests/abi
-fi
-if wants sim; then check sim tools/test_sim.sh; fi
-if wants fuzz; then check fuzz tools/test_fuzz.sh; fi
-suites=()
-for group in cluster fault; do wants $group && suites+=("suite $group"); done
-if ((${#suites[@]})); then count < <(printf '%s\n' "${suites[@]}" | tools/side_by_side.sh); fi
-if wants tsan; then
-    build tsan
+# Work that keeps the cores busy. It yields to the tests with real processes, which have time limits.
+busy_groups() {
+    renice -n 19 -p "$BASHPID" >/dev/null
+    if wants lint || wants check; then check lint ./dev lint; fi
+    if wants unit || wants check; then check unit run_ctest; fi
+    if wants abi; then check abi run_pytest tests/abi; fi
+    if wants check; then check "sim (some seeds)" tools/test_sim.sh quick; fi
+    if wants fuzz; then check fuzz tools/test_fuzz.sh; fi
+    if wants sim; then check sim tools/test_sim.sh; fi
+    if wants clang; then check clang ./dev build clang; fi
+}
+waiting_group() { # cluster|fault
+    if wants "$1"; then check "$1" suite "tests/$1"
+    elif wants check; then check "$1 (smoke)" suite -m smoke "tests/$1"; fi
+}
+tsan() {
     # Threads of libuv's pool end with the process. A plugin's trap ends the process under this sanitizer. Its own memory
     # and its allocator spoil two further tests.
-    check tsan env RINGFORT_BIN="$PWD/build/tsan/bin" TSAN_OPTIONS=exitcode=0:report_thread_leaks=0 timeout -k 10 1800 \
-        /usr/bin/python3 -m pytest -q -p no:cacheprovider tests/cluster --ignore tests/cluster/test_bench.py \
-        --ignore tests/cluster/test_quarantine.py -k "not answers_that_nobody_reads and not (check_finds and bad-address)"
-fi
-printf '\n%d passed, %d failed\n' "$passed" "${#failed[@]}"
-((${#failed[@]} == 0)) || { printf 'failed: %s\n' "${failed[*]}"; exit 1; }
+    RINGFORT_BIN="$PWD/build/tsan/bin" TSAN_OPTIONS=exitcode=0:report_thread_leaks=0 suite tests/cluster \
+        --ignore tests/cluster/test_bench.py --ignore tests/cluster/test_quarantine.py \
+        -k "not answers_that_nobody_reads and not (check_finds and bad-address)"
+}
+
+find_tests() { # FILE or NAME: prints FILE or FILE::CASE for each test that it means
+    if [ -f "${1%%::*}" ]; then echo "$1"; return; fi
+    [[ $1 =~ ^[a-z0-9_]+$ ]] || return
+    compgen -G "tests/*/$1.py"
+    compgen -G "tests/unit/$1.c"
+    grep -lE "^def $1\(|cmocka_unit_test\w*\($1[,)]" tests/*/test_*.py tests/unit/test_*.c | sed "s/\$/::$1/"
+}
+one_test() { # FILE or FILE::CASE
+    local file=${1%%::*} program case=
+    [ "$file" = "$1" ] || case=${1#*::}
+    if [[ $file != *.c ]]; then
+        build dev programs
+        if [ -n "$case" ]; then check "$1" run_pytest -m "" "$1"; else check "$1" run_pytest "$1"; fi
+    elif [ -n "$case" ] && ! grep -qw -- "$case" "$file"; then
+        echo "$file has no test $case" >&2
+        exit 64
+    else
+        program=$(basename "$file" .c)
+        build dev programs "$program"
+        RF_TEST=$case check "$1" run_ctest -R "^$program\$"
+    fi
+}
+
+groups=() tests=()
+(($#)) || set -- lint unit abi sim fuzz cluster fault
+for word in "$@"; do
+    case $word in
+    lint | unit | abi | sim | fuzz | cluster | fault | check | tsan | clang) groups+=("$word") ;;
+    *)
+        mapfile -t found < <(find_tests "$word")
+        ((${#found[@]})) || { echo "there is no group, file or test '$word'; see the top of tools/test.sh" >&2; exit 64; }
+        tests+=("${found[@]}") ;;
+    esac
+done
+wants() { [[ " ${groups[*]} " == *" $1 "* ]]; }
+
+if wants unit || wants check; then build dev
+elif wants lint || wants abi || wants sim || wants cluster || wants fault; then build dev programs; fi
+if wants sim || wants fault; then build release; fi # for large clusters, simulated and real
+# The parts of a pipeline run side by side, and Ctrl-C reaches all of them. Nothing flows through this one.
+{ busy_groups >&3 | waiting_group cluster >&3 | waiting_group fault; } 3>&1
+if wants tsan; then build tsan programs; check tsan tsan; fi
+for one in "${tests[@]}"; do one_test "$one"; done
+
+printf '\n%d passed, %d failed, in %d s\n' "$(grep -c '^ok' "$results")" "$(grep -c '^failed' "$results")" "$SECONDS"
+! grep '^failed' "$results" && [ -s "$results" ]

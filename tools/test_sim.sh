@@ -2,13 +2,24 @@
 # Runs the simulator as a test, with sanitizers and slow assertions: many short seeds (all scenarios; 3 to 7
 # nodes; 1 or 3 shards), some with the real storage engine and power failures. Equal seeds must give equal digests.
 # Gossip runs with 1,200 nodes. RF_SIM_SEED sets the first seed (default 1), RF_SIM_SEEDS their number.
+# With the argument `quick` it runs only a few seeds of each kind.
 set -euo pipefail
 cd "$(dirname "$(readlink -f "$0")")/.."
 
-[ -x build/dev/bin/ringfort-sim ] || ./dev build dev
-./dev build release
 first=${RF_SIM_SEED:-1} seeds=${RF_SIM_SEEDS:-240}
 sim=build/dev/bin/ringfort-sim
+[ -x $sim ] || ./dev build dev programs
+
+if [ "${1:-}" = quick ]; then
+    exec tools/side_by_side.sh <<END
+$sim --seed $first --seeds 12 --seconds 15
+$sim --seed $first --seeds 3 --seconds 10 --engine
+$sim --seed $first --seeds 3 --seconds 10 --siblings
+$sim --seed $first --seeds 3 --seconds 10 --conditional
+$sim --seed $first --seeds 2 --seconds 15 --scenario topology
+END
+fi
+./dev build release
 
 runs() {
     for ((at = 0; at < seeds; at += 40)); do

@@ -2,6 +2,7 @@
 import base64
 import json
 
+import pytest
 from conftest import until
 from edge import Raw
 from test_siblings import carts  # noqa: F401 (a fixture)
@@ -23,6 +24,7 @@ def put(key, value, **members):
     return {"op": "put", "key": key, "value": b64(value), **members}
 
 
+@pytest.mark.smoke
 def test_each_has_its_result(shared):
     """Results come in the order of the operations, and are what single requests get. A wrong one stops no other."""
     n1, n2, _ = shared.nodes

@@ -4,6 +4,7 @@ import base64
 import os
 import socket
 import ssl
+import statistics
 import time
 
 import pytest
@@ -208,8 +209,8 @@ def cost(node, body, status):
         assert answer.status_code == wanted and len(answer.content) < 20_000
         return cpu_seconds(node) - before
 
-    usual = sum(seconds(value, 201) for _ in range(3)) / 3
-    return min(seconds(body, status) for _ in range(3)) / max(usual, 0.01)  # background jobs only add to it
+    usual = statistics.median(seconds(value, 201) for _ in range(5))
+    return statistics.median(seconds(body, status) for _ in range(5)) / max(usual, 0.01)
 
 
 HOSTILE = {
@@ -224,8 +225,17 @@ HOSTILE = {
 
 
 @pytest.mark.parametrize("name", HOSTILE)
+def test_hostile_bodies_get_short_answers(node, name):
+    """Megabytes of members, brackets or digits are refused, and the answer does not grow with them."""
+    body, status = HOSTILE[name]
+    answer = post(node, body.encode())
+    assert answer.status_code == status and len(answer.content) < 20_000
+
+
+@pytest.mark.timing
+@pytest.mark.parametrize("name", HOSTILE)
 def test_bodies_that_cost_time(node, name):
-    """No request body costs much more than a plain value of its size, and the number of reported errors is limited."""
+    """No request body costs much more than a plain value of its size."""
     body, status = HOSTILE[name]
     assert cost(node, body.encode(), status) < 5
 
@@ -236,27 +246,36 @@ def test_errors_have_a_limit(node):
     assert answer.status_code == 422 and len(answer.json()["errors"]) == 16
 
 
+def send_in_pieces(node, connect, where):
+    """Sends a request with 14,000 bytes in its head or in its body, two bytes at a time. Returns the status."""
+    size = 14_000
+    if where == "head":
+        first, rest = "GET /health/live HTTP/1.1\r\nHost: a\r\n", "X: " + "y" * (size - 7) + "\r\n\r\n"
+    else:
+        first = f"POST /api/v1/item HTTP/1.1\r\nHost: a\r\nAuthorization: Bearer {node.cluster.token}\r\nContent-Length: {size}\r\n\r\n"
+        rest = '{"key":"pieces","value":""}'.ljust(size)
+    one = connect().send(first)
+    for at in range(0, len(rest), 2):
+        one.send(rest[at:at + 2])
+    status = one.response()[0]
+    one.close()
+    return status
+
+
+def test_requests_in_small_pieces(node, connect):
+    assert [send_in_pieces(node, connect, where) for where in ("head", "body")] == [200, 201]
+
+
+@pytest.mark.timing
 def test_heads_in_small_pieces(node, connect):
     """A head that arrives in small pieces is not parsed from its start for each piece: it costs the same as a body in
     such pieces."""
-    def seconds(first, rest):
+    def seconds(where):
         before = cpu_seconds(node)
-        for _ in range(4):
-            one = connect()
-            one.send(first)
-            for at in range(0, len(rest), 2):
-                one.send(rest[at:at + 2])
-            assert one.response()[0] in (200, 201)
-            one.close()
+        assert {send_in_pieces(node, connect, where) for _ in range(8)} <= {200, 201}
         return cpu_seconds(node) - before
 
-    size = 14_000
-    auth = f"Authorization: Bearer {node.cluster.token}\r\n"
-    body = '{"key":"pieces","value":""}'.ljust(size)
-    in_head = "GET /health/live HTTP/1.1\r\nHost: a\r\n", "X: " + "y" * (size - 7) + "\r\n\r\n"
-    in_body = f"POST /api/v1/item HTTP/1.1\r\nHost: a\r\n{auth}Content-Length: {size}\r\n\r\n", body
-    # A node that waits for the processor reads many pieces at once, and needs less time. Parsing anew would show in each pair.
-    assert any(seconds(*in_head) < 2 * seconds(*in_body) for _ in range(4))
+    assert statistics.median(seconds("head") / seconds("body") for _ in range(5)) < 2
 
 
 def test_listings_that_wait(node, connect):

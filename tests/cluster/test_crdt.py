@@ -31,6 +31,7 @@ def shown(node, table, key):
     return json.loads(node.value(key, table=table, consistency="strong"))
 
 
+@pytest.mark.smoke
 def test_all_changes_count(tables):
     """Three clients add to one counter at the same time, each through a node of its own."""
     def count(node):

@@ -58,6 +58,7 @@ def test_a_restarted_node_is_noticed_at_once(cluster):
         until(lambda: links(n1, "n2") > before[0] and links(n3, "n2") > before[1], "both have dialed n2", 50)
 
 
+@pytest.mark.smoke
 def test_restart_of_all_keeps_everything(cluster):
     """S30: acknowledged writes survive kill -9 of the whole cluster."""
     for i in range(100):
@@ -71,6 +72,7 @@ def test_restart_of_all_keeps_everything(cluster):
         assert cluster.nodes[(i + 1) % 3].value(f"all/{i}", consistency="strong") == str(i).encode()
 
 
+@pytest.mark.smoke
 def test_without_quorum_nothing_is_promised(cluster):
     """S36, S77, S106: with one of three nodes left, writes and strong reads fail, and eventual reads work."""
     n1, n2, n3 = cluster.nodes

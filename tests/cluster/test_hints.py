@@ -1,6 +1,7 @@
 """Hinted handoff with real processes: S37, S40, S41, S42, S43, S44, S45, S46, S48, S49, S79, S130, S135."""
 import time
 
+import pytest
 from conftest import until
 
 
@@ -39,6 +40,7 @@ def caught_up(victim, count):
     return True
 
 
+@pytest.mark.smoke
 def test_a_returned_node_catches_up_from_hints(cluster):
     """S40, S42, S43, S45, S48, S130, S135: other nodes keep the writes that a dead node misses, and deliver them when
     it returns. No strong read takes part."""

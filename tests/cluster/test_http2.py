@@ -134,6 +134,7 @@ def test_waiting_requests_do_not_hold_up_others(node):
     one.close()
 
 
+@pytest.mark.smoke
 def test_items(node, client):
     """S1, S7, S8, S9: items over HTTP/2, and their headers."""
     answer = client.post("/api/v1/item", json={"key": "a", "value": "dg==", "ttl": 1000})

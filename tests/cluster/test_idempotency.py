@@ -20,6 +20,7 @@ def delete(node, key, idem):
     return node.request("DELETE", "/api/v1/item", params={"key": key}, headers={"Idempotency-Key": idem})
 
 
+@pytest.mark.smoke
 def test_retry_elsewhere_is_the_same_write(shared):
     """D17: retries through every node return the same version. A retry after another write does not undo that write."""
     first = put(shared.nodes[0], "a", "one", "k1", ttl=100)

@@ -9,6 +9,7 @@ from conftest import until
 VALUES = [b"", b"\0", b"hello", bytes(range(256)), b"x" * 100_000]
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("value", VALUES, ids=len)
 def test_round_trip_through_every_node(shared, value):
     """S3, S5, S6, S7, S13, S14, S16: a value returns unchanged over HTTPS, whichever nodes write and read it."""
@@ -37,6 +38,7 @@ def test_put_is_an_alias_of_post(shared):
     assert refused.status_code == 422 and refused.json()["write_outcome"] == "not_applied"
 
 
+@pytest.mark.smoke
 def test_delete(shared):
     """S9, S109, S110, S115: a deleted item is gone on all nodes, a second delete succeeds, and a later write creates
     the item again."""
@@ -66,6 +68,7 @@ def test_absent_is_404(shared):
     assert answer.json()["code"] == "RF-ITEM-NOT-FOUND"
 
 
+@pytest.mark.smoke
 def test_ttl(shared):
     """S2, S8, S34, S75: an item has one absolute expiry time. Afterwards no read on any node returns it, not even from
     memory."""
@@ -78,6 +81,7 @@ def test_ttl(shared):
     until(lambda: n2.value("short", consistency="strong") is None, "expired")
 
 
+@pytest.mark.smoke
 def test_needs_a_token(shared):
     """Requests without a valid bearer token get 401."""
     node = shared.nodes[0]
@@ -102,6 +106,7 @@ def test_health_needs_no_token(shared):
         assert answer.status_code == 200, path
 
 
+@pytest.mark.smoke
 def test_cli(shared):
     """`ringfort put`, `get`, `del` and `status` work and return their exit codes."""
     env = {"RINGFORT_URL": shared.nodes[1].url, "RINGFORT_CA": str(shared.dir / "ca.crt"), "RINGFORT_TOKEN": shared.token}

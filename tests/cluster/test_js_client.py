@@ -12,6 +12,7 @@ import subprocess
 import threading
 import time
 
+import pytest
 from conftest import Cluster, patient
 from edge import make_cert
 from test_siblings import carts  # noqa: F401 (a fixture)
@@ -109,6 +110,7 @@ def silent():
         yield f"https://127.0.0.1:{server.getsockname()[1]}"
 
 
+@pytest.mark.smoke
 def test_readme(shared):
     """The example in its README runs as it stands there."""
     code = re.search(r"```js\n(.*?)```", (ROOT / "clients/js/README.md").read_text(), re.S)[1]

@@ -4,6 +4,7 @@ import json
 import subprocess
 import time
 
+import pytest
 from conftest import BIN
 from test_siblings import carts, put as put_sibling  # noqa: F401 (a fixture)
 
@@ -35,6 +36,7 @@ def export(cluster, node, *words):
     return cluster.ask(node, "export", *words).splitlines()
 
 
+@pytest.mark.smoke
 def test_every_item_once(patient_cluster):
     """All nodes list the same items, each once, on pages of any size; deleted and expired ones are left out. A cursor works on
     another node, also after a restart and when the owners have changed."""

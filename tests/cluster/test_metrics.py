@@ -71,6 +71,7 @@ def test_the_parser_is_strict(text):
         parse(text)
 
 
+@pytest.mark.smoke
 def test_families(shared):
     """There are at least twenty families, and their types and names follow Prometheus' conventions. Only those by table and by
     client may be empty."""
@@ -84,6 +85,7 @@ def test_families(shared):
             assert all(value >= 0 for value in family["samples"].values()), name
 
 
+@pytest.mark.smoke
 def test_counters_count(shared):
     """Counters grow by the number of operations, and never shrink."""
     node = shared.nodes[0]

@@ -27,6 +27,7 @@ def refused(shared, cert, say, reason, version=None):
     node.sees("n1", "n2", "n3")
 
 
+@pytest.mark.smoke
 def test_wrong_ca(shared, tmp_path):
     """A certificate of another authority is refused."""
     cert = make_cert(make_ca(tmp_path / "ca"), "ringfort://dev/node/n2", tmp_path / "leaf")

@@ -195,6 +195,7 @@ def test_writable_directory(world):
         assert world.node.request("GET", "/health/live").status_code == 200
 
 
+@pytest.mark.smoke
 def test_out_of_tree_plugin(world):
     """A plugin that one compiler command built from the public header alone loads, and its options are checked first.
     The older kind of symbol table, which some linkers write, works too."""

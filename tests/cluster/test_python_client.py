@@ -22,6 +22,7 @@ def options(cluster, **more):
     return {"urls": [node.url for node in cluster.nodes], "token": cluster.token, "ca": str(cluster.dir / "ca.crt"), **more}
 
 
+@pytest.mark.smoke
 def test_readme(shared):
     """The example in its README runs as it stands there."""
     code = re.search(r"```python\n(.*?)```", (ROOT / "clients/python/README.md").read_text(), re.S)[1]

@@ -6,6 +6,7 @@ import re
 import subprocess
 import time
 
+import pytest
 from conftest import until
 from test_siblings import carts, put as put_sibling  # noqa: F401 (a fixture)
 
@@ -21,6 +22,7 @@ def get(node, key, consistency="strong", **headers):
                         headers={name.replace("_", "-"): text for name, text in headers.items()})
 
 
+@pytest.mark.smoke
 def test_bytes_stay_as_they_are(shared):
     """S3, S10: any bytes in value and key, also none in the value. The other route gives the same item."""
     n1, n2, _ = shared.nodes
@@ -98,6 +100,7 @@ def test_siblings_come_as_json(carts):  # noqa: F811
 
 # ---- Conditional writes -----------------------------------------------------------------------
 
+@pytest.mark.smoke
 def test_only_this_version_is_replaced(shared):
     """D24: If-Match holds for the present version only, through every node."""
     first = put(shared.nodes[0], "c", b"one").headers["ETag"]

@@ -30,6 +30,7 @@ def test_curl_lines(shared, path):
         assert done.returncode == 0, f"{line}\n{done.stdout}{done.stderr}"
 
 
+@pytest.mark.smoke
 def test_contributing_names_every_command():
     """CONTRIBUTING.md names every command of ./dev, and the READMEs of tools and bench name every file there."""
     commands = set(re.findall(r"^cmd_([a-z]+)\(\)", (ROOT / "dev").read_text(), re.M)) - {"help"}
@@ -42,11 +43,12 @@ def test_contributing_names_every_command():
         assert not missing, f"{folder}/README.md says nothing of {missing}"
 
 
+@pytest.mark.smoke
 def test_named_commands_exist(tmp_path):
     """Every `ringfort` command in the documents has a known name and known options."""
     def help_of(*words):
         return subprocess.run([BIN / "ringfort", *words, "--help"], cwd=tmp_path, text=True, capture_output=True)
-    files = subprocess.run(["git", "ls-files", "*.md"], cwd=ROOT, text=True, capture_output=True, check=True).stdout.split()
+    files = subprocess.run([ROOT / "tools/list_files.sh", r"\.md$"], text=True, capture_output=True, check=True).stdout.split()
     text = "\n".join((ROOT / path).read_text() for path in files)
     found = re.findall(r"(?:`|^ *|\()ringfort (?!sim)([^`#\n)]*)", text, re.M)
     commands = {tuple(re.split(r"\$| [&|><;]+ |[;>…]", line)[0].split()) for line in found}

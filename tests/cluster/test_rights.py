@@ -48,6 +48,7 @@ def b64(text):
     return base64.b64encode(text.encode()).decode()
 
 
+@pytest.mark.smoke
 def test_a_role_has_limits_on_all_routes(shared):
     """Tables, prefixes and verbs hold for items, raw items, batches and listings. The refusal names what is missing, and is the same for a
     table that does not exist."""

@@ -51,6 +51,7 @@ def test_fields_are_known(shared, document):
             assert unknown == ["/surprise"], problem
 
 
+@pytest.mark.smoke
 def test_examples_work(shared, document):
     """Items: the example of each route is a request that succeeds, and its answer has the members of the example."""
     node = shared.nodes[0]

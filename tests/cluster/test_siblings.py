@@ -46,6 +46,7 @@ def shown(answer):
     return sorted(base64.b64decode(one["value"]).decode() for one in body.get("siblings", [body]))
 
 
+@pytest.mark.smoke
 def test_concurrent_writes_become_siblings(carts):
     """D23, S159: writers that have not seen each other's value keep both. A reader gets all of them with one context, and
     a write with that context replaces them."""

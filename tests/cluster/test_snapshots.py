@@ -107,6 +107,7 @@ def test_cli(single):
     assert run("storage", "verify", node.dir / "data").stdout.rstrip().endswith(": 0 damaged")
 
 
+@pytest.mark.smoke
 def test_restore_returns_the_earlier_state(single):
     """A snapshot is taken, then items are overwritten, deleted and merged. The snapshot restores exactly the earlier
     state."""

@@ -4,6 +4,7 @@ import re
 import shutil
 import threading
 
+import pytest
 from conftest import BIN, until
 
 LIB = BIN.parent / "lib/ringfort"
@@ -32,6 +33,7 @@ def code(answer):
     return answer.json().get("code", "RF-OK")
 
 
+@pytest.mark.smoke
 def test_tables_of_one_node_are_there_on_all(patient_cluster):
     """A table that one node was asked for is there on all others when the answer comes, under load. Dropped and made
     again it is empty."""

@@ -4,6 +4,7 @@ import os
 import re
 import threading
 
+import pytest
 import requests
 from conftest import attempt, until
 from pytest import approx
@@ -168,6 +169,7 @@ def shares(node):
     return {one["node"]: one for one in table["nodes"]}
 
 
+@pytest.mark.smoke
 def test_a_join_is_planned_shown_and_shared(cluster):
     """S178: the plan says how much a fourth node gets, from whom, and how long that takes. While it copies slowly, every node shows
     its progress. In the end it has copied about its share, and each of the others has given a part."""

@@ -9,6 +9,7 @@ import subprocess
 import threading
 import time
 
+import pytest
 from conftest import until
 from test_siblings import carts  # noqa: F401 (a fixture)
 
@@ -43,6 +44,7 @@ def put(node, key, value, **params):
     return answer.json()["version"]
 
 
+@pytest.mark.smoke
 def test_every_change_is_seen(shared):
     """D25: whichever node is asked, and whichever node writes: new values, deletes, and the first value of a key."""
     for number, node in enumerate(shared.nodes):

@@ -1,4 +1,5 @@
-/* A library to preload into a server. Each fdatasync takes so many milliseconds longer as the file in RINGFORT_SLOW says. */
+/* A library to preload into a server. Each fdatasync takes so many milliseconds longer as the file in RINGFORT_SLOW says,
+ * or until that file is removed. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <stdio.h>
@@ -12,7 +13,9 @@ int fdatasync(int fd)
     FILE *file = fopen(getenv("RINGFORT_SLOW"), "r");
     if (file != NULL) {
         if (fscanf(file, "%d", &ms) == 1) {
-            usleep((unsigned)ms * 1000);
+            for (; ms > 0 && access(getenv("RINGFORT_SLOW"), F_OK) == 0; ms -= 20) {
+                usleep((unsigned)(ms < 20 ? ms : 20) * 1000);
+            }
         }
         fclose(file);
     }

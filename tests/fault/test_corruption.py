@@ -60,6 +60,7 @@ def recovered(node):
     return [line for line in node.log().splitlines() if "event=recovered" in line][-1]
 
 
+@pytest.mark.smoke
 def test_torn_tail(cluster):
     """A half-written group at the end of the log is cut off, and no acknowledged write is missing."""
     wal = written(cluster)

@@ -3,7 +3,8 @@ requests of clients (S117, S121, S130)."""
 import os
 import time
 
-from cluster_conftest import until
+import pytest
+from cluster_conftest import thread_states, until
 from conftest import SECONDS
 from faultlib import settled
 
@@ -14,6 +15,11 @@ def cpu_seconds(node):
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
+def sleeps(node):
+    """Waits until all threads of the node sleep. One that spins never does, however busy the machine is."""
+    until(lambda: set(thread_states(node.pid)) == {"S"}, f"all threads of {node.name} sleep")
+
+
 def repeated(lines):
     """Log lines that occur more than once, apart from their time. A change of state is logged once."""
     texts = [line.partition(" ")[2] for line in lines]
@@ -21,20 +27,18 @@ def repeated(lines):
 
 
 def test_idle(cluster):
-    """An idle cluster uses little CPU and logs nothing. The limit is generous: gossip five times a second with
-    sanitizers takes about 2 % of a core."""
+    """An idle cluster sleeps and logs nothing."""
     settled(cluster)
     for node in cluster.nodes:
         node.put("k", "v")
         node.session.close()
     lines = [len(node.log().splitlines()) for node in cluster.nodes]
-    cpu = [cpu_seconds(node) for node in cluster.nodes]
     descriptors = [len(os.listdir(f"/proc/{node.pid}/fd")) for node in cluster.nodes]
     begin = time.monotonic()
     until(lambda: time.monotonic() > begin + SECONDS, "an idle while", SECONDS + 60)
     for i, node in enumerate(cluster.nodes):
         assert len(node.log().splitlines()) - lines[i] <= 2, node.log()[-2000:]
-        assert cpu_seconds(node) - cpu[i] < 0.25 * (time.monotonic() - begin), f"{node.name} is busy"
+        sleeps(node)
         assert len(os.listdir(f"/proc/{node.pid}/fd")) <= descriptors[i] + 8, "descriptors grow"
 
 
@@ -63,7 +67,20 @@ def test_idle_alone(cluster):
     n3.kill()
     until(lambda: n1.alive() == {"n1"}, "n1 sees both dead")
     n1.session.close()
-    lines, cpu, begin = len(n1.log().splitlines()), cpu_seconds(n1), time.monotonic()
+    lines, begin = len(n1.log().splitlines()), time.monotonic()
     until(lambda: time.monotonic() > begin + SECONDS, "an idle while", SECONDS + 60)
     assert not repeated(n1.log().splitlines()[lines:]), n1.log()[-2000:]
+    sleeps(n1)
+
+
+@pytest.mark.timing
+@pytest.mark.parametrize("dead", [0, 2])
+def test_idle_costs_little(cluster, dead):
+    """The limit is generous: gossip five times a second takes about 2 % of a core, even with sanitizers."""
+    n1, *others = cluster.nodes
+    for node in others[:dead]:
+        node.kill()
+    n1.sees("n1", *(node.name for node in others[dead:]))
+    cpu, begin = cpu_seconds(n1), time.monotonic()
+    until(lambda: time.monotonic() > begin + SECONDS, "an idle while", SECONDS + 60)
     assert cpu_seconds(n1) - cpu < 0.25 * (time.monotonic() - begin)

@@ -2,11 +2,13 @@
 import random
 import time
 
+import pytest
 from conftest import SECONDS
 from faultlib import Load, check_history, final_reads, replicas_equal, settled
 from cluster_conftest import until
 
 
+@pytest.mark.smoke
 def test_kill_loop(cluster):
     """Random nodes die at random moments while clients write, delete and read the same few keys. No promise is broken,
     and in the end all replicas agree."""

@@ -8,6 +8,7 @@ import resource
 import signal
 import socket
 import ssl
+import statistics
 import struct
 import subprocess
 import threading
@@ -32,19 +33,27 @@ def bench(cluster, folder, *options, what="ops_per_s"):
 
 
 def test_more_requests_than_the_table_holds(configured, tmp_path):
-    """S157: at three times the rate that the cluster reaches, limits.max_requests refuses some writes, and as many as
-    before succeed. Both rates are measured one after the other on the same machine. A real collapse would appear in
-    each of eight tries. A try counts as 0 when a stall has made the first rate too low for an overload."""
-    cluster = configured(add_lines("limits: {max_requests: 32}"))
-    pids, shares = [node.pid for node in cluster.nodes], []
-    while len(shares) < 8 and max(shares, default=0) < 0.7:
-        peak, disturbed = bench(cluster, tmp_path, "--connections", "24")
-        goodput, failure = bench(cluster, tmp_path, "--connections", "64", "--pipeline", "8", "--rate", str(int(3 * peak) + 1))
-        print(peak, disturbed, goodput, failure)
-        shares.append(goodput / peak if peak and not disturbed and "requests failed; the first one: HTTP 50" in failure else 0)
-    assert max(shares) >= 0.7, shares
+    """S157: with 512 writes under way, limits.max_requests refuses some. Others succeed, and the nodes recover."""
+    cluster = configured(lambda text, name: with_limits(patient(text), "max_requests: 32"))
+    pids = [node.pid for node in cluster.nodes]
+    goodput, failure = bench(cluster, tmp_path, "--connections", "64", "--pipeline", "8")
+    assert goodput > 0 and "requests failed; the first one: HTTP 50" in failure, failure
     until(lambda: cluster.nodes[0].put("after", "v", w=3).status_code == 201, "all replicas have room again")
     assert [node.pid for node in cluster.nodes] == pids
+
+
+@pytest.mark.timing
+def test_goodput_beyond_the_table(configured, tmp_path):
+    """S157: at three times the rate that the cluster reaches, limits.max_requests refuses some writes, and at least 70 % as many as
+    before succeed, in the median of five pairs of measurements."""
+    cluster, shares = configured(add_lines("limits: {max_requests: 32}")), []
+    for _ in range(5):
+        peak, _ = bench(cluster, tmp_path, "--connections", "24")
+        goodput, failure = bench(cluster, tmp_path, "--connections", "64", "--pipeline", "8", "--rate", str(int(3 * peak) + 1))
+        assert "requests failed; the first one: HTTP 50" in failure, failure
+        shares.append(goodput / peak)
+    print(shares)
+    assert statistics.median(shares) >= 0.7, shares
 
 
 def statuses(connection, n):
@@ -125,19 +134,18 @@ def test_a_full_node_stops(configured):
 
 
 def test_health_on_a_connection_that_has_rested(configured):
-    """S157: a connection whose write was refused does not rest again while it asks for health only. With rests of 200 ms, ten
-    requests could never be answered within a second."""
+    """S157: a connection whose write was refused does not rest again while it asks for health only. A rest would hold up each
+    answer for 200 ms; a busy machine holds up only a few."""
     with full_node(configured) as (cluster, _, late):
-        def ten_within_a_second():
+        def seconds():
             start = time.monotonic()
-            for _ in range(10):
-                late.sendall(b"GET /health/live HTTP/1.1\r\nHost: a\r\n\r\n")
-                assert statuses(late, 1) == [200]
-            return time.monotonic() - start < 1
+            late.sendall(b"GET /health/live HTTP/1.1\r\nHost: a\r\n\r\n")
+            assert statuses(late, 1) == [200]
+            return time.monotonic() - start
 
         put(late, cluster, "late")
         assert statuses(late, 1) == [503]
-        until(ten_within_a_second, "health is answered without rests")
+        assert statistics.median(seconds() for _ in range(51)) < 0.15
 
 
 def test_a_batch_leaves_room(configured):
@@ -181,25 +189,39 @@ class Prober(Writer):
                 self.answers[key] = self.answers.get(key, 0) + 1
 
 
-def test_more_requests_than_the_node_can_serve(cluster, tmp_path):
-    """S157: when requests come at three times the rate that the cluster reaches, whatever its answers are, at least 70 % of that
-    rate is answered within a second. The others are refused, and not stored. Both rates are measured one after the other on
-    the same machine; a collapse would appear in each of eight tries. A try counts as 0 when a stall has made the first rate too low
-    for an overload. Health, status and metrics are never refused."""
-    n1, shares = cluster.nodes[0], []
-    for node in cluster.nodes:  # the client must be faster than they are
+def on_one_core(cluster):
+    """For an overload the client must be faster than the nodes."""
+    for node in cluster.nodes:
         for thread in os.listdir(f"/proc/{node.pid}/task"):
             os.sched_setaffinity(int(thread), {min(os.sched_getaffinity(0))})
+
+
+@pytest.mark.timing
+def test_goodput_in_an_overload(cluster, tmp_path):
+    """S157: when requests come at three times the rate that the cluster reaches, whatever its answers are, at least 70 % of that
+    rate is answered within a second, in the median of five pairs of measurements."""
+    on_one_core(cluster)
+    shares = []
+    for _ in range(5):
+        peak, _ = bench(cluster, tmp_path, "--connections", "128", "--pipeline", "8", what="good_per_s")
+        goodput, failure = bench(cluster, tmp_path, "--connections", "512", "--pipeline", "64", "--rate", str(int(3 * peak) + 1),
+                                 what="good_per_s")
+        assert "HTTP 503" in failure and "RF-OVERLOADED" in failure, failure
+        shares.append(goodput / peak)
+    print(shares)
+    assert statistics.median(shares) >= 0.7, shares
+
+
+def test_more_requests_than_the_node_can_serve(configured, tmp_path):
+    """S157: with 32,768 writes under way, those that are too many are refused, and not stored. Health, status and metrics are never
+    refused."""
+    cluster = configured(lambda text, name: patient(text))
+    n1 = cluster.nodes[0]
+    on_one_core(cluster)
     with Writer(cluster.nodes[1]) as writer, Prober(cluster.nodes[2]) as prober:
-        while len(shares) < 8 and max(shares, default=0) < 0.7:
-            peak, failure = bench(cluster, tmp_path, "--connections", "128", "--pipeline", "8", what="good_per_s")
-            refused = n1.metric("ringfort_requests_refused_total")
-            goodput, failure = bench(cluster, tmp_path, "--connections", "512", "--pipeline", "64",
-                                     "--rate", str(int(3 * peak) + 1), what="good_per_s")
-            print(peak, goodput, failure)
-            overloaded = "HTTP 503" in failure and "RF-OVERLOADED" in failure and n1.metric("ringfort_requests_refused_total") > refused
-            shares.append(goodput / peak if peak and overloaded else 0)
-    assert max(shares) >= 0.7, shares
+        _, failure = bench(cluster, tmp_path, "--connections", "512", "--pipeline", "64")
+    assert "HTTP 503" in failure and "RF-OVERLOADED" in failure, failure
+    assert sum(node.metric("ringfort_requests_refused_total") for node in cluster.nodes) > 0
     assert set(prober.answers) == {(path, 200) for path in Prober.PATHS}, prober.answers
     until(lambda: n1.put("after", "v", w=3).status_code == 201, "all replicas have room again")
     for key, answer in writer.answers.items():

@@ -7,24 +7,30 @@ import queue
 import re
 import signal
 import socket
+import statistics
 import subprocess
 import threading
 import time
 
 import pytest
-from cluster_conftest import BIN, until
+from cluster_conftest import BIN, until, with_limits
 from faultlib import ConfiguredCluster, settled
 
 TURN_S = 0.05
 
 
+def endless_patience(text):
+    return with_limits(text.replace("dead_after: 2s", "dead_after: 10m"), "request_timeout: 2m")
+
+
 @pytest.fixture
-def five(monkeypatch, tmp_path):
+def five(request, monkeypatch, tmp_path):
     """Five nodes, so that many requests come to nodes without a copy. The disk and the network of the last one can be slowed down: the
-    others reach it through a proxy only."""
+    others reach it through a proxy only. A parameter changes the text of each configuration."""
     link = SlowLink()
 
     def edit(text, name):
+        text = getattr(request, "param", str)(text)
         if name == "n5":
             link.target = int(re.search(r'peer: "127.0.0.1:(\d+)', text)[1])
             text += f'advertise: {{peer: "127.0.0.1:{link.port}"}}\n'
@@ -124,11 +130,11 @@ class SlowLink:
                 under_way.put((time.monotonic() + self.delay_s, data))
         under_way.put(None)
 
-    @staticmethod
-    def give(sink, under_way):
+    def give(self, sink, under_way):
         with contextlib.suppress(OSError):
             for due, data in iter(under_way.get, None):
-                time.sleep(max(0, due - time.monotonic()))
+                while self.delay_s > 0 and time.monotonic() < due:
+                    time.sleep(max(0, min(0.05, due - time.monotonic())))
                 sink.sendall(data)
             sink.shutdown(socket.SHUT_RDWR)
 
@@ -146,21 +152,36 @@ def slow_network(node, _folder, ms):
     assert node.link.delayed > before, "the other nodes use the slow link"
 
 
-def test_one_slow_node(five, tmp_path):
+@pytest.mark.timing
+@pytest.mark.parametrize("slow", [slow_disk, slow_network, slow_processor, frozen])
+def test_one_slow_node(five, tmp_path, slow):
     """S177: one node has a disk or a network with ten times the latency, gets a tenth of the processor, or stands still. The slowest requests
-    of the other nodes' clients take less than twice as long as before. Both times are measured one after the other; waiting for
-    the slow node would appear in each of eight tries."""
+    of the other nodes' clients take less than twice as long as before, in the median of five pairs of measurements."""
     bench(five, tmp_path, "--fill")
-    for slow in (slow_disk, slow_network, slow_processor, frozen):
-        ratios = []
-        while len(ratios) < 8 and min(ratios, default=2) >= 2:
-            before = p99_ms(five, tmp_path)
-            with slow(five.nodes[-1], tmp_path, before):
-                ratios.append(p99_ms(five, tmp_path) / before)
-            settled(five)
-        print(slow.__name__, ratios)
-        assert min(ratios) < 2, f"{slow.__name__}: {ratios}"
-    until(lambda: five.nodes[0].put("after", "v", w=3).status_code == 201, "all replicas are asked again")
+    ratios = []
+    for _ in range(5):
+        before = p99_ms(five, tmp_path)
+        with slow(five.nodes[-1], tmp_path, before):
+            ratios.append(p99_ms(five, tmp_path) / before)
+        settled(five)
+    print(slow.__name__, ratios)
+    assert statistics.median(ratios) < 2, ratios
+
+
+@pytest.mark.parametrize("five", [endless_patience], indirect=True)
+def test_nobody_waits_for_a_slow_node(five, tmp_path):
+    """S177 without a clock: the disk or the network of one node takes an hour, or the node stands still. The cluster's time limits
+    are longer than the client's, so a request that waited for this node would fail."""
+    *others, last = five.nodes
+    for slow in (slow_disk, frozen, slow_network):
+        until(lambda: all(others[0].put(f"k{i}", "v", w=3).status_code == 201 for i in range(30)), "all replicas are asked")
+        with slow(last, tmp_path, 360_000):
+            for i in range(60):
+                writer, reader = others[i % 4], others[(i + 1) % 4]
+                assert writer.put(f"k{i}", slow.__name__).status_code == 201
+                assert reader.value(f"k{i}", consistency="strong") == slow.__name__.encode()
+                assert reader.get(f"k{i}", consistency="eventual").status_code in (200, 404)
+            assert last.name in others[0].alive()
 
 
 def refused(answer):

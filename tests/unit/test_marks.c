@@ -442,7 +442,7 @@ static clock_t time_of_late_rows(uint64_t n_ranges)
 }
 
 /* A node that gets ranges stores many old rows. Each was searched for among all ranges, for which clients had to wait. */
-static void test_copied_rows_cost_little(void **state)
+static void timing_copied_rows_cost_little(void **state)
 {
     (void)state;
     clock_t with_few = time_of_late_rows(8);
@@ -704,7 +704,7 @@ int main(void)
         cmocka_unit_test(test_late_row_lowers_the_mark),
         cmocka_unit_test(test_late_row_voids_a_comparison),
         cmocka_unit_test(test_fall_survives_a_restart),
-        cmocka_unit_test(test_copied_rows_cost_little),
+        cmocka_unit_test(timing_copied_rows_cost_little),
         cmocka_unit_test(test_many_falls),
         cmocka_unit_test(test_failed_save_is_repeated),
         cmocka_unit_test(test_lowest_partner_settles),

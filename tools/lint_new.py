@@ -1,0 +1,86 @@
+#!/usr/bin/env python3
+"""Runs clang-tidy, ruff, shellcheck and ESLint on all sources that tools/lint/exempt.txt does not list, and mypy or tsc on those of them
+that are no tests. Usage: lint_new.py [FILE...]; without files it takes all."""
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from typing import NamedTuple
+
+ROOT = pathlib.Path(__file__).resolve().parent.parent
+EXEMPT = "tools/lint/exempt.txt"
+RUFF = "build/ruff/bin/ruff"
+TIDY = ["clang-tidy", "--quiet", "-p", "build/dev", "--extra-arg=-w"]  # the builds report the compiler's warnings
+ESLINT = ["eslint", "--no-eslintrc", "--config", "tools/lint/eslintrc.json", "--format", "unix"]
+MYPY = ["mypy", "--strict", "--allow-untyped-calls", "--follow-imports=silent", "--ignore-missing-imports", "--cache-dir=build/mypy-cache"]
+TSC = ["tsc", "--noEmit", "--strict", "--allowJs", "--checkJs", "--pretty", "false", "--target", "es2022", "--moduleResolution", "node"]
+DEBIAN_MODULES = "/usr/share/nodejs"  # a Node.js from elsewhere does not look there by itself
+
+
+class Run(NamedTuple):
+    command: list[str]
+    files: list[str]
+
+
+def language(path: str) -> str:
+    """The file's suffix. For a script without one, the suffix that its first line implies."""
+    suffix = pathlib.Path(path).suffix
+    if suffix:
+        return suffix
+    with open(path, "rb") as file:
+        first = file.readline(100)
+    return ".sh" if re.match(rb"#!.*\b(ba)?sh\b", first) else ".py" if re.match(rb"#!.*python", first) else ""
+
+
+def plan(paths: list[str]) -> list[Run]:
+    def written_in(*suffixes: str, tests: bool = True) -> list[str]:
+        return [path for path in paths if language(path) in suffixes and (tests or not path.startswith("tests/"))]
+
+    runs = [Run([RUFF, "check", "--quiet", "--output-format", "concise"], written_in(".py")),
+            Run(MYPY, written_in(".py", tests=False)),
+            Run(["shellcheck", "--external-sources", "--format", "gcc"], written_in(".sh")),
+            Run(ESLINT, written_in(".js", ".mjs")),
+            Run(TSC, written_in(".js", ".mjs", ".ts", tests=False)),
+            *(Run(TIDY, [path]) for path in written_in(".c", ".h"))]
+    return [run for run in runs if run.files]
+
+
+def findings(run: Run, exempt: set[str]) -> str:
+    """What the tool objects to; nothing if the files are fine."""
+    tool = run.command[0]
+    if shutil.which(tool) is None:
+        if tool == RUFF and not os.environ.get("CI"):  # it comes from PyPI, which a machine with a Debian mirror may not reach
+            print(f"WARNING: ruff is not installed, so it has not checked {len(run.files)} files")
+            return ""
+        return f"{tool} is not installed: run ./dev deps test"
+    done = subprocess.run(run.command + run.files, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False,
+                          env={**os.environ, "NODE_PATH": DEBIAN_MODULES})
+    if done.returncode == 0:
+        return ""
+    if run.command == TSC and done.stdout:  # it also reports the files that these import; further lines of a finding are indented
+        return "".join(one for one in re.split(r"(?m)^(?=\S)", done.stdout) if one.partition("(")[0] not in exempt)
+    return done.stdout or f"{tool} ended with code {done.returncode}"
+
+
+def main(arguments: list[str]) -> int:
+    named = [os.path.relpath(path, ROOT) for path in arguments]
+    os.chdir(ROOT)
+    exempt = {line for line in pathlib.Path(EXEMPT).read_text().splitlines() if not line.startswith("#")}
+    paths = named or subprocess.check_output(["tools/list_files.sh"], text=True).splitlines()
+    problems = [f"{path}: no such file" for path in named if not os.path.isfile(path)]
+    if not named:
+        problems += [f"{EXEMPT}: there is no {path}: write its new path there, or remove the line" for path in sorted(exempt - set(paths))]
+    runs = plan([path for path in paths if path not in exempt and os.path.isfile(path)])
+    if any(run.command == TIDY for run in runs) and not os.path.exists("build/dev/compile_commands.json"):
+        subprocess.run(["cmake", "--preset", "dev"], stdout=subprocess.DEVNULL, check=True)
+    with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
+        problems += [text.rstrip() for text in pool.map(lambda run: findings(run, exempt), runs) if text]
+    print("\n".join(problems) or f"linters: no findings in {len({path for run in runs for path in run.files})} files")
+    return 1 if problems else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))
