@@ -157,15 +157,6 @@ static bool check_all(struct run *run, const struct rf_check_options *options)
     return true;
 }
 
-static uintptr_t any_function(const struct rf_plugin *plugin)
-{
-    enum rf_kind kind = plugin->notes.note.kind;
-    return kind == RF_KIND_COMPACTION           ? (uintptr_t)plugin->ops.compaction.pick
-           : kind == RF_KIND_PLACEMENT          ? (uintptr_t)plugin->ops.placement.place
-           : plugin->ops.conflict.merge != NULL ? (uintptr_t)plugin->ops.conflict.merge
-                                                : (uintptr_t)plugin->ops.conflict.show;
-}
-
 /* A plugin may end the process, for example with exit(). So another one runs it. */
 static bool run_apart(struct run *run, const struct rf_plugin *plugin,
                       const struct rf_check_options *options)
@@ -175,7 +166,7 @@ static bool run_apart(struct run *run, const struct rf_plugin *plugin,
     pid_t child = fork();
     if (child == 0) {
         rf_guard_forked();
-        rf_closed_start(any_function(plugin));
+        rf_closed_start((uintptr_t)plugin->symbol);
         bool good = check_all(run, options);
         (void)fflush(stdout);
         _exit(good ? 0 : 1);

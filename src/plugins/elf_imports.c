@@ -146,8 +146,13 @@ static bool is_of_sanitizer(const char *name)
     return false;
 }
 
-static bool is_allowed(const char *name)
+static bool is_allowed(const char *name, const char *const *more)
 {
+    for (; more != NULL && *more != NULL; more++) {
+        if (strcmp(*more, name) == 0) {
+            return true;
+        }
+    }
     for (uint32_t i = 0; i < rf_n_plugin_symbols; i++) {
         if (strcmp(rf_plugin_symbols[i], name) == 0) {
             return true;
@@ -162,7 +167,8 @@ static bool symbol_at(const struct dynamic *dynamic, uint32_t index, Elf64_Sym *
                 sizeof(*ret_symbol));
 }
 
-static struct rf_result check_symbols(const struct dynamic *dynamic, char why[256])
+static struct rf_result check_symbols(const struct dynamic *dynamic, const char *const *more,
+                                      char why[256])
 {
     uint32_t n = 0;
     if (!count_symbols(dynamic, &n)) {
@@ -180,7 +186,7 @@ static struct rf_result check_symbols(const struct dynamic *dynamic, char why[25
         if (name == NULL) {
             return refuse(why, "its symbol names lie outside the file");
         }
-        if (!is_allowed(name)) {
+        if (!is_allowed(name, more)) {
             snprintf(why, 256,
                      "it imports '%.80s'; a policy plugin may import only the names in "
                      "plugin-symbols.txt, beside the documentation (no files, threads, clocks, "
@@ -236,7 +242,8 @@ static struct rf_result check_constructors(const struct dynamic *dynamic, char w
     return rf_result(RF_OK);
 }
 
-struct rf_result rf_plugin_imports_check(struct rf_slice file, char ret_why[256])
+struct rf_result rf_plugin_imports_check(struct rf_slice file, const char *const *more,
+                                         char ret_why[256])
 {
     struct dynamic dynamic;
     if (!find_dynamic(file, &dynamic) || !fill_dynamic(&dynamic)) {
@@ -244,7 +251,7 @@ struct rf_result rf_plugin_imports_check(struct rf_slice file, char ret_why[256]
     }
     RF_TRY(check_libraries(&dynamic, ret_why));
     RF_TRY(check_constructors(&dynamic, ret_why));
-    return check_symbols(&dynamic, ret_why);
+    return check_symbols(&dynamic, more, ret_why);
 }
 
 /* A GNU hash table does not contain the number of defined symbols, so the search ends at the name. */

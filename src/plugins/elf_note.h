@@ -15,8 +15,10 @@ struct rf_plugin_notes {
     struct rf_option      options[RF_PLUGIN_OPTIONS_MAX];
     struct rf_example     examples[RF_PLUGIN_EXAMPLES_MAX];
     uint32_t              n_options, n_examples;
-    uint64_t              capabilities; /* of its operations table */
-    uint64_t              content_hash; /* of the whole file */
+    uint64_t              capabilities;     /* of its operations table */
+    uint64_t              content_hash;     /* of the whole file */
+    uint32_t              abi1_option_size; /* 0: the plugin is not of ABI 1.0 */
+    bool                  unfenced;         /* it imports one of rf_abi1_symbols */
 };
 
 /* RF_OK, or RF_PLUGIN_REFUSED with a sentence: not an ELF shared object of this machine, no note,

@@ -14,6 +14,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "plugins/abi1.h"
 #include "plugins/elf_imports.h"
 #include "policy/quarantine.h"
 
@@ -143,12 +144,17 @@ static size_t ops_size_of(uint16_t kind)
 /* Copies the table of operations: what a newer plugin has at its end is left out, what an older one lacks is NULL. */
 static struct rf_result take_ops(void *handle, struct rf_plugin *plugin, char why[512])
 {
-    const void *ops = dlsym(handle, "ringfort_plugin");
-    uint32_t    size = 0;
-    uint16_t    kind = plugin->notes.note.kind;
-    size_t      mine = ops_size_of(kind);
+    void    *ops = dlsym(handle, "ringfort_plugin");
+    uint32_t size = 0;
+    uint16_t kind = plugin->notes.note.kind;
+    size_t   mine = ops_size_of(kind);
     if (ops == NULL) {
         return refuse(why, "it does not export ringfort_plugin");
+    }
+    plugin->symbol = ops;
+    if (plugin->notes.note.major == 1) {
+        const char *fault = rf_abi1_adapt(ops, plugin);
+        return fault == NULL ? rf_result(RF_OK) : refuse(why, "%s", fault);
     }
     memcpy(&size, ops, sizeof(size));
     if (size != plugin->notes.note.ops_size || size < 3 * sizeof(uint64_t)) {
@@ -215,10 +221,14 @@ static struct rf_result inspect_file(struct rf_plugin *plugin, const char *dir, 
     }
     RF_TRY(check_note(plugin, kind, name, why));
     bool policy = plugin->notes.note.kind != RF_KIND_HOOK; /* hooks may use anything */
-    if (policy && !rf_ok(rf_plugin_imports_check(rf_buf_slice(bytes), reason))) {
-        return refuse(why, "%s: %s", plugin->path, reason);
+    bool old = plugin->notes.note.major == 1;
+    if (policy && !rf_ok(rf_plugin_imports_check(rf_buf_slice(bytes), NULL, reason))) {
+        if (!old || !rf_ok(rf_plugin_imports_check(rf_buf_slice(bytes), rf_abi1_symbols, reason))) {
+            return refuse(why, "%s: %s", plugin->path, reason);
+        }
+        plugin->notes.unfenced = true;
     }
-    plugin->notes.capabilities = rf_plugin_capabilities(rf_buf_slice(bytes));
+    plugin->notes.capabilities = old ? 0 : rf_plugin_capabilities(rf_buf_slice(bytes));
     plugin->notes.content_hash = rf_hash64(rf_buf_slice(bytes), 0);
     return rf_result(RF_OK);
 }
@@ -414,6 +424,7 @@ struct rf_result rf_plugin_use_new(const struct rf_plugin *plugin, const char *t
         return rf_result(RF_NO_MEMORY);
     }
     use->ops = &plugin->ops;
+    use->unfenced = plugin->notes.unfenced;
     use->table_id = table_id;
     use->content_hash = plugin->notes.content_hash;
     snprintf(use->plugin, sizeof(use->plugin), "%s", plugin->notes.note.name);

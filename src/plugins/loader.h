@@ -17,6 +17,9 @@ struct rf_plugin {
         struct rf_placement_ops  placement;
         struct rf_hook_ops       hook; /* only in a process of its own: src/hooks */
     } ops; /* copy of the plugin's table; functions that an older plugin does not have are NULL */
+    const void *symbol; /* `ringfort_plugin`: an address inside the loaded file */
+    const struct rf_abi1_ops
+        *abi1; /* of a plugin of ABI 1.0; `ops` then has the adapter's functions */
 };
 
 struct rf_registry;

@@ -70,7 +70,8 @@ struct guard_thread {
     struct rf_switch            base;
     const struct rf_plugin_use *use; /* of the running call */
     enum rf_operation           operation;
-    bool                        main; /* the main thread takes the signals of the process */
+    bool                        main;   /* the main thread takes the signals of the process */
+    uint32_t                    rights; /* of a fenced call; 0: there are no protection keys */
     void                       *stack;
     void                       *signal_stack;
     stack_t                     former_signal_stack;
@@ -193,7 +194,7 @@ void rf_switch_signal(int number, siginfo_t *info, void *context)
         thread->signal = late ? SIGXCPU : number;
         thread->address = (uintptr_t)info->si_addr;
         thread->instruction = rf_switch_instruction(context);
-        if ((late || rf_switch_keys != 0 || expects_faults) && rf_switch_leave(context)) {
+        if ((late || thread->base.rights != 0 || expects_faults) && rf_switch_leave(context)) {
             errno = saved;
             return;
         }
@@ -334,8 +335,7 @@ static struct guard_thread *make_thread(void)
     }
     if (key > 0) {
         (void)pkey_set(key, 0);
-        thread->base.rights =
-            (0x55555554u & ~(3u << (2 * key))) | 2u; /* reads all, writes its own */
+        thread->rights = (0x55555554u & ~(3u << (2 * key))) | 2u; /* reads all, writes its own */
     }
     thread->main = gettid() == getpid();
     thread->stack = map_memory(STACK);
@@ -478,6 +478,7 @@ enum rf_call rf_guard_call(struct rf_plugin_use *use, enum rf_operation operatio
     }
     thread->signal = 0;
     thread->use = use;
+    thread->base.rights = use->unfenced ? 0 : thread->rights;
     thread->operation = operation;
     thread->call++;
     thread->looks = 0;

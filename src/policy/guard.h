@@ -30,7 +30,8 @@ struct rf_plugin_use {
     const void      *ops; /* struct rf_compaction_ops, rf_conflict_ops or rf_placement_ops */
     char             plugin[64], table[128];
     uint64_t         table_id, content_hash;
-    _Atomic uint32_t off;                          /* 1: quarantined; nothing is called any more */
+    bool             unfenced; /* its calls may write to all memory, as without protection keys */
+    _Atomic uint32_t off;      /* 1: quarantined; nothing is called any more */
     _Atomic uint64_t failures[RF_OPERATIONS];      /* traps, time-outs, RF_FAILED, wrong answers */
     _Atomic uint64_t slow_until_ms;                /* monotonic; 0: no call was slow */
     _Atomic uint64_t rests_until_ms;               /* monotonic; 0: it does not rest */

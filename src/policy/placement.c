@@ -23,9 +23,10 @@ static const char *find_fault(const struct rf_placement_in *in, const uint16_t *
     return NULL;
 }
 
-struct rf_result rf_placement_place(struct rf_plugin_use *use, struct rf_placement_in *in,
+struct rf_result rf_placement_place(struct rf_plugin_use *use, struct rf_placement_call *call,
                                     uint16_t *ret_replicas)
 {
+    struct rf_placement_in        *in = &call->in;
     const struct rf_placement_ops *ops = use->ops;
     size_t                         scratch_size = (size_t)in->n_nodes * 64;
     size_t                   table_size = (size_t)in->n_positions * in->copies * sizeof(uint16_t);

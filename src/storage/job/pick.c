@@ -236,21 +236,24 @@ static bool ask_strategy(const struct rf_part *part, const struct rf_place *plac
                          bool *ret_by_plugin)
 {
     uint32_t       n = part->n_files < RF_FILES_MAX ? part->n_files : RF_FILES_MAX;
+    uint64_t       tombstones[RF_FILES_MAX];
     struct rf_run *runs = RF_NEW_ARRAY(struct rf_run, n);
     if (runs == NULL) {
         return false;
     }
     for (uint32_t i = 0; i < n; i++) {
         runs[i] = run_of(part, part->files[i], place);
+        tombstones[i] = rf_sst_info(part->files[i]->sst)->tombstones;
     }
-    struct rf_compaction_in in = {
-        .runs = runs, .n_runs = n, .now_ms = place->wall_ms, .free_bytes = free_bytes};
+    struct rf_compaction_call call = {
+        .in = {.runs = runs, .n_runs = n, .now_ms = place->wall_ms, .free_bytes = free_bytes},
+        .tombstones = tombstones};
     const struct rf_table_policy *policy = &part->table->policy;
     bool                          planned =
-        policy->compaction != NULL && rf_compaction_pick(policy->compaction, &in, ret_plan);
+        policy->compaction != NULL && rf_compaction_pick(policy->compaction, &call, ret_plan);
     bool enough = planned && (ret_plan->n_inputs != 0 || n < RF_FILES_MAX);
     if (!enough && policy->compaction_default != NULL) {
-        planned = rf_compaction_pick(policy->compaction_default, &in, ret_plan) || planned;
+        planned = rf_compaction_pick(policy->compaction_default, &call, ret_plan) || planned;
     }
     rf_mem_free(runs);
     *ret_by_plugin = enough;
