@@ -74,7 +74,7 @@ endfunction()
 rf_room(base PkgConfig::XXHASH)
 file(GLOB host_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/src/base/host_*.c)
 add_library(rf_host STATIC ${host_sources}) # the part of base that performs I/O
-target_link_libraries(rf_host PUBLIC rf_flags PkgConfig::ISAL)
+target_link_libraries(rf_host PUBLIC rf_flags rf_base PkgConfig::ISAL)
 target_link_libraries(rf_base PUBLIC rf_host)
 rf_room(format rf_base)
 rf_room(config rf_base PkgConfig::YAML)

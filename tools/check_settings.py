@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Fails when a setting has no effect and gives no warning. Every row of the two schema tables must name a field that
-the server reads, or be marked NOT_YET. A field that the server reads may not be marked. The command line does not
+the server reads, or be marked NO_EFFECT. A field that the server reads may not be marked. The command line does not
 count, since it only checks files."""
 import pathlib
 import re
@@ -8,7 +8,7 @@ import sys
 
 root = pathlib.Path(__file__).resolve().parent.parent
 ROW = re.compile(r'\{"(?P<path>[a-z0-9_.]+)",\s*RF_SET_(?P<type>\w+),\s*AT\((?P<field>[\w.]+)\)(?P<rest>.*?)\b'
-                 r'(?P<effect>START|LIVE|NOT_YET),\s*"', re.S)
+                 r'(?P<effect>START|LIVE|NO_EFFECT),\s*"', re.S)
 rooms = [p for p in (root / "src").rglob("*.c") if p.parent.name != "cli"]
 code = "\n".join(re.sub(r'^.*\bAT\(.*$', "", p.read_text(), flags=re.M) for p in rooms)
 
@@ -35,8 +35,8 @@ for name in ("node_config", "table_config"):
         if row["type"] == "VERSION" or choices:
             continue
         read = bool(is_read(row["field"]))
-        if read == (row["effect"] == "NOT_YET"):
+        if read == (row["effect"] == "NO_EFFECT"):
             problems.append(f"src/config/{name}.c: {row['path']} " +
-                            ("has an effect, but says NOT_YET" if read else "is read nowhere: mark it NOT_YET"))
+                            ("has an effect, but says NO_EFFECT" if read else "is read nowhere: mark it NO_EFFECT"))
 print("\n".join(problems) if problems else f"settings: {count} keys, each has an effect or says that it has none")
 sys.exit(bool(problems))

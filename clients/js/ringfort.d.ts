@@ -3,6 +3,7 @@ export type Value = string | Uint8Array;
 
 export interface Item {
   key: Key;
+  /** Throws SiblingsError when the item has several values. */
   value: Buffer;
   version: string;
   /** Milliseconds since the epoch. */
@@ -33,12 +34,14 @@ export interface WriteOptions {
   context?: string;
   /** Write only while the item has this version; "": while there is none. Else Conflict is thrown. */
   ifVersion?: string;
+  /** Replicas that must acknowledge. Default: the table's quorum. Such a write is not repeated when its outcome is unknown. */
+  w?: number;
 }
 
 export type Operation =
-  | { op: "put"; key: Key; value: Value; ttl?: number; context?: string }
+  | { op: "put"; key: Key; value: Value; ttl?: number; context?: string; w?: number }
   | { op: "get"; key: Key }
-  | { op: "delete"; key: Key; context?: string };
+  | { op: "delete"; key: Key; context?: string; w?: number };
 
 /** A request has failed. */
 export class RingfortError extends Error {
@@ -52,6 +55,9 @@ export class RingfortError extends Error {
 
 /** The item has another version than the request expects. */
 export class Conflict extends RingfortError {}
+
+/** The item has several values, and so no `value`. */
+export class SiblingsError extends RingfortError {}
 
 export class Client {
   constructor(urls: string | string[], options?: Options);

@@ -13,9 +13,15 @@ const toBytes = (value) => (typeof value === "string" ? Buffer.from(value) : Buf
 const toBase64 = (value) => toBytes(value).toString("base64");
 const keyOf = (key) => (typeof key === "string" ? { key } : { key_b64: toBase64(key) });
 
+/** The text for a message: without tokens, and with escapes for the characters that a terminal would obey. */
+function printable(text) {
+  const escape = (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
+  return text.replace(/rft_[0-9a-f]{8,}/g, "rft_***").replace(/[\p{Cc}\u202a-\u202e\u2066-\u2069]/gu, escape);
+}
+
 export class RingfortError extends Error {
   constructor(status, problem) {
-    super(`${problem.detail ?? "no answer"} (${problem.code ?? status})`);
+    super(printable(`${problem.detail ?? "no answer"} (${problem.code ?? status})`));
     this.name = this.constructor.name;
     this.status = status;
     this.problem = problem;
@@ -25,6 +31,8 @@ export class RingfortError extends Error {
 }
 
 export class Conflict extends RingfortError {}
+
+export class SiblingsError extends RingfortError {}
 
 /** inDoubt: an earlier try of the request may have been applied. */
 function errorOf(status, problem, inDoubt) {
@@ -38,7 +46,7 @@ function noAnswer({ method }, why) {
 
 function itemOf(body, key) {
   const siblings = Array.isArray(body.siblings) ? body.siblings.map((one) => Buffer.from(one.value, "base64")) : [];
-  return {
+  const item = {
     key: key ?? body.key ?? Buffer.from(body.key_b64 ?? "", "base64"),
     value: Buffer.from(body.value ?? "", "base64"),
     version: body.version ?? "",
@@ -47,7 +55,28 @@ function itemOf(body, key) {
     context: body.context,
     siblings,
   };
+  // Whoever took one value for several and wrote that back with the context would delete the others.
+  const get = () => {
+    const detail = `the item has ${siblings.length} values: merge item.siblings, and put the result with item.context`;
+    throw new SiblingsError(300, { code: "RF-SIBLINGS", detail });
+  };
+  return siblings.length === 0 ? item : Object.defineProperty(item, "value", { get, enumerable: false });
 }
+
+/** A token from a file may have white space or a byte order mark around it. */
+function authorizationOf(given) {
+  const token = String(given ?? "").trim();
+  if (/[^ -~]/.test(token)) throw new TypeError("the token has a line break or another character that no token has");
+  return token ? { Authorization: `Bearer ${token}` } : {};
+}
+
+/** A key makes repeated requests one write. It needs a majority of the replicas, so writes with a `w` of their own get none. */
+function idempotencyOf(writes) {
+  return writes.some(({ w }) => w !== undefined) ? {} : { "Idempotency-Key": randomUUID() };
+}
+
+/** Is it a write without an idempotency key? If it may have succeeded, a second one would count twice, or fail its condition. */
+const isOnce = ({ method, headers = {} }) => method !== "GET" && !("Idempotency-Key" in headers);
 
 function conditionOf(version) {
   if (version === undefined) return undefined;
@@ -55,16 +84,20 @@ function conditionOf(version) {
 }
 
 export class Client {
+  // Both hold the token. They are private, so that a printed client does not show it.
+  #headers;
+  #agent;
+
   constructor(urls, { token, ca, table = "default", tries = 5, timeout = 10000, route = false } = {}) {
     this.urls = [urls].flat().map((url) => ({ url, order: Math.random() })).sort((a, b) => a.order - b.order).map(({ url }) => url);
-    this.headers = token ? { Authorization: `Bearer ${token}` } : {};
-    this.agent = new https.Agent({ keepAlive: true, ca });
+    this.#headers = authorizationOf(token);
+    this.#agent = new https.Agent({ keepAlive: true, ca });
     Object.assign(this, { table, tries, timeout, route, closed: false, ring: undefined, ringDue: 0, avoid: new Map() });
   }
 
   close() {
     this.closed = true;
-    this.agent.destroy();
+    this.#agent.destroy();
   }
 
   // ---- Requests
@@ -76,7 +109,7 @@ export class Client {
     const type = body && { "Content-Type": "application/json", "Content-Length": body.length };
     return new Promise((resolve, reject) => {
       let connected = false;
-      const request = https.request(`${url}${path}?${query}`, { method, agent: this.agent, headers: { ...this.headers, ...headers, ...type } });
+      const request = https.request(`${url}${path}?${query}`, { method, agent: this.#agent, headers: { ...this.#headers, ...headers, ...type } });
       const stop = () => request.destroy(new Error("timeout"));
       const limits = [setTimeout(stop, this.timeout + waitMs), setTimeout(() => connected || stop(), Math.min(this.timeout, CONNECT_MS))];
       const fail = (error) => {
@@ -121,7 +154,7 @@ export class Client {
     return [...nodes, ...this.urls].reduce((best, url) => (until(url) < until(best) ? url : best));
   }
 
-  /** Tries until a node has answered. A write with a condition that may have succeeded is not repeated: it would find itself. */
+  /** Tries until a node has answered. */
   async #send(request, nodes = []) {
     for (let attempt = 1, inDoubt = false; ; attempt++) {
       if (this.closed) throw noAnswer(request, "the client is closed");
@@ -133,16 +166,16 @@ export class Client {
         if (attempt === this.tries || this.#isFinal(request, answer, Date.now() - began)) return { ...answer, inDoubt };
         inDoubt ||= answer.body.write_outcome === "unknown";
       } catch (error) {
-        if (attempt === this.tries || (request.conditional && !error.unsent)) throw noAnswer(request, error.message);
+        if (attempt === this.tries || (isOnce(request) && !error.unsent)) throw noAnswer(request, error.message);
         inDoubt ||= !error.unsent;
       }
       await pause(this.#rest(url, attempt, answer));
     }
   }
 
-  #isFinal({ conditional, waitMs = 0 }, { status, body }, tookMs) {
-    if (status === 304) return tookMs >= waitMs / 2; // else the node stops, and so it does not wait
-    return status < 400 || !body.retryable || (conditional && body.write_outcome === "unknown");
+  #isFinal(request, { status, body }, tookMs) {
+    if (status === 304) return tookMs >= (request.waitMs ?? 0) / 2; // else the node stops, and so it does not wait
+    return status < 400 || !body.retryable || (isOnce(request) && body.write_outcome === "unknown");
   }
 
   /** How long to wait before the next try. Another node gets it, unless this client has sent too many requests. */
@@ -186,17 +219,16 @@ export class Client {
     return answer;
   }
 
-  /** Without a condition, an idempotency key makes repeated requests one write. */
   #write(method, key, members, condition) {
     const json = { ...keyOf(key), ...members, table: this.table };
-    const headers = condition ?? { "Idempotency-Key": randomUUID() };
-    return this.#checked(this.#ofKey(key, { method, path: "/api/v1/item", json, headers, conditional: condition !== undefined }));
+    const headers = condition ?? idempotencyOf([members]);
+    return this.#checked(this.#ofKey(key, { method, path: "/api/v1/item", json, headers }));
   }
 
   // ---- Methods
 
-  async put(key, value, { ttl, context, ifVersion } = {}) {
-    const written = await this.#write("POST", key, { value: toBase64(value), ttl, context }, conditionOf(ifVersion));
+  async put(key, value, { ttl, context, ifVersion, w } = {}) {
+    const written = await this.#write("POST", key, { value: toBase64(value), ttl, context, w }, conditionOf(ifVersion));
     return { ...itemOf(written, key), value: toBytes(value) };
   }
 
@@ -206,8 +238,8 @@ export class Client {
     return answer.body.code === "RF-ITEM-NOT-FOUND" ? null : itemOf(await this.#checked(answer), key);
   }
 
-  async delete(key, { context, ifVersion } = {}) {
-    await this.#write("DELETE", key, { context }, conditionOf(ifVersion));
+  async delete(key, { context, ifVersion, w } = {}) {
+    await this.#write("DELETE", key, { context, w }, conditionOf(ifVersion));
   }
 
   async update(key, change, { ttl } = {}) {
@@ -235,9 +267,9 @@ export class Client {
   }
 
   async batch(operations, { consistency } = {}) {
-    const list = operations.map(({ op, key, value, ttl, context }) => ({ op, ...keyOf(key), value: value === undefined ? value : toBase64(value), ttl, context }));
+    const list = operations.map(({ op, key, value, ttl, context, w }) => ({ op, ...keyOf(key), value: value === undefined ? value : toBase64(value), ttl, context, w }));
     const json = { operations: list, table: this.table, consistency };
-    const answer = await this.#send({ method: "POST", path: "/api/v1/batch", json, headers: { "Idempotency-Key": randomUUID() } });
+    const answer = await this.#send({ method: "POST", path: "/api/v1/batch", json, headers: idempotencyOf(list) });
     const { results } = await this.#checked(answer);
     return results.map(({ status, body }, i) => (status < 400 ? itemOf({ ...list[i], ...body }, operations[i].key) : errorOf(status, body, answer.inDoubt)));
   }

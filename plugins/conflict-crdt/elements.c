@@ -97,36 +97,88 @@ void elements_put_merged(struct state *states, uint32_t n, struct rf_conflict_ou
 
 /* ---- Changes ------------------------------------------------------------------------------------ */
 
-/* What a client sent, by name. An element without a value removes the name. */
+/* What a client sent, by name. An element without a value removes the name.
+ *
+ * A change with more names than fit here is applied piece by piece while it is read. That needs no further memory, but the names
+ * must ascend, as they do in a value that was read. */
 struct changes {
-    struct element list[CHANGES_MAX];
-    uint32_t       n;
-    int            removes;
-    uint8_t        names[NAMES_BYTES];
+    struct state           *state;
+    struct rf_conflict_out *out;
+    struct element          list[CHANGES_MAX];
+    uint32_t                n;
+    int                     removes;
+    int                     continues; /* all names below list[0] have been put already */
+    uint64_t                n_name_bytes;
+    uint8_t names[2 * NAMES_BYTES]; /* of the list, and the one that is being read */
 };
 
-/* Of several changes of one name the last one counts. */
+/* Puts the old elements with the listed changes in their places. @param rest also the old ones behind the last change */
+static void put_changed(struct changes *changes, int rest)
+{
+    struct state *state = changes->state;
+    uint32_t      next = 0;
+    for (struct element old = present(state);; old = present(state)) {
+        int c = old.name.data == NULL ? 1 : -1;
+        if (next != changes->n && old.name.data != NULL) {
+            c = rf_compare(old.name, changes->list[next].name);
+        }
+        if (next == changes->n && (old.name.data == NULL || !rest)) {
+            return;
+        }
+        if (c > 0) { /* all old elements of the name are behind */
+            if (changes->list[next].value.data != NULL) {
+                put_element(&changes->list[next], changes->out);
+            }
+            next++;
+            continue;
+        }
+        if (c < 0) {
+            put_element(&old, changes->out);
+        }
+        step(state, &old);
+    }
+}
+
+static int read_name(struct json *json, struct changes *changes, struct rf_bytes *ret_name)
+{
+    uint8_t         *at = changes->names + changes->n_name_bytes;
+    struct json_room room = {at, at + NAMES_BYTES};
+    return json_read_string(json, &room, ret_name);
+}
+
+/* Of several changes of one name the last one counts. @param change its name is the one that was read last */
 static int add_change(struct changes *changes, struct element change)
 {
-    uint32_t at = 0;
-    while (at < changes->n && rf_compare(changes->list[at].name, change.name) < 0) {
-        at++;
+    uint32_t at = changes->n;
+    int      order = 1;
+    while (at > 0 && (order = rf_compare(changes->list[at - 1].name, change.name)) > 0) {
+        at--;
     }
-    if (at == changes->n || rf_compare(changes->list[at].name, change.name) != 0) {
-        if (changes->n == CHANGES_MAX) {
-            return 0;
-        }
-        memmove(&changes->list[at + 1], &changes->list[at], sizeof(change) * (changes->n - at));
-        changes->n++;
-    }
-    changes->list[at] = change;
     changes->removes |= change.value.data == NULL;
+    if (order == 0) {
+        changes->list[at - 1].value = change.value;
+        return 1;
+    }
+    int full = changes->n == CHANGES_MAX || changes->n_name_bytes + change.name.size > NAMES_BYTES;
+    if ((full && at != changes->n) || (at == 0 && changes->continues)) {
+        return 0;
+    }
+    if (full) {
+        put_changed(changes, 0);
+        change.name.data = memmove(changes->names, change.name.data, change.name.size);
+        changes->continues = 1;
+        changes->n_name_bytes = 0;
+        changes->n = at = 0;
+    }
+    memmove(&changes->list[at + 1], &changes->list[at], sizeof(change) * (changes->n - at));
+    changes->list[at] = change;
+    changes->n++;
+    changes->n_name_bytes += change.name.size;
     return 1;
 }
 
 /* ["a", "b"], the names that are added (value "") or removed (value NULL). */
-static int read_names(struct json *json, struct json_room *room, struct element change,
-                      struct changes *changes)
+static int read_names(struct json *json, struct element change, struct changes *changes)
 {
     if (!json_take(json, '[')) {
         return 0;
@@ -135,7 +187,7 @@ static int read_names(struct json *json, struct json_room *room, struct element 
         return 1;
     }
     do {
-        if (!json_read_string(json, room, &change.name) || !add_change(changes, change)) {
+        if (!read_name(json, changes, &change.name) || !add_change(changes, change)) {
             return 0;
         }
     } while (json_take(json, ','));
@@ -143,11 +195,11 @@ static int read_names(struct json *json, struct json_room *room, struct element 
 }
 
 /* A member of the object that a client sent. Set: "add": [...] or "remove": [...]. Map: "name": value, or null. */
-static int read_member(struct json *json, struct json_room *room, struct rf_dot dot, enum type type,
+static int read_member(struct json *json, struct rf_dot dot, enum type type,
                        struct changes *changes)
 {
     struct element change = {dot, {NULL, 0}, {(const uint8_t *)"", 0}};
-    if (!json_read_string(json, room, &change.name) || !json_take(json, ':')) {
+    if (!read_name(json, changes, &change.name) || !json_take(json, ':')) {
         return 0;
     }
     if (type == SET) {
@@ -157,7 +209,7 @@ static int read_member(struct json *json, struct json_room *room, struct rf_dot 
         } else if (rf_compare(change.name, add) != 0) {
             return 0;
         }
-        return read_names(json, room, change, changes);
+        return read_names(json, change, changes);
     }
     if (!json_read_value(json, &change.value)) {
         return 0;
@@ -170,14 +222,14 @@ static int read_member(struct json *json, struct json_room *room, struct rf_dot 
 
 static int read_changes(const struct rf_conflict_in *in, enum type type, struct changes *changes)
 {
-    struct json      json = {in->sent.data, in->sent.data + in->sent.size};
-    struct json_room room = {changes->names, changes->names + sizeof(changes->names)};
-    if (!json_take(&json, '{')) {
-        return 0;
+    struct json json = {in->sent.data, in->sent.data + in->sent.size};
+    if (!json_take(&json, '{')) { /* a set as clients get it: all its elements are added */
+        struct element add = {in->dot, {NULL, 0}, {(const uint8_t *)"", 0}};
+        return type == SET && read_names(&json, add, changes) && json_at_end(&json);
     }
     if (!json_take(&json, '}')) {
         do {
-            if (!read_member(&json, &room, in->dot, type, changes)) {
+            if (!read_member(&json, in->dot, type, changes)) {
                 return 0;
             }
         } while (json_take(&json, ','));
@@ -186,33 +238,6 @@ static int read_changes(const struct rf_conflict_in *in, enum type type, struct 
         }
     }
     return json_at_end(&json);
-}
-
-/* Puts the elements with the changes in their places. */
-static void put_changed(struct state *state, const struct changes *changes,
-                        struct rf_conflict_out *out)
-{
-    uint32_t next = 0;
-    for (struct element old = present(state);; old = present(state)) {
-        int c = old.name.data == NULL ? 1 : -1;
-        if (next != changes->n && old.name.data != NULL) {
-            c = rf_compare(old.name, changes->list[next].name);
-        }
-        if (next == changes->n && old.name.data == NULL) {
-            return;
-        }
-        if (c > 0) { /* all old elements of the name are behind */
-            if (changes->list[next].value.data != NULL) {
-                put_element(&changes->list[next], out);
-            }
-            next++;
-            continue;
-        }
-        if (c < 0) {
-            put_element(&old, out);
-        }
-        step(state, &old);
-    }
 }
 
 static int32_t refuse_size(struct rf_conflict_out *out)
@@ -229,23 +254,24 @@ int32_t elements_change(struct state *state, const struct rf_conflict_in *in, en
     if (in->sent.size > max_size + ESCAPED_MAX * NAMES_BYTES) {
         return refuse_size(out); /* reading it would take too long */
     }
-    changes.n = 0;
-    changes.removes = 0;
+    memset(&changes, 0, offsetof(struct changes, names));
+    changes.state = state;
+    changes.out = out;
+    state_put_changed(state, in->dot, type, 0, out);
+    uint64_t start = out->put;
     if (!read_changes(in, type, &changes)) {
         return rf_fail(&out->error, RF_BAD_VALUE,
                        type == SET
                            ? "send {\"add\": [\"a\"], \"remove\": [\"b\"]}, with at most 64 "
-                             "strings of together 16 KiB"
+                             "strings of together 16 KiB, or more in ascending order"
                            : "send {\"name\": value, \"old name\": null}, with at most 64 "
-                             "names of together 16 KiB");
+                             "names of together 16 KiB, or more in ascending order");
     }
     /* A removal must remove what other stores have acknowledged, and a new value of a map replace it. */
     if ((changes.removes || type == MAP) && (in->flags & RF_SEES_ALL) == 0) {
         return RF_NEEDS_ALL;
     }
-    state_put_changed(state, in->dot, type, 0, out);
-    uint64_t start = out->put;
-    put_changed(state, &changes, out);
+    put_changed(&changes, 1);
     return out->put > max_size && out->put - start > size ? refuse_size(out) : RF_OK;
 }
 

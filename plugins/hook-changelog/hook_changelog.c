@@ -9,9 +9,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #define PATH_SIZE 4500u
+/* An attribute of the directory: the number of the last file, so that names ascend after a restart when the reader has deleted all. */
+#define LAST_NUMBER "user.ringfort.last"
 
 struct options {
     int64_t file_size;
@@ -30,7 +33,8 @@ struct changelog {
     const struct options *options;
     const char           *table;
     const char           *dir;
-    int                   fd; /* -1: the next changes begin a file */
+    int                   fd;     /* -1: the next changes begin a file */
+    uint64_t              number; /* of the last file that was begun */
 };
 
 /* ---- Files: changes-NNNNNNNNNNNNNNNN.ndjson ------------------------------------------------- */
@@ -99,22 +103,42 @@ static void end_file(struct changelog *log)
     }
 }
 
-/* Begins the first file, or the next one when the present one is full. Each start and each failure begins a new one, too:
+/* Does the open file still have its name? Its reader may have deleted it, or moved it away. */
+static int is_in_place(const struct changelog *log)
+{
+    char        path[PATH_SIZE];
+    struct stat opened, named;
+    path_of(log, log->number, path);
+    return fstat(log->fd, &opened) == 0 && stat(path, &named) == 0 &&
+           opened.st_ino == named.st_ino && opened.st_dev == named.st_dev;
+}
+
+/* Begins the first file, or the next one when the present one is full or gone. Each start and each failure begins a new one, too:
  * the last line of the file before may be incomplete. */
 static int32_t find_file(struct changelog *log, struct rf_error *error)
 {
     char     path[PATH_SIZE];
     uint64_t last = 0;
-    if (log->fd >= 0 && lseek(log->fd, 0, SEEK_CUR) < log->options->file_size) {
+    if (log->fd >= 0 && is_in_place(log) && lseek(log->fd, 0, SEEK_END) < log->options->file_size) {
         return RF_OK;
+    }
+    if (log->number !=
+        0) { /* the directory was there; its reader may have removed it with the files */
+        (void)mkdir(log->dir, 0777);
     }
     int32_t rc = keep_newest(log, &last, error);
     if (rc != RF_OK) {
         return rc;
     }
     end_file(log);
-    path_of(log, last + 1, path);
-    log->fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
+    uint64_t number = (last > log->number ? last : log->number) + 1;
+    path_of(log, number, path);
+    log->fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
+    if (log->fd >= 0) {
+        log->number = number;
+        (void)setxattr(log->dir, LAST_NUMBER, &number, sizeof(number),
+                       0); /* not every file system can */
+    }
     if (log->fd < 0 || sync_dir(log->dir) != 0) {
         rf_fail(error, RF_FAILED, strerror(errno));
         end_file(log);
@@ -249,6 +273,9 @@ static int32_t start(const struct rf_hook_in *in, void **ret_instance, struct rf
     log.table = in->table;
     log.dir = log.options->dir[0] == 0 ? in->dir : log.options->dir;
     log.fd = -1;
+    if (getxattr(log.dir, LAST_NUMBER, &log.number, sizeof(log.number)) != sizeof(log.number)) {
+        log.number = 0;
+    }
     *ret_instance = &log;
     return find_file(&log, error);
 }
@@ -265,6 +292,8 @@ static int32_t write_changes(void *instance, const struct rf_changes *in, struct
     if (lines == NULL || write_lines(log->fd, lines, size) != 0) {
         rc = rf_fail(error, RF_FAILED, strerror(errno));
         end_file(log);
+    } else if (!is_in_place(log)) { /* the changes come again */
+        rc = rf_fail(error, RF_FAILED, "the file was deleted while changes were written to it");
     }
     free(lines);
     return rc;

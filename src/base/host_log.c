@@ -13,6 +13,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/text.h"
+
 static const char *const level_names[] = {"debug", "info", "warn", "error"};
 
 /* Set at the start and by a reload; read by every thread. */
@@ -344,6 +346,7 @@ void rf_log(enum rf_log_level level, const char *event, const char *format, ...)
     va_start(args, format);
     put_fields(&line, format, &args);
     va_end(args);
+    rf_text_sanitize(line.text, line.at);
     if (keeps) {
         keep_line(&line);
     }

@@ -36,11 +36,12 @@ struct rf_cli {
     uint32_t    timeout_ms; /* for an answer; 0: the usual time */
     bool        help, strong, explain, json, keep, raw;
     bool        whole_cluster, full, accept_loss, spare;
-    long        ttl_s, nodes, port, threads, copies, seed, cases;
+    long        ttl_s, nodes, port, threads, copies, seed, cases, w;
     uint64_t    given; /* bit i: the command line had option i of options.c */
     char      **words;
     int         n_words;
-    char        token_kept[256];      /* the token that --token-file names */
+    char        token_kept[256];      /* what `token` points to */
+    const char *token_fault;          /* why the token cannot be sent; NULL: it can */
     char        plugin_options[1024]; /* YAML */
 };
 
@@ -186,6 +187,8 @@ int rf_cmd_bench(struct rf_cli *cli);
 /* Writes the rest of the standard output. Returns `code`, or RF_EXIT_FAILED with a message when the output could not be
  * written. */
 int rf_cli_end_output(int code);
+/* Keeps a token, without the white space and the byte order mark that files and variables may have around it. */
+void rf_cli_set_token(struct rf_cli *cli, struct rf_slice text);
 
 /* The path of a file or directory from the directory of this program: `ringfortd` or `../lib/ringfort/plugins`, in the
  * build tree as well as installed. */

@@ -10,6 +10,7 @@
 #include "cli/bench_report.h"
 #include "cli/cli.h"
 #include "http/base64.h"
+#include "http/chunked.h"
 #include "http/json.h"
 
 #define POOL_SIZE 65536u /* base64 digits that values are cut from */
@@ -125,37 +126,58 @@ static const char *failed_result(const char *at, const char *end)
     return NULL;
 }
 
-/* A batch fails as a whole when one of its operations fails.
- * Answers must have a Content-Length: those of Ringfort and of the compared servers have one. */
+/* A batch fails as a whole when one of its operations fails. @param status three digits */
+static enum rf_load_answer judge(const struct items *items, const char *status,
+                                 struct rf_slice body, char ret_why[256])
+{
+    const char *text = body.size == 0 ? "" : (const char *)body.data;
+    const char *end = text + body.size;
+    const char *failed = items->batch != 0 && status[0] == '2' ? failed_result(text, end) : NULL;
+    if (failed != NULL) {
+        status = failed;
+        text = failed + 3;
+    }
+    if (status[0] == '2') {
+        return RF_LOAD_DONE;
+    }
+    snprintf(ret_why, 256, "HTTP %.3s: %.*s", status, end - text < 200 ? (int)(end - text) : 200,
+             text);
+    return memcmp(status, "503", 3) == 0 || memcmp(status, "429", 3) == 0 ? RF_LOAD_REFUSED
+                                                                          : RF_LOAD_FAILED;
+}
+
 static size_t take_answer(const void *context, struct rf_slice bytes, enum rf_load_answer *ret_kind,
                           char ret_why[256])
 {
-    const char *head = (const char *)bytes.data;
-    const char *end = memmem(bytes.data, bytes.size, "\r\n\r\n", 4);
-    if (bytes.size >= 7 && memcmp(head, "HTTP/1.", 7) != 0) {
-        snprintf(ret_why, 256, "the answer is not HTTP/1.1");
+    struct rf_http_head head;
+    enum rf_rc          rc = rf_http_parse_head(bytes, &head).rc;
+    if (rc == RF_MORE) {
+        return 0;
+    }
+    if (rc != RF_OK || head.framing == RF_HTTP_UNTIL_CLOSE) {
+        snprintf(ret_why, 256, "the answer is not HTTP/1.1 with a length or in chunks");
         return SIZE_MAX;
     }
-    if (end == NULL) {
-        return 0;
+    const char       *status = (const char *)bytes.data + head.status_at;
+    struct rf_slice   rest = rf_slice(bytes.data + head.size, bytes.size - head.size);
+    struct rf_chunked chunked = {0};
+    struct rf_buf     content = {0};
+    size_t            used = (size_t)head.length;
+    if (head.framing == RF_HTTP_CHUNKED) {
+        rc = rf_chunked_take(&chunked, rest, UINT32_MAX, &content, &used).rc;
+    } else if (rest.size < used) {
+        rc = RF_MORE;
     }
-    size_t body = rf_http_body_length(head, (size_t)(end - head));
-    size_t size = (size_t)(end - head) + 4 + body;
-    if (bytes.size < size) {
-        return 0;
+    if (rc == RF_OK) {
+        *ret_kind = judge(context, status,
+                          head.framing == RF_HTTP_CHUNKED ? rf_buf_slice(&content)
+                                                          : rf_slice(rest.data, used),
+                          ret_why);
+    } else if (rc != RF_MORE) {
+        snprintf(ret_why, 256, "the chunks of the answer are malformed");
     }
-    bool        batch = ((const struct items *)context)->batch != 0 && head[9] == '2';
-    const char *failed = batch ? failed_result(end, head + size) : NULL;
-    const char *status = failed != NULL ? failed : head + 9;
-    const char *text = failed != NULL ? failed + 3 : end + 4;
-    int         length = head + size - text < 200 ? (int)(head + size - text) : 200;
-    *ret_kind = status[0] == '2'                                                 ? RF_LOAD_DONE
-                : memcmp(status, "503", 3) == 0 || memcmp(status, "429", 3) == 0 ? RF_LOAD_REFUSED
-                                                                                 : RF_LOAD_FAILED;
-    if (*ret_kind != RF_LOAD_DONE) {
-        snprintf(ret_why, 256, "HTTP %.3s: %.*s", status, length, text);
-    }
-    return size;
+    rf_buf_fini(&content);
+    return rc == RF_OK ? head.size + used : rc == RF_MORE ? 0 : SIZE_MAX;
 }
 
 /* ---- Making requests ---------------------------------------------------------------------- */
@@ -520,6 +542,10 @@ static int take_options(struct bench *bench)
 static int finish_options(struct bench *bench)
 {
     struct rf_load_config *load = &bench->load;
+    if (bench->cli->token_fault != NULL) {
+        fprintf(stderr, "ringfort: %s\n", bench->cli->token_fault);
+        return RF_EXIT_USAGE;
+    }
     for (uint32_t i = 0; i < bench->cli->n_urls; i++) {
         if (!take_url(bench, bench->cli->urls[i])) {
             fprintf(stderr, "ringfort: '%s' is not an address like https://host:7443\n",

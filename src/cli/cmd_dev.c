@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "cli/cli.h"
+#include "cli/output.h"
 #include "devkit/certs.h"
 #include "devkit/devcluster.h"
 #include "http/base64.h"
@@ -196,6 +197,7 @@ static void print_env(const struct rf_devcluster *dev)
         (void)!fgets(token, sizeof(token), file);
         fclose(file);
     }
+    rf_output_exact(false);
     printf("export RINGFORT_URL=https://127.0.0.1:%u\n",
            dev->base_port + 2 * choose_node(dev, -1, &runs));
     print_variable("RINGFORT_CA", dir == NULL ? dev->dir : dir, "/ca.crt");

@@ -2,25 +2,35 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/output.h"
 #include "cli/transfer.h"
+#include "http/scan.h"
 
-/* Takes the cursor off the end of a page. False: it was the last page. */
-static bool take_cursor(struct rf_buf *page, char **cursor)
+/* Prints the items of a page, and replaces *cursor by that of the next page, or by NULL. Returns the exit code. Pages are JSON and not
+ * NDJSON, because then one that was cut short cannot look like the last one. */
+static int print_page(struct rf_transfer *transfer, char **cursor)
 {
-    static const char mark[] = "{\"cursor\":\"";
-    size_t            at = page->size;
+    static const char *const names[] = {"items", "cursor"};
+    struct rf_slice          members[2] = {0};
+    struct rf_slice          item;
+    bool  good = rf_scan_members(rf_buf_slice(&transfer->result.body), names, 2, members);
+    char *next = good && members[1].size > 2
+                     ? strndup((const char *)members[1].data + 1, members[1].size - 2)
+                     : NULL;
+    if (!good || members[0].size == 0 || (members[1].size != 0 && next == NULL)) {
+        fputs("ringfort: the answer is not that of a listing\n", stderr);
+        free(next);
+        return RF_EXIT_FAILED;
+    }
+    for (struct rf_scan items = rf_scan_of(members[0]); rf_scan_element(&items, &item);) {
+        fwrite(item.data, 1, item.size, stdout);
+        putchar('\n');
+        transfer->items++;
+        transfer->bytes += item.size + 1;
+    }
     free(*cursor);
-    *cursor = NULL;
-    while (at > 0 && (at == page->size || page->data[at - 1] != '\n')) {
-        at--;
-    }
-    size_t n = sizeof(mark) - 1;
-    if (page->size - at < n + 3 || memcmp(page->data + at, mark, n) != 0) {
-        return false;
-    }
-    *cursor = strndup((const char *)page->data + at + n, page->size - at - n - 3); /* "}\n */
-    page->size = at;
-    return *cursor != NULL;
+    *cursor = next;
+    return RF_EXIT_OK;
 }
 
 static void make_target(const struct rf_cli *cli, const char *cursor, struct rf_buf *target)
@@ -36,16 +46,6 @@ static void make_target(const struct rf_cli *cli, const char *cursor, struct rf_
     rf_buf_append(target, "", 1);
 }
 
-static uint64_t count_lines(const struct rf_buf *page)
-{
-    uint64_t n = 0;
-    for (size_t at = 0; at < page->size; n++) {
-        const uint8_t *end = memchr(page->data + at, '\n', page->size - at);
-        at = end == NULL ? page->size : (size_t)(end - page->data) + 1;
-    }
-    return n;
-}
-
 int rf_cmd_export(struct rf_cli *cli)
 {
     struct rf_transfer transfer;
@@ -55,26 +55,18 @@ int rf_cmd_export(struct rf_cli *cli)
         return code;
     }
     char *cursor = cli->cursor == NULL ? NULL : strdup(cli->cursor);
-    transfer.client.accept = "application/x-ndjson";
-    for (bool more = true; more;) {
-        struct rf_buf *page = &transfer.result.body;
+    rf_output_exact(false);
+    do {
         make_target(cli, cursor, &target);
         code = rf_transfer_send(&transfer, "GET", (const char *)target.data, rf_slice(NULL, 0));
-        if (code == RF_EXIT_OK && transfer.result.status != 200) {
-            code = rf_cli_problem(cli, &transfer.result);
+        if (code == RF_EXIT_OK) {
+            code = transfer.result.status == 200 ? print_page(&transfer, &cursor)
+                                                 : rf_cli_problem(cli, &transfer.result);
         }
-        if (code != RF_EXIT_OK) {
-            break;
-        }
-        more = take_cursor(page, &cursor);
         transfer.failures = 0;
-        transfer.items += count_lines(page);
-        transfer.bytes += page->size;
-        if (page->size != 0 && fwrite(page->data, 1, page->size, stdout) != page->size) {
-            break; /* main() prints the reason */
-        }
         rf_transfer_show(&transfer);
-    }
+    } while (code == RF_EXIT_OK && cursor != NULL &&
+             ferror(stdout) == 0); /* main() prints an error of the output */
     rf_transfer_fini(&transfer);
     if (code != RF_EXIT_OK && cursor != NULL && fflush(stdout) == 0) {
         fprintf(stderr, "ringfort: to go on: export --cursor %s\n", cursor);

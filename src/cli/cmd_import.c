@@ -115,6 +115,10 @@ static void print_failure(const struct op *op, struct rf_slice problem)
     json_t *root = json_loadb((const char *)problem.data, problem.size, 0, NULL);
     fprintf(stderr, "ringfort: the item of line %llu was not stored: %s (%s)\n",
             (unsigned long long)op->line, rf_cli_text(root, "detail"), rf_cli_text(root, "code"));
+    json_t *error = json_array_get(json_object_get(root, "errors"), 0);
+    if (error != NULL) {
+        fprintf(stderr, "  %s: %s\n", rf_cli_text(error, "pointer"), rf_cli_text(error, "detail"));
+    }
     json_decref(root);
 }
 

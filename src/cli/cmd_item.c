@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "cli/cli.h"
+#include "cli/output.h"
 #include "http/base64.h"
 #include "http/json.h"
 
@@ -65,13 +66,13 @@ bool rf_cli_add_key(const struct rf_cli *cli, struct rf_buf *target)
 }
 
 /* With several URLs a write gets an idempotency key, so that it counts once when a second node gets it. A write with a condition
- * cannot have one. */
+ * cannot have one, and one with --w gets none, because it would need a majority of the replicas. */
 static int send_write(struct rf_cli *cli, const char *method, const char *target,
                       struct rf_slice body, struct rf_http_result *result)
 {
     static char key[24];
     uint64_t    random = 0;
-    if (cli->n_urls > 1 && cli->idempotency_key == NULL && cli->if_match == NULL &&
+    if (cli->n_urls > 1 && cli->w == 0 && cli->idempotency_key == NULL && cli->if_match == NULL &&
         cli->if_none_match == NULL) {
         if (!rf_cli_random(&random)) {
             return RF_EXIT_FAILED;
@@ -136,6 +137,9 @@ int rf_cmd_put(struct rf_cli *cli)
     if (cli->ttl_s != 0) {
         rf_json_u64(&body, "ttl", (uint64_t)cli->ttl_s);
     }
+    if (cli->w != 0) {
+        rf_json_u64(&body, "w", (uint64_t)cli->w);
+    }
     rf_json_close(&body, "}");
     int code = send_write(cli, "POST", cli->explain ? "/api/v1/item?explain=true" : "/api/v1/item",
                           rf_buf_slice(&body), &result);
@@ -160,6 +164,10 @@ static bool item_target(const struct rf_cli *cli, struct rf_buf *target)
     if (cli->context != NULL) {
         rf_buf_append_str(target, "&context=");
         rf_http_encode(target, rf_slice_str(cli->context));
+    }
+    if (cli->w != 0) {
+        rf_buf_append_str(target, "&w=");
+        rf_buf_append_u64(target, (uint64_t)cli->w);
     }
     if (cli->explain) {
         rf_buf_append_str(target, "&explain=true");
@@ -191,6 +199,7 @@ static size_t print_item(const struct rf_http_result *result, bool raw)
     json_t *siblings = json_object_get(root, "siblings");
     json_t *context = json_object_get(root, "context");
     size_t  n = siblings == NULL ? 1 : json_array_size(siblings);
+    rf_output_exact(raw);
     for (size_t i = 0; i < n; i++) {
         print_value(siblings == NULL ? root : json_array_get(siblings, i), raw);
     }

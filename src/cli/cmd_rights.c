@@ -111,6 +111,10 @@ static void join(json_t *list, char ret_text[256])
         size_t used = strlen(ret_text);
         snprintf(ret_text + used, 256 - used, "%s%s", i == 0 ? "" : ",", json_string_value(item));
     }
+    for (char *at = ret_text;
+         (at = strchr(at, '\n')) != NULL;) { /* it would begin another role's row */
+        *at = '?';
+    }
 }
 
 int rf_cmd_role_ls(struct rf_cli *cli)

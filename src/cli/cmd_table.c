@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cli/cli.h"
+#include "cli/output.h"
 #include "config/table_config.h"
 #include "ring/member.h"
 
@@ -42,6 +43,9 @@ static bool load(const char *path, struct rf_table_config *ret_config,
 {
     struct rf_problems problems = {0};
     struct rf_result   loaded = rf_table_config_load(path, ret_config, ret_document, &problems);
+    if (problems.warnings.size != 0) {
+        fwrite(problems.warnings.data, 1, problems.warnings.size, stderr);
+    }
     if (problems.text.size != 0) {
         fwrite(problems.text.data, 1, problems.text.size, stderr);
     }
@@ -144,6 +148,7 @@ int rf_cmd_table_show(struct rf_cli *cli)
     if (code == RF_EXIT_OK && !cli->json) {
         const char *text = json_string_value(json_object_get(root, "definition"));
         bool        is_file = strcmp(rf_cli_text(root, "source"), "file") == 0;
+        rf_output_exact(false);
         printf("%s%s", is_file ? "# from the table file of the node that was asked\n" : "",
                text == NULL ? "" : text);
     }

@@ -489,13 +489,13 @@ static void wait_for_threads(struct load *load)
         }
         uint64_t now = atomic_load(&load->answered);
         if (load->config->progress) {
-            fprintf(stderr, "\r%12llu done, %9llu per second ", (unsigned long long)now,
+            dprintf(STDERR_FILENO, "\r%12llu done, %9llu per second ", (unsigned long long)now,
                     (unsigned long long)(now - before));
         }
         before = now;
     }
     if (load->config->progress) {
-        fprintf(stderr, "\r%*s\r", 48, "");
+        dprintf(STDERR_FILENO, "\r%*s\r", 48, "");
     }
 }
 

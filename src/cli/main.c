@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "cli/cli.h"
+#include "cli/output.h"
 #include "config/tree.h"
 
 /* ---- Help --------------------------------------------------------------------------------- */
@@ -177,7 +178,7 @@ static const char *env_or(const char *name, const char *otherwise)
 
 int rf_cli_end_output(int code)
 {
-    if (fflush(stdout) == 0 && ferror(stdout) == 0) {
+    if (rf_output_finish()) {
         return code;
     }
     if (errno != EPIPE) { /* whoever ends the reader of a pipe has seen enough */
@@ -212,13 +213,13 @@ static int run(int argc, char **argv)
 {
     struct rf_cli cli = {
         .ca = env_or("RINGFORT_CA", NULL),
-        .token = env_or("RINGFORT_TOKEN", NULL),
         .dir = env_or("RINGFORT_DEV_DIR", "/tmp/ringfort-dev"),
         .placement = "placement-rack",
         .nodes = 3,
         .port = 7443,
         .seed = 1,
     };
+    rf_cli_set_token(&cli, rf_slice_str(env_or("RINGFORT_TOKEN", "")));
     const struct rf_command *own = command_with_own_options(argc, argv);
     if (own != NULL) {
         cli.words = argv + 1;
@@ -246,5 +247,9 @@ static int run(int argc, char **argv)
 int main(int argc, char **argv)
 {
     signal(SIGPIPE, SIG_IGN); /* a node may close its connection at any time */
+    if (!rf_output_init()) {
+        fputs("ringfort: there is not enough memory\n", stderr);
+        return RF_EXIT_FAILED;
+    }
     return rf_cli_end_output(run(argc, argv));
 }

@@ -24,6 +24,7 @@ static const struct row {
     {'T', "table", "NAME", "table; default 'default'"},
     {'s', "strong", NULL, "ask a quorum of replicas, not only one"},
     {'l', "ttl", "SECONDS", "time to live of the item"},
+    {'U', "w", "N", "replicas that must acknowledge the write; default the table's write_quorum"},
     {'R', "raw", NULL, "print exactly the stored bytes, without a newline at the end"},
     {'e', "explain", NULL, "print to standard error which replicas did what, and when"},
     {'i', "idempotency-key", "KEY", "a retry with the same key is the same write"},
@@ -224,6 +225,8 @@ static bool take_value(struct rf_cli *cli, char code, const char *value)
         return take_visible(value, &cli->if_none_match);
     case 'l':
         return parse_count(value, 315360000, &cli->ttl_s);
+    case 'U':
+        return parse_count(value, 8, &cli->w);
     case 'n':
         return parse_count(value, 32, &cli->nodes);
     case 'p':
@@ -259,8 +262,10 @@ static void take_flag(struct rf_cli *cli, char code)
 /* ---- Reading ------------------------------------------------------------------------------ */
 
 /* @param code ':' when the value is missing, else the option is not known. */
-static int refuse_option(char code, const char *name)
+static int refuse_option(char code, const char *word)
 {
+    char name[64]; /* without the value, which may be a token */
+    snprintf(name, sizeof(name), "%.*s", (int)strcspn(word, "="), word);
     const char *names[N_OPTIONS];
     for (size_t i = 0; i < N_OPTIONS; i++) {
         names[i] = rows[i].name;

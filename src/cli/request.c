@@ -1,4 +1,5 @@
 /* Requests to a node, for all commands. */
+#include <ctype.h>
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,33 +9,63 @@
 #include "base/assert.h"
 #include "base/file.h"
 #include "cli/cli.h"
+#include "cli/output.h"
 #include "http/json.h"
 #include "http/scan.h"
 
 #define TIMEOUT_MS 10000u
+
+void rf_cli_set_token(struct rf_cli *cli, struct rf_slice text)
+{
+    size_t from = text.size >= 3 && memcmp(text.data, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
+    size_t end = text.size;
+    while (from < end && isspace(text.data[from])) {
+        from++;
+    }
+    while (from < end && isspace(text.data[end - 1])) {
+        end--;
+    }
+    cli->token_fault =
+        end - from >= sizeof(cli->token_kept) ? "the token has more than 255 bytes" : NULL;
+    for (size_t i = from; i < end; i++) {
+        if (iscntrl(text.data[i])) {
+            cli->token_fault =
+                "the token has a line break or another control character in it, or is saved as UTF-16";
+        }
+    }
+    snprintf(cli->token_kept, sizeof(cli->token_kept), "%.*s", (int)(end - from),
+             (const char *)text.data + from);
+    cli->token = from == end ? NULL : cli->token_kept;
+    rf_output_hide(cli->token_kept);
+}
 
 void rf_cli_take_token(struct rf_cli *cli, const char *token)
 {
     fputs("ringfort: warning: every local user can read --token in the list of processes; use "
           "--token-file or RINGFORT_TOKEN\n",
           stderr);
-    cli->token = token;
+    rf_cli_set_token(cli, rf_slice_str(token));
 }
 
 bool rf_cli_take_token_file(struct rf_cli *cli, const char *path)
 {
-    char  why[RF_FILE_WHY] = "it is empty";
-    FILE *file = rf_file_open(path, RF_FILE_SECRET, why);
+    char    why[RF_FILE_WHY] = "it is empty";
+    FILE   *file = rf_file_open(path, RF_FILE_SECRET, why);
+    char   *line = NULL;
+    size_t  room = 0;
+    ssize_t size = 0;
+    cli->token = NULL;
+    while (file != NULL && cli->token == NULL && (size = getline(&line, &room, file)) > 0) {
+        rf_cli_set_token(cli, rf_slice(line, (size_t)size)); /* the first line that is not blank */
+    }
+    free(line);
     if (file != NULL) {
-        (void)!fgets(cli->token_kept, sizeof(cli->token_kept), file);
         fclose(file);
     }
-    cli->token_kept[strcspn(cli->token_kept, "\r\n")] = 0;
-    cli->token = cli->token_kept;
-    if (cli->token_kept[0] == 0) {
+    if (cli->token == NULL) {
         fprintf(stderr, "ringfort: cannot take a token from %s: %s\n", path, why);
     }
-    return cli->token_kept[0] != 0;
+    return cli->token != NULL;
 }
 
 bool rf_cli_random(uint64_t *ret_number)
@@ -52,6 +83,10 @@ struct rf_result rf_cli_client(const struct rf_cli *cli, uint32_t timeout_ms,
                                struct rf_http_client *ret_client, char ret_why[256])
 {
     struct rf_http_client unused = {.fd = -1};
+    if (cli->token_fault != NULL) {
+        snprintf(ret_why, 256, "%s", cli->token_fault);
+        return rf_result(RF_INVALID_VALUE);
+    }
     for (uint32_t i = 0; i < cli->n_urls;
          i++) { /* a wrong URL must not stay unnoticed until a node fails */
         RF_TRY(rf_http_client_point(&unused, cli->urls[i], ret_why));
@@ -77,6 +112,14 @@ static bool is_unknown(const struct rf_http_result *result)
            rf_slice_is(outcome, "\"unknown\"");
 }
 
+/* A node's answers are JSON objects. A proxy may send a page of its own, or cut an answer whose length it has not named. */
+static bool is_of_node(const struct rf_http_result *result)
+{
+    struct rf_scan scan = rf_scan_of(rf_buf_slice(&result->body));
+    struct rf_scan first = scan;
+    return result->status > 300 || (rf_scan_take(&first, '{') && rf_scan_value(&scan));
+}
+
 struct rf_result rf_cli_send(struct rf_cli *cli, struct rf_http_client *client,
                              struct rf_cli_message *message, struct rf_http_result *result,
                              char ret_why[256])
@@ -84,7 +127,13 @@ struct rf_result rf_cli_send(struct rf_cli *cli, struct rf_http_client *client,
     for (uint32_t asked = 1;; asked++) {
         struct rf_result done = rf_http_client_do(client, message->method, message->target,
                                                   message->body, result, ret_why);
-        bool             served = rf_ok(done) && result->status != 503;
+        if (rf_ok(done) && !is_of_node(result)) {
+            snprintf(ret_why, 256, "the answer of %.200s is incomplete, or not that of a node",
+                     client->address);
+            result->status = 0;
+            done = rf_result(RF_IO_ERROR);
+        }
+        bool served = rf_ok(done) && result->status != 503;
         message->lost = message->lost || (rf_ok(done) ? is_unknown(result) : result->sent);
         if (served || asked == cli->n_urls || (result->sent && !message->repeatable)) {
             return done;
@@ -183,8 +232,11 @@ int rf_cli_problem(const struct rf_cli *cli, const struct rf_http_result *result
     const char *detail = json_string_value(json_object_get(root, "detail"));
     const char *code = json_string_value(json_object_get(root, "code"));
     json_t     *errors = json_object_get(root, "errors");
-    fprintf(stderr, "ringfort: %s (%s)\n", detail == NULL ? "the server failed" : detail,
-            code == NULL ? "?" : code);
+    if (detail == NULL) {
+        fprintf(stderr, "ringfort: the server failed (HTTP status %u)\n", result->status);
+    } else {
+        fprintf(stderr, "ringfort: %s (%s)\n", detail, code == NULL ? "?" : code);
+    }
     for (size_t i = 0; i < json_array_size(errors); i++) {
         json_t *error = json_array_get(errors, i);
         fprintf(stderr, "  %s: %s\n", json_string_value(json_object_get(error, "pointer")),

@@ -48,9 +48,10 @@ int rf_transfer_init(struct rf_transfer *transfer, struct rf_cli *cli, bool fini
     return RF_EXIT_OK;
 }
 
+/* Not through stderr, which would escape the CR. */
 static void print_count(const struct rf_transfer *transfer, const char *end)
 {
-    fprintf(stderr, "%s%llu items, %llu MB%s", isatty(STDERR_FILENO) ? "\r" : "",
+    dprintf(STDERR_FILENO, "%s%llu items, %llu MB%s", isatty(STDERR_FILENO) ? "\r" : "",
             (unsigned long long)transfer->items, (unsigned long long)transfer->bytes / 1000000,
             end);
 }

@@ -13,7 +13,6 @@
 #define GIB (INT64_C(1) << 30)
 #define START RF_EFFECT_AT_START
 #define LIVE RF_EFFECT_LIVE
-#define NOT_YET RF_EFFECT_NOT_YET
 
 /* path, type, offset, min, max, default, choices, effect, doc */
 const struct rf_setting rf_node_settings[] = {
@@ -64,6 +63,8 @@ const struct rf_setting rf_node_settings[] = {
      "file with roles and the SHA-256 of bearer tokens for this node, beside those of the cluster"},
     {"http.http2", RF_SET_BOOL, AT(http.http2), 0, 0, "true", NULL, LIVE,
      "clients may choose HTTP/2; connections that are open keep their version"},
+    {"http.max_streams", RF_SET_INT, AT(http.max_streams), 1, 4096, "100", NULL, START,
+     "requests under way on one HTTP/2 connection, waiting ones included"},
     {"http.cors_origins", RF_SET_ORIGINS, AT(http.cors_origins), 0, 0, "", NULL, LIVE,
      "web pages of these origins may use the API from a browser (CORS); \"*\": all pages"},
     {"limits.max_value", RF_SET_SIZE, AT(limits.max_value_bytes), 0, 64 << 20, "8MiB", NULL, LIVE,

@@ -43,6 +43,7 @@ struct rf_node_config {
     } auth;
     struct {
         bool                http2;
+        int64_t             max_streams;
         struct rf_addresses cors_origins;
     } http;
     struct {

@@ -321,6 +321,16 @@ static bool is_origin(const char *text)
     return strcmp(text, "*") == 0 || (scheme != 0 && valid != 0 && text[scheme + valid] == 0);
 }
 
+/* Browsers leave the scheme's default port out of the header Origin. */
+static void drop_default_port(char *origin)
+{
+    const char *port = strncmp(origin, "https:", 6) == 0 ? ":443" : ":80";
+    char       *colon = strrchr(origin, ':');
+    if (colon != NULL && strcmp(colon, port) == 0) {
+        *colon = 0;
+    }
+}
+
 static void take_addresses(struct checker *checker, const struct rf_setting *row,
                            const struct rf_tree *entry)
 {
@@ -348,6 +358,9 @@ static void take_addresses(struct checker *checker, const struct rf_setting *row
             return;
         }
         snprintf(addresses->list[i], sizeof(addresses->list[i]), "%s", item->text);
+        if (origins) {
+            drop_default_port(addresses->list[i]);
+        }
         addresses->n = i + 1;
     }
 }
@@ -376,10 +389,10 @@ static void take_leaf(struct checker *checker, const struct rf_setting *row,
     if (!rf_ok(rf_setting_parse(row, entry->text, checker->base_dir, checker->target, why))) {
         rf_problem_at(checker->problems, checker->document, entry->line, entry->column, "%s: %s",
                       row->path, why);
-    } else if (row->effect == RF_EFFECT_NOT_YET &&
+    } else if (row->effect == RF_EFFECT_NONE &&
                !(row->type == RF_SET_BOOL && strcmp(entry->text, "false") == 0)) {
         rf_warning_at(checker->problems, checker->document, entry->key_line, entry->key_column,
-                      "%s has no effect yet", row->path);
+                      "%s has no effect: %s", row->path, row->doc);
     }
 }
 

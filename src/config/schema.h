@@ -26,8 +26,8 @@ enum rf_setting_type {
 
 enum rf_setting_effect {
     RF_EFFECT_AT_START,
-    RF_EFFECT_LIVE,    /* with a reload */
-    RF_EFFECT_NOT_YET, /* never: the feature does not exist yet */
+    RF_EFFECT_LIVE, /* with a reload */
+    RF_EFFECT_NONE, /* never: it is accepted for the sake of older files, with `doc` as a warning */
 };
 
 #define RF_ADDRESS_MAX 95u

@@ -14,7 +14,7 @@
 #define GIB (INT64_C(1) << 30)
 #define START RF_EFFECT_AT_START
 #define LIVE RF_EFFECT_LIVE
-#define NOT_YET RF_EFFECT_NOT_YET
+#define NO_EFFECT RF_EFFECT_NONE
 
 /* path, type, offset, min, max, default, choices, effect, doc */
 const struct rf_setting rf_table_settings[] = {
@@ -26,8 +26,8 @@ const struct rf_setting rf_table_settings[] = {
      "acknowledgements that a write needs (W)"},
     {"replication.read_quorum", RF_SET_INT, AT(read_quorum), 1, 8, "2", NULL, START,
      "answers that a strong read needs (R)"},
-    {"replication.sloppy", RF_SET_BOOL, AT(sloppy), 0, 0, "false", NULL, NOT_YET,
-     "count hints as acknowledgements"},
+    {"replication.sloppy", RF_SET_BOOL, AT(sloppy), 0, 0, "false", NULL, NO_EFFECT,
+     "hints never count as acknowledgements; a write with w=1 needs only one live replica"},
     {"replication.weak", RF_SET_BOOL, AT(weak), 0, 0, "false", NULL, START,
      "allow R + W <= N: strong reads may then miss writes"},
     {"read_repair", RF_SET_CHOICE, AT(read_repair), 0, 0, "confirm", "confirm|background", START,

@@ -13,6 +13,8 @@
 #include "base/name.h"
 #include "config/schema.h"
 
+#define SECRET_MIN 12u /* bytes of a word that may be a token */
+
 static const struct rf_role built_in[] = {
     {.name = "admin",
      .may = RF_MAY_READ | RF_MAY_WRITE | RF_MAY_DELETE | RF_MAY_MONITOR | RF_MAY_ADMIN,
@@ -270,6 +272,27 @@ static struct rf_result take_document(const struct rf_document *document, struct
     return rf_result(problems->count == before ? RF_OK : RF_CONFIG_INVALID);
 }
 
+/* Problems quote the lines of the file, indented. Somebody may have put a token there instead of its hash, and a token may look like
+ * anything. So this hides each long word of these lines that is no key. */
+static void hide_long_words(struct rf_buf *text, size_t from)
+{
+    bool   quoted = false;
+    size_t word = from;
+    for (size_t at = from; at < text->size; at++) {
+        uint8_t c = text->data[at];
+        if (at == from || text->data[at - 1] == '\n') {
+            quoted = c == ' ';
+        }
+        if (c > ' ' && strchr(":,{}[]\"'", c) == NULL) {
+            continue;
+        }
+        if (quoted && c != ':' && at - word >= SECRET_MIN) {
+            memset(text->data + word, '*', at - word);
+        }
+        word = at + 1;
+    }
+}
+
 struct rf_result rf_tokens_load(const struct rf_node_config *config, struct rf_tokens *ret_tokens,
                                 struct rf_problems *problems)
 {
@@ -284,10 +307,12 @@ struct rf_result rf_tokens_load(const struct rf_node_config *config, struct rf_t
         rf_problem_of(problems, config->path, "auth.tokens_file", "cannot open %s: %s", path, why);
         return rf_result(RF_CONFIG_INVALID);
     }
+    size_t           from = problems->text.size;
     struct rf_result taken = rf_tree_load(path, &document, problems);
     if (taken.rc != RF_NO_MEMORY) {
         taken = take_document(&document, ret_tokens, problems, before);
     }
+    hide_long_words(&problems->text, from);
     rf_document_free(&document);
     return taken;
 }

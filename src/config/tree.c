@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/text.h"
 
 #define TEXT_MAX 1400u /* bytes of a problem's text, which may contain a path */
 
@@ -21,6 +22,14 @@ static char *copy_text(const char *text, size_t n)
 }
 
 /* ---- Problems ----------------------------------------------------------------------------- */
+
+/* Sanitizes what was appended from this offset on. */
+static void sanitize_from(struct rf_buf *text, size_t from)
+{
+    if (text->size > from) {
+        rf_text_sanitize(text->data + from, text->size - from);
+    }
+}
 
 /* Appends the text without control characters, which could change the terminal. */
 static void append_clean(struct rf_buf *to, const char *text)
@@ -79,6 +88,7 @@ static void keep(struct rf_problems *problems, bool warning, const char *file, u
         rf_mem_free(problem->message);
         return;
     }
+    rf_text_hide_secrets(problem->message, strlen(problem->message));
     problems->n_list++;
 }
 
@@ -88,12 +98,14 @@ static void append_at(struct rf_problems *problems, bool warning,
 {
     char           head[64];
     struct rf_buf *to = warning ? &problems->warnings : &problems->text;
+    size_t         from = to->size;
     snprintf(head, sizeof(head), ":%u:%u: %s: ", line, column, warning ? "warning" : "error");
     rf_buf_append_str(to, document->path);
     rf_buf_append_str(to, head);
     append_clean(to, text);
     rf_buf_append_str(to, "\n");
     append_line(to, document, line, column);
+    sanitize_from(to, from);
     keep(problems, warning, document->path, line, column, text);
     problems->count += !warning;
     problems->n_warnings += warning;
@@ -123,10 +135,12 @@ void rf_warning_at(struct rf_problems *problems, const struct rf_document *docum
 
 static void append_problem(struct rf_problems *problems, const char *path, const char *text)
 {
+    size_t from = problems->text.size;
     rf_buf_append_str(&problems->text, path);
     rf_buf_append_str(&problems->text, path[0] == 0 ? "error: " : ": error: ");
     append_clean(&problems->text, text);
     rf_buf_append_str(&problems->text, "\n");
+    sanitize_from(&problems->text, from);
     keep(problems, false, path, 0, 0, text);
     problems->count++;
 }

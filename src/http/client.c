@@ -1,3 +1,4 @@
+#define _GNU_SOURCE /* memmem */
 #include "http/client.h"
 
 #include <errno.h>
@@ -11,6 +12,8 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/text.h"
+#include "http/chunked.h"
 #include "io/listener.h"
 #include "io/tls.h"
 
@@ -29,7 +32,7 @@ bool rf_http_url_address(const char *url, const char *scheme, char ret_address[2
     const char *bracket = memchr(from, ']', size); /* colons before it belong to an IPv6 address */
     const char *rest = bracket == NULL ? from : bracket;
     bool        has_port = memchr(rest, ':', size - (size_t)(rest - from)) != NULL;
-    if (size > 263) {
+    if (size > 263 || memchr(from, '@', size) != NULL) {
         return false;
     }
     snprintf(address, sizeof(address), "%.*s%s", (int)size, from, has_port ? "" : ":7443");
@@ -61,7 +64,10 @@ struct rf_result rf_http_client_point(struct rf_http_client *client, const char 
     }
     if (!rf_http_url_address(url, "https://", client->address) ||
         !rf_split_address(client->address, client->host, client->port)) {
-        snprintf(ret_why, 256, "'%.150s' is not an address like https://host:7443", url);
+        char shown[1024];
+        snprintf(shown, sizeof(shown), "%s", url);
+        rf_text_hide_secrets(shown, strlen(shown));
+        snprintf(ret_why, 256, "'%.150s' is not an address like https://host:7443", shown);
         return rf_result(RF_INVALID_VALUE);
     }
     return rf_result(RF_OK);
@@ -199,18 +205,25 @@ static bool send_all(struct rf_http_client *client, struct rf_slice bytes)
     return true;
 }
 
-static bool receive_more(struct rf_http_client *client, struct rf_buf *in)
+/* RF_OK; RF_TRUNCATED: the other side has closed the connection; RF_IO_ERROR. */
+static enum rf_rc receive_more(struct rf_http_client *client, struct rf_buf *in)
 {
     size_t   n = 0;
     uint8_t *to = in->size > ANSWER_MAX ? NULL : rf_buf_reserve(in, 16384);
-    if (to != NULL && client->ssl == NULL) {
+    if (to == NULL) {
+        return RF_IO_ERROR;
+    }
+    if (client->ssl == NULL) {
         ssize_t got = recv(client->fd, to, 16384, 0);
-        n = got < 0 ? 0 : (size_t)got;
-    } else if (to == NULL || SSL_read_ex(client->ssl, to, 16384, &n) != 1) {
-        return false;
+        if (got <= 0) {
+            return got == 0 ? RF_TRUNCATED : RF_IO_ERROR;
+        }
+        n = (size_t)got;
+    } else if (SSL_read_ex(client->ssl, to, 16384, &n) != 1) {
+        return SSL_get_error(client->ssl, 0) == SSL_ERROR_ZERO_RETURN ? RF_TRUNCATED : RF_IO_ERROR;
     }
     in->size += n;
-    return n != 0;
+    return RF_OK;
 }
 
 /* The value of a header field, which ends with its line; "": there is no such field. @param name with its colon */
@@ -230,44 +243,104 @@ static const char *field_in(const char *head, size_t size, const char *name)
     return "";
 }
 
-/* The number in a header field; 0: there is no such field. */
-static size_t number_in(const char *head, size_t size, const char *name)
+static bool begins_with(const char *value, const char *word)
 {
-    return (size_t)strtoull(field_in(head, size, name), NULL, 10);
+    return strncasecmp(value, word, strlen(word)) == 0;
 }
 
-size_t rf_http_body_length(const char *head, size_t size)
+/* @param text ends with its empty line */
+static void take_fields(const char *text, size_t size, struct rf_http_head *head)
 {
-    return number_in(head, size, "content-length:");
-}
-
-static bool receive_answer(struct rf_http_client *client, bool head_only, struct rf_buf *in,
-                           struct rf_http_result *result)
-{
-    char *end = NULL;
-    do {
-        if (!receive_more(client, in)) {
-            return false;
-        }
-        rf_buf_append(in, "", 1); /* for strstr */
-        in->size--;
-        end = strstr((char *)in->data, "\r\n\r\n");
-    } while (end == NULL);
-    size_t head = (size_t)(end - (char *)in->data) + 4;
-    size_t length = head_only ? 0 : rf_http_body_length((char *)in->data, head);
-    rf_assert(head <= in->size);
-    uint16_t status = (uint16_t)(in->size > 12 ? atoi((char *)in->data + 9) : 0);
-    result->retry_after_s = (uint32_t)number_in((char *)in->data, head, "retry-after:");
-    result->closes = strncasecmp(field_in((char *)in->data, head, "connection:"), "close", 5) == 0;
-    while (in->size < head + length) {
-        if (!receive_more(client, in)) {
-            return false;
-        }
+    const char *length = field_in(text, size, "content-length:");
+    bool        has_length = length[0] >= '0' && length[0] <= '9';
+    const char *after = field_in(text, size, "retry-after:");
+    if (head->status == 204 || head->status == 304) {
+        head->framing = RF_HTTP_LENGTH;
+    } else if (!has_length || field_in(text, size, "transfer-encoding:")[0] != 0) {
+        bool chunked = begins_with(field_in(text, size, "transfer-encoding:"), "chunked");
+        head->framing = chunked ? RF_HTTP_CHUNKED : RF_HTTP_UNTIL_CLOSE;
+    } else {
+        head->length = strtoull(length, NULL, 10);
     }
-    rf_buf_append(&result->body, in->data + head, length);
-    result->status = result->body.failed ? 0 : status;
-    rf_buf_consume(in, head + length);
-    return !result->body.failed;
+    head->retry_after_s =
+        after[0] >= '0' && after[0] <= '9' ? (uint32_t)strtoul(after, NULL, 10) : 0;
+    const char *connection = field_in(text, size, "connection:");
+    head->closes = head->framing == RF_HTTP_UNTIL_CLOSE || begins_with(connection, "close") ||
+                   (text[7] == '0' && !begins_with(connection, "keep-alive"));
+}
+
+struct rf_result rf_http_parse_head(struct rf_slice bytes, struct rf_http_head *ret_head)
+{
+    static const char version[] = "HTTP/1.";
+    for (size_t at = 0; bytes.size - at >= sizeof(version);) {
+        const char *text = (const char *)bytes.data + at;
+        const char *end = memmem(text, bytes.size - at, "\r\n\r\n", 4);
+        uint64_t    status = 0;
+        if (memcmp(text, version, sizeof(version) - 1) != 0) {
+            return rf_result(RF_CORRUPT);
+        }
+        if (end == NULL) {
+            break;
+        }
+        size_t size = (size_t)(end - text) + 4;
+        if (size < 16 || !rf_slice_number(rf_slice(text + 9, 3), &status)) {
+            return rf_result(RF_CORRUPT);
+        }
+        if (status >= 200) {
+            *ret_head = (struct rf_http_head){
+                .size = at + size, .status_at = at + 9, .status = (uint16_t)status};
+            take_fields(text, size, ret_head);
+            return rf_result(RF_OK);
+        }
+        at += size;
+    }
+    return rf_result(RF_MORE);
+}
+
+/* An answer that is being received. */
+struct answer {
+    struct rf_http_head head;
+    struct rf_chunked   chunked;
+    struct rf_buf       in; /* received, and not decoded yet */
+};
+
+static bool receive_head(struct rf_http_client *client, struct answer *answer)
+{
+    enum rf_rc rc = RF_MORE;
+    while (rc == RF_MORE && receive_more(client, &answer->in) == RF_OK) {
+        rc = rf_http_parse_head(rf_buf_slice(&answer->in), &answer->head).rc;
+    }
+    if (rc == RF_OK) {
+        rf_buf_consume(&answer->in, answer->head.size);
+    }
+    return rc == RF_OK;
+}
+
+/* Appends the next piece of the body. RF_MORE, RF_OK at its end, or an error. */
+static enum rf_rc receive_piece(struct rf_http_client *client, struct answer *answer,
+                                struct rf_buf *body)
+{
+    struct rf_http_head *head = &answer->head;
+    bool                 sized = head->framing == RF_HTTP_LENGTH;
+    enum rf_rc           rc = answer->in.size != 0 || (sized && head->length == 0)
+                                  ? RF_OK
+                                  : receive_more(client, &answer->in);
+    if (rc != RF_OK) {
+        return rc == RF_TRUNCATED && head->framing == RF_HTTP_UNTIL_CLOSE ? RF_OK : rc;
+    }
+    size_t used = sized && head->length < answer->in.size ? (size_t)head->length : answer->in.size;
+    if (head->framing == RF_HTTP_CHUNKED) {
+        rc = rf_chunked_take(&answer->chunked, rf_buf_slice(&answer->in), ANSWER_MAX, body, &used)
+                 .rc;
+    } else {
+        rf_buf_append(body, answer->in.data, used);
+        head->length -= sized ? used : 0;
+        rc = body->failed || body->size > ANSWER_MAX ? RF_TOO_LARGE
+             : sized && head->length == 0            ? RF_OK
+                                                     : RF_MORE;
+    }
+    rf_buf_clear(&answer->in); /* nothing follows an answer */
+    return rc;
 }
 
 static void add_field(struct rf_buf *request, const char *name, const char *value)
@@ -293,7 +366,7 @@ static void build_request(struct rf_http_client *client, const char *method, con
         rf_buf_append_str(request, client->token);
         rf_buf_append_str(request, "\r\n");
     }
-    add_field(request, "Accept: ", client->accept);
+    add_field(request, "Accept-Encoding: ", "identity"); /* else a proxy may compress */
     add_field(request, "Idempotency-Key: ", client->idempotency_key);
     add_field(request, "If-Match: ", client->if_match);
     add_field(request, "If-None-Match: ", client->if_none_match);
@@ -306,46 +379,53 @@ static void build_request(struct rf_http_client *client, const char *method, con
     rf_buf_append_slice(request, body);
 }
 
-/* Sends a request and receives its answer. Bytes behind the answer stay in `in`. */
+/* Sends a request and receives its answer. @param follows the body of a 200 is left to the caller */
 static struct rf_result ask(struct rf_http_client *client, const char *method, const char *target,
-                            struct rf_slice body, struct rf_buf *in, struct rf_http_result *result,
-                            char ret_why[256])
+                            struct rf_slice body, bool follows, struct answer *answer,
+                            struct rf_http_result *result, char ret_why[256])
 {
     struct rf_buf request = {0};
-    bool          answered = false;
     rf_assert(client->context != NULL);
     rf_buf_clear(&result->body);
-    build_request(client, method, target, body, &request);
-    struct rf_result connected =
-        client->fd >= 0 ? rf_result(RF_OK) : connect_client(client, ret_why);
-    result->status = 0;
-    result->retry_after_s = 0;
-    result->closes = false;
-    result->sent = rf_ok(connected);
-    if (rf_ok(connected)) {
-        ERR_clear_error();
-        answered = !request.failed && send_all(client, rf_buf_slice(&request)) &&
-                   receive_answer(client, strcmp(method, "HEAD") == 0, in, result);
-        if (!answered) {
-            snprintf(ret_why, 256, "%.100s closed the connection without an answer",
-                     client->address);
-            disconnect(client);
-        }
+    *result = (struct rf_http_result){.body = result->body};
+    if (client->fd < 0) {
+        RF_TRY(connect_client(client, ret_why));
     }
+    result->sent = true;
+    build_request(client, method, target, body, &request);
+    ERR_clear_error();
+    bool has_head =
+        !request.failed && send_all(client, rf_buf_slice(&request)) && receive_head(client, answer);
     rf_buf_fini(&request);
-    return rf_ok(connected) && !answered ? rf_result(RF_IO_ERROR) : connected;
+    bool       no_body = strcmp(method, "HEAD") == 0 || (follows && answer->head.status == 200);
+    enum rf_rc rc = !has_head ? RF_IO_ERROR : no_body ? RF_OK : RF_MORE;
+    while (rc == RF_MORE) {
+        rc = receive_piece(client, answer, &result->body);
+    }
+    if (rc != RF_OK) {
+        snprintf(ret_why, 256,
+                 has_head ? "the answer of %.100s is incomplete"
+                          : "%.100s closed the connection without an answer",
+                 client->address);
+        disconnect(client);
+        return rf_result(RF_IO_ERROR);
+    }
+    result->status = answer->head.status;
+    result->retry_after_s = answer->head.retry_after_s;
+    result->closes = answer->head.closes;
+    return rf_result(RF_OK);
 }
 
 struct rf_result rf_http_client_do(struct rf_http_client *client, const char *method,
                                    const char *target, struct rf_slice body,
                                    struct rf_http_result *result, char ret_why[256])
 {
-    struct rf_buf    in = {0};
-    struct rf_result asked = ask(client, method, target, body, &in, result, ret_why);
+    struct answer    answer = {0};
+    struct rf_result asked = ask(client, method, target, body, false, &answer, result, ret_why);
     if (result->closes) {
         disconnect(client);
     }
-    rf_buf_fini(&in);
+    rf_buf_fini(&answer.in);
     return asked;
 }
 
@@ -353,15 +433,16 @@ struct rf_result rf_http_client_follow(struct rf_http_client *client, const char
                                        bool (*take)(struct rf_slice bytes, void *user), void *user,
                                        struct rf_http_result *result, char ret_why[256])
 {
-    struct rf_buf    in = {0};
-    struct rf_result asked = ask(client, "GET", target, rf_slice(NULL, 0), &in, result, ret_why);
-    bool             flows = rf_ok(asked) && result->status == 200;
-    while (flows && take(rf_buf_slice(&in), user)) {
-        rf_buf_clear(&in);
-        flows = receive_more(client, &in);
+    struct answer    answer = {0};
+    struct rf_result asked =
+        ask(client, "GET", target, rf_slice(NULL, 0), true, &answer, result, ret_why);
+    for (bool flows = rf_ok(asked) && result->status == 200; flows;) {
+        flows = receive_piece(client, &answer, &result->body) == RF_MORE;
+        flows = take(rf_buf_slice(&result->body), user) && flows;
+        rf_buf_clear(&result->body);
     }
     disconnect(client);
-    rf_buf_fini(&in);
+    rf_buf_fini(&answer.in);
     return asked;
 }
 

@@ -16,7 +16,6 @@ struct rf_http_client {
     char token[256];  /* "" : no Authorization header; a unix socket never gets it */
     const char *idempotency_key; /* NULL: no such header; borrowed, visible characters only */
     const char *if_match, *if_none_match; /* the same */
-    const char *accept;                   /* media type; NULL: no such header; borrowed */
     SSL_CTX    *context;
     SSL        *ssl;
     int         fd; /* -1: not connected */
@@ -58,8 +57,22 @@ RF_CHECKED struct rf_result rf_http_client_follow(struct rf_http_client *client,
                                                   void *user, struct rf_http_result *result,
                                                   char ret_why[256]);
 
-/* The Content-Length in the head of an answer; 0: it has none. @param head with or without the empty line, which must follow. */
-size_t rf_http_body_length(const char *head, size_t size);
+/* How the end of an answer's body is found (RFC 9112, 6.3). A node names the length, but a proxy may do otherwise. */
+enum rf_http_framing { RF_HTTP_LENGTH, RF_HTTP_CHUNKED, RF_HTTP_UNTIL_CLOSE };
+
+struct rf_http_head {
+    size_t               size; /* bytes up to the body, with any interim answers (1xx) before it */
+    size_t               status_at; /* offset of the three digits */
+    uint16_t             status;
+    enum rf_http_framing framing;
+    uint64_t             length; /* with RF_HTTP_LENGTH */
+    uint32_t             retry_after_s;
+    bool                 closes; /* the connection ends behind this answer */
+};
+
+/* Parses the head of the answer at the front of the bytes. RF_OK, RF_MORE, or RF_CORRUPT: they are no answer of HTTP/1. Thread: any. */
+RF_CHECKED struct rf_result rf_http_parse_head(struct rf_slice      bytes,
+                                               struct rf_http_head *ret_head);
 
 /* Appends the text percent-encoded for a query. */
 void rf_http_encode(struct rf_buf *buf, struct rf_slice text);

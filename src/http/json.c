@@ -6,6 +6,7 @@
 #endif
 
 #include "base/assert.h"
+#include "base/text.h"
 #include "http/eight.h"
 
 /* ---- Strings ------------------------------------------------------------------------------ */
@@ -54,33 +55,11 @@ size_t rf_json_plain(const uint8_t *at, size_t left)
     return n;
 }
 
-/* Length of the valid UTF-8 sequence at the front (RFC 3629); 0 when there is none. */
-static size_t utf8_length(const uint8_t *at, size_t left)
-{
-    uint8_t c = at[0];
-    size_t  n = c < 0x80                ? 1
-                : c >= 0xc2 && c < 0xe0 ? 2
-                : c >= 0xe0 && c < 0xf0 ? 3
-                : c >= 0xf0 && c < 0xf5 ? 4
-                                        : 0;
-    if (n == 0 || n > left) {
-        return 0;
-    }
-    for (size_t i = 1; i < n; i++) {
-        if ((at[i] & 0xc0) != 0x80) {
-            return 0;
-        }
-    }
-    bool overlong = (c == 0xe0 && at[1] < 0xa0) || (c == 0xf0 && at[1] < 0x90);
-    bool outside = (c == 0xed && at[1] > 0x9f) || (c == 0xf4 && at[1] > 0x8f);
-    return overlong || outside ? 0 : n;
-}
-
 bool rf_utf8_valid(struct rf_slice text)
 {
     size_t at = rf_json_plain(text.data, text.size);
     while (at < text.size) {
-        size_t n = utf8_length(text.data + at, text.size - at);
+        size_t n = rf_utf8_length(text.data + at, text.size - at);
         if (n == 0) {
             return false;
         }
@@ -114,7 +93,7 @@ void rf_json_string(struct rf_buf *buf, struct rf_slice text)
     size_t plain = 0; /* start of the run that needs no escape */
     for (size_t i = rf_json_plain(text.data, text.size); i < text.size;) {
         uint8_t  c = text.data[i];
-        size_t   n = utf8_length(text.data + i, text.size - i);
+        size_t   n = rf_utf8_length(text.data + i, text.size - i);
         uint32_t odd = odd_character(text.data + i, n);
         if (n != 0 && odd == 0 && c >= 0x20 && c != '"' && c != '\\' && c != 0x7f) {
             i += n;

@@ -300,7 +300,8 @@ static struct rf_result interpret(struct rf_http_request *request, bool http_1_0
                 request->keep_alive = request->keep_alive_asked = true;
             }
         } else if (equals_lower(header->name, "expect")) {
-            request->expect_continue = equals_lower(header->value, "100-continue");
+            /* HTTP/1.0 has no interim answers (RFC 9110, 10.1.1). */
+            request->expect_continue = !http_1_0 && equals_lower(header->value, "100-continue");
         }
     }
     if (hosts > 1 || !valid_host || (hosts == 0 && !http_1_0) || credentials > 1 || keys > 1) {
@@ -422,6 +423,15 @@ struct rf_slice rf_http_header(const struct rf_http_request *request, const char
         }
     }
     return rf_slice(NULL, 0);
+}
+
+bool rf_http_repeats(const struct rf_http_request *request, const char *name)
+{
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < request->n_headers; i++) {
+        n += equals_lower(request->headers[i].name, name);
+    }
+    return n > 1;
 }
 
 /* ---- Accept (RFC 9110, 12.5.1) ------------------------------------------------------------ */

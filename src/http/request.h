@@ -62,6 +62,9 @@ void rf_http_peek(struct rf_slice bytes, struct rf_http_request *ret_request);
 /* A header by lower-case name; data NULL when it is missing. */
 struct rf_slice rf_http_header(const struct rf_http_request *request, const char *name);
 
+/* Does the request have several lines of this header? */
+bool rf_http_repeats(const struct rf_http_request *request, const char *name);
+
 /* May the answer be of this media type ("application/json", lower case)? Parameters of media ranges other
  * than the weight are not looked at; without Accept, everything may be. */
 bool rf_http_accepts(const struct rf_http_request *request, const char *media);

@@ -1,6 +1,7 @@
 #include "http/response.h"
 
 #include "base/assert.h"
+#include "base/text.h"
 #include "http/json.h"
 
 struct status_row {
@@ -82,6 +83,10 @@ void rf_http_write(struct rf_buf *buf, const struct rf_http_response *response)
         rf_buf_append_str(buf, "\r\nDate: ");
         rf_buf_append_str(buf, response->date);
     }
+    if (response->cache_control != NULL) {
+        rf_buf_append_str(buf, "\r\nCache-Control: ");
+        rf_buf_append_str(buf, response->cache_control);
+    }
     /* With 304 it would be the length of the item (RFC 9110, 8.6). */
     if (response->status != 304 && !response->flows) {
         rf_buf_append_str(buf, "\r\nContent-Length: ");
@@ -117,7 +122,11 @@ void rf_problem_json(struct rf_buf *buf, enum rf_rc rc, const char *detail, cons
     rf_json_text(buf, "title", rf_http_status_text(rf_rc_http(rc)));
     rf_json_u64(buf, "status", rf_rc_http(rc));
     rf_json_text(buf, "code", rf_rc_code(rc));
+    size_t from = buf->size;
     rf_json_text(buf, "detail", detail != NULL ? detail : rf_rc_text(rc));
+    if (!buf->failed) { /* a detail may quote the request, with a token in the wrong place */
+        rf_text_hide_secrets(buf->data + from, buf->size - from);
+    }
     rf_json_text(buf, "request_id", request_id);
     rf_json_bool(buf, "retryable", rf_rc_retryable(rc));
     if (extra.size != 0) {

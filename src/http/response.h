@@ -13,8 +13,9 @@ struct rf_http_field {
 
 struct rf_http_response {
     uint16_t             status;
-    const char          *content_type; /* NULL without a body */
-    const char          *date;         /* as in RFC 9110, 5.6.7; NULL: no such field */
+    const char          *content_type;  /* NULL without a body */
+    const char          *date;          /* as in RFC 9110, 5.6.7; NULL: no such field */
+    const char          *cache_control; /* NULL: no such field */
     struct rf_slice      body;
     struct rf_http_field fields[RF_HTTP_FIELDS_MAX]; /* further ones */
     bool                 keep_alive;

@@ -6,6 +6,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 
 #include "base/buf.h"
 #include "base/file.h"
@@ -150,12 +151,100 @@ bool rf_tls_is_http(const SSL *ssl)
     return is_protocol(ssl, "http/1.1");
 }
 
-/* A client may show whatever certificate it has, and prove who it is in another way. rf_tls_client_role looks at the outcome. */
-static int accept_any(int valid, X509_STORE_CTX *store)
+/* Seconds until then; INT64_MAX for a time that cannot be understood or does not exist. */
+static int64_t seconds_until(const ASN1_TIME *then)
 {
-    (void)valid;
-    (void)store;
+    int days = 0;
+    int seconds = 0;
+    if (then == NULL || ASN1_TIME_diff(&days, &seconds, NULL, then) != 1) {
+        return INT64_MAX;
+    }
+    return (int64_t)days * 86400 + seconds;
+}
+
+static int64_t earlier(int64_t a, int64_t b)
+{
+    return a < b ? a : b;
+}
+
+/* The issuer of a node's or client's certificate must have a revocation list. The authorities above it are checked if they have one. */
+static int allow_missing_upper_crl(int valid, X509_STORE_CTX *store)
+{
+    if (valid == 0 && X509_STORE_CTX_get_error(store) == X509_V_ERR_UNABLE_TO_GET_CRL &&
+        X509_STORE_CTX_get_error_depth(store) > 0) {
+        X509_STORE_CTX_set_error(store, X509_V_OK);
+        return 1;
+    }
+    return valid;
+}
+
+/* A resumed session is not verified again. So its ticket, which the server encrypts, says for how long the verification holds. */
+struct validity {
+    int64_t chain_end_s;  /* since the epoch: the first certificate of the chain expires */
+    int64_t ticket_end_s; /* that, or an earlier end of a revocation list */
+};
+
+#define FAR_S (INT64_C(1) << 40)
+
+static struct validity validity_of(X509_STORE_CTX *store)
+{
+    STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(store);
+    int64_t chain_s = FAR_S;
+    int64_t lists_s = FAR_S;
+    for (int i = 0; i < sk_X509_num(chain); i++) {
+        X509 *certificate = sk_X509_value(chain, i);
+        STACK_OF(X509_CRL) *lists =
+            X509_STORE_CTX_get1_crls(store, X509_get_issuer_name(certificate));
+        chain_s = earlier(chain_s, seconds_until(X509_get0_notAfter(certificate)));
+        for (int l = 0; l < sk_X509_CRL_num(lists); l++) {
+            lists_s = earlier(lists_s,
+                              seconds_until(X509_CRL_get0_nextUpdate(sk_X509_CRL_value(lists, l))));
+        }
+        sk_X509_CRL_pop_free(lists, X509_CRL_free);
+    }
+    int64_t now_s = time(NULL);
+    return (struct validity){now_s + chain_s, now_s + earlier(chain_s, lists_s)};
+}
+
+/* False: the session has no verified certificate. */
+static bool get_validity(SSL_SESSION *session, struct validity *ret_validity)
+{
+    void  *data = NULL;
+    size_t size = 0;
+    if (session == NULL || SSL_SESSION_get0_ticket_appdata(session, &data, &size) != 1 ||
+        size != sizeof(*ret_validity)) {
+        return false;
+    }
+    memcpy(ret_validity, data, size);
+    return true;
+}
+
+/* A client may show whatever certificate it has, and prove who it is in another way: the handshake always goes on.
+ * rf_tls_client_role looks at the outcome. */
+static int verify_client(X509_STORE_CTX *store, void *user)
+{
+    SSL *ssl = X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx());
+    (void)user;
+    if (X509_verify_cert(store) == 1) {
+        struct validity validity = validity_of(store);
+        (void)SSL_SESSION_set1_ticket_appdata(SSL_get_session(ssl), &validity, sizeof(validity));
+    }
+    ERR_clear_error();
     return 1;
+}
+
+/* A session with a client certificate is resumed only while that is valid. Else there is a full handshake. */
+static SSL_TICKET_RETURN judge_ticket(SSL *ssl, SSL_SESSION *session, const unsigned char *key_name,
+                                      size_t key_name_size, SSL_TICKET_STATUS status, void *user)
+{
+    struct validity validity;
+    (void)ssl, (void)key_name, (void)key_name_size, (void)user;
+    if ((status != SSL_TICKET_SUCCESS && status != SSL_TICKET_SUCCESS_RENEW) ||
+        (SSL_SESSION_get0_peer(session) != NULL &&
+         (!get_validity(session, &validity) || validity.ticket_end_s <= time(NULL)))) {
+        return SSL_TICKET_RETURN_IGNORE_RENEW;
+    }
+    return status == SSL_TICKET_SUCCESS ? SSL_TICKET_RETURN_USE : SSL_TICKET_RETURN_USE_RENEW;
 }
 
 static void set_options(SSL_CTX *context, enum rf_tls_role role)
@@ -172,18 +261,24 @@ static void set_options(SSL_CTX *context, enum rf_tls_role role)
     /* OpenSSL's three suites of TLS 1.3, with the cheapest one first (docs/decisions/259). */
     SSL_CTX_set_ciphersuites(
         context, "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256");
-    SSL_CTX_set1_groups_list(context, "X25519:P-256");
+    /* TLS 1.2 also takes the curves of certificates from this list. */
+    SSL_CTX_set1_groups_list(context, "X25519:P-256:P-384:P-521");
     if (role == RF_TLS_PEER_SERVER) {
         SSL_CTX_set_alpn_select_cb(context, choose_protocol, (void *)(uintptr_t)http1_only);
         SSL_CTX_set_num_tickets(context, 0); /* links live long: nothing to resume */
-        SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
+        SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT,
+                           allow_missing_upper_crl);
     } else if (role == RF_TLS_HTTPS) {
         SSL_CTX_set_num_tickets(context, 1);
         SSL_CTX_set_session_id_context(context, (const unsigned char *)"ringfort", 8);
-        SSL_CTX_set_verify(context, SSL_VERIFY_PEER, accept_any);
+        SSL_CTX_set_session_cache_mode(
+            context, SSL_SESS_CACHE_OFF); /* judge_ticket would not see those sessions */
+        SSL_CTX_set_session_ticket_cb(context, NULL, judge_ticket, NULL);
+        SSL_CTX_set_verify(context, SSL_VERIFY_PEER, allow_missing_upper_crl);
+        SSL_CTX_set_cert_verify_callback(context, verify_client, NULL);
         SSL_CTX_set_mode(context, SSL_MODE_NO_AUTO_CHAIN); /* clients have the CA */
     } else {
-        SSL_CTX_set_verify(context, SSL_VERIFY_PEER, NULL);
+        SSL_CTX_set_verify(context, SSL_VERIFY_PEER, allow_missing_upper_crl);
     }
 }
 
@@ -219,7 +314,7 @@ struct rf_result rf_tls_crl(SSL_CTX *context, const char *crl, char ret_why[256]
     if (lookup == NULL || X509_load_crl_file(lookup, crl, X509_FILETYPE_PEM) < 1) {
         return refuse(what, crl, ret_why);
     }
-    X509_STORE_set_flags(store, X509_V_FLAG_CRL_CHECK);
+    X509_STORE_set_flags(store, X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL);
     return rf_result(RF_OK);
 }
 
@@ -280,11 +375,17 @@ bool rf_tls_identity(const SSL *ssl, const char *kind, char ret_cluster[64], cha
     return certificate != NULL && certificate_identity(certificate, kind, ret_cluster, ret_name);
 }
 
-bool rf_tls_client_role(const SSL *ssl, const char *cluster, char ret_name[64])
+bool rf_tls_client_role(const SSL *ssl, const char *cluster, char ret_name[64],
+                        uint64_t *ret_end_ms)
 {
-    char of[64];
-    return SSL_get0_peer_certificate(ssl) != NULL && SSL_get_verify_result(ssl) == X509_V_OK &&
-           rf_tls_identity(ssl, "role", of, ret_name) && strcmp(of, cluster) == 0;
+    char            of[64];
+    struct validity validity;
+    if (SSL_get_verify_result(ssl) != X509_V_OK || !get_validity(SSL_get_session(ssl), &validity) ||
+        !rf_tls_identity(ssl, "role", of, ret_name) || strcmp(of, cluster) != 0) {
+        return false;
+    }
+    *ret_end_ms = (uint64_t)validity.chain_end_s * 1000;
+    return true;
 }
 
 static struct rf_result say(char why[512], const char *format, ...)
@@ -331,17 +432,6 @@ static struct rf_result check_identity(X509 *certificate, const char *path, cons
                    path, its_name, its_cluster, node, cluster);
     }
     return rf_result(RF_OK);
-}
-
-/* Seconds until then; INT64_MAX for a time that cannot be understood or does not exist. */
-static int64_t seconds_until(const ASN1_TIME *then)
-{
-    int days = 0;
-    int seconds = 0;
-    if (then == NULL || ASN1_TIME_diff(&days, &seconds, NULL, then) != 1) {
-        return INT64_MAX;
-    }
-    return (int64_t)days * 86400 + seconds;
 }
 
 int64_t rf_tls_seconds_left(const struct rf_tls_files *files, const char **ret_file)
@@ -408,11 +498,62 @@ static bool usable(const char *ca, const char *cert, const char *key, char why[2
     return fine;
 }
 
-static bool is_crl(const char *path, char why[256])
+/* Verifies the context's own certificate as a peer with the same files would. False: the revocation lists are in the way. */
+static bool passes_lists(SSL_CTX *context, const struct rf_tls_files *files, char why[512])
 {
-    SSL_CTX *context = SSL_CTX_new(TLS_client_method());
-    snprintf(why, 256, "out of memory");
-    bool fine = context != NULL && rf_ok(rf_tls_crl(context, path, why));
+    X509_STORE_CTX *store = X509_STORE_CTX_new();
+    STACK_OF(X509) *chain = NULL;
+    int  error = X509_V_OK;
+    char issuer[128] = "";
+    SSL_CTX_get0_chain_certs(context, &chain);
+    if (store != NULL && X509_STORE_CTX_init(store, SSL_CTX_get_cert_store(context),
+                                             SSL_CTX_get0_certificate(context), chain) == 1) {
+        X509_STORE_CTX_set_verify_cb(store, allow_missing_upper_crl);
+        error = X509_verify_cert(store) == 1 ? X509_V_OK : X509_STORE_CTX_get_error(store);
+    }
+    if (error != X509_V_OK && X509_STORE_CTX_get_current_cert(store) != NULL) {
+        X509_NAME_oneline(X509_get_issuer_name(X509_STORE_CTX_get_current_cert(store)), issuer,
+                          sizeof(issuer));
+    }
+    X509_STORE_CTX_free(store);
+    ERR_clear_error();
+    const char *fault = NULL;
+    switch (error) {
+    case X509_V_ERR_UNABLE_TO_GET_CRL:
+        fault = "is missing; append it to the file";
+        break;
+    case X509_V_ERR_CERT_REVOKED:
+        fault = "revokes the certificate or its authority; the node needs a new one";
+        break;
+    case X509_V_ERR_CRL_HAS_EXPIRED:
+        fault = "has expired; make a new one";
+        break;
+    case X509_V_ERR_CRL_NOT_YET_VALID:
+        fault = "is not valid yet; check the clocks";
+        break;
+    case X509_V_ERR_CRL_SIGNATURE_FAILURE:
+    case X509_V_ERR_KEYUSAGE_NO_CRL_SIGN:
+        fault = "is not signed by that authority, or its certificate lacks cRLSign";
+        break;
+    default:
+        return true;
+    }
+    (void)say(why, "with %.110s no peer would accept %.110s: the revocation list of '%s' %s",
+              files->crl, files->cert, issuer, fault);
+    return false;
+}
+
+static bool check_crl(const struct rf_tls_files *files, char why[512])
+{
+    SSL_CTX *context = NULL;
+    bool     has_chain =
+        rf_ok(rf_tls_context(RF_TLS_PEER_CLIENT, files->ca, files->cert, NULL, &context, why));
+    if (!has_chain) { /* that is reported for its own file */
+        context = SSL_CTX_new(TLS_client_method());
+    }
+    snprintf(why, 512, "out of memory");
+    bool fine = context != NULL && rf_ok(rf_tls_crl(context, files->crl, why)) &&
+                (!has_chain || passes_lists(context, files, why));
     SSL_CTX_free(context);
     return fine;
 }
@@ -430,7 +571,7 @@ void rf_tls_check_node(const struct rf_tls_files *files, const char *cluster, co
     if (usable(NULL, files->cert, NULL, why) && !usable(NULL, files->cert, files->key, why)) {
         wrong(user, "key", why);
     }
-    if (files->crl[0] != 0 && !is_crl(files->crl, why)) {
+    if (files->crl[0] != 0 && !check_crl(files, why)) {
         wrong(user, "crl", why);
     }
     if (files->client_cert[0] != 0 && !usable(NULL, files->client_cert, NULL, why)) {

@@ -26,7 +26,7 @@ void rf_tls_offer_http2(SSL_CTX *context);
 /* Returns whether the handshake has chosen HTTP/2. @param ssl NULL: a connection without TLS */
 bool rf_tls_is_http2(const SSL *ssl);
 
-/* From now on the context refuses certificates that the list of the CA (PEM) revokes, and, as a list that is not
+/* From now on the context refuses certificates that a list in the file (PEM) revokes, or whose authority one revokes, and, as a list that is not
  * renewed proves nothing any more, all of them once that has expired. RF_OK, or RF_CONFIG_INVALID with a
  * sentence. Blocks: reads the file. */
 RF_CHECKED struct rf_result rf_tls_crl(SSL_CTX *context, const char *crl, char ret_why[256]);
@@ -40,15 +40,17 @@ bool rf_tls_is_http(const SSL *ssl);
  * none of this kind ("node" or "role"). Buffers of 64 bytes. */
 bool rf_tls_identity(const SSL *ssl, const char *kind, char ret_cluster[64], char ret_name[64]);
 /* The role NAME of a client whose certificate has the SAN URI "ringfort://CLUSTER/role/NAME", and is signed by the context's CA,
- * valid and not revoked. False: it has shown none, or one that proves nothing. */
-bool rf_tls_client_role(const SSL *ssl, const char *cluster, char ret_name[64]);
+ * valid and not revoked. False: it has shown none, or one that proves nothing.
+ * @param ret_end_ms when the first certificate of its chain expires, since the epoch */
+bool rf_tls_client_role(const SSL *ssl, const char *cluster, char ret_name[64],
+                        uint64_t *ret_end_ms);
 /* A node's files (PEM). crl: "" without one; client_cert and client_key: "" when the others serve HTTPS,
  * too. */
 struct rf_tls_files {
     const char *ca, *cert, *key, *crl, *client_cert, *client_key;
 };
 /* Checks that a node can use these files: a CA, a certificate that names the node and is valid
- * now, and the key that belongs to it. Calls `wrong` for each file that is not usable, with its
+ * now, the key that belongs to it, and revocation lists with which peers accept it. Calls `wrong` for each file that is not usable, with its
  * member's name and a sentence. Blocks: reads files. */
 void rf_tls_check_node(const struct rf_tls_files *files, const char *cluster, const char *node,
                        void (*wrong)(void *user, const char *file, const char *why), void *user);

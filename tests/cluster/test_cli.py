@@ -339,7 +339,7 @@ def test_settings_without_effect(run, lonely, tmp_path):
     config, table = node.dir / "ringfort.yaml", lonely.dir / "tables.d/default.yaml"
     before = table.read_text()
     table.write_text(re.sub(r"(replication: {.*)}", r"\1, sloppy: true}", before))
-    text = "replication.sloppy has no effect yet"
+    text = "replication.sloppy has no effect: hints never count as acknowledgements; a write with w=1 needs only one live replica"
     line = next(line for line in table.read_text().splitlines() if "sloppy" in line)
     at = table.read_text().splitlines().index(line) + 1, line.index("sloppy") + 1
     try:
@@ -355,7 +355,7 @@ def test_settings_without_effect(run, lonely, tmp_path):
         assert f"warning: {text}" in node.log()
     finally:
         table.write_text(before)
-    assert "has no effect yet" in run("config", "explain", "replication.sloppy").stdout
+    assert "has no effect\n" in run("config", "explain", "replication.sloppy").stdout
     rows = {row["key"]: row["effect"] for row in json.loads(run("config", "defaults", "-o", "json").stdout)}
     assert rows["limits.requests_per_second"] and not rows["replication.sloppy"] and rows["storage.disk_reserve"]
 

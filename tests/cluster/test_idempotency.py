@@ -65,17 +65,12 @@ def test_another_content_is_refused(shared):
     """D17: another value, ttl, operation or timestamp under the same idempotency key gets 422 and changes nothing."""
     n1, n2, n3 = shared.nodes
     first = put(n1, "b", "one", "same", ttl=100)
-    wrong = [lambda: put(n2, "b", "two", "same", ttl=100), lambda: put(n3, "b", "one", "same", ttl=101), lambda: put(n1, "b", "one", "same"),
-             lambda: put(n2, "b", "one", "same", ttl=100, timestamp=first.json()["timestamp"]), lambda: delete(n3, "b", "same")]
-
-    def outcome(send):
-        answer = send()
+    wrong = [put(n2, "b", "two", "same", ttl=100), put(n3, "b", "one", "same", ttl=101), put(n1, "b", "one", "same"),
+             put(n2, "b", "one", "same", ttl=100, timestamp=first.json()["timestamp"]), delete(n3, "b", "same")]
+    for answer in wrong:
         problem = answer.json()
         assert answer.status_code == 422 and problem["code"] == "RF-IDEMPOTENCY-CONFLICT", answer.text
-        assert not problem["retryable"] and "acknowledged" not in problem
-        return problem["write_outcome"]
-    for send in wrong:  # a coordinator that has needed a second ballot answers "unknown" (core/shard/keyed.c)
-        until(lambda: outcome(send) == "not_applied", "the outcome is known")
+        assert problem["write_outcome"] == "not_applied" and not problem["retryable"] and "acknowledged" not in problem
     assert put(n2, "b", "one", "same", ttl=100, w=3).json() == first.json()  # the number of acknowledgements is not part of the content
     assert n1.value("b", consistency="strong") == b"one"
     assert sum(n.metric("ringfort_idempotent_conflicts_total") for n in shared.nodes) >= len(wrong)

@@ -587,7 +587,7 @@ static void keys_without_effect(void **state)
         char                     more[200];
         char                     expected[100];
         if (dot == NULL || row->def == NULL || row->def[0] == 0 || row->type == RF_SET_PATH) {
-            assert_int_not_equal(RF_EFFECT_NOT_YET, row->effect);
+            assert_int_not_equal(RF_EFFECT_NONE, row->effect);
             continue;
         }
         bool in_base = strncmp(row->path, "node.", 5) == 0 ||
@@ -598,16 +598,18 @@ static void keys_without_effect(void **state)
         }
         snprintf(more, sizeof(more), "%.*s: {%s: \"%s\"}\n", (int)(dot - row->path), row->path,
                  dot + 1, row->def);
-        snprintf(expected, sizeof(expected), ": warning: %s has no effect yet\n", row->path);
+        snprintf(expected, sizeof(expected), ": warning: %s has no effect: %s\n", row->path,
+                 row->doc);
         accepted(more);
-        warned(row->effect == RF_EFFECT_NOT_YET ? expected : NULL);
+        warned(row->effect == RF_EFFECT_NONE ? expected : NULL);
     }
     again();
     struct rf_table_config config;
     assert_int_equal(
         RF_OK, load_table("version: 1\ntable: t\nreplication: {n: 3, sloppy: true}\n", &config));
-    warned(":3:21: warning: replication.sloppy has no effect yet\n"
-           "    replication: {n: 3, sloppy: true}\n                        ^\n");
+    warned(
+        ":3:21: warning: replication.sloppy has no effect: hints never count as acknowledgements; a write with w=1 needs only one live replica\n"
+        "    replication: {n: 3, sloppy: true}\n                        ^\n");
     again();
     assert_int_equal(RF_OK,
                      load_table("version: 1\ntable: t\nreplication: {sloppy: false}\n", &config));

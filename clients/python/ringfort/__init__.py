@@ -8,6 +8,7 @@ import asyncio
 import base64
 import dataclasses
 import random
+import re
 import ssl
 import time
 import uuid
@@ -17,7 +18,7 @@ import httpx
 
 from ._ring import Ring
 
-__all__ = ["Client", "AsyncClient", "Item", "Error", "Conflict"]
+__all__ = ["Client", "AsyncClient", "Item", "Error", "Conflict", "SiblingsError"]
 
 Key = Union[str, bytes]
 T = TypeVar("T")
@@ -30,11 +31,17 @@ RING_S = 60.0  # after which the ring is read again: it says which nodes are ali
 IN_DOUBT = "ringfort_in_doubt"  # extension of a response: an earlier try of its request may have been applied
 
 
+def _printable(text: str) -> str:
+    """The text for a message: without tokens, and with escapes for the characters that a terminal would obey."""
+    text = re.sub("rft_[0-9a-f]{8,}", "rft_***", text)
+    return re.sub("[\x00-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069]", lambda found: f"\\u{ord(found[0]):04x}", text)
+
+
 class Error(Exception):
     """A request has failed. `write_outcome` is "not_applied" or "unknown" for writes. `status` is 0 when no node has answered."""
 
     def __init__(self, status: int, problem: dict[str, Any]) -> None:
-        super().__init__(f"{problem.get('detail', 'no answer')} ({problem.get('code', status)})")
+        super().__init__(_printable(f"{problem.get('detail', 'no answer')} ({problem.get('code', status)})"))
         self.status, self.problem = status, problem
         self.code: str = problem.get("code", "")
         self.write_outcome: Optional[str] = problem.get("write_outcome")
@@ -42,6 +49,10 @@ class Error(Exception):
 
 class Conflict(Error):
     """The item has another version than the request expects."""
+
+
+class SiblingsError(Error):
+    """The item has several values, and so no `value`."""
 
 
 @dataclasses.dataclass(frozen=True)
@@ -53,6 +64,25 @@ class Item:
     expires_at: Optional[int] = None
     context: Optional[str] = None
     siblings: tuple[bytes, ...] = ()  # all values, when there are several
+
+
+class _Siblings(Item):
+    """An item with several values. Whoever took one value for it and wrote that back with the context would delete the others."""
+
+    def __getattribute__(self, name: str) -> Any:
+        if name == "value":
+            raise SiblingsError(300, {"code": "RF-SIBLINGS", "detail": f"the item has {len(self.siblings)} values: merge item.siblings, "
+                                                                       "and put the result with item.context"})
+        return super().__getattribute__(name)
+
+    def __repr__(self) -> str:
+        return f"Item(key={self.key!r}, siblings={self.siblings!r}, context={self.context!r})"
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, _Siblings) and vars(self) == vars(other)
+
+    def __hash__(self) -> int:
+        return hash((self.key, self.siblings))
 
 
 @dataclasses.dataclass(frozen=True)
@@ -67,8 +97,8 @@ class Request:
 
     @property
     def once(self) -> bool:
-        """Has the request a condition? If it may have succeeded, a second one would find its own write, and fail."""
-        return "If-Match" in self.headers or "If-None-Match" in self.headers
+        """Is it a write without an idempotency key? If it may have succeeded, a second one would count twice, or fail its condition."""
+        return self.method != "GET" and "Idempotency-Key" not in self.headers
 
 
 def _bytes(key: Key) -> bytes:
@@ -91,11 +121,26 @@ def _condition(version: Optional[str]) -> dict[str, str]:
     return {} if version is None else {"If-Match": f'"{version}"'} if version else {"If-None-Match": "*"}
 
 
-def _item(body: dict[str, Any]) -> Item:
-    key: Key = body["key"] if "key" in body else base64.b64decode(body.get("key_b64", ""))
+def _idempotency(*writes: dict[str, Any]) -> dict[str, str]:
+    """A key makes repeated requests one write. It needs a majority of the replicas, so writes with a `w` of their own get none."""
+    return {} if any("w" in write for write in writes) else {"Idempotency-Key": uuid.uuid4().hex}
+
+
+def _authorization(token: Optional[str]) -> dict[str, str]:
+    """A token from a file may have white space or a byte order mark around it. httpx would quote an invalid one in its error."""
+    token = (token or "").strip("\ufeff \t\r\n")
+    if not (token.isascii() and token.isprintable()):
+        raise ValueError("the token has a line break or another character that no token has")
+    return {"Authorization": f"Bearer {token}"} if token else {}
+
+
+def _item(body: dict[str, Any], key: Optional[Key] = None) -> Item:
+    if key is None:
+        key = body["key"] if "key" in body else base64.b64decode(body.get("key_b64", ""))
     siblings = body.get("siblings")  # after a write: their number
     values = tuple(base64.b64decode(one["value"]) for one in siblings) if isinstance(siblings, list) else ()
-    return Item(key, base64.b64decode(body.get("value", "")), body.get("version", ""), body.get("timestamp", 0),
+    kind = _Siblings if values else Item
+    return kind(key, base64.b64decode(body.get("value", "")), body.get("version", ""), body.get("timestamp", 0),
                 body.get("expires_at"), body.get("context"), values)
 
 
@@ -137,16 +182,16 @@ class _Methods:
     """What both clients do."""
 
     @staticmethod
-    def Put(key: Key, value: bytes, ttl: Optional[int] = None, context: Optional[str] = None) -> dict[str, Any]:
-        return {"op": "put", **_key(key), "value": base64.b64encode(value).decode(), **_some(ttl=ttl, context=context)}
+    def Put(key: Key, value: bytes, ttl: Optional[int] = None, context: Optional[str] = None, w: Optional[int] = None) -> dict[str, Any]:
+        return {"op": "put", **_key(key), "value": base64.b64encode(value).decode(), **_some(ttl=ttl, context=context, w=w)}
 
     @staticmethod
     def Get(key: Key) -> dict[str, Any]:
         return {"op": "get", **_key(key)}
 
     @staticmethod
-    def Delete(key: Key) -> dict[str, Any]:
-        return {"op": "delete", **_key(key)}
+    def Delete(key: Key, context: Optional[str] = None, w: Optional[int] = None) -> dict[str, Any]:
+        return {"op": "delete", **_key(key), **_some(context=context, w=w)}
 
     def __init__(self, urls: Union[str, Sequence[str]], token: Optional[str] = None, ca: Optional[str] = None,
                  table: str = "default", tries: int = 5, timeout: float = 10, route: bool = False) -> None:
@@ -161,7 +206,7 @@ class _Methods:
         self._ring_due = 0.0  # not asked for before
         self._avoid: dict[str, float] = {}  # URL -> until when
         self._options: dict[str, Any] = {"verify": ssl.create_default_context(cafile=ca), "trust_env": False,
-                                         "headers": {"Authorization": f"Bearer {token}"} if token else {},
+                                         "headers": _authorization(token),
                                          "limits": httpx.Limits(max_connections=None, max_keepalive_connections=100)}
         self._connect()
 
@@ -229,25 +274,25 @@ class _Methods:
     # ---- Methods
 
     def _write(self, method: str, key: Key, body: dict[str, Any], condition: dict[str, str]) -> Steps[dict[str, Any]]:
-        """Without a condition, an idempotency key makes repeated requests one write."""
-        headers = condition or {"Idempotency-Key": uuid.uuid4().hex}
+        headers = condition or _idempotency(body)
         request = Request(method, "/api/v1/item", json={**_key(key), **body, "table": self._table}, headers=headers)
         return _checked((yield from self._of_key(key, request)))
 
-    def _put(self, key: Key, value: bytes, ttl: Optional[int], context: Optional[str], condition: dict[str, str]) -> Steps[Item]:
-        body = {"value": base64.b64encode(value).decode(), **_some(ttl=ttl, context=context)}
+    def _put(self, key: Key, value: bytes, ttl: Optional[int], context: Optional[str], condition: dict[str, str],
+             w: Optional[int] = None) -> Steps[Item]:
+        body = {"value": base64.b64encode(value).decode(), **_some(ttl=ttl, context=context, w=w)}
         written = yield from self._write("POST", key, body, condition)
-        return dataclasses.replace(_item({**written, **_key(key)}), key=key, value=value)
+        return dataclasses.replace(_item(written, key), value=value)
 
-    def _delete(self, key: Key, context: Optional[str], condition: dict[str, str]) -> Steps[None]:
-        yield from self._write("DELETE", key, _some(context=context), condition)
+    def _delete(self, key: Key, context: Optional[str], condition: dict[str, str], w: Optional[int]) -> Steps[None]:
+        yield from self._write("DELETE", key, _some(context=context, w=w), condition)
 
     def _get(self, key: Key, consistency: Optional[str]) -> Steps[Optional[Item]]:
         params = {**_key(key), "table": self._table, **_some(consistency=consistency)}
         response = yield from self._of_key(key, Request("GET", "/api/v1/item", params))
         if response.status_code == 404 and _body(response).get("code") == "RF-ITEM-NOT-FOUND":
             return None
-        return dataclasses.replace(_item(_checked(response)), key=key)
+        return _item(_checked(response), key)
 
     def _update(self, key: Key, change: Change, ttl: Optional[int]) -> Steps[Item]:
         while True:
@@ -266,11 +311,11 @@ class _Methods:
             return [], after
         if response.status_code == 404 and _body(response).get("code") == "RF-ITEM-NOT-FOUND":
             return [None], "none"
-        return [dataclasses.replace(_item(_checked(response)), key=key)], response.headers["ETag"].strip('"')
+        return [_item(_checked(response), key)], response.headers["ETag"].strip('"')
 
     def _batch(self, operations: Iterable[dict[str, Any]], consistency: Optional[str]) -> Steps[list[Union[Item, Error]]]:
         body = {"operations": list(operations), "table": self._table, **_some(consistency=consistency)}
-        response = yield Request("POST", "/api/v1/batch", json=body, headers={"Idempotency-Key": uuid.uuid4().hex})
+        response = yield Request("POST", "/api/v1/batch", json=body, headers=_idempotency(*body["operations"]))
         results = _checked(response)["results"]
         return [_item({**operation, **one["body"]}) if one["status"] < 400 else _error(response, one["status"], one["body"])
                 for operation, one in zip(body["operations"], results)]
@@ -325,15 +370,16 @@ class Client(_Methods):
             return result
 
     def put(self, key: Key, value: bytes, ttl: Optional[int] = None, context: Optional[str] = None,
-            if_version: Optional[str] = None) -> Item:
-        """@param if_version write only while the item has this version; "": while there is none. Else Conflict is raised."""
-        return self._run(self._put(key, value, ttl, context, _condition(if_version)))
+            if_version: Optional[str] = None, w: Optional[int] = None) -> Item:
+        """@param if_version write only while the item has this version; "": while there is none. Else Conflict is raised.
+        @param w replicas that must acknowledge; None: the table's quorum"""
+        return self._run(self._put(key, value, ttl, context, _condition(if_version), w))
 
     def get(self, key: Key, consistency: Optional[str] = None) -> Optional[Item]:
         return self._run(self._get(key, consistency))
 
-    def delete(self, key: Key, context: Optional[str] = None, if_version: Optional[str] = None) -> None:
-        self._run(self._delete(key, context, _condition(if_version)))
+    def delete(self, key: Key, context: Optional[str] = None, if_version: Optional[str] = None, w: Optional[int] = None) -> None:
+        self._run(self._delete(key, context, _condition(if_version), w))
 
     def update(self, key: Key, change: Change, ttl: Optional[int] = None) -> Item:
         """Replaces the value by change(value), again until nobody else was faster. None: there is no item.
@@ -405,14 +451,14 @@ class AsyncClient(_Methods):
             return result
 
     async def put(self, key: Key, value: bytes, ttl: Optional[int] = None, context: Optional[str] = None,
-                  if_version: Optional[str] = None) -> Item:
-        return await self._run(self._put(key, value, ttl, context, _condition(if_version)))
+                  if_version: Optional[str] = None, w: Optional[int] = None) -> Item:
+        return await self._run(self._put(key, value, ttl, context, _condition(if_version), w))
 
     async def get(self, key: Key, consistency: Optional[str] = None) -> Optional[Item]:
         return await self._run(self._get(key, consistency))
 
-    async def delete(self, key: Key, context: Optional[str] = None, if_version: Optional[str] = None) -> None:
-        await self._run(self._delete(key, context, _condition(if_version)))
+    async def delete(self, key: Key, context: Optional[str] = None, if_version: Optional[str] = None, w: Optional[int] = None) -> None:
+        await self._run(self._delete(key, context, _condition(if_version), w))
 
     async def update(self, key: Key, change: Change, ttl: Optional[int] = None) -> Item:
         return await self._run(self._update(key, change, ttl))

@@ -324,8 +324,8 @@ static void choose(struct rf_shard *shard, struct rf_slot *slot)
     }
     if (memcmp(keyed->seen.body, slot->op.idem.body, RF_IDEM_HASH) != 0) {
         shard->stats.idempotency_conflicts++;
-        /* Nothing is stored of this content, unless a replica noted it for an earlier try of ours. */
-        slot->may_apply = keyed->first.hlc != slot->op.idem.ballot.hlc;
+        /* Nothing is stored of this content, unless an earlier ballot of ours asked replicas to accept it. */
+        slot->may_apply = keyed->proposed;
         fail(shard, slot, RF_IDEMPOTENCY_CONFLICT);
         return;
     }

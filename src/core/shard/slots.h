@@ -110,10 +110,11 @@ enum rf_update_round {
 
 /* A write to a table with siblings, until an owner has performed it; update.c. */
 struct rf_update {
-    uint8_t  round;     /* enum rf_update_round */
-    uint8_t  only;      /* number of the replica that must perform it, from 1 on; 0: any */
-    uint8_t  first;     /* number of the one that is asked first; 0: the best one */
-    bool     hurries;   /* RECALLING: no longer waits for more than the answers that it needs */
+    uint8_t round; /* enum rf_update_round */
+    uint8_t only;  /* number of the replica that must perform it, from 1 on; 0: any */
+    uint8_t first; /* number of the one that is asked first; 0: the best one */
+    bool
+        hurries; /* RECALLING, GATHERING: no longer waits for more than the answers that it needs */
     bool     recalled;  /* all that answered were asked for the idempotency key */
     bool     gathered;  /* slot->joined has every acknowledged value */
     bool     needs_all; /* the plugin must see them; when an owner is asked again, it has them */
@@ -145,7 +146,7 @@ struct rf_keyed {
     struct rf_version first; /* the first ballot. Conditional: the version of the client's row */
     struct rf_idem_record seen; /* the record with the highest ballot; hlc 0: none */
     bool is_passed;             /* conditional: a replica has a newer row than the expected one */
-    bool proposed;              /* conditional: replicas were asked to accept the client's row */
+    bool proposed;              /* replicas were asked to accept the client's row */
 };
 
 /* One coordinated request. */
@@ -227,6 +228,14 @@ static inline struct rf_counts rf_quorum(const struct rf_slot *slot, rf_quorum_o
     struct rf_counts size = slot->size;
     return (struct rf_counts){{(uint8_t)of(slot->table, 0, size.in[0]),
                                size.in[1] == 0 ? 0 : (uint8_t)of(slot->table, 1, size.in[1])}};
+}
+
+/* Has the client of a write asked for fewer acknowledgements than the table's quorum? */
+static inline bool rf_slot_is_weak(const struct rf_slot *slot)
+{
+    return !slot->op.keyed &&
+           (slot->needed.in[0] < rf_write_quorum(slot->table, 0) ||
+            (slot->size.in[1] != 0 && slot->needed.in[1] < rf_write_quorum(slot->table, 1)));
 }
 
 /* A replica that is arriving may lack rows, and have some that were deleted since. It is asked as a member of its group,

@@ -82,6 +82,9 @@ static void gather(struct rf_shard *shard, struct rf_slot *slot)
             rf_ask_read(shard, slot, &slot->replicas[r], false);
         }
     }
+    if (rf_slot_is_weak(slot)) {
+        slot->as.update.hurries = !rf_slot_wait(shard, slot, shard->config.request_timeout_us / 8);
+    }
 }
 
 /* What the joined row has seen becomes the context of the delete. False: there is no memory. */
@@ -309,6 +312,14 @@ void rf_update_agreed(struct rf_shard *shard, struct rf_slot *slot)
     start(shard, slot);
 }
 
+/* A write with fewer acknowledgements than the table's quorum goes on with as many owners, when the others are down or slow. Values
+ * that only those have count as concurrent with it. */
+static bool has_weak_quorum(const struct rf_slot *slot)
+{
+    return rf_slot_is_weak(slot) && rf_reach(slot->acks, slot->needed) &&
+           (slot->as.update.hurries || !rf_slot_has(slot, RF_REPLICA_ASKED));
+}
+
 static void advance(struct rf_shard *shard, struct rf_slot *slot)
 {
     struct rf_counts needed = rf_quorum(slot, informed_by);
@@ -318,7 +329,7 @@ static void advance(struct rf_shard *shard, struct rf_slot *slot)
             !rf_slot_has(slot, RF_REPLICA_ASKED)) {
             recalled(shard, slot);
         }
-    } else if (rf_reach(slot->acks, needed)) {
+    } else if (rf_reach(slot->acks, needed) || has_weak_quorum(slot)) {
         gathered(shard, slot);
     } else if (!rf_slot_start_again(shard, slot) && !rf_slot_has(slot, RF_REPLICA_ASKED)) {
         shard->stats.quorum_failures++;
@@ -494,11 +505,12 @@ static void ask_again(struct rf_shard *shard, struct rf_slot *slot)
     }
 }
 
-/* An owner is slow, or frozen: its answer about the idempotency key is not waited for any longer. Or one was busy. */
+/* An owner is slow, or frozen: its answer about the idempotency key, or for a weak write, is not waited for any longer. Or one was busy. */
 static void on_timer(struct rf_shard *shard, struct rf_slot *slot)
 {
     struct rf_update *update = &slot->as.update;
-    if (update->round == RF_UPDATE_RECALLING && !update->recalled) {
+    if ((update->round == RF_UPDATE_RECALLING && !update->recalled) ||
+        (update->round == RF_UPDATE_GATHERING && rf_slot_is_weak(slot))) {
         update->hurries = true;
         advance(shard, slot);
     } else if (update->rests) {

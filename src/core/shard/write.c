@@ -362,7 +362,7 @@ static void fail(struct rf_shard *shard, struct rf_slot *slot)
     struct rf_counts compared = rf_sum(slot->acks, slot->as.write.refusals);
     rf_assert(rf_reach(slot->size, compared));
     if (few) { /* too few replicas have compared: the error reports the counts of the comparison */
-        slot->needed = rf_quorum(slot, compared_by);
+        slot->needed = rf_slot_is_weak(slot) ? slot->needed : rf_quorum(slot, compared_by);
         slot->acks = compared;
     } else if (comparing) {
         slot->acks = (struct rf_counts){{0, 0}}; /* the answers so far acknowledge nothing */
@@ -379,12 +379,39 @@ static void fail(struct rf_shard *shard, struct rf_slot *slot)
                   NULL);
 }
 
+#define OTHERS_WAIT_US 10000u
+
+/* Waits a little for answers that are useful but not needed. False: none is open, or the time is over. */
+static bool waits_for_others(struct rf_shard *shard, struct rf_slot *slot)
+{
+    if (!rf_slot_has(slot, RF_REPLICA_ASKED)) {
+        return false;
+    }
+    if (slot->rests_until_us == 0) {
+        slot->rests_until_us = shard->now.mono_us + OTHERS_WAIT_US;
+        return rf_slot_wait(shard, slot, OTHERS_WAIT_US);
+    }
+    return shard->now.mono_us < slot->rests_until_us;
+}
+
+/* A client that asks for fewer acknowledgements than the comparison needs gives up the order of writes. Its write goes on with as
+ * many answers as it has asked for, unless the others come soon. */
+static bool is_compared_enough(struct rf_shard *shard, struct rf_slot *slot)
+{
+    return is_compared(slot) ||
+           (rf_slot_is_weak(slot) &&
+            rf_reach(rf_sum(slot->acks, slot->as.write.refusals), slot->needed) &&
+            !waits_for_others(shard, slot));
+}
+
 /* No replica has stored anything. Goes on when enough of them have compared. */
 static void advance_comparing(struct rf_shard *shard, struct rf_slot *slot)
 {
-    if (is_compared(slot) && has_refusals(slot)) {
+    bool compared = is_compared_enough(shard, slot);
+    slot->rests_until_us = compared ? 0 : slot->rests_until_us;
+    if (compared && has_refusals(slot)) {
         restamp(shard, slot);
-    } else if (is_compared(slot)) {
+    } else if (compared) {
         slot->attempt++;
         send_row(shard, slot, RF_APPLY_MERGE);
     } else if (!rf_slot_start_again(shard, slot) && !rf_slot_has(slot, RF_REPLICA_ASKED)) {
@@ -400,21 +427,6 @@ static bool must_restamp(const struct rf_slot *slot)
 {
     return slot->state == RF_SLOT_RUNNING && has_refusals(slot) && !enough(slot) &&
            is_compared(slot) && (!is_ordered(slot) || !may_be_shown(slot));
-}
-
-#define OTHERS_WAIT_US 10000u
-
-/* A write that must start again waits a little for the open answers: when no replica has stored it, it can get a new stamp. */
-static bool waits_for_others(struct rf_shard *shard, struct rf_slot *slot)
-{
-    if (!rf_slot_has(slot, RF_REPLICA_ASKED)) {
-        return false;
-    }
-    if (slot->rests_until_us == 0) {
-        slot->rests_until_us = shard->now.mono_us + OTHERS_WAIT_US;
-        return rf_slot_wait(shard, slot, OTHERS_WAIT_US);
-    }
-    return shard->now.mono_us < slot->rests_until_us;
 }
 
 /* Decides after each answer, broken link and timer what follows: a new stamp, the client's answer, a new start with another map, or
@@ -436,6 +448,7 @@ static void advance(struct rf_shard *shard, struct rf_slot *slot)
         rf_slot_reply(shard, slot, slot->yields ? RF_PRECONDITION_FAILED : RF_OK,
                       slot->table->keeps_siblings ? &slot->op.row : &stamp_only);
     }
+    /* When the open answers show that no replica has stored the write, it can get a new stamp. */
     if (rf_slot_must_start_again(slot) && waits_for_others(shard, slot)) {
         return;
     }

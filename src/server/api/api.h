@@ -47,13 +47,13 @@ enum rf_rc rf_api_check_json(const struct rf_exchange *exchange, const char **re
 /* The condition of a write does not hold. @param tag of the item; "": there is none */
 void rf_api_item_unmet(struct rf_item_op *op, const char *tag);
 /* The entity tag of the row: changes with everything that a reader could get. */
-void rf_api_tag(const struct rf_reply *reply, char ret_tag[RF_TAG_SIZE]);
+void rf_api_tag(const struct rf_row *row, char ret_tag[RF_TAG_SIZE]);
 /* watch.c: the operation, a read or a listing, is answered when the item or the list changes. False: no memory. */
 bool rf_api_make_watch(struct rf_item_op *op, const struct rf_item_request *item);
 /* Such an operation has read. True: the client knows that already, or the read is to be tried again: the request rests until the
  * next read, or has its answer. @param tag of what was read, with RF_OK @param expiry_ms when that changes by itself; 0: never */
 bool rf_api_watch_rests(struct rf_item_op *op, enum rf_rc rc, const char *tag, uint64_t expiry_ms);
-/* conditional.c: the operation, a write, is performed when op->condition holds. False: no memory. */
+/* conditional.c: the operation, a write, is performed when the exchange's precondition holds. False: no memory. */
 bool rf_api_make_conditional(struct rf_item_op *op);
 /* A table's settings by its name; NULL: there is none. */
 const struct rf_server_table *rf_api_server_table(const struct rf_server *server, const char *name);
@@ -126,11 +126,13 @@ void rf_api_change(struct rf_exchange *exchange, enum rf_topology_command comman
 void rf_api_table_list(struct rf_exchange *exchange);
 void rf_api_table_get(struct rf_exchange *exchange);
 void rf_api_table_stats(struct rf_exchange *exchange);
+bool rf_api_table_exists(const struct rf_exchange *exchange);
 void rf_api_table_put(struct rf_exchange *exchange);
 void rf_api_table_drop(struct rf_exchange *exchange);
 
 /* rights.c */
 void rf_api_role_list(struct rf_exchange *exchange);
+bool rf_api_role_exists(const struct rf_exchange *exchange);
 void rf_api_role_set(struct rf_exchange *exchange);
 void rf_api_role_remove(struct rf_exchange *exchange);
 void rf_api_token_list(struct rf_exchange *exchange);

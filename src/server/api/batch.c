@@ -170,15 +170,14 @@ static void make_op(struct rf_exchange *exchange, struct rf_item_op *op, uint32_
 }
 
 /* RF_OK, or RF_BAD_REQUEST with a sentence. */
-static enum rf_rc take_headers(const struct rf_http_request *request, struct rf_slice *ret_keyed,
+static enum rf_rc take_headers(const struct rf_exchange *exchange, struct rf_slice *ret_keyed,
                                const char **ret_why)
 {
-    if (rf_http_header(request, "if-match").data != NULL ||
-        rf_http_header(request, "if-none-match").data != NULL) {
+    if (exchange->precondition != NULL) {
         *ret_why = "a batch has no conditions: send a write with If-Match or If-None-Match alone";
         return RF_BAD_REQUEST;
     }
-    return rf_idem_header(request, ret_keyed, ret_why).rc;
+    return rf_idem_header(exchange->request, ret_keyed, ret_why).rc;
 }
 
 /* Another member performs the whole batch, when it need not wait for earlier requests of the connection. */
@@ -201,7 +200,7 @@ void rf_api_batch(struct rf_exchange *exchange)
         why = "a batch has no parameters; \"table\" and \"consistency\" belong into the body";
     }
     if (rc == RF_OK) {
-        rc = take_headers(exchange->request, &keyed, &why);
+        rc = take_headers(exchange, &keyed, &why);
     }
     if (rc == RF_OK && batch != NULL) {
         why = text;

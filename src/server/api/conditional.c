@@ -5,7 +5,6 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "server/api/api.h"
-#include "server/api/condition.h"
 
 static void on_written(struct rf_item_op *op, const struct rf_reply *reply);
 
@@ -23,12 +22,13 @@ static void on_present(struct rf_item_op *op, const struct rf_reply *reply)
     struct rf_version version = reply->row.version;
     rf_assert(op->then != NULL && op->client.kind == RF_CLIENT_GET);
     if (reply->rc == RF_OK) {
-        rf_api_tag(reply, tag);
+        rf_api_tag(&reply->row, tag);
     }
     rf_exchange_replace(op, op->then);
     if (reply->rc != RF_OK && reply->rc != RF_ITEM_NOT_FOUND) {
         rf_api_item_answer(op, reply);
-    } else if (!rf_condition_holds(op->condition, tag)) {
+    } else if (rf_precondition_evaluate(op->exchange->precondition, reply->rc == RF_OK,
+                                        rf_slice_str(tag)) != RF_PRECONDITION_HOLDS) {
         rf_api_item_unmet(op, tag);
     } else {
         op->client.expects = version;
@@ -58,7 +58,7 @@ static void read_present(struct rf_item_op *op)
 
 static void on_written(struct rf_item_op *op, const struct rf_reply *reply)
 {
-    rf_assert(op->client.conditional && op->condition != NULL);
+    rf_assert(op->client.conditional && op->exchange->precondition != NULL);
     if (reply->rc != RF_PRECONDITION_FAILED) {
         rf_api_item_answer(op, reply);
         return;

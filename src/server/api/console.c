@@ -6,7 +6,6 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "server/api/api.h"
-#include "server/api/condition.h"
 
 /* The page may load and ask only this node, nobody may put it in a frame, and the browser refuses to parse a string as HTML. */
 static const struct rf_http_field page_fields[RF_PAGE_FIELDS] = {
@@ -16,23 +15,16 @@ static const struct rf_http_field page_fields[RF_PAGE_FIELDS] = {
      "require-trusted-types-for 'script'; trusted-types 'none'"},
     {"X-Frame-Options", "DENY"},
     {"X-Content-Type-Options", "nosniff"},
-    {"Cache-Control", "no-cache"}, /* the browser asks each time, so an upgrade shows at once */
 };
 
 static void serve(struct rf_exchange *exchange, const struct rf_console_file *file)
 {
-    struct rf_slice     body = rf_slice(file->data, file->size);
-    struct rf_condition condition = {0};
-    const char         *why = NULL;
-    char                tag[17], quoted[19];
+    struct rf_slice body = rf_slice(file->data, file->size);
+    char            tag[19];
     rf_assert(file->name != NULL);
-    snprintf(tag, sizeof(tag), "%016llx", (unsigned long long)rf_hash64(body, 0));
-    snprintf(quoted, sizeof(quoted), "\"%s\"", tag);
-    bool known = rf_ok(rf_condition_take(exchange->request, false, &condition, &why)) &&
-                 condition.kind == RF_IF_NONE_MATCH && !rf_condition_holds(&condition, tag);
+    snprintf(tag, sizeof(tag), "\"%016llx\"", (unsigned long long)rf_hash64(body, 0));
     exchange->page_fields = page_fields;
-    rf_exchange_answer(exchange, known ? 304 : 200, known ? NULL : file->media,
-                       known ? rf_slice(NULL, 0) : body, &(struct rf_http_field){"ETag", quoted});
+    rf_exchange_answer(exchange, 200, file->media, body, &(struct rf_http_field){"ETag", tag});
 }
 
 void rf_api_console(struct rf_exchange *exchange)

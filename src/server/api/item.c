@@ -9,7 +9,6 @@
 #include "io/clock.h"
 #include "policy/conflict.h"
 #include "server/api/api.h"
-#include "server/api/condition.h"
 #include "server/api/context.h"
 #include "server/api/idempotency.h"
 #include "server/api/item_request.h"
@@ -230,7 +229,8 @@ static bool media_ok(const struct rf_exchange *exchange)
 static bool encoding_ok(const struct rf_exchange *exchange)
 {
     struct rf_slice encoding = rf_http_header(exchange->request, "content-encoding");
-    return encoding.data == NULL || is_media(encoding, "identity");
+    return encoding.data == NULL || (is_media(encoding, "identity") &&
+                                     !rf_http_repeats(exchange->request, "content-encoding"));
 }
 
 /* ---- Starting ----------------------------------------------------------------------------- */
@@ -308,11 +308,10 @@ static bool add_context(struct rf_item_request *item, struct rf_row *row,
 
 /* What a request has besides its fields. */
 struct extras {
-    struct rf_slice     context; /* entries, in the row's blob */
-    struct rf_slice     keyed;   /* Idempotency-Key; data NULL: none */
-    uint32_t            number;  /* in its batch, from 1 on: each operation has a key of its own */
-    struct rf_condition condition;
-    bool                raw; /* the value travels as it is */
+    struct rf_slice context; /* entries, in the row's blob */
+    struct rf_slice keyed;   /* Idempotency-Key; data NULL: none */
+    uint32_t        number;  /* in its batch, from 1 on: each operation has a key of its own */
+    bool            raw;     /* the value travels as it is */
 };
 
 static void add_key(const struct rf_exchange *exchange, struct rf_client_op *op,
@@ -323,20 +322,6 @@ static void add_key(const struct rf_exchange *exchange, struct rf_client_op *op,
     for (uint32_t i = 0; i < 4; i++) {
         op->idem.hash[i] ^= (uint8_t)(extras->number >> (8 * i));
     }
-}
-
-/* False: no memory. */
-static bool add_condition(struct rf_item_op *op, const struct rf_condition *condition)
-{
-    if (condition->kind == RF_IF_ANYTHING) {
-        return true;
-    }
-    op->condition = RF_NEW(struct rf_condition);
-    if (op->condition == NULL) {
-        return false;
-    }
-    *op->condition = *condition;
-    return op->client.kind == RF_CLIENT_GET || rf_api_make_conditional(op);
 }
 
 static bool fill_op(struct rf_exchange *exchange, struct rf_item_op *op,
@@ -372,15 +357,15 @@ static bool fill_op(struct rf_exchange *exchange, struct rf_item_op *op,
     if (extras->keyed.data != NULL) {
         add_key(exchange, &op->client, extras);
     }
-    return add_condition(op, &extras->condition) &&
+    return (read || exchange->precondition == NULL || rf_api_make_conditional(op)) &&
            (item->wait_ms == 0 || rf_api_make_watch(op, item));
 }
 
 /* A condition needs versions that follow each other, and a record that contains the value. */
 static bool check_condition(const struct rf_table *table, struct rf_item_request *item,
-                            const struct rf_condition *condition)
+                            const struct rf_precondition *precondition)
 {
-    if (condition->kind == RF_IF_ANYTHING || item->kind == RF_CLIENT_GET) {
+    if (precondition == NULL || item->kind == RF_CLIENT_GET) {
         return true;
     }
     if (table->keeps_siblings) {
@@ -406,8 +391,8 @@ static bool make_op(struct rf_exchange *exchange, struct rf_item_op *op,
     const struct rf_table *table = NULL;
     struct rf_row          row = {0};
     op->exchange = exchange;
-    if (!check_item(exchange, item, &table) || !check_condition(table, item, &extras->condition) ||
-        !make_row(item, &row) ||
+    if (!check_item(exchange, item, &table) ||
+        !check_condition(table, item, exchange->precondition) || !make_row(item, &row) ||
         (item->context.size != 0 && !add_context(item, &row, &extras->context))) {
         refuse_item(op, item);
         return false;
@@ -448,11 +433,10 @@ static enum rf_rc take_headers(const struct rf_exchange *exchange, struct rf_ite
     bool                          write = item->kind != RF_CLIENT_GET;
     bool has_body = item->kind == RF_CLIENT_PUT || (write && exchange->body.size != 0);
     /* Reads are idempotent as they are. */
-    if ((write && !rf_ok(rf_idem_header(request, &extras->keyed, ret_why))) ||
-        !rf_ok(rf_condition_take(request, write, &extras->condition, ret_why))) {
+    if (write && !rf_ok(rf_idem_header(request, &extras->keyed, ret_why))) {
         return RF_BAD_REQUEST;
     }
-    if (write && extras->keyed.data != NULL && extras->condition.kind != RF_IF_ANYTHING) {
+    if (write && extras->keyed.data != NULL && exchange->precondition != NULL) {
         *ret_why = "a write has an Idempotency-Key or a condition, not both";
         return RF_BAD_REQUEST;
     }
@@ -462,6 +446,10 @@ static enum rf_rc take_headers(const struct rf_exchange *exchange, struct rf_ite
     if (has_body && !encoding_ok(exchange)) {
         *ret_why = "the body must not have a Content-Encoding";
         return RF_UNSUPPORTED_MEDIA;
+    }
+    if (context.data != NULL && rf_http_repeats(request, "ringfort-context")) {
+        *ret_why = "a request has one Ringfort-Context at most";
+        return RF_BAD_REQUEST;
     }
     if (context.data != NULL) {
         rf_item_take(item, RF_FIELD_CONTEXT, context);
@@ -484,7 +472,9 @@ static void take_raw(const struct rf_exchange *exchange, struct rf_item_request 
         }
         rf_buf_fini(&text);
     }
-    if (ttl.data != NULL) {
+    if (ttl.data != NULL && rf_http_repeats(exchange->request, "ringfort-ttl")) {
+        rf_item_error(item, "ttl", "stands in several headers Ringfort-TTL");
+    } else if (ttl.data != NULL) {
         rf_item_take(item, RF_FIELD_TTL, ttl);
     }
     if (item->kind == RF_CLIENT_PUT) {

@@ -3,12 +3,12 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
+#include "format/codec.h"
 #include "http/base64.h"
 #include "http/json.h"
 #include "io/clock.h"
 #include "policy/conflict.h"
 #include "server/api/api.h"
-#include "server/api/condition.h"
 #include "server/api/context.h"
 #include "server/api/explain_json.h"
 
@@ -41,18 +41,43 @@ static void put_value(struct rf_buf *body, const struct rf_item_op *op, struct r
     rf_buf_append_str(body, "\"");
 }
 
-static void put_times(struct rf_buf *body, const struct rf_version *version, uint64_t expiry_ms)
+/* The version that clients see. Writes with the same client timestamp have the same stored version, whose writer is 0. So a hash of
+ * value and expiry takes the place of the writer. It has 48 bits: as text, such a version stays below one that a node has stamped in
+ * the same millisecond. */
+static void version_text(char ret_text[RF_VERSION_TEXT], const struct rf_row *row)
+{
+    struct rf_version version = row->version;
+    if (version.writer == 0 && (row->flags & RF_ROW_TOMBSTONE) == 0) {
+        uint8_t facts[16];
+        rf_store_le(facts, rf_hash64(row->value, 0), 8);
+        rf_store_le(facts + 8, row->expiry_ms, 8);
+        version.writer = rf_hash64(rf_slice(facts, sizeof(facts)), 0) >> 16 | 1;
+    }
+    rf_version_text(ret_text, &version);
+}
+
+/* The row that the request has found or stored. The reply to a write lacks the value. */
+static struct rf_row row_of(const struct rf_item_op *op, const struct rf_reply *reply)
+{
+    struct rf_row row = reply->row;
+    if (op->client.kind == RF_CLIENT_PUT && !op->siblings) {
+        row.value = op->client.row.value;
+    }
+    return row;
+}
+
+static void put_times(struct rf_buf *body, const struct rf_row *row)
 {
     char text[RF_VERSION_TEXT];
-    rf_version_text(text, version);
+    version_text(text, row);
     rf_buf_append_str(body, ",\"timestamp\":");
-    rf_buf_append_u64(body, rf_hlc_ms(version->hlc));
+    rf_buf_append_u64(body, rf_hlc_ms(row->version.hlc));
     rf_buf_append_str(body, ",\"version\":\"");
     rf_buf_append_str(body, text);
     rf_buf_append_str(body, "\"");
-    if (expiry_ms != 0) {
+    if (row->expiry_ms != 0) {
         rf_buf_append_str(body, ",\"expires_at\":");
-        rf_buf_append_u64(body, expiry_ms);
+        rf_buf_append_u64(body, row->expiry_ms);
     }
 }
 
@@ -130,6 +155,10 @@ static void answer_problem(struct rf_item_op *op, const struct rf_reply *reply, 
     put_quorum(&extra, reply);
     if (rc == RF_TOO_MANY_SIBLINGS) {
         put_context(&extra, op, &reply->row, &context);
+    } else if (rc == RF_QUORUM_UNAVAILABLE && op->weak && op->client.keyed) {
+        snprintf(why, sizeof(why),
+                 "a write with an Idempotency-Key or a condition needs a majority of the replicas, "
+                 "whatever w says");
     } else if (rc == RF_VALUE_REFUSED) {
         snprintf(why, sizeof(why), "%.*s", (int)reply->row.value.size,
                  (const char *)reply->row.value.data);
@@ -160,7 +189,9 @@ static void put_sibling(struct rf_buf *body, const struct rf_item_op *op,
                         const struct rf_set_value *value)
 {
     put_value(body, op, value->bytes);
-    put_times(body, &value->dot, value->expiry_ms);
+    put_times(body, &(struct rf_row){.version = value->dot,
+                                     .expiry_ms = value->expiry_ms,
+                                     .value = value->bytes});
 }
 
 /* One value as in any other table, several ones as a list. */
@@ -191,7 +222,7 @@ static void put_written(struct rf_buf *body, const struct rf_item_op *op,
     bool                open = rf_ok(rf_set_open(&reply->row, &set));
     struct rf_set_value own = rf_set_value_of(&set, reply->dot);
     uint32_t            n_unseen = rf_set_count_unseen(&set, reply->dot, now_ms);
-    put_times(body, &reply->dot, own.expiry_ms);
+    put_times(body, &(struct rf_row){.version = reply->dot, .expiry_ms = own.expiry_ms});
     if (op->client.kind == RF_CLIENT_PUT && own.dot.hlc == 0) {
         rf_buf_append_str(body, ",\"superseded\":true");
     }
@@ -247,7 +278,7 @@ enum rf_rc rf_api_put_listed(struct rf_buf *body, const struct rf_item_op *op,
             rf_buf_append_str(body, ",");
             put_value(body, op, row->value);
         }
-        put_times(body, &row->version, row->expiry_ms);
+        put_times(body, row);
     }
     rf_buf_append_str(body, "}");
     if (set) {
@@ -273,12 +304,13 @@ static enum rf_rc code_of(const struct rf_item_op *op, const struct rf_reply *re
 static void put_latest(struct rf_buf *body, const struct rf_item_op *op,
                        const struct rf_reply *reply)
 {
-    rf_assert(reply->row.version.hlc != 0);
+    struct rf_row row = row_of(op, reply);
+    rf_assert(row.version.hlc != 0);
     if (op->client.kind == RF_CLIENT_GET) {
         rf_buf_append_str(body, ",");
         put_value(body, op, reply->row.value);
     }
-    put_times(body, &reply->row.version, reply->row.expiry_ms);
+    put_times(body, &row);
     if (reply->superseded) {
         rf_buf_append_str(body, ",\"superseded\":true");
     }
@@ -304,18 +336,18 @@ static bool put_result(struct rf_buf *body, const struct rf_item_op *op,
 
 /* The tag of a row is its version. The tag of a set of siblings is a hash of the set. The number of values that have not expired
  * seeds that hash, so the tag changes when a value expires. */
-void rf_api_tag(const struct rf_reply *reply, char ret_tag[RF_TAG_SIZE])
+void rf_api_tag(const struct rf_row *row, char ret_tag[RF_TAG_SIZE])
 {
     _Static_assert(RF_TAG_SIZE == RF_VERSION_TEXT, "a tag is a version");
     memset(ret_tag, 0, RF_TAG_SIZE);
-    if ((reply->row.flags & RF_ROW_SET) != 0) {
+    if ((row->flags & RF_ROW_SET) != 0) {
         struct rf_set set = {0};
-        bool          open = rf_ok(rf_set_open(&reply->row, &set));
+        bool          open = rf_ok(rf_set_open(row, &set));
         uint32_t      n =
             open ? rf_set_count_unseen(&set, (struct rf_version){0, 0}, rf_clock_now().wall_ms) : 0;
-        rf_hex16(ret_tag, rf_hash64(reply->row.value, n));
+        rf_hex16(ret_tag, rf_hash64(row->value, n));
     } else {
-        rf_version_text(ret_tag, &reply->row.version);
+        version_text(ret_tag, row);
     }
 }
 
@@ -330,18 +362,6 @@ void rf_api_item_unmet(struct rf_item_op *op, const char *tag)
                         tag[0] == 0 ? "there is no item" : NULL,
                         rf_api_extra(&extra, RF_NOT_APPLIED));
     rf_buf_fini(&extra);
-}
-
-/* A read's condition does not hold: 304 without the item when the client has it already, else 412. */
-static void answer_unmet(struct rf_item_op *op, const char *tag, const struct rf_http_field *etag)
-{
-    if (op->condition->kind == RF_IF_NONE_MATCH) {
-        rf_exchange_answer(op->exchange, 304, NULL, rf_slice(NULL, 0), etag);
-    } else {
-        char extra[64];
-        snprintf(extra, sizeof(extra), "\"version\":\"%s\"", tag);
-        rf_exchange_problem(op->exchange, RF_PRECONDITION_FAILED, NULL, extra);
-    }
 }
 
 /* The bytes of the value. */
@@ -399,22 +419,18 @@ void rf_api_item_answer(struct rf_item_op *op, const struct rf_reply *reply)
     uint16_t             status = op->client.kind == RF_CLIENT_PUT ? 201 : 200;
     enum rf_rc           rc = code_of(op, reply);
     char                 tag[RF_TAG_SIZE] = "";
-    char                 quoted[RF_TAG_SIZE + 2];
+    char                 quoted[RF_TAG_SIZE + 2] = "";
     struct rf_http_field etag = {"ETag", quoted};
     struct rf_buf        context = {0};
     /* Only a single request needs the tag: the results of a batch have no headers and no conditions. */
-    if (!op->exchange->batch.is) {
-        rf_api_tag(reply, tag);
+    if (rc == RF_OK && !op->exchange->batch.is) {
+        struct rf_row row = row_of(op, reply);
+        rf_api_tag(&row, tag);
         quote(tag, quoted);
     }
-    if (rc == RF_OK && op->client.kind == RF_CLIENT_GET) {
-        if (!rf_condition_holds(op->condition, tag)) {
-            answer_unmet(op, tag, &etag);
-            return;
-        }
-        if (op->raw && answer_raw(op, reply, &etag)) {
-            return;
-        }
+    if (rc == RF_OK && op->client.kind == RF_CLIENT_GET && op->raw &&
+        answer_raw(op, reply, &etag)) {
+        return;
     }
     rf_buf_clear(body);
     rf_buf_append_str(body, "{");

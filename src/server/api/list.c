@@ -212,6 +212,9 @@ static void note_row(struct list *list, const struct rf_row *row)
     bool     set = (row->flags & RF_ROW_SET) != 0;
     uint64_t state[4] = {list->tag, row->version.hlc, row->version.writer,
                          set ? rf_hash64(row->value, 0) : row->expiry_ms};
+    if (row->version.writer == 0) { /* writes with one client timestamp have one version */
+        state[2] = rf_hash64(row->value, 0);
+    }
     list->tag = rf_hash64(row->key, rf_hash64(rf_slice(state, sizeof(state)), 0));
     if (row->expiry_ms != 0 && (list->expiry_ms == 0 || row->expiry_ms < list->expiry_ms)) {
         list->expiry_ms = row->expiry_ms;

@@ -135,6 +135,14 @@ static void remove_one(struct rf_exchange *exchange, const char *kind, const cha
     }
 }
 
+bool rf_api_role_exists(const struct rf_exchange *exchange)
+{
+    char name[RF_NAME_MAX + 2]; /* a name that is cut is still too long */
+    snprintf(name, sizeof(name), "%.*s", (int)exchange->captured[0].size,
+             (const char *)exchange->captured[0].data);
+    return rf_tokens_role(&exchange->host->live.auth->tokens, name) != NULL;
+}
+
 void rf_api_role_set(struct rf_exchange *exchange)
 {
     char           name[RF_NAME_MAX + 1], why[256];

@@ -156,6 +156,14 @@ static void change_table(struct rf_exchange *exchange, enum rf_topology_command 
     rf_api_change(exchange, command, name, text, 200, &members);
 }
 
+bool rf_api_table_exists(const struct rf_exchange *exchange)
+{
+    char name[RF_NAME_MAX + 2]; /* a name that is cut is still too long */
+    snprintf(name, sizeof(name), "%.*s", (int)exchange->captured[0].size,
+             (const char *)exchange->captured[0].data);
+    return rf_defined_find(exchange->host->base.server, name) != NULL;
+}
+
 void rf_api_table_put(struct rf_exchange *exchange)
 {
     char name[RF_NAME_MAX + 1];

@@ -37,7 +37,7 @@ static void take_state(const struct rf_reply *reply, char ret_tag[RF_TAG_SIZE],
             }
         }
     }
-    rf_api_tag(reply, ret_tag);
+    rf_api_tag(&reply->row, ret_tag);
     if (!lives) {
         memset(ret_tag, 0, RF_TAG_SIZE);
         memcpy(ret_tag, RF_WATCH_NONE, sizeof(RF_WATCH_NONE));
@@ -107,6 +107,7 @@ bool rf_api_make_watch(struct rf_item_op *op, const struct rf_item_request *item
     watch->ends_us = now.mono_us + allowed_wait_ms(op->exchange, item->wait_ms, now.wall_ms) * 1000;
     rf_assert(item->wait_ms != 0 && op->watch == NULL);
     op->watch = watch;
+    op->exchange->waits = true;
     op->on_reply = op->list != NULL ? op->on_reply : on_reply;
     op->client.strong = true; /* an older version would count as a change */
     op->client.watched = true;

@@ -76,6 +76,11 @@ static enum rf_rc identify(struct rf_exchange *exchange, char ret_detail[200])
         snprintf(principal, sizeof(exchange->principal), "open");
         role = "admin";
     } else if (header.data == NULL && role[0] != 0 && !is_of_other_page(exchange->request)) {
+        exchange->expires_ms = exchange->conn->role_end_ms;
+        if (exchange->expires_ms != 0 && exchange->expires_ms <= wall_ms) {
+            snprintf(ret_detail, 200, "the client certificate has expired; connect with a new one");
+            return RF_UNAUTHENTICATED;
+        }
         snprintf(principal, sizeof(exchange->principal), "role:%.58s", role); /* of a certificate */
     } else if (rf_ok(rf_auth_check(auth, header, wall_ms, &token))) {
         _Static_assert(sizeof(token->id) <= sizeof(exchange->principal), "an id fits");

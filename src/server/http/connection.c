@@ -39,8 +39,8 @@ static void on_ready(struct rf_conn *conn)
     struct rf_http_conn *http = rf_conn_user(conn);
     rf_assert(!http->ready && http->first == NULL);
     const SSL *ssl = rf_conn_ssl(conn);
-    if (ssl != NULL &&
-        !rf_tls_client_role(ssl, http->host->base.server->config.cluster.name, http->role)) {
+    if (ssl != NULL && !rf_tls_client_role(ssl, http->host->base.server->config.cluster.name,
+                                           http->role, &http->role_end_ms)) {
         http->role[0] = 0;
     }
     http->ready = true;

@@ -2,12 +2,12 @@
 
 #include "base/assert.h"
 
-#define REQUEST_HEADERS                                                                            \
-    "Authorization, Content-Type, Idempotency-Key, If-Match, If-None-Match, Ringfort-Context, "    \
-    "Ringfort-TTL, traceparent"
+#define REQUEST_HEADERS                                                                              \
+    "Accept, Authorization, Cache-Control, Content-Type, Idempotency-Key, If-Match, If-None-Match, " \
+    "Last-Event-ID, Pragma, Ringfort-Context, Ringfort-TTL, baggage, traceparent, tracestate"
 #define ANSWER_HEADERS                                                                             \
-    "ETag, Location, RateLimit, RateLimit-Policy, Retry-After, Ringfort-Context, "                 \
-    "Ringfort-Coordinator, Ringfort-Replicas, Ringfort-TTL"
+    "Allow, Date, ETag, Location, RateLimit, RateLimit-Policy, Retry-After, Ringfort-Context, "    \
+    "Ringfort-Coordinator, Ringfort-Replicas, Ringfort-TTL, WWW-Authenticate"
 #define AGE_S "600" /* for which a browser remembers the permission */
 
 void rf_cors_note(struct rf_exchange *exchange)
@@ -46,6 +46,10 @@ void rf_cors_permit(const struct rf_exchange *exchange, struct rf_http_response 
     const struct rf_addresses *known = &exchange->host->live.cors_origins;
     struct rf_http_field      *to = &response->fields[RF_HTTP_FIELDS_MAX - 4];
     bool                       asks = exchange->route == &rf_cors_preflight;
+    if (known->n !=
+        0) { /* also without a permission: a cache must not give this answer to a page that has one */
+        to[2] = (struct rf_http_field){"Vary", "Origin"};
+    }
     if (exchange->origin == 0 ||
         exchange->origin > known->n) { /* a reload may have changed the list */
         return;
@@ -54,7 +58,6 @@ void rf_cors_permit(const struct rf_exchange *exchange, struct rf_http_response 
         (struct rf_http_field){"Access-Control-Allow-Origin", known->list[exchange->origin - 1]};
     to[1] = asks ? (struct rf_http_field){"Access-Control-Allow-Headers", REQUEST_HEADERS}
                  : (struct rf_http_field){"Access-Control-Expose-Headers", ANSWER_HEADERS};
-    to[2] = (struct rf_http_field){"Vary", "Origin"};
     if (asks) {
         to[3] = (struct rf_http_field){"Access-Control-Max-Age", AGE_S};
     }

@@ -94,6 +94,7 @@ struct rf_slice rf_crowd_refusal(struct rf_shard_host *host)
         rf_buf_clear(&crowd->refusal);
         rf_http_write(&crowd->refusal, &(struct rf_http_response){
                                            .status = 503,
+                                           .cache_control = "no-store",
                                            .content_type = "application/problem+json",
                                            .body = rf_buf_slice(&body),
                                            .keep_alive = true,

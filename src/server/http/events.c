@@ -113,8 +113,11 @@ void rf_events_begin(struct rf_exchange *exchange)
         rf_exchange_problem(exchange, RF_OVERLOADED, "too many clients read events", NULL);
         return;
     }
-    if (exchange->method != RF_HTTP_HEAD) {
+    if (exchange->method != RF_HTTP_HEAD &&
+        rf_precondition_evaluate(exchange->precondition, true, rf_slice_str("")) ==
+            RF_PRECONDITION_HOLDS) {
         exchange->flows = true;
+        exchange->waits = true;
         clients->readers[i] = (struct rf_event_reader){
             exchange, next, rf_loop_now(&exchange->host->base.loop).mono_us};
         if (exchange->conn->protocol->in_order) {
@@ -124,8 +127,7 @@ void rf_events_begin(struct rf_exchange *exchange)
             uv_timer_start(&clients->readers_timer, on_look, 0, LOOK_MS);
         }
     }
-    rf_exchange_answer(exchange, 200, RF_EVENTS_MEDIA, rf_slice_str(GREETING),
-                       &(struct rf_http_field){"Cache-Control", "no-store"});
+    rf_exchange_answer(exchange, 200, RF_EVENTS_MEDIA, rf_slice_str(GREETING), NULL);
 }
 
 void rf_events_hurry(struct rf_http_conn *http)

@@ -94,7 +94,6 @@ void rf_exchange_drop_ops(struct rf_exchange *exchange)
         }
         rf_mem_free(op->then);
         rf_watch_forget(op);
-        rf_mem_free(op->condition);
         rf_mem_free(op->list);
         rf_buf_fini(&op->result);
         op->magic = 0;
@@ -126,6 +125,7 @@ static void free_exchange(struct rf_exchange *exchange)
         rf_events_forget(exchange);
     }
     rf_exchange_drop_ops(exchange);
+    rf_mem_free(exchange->precondition);
     rf_buf_fini(&exchange->response);
     exchange->magic = 0;
     give_memory(exchange->host, exchange);
@@ -595,12 +595,72 @@ static const char *date_of(struct rf_shard_host *host)
     return host->clients.date;
 }
 
+/* Adds the fields that the exchange has collected. */
+static void add_fields(const struct rf_exchange *exchange, struct rf_http_response *response)
+{
+    struct rf_http_field *fields = response->fields;
+    if (exchange->replicas[0] != 0) {
+        fields[1] = (struct rf_http_field){"Ringfort-Replicas", exchange->replicas};
+    }
+    if (response->status == 503 || response->status == 429) {
+        fields[2] = (struct rf_http_field){"Retry-After", "1"};
+    }
+    if (response->status == 429 && exchange->limited) {
+        const struct rf_quota *quota = &exchange->host->clients.quota;
+        fields[2].value = quota->retry;
+        fields[3] = (struct rf_http_field){"RateLimit-Policy", quota->policy};
+        fields[4] = (struct rf_http_field){"RateLimit", quota->state};
+    }
+    if (exchange->context != NULL) {
+        fields[3] = (struct rf_http_field){"Ringfort-Context", exchange->context};
+    }
+    if (exchange->ttl != NULL) {
+        fields[4] = (struct rf_http_field){"Ringfort-TTL", exchange->ttl};
+    }
+    if (exchange->page_fields != NULL) { /* in place of the fields of items */
+        memcpy(&fields[1], exchange->page_fields, RF_PAGE_FIELDS * sizeof(fields[0]));
+    }
+    if (exchange->coordinator != NULL) {
+        fields[5] = (struct rf_http_field){"Ringfort-Coordinator", exchange->coordinator};
+    }
+    rf_cors_permit(exchange, response);
+}
+
+/* Answers a read with 304 or 412 when its precondition does not hold. False: it holds. */
+static bool answer_unmet(struct rf_exchange *exchange, const struct rf_http_field *field)
+{
+    bool tagged = field != NULL && strcmp(field->name, "ETag") == 0 && strlen(field->value) >= 2;
+    struct rf_slice tag =
+        tagged ? rf_slice(field->value + 1, strlen(field->value) - 2) : rf_slice_str("");
+    enum rf_precondition_result result =
+        rf_precondition_evaluate(exchange->precondition, true, tag);
+    if (result == RF_IF_NONE_MATCH_FAILS) {
+        rf_exchange_answer(exchange, 304, NULL, rf_slice(NULL, 0), field);
+    } else if (result == RF_IF_MATCH_FAILS) {
+        char version[64] = "";
+        if (tagged) {
+            snprintf(version, sizeof(version), "\"version\":%s", field->value);
+        }
+        exchange->context = NULL; /* it would let the client replace values that it has not got */
+        exchange->ttl = NULL;
+        rf_exchange_problem(exchange, RF_PRECONDITION_FAILED,
+                            tagged ? NULL : "this resource has no ETag, so If-Match takes * only",
+                            version);
+    }
+    return result != RF_PRECONDITION_HOLDS;
+}
+
 void rf_exchange_answer(struct rf_exchange *exchange, uint16_t status, const char *content_type,
                         struct rf_slice body, const struct rf_http_field *field)
 {
     struct rf_shard_host *host = exchange->host;
     struct rf_http_conn  *http = exchange->conn;
     rf_assert(exchange->magic == RF_EXCHANGE_MAGIC && !exchange->done);
+    /* Other answers than 2xx ignore preconditions (RFC 9110, 13.2.1). */
+    if (exchange->precondition != NULL && exchange->method <= RF_HTTP_HEAD && status / 100 == 2 &&
+        answer_unmet(exchange, field)) {
+        return;
+    }
     if (atomic_load_explicit(&host->base.server->draining, memory_order_relaxed)) {
         exchange->keep_alive = false;
     }
@@ -608,6 +668,8 @@ void rf_exchange_answer(struct rf_exchange *exchange, uint16_t status, const cha
         .status = status,
         .content_type = content_type,
         .date = date_of(host),
+        /* Any stored answer would be a stale read. Browsers may keep the console's files, but ask each time. */
+        .cache_control = exchange->page_fields != NULL ? "no-cache" : "no-store",
         .body = body,
         .keep_alive = exchange->keep_alive,
         .keep_alive_asked = exchange->keep_alive_asked,
@@ -617,32 +679,7 @@ void rf_exchange_answer(struct rf_exchange *exchange, uint16_t status, const cha
     if (field != NULL) {
         response.fields[0] = *field;
     }
-    if (exchange->replicas[0] != 0) {
-        response.fields[1] = (struct rf_http_field){"Ringfort-Replicas", exchange->replicas};
-    }
-    if (status == 503 || status == 429) {
-        response.fields[2] = (struct rf_http_field){"Retry-After", "1"};
-    }
-    if (status == 429 && exchange->limited) {
-        const struct rf_quota *quota = &host->clients.quota;
-        response.fields[2].value = quota->retry;
-        response.fields[3] = (struct rf_http_field){"RateLimit-Policy", quota->policy};
-        response.fields[4] = (struct rf_http_field){"RateLimit", quota->state};
-    }
-    if (exchange->context != NULL) {
-        response.fields[3] = (struct rf_http_field){"Ringfort-Context", exchange->context};
-    }
-    if (exchange->ttl != NULL) {
-        response.fields[4] = (struct rf_http_field){"Ringfort-TTL", exchange->ttl};
-    }
-    if (exchange->page_fields != NULL) { /* in place of the fields of items */
-        memcpy(&response.fields[1], exchange->page_fields,
-               RF_PAGE_FIELDS * sizeof(response.fields[0]));
-    }
-    rf_cors_permit(exchange, &response);
-    if (exchange->coordinator != NULL) {
-        response.fields[5] = (struct rf_http_field){"Ringfort-Coordinator", exchange->coordinator};
-    }
+    add_fields(exchange, &response);
     host->clients.by_class[status / 100 % 6]++;
     if (status >= 400) {
         rf_usage_refusal(&host->clients.usage, exchange->principal, status);
@@ -727,6 +764,8 @@ void rf_exchange_problem(struct rf_exchange *exchange, enum rf_rc rc, const char
         detail = NULL;
     } else if (rc == RF_UNAUTHENTICATED) {
         field = (struct rf_http_field){"WWW-Authenticate", "Bearer"};
+        /* Its certificate has expired. Only a new connection can show another one. */
+        exchange->keep_alive = exchange->keep_alive && exchange->expires_ms == 0;
     }
     if (extra == NULL) {
         extra = may_write(exchange) ? RF_NOT_APPLIED : "";

@@ -6,27 +6,18 @@
 #include "http/request.h"
 #include "http/response.h"
 #include "server/host/shard_host.h"
+#include "server/http/precondition.h"
 #include "server/http/router.h"
 
 #define RF_EXCHANGE_MAGIC 0x45584348u
 #define RF_ITEM_OP_MAGIC 0x49544f50u
-#define RF_PAGE_FIELDS 4u
+#define RF_PAGE_FIELDS 3u
 #define RF_LIST_BYTES (6u * 1024) /* that the state of a listing holds, at most */
 
 enum rf_op_state {
     RF_OP_WAITING, /* for earlier requests of the connection, or for room: see rf_exchange_run */
     RF_OP_RUNNING, /* the shard's machine has it */
     RF_OP_DONE,
-};
-
-/* What a request expects of the item, as headers give it (api/condition.h). */
-#define RF_TAG_SIZE 34u /* bytes of an entity tag without quotes, with the NUL */
-#define RF_CONDITION_TAGS 4u
-enum rf_condition_kind { RF_IF_ANYTHING, RF_IF_MATCH, RF_IF_NONE_MATCH };
-struct rf_condition {
-    enum rf_condition_kind kind;
-    uint32_t               n;
-    char                   tags[RF_CONDITION_TAGS][RF_TAG_SIZE];
 };
 
 /* One operation on one item. */
@@ -40,10 +31,9 @@ struct rf_item_op {
     uint64_t              entered_us; /* crowd.h */
     struct rf_plugin_use *conflict;   /* the table's plugin */
     bool                  siblings;   /* the table keeps them; else the latest write wins */
-    bool                  weak;      /* r= or w= below the table's quorum: "guarantee":"eventual" */
-    bool                  raw;       /* a read is answered with the bytes of the value */
-    struct rf_condition  *condition; /* NULL: none */
-    struct rf_watch      *watch;     /* the client waits for a change: watch.h. NULL: it does not */
+    bool                  weak;  /* r= or w= below the table's quorum: "guarantee":"eventual" */
+    bool                  raw;   /* a read is answered with the bytes of the value */
+    struct rf_watch      *watch; /* the client waits for a change: watch.h. NULL: it does not */
     /* A conditional write reads the item first (api/conditional.c). `then` keeps the write, while `client` holds the read and
      * the write in turn. NULL: the operation is no conditional write. */
     struct rf_client_op *then;
@@ -74,6 +64,7 @@ struct rf_exchange {
     bool               done;
     bool               audited; /* the log gets its outcome */
     bool               flows;   /* its answer has begun and is not done: events.h */
+    bool               waits;   /* for changes or events, as long as the client likes */
     struct {
         bool          is; /* the operations are a batch: `ops` is on the heap */
         bool          waits;
@@ -95,11 +86,12 @@ struct rf_exchange {
     uint64_t number;        /* of the thread's requests: for rf_exchange_id */
     char     principal[64]; /* id of the token; "" : none was asked for */
     uint64_t
-            expires_ms; /* of its rights, by the wall clock: those of the token, or when rights were revoked; 0: never */
-    char    trace[33]; /* id of the trace that the request belongs to (traceparent); "": none */
-    uint8_t origin;    /* of http.cors_origins: its index + 1; 0: none (cors.h) */
-    struct rf_incoming *incoming; /* connection.h; NULL: its body has come */
-    struct rf_buf       response; /* what could not be sent at once */
+            expires_ms; /* of its rights, by the wall clock: those of token or certificate, or when rights were revoked; 0: never */
+    char    trace[33];  /* id of the trace that the request belongs to (traceparent); "": none */
+    uint8_t origin;     /* of http.cors_origins: its index + 1; 0: none (cors.h) */
+    struct rf_precondition *precondition; /* If-Match and If-None-Match; NULL: neither */
+    struct rf_incoming     *incoming;     /* connection.h; NULL: its body has come */
+    struct rf_buf           response;     /* what could not be sent at once */
     struct {
         int32_t        id;
         size_t         n_sent;    /* bytes of `response` */
@@ -121,7 +113,8 @@ struct rf_exchange {
 };
 
 /* Finishes the exchange, unless it `flows`. @param field one more header field, or NULL; Retry-After and Ringfort-Replicas are
- * added where they belong. */
+ * added where they belong. A successful answer to a read becomes 304 or 412 when the request's precondition does not hold for the
+ * ETag in `field`. */
 void rf_exchange_answer(struct rf_exchange *exchange, uint16_t status, const char *content_type,
                         struct rf_slice body, const struct rf_http_field *field);
 /* Finishes it with application/json, and frees the body. */

@@ -280,6 +280,12 @@ static size_t take_head(struct rf_http_conn *http, struct rf_slice bytes)
 {
     struct rf_http_request request;
     char                   detail[200] = "";
+    /* Some clients send an empty line behind a body (RFC 9112, 2.2). The connection stays idle. */
+    if (bytes.size >= 2 && memcmp(bytes.data, "\r\n", 2) == 0) {
+        http->head_seen = 0;
+        http->started_us = 0;
+        return 2;
+    }
     if (http->started_us == 0) {
         http->started_us = rf_loop_now(&http->host->base.loop).mono_us;
     }

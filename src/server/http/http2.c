@@ -11,7 +11,6 @@
 #include "server/http/connection.h"
 #include "server/http/crowd.h"
 
-#define STREAMS_MAX 100u /* requests under way on one connection */
 #define WINDOW                                                                                     \
     (1024 * 1024) /* bytes that a client may send ahead; bodies count in the budget, not here */
 #define OUT_MAX                                                                                    \
@@ -22,8 +21,8 @@
 /* Bytes of a refused body. Some clients do not see the answer before they have sent their request, or fail when it is reset. */
 #define SKIP_MAX (32u * 1024 * 1024)
 /* What a client may waste: frames that carry no request cost 1, a request that it cancels 100, and each answer gives
- * 100 back. */
-#define CREDIT_MAX 10000u
+ * 100 back. A client may cancel all its streams at once, and at least 100. */
+#define CANCELS_MIN 100u
 #define REQUEST_WORTH 100u
 
 struct rf_http2_session {
@@ -31,7 +30,7 @@ struct rf_http2_session {
     struct rf_buf    method, path, fields; /* of the head that comes in */
     struct rf_buf    head;                 /* the same as text of HTTP/1.1 */
     struct rf_pace   pace;                 /* at which the client takes answers */
-    uint32_t         credit;
+    uint32_t         credit, credit_max;
     bool             busy;   /* the library or a loop over exchanges runs: nothing is sent */
     bool             drains; /* further requests are refused */
     bool             over;   /* the client knows that the connection ends */
@@ -162,7 +161,7 @@ static nghttp2_nv field(const char *name, const char *value)
 
 static int submit(struct rf_exchange *exchange, const struct rf_http_response *response)
 {
-    nghttp2_nv            fields[RF_HTTP_FIELDS_MAX + 4];
+    nghttp2_nv            fields[RF_HTTP_FIELDS_MAX + 5];
     size_t                n = 0;
     char                  status[8];
     char                  length[24];
@@ -172,6 +171,9 @@ static int submit(struct rf_exchange *exchange, const struct rf_http_response *r
     fields[n++] = field(":status", status);
     if (response->date != NULL) {
         fields[n++] = field("date", response->date);
+    }
+    if (response->cache_control != NULL) {
+        fields[n++] = field("cache-control", response->cache_control);
     }
     /* With 304 it would be the length of the item (RFC 9110, 8.6). */
     if (response->status != 304 && !response->flows) {
@@ -447,13 +449,14 @@ static int on_stream_close(nghttp2_session *session, int32_t id, uint32_t error,
     size_t left = exchange->response.size - exchange->stream.n_sent;
     rf_assert(left <= http->unsent);
     bool answered = exchange->done && left == 0 && error == NGHTTP2_NO_ERROR;
+    bool waits = exchange->waits; /* to cancel it is the usual way to end such a request */
     http->unsent -= left;
     rf_exchange_end(exchange);
-    if (!answered) {
+    if (!answered && !waits) {
         return spend(http2, REQUEST_WORTH);
     }
     http2->credit += REQUEST_WORTH;
-    http2->credit = http2->credit < CREDIT_MAX ? http2->credit : CREDIT_MAX;
+    http2->credit = http2->credit < http2->credit_max ? http2->credit : http2->credit_max;
     return 0;
 }
 
@@ -602,8 +605,9 @@ static bool make_session(struct rf_http_conn *http)
 
 bool rf_http2_begin(struct rf_http_conn *http)
 {
-    static const nghttp2_settings_entry settings[] = {
-        {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, STREAMS_MAX},
+    uint32_t streams = (uint32_t)http->host->base.server->config.http.max_streams;
+    const nghttp2_settings_entry settings[] = {
+        {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, streams},
         {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, WINDOW},
         {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, RF_HTTP_HEAD_MAX},
         {NGHTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1},
@@ -612,7 +616,8 @@ bool rf_http2_begin(struct rf_http_conn *http)
     if (http->http2 == NULL) {
         return false;
     }
-    http->http2->credit = CREDIT_MAX;
+    http->http2->credit_max = (REQUEST_WORTH + 1) * (streams > CANCELS_MIN ? streams : CANCELS_MIN);
+    http->http2->credit = http->http2->credit_max;
     if (!make_session(http)) {
         rf_mem_free(http->http2);
         http->http2 = NULL;

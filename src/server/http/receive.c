@@ -75,6 +75,12 @@ static enum rf_rc accept_head(struct rf_exchange *exchange, char ret_detail[200]
                  route->media);
         return RF_NOT_ACCEPTABLE;
     }
+    /* The part would be stored as the whole (RFC 9110, 14.5). */
+    if ((request->method == RF_HTTP_PUT || request->method == RF_HTTP_POST) &&
+        rf_http_header(request, "content-range").data != NULL) {
+        snprintf(ret_detail, 200, "a write cannot have a Content-Range: send the whole content");
+        return RF_BAD_REQUEST;
+    }
     if (request->content_length > rf_admit_body_max(host, route)) {
         size_t at = (size_t)snprintf(ret_detail, 200, "the body may have at most %llu bytes",
                                      (unsigned long long)rf_admit_body_max(host, route));
@@ -91,24 +97,32 @@ static enum rf_rc accept_head(struct rf_exchange *exchange, char ret_detail[200]
     return RF_OK;
 }
 
-/* "00-TRACE-PARENT-FLAGS", in small hex digits (W3C Trace Context); later versions may have more behind it. */
+/* Is it the small hex digits of a field of traceparent? An id must not be all zeroes. */
+static bool is_trace_field(const uint8_t *digits, size_t n, bool is_id)
+{
+    bool zero = true;
+    for (size_t i = 0; i < n; i++) {
+        if (!((digits[i] >= '0' && digits[i] <= '9') || (digits[i] >= 'a' && digits[i] <= 'f'))) {
+            return false;
+        }
+        zero = zero && digits[i] == '0';
+    }
+    return !(is_id && zero);
+}
+
+/* "00-TRACE-PARENT-FLAGS" (W3C Trace Context). Later versions may have more fields behind it. An invalid header is ignored as a whole. */
 static void take_trace(struct rf_exchange *exchange)
 {
     struct rf_slice parent = rf_http_header(exchange->request, "traceparent");
-    bool            zero = true;
-    if (parent.size < 55 || parent.data[2] != '-' || parent.data[35] != '-' ||
-        memcmp(parent.data, "ff", 2) == 0) {
+    const uint8_t  *at = parent.data;
+    if (parent.size < 55 || at[2] != '-' || at[35] != '-' || at[52] != '-') {
         return;
     }
-    for (size_t i = 3; i < 35; i++) {
-        uint8_t c = parent.data[i];
-        if (!((c >= '0' && c <= '9') || (c >= 'a' && c <= 'f'))) {
-            return;
-        }
-        zero = zero && c == '0';
-    }
-    if (!zero) {
-        memcpy(exchange->trace, parent.data + 3, 32);
+    bool ends = parent.size == 55 || (at[55] == '-' && memcmp(at, "00", 2) != 0);
+    if (ends && is_trace_field(at, 2, false) && memcmp(at, "ff", 2) != 0 &&
+        is_trace_field(at + 3, 32, true) && is_trace_field(at + 36, 16, true) &&
+        is_trace_field(at + 53, 2, false) && !rf_http_repeats(exchange->request, "traceparent")) {
+        memcpy(exchange->trace, at + 3, 32);
     }
 }
 
@@ -139,7 +153,7 @@ void rf_receive_peek(struct rf_exchange *exchange, struct rf_slice head)
     struct rf_http_request request;
     char                   no_detail[200];
     rf_http_peek(head, &request);
-    exchange->method = RF_HTTP_OTHER;
+    exchange->method = request.method == RF_HTTP_HEAD ? RF_HTTP_HEAD : RF_HTTP_OTHER;
     (void)rf_router_find(exchange->host->base.server->routes, request.method, request.path,
                          &exchange->route, no_detail);
 }
@@ -202,6 +216,30 @@ enum rf_rc rf_receive_grow(struct rf_exchange *exchange)
     return RF_OK;
 }
 
+/* Reads If-Match and If-None-Match. Reads evaluate them with their answer, and writes of items in an agreement of the replicas. The other
+ * routes change resources that have no entity tag, so that is done here. */
+static enum rf_rc take_precondition(struct rf_exchange *exchange, char ret_detail[200])
+{
+    const struct rf_route *route = exchange->route;
+    const char            *why = "";
+    if (route == &rf_cors_preflight) {
+        return RF_OK;
+    }
+    enum rf_rc rc = rf_precondition_parse(exchange->request, &exchange->precondition, &why).rc;
+    if (exchange->precondition != NULL && route->method != RF_HTTP_GET &&
+        route->right != RF_RIGHT_ITEMS &&
+        rf_precondition_evaluate(exchange->precondition,
+                                 route->exists == NULL || route->exists(exchange),
+                                 rf_slice_str("")) != RF_PRECONDITION_HOLDS) {
+        rc = RF_PRECONDITION_FAILED;
+        why = "the condition does not hold; this resource has no ETag, so only * can match";
+    }
+    if (rc != RF_OK) {
+        snprintf(ret_detail, 200, "%s", why);
+    }
+    return rc;
+}
+
 void rf_receive_handle(struct rf_exchange *exchange)
 {
     const struct rf_route *route = exchange->route;
@@ -220,6 +258,9 @@ void rf_receive_handle(struct rf_exchange *exchange)
     }
     if (route->right == RF_RIGHT_ADMIN && (route->method != RF_HTTP_GET || route->audited)) {
         log_admin_call(exchange);
+    }
+    if (rc == RF_OK) {
+        rc = take_precondition(exchange, detail);
     }
     if (rc == RF_OK) {
         route->handler(exchange);

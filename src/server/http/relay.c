@@ -17,7 +17,9 @@
 #define WAITS_MAX 128u    /* of them for requests that wait for a change */
 #define TRIES_MAX 3u      /* members that are asked for one request */
 #define IDLE_US 10000000u /* less than the other side waits (connection.c) */
-#define TIMEOUT_TIMES 2u  /* limits.request_timeout: the other member gives up first */
+#define EXPIRY_MS                                                                                  \
+    500u /* the other member knows the end of a token, and ends the wait with 304 first */
+#define TIMEOUT_TIMES 2u /* limits.request_timeout: the other member gives up first */
 
 /* A request on its way. */
 struct task {
@@ -246,11 +248,14 @@ static size_t on_data(struct rf_conn *conn, struct rf_slice bytes)
     return size;
 }
 
-/* The client is gone, or looks so, or this node stops: the wait for a change ends. */
+/* The client is gone, or looks so, or its certificate has expired, or this node stops: the wait for a change ends. */
 static bool is_over(const struct rf_relay *relay)
 {
     const struct rf_http_conn *http = relay->task->exchange->conn;
-    return relay->task->waits && (http == NULL || http->ended || relay->host->drained);
+    uint64_t                   wall_ms = rf_loop_now(&relay->host->base.loop).wall_ms;
+    uint64_t                   expires_ms = relay->task->exchange->expires_ms;
+    return relay->task->waits && (http == NULL || http->ended || relay->host->drained ||
+                                  (expires_ms != 0 && expires_ms + EXPIRY_MS < wall_ms));
 }
 
 static void on_close(struct rf_conn *conn, const char *why)
@@ -388,6 +393,7 @@ static bool begin(struct rf_exchange *exchange, const char *why, bool quick)
         return false;
     }
     exchange->relayed = true;
+    exchange->waits = task->waits;
     rf_exchange_hold(exchange, task->request.size);
     return true;
 }

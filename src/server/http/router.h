@@ -44,6 +44,8 @@ struct rf_route {
     const uint8_t
         *errors; /* enum rf_rc, the last one is 0: without those that every route has; NULL: none */
     bool audited; /* a GET that is logged like the calls that change something */
+    /* For If-Match: * and If-None-Match: * on a route that can create its resource. NULL: it always exists. */
+    bool (*exists)(const struct rf_exchange *exchange);
 };
 
 struct rf_routes {

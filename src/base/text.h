@@ -1,0 +1,20 @@
+/* Text from outside, on its way to a terminal or a log. Pure functions. Thread: any. Blocks: no. */
+#ifndef RF_BASE_TEXT_H
+#define RF_BASE_TEXT_H
+
+#include "base/slice.h"
+
+/* Length of the valid UTF-8 sequence at the front (RFC 3629); 0 when there is none. @param left at least 1 */
+size_t rf_utf8_length(const uint8_t *at, size_t left);
+
+/* Is this valid UTF-8 sequence of n bytes a character that a terminal obeys instead of showing it? These are the control characters
+ * except tab and newline, and those that change the direction of text. */
+bool rf_text_is_control(const uint8_t *at, size_t n, uint32_t *ret_character);
+
+/* Overwrites what looks like a secret with '*': the digits of a token (rft_…), and the user and password of a URL. */
+void rf_text_hide_secrets(void *text, size_t size);
+
+/* Hides secrets, and overwrites control characters and bytes that are not UTF-8 with '?'. */
+void rf_text_sanitize(void *text, size_t size);
+
+#endif
