@@ -4,10 +4,12 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/hash.h"
 #include "cli/cli.h"
 #include "http/json.h"
 
 #define PATH "/admin/v1/snapshots"
+#define NAME_MAX_BYTES 63
 #define POLL_NS 200000000L
 
 /* With -o json prints the answer unchanged. */
@@ -72,7 +74,8 @@ static int wait_for(struct rf_cli *cli, const char *target, bool gone,
         if (over) {
             return RF_EXIT_OK;
         }
-        (void)nanosleep(&(struct timespec){.tv_nsec = POLL_NS}, NULL);
+        /* Most snapshots take a moment, and a node may have thousands of tables. */
+        (void)nanosleep(&(struct timespec){.tv_nsec = n < 6 ? POLL_NS >> (6 - n) : POLL_NS}, NULL);
     }
 }
 
@@ -121,6 +124,18 @@ static int create(struct rf_cli *cli, const char *table, const char *name)
     return code;
 }
 
+/* TABLE-NAME. A table's name that leaves no room for the rest is cut, and ends with its hash. */
+static void join_name(const char *table, const char *name, char ret_name[256])
+{
+    int room = NAME_MAX_BYTES - 1 - (int)strnlen(name, NAME_MAX_BYTES);
+    if ((int)strlen(table) <= room || room < 10) {
+        snprintf(ret_name, 256, "%s-%s", table, name);
+    } else {
+        snprintf(ret_name, 256, "%.*s.%08x-%s", room - 9, table,
+                 (unsigned)rf_hash64(rf_slice_str(table), 0), name);
+    }
+}
+
 /* One after the other, as a node takes one at a time. A table that fails does not stop the others. */
 static int create_all(struct rf_cli *cli)
 {
@@ -134,8 +149,7 @@ static int create_all(struct rf_cli *cli)
     json_t *root = code == RF_EXIT_OK ? parse(&result) : NULL;
     json_array_foreach (json_object_get(root, "tables"), i, table) {
         char name[256];
-        snprintf(name, sizeof(name), "%s-%s", rf_cli_text(table, "name"),
-                 cli->name == NULL ? "" : cli->name);
+        join_name(rf_cli_text(table, "name"), cli->name == NULL ? "" : cli->name, name);
         int one = create(cli, rf_cli_text(table, "name"), cli->name == NULL ? NULL : name);
         code = one == RF_EXIT_OK ? code : one;
     }

@@ -1,4 +1,4 @@
-/* The commands storage verify, dump and restore, for the data files of a node that does not run. */
+/* The commands storage verify and dump, for the data files of a node that does not run. */
 #include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,13 +12,11 @@
 #include "http/json.h"
 #include "io/fs_posix.h"
 #include "storage/file/manifest.h"
-#include "storage/restore.h"
+#include "storage/file/whole_file.h"
 #include "storage/job/snapshot.h"
 #include "storage/file/sst_reader.h"
 #include "storage/verify.h"
 #include "storage/log/wal.h"
-
-#define FILE_MAX (1024u * 1024 * 1024) /* bytes of a manifest that is read whole */
 
 /* Prints text lines, or the members of one JSON document. */
 struct output {
@@ -259,26 +257,10 @@ static void print_edit(struct output *output, const struct rf_manifest_record *r
     print_line(output);
 }
 
-static struct rf_result read_whole(struct rf_fs fs, const char *path, struct rf_buf *buf)
-{
-    struct rf_file file;
-    uint64_t       size = 0;
-    RF_TRY(fs.ops->open(fs.context, path, RF_OPEN_READ, &file));
-    struct rf_result result = fs.ops->size(fs.context, file, &size);
-    uint8_t *to = rf_ok(result) && size <= FILE_MAX ? rf_buf_reserve(buf, (size_t)size) : NULL;
-    if (rf_ok(result)) {
-        result = to == NULL ? rf_result(RF_NO_MEMORY)
-                            : fs.ops->pread(fs.context, file, to, (size_t)size, 0);
-    }
-    fs.ops->close(fs.context, file);
-    buf->size = rf_ok(result) ? (size_t)size : 0;
-    return result;
-}
-
 static struct rf_result dump_manifest(struct rf_fs fs, const char *path, struct output *output)
 {
     struct rf_buf    buf = {0};
-    struct rf_result result = read_whole(fs, path, &buf);
+    struct rf_result result = rf_whole_file_read(fs, path, &buf);
     struct rf_slice  rest = rf_buf_slice(&buf);
     while (rf_ok(result) && rest.size != 0) {
         struct rf_manifest_record record;
@@ -416,54 +398,4 @@ int rf_cmd_storage_dump(struct rf_cli *cli)
         return RF_EXIT_USAGE;
     }
     return rf_ok(result) ? RF_EXIT_OK : refuse(path, result);
-}
-
-/* ---- restore ------------------------------------------------------------------------------ */
-
-static void print_restored(const struct rf_cli *cli, const struct rf_restored *restored)
-{
-    if (cli->json) {
-        printf("{\"node\":\"%016llx\",\"cluster\":\"%016llx\",\"generation\":%llu,"
-               "\"files\":%llu,\"bytes\":%llu,\"rows\":%llu,\"whole_cluster\":%s}\n",
-               (unsigned long long)restored->node, (unsigned long long)restored->cluster,
-               (unsigned long long)restored->generation, (unsigned long long)restored->files,
-               (unsigned long long)restored->bytes, (unsigned long long)restored->rows,
-               cli->whole_cluster ? "true" : "false");
-        return;
-    }
-    printf("%s: node %016llx of cluster %016llx, %llu rows in %llu files, %llu bytes\n%s\n",
-           cli->data_dir, (unsigned long long)restored->node, (unsigned long long)restored->cluster,
-           (unsigned long long)restored->rows, (unsigned long long)restored->files,
-           (unsigned long long)restored->bytes,
-           cli->whole_cluster
-               ? "it answers from what the snapshots hold; restore every other node, too"
-               : "it takes writes, copies what it missed from the other nodes, and then answers");
-}
-
-int rf_cmd_storage_restore(struct rf_cli *cli)
-{
-    struct output      output = {0};
-    struct rf_restored restored;
-    struct rf_restore  restore = {
-         .fs = rf_fs_posix(),
-         .snapshots = (const char *const *)cli->words,
-         .n = (uint32_t)cli->n_words,
-         .dir = cli->data_dir,
-         .whole_cluster = cli->whole_cluster,
-         .each = print_finding,
-         .argument = &output,
-    };
-    if (cli->data_dir == NULL) {
-        fputs("ringfort: storage restore needs --data-dir DIR, an empty directory\n", stderr);
-        return RF_EXIT_USAGE;
-    }
-    struct rf_result result = rf_restore_run(&restore, &restored);
-    rf_buf_fini(&output.line);
-    if (!rf_ok(result)) {
-        fprintf(stderr, "ringfort: %s\n",
-                restored.why[0] == 0 ? rf_rc_text(result.rc) : restored.why);
-        return result.rc == RF_NOT_FOUND ? RF_EXIT_NOT_FOUND : RF_EXIT_FAILED;
-    }
-    print_restored(cli, &restored);
-    return RF_EXIT_OK;
 }

@@ -5,7 +5,7 @@
 #include "format/codec.h"
 
 #define MANIFEST_MAGIC 0x4e534652u /* "RFSN" */
-#define MANIFEST_FORMAT 1u
+#define MANIFEST_FORMAT 2u
 #define HEADER_SIZE 112u
 #define BITMAP_SIZE (RF_SNAPSHOT_PARTITIONS_MAX / 8)
 #define BITMAP_AT 80u
@@ -50,6 +50,10 @@ void rf_snapshot_encode(struct rf_buf *buf, const struct rf_snapshot_manifest *m
         rf_sst_footer_encode(footer, &files[i]);
         rf_buf_append(buf, footer, sizeof(footer));
     }
+    rf_put_u64(buf, manifest->kept_since_ms);
+    rf_put_u64(buf, manifest->secret);
+    rf_put_u32(buf, (uint32_t)manifest->fixed.size);
+    rf_buf_append_slice(buf, manifest->fixed);
     if (!buf->failed) {
         uint8_t *at = buf->data + start;
         rf_store_le(at + 4, rf_crc32c(0, rf_slice(at + 8, buf->size - start - 8)), 4);
@@ -64,7 +68,7 @@ static bool has_valid_counts(const struct rf_snapshot_manifest *manifest, uint64
     return n >= 1 && n <= RF_SNAPSHOT_PARTITIONS_MAX && (n & (n - 1)) == 0 &&
            manifest->n_shards <= RF_SNAPSHOT_SHARDS_MAX &&
            manifest->n_files <= RF_SNAPSHOT_FILES_MAX && name_size <= RF_SNAPSHOT_TABLE_MAX &&
-           size == HEADER_SIZE + name_size + (size_t)manifest->n_shards * 8 +
+           size >= HEADER_SIZE + name_size + (size_t)manifest->n_shards * 8 +
                        (size_t)manifest->n_files * RF_SST_FOOTER;
 }
 
@@ -79,7 +83,8 @@ struct rf_result rf_snapshot_decode(struct rf_slice              bytes,
         rf_load_le(at + 4, 4) != rf_crc32c(0, rf_slice(at + 8, bytes.size - 8))) {
         return rf_result(RF_CORRUPT);
     }
-    if (rf_load_le(at + 8, 4) != MANIFEST_FORMAT) {
+    uint64_t format = rf_load_le(at + 8, 4);
+    if (format == 0 || format > MANIFEST_FORMAT) {
         return rf_result(RF_WRONG_VERSION);
     }
     struct rf_snapshot_manifest manifest = {
@@ -104,6 +109,16 @@ struct rf_result rf_snapshot_decode(struct rf_slice              bytes,
     manifest.lsns = rf_slice(at + HEADER_SIZE + name_size, (size_t)manifest.n_shards * 8);
     manifest.files =
         rf_slice(manifest.lsns.data + manifest.lsns.size, (size_t)manifest.n_files * RF_SST_FOOTER);
+    const uint8_t   *end = manifest.files.data + manifest.files.size;
+    struct rf_reader rest = rf_reader(rf_slice(end, bytes.size - (size_t)(end - at)));
+    manifest.kept_since_ms = format == 1 ? manifest.wall_ms : rf_get_u64(&rest);
+    if (format != 1) {
+        manifest.secret = rf_get_u64(&rest);
+        manifest.fixed = rf_get_bytes(&rest, rf_get_u32(&rest));
+    }
+    if (rest.bad || rest.rest.size != 0) {
+        return rf_result(RF_CORRUPT);
+    }
     *ret_manifest = manifest;
     return rf_result(RF_OK);
 }

@@ -15,11 +15,16 @@ struct rf_snapshot_manifest {
     uint64_t table;                     /* id */
     uint64_t definition;                /* digest of the table's options */
     uint64_t wall_ms;
-    uint32_t n_partitions;                           /* of the node */
+    uint64_t
+        secret; /* of the node (struct rf_identity), by which it knows its own runs; 0 in format 1 */
+    uint64_t kept_since_ms; /* the node had deleted no rows of ranges that it gave up since then */
+    uint32_t n_partitions;  /* of the node */
     bool     incomplete[RF_SNAPSHOT_PARTITIONS_MAX]; /* has lost rows, and cannot say which */
     uint32_t n_shards;
     uint32_t n_files;
-    struct rf_slice name;  /* of the table */
+    struct rf_slice name; /* of the table */
+    struct rf_slice
+        fixed; /* lines of the node and of the table (docs/formats/fixed.md); none in format 1 */
     struct rf_slice lsns;  /* set by rf_snapshot_manifest_decode only */
     struct rf_slice files; /* set by rf_snapshot_manifest_decode only */
 };

@@ -61,6 +61,9 @@ struct rf_loss {
     struct rf_span span;
     uint64_t       max_hlc; /* UINT64_MAX: not known */
 };
+/* max_hlc of the loss with which a restored table begins. It lies below every version, so the replica answers with the rows that it
+ * has, and cannot say of other keys until it has asked all members (core/control/gather.h). */
+#define RF_LOSS_RESTORED 1u
 #define RF_LOSS_SIZE 40u
 void           rf_loss_encode(struct rf_buf *buf, const struct rf_loss *loss);
 struct rf_loss rf_loss_at(struct rf_slice losses, uint32_t i); /* i < size / RF_LOSS_SIZE */

@@ -69,6 +69,7 @@ static bool load_config(struct rf_server *server, const char *path)
     (void)rf_tokens_load(config, &server->rights.file, &problems).rc;
     server->rights.requests_per_second = config->limits.requests_per_second;
     bool is_new = rf_fixed_compare(config, &server->fixed, &problems);
+    rf_server_restored_load(&server->restored, config, server->hash_secret, &problems);
     set_places(server);
     if (!is_new) {
         rf_buf_fini(&server->fixed); /* nothing to write */
@@ -293,6 +294,7 @@ static void stop(struct rf_server *server)
     rf_auth_drop(server->rights.auth);
     rf_mem_free(server->watched.config);
     rf_buf_fini(&server->fixed); /* of a node that was never admitted */
+    rf_buf_fini(&server->restored.bytes);
     rf_log(RF_LOG_INFO, "stopped", "text=\"bye\"");
 }
 
@@ -330,6 +332,7 @@ static int run_once(const char *config_path, const struct rf_process *process, e
         rf_tables_free(server);
         rf_hooks_free(server->hooks);
         rf_registry_free(server->registry);
+        rf_buf_fini(&server->restored.bytes);
         rf_mem_free(server);
         return 2;
     }

@@ -147,7 +147,7 @@ static struct rf_result begin_generation(struct rf_engine *engine, struct rf_eng
 /* Creates the configured tables in every store, so that recovery can record their losses. */
 static struct rf_result make_tables(struct rf_engine *engine)
 {
-    struct rf_engine_config *config = &engine->home.config;
+    const struct rf_engine_config *config = &engine->home.config;
     for (uint32_t s = 0; s < config->n_shards; s++) {
         for (uint32_t t = 0; t < config->n_tables; t++) {
             if (rf_tables_get(&engine->stores[s].tables, config->tables[t]) == NULL) {
@@ -155,7 +155,6 @@ static struct rf_result make_tables(struct rf_engine *engine)
             }
         }
     }
-    config->tables = NULL; /* the caller's list is not used any more */
     return rf_result(RF_OK);
 }
 
@@ -179,6 +178,7 @@ static struct rf_result open_engine(struct rf_engine *engine, struct rf_engine_e
     RF_TRY(make_tables(engine));
     engine->snapshots.first = &engine->stores[0].jobs;
     RF_TRY(rf_engine_recover(engine, error));
+    engine->home.config.tables = NULL; /* the caller's list is not used any more */
     return rf_snapshots_open(&engine->snapshots);
 }
 

@@ -83,6 +83,7 @@ void rf_store_end_loss(struct rf_store *store, const struct rf_store_op *op,
     /* The partition is whole: tables that come later are new. */
     if (!has_losses(store, op->partition)) {
         store->tables.partitions[op->partition].lost = false;
+        store->tables.partitions[op->partition].restored = false;
     }
     done->status = RF_STORE_STORED;
 }

@@ -286,6 +286,29 @@ static struct rf_result load_manifest(struct rf_engine *engine, uint32_t partiti
     return rf_result(RF_OK);
 }
 
+/* A table that had no snapshot on this node may have rows in those of other nodes. So while a restored partition gathers rows, it does
+ * so for all tables. The loss of a table that is not in use never ends, and counts at the first start only. */
+static void spread_restored(struct rf_engine *engine, uint32_t partition)
+{
+    const struct rf_engine_config *config = &engine->home.config;
+    struct rf_tables              *tables = &rf_store_of_partition(engine, partition)->tables;
+    bool                           restored = false;
+    for (uint32_t t = 0; t < tables->n; t++) {
+        const struct rf_damage *loss =
+            rf_losses_restored(&tables->list[t]->parts[partition].losses);
+        restored = restored || (loss != NULL && (loss->id >> RF_DAMAGE_BITS) + 1 ==
+                                                    engine->home.identity.generation);
+    }
+    for (uint32_t t = 0; t < config->n_tables; t++) {
+        struct rf_part *part = &rf_tables_find(tables, config->tables[t])->parts[partition];
+        restored = restored || rf_losses_restored(&part->losses) != NULL;
+    }
+    for (uint32_t t = 0; restored && t < config->n_tables; t++) {
+        rf_losses_add_restored(&rf_tables_find(tables, config->tables[t])->parts[partition].losses);
+    }
+    engine->partitions[partition].restored = restored;
+}
+
 static struct rf_result open_partition(struct rf_engine *engine, uint32_t partition)
 {
     const struct rf_manifest *manifest = &engine->partitions[partition].manifest;
@@ -298,6 +321,9 @@ static struct rf_result open_partition(struct rf_engine *engine, uint32_t partit
     for (uint32_t i = 0; rf_ok(result) && i < manifest->n_files; i++) {
         struct rf_edit edit = manifest->files[i];
         result = open_file(engine, partition, &edit);
+    }
+    if (rf_ok(result)) {
+        spread_restored(engine, partition);
     }
     return result;
 }

@@ -3,7 +3,9 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "base/hash.h"
 #include "base/mem.h"
+#include "format/restored.h"
 #include "storage/file/whole_file.h"
 #include "storage/job/snapshot.h"
 #include "storage/log/wal.h"
@@ -14,20 +16,16 @@
 /* Above every generation in which the other restored members may have met this node. */
 #define GENERATIONS_AHEAD (UINT64_C(1) << 20)
 
-struct source {
-    const char                 *dir;
-    struct rf_buf               buf;
-    struct rf_snapshot_manifest manifest;
-};
-
 struct work {
-    const struct rf_restore *restore;
-    struct rf_restored      *out;
-    struct source            sources[RF_RESTORE_MAX];
-    uint8_t                 *copy;         /* room for COPY_BYTES */
-    struct rf_edit          *edits;        /* of one partition */
-    struct rf_sst_info      *infos;        /* of the same files */
-    uint32_t                 n_edits, cap; /* cap: files of all snapshots, and one */
+    const struct rf_restore  *restore;
+    struct rf_restored       *out;
+    struct rf_restore_source *sources;
+    struct rf_restore_plan    plan;
+    uint64_t                  token_seed;   /* of the files; 0: none names one */
+    uint8_t                  *copy;         /* room for COPY_BYTES */
+    struct rf_edit           *edits;        /* of one partition */
+    struct rf_sst_info       *infos;        /* of the same files */
+    uint32_t                  n_edits, cap; /* cap: files of all snapshots, and one */
 };
 
 static struct rf_result explain(struct work *work, enum rf_rc rc, const char *what,
@@ -41,8 +39,8 @@ static struct rf_result explain(struct work *work, enum rf_rc rc, const char *wh
 
 static struct rf_result read_source(struct work *work, uint32_t index)
 {
-    char           path[PATH_SIZE];
-    struct source *source = &work->sources[index];
+    char                      path[PATH_SIZE];
+    struct rf_restore_source *source = &work->sources[index];
     rf_assert(index < work->restore->n);
     source->dir = work->restore->snapshots[index];
     snprintf(path, sizeof(path), "%.4100s/snapshot", source->dir);
@@ -69,13 +67,44 @@ static struct rf_result read_source(struct work *work, uint32_t index)
 }
 
 /* Every byte of them, before anything is written. */
-static struct rf_result verify_source(struct work *work, const struct source *source)
+static struct rf_result verify_source(struct work *work, const struct rf_restore_source *source)
 {
     struct rf_verify_counts counts;
     RF_TRY(rf_verify_dir(work->restore->fs, source->dir, work->restore->each,
                          work->restore->argument, &counts));
     return counts.damages == 0 ? rf_result(RF_OK)
                                : explain(work, RF_CORRUPT, "the snapshot is damaged", source->dir);
+}
+
+struct rf_result rf_restore_own_row(struct rf_fs fs, const struct rf_restore_source *source,
+                                    const char *key, struct rf_buf *ret_value)
+{
+    char     path[PATH_SIZE];
+    uint64_t token = rf_hash64(rf_slice_str(key), 0);
+    uint64_t newest = 0;
+    for (uint32_t i = 0; i < source->manifest.n_files; i++) {
+        struct rf_sst_info  info;
+        struct rf_sst      *sst = NULL;
+        struct rf_sst_block block = {0};
+        struct rf_row       row;
+        RF_TRY(rf_snapshot_file(&source->manifest, i, &info));
+        if (info.table != RF_TABLE_META || token < info.first_token || token > info.last_token) {
+            continue;
+        }
+        snprintf(path, sizeof(path), "%.4100s/%016llx.sst", source->dir,
+                 (unsigned long long)info.file);
+        RF_TRY(rf_sst_open(fs, path, info.file, &sst));
+        struct rf_result found = rf_sst_get(sst, &block, token, rf_slice_str(key), &row);
+        if (rf_ok(found) && row.version.hlc >= newest) {
+            newest = row.version.hlc;
+            rf_buf_clear(ret_value);
+            rf_buf_append_slice(ret_value, row.value);
+        }
+        rf_sst_block_fini(&block);
+        rf_sst_close(sst);
+        RF_TRY(found.rc == RF_NOT_FOUND ? rf_result(RF_OK) : found);
+    }
+    return rf_result(ret_value->failed ? RF_NO_MEMORY : RF_OK);
 }
 
 /* ---- The directory ------------------------------------------------------------------------ */
@@ -122,7 +151,7 @@ static struct rf_result copy_bytes(struct work *work, struct rf_file from, struc
 }
 
 /* A copy and not a link: a backup must not share its bytes with a node. */
-static struct rf_result copy_file(struct work *work, const struct source *source,
+static struct rf_result copy_file(struct work *work, const struct rf_restore_source *source,
                                   const struct rf_manifest *manifest,
                                   const struct rf_sst_info *info)
 {
@@ -145,7 +174,7 @@ static struct rf_result copy_file(struct work *work, const struct source *source
 }
 
 /* Files of the node's own table are in several snapshots. */
-static struct rf_result take_file(struct work *work, const struct source *source,
+static struct rf_result take_file(struct work *work, const struct rf_restore_source *source,
                                   struct rf_manifest *manifest, const struct rf_sst_info *info)
 {
     for (uint32_t i = 0; i < work->n_edits; i++) {
@@ -162,13 +191,14 @@ static struct rf_result take_file(struct work *work, const struct source *source
     work->infos[work->n_edits] = *info;
     work->edits[work->n_edits++] = rf_edit_of(info);
     manifest->next_file = info->file >= manifest->next_file ? info->file + 1 : manifest->next_file;
+    work->token_seed = info->token_seed != 0 ? info->token_seed : work->token_seed;
     work->out->files++;
     work->out->bytes += info->file_size;
     work->out->rows += rf_table_traits(info->table)->own ? 0 : info->rows;
     return rf_result(RF_OK);
 }
 
-static struct rf_result take_source(struct work *work, const struct source *source,
+static struct rf_result take_source(struct work *work, const struct rf_restore_source *source,
                                     struct rf_manifest *manifest)
 {
     for (uint32_t i = 0; i < source->manifest.n_files; i++) {
@@ -181,19 +211,19 @@ static struct rf_result take_source(struct work *work, const struct source *sour
     return rf_result(RF_OK);
 }
 
-/* What had been lost before a snapshot was taken is lost after it, too. */
+/* What had been lost before a snapshot was taken is lost after it, too. Other rows may be in the snapshots of other nodes. */
 static void note_losses(struct work *work, uint32_t partition)
 {
     for (uint32_t i = 0; i < work->restore->n; i++) {
         const struct rf_snapshot_manifest *source = &work->sources[i].manifest;
-        if (source->incomplete[partition]) {
+        if (source->incomplete[partition] || (work->plan.gathers && work->restore->whole_cluster)) {
             rf_assert(work->n_edits < work->cap + work->restore->n);
-            work->edits[work->n_edits++] =
-                (struct rf_edit){.kind = RF_EDIT_LOSS,
-                                 .table = source->table,
-                                 .last_token = UINT64_MAX,
-                                 .max_hlc = UINT64_MAX,
-                                 .loss = (work->out->generation << RF_DAMAGE_BITS) + i + 1};
+            work->edits[work->n_edits++] = (struct rf_edit){
+                .kind = RF_EDIT_LOSS,
+                .table = source->table,
+                .last_token = UINT64_MAX,
+                .max_hlc = source->incomplete[partition] ? UINT64_MAX : RF_LOSS_RESTORED,
+                .loss = (work->out->generation << RF_DAMAGE_BITS) + i + 1};
         }
     }
 }
@@ -223,6 +253,37 @@ static struct rf_result restore_partition(struct work *work, uint32_t partition)
     return result;
 }
 
+/* Writes the file, unless it would be empty. */
+static struct rf_result write_file(const struct work *work, const char *name, struct rf_slice bytes)
+{
+    return bytes.size == 0
+               ? rf_result(RF_OK)
+               : rf_whole_file_write(work->restore->fs, work->restore->dir, name, bytes);
+}
+
+/* The settings under which the snapshots were taken, so that a start with other ones is refused. */
+static struct rf_result write_settings(const struct work *work)
+{
+    struct rf_buf             fixed = {0};
+    struct rf_buf             restored = {0};
+    struct rf_restored_record record = {
+        .cluster = work->out->cluster, .token_seed = work->token_seed, .tables = work->plan.tables};
+    for (uint32_t i = 0; i < work->restore->n && fixed.size == 0; i++) {
+        rf_snapshot_take_lines(work->sources[i].manifest.fixed, "node ", &fixed);
+    }
+    for (uint32_t i = 0; i < work->restore->n; i++) {
+        rf_snapshot_take_lines(work->sources[i].manifest.fixed, "table:", &fixed);
+    }
+    rf_restored_encode(&restored, &record);
+    struct rf_result result = rf_result(fixed.failed || restored.failed ? RF_NO_MEMORY : RF_OK);
+    result = rf_ok(result) ? write_file(work, "fixed", rf_buf_slice(&fixed)) : result;
+    result = rf_ok(result) ? write_file(work, "definitions", work->plan.definitions) : result;
+    result = rf_ok(result) ? write_file(work, RF_RESTORED_FILE, rf_buf_slice(&restored)) : result;
+    rf_buf_fini(&fixed);
+    rf_buf_fini(&restored);
+    return result;
+}
+
 static struct rf_result end_dir(struct work *work)
 {
     const struct rf_snapshot_manifest *manifest = &work->sources[0].manifest;
@@ -231,9 +292,11 @@ static struct rf_result end_dir(struct work *work)
                         .node = manifest->node,
                         .generation = work->out->generation,
                         .cluster = manifest->cluster,
+                        .log_secret = manifest->secret,
                         .n_partitions = manifest->n_partitions,
                         .doubt = !work->restore->whole_cluster,
     };
+    RF_TRY(write_settings(work));
     RF_TRY(fs.ops->sync_dir(fs.context, work->restore->dir)); /* the partitions' names */
     rf_sync_parent(fs, work->restore->dir);
     return rf_identity_write(fs, work->restore->dir, &identity);
@@ -250,6 +313,10 @@ static struct rf_result run(struct work *work)
         uint64_t generation = work->sources[i].manifest.generation;
         work->out->generation =
             generation > work->out->generation ? generation : work->out->generation;
+    }
+    if (work->restore->plan != NULL) {
+        RF_TRY(work->restore->plan(work->restore->argument, work->sources, n, &work->plan,
+                                   work->out->why));
     }
     /* After a restore of the whole cluster this data is the newest: the node goes on above all runs that others know. */
     work->out->generation += work->restore->whole_cluster ? GENERATIONS_AHEAD : 0;
@@ -271,9 +338,11 @@ static struct rf_result run(struct work *work)
 struct rf_result rf_restore_run(const struct rf_restore *restore, struct rf_restored *ret_restored)
 {
     struct work *work = RF_NEW(struct work);
-    rf_assert(restore->n >= 1 && restore->n <= RF_RESTORE_MAX);
+    rf_assert(restore->n >= 1);
     *ret_restored = (struct rf_restored){0};
-    if (work == NULL) {
+    if (work == NULL ||
+        (work->sources = RF_NEW_ARRAY(struct rf_restore_source, restore->n)) == NULL) {
+        rf_mem_free(work);
         return rf_result(RF_NO_MEMORY);
     }
     work->restore = restore;
@@ -287,6 +356,7 @@ struct rf_result rf_restore_run(const struct rf_restore *restore, struct rf_rest
     for (uint32_t i = 0; i < restore->n; i++) {
         rf_buf_fini(&work->sources[i].buf);
     }
+    rf_mem_free(work->sources);
     rf_mem_free(work->copy);
     rf_mem_free(work->edits);
     rf_mem_free(work->infos);

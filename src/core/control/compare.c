@@ -224,7 +224,8 @@ static void count_question(struct rf_control *control, const struct rf_compare_b
     };
     if (body->kind == RF_COMPARE_RANGES) {
         control->stats.questions[body->sums.size == RF_SUM_SIZE ? RF_LEVEL_SUM : RF_LEVEL_RANGES]++;
-    } else if (body->kind != RF_COMPARE_EQUAL && body->kind != RF_COMPARE_LOST) {
+    } else if (body->kind != RF_COMPARE_EQUAL && body->kind != RF_COMPARE_LOST &&
+               body->kind != RF_COMPARE_RESTORED) {
         control->stats.questions[levels[body->kind]]++;
     }
 }

@@ -55,6 +55,7 @@ struct rf_compare {
     uint64_t ticket_to;    /* … and up to where */
     uint64_t
         send_us; /* the answer in `body` waits for the node's bandwidth until then; 0: it does not */
+    bool     lost_too;     /* of the question: rows are wanted also where some are lost */
     uint32_t summed_bytes; /* of the question: `bytes` in struct rf_compare_body */
 };
 

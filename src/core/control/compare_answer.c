@@ -482,6 +482,7 @@ static void scan_copied(struct rf_control *control, struct rf_compare *compare,
                                            ? 0
                                            : rf_repair_layout(control, compare->table),
                              .window = RF_WINDOW_ALL,
+                             .lost_too = compare->lost_too,
                              .row.value = spans};
     if (!sums) { /* sums have no limit: summed_copy keeps their pace */
         op.max_bytes =
@@ -577,6 +578,9 @@ static void begin(struct rf_control *control, struct rf_compare *compare,
         ask_ids(control, compare, body);
     } else if (copies(body) && body->spans.size != 0) {
         copy_rows(control, compare, body);
+    } else if (body->kind == RF_COMPARE_RESTORED) {
+        struct rf_compare_body says = rf_gather_answer(control, compare->table);
+        answer(control, compare, &says);
     } else if (body->kind == RF_COMPARE_ROWS && body->rows.size != 0) {
         take_rows(control, compare, message, body->rows);
     } else if (body->kind == RF_COMPARE_LOST && body->spans.size == RF_SPAN_SIZE) {
@@ -646,7 +650,9 @@ void rf_compare_question(struct rf_control *control, const struct rf_message *me
         return;
     }
     bool off = control->repair.paused || control->config.repair_interval_us == 0;
-    if (compare == NULL || (off && !copies(&body) && body.kind != RF_COMPARE_LOST)) {
+    bool rebuilds =
+        copies(&body) || body.kind == RF_COMPARE_LOST || body.kind == RF_COMPARE_RESTORED;
+    if (compare == NULL || (off && !rebuilds)) {
         answer_at_once(control, message, &body, RF_COMPARE_BUSY);
         return;
     }
@@ -662,6 +668,7 @@ void rf_compare_question(struct rf_control *control, const struct rf_message *me
     compare->window = body.window;
     compare->survey.share = body.share;
     compare->kind = body.kind;
+    compare->lost_too = body.more;
     compare->link = message->link;
     compare->request_id = message->request_id;
     compare->due_us = control->now.mono_us + ANSWER_US;

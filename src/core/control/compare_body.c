@@ -106,7 +106,7 @@ struct rf_result rf_compare_body_decode(struct rf_slice bytes, struct rf_compare
     ret_body->ids = get_list(&reader, RF_ROW_ID_SIZE, 2 * RF_COPY_IDS_MAX);
     ret_body->wanted = get_list(&reader, 1, 2 * RF_COPY_IDS_MAX / 8);
     ret_body->rows = get_list(&reader, 1, SIZE_MAX);
-    bool known = ret_body->kind >= RF_COMPARE_RANGES && ret_body->kind <= RF_COMPARE_RECORDS &&
+    bool known = ret_body->kind >= RF_COMPARE_RANGES && ret_body->kind <= RF_COMPARE_RESTORED &&
                  ret_body->status <= RF_COMPARE_EARLY && ret_body->table >= RF_TABLE_FIRST_USER;
     bool valid = !reader.bad && known && ret_body->bytes <= RF_COMPARE_BYTES &&
                  ret_body->window.from <= ret_body->window.to && share_exists(ret_body->share) &&

@@ -23,6 +23,9 @@ enum rf_compare_kind {
     RF_COMPARE_COPY =
         7, /* these are all my rows of these spans: give me the others, and list the keys of which you have nothing */
     RF_COMPARE_RECORDS = 8, /* COPY of the records of idempotency keys; there are no ids */
+    /* Were you restored? Answer: `digest` is the layout of the table's snapshot (0: there was none), `window.to` its kept_since_ms,
+     * `through` the epoch of the map in use, and `more` says that rows are still being gathered. */
+    RF_COMPARE_RESTORED = 9,
 };
 
 enum rf_compare_status {
@@ -45,9 +48,10 @@ struct rf_share {
 
 /* Every field has one meaning; a message carries those that its kind needs. Others are 0 or empty. */
 struct rf_compare_body {
-    uint8_t          kind;   /* enum rf_compare_kind; the same in the answer */
-    uint8_t          status; /* enum rf_compare_status; of an answer */
-    bool             more;   /* IDS, COPY, answer: there are more rows than fit: ask again */
+    uint8_t kind;   /* enum rf_compare_kind; the same in the answer */
+    uint8_t status; /* enum rf_compare_status; of an answer */
+    /* IDS, COPY, answer: there are more rows than fit: ask again. COPY, question: give what you have, also where you have lost rows */
+    bool             more;
     uint64_t         table;
     uint64_t         layout; /* struct rf_table, of who asks */
     uint64_t         digest; /* RANGES, EQUAL: of all ranges that both nodes share */

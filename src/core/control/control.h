@@ -53,6 +53,8 @@ struct rf_control_config {
         *unusable; /* a table that this node cannot use, and is not in `tables`; NULL: none */
     struct rf_slice state;     /* encoded rf_cluster_state of the last run; empty at first start */
     uint64_t        state_hlc; /* no stored row of the state is newer; 0: there is none */
+    bool restored; /* the data directory was made from snapshots (core/control/gather.h) */
+    struct rf_slice restored_tables; /* format/restored.h; borrowed for the machine's life */
 };
 
 /* Appends the encoding of a cluster state; a full buffer shows in buf->failed. */

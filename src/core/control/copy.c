@@ -365,6 +365,7 @@ static void ask_rows(struct rf_control *control, struct rf_compare *talk)
     struct rf_copy        *copy = (struct rf_copy *)talk;
     struct rf_compare_body body = {.kind =
                                        copy->work.records ? RF_COMPARE_RECORDS : RF_COMPARE_COPY,
+                                   .more = copy->work.lost_too,
                                    .spans = rf_buf_slice(&copy->asked)};
     struct rf_buf          sum = {0};
     rf_assert(copy->busy && copy->asked.size != 0);

@@ -17,7 +17,8 @@ struct rf_copy_work {
     uint64_t        max_hlc; /* own rows above it are no forgotten deletes */
     bool            moves;   /* owners or quorums of the ranges change */
     bool            owns; /* the node is one of the owners before; else all of them are partners */
-    bool            records; /* not the table's rows, but the records of idempotency keys there */
+    bool            records;  /* not the table's rows, but the records of idempotency keys there */
+    bool            lost_too; /* partners give what they have, also where they have lost rows */
 };
 
 /* The copy is over. @param why NULL: this node has all rows; else the reason why not, and copy->waits_for is the partner

@@ -1,5 +1,5 @@
 /* The control machine's state. Each part calls only those behind it: control.c (events); state.c (what is durable), forming,
- * gossip, detector, handoff; repair, rebuild, move, copy, compare, pairs, survey; proposals, confirm, agree, maps; twin;
+ * gossip, detector, handoff; repair, rebuild, gather, move, copy, compare, pairs, survey; proposals, confirm, agree, maps; twin;
  * rates; members.c (the member table) and messages.c. */
 #ifndef RF_CORE_CONTROL_MACHINE_H
 #define RF_CORE_CONTROL_MACHINE_H

@@ -23,6 +23,7 @@ struct rf_repair_table {
     struct rf_blob *ranges; /* rf_ranges_of; one reference */
     uint64_t        layout; /* rows of other ranges may go under this one; 0: none may */
     bool            given;  /* all partitions have them */
+    bool held; /* they got them without the layout, so that they keep all rows (rf_gather_holds) */
     /* For each range: the highest mark with any partner that was seen since the start, + 1; 0: none was seen. */
     uint64_t           *newest;
     uint32_t            n_ranges;

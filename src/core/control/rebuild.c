@@ -11,6 +11,13 @@
 #define SETTLE_US (4u * RF_SECOND_US) /* twice the time that a write may take */
 #define RETRY_US (5u * RF_SECOND_US)  /* after a try that could not end */
 #define TELL_US (5u * RF_SECOND_US)   /* for a partner to forget something */
+#define GATHER_US                                                                                  \
+    (RF_SECOND_US / 4) /* after a try to gather: restored nodes start one after another */
+
+static const char doubtful[] =
+    "the restored snapshots were taken before and after a change of owners, and some rows may be in "
+    "none of them. Restore all nodes from snapshots that were taken together, or give those rows up "
+    "with `ringfort repair start --accept-loss`";
 
 /* ---- Beginning and ending ------------------------------------------------------------------ */
 
@@ -89,18 +96,42 @@ static void ended(struct rf_control *control, struct rf_survey *survey)
     rebuild->next_us = 0; /* the next loss */
 }
 
-static void copied(struct rf_control *control, struct rf_copy *copy, const char *why)
+static void make_whole(struct rf_control *control)
 {
     struct rf_rebuild *rebuild = &control->rebuild;
-    if (why != NULL) {
-        give_up(control, copy->waits_for, why);
-        return;
-    }
     rf_assert(rebuild->busy && rebuild->now.loss.id != 0);
     struct rf_store_op op = {
         .kind = RF_STORE_WHOLE, .table = rebuild->now.loss.table, .loss = rebuild->now.loss.id};
     step_begins(control);
     rf_survey_ask(control, &rebuild->copy.talk.survey, &op, ended);
+}
+
+static void gathered(struct rf_control *control, uint64_t member, const char *why)
+{
+    struct rf_rebuild *rebuild = &control->rebuild;
+    if (why != NULL) {
+        give_up(control, member, why);
+        if (member != 0 && rf_repair_can_answer(control, member)) {
+            rebuild->next_us = control->now.mono_us + GATHER_US;
+        }
+    } else if (!rebuild->now.accepted && rf_gather_is_doubtful(control)) {
+        rebuild->losses[rebuild->turn].doubtful = true;
+        give_up(control, 0, doubtful);
+        rebuild->next_us = 0; /* the next loss */
+    } else {
+        make_whole(control);
+    }
+}
+
+static void copied(struct rf_control *control, struct rf_copy *copy, const char *why)
+{
+    if (why != NULL) {
+        give_up(control, copy->waits_for, why);
+    } else if (control->rebuild.now.accepted && control->config.restored) {
+        rf_gather_begin(control, gathered); /* what the partners lack may be in another snapshot */
+    } else {
+        make_whole(control);
+    }
 }
 
 /* ---- Telling the partners -------------------------------------------------------------------- */
@@ -204,6 +235,11 @@ static void start(struct rf_control *control, const struct rf_lost_part *part)
     rebuild->width = 0;
     rebuild->copy.talk.survey.share = share_of(control);
     rf_buf_clear(&rebuild->partners);
+    if (part->loss.max_hlc == RF_LOSS_RESTORED) {
+        rebuild->began_us = control->now.mono_us;
+        rf_gather_begin(control, gathered);
+        return;
+    }
     struct rf_slice ranges = ranges_of(control);
     while (rf_ranges_next(&ranges, &range)) {
         if (clip(rebuild, &range, &span)) {
@@ -261,12 +297,23 @@ static void take_losses(struct rf_control *control, struct rf_slice found)
         list[i].partition = (uint32_t)rf_load_le(from, 4);
         list[i].loss = rf_loss_at(rf_slice(from + 4, RF_LOSS_SIZE), 0);
         const struct rf_lost_part *known = find_known(rebuild, &list[i], &at);
-        list[i].ready_us = known == NULL ? control->now.mono_us + SETTLE_US : known->ready_us;
+        uint64_t settle_us = list[i].loss.max_hlc == RF_LOSS_RESTORED ? 0 : SETTLE_US;
+        list[i].ready_us = known == NULL ? control->now.mono_us + settle_us : known->ready_us;
+        list[i].doubtful = known != NULL && known->doubtful;
         list[i].accepted = known != NULL && known->accepted;
     }
     rf_mem_free(rebuild->losses);
     rebuild->losses = list;
     rebuild->n_losses = n;
+    rebuild->has_looked = true;
+}
+
+static void released(struct rf_control *control, uint64_t member, const char *why)
+{
+    (void)member;
+    (void)why; /* the next look asks again */
+    control->rebuild.busy = false;
+    control->rebuild.next_us = control->now.mono_us + LOOK_US;
 }
 
 static void looked(struct rf_control *control, struct rf_survey *survey)
@@ -285,11 +332,24 @@ static void looked(struct rf_control *control, struct rf_survey *survey)
     for (uint32_t i = 0; i < rebuild->n_losses; i++) {
         uint32_t                   at = (rebuild->turn + 1 + i) % rebuild->n_losses;
         const struct rf_lost_part *part = &rebuild->losses[at];
-        if (part->ready_us <= control->now.mono_us && table_of(control, part->loss.table) != NULL) {
+        bool is_due = part->ready_us <= control->now.mono_us && (part->accepted || !part->doubtful);
+        if (is_due && table_of(control, part->loss.table) != NULL) {
             rebuild->turn = at;
             start(control, part);
             return;
         }
+        if (part->doubtful) {
+            rebuild->why = doubtful;
+        } else if (is_due && part->loss.max_hlc == RF_LOSS_RESTORED &&
+                   rf_view_table_by_id(control->repair.view, part->loss.table) != NULL) {
+            rebuild->next_us =
+                control->now.mono_us + GATHER_US; /* the store is getting its ranges */
+            return;
+        }
+    }
+    if (rf_gather_holds(control) && control->repair.n_tables != 0) {
+        rebuild->busy = true;
+        rf_gather_release(control, released);
     }
 }
 
@@ -338,6 +398,10 @@ void rf_rebuild_reset(struct rf_control *control)
     rf_copy_stop(control, &control->rebuild.copy);
     control->rebuild.busy = false;
     control->rebuild.next_us = 0;
+    control->rebuild.gathering.released = false;
+    for (uint32_t i = 0; i < control->rebuild.n_losses; i++) {
+        control->rebuild.losses[i].doubtful = false;
+    }
 }
 
 void rf_rebuild_accept(struct rf_control *control, uint64_t table)
@@ -357,6 +421,7 @@ void rf_rebuild_fini(struct rf_control *control)
     rf_copy_fini(&rebuild->copy);
     rf_mem_free(rebuild->losses);
     rf_buf_fini(&rebuild->partners);
+    rf_gather_fini(&rebuild->gathering);
 }
 
 void rf_rebuild_check(const struct rf_control *control)
@@ -385,8 +450,9 @@ struct rf_rebuild_status rf_control_rebuild(const struct rf_control *control)
     }
     uint64_t took_ms = (control->now.mono_us - rebuild->began_us) / 1000;
     rf_assert(rebuild->busy && rebuild->began_us <= control->now.mono_us);
-    status.percent =
-        copy->copied < rebuild->width ? (uint32_t)(copy->copied * 100 / rebuild->width) : 100;
+    status.percent = copy->copied < rebuild->width ? (uint32_t)(copy->copied * 100 / rebuild->width)
+                     : rebuild->width != 0         ? 100
+                                                   : 0;
     status.bytes = copy->bytes;
     status.eta_ms = rf_copy_estimate(took_ms, copy->copied, rebuild->width) - took_ms;
     return status;

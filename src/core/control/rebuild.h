@@ -2,7 +2,7 @@
 #ifndef RF_CORE_CONTROL_REBUILD_H
 #define RF_CORE_CONTROL_REBUILD_H
 
-#include "core/control/copy.h"
+#include "core/control/gather.h"
 
 struct rf_lost_part {
     uint32_t       partition;
@@ -10,6 +10,7 @@ struct rf_lost_part {
     uint64_t
         ready_us; /* not before: what was under way when it was found may have to arrive at the partners */
     bool accepted; /* an operator accepts that rows may be lost for good */
+    bool doubtful; /* its rows are gathered, but some may have been in no snapshot */
 };
 
 struct rf_rebuild {
@@ -24,9 +25,11 @@ struct rf_rebuild {
     uint64_t             began_us; /* of its copy */
     struct rf_buf        partners; /* u64 each: owners of ranges in the loss */
     uint32_t             partner;  /* the next one that is to forget its marks */
-    uint64_t    waits_for;         /* a partner without which the last try could not end; 0: none */
-    const char *why;               /* it could not; NULL: nothing waits */
-    uint64_t    n_done;
+    uint64_t            waits_for; /* a partner without which the last try could not end; 0: none */
+    const char         *why;       /* it could not; NULL: nothing waits */
+    uint64_t            n_done;
+    bool                has_looked; /* `losses` was read from the store at least once */
+    struct rf_gathering gathering;
 };
 
 void rf_rebuild_init(struct rf_control *control);

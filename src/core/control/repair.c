@@ -242,6 +242,7 @@ void rf_repair_view(struct rf_control *control, struct rf_view *view)
         }
         const struct rf_repair_table *before = rf_repair_table(control, tables[t].id);
         tables[t].given = same_ranges(before, &tables[t]);
+        tables[t].held = tables[t].given && before->held;
         changed = changed || !tables[t].given;
     }
     rf_view_take(view);
@@ -264,7 +265,8 @@ static void gave(struct rf_control *control, struct rf_survey *survey)
     for (uint32_t t = 0; t < control->repair.n_tables; t++) {
         struct rf_repair_table *table = &control->repair.tables[t];
         if (table->id == control->repair.giving_table) {
-            table->given = !survey->failed;
+            table->given = table->given || !survey->failed;
+            table->held = survey->failed ? table->held : control->repair.giving_held;
         }
     }
     control->repair.give_at_us = control->now.mono_us + (survey->failed ? RF_SECOND_US : 0);
@@ -276,17 +278,19 @@ static bool give_ranges(struct rf_control *control)
     struct rf_repair *repair = &control->repair;
     for (uint32_t t = 0; t < repair->n_tables; t++) {
         const struct rf_repair_table *table = &repair->tables[t];
-        if (table->given) {
+        bool                          holds = rf_gather_holds(control);
+        if (table->given && (holds || !table->held)) {
             continue;
         }
         struct rf_store_op op = {.kind = RF_STORE_RANGES,
                                  .table = table->id,
-                                 .layout = table->layout,
+                                 .layout = holds ? 0 : table->layout,
                                  .row = {.value = rf_repair_ranges(table), .blob = table->ranges}};
         /* Also when the store has not answered in time. */
         if (control->now.mono_us >= repair->give_at_us) {
             repair->give_at_us = control->now.mono_us + GIVE_US;
             repair->giving_table = table->id;
+            repair->giving_held = holds;
             rf_survey_ask(control, &repair->giving, &op, gave);
         }
         return false;

@@ -12,7 +12,9 @@
  *   the store answers "cannot say" until it is repaired (D10).
  *   A start at a new address also opens a claim, for the old address (rf_twin_stored). Its generation is below that of this run,
  *   so the node goes on unchanged when no other process answers.
- * - Nobody with this data directory made it: it is false. This node goes on in a generation above it. */
+ * - Nobody with this data directory made it. A directory that was restored from a snapshot of format 1 has a secret of its own, so at
+ *   a start an entry with another address is a claim, too. Otherwise the entry counts as false, and this node goes on in a generation above it. It still
+ *   asks at the entry's address: if a process answers there, the two decide as above. */
 #include "core/control/machine.h"
 
 #define BEATS_AHEAD 64u /* so many heartbeats of ours may be known to others before we make them */
@@ -52,6 +54,7 @@ static void open_claim(struct rf_control *control, const struct rf_member *claim
     }
     twin->address = address;
     twin->generation = claimed->generation;
+    twin->unproven = false;
     twin->until_us = 0;
     twin->due_us = 0;
 }
@@ -137,7 +140,10 @@ static enum claim claim_of(struct rf_control *control, const struct rf_member *m
         return CLAIM_NONE;
     }
     if (member->proof != proof_of(control, member, member->proof >> 48)) {
-        return CLAIM_FALSE;
+        bool elsewhere = strcmp(member->peer_addr, self->peer_addr) != 0;
+        bool plausible =
+            member->generation < RF_GENERATION_MAX / 2; /* leaves room for later starts */
+        return control->twin.unconfirmed && elsewhere && plausible ? CLAIM_OPEN : CLAIM_FALSE;
     }
     /* After one run since the backup, the restored directory has the same generation: the proof names the process. */
     return member->generation == self->generation && member->proof == self->proof ? CLAIM_NONE
@@ -165,6 +171,11 @@ static bool merge_own(struct rf_control *control, const struct rf_member *member
         return true;
     }
     if (claim == CLAIM_FALSE) {
+        if (control->twin.address == NULL &&
+            strcmp(member->peer_addr, control->config.self.peer_addr) != 0) {
+            open_claim(control, member);
+            control->twin.unproven = true;
+        }
         return !go_above(control, member) || put_own(control, member);
     }
     bool newer = entry == NULL || rf_member_compare(member, entry->shared) > 0;
@@ -214,7 +225,7 @@ static void close_claim(struct rf_control *control)
     struct rf_twin *twin = &control->twin;
     twin->address = NULL;
     twin->silent = false;
-    if (twin->generation < control->config.self.generation) {
+    if (twin->unproven || twin->generation < control->config.self.generation) {
         return;
     }
     twin->ended = true;
@@ -298,6 +309,10 @@ void rf_twin_answer(struct rf_control *control, const struct rf_message *message
     }
     if (may_stay(control, process, its_age_us)) {
         report(control, process, twin->address);
+        if (twin->unproven) { /* the other process may have acknowledged writes in this node's name */
+            twin->unproven = false;
+            twin->generation = control->config.self.generation;
+        }
         close_claim(control);
         return;
     }

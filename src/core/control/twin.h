@@ -17,6 +17,7 @@ struct rf_twin {
     uint64_t    began_us;   /* start of this process */
     uint64_t    seen;       /* the other process that was reported last */
     bool        silent;     /* at the start: nothing is sent before the claim is closed */
+    bool        unproven;   /* the claim counts only if a process answers at its address */
     bool        ended;      /* the host is ending this process */
     bool
         unconfirmed; /* at a start with data: no member has confirmed yet that it is not from the past */

@@ -150,7 +150,7 @@ static const char *why_refused(struct rf_engine *engine, const struct rf_snapsho
                                enum rf_rc rc)
 {
     if (rc == RF_LIMIT) {
-        return "this node has 64 snapshots; remove one";
+        return "this node has 64 snapshots of the table; remove one";
     }
     if (rc == RF_IO_ERROR) {
         return read_only;
@@ -163,16 +163,31 @@ static const char *why_refused(struct rf_engine *engine, const struct rf_snapsho
                : "another snapshot is being taken; try again when it is done";
 }
 
+/* Names that the server makes are equal within a second, also those of tables with the same long beginning: later ones get a number. */
+static void make_unique(struct rf_shard_host *host, struct rf_snapshot_ask *ask)
+{
+    size_t size = strlen(ask->name);
+    for (unsigned n = 2; find(host, ask->name) != NULL; n++) {
+        snprintf(ask->name + size, sizeof(ask->name) - size, "-%u", n);
+    }
+}
+
 static bool create(struct rf_shard_host *host, struct rf_snapshot_ask *ask)
 {
-    struct rf_server          *server = host->base.server;
+    struct rf_server *server = host->base.server;
+    struct rf_time    now = rf_clock_now();
+    if (ask->unnamed) {
+        make_unique(host, ask);
+    }
+    snprintf(ask->base.location, sizeof(ask->base.location), RF_SNAPSHOTS_PATH "/%s", ask->name);
     struct rf_snapshot_request request = {
         .name = ask->name,
         .table_name = ask->table_name,
         .table = ask->table,
         .definition = ask->definition,
         .cluster = atomic_load(&server->cluster),
-        .wall_ms = rf_clock_now().wall_ms,
+        .wall_ms = now.wall_ms,
+        .started_ms = now.wall_ms - (now.mono_us / 1000 - server->started_ms),
     };
     struct rf_result begun = rf_snapshot_create(rf_engine_snapshots(server->engine), &request);
     if (!rf_ok(begun)) {

@@ -14,7 +14,8 @@ enum rf_snapshot_verb { RF_ASK_CREATE, RF_ASK_LIST, RF_ASK_GET, RF_ASK_REMOVE };
 struct rf_snapshot_ask {
     struct rf_api_ask     base;
     enum rf_snapshot_verb verb;
-    bool                  waits; /* the answer comes when it is done */
+    bool                  waits;   /* the answer comes when it is done */
+    bool                  unnamed; /* the server has made the name, and may change it */
     char                  name[RF_SNAPSHOT_NAME_SIZE];
     char                  table_name[RF_SNAPSHOT_NAME_SIZE];
     uint64_t              table, definition;

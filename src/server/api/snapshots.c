@@ -83,7 +83,8 @@ static enum rf_rc take_create(struct rf_exchange *exchange, struct rf_snapshot_a
     if (atomic_load(&server->cluster) == 0) {
         return RF_STARTING;
     }
-    if (ask->name[0] == 0) {
+    ask->unnamed = ask->name[0] == 0;
+    if (ask->unnamed) {
         make_name(ask);
     }
     if (!rf_snapshot_valid_name(ask->name)) {
@@ -159,8 +160,6 @@ void rf_api_snapshot_create(struct rf_exchange *exchange)
     }
     enum rf_rc rc = take_create(exchange, ask, &detail);
     if (rc == RF_OK) {
-        snprintf(ask->base.location, sizeof(ask->base.location), RF_SNAPSHOTS_PATH "/%s",
-                 ask->name);
         send_ask(ask);
         return;
     }

@@ -52,13 +52,6 @@ static void do_store(struct rf_control_host *host, struct rf_store_op *op)
     }
 }
 
-/* All nodes place keys with the same seed: from the cluster's id, and the secret file if any. */
-static uint64_t hash_seed(const struct rf_server *server, uint64_t cluster)
-{
-    uint64_t facts[2] = {cluster, server->hash_secret};
-    return rf_hash64(rf_slice(facts, sizeof(facts)), 0);
-}
-
 static const char *placement_of(const struct rf_server *server, const char *table)
 {
     const struct rf_server_table *found = rf_defined_find(server, table);
@@ -90,7 +83,7 @@ static void publish(struct rf_control_host *host)
 {
     struct rf_server *server = host->base.server;
     struct rf_view   *view = NULL;
-    uint64_t          seed = hash_seed(server, rf_control_cluster(host->control));
+    uint64_t          seed = rf_token_seed(rf_control_cluster(host->control), server->hash_secret);
     rf_defined_follow(host);
     rf_rights_follow(host);
     rf_engine_set_token_seed(server->engine, seed);
@@ -622,6 +615,8 @@ static struct rf_result make_machine(struct rf_control_host *host)
             .unusable = host->unusable,
             .cluster = rf_engine_cluster(server->engine),
             .no_forming = rf_engine_cluster_unsure(server->engine),
+            .restored = server->restored.is_restored,
+            .restored_tables = server->restored.record.tables,
             .process = server->process.number,
             .secret = rf_engine_secret(server->engine),
             .began_us = server->process.began_us,

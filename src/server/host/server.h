@@ -13,6 +13,7 @@
 #include "plugins/loader.h"
 #include "ring/map_tables.h"
 #include "server/host/thread.h"
+#include "server/host/restored.h"
 #include "storage/engine.h"
 
 /* ---- Tables ------------------------------------------------------------------------------- */
@@ -127,6 +128,7 @@ struct rf_server {
     _Atomic uint64_t cluster;        /* id; 0 before admission */
     uint64_t         hash_secret;
     struct rf_buf    fixed; /* to be written to the data directory: config/fixed.h */
+    struct rf_server_restored restored;
 };
 
 /* Starts everything and runs until SIGTERM or SIGINT. Returns the exit code:

@@ -5,6 +5,26 @@
 #include "base/assert.h"
 
 #define PATH_SIZE 4200u
+#define READ_MAX (UINT64_C(1) << 30)
+
+struct rf_result rf_whole_file_read(struct rf_fs fs, const char *path, struct rf_buf *buf)
+{
+    struct rf_file file;
+    uint64_t       size = 0;
+    RF_TRY(fs.ops->open(fs.context, path, RF_OPEN_READ, &file));
+    struct rf_result result = fs.ops->size(fs.context, file, &size);
+    if (rf_ok(result) && size > READ_MAX) {
+        result = rf_result(RF_CORRUPT);
+    }
+    if (rf_ok(result) && size != 0) {
+        uint8_t *to = rf_buf_reserve(buf, (size_t)size);
+        result = to == NULL ? rf_result(RF_NO_MEMORY)
+                            : fs.ops->pread(fs.context, file, to, (size_t)size, 0);
+    }
+    fs.ops->close(fs.context, file);
+    buf->size = rf_ok(result) ? (size_t)size : 0;
+    return result;
+}
 
 static struct rf_result write_new(struct rf_fs fs, const char *path, struct rf_slice bytes)
 {

@@ -3,7 +3,12 @@
 #ifndef RF_STORAGE_FILE_WHOLE_FILE_H
 #define RF_STORAGE_FILE_WHOLE_FILE_H
 
+#include "base/buf.h"
 #include "base/fs.h"
+
+/* Reads a file into an empty buffer, which the caller frees in any case. As rf_fs, RF_NO_MEMORY; RF_CORRUPT: it has more than 1 GiB. */
+RF_CHECKED struct rf_result rf_whole_file_read(struct rf_fs fs, const char *path,
+                                               struct rf_buf *buf);
 
 /* Makes the file DIR/NAME hold these bytes, durably: written and synced as NAME.new, which takes the name.
  * What a crash left of an earlier try is replaced. As rf_fs; after a failure the file is as before, or new

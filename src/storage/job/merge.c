@@ -54,6 +54,7 @@ static void drop_inputs(struct rf_jobs *jobs, struct rf_job *job)
     for (uint32_t i = 0; i < self->n_inputs; i++) {
         if (self->drop && rf_former_whole(job->part, self->inputs[i])) {
             jobs->counters.former_rows += rf_sst_info(self->inputs[i]->sst)->rows;
+            job->part->former.purged_ms = jobs->place->wall_ms;
         }
         rf_trim_add(jobs, job->part->partition, self->inputs[i]->number);
         rf_part_remove(job->part, self->inputs[i]);

@@ -439,6 +439,9 @@ void rf_rewrite_take_outputs(struct rf_jobs *jobs, struct rf_job *job)
     self->n_outputs = 0;
     jobs->counters.dropped_rows += self->dropped;
     jobs->counters.former_rows += self->former;
+    if (self->former != 0) {
+        job->part->former.purged_ms = jobs->place->wall_ms;
+    }
     jobs->counters.expired_hints += self->expired_hints;
     jobs->counters.expired_values += self->expired;
     rf_jobs_files_changed(jobs, job->part);

@@ -165,6 +165,8 @@ static void end_part(struct rf_jobs *jobs, struct rf_part *part)
     rf_assert(jobs->snapshot.n_left != 0);
     jobs->snapshot.n_left--;
     if (part->table->id == run->table) {
+        uint64_t *purged_ms = &run->shares[jobs->place->shard].purged_ms;
+        *purged_ms = part->former.purged_ms > *purged_ms ? part->former.purged_ms : *purged_ms;
         atomic_fetch_add(&run->done, 1);
     }
 }

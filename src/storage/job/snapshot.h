@@ -13,7 +13,7 @@
 #include "format/snapshot_manifest.h"
 #include "storage/file/home.h"
 
-#define RF_SNAPSHOTS_MAX 64u      /* of a node */
+#define RF_SNAPSHOTS_MAX 64u      /* of each table on a node */
 #define RF_SNAPSHOT_NAME_SIZE 64u /* bytes of a name, its end included */
 
 enum rf_snapshot_state {
@@ -42,11 +42,13 @@ struct rf_snapshot_request {
     uint64_t    definition; /* digest of the table's options */
     uint64_t    cluster;
     uint64_t    wall_ms; /* the time, for the list of snapshots */
+    uint64_t started_ms; /* of the node, by the same clock: what it deleted earlier is not known */
 };
 
 /* A snapshot that is being taken: shared by the stores, freed by the first one when all are done. */
 struct rf_snapshot_share {
-    uint64_t            lsn; /* of the store's log: the snapshot has the rows up to it */
+    uint64_t            lsn;       /* of the store's log: the snapshot has the rows up to it */
+    uint64_t            purged_ms; /* latest of the table's parts (struct rf_part_former) */
     struct rf_sst_info *files;
     uint32_t            n_files, cap_files;
 };
@@ -56,7 +58,7 @@ struct rf_snapshot_run {
     char                      name[RF_SNAPSHOT_NAME_SIZE];
     char                      table_name[RF_SNAPSHOT_NAME_SIZE];
     uint64_t                  table;
-    uint64_t                  definition, cluster, wall_ms;
+    uint64_t                  definition, cluster, wall_ms, started_ms;
     _Atomic uint32_t          done; /* partitions */
     _Atomic uint32_t          rc;   /* enum rf_rc: the first failure */
     _Atomic uint32_t          stores_left;
@@ -67,13 +69,13 @@ struct rf_snapshot_run {
 /* Of a node. */
 struct rf_jobs;
 struct rf_snapshots {
-    const struct rf_home   *home;
-    const struct rf_space  *space;
-    const struct rf_jobs   *first;                  /* jobs of the first store */
-    struct rf_snapshot_info list[RF_SNAPSHOTS_MAX]; /* owner 0 */
-    uint32_t                n;
-    struct rf_snapshot_run *run; /* for stores that have not seen `number` yet, and for owner 0 */
-    _Atomic uint64_t        number; /* of the last run; published after `run` */
+    const struct rf_home    *home;
+    const struct rf_space   *space;
+    const struct rf_jobs    *first; /* jobs of the first store */
+    struct rf_snapshot_info *list;  /* owner 0 */
+    uint32_t                 n, cap;
+    struct rf_snapshot_run  *run; /* for stores that have not seen `number` yet, and for owner 0 */
+    _Atomic uint64_t         number; /* of the last run; published after `run` */
 };
 
 /* What one store has to do with the snapshot that is being taken. */
@@ -124,6 +126,8 @@ RF_CHECKED struct rf_result rf_snapshot_read(struct rf_fs fs, const char *path, 
  * more to do. */
 RF_CHECKED struct rf_result rf_snapshot_unmake(const struct rf_home *home, const char *name,
                                                bool *ret_more);
+/* Appends the lines of `text` that begin with `start`. */
+void rf_snapshot_take_lines(struct rf_slice text, const char *start, struct rf_buf *lines);
 #define RF_SNAPSHOT_PATH 4200u
 /* Path of a file of a snapshot; name NULL: of its directory. */
 void rf_snapshot_path(const struct rf_home *home, const char *snapshot, const char *name,

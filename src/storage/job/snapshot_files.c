@@ -5,8 +5,7 @@
 #include "storage/file/whole_file.h"
 #include "storage/job/job.h"
 
-#define STEP_FILES 64u                   /* linked or removed by one step */
-#define MANIFEST_MAX (UINT64_C(1) << 30) /* bytes of a manifest that is read */
+#define STEP_FILES 64u /* linked or removed by one step */
 
 void rf_snapshot_path(const struct rf_home *home, const char *snapshot, const char *name,
                       char ret_path[RF_SNAPSHOT_PATH])
@@ -79,8 +78,39 @@ struct rf_result rf_snapshot_step_link(struct rf_job *job)
 
 /* ---- Manifest ----------------------------------------------------------------------------- */
 
+/* Reads the settings that decide where the table's rows lie: the lines of the file `fixed` about the node and this table. */
+static struct rf_result read_fixed(const struct rf_home *home, const char *table,
+                                   struct rf_buf *lines)
+{
+    char          path[RF_SNAPSHOT_PATH];
+    char          subject[RF_SNAPSHOT_NAME_SIZE + 8];
+    struct rf_buf all = {0};
+    snprintf(path, sizeof(path), "%s/fixed", home->config.dir);
+    snprintf(subject, sizeof(subject), "table:%s ", table);
+    struct rf_result read = rf_whole_file_read(home->config.fs, path, &all);
+    rf_snapshot_take_lines(rf_buf_slice(&all), "node ", lines);
+    rf_snapshot_take_lines(rf_buf_slice(&all), subject, lines);
+    rf_buf_fini(&all);
+    return lines->failed             ? rf_result(RF_NO_MEMORY)
+           : read.rc == RF_NOT_FOUND ? rf_result(RF_OK)
+                                     : read;
+}
+
+void rf_snapshot_take_lines(struct rf_slice text, const char *start, struct rf_buf *lines)
+{
+    size_t n = strlen(start);
+    while (text.size != 0) {
+        const uint8_t *end = memchr(text.data, '\n', text.size);
+        size_t         size = end == NULL ? text.size : (size_t)(end - text.data) + 1;
+        if (size > n && memcmp(text.data, start, n) == 0) {
+            rf_buf_append(lines, text.data, size);
+        }
+        text = rf_slice(text.data + size, text.size - size);
+    }
+}
+
 static struct rf_result encode(const struct rf_home *home, const struct rf_snapshot_run *run,
-                               struct rf_buf *buf)
+                               struct rf_slice fixed, struct rf_buf *buf)
 {
     uint32_t                    n = home->config.n_shards;
     uint32_t                    n_files = 0;
@@ -91,12 +121,18 @@ static struct rf_result encode(const struct rf_home *home, const struct rf_snaps
         .table = run->table,
         .definition = run->definition,
         .wall_ms = run->wall_ms,
+        .kept_since_ms = run->started_ms,
+        .secret = home->identity.log_secret,
+        .fixed = fixed,
         .n_partitions = home->identity.n_partitions,
         .n_shards = n,
         .name = rf_slice_str(run->table_name),
     };
     for (uint32_t s = 0; s < n; s++) {
         n_files += run->shares[s].n_files;
+        if (run->shares[s].purged_ms > manifest.kept_since_ms) {
+            manifest.kept_since_ms = run->shares[s].purged_ms;
+        }
     }
     uint64_t           *lsns = RF_NEW_ARRAY(uint64_t, n);
     struct rf_sst_info *files = RF_NEW_ARRAY(struct rf_sst_info, n_files + 1);
@@ -127,7 +163,12 @@ struct rf_result rf_snapshot_step_seal(struct rf_job *job)
     rf_assert(self->run != NULL && atomic_load(&self->run->stores_left) == 0);
     RF_TRY(make_dirs(job->home, self->name));
     rf_snapshot_path(job->home, self->name, NULL, dir);
-    struct rf_result result = encode(job->home, self->run, &buf);
+    struct rf_buf    fixed = {0};
+    struct rf_result result = read_fixed(job->home, self->run->table_name, &fixed);
+    if (rf_ok(result)) {
+        result = encode(job->home, self->run, rf_buf_slice(&fixed), &buf);
+    }
+    rf_buf_fini(&fixed);
     if (rf_ok(result)) {
         result = rf_whole_file_write(job->home->config.fs, dir, "snapshot", rf_buf_slice(&buf));
     }
@@ -138,22 +179,8 @@ struct rf_result rf_snapshot_step_seal(struct rf_job *job)
 struct rf_result rf_snapshot_read(struct rf_fs fs, const char *path, struct rf_buf *buf,
                                   struct rf_snapshot_manifest *ret_manifest)
 {
-    struct rf_file file;
-    uint64_t       size = 0;
-    RF_TRY(fs.ops->open(fs.context, path, RF_OPEN_READ, &file));
-    struct rf_result result = fs.ops->size(fs.context, file, &size);
-    if (rf_ok(result) && size > MANIFEST_MAX) {
-        result = rf_result(RF_CORRUPT);
-    }
-    uint8_t *to = rf_ok(result) ? rf_buf_reserve(buf, (size_t)size) : NULL;
-    if (rf_ok(result)) {
-        result = to == NULL ? rf_result(RF_NO_MEMORY)
-                            : fs.ops->pread(fs.context, file, to, (size_t)size, 0);
-    }
-    fs.ops->close(fs.context, file);
-    RF_TRY(result);
-    buf->size = (size_t)size;
-    result = rf_snapshot_decode(rf_buf_slice(buf), ret_manifest);
+    RF_TRY(rf_whole_file_read(fs, path, buf));
+    struct rf_result result = rf_snapshot_decode(rf_buf_slice(buf), ret_manifest);
     return result.rc == RF_TRUNCATED ? rf_result(RF_CORRUPT) : result;
 }
 

@@ -5,8 +5,6 @@
 #include "base/mem.h"
 #include "storage/job/job.h"
 
-#define NAMES_MAX (RF_SNAPSHOTS_MAX * 2)
-
 bool rf_snapshot_valid_name(const char *name)
 {
     static const char letters[] =
@@ -58,9 +56,27 @@ void rf_snapshots_forget(struct rf_snapshots *self, const char *name)
     self->n--;
 }
 
+static uint32_t count_of_table(const struct rf_snapshots *self, const char *table)
+{
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < self->n; i++) {
+        n += strcmp(self->list[i].table, table) == 0;
+    }
+    return n;
+}
+
+/* NULL without memory. */
 static struct rf_snapshot_info *add(struct rf_snapshots *self, const char *name)
 {
-    rf_assert(self->n < RF_SNAPSHOTS_MAX);
+    if (self->n == self->cap) {
+        uint32_t                 cap = self->cap == 0 ? 16 : self->cap * 2;
+        struct rf_snapshot_info *grown = rf_mem_realloc(self->list, sizeof(*grown) * cap);
+        if (grown == NULL) {
+            return NULL;
+        }
+        self->list = grown;
+        self->cap = cap;
+    }
     struct rf_snapshot_info *info = &self->list[self->n++];
     *info = (struct rf_snapshot_info){.total = self->home->identity.n_partitions};
     snprintf(info->name, sizeof(info->name), "%s", name);
@@ -99,6 +115,7 @@ static struct rf_result start_run(struct rf_snapshots *self, const struct rf_sna
     run->definition = request->definition;
     run->cluster = request->cluster;
     run->wall_ms = info->wall_ms;
+    run->started_ms = request->started_ms;
     atomic_store(&run->rc, RF_OK);
     atomic_store(&run->stores_left, n);
     self->run = run;
@@ -127,10 +144,13 @@ struct rf_result rf_snapshot_create(struct rf_snapshots              *self,
     if (again) {
         rf_snapshots_forget(self, request->name);
     }
-    if (self->n == RF_SNAPSHOTS_MAX) {
+    if (count_of_table(self, request->table_name) >= RF_SNAPSHOTS_MAX) {
         return rf_result(RF_LIMIT);
     }
     struct rf_snapshot_info *info = add(self, request->name);
+    if (info == NULL) {
+        return rf_result(RF_NO_MEMORY);
+    }
     snprintf(info->table, sizeof(info->table), "%s", request->table_name);
     info->state = RF_SNAPSHOT_TAKING;
     info->wall_ms = request->wall_ms;
@@ -163,23 +183,17 @@ struct rf_result rf_snapshot_remove(struct rf_snapshots *self, const char *name)
 
 /* ---- The start ---------------------------------------------------------------------------- */
 
-struct found {
-    char     names[NAMES_MAX][RF_SNAPSHOT_NAME_SIZE];
-    uint32_t n;
-};
-
+/* Collects the names, each with the 0 at its end. */
 static void see(void *argument, const char *name)
 {
-    struct found *found = argument;
-    if (!rf_snapshot_valid_name(name) || found->n == NAMES_MAX) {
+    if (!rf_snapshot_valid_name(name)) {
         rf_log(
             RF_LOG_WARN, "snapshot_ignored",
-            "name=\"%.100s\" text=\"this entry of the directory of snapshots has no valid name, or there "
-            "are too many\"",
+            "name=\"%.100s\" text=\"this entry of the directory of snapshots has no valid name\"",
             name);
         return;
     }
-    snprintf(found->names[found->n++], RF_SNAPSHOT_NAME_SIZE, "%s", name);
+    rf_buf_append(argument, name, strlen(name) + 1);
 }
 
 static struct rf_result describe(const struct rf_snapshot_manifest *manifest,
@@ -224,6 +238,10 @@ static struct rf_result open_one(struct rf_snapshots *self, const char *name)
         return rf_result(RF_OK);
     }
     struct rf_snapshot_info *info = add(self, name);
+    if (info == NULL) {
+        rf_buf_fini(&buf);
+        return rf_result(RF_NO_MEMORY);
+    }
     info->state = RF_SNAPSHOT_DONE;
     read = rf_ok(read) ? describe(&manifest, info) : read;
     if (!rf_ok(read)) {
@@ -245,26 +263,22 @@ static struct rf_result open_one(struct rf_snapshots *self, const char *name)
 struct rf_result rf_snapshots_open(struct rf_snapshots *self)
 {
     char          path[RF_PATH_SIZE + 16];
-    struct found *found = RF_NEW(struct found);
+    struct rf_buf names = {0};
     struct rf_fs  fs = self->home->config.fs;
-    if (found == NULL) {
-        return rf_result(RF_NO_MEMORY);
-    }
     snprintf(path, sizeof(path), "%s/snapshots", self->home->config.dir);
-    struct rf_result result = fs.ops->list(fs.context, path, see, found);
-    for (uint32_t i = 0; rf_ok(result) && i < found->n; i++) {
-        if (self->n == RF_SNAPSHOTS_MAX) {
-            rf_log(RF_LOG_WARN, "snapshot_ignored",
-                   "name=\"%s\" text=\"there are too many snapshots\"", found->names[i]);
-            continue;
-        }
-        result = open_one(self, found->names[i]);
+    struct rf_result result = fs.ops->list(fs.context, path, see, &names);
+    result = names.failed ? rf_result(RF_NO_MEMORY) : result;
+    for (size_t at = 0; rf_ok(result) && at < names.size;) {
+        const char *name = (const char *)names.data + at;
+        result = open_one(self, name);
+        at += strlen(name) + 1;
     }
-    rf_mem_free(found);
+    rf_buf_fini(&names);
     return result.rc == RF_NOT_FOUND ? rf_result(RF_OK) : result;
 }
 
 void rf_snapshots_close(struct rf_snapshots *self)
 {
     rf_snapshots_end_run(self);
+    rf_mem_free(self->list);
 }

@@ -68,6 +68,25 @@ bool rf_losses_add_all(struct rf_losses *losses)
     return true;
 }
 
+const struct rf_damage *rf_losses_restored(const struct rf_losses *losses)
+{
+    for (uint32_t i = 0; i < losses->n_damages; i++) {
+        if (losses->damages[i].max_hlc == RF_LOSS_RESTORED && !losses->damages[i].whole) {
+            return &losses->damages[i];
+        }
+    }
+    return NULL;
+}
+
+void rf_losses_add_restored(struct rf_losses *losses)
+{
+    if (!losses->traits->own && rf_losses_restored(losses) == NULL) {
+        struct rf_damage damage = {
+            .id = ++*losses->last_id, .last_token = UINT64_MAX, .max_hlc = RF_LOSS_RESTORED};
+        (void)rf_losses_add(losses, &damage); /* without memory all keys are hidden */
+    }
+}
+
 static bool covers(const struct rf_damage *one, uint64_t file, uint64_t first_token,
                    uint64_t last_token)
 {
@@ -290,7 +309,8 @@ bool rf_losses_has_all(const struct rf_losses *losses)
     bool found = losses->all;
     for (uint32_t i = 0; i < losses->n_damages; i++) {
         const struct rf_damage *one = &losses->damages[i];
-        found = found || (!one->whole && one->file == 0 && one->last_token == UINT64_MAX);
+        found = found || (!one->whole && one->file == 0 && one->last_token == UINT64_MAX &&
+                          one->max_hlc != RF_LOSS_RESTORED);
     }
     return found;
 }

@@ -85,6 +85,10 @@ bool rf_losses_add(struct rf_losses *losses, const struct rf_damage *damage);
 /* Any row may be lost: notes that as one damage, so that all rows are copied from the other owners. A table that has none goes on with
  * what can be read. As rf_losses_add. */
 bool rf_losses_add_all(struct rf_losses *losses);
+/* The table begins after a restore: adds the loss RF_LOSS_RESTORED, unless it is there, or the table belongs to the node. */
+void rf_losses_add_restored(struct rf_losses *losses);
+/* That loss; NULL: there is none, or it is over. */
+const struct rf_damage *rf_losses_restored(const struct rf_losses *losses);
 /* Does the damage cover the tokens of the file's block? Thread: any. */
 bool rf_damage_covers(const struct rf_damage *damage, const struct rf_sst *sst, uint64_t block);
 /* Is the block on record? Then the record decides what it hides. */

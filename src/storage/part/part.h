@@ -36,6 +36,8 @@ struct rf_partition {
     struct rf_manifest manifest;  /* of the job that holds the partition */
     uint64_t           last_loss; /* highest number of a loss, in all tables */
     bool               lost; /* rows of all tables are lost, also of those that are not known yet */
+    bool
+        restored; /* rows are being gathered after a restore: also those of tables that are not known yet */
 };
 
 /* How far a part is in a snapshot that is being taken. */
@@ -63,6 +65,8 @@ struct rf_part_former {
         layout; /* the marks name all ranges that the node keeps under this one; 0: not known */
     uint64_t
         merging; /* a merge leaves out the rows of other ranges, by this layout; 0: none does */
+    uint64_t
+        purged_ms; /* when a merge of this run deleted such rows last; 0: never. Written by merges */
     atomic_bool stop; /* that merge must stop */
 };
 

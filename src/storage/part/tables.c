@@ -53,6 +53,9 @@ static struct rf_store_table *new_table(struct rf_tables *tables, uint64_t id)
          * When the table is really new, that ends after one look at the other owners. */
         if (partition->lost && rf_shard_of(tables->place->home, p) == tables->place->shard) {
             (void)rf_losses_add_all(&table->parts[p].losses);
+        } else if (partition->restored &&
+                   rf_shard_of(tables->place->home, p) == tables->place->shard) {
+            rf_losses_add_restored(&table->parts[p].losses);
         }
     }
     return table;

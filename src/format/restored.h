@@ -1,0 +1,35 @@
+/* The file `restored`: which snapshots a data directory was made from (docs/formats/restored.md). */
+#ifndef RF_FORMAT_RESTORED_H
+#define RF_FORMAT_RESTORED_H
+
+#include "base/buf.h"
+#include "base/rc.h"
+
+#define RF_RESTORED_FILE "restored"
+
+/* The moment at which the snapshot of one table was taken. */
+struct rf_restored_table {
+    uint64_t table;
+    uint64_t layout;        /* of the node's map (struct rf_map); 0: not known */
+    uint64_t n_gone;        /* members that had left by then */
+    uint64_t taken_ms;      /* by the wall clock */
+    uint64_t kept_since_ms; /* the node had deleted no rows of ranges that it gave up since then */
+};
+
+struct rf_restored_record {
+    uint64_t        cluster;
+    uint64_t        token_seed; /* with which the tokens of the rows were made; 0: not known */
+    struct rf_slice tables;     /* written by rf_restored_put_table, one after another */
+};
+
+void rf_restored_put_table(struct rf_buf *tables, const struct rf_restored_table *table);
+/* The table's entry; all zeros when it had no snapshot. */
+struct rf_restored_table rf_restored_find(struct rf_slice tables, uint64_t table);
+
+/* Appends the whole file. Out of memory shows in buf->failed. */
+void rf_restored_encode(struct rf_buf *buf, const struct rf_restored_record *record);
+/* ret_record borrows the bytes. RF_OK, RF_CORRUPT, RF_WRONG_VERSION. */
+RF_CHECKED struct rf_result rf_restored_decode(struct rf_slice            bytes,
+                                               struct rf_restored_record *ret_record);
+
+#endif

@@ -1,0 +1,307 @@
+"""Restores of snapshots that were taken at different moments, with other settings, or at another address."""
+import base64
+import re
+import shutil
+import struct
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from conftest import Cluster, free_ports, until
+from edge import Process, crc32c, one_node, start_fails
+
+KEYS = [f"k{i}" for i in range(300)]
+SINGLE = "version: 1\ntable: {}\nreplication: {{n: 1, write_quorum: 1, read_quorum: 1}}\n"
+
+
+def batch(node, operations):
+    answers = []
+    for at in range(0, len(operations), 100):
+        answer = node.request("POST", "/api/v1/batch", json={"operations": operations[at:at + 100]})
+        assert answer.status_code in (200, 207), answer.text
+        answers += answer.json()["results"]
+    return answers
+
+
+def fill(node, table="default", keys=KEYS):
+    puts = [{"op": "put", "table": table, "key": key, "value": base64.b64encode(key.encode()).decode()} for key in keys]
+    until(lambda: all(one["status"] == 201 for one in batch(node, puts)), "all keys are stored")
+
+
+def served(node, table="default", keys=KEYS):
+    """The number of keys that a strong read returns. None of them may be called absent."""
+    answers = batch(node, [{"op": "get", "table": table, "key": key, "consistency": "strong"} for key in keys])
+    assert [key for key, one in zip(keys, answers) if one["status"] == 404] == []
+    return sum(one["status"] == 200 for one in answers)
+
+
+def define(node, table):
+    answer = node.request("PUT", f"/admin/v1/tables/{table}", data=SINGLE.format(table))
+    assert answer.ok, answer.text
+
+
+def back_up(node, name="all"):
+    """Takes a snapshot of each table, and copies them out of the data directory."""
+    node.cluster.ask(node, "snapshot", "create", "--name", name)
+    for path in (node.dir / "data/snapshots").glob(f"*-{name}"):
+        shutil.copytree(path, node.dir / "backup" / path.name)
+
+
+def as_format_1(node):
+    """Makes the copies what release 0.1.0 wrote: they end behind the footers of their files (docs/formats/snapshot.md)."""
+    for path in (node.dir / "backup").glob("*/snapshot"):
+        data = path.read_bytes()
+        shards, files, name = struct.unpack_from("<IIQ", data, 64)
+        rest = struct.pack("<I", 1) + data[12:112 + name + 8 * shards + 200 * files]
+        path.write_bytes(data[:4] + struct.pack("<I", crc32c(rest)) + rest)
+
+
+def restore(node, *flags, data=None):
+    data = data or node.dir / "data"
+    shutil.rmtree(data, ignore_errors=True)
+    node.cluster.cli("storage", "restore", *sorted((node.dir / "backup").iterdir()), "--data-dir", data, *flags)
+
+
+def restore_all(nodes, flags=("--whole-cluster",), started=None):
+    for node in nodes:
+        node.kill()
+        restore(node, *flags)
+    with ThreadPoolExecutor(len(nodes)) as pool:
+        list(pool.map(lambda node: node.start(), started or nodes))
+
+
+def change(cluster, *steps):
+    for step in steps:
+        cluster.ask(cluster.nodes[0], "cluster", *step.split())
+    cluster.ask(cluster.nodes[0], "cluster", "commit")
+
+
+def spares(cluster, count):
+    new = [cluster.add("--spare") for _ in range(count)]
+    cluster.nodes[0].sees(*(node.name for node in cluster.nodes))
+    return new
+
+
+def merges_off(text):
+    return text + "storage: {compaction: off}\n"
+
+
+def rebuild(node):
+    return node.request("GET", "/admin/v1/repairs").json()["rebuild"]
+
+
+def accept_loss(node):
+    assert node.request("POST", "/admin/v1/repairs", json={"accept_loss": True}).ok
+    until(lambda: rebuild(node)["losses"] == 0, lambda: f"{node.name} has no losses: {rebuild(node)}")
+
+
+def test_new_owners_took_their_snapshots_before_the_move():
+    """Three nodes grow to six. Only the snapshots of the old ones have rows, also of ranges that have three new owners. The old
+    nodes delete those rows only after the new ones have them."""
+    with Cluster() as cluster:
+        old = list(cluster.nodes)
+        fill(old[0])
+        for node in spares(cluster, 3):
+            back_up(node)
+        change(cluster, "join n4", "join n5", "join n6")
+        for node in old:
+            back_up(node)
+        restore_all(cluster.nodes)
+        until(lambda: served(old[0]) == len(KEYS), "all rows are served")
+        until(lambda: all(rebuild(node)["losses"] == 0 for node in cluster.nodes), "all nodes have their rows")
+        assert old[0].get("never written", consistency="strong").status_code == 404
+        until(lambda: old[0].request("POST", "/admin/v1/compactions?wait=true").ok and old[0].metric("ringfort_former_rows_total") > 0,
+              "n1 deletes the rows that others own")
+        assert served(cluster.nodes[5]) == len(KEYS)
+
+
+def test_former_owner_keeps_rows_for_a_member_that_starts_late():
+    """n2 owns keys that only the snapshot of n1 has. n1 starts alone, and keeps them through a compaction."""
+    with Cluster(nodes=1, edit=merges_off) as cluster:
+        n1 = cluster.nodes[0]
+        define(n1, "once")
+        fill(n1, "once")
+        n2, = spares(cluster, 1)
+        back_up(n2)
+        change(cluster, "join n2")
+        back_up(n1)
+        restore_all(cluster.nodes, started=[n1])
+        until(lambda: rebuild(n1).get("waits_for") == "n2" and "--accept-loss" in rebuild(n1)["why"], "n1 names what it waits for")
+        assert n1.request("POST", "/admin/v1/compactions?wait=true").ok
+        assert 0 < served(n1, "once") < len(KEYS)
+        n2.start()
+        until(lambda: served(n1, "once") == len(KEYS), "all rows are served")
+
+
+@pytest.mark.parametrize("step", ["join", "replace"])
+def test_rows_that_are_in_no_snapshot(step):
+    """A new node took its snapshot before it got rows. Their former owner has deleted them, or has left, before its own. The
+    keys get an error instead of a 404, until an operator gives them up."""
+    with Cluster(nodes=2) as cluster:
+        n1, n2 = cluster.nodes
+        define(n1, "once")
+        fill(n1, "once")
+        n3, = spares(cluster, 1)
+        back_up(n3)
+        change(cluster, "join n3" if step == "join" else "replace n2 --with n3")
+        old = [n1, n2] if step == "join" else [n1]
+        for node in old:
+            assert node.request("POST", "/admin/v1/flush?wait=true").ok
+            assert node.request("POST", "/admin/v1/compactions?wait=true").ok
+            back_up(node)
+        restore_all([*old, n3])
+        until(lambda: re.search("taken before and after a change of owners.*--accept-loss", cluster.ask(n3, "repair", "status")),
+              "n3 names cause and remedy")
+        assert served(n1, "once") < len(KEYS)
+        accept_loss(n3)
+        assert {n1.get(key, table="once", consistency="strong").status_code for key in KEYS[:60]} == {200, 404}
+
+
+def test_rows_and_tables_that_only_the_last_snapshot_has(cluster):
+    """n1 and n2 are a quorum, and took their snapshots before the rows were written and the second table was made."""
+    n1, n2, n3 = cluster.nodes
+    back_up(n1)
+    back_up(n2)
+    assert n1.request("PUT", "/admin/v1/tables/later", data="version: 1\ntable: later\n").ok
+    for table in ("default", "later"):
+        for key in KEYS[:20]:
+            until(lambda: n1.put(key, key, table=table, w=3).status_code == 201, "all replicas have the key")
+    back_up(n3)
+    restore_all(cluster.nodes, started=[n1, n2])
+    assert served(n1, keys=KEYS[:20]) == 0
+    n3.start()
+    until(lambda: n1.request("GET", "/admin/v1/tables/later").ok and n2.request("GET", "/admin/v1/tables/later").ok, "all know the table")
+    for table in ("default", "later"):
+        until(lambda: served(n1, table, KEYS[:20]) == 20, "all rows are served")
+
+
+def test_accepted_losses_gather_from_former_owners():
+    """The operator forgets --whole-cluster, and accepts the loss that the nodes report."""
+    with Cluster(nodes=1, edit=merges_off) as cluster:
+        n1 = cluster.nodes[0]
+        define(n1, "once")
+        fill(n1, "once")
+        n2, = spares(cluster, 1)
+        back_up(n2)
+        change(cluster, "join n2")
+        back_up(n1)
+        restore_all(cluster.nodes, flags=())
+        n2.sees("n1", "n2")
+        for node in cluster.nodes:
+            until(lambda: rebuild(node)["losses"] != 0 or rebuild(node)["rebuilt"] != 0, f"{node.name} knows its losses")
+            accept_loss(node)
+        assert served(n1, "once") == len(KEYS)
+
+
+def test_other_settings_are_refused():
+    """A restored node does not start without its hash secret, or with another number of copies. With the right ones it has all rows."""
+    with one_node() as cluster:
+        node = cluster.nodes[0]
+        config, table = node.dir / "ringfort.yaml", cluster.dir / "tables.d/default.yaml"
+        plain, secret = config.read_text(), cluster.dir / "secret"
+        secret.write_text("0123456789abcdef0123456789abcdef")
+        secret.chmod(0o600)
+        right = plain.replace("cluster: {", f"cluster: {{hash_secret_file: {secret}, ")
+        node.stop()
+        shutil.rmtree(node.dir / "data")
+        config.write_text(right)
+        node.start()
+        fill(node)
+        back_up(node)
+        node.kill()
+        restore(node, "--whole-cluster")
+        config.write_text(plain)
+        code, said = start_fails(config)
+        assert code == 2 and "cluster.hash_secret_file" in said, said
+        assert cluster.cli("config", "check", config, check=False).returncode != 0
+        config.write_text(right)
+        definition = table.read_text()
+        table.write_text(definition + "placement: {plugin: placement-simple}\n")
+        code, said = start_fails(config)
+        assert code == 2 and "placement" in said, said
+        table.write_text(definition)
+        as_format_1(node)
+        restore(node, "--whole-cluster")
+        config.write_text(plain)
+        code, said = start_fails(config)
+        assert code == 2 and "cluster.hash_secret_file" in said and "name the file" in said, said
+        config.write_text(right)
+        node.start()
+        assert served(node) == len(KEYS)
+
+
+def test_snapshot_of_a_dropped_table():
+    """With the newer map of another snapshot, the node would delete the restored rows at its start."""
+    with one_node() as cluster:
+        node = cluster.nodes[0]
+        define(node, "once")
+        fill(node, "once")
+        back_up(node, "before")
+        cluster.ask(node, "table", "drop", "once")
+        back_up(node, "after")
+        node.kill()
+        shutil.rmtree(node.dir / "data")
+        words = ("storage", "restore", "--data-dir", node.dir / "data", "--whole-cluster", node.dir / "backup/once-before")
+        refused = cluster.cli(*words, node.dir / "backup/default-after", check=False)
+        assert refused.returncode == 1 and "was dropped before" in refused.stderr and not (node.dir / "data").exists()
+        cluster.cli(*words)
+        node.start()
+        assert served(node, "once") == len(KEYS)
+
+
+def test_many_tables():
+    """More than 64 tables, some with long names that begin alike. Names that the server makes differ within a second."""
+    with one_node(lambda text: text + "storage: {partitions: 1}\n") as cluster:
+        node = cluster.nodes[0]
+        tables = [f"t{i}" for i in range(66)] + ["long" * 15 + end for end in "ab"]
+        node.stop()
+        shutil.rmtree(node.dir / "data")
+        for table in tables:
+            (cluster.dir / f"tables.d/{table}.yaml").write_text(SINGLE.format(table))
+        node.start()
+        for table in tables:
+            assert node.put("k", table, table=table).status_code == 201
+        back_up(node, "monday")
+        unnamed = [node.request("POST", "/admin/v1/snapshots?wait=true", json={"table": "t0"}) for _ in range(5)]
+        assert [answer.status_code for answer in unnamed] == [200] * 5
+        assert len({answer.json()["id"] for answer in unnamed}) == 5
+        node.stop()
+        node.start()
+        assert len(node.request("GET", "/admin/v1/snapshots").json()["snapshots"]) == len(tables) + 1 + 5
+        restore_all([node])
+        assert [node.value("k", table=table).decode() for table in tables] == tables
+
+
+@pytest.mark.parametrize("runs, old_format", [(0, False), (0, True), (3, True)])
+def test_restored_twin(cluster, runs, old_format):
+    """n3 is restored at other ports while it is down. When the real n3 starts, it ends: also after runs that the cluster has not
+    seen, which have raised its generation above that of the restored one."""
+    n1, n2, n3 = cluster.nodes
+    fill(n1)
+    back_up(n3)
+    if old_format:
+        as_format_1(n3)
+    n3.stop()
+    if runs:
+        n1.stop()
+        n2.stop()
+        for _ in range(runs):
+            with Process(n3.dir / "ringfort.yaml", cluster.dir / "alone.log") as alone:
+                alone.wait_log("event=started")
+        n1.start()
+        n2.start()
+    restore(n3, data=n3.dir / "other")
+    port = free_ports(2)
+    text = (n3.dir / "ringfort.yaml").read_text().replace("data_dir: data", "data_dir: other")
+    text = re.sub(r"listen: .*", f'listen: {{client: "127.0.0.1:{port}", peer: "127.0.0.1:{port + 1}"}}', text)
+    (n3.dir / "other.yaml").write_text(text)
+    with Process(n3.dir / "other.yaml", cluster.dir / "other.log") as restored:
+        restored.wait_log("event=ring ")
+        until(lambda: "event=node_moved" in n1.log() and "event=node_moved" in n2.log(), "n1 and n2 know the new address")
+        with Process(n3.dir / "ringfort.yaml", cluster.dir / "real.log") as real:
+            ended, = until(lambda: [one for one in (real, restored) if one.process.poll() is not None], "one of the two ends")
+            assert ended.process.returncode == 1 and "event=twin " in ended.log()
+            survivor = restored if ended is real else real
+            survivor.wait_log("event=twin_refused")
+            n1.sees("n1", "n2", "n3")
+            until(lambda: n1.put("after", "v", w=3).status_code == 201, "the other one takes writes")
+            assert survivor.process.poll() is None
