@@ -91,14 +91,17 @@ static enum rf_store_status write_merged(const struct rf_row *row, struct rf_set
     return write_set(row, &write, ret_row);
 }
 
-static enum rf_store_status return_text(enum rf_store_status      status,
-                                        struct rf_conflict_reply *reply, struct rf_row *ret_row)
+/* The text of a refusal becomes the value of a whole row of the key: only such a row reaches a coordinator on another node. */
+static enum rf_store_status return_text(enum rf_store_status status, struct rf_slice key,
+                                        const struct rf_conflict_reply *reply,
+                                        struct rf_row                  *ret_row)
 {
-    if (status == RF_STORE_BAD_VALUE) {
-        *ret_row = (struct rf_row){.value = rf_slice(reply->value->data, reply->value->size),
-                                   .blob = rf_blob_take(reply->value)};
+    if (status != RF_STORE_BAD_VALUE) {
+        return status;
     }
-    return status;
+    const struct rf_row text = {
+        .version = {1, 1}, .key = key, .value = rf_slice(reply->value->data, reply->value->size)};
+    return rf_ok(rf_row_copy(&text, ret_row)) ? status : RF_STORE_FAILED;
 }
 
 /* The siblings that the write leaves are shown to the plugin. Switched off, all of them stay; also when the latest write wins
@@ -127,7 +130,7 @@ static enum rf_store_status write_sibling(struct rf_plugin_use *use, const struc
         after.blob = NULL;
         status = RF_STORE_UPDATED;
     } else if (status != RF_STORE_FOUND) {
-        status = return_text(status, &reply, ret_row);
+        status = return_text(status, row->key, &reply, ret_row);
     } else if (reply.value != NULL) {
         status = write_merged(row, *write, rf_slice(reply.value->data, reply.value->size),
                               last_expiry(values, n, write->expiry_ms), ret_row);
@@ -202,7 +205,7 @@ static enum rf_store_status write_change(struct rf_plugin_use *use, const struct
         status = write_merged(row, all, rf_slice(value.bytes.data, value.bytes.size),
                               last_expiry(values, n, write->expiry_ms), ret_row);
     } else {
-        status = return_text(status, changed.value != NULL ? &changed : &merged, ret_row);
+        status = return_text(status, row->key, changed.value != NULL ? &changed : &merged, ret_row);
     }
     rf_mem_free(values);
     rf_conflict_reply_fini(&merged);

@@ -407,21 +407,15 @@ void rf_replica_message(struct rf_shard *shard, const struct rf_message *message
     }
 }
 
-/* The value of message->row is no item's, but listed rows or a plugin's text. A row without a key is not encoded, so it gets a
- * dummy key and version. */
-static void carry_value(struct rf_message *message)
-{
-    message->row.key = rf_slice_str("-");
-    message->row.version = (struct rf_version){1, 1};
-}
-
-/* Completes the answer to a listing. */
+/* Completes the answer to a listing. The listed rows are the value of message->row, whose key and version are
+ * dummies. */
 static void name_rows(struct rf_message *message, const struct rf_store_done *done)
 {
     message->token = done->token;
     message->more = done->more;
     message->context = done->row.key;
-    carry_value(message);
+    message->row.key = rf_slice_str("-");
+    message->row.version = (struct rf_version){1, 1};
 }
 
 void rf_replica_stored(struct rf_shard *shard, const struct rf_store_done *done)
@@ -446,8 +440,6 @@ void rf_replica_stored(struct rf_shard *shard, const struct rf_store_done *done)
     message->dot = done->dot;
     if (service->kind == RF_MSG_LIST) {
         name_rows(message, done);
-    } else if (done->status == RF_STORE_BAD_VALUE) {
-        carry_value(message);
     }
     if (service->old_stamp.hlc != 0 && done->status == RF_STORE_ABSENT) {
         message->status = RF_STORE_NEWER;
