@@ -223,9 +223,8 @@ static int read_member(struct json *json, struct rf_dot dot, enum type type,
 static int read_changes(const struct rf_conflict_in *in, enum type type, struct changes *changes)
 {
     struct json json = {in->sent.data, in->sent.data + in->sent.size};
-    if (!json_take(&json, '{')) { /* a set as clients get it: all its elements are added */
-        struct element add = {in->dot, {NULL, 0}, {(const uint8_t *)"", 0}};
-        return type == SET && read_names(&json, add, changes) && json_at_end(&json);
+    if (!json_take(&json, '{')) {
+        return 0;
     }
     if (!json_take(&json, '}')) {
         do {

@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "cli/transfer.h"
+#include "http/base64.h"
 #include "http/json.h"
 #include "http/scan.h"
 #include "io/clock.h"
@@ -47,6 +48,8 @@ struct import {
     struct rf_buf      text, body;
     size_t request_bytes; /* of operations in one request; it shrinks when a node refuses so many */
     bool   latest_wins;   /* in the table, as the last answer has shown */
+    bool   knows_plugin,
+        is_crdt; /* the table's conflict plugin; asked for when a value may be a set */
     uint64_t failed;
 };
 
@@ -278,6 +281,57 @@ static uint32_t place_of(const struct import *import, uint64_t hash)
     return at;
 }
 
+/* Is the value a JSON list, as a set of conflict-crdt is when it is read? @param value base64, with its quotes */
+static bool may_be_set(struct rf_slice value)
+{
+    uint8_t start[3];
+    size_t  size = 0;
+    return value.size >= 6 && rf_ok(rf_base64_decode(rf_slice(value.data + 1, 4), start, &size)) &&
+           size >= 2 && start[0] == '[' && (start[1] == '"' || start[1] == ']');
+}
+
+/* Returns the exit code. A refusal is no error here: if it concerns the import, the batch gets it, too. */
+static int ask_for_plugin(struct import *import)
+{
+    struct rf_transfer *transfer = &import->transfer;
+    struct rf_buf       target = {0};
+    rf_buf_append_str(&target, "/api/v1/ring?table=");
+    rf_http_encode(&target,
+                   rf_slice_str(transfer->cli->table == NULL ? "default" : transfer->cli->table));
+    rf_buf_append(&target, "", 1);
+    int code = target.failed ? RF_EXIT_FAILED
+                             : rf_transfer_send(transfer, "GET", (const char *)target.data,
+                                                rf_slice(NULL, 0));
+    rf_buf_fini(&target);
+    import->knows_plugin = true;
+    import->is_crdt =
+        code == RF_EXIT_OK &&
+        rf_slice_is(member_of(rf_buf_slice(&transfer->result.body), "conflict_plugin"),
+                    "\"conflict-crdt\"");
+    return code;
+}
+
+/* Appends a set as the change that adds its elements: a table of sets takes only changes. */
+static void put_set(struct rf_buf *text, struct rf_slice value)
+{
+    struct rf_buf change = {0};
+    size_t        size = 0;
+    rf_buf_append_str(&change, "{\"add\":");
+    uint8_t *list = rf_buf_reserve(&change, value.size);
+    if (list != NULL &&
+        rf_ok(rf_base64_decode(rf_slice(value.data + 1, value.size - 2), list, &size))) {
+        change.size += size;
+        rf_buf_append_str(&change, "}");
+        rf_buf_append_str(text, "\"");
+        rf_base64_encode(text, rf_buf_slice(&change));
+        rf_buf_append_str(text, "\"");
+    } else { /* the node says what is wrong with it */
+        rf_buf_append_slice(text, value);
+    }
+    text->failed = text->failed || change.failed;
+    rf_buf_fini(&change);
+}
+
 /* Adds one value of an item, unless it has expired. @param one the members of the item, or of one of its siblings */
 static void add_value(struct import *import, const struct item *item, const struct rf_slice *one)
 {
@@ -294,7 +348,7 @@ static void add_value(struct import *import, const struct item *item, const stru
     rf_json_name(text, members[item->key]);
     rf_buf_append_slice(text, item->members[item->key]);
     rf_json_name(text, "value");
-    rf_buf_append_slice(text, one[VALUE]);
+    (import->is_crdt && may_be_set(one[VALUE]) ? put_set : rf_buf_append_slice)(text, one[VALUE]);
     if (expires_ms != 0) {
         rf_json_u64(text, "ttl", (uint64_t)ttl_s);
     }
@@ -331,6 +385,9 @@ static int take_line(struct import *import, struct rf_slice line, uint64_t numbe
     struct item item = {.line = number};
     bool        good = parse_item(line, &item);
     int         code = good && has_room(import, &item) ? RF_EXIT_OK : send_batch(import, number);
+    if (code == RF_EXIT_OK && good && !import->knows_plugin && may_be_set(item.members[VALUE])) {
+        code = ask_for_plugin(import);
+    }
     if (code != RF_EXIT_OK) {
         return code;
     }

@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from conftest import Cluster, patient, until
+from test_transfer import exported, make_table, run
 
 
 @pytest.fixture(scope="module")
@@ -132,3 +133,33 @@ def test_import_counts_once(tables, tmp_path):
     proxy.join()
     assert "101 items" in done.stderr
     assert [shown(node, "counter", key) for key in keys] == [6] + [3] * 99
+
+
+def test_the_reason_of_a_refusal_reaches_every_coordinator(tables):
+    """With one copy of each key, most requests are refused by another node than the one that answers."""
+    make_table(tables, "single", "replication: {n: 1, write_quorum: 1, read_quorum: 1}", "conflict: {plugin: conflict-crdt, options: {type: counter}}")
+    for node in tables.nodes:
+        batch = {"table": "single", "operations": [{"op": "put", "key": f"k{i}", "value": "eA=="} for i in range(10)]}
+        problems = [node.put("k", "x", table="single").json()]
+        for headers in ({}, {"Idempotency-Key": node.name}):
+            problems += [result["body"] for result in node.request("POST", "/api/v1/batch", json=batch, headers=headers).json()["results"]]
+        assert {(one["status"], one["detail"][:19], one["write_outcome"]) for one in problems} == {(422, "send a whole number", "not_applied")}
+
+
+@pytest.mark.parametrize("kind", ["set", "map"])
+def test_export_and_import_copy_large_values(tables, kind):
+    """Values have more names, and longer ones, than a change in any order may have. A plain table gets the text as it is."""
+    node = tables.nodes[0]
+    for name in ("from", "to"):
+        make_table(tables, f"{kind}_{name}", f"conflict: {{plugin: conflict-crdt, options: {{type: {kind}}}}}")
+    make_table(tables, f"{kind}_plain")
+    values = {"many": [f'{i}"\n\u00e9' for i in range(700)], "long": [letter * 9000 for letter in "cab"], "empty": [], "one": [""]}
+    for key, names in values.items():
+        step = 1 if key == "long" else 64
+        for part in [names[at:at + step] for at in range(0, len(names), step)] or [[]]:
+            change(node, f"{kind}_from", key, json.dumps({"add": part} if kind == "set" else {name: [len(name)] for name in part}))
+    text = run(tables, "export", "--table", f"{kind}_from").stdout
+    for target in ("to", "to", "plain"):  # the second time, the names are there already
+        run(tables, "import", "--table", f"{kind}_{target}", stdin=text)
+        assert exported(tables, f"{kind}_{target}") == exported(tables, f"{kind}_from")
+    assert {key: sorted(shown(node, f"{kind}_to", key)) for key in values} == {key: sorted(names) for key, names in values.items()}

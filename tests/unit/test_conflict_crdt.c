@@ -407,7 +407,7 @@ static void maps(void **state)
     CHECK_TEXTS(MAP, texts);
 }
 
-/* A set does not grow above its limit, and can be made smaller there. One change has at most 64 names. */
+/* A set does not grow above its limit, and can be made smaller there. One change has at most 64 names, unless they ascend. */
 static void limits(void **state)
 {
     struct run    run = {.options = {.type = SET, .max_size = 1000}};
@@ -446,6 +446,37 @@ static void limits(void **state)
     refused = ask_change(&run, &run.rows[0], 0, &dot, sent);
     assert_int_equal(RF_BAD_VALUE, refused.rc);
     free_answer(&refused);
+}
+
+/* {"MEMBER":["000",…]} with each `step`th number below 600, and then `tail`. */
+static const char *ascending(const char *member, uint32_t step, const char *tail)
+{
+    static char text[4096];
+    size_t      size = (size_t)snprintf(text, sizeof(text), "{\"%s\":[", member);
+    for (uint32_t n = 0; n < 600; n += step) {
+        size +=
+            (size_t)snprintf(text + size, sizeof(text) - size, "%s\"%03u\"", n == 0 ? "" : ",", n);
+    }
+    snprintf(text + size, sizeof(text) - size, "%s]}", tail);
+    return text;
+}
+
+/* A change with many names in ascending order is merged with the elements that are there. A name that comes too late is refused. */
+static void ascending_names_have_no_limit(void **state)
+{
+    struct run    run = {.options = {.type = SET, .max_size = 1 << 20}};
+    struct rf_dot dot = {1, 1};
+    (void)state;
+    write_change(&run, 0, &dot, "{\"add\":[\"!\",\"189\",\"190x\",\"z\"]}");
+    write_change(&run, 0, &dot, ascending("add", 3, ""));
+    write_change(&run, 0, &dot, ascending("add", 1, ""));
+    write_change(&run, 0, &dot, ascending("remove", 1, ",\"599\""));
+    assert_shows(&run, &run.rows[0], "[\"!\",\"190x\",\"z\"]");
+    struct answer refused =
+        ask_change(&run, &run.rows[0], 0, &dot, ascending("add", 1, ",\"100\""));
+    assert_int_equal(RF_BAD_VALUE, refused.rc);
+    free_answer(&refused);
+    free_row(&run.rows[0]);
 }
 
 /* A change that cannot fit is refused before it is read: that could take longer than a call may. */
@@ -532,6 +563,7 @@ int main(void)
         cmocka_unit_test(sets),
         cmocka_unit_test(maps),
         cmocka_unit_test(limits),
+        cmocka_unit_test(ascending_names_have_no_limit),
         cmocka_unit_test(large_changes_are_not_read),
         cmocka_unit_test(a_counter_comes_back),
         cmocka_unit_test(a_new_beginning_hides_nothing),

@@ -9,6 +9,7 @@
 #include "server/api/plugins.h"
 #include "server/host/control_host.h"
 #include "server/host/reload.h"
+#include "server/http/relay.h"
 
 /* ---- Ring and status ---------------------------------------------------------------------- */
 
@@ -262,7 +263,8 @@ static bool take_table(struct rf_exchange *exchange, const struct rf_table **ret
     }
     rf_buf_fini(&name);
     rf_buf_fini(&value);
-    if (!valid) {
+    bool relays = item.elsewhere && exchange->route->right == RF_RIGHT_ITEMS;
+    if (!valid && !(relays && rf_relay(exchange, item.detail))) {
         rf_exchange_problem(exchange, item.rc, item.detail[0] == 0 ? NULL : item.detail, NULL);
     }
     return valid;
@@ -288,6 +290,8 @@ void rf_api_ring(struct rf_exchange *exchange)
     put_tokens(&body, view->ring);
     if (table != NULL) {
         put_replicas(&body, view->ring, table);
+        rf_json_text(&body, "conflict_plugin",
+                     table->conflict == NULL ? "" : table->conflict->plugin);
     }
     rf_json_close(&body, "}");
     rf_exchange_json(exchange, 200, &body);

@@ -155,7 +155,9 @@ static const struct rf_route list[] = {
      .errors = batch_errors},
     {RF_HTTP_GET, "/api/v1/ring", RF_RIGHT_ITEMS, RF_CLASS_SMALL, JSON, rf_api_ring,
      .summary = "Nodes, tokens and replicas",
-     .text = "With it a client can send a request to a node that has the key.", .query = "table",
+     .text =
+         "With it a client can send a request to a node that has the key. With `table` the answer names its `conflict_plugin`, too.",
+     .query = "table",
      .answer = "{\"digest\":\"6ce5b2d6b0a0f1c3\",\"hash_seed\":\"0000000000000000\",\"hash\":"
                "\"xxh3-64\",\"nodes\":[],\"tokens\":[]}",
      .errors = of_table},
