@@ -6,10 +6,10 @@
 
 /* name, words, least and most words, options (options.c), help, function */
 const struct rf_command rf_commands[] = {
-    {"put", "KEY VALUE", 2, 2, ANYONE "TleixmMbB",
+    {"put", "KEY VALUE", 2, 2, ANYONE "TlUeixmMbB",
      "store a value; '-' reads it from standard input", rf_cmd_put},
     {"get", "KEY", 1, 1, ANYONE "TseRb", "print a value", rf_cmd_get},
-    {"del", "KEY", 1, 1, ANYONE "TeixmMb", "delete a key", rf_cmd_del},
+    {"del", "KEY", 1, 1, ANYONE "TUeixmMb", "delete a key", rf_cmd_del},
     {"export", "", 0, 0, ANYONE "TJ", "print all items of a table, one JSON object a line",
      rf_cmd_export},
     {"import", "", 0, 0, ANYONE "TJ", "write the items that an export has printed", rf_cmd_import},

@@ -1,0 +1,68 @@
+"""A write with w=1 needs one live replica."""
+import pytest
+from conftest import Cluster, until, with_limits
+from test_js_client import run as run_js
+from test_python_client import options, ringfort
+from test_transfer import make_table, run
+
+
+@pytest.fixture
+def site():
+    with Cluster(edit=lambda text: with_limits(text, "request_timeout: 8s")) as cluster:
+        make_table(cluster, "carts", "conflict: {plugin: conflict-siblings}")
+        make_table(cluster, "maps", "conflict: {plugin: conflict-crdt, options: {type: map}}")
+        yield cluster
+
+
+def write_weakly(node):
+    """Each of these but the PUT of a sibling asks a quorum first when it can."""
+    answers = [node.put("gone", "v", w=1, table=table) for table in ("default", "carts")]
+    answers += [node.delete("gone", w=1, table=table) for table in ("default", "carts")]
+    answers += [node.put("k", "new", w=1), node.put("k", '{"b":2}', w=1, table="maps")]
+    assert [(answer.status_code, answer.json().get("guarantee")) for answer in answers] == [(s, "eventual") for s in (201, 201, 200, 200, 201, 201)]
+
+
+def test_one_live_replica(site):
+    """Through the API, batches, the command line and both clients. The other replicas get the writes when they return."""
+    n1, n2, n3 = site.nodes
+    assert n2.put("k", "old", w=3).ok and n2.put("k", '{"a":1}', w=3, table="maps").ok
+    n2.kill()
+    n3.kill()
+    n1.sees("n1")
+    write_weakly(n1)
+    result = n1.request("POST", "/api/v1/batch", json={"operations": [{"op": "put", "key": "batch", "value": "dg==", "w": 1}]}).json()["results"][0]
+    assert result["status"] == 201 and result["body"]["guarantee"] == "eventual"
+    run(site, "put", "cli", "v", "--w", "1", urls=[n2.url, n1.url])
+    run(site, "del", "gone", "--w", "1")
+    with ringfort.Client(**options(site)) as store:
+        store.put("py", b"v", w=1)
+        assert not isinstance(store.batch([store.Delete("gone", w=1)])[0], ringfort.Error)
+    run_js(site, 'await store.put("js", "v", { w: 1 }); await store.delete("gone", { w: 1 });')
+    assert n1.put("k", "refused").status_code == 503
+    keyed = n1.request("POST", "/api/v1/item", json={"key": "k", "value": "", "w": 1}, headers={"Idempotency-Key": "a"})
+    assert keyed.status_code == 503 and "majority" in keyed.json()["detail"]
+    n2.start()
+    n3.start()
+    until(lambda: [n3.value(key) for key in ("k", "batch", "cli", "py", "js")] == [b"new", *4 * [b"v"]], "n3 has the writes")
+    until(lambda: n3.value("k", table="maps") == b'{"a":1,"b":2}', "n3 has the change")
+
+
+def test_frozen_replicas_are_not_waited_for():
+    """They do not count as dead yet. One is dead, so the coordinator would like to ask the other one first."""
+    with Cluster(edit=lambda text: with_limits(text.replace("dead_after: 2s", "dead_after: 10m"), "request_timeout: 8s")) as site:
+        make_table(site, "carts", "conflict: {plugin: conflict-siblings}")
+        make_table(site, "maps", "conflict: {plugin: conflict-crdt, options: {type: map}}")
+        n1, n2, n3 = site.nodes
+        n2.freeze()
+        n3.kill()
+        try:
+            write_weakly(n1)
+        finally:
+            n2.thaw()
+
+
+def test_sloppy_is_accepted_with_a_warning(shared, tmp_path):
+    file = tmp_path / "loose.yaml"
+    file.write_text("version: 1\ntable: loose\nreplication: {sloppy: true}\n")
+    done = run(shared, "table", "apply", file)
+    assert "is defined" in done.stdout and "warning: replication.sloppy has no effect: hints never count" in done.stderr
