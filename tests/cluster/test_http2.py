@@ -262,6 +262,21 @@ def test_rapid_reset(node):
     assert node.get("none").status_code == 404
 
 
+def test_watches_that_are_given_up():
+    """A client may cancel any number of requests that wait, and have as many at a time as http.max_streams says."""
+    with one_node(lambda text: patient(text) + "http: {max_streams: 300}\n") as own:
+        one = Http2(own.nodes[0])
+        assert one.status(one.ask("/health/live")) == 200 and one.h2.remote_settings.max_concurrent_streams == 300
+        for _ in range(3):
+            streams = [one.ask(f"/api/v1/item?key=k{i}&wait=100s&after=none") for i in range(299)]
+            assert one.status(one.ask("/api/v1/item?key=none")) == 404
+            for stream in streams[1:]:
+                one.h2.reset_stream(stream)
+            assert own.nodes[0].put("k0", "v").ok and one.status(streams[0]) == 200
+            assert one.wait(h2.events.StreamEnded, streams[0]) and own.nodes[0].delete("k0").ok
+        one.close()
+
+
 def test_floods_of_frames(node):
     """Frames that carry no request end the connection at some point: pings, and heads without an end (CVE-2024-28182)."""
     one = Http2(node)

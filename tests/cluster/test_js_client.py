@@ -224,9 +224,13 @@ def test_siblings(carts):  # noqa: F811
         await store.put("js", "b");
         const item = await store.get("js", { consistency: "strong" });
         show(item.siblings.map(String).sort().join());
+        const listed = (await store.items({ prefix: "js", values: true }).next()).value, watched = (await store.watch("js").next()).value;
+        for (const one of [item, listed, watched, ...await store.batch([{ op: "get", key: "js" }])]) {
+            try { await store.put("js", one.value + "c", { context: one.context }); } catch (error) { show(error.name); }
+        }
         await store.put("js", "ab", { context: item.context });
         show((await store.get("js", { consistency: "strong" })).value.toString());
-    """, table="carts") == ["a,b", "ab"]
+    """, table="carts") == ["a,b", *4 * ["SiblingsError"], "ab"]
 
 
 def test_routes():

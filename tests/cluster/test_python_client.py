@@ -46,7 +46,10 @@ def test_siblings(carts):  # noqa: F811
         store.put("py", b"a")
         store.put("py", b"b")
         item = store.get("py", consistency="strong")
-        assert sorted(item.siblings) == [b"a", b"b"]
+        assert sorted(item.siblings) == [b"a", b"b"] and "siblings=" in repr(item) and item == store.get("py")
+        for one in (item, store.batch([store.Get("py")])[0], next(store.items("py", values=True)), next(store.watch("py"))):
+            with pytest.raises(ringfort.SiblingsError, match="2 values"):
+                store.put("py", one.value + b"c", context=one.context)
         store.put("py", b"ab", context=item.context)
         item = store.get("py", consistency="strong")
         assert item.value == b"ab" and len(item.siblings or ()) <= 1

@@ -127,9 +127,48 @@ static void the_oldest_files_are_deleted(void **state)
     assert_int_equal(0, rmdir(dir));
 }
 
+/* A reader may delete, move or empty the file that is being written, or remove its directory. The next change is in a file all the
+ * same, and names go on ascending. */
+static void the_reader_takes_files_away(void **state)
+{
+    (void)state;
+    char              text[1000], dir[] = "/tmp/changelog-XXXXXX", path[256], moved[256];
+    struct options    options = {.file_size = 1 << 20, .keep = 1 << 30};
+    struct rf_change  change = {.key = {(const uint8_t *)"k", 1}};
+    struct rf_changes changes = {
+        .size = sizeof(changes), .change_size = sizeof(change), .list = &change, .n = 1};
+    struct rf_error error = {0};
+    void           *log = NULL;
+    assert_non_null(mkdtemp(dir));
+    struct rf_hook_in in = {.size = sizeof(in), .options = &options, .table = "t", .dir = dir};
+    assert_int_equal(RF_OK, start(&in, &log, &error));
+    assert_int_equal(RF_OK, write_changes(log, &changes, &error));
+    size_t line = read_file(dir, 1, text, sizeof(text)); /* deletes it */
+    assert_int_equal(RF_OK, write_changes(log, &changes, &error));
+    assert_int_equal(line, read_file(dir, 2, text, sizeof(text)));
+    assert_int_equal(0, rmdir(dir));
+    assert_int_equal(RF_OK, write_changes(log, &changes, &error));
+    path_of(log, 3, path);
+    snprintf(moved, sizeof(moved), "%s/taken", dir);
+    assert_int_equal(0, rename(path, moved));
+    assert_int_equal(RF_OK, write_changes(log, &changes, &error));
+    path_of(log, 4, path);
+    assert_int_equal(0, truncate(path, 0));
+    assert_int_equal(RF_OK, write_changes(log, &changes, &error));
+    assert_int_equal(line, read_file(dir, 4, text, sizeof(text)));
+    stop(log);
+    bool remembers = getxattr(dir, LAST_NUMBER, NULL, 0) > 0; /* the file system can */
+    assert_int_equal(RF_OK, start(&in, &log, &error));
+    stop(log);
+    assert_int_equal(0, read_file(dir, remembers ? 5 : 1, text, sizeof(text)));
+    assert_int_equal(0, unlink(moved));
+    assert_int_equal(0, rmdir(dir));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(a_full_disk_loses_no_line),
-                                       cmocka_unit_test(the_oldest_files_are_deleted)};
+                                       cmocka_unit_test(the_oldest_files_are_deleted),
+                                       cmocka_unit_test(the_reader_takes_files_away)};
     return cmocka_run_group_tests_name("hook_changelog", tests, NULL, NULL);
 }
