@@ -132,7 +132,7 @@ static void the_oldest_files_are_deleted(void **state)
 static void the_reader_takes_files_away(void **state)
 {
     (void)state;
-    char              text[1000], dir[] = "/tmp/changelog-XXXXXX", path[256], moved[256];
+    char              text[1000], dir[] = "/tmp/changelog-XXXXXX", path[PATH_SIZE], moved[256];
     struct options    options = {.file_size = 1 << 20, .keep = 1 << 30};
     struct rf_change  change = {.key = {(const uint8_t *)"k", 1}};
     struct rf_changes changes = {
