@@ -16,18 +16,19 @@ Clients use HTTPS, with HTTP/1.1 or HTTP/2. Except for health, the console and t
 or a [certificate with a role](operating.md#roles-and-tokens). `HEAD` works wherever `GET` does. Unknown parameters and members are refused.
 
 A value has at most `limits.max_value` bytes (8 MiB). The body of a request has at most 4/3 of that, also that of a whole batch. Larger
-ones get 413.
+ones get 413. A write with `Content-Range` gets 400. All routes evaluate [`If-Match` and `If-None-Match`](conditional.md).
 
 | answer | |
 |---|---|
 | `ETag` | the version of the item |
+| `Cache-Control` | `no-store`: a stored answer would be a stale read. Use `If-None-Match` to avoid fetching a value again |
 | `Ringfort-Replicas` | the nodes that have the item; a request to one of them is faster |
 | `Ringfort-Coordinator` | the node that has performed the request, because the one that got it lacks a plugin of the table |
 | `Allow` | with 405: the methods that the path has |
 | `Retry-After` | with 429 and 503: seconds |
 | `RateLimit-Policy`, `RateLimit` | with 429: the limit that was reached, and the seconds until it lets requests in again |
 
-A header `traceparent` (W3C Trace Context) gives the request its id, in errors and in the log.
+A valid header `traceparent` (W3C Trace Context) gives the request its id, in errors and in the log.
 """
 
 

@@ -23,7 +23,8 @@ static const struct rf_field fields[] = {
      "`strong` sees every write that was acknowledged before; `eventual` asks one replica. Default: "
      "the table's `default_consistency`."},
     {"r", QUORUM, "Replicas that must answer, in place of the table's `read_quorum`."},
-    {"w", QUORUM, "Replicas that must acknowledge, in place of the table's `write_quorum`."},
+    {"w", QUORUM,
+     "Replicas that must acknowledge, in place of the table's `write_quorum`. With `1`, one live replica is enough."},
     {"timestamp", "{\"type\":\"integer\"}",
      "Version of the write in milliseconds since the epoch, from the client's clock. A retry with it "
      "is the same write."},
@@ -38,8 +39,8 @@ static const struct rf_field fields[] = {
      "All writes of an item with the same key are one write, through whichever nodes they come."},
     {"Ringfort-Context", TEXT, "As `context`."},
     {"If-None-Match", SOME_TEXT,
-     "On a read: versions that the client has; with one of them the answer is 304 without the item. On a write: `*`, to "
-     "write only if there is no item."},
+     "On a read: versions that the client has; with one of them the answer is 304 without the item. A write succeeds "
+     "only if the item has none of them; with `*`, only if there is no item."},
     {"If-Match", SOME_TEXT,
      "The `ETag` of an earlier answer: the request succeeds only while the item has this version. `*`: while there is one."},
     {"Ringfort-TTL", "{\"type\":\"integer\",\"minimum\":1,\"maximum\":315360000}",
