@@ -224,6 +224,7 @@ struct rf_store_stats {
     uint64_t block_cache_bytes, block_cache_blocks; /* gauges */
     uint64_t cold_reads, cold_waits; /* read from the disk; waited for such a read of their key */
     uint64_t cannot_say, damaged_blocks;
+    uint64_t healed;         /* rows that repairs have brought into token ranges with a loss */
     uint64_t rebuilt_losses; /* that other nodes' rows have ended */
     uint64_t unread_blocks;  /* times that the disk did not give a block to a look-up */
     uint64_t damages;        /* gauge: token intervals in which rows are lost */

@@ -65,7 +65,7 @@ struct rf_store {
     struct rf_promised   *promised; /* of the node, by partition */
     struct rf_dots        dots;
     struct rf_marks_log   marks;
-    uint64_t applies, reads, scans, newer, memtable_hits, cannot_say; /* since the start */
+    uint64_t applies, reads, scans, newer, memtable_hits, cannot_say, healed; /* since the start */
 };
 
 struct rf_engine {

@@ -114,6 +114,7 @@ struct rf_store_stats rf_store_stats(const struct rf_store *store)
         .cold_reads = store->cold.reads,
         .cold_waits = store->cold.waits,
         .cannot_say = store->cannot_say,
+        .healed = store->healed,
     };
     add_caches(&stats, &store->tables);
     add_tables(&stats, &store->tables);

@@ -327,9 +327,14 @@ static bool apply(struct rf_store *store, struct rf_store_table *table,
                   const struct rf_lookup *record, struct rf_store_done *done, uint64_t *seq)
 {
     *seq = search->seq;
-    return (op->row.flags & RF_ROW_SET) != 0
-               ? apply_set(store, table, op, search, record, done, seq)
-               : apply_row(store, table, op, search, record, done, seq);
+    bool waits = (op->row.flags & RF_ROW_SET) != 0
+                     ? apply_set(store, table, op, search, record, done, seq)
+                     : apply_row(store, table, op, search, record, done, seq);
+    if (op->mode == RF_APPLY_REPAIR && done->status == RF_STORE_STORED) {
+        const struct rf_part *part = rf_table_part(&store->tables, table, op->token);
+        store->healed += rf_losses_in_range(&part->losses, op->token, op->token);
+    }
+    return waits;
 }
 
 /* ---- Read --------------------------------------------------------------------------------- */

@@ -82,6 +82,13 @@ def test_a_kept_plugin_of_abi_2_0(tmp_path):
     assert code == 1 and "this text makes the plugin fail" in text, text
 
 
+def test_a_kept_hook(tmp_path):
+    """A hook that was built with the first io_plugin.h gets its changes."""
+    done = subprocess.run([BIN / "ringfort", "plugin", "check", kept("hook-changelog.so", tmp_path), "--cases", "3"], cwd=tmp_path,
+                          capture_output=True, text=True)
+    assert done.returncode == 0 and "FAILED" not in done.stdout, done.stdout + done.stderr
+
+
 def test_a_kept_plugin_of_a_later_abi(tmp_path):
     """C4: a binary for a later server is refused before any of its code runs: that code would end the process."""
     code, text = check(kept("conflict-table.so", tmp_path))

@@ -120,10 +120,22 @@ def test_damaged_log_is_rebuilt_without_a_read(configured):
     rebuild = lambda: n3.request("GET", "/admin/v1/repairs").json()["rebuild"]
     until(lambda: rebuild()["rebuilt"] > 0 and rebuild()["losses"] == 0, "the loss ends")
     assert n3.metric("ringfort_repair_rows_received_total") > 0
+    assert n3.metric("ringfort_healed_keys_total") > 0 and cluster.nodes[0].metric("ringfort_healed_keys_total") == 0
     for node in cluster.nodes:
         node.stop()
     rows = [stored(node) for node in cluster.nodes]
     assert len(rows[0]) == 60 and rows[0] == rows[1] == rows[2]
+
+
+def test_lost_partitions_have_both_names(cluster):
+    """The gauge of the first release shows them, too, until the others can give the rows."""
+    damage_the_middle(written(cluster), b"key/")
+    *others, n3 = cluster.nodes
+    for node in others:
+        node.stop()
+    cluster.cli("dev", "start", "n3", check=False)
+    lost = until(lambda: n3.metric("ringfort_lost_partitions"), "n3 knows of its loss")
+    assert n3.metric("ringfort_quarantined_partitions") == lost
 
 
 def test_damaged_identity(cluster):

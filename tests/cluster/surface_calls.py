@@ -1,0 +1,187 @@
+"""The requests and commands that each release understood, for surface.py. The calls of a release never change: its recording names them."""
+import json
+import os
+import re
+import subprocess
+
+from conftest import until
+
+ITEM, ADMIN = "/api/v1/item", "/admin/v1"
+KINDS = {str: "string", int: "number", float: "number", bool: "boolean", list: "array", dict: "object"}
+PLAIN_HEADERS = {"connection", "content-length", "transfer-encoding"}
+
+
+def fields(value, path=""):
+    """`.nodes[].name string` for each value in a JSON document. null says nothing about a type."""
+    if path and value is not None:
+        yield f"{path} {KINDS[type(value)]}"
+    if isinstance(value, dict):
+        for name, member in value.items():
+            yield from fields(member, f"{path}.{name}")
+    elif isinstance(value, list):
+        for element in value:
+            yield from fields(element, f"{path}[]")
+
+
+class Probe:
+    """Makes calls to the first node of a cluster, and notes the form of their results in `lines`."""
+
+    def __init__(self, cluster):
+        self.cluster, self.node, self.lines = cluster, cluster.nodes[0], set()
+        self.env = {**os.environ, "RINGFORT_URL": self.node.url, "RINGFORT_CA": str(cluster.dir / "ca.crt"),
+                    "RINGFORT_TOKEN": cluster.token, "RINGFORT_DEV_DIR": str(cluster.dir)}
+
+    def note(self, name, facts):
+        self.lines |= {f"{name}: {fact}" for fact in facts}
+
+    def ask(self, request, body=None, headers=None, label=""):
+        """`request` is method and path; `body` is JSON, or text as it is sent."""
+        method, path = request.split()
+        answer = self.node.request(method, path, headers=headers, **{"data" if isinstance(body, str) else "json": body})
+        name = " ".join(["answer", request, *(body if isinstance(body, dict) else ()), *(headers or ()), *label.split()])
+        media = answer.headers.get("Content-Type", "").partition(";")[0]
+        self.note(name, [f"status {answer.status_code}", f"type {media or 'none'}",
+                         *(f"header {header}" for header in set(map(str.lower, answer.headers)) - PLAIN_HEADERS)])
+        if media.endswith("json") and answer.content:
+            self.note(name, fields(answer.json()))
+            if media == "application/problem+json":
+                self.note(name, [f"code {answer.json()['code']}"])
+        return answer
+
+    def run(self, line, stdin="", program="ringfort"):
+        """Runs a command in the cluster's folder. URL and TOKEN stand for those of the first node."""
+        words = [{"URL": self.node.url, "TOKEN": self.cluster.token, "PID": str(self.node.pid) if "PID" in line else ""}.get(word, word)
+                 for word in line.split()]
+        done = subprocess.run([self.cluster.programs / program, *words], input=stdin, env=self.env, cwd=self.cluster.dir, text=True,
+                              capture_output=True, check=False, timeout=120)
+        self.note(f"run {program} {line}", [f"exit {done.returncode}"])
+        if done.stdout.startswith(("{", "[")):
+            self.json(f"run {program} {line}", done.stdout)
+        return done.stdout
+
+    def json(self, name, text):
+        """One document, or one in each line."""
+        while text.strip():
+            value, end = json.JSONDecoder().raw_decode(text.lstrip())
+            self.note(name, fields(value))
+            text = text.lstrip()[end:]
+
+    def metrics(self):
+        text = self.node.request("GET", "/metrics").text
+        self.lines |= {f"metric {name} is a {kind}" for name, kind in re.findall(r"(?m)^# TYPE (\w+) (\w+)", text)}
+        for name, labels in re.findall(r"(?m)^(\w+)(\{.*\})? \S+$", text):
+            self.lines |= {f"metric {name}", *(f"metric {name} has {label}" for label in re.findall(r'(\w+)="(?:[^"\\]|\\.)*"', labels))}
+
+
+def items_of_6b3692d(probe):
+    value = {"key": "k", "value": "dg=="}
+    for method in ("POST", "PUT"):
+        probe.ask(f"{method} {ITEM}", value)
+        probe.ask(f"{method} {ITEM}?table=default&w=3&explain=true", {**value, "ttl": 1000})
+    probe.ask(f"POST {ITEM}", {"key_b64": "/w==", "value": "", "table": "default", "w": 3})
+    probe.ask(f"POST {ITEM}", {"key": "keyed", "value": ""}, {"Idempotency-Key": "once"})
+    stamp = probe.ask(f"POST {ITEM}", {"key": "keyed", "value": ""}, {"Idempotency-Key": "once"}, "again").json()["timestamp"]
+    probe.ask(f"POST {ITEM}", {"key": "keyed", "value": "dg=="}, {"Idempotency-Key": "once"}, "with another value")
+    probe.ask(f"POST {ITEM}", {"key": "stamped", "value": "", "timestamp": stamp})
+    for query in ("key=k", "key_b64=%2Fw%3D%3D&table=default", "key=k&consistency=strong", "key=k&consistency=eventual", "key=k&r=3&explain=true",
+                  "key=absent", "key=k&table=absent", "key=k&r=9", "key=k&surprise=1"):
+        probe.ask(f"GET {ITEM}?{query}")
+    probe.ask(f"HEAD {ITEM}?key=k")
+    probe.ask(f"DELETE {ITEM}?key=gone&table=default&w=3&explain=true")
+    probe.ask(f"DELETE {ITEM}?key_b64=%2Fw%3D%3D")
+    probe.ask(f"DELETE {ITEM}", {"key": "stamped", "table": "default", "w": 3, "timestamp": stamp + 1})
+    probe.ask(f"POST {ITEM}", "{", label="with broken JSON")
+    probe.ask(f"POST {ITEM}", {"key": "k", "value": "?", "surprise": 1})
+    probe.ask(f"POST {ITEM}", "a", {"Content-Type": "text/html"})
+    probe.ask(f"GET {ITEM}?key=k", headers={"Authorization": "Bearer wrong"})
+    probe.ask(f"PATCH {ITEM}")
+    probe.ask("GET /nowhere")
+
+
+def calls_of_6b3692d(probe):
+    items_of_6b3692d(probe)
+    for path in ("/api/v1/ring", "/health/live", "/health/ready", "/health/cluster?for=read", "/health/cluster?for=write",
+                 "/health/cluster?for=strong", "/metrics", f"{ADMIN}/ring", f"{ADMIN}/ring/locate?key=k&table=default", f"{ADMIN}/status"):
+        probe.ask(f"GET {path}")
+    for path in ("config/reload", "flush", "flush?wait=true", "compactions?wait=true"):
+        probe.ask(f"POST {ADMIN}/{path}")
+    probe.ask(f"POST {ADMIN}/snapshots?wait=true", {"table": "default", "name": "first"})
+    for request in ("GET snapshots", "GET snapshots/first", "GET snapshots/absent", "DELETE snapshots/first?wait=true"):
+        probe.ask(request.replace(" ", f" {ADMIN}/"))
+    for line in ("put k v --ttl 1000 --table default --explain --url URL --ca ca.crt --token TOKEN", "put k v -o json", "put k -", "put k",
+                 "put keyed v --idempotency-key twice", "get k --strong --raw --explain --table default", "get k --strong -o json", "get absent",
+                 "get k --token wrong", "get k --url https://127.0.0.1:1", "get k --output json --strong", "del gone --idempotency-key thrice --explain",
+                 "del gone -o json --table default", "status", "status -o json", "ring", "ring -o json", "ring locate k --table default",
+                 "ring locate k -o json", "config check n1/ringfort.yaml", "config check absent.yaml", "config explain limits",
+                 "config explain surprise", "config defaults", "config reload", "config reload -o json", "snapshot create default --name second",
+                 "snapshot create default --name third -o json", "snapshot ls", "snapshot ls -o json", "storage verify n1/data/snapshots/second",
+                 "storage restore n1/data/snapshots/second --data-dir restored --whole-cluster", "storage verify restored", "storage verify absent",
+                 "storage dump n1/data/identity", "snapshot rm second", "snapshot rm absent", "dev cert role app", "surprise", "--version",
+                 "bench --fill --keys 10 --value-bytes 5 --connections 2 --threads 1 --table default",
+                 "bench --url URL --requests 20 --keys 10 --mix 50:50 --zipf --strong --pipeline 2 --connections 2 --rate 1000 --pids PID "
+                 "--json rows --bench a --workload b --system c", "bench --path /health/live --requests 5 --connections 1"):
+        probe.run(line)
+    probe.json("rows of bench", (probe.cluster.dir / "rows").read_text())
+    probe.note("run ringfort dev env", re.findall(r"RINGFORT_\w+", probe.run("dev env --dir .")))
+    for line in ("--version", "--config absent.yaml", "--surprise"):
+        probe.run(line, program="ringfortd")
+
+
+SIBLINGS = "version: 1\ntable: carts\nconflict: {plugin: conflict-siblings}\n"
+
+
+def items_of_6b49e7c2(probe):
+    raw = "/api/v1/tables/default/items"
+    tag = probe.ask(f"PUT {raw}/raw?w=3", "bytes", {"Ringfort-TTL": "1000", "If-None-Match": "*"}).headers["ETag"]
+    probe.ask(f"GET {raw}/raw?consistency=strong")
+    probe.ask(f"GET {raw}/raw?r=3", headers={"If-None-Match": tag})
+    probe.ask(f"PUT {raw}/raw", "other", {"If-Match": tag})
+    probe.ask(f"PUT {raw}/raw", "late", {"If-Match": tag}, "stale")
+    probe.ask(f"GET {ITEM}?key=raw&wait=30s&after=none")
+    probe.ask(f"GET {raw}?limit=2&values=true")
+    probe.ask(f"GET {raw}?prefix=raw&values=false")
+    probe.ask("POST /api/v1/batch", {"operations": [{"op": "put", "key": "b", "value": "", "ttl": 1000}, {"op": "get", "key": "b", "r": 3},
+                                                    {"op": "get", "key": "absent"}, {"op": "delete", "key": "b"}]})
+    probe.ask(f"DELETE {raw}/raw")
+    probe.ask(f"PUT {ADMIN}/tables/carts", SIBLINGS)
+    for node in probe.cluster.nodes:
+        until(lambda: node.get("c", table="carts").json().get("code") == "RF-ITEM-NOT-FOUND", f"{node.name} has the table")
+    for value in ("YQ==", "Yg=="):
+        probe.ask(f"POST {ITEM}?table=carts&w=3", {"key": "c", "value": value})
+    context = probe.ask(f"GET {ITEM}?table=carts&key=c&r=3").json()["context"]
+    probe.ask("GET /api/v1/tables/carts/items?values=true")
+    probe.run("export --table carts")
+    probe.ask(f"POST {ITEM}?table=carts", {"key": "c", "value": "", "context": context})
+
+
+def calls_of_6b49e7c2(probe):
+    items_of_6b49e7c2(probe)
+    probe.ask(f"PUT {ADMIN}/roles/app", {"tables": ["carts"], "prefixes": ["a"], "allow": ["read"], "requests_per_second": 100})
+    token = probe.ask(f"POST {ADMIN}/tokens", {"id": "ci", "role": "app", "expires": "2099-01-01T00:00:00Z"}).json()["token"]
+    probe.ask(f"GET {ADMIN}/status", headers={"Authorization": f"Bearer {token}"})
+    probe.ask(f"POST {ADMIN}/repairs?wait=true", {"table": "default", "full": True})
+    probe.ask(f"POST {ADMIN}/log-level", {"level": "info"})
+    for path in ("repairs/pause", "repairs/resume", "clock/accept"):
+        probe.ask(f"POST {ADMIN}/{path}")
+    for path in ("nodes", "nodes/n2", "nodes/absent", "plugins", "hints", "config", "compactions", "repairs", "plan", "tables", "tables/carts",
+                 "tables/default/stats", "roles", "tokens"):
+        probe.ask(f"GET {ADMIN}/{path}")
+    for path in ("tokens/ci", "roles/app"):
+        probe.ask(f"DELETE {ADMIN}/{path}")
+    (probe.cluster.dir / "carts.yaml").write_text(SIBLINGS + "ttl: 1h\n")
+    (probe.cluster.dir / "bytes").write_text("bytes")
+    probe.run("import --table default", probe.run("export --table default"))
+    for line in ("put --key-file bytes --value-file bytes --if-none-match *", "put bytes v --if-none-match *", "table diff carts.yaml",
+                 "table apply carts.yaml", "table show carts", "table show absent", "role set app carts --allow read,write --prefix a --rate 5",
+                 "cluster join absent", "cluster cancel", "log level info", "plugin new conflict mine", "dev add --spare --rack r9"):
+        probe.run(line)
+    until(lambda: "n4" in probe.node.alive(), "n1 sees n4")
+    for line in ("token create app-1 --role app --expires 2099-01-01T00:00:00Z", "token ls", "role ls", "token revoke app-1", "role rm app", "table ls",
+                 "table stats default", "config show", "config explain limits", "config defaults", "config check n1/ringfort.yaml", "hints", "flush",
+                 "compaction start", "compaction ls", "repair start --table default", "repair status", "repair history", "repair pause", "repair resume",
+                 "plugin ls", "ring plan --placement placement-simple --copies 2", "ring plan --racks 2,2", "cluster join n4", "cluster plan",
+                 "cluster status", "cluster cancel", "snapshot create", "table drop carts"):
+        probe.run(f"{line} -o json")
+
+
+RELEASES = {"6b3692d": calls_of_6b3692d, "6b49e7c2": calls_of_6b49e7c2}
