@@ -21,9 +21,9 @@
 
 /* ---- Accepting ---------------------------------------------------------------------------- */
 
-static int accept_one(struct rf_listener *listener)
+static int accept_one(int socket)
 {
-    return accept4(listener->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+    return accept4(socket, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
 }
 
 static void on_ready(uv_poll_t *handle, int status, int events);
@@ -31,25 +31,27 @@ static void on_ready(uv_poll_t *handle, int status, int events);
 static void on_rested(uv_timer_t *timer)
 {
     struct rf_listener *listener = timer->data;
-    uv_poll_start(&listener->poll, UV_READABLE, on_ready);
+    for (uint32_t i = 0; i < listener->n; i++) {
+        uv_poll_start(&listener->polls[i], UV_READABLE, on_ready);
+    }
 }
 
 /* Called when no descriptor is left. Closing the spare one makes room to accept the client and
  * close it, so that it sees at once that it is not served. When that fails, too, the listener
  * rests a little. */
-static void refuse_one(struct rf_listener *listener)
+static void refuse_one(struct rf_listener *listener, ptrdiff_t socket)
 {
     if (listener->spare >= 0) {
         close(listener->spare);
     }
-    int fd = accept_one(listener);
+    int fd = accept_one(listener->fds[socket]);
     if (fd >= 0) {
         close(fd);
         listener->refused++;
     }
     listener->spare = open("/dev/null", O_RDONLY | O_CLOEXEC);
     if (fd < 0 || listener->spare < 0) {
-        uv_poll_stop(&listener->poll);
+        uv_poll_stop(&listener->polls[socket]);
         uv_timer_start(&listener->rest, on_rested, REST_MS, 0);
     }
 }
@@ -57,14 +59,15 @@ static void refuse_one(struct rf_listener *listener)
 static void on_ready(uv_poll_t *handle, int status, int events)
 {
     struct rf_listener *listener = handle->data;
+    ptrdiff_t           socket = handle - listener->polls;
     (void)status;
     (void)events;
     for (int i = 0; i < ACCEPTS_PER_TURN && !uv_is_closing((uv_handle_t *)handle); i++) {
-        int fd = accept_one(listener);
+        int fd = accept_one(listener->fds[socket]);
         if (fd >= 0) {
             listener->on_client(listener->user, fd);
         } else if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
-            refuse_one(listener);
+            refuse_one(listener, socket);
             return;
         } else if (errno == EAGAIN) {
             return;
@@ -112,30 +115,72 @@ static int bound_socket(const struct addrinfo *found, bool share, const char **r
     return fd;
 }
 
-static struct rf_result open_listener(const char *address, bool share, int *ret_fd, char why[256])
+static void close_all(const int *fds, uint32_t n)
+{
+    for (uint32_t i = 0; i < n; i++) {
+        close(fds[i]);
+    }
+}
+
+bool rf_address_is_repeated(const struct addrinfo *list, const struct addrinfo *one)
+{
+    while (list->ai_addrlen != one->ai_addrlen ||
+           memcmp(list->ai_addr, one->ai_addr, one->ai_addrlen) != 0) {
+        list = list->ai_next;
+    }
+    return list != one;
+}
+
+/* A name may also have addresses of other machines, or of a family that is switched off here. Those are left out. Any
+ * other failure counts, because clients that chose that address would reach another server, or none. */
+static struct rf_result open_sockets(const char *address, bool share, int ret_fds[RF_LISTEN_MAX],
+                                     uint32_t *ret_n, char why[256])
 {
     char             host[256];
     char             port[8];
     struct addrinfo *found = NULL;
     struct addrinfo  hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE};
-    const char      *step = "resolve";
+    uint32_t         n = 0;
+    bool             failed = false;
     if (!rf_split_address(address, host, port) || getaddrinfo(host, port, &hints, &found) != 0) {
         snprintf(why, 256, "cannot resolve the address %.180s", address);
         return rf_result(RF_IO_ERROR);
     }
-    *ret_fd = bound_socket(found, share, &step);
-    if (*ret_fd < 0) {
-        snprintf(why, 256, "cannot listen on %.120s: %s: %m", address, step);
+    for (const struct addrinfo *at = found; at != NULL && !failed; at = at->ai_next) {
+        const char *step = NULL;
+        if (rf_address_is_repeated(found, at)) {
+            continue;
+        }
+        int fd = bound_socket(at, share, &step);
+        if (fd < 0) {
+            failed = errno != EADDRNOTAVAIL && errno != EAFNOSUPPORT;
+            snprintf(why, 256, "cannot listen on %.120s: %s: %m", address, step);
+        } else if (n == RF_LISTEN_MAX) {
+            failed = true;
+            close(fd);
+            snprintf(
+                why, 256,
+                "cannot listen on %.120s: it stands for more than %u addresses of this machine",
+                address, RF_LISTEN_MAX);
+        } else {
+            ret_fds[n++] = fd;
+        }
     }
     freeaddrinfo(found);
-    return rf_result(*ret_fd < 0 ? RF_IO_ERROR : RF_OK);
+    if (failed || n == 0) {
+        close_all(ret_fds, n);
+        return rf_result(RF_IO_ERROR);
+    }
+    *ret_n = n;
+    return rf_result(RF_OK);
 }
 
 struct rf_result rf_listen_probe(const char *address, char ret_why[256])
 {
-    int fd = -1;
-    RF_TRY(open_listener(address, false, &fd, ret_why));
-    close(fd);
+    int      fds[RF_LISTEN_MAX];
+    uint32_t n = 0;
+    RF_TRY(open_sockets(address, false, fds, &n, ret_why));
+    close_all(fds, n);
     return rf_result(RF_OK);
 }
 
@@ -211,50 +256,60 @@ static struct rf_result open_local(const char *path, int *ret_fd, char why[256])
 static void on_poll_closed(uv_handle_t *handle)
 {
     struct rf_listener *listener = handle->data;
-    close(listener->fd);
-    if (listener->spare >= 0) {
-        close(listener->spare);
-    }
+    close(listener->fds[(uv_poll_t *)handle - listener->polls]);
 }
 
-static struct rf_result start(struct rf_listener *listener, uv_loop_t *loop, const char *address,
-                              char ret_why[256])
+/* Takes over the first n of listener->fds. */
+static struct rf_result start(struct rf_listener *listener, uint32_t n, uv_loop_t *loop,
+                              const char *address, char ret_why[256])
 {
-    if (listen(listener->fd, BACKLOG) != 0 ||
-        uv_poll_init(loop, &listener->poll, listener->fd) != 0) {
-        snprintf(ret_why, 256, "cannot listen on %.120s: %m", address);
-        close(listener->fd);
-        listener->poll = (uv_poll_t){0};
-        return rf_result(RF_IO_ERROR);
+    for (uint32_t i = 0; i < n; i++) {
+        if (listen(listener->fds[i], BACKLOG) != 0 ||
+            uv_poll_init(loop, &listener->polls[i], listener->fds[i]) != 0) {
+            snprintf(ret_why, 256, "cannot listen on %.120s: %m", address);
+            close_all(listener->fds + i, n - i);
+            rf_listener_close(listener);
+            return rf_result(RF_IO_ERROR);
+        }
+        if (listener->n++ == 0) {
+            uv_timer_init(loop, &listener->rest);
+            listener->rest.data = listener;
+            listener->spare = open("/dev/null", O_RDONLY | O_CLOEXEC);
+        }
+        listener->polls[i].data = listener;
+        uv_poll_start(&listener->polls[i], UV_READABLE, on_ready);
     }
-    uv_timer_init(loop, &listener->rest);
-    listener->rest.data = listener;
-    listener->poll.data = listener;
-    listener->spare = open("/dev/null", O_RDONLY | O_CLOEXEC);
-    uv_poll_start(&listener->poll, UV_READABLE, on_ready);
     return rf_result(RF_OK);
 }
 
 struct rf_result rf_listen(struct rf_listener *listener, uv_loop_t *loop, const char *address,
                            rf_listener_cb on_client, void *user, char ret_why[256])
 {
-    *listener = (struct rf_listener){.on_client = on_client, .user = user, .fd = -1, .spare = -1};
-    RF_TRY(open_listener(address, true, &listener->fd, ret_why));
-    return start(listener, loop, address, ret_why);
+    uint32_t n = 0;
+    *listener = (struct rf_listener){.on_client = on_client, .user = user, .spare = -1};
+    RF_TRY(open_sockets(address, true, listener->fds, &n, ret_why));
+    return start(listener, n, loop, address, ret_why);
 }
 
 struct rf_result rf_listen_local(struct rf_listener *listener, uv_loop_t *loop, const char *path,
                                  rf_listener_cb on_client, void *user, char ret_why[256])
 {
-    *listener = (struct rf_listener){.on_client = on_client, .user = user, .fd = -1, .spare = -1};
-    RF_TRY(open_local(path, &listener->fd, ret_why));
-    return start(listener, loop, path, ret_why);
+    *listener = (struct rf_listener){.on_client = on_client, .user = user, .spare = -1};
+    RF_TRY(open_local(path, &listener->fds[0], ret_why));
+    return start(listener, 1, loop, path, ret_why);
 }
 
 void rf_listener_close(struct rf_listener *listener)
 {
-    if (listener->poll.data != NULL && !uv_is_closing((uv_handle_t *)&listener->poll)) {
-        uv_close((uv_handle_t *)&listener->rest, NULL);
-        uv_close((uv_handle_t *)&listener->poll, on_poll_closed);
+    if (listener->n == 0) {
+        return;
+    }
+    uv_close((uv_handle_t *)&listener->rest, NULL);
+    for (uint32_t i = 0; i < listener->n; i++) {
+        uv_close((uv_handle_t *)&listener->polls[i], on_poll_closed);
+    }
+    listener->n = 0;
+    if (listener->spare >= 0) {
+        close(listener->spare);
     }
 }

@@ -14,19 +14,23 @@
  * @param fd its socket, non-blocking; the callee owns it and closes it on all paths. */
 typedef void (*rf_listener_cb)(void *user, int fd);
 
+#define RF_LISTEN_MAX 16u /* addresses of this machine behind one name */
+
 struct rf_listener {
-    uv_poll_t  poll;
-    uv_timer_t rest; /* runs while nothing is accepted for want of descriptors */
-    int        fd;
+    uv_poll_t  polls[RF_LISTEN_MAX];
+    int        fds[RF_LISTEN_MAX];
+    uint32_t   n;     /* sockets; 0: closed */
+    uv_timer_t rest;  /* runs while nothing is accepted for want of descriptors */
     int        spare; /* given up to accept and refuse a client when no descriptor is left; -1 */
     rf_listener_cb on_client;
     void          *user;
     uint64_t       refused; /* clients closed unseen for want of descriptors */
 };
 
-/* Listens on host:port with SO_REUSEPORT, so that every thread has a listener of its own.
+/* Listens on host:port with SO_REUSEPORT, so that every thread has a listener of its own. A name stands for all of
+ * its addresses that this machine has.
  * `listener` stays where it is until the loop has run after rf_listener_close.
- * RF_OK, or RF_IO_ERROR with a sentence; after a failure nothing is left to close. */
+ * RF_OK, or RF_IO_ERROR with a sentence; after a failure the listener is closed. */
 RF_CHECKED struct rf_result rf_listen(struct rf_listener *listener, uv_loop_t *loop,
                                       const char *address, rf_listener_cb on_client, void *user,
                                       char ret_why[256]);
@@ -46,6 +50,8 @@ void rf_listener_close(struct rf_listener *listener);
  * is tried without, once, before the threads open theirs. RF_OK, or RF_IO_ERROR with a sentence. */
 RF_CHECKED struct rf_result rf_listen_probe(const char *address, char ret_why[256]);
 
+/* Does an earlier element of the list have the same address? /etc/hosts may name one in several lines. */
+bool rf_address_is_repeated(const struct addrinfo *list, const struct addrinfo *one);
 /* Takes "host:port" or "[host]:port" apart. False when it is neither. */
 bool rf_split_address(const char *address, char ret_host[256], char ret_port[8]);
 

@@ -4,10 +4,11 @@ name."""
 import re
 import shutil
 import signal
+import socket
 import subprocess
 
 import pytest
-from conftest import BIN, Cluster, until
+from conftest import BIN, Cluster, attempt, until
 
 NAME = "seeds.test"
 
@@ -132,3 +133,40 @@ def test_every_address_of_a_name_is_tried(tmp_path):
             until(lambda: node.put("k", "v", w=3).status_code == 201, "it reaches both others")
     finally:
         named.close()
+
+
+def has_ipv6():
+    try:
+        socket.create_server(("::1", 0), family=socket.AF_INET6).close()
+    except OSError:
+        return False
+    return True
+
+
+def accepts(host, port):
+    with socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET) as one:
+        return one.connect_ex((host, port)) == 0
+
+
+def test_listen_binds_every_address_of_a_name(tmp_path):
+    """Both families, an address that the file names twice, and one that this machine does not have. A port that is taken at only one
+    of the addresses is refused."""
+    own = ["127.0.3.1", "127.0.3.2", *(["::1"] if has_ipv6() else [])]
+    hosts = tmp_path / "hosts"
+    hosts.write_text("".join(f"{address} own.test\n" for address in ("192.0.2.1", *own, own[0])) + "127.0.0.1 own.test\n")
+    with Cluster(nodes=1) as cluster:
+        node, config = cluster.nodes[0], cluster.nodes[0].dir / "ringfort.yaml"
+        node.stop()
+        config.write_text(re.sub(r"listen: .*", f'listen: {{client: "own.test:{node.port}", peer: "own.test:{node.peer_port}"}}\n'
+                                 f'advertise: {{client: "127.0.0.1:{node.port}", peer: "127.0.0.1:{node.peer_port}"}}', config.read_text()))
+        command = ["unshare", "-m", "sh", "-c", f"mount --bind {hosts} /etc/hosts && exec {BIN}/ringfortd --config {config}"]
+        with socket.create_server((own[1], node.port)):
+            refused = subprocess.run(command, capture_output=True, text=True, timeout=60)
+        assert refused.returncode == 1 and "Address already in use" in refused.stderr, refused.stderr
+        with open(node.dir / "log", "ab") as log, subprocess.Popen(command, stderr=log) as process:
+            try:
+                until(lambda: attempt(node.request, "GET", "/health/ready"), "the node is ready")
+                assert [(host, port) for host in own for port in (node.port, node.peer_port) if not accepts(host, port)] == []
+            finally:
+                process.terminate()
+        assert process.returncode == 0

@@ -59,8 +59,8 @@ static void use_view(struct door *door)
 static void connect_client(struct door *door)
 {
     socklen_t size = sizeof(door->address);
-    assert_int_equal(
-        0, getsockname(door->host->clients.listener.fd, (struct sockaddr *)&door->address, &size));
+    assert_int_equal(0, getsockname(door->host->clients.listener.fds[0],
+                                    (struct sockaddr *)&door->address, &size));
     door->client = socket(AF_INET, SOCK_STREAM, 0);
     assert_int_equal(0, connect(door->client, (struct sockaddr *)&door->address, size));
 }

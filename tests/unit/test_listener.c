@@ -37,7 +37,7 @@ static int set_up(void **state)
     char            why[256];
     assert_int_equal(0, uv_loop_init(&f->loop));
     assert_true(rf_ok(rf_listen(&f->listener, &f->loop, "127.0.0.1:0", on_client, f, why)));
-    assert_int_equal(0, getsockname(f->listener.fd, (struct sockaddr *)&f->address, &size));
+    assert_int_equal(0, getsockname(f->listener.fds[0], (struct sockaddr *)&f->address, &size));
     for (int i = 0; i < CLIENTS; i++) {
         f->clients[i] = socket(AF_INET, SOCK_STREAM, 0);
         assert_true(f->clients[i] >= 0);
@@ -88,8 +88,8 @@ static void none_left(void **state)
         uv_run(&f->loop, UV_RUN_NOWAIT);
     }
     assert_int_equal(-1, f->listener.spare);
-    assert_false(
-        uv_is_active((uv_handle_t *)&f->listener.poll)); /* the listener pauses and does not spin */
+    assert_false(uv_is_active(
+        (uv_handle_t *)&f->listener.polls[0])); /* the listener pauses and does not spin */
     assert_int_equal(0, f->n_accepted);
     assert_int_equal(0, f->listener.refused);
     assert_int_equal(0, setrlimit(RLIMIT_NOFILE, &f->limit));
@@ -105,7 +105,7 @@ static void spare_left(void **state)
     char            byte;
     connect_all(f);
     /* All descriptors below the spare one are taken, so only the spare one can be used again. */
-    int lowest = dup(f->listener.fd);
+    int lowest = dup(f->listener.fds[0]);
     close(lowest);
     if (lowest < f->listener.spare) {
         fail_msg("descriptor %d is free below the spare one %d", lowest, f->listener.spare);

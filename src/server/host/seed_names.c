@@ -9,7 +9,8 @@
 #include "server/host/control_host.h"
 
 #define INTERVAL_MS 1000u
-#define FOUND_MAX RF_SEEDS_MAX /* addresses behind one name */
+#define FOUND_MAX                                                                                  \
+    (2 * RF_SEEDS_MAX) /* addresses behind one name: a node may have one of each family */
 
 /* ---- Addresses ---------------------------------------------------------------------------- */
 
@@ -73,7 +74,9 @@ static void on_found(uv_getaddrinfo_t *request, int status, struct addrinfo *fou
     for (struct addrinfo *at = found; status == 0 && at != NULL && n < FOUND_MAX;
          at = at->ai_next) {
         char text[RF_ADDR_MAX + 1];
-        addresses[n] = write_address(at, text) ? keep_address(names, text) : NULL;
+        addresses[n] = !rf_address_is_repeated(found, at) && write_address(at, text)
+                           ? keep_address(names, text)
+                           : NULL;
         n += addresses[n] != NULL;
     }
     uv_freeaddrinfo(found);
