@@ -58,5 +58,6 @@ export async function showNodes({node, nodes, ring_digest, disk, uptime_ms}) {
   }
   show("ring", drawRing(nodes), note("Outside: who owns the tokens. Inside: the shares."));
   show("nodes", table(["Node", "Health", "State", "Storage", "Rack", "Share", "Address"], nodes.map(row)),
-    note(`${node} has run for ${duration(Math.ceil(uptime_ms / 1000))}, and has ${bytes(disk.free_bytes)} of ${bytes(disk.total_bytes)} free.`));
+    note(`${node} has run for ${duration(Math.ceil(uptime_ms / 1000))}` +
+         (disk.total_bytes ? `, and has ${bytes(disk.free_bytes)} of ${bytes(disk.total_bytes)} free.` : ". Its file system reports no size.")));
 }

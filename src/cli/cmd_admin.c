@@ -19,6 +19,11 @@ static void print_disk(json_t *disk)
     } else if (json_is_true(json_object_get(disk, "low"))) {
         advice = "LOW: make room or add space before new values are refused";
     }
+    if (json_integer_value(json_object_get(disk, "total_bytes")) == 0) {
+        printf("disk: its file system reports no size%s%s\n\n", advice[0] == 0 ? "" : "  ! ",
+               advice);
+        return;
+    }
     printf("disk: %.0f of %.0f MiB free, full below %.0f MiB%s%s\n\n",
            (double)json_integer_value(json_object_get(disk, "free_bytes")) / mib,
            (double)json_integer_value(json_object_get(disk, "total_bytes")) / mib,

@@ -81,7 +81,7 @@ const struct rf_setting rf_node_settings[] = {
      "connections from one IP address; 0: no limit, because all clients behind a load balancer have its address"},
     {"limits.client_memory", RF_SET_SIZE, AT(limits.client_memory_bytes), 1 << 20, 1024 * GIB,
      "256MiB", NULL, LIVE,
-     "memory for the requests of all clients: bodies that arrive, values that are being stored, and answers that a slow client has not read yet"},
+     "memory for the requests of all clients: bodies that arrive, values that are being stored, and answers that a slow client has not read yet. Unless set, at most a quarter of the process's memory"},
     {"limits.max_requests", RF_SET_INT, AT(limits.max_requests), 1, 65536, "4096", NULL, START,
      "item requests under way at a time, per thread"},
     {"limits.header_timeout", RF_SET_TIME, AT(limits.header_timeout_ms), 100, 3600000, "10s", NULL,
@@ -96,11 +96,14 @@ const struct rf_setting rf_node_settings[] = {
      NULL, START,
      "how long retries are recognized by their Idempotency-Key; at least twice limits.request_timeout"},
     {"storage.memtable", RF_SET_SIZE, AT(storage.memtable_bytes), 64 << 10, 4 * GIB, "64MiB", NULL,
-     START, "size at which the memtables of one table are written to disk"},
+     START,
+     "size at which the memtables of one table are written to disk. Unless set, at most a sixteenth of the process's memory"},
     {"storage.memtable_total", RF_SET_SIZE, AT(storage.memtable_total_bytes), 256 << 10, 64 * GIB,
-     "256MiB", NULL, START, "memory for the memtables of all tables"},
+     "256MiB", NULL, START,
+     "memory for the memtables of all tables. Unless set, at most a quarter of the process's memory"},
     {"storage.block_cache", RF_SET_SIZE, AT(storage.block_cache_bytes), 0, 1024 * GIB, "64MiB",
-     NULL, START, "memory for blocks of table files; 0: no cache"},
+     NULL, START,
+     "memory for blocks of table files; 0: no cache. Unless set, at most a sixteenth of the process's memory"},
     {"storage.wal_max", RF_SET_SIZE, AT(storage.wal_max_bytes), 1 << 20, 64 * GIB, "1GiB", NULL,
      START, "size of the write-ahead log"},
     {"storage.partitions", RF_SET_INT, AT(storage.partitions), 1, 256, "16", NULL, START,
@@ -264,12 +267,38 @@ struct rf_result rf_node_config_load(const char *path, struct rf_node_config *re
         .rc;
     if (document.whole && document.root.kind == RF_TREE_MAP) {
         check_together(&config, &document, problems);
+        config.given.client_memory = gives(&document, "limits", "client_memory");
+        config.given.memtable = gives(&document, "storage", "memtable");
+        config.given.memtable_total = gives(&document, "storage", "memtable_total");
+        config.given.block_cache = gives(&document, "storage", "block_cache");
     }
     rf_document_free(&document);
     snprintf(config.path, sizeof(config.path), "%s", path);
     fill_advertise(&config);
     *ret_config = config;
     return rf_result(problems->count == before ? RF_OK : RF_CONFIG_INVALID);
+}
+
+static void lower_budget(int64_t *budget, bool is_given, uint64_t share, int64_t least)
+{
+    int64_t whole_mib = (int64_t)(share >> 20 << 20);
+    int64_t lower = whole_mib > least ? whole_mib : least;
+    if (!is_given && lower < *budget) {
+        *budget = lower;
+    }
+}
+
+void rf_node_config_fit(struct rf_node_config *config, uint64_t memory_bytes)
+{
+    const int64_t mib = 1 << 20;
+    /* The largest value must fit as base64, or no client could ever write it. */
+    lower_budget(&config->limits.client_memory_bytes, config->given.client_memory, memory_bytes / 4,
+                 config->limits.max_value_bytes / 2 * 3 + mib);
+    lower_budget(&config->storage.memtable_total_bytes, config->given.memtable_total,
+                 memory_bytes / 4, 4 * mib);
+    lower_budget(&config->storage.memtable_bytes, config->given.memtable, memory_bytes / 16, mib);
+    lower_budget(&config->storage.block_cache_bytes, config->given.block_cache, memory_bytes / 16,
+                 mib);
 }
 
 uint64_t rf_hash_secret_load(const struct rf_node_config *config, struct rf_problems *problems)

@@ -87,6 +87,9 @@ struct rf_node_config {
         bool allow_io;
     } plugins;
     char tables_dir[RF_PATH_MAX + 1];
+    struct {
+        bool client_memory, memtable, memtable_total, block_cache;
+    } given; /* the file sets these budgets itself */
 };
 
 enum rf_durability { RF_DURABLE_GROUP, RF_DURABLE_INTERVAL, RF_DURABLE_NONE };
@@ -105,5 +108,9 @@ uint64_t rf_hash_secret_load(const struct rf_node_config *config, struct rf_prob
  * Blocks. */
 RF_CHECKED struct rf_result rf_node_config_load(const char *path, struct rf_node_config *ret_config,
                                                 struct rf_problems *problems);
+
+/* Lowers the memory budgets that the file does not set, so that together they take about half of the memory. From 1 GiB
+ * on they keep their defaults. @param memory_bytes what the process may use: rf_memory_limit */
+void rf_node_config_fit(struct rf_node_config *config, uint64_t memory_bytes);
 
 #endif

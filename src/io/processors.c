@@ -151,6 +151,7 @@ static void take_bytes(const char *folder, const char *file, uint64_t *limit)
 static void read_memory(const char *folder, void *limit)
 {
     take_bytes(folder, "memory.max", limit);
+    take_bytes(folder, "memory.high", limit); /* above it the kernel holds the process up */
 }
 
 static void read_old_memory(const char *folder, void *limit)

@@ -51,6 +51,7 @@ static bool load_config(struct rf_server *server, const char *path)
     struct rf_problems           problems = {0};
     const struct rf_node_config *config = &server->config;
     (void)rf_node_config_load(path, &server->config, &problems).rc;
+    rf_node_config_fit(&server->config, rf_memory_limit(""));
     server->hash_secret = rf_hash_secret_load(config, &problems);
     rf_fixed_put_node(&server->fixed, config, server->hash_secret);
     if (config->node.data_dir[0] != 0) {
@@ -360,9 +361,10 @@ static int run_once(const char *config_path, const struct rf_process *process, e
     if (rf_engine_cluster(server->engine) != 0) {
         rf_server_keep_fixed(server); /* saves the fixed settings of new tables */
     }
-    rf_log(RF_LOG_INFO, "started", "client=%s peer=%s processors=%u threads=%u tables=%u",
+    rf_log(RF_LOG_INFO, "started",
+           "client=%s peer=%s processors=%u threads=%u tables=%u memory_bytes=%llu",
            server->config.listen.client, server->config.listen.peer, rf_processors(""),
-           server->n_shards, server->n_tables);
+           server->n_shards, server->n_tables, (unsigned long long)rf_memory_limit(""));
     rf_control_host_run(server->control);
     stop(server);
     *ret_end = server->end;

@@ -40,6 +40,8 @@ static void quotas(void **state)
     put_file(root, "sys/fs/cgroup/c", "memory.max", "1048576\n");
     assert_int_equal(1, rf_processors(root));
     assert_int_equal(1048576, rf_memory_limit(root));
+    put_file(root, "sys/fs/cgroup/c/d", "memory.high", "524288\n");
+    assert_int_equal(524288, rf_memory_limit(root));
     remove_temp_dir(root);
     make_temp_dir(root);
     put_file(root, "proc/self", "cgroup", "4:cpuacct,cpu:/a/b\n3:memory:/elsewhere\n");

@@ -1,3 +1,4 @@
+#include "io/processors.h"
 #include "server/host/reload.h"
 
 #include <stdio.h>
@@ -326,6 +327,7 @@ bool rf_server_reload(struct rf_server *server, struct rf_thread *control,
     if (config == NULL) {
         rf_problem(&problems, "out of memory");
     } else if (rf_ok(rf_node_config_load(server->config_path, config, &problems))) {
+        rf_node_config_fit(config, rf_memory_limit(""));
         /* Compared with the configuration of the start: that one is in force. */
         rf_schema_diff(rf_node_settings, rf_n_node_settings, &server->config, config, on_changed,
                        &report);

@@ -97,8 +97,10 @@ struct rf_result rf_space_reserve(struct rf_space *space, uint64_t bytes)
     uint64_t                       needed = atomic_fetch_add(&space->reserved, bytes) + bytes;
     uint64_t                       free_bytes = 0;
     uint64_t                       total = 0;
-    if (!rf_ok(config->fs.ops->free_space(config->fs.context, config->dir, &free_bytes, &total))) {
-        return rf_result(RF_OK); /* not known: a write without space will fail */
+    if (!rf_ok(config->fs.ops->free_space(config->fs.context, config->dir, &free_bytes, &total)) ||
+        total == 0) {
+        /* Not known: ramfs and some FUSE file systems report a size of 0. A write without space will fail. */
+        return rf_result(RF_OK);
     }
     return rf_result(free_bytes < needed ? RF_DISK_RESERVE : RF_OK);
 }
