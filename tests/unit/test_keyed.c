@@ -84,6 +84,22 @@ static void conflicts(void **state)
     assert_int_equal(1, stats_of(bench).idempotency_conflicts);
 }
 
+/* A second ballot alone leaves no doubt: nobody was asked to accept the other content. Method: the second coordinator has missed the
+ * first write, and its clock is behind. */
+static void a_conflict_after_a_second_ballot_is_not_applied(void **state)
+{
+    struct bench *bench = *state;
+    bench->down[1] = true;
+    bench->now.wall_ms += 200;
+    assert_int_equal(RF_OK, write_now(bench, 0, 1, "a").rc);
+    bench->down[1] = false;
+    bench->now.wall_ms -= 100;
+    struct rf_reply wrong = write_now(bench, 1, 1, "b");
+    assert_true(stats_of(bench).idempotency_retries > 0);
+    assert_int_equal(RF_IDEMPOTENCY_CONFLICT, wrong.rc);
+    assert_false(wrong.outcome_unknown);
+}
+
 /* After the window the same key makes a new write. Retries do not prolong the window. */
 static void the_window_ends(void **state)
 {
@@ -524,6 +540,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(repetitions, set_up, tear_down),
         cmocka_unit_test_setup_teardown(conflicts, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_conflict_after_a_second_ballot_is_not_applied, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(the_window_ends, set_up, tear_down),
         cmocka_unit_test_setup_teardown(grace_bounds_the_window, set_up, tear_down),
         cmocka_unit_test_setup_teardown(far_ballots_are_refused, set_up, tear_down),

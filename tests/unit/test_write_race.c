@@ -398,25 +398,36 @@ static void first_contact_with_a_dead_replica(void **state)
     assert_int_equal(bench->stored[1], bench->replies[0].row.version.hlc);
 }
 
-/* A write that wants one acknowledgement, while two of three replicas are dead, is refused at once, with the number of
- * replicas that it needs: the live one cannot compare its stamp with all that was acknowledged (D7). */
-static void one_live_replica_is_not_enough(void **state)
+static void put_weakly(struct bench *bench)
 {
-    struct bench *bench = *state;
-    for (uint32_t i = 1; i < NODES; i++) {
-        struct rf_event dead = {.kind = RF_EV_ALIVE,
-                                .as.peer = {.node = test_node_id(i), .up = false}};
-        bench->frozen[i] = true;
-        step(bench, 0, &dead);
-    }
     client_put(bench, 0);
     bench->requests.list[(bench->requests.tail - 1) % QUEUE].event.as.client.quorum = 1;
     run(bench, 100);
-    assert_int_equal(1, bench->n_replies);
-    assert_int_equal(RF_QUORUM_UNAVAILABLE, bench->replies[0].rc);
-    assert_int_equal(2, bench->replies[0].needed);
-    assert_int_equal(1, bench->replies[0].acked);
-    assert_false(bench->replies[0].outcome_unknown);
+}
+
+static void declare_dead(struct bench *bench, uint32_t node)
+{
+    struct rf_event dead = {.kind = RF_EV_ALIVE,
+                            .as.peer = {.node = test_node_id(node), .up = false}};
+    bench->frozen[node] = true;
+    step(bench, 0, &dead);
+}
+
+/* A write that wants one acknowledgement succeeds with one live replica, and is stamped above what that one has. While a second
+ * replica answers, it is stamped above that one's version, too. */
+static void one_live_replica_is_enough(void **state)
+{
+    struct bench *bench = *state;
+    for (uint32_t live = 2; live >= 1; live--) {
+        uint64_t newest = (bench->now.wall_ms + 300 - 100 * live) << 16;
+        declare_dead(bench, live);
+        bench->stored[live - 1] = newest;
+        put_weakly(bench);
+        assert_int_equal(3 - live, bench->n_replies);
+        assert_int_equal(RF_OK, bench->replies[2 - live].rc);
+        assert_true(bench->replies[2 - live].row.version.hlc > newest);
+        assert_int_equal(bench->stored[0], bench->replies[2 - live].row.version.hlc);
+    }
 }
 
 int main(void)
@@ -433,7 +444,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(dead_replica_hinders_none, set_up_ordered, tear_down),
         cmocka_unit_test_setup_teardown(first_contact_with_a_dead_replica, set_up_without_contact,
                                         tear_down),
-        cmocka_unit_test_setup_teardown(one_live_replica_is_not_enough, set_up_ordered, tear_down),
+        cmocka_unit_test_setup_teardown(one_live_replica_is_enough, set_up_ordered, tear_down),
     };
     return cmocka_run_group_tests_name("write_race", tests, NULL, NULL);
 }
