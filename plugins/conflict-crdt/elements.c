@@ -170,7 +170,9 @@ static int add_change(struct changes *changes, struct element change)
         changes->n_name_bytes = 0;
         changes->n = at = 0;
     }
-    memmove(&changes->list[at + 1], &changes->list[at], sizeof(change) * (changes->n - at));
+    for (uint32_t i = changes->n; i > at; i--) {
+        changes->list[i] = changes->list[i - 1];
+    }
     changes->list[at] = change;
     changes->n++;
     changes->n_name_bytes += change.name.size;

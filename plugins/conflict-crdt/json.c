@@ -197,6 +197,23 @@ static int take_utf8(struct json *json, struct json_room *room)
     return 1;
 }
 
+/* Takes the ASCII characters up to the next quote or escape at once: an imported set may have megabytes of them, and a call of the
+ * plugin should take less than 5 ms. */
+static void take_plain(struct json *json, struct json_room *room)
+{
+    const uint8_t *at = json->at, *end = json->end;
+    while (at != end && *at >= 0x20 && *at < 0x80 && *at != '"' && *at != '\\') {
+        at++;
+    }
+    if (room->at != NULL) {
+        size_t size = (size_t)(at - json->at), left = (size_t)(room->end - room->at);
+        size = size < left ? size : left;
+        memcpy(room->at, json->at, size);
+        room->at += size;
+    }
+    json->at = at;
+}
+
 int json_read_string(struct json *json, struct json_room *room, struct rf_bytes *ret_string)
 {
     uint8_t *start = room->at;
@@ -211,13 +228,11 @@ int json_read_string(struct json *json, struct json_room *room, struct rf_bytes 
         }
         if (byte >= 0x80) {
             good = take_utf8(json, room);
-        } else {
+        } else if (byte == '\\') {
             json->at++;
-            if (byte == '\\') {
-                good = take_escape(json, room);
-            } else {
-                put_byte(room, (uint32_t)byte);
-            }
+            good = take_escape(json, room);
+        } else {
+            take_plain(json, room);
         }
         if (!good) {
             return 0;
