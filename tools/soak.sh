@@ -3,6 +3,7 @@
 # [ROUNDS] | plugins [FAILURES] | grow [NODES [SEED]] | changes [MINUTES [SEED [NODES]]]. Each round is one fault; 1,000
 # kills take about half an hour.
 # tools/soak.sh sim [SEEDS] [FIRST] does so with simulated clusters. RINGFORT_BIN selects the build.
+# tools/soak.sh upgrade [NODES [SEED]] upgrades a cluster of the last release under load.
 # tools/soak.sh timing runs the tests that compare latencies, rates or CPU times, one at a time. Keep the machine quiet meanwhile.
 set -euo pipefail
 cd "$(dirname "$(readlink -f "$0")")/.."
@@ -11,8 +12,12 @@ kill | freeze) ;;
 plugins) script=soak_plugins.py default=10000 ;;
 grow) script=soak_grow.py default=24 ;;
 changes) script=soak_changes.py default=10 ;;
+upgrade)
+    script=soak_upgrade.py default=5
+    RINGFORT_OLD_BIN=${RINGFORT_OLD_BIN:-$(tools/build_release.sh 6b49e7c2)}
+    export RINGFORT_OLD_BIN ;;
 sim | timing) ;;
-*) echo "usage: ./dev soak kill|freeze|plugins|grow|changes|sim|timing [ROUNDS, NODES to grow to, MINUTES of changes, or SEEDS]" >&2; exit 64 ;;
+*) echo "usage: ./dev soak kill|freeze|plugins|grow|changes|upgrade|sim|timing [ROUNDS, NODES, MINUTES of changes, or SEEDS]" >&2; exit 64 ;;
 esac
 export RINGFORT_BIN="${RINGFORT_BIN:-$PWD/build/release/bin}"
 if [ "$1" = timing ]; then

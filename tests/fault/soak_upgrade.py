@@ -1,0 +1,163 @@
+"""The campaign behind `./dev soak upgrade [NODES [SEED]]`: a cluster of the last release becomes one of this build, node by node, while
+clients write and read. RINGFORT_OLD_BIN is the folder with the programs of that release.
+
+Nodes end by SIGTERM or SIGKILL in turn, so that the new build also reads unflushed logs. While both releases run, nodes of each crash and
+get their hints, and comparisons run between them. Afterwards the cluster grows, and the histories of all clients are checked."""
+import base64
+import contextlib
+import os
+import pathlib
+import random
+import re
+import subprocess
+import sys
+import threading
+import time
+import uuid
+
+sys.path.insert(0, str(pathlib.Path(__file__).parent))
+import conftest  # noqa: F401  (makes cluster_conftest importable)
+from changes import kept_after_failure
+from cluster_conftest import BIN, Node, Threads, attempt, until
+from faultlib import ConditionalLoad, ConfiguredCluster, RetryingLoad, check_history, final_reads, settled
+
+OLD = pathlib.Path(os.environ["RINGFORT_OLD_BIN"]).resolve()
+TABLES = {"carts": "conflict: {plugin: conflict-siblings}", "counts": "conflict: {plugin: conflict-crdt, options: {type: counter}}"}
+RESTING = [f"resting/{i}" for i in range(1000)]  # written by the old release; every tenth is deleted again
+
+
+def release_of(programs):
+    return re.search(r"\d+\.\d+\.\d+", subprocess.check_output([programs / "ringfortd", "--version"], text=True))[0]
+
+
+class Upgrading(ConfiguredCluster):
+    """Each node starts with the programs and plugins of its release."""
+
+    def __init__(self, nodes):
+        self.upgraded = set()
+        super().__init__(nodes=nodes, room=nodes + 1, programs=OLD)
+
+    def start(self, node):
+        self.programs = BIN if node.name in self.upgraded else OLD
+        super().start(node)
+        assert pathlib.Path(f"/proc/{node.pid}/exe").resolve().parent == self.programs.resolve()
+
+    def upgrade(self, node):
+        config = node.dir / "ringfort.yaml"
+        config.write_text(re.sub(r"(?m)^plugins: .*", f'plugins: {{dir: "{BIN.resolve().parent}/lib/ringfort/plugins"}}', config.read_text()))
+        self.upgraded.add(node.name)
+
+
+class Adder(Threads):
+    """Adds 1 to a counter and a value to a cart with siblings. Each write is repeated with its idempotency key until some node has
+    acknowledged it, so it must count exactly once."""
+
+    def __init__(self, cluster, seed):
+        self.nodes, self.rng = [Node(cluster, node.number) for node in cluster.nodes], random.Random(seed)
+        self.added, self.failure, self.done = 0, None, threading.Event()
+        self.threads = [threading.Thread(target=self.run)]
+
+    def write(self, table, key, value):
+        headers = {"Idempotency-Key": str(uuid.uuid4())}
+        until(lambda: attempt(self.rng.choice(self.nodes).request, "PUT", f"/api/v1/tables/{table}/items/{key}", data=value, headers=headers),
+              f"a write to {table} is acknowledged")
+
+    def run(self):
+        try:
+            while not self.done.wait(0.02):
+                self.write("counts", "sum", "1")
+                self.write("carts", f"cart{self.added // 3}", str(self.added))
+                self.added += 1
+        except AssertionError as error:
+            self.failure = error
+
+    def check(self, node):
+        assert self.failure is None, self.failure
+        assert int(node.value("sum", table="counts", consistency="strong")) == self.added
+        for cart in range(self.added // 3):
+            answer = node.get(f"cart{cart}", table="carts", consistency="strong")
+            assert answer.status_code == 300, answer.text
+            values = sorted(int(base64.b64decode(one["value"])) for one in answer.json()["siblings"])
+            assert values == [3 * cart, 3 * cart + 1, 3 * cart + 2], answer.text
+
+
+def batch(node, operations):
+    """The results, as soon as none is a failure of the cluster."""
+    def results():
+        answer = node.request("POST", "/api/v1/batch", json={"operations": operations})
+        return answer.ok and all(one["status"] < 500 for one in answer.json()["results"]) and answer.json()["results"]
+    return until(results, f"{node.name} serves a batch")
+
+
+def prepare(cluster):
+    """Tables, a role with a token, and items that no client touches again. Returns the token."""
+    first = cluster.nodes[0]
+    for name, text in TABLES.items():
+        answer = first.request("PUT", f"/admin/v1/tables/{name}", data=f"version: 1\ntable: {name}\n{text}\n")
+        assert answer.ok, answer.text
+    assert first.request("PUT", "/admin/v1/roles/app", json={"tables": ["default"], "allow": ["read"]}).ok
+    batch(first, [{"op": "put", "key": key, "value": base64.b64encode(key.encode()).decode()} for key in RESTING])
+    batch(first, [{"op": "delete", "key": key} for key in RESTING[::10]])
+    return first.request("POST", "/admin/v1/tokens", json={"id": "app", "role": "app"}).json()["token"]
+
+
+def check_resting(node, token):
+    results = batch(node, [{"op": "get", "key": key, "consistency": "strong"} for key in RESTING])
+    for i, (key, result) in enumerate(zip(RESTING, results, strict=True)):
+        assert result["status"] == 404 if i % 10 == 0 else base64.b64decode(result["body"]["value"]).decode() == key, (node.name, key, result)
+    headers = {"Authorization": f"Bearer {token}"}
+    until(lambda: node.request("GET", "/api/v1/item", params={"key": RESTING[1]}, headers=headers).ok, f"{node.name} knows the token")
+
+
+def restart(cluster, node, end, loads):
+    """The node misses some writes. `end` is Node.stop or Node.kill."""
+    end(node)
+    for load in loads:
+        load.progress(60)
+    node.start()
+    settled(cluster)
+    for load in loads:
+        load.progress(60)
+
+
+def compare(node):
+    until(lambda: node.request("POST", "/admin/v1/repairs?wait=true", json={"full": True}, timeout=120).json().get("state") == "done",
+          f"{node.name} is equal to its partners", 300)
+
+
+def roll(cluster, rng, loads, token):
+    for turn, node in enumerate(rng.sample(cluster.nodes, len(cluster.nodes))):
+        cluster.upgrade(node)
+        restart(cluster, node, (Node.stop, Node.kill)[turn % 2], loads)
+        other = rng.choice([one for one in cluster.nodes if one is not node])
+        restart(cluster, other, Node.kill, loads)
+        for one in (node, other):
+            compare(one)
+            check_resting(one, token)
+        print(f"{node.name} runs the new build, {other.name} has crashed and returned; {sum(len(one.history) for one in loads)} operations", flush=True)
+
+
+def main():
+    nodes, seed = int(sys.argv[1]), int(sys.argv[2]) if len(sys.argv) > 2 else int(time.time())
+    print(f"upgrade of {nodes} nodes from {release_of(OLD)} to {release_of(BIN)}, seed {seed}", flush=True)
+    with kept_after_failure(Upgrading(nodes)) as cluster:
+        token = prepare(cluster)
+        with contextlib.ExitStack() as running:
+            plain = running.enter_context(RetryingLoad(cluster, clients=3, keys=30))
+            conditional = running.enter_context(ConditionalLoad(cluster, clients=2, keys=4, prefix="conditional"))
+            adder = running.enter_context(Adder(cluster, seed))
+            roll(cluster, random.Random(seed), (plain, conditional), token)
+            cluster.programs = BIN
+            cluster.add()
+            plain.progress(60)
+        assert not plain.unserved, plain.unserved[:3]
+        for load in (plain, conditional):
+            final_reads(cluster, load.history, load.keys)
+            check_history(load.history)
+        for node in cluster.nodes:
+            check_resting(node, token)
+        adder.check(cluster.nodes[-1])
+    print(f"{len(plain.history) + len(conditional.history)} operations and {adder.added} additions, no promise broken")
+
+
+main()
