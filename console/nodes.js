@@ -48,6 +48,7 @@ function row(node, i) {
     html("strong", {class: `dot ${color(node, i)}`}, node.name), health, node.state,
     node.alive && toned(node.storage === "ok" ? "" : "warn", node.storage), node.rack, percent(node),
     html("a", {href: `https://${node.client}/console`, title: "The console of this node"}, node.client),
+    node.release,
   ];
 }
 
@@ -57,7 +58,7 @@ export async function showNodes({node, nodes, ring_digest, disk, uptime_ms}) {
     if (answer.status === 200) ring = measure(answer.body);
   }
   show("ring", drawRing(nodes), note("Outside: who owns the tokens. Inside: the shares."));
-  show("nodes", table(["Node", "Health", "State", "Storage", "Rack", "Share", "Address"], nodes.map(row)),
+  show("nodes", table(["Node", "Health", "State", "Storage", "Rack", "Share", "Address", "Release"], nodes.map(row)),
     note(`${node} has run for ${duration(Math.ceil(uptime_ms / 1000))}` +
          (disk.total_bytes ? `, and has ${bytes(disk.free_bytes)} of ${bytes(disk.total_bytes)} free.` : ". Its file system reports no size.")));
 }

@@ -107,19 +107,24 @@ int rf_cmd_status(struct rf_cli *cli)
     print_disk(json_object_get(root, "disk"));
     print_clock(json_object_get(root, "clock"));
     print_certificate(json_object_get(root, "certificate"));
+    if (json_object_get(root, "upgrade_waits_for") != NULL) {
+        printf("release: new features wait for %s  ! upgrade it and start it, or remove it\n\n",
+               rf_cli_text(root, "upgrade_waits_for"));
+    }
     print_topology(json_object_get(root, "topology"));
     print_repair(json_object_get(root, "repair"));
     if (strcmp(rf_cli_text(root, "compaction"), "off") == 0) {
         printf(
             "compaction: off  ! the number of files grows; set storage.compaction to on, and reload\n\n");
     }
-    printf("%-12s %-6s %-8s %-10s %-8s %-24s %s\n", "NODE", "ALIVE", "STATE", "STORAGE", "RACK",
-           "CLIENT", "PEER");
+    printf("%-12s %-6s %-8s %-10s %-8s %-24s %-24s %s\n", "NODE", "ALIVE", "STATE", "STORAGE",
+           "RACK", "CLIENT", "PEER", "RELEASE");
     json_array_foreach (json_object_get(root, "nodes"), i, item) {
-        printf("%-12s %-6s %-8s %-10s %-8s %-24s %s\n", rf_cli_text(item, "name"),
+        printf("%-12s %-6s %-8s %-10s %-8s %-24s %-24s %s\n", rf_cli_text(item, "name"),
                json_is_true(json_object_get(item, "alive")) ? "yes" : "no",
                rf_cli_text(item, "state"), rf_cli_text(item, "storage"), rf_cli_text(item, "rack"),
-               rf_cli_text(item, "client"), rf_cli_text(item, "peer"));
+               rf_cli_text(item, "client"), rf_cli_text(item, "peer"),
+               rf_cli_text(item, "release"));
     }
     printf("\n%-16s %-3s %-3s %-3s %-16s %-18s %s\n", "TABLE", "N", "W", "R", "CONFLICT",
            "PLACEMENT", "COMPACTION");

@@ -219,6 +219,9 @@ static void print_plan(const struct rf_cli *cli, json_t *plan)
     printf("%s\n", is_state(plan, "moving") ? "under way:" : "planned:");
     print_changes(plan);
     print_moves(stdout, plan);
+    if (json_object_get(plan, "no_majority") != NULL) {
+        printf("  ! %s\n", rf_cli_text(plan, "no_majority"));
+    }
     if (json_object_get(plan, "problem") != NULL) {
         printf("  ! %s\n", rf_cli_text(plan, "problem"));
     }

@@ -53,7 +53,7 @@ static void load_defined(struct checking *checking)
 static bool is_ignored(const struct checking *checking, const struct rf_table_file *file)
 {
     const struct rf_map_table *table = rf_map_table(&checking->defined, file->config->table);
-    if (table == NULL) {
+    if (table == NULL || table->file_ms != 0) {
         return false;
     }
     if (table->text == NULL) {
@@ -70,16 +70,51 @@ static bool is_ignored(const struct checking *checking, const struct rf_table_fi
     return true;
 }
 
+static void put_fixed(const struct checking *checking, const struct rf_table_file *file,
+                      struct rf_buf *fixed, struct rf_problems *problems)
+{
+    rf_fixed_put_table(fixed, file->config);
+    if (checking->plugins) {
+        rf_plugins_check(checking->node->plugins.dir, file, fixed, problems);
+    }
+}
+
+/* Warns when the cluster has the table from a file that places or reads its rows in another way. @param fixed this file's lines */
+static void check_agrees(const struct checking *checking, const struct rf_table_file *file,
+                         struct rf_slice fixed)
+{
+    const struct rf_map_table *table = rf_map_table(&checking->defined, file->config->table);
+    struct rf_table_config     config = {0};
+    struct rf_document         document = {0};
+    struct rf_problems         problems = {0};
+    struct rf_buf              lines = {0};
+    if (table != NULL &&
+        rf_ok(rf_table_config_parse("definition", rf_slice(table->text->data, table->text->size),
+                                    &config, &document, &problems))) {
+        put_fixed(checking, &(struct rf_table_file){"definition", &config, &document}, &lines,
+                  &problems);
+    }
+    if (!rf_fixed_agree(rf_buf_slice(&lines), fixed)) {
+        rf_warning_at(checking->problems, file->document, 1, 1,
+                      "this file is ignored: the cluster has the table from a file with another n, "
+                      "placement, conflict plugin or max_ttl; `ringfort table diff` compares them");
+    }
+    rf_buf_fini(&lines);
+    rf_document_free(&document);
+    rf_problems_fini(&problems);
+}
+
 static void check_table(void *user, const struct rf_table_file *file)
 {
     struct checking *checking = user;
+    struct rf_buf    fixed = {0};
     checking->n_tables++;
+    put_fixed(checking, file, &fixed, checking->problems);
     if (!is_ignored(checking, file)) {
-        rf_fixed_put_table(&checking->fixed, file->config);
+        check_agrees(checking, file, rf_buf_slice(&fixed));
+        rf_buf_append_slice(&checking->fixed, rf_buf_slice(&fixed));
     }
-    if (checking->plugins) {
-        rf_plugins_check(checking->node->plugins.dir, file, &checking->fixed, checking->problems);
-    }
+    rf_buf_fini(&fixed);
 }
 
 /* A wrong directory is reported once, not for each plugin of each table. */

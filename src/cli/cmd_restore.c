@@ -8,7 +8,9 @@
 #include "ring/map_tables.h"
 #include "storage/restore.h"
 
-#define STATE_FORMAT 2u /* of the row `cluster`, which begins with the cluster's id and its map */
+/* The formats of the row `cluster`. All begin with the cluster's id and its map. */
+#define STATE_FORMAT_MIN 2u
+#define STATE_FORMAT_MAX 3u
 
 /* What the maps in the snapshots say. */
 struct maps {
@@ -35,7 +37,9 @@ static struct rf_result read_map(const struct rf_restore_source *source, struct 
         uint8_t format = rf_get_u8(&reader);
         (void)rf_get_u64(&reader);
         struct rf_slice map = rf_get_bytes(&reader, rf_get_u32(&reader));
-        result = format == STATE_FORMAT ? rf_map_decode(map, ret_map) : rf_result(RF_WRONG_VERSION);
+        result = format >= STATE_FORMAT_MIN && format <= STATE_FORMAT_MAX
+                     ? rf_map_decode(map, ret_map)
+                     : rf_result(RF_WRONG_VERSION);
     }
     rf_buf_fini(&state);
     return result;

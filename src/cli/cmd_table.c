@@ -149,7 +149,11 @@ int rf_cmd_table_show(struct rf_cli *cli)
         const char *text = json_string_value(json_object_get(root, "definition"));
         bool        is_file = strcmp(rf_cli_text(root, "source"), "file") == 0;
         rf_output_exact(false);
-        printf("%s%s", is_file ? "# from the table file of the node that was asked\n" : "",
+        printf("%s%s",
+               !is_file ? ""
+               : json_is_false(json_object_get(root, "own_file"))
+                   ? "# from the table file of another node\n"
+                   : "# from the table file of the node that was asked\n",
                text == NULL ? "" : text);
     }
     json_decref(root);

@@ -24,6 +24,11 @@ static void put_line(struct rf_buf *text, const char *kind, const char *subject,
     }
 }
 
+uint64_t rf_fixed_secret_check(uint64_t hash_secret)
+{
+    return hash_secret == 0 ? 0 : rf_hash64(rf_slice(&hash_secret, sizeof(hash_secret)), 2);
+}
+
 void rf_fixed_put_node(struct rf_buf *text, const struct rf_node_config *config,
                        uint64_t hash_secret)
 {
@@ -32,9 +37,8 @@ void rf_fixed_put_node(struct rf_buf *text, const struct rf_node_config *config,
     put_line(text, "node", "", "node.rack", config->node.rack);
     snprintf(value, sizeof(value), "%lld", (long long)config->cluster.vnodes);
     put_line(text, "node", "", "cluster.vnodes", value);
-    /* A hash of the hash, which is no secret. */
     snprintf(value, sizeof(value), "%016llx",
-             (unsigned long long)rf_hash64(rf_slice(&hash_secret, sizeof(hash_secret)), 2));
+             (unsigned long long)rf_fixed_secret_check(hash_secret));
     put_line(text, "node", "", "cluster.hash_secret_file", hash_secret == 0 ? "none" : value);
 }
 
@@ -199,6 +203,36 @@ static bool is_longer_life(const struct line *before, const struct line *after)
     unsigned long long was = strtoull((const char *)before->value.data, NULL, 10);
     unsigned long long is = strtoull((const char *)after->value.data, NULL, 10);
     return rf_slice_is(before->setting, MAX_TTL) && was != 0 && (is == 0 || is > was);
+}
+
+bool rf_fixed_agree(struct rf_slice before, struct rf_slice after)
+{
+    while (before.size != 0) {
+        struct line line = {0};
+        struct line old = next_line(&before);
+        if (find_line(after, &old, &line) && !rf_slice_is(old.setting, PLACES) &&
+            !is_longer_life(&old, &line) && !is_equal(old.value, line.value)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool rf_fixed_forget(struct rf_buf *text, const char *table)
+{
+    char            subject[96];
+    struct rf_slice rest = rf_buf_slice(text);
+    size_t          size = text->size;
+    snprintf(subject, sizeof(subject), "table:%s", table);
+    text->size = 0;
+    while (rest.size != 0) {
+        const uint8_t *from = rest.data;
+        if (!rf_slice_is(next_line(&rest).subject, subject)) {
+            memmove(text->data + text->size, from, (size_t)(rest.data - from));
+            text->size += (size_t)(rest.data - from);
+        }
+    }
+    return text->size != size;
 }
 
 /* The file's text; empty when there is none. False: it cannot be read. */

@@ -28,6 +28,13 @@ uint64_t rf_fixed_places(const struct rf_buf *text, const char *table);
 /* Equal for two nodes that are to place a table in the same way. */
 uint64_t rf_fixed_layout(const struct rf_table_config *config, uint64_t hash_secret);
 
+/* Can a node go from the first lines to the second ones? Settings that only one side has do not count. */
+bool rf_fixed_agree(struct rf_slice before, struct rf_slice after);
+/* Removes the lines of a table. Returns whether there were some. */
+bool rf_fixed_forget(struct rf_buf *text, const char *table);
+/* Equal for two nodes with the same secret, and no secret itself. @param hash_secret as rf_hash_secret_load returned it */
+uint64_t rf_fixed_secret_check(uint64_t hash_secret);
+
 /* Compares the lines with those of the data directory, unless there are problems already. Different values go to the
  * problems; lines of tables that are not configured any more are added to the text. Returns true when the text is to
  * be written as the directory's file. Blocks. */

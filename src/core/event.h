@@ -199,7 +199,7 @@ struct rf_effect {
         } changed;        /* CHANGED */
     } as;
     const char
-        *text; /* SEND_ADDR, TWIN: address; REFUSED: reason. Lives until the machine is freed */
+        *text; /* SEND_ADDR, TWIN: address; REFUSED: reason. Valid until the machine's next step */
 };
 
 /* Space of the caller. A step that would not fit answers RF_MORE with `consumed` events done: carry

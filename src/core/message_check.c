@@ -120,6 +120,8 @@ bool rf_message_check(const struct rf_message *message)
     case RF_MSG_MAP_ACK:
     case RF_MSG_RATE:
     case RF_MSG_RATE_ACK:
+    case RF_MSG_RELEASE:
+    case RF_MSG_RELEASE_ACK:
         return true;
     case RF_MSG_HELLO: /* for the host */
     default:

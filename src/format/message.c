@@ -130,19 +130,26 @@ static void put_fields(uint8_t **to, const struct rf_message *message)
     case RF_MSG_PROBE_ACK:
         put(to, message->probed, 8);
         break;
+    case RF_MSG_COMPARE:
+    case RF_MSG_COMPARE_ACK:
+        if (message->accepted_ms != 0) {
+            put(to, message->accepted_ms, 8);
+            put(to, message->merged, 1);
+        }
+        break;
     case RF_MSG_HELLO:
     case RF_MSG_UNKNOWN_KIND:
     case RF_MSG_GOSSIP_SYN:
     case RF_MSG_GOSSIP_ACK:
     case RF_MSG_GOSSIP_DELTA:
-    case RF_MSG_COMPARE:
-    case RF_MSG_COMPARE_ACK:
     case RF_MSG_ROWS:
     case RF_MSG_ROWS_ACK:
     case RF_MSG_MAP:
     case RF_MSG_MAP_ACK:
     case RF_MSG_RATE:
     case RF_MSG_RATE_ACK:
+    case RF_MSG_RELEASE:
+    case RF_MSG_RELEASE_ACK:
         break;
     default:
         rf_unreachable();
@@ -434,19 +441,26 @@ static struct rf_result get_message(struct rf_reader *fields, struct rf_slice re
     case RF_MSG_PROBE_ACK:
         message->probed = rf_get_u64(fields);
         break;
+    case RF_MSG_COMPARE:
+    case RF_MSG_COMPARE_ACK:
+        if (fields->rest.size != 0) {
+            message->accepted_ms = rf_get_u64(fields);
+            message->merged = rf_get_u8(fields) != 0;
+        }
+        break;
     case RF_MSG_HELLO:
     case RF_MSG_UNKNOWN_KIND:
     case RF_MSG_GOSSIP_SYN:
     case RF_MSG_GOSSIP_ACK:
     case RF_MSG_GOSSIP_DELTA:
-    case RF_MSG_COMPARE:
-    case RF_MSG_COMPARE_ACK:
     case RF_MSG_ROWS:
     case RF_MSG_ROWS_ACK:
     case RF_MSG_MAP:
     case RF_MSG_MAP_ACK:
     case RF_MSG_RATE:
     case RF_MSG_RATE_ACK:
+    case RF_MSG_RELEASE:
+    case RF_MSG_RELEASE_ACK:
         break;
     default:
         return rf_result(fields->bad ? RF_CORRUPT : RF_WRONG_VERSION);

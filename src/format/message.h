@@ -44,6 +44,8 @@ enum rf_message_kind {
     RF_MSG_MAP_ACK = 44,
     RF_MSG_RATE = 45, /* how many requests of a limited rate came: core/control/rates.h */
     RF_MSG_RATE_ACK = 46,
+    RF_MSG_RELEASE = 47, /* which release do you run, with which features? */
+    RF_MSG_RELEASE_ACK = 48,
 };
 
 /* Modes of a WRITE that stores no row: RF_STORE_PREPARE, RF_STORE_ACCEPT or RF_STORE_RECALL is asked. */
@@ -101,13 +103,17 @@ struct rf_message {
 
     /* WRITE_ACK, UPDATE_ACK, READ_ACK, HINT_ACK */
     uint8_t           status;     /* enum rf_store_status */
+    bool              merged;     /* see accepted_ms */
     struct rf_version dot;        /* UPDATE_ACK: of the client's write */
     uint64_t          value_hash; /* READ_ACK, a digest: XXH3 of the value, seed 0 */
     struct rf_slice   trace;      /* encoded struct rf_trace, when one was wanted */
 
-    uint64_t        probed; /* PROBE, PROBE_ACK: the node in question */
-    uint64_t        seed;   /* FORM_ASK, FORM_SAY: the asker's number for the seed that it asks */
-    struct rf_slice body;   /* HELLO and control kinds; in a bundle: the messages behind this one */
+    uint64_t probed; /* PROBE, PROBE_ACK: the node in question */
+    uint64_t seed;   /* FORM_ASK, FORM_SAY: the asker's number for the seed that it asks */
+    /* COMPARE, COMPARE_ACK: when a loss was last accepted, as the sender knows it, and whether it has been equal with all its partners
+     * since (core/control/witness.h) */
+    uint64_t        accepted_ms;
+    struct rf_slice body; /* HELLO and control kinds; in a bundle: the messages behind this one */
     struct rf_slice
         body_end; /* of the sender: what follows `body`. The receiver finds it in `body` */
 

@@ -10,7 +10,8 @@
 #include "ring/map_rights.h"
 #include "ring/map_tables.h"
 
-#define MAP_FORMAT 5u
+#define MAP_FORMAT 6u
+#define MAP_FORMAT_PLAIN 5u /* without features: nodes of release 0.1 read it */
 
 void rf_map_fini(struct rf_map *map)
 {
@@ -127,34 +128,21 @@ bool rf_map_is_moving(const struct rf_map *map)
     return rf_map_tables_moving(map);
 }
 
-/* Does it get back the tokens of a disk that is lost? */
-static bool has_returned(const struct rf_map *map, const struct rf_map_member *member)
+bool rf_map_has_returned(const struct rf_map *map, const struct rf_map_member *member)
 {
     return member->state == RF_MEMBER_ARRIVING && member->instead_of != 0 &&
            rf_map_is_gone(map, member->instead_of);
 }
 
-/* A vote needs no data, so a member that lost its disk votes again at once, under its new id. Else two lost disks could
- * keep the map from changing for ever. */
-static bool may_vote(const struct rf_map *map, const struct rf_map_member *member)
+uint64_t rf_map_plan_digest(const struct rf_map *map)
 {
-    return has_returned(map, member) || (is_owner(member) && !rf_map_is_gone(map, member->node));
-}
-
-static bool is_voter(const struct rf_map *map, const struct rf_map_member *member)
-{
-    return !member->silent && may_vote(map, member);
-}
-
-uint32_t rf_map_voters(const struct rf_map *map, uint64_t *ret_nodes)
-{
-    uint32_t n = 0;
-    for (uint32_t i = 0; i < map->n && n < RF_VOTERS_MAX; i++) {
-        if (is_voter(map, &map->members[i])) {
-            ret_nodes[n++] = map->members[i].node;
-        }
+    uint64_t digest = map->layout;
+    for (uint32_t i = 0; i < map->n; i++) {
+        const struct rf_map_member *member = &map->members[i];
+        uint64_t facts[4] = {member->node, member->instead_of, member->state, member->plan};
+        digest = rf_hash64(rf_slice(facts, sizeof(facts)), digest);
     }
-    return n;
+    return digest;
 }
 
 void rf_map_fill(const struct rf_map *map, struct rf_member *member)
@@ -178,7 +166,7 @@ void rf_map_encode(struct rf_buf *buf, const struct rf_map *map)
         rf_buf_append_slice(buf, rf_map_share_bytes(map->share));
         return;
     }
-    rf_put_u8(buf, MAP_FORMAT);
+    rf_put_u8(buf, map->features == 0 ? MAP_FORMAT_PLAIN : MAP_FORMAT);
     rf_put_varint(buf, map->epoch);
     rf_put_varint(buf, map->layout);
     rf_put_varint(buf, map->n);
@@ -194,6 +182,11 @@ void rf_map_encode(struct rf_buf *buf, const struct rf_map *map)
     }
     rf_map_tables_encode(buf, map);
     rf_map_rights_encode(buf, map);
+    if (map->features != 0) {
+        rf_put_u32(buf, map->features);
+        rf_put_u64(buf, map->secret);
+        rf_map_sources_encode(buf, map);
+    }
 }
 
 uint64_t rf_map_digest(const struct rf_map *map)
@@ -211,6 +204,7 @@ uint64_t rf_map_digest(const struct rf_map *map)
         digest = rf_hash64(rf_slice_str(member->rack), digest);
         digest = rf_hash64(rf_slice_str(member->tokens_of), digest);
     }
+    digest ^= map->features + map->secret;
     return rf_map_rights_digest(map, rf_map_tables_digest(map, digest));
 }
 
@@ -281,7 +275,8 @@ struct rf_result rf_map_decode(struct rf_slice bytes, struct rf_map *ret_map)
     uint8_t          format = rf_get_u8(&reader);
     struct rf_map    map = {.epoch = rf_get_varint(&reader), .layout = rf_get_varint(&reader)};
     uint64_t         n = rf_get_varint(&reader);
-    if (reader.bad || format != MAP_FORMAT || n > RF_MAP_MAX || n > reader.rest.size) {
+    if (reader.bad || format < MAP_FORMAT_PLAIN || format > MAP_FORMAT || n > RF_MAP_MAX ||
+        n > reader.rest.size) {
         return rf_result(RF_CORRUPT);
     }
     map.members = RF_NEW_ARRAY(struct rf_map_member, n + 1);
@@ -303,6 +298,13 @@ struct rf_result rf_map_decode(struct rf_slice bytes, struct rf_map *ret_map)
     }
     struct rf_result result = rf_map_tables_decode(&reader, &map);
     result = rf_ok(result) ? rf_map_rights_decode(&reader, &map) : result;
+    if (rf_ok(result) && format == MAP_FORMAT) {
+        map.features = rf_get_u32(&reader);
+        map.secret = rf_get_u64(&reader);
+        rf_map_sources_decode(&reader, &map);
+        reader.bad = reader.bad || (map.features & RF_FEATURE_FULL_MAP) == 0 ||
+                     (map.features & ~RF_FEATURES) != 0;
+    }
     if (rf_ok(result)) {
         result = reader.bad || reader.rest.size != 0 ? rf_result(RF_CORRUPT) : check(&map);
     }
@@ -534,7 +536,7 @@ static uint32_t give_up_returned(struct rf_map *map, rf_map_is_down *is_down, vo
     uint32_t n = 0;
     for (uint32_t i = 0; i < map->n; i++) {
         struct rf_map_member *member = &map->members[i];
-        if (has_returned(map, member) && is_down(context, member->node)) {
+        if (rf_map_has_returned(map, member) && is_down(context, member->node)) {
             member->state = RF_MEMBER_JOINING;
             member->instead_of = 0;
             n++;
@@ -560,7 +562,7 @@ const char *rf_map_cancel(struct rf_map *map, rf_map_is_down *is_down, void *con
     }
     for (uint32_t i = 0; i < map->n; i++) {
         struct rf_map_member *member = &map->members[i];
-        if (member->state == RF_MEMBER_ARRIVING && !has_returned(map, member)) {
+        if (member->state == RF_MEMBER_ARRIVING && !rf_map_has_returned(map, member)) {
             member->state = RF_MEMBER_JOINING;
             n_dropped++;
         }
@@ -573,40 +575,6 @@ const char *rf_map_cancel(struct rf_map *map, rf_map_is_down *is_down, void *con
                    : "nothing is planned or under way";
     }
     return done(map, moving);
-}
-
-const char *rf_map_recover(struct rf_map *map, rf_map_is_down *is_down, void *context)
-{
-    uint64_t voters[RF_VOTERS_MAX];
-    uint32_t n = rf_map_voters(map, voters), n_up = 0, n_left = 0;
-    for (uint32_t i = 0; i < n; i++) {
-        n_up += !is_down(context, voters[i]);
-    }
-    if (n_up > n / 2) {
-        return "most nodes that decide about changes are up, and can agree: there is nothing to recover";
-    }
-    for (uint32_t i = 0; i < map->n; i++) {
-        n_left += may_vote(map, &map->members[i]) && !is_down(context, map->members[i].node);
-    }
-    if (n_left == 0) {
-        return "no node with data is up: start one first";
-    }
-    for (uint32_t i = 0; i < map->n; i++) {
-        struct rf_map_member *member = &map->members[i];
-        member->silent = member->state != RF_MEMBER_LEFT && is_down(context, member->node);
-    }
-    map->epoch += RF_MAP_JUMP;
-    return NULL;
-}
-
-const char *rf_map_hear(struct rf_map *map, uint64_t node)
-{
-    struct rf_map_member *member = find(map, node);
-    if (member == NULL || !member->silent) {
-        return "the node has its vote";
-    }
-    member->silent = false;
-    return done(map, false);
 }
 
 /* Drops what was planned for the place of a node that has lost its disk. */

@@ -4,9 +4,9 @@
 #define RF_RING_MAP_H
 
 #include "base/buf.h"
+#include "ring/features.h"
 #include "ring/member.h"
 
-#define RF_VOTERS_MAX 7u
 #define RF_MAP_MAX 16384u /* members of a map, with those that have LEFT */
 
 /* A change that an operator has planned for a member, and not committed yet. */
@@ -22,7 +22,7 @@ struct rf_map_member {
     uint64_t instead_of; /* planned REPLACE, or ARRIVING in the place of a node: its id; else 0 */
     uint8_t  state;      /* enum rf_member_state */
     uint8_t  plan;       /* enum rf_map_plan */
-    bool     silent;     /* has no vote: the cluster went on without it (rf_map_recover) */
+    bool     silent;     /* has no vote: the cluster went on without it (ring/map_voters.h) */
     uint16_t vnodes;
     char     name[RF_NAME_MAX + 1];
     char     rack[RF_NAME_MAX + 1];
@@ -34,15 +34,16 @@ struct rf_map_member {
 /* Members without tokens are in the map only while something is planned for them. Those that have LEFT stay, so that
  * their ids never return. Two members may have one name only if one of them is LEAVING or has LEFT. */
 struct rf_map {
-    uint64_t epoch;  /* 1: the first map; 0: there is none yet */
-    uint64_t layout; /* epoch of the last map that has changed owners: requests carry it */
+    uint64_t epoch;    /* 1: the first map; 0: there is none yet */
+    uint64_t layout;   /* epoch of the last map that has changed owners: requests carry it */
+    uint32_t features; /* ring/features.h: all members have them */
+    uint64_t secret;   /* with RF_FEATURE_FULL_MAP: a hash of cluster.hash_secret_file's hash */
     uint32_t n;
     struct rf_map_member *members; /* in the order in which they came */
     uint32_t              n_tables;
-    struct rf_map_table *
-        tables; /* ring/map_tables.h: defined while the cluster ran, in the order in which they came */
-    uint32_t             n_rights;
-    struct rf_map_right *rights; /* ring/map_rights.h: roles and tokens */
+    struct rf_map_table  *tables; /* ring/map_tables.h: in the order in which they came */
+    uint32_t              n_rights;
+    struct rf_map_right  *rights; /* ring/map_rights.h: roles and tokens */
     struct rf_map_share
         *share; /* ring/map_pool.h: owns all that, and nobody may change it; NULL: not shared */
 };
@@ -65,10 +66,10 @@ bool rf_map_is_gone(const struct rf_map *map, uint64_t node);
 const struct rf_map_member *rf_map_by_name(const struct rf_map *map, const char *name);
 /* Is a step under way: are there members ARRIVING or LEAVING, or tables that get other owners or quorums? */
 bool rf_map_is_moving(const struct rf_map *map);
-/* The owners that decide about the next map: all but the silent ones, or the RF_VOTERS_MAX that have been there longest. Of
- * a member that lost its disk the new id decides.
- * @param ret_nodes RF_VOTERS_MAX. Returns their number. */
-uint32_t rf_map_voters(const struct rf_map *map, uint64_t *ret_nodes);
+/* Does the member get back the tokens of a disk that is lost? */
+bool rf_map_has_returned(const struct rf_map *map, const struct rf_map_member *member);
+/* A number for who owns data, and for what is planned or under way. Votes, rights and definitions of tables do not count. */
+uint64_t rf_map_plan_digest(const struct rf_map *map);
 /* Fills in what the map decides about a member: state, vnodes, rack and tokens_of. A member that is not in the map is
  * JOINING. */
 void rf_map_fill(const struct rf_map *map, struct rf_member *member);
@@ -96,12 +97,5 @@ const char *rf_map_cancel(struct rf_map *map, rf_map_is_down *is_down, void *con
  * it had any, also while other changes are planned or under way. The former id never returns.
  * @param member the new id, with name, rack and vnodes  @param lost the former id */
 const char *rf_map_return(struct rf_map *map, const struct rf_map_member *member, uint64_t lost);
-/* So many voters are gone for ever that the others are no majority: from now on they decide alone. Nobody votes on this map, so its
- * epoch is RF_MAP_JUMP higher, above all on which the missing ones may have agreed. Refused while a majority is up.
- * @param is_down as for rf_map_cancel */
-#define RF_MAP_JUMP (1u << 20)
-const char *rf_map_recover(struct rf_map *map, rf_map_is_down *is_down, void *context);
-/* A silent member has a vote again. */
-const char *rf_map_hear(struct rf_map *map, uint64_t node);
 
 #endif

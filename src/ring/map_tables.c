@@ -6,7 +6,7 @@
 #include "base/name.h"
 #include "format/store_op.h"
 
-#define TABLES_MAX 4096u /* of a map, with those that were dropped */
+#define DEFINED_FORMAT 2u /* of the file; the first one has no number, and ends with the tables */
 #define INCARNATIONS_MAX 65535u
 static const char too_many[] =
     "the cluster has had 4096 names of tables, and never forgets one: use the name of a table that "
@@ -50,12 +50,16 @@ bool rf_map_has_dropped(const struct rf_map *map, uint64_t table)
 
 /* ---- The next map --------------------------------------------------------------------------- */
 
-static size_t text_bytes(const struct rf_map *map)
+/* @param of_files those of table files; else all others */
+static size_t text_bytes(const struct rf_map *map, bool of_files)
 {
     size_t bytes = 0;
     for (uint32_t t = 0; t < map->n_tables; t++) {
-        bytes += map->tables[t].text == NULL ? 0 : map->tables[t].text->size;
-        bytes += map->tables[t].next == NULL ? 0 : map->tables[t].next->size;
+        const struct rf_map_table *table = &map->tables[t];
+        if ((table->file_ms != 0) == of_files) {
+            bytes += table->text == NULL ? 0 : table->text->size;
+            bytes += table->next == NULL ? 0 : table->next->size;
+        }
     }
     return bytes;
 }
@@ -63,7 +67,7 @@ static size_t text_bytes(const struct rf_map *map)
 /* NULL without memory. */
 static struct rf_map_table *append(struct rf_map *map, const char *name)
 {
-    rf_assert(find(map, name) == NULL && map->n_tables < TABLES_MAX);
+    rf_assert(find(map, name) == NULL && map->n_tables < RF_MAP_TABLES_MAX);
     struct rf_map_table *grown =
         rf_mem_realloc(map->tables, sizeof(struct rf_map_table) * (map->n_tables + 1));
     if (grown == NULL) {
@@ -81,7 +85,7 @@ const char *rf_map_define(struct rf_map *map, const char *name, struct rf_slice 
 {
     struct rf_map_table *table = find(map, name);
     rf_assert(name[0] != 0 && text.size != 0);
-    if (text.size > RF_TABLE_TEXT_MAX || text_bytes(map) + text.size > RF_TABLE_TEXTS_MAX) {
+    if (text.size > RF_TABLE_TEXT_MAX || text_bytes(map, false) + text.size > RF_TABLE_TEXTS_MAX) {
         return "the definitions of all tables are too long; leave out comments and values that are "
                "defaults";
     }
@@ -89,7 +93,7 @@ const char *rf_map_define(struct rf_map *map, const char *name, struct rf_slice 
         return "the copies of the table are on their way to other nodes; try again when that is done";
     }
     bool again = table != NULL && table->text == NULL;
-    if (table == NULL && map->n_tables == TABLES_MAX) {
+    if (table == NULL && map->n_tables == RF_MAP_TABLES_MAX) {
         return too_many;
     }
     if (again && table->incarnation == INCARNATIONS_MAX) {
@@ -104,6 +108,7 @@ const char *rf_map_define(struct rf_map *map, const char *name, struct rf_slice 
     table->incarnation += again;
     rf_blob_drop(table->text);
     table->text = blob;
+    table->file_ms = 0;
     map->epoch++;
     map->layout = rf_map_is_moving(map) ? map->epoch : map->layout; /* nodes may copy it only now */
     return NULL;
@@ -116,7 +121,7 @@ const char *rf_map_reshape(struct rf_map *map, const char *name, struct rf_slice
         return "data moves to other nodes at the moment; try again when that is done, or cancel it";
     }
     if (text.size > RF_TABLE_TEXT_MAX ||
-        text_bytes(map) + present.size + text.size > RF_TABLE_TEXTS_MAX) {
+        text_bytes(map, false) + present.size + text.size > RF_TABLE_TEXTS_MAX) {
         return "the definitions of all tables are too long; leave out comments and values that are "
                "defaults";
     }
@@ -174,7 +179,7 @@ const char *rf_map_drop(struct rf_map *map, const char *name)
     if (table != NULL && table->text == NULL) {
         return "the table was dropped already";
     }
-    if (table == NULL && map->n_tables == TABLES_MAX) {
+    if (table == NULL && map->n_tables == RF_MAP_TABLES_MAX) {
         return "the cluster has had 4096 names of tables, and cannot note that it drops one more: delete the "
                "table's file on all nodes, and restart them";
     }
@@ -188,10 +193,51 @@ const char *rf_map_drop(struct rf_map *map, const char *name)
     table->next = NULL;
     table->places = 0;
     table->next_places = 0;
+    table->file_ms = 0;
     map->epoch++;
     /* Its ranges may be on their way to other nodes: these begin the step again, without it. */
     map->layout = moving ? map->epoch : map->layout;
     return NULL;
+}
+
+static bool is_edited(const struct rf_map_table *table, const struct rf_map_table *file)
+{
+    return table->file_ms != 0 && file->file_ms > table->file_ms &&
+           !rf_slice_eq(rf_slice(table->text->data, table->text->size),
+                        rf_slice(file->text->data, file->text->size));
+}
+
+bool rf_map_adopt(struct rf_map *map, const struct rf_map_table *files, uint32_t n, bool edits)
+{
+    size_t bytes = text_bytes(map, true);
+    bool   changed = false;
+    rf_assert((map->features & RF_FEATURE_FULL_MAP) != 0);
+    for (const struct rf_map_table *file = files; file != files + n; file++) {
+        struct rf_map_table *table = find(map, file->name);
+        bool                 wanted =
+            table == NULL ? map->n_tables < RF_MAP_TABLES_MAX : edits && is_edited(table, file);
+        size_t freed = table == NULL || !wanted ? 0 : table->text->size;
+        rf_assert(file->file_ms != 0 && file->text->size != 0);
+        if (!wanted || file->text->size > RF_TABLE_TEXT_MAX ||
+            bytes - freed + file->text->size > RF_TABLE_FILES_MAX) {
+            continue;
+        }
+        if (table == NULL) {
+            table = append(map, file->name);
+            if (table == NULL) {
+                break;
+            }
+            table->places = file->places;
+            /* A step under way begins again, because the arriving owners copy the table only now. */
+            map->layout = rf_map_is_moving(map) ? map->epoch + 1 : map->layout;
+        }
+        rf_blob_drop(table->text);
+        table->text = rf_blob_take(file->text);
+        table->file_ms = file->file_ms;
+        bytes += file->text->size - freed;
+        changed = true;
+    }
+    return changed;
 }
 
 /* ---- Copies and bytes ----------------------------------------------------------------------- */
@@ -260,7 +306,7 @@ struct rf_result rf_map_tables_decode(struct rf_reader *reader, struct rf_map *r
 {
     uint64_t n = rf_get_varint(reader);
     rf_assert(ret_map->tables == NULL && ret_map->n_tables == 0);
-    if (reader->bad || n > TABLES_MAX || n > reader->rest.size) {
+    if (reader->bad || n > RF_MAP_TABLES_MAX || n > reader->rest.size) {
         return rf_result(RF_CORRUPT);
     }
     for (uint64_t t = 0; t < n; t++) {
@@ -289,9 +335,27 @@ struct rf_result rf_map_tables_decode(struct rf_reader *reader, struct rf_map *r
     return rf_result(RF_OK);
 }
 
+void rf_map_sources_encode(struct rf_buf *buf, const struct rf_map *map)
+{
+    for (uint32_t t = 0; t < map->n_tables; t++) {
+        rf_put_varint(buf, map->tables[t].file_ms);
+    }
+}
+
+void rf_map_sources_decode(struct rf_reader *reader, struct rf_map *map)
+{
+    for (uint32_t t = 0; t < map->n_tables; t++) {
+        struct rf_map_table *table = &map->tables[t];
+        table->file_ms = rf_get_varint(reader);
+        reader->bad = reader->bad ||
+                      (table->file_ms != 0 &&
+                       (table->text == NULL || table->next != NULL || table->incarnation != 1));
+    }
+}
+
 static uint64_t digest_of(const struct rf_map_table *table, uint64_t seed)
 {
-    uint64_t places[2] = {table->places, table->next_places};
+    uint64_t places[3] = {table->places, table->next_places, table->file_ms};
     uint64_t digest = rf_hash64(rf_slice_str(table->name), seed ^ table->incarnation);
     digest = rf_hash64(rf_slice(places, sizeof(places)), digest);
     if (table->next != NULL) {
@@ -322,6 +386,10 @@ void rf_map_tables_write(struct rf_buf *buf, const struct rf_map *map)
 {
     struct rf_buf tables = {0};
     rf_map_tables_encode(&tables, map);
+    if (text_bytes(map, true) != 0) {
+        rf_put_u8(&tables, DEFINED_FORMAT);
+        rf_map_sources_encode(&tables, map);
+    }
     rf_put_u64(buf, rf_hash64(rf_buf_slice(&tables), 0));
     rf_buf_append_slice(buf, rf_buf_slice(&tables));
     buf->failed = buf->failed || tables.failed;
@@ -332,6 +400,16 @@ bool rf_map_tables_read(struct rf_slice content, struct rf_map *ret_map)
 {
     struct rf_reader reader = rf_reader(content);
     uint64_t         digest = rf_get_u64(&reader);
-    return content.size >= 8 && digest == rf_hash64(reader.rest, 0) &&
-           rf_ok(rf_map_tables_decode(&reader, ret_map));
+    if (content.size < 8 || digest != rf_hash64(reader.rest, 0) ||
+        !rf_ok(rf_map_tables_decode(&reader, ret_map))) {
+        return false;
+    }
+    if (reader.rest.size != 0) {
+        reader.bad = rf_get_u8(&reader) != DEFINED_FORMAT;
+        rf_map_sources_decode(&reader, ret_map);
+    }
+    if (reader.bad) {
+        rf_map_tables_fini(ret_map);
+    }
+    return !reader.bad;
 }

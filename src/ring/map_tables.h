@@ -10,8 +10,10 @@
 #define RF_TABLE_TEXT_MAX 16384u /* bytes of a definition */
 #define RF_TABLE_TEXTS_MAX                                                                         \
     262144u /* bytes of all definitions: every change of the map carries them */
+#define RF_TABLE_FILES_MAX 524288u /* bytes of those from table files, which come on top */
+#define RF_MAP_TABLES_MAX 4096u    /* with those that were dropped */
 
-/* A table that operators have defined while the cluster ran. Those that were dropped stay in the map, so that their rows
+/* A table that operators have defined while the cluster ran, or that a member has as a file. Those that were dropped stay in the map, so that their rows
  * never return, also when a table of the same name is made again. */
 struct rf_map_table {
     char     name[RF_NAME_MAX + 1];
@@ -21,6 +23,9 @@ struct rf_map_table {
     struct rf_blob *next;
     /* rf_ring_fingerprint of the plugin that places the copies, now and after the step under way; 0: not known */
     uint64_t places, next_places;
+    /* The text is that of a table file, which was written at this time. Nodes with a file of their own take from it only what decides
+     * where rows lie. 0: it was given to `table apply`, or the table was dropped, and no file counts */
+    uint64_t file_ms;
 };
 
 /* Id of a table, from which all nodes know it. */
@@ -44,10 +49,15 @@ const char *rf_map_reshape(struct rf_map *map, const char *name, struct rf_slice
                            struct rf_slice text);
 /* The next map, without the table. One that the map does not have is in files of the nodes, and is dropped as well. */
 const char *rf_map_drop(struct rf_map *map, const char *name);
+/* Takes in the tables that the map does not have, as far as there is room. The epoch stays, and the caller raises it. Returns whether
+ * anything has changed.
+ * @param files each with name, text, places and file_ms
+ * @param edits also takes a file that was written later than the one in the map. The caller has checked that it places rows alike */
+bool rf_map_adopt(struct rf_map *map, const struct rf_map_table *files, uint32_t n, bool edits);
 
 /* The content of the file `definitions` in a node's data directory: docs/formats/definitions.md. */
 #define RF_DEFINED_FILE "definitions"
-#define RF_DEFINED_MAX (1u << 20)
+#define RF_DEFINED_MAX (2u << 20)
 void rf_map_tables_write(struct rf_buf *buf, const struct rf_map *map);
 /* Sets the tables of `ret_map`, which has none yet. False: the content is damaged, or there is no memory. */
 bool rf_map_tables_read(struct rf_slice content, struct rf_map *ret_map);
@@ -62,6 +72,9 @@ RF_CHECKED struct rf_result rf_map_tables_copy(const struct rf_map *map, struct 
 void                        rf_map_tables_encode(struct rf_buf *buf, const struct rf_map *map);
 /* Sets the tables of `ret_map`, which has none yet. RF_OK, RF_CORRUPT, RF_NO_MEMORY. */
 RF_CHECKED struct rf_result rf_map_tables_decode(struct rf_reader *reader, struct rf_map *ret_map);
-uint64_t                    rf_map_tables_digest(const struct rf_map *map, uint64_t seed);
+/* Where the tables come from: their file_ms. */
+void     rf_map_sources_encode(struct rf_buf *buf, const struct rf_map *map);
+void     rf_map_sources_decode(struct rf_reader *reader, struct rf_map *map);
+uint64_t rf_map_tables_digest(const struct rf_map *map, uint64_t seed);
 
 #endif

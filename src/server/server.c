@@ -32,19 +32,6 @@
 
 /* ---- Configuration ------------------------------------------------------------------------ */
 
-/* Checks the placement plugin of each table from a YAML file against its `places`: the stored
- * fingerprint of the plugin's answers (config/fixed.h). Tables that operators have defined have
- * their fingerprint in the cluster's map. */
-static void set_places(struct rf_server *server)
-{
-    for (uint32_t t = 0; t < server->n_tables; t++) {
-        struct rf_server_table *table = &server->tables[t];
-        if (table->definition == NULL) {
-            rf_tables_set_places(table, rf_fixed_places(&server->fixed, table->config.table));
-        }
-    }
-}
-
 /* Prints all problems at once, also those of the files that a wrong configuration names. */
 static bool load_config(struct rf_server *server, const char *path)
 {
@@ -61,7 +48,8 @@ static bool load_config(struct rf_server *server, const char *path)
         server->registry = rf_registry_new(config->plugins.dir);
     }
     server->hooks = rf_hooks_new(config->node.data_dir);
-    if (config->tables_dir[0] != 0 && rf_tables_load(server, &problems).rc == RF_NO_MEMORY) {
+    if (!rf_table_slots_init(&server->tables) ||
+        rf_tables_load(server, &problems).rc == RF_NO_MEMORY) {
         rf_problem(&problems, "out of memory");
     }
     rf_server_watch_begin(server);
@@ -69,12 +57,8 @@ static bool load_config(struct rf_server *server, const char *path)
     rf_note_tls_end(server, config);
     (void)rf_tokens_load(config, &server->rights.file, &problems).rc;
     server->rights.requests_per_second = config->limits.requests_per_second;
-    bool is_new = rf_fixed_compare(config, &server->fixed, &problems);
-    rf_server_restored_load(&server->restored, config, server->hash_secret, &problems);
-    set_places(server);
-    if (!is_new) {
-        rf_buf_fini(&server->fixed); /* nothing to write */
-    }
+    server->fixed_changed = rf_fixed_compare(config, &server->fixed, &problems);
+    rf_tables_settle_files(server);
     if (server->hooks == NULL || !rf_rights_join(server)) {
         rf_problem(&problems, "out of memory");
     }
@@ -138,10 +122,11 @@ static void start_hooks(struct rf_server *server)
  * tombstone_grace may leave the disk. Longer than two requests in any case (rule P2 of docs/repair.md). */
 static uint32_t mark_interval_ms(const struct rf_server *server)
 {
-    int64_t least_ms = 2 * server->config.limits.request_timeout_ms + 1000;
-    int64_t interval_ms = 60000;
-    for (uint32_t t = 0; t < server->n_tables; t++) {
-        int64_t grace_ms = (int64_t)server->tables[t].view.tombstone_grace_ms;
+    int64_t                       least_ms = 2 * server->config.limits.request_timeout_ms + 1000;
+    int64_t                       interval_ms = 60000;
+    const struct rf_server_table *table = NULL;
+    for (uint32_t at = 0; (table = rf_table_slots_next(&server->tables, &at)) != NULL;) {
+        int64_t grace_ms = (int64_t)table->view.tombstone_grace_ms;
         interval_ms = grace_ms < interval_ms ? grace_ms : interval_ms;
     }
     return (uint32_t)(interval_ms > least_ms ? interval_ms : least_ms);
@@ -149,8 +134,9 @@ static uint32_t mark_interval_ms(const struct rf_server *server)
 
 static struct rf_result add_tables(struct rf_server *server)
 {
-    for (uint32_t t = 0; t < server->n_tables; t++) {
-        RF_TRY(rf_engine_add_table(server->engine, &server->tables[t].policy));
+    const struct rf_server_table *table = NULL;
+    for (uint32_t at = 0; (table = rf_table_slots_next(&server->tables, &at)) != NULL;) {
+        RF_TRY(rf_engine_add_table(server->engine, &table->policy));
     }
     return rf_defined_drop(server);
 }
@@ -163,12 +149,13 @@ static bool open_engine(struct rf_server *server)
     if (!get_random(random, sizeof(random))) {
         return false;
     }
-    uint64_t *tables = RF_NEW_ARRAY(uint64_t, server->n_tables + 1);
+    uint32_t  n_tables = rf_defined_count(server);
+    uint64_t *tables = RF_NEW_ARRAY(uint64_t, n_tables + 1);
     if (tables == NULL) {
         return fail_start("out of memory");
     }
-    for (uint32_t t = 0; t < server->n_tables; t++) {
-        tables[t] = server->tables[t].policy.id;
+    for (uint32_t t = 0, at = 0; t < n_tables; t++) {
+        tables[t] = rf_table_slots_next(&server->tables, &at)->policy.id;
     }
     struct rf_engine_config engine = {
         .fs = rf_fs_posix(),
@@ -186,7 +173,7 @@ static bool open_engine(struct rf_server *server)
         .hint_window_ms = (uint64_t)config->repair.hint_window_ms,
         .mark_interval_ms = mark_interval_ms(server),
         .tables = tables,
-        .n_tables = server->n_tables,
+        .n_tables = n_tables,
         .idempotency_window_ms = rf_idempotency_window_ms(server),
         .disk_reserve = (uint32_t)config->storage.disk_reserve,
         .run_all = rf_parallel_run,
@@ -294,7 +281,7 @@ static void stop(struct rf_server *server)
     rf_registry_free(server->registry);
     rf_auth_drop(server->rights.auth);
     rf_mem_free(server->watched.config);
-    rf_buf_fini(&server->fixed); /* of a node that was never admitted */
+    rf_buf_fini(&server->fixed);
     rf_buf_fini(&server->restored.bytes);
     rf_log(RF_LOG_INFO, "stopped", "text=\"bye\"");
 }
@@ -333,6 +320,7 @@ static int run_once(const char *config_path, const struct rf_process *process, e
         rf_tables_free(server);
         rf_hooks_free(server->hooks);
         rf_registry_free(server->registry);
+        rf_buf_fini(&server->fixed);
         rf_buf_fini(&server->restored.bytes);
         rf_mem_free(server);
         return 2;
@@ -358,13 +346,10 @@ static int run_once(const char *config_path, const struct rf_process *process, e
         unfinished = server;
         return 1;
     }
-    if (rf_engine_cluster(server->engine) != 0) {
-        rf_server_keep_fixed(server); /* saves the fixed settings of new tables */
-    }
     rf_log(RF_LOG_INFO, "started",
            "client=%s peer=%s processors=%u threads=%u tables=%u memory_bytes=%llu",
            server->config.listen.client, server->config.listen.peer, rf_processors(""),
-           server->n_shards, server->n_tables, (unsigned long long)rf_memory_limit(""));
+           server->n_shards, rf_defined_count(server), (unsigned long long)rf_memory_limit(""));
     rf_control_host_run(server->control);
     stop(server);
     *ret_end = server->end;

@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "ring/map_tables.h"
+#include "ring/map_voters.h"
 #include "sim/sim_private.h"
 
 #define OWNERS_MIN 3u /* the operator lets no more of them leave */

@@ -95,6 +95,8 @@ static inline struct rf_control_config config_of(uint32_t index, uint64_t genera
         .n_partitions = CONTROL_PARTITIONS,
         .hint_interval_us = 1000000000,
         .repair_interval_us = CONTROL_REPAIR_US,
+        .release = RF_RELEASE(0, 2, 0),
+        .features = RF_FEATURES,
         .rng_seed = index + 1,
         .process = index + 1,
         .secret = index == TWIN ? 3 : index + 1, /* a copied directory has the same secret */

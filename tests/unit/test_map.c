@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "ring/map_tables.h"
+#include "ring/map_voters.h"
 
 static struct rf_map_member member(uint64_t id, const char *name)
 {
@@ -218,7 +219,7 @@ static void returned_members_can_be_given_up(void **state)
     rf_map_fini(&map);
 }
 
-/* The owners that have been there longest decide, at most seven; leaving ones until they have left, arriving ones not
+/* Without features the owners that have been there longest decide, at most seven; leaving ones until they have left, arriving ones not
  * before the end of the step. A member that lost its disk decides under its new id at once. */
 static void voters_are_the_oldest_owners(void **state)
 {
@@ -244,6 +245,88 @@ static void voters_are_the_oldest_owners(void **state)
     assert_int_equal(3, rf_map_voters(&map, voters));
     assert_int_equal(2 << 8, voters[0]);
     assert_int_equal(5 << 8, voters[2]);
+    rf_map_fini(&map);
+}
+
+/* Sixteen owners: the ten oldest in one rack, and three in each of two others. */
+static struct rf_map uneven_racks(void)
+{
+    struct rf_map map = first_map(16);
+    map.features = RF_FEATURES;
+    for (uint32_t i = 0; i < map.n; i++) {
+        snprintf(map.members[i].rack, sizeof(map.members[i].rack), "r%u", i < 10 ? 0 : 1 + i % 2);
+    }
+    return map;
+}
+
+/* Bit i: the member n(i + 1) votes. */
+static uint32_t voter_bits(const struct rf_map *map)
+{
+    uint64_t voters[RF_VOTERS_MAX];
+    uint32_t bits = 0;
+    for (uint32_t i = rf_map_voters(map, voters); i-- > 0;) {
+        bits |= 1u << ((voters[i] >> 8) - 1);
+    }
+    return bits;
+}
+
+/* context: bits as above. */
+static bool is_among(void *context, uint64_t node)
+{
+    return (*(uint32_t *)context >> ((node >> 8) - 1) & 1) != 0;
+}
+
+/* No rack has a majority of the voters. A dead voter is replaced while a live owner has no vote, and votes again when it is back. */
+static void voters_are_spread_and_replaced(void **state)
+{
+    (void)state;
+    struct rf_map map = uneven_racks();
+    uint32_t      down = 0;
+    assert_int_equal(0xfc07, voter_bits(&map));
+    assert_false(rf_map_replace_voters(&map, is_among, &down));
+    down = 0x000f;
+    assert_true(rf_map_replace_voters(&map, is_among, &down));
+    check(&map);
+    assert_int_equal(0xfc70, voter_bits(&map));
+    down =
+        0x03ff; /* six are left, and dead voters keep their votes: five of nine decide, not four of six */
+    (void)rf_map_replace_voters(&map, is_among, &down);
+    assert_int_equal(0xfc70, voter_bits(&map));
+    down = 0;
+    assert_true(rf_map_replace_voters(&map, is_among, &down));
+    assert_int_equal(0xfc07, voter_bits(&map));
+    rf_map_fini(&map);
+}
+
+static bool adopt(struct rf_map *map, const char *text, uint64_t file_ms)
+{
+    struct rf_map_table file = {
+        .name = "orders", .text = rf_blob_copy(rf_slice_str(text)), .file_ms = file_ms};
+    bool changed = rf_map_adopt(map, &file, 1, true);
+    map->epoch += changed;
+    rf_blob_drop(file.text);
+    check(map);
+    return changed;
+}
+
+/* The file that was written last is in the map, until the table is given to `table apply`. A step begins again for a new table. */
+static void files_are_adopted(void **state)
+{
+    (void)state;
+    struct rf_map        map = uneven_racks();
+    struct rf_map_member first = map.members[0];
+    did(&map, rf_map_plan(&map, RF_PLAN_LEAVE, &first, 0));
+    did(&map, rf_map_commit(&map));
+    assert_true(adopt(&map, "first", 5));
+    assert_int_equal(map.epoch, map.layout);
+    assert_false(adopt(&map, "first", 6));
+    assert_false(adopt(&map, "stale", 4));
+    assert_true(adopt(&map, "edited", 7));
+    assert_int_equal(7, rf_map_table(&map, "orders")->file_ms);
+    did(&map, rf_map_define(&map, "orders", rf_slice_str("applied")));
+    assert_false(adopt(&map, "too late", 8));
+    did(&map, rf_map_drop(&map, "orders"));
+    assert_false(adopt(&map, "too late", 9));
     rf_map_fini(&map);
 }
 
@@ -372,6 +455,8 @@ int main(void)
         cmocka_unit_test(returned_members_get_their_tokens),
         cmocka_unit_test(returned_members_can_be_given_up),
         cmocka_unit_test(voters_are_the_oldest_owners),
+        cmocka_unit_test(voters_are_spread_and_replaced),
+        cmocka_unit_test(files_are_adopted),
         cmocka_unit_test(silent_members_can_go_on),
         cmocka_unit_test(wrong_maps_are_refused),
         cmocka_unit_test(tables_change_in_steps),

@@ -362,6 +362,8 @@ static void ask_to_join(struct cluster *cluster, const struct rf_member *asker, 
     rf_put_u64(&body, 0);
     rf_member_encode(&body, asker);
     rf_put_varint(&body, 0); /* tables */
+    rf_put_u32(&body, RF_FEATURES);
+    rf_put_u64(&body, 0); /* no hash secret */
     struct rf_event ask = {.kind = RF_EV_MESSAGE,
                            .as.message = {.kind = RF_MSG_FORM_ASK,
                                           .from = asker->node,

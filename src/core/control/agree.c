@@ -1,5 +1,5 @@
 /* Agreement on the next map: Paxos (Lamport, "Paxos Made Simple", 2001), once for each epoch. The voters on map e + 1
- * are the oldest owners in map e. Checked on a model together with the rules M1 to M12.
+ * are owners in map e (ring/map_voters.h). Checked on a model together with the rules M1 to M12.
  *
  * A proposer asks for promises (PREPARE), then for votes (ACCEPT). When a voter has accepted a map before, the proposer
  * goes on with that map instead of its own, because it may be decided already.
@@ -13,7 +13,6 @@
 #define REST_US 20000u     /* at most, before the first new round; doubles with each */
 #define REST_DOUBLINGS 6u
 #define ROUND_MAX (UINT32_MAX / 2) /* that another member may announce */
-#define GIVE_UP_US 30000000u
 
 enum verdict { VERDICT_YES, VERDICT_OVERTAKEN, VERDICT_OTHER_EPOCH };
 
@@ -210,10 +209,10 @@ static void ask_voters(struct rf_control *control)
         question.kind == RF_MAP_ACCEPT ? rf_buf_slice(&proposal->value) : rf_slice(NULL, 0);
     rf_assert(proposal->phase != RF_PROPOSAL_NONE);
     rf_assert(proposal->epoch > control->maps.map.epoch);
-    uint64_t       voters[RF_VOTERS_MAX];
-    uint32_t       n = rf_map_voters(&control->maps.map, voters);
-    uint8_t        yes = proposal->yes;
-    struct rf_buf *body =
+    const uint64_t *voters = control->maps.voters;
+    uint32_t        n = control->maps.n_voters;
+    uint16_t        yes = proposal->yes;
+    struct rf_buf  *body =
         rf_maps_body(control, (enum rf_map_message)question.kind, proposal->epoch);
     proposal->due_us = control->now.mono_us + AGAIN_US;
     if (body == NULL) {
@@ -259,20 +258,19 @@ static void begin_round(struct rf_control *control)
 static void set_own(struct rf_proposal *proposal, const struct rf_map *next)
 {
     rf_assert(next->epoch == proposal->epoch);
-    proposal->digest = rf_map_digest(next);
     rf_buf_clear(&proposal->own);
     rf_map_encode(&proposal->own, next);
 }
 
 static void begin(struct rf_control *control, const struct rf_map_command *command,
-                  const struct rf_map *next)
+                  const struct rf_map *next, uint64_t until_us)
 {
     struct rf_proposal *proposal = &control->agree.proposal;
     rf_assert(proposal->phase == RF_PROPOSAL_NONE);
     *proposal = (struct rf_proposal){.phase = RF_PROPOSAL_PREPARE,
                                      .command = *command,
                                      .epoch = control->maps.map.epoch + 1,
-                                     .until_us = control->now.mono_us + GIVE_UP_US};
+                                     .until_us = until_us};
     if (command->table != NULL) {
         (void)rf_blob_take(command->table);
     }
@@ -284,13 +282,14 @@ static void begin(struct rf_control *control, const struct rf_map_command *comma
 
 void rf_agree_propose(struct rf_control *control, const struct rf_map *next)
 {
-    begin(control, &(struct rf_map_command){0}, next);
+    begin(control, &(struct rf_map_command){0}, next, control->now.mono_us + RF_AGREE_WITHIN_US);
 }
 
-void rf_agree_command(struct rf_control *control, const struct rf_map_command *command)
+void rf_agree_command(struct rf_control *control, const struct rf_map_command *command,
+                      uint64_t until_us)
 {
     rf_assert(command->ticket != 0);
-    begin(control, command, NULL);
+    begin(control, command, NULL, until_us);
 }
 
 /* Two proposers must not overtake each other for ever, so each rests for a random time. */
@@ -333,6 +332,8 @@ static bool carry_out(struct rf_control *control)
     const char         *why = rf_maps_change(control, &proposal->command, &next);
     if (why == NULL) {
         set_own(proposal, &next);
+        proposal->before = rf_maps_subject(&control->maps.map, &proposal->command);
+        proposal->after = rf_maps_subject(&next, &proposal->command);
         rf_buf_append_slice(&proposal->value, rf_buf_slice(&proposal->own));
     }
     rf_map_fini(&next);
@@ -357,8 +358,8 @@ static void decided(struct rf_control *control)
 static void on_answer(struct rf_control *control, const struct answer *answer)
 {
     struct rf_proposal *proposal = &control->agree.proposal;
-    uint64_t            voters[RF_VOTERS_MAX];
-    uint32_t            n = rf_map_voters(&control->maps.map, voters);
+    const uint64_t     *voters = control->maps.voters;
+    uint32_t            n = control->maps.n_voters;
     uint32_t            voter = 0;
     rf_assert(n <= RF_VOTERS_MAX);
     rf_assert(answer->node != 0);
@@ -381,7 +382,7 @@ static void on_answer(struct rf_control *control, const struct answer *answer)
         rf_buf_append_slice(&proposal->value, answer->map);
     }
     bool had = rf_is_majority(proposal->yes, n);
-    proposal->yes |= (uint8_t)(1u << voter);
+    proposal->yes |= (uint16_t)(1u << voter);
     if (had || !rf_is_majority(proposal->yes, n) || proposal->value.failed) {
         return;
     }
@@ -418,14 +419,18 @@ void rf_agree_map(struct rf_control *control)
     if (proposal->phase == RF_PROPOSAL_NONE || control->maps.map.epoch < proposal->epoch) {
         return;
     }
-    if (proposal->own.size == 0) { /* the command waited for this map */
+    bool     is_command = proposal->command.ticket != 0;
+    uint64_t now = is_command ? rf_maps_subject(&control->maps.map, &proposal->command) : 0;
+    if (proposal->own.size != 0 && (!is_command || now == proposal->after)) {
+        end(control, NULL);
+    } else if (proposal->own.size != 0 && now != proposal->before) {
+        end(control, "another change came first; look at the plan again");
+    } else { /* the command waited for this map, or a change of something else came first */
+        rf_buf_clear(&proposal->own);
         proposal->epoch = control->maps.map.epoch + 1;
+        proposal->tries = 0;
         begin_round(control);
-        return;
     }
-    end(control, control->maps.digest == proposal->digest
-                     ? NULL
-                     : "another change came first; look at the plan again");
 }
 
 void rf_agree_run(struct rf_control *control)

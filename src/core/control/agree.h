@@ -4,7 +4,9 @@
 
 #include "core/event.h"
 #include "format/codec.h"
-#include "ring/map.h"
+#include "ring/map_voters.h"
+
+#define RF_AGREE_WITHIN_US 30000000u /* a proposal is given up then */
 
 struct rf_control;
 
@@ -30,13 +32,15 @@ enum rf_proposal_phase { RF_PROPOSAL_NONE, RF_PROPOSAL_PREPARE, RF_PROPOSAL_ACCE
 
 struct rf_proposal {
     uint8_t  phase;
-    uint8_t  yes;     /* bit i: voter i has agreed in this phase */
+    uint16_t yes;     /* bit i: voter i has agreed in this phase */
     bool     resting; /* until due_us, because another proposer was ahead */
     uint32_t tries;
     /* The operator's command; ticket 0: there is none. It is carried out on the map that a majority of the voters has,
      * so it does not matter which node gets it. */
     struct rf_map_command command;
-    uint64_t              epoch, digest;
+    uint64_t              epoch;
+    uint64_t              before,
+        after; /* rf_maps_subject of the command: in the present map, and in the proposed one */
     struct rf_buf own;   /* the proposed map, encoded; empty: the command is not carried out yet */
     struct rf_buf value; /* what is voted on: that, or a map that a voter had accepted before */
     struct rf_version ballot; /* of this round */
@@ -54,7 +58,7 @@ struct rf_agree {
 };
 
 /* Have more than half of n voters agreed? Bit i: voter i has. */
-static inline bool rf_is_majority(uint8_t yes, uint32_t n)
+static inline bool rf_is_majority(uint16_t yes, uint32_t n)
 {
     uint32_t n_yes = 0;
     for (uint32_t i = 0; i < n; i++) {
@@ -67,8 +71,9 @@ static inline bool rf_is_majority(uint8_t yes, uint32_t n)
 bool rf_agree_is_busy(const struct rf_control *control);
 /* @param next the successor of this node's map; not taken over. */
 void rf_agree_propose(struct rf_control *control, const struct rf_map *next);
-/* Carries out an operator's command, and reports its end. */
-void rf_agree_command(struct rf_control *control, const struct rf_map_command *command);
+/* Carries out an operator's command, and reports its end. @param until_us when it is given up */
+void rf_agree_command(struct rf_control *control, const struct rf_map_command *command,
+                      uint64_t until_us);
 /* A question to this node as a voter, and the answer of a voter. The reader is behind the head of the body. */
 void rf_agree_question(struct rf_control *control, const struct rf_message *message, uint8_t kind,
                        uint64_t epoch, struct rf_reader *reader);

@@ -294,6 +294,7 @@ void rf_compare_ack(struct rf_control *control, struct rf_compare *compare,
         rf_maps_differ(control, compare->partner);
     }
     compare->lost = body.status == RF_COMPARE_NO_VOTE;
+    compare->unmerged = message->accepted_ms != 0 && !message->merged;
     if (body.status != RF_COMPARE_DONE && body.status != RF_COMPARE_LOWER) {
         rf_compare_stop(control, compare, describe(body.status));
         return;

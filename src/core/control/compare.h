@@ -47,6 +47,8 @@ struct rf_compare {
     uint64_t           moved;  /* bytes of its rows, of the larger one of both messages */
     uint64_t           timeout_us; /* for one question */
     bool               lost;       /* the partner has lost rows itself, and said so */
+    bool
+        unmerged; /* the partner has answered last that it may lack rows since a loss was accepted */
 
     /* Who answers: */
     uint64_t link;

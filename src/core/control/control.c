@@ -99,6 +99,7 @@ void rf_control_free(struct rf_control *control)
     rf_move_fini(control);
     rf_rebuild_fini(control);
     rf_repair_fini(control);
+    rf_proposals_fini(control);
     rf_maps_fini(control);
     rf_agree_fini(control);
     rf_members_fini(&control->members);
@@ -147,7 +148,7 @@ static bool may_send(struct rf_control *control, const struct rf_message *messag
         message->kind == RF_MSG_PROBE) {
         return true;
     }
-    const struct rf_node_entry *sender = rf_members_by_node(&control->members, message->from);
+    struct rf_node_entry *sender = rf_members_by_node(&control->members, message->from);
     if (sender == NULL && message->kind == RF_MSG_MAP) {
         return rf_maps_has_left(control, message); /* it learns that from the map */
     }
@@ -156,6 +157,7 @@ static bool may_send(struct rf_control *control, const struct rf_message *messag
     }
     if (message->from != control->config.self.node) {
         control->forming.last_message_us = control->now.mono_us;
+        sender->link_broke = false;
     }
     return true;
 }
@@ -194,6 +196,7 @@ static void on_message(struct rf_control *control, const struct rf_message *mess
     case RF_MSG_COMPARE_ACK:
     case RF_MSG_ROWS:
     case RF_MSG_ROWS_ACK:
+        rf_witness_message(control, message);
         rf_repair_message(control, message);
         break;
     case RF_MSG_MAP:
@@ -208,8 +211,12 @@ static void on_message(struct rf_control *control, const struct rf_message *mess
     case RF_MSG_RATE_ACK:
         rf_rates_message(control, message);
         break;
-    case RF_MSG_HELLO:
+    case RF_MSG_RELEASE:
+    case RF_MSG_RELEASE_ACK:
     case RF_MSG_UNKNOWN_KIND:
+        rf_releases_message(control, message);
+        break;
+    case RF_MSG_HELLO:
     case RF_MSG_WRITE:
     case RF_MSG_UPDATE:
     case RF_MSG_UPDATE_ACK:
@@ -276,7 +283,9 @@ static void round_if_due(struct rf_control *control)
                                storage);
     }
     rf_forming_look_for_others(control);
-    rf_proposals_round(control);
+    rf_calls_round(control);
+    rf_releases_round(control);
+    rf_witness_round(control);
     rf_gossip_round(control);
     rf_detector_round(control);
 }
@@ -349,19 +358,21 @@ static uint64_t next_wake_us(const struct rf_control *control)
 /* What is due whether or not something came in. */
 static void go_on(struct rf_control *control)
 {
+    rf_calls_run(control);
     rf_twin_run(control);
     if (control->twin.ended) {
         return;
     }
     judge_clock(control); /* before the first view, without which the shards serve nothing */
     round_if_due(control);
-    if (!rf_twin_may_serve(control)) {
+    if (!rf_twin_may_serve(control) || rf_calls_hold_back(control)) {
         if (!control->twin.silent && control->maps.taken.epoch != 0) {
             rf_state_run(control); /* the newest map is used when it is durable */
         }
         return; /* no requests before it is known that no other process has this node id, and that the data is not old */
     }
     rf_proposals_run(control);
+    rf_upkeep_run(control);
     if (control->members.changed && control->maps.map.epoch != 0) {
         control->members.changed = false;
         rf_effect_add(control->out, RF_FX_PUBLISH);
@@ -410,6 +421,7 @@ struct rf_result rf_control_step(struct rf_control *control, const struct rf_eve
             rf_repair_command(control, &events[i]);
         } else if (events[i].kind == RF_EV_LINK && !events[i].as.peer.up) {
             rf_repair_link_broke(control, events[i].as.peer.node);
+            rf_calls_link_broke(control, events[i].as.peer.node);
         } else if (events[i].kind == RF_EV_STORAGE) {
             on_storage(control, events[i].as.peer.storage);
         } else if (events[i].kind == RF_EV_SEED) {

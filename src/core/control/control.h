@@ -51,6 +51,11 @@ struct rf_control_config {
     uint32_t               n_tables;
     const char
         *unusable; /* a table that this node cannot use, and is not in `tables`; NULL: none */
+    const struct rf_map_table
+                   *files; /* this node's table files, for the map; borrowed like `tables` */
+    uint32_t        n_files;
+    uint32_t        release, features; /* of this node: ring/features.h */
+    uint64_t        secret_check;      /* equal on nodes with the same hash secret */
     struct rf_slice state;     /* encoded rf_cluster_state of the last run; empty at first start */
     uint64_t        state_hlc; /* no stored row of the state is newer; 0: there is none */
     bool restored; /* the data directory was made from snapshots (core/control/gather.h) */
@@ -82,6 +87,14 @@ enum rf_storage_state rf_control_storage(const struct rf_control *control, uint3
 /* How long the member's heartbeat has stood still, in microseconds at the last step. */
 uint64_t rf_control_silence_us(const struct rf_control *control, uint32_t index);
 
+/* The member's release (RF_RELEASE), as it has said last; 0: it has not yet. */
+uint32_t rf_control_release(const struct rf_control *control, uint32_t index);
+/* The feature check. Returns the name of a member that lacks one of the features, or has not said that it has them. NULL: they may be
+ * used. Valid until the next step. @param live_only members that are down do not count */
+const char *rf_control_lacks(const struct rf_control *control, uint32_t features, bool live_only);
+/* A member of another cluster that misses this node, which has then founded its own in error and must not serve. NULL: there is none. */
+const char *rf_control_rival(const struct rf_control *control);
+
 /* Does the machine ask its seeds, so that the addresses behind their names are wanted? */
 bool rf_control_wants_seeds(const struct rf_control *control);
 
@@ -104,7 +117,9 @@ struct rf_control_stats {
     uint64_t questions[RF_LEVELS]; /* to partners, in comparisons that this node began */
     /* Bodies of all questions and answers of comparisons and copies: sums, ids and rows. */
     uint64_t compare_bytes_sent, compare_bytes_received;
-    uint64_t paced_bytes; /* of rows that counted against repair_bandwidth */
+    uint64_t rows_forgotten;   /* removed by copies, because no partner had them or their deletes */
+    uint64_t releases_learned; /* times that a member has named another release than before */
+    uint64_t paced_bytes;      /* of rows that counted against repair_bandwidth */
 };
 struct rf_control_stats rf_control_stats(const struct rf_control *control);
 
@@ -162,6 +177,8 @@ struct rf_rebuild_status rf_control_rebuild(const struct rf_control *control);
 /* The tables have changed. @param tables, unusable as in the configuration; borrowed as long as the machine */
 void rf_control_set_tables(struct rf_control *control, const struct rf_table *tables,
                            uint32_t n_tables, const char *unusable);
+/* @param files as in the configuration */
+void rf_control_set_files(struct rf_control *control, const struct rf_map_table *files, uint32_t n);
 /* The present map; epoch 0: none. Valid until the next step. */
 const struct rf_map *rf_control_map(const struct rf_control *control);
 /* What a view is built from: all members, with what the map decides about them (rf_map_fill). Also owners whose entries

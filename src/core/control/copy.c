@@ -69,6 +69,7 @@ static void got_left(struct rf_control *control, struct rf_survey *survey)
     struct rf_copy *copy = (struct rf_copy *)survey;
     struct rf_buf   made = {0};
     struct rf_slice rows = rf_buf_slice(&survey->found);
+    uint64_t        before = copy->forgotten.n_replaced;
     rf_assert(copy->busy);
     if (survey->failed || !rf_forgotten_replace(&copy->forgotten, copies_siblings(control, copy),
                                                 rows, survey->more, &made)) {
@@ -77,6 +78,7 @@ static void got_left(struct rf_control *control, struct rf_survey *survey)
                survey->failed ? "the store could not read its rows" : "not enough memory");
         return;
     }
+    control->stats.rows_forgotten += copy->forgotten.n_replaced - before;
     struct rf_blob *blob = made.size == 0 ? NULL : rf_blob_copy(rf_buf_slice(&made));
     bool            failed = made.size != 0 && blob == NULL;
     rf_buf_fini(&made);
@@ -208,6 +210,11 @@ static void split(struct rf_control *control, struct rf_copy *copy, uint32_t of)
     next_chunk(control, copy);
 }
 
+static bool is_accepted(const struct rf_control *control, const struct rf_copy *copy)
+{
+    return copy->accepted && rf_witness_is_durable(control);
+}
+
 /* The partner has given all that it has of the chunk, or could not. */
 static void talked(struct rf_control *control, struct rf_compare *talk, const char *why)
 {
@@ -215,6 +222,7 @@ static void talked(struct rf_control *control, struct rf_compare *talk, const ch
     rf_assert(copy->busy);
     if (why == NULL && rf_forgotten_end_partner(&copy->forgotten, copy->gave == 0)) {
         copy->gave++;
+        copy->asks_all = copy->asks_all || talk->unmerged || is_accepted(control, copy);
     } else {
         copy->waits_for = talk->partner;
         copy->why = why != NULL ? why : "not enough memory";
@@ -254,7 +262,7 @@ static void go_on(struct rf_control *control, struct rf_copy *copy)
             (size_t)rf_row_ids_through(rf_buf_slice(&copy->own), copy->last) * RF_ROW_ID_SIZE;
         copy->more = false;
     }
-    if (!copy->work.records && copy->gave + 1 < copy->needed) {
+    if (!copy->work.records && (copy->gave + 1 < copy->needed || copy->talk.unmerged)) {
         add_own(control, copy);
     }
     pass_spans(&copy->asked, copy->more ? copy->through : UINT64_MAX);
@@ -365,7 +373,7 @@ static void ask_rows(struct rf_control *control, struct rf_compare *talk)
     struct rf_copy        *copy = (struct rf_copy *)talk;
     struct rf_compare_body body = {.kind =
                                        copy->work.records ? RF_COMPARE_RECORDS : RF_COMPARE_COPY,
-                                   .more = copy->work.lost_too,
+                                   .more = copy->work.lost_too || is_accepted(control, copy),
                                    .spans = rf_buf_slice(&copy->asked)};
     struct rf_buf          sum = {0};
     rf_assert(copy->busy && copy->asked.size != 0);
@@ -394,15 +402,25 @@ static uint64_t partner_at(const struct rf_copy *copy, uint32_t index)
     return rf_load_le(copy->partners.data + (size_t)at * 8, 8);
 }
 
+/* Enough partners have given their rows. */
+static void judge_own(struct rf_control *control, struct rf_copy *copy)
+{
+    if (!rf_witness_trusts(control)) {
+        end_chunk(control, copy);
+        return;
+    }
+    rf_forgotten_keep_old(&copy->forgotten, copies_siblings(control, copy));
+    replace_left(control, copy);
+}
+
 /* The next partner that is alive; or the end of the chunk, when enough have given their rows. */
 static void ask_partner(struct rf_control *control, struct rf_copy *copy)
 {
     uint32_t n = (uint32_t)(copy->partners.size / 8);
     rf_assert(copy->busy && !copy->talk.used);
-    rf_assert(copy->partner <= n && copy->gave <= copy->needed);
-    if (copy->gave == copy->needed) {
-        rf_forgotten_keep_old(&copy->forgotten, copies_siblings(control, copy));
-        replace_left(control, copy);
+    rf_assert(copy->partner <= n && copy->gave <= n);
+    if (copy->gave == copy->needed && !copy->asks_all) {
+        judge_own(control, copy);
         return;
     }
     while (copy->partner < n && !rf_repair_can_answer(control, partner_at(copy, copy->partner))) {
@@ -428,7 +446,7 @@ static void ask_partner(struct rf_control *control, struct rf_copy *copy)
             return;
         }
         ask_when_due(control, copy);
-    } else if (copy->accepted && !copy->again) {
+    } else if ((copy->gave >= copy->needed || is_accepted(control, copy)) && !copy->again) {
         end_chunk(control, copy); /* no row is replaced: a missing partner may have it */
     } else {
         finish(control, copy, copy->waits_for, copy->why);
@@ -447,6 +465,7 @@ static void ask_chunk(struct rf_control *control, struct rf_copy *copy, uint64_t
     }
     copy->partner = 0;
     copy->again = false;
+    copy->asks_all = false;
     copy->gave = 0;
     copy->bytes_before = copy->bytes;
     rf_forgotten_begin(&copy->forgotten, control->repair.view->ring->seed,
@@ -530,7 +549,7 @@ static uint32_t count_needed(const struct rf_table *table, const struct rf_copy_
     uint32_t owners = work->owns ? n_partners + 1 : n_partners;
     uint32_t quorum =
         table->read_quorum < table->write_quorum ? table->read_quorum : table->write_quorum;
-    uint32_t needed = work->records      ? owners / 2 + 1 /* each agreement has a majority */
+    uint32_t needed = work->records      ? owners - owners / 2 /* one of each majority */
                       : owners >= quorum ? owners + 1 - quorum
                                          : 1;
     if (work->moves && work->owns) {

@@ -39,8 +39,9 @@ struct rf_copy {
     struct rf_buf       partners;   /* u64 each */
     uint32_t            partner;    /* the next one to ask */
     uint32_t            needed;     /* partners that must give their rows */
-    bool                again; /* a partner could give its rows later: it is to be asked again */
-    uint32_t            gave;  /* partners that have given all that they have of the chunk */
+    bool                again;    /* a partner could give its rows later: it is to be asked again */
+    bool                asks_all; /* one of those that gave may lack rows which a further one has */
+    uint32_t            gave;     /* partners that have given all that they have of the chunk */
     uint64_t            bytes_before; /* `bytes` when the chunk began */
     struct rf_buf       rest;         /* spans of the group that are still to be copied */
     struct rf_buf       chunk;        /* the first of them, which are copied now … */

@@ -8,9 +8,12 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "core/control/machine.h"
+#include "ring/map_tables.h"
 
 #define ALONE_ROUNDS 3u /* of gossip without a message of another member */
-#define ASKED_MAX 64u   /* members; RF_EFFECTS_MIN has room for these */
+#define CALLER                                                                                     \
+    RF_SEED_ADDRESSES_MAX /* number of the seed in a question to a member that has called */
+#define ASKED_MAX 64u     /* members; RF_EFFECTS_MIN has room for these */
 
 /* Does this node hold data of a cluster whose member table it lost? Another cluster over the same
  * data would have another hash seed, and place every key elsewhere. */
@@ -78,14 +81,16 @@ void rf_forming_found(struct rf_control *control, uint32_t setting, const char *
     control->forming.question = rf_rng_next(&control->rng) << 8 | RF_CONTROL_SHARD;
 }
 
-/* Nodes that place a table in different ways must not become one cluster: who asks lists its tables. */
-static void put_tables(const struct rf_control *control, struct rf_buf *body)
+/* Nodes that place rows in different ways must not become one cluster: who asks lists its tables, and what it has besides. */
+static void put_settings(const struct rf_control *control, struct rf_buf *body)
 {
     rf_put_varint(body, control->config.n_tables);
     for (uint32_t t = 0; t < control->config.n_tables; t++) {
         rf_put_u64(body, control->config.tables[t].id);
         rf_put_u64(body, control->config.tables[t].layout);
     }
+    rf_put_u32(body, control->config.features);
+    rf_put_u64(body, control->config.secret_check);
 }
 
 /* Begins the body of a question. */
@@ -99,26 +104,32 @@ static struct rf_buf *put_self(struct rf_control *control, const struct rf_membe
     return body;
 }
 
+static void ask_address(struct rf_control *control, const char *address, uint64_t seed,
+                        const struct rf_buf *body)
+{
+    struct rf_message *message = rf_control_send_to(control, 0, address, RF_MSG_FORM_ASK, body);
+    message->request_id = control->forming.question;
+    message->seed = seed;
+}
+
 static void ask_seeds(struct rf_control *control, const struct rf_member *self)
 {
     struct rf_buf *body = put_self(control, self);
     if (body == NULL) {
         return; /* the next round asks */
     }
-    put_tables(control, body);
+    put_settings(control, body);
     for (uint32_t i = 0; i < control->forming.n_seeds; i++) {
         struct rf_seed *seed = &control->forming.seeds[i];
         if (strcmp(seed->address, self->peer_addr) == 0) {
             seed->answered = true;
             seed->member = *self;
-            continue;
+        } else {
+            ask_address(control, seed->address, i, body);
         }
-        struct rf_message *message = rf_control_send(control, 0, RF_MSG_FORM_ASK, body);
-        message->request_id = control->forming.question;
-        message->seed = i;
-        struct rf_effect *effect = &control->out->list[control->out->n - 1];
-        effect->kind = RF_FX_SEND_ADDR;
-        effect->text = seed->address;
+    }
+    if (control->cluster == 0 && rf_calls_caller(control) != NULL) {
+        ask_address(control, rf_calls_caller(control), CALLER, body);
     }
 }
 
@@ -182,7 +193,7 @@ static bool may_make(const struct rf_control *control)
         others = others || !own;
         meant = meant || (own && !seed->named);
     }
-    return found != 0 && (others || meant) && !lost_members(control);
+    return found != 0 && (others || meant) && !lost_members(control) && rf_calls_are_over(control);
 }
 
 /* All nodes that were found own tokens in the first map. */
@@ -198,14 +209,20 @@ static void make_cluster(struct rf_control *control)
         return; /* the next round tries again */
     }
     control->cluster = rf_rng_next(&control->rng) | 1;
+    map.features = control->config.features;
     map.members[map.n++] = rf_map_owner(&control->config.self);
     (void)rf_twin_merge(control, &control->config.self, 0);
     for (uint32_t i = 0; i < control->forming.n_seeds; i++) {
         const struct rf_member *member = &control->forming.seeds[i].member;
         if (!is_repeated(control, i)) {
             map.members[map.n++] = rf_map_owner(member);
+            map.features &= control->forming.seeds[i].features;
             (void)rf_twin_merge(control, member, 0);
         }
+    }
+    if (map.features != 0) {
+        map.secret = control->config.secret_check;
+        (void)rf_map_adopt(&map, control->config.files, control->config.n_files, false);
     }
     rf_maps_begin(control, &map);
 }
@@ -238,11 +255,16 @@ static const struct rf_member *own_entry(const struct rf_control *control)
     return members->self == RF_NO_MEMBER ? NULL : rf_entry_member(&members->entries[members->self]);
 }
 
-void rf_forming_introduce(struct rf_control *control, uint64_t node)
+struct rf_buf *rf_forming_introduction(struct rf_control *control)
 {
     const struct rf_member *self = own_entry(control);
-    bool asks = control->cluster != 0 && self != NULL && node != control->config.self.node;
-    struct rf_buf *body = asks ? put_self(control, self) : NULL;
+    return control->cluster != 0 && self != NULL ? put_self(control, self) : NULL;
+}
+
+void rf_forming_introduce(struct rf_control *control, uint64_t node)
+{
+    struct rf_buf *body =
+        node == control->config.self.node ? NULL : rf_forming_introduction(control);
     if (body != NULL) {
         introduce(control, node, body);
     }
@@ -265,7 +287,8 @@ void rf_forming_look_for_others(struct rf_control *control)
 
 /* ---- Questions ---------------------------------------------------------------------------- */
 
-/* Answer: cluster id, a refusal or nothing, own entry, which nodes we found; from a member all members and the map. */
+/* Answer: cluster id, a refusal or nothing, own entry, which nodes we found; from a member all members and the map, from
+ * others their features. */
 static void say(struct rf_control *control, const struct rf_message *request, const char *refusal)
 {
     struct rf_buf *body = rf_control_body(control);
@@ -283,46 +306,12 @@ static void say(struct rf_control *control, const struct rf_message *request, co
     if (control->cluster != 0 && refusal[0] == 0) {
         rf_gossip_put_all(control, body);
         rf_map_encode(body, &control->maps.map);
+    } else {
+        rf_put_u32(body, control->config.features);
     }
     struct rf_message *message = rf_control_answer(control, request, RF_MSG_FORM_SAY, body);
     message->request_id = request->request_id;
     message->seed = request->seed;
-}
-
-/* A table that the asker places in another way than this node; NULL: none. */
-static const struct rf_table *find_difference(const struct rf_control *control,
-                                              struct rf_reader        *reader)
-{
-    uint64_t n = rf_get_varint(reader);
-    for (uint64_t i = 0; i < n && !reader->bad; i++) {
-        uint64_t id = rf_get_u64(reader);
-        uint64_t layout = rf_get_u64(reader);
-        for (uint32_t t = 0; t < control->config.n_tables && !reader->bad; t++) {
-            const struct rf_table *table = &control->config.tables[t];
-            if (table->id == id && table->layout != layout) {
-                return table;
-            }
-        }
-    }
-    return NULL;
-}
-
-static void refuse_table(struct rf_control *control, const struct rf_message *message,
-                         const struct rf_table *table)
-{
-    const char *const words[] = {"table ", table->name,
-                                 " has another n, placement or hash secret on ",
-                                 control->config.self.name, "; give all nodes the same files"};
-    struct rf_buf    *why = rf_control_body(control);
-    for (size_t i = 0; why != NULL && i < sizeof(words) / sizeof(words[0]); i++) {
-        rf_buf_append_str(why, words[i]);
-    }
-    if (why != NULL) {
-        rf_buf_append(why, "", 1);
-    }
-    if (why != NULL && !why->failed) {
-        say(control, message, (const char *)why->data);
-    }
 }
 
 /* The node has the name of a member, and another id: its disk was lost. When the members have agreed that it gets that
@@ -343,6 +332,12 @@ static void admit_again(struct rf_control *control, const struct rf_message *mes
             "the former node of this name is leaving the cluster; start this one after that");
     } else if (entry != NULL || known_us >= control->config.dead_after_us) {
         rf_proposals_return(control, asker, former);
+        if (!rf_maps_has_majority(control)) {
+            say(control, message,
+                "this node has lost its disk, and too few of the nodes that vote are up to give it its "
+                "place again: start them. If they are lost for ever, run `ringfort cluster recover` with "
+                "the nodes that still have data");
+        }
     } /* else this node may just not have met it yet */
 }
 
@@ -396,17 +391,22 @@ void rf_forming_ask(struct rf_control *control, const struct rf_message *message
             "a node of this name is running already; give each node its own name");
         return;
     }
+    if (reader.rest.size == 0 && message->seed == rf_member_name_hash(control->config.self.name) &&
+        cluster != control->cluster) {
+        rf_calls_answer(control, &asker);
+        return;
+    }
     if (lost_members(control)) {
         say(control, message,
             "a seed has lost the member table of its cluster and waits to be admitted again; name a "
             "living member of that cluster among the seeds");
         return;
     }
-    bool                   introduces = reader.rest.size == 0;
-    bool                   known = rf_members_by_name(&control->members, asker.name) != NULL;
-    const struct rf_table *different = find_difference(control, &reader);
-    if (different != NULL && !known) {
-        refuse_table(control, message, different);
+    bool        introduces = reader.rest.size == 0;
+    bool        known = rf_members_by_node(&control->members, asker.node) != NULL;
+    const char *misfit = introduces || known ? NULL : rf_admission_misfit(control, &asker, &reader);
+    if (misfit != NULL) {
+        say(control, message, misfit);
     } else if (control->cluster == 0 || (cluster != 0 && cluster != control->cluster)) {
         say(control, message, "");             /* it sees that it belongs to another cluster */
     } else if (control->maps.map.epoch != 0) { /* else the first map is being stored */
@@ -476,7 +476,8 @@ void rf_forming_say(struct rf_control *control, const struct rf_message *message
     uint64_t         cluster = rf_get_u64(&reader);
     struct rf_slice  refusal = rf_get_slice16(&reader);
     struct rf_member sayer = {0};
-    if (!rf_ok(rf_member_decode(&reader, &sayer)) || message->seed >= control->forming.n_seeds ||
+    bool             is_seed = message->seed < control->forming.n_seeds;
+    if (!rf_ok(rf_member_decode(&reader, &sayer)) || !(is_seed || message->seed == CALLER) ||
         message->request_id != control->forming.question) {
         return; /* only a seed that was asked knows the number of the question */
     }
@@ -485,15 +486,19 @@ void rf_forming_say(struct rf_control *control, const struct rf_message *message
     if (refusal.size != 0) {
         refused(control, refusal);
     } else if (cluster != 0 && own != 0 && cluster != own) {
-        refused(control, rf_slice_str("a seed belongs to another cluster than this node's data; "
-                                      "correct the seeds, or give the node an empty directory"));
+        refused(
+            control,
+            rf_slice_str(
+                "a seed belongs to another cluster than this node's data; "
+                "correct the seeds, or give an empty directory to the one of both that has none of your data"));
     } else if (cluster != 0) {
         take_members(control, message, &reader, cluster);
-    } else if (control->cluster == 0) {
+    } else if (control->cluster == 0 && is_seed) {
         struct rf_seed *seed = &control->forming.seeds[message->seed];
         seed->answered = !reader.bad;
         seed->found = found;
         seed->member = sayer;
+        seed->features = reader.rest.size == 0 ? 0 : rf_get_u32(&reader);
         make_cluster(control);
     }
 }

@@ -16,6 +16,7 @@ struct rf_seed {
     bool             named;   /* that is a name, and this one of the addresses behind it */
     bool             answered;
     uint64_t         found; /* which nodes it found itself; 0: it still looks for some */
+    uint32_t         features;
     struct rf_member member;
 };
 
@@ -24,7 +25,7 @@ struct rf_forming {
     uint64_t       question;        /* request id of our questions to the seeds; random */
     uint64_t       last_message_us; /* from another member */
     uint64_t       gossips_with;    /* since the last round, without an answer yet; 0: nobody */
-    char           refused[192];
+    char           refused[256];
     struct rf_seed seeds[RF_SEED_ADDRESSES_MAX];
 };
 
@@ -38,6 +39,8 @@ bool rf_forming_is_alone(const struct rf_control *control);
 /* At each round of gossip of a member: asks its seeds when it is alone, and introduces itself to a member that has not
  * answered since the round before. */
 void rf_forming_look_for_others(struct rf_control *control);
+/* The body of a question in which a member only introduces itself. NULL: it is no member yet, or no buffer is left in this step. */
+struct rf_buf *rf_forming_introduction(struct rf_control *control);
 /* Asks a node that has refused a request of this one to admit it, too. Who knows this node ignores that. */
 void rf_forming_introduce(struct rf_control *control, uint64_t node);
 void rf_forming_ask(struct rf_control *control, const struct rf_message *message);

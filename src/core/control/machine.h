@@ -6,6 +6,8 @@
 
 #include "base/assert.h"
 #include "base/rng.h"
+#include "core/control/admission.h"
+#include "core/control/calls.h"
 #include "core/control/clock_watch.h"
 #include "core/control/confirm.h"
 #include "core/control/control.h"
@@ -20,8 +22,11 @@
 #include "core/control/proposals.h"
 #include "core/control/rates.h"
 #include "core/control/rebuild.h"
+#include "core/control/releases.h"
 #include "core/control/repair.h"
 #include "core/control/twin.h"
+#include "core/control/upkeep.h"
+#include "core/control/witness.h"
 #include "core/own_rows.h"
 #include "core/request_id.h"
 #include "ring/ranges.h"
@@ -51,6 +56,11 @@ struct rf_control {
     uint8_t                  storage;     /* enum rf_storage_state of this node */
     struct rf_state          state;
     struct rf_control_stats  stats;
+    struct rf_commands       commands;
+    struct rf_releases       releases;
+    struct rf_upkeep         upkeep;
+    struct rf_witness        witness;
+    struct rf_calls          calls;
     uint32_t                 n_bodies; /* of the pool, that this step has used */
     struct rf_effects       *out;
     /* Large parts come last, so that a step touches few pages. */
@@ -87,6 +97,10 @@ static inline uint64_t rf_state_touch(struct rf_control *control)
 struct rf_buf     *rf_control_body(struct rf_control *control);
 struct rf_message *rf_control_send(struct rf_control *control, uint64_t node,
                                    enum rf_message_kind kind, const struct rf_buf *body);
+/* To whoever is at an address. @param node the member that had it; 0: it is a seed's. @param address valid in this step */
+struct rf_message *rf_control_send_to(struct rf_control *control, uint64_t node,
+                                      const char *address, enum rf_message_kind kind,
+                                      const struct rf_buf *body);
 struct rf_message *rf_control_answer(struct rf_control *control, const struct rf_message *request,
                                      enum rf_message_kind kind, const struct rf_buf *body);
 

@@ -50,6 +50,12 @@ void rf_control_set_tables(struct rf_control *control, const struct rf_table *ta
     control->config.unusable = unusable;
 }
 
+void rf_control_set_files(struct rf_control *control, const struct rf_map_table *files, uint32_t n)
+{
+    control->config.files = files;
+    control->config.n_files = n;
+}
+
 const struct rf_map *rf_control_map(const struct rf_control *control)
 {
     return &control->maps.map;
@@ -122,7 +128,6 @@ static void take(struct rf_control *control, struct rf_map *map)
     rf_assert(map->layout <= map->epoch);
     rf_map_pool_put(rf_member_pool_maps(control->members.pool), map);
     maps->taken = *map;
-    maps->taken_digest = rf_map_digest(map);
     maps->taken_write = rf_state_touch(control);
     *map = (struct rf_map){0};
 }
@@ -133,6 +138,13 @@ void rf_maps_begin(struct rf_control *control, struct rf_map *map)
     take(control, map);
 }
 
+void rf_maps_derive(struct rf_control *control)
+{
+    struct rf_maps *maps = &control->maps;
+    maps->digest = rf_map_digest(&maps->map);
+    maps->n_voters = rf_map_voters(&maps->map, maps->voters);
+}
+
 /* From now on the new map is in use. */
 static void use_taken(struct rf_control *control)
 {
@@ -140,7 +152,7 @@ static void use_taken(struct rf_control *control)
     rf_assert(maps->taken.epoch > maps->map.epoch);
     rf_map_fini(&maps->map);
     maps->map = maps->taken;
-    maps->digest = maps->taken_digest;
+    rf_maps_derive(control);
     maps->taken = (struct rf_map){0};
     maps->used_at_us = control->now.mono_us;
     rf_assert(maps->map.epoch > 0 && maps->map.layout <= maps->map.epoch);
@@ -342,6 +354,9 @@ static const char *plan_arrival(struct rf_control *control, const struct rf_map_
     if (!entry->alive) {
         return "the node that is to get data is down; start it first";
     }
+    if (entry->release != 0 && (next->features & ~entry->features) != 0) {
+        return "the node runs an earlier release than all others, and would misread their map; upgrade it first";
+    }
     struct rf_map_member member = rf_map_owner(rf_entry_member(entry));
     return command->command == RF_TOPOLOGY_JOIN
                ? rf_map_plan(next, RF_PLAN_JOIN, &member, 0)
@@ -407,11 +422,44 @@ static const char *change_right(const struct rf_map_command *command, struct rf_
     return rf_map_grant(next, name, rf_slice(right->data + used, right->size - used));
 }
 
+uint64_t rf_maps_subject(const struct rf_map *map, const struct rf_map_command *command)
+{
+    if (command->table == NULL) {
+        return rf_map_plan_digest(map);
+    }
+    const char *name = (const char *)command->table->data;
+    return command->command == RF_TOPOLOGY_GRANT ? rf_map_right_digest(map, name)
+                                                 : rf_map_table_digest(map, name);
+}
+
+/* Arriving owners copy only the tables that they know, and the former owners delete the others. */
+static const char *commit(struct rf_control *control, struct rf_map *next)
+{
+    const struct rf_control_config *config = &control->config;
+    (void)rf_upkeep_extend(control, next, false);
+    for (uint32_t t = 0; t < config->n_files && next->features != 0; t++) {
+        if (rf_map_table(next, config->files[t].name) == NULL) {
+            return "the map of the cluster has no room for all table files of this node, so new owners "
+                   "might not copy them: shorten or remove some, and restart the node";
+        }
+    }
+    return rf_map_commit(next);
+}
+
 bool rf_maps_is_down(void *context, uint64_t node)
 {
     struct rf_control          *control = context;
     const struct rf_node_entry *entry = rf_members_by_node(&control->members, node);
     return entry == NULL || !entry->alive;
+}
+
+bool rf_maps_has_majority(struct rf_control *control)
+{
+    uint32_t n_up = 0;
+    for (uint32_t i = 0; i < control->maps.n_voters; i++) {
+        n_up += !rf_maps_is_down(control, control->maps.voters[i]);
+    }
+    return n_up > control->maps.n_voters / 2;
 }
 
 const char *rf_maps_change(struct rf_control *control, const struct rf_map_command *command,
@@ -422,7 +470,7 @@ const char *rf_maps_change(struct rf_control *control, const struct rf_map_comma
     }
     switch (command->command) {
     case RF_TOPOLOGY_COMMIT:
-        return rf_map_commit(ret_next);
+        return commit(control, ret_next);
     case RF_TOPOLOGY_CANCEL:
         return rf_map_cancel(ret_next, rf_maps_is_down, control);
     case RF_TOPOLOGY_RECOVER:
@@ -455,7 +503,6 @@ void rf_maps_check(const struct rf_control *control)
 
 void rf_maps_fini(struct rf_control *control)
 {
-    rf_blob_drop(control->maps.waiting.table);
     rf_map_fini(&control->maps.taken);
     rf_map_fini(&control->maps.map);
 }

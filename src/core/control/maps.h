@@ -18,17 +18,17 @@ enum rf_map_message {
 };
 
 struct rf_maps {
-    struct rf_map map;        /* in use; epoch 0: none yet */
-    uint64_t      digest;     /* of it */
+    struct rf_map map;                   /* in use; epoch 0: none yet */
+    uint64_t      digest;                /* of it */
+    uint64_t      voters[RF_VOTERS_MAX]; /* of it */
+    uint32_t      n_voters;
     uint64_t      used_at_us; /* since then; the monotonic clock */
     bool     is_volatile;  /* it is not durable, because the log has failed: until the next start */
     uint64_t announced_us; /* when this node's group got an announcement last; 0: never */
     uint64_t known_epoch;  /* the highest epoch that another member has */
     struct rf_map taken;   /* agreed on and newer: used when it is durable (M9); epoch 0: none */
-    uint64_t      taken_digest;
-    uint64_t      taken_write;     /* number of the write of the state that makes it durable */
-    struct rf_map_command waiting; /* a command that came during another proposal; ticket 0: none */
-    bool unplaced; /* the table of members has not taken over the map yet: no memory */
+    uint64_t      taken_write; /* number of the write of the state that makes it durable */
+    bool          unplaced;    /* the table of members has not taken over the map yet: no memory */
 };
 
 /* Reads a map that is not to be changed: rf_map_pool_decode. */
@@ -42,8 +42,14 @@ void rf_maps_end(struct rf_control *control, uint64_t ticket, const char *why);
 /* Makes the map that a command asks for. Returns why it is refused; NULL: ret_next is to be proposed. */
 const char *rf_maps_change(struct rf_control *control, const struct rf_map_command *command,
                            struct rf_map *ret_next);
+/* A number for the part of the map that the command changes: its table, its role or token, or the owners and their plans. */
+uint64_t rf_maps_subject(const struct rf_map *map, const struct rf_map_command *command);
+/* The map in use is another one, or was loaded: derives what follows from it. */
+void rf_maps_derive(struct rf_control *control);
 /* Is the node dead, or unknown? @param control struct rf_control */
 bool rf_maps_is_down(void *control, uint64_t node);
+/* Are more than half of the voters up? */
+bool rf_maps_has_majority(struct rf_control *control);
 /* This node begins to propose a map. All live members get to know that: from now on they compare writes before they store
  * them, so that none is stored halfway when the owners change (core/shard/write.c). */
 void rf_maps_announce(struct rf_control *control);

@@ -18,9 +18,12 @@ struct rf_node_entry {
     uint64_t probe_until_us;
     uint64_t hint_retry_us; /* its hints wait until then */
     uint64_t map_used;      /* epoch of the map with which it serves requests, or a lower one */
+    /* What it has said about its release (releases.h), and in which generation; all 0: nothing yet. */
+    uint32_t release, features, release_generation;
     uint32_t hint_failures; /* of the delivery of its hints, in a row */
     uint8_t  probe;         /* enum rf_probe_state */
     bool     alive;
+    bool     link_broke; /* and no message has come from it since */
 };
 
 /* What each exchange of gossip reads and writes of all members: in small arrays of its own, because with 1,200 members most of the time

@@ -20,6 +20,8 @@ static void fill_message(struct rf_control *control, struct rf_message *message,
     message->request_id = RF_CONTROL_SHARD;
     message->wall_ms = control->now.wall_ms;
     message->hlc = rf_hlc_make(control->now.wall_ms, 0);
+    message->accepted_ms = control->witness.accepted_ms;
+    message->merged = control->witness.merged;
     if (body != NULL && !body->failed) {
         message->body = rf_buf_slice(body);
     }
@@ -30,6 +32,17 @@ struct rf_message *rf_control_send(struct rf_control *control, uint64_t node,
 {
     struct rf_effect *effect = rf_effect_add(control->out, RF_FX_SEND);
     effect->node = node;
+    fill_message(control, &effect->as.message, kind, body);
+    return &effect->as.message;
+}
+
+struct rf_message *rf_control_send_to(struct rf_control *control, uint64_t node,
+                                      const char *address, enum rf_message_kind kind,
+                                      const struct rf_buf *body)
+{
+    struct rf_effect *effect = rf_effect_add(control->out, RF_FX_SEND_ADDR);
+    effect->node = node;
+    effect->text = address;
     fill_message(control, &effect->as.message, kind, body);
     return &effect->as.message;
 }

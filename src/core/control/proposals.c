@@ -1,5 +1,6 @@
 /* What makes the next map: operators' commands, and nodes that return. The members agree on it (agree.c), and operators learn
  * when all of them use it (confirm.c). */
+#include "base/mem.h"
 #include "core/control/machine.h"
 
 void rf_proposals_message(struct rf_control *control, const struct rf_message *message)
@@ -72,6 +73,44 @@ static void recover(struct rf_control *control, uint64_t ticket)
     rf_confirm_begin(control, ticket);
 }
 
+static void enqueue(struct rf_control *control, const struct rf_map_command *command)
+{
+    struct rf_commands *commands = &control->commands;
+    if (commands->list == NULL) {
+        commands->list = RF_NEW_ARRAY(struct rf_waiting_command, RF_COMMANDS_MAX);
+    }
+    if (commands->list == NULL || commands->n == RF_COMMANDS_MAX) {
+        rf_maps_end(control, command->ticket,
+                    "too many other changes wait for the agreement of the members; try again");
+        return;
+    }
+    commands->list[commands->n++] =
+        (struct rf_waiting_command){*command, control->now.mono_us + RF_AGREE_WITHIN_US};
+    if (command->table != NULL) {
+        (void)rf_blob_take(command->table);
+    }
+}
+
+/* Takes the oldest command. One whose time is over must not surprise an operator minutes later. */
+static void dequeue(struct rf_control *control)
+{
+    struct rf_commands       *commands = &control->commands;
+    struct rf_waiting_command first = commands->list[0];
+    memmove(commands->list, commands->list + 1, --commands->n * sizeof(first));
+    if (control->now.mono_us < first.until_us) {
+        rf_agree_command(control, &first.command, first.until_us);
+    } else {
+        rf_maps_end(control, first.command.ticket,
+                    "no majority of the nodes that decide about the map has answered");
+    }
+    rf_blob_drop(first.command.table);
+}
+
+static bool may_dequeue(const struct rf_control *control)
+{
+    return control->commands.n != 0 && !rf_agree_is_busy(control);
+}
+
 void rf_proposals_command(struct rf_control *control, const struct rf_map_command *command)
 {
     struct rf_maps *maps = &control->maps;
@@ -81,14 +120,10 @@ void rf_proposals_command(struct rf_control *control, const struct rf_map_comman
         rf_confirm_begin(control, command->ticket);
     } else if (command->command == RF_TOPOLOGY_RECOVER) {
         recover(control, command->ticket);
-    } else if (!rf_agree_is_busy(control)) {
-        rf_agree_command(control, command);
-    } else if (maps->waiting.ticket == 0) {
-        maps->waiting = *command;
-        maps->waiting.table = command->table == NULL ? NULL : rf_blob_take(command->table);
+    } else if (!rf_agree_is_busy(control) && control->commands.n == 0) {
+        rf_agree_command(control, command, control->now.mono_us + RF_AGREE_WITHIN_US);
     } else {
-        rf_maps_end(control, command->ticket,
-                    "two other changes wait for the agreement of the members; try again");
+        enqueue(control, command);
     }
 }
 
@@ -108,17 +143,6 @@ void rf_proposals_return(struct rf_control *control, const struct rf_member *mem
     rf_map_fini(&next);
 }
 
-void rf_proposals_round(struct rf_control *control)
-{
-    const struct rf_map_member *self = rf_map_find(&control->maps.map, control->config.self.node);
-    struct rf_map               next = {0};
-    if (self != NULL && self->silent && !rf_agree_is_busy(control) &&
-        rf_ok(rf_map_copy(&control->maps.map, &next))) {
-        (void)rf_map_hear(&next, self->node);
-        rf_proposals_make(control, &next);
-    }
-}
-
 /* ---- Time ----------------------------------------------------------------------------------- */
 
 void rf_proposals_run(struct rf_control *control)
@@ -131,11 +155,8 @@ void rf_proposals_run(struct rf_control *control)
         maps->unplaced = !rf_members_use_map(&control->members, &maps->map);
     }
     rf_agree_run(control);
-    if (maps->waiting.ticket != 0 && !rf_agree_is_busy(control)) {
-        struct rf_map_command command = maps->waiting;
-        maps->waiting = (struct rf_map_command){0};
-        rf_agree_command(control, &command);
-        rf_blob_drop(command.table);
+    if (may_dequeue(control)) {
+        dequeue(control);
     }
     rf_confirm_run(control);
 }
@@ -144,5 +165,15 @@ uint64_t rf_proposals_wake_us(const struct rf_control *control)
 {
     uint64_t agree_us = rf_agree_wake_us(control);
     uint64_t confirm_us = rf_confirm_wake_us(control);
-    return confirm_us < agree_us ? confirm_us : agree_us;
+    return may_dequeue(control)    ? control->now.mono_us
+           : confirm_us < agree_us ? confirm_us
+                                   : agree_us;
+}
+
+void rf_proposals_fini(struct rf_control *control)
+{
+    for (uint32_t i = 0; i < control->commands.n; i++) {
+        rf_blob_drop(control->commands.list[i].command.table);
+    }
+    rf_mem_free(control->commands.list);
 }

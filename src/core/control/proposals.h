@@ -5,7 +5,18 @@
 #include "core/event.h"
 #include "ring/map.h"
 
+#define RF_COMMANDS_MAX 64u
+
 struct rf_control;
+
+/* Operators' commands that came during another proposal, oldest first. */
+struct rf_commands {
+    struct rf_waiting_command {
+        struct rf_map_command command;
+        uint64_t              until_us;
+    } * list; /* RF_COMMANDS_MAX; NULL until one has to wait */
+    uint32_t n;
+};
 
 /* RF_MSG_MAP and RF_MSG_MAP_ACK. */
 void rf_proposals_message(struct rf_control *control, const struct rf_message *message);
@@ -17,9 +28,8 @@ void rf_proposals_command(struct rf_control *control, const struct rf_map_comman
 /* A node has the name of the dead member `lost`, and another id: it gets that member's tokens, if it had any, and the
  * former id never returns. */
 void rf_proposals_return(struct rf_control *control, const struct rf_member *member, uint64_t lost);
-/* At each round of gossip: a node that was given up, and is back, gets its vote again. */
-void     rf_proposals_round(struct rf_control *control);
-void     rf_proposals_run(struct rf_control *control); /* at the end of every step */
+void rf_proposals_run(struct rf_control *control); /* at the end of every step */
 uint64_t rf_proposals_wake_us(const struct rf_control *control);
+void     rf_proposals_fini(struct rf_control *control);
 
 #endif

@@ -236,6 +236,9 @@ static void start(struct rf_control *control, const struct rf_lost_part *part)
     rebuild->copy.talk.survey.share = share_of(control);
     rf_buf_clear(&rebuild->partners);
     if (part->loss.max_hlc == RF_LOSS_RESTORED) {
+        if (control->witness.write == 0) {
+            rf_witness_accept(control); /* what came after the snapshots is given up */
+        }
         rebuild->began_us = control->now.mono_us;
         rf_gather_begin(control, gathered);
         return;

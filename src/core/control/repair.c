@@ -539,6 +539,9 @@ void rf_repair_command(struct rf_control *control, const struct rf_event *event)
         }
         break;
     case RF_REPAIR_ACCEPT_LOSS:
+        if (control->rebuild.n_losses != 0 || control->move.n_tables != 0) {
+            rf_witness_accept(control);
+        }
         rf_rebuild_accept(control, event->as.repair.table);
         rf_move_accept(control, event->as.repair.table);
         break;

@@ -4,7 +4,8 @@
 #include "core/control/machine.h"
 
 #define STATE_FORMAT 2u
-#define MEMBER_BYTES 80u /* about, in the map and the table together */
+#define STATE_FORMAT_DOUBTS 3u /* the same, followed by what put_doubts writes */
+#define MEMBER_BYTES 80u       /* about, in the map and the table together */
 #define RETRY_US 1000000u
 #define REST_US 10000u    /* after a write, for each member: changes of entries only */
 #define LOST_US 10000000u /* without a completion of the store */
@@ -22,7 +23,7 @@ static void put_map(struct rf_buf *buf, const struct rf_map *map)
 /* The first map, with these members as owners. */
 static void put_first_map(struct rf_buf *buf, const struct rf_cluster_state *state)
 {
-    struct rf_map map = {.epoch = 1, .layout = 1};
+    struct rf_map map = {.epoch = 1, .layout = 1, .features = RF_FEATURES};
     map.members = RF_NEW_ARRAY(struct rf_map_member, state->n_members + 1);
     if (map.members == NULL) {
         buf->failed = true;
@@ -51,10 +52,30 @@ void rf_cluster_state_encode(struct rf_buf *buf, const struct rf_cluster_state *
     }
 }
 
+static bool has_rival(const struct rf_control *control)
+{
+    return control->calls.had_rival || control->calls.rival[0] != 0;
+}
+
+static void put_doubts(const struct rf_control *control, struct rf_buf *buf)
+{
+    rf_put_u64(buf, control->witness.accepted_ms);
+    rf_put_u8(buf, control->witness.merged);
+    rf_put_u8(buf, has_rival(control));
+}
+
+static void get_doubts(struct rf_control *control, struct rf_reader *reader)
+{
+    control->witness.accepted_ms = rf_get_u64(reader);
+    control->witness.merged = rf_get_u8(reader) != 0;
+    control->calls.had_rival = rf_get_u8(reader) != 0;
+}
+
 static void encode_state(const struct rf_control *control, struct rf_buf *buf)
 {
+    bool doubts = control->witness.accepted_ms != 0 || has_rival(control);
     rf_assert(control->cluster != 0);
-    rf_put_u8(buf, STATE_FORMAT);
+    rf_put_u8(buf, doubts ? STATE_FORMAT_DOUBTS : STATE_FORMAT);
     rf_put_u64(buf, control->cluster);
     put_map(buf, rf_maps_newest(control));
     rf_agree_put_state(&control->agree.vote, buf);
@@ -62,18 +83,22 @@ static void encode_state(const struct rf_control *control, struct rf_buf *buf)
     for (uint32_t i = 0; i < control->members.n; i++) {
         rf_buf_append_slice(buf, rf_buf_slice(&control->members.entries[i].shared->bytes));
     }
+    if (doubts) {
+        put_doubts(control, buf);
+    }
 }
 
 struct rf_result rf_state_load(struct rf_control *control, struct rf_slice state)
 {
     struct rf_reader reader = rf_reader(state);
-    if (rf_get_u8(&reader) != STATE_FORMAT) {
+    uint8_t          format = rf_get_u8(&reader);
+    if (format != STATE_FORMAT && format != STATE_FORMAT_DOUBTS) {
         return rf_result(RF_CORRUPT);
     }
     control->cluster = rf_get_u64(&reader);
     struct rf_slice map = rf_get_bytes(&reader, rf_get_u32(&reader));
     RF_TRY(rf_maps_decode(control, map, &control->maps.map));
-    control->maps.digest = rf_map_digest(&control->maps.map);
+    rf_maps_derive(control);
     RF_TRY(rf_agree_get_state(control, &reader));
     uint32_t n = rf_get_u32(&reader);
     if (n > RF_MEMBERS_MAX) {
@@ -109,6 +134,9 @@ struct rf_result rf_state_load(struct rf_control *control, struct rf_slice state
     }
     if (!rf_members_use_map(&control->members, &control->maps.map)) {
         return rf_result(RF_NO_MEMORY);
+    }
+    if (format == STATE_FORMAT_DOUBTS) {
+        get_doubts(control, &reader);
     }
     return rf_result(reader.bad ? RF_CORRUPT : RF_OK);
 }

@@ -8,6 +8,7 @@
 #include "server/api/item_request.h"
 #include "server/api/plugins.h"
 #include "server/host/control_host.h"
+#include "server/host/releases.h"
 #include "server/host/reload.h"
 #include "server/http/relay.h"
 
@@ -41,6 +42,10 @@ static void put_node(struct rf_buf *body, struct rf_shard_host *host, uint16_t m
     rf_json_text(body, "rack", member->rack);
     rf_json_text(body, "client", member->client_addr);
     rf_json_text(body, "peer", member->peer_addr);
+    char release[RF_RELEASE_TEXT];
+    if (rf_releases_find(host->releases, member->node, release)) {
+        rf_json_text(body, "release", release);
+    }
     rf_json_close(body, "}");
 }
 
@@ -100,11 +105,10 @@ static void put_tables(struct rf_buf *body, struct rf_shard_host *host)
     struct rf_server *server = host->base.server;
     char              problem[512];
     rf_json_open(body, "tables", "[");
-    for (uint32_t t = 0; t < server->n_tables; t++) {
-        const struct rf_server_table *table = &server->tables[t];
+    const struct rf_server_table *table = NULL;
+    for (uint32_t at = 0; (table = rf_table_slots_next(&server->tables, &at)) != NULL;) {
         const struct rf_table_policy *policy = rf_store_policy(host->store, table->policy.id);
-        if (atomic_load(&table->former) ||
-            policy == NULL) { /* or this thread gets it in a moment */
+        if (policy == NULL) { /* this thread gets it in a moment */
             continue;
         }
         rf_json_open(body, NULL, "{");
@@ -183,6 +187,10 @@ static void answer_status(struct rf_exchange *exchange)
     struct rf_buf         body = {0};
     rf_json_open(&body, NULL, "{");
     rf_json_text(&body, "node", server->config.node.name);
+    rf_json_text(&body, "release", RF_VERSION);
+    if (rf_releases_waited_for(host->releases) != NULL) {
+        rf_json_text(&body, "upgrade_waits_for", rf_releases_waited_for(host->releases));
+    }
     rf_json_text(&body, "cluster", server->config.cluster.name);
     rf_json_hex(&body, "cluster_id", atomic_load(&server->cluster));
     rf_json_hex(&body, "ring_digest", view == NULL ? 0 : view->ring->digest);

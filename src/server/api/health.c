@@ -49,6 +49,9 @@ struct rf_not_ready rf_api_not_ready(struct rf_shard_host *host)
             "the node has left the cluster; stop it, or start it with an empty data directory "
             "to join again"};
     }
+    if (atomic_load(&server->second_cluster)) {
+        return (struct rf_not_ready){"second_cluster", RF_SECOND_CLUSTER};
+    }
     if (!serves && atomic_load(&server->refused)) {
         return (struct rf_not_ready){"refused", "the cluster refuses this node; its log says why"};
     }
@@ -107,6 +110,9 @@ static const char *cluster_problem(struct rf_shard_host *host, struct rf_slice w
     bool                  write = rf_slice_is(what, "write");
     if (view == NULL || view->ring->n_owners == 0) {
         return "starting";
+    }
+    if (atomic_load(&host->base.server->second_cluster)) {
+        return "second_cluster";
     }
     if (write && bad_clock(host->base.server).word != NULL) {
         return bad_clock(host->base.server).word;

@@ -34,10 +34,8 @@ enum rf_rc rf_api_no_table(const struct rf_server *server, const char *name, cha
                  known->problem[0] == 0 ? "the table was just made; try again" : known->problem);
         return RF_QUORUM_UNAVAILABLE;
     }
-    for (uint32_t t = 0; t < server->n_tables && n < 64; t++) {
-        if (!atomic_load(&server->tables[t].former)) {
-            names[n++] = server->tables[t].config.table;
-        }
+    for (uint32_t at = 0; n < 64 && (known = rf_table_slots_next(&server->tables, &at)) != NULL;) {
+        names[n++] = known->config.table;
     }
     const char *meant = rf_did_you_mean(name, names, n);
     snprintf(ret_detail, 256, "no table '%s'%s%s%s", name, meant == NULL ? "" : "; did you mean '",
@@ -62,6 +60,11 @@ const struct rf_table *rf_api_table(struct rf_shard_host *host, struct rf_item_r
     }
     if (atomic_load(&host->base.server->left)) {
         item->rc = RF_NODE_LEFT;
+        return NULL;
+    }
+    if (atomic_load(&host->base.server->second_cluster)) {
+        item->rc = RF_NODE_LEFT;
+        snprintf(item->detail, sizeof(item->detail), "%s", RF_SECOND_CLUSTER);
         return NULL;
     }
     const struct rf_table *table = rf_view_table(view, rf_slice_str(name));

@@ -159,6 +159,14 @@ static void answer_problem(struct rf_item_op *op, const struct rf_reply *reply, 
         snprintf(why, sizeof(why),
                  "a write with an Idempotency-Key or a condition needs a majority of the replicas, "
                  "whatever w says");
+    } else if (rc == RF_QUORUM_UNAVAILABLE) {
+        snprintf(why, sizeof(why),
+                 "too few live replicas; `ringfort status` names the nodes that are "
+                 "down, and what to do");
+    } else if (rc == RF_REPLICAS_REBUILDING) {
+        snprintf(why, sizeof(why),
+                 "too few replicas can say; they copy rows that they have lost. If "
+                 "this lasts, `ringfort repair status` on their nodes says why");
     } else if (rc == RF_VALUE_REFUSED) {
         snprintf(why, sizeof(why), "%.*s", (int)reply->row.value.size,
                  (const char *)reply->row.value.data);

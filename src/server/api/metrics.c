@@ -352,14 +352,12 @@ static void put_table_times(struct rf_buf *body, const struct rf_server *server,
 
 static void put_usage(struct rf_buf *body, const struct rf_server *server)
 {
-    uint32_t n = atomic_load(&server->n_tables);
+    const struct rf_server_table *table = NULL;
     family(
         body, NAME, "histogram",
         "How long operations on items took, in batches as well. Of tables above the first 32, together: table=\"(others)\".");
-    for (uint32_t t = 0; t < n; t++) {
-        if (!atomic_load(&server->tables[t].former)) {
-            put_table_times(body, server, server->tables[t].view.name, server->tables[t].policy.id);
-        }
+    for (uint32_t at = 0; (table = rf_table_slots_next(&server->tables, &at)) != NULL;) {
+        put_table_times(body, server, table->config.table, table->policy.id);
     }
     put_table_times(body, server, "(others)", 0);
 }
@@ -551,6 +549,8 @@ static void answer_metrics(struct rf_exchange *exchange)
 {
     struct rf_buf              body = {0};
     struct rf_shard_host_stats stats = rf_shard_host_sum_stats(exchange->host->base.server);
+    family(&body, "ringfort_build_info", "gauge", "Always 1; the label is this node's release.");
+    rf_buf_append_str(&body, "ringfort_build_info{version=\"" RF_VERSION "\"} 1\n");
     put_cluster(&body, exchange->host, stats.store.expired_hints);
     put_requests(&body, &stats);
     put_usage(&body, exchange->host->base.server);

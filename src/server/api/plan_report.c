@@ -181,14 +181,10 @@ static void put_node(struct rf_buf *body, struct report *report, uint32_t member
 }
 
 /* Of the table's rows on this node. */
-static double bytes_of(const struct rf_server *server, uint64_t table)
+static double bytes_of(const struct rf_server *server, const char *table)
 {
-    for (uint32_t t = 0; t < server->n_tables; t++) {
-        if (server->tables[t].view.id == table) {
-            return (double)atomic_load(&server->tables[t].bytes);
-        }
-    }
-    return 0;
+    const struct rf_table_slot *slot = rf_table_slot_find(&server->tables, table);
+    return slot == NULL ? 0 : (double)atomic_load(&slot->bytes);
 }
 
 /* @param gets bytes that each member gets, of all tables so far */
@@ -203,7 +199,7 @@ static void put_table(struct rf_buf *body, const struct rf_control_host *host,
     }
     rf_assert(report->racks_now != 0 && report->racks_now <= RF_COPIES_MAX);
     double own = self == RF_NO_MEMBER ? 0 : report->nodes[self].now;
-    double bytes = own == 0 ? 0 : bytes_of(host->base.server, table->id) / own;
+    double bytes = own == 0 ? 0 : bytes_of(host->base.server, table->name) / own;
     rf_json_open(body, NULL, "{");
     rf_json_text(body, "table", table->name);
     rf_json_bool(body, "sizes_known", own != 0);

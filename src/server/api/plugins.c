@@ -12,16 +12,22 @@
 #define KINDS 3u
 #define CONFLICT 1u
 
-/* A table's plugin of each kind. NULL: it was refused, or the table is not used any more. */
+/* A table's plugin of each kind. NULL: it was refused, or the table was dropped. */
 static struct rf_plugin_use *use_of(const struct rf_server_table *table, uint32_t kind)
 {
     rf_assert(kind < KINDS);
-    if (atomic_load(&table->former)) {
+    if (table == NULL) {
         return NULL;
     }
     return kind == 0          ? table->policy.compaction
            : kind == CONFLICT ? table->policy.conflict
                               : table->view.placement;
+}
+
+/* The same for all slots of tables in turn. @param index below KINDS times their number */
+static struct rf_plugin_use *use_at(const struct rf_server *server, uint32_t index)
+{
+    return use_of(atomic_load(&server->tables.list[index / KINDS].table), index % KINDS);
 }
 
 /* ---- Status ------------------------------------------------------------------------------- */
@@ -54,12 +60,11 @@ uint32_t rf_api_count_degraded(const struct rf_server *server, bool *ret_merging
 {
     uint32_t n = 0;
     *ret_merging = false;
-    for (uint32_t t = 0; t < server->n_tables; t++) {
-        const struct rf_server_table *table = &server->tables[t];
-        bool                          degraded =
-            !atomic_load(&table->former) && (table->lacks[0] != 0 || table->problem[0] != 0);
+    const struct rf_server_table *table = NULL;
+    for (uint32_t at = 0; (table = rf_table_slots_next(&server->tables, &at)) != NULL;) {
+        bool degraded = table->lacks[0] != 0 || table->problem[0] != 0;
         for (uint32_t k = 0; k < KINDS; k++) {
-            const struct rf_plugin_use *use = use_of(&server->tables[t], k);
+            const struct rf_plugin_use *use = use_of(table, k);
             bool                        off = use != NULL && atomic_load(&use->off) != 0;
             degraded = degraded || off;
             *ret_merging = *ret_merging || (off && k == CONFLICT && rf_conflict_merges(use));
@@ -114,8 +119,8 @@ void rf_api_put_plugins(struct rf_buf *body, const struct rf_server *server)
         rf_json_text(body, "version", plugin->notes.note.version);
         rf_json_hex(body, "content_hash", plugin->notes.content_hash);
         rf_json_open(body, "tables", "[");
-        for (uint32_t u = 0; u < server->n_tables * KINDS; u++) {
-            const struct rf_plugin_use *use = use_of(&server->tables[u / KINDS], u % KINDS);
+        for (uint32_t u = 0; u < server->tables.n * KINDS; u++) {
+            const struct rf_plugin_use *use = use_at(server, u);
             if (use != NULL && strcmp(use->plugin, plugin->notes.note.name) == 0) {
                 put_use(body, use);
             }
@@ -153,10 +158,10 @@ void rf_api_put_plugin_metrics(struct rf_buf *body, const struct rf_server *serv
     rf_buf_append_str(body, "# HELP ringfort_plugin_failures_total Calls into plugins that ended "
                             "badly: faults, time-outs, wrong answers.\n"
                             "# TYPE ringfort_plugin_failures_total counter\n");
-    for (uint32_t i = 0; i < server->n_tables * KINDS * RF_OPERATIONS; i++) {
+    for (uint32_t i = 0; i < server->tables.n * KINDS * RF_OPERATIONS; i++) {
         uint32_t                    u = i / RF_OPERATIONS;
         enum rf_operation           operation = (enum rf_operation)(i % RF_OPERATIONS);
-        const struct rf_plugin_use *use = use_of(&server->tables[u / KINDS], u % KINDS);
+        const struct rf_plugin_use *use = use_at(server, u);
         uint64_t failures = use == NULL ? 0 : atomic_load(&use->failures[operation]);
         bool     shown = use != NULL && (failures != 0 || operation == main_operations[u % KINDS]);
         if (shown) {
@@ -171,8 +176,8 @@ void rf_api_put_plugin_metrics(struct rf_buf *body, const struct rf_server *serv
     rf_buf_append_str(body,
                       "# HELP ringfort_plugin_off 1 when a plugin is switched off for a table "
                       "because it has failed.\n# TYPE ringfort_plugin_off gauge\n");
-    for (uint32_t u = 0; u < server->n_tables * KINDS; u++) {
-        const struct rf_plugin_use *use = use_of(&server->tables[u / KINDS], u % KINDS);
+    for (uint32_t u = 0; u < server->tables.n * KINDS; u++) {
+        const struct rf_plugin_use *use = use_at(server, u);
         if (use != NULL) {
             snprintf(line, sizeof(line), "ringfort_plugin_off{plugin=\"%s\",table=\"%s\"} %u\n",
                      use->plugin, use->table, atomic_load(&use->off));
@@ -215,8 +220,8 @@ static uint32_t enable(struct rf_server *server, const struct wanted *wanted, ui
 {
     uint32_t n = 0;
     *ret_enabled = 0;
-    for (uint32_t u = 0; u < server->n_tables * KINDS; u++) {
-        struct rf_plugin_use *use = use_of(&server->tables[u / KINDS], u % KINDS);
+    for (uint32_t u = 0; u < server->tables.n * KINDS; u++) {
+        struct rf_plugin_use *use = use_at(server, u);
         if (use != NULL && rf_slice_is(rf_buf_slice(&wanted->plugin), use->plugin) &&
             (wanted->table.size == 0 || rf_slice_is(rf_buf_slice(&wanted->table), use->table))) {
             *ret_enabled += rf_quarantine_end(use);

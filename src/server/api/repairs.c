@@ -9,6 +9,7 @@
 #include "server/api/api.h"
 #include "server/api/topology_json.h"
 #include "server/host/control_host.h"
+#include "server/host/defined.h"
 
 #define PATH "/admin/v1/repairs"
 #define BODY_MAX 4096u
@@ -24,7 +25,8 @@ struct repair_ask {
     bool          full, accept_loss;
     uint64_t      table; /* 0: all */
     enum rf_rc    rc;
-    const char   *detail; /* static, or NULL */
+    const char   *detail; /* static, `text`, or NULL */
+    char          text[256];
     struct rf_buf body;
 };
 
@@ -34,13 +36,8 @@ static const char *const level_names[RF_LEVELS] = {"sum", "ranges", "spans", "id
 
 static const char *table_name(const struct rf_control_host *host, uint64_t table)
 {
-    const struct rf_server *server = host->base.server;
-    for (uint32_t t = 0; t < server->n_tables; t++) {
-        if (server->tables[t].policy.id == table) {
-            return server->tables[t].config.table;
-        }
-    }
-    return "?";
+    const struct rf_server_table *found = rf_defined_by_id(host->base.server, table);
+    return found == NULL ? "?" : found->config.table;
 }
 
 static const char *state_name(const struct rf_control_host *host)
@@ -199,6 +196,16 @@ static enum rf_rc write_job(struct rf_control_host *host, struct repair_ask *ask
 
 static enum rf_rc write_start(struct rf_control_host *host, struct repair_ask *ask)
 {
+    const char *earlier =
+        ask->accept_loss ? rf_control_lacks(host->control, RF_FEATURE_ACCEPTED_LOSS, true) : NULL;
+    if (earlier != NULL) {
+        snprintf(ask->text, sizeof(ask->text),
+                 "%s runs an earlier release, or has not named its release yet. It could take the "
+                 "accepted loss for deletes, and remove its own rows: upgrade it first",
+                 earlier);
+        ask->detail = ask->text;
+        return RF_CONFLICT;
+    }
     const struct rf_repair_job *job = rf_repairs_start(host, ask->table, ask->full);
     if (job == NULL) {
         ask->detail =

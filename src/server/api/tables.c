@@ -12,11 +12,11 @@
 
 static void put_table(struct rf_buf *body, const struct rf_server_table *table)
 {
-    bool                  is_file = table->definition == NULL;
-    const struct rf_blob *text = is_file ? table->file : table->definition;
+    const struct rf_blob *text = table->definition == NULL ? table->file : table->definition;
     rf_json_open(body, NULL, "{");
     rf_json_text(body, "name", table->config.table);
-    rf_json_text(body, "source", is_file ? "file" : "cluster");
+    rf_json_text(body, "source", table->is_applied ? "cluster" : "file");
+    rf_json_bool(body, "own_file", table->definition == NULL);
     rf_json_u64(body, "incarnation", table->incarnation);
     if (text != NULL) {
         rf_json_name(body, "definition");
@@ -35,10 +35,9 @@ void rf_api_table_list(struct rf_exchange *exchange)
     struct rf_buf     body = {0};
     rf_json_open(&body, NULL, "{");
     rf_json_open(&body, "tables", "[");
-    for (uint32_t t = 0; t < server->n_tables; t++) {
-        if (!atomic_load(&server->tables[t].former)) {
-            put_table(&body, &server->tables[t]);
-        }
+    const struct rf_server_table *table = NULL;
+    for (uint32_t at = 0; (table = rf_table_slots_next(&server->tables, &at)) != NULL;) {
+        put_table(&body, table);
     }
     rf_json_close(&body, "]");
     rf_json_close(&body, "}");
@@ -89,17 +88,18 @@ void rf_api_table_get(struct rf_exchange *exchange)
 
 /* The stores add their part one after another. */
 struct size_ask {
-    struct rf_task                task;
-    struct rf_exchange           *exchange;
-    const struct rf_server_table *table;
-    uint32_t                      n_asked; /* stores */
-    struct rf_table_size          sum;
+    struct rf_task       task;
+    struct rf_exchange  *exchange;
+    char                 name[RF_NAME_MAX + 1];
+    uint64_t             table;
+    uint32_t             n_asked; /* stores */
+    struct rf_table_size sum;
 };
 
 static bool add_size(struct rf_task *task, struct rf_thread *thread)
 {
     struct size_ask *ask = (struct size_ask *)task;
-    rf_store_add_size(rf_shard_host_of(thread)->store, ask->table->policy.id, &ask->sum);
+    rf_store_add_size(rf_shard_host_of(thread)->store, ask->table, &ask->sum);
     return true;
 }
 
@@ -107,7 +107,7 @@ static void answer_size(const struct size_ask *ask)
 {
     struct rf_buf body = {0};
     rf_json_open(&body, NULL, "{");
-    rf_json_text(&body, "name", ask->table->config.table);
+    rf_json_text(&body, "name", ask->name);
     rf_json_u64(&body, "files", ask->sum.files);
     rf_json_u64(&body, "file_bytes", ask->sum.file_bytes);
     rf_json_u64(&body, "file_rows", ask->sum.file_rows);
@@ -140,8 +140,10 @@ static void ask_next_store(struct rf_task *task, struct rf_thread *thread)
 
 void rf_api_table_stats(struct rf_exchange *exchange)
 {
-    struct size_ask first = {.exchange = exchange, .table = take_table(exchange)};
-    if (first.table != NULL) {
+    const struct rf_server_table *table = take_table(exchange);
+    if (table != NULL) {
+        struct size_ask first = {.exchange = exchange, .table = table->policy.id};
+        memcpy(first.name, table->config.table, sizeof(first.name));
         ask_next_store(&first.task, &exchange->host->base);
     }
 }

@@ -7,6 +7,7 @@
 #include "server/api/api.h"
 #include "server/api/plan_report.h"
 #include "ring/map_tables.h"
+#include "ring/map_voters.h"
 #include "server/host/control_host.h"
 #include "server/host/shard_host.h"
 
@@ -41,6 +42,8 @@ static const char *change_of(const struct rf_map_member *member)
 
 static void put_nodes(struct rf_buf *body, const struct rf_control_host *host)
 {
+    uint64_t voters[RF_VOTERS_MAX];
+    uint32_t n_voters = rf_map_voters(rf_control_map(host->control), voters);
     rf_json_open(body, "nodes", "[");
     for (uint32_t i = 0; i < rf_control_n_members(host->control); i++) {
         const struct rf_member *member = rf_control_member(host->control, i);
@@ -49,6 +52,11 @@ static void put_nodes(struct rf_buf *body, const struct rf_control_host *host)
         rf_json_text(body, "state", rf_api_member_state(member->state));
         rf_json_bool(body, "alive", rf_control_alive(host->control, i));
         rf_json_text(body, "rack", member->rack);
+        for (uint32_t v = 0; v < n_voters; v++) {
+            if (voters[v] == member->node) {
+                rf_json_bool(body, "votes", true);
+            }
+        }
         rf_json_close(body, "}");
     }
     rf_json_close(body, "]");
@@ -138,6 +146,9 @@ void rf_topology_json(struct rf_control_host *host, struct rf_buf *body)
     if (rf_map_is_moving(map) ? rf_topology_is_stuck(host, why)
                               : rf_topology_lacks_owners(host, why)) {
         rf_json_text(body, "problem", why);
+    }
+    if (rf_topology_lacks_majority(host, why)) {
+        rf_json_text(body, "no_majority", why);
     }
     put_moves(body, host);
     rf_json_u64(body, "former_bytes",

@@ -15,6 +15,7 @@
 #include "server/host/defined.h"
 #include "server/host/shard_host.h"
 #include "server/host/rates.h"
+#include "server/host/releases.h"
 #include "server/host/reload.h"
 #include "server/host/rights.h"
 #include "storage/file/whole_file.h"
@@ -25,6 +26,25 @@
 static void on_stop_timer(uv_timer_t *timer);
 
 /* ---- Effects ------------------------------------------------------------------------------ */
+
+/* Returns a copy that lives as long as the links, which find each other by their addresses. NULL without memory. */
+static const char *keep_address(struct rf_control_host *host, const char *address)
+{
+    char **known = (char **)(void *)host->addresses.data;
+    for (size_t i = 0; i < host->addresses.size / sizeof(*known); i++) {
+        if (strcmp(known[i], address) == 0) {
+            return known[i];
+        }
+    }
+    char *copy = rf_buf_reserve(&host->addresses, sizeof(copy)) == NULL
+                     ? NULL
+                     : rf_mem_alloc(strlen(address) + 1);
+    if (copy != NULL) {
+        memcpy(copy, address, strlen(address) + 1);
+        rf_buf_append(&host->addresses, (const void *)&copy, sizeof(copy));
+    }
+    return copy;
+}
 
 static void mail_frame(struct rf_control_host *host, uint32_t to, enum rf_mail_kind kind,
                        const struct rf_effect *effect)
@@ -40,6 +60,15 @@ static void mail_frame(struct rf_control_host *host, uint32_t to, enum rf_mail_k
     };
     if (blob == NULL || !rf_thread_mail(&host->base, to, &mail)) {
         rf_blob_drop(blob);
+    }
+}
+
+static void send_to_address(struct rf_control_host *host, struct rf_effect *effect)
+{
+    uint64_t hash = rf_hash64(rf_slice_str(effect->text), 0);
+    effect->text = keep_address(host, effect->text);
+    if (effect->text != NULL) {
+        mail_frame(host, (uint32_t)(hash % host->base.server->n_shards), RF_MAIL_SEND_ADDR, effect);
     }
 }
 
@@ -79,12 +108,38 @@ static void disable_placements(struct rf_control_host *host, const struct rf_vie
     }
 }
 
+static void log_refusal(struct rf_control_host *host, const char *why)
+{
+    if (strcmp(host->refused, why) != 0) {
+        snprintf(host->refused, sizeof(host->refused), "%s", why);
+        rf_log(RF_LOG_ERROR, "cluster_refuses", "text=\"%s\"", why);
+        atomic_store(&host->base.server->refused, true);
+    }
+}
+
+/* With another secret all keys would be looked for in the wrong places. */
+static bool has_right_secret(struct rf_control_host *host)
+{
+    const struct rf_map *map = rf_control_map(host->control);
+    bool                 right =
+        map->features == 0 || map->secret == rf_fixed_secret_check(host->base.server->hash_secret);
+    if (!right) {
+        log_refusal(host, "the cluster's rows were placed with another hash secret: set "
+                          "cluster.hash_secret_file back, and restart the node");
+    }
+    return right;
+}
+
 static void publish(struct rf_control_host *host)
 {
     struct rf_server *server = host->base.server;
     struct rf_view   *view = NULL;
     uint64_t          seed = rf_token_seed(rf_control_cluster(host->control), server->hash_secret);
-    rf_defined_follow(host);
+    if (!has_right_secret(host)) {
+        return;
+    }
+    bool has_tables = rf_defined_follow(host);
+    rf_server_keep_fixed(server);
     rf_rights_follow(host);
     rf_engine_set_token_seed(server->engine, seed);
     host->view_missing = !rf_ok(
@@ -110,6 +165,7 @@ static void publish(struct rf_control_host *host)
     rf_queue_push(&host->queue, &event); /* the machine runs until its queue is empty */
     rf_view_drop(host->view);
     host->view = view;
+    host->view_missing |= !has_tables;
 }
 
 bool rf_control_host_place_again(struct rf_task *task, struct rf_thread *thread)
@@ -248,15 +304,6 @@ static void keep_generation(struct rf_control_host *host, uint64_t generation)
            (unsigned long long)generation, rf_ok(kept) ? "yes" : rf_rc_text(kept.rc));
 }
 
-static void log_refusal(struct rf_control_host *host, const char *why)
-{
-    if (strcmp(host->refused, why) != 0) {
-        snprintf(host->refused, sizeof(host->refused), "%s", why);
-        rf_log(RF_LOG_ERROR, "cluster_refuses", "text=\"%s\"", why);
-        atomic_store(&host->base.server->refused, true);
-    }
-}
-
 static void do_effect(struct rf_control_host *host, struct rf_effect *effect)
 {
     switch (effect->kind) {
@@ -265,10 +312,7 @@ static void do_effect(struct rf_control_host *host, struct rf_effect *effect)
         rf_blob_drop(effect->as.message.row.blob);
         break;
     case RF_FX_SEND_ADDR:
-        mail_frame(
-            host,
-            (uint32_t)(rf_hash64(rf_slice_str(effect->text), 0) % host->base.server->n_shards),
-            RF_MAIL_SEND_ADDR, effect);
+        send_to_address(host, effect);
         break;
     case RF_FX_ANSWER:
         mail_frame(host, rf_link_handle_thread(effect->as.message.link), RF_MAIL_ANSWER, effect);
@@ -348,6 +392,31 @@ static void log_damaged_hints(struct rf_control_host *host, uint64_t times)
     }
 }
 
+static void watch_rival(struct rf_control_host *host)
+{
+    const char *rival = rf_control_rival(host->control);
+    if (rival != NULL && !atomic_exchange(&host->base.server->second_cluster, true)) {
+        rf_log(RF_LOG_ERROR, "second_cluster",
+               "peer=%s text=\"" RF_SECOND_CLUSTER
+               ". If that peer is left over from a cluster that "
+               "you have given up, stop it, and restart this node\"",
+               rival);
+    }
+}
+
+static void log_forgotten(struct rf_control_host *host)
+{
+    uint64_t rows = rf_control_stats(host->control).rows_forgotten;
+    if (rows != host->forgotten_logged) {
+        rf_log(
+            RF_LOG_WARN, "rows_removed",
+            "rows=%llu text=\"they are older than tombstone_grace, and no other owner has them: they "
+            "were deleted while this replica was away or damaged\"",
+            (unsigned long long)(rows - host->forgotten_logged));
+        host->forgotten_logged = rows;
+    }
+}
+
 static void run_machine(struct rf_control_host *host)
 {
     watch_storage(host);
@@ -367,6 +436,8 @@ static void run_machine(struct rf_control_host *host)
     atomic_store(&host->hints_failed, stats.hints_failed);
     atomic_store(&host->hints_damaged, stats.hints_damaged);
     log_damaged_hints(host, stats.hints_damaged);
+    watch_rival(host);
+    rf_releases_publish(host);
     rf_topology_watch(host);
     rf_thread_wake_at(&host->base, effects.wake_at_us);
 }
@@ -376,10 +447,10 @@ static void run_machine(struct rf_control_host *host)
 void rf_server_keep_fixed(struct rf_server *server)
 {
     struct rf_result kept = rf_result(RF_OK);
-    if (server->fixed.size != 0) {
+    if (server->fixed_changed) {
         kept = rf_whole_file_write(rf_fs_posix(), server->config.node.data_dir, RF_FIXED_FILE,
                                    rf_buf_slice(&server->fixed));
-        rf_buf_fini(&server->fixed);
+        server->fixed_changed = false;
     }
     if (!rf_ok(kept)) {
         rf_log(
@@ -388,6 +459,11 @@ void rf_server_keep_fixed(struct rf_server *server)
             "next start. Until then a change of settings that decide where data lies is not noticed\"",
             rf_rc_text(kept.rc), server->config.node.data_dir);
     }
+}
+
+void rf_server_forget_fixed(struct rf_server *server, const char *table)
+{
+    server->fixed_changed = rf_fixed_forget(&server->fixed, table) || server->fixed_changed;
 }
 
 /* Writes the cluster's id into the node's identity file, if it is not there yet. on_mail calls this after every completion with
@@ -543,6 +619,7 @@ static void on_watch(uv_timer_t *timer)
     rf_quarantine_save();
     rf_hooks_pause(host->base.server->hooks, rf_engine_disk(host->base.server->engine).low);
     rf_repairs_tick(host);
+    log_forgotten(host);
     rf_topology_watch(host);
     if (host->view_missing) {
         publish(host);
@@ -613,6 +690,11 @@ static struct rf_result make_machine(struct rf_control_host *host)
             .tables = host->tables,
             .n_tables = host->n_tables,
             .unusable = host->unusable,
+            .files = host->files,
+            .n_files = host->n_files,
+            .release = rf_own_release(),
+            .features = RF_FEATURES,
+            .secret_check = rf_fixed_secret_check(server->hash_secret),
             .cluster = rf_engine_cluster(server->engine),
             .no_forming = rf_engine_cluster_unsure(server->engine),
             .restored = server->restored.is_restored,
@@ -657,8 +739,9 @@ struct rf_result rf_control_host_init(struct rf_control_host *host, struct rf_se
     host->base.on_mail = on_mail;
     host->base.on_timer = on_timer;
     host->effects = RF_NEW_ARRAY(struct rf_effect, EFFECTS_MAX);
-    host->tables = RF_NEW_ARRAY(struct rf_table, RF_TABLES_MAX);
-    if (host->effects == NULL || host->tables == NULL) {
+    host->tables = RF_NEW_ARRAY(struct rf_table, RF_TABLE_SLOTS);
+    host->files = RF_NEW_ARRAY(struct rf_map_table, RF_TABLES_MAX);
+    if (host->effects == NULL || host->tables == NULL || host->files == NULL) {
         return rf_result(RF_NO_MEMORY);
     }
     rf_defined_list(host);
@@ -699,6 +782,7 @@ void rf_control_host_run(struct rf_control_host *host)
 void rf_control_host_fini(struct rf_control_host *host)
 {
     rf_assert(host->stopping && host->accepting_over);
+    log_forgotten(host);
     uv_close((uv_handle_t *)&host->sigterm, NULL);
     uv_close((uv_handle_t *)&host->sigint, NULL);
     uv_close((uv_handle_t *)&host->sighup, NULL);
@@ -715,4 +799,9 @@ void rf_control_host_fini(struct rf_control_host *host)
     rf_seed_names_fini(host);
     rf_mem_free(host->effects);
     rf_mem_free(host->tables);
+    rf_mem_free(host->files);
+    for (size_t i = 0; i < host->addresses.size / sizeof(char *); i++) {
+        rf_mem_free(((char **)(void *)host->addresses.data)[i]);
+    }
+    rf_buf_fini(&host->addresses);
 }

@@ -17,17 +17,23 @@ struct rf_control_host {
     struct rf_effect     *effects;
     struct rf_table      *tables; /* for building views; sorted by name */
     uint32_t              n_tables;
-    const char           *unusable; /* a table that this node cannot use; NULL: none */
-    struct rf_view       *view;     /* the last one that was published; one reference, or NULL */
-    bool                  view_missing; /* a thread lacks the newest view, for want of memory */
-    uv_signal_t           sigterm, sigint, sighup;
-    uv_timer_t            stop_timer, watch_timer, reload_timer, rates_timer;
-    bool                  stopping;
-    bool                  accepting_over; /* the shards accept no clients any more */
+    struct rf_map_table
+                   *files; /* RF_TABLES_MAX: this node's, for the map; their texts are borrowed */
+    uint32_t        n_files;
+    const char     *unusable;     /* a table that this node cannot use; NULL: none */
+    struct rf_view *view;         /* the last one that was published; one reference, or NULL */
+    bool            view_missing; /* a thread lacks the newest view, for want of memory */
+    uv_signal_t     sigterm, sigint, sighup;
+    uv_timer_t      stop_timer, watch_timer, reload_timer, rates_timer;
+    bool            stopping;
+    bool            accepting_over; /* the shards accept no clients any more */
     uint64_t drain_at_us; /* when the shards stop accepting: limits.drain_delay after the signal */
     uint64_t stop_at_us;
     enum rf_storage_state storage;      /* of this node, in the last event to the machine */
     char                  refused[256]; /* why the cluster refuses this node, as logged last */
+    struct rf_buf         addresses;    /* char * each: those that links were dialed to, and keep */
+    uint64_t              release_news; /* host/releases.c: what the shards have got */
+    uint64_t              forgotten_logged; /* rows_forgotten in the last log line about them */
     /* Counters for metrics; read by any thread. */
     uint64_t         damages_logged; /* hints_damaged in the last log line about them */
     _Atomic uint64_t hints_replayed, hints_expired, hints_failed, hints_damaged;

@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "config/fixed.h"
 #include "config/hook_config.h"
 #include "io/fs_posix.h"
 #include "plugins/check.h"
@@ -19,20 +20,26 @@
 
 struct rf_server_table *rf_defined_find(const struct rf_server *server, const char *name)
 {
-    for (uint32_t t = 0; t < server->n_tables; t++) {
-        struct rf_server_table *table = &server->tables[t];
-        if (!atomic_load(&table->former) && strcmp(table->config.table, name) == 0) {
-            return table;
+    struct rf_table_slot *slot = rf_table_slot_find(&server->tables, name);
+    return slot == NULL ? NULL : atomic_load(&slot->table);
+}
+
+struct rf_server_table *rf_defined_by_id(const struct rf_server *server, uint64_t id)
+{
+    struct rf_server_table *table = NULL;
+    for (uint32_t at = 0; (table = rf_table_slots_next(&server->tables, &at)) != NULL;) {
+        if (table->policy.id == id) {
+            break;
         }
     }
-    return NULL;
+    return table;
 }
 
 uint32_t rf_defined_count(const struct rf_server *server)
 {
     uint32_t n = 0;
-    for (uint32_t t = 0; t < server->n_tables; t++) {
-        n += !atomic_load(&server->tables[t].former);
+    for (uint32_t at = 0; rf_table_slots_next(&server->tables, &at) != NULL;) {
+        n++;
     }
     return n;
 }
@@ -63,28 +70,45 @@ static void forget(struct parsed *parsed)
     rf_problems_fini(&parsed->problems);
 }
 
-/* Makes a table of a definition. One that this node cannot use gets a `problem`. */
-static void make_table(struct rf_server *server, const char *name, uint32_t incarnation,
-                       struct rf_slice text, struct rf_server_table *ret_table)
+/* Makes a table of a definition. One that this node cannot use gets a `problem`. NULL without memory. */
+static struct rf_server_table *make_table(struct rf_server *server, const char *name,
+                                          uint32_t incarnation, struct rf_slice text)
 {
-    struct parsed parsed;
-    struct rf_buf fixed = {0}; /* what may change is decided when a definition is given */
+    struct parsed           parsed;
+    struct rf_server_table *table = RF_NEW(struct rf_server_table);
+    if (table == NULL) {
+        return NULL;
+    }
+    table->incarnation = incarnation;
     if (parse(text, &parsed)) {
-        rf_tables_fill(server, ret_table, &parsed.file, incarnation, &fixed, &parsed.problems);
-    } else {
-        *ret_table = (struct rf_server_table){.incarnation = incarnation};
+        rf_tables_fill(server, table, &parsed.file, incarnation, &parsed.problems);
     }
     if (name[0] != 0) {
-        snprintf(ret_table->config.table, sizeof(ret_table->config.table), "%s", name);
-        ret_table->policy.id = rf_table_id(name, incarnation);
+        snprintf(table->config.table, sizeof(table->config.table), "%s", name);
+        table->policy.id = rf_table_id(name, incarnation);
     }
-    if (parsed.problems.count != 0 && ret_table->problem[0] == 0) {
-        snprintf(ret_table->problem, sizeof(ret_table->problem), "%.500s",
+    if (parsed.problems.count != 0 && table->problem[0] == 0) {
+        snprintf(table->problem, sizeof(table->problem), "%.500s",
                  parsed.problems.n_list == 0 ? "its definition is wrong"
                                              : parsed.problems.list[0].message);
     }
-    rf_buf_fini(&fixed);
     forget(&parsed);
+    return table;
+}
+
+static struct rf_slice text_of(const struct rf_blob *text)
+{
+    return rf_slice(text->data, text->size);
+}
+
+bool rf_defined_agrees(struct rf_server *server, const struct rf_map_table *definition,
+                       struct rf_slice fixed)
+{
+    struct rf_server_table *defined =
+        make_table(server, definition->name, definition->incarnation, text_of(definition->text));
+    bool agrees = defined != NULL && rf_fixed_agree(rf_buf_slice(&defined->fixed), fixed);
+    rf_server_table_discard(defined);
+    return agrees;
 }
 
 /* Hooks whose plugin is refused on this node do not run here; the table works. Those of a table that this node cannot use are
@@ -108,29 +132,24 @@ static void add_hooks(struct rf_server *server, const struct rf_server_table *ta
     forget(&parsed);
 }
 
-/* Appends the table to the server's. NULL: there is no room, or no memory. @param next it holds after the step under way */
-static struct rf_server_table *add(struct rf_server *server, const struct rf_map_table *definition,
-                                   bool next)
+/* Makes a table for a slot. NULL without memory. @param text, places the definition's present ones, or those after the step under way */
+static struct rf_server_table *make_used(struct rf_server          *server,
+                                         const struct rf_map_table *definition,
+                                         struct rf_blob *text, uint64_t places)
 {
-    struct rf_server_table *table = &server->tables[server->n_tables];
-    struct rf_slice         text = rf_slice(definition->text->data, definition->text->size);
-    if (server->n_tables == RF_TABLES_MAX) {
-        rf_log(RF_LOG_ERROR, "too_many_tables",
-               "table=%s text=\"its definition has changed too often since this node was started; "
-               "restart the node\"",
-               definition->name);
+    struct rf_server_table *table =
+        make_table(server, definition->name, definition->incarnation, text_of(text));
+    if (table == NULL) {
         return NULL;
     }
-    make_table(server, definition->name, definition->incarnation, text, table);
-    rf_tables_set_places(table, definition->places);
-    table->definition = rf_blob_take(definition->text);
-    table->next = next;
-    atomic_store(&table->former, next);
+    rf_table_slots_keep_plugins(&server->tables, table);
+    rf_tables_set_places(table, places);
+    table->definition = rf_blob_take(text);
+    table->is_applied = definition->file_ms == 0;
     if (table->problem[0] != 0) {
         rf_log(RF_LOG_ERROR, "table_unusable", "table=%s text=\"%s\"", definition->name,
                table->problem);
     }
-    server->n_tables++; /* from now on other threads find it */
     return table;
 }
 
@@ -238,14 +257,14 @@ enum rf_rc rf_defined_check(struct rf_server *server, struct rf_blob *table, uin
     const char                   *name = (const char *)table->data;
     size_t                        used = strlen(name) + 1;
     const struct rf_server_table *before = rf_defined_find(server, name);
-    struct rf_server_table       *made = RF_NEW(struct rf_server_table);
-    enum rf_rc                    rc = made == NULL ? RF_NO_MEMORY : RF_INVALID_VALUE;
+    struct rf_server_table       *made =
+        make_table(server, "", 1, rf_slice(table->data + used, table->size - used));
+    enum rf_rc rc = made == NULL ? RF_NO_MEMORY : RF_INVALID_VALUE;
     rf_assert(used > 1 && used <= table->size);
     snprintf(ret_why, 320, "out of memory");
     if (made == NULL) {
         return rc;
     }
-    make_table(server, "", 1, rf_slice(table->data + used, table->size - used), made);
     if (before != NULL && before->config.n != 0 && same_placement(before, made)) {
         rf_tables_set_places(made, before->places);
     }
@@ -255,10 +274,8 @@ enum rf_rc rf_defined_check(struct rf_server *server, struct rf_blob *table, uin
     } else {
         rc = check_table(before, made, ret_why);
     }
-    if (rc == RF_OK && server->n_tables + 1 >= RF_TABLES_MAX) {
-        snprintf(ret_why, 320,
-                 "this node has room for %u tables, and needs a place for each change until it "
-                 "starts again: restart it, or drop tables first",
+    if (rc == RF_OK && before == NULL && rf_defined_count(server) >= RF_TABLES_MAX) {
+        snprintf(ret_why, 320, "a cluster has at most %u tables at a time: drop one first",
                  RF_TABLES_MAX);
         rc = RF_CONFLICT;
     }
@@ -278,8 +295,7 @@ enum rf_rc rf_defined_check(struct rf_server *server, struct rf_blob *table, uin
     ret_command->table = text;
     ret_command->places = moves ? before->places : made->places;
     ret_command->next_places = moves ? made->places : 0;
-    rf_tables_drop_plugins(made);
-    rf_mem_free(made);
+    rf_server_table_discard(made);
     return rc == RF_OK && text == NULL ? RF_NO_MEMORY : rc;
 }
 
@@ -319,12 +335,21 @@ static void save(struct rf_server *server)
 void rf_defined_add(struct rf_server *server)
 {
     for (uint32_t t = 0; t < server->defined.n_tables; t++) {
-        if (server->defined.tables[t].text != NULL) {
-            const struct rf_server_table *added = add(server, &server->defined.tables[t], false);
-            if (added != NULL) {
-                add_hooks(server, added);
+        const struct rf_map_table *definition = &server->defined.tables[t];
+        struct rf_table_slot      *slot = rf_table_slot_get(&server->tables, definition->name);
+        rf_assert(slot != NULL);
+        if (definition->text != NULL && atomic_load(&slot->table) == NULL) {
+            struct rf_server_table *table =
+                make_used(server, definition, definition->text, definition->places);
+            if (table == NULL) {
+                continue; /* the first map brings it */
             }
+            atomic_store(&table->other_file, slot->has_other_file);
+            atomic_store(&slot->table, table);
+            add_hooks(server, table);
         }
+        slot->followed =
+            definition->next != NULL ? 0 : rf_map_table_digest(&server->defined, definition->name);
     }
 }
 
@@ -388,64 +413,6 @@ static void send_policy(struct rf_control_host *host, const struct rf_table_poli
     }
 }
 
-static bool has_text(const struct rf_server_table *table, const struct rf_map_table *definition,
-                     const struct rf_blob *text)
-{
-    return table->incarnation == definition->incarnation && table->definition != NULL &&
-           text != NULL &&
-           rf_slice_eq(rf_slice(table->definition->data, table->definition->size),
-                       rf_slice(text->data, text->size));
-}
-
-static bool is_equal(const struct rf_server_table *table, const struct rf_map_table *definition)
-{
-    return table == NULL || definition->text == NULL
-               ? table == NULL && definition->text == NULL
-               : has_text(table, definition, definition->text);
-}
-
-/* The entry that holds after the step under way. NULL: there is none. */
-static struct rf_server_table *find_next(const struct rf_server *server, const char *name)
-{
-    for (uint32_t t = 0; t < server->n_tables; t++) {
-        if (server->tables[t].next && strcmp(server->tables[t].config.table, name) == 0) {
-            return &server->tables[t];
-        }
-    }
-    return NULL;
-}
-
-/* Makes the entry for the definition after the step, or forgets the one of a step that is over. True: it has changed. */
-static bool follow_next(struct rf_server *server, const struct rf_map_table *definition)
-{
-    struct rf_server_table *present = find_next(server, definition->name);
-    if (present == NULL ? definition->next == NULL
-                        : has_text(present, definition, definition->next)) {
-        return false;
-    }
-    if (present != NULL) {
-        present->next = false;
-    }
-    struct rf_map_table next = *definition;
-    next.text = definition->next;
-    next.places = definition->next_places;
-    struct rf_server_table *made = next.text == NULL ? NULL : add(server, &next, true);
-    return made != NULL || present != NULL;
-}
-
-/* The entry for the present definition. NULL: there is no room, or no memory. */
-static struct rf_server_table *take_definition(struct rf_server          *server,
-                                               const struct rf_map_table *definition)
-{
-    struct rf_server_table *next = find_next(server, definition->name);
-    if (next == NULL || !has_text(next, definition, definition->text)) {
-        return add(server, definition, false);
-    }
-    next->next = false;
-    atomic_store(&next->former, false);
-    return next;
-}
-
 /* The hooks of a table run on until it has others, or another id. @param before, after NULL: the table is new, or dropped */
 static void follow_hooks(struct rf_server *server, const struct rf_server_table *before,
                          const struct rf_server_table *after)
@@ -468,33 +435,71 @@ static void follow_hooks(struct rf_server *server, const struct rf_server_table 
     }
 }
 
-/* True: the table has changed. */
-static bool follow(struct rf_control_host *host, const struct rf_map_table *definition)
+/* Does this node's file of the table go on counting? */
+static bool keeps_file(struct rf_server *server, const struct rf_server_table *table,
+                       const struct rf_map_table *definition)
 {
-    struct rf_server       *server = host->base.server;
-    struct rf_server_table *before = rf_defined_find(server, definition->name);
-    struct rf_server_table *after = NULL;
-    if (is_equal(before, definition)) {
+    if (table == NULL || table->definition != NULL || definition->file_ms == 0) {
         return false;
     }
-    if (definition->text != NULL) {
-        after = take_definition(server, definition);
-        if (after == NULL) {
-            return false;
-        }
+    bool places_alike =
+        table->places == 0 || definition->places == 0 || table->places == definition->places;
+    if (places_alike && rf_defined_agrees(server, definition, rf_buf_slice(&table->fixed))) {
+        return true;
+    }
+    rf_tables_log_ignored(definition);
+    rf_server_forget_fixed(server, definition->name);
+    return false;
+}
+
+static void replace(struct rf_control_host *host, struct rf_table_slot *slot,
+                    const struct rf_map_table *definition, struct rf_server_table *after)
+{
+    struct rf_server_table *before = atomic_load(&slot->table);
+    if (before == NULL && after == NULL) {
+        return;
+    }
+    if (after != NULL) {
+        bool ignores =
+            before != NULL && (before->definition == NULL || atomic_load(&before->other_file));
+        atomic_store(&after->other_file, ignores && !after->is_applied);
         send_policy(host, &after->policy);
     }
-    if (before != NULL) {
-        atomic_store(&before->former, true);
-    }
+    atomic_store(&slot->table, after);
     if (before != NULL && (after == NULL || after->incarnation != before->incarnation)) {
-        struct rf_table_policy dropped = {.id = rf_table_id(definition->name, before->incarnation),
-                                          .dropped = true};
+        struct rf_table_policy dropped = {.id = before->policy.id, .dropped = true};
         send_policy(host, &dropped);
     }
-    follow_hooks(server, before, after);
+    follow_hooks(host->base.server, before, after);
+    rf_server_table_retire(before, &host->base);
     rf_log(RF_LOG_INFO, after == NULL ? "table_dropped" : "table_defined",
            "table=%s incarnation=%u", definition->name, definition->incarnation);
+}
+
+/* False without memory: nothing has changed. */
+static bool follow(struct rf_control_host *host, struct rf_table_slot *slot,
+                   const struct rf_map_table *definition)
+{
+    struct rf_server       *server = host->base.server;
+    struct rf_server_table *after = NULL, *next = NULL;
+    if (keeps_file(server, atomic_load(&slot->table), definition)) {
+        return true;
+    }
+    if (definition->text != NULL) {
+        after = make_used(server, definition, definition->text, definition->places);
+    }
+    if (definition->next != NULL) {
+        next = make_used(server, definition, definition->next, definition->next_places);
+    }
+    if ((after == NULL) != (definition->text == NULL) ||
+        (next == NULL) != (definition->next == NULL)) {
+        rf_server_table_retire(after, &host->base);
+        rf_server_table_retire(next, &host->base);
+        return false;
+    }
+    rf_server_table_retire(slot->next, &host->base);
+    slot->next = next;
+    replace(host, slot, definition, after);
     return true;
 }
 
@@ -506,9 +511,8 @@ static int by_name(const void *a, const void *b)
 }
 
 /* As requests see the table while it changes. False: this node cannot place it after the step; others serve it. */
-static bool fill_next(const struct rf_server *server, struct rf_table *table)
+static bool fill_next(const struct rf_server_table *next, struct rf_table *table)
 {
-    const struct rf_server_table *next = find_next(server, table->name);
     if (next != NULL) {
         table->next_placement = next->view.placement;
         table->next_copies = next->view.n;
@@ -524,21 +528,26 @@ void rf_defined_list(struct rf_control_host *host)
     uint32_t          n_before = host->n_tables;
     host->n_tables = 0;
     host->unusable = NULL;
-    for (uint32_t t = 0; t < server->n_tables; t++) {
-        struct rf_server_table *table = &server->tables[t];
-        if (atomic_load(&table->former)) {
+    host->n_files = 0;
+    for (uint32_t t = 0; t < server->tables.n; t++) {
+        struct rf_table_slot         *slot = &server->tables.list[t];
+        const struct rf_server_table *table = atomic_load(&slot->table);
+        if (table == NULL) {
             continue;
         }
-        rf_rates_set(&table->rate, (uint64_t)table->config.requests_per_second);
+        rf_rates_set(&slot->rate, (uint64_t)table->config.requests_per_second);
         host->tables[host->n_tables] = table->view;
-        host->tables[host->n_tables].rate = &table->rate;
-        if (table->problem[0] == 0 && fill_next(server, &host->tables[host->n_tables])) {
+        host->tables[host->n_tables].rate = &slot->rate;
+        if (table->problem[0] == 0 && fill_next(slot->next, &host->tables[host->n_tables])) {
             host->n_tables++;
         } else {
-            host->unusable = table->config.table;
+            host->unusable = slot->name;
+        }
+        if (table->offer.text != NULL && table->problem[0] == 0) {
+            host->files[host->n_files] = table->offer;
+            host->files[host->n_files++].places = table->places;
         }
     }
-    rf_assert(host->n_tables <= RF_TABLES_MAX);
     qsort(host->tables, host->n_tables, sizeof(*host->tables), by_name);
     for (uint32_t t = 0; host->view != NULL && t < host->n_tables && n_before != 0; t++) {
         const struct rf_table *last = rf_view_table_by_id(host->view, host->tables[t].id);
@@ -546,22 +555,32 @@ void rf_defined_list(struct rf_control_host *host)
     }
 }
 
-void rf_defined_follow(struct rf_control_host *host)
+bool rf_defined_follow(struct rf_control_host *host)
 {
     struct rf_server    *server = host->base.server;
     const struct rf_map *map = rf_control_map(host->control);
-    bool                 changed = false;
+    bool                 changed = false, all = true;
     for (uint32_t t = 0; t < map->n_tables; t++) {
-        changed = follow(host, &map->tables[t]) || changed;
-        changed = follow_next(server, &map->tables[t]) || changed;
+        struct rf_table_slot *slot = rf_table_slot_get(&server->tables, map->tables[t].name);
+        uint64_t              digest = rf_map_table_digest(map, map->tables[t].name);
+        if (slot != NULL && slot->followed == digest) {
+            continue;
+        }
+        if (slot != NULL && follow(host, slot, &map->tables[t])) {
+            slot->followed = digest;
+            changed = true;
+        } else {
+            all = false;
+        }
     }
-    if (!changed) {
-        return;
+    if (changed) {
+        rf_defined_list(host);
+        rf_control_set_tables(host->control, host->tables, host->n_tables, host->unusable);
+        rf_control_set_files(host->control, host->files, host->n_files);
+        rf_map_tables_fini(&server->defined);
+        if (rf_ok(rf_map_tables_copy(map, &server->defined))) {
+            save(server);
+        }
     }
-    rf_defined_list(host);
-    rf_control_set_tables(host->control, host->tables, host->n_tables, host->unusable);
-    rf_map_tables_fini(&server->defined);
-    if (rf_ok(rf_map_tables_copy(map, &server->defined))) {
-        save(server);
-    }
+    return all;
 }

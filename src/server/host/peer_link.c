@@ -44,7 +44,8 @@ struct rf_link {
     struct rf_conn       *conn; /* NULL while idle */
     enum link_state       state;
     bool                  dialed;
-    bool                  refused; /* being closed: further frames are ignored */
+    bool                  of_member; /* `address` is that of a member */
+    bool                  refused;   /* being closed: further frames are ignored */
     uint32_t              slot;
     uint64_t        node; /* dialed: the node that was asked for; accepted: the one of its hello */
     const char     *address;   /* dialed by address (first contact), else NULL */
@@ -494,7 +495,7 @@ static void on_close(struct rf_conn *conn, const char *why)
     link->attempt += before != LINK_UP;
     if (link->address == NULL && !host->drained) {
         report_link(link, false);
-    } else if (link->attempt == SEED_ATTEMPTS && !host->drained) {
+    } else if (link->attempt == SEED_ATTEMPTS && !link->of_member && !host->drained) {
         rf_log(RF_LOG_WARN, "seed_fails", "seed=%s why=\"%s\" text=\"this node goes on asking it\"",
                link->address, why);
     }
@@ -726,8 +727,14 @@ void rf_link_send_frame(struct rf_shard_host *host, uint64_t node, struct rf_sli
     }
 }
 
-void rf_link_send_addr(struct rf_shard_host *host, const char *address, struct rf_slice frame)
+void rf_link_send_addr(struct rf_shard_host *host, uint64_t node, const char *address,
+                       struct rf_slice frame)
 {
+    struct rf_link *link = node == 0 ? NULL : find_by_address(host, address);
+    if (link != NULL) { /* gossip sets the pace of these dials, and it is no seed that fails */
+        link->retry_at_us = 0;
+        link->of_member = true;
+    }
     struct rf_buf *room = room_on(dialed_link(host, 0, address));
     if (room != NULL) {
         rf_buf_append_slice(room, frame);

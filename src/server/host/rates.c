@@ -92,10 +92,10 @@ bool rf_rates_renew(struct rf_control_host *host)
     for (uint32_t i = 0; i < rf_auth_n_roles(auth); i++) {
         any = renew(host, &auth->rates[i], rf_auth_role(auth, i)->name, 1) || any;
     }
-    for (uint32_t t = 0; t < server->n_tables; t++) {
-        struct rf_server_table *table = &server->tables[t];
-        if (!atomic_load(&table->former)) {
-            any = renew(host, &table->rate, table->config.table, 2) || any;
+    for (uint32_t t = 0; t < server->tables.n; t++) {
+        struct rf_table_slot *slot = &server->tables.list[t];
+        if (atomic_load(&slot->table) != NULL) {
+            any = renew(host, &slot->rate, slot->name, 2) || any;
         }
     }
     return any;

@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "server/host/control_host.h"
+#include "server/host/defined.h"
 #include "server/host/shard_host.h"
 
 static void command(struct rf_control_host *host, enum rf_repair_command what, uint64_t table)
@@ -196,12 +197,8 @@ static void yield_to_clients(struct rf_control_host *host)
 
 static uint64_t grace_ms(const struct rf_server *server, uint64_t table)
 {
-    for (uint32_t t = 0; t < server->n_tables; t++) {
-        if (server->tables[t].policy.id == table) {
-            return server->tables[t].view.tombstone_grace_ms;
-        }
-    }
-    return UINT64_MAX; /* the table is gone */
+    const struct rf_server_table *found = rf_defined_by_id(server, table);
+    return found == NULL ? UINT64_MAX : found->view.tombstone_grace_ms;
 }
 
 #define LAG_MS 10000u /* comparisons leave out the newest rows, and take a while */

@@ -12,6 +12,7 @@
 #include "hooks/hooks.h"
 #include "plugins/loader.h"
 #include "ring/map_tables.h"
+#include "server/host/table_slots.h"
 #include "server/host/thread.h"
 #include "server/host/restored.h"
 #include "storage/engine.h"
@@ -21,24 +22,9 @@
 #define RF_MISPLACED                                                                               \
     "its placement plugin answered wrongly and is disabled; the log of the node says more"
 
-struct rf_server_table {
-    struct rf_table_config config;
-    struct rf_table        view; /* as requests see it */
-    struct rf_table_policy policy;
-    uint64_t               options; /* rf_table_options_digest of what it was started with */
-    uint64_t               placement_options, conflict_options, hooks; /* digests */
-    uint64_t               places; /* rf_ring_fingerprint when the table was made; 0: not known */
-    uint32_t               incarnation; /* ring/map_tables.h */
-    struct rf_blob        *definition; /* by operators, while the cluster ran; NULL: a table file */
-    struct rf_blob        *file;       /* the text of that file */
-    bool         next;   /* holds after the step under way; until then it is `former`. Control's */
-    _Atomic bool former; /* dropped, or another entry has its newer definition */
-    _Atomic bool other_file; /* this node's file of the table has something else, and is ignored */
-    char         problem[512]; /* why it cannot be served; "" when it can */
-    struct rf_rate rate;       /* host/rates.h */
-    char lacks[512]; /* why it is compacted by the default strategy; "" when its own is there */
-    _Atomic uint64_t bytes; /* of its rows on this node, renewed once a second */
-};
+#define RF_SECOND_CLUSTER                                                                              \
+    "this node has founded a second cluster while its own one misses it: start it with an empty data " \
+    "directory, and with another member among its cluster.seeds"
 
 /* ---- The server --------------------------------------------------------------------------- */
 
@@ -100,17 +86,16 @@ struct rf_server {
     struct rf_registry     *registry;
     struct rf_plugin_use   *compaction_default; /* for tables whose own plugin has failed */
     struct rf_hooks        *hooks;              /* of all tables */
-    struct rf_server_table *tables;   /* RF_TABLES_MAX; an entry that is there does not change */
-    _Atomic uint32_t        n_tables; /* grows while the server runs: host/defined.h */
-    struct rf_map     defined; /* only its tables: those that operators have defined. Control's */
-    struct rf_rights  rights;  /* host/rights.h */
-    struct rf_watched watched;
-    struct rf_tls_end tls_end; /* of the files in use */
-    uint32_t          n_shards;
-    struct rf_shard_host       *shard_hosts; /* n_shards */
-    struct rf_log_thread       *log_threads; /* n_log_threads */
-    uint32_t                    n_log_threads;
-    struct rf_control_host     *control;
+    struct rf_table_slots   tables;
+    struct rf_map           defined; /* only its tables: those of the cluster's map. Control's */
+    struct rf_rights        rights;  /* host/rights.h */
+    struct rf_watched       watched;
+    struct rf_tls_end       tls_end; /* of the files in use */
+    uint32_t                n_shards;
+    struct rf_shard_host   *shard_hosts; /* n_shards */
+    struct rf_log_thread   *log_threads; /* n_log_threads */
+    uint32_t                n_log_threads;
+    struct rf_control_host *control;
     const struct rf_client_ops *client_ops;
     const struct rf_routes     *routes; /* server/http/router.h */
     uint64_t                    started_ms;
@@ -120,14 +105,16 @@ struct rf_server {
     bool         ended;      /* all threads have ended: mail and tasks are dropped */
     _Atomic bool state_lost; /* the node had a cluster and waits until a member admits it again */
     _Atomic bool left;       /* the node has given up its data and its place in the cluster */
-    _Atomic bool refused;    /* the cluster does not admit it; the log has the reason */
-    _Atomic uint8_t  clock;  /* enum rf_clock_state: are writes stamped (D7)? */
+    _Atomic bool second_cluster;     /* it has founded a cluster beside the one that misses it */
+    _Atomic bool refused;            /* the cluster does not admit it; the log has the reason */
+    _Atomic uint8_t  clock;          /* enum rf_clock_state: are writes stamped (D7)? */
     _Atomic int64_t  clock_ahead_ms; /* this clock minus another member's, when this one is off */
     _Atomic uint32_t n_clients;      /* connections */
     _Atomic uint64_t client_bytes;   /* what they make the node hold (server/http/admit.h) */
     _Atomic uint64_t cluster;        /* id; 0 before admission */
     uint64_t         hash_secret;
-    struct rf_buf    fixed; /* to be written to the data directory: config/fixed.h */
+    struct rf_buf    fixed;         /* config/fixed.h. Control's */
+    bool             fixed_changed; /* the file in the data directory has other lines */
     struct rf_server_restored restored;
 };
 
@@ -138,6 +125,8 @@ int rf_server_run(const char *config_path);
 /* Writes the settings that the directory's data depends on (config/fixed.h), if server->fixed has
  * new ones. Call it only when the node belongs to a cluster. Thread: control's. Blocks. */
 void rf_server_keep_fixed(struct rf_server *server);
+/* This node's file of the table does not count any more, so it may be corrected. Thread: control's. */
+void rf_server_forget_fixed(struct rf_server *server, const char *table);
 
 /* The thread with that number (shards first, control last). */
 struct rf_thread *rf_server_thread(struct rf_server *server, uint32_t number);

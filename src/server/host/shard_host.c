@@ -419,7 +419,7 @@ static void send_frame(struct rf_shard_host *host, const struct rf_mail *mail)
     if (mail->kind == RF_MAIL_SEND) {
         rf_link_send_frame(host, mail->as.frame.node, frame);
     } else if (mail->kind == RF_MAIL_SEND_ADDR) {
-        rf_link_send_addr(host, mail->as.frame.text, frame);
+        rf_link_send_addr(host, mail->as.frame.node, mail->as.frame.text, frame);
     } else {
         rf_link_answer_frame(host, mail->as.frame.link, frame);
     }
@@ -492,9 +492,10 @@ static void log_counters(struct rf_shard_host *host, const struct rf_shard_stats
 static void publish_sizes(struct rf_shard_host *host)
 {
     struct rf_server *server = host->base.server;
-    for (uint32_t t = 0; t < server->n_tables; t++) {
-        uint64_t bytes = rf_store_table_bytes(host->store, server->tables[t].policy.id);
-        atomic_fetch_add(&server->tables[t].bytes, bytes - host->table_bytes[t]);
+    for (uint32_t t = 0; t < server->tables.n; t++) {
+        const struct rf_server_table *table = atomic_load(&server->tables.list[t].table);
+        uint64_t bytes = table == NULL ? 0 : rf_store_table_bytes(host->store, table->policy.id);
+        atomic_fetch_add(&server->tables.list[t].bytes, bytes - host->table_bytes[t]);
         host->table_bytes[t] = bytes;
     }
 }
@@ -596,7 +597,7 @@ static struct rf_result make_machine(struct rf_shard_host *host)
         .rng_seed = server->run + host->base.number, /* ids that no former run has made */
     };
     host->effects = RF_NEW_ARRAY(struct rf_effect, EFFECTS_MAX);
-    host->table_bytes = RF_NEW_ARRAY(uint64_t, RF_TABLES_MAX);
+    host->table_bytes = RF_NEW_ARRAY(uint64_t, RF_TABLE_SLOTS);
     if (rows.failed || host->effects == NULL || host->table_bytes == NULL) {
         return rf_result(RF_NO_MEMORY);
     }
@@ -685,6 +686,7 @@ void rf_shard_host_fini(struct rf_shard_host *host)
     rf_shard_free(host->shard);
     rf_mem_free(host->effects);
     rf_mem_free(host->table_bytes);
+    rf_blob_drop(host->releases);
     SSL_CTX_free(host->clients.tls);
     SSL_CTX_free(host->peers.server_tls);
     SSL_CTX_free(host->peers.client_tls);

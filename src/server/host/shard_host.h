@@ -139,6 +139,7 @@ struct rf_shard_host {
     struct rf_shard_host_stats published;
     struct rf_histogram        published_latencies; /* until rf_shard_host_take_latencies */
     uint64_t                  *table_bytes; /* by table: this thread's share of its `bytes` */
+    struct rf_blob            *releases;    /* host/releases.h */
 };
 
 /* Makes all that the thread needs, and opens its ports. On failure ret_why has a sentence. The
@@ -191,7 +192,9 @@ void rf_links_close(struct rf_shard_host *host);
 void rf_links_fini(struct rf_shard_host *host);
 void rf_link_send(struct rf_shard_host *host, uint64_t node, const struct rf_bundle *bundle);
 void rf_link_send_frame(struct rf_shard_host *host, uint64_t node, struct rf_slice frame);
-void rf_link_send_addr(struct rf_shard_host *host, const char *address, struct rf_slice frame);
+/* @param node the member that had this address; 0: it is that of a seed */
+void rf_link_send_addr(struct rf_shard_host *host, uint64_t node, const char *address,
+                       struct rf_slice frame);
 void rf_link_answer(struct rf_shard_host *host, uint64_t link, const struct rf_bundle *bundle);
 void rf_link_answer_frame(struct rf_shard_host *host, uint64_t link, struct rf_slice frame);
 /* The thread that owns the dialed link to a node, and the thread that owns a link handle. */

@@ -14,6 +14,7 @@
 #include "ring/ring.h"
 #include "server/host/defined.h"
 #include "server/host/shard_host.h"
+#include "server/host/table_offer.h"
 
 /* Plugins of this repository. After starts that failed, no others are loaded. */
 static bool belongs_to_server(const char *plugin)
@@ -239,9 +240,10 @@ struct loading {
 };
 
 void rf_tables_fill(struct rf_server *server, struct rf_server_table *ret_table,
-                    const struct rf_table_file *file, uint32_t incarnation, struct rf_buf *fixed,
+                    const struct rf_table_file *file, uint32_t incarnation,
                     struct rf_problems *problems)
 {
+    struct rf_buf                *fixed = &ret_table->fixed;
     const struct rf_table_config *config = file->config;
     *ret_table = (struct rf_server_table){
         .config = *config,
@@ -277,30 +279,56 @@ void rf_tables_set_places(struct rf_server_table *table, uint64_t places)
     }
 }
 
-/* Operators have defined or dropped this table while the cluster ran: then its file does not count. */
-static bool is_ignored(const struct rf_server *server, const struct rf_table_file *file)
+void rf_tables_log_ignored(const struct rf_map_table *definition)
+{
+    rf_log(
+        RF_LOG_WARN, "table_file_ignored", "table=%s text=\"%s\"", definition->name,
+        definition->text == NULL ? "the table was dropped; `ringfort table apply` makes it again"
+        : definition->file_ms == 0
+            ? "the cluster has another definition of the table, which counts: `ringfort table diff` "
+              "compares them"
+            : "the cluster has the table from a file with another n, placement, conflict plugin or "
+              "max_ttl, which counts: `ringfort table diff` compares them");
+}
+
+static void note_other_file(struct rf_server *server, const struct rf_map_table *definition,
+                            bool differs)
+{
+    struct rf_table_slot   *slot = rf_table_slot_get(&server->tables, definition->name);
+    struct rf_server_table *table = atomic_load(&slot->table);
+    slot->has_other_file = differs;
+    if (table != NULL) {
+        atomic_store(&table->other_file, differs);
+    }
+    if (differs) {
+        rf_tables_log_ignored(definition);
+    }
+}
+
+/* The table was given to `table apply`, or dropped: then its file counts for nothing. */
+static bool is_ignored(struct rf_server *server, const struct rf_table_file *file)
 {
     const struct rf_map_table *defined = rf_map_table(&server->defined, file->config->table);
-    struct rf_server_table    *table = rf_defined_find(server, file->config->table);
-    if (defined == NULL) {
+    if (defined == NULL || defined->file_ms != 0) {
         return false;
     }
     bool equal =
         defined->text != NULL && rf_slice_eq(rf_buf_slice(&file->document->source),
                                              rf_slice(defined->text->data, defined->text->size));
-    if (table != NULL) {
-        atomic_store(&table->other_file, !equal);
-    }
-    if (!equal) {
-        rf_log(
-            RF_LOG_WARN, "table_file_ignored", "table=%s file=%s text=\"%s\"", file->config->table,
-            file->path,
-            defined->text == NULL
-                ? "the table was dropped; `ringfort table apply` makes it again"
-                : "the cluster has another definition of the table, which counts: `ringfort table diff` "
-                  "compares them");
-    }
+    note_other_file(server, defined, !equal);
     return true;
+}
+
+/* The cluster has the table from a file that places or reads rows in another way. @param fixed the lines of this file */
+static bool is_overruled(struct rf_server *server, const struct rf_table_file *file,
+                         struct rf_slice fixed)
+{
+    const struct rf_map_table *defined = rf_map_table(&server->defined, file->config->table);
+    bool overruled = defined != NULL && !rf_defined_agrees(server, defined, fixed);
+    if (defined != NULL) {
+        note_other_file(server, defined, overruled);
+    }
+    return overruled;
 }
 
 static void take_table(void *user, const struct rf_table_file *file)
@@ -310,51 +338,69 @@ static void take_table(void *user, const struct rf_table_file *file)
     if (is_ignored(server, file)) {
         return;
     }
-    if (server->n_tables == RF_TABLES_MAX) {
-        rf_problem(loading->problems, "there are too many tables: at most %u", RF_TABLES_MAX);
+    struct rf_server_table *table = RF_NEW(struct rf_server_table);
+    if (table == NULL) {
+        rf_problem(loading->problems, "out of memory");
         return;
     }
-    struct rf_server_table *table = &server->tables[server->n_tables++];
-    rf_tables_fill(server, table, file, 1, &server->fixed, loading->problems);
+    rf_tables_fill(server, table, file, 1, loading->problems);
+    /* Also those of a file that is overruled: an edit of what decides where rows lie is refused. */
+    rf_buf_append_slice(&server->fixed, rf_buf_slice(&table->fixed));
+    if (is_overruled(server, file, rf_buf_slice(&table->fixed))) {
+        rf_server_table_discard(table);
+        return;
+    }
+    rf_table_slots_keep_plugins(&server->tables, table);
     table->file = rf_blob_copy(rf_buf_slice(&file->document->source));
+    table->offer = rf_table_offer(file);
+    atomic_store(&rf_table_slot_get(&server->tables, file->config->table)->table, table);
     rf_tables_add_hooks(server, table, file, loading->problems);
-}
-
-static int by_name(const void *a, const void *b)
-{
-    const struct rf_server_table *left = a;
-    const struct rf_server_table *right = b;
-    return strcmp(left->config.table, right->config.table);
 }
 
 struct rf_result rf_tables_load(struct rf_server *server, struct rf_problems *problems)
 {
-    struct loading loading = {server, problems};
-    uint32_t       before = problems->count;
-    server->tables = RF_NEW_ARRAY(struct rf_server_table, RF_TABLES_MAX);
-    if (server->tables == NULL) {
-        return rf_result(RF_NO_MEMORY);
-    }
+    struct loading   loading = {server, problems};
+    uint32_t         before = problems->count;
+    struct rf_result loaded = rf_result(RF_OK);
     server->compaction_default = load_default(server);
     rf_defined_load(server);
+    if (server->config.tables_dir[0] != 0) {
+        loaded = rf_table_dir_load(&server->config, take_table, &loading, problems);
+    }
     rf_defined_add(server);
-    RF_TRY(rf_table_dir_load(&server->config, take_table, &loading, problems));
-    qsort(server->tables, server->n_tables, sizeof(*server->tables), by_name);
+    rf_table_slots_sort(&server->tables);
+    RF_TRY(loaded);
     return rf_result(problems->count == before ? RF_OK : RF_CONFIG_INVALID);
+}
+
+void rf_tables_settle_files(struct rf_server *server)
+{
+    struct rf_server_table *table = NULL;
+    for (uint32_t at = 0; (table = rf_table_slots_next(&server->tables, &at)) != NULL;) {
+        const char                *name = table->config.table;
+        const struct rf_map_table *defined = rf_map_table(&server->defined, name);
+        if (table->definition == NULL) {
+            rf_tables_set_places(table, defined != NULL && defined->places != 0
+                                            ? defined->places
+                                            : rf_fixed_places(&server->fixed, name));
+        } else if (!table->is_applied && rf_fixed_forget(&server->fixed, name)) {
+            server->fixed_changed = true;
+        }
+    }
 }
 
 /* ---- Files that have changed -------------------------------------------------------------- */
 
 struct comparing {
-    const struct rf_server      *server;
+    struct rf_server            *server;
     const struct rf_node_config *config;
     struct rf_problems          *problems;
     const char                  *table;
     void (*changed)(const char *what, bool live, void *user);
     void             *user;
-    struct rf_tuning *tuning;              /* room for all of the server's tables */
-    struct rf_buf     fixed;               /* config/fixed.h */
-    bool              seen[RF_TABLES_MAX]; /* of the server's tables */
+    struct rf_tuning *tuning;               /* room for all of the server's tables */
+    struct rf_buf     fixed;                /* config/fixed.h */
+    bool              seen[RF_TABLE_SLOTS]; /* of the server's slots */
 };
 
 static void report_change(const struct comparing *comparing, const char *table, const char *what,
@@ -373,32 +419,35 @@ static void on_row(const struct rf_setting *row, void *user)
 
 static void compare_table(void *user, const struct rf_table_file *file)
 {
-    struct comparing       *comparing = user;
-    const struct rf_server *server = comparing->server;
-    uint32_t                t = 0;
+    struct comparing *comparing = user;
+    struct rf_server *server = comparing->server;
+    size_t            start = comparing->fixed.size;
     comparing->table = file->config->table;
     if (is_ignored(server, file)) {
         return;
     }
     rf_fixed_put_table(&comparing->fixed, file->config);
-    while (t < server->n_tables && strcmp(server->tables[t].config.table, comparing->table) != 0) {
-        t++;
-    }
-    rf_assert(comparing->tuning->n <= server->n_tables);
-    if (t == server->n_tables) {
-        report_change(comparing, comparing->table, "new", false);
-    } else {
-        struct rf_table_policy *tuned = &comparing->tuning->tables[comparing->tuning->n++];
-        *tuned = (struct rf_table_policy){.id = server->tables[t].view.id};
-        fill_live(tuned, file->config, comparing->config);
-        comparing->seen[t] = true;
-        rf_schema_diff(rf_table_settings, rf_n_table_settings, &server->tables[t].config,
-                       file->config, on_row, comparing);
-        if (server->tables[t].options != rf_table_options_digest(file->config)) {
-            report_change(comparing, comparing->table, "options of its plugins", false);
-        }
-    }
     rf_plugins_check(comparing->config->plugins.dir, file, &comparing->fixed, comparing->problems);
+    struct rf_slice               fixed = rf_buf_slice(&comparing->fixed);
+    const struct rf_table_slot   *slot = rf_table_slot_find(&server->tables, comparing->table);
+    const struct rf_server_table *table = slot == NULL ? NULL : atomic_load(&slot->table);
+    if (table == NULL) {
+        report_change(comparing, comparing->table, "new", false);
+        return;
+    }
+    comparing->seen[slot - server->tables.list] = true;
+    if (comparing->fixed.failed ||
+        is_overruled(server, file, rf_slice(fixed.data + start, fixed.size - start))) {
+        return;
+    }
+    struct rf_table_policy *tuned = &comparing->tuning->tables[comparing->tuning->n++];
+    *tuned = (struct rf_table_policy){.id = table->view.id};
+    fill_live(tuned, file->config, comparing->config);
+    rf_schema_diff(rf_table_settings, rf_n_table_settings, &table->config, file->config, on_row,
+                   comparing);
+    if (table->options != rf_table_options_digest(file->config)) {
+        report_change(comparing, comparing->table, "options of its plugins", false);
+    }
 }
 
 static size_t tuning_size(uint32_t n_tables)
@@ -409,7 +458,7 @@ static size_t tuning_size(uint32_t n_tables)
 static void send_tuning(struct rf_server *server, struct rf_thread *control,
                         const struct rf_tuning *tuning, struct rf_problems *problems)
 {
-    rf_assert(tuning->n <= server->n_tables);
+    rf_assert(tuning->n <= server->tables.n);
     for (uint32_t s = 0; s < server->n_shards; s++) {
         struct rf_tuning *copy = rf_mem_alloc(tuning_size(tuning->n));
         if (copy == NULL) {
@@ -430,7 +479,7 @@ void rf_tables_reload(struct rf_server *server, struct rf_thread *control,
     rf_assert(control == NULL || control->number == server->n_shards);
     uint32_t          before = problems->count;
     struct comparing *comparing = RF_NEW(struct comparing);
-    struct rf_tuning *tuning = rf_mem_alloc(tuning_size(server->n_tables));
+    struct rf_tuning *tuning = rf_mem_alloc(tuning_size(server->tables.n));
     if (comparing == NULL || tuning == NULL) {
         rf_problem(problems, "out of memory");
         rf_mem_free(comparing);
@@ -449,11 +498,11 @@ void rf_tables_reload(struct rf_server *server, struct rf_thread *control,
     (void)rf_table_dir_load(config, compare_table, comparing, problems).rc;
     (void)rf_fixed_compare(config, &comparing->fixed, problems);
     rf_buf_fini(&comparing->fixed);
-    for (uint32_t t = 0; t < server->n_tables && problems->count == before; t++) {
-        if (!comparing->seen[t] && !atomic_load(&server->tables[t].former) &&
-            server->tables[t].definition ==
-                NULL) { /* when a file is wrong, its table is not known to be removed */
-            report_change(comparing, server->tables[t].config.table, "removed", false);
+    /* When a file is wrong, its table is not known to be removed. */
+    for (uint32_t t = 0; t < server->tables.n && problems->count == before; t++) {
+        const struct rf_server_table *table = atomic_load(&server->tables.list[t].table);
+        if (!comparing->seen[t] && table != NULL && table->definition == NULL) {
+            report_change(comparing, table->config.table, "removed", false);
         }
     }
     if (control != NULL) {
@@ -463,21 +512,9 @@ void rf_tables_reload(struct rf_server *server, struct rf_thread *control,
     rf_mem_free(tuning);
 }
 
-void rf_tables_drop_plugins(struct rf_server_table *table)
-{
-    rf_mem_free(table->view.placement);
-    rf_mem_free(table->policy.conflict);
-    rf_mem_free(table->policy.compaction);
-}
-
 void rf_tables_free(struct rf_server *server)
 {
-    for (uint32_t t = 0; t < server->n_tables; t++) {
-        rf_tables_drop_plugins(&server->tables[t]);
-        rf_blob_drop(server->tables[t].definition);
-        rf_blob_drop(server->tables[t].file);
-    }
+    rf_table_slots_fini(&server->tables);
     rf_map_fini(&server->defined);
     rf_mem_free(server->compaction_default);
-    rf_mem_free(server->tables);
 }

@@ -4,14 +4,17 @@
 
 #include "server/host/server.h"
 
-/* Fills server->tables (sorted by name) with the tables that operators had defined when the last run ended (defined.h), and
+/* Fills server->tables (sorted by name) with the tables that the cluster had when the last run ended (defined.h), and
  * with every *.yaml of config.tables_dir. Wrong files are problems. A table whose plugin is missing or refused is kept with its
  * `problem` and degraded: the other tables work. RF_OK, RF_CONFIG_INVALID, RF_NO_MEMORY. Blocks. */
 RF_CHECKED struct rf_result rf_tables_load(struct rf_server *server, struct rf_problems *problems);
-void                        rf_tables_free(struct rf_server *server);
-/* Makes an entry of a checked file. @param fixed gets lines of settings that may not change (config/fixed.h) */
+/* After server->fixed was compared with the data directory's: checks the placement plugins of files against the fingerprints that the
+ * tables were made with, and removes the lines of files that do not count. */
+void rf_tables_settle_files(struct rf_server *server);
+void rf_tables_free(struct rf_server *server);
+/* Makes a table of a checked file. */
 void rf_tables_fill(struct rf_server *server, struct rf_server_table *ret_table,
-                    const struct rf_table_file *file, uint32_t incarnation, struct rf_buf *fixed,
+                    const struct rf_table_file *file, uint32_t incarnation,
                     struct rf_problems *problems);
 /* Compares how this node's plugin places the table with how it was placed when it was made. One that differs gives the table a
  * `problem`: its rows would be looked for on other nodes. @param places then; 0: not known */
@@ -19,8 +22,8 @@ void rf_tables_set_places(struct rf_server_table *table, uint64_t places);
 /* Adds the hooks of a checked file to the server's; rf_hooks_start_added starts them. Blocks: reads the plugins' files. */
 void rf_tables_add_hooks(struct rf_server *server, const struct rf_server_table *table,
                          const struct rf_table_file *file, struct rf_problems *problems);
-/* Frees the table's plugins, which nobody uses any more. */
-void rf_tables_drop_plugins(struct rf_server_table *table);
+/* Logs that this node's file of the table does not count, and why. */
+void rf_tables_log_ignored(const struct rf_map_table *definition);
 
 /* What a shard's store takes over from changed files: those rows of the schemas that are LIVE. */
 struct rf_tuning {

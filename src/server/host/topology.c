@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "ring/map_rights.h"
+#include "ring/map_voters.h"
 #include "server/host/control_host.h"
 #include "server/host/defined.h"
 #include "server/host/rights.h"
@@ -293,6 +294,7 @@ static bool take_definition(struct rf_control_host *host, struct rf_topology_ask
         ask->rc = rf_defined_check(host->base.server, change->table, count_owners_after(map),
                                    command, ask->why);
         command->before = rf_map_table_digest(map, name);
+        ask->checked = command->before;
         ask->moves = ask->moves || command->command == RF_TOPOLOGY_RESHAPE;
     } else if (change->command == RF_TOPOLOGY_GRANT) {
         ask->rc = rf_rights_check(map, &host->base.server->rights.file, change->table, ask->why);
@@ -315,6 +317,10 @@ static void give_next(struct rf_control_host *host, struct rf_topology_ask *ask)
         refuse(
             ask, RF_NODE_LEFT,
             "this node has left the cluster, and does not see who is alive there: ask another one");
+        return;
+    }
+    if (atomic_load(&host->base.server->second_cluster)) {
+        refuse(ask, RF_NODE_LEFT, RF_SECOND_CLUSTER);
         return;
     }
     if (ask->n_given == 0 && !may_begin(host, ask)) {
@@ -343,6 +349,46 @@ static void give_next(struct rf_control_host *host, struct rf_topology_ask *ask)
     rf_thread_wake_at(&host->base, event.now.mono_us);
 }
 
+/* Appends the names of the voters that are up, or of those that are down. Returns their number. */
+static uint32_t name_voters(const struct rf_control_host *host, bool up, struct rf_buf *text)
+{
+    const struct rf_map *map = rf_control_map(host->control);
+    uint64_t             voters[RF_VOTERS_MAX];
+    uint32_t             n = rf_map_voters(map, voters), n_named = 0;
+    for (uint32_t i = 0; i < n; i++) {
+        if (is_alive(host, voters[i]) == up) {
+            rf_buf_append_str(text, n_named++ == 0 ? "" : ", ");
+            rf_buf_append_str(text, name_of(map, voters[i]));
+        }
+    }
+    rf_buf_append_str(text, n_named == 0 ? "none" : "");
+    return n_named;
+}
+
+bool rf_topology_lacks_majority(const struct rf_control_host *host, char ret_why[320])
+{
+    struct rf_buf down = {0}, up = {0};
+    uint32_t      n_down = name_voters(host, false, &down), n_up = name_voters(host, true, &up);
+    snprintf(
+        ret_why, 320,
+        "a change takes a majority of the %u nodes that vote. Down: %.*s. Up: %.*s. If too many are "
+        "lost for ever, use `ringfort cluster recover`",
+        n_down + n_up, (int)down.size, (const char *)down.data, (int)up.size,
+        (const char *)up.data);
+    rf_buf_fini(&down);
+    rf_buf_fini(&up);
+    return n_down != 0 && n_down >= n_up;
+}
+
+static void refuse_without_majority(struct rf_control_host *host, struct rf_topology_ask *ask)
+{
+    char voters[320], why[320];
+    (void)rf_topology_lacks_majority(host, voters);
+    snprintf(why, sizeof(why), "the members have not agreed yet, and may do so later: %.260s",
+             voters);
+    refuse(ask, RF_QUORUM_UNAVAILABLE, why);
+}
+
 /* Goes on with an ask as far as possible. True: it is over. */
 static bool go_on(struct rf_control_host *host, struct rf_topology_ask *ask)
 {
@@ -352,9 +398,7 @@ static bool go_on(struct rf_control_host *host, struct rf_topology_ask *ask)
     }
     if (ask->ticket != 0 && rf_clock_now().mono_us > ask->until_us) {
         ask->ticket = 0;
-        refuse(ask, RF_QUORUM_UNAVAILABLE,
-               "the members have not agreed yet, and may do so later: that takes a majority of the "
-               "nodes with data. Look at `ringfort cluster status`");
+        refuse_without_majority(host, ask);
     }
     if (ask->rc == RF_OK && ask->ticket == 0 && ask->n_given < ask->n_changes) {
         give_next(host, ask);
@@ -403,6 +447,19 @@ static void go_on_all(struct rf_control_host *host)
     }
 }
 
+/* Has a member's table file got into the map while the definition was under way? That is nobody's change: it is checked again. */
+static bool has_met_file(const struct rf_control_host *host, const struct rf_topology_ask *ask,
+                         const struct rf_topology_change *change)
+{
+    if (change->command != RF_TOPOLOGY_DEFINE) {
+        return false;
+    }
+    const struct rf_map       *map = rf_control_map(host->control);
+    const char                *name = (const char *)change->table->data;
+    const struct rf_map_table *table = rf_map_table(map, name);
+    return table != NULL && table->file_ms != 0 && rf_map_table_digest(map, name) != ask->checked;
+}
+
 void rf_topology_done(struct rf_control_host *host, uint64_t ticket, const char *why)
 {
     char text[320];
@@ -412,7 +469,10 @@ void rf_topology_done(struct rf_control_host *host, uint64_t ticket, const char 
             const struct rf_topology_change *change = &ask->changes[ask->n_given - 1];
             const char *node = change->command == RF_TOPOLOGY_RECOVER ? "" : change->node;
             ask->ticket = 0;
-            if (why != NULL) {
+            if (why != NULL && has_met_file(host, ask, change)) {
+                ask->n_given--;
+                ask->moves = false;
+            } else if (why != NULL) {
                 snprintf(text, sizeof(text), "%s%s%s", node, node[0] == 0 ? "" : ": ", why);
                 refuse(ask, RF_CONFLICT, text);
             }

@@ -37,7 +37,8 @@ struct rf_topology_ask {
     char       why[320]; /* … with a sentence */
     /* Private to topology.c. */
     uint32_t                n_given;
-    uint64_t                ticket; /* of the command under way; 0: none */
+    uint64_t                ticket;  /* of the command under way; 0: none */
+    uint64_t                checked; /* rf_map_table_digest for which its definition was checked */
     uint64_t                until_us;
     struct rf_topology_ask *next;
 };
@@ -64,6 +65,8 @@ bool rf_topology_is_replaced(const struct rf_map *map, uint64_t node);
 /* Why the step under way does not end without an operator: a node that gets data is down, or too many are that have it, for
  * three times cluster.dead_after now. False: it goes on. */
 bool rf_topology_is_stuck(const struct rf_control_host *host, char ret_why[320]);
+/* Are too few voters up for any change? ret_why names them in either case. */
+bool rf_topology_lacks_majority(const struct rf_control_host *host, char ret_why[320]);
 /* Why the planned changes cannot begin: copies of a table would have no node. False: they can. */
 bool rf_topology_lacks_owners(const struct rf_control_host *host, char ret_why[320]);
 

@@ -1,0 +1,35 @@
+/* Calls: a cluster finds a member that has lost its disk, and whose seeds do not lead back to it.
+ *
+ * A node with an empty directory cannot tell whether it is the first of a new cluster. So voters call the addresses of missing members,
+ * and a node waits for such a call before it founds a cluster. When the call comes too late, the second cluster stops serving. */
+#ifndef RF_CORE_CONTROL_CALLS_H
+#define RF_CORE_CONTROL_CALLS_H
+
+#include <stdbool.h>
+
+#include "ring/member.h"
+
+struct rf_control;
+
+struct rf_calls {
+    uint32_t next;                    /* the member with which the next round begins */
+    uint64_t began_us;                /* the machine's first step */
+    uint64_t called_us;               /* when the last call came; 0: none has */
+    char     caller[RF_ADDR_MAX + 1]; /* its address */
+    char     rival[RF_NAME_MAX + 1];  /* it came after this node had got a cluster; else empty */
+    bool     had_rival;               /* in the run before this one; durable */
+};
+
+void rf_calls_run(struct rf_control *control);   /* in every step */
+void rf_calls_round(struct rf_control *control); /* at each round of gossip */
+void rf_calls_link_broke(struct rf_control *control, uint64_t node);
+/* A member of a cluster that is not this node's calls it by its name. */
+void rf_calls_answer(struct rf_control *control, const struct rf_member *caller);
+/* The address of a member that has called lately, and is to be asked for admission. NULL: there is none. */
+const char *rf_calls_caller(const struct rf_control *control);
+/* Must the node wait for a call before it serves, because one came in its last run? */
+bool rf_calls_hold_back(const struct rf_control *control);
+/* Has this node run for so long without a call that no running cluster misses it? */
+bool rf_calls_are_over(const struct rf_control *control);
+
+#endif

@@ -1,0 +1,18 @@
+/* Features: what nodes of an earlier release would misread. A cluster uses one when all members have it, and its map records that
+ * (docs/formats/frame.md). A bit is never given to another feature. */
+#ifndef RF_RING_FEATURES_H
+#define RF_RING_FEATURES_H
+
+#include <stdint.h>
+
+/* Maps of format 6: they have the tables of files and the check of the hash secret, and their voters are spread over the racks. */
+#define RF_FEATURE_FULL_MAP 1u
+/* A node does not take the empty replicas of a member that has accepted a loss for proof of a delete. */
+#define RF_FEATURE_ACCEPTED_LOSS 2u
+
+/* A release as one number; later ones have higher ones. */
+#define RF_RELEASE(major, minor, patch) ((uint32_t)((major) << 16 | (minor) << 8 | (patch)))
+
+#define RF_FEATURES (RF_FEATURE_FULL_MAP | RF_FEATURE_ACCEPTED_LOSS) /* of this release */
+
+#endif

@@ -1,0 +1,138 @@
+#include "ring/map_voters.h"
+
+#include "base/assert.h"
+
+#define OLDEST_VOTERS 7u /* of maps that nodes of release 0.1 may use */
+
+/* A vote needs no data, so a member that lost its disk votes again at once, under its new id. Else two lost disks could
+ * keep the map from changing for ever. */
+static bool may_vote(const struct rf_map *map, const struct rf_map_member *member)
+{
+    return member->state == RF_MEMBER_NORMAL || rf_map_has_returned(map, member) ||
+           (member->state == RF_MEMBER_LEAVING && !rf_map_is_gone(map, member->node));
+}
+
+struct voters {
+    uint32_t n;
+    uint32_t places[RF_VOTERS_MAX]; /* among the members of the map */
+};
+
+static bool is_chosen(const struct voters *voters, uint32_t place)
+{
+    for (uint32_t i = 0; i < voters->n; i++) {
+        if (voters->places[i] == place) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static uint32_t count_in_rack(const struct rf_map *map, const struct voters *voters,
+                              const char *rack)
+{
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < voters->n; i++) {
+        n += strcmp(map->members[voters->places[i]].rack, rack) == 0;
+    }
+    return n;
+}
+
+/* Each turn gives every rack one more voter. */
+static struct voters choose(const struct rf_map *map)
+{
+    bool          spread = (map->features & RF_FEATURE_FULL_MAP) != 0;
+    uint32_t      max = spread ? RF_VOTERS_MAX : OLDEST_VOTERS;
+    struct voters voters = {0};
+    for (uint32_t turn = 0; turn <= voters.n && voters.n < max; turn++) {
+        for (uint32_t i = 0; i < map->n && voters.n < max; i++) {
+            const struct rf_map_member *member = &map->members[i];
+            if (!member->silent && !is_chosen(&voters, i) && may_vote(map, member) &&
+                (!spread || count_in_rack(map, &voters, member->rack) == turn)) {
+                voters.places[voters.n++] = i;
+            }
+        }
+    }
+    return voters;
+}
+
+uint32_t rf_map_voters(const struct rf_map *map, uint64_t *ret_nodes)
+{
+    struct voters voters = choose(map);
+    for (uint32_t i = 0; i < voters.n; i++) {
+        ret_nodes[i] = map->members[voters.places[i]].node;
+    }
+    return voters.n;
+}
+
+/* Makes one voter silent. False: none is down, or no live owner is left without a vote. Fewer voters would bear fewer failures. */
+static bool replace_one(struct rf_map *map, rf_map_is_down *is_down, void *context)
+{
+    struct voters voters = choose(map);
+    bool          has_spare = false;
+    for (uint32_t i = 0; i < map->n && !has_spare; i++) {
+        const struct rf_map_member *member = &map->members[i];
+        has_spare = !member->silent && !is_chosen(&voters, i) && may_vote(map, member) &&
+                    !is_down(context, member->node);
+    }
+    for (uint32_t i = 0; i < voters.n && has_spare; i++) {
+        struct rf_map_member *voter = &map->members[voters.places[i]];
+        if (is_down(context, voter->node)) {
+            voter->silent = true;
+            return true;
+        }
+    }
+    return false;
+}
+
+bool rf_map_replace_voters(struct rf_map *map, rf_map_is_down *is_down, void *context)
+{
+    bool changed = false;
+    rf_assert(map->share == NULL);
+    for (uint32_t i = 0; i < map->n; i++) {
+        struct rf_map_member *member = &map->members[i];
+        if (member->silent && !is_down(context, member->node)) {
+            member->silent = false;
+            changed = true;
+        }
+    }
+    while (replace_one(map, is_down, context)) {
+        changed = true;
+    }
+    return changed;
+}
+
+const char *rf_map_recover(struct rf_map *map, rf_map_is_down *is_down, void *context)
+{
+    uint64_t voters[RF_VOTERS_MAX];
+    uint32_t n = rf_map_voters(map, voters), n_up = 0, n_left = 0;
+    for (uint32_t i = 0; i < n; i++) {
+        n_up += !is_down(context, voters[i]);
+    }
+    if (n_up > n / 2) {
+        return "most nodes that decide about changes are up, and can agree: there is nothing to recover";
+    }
+    for (uint32_t i = 0; i < map->n; i++) {
+        n_left += may_vote(map, &map->members[i]) && !is_down(context, map->members[i].node);
+    }
+    if (n_left == 0) {
+        return "no node with data is up: start one first";
+    }
+    for (uint32_t i = 0; i < map->n; i++) {
+        struct rf_map_member *member = &map->members[i];
+        member->silent = member->state != RF_MEMBER_LEFT && is_down(context, member->node);
+    }
+    map->epoch += RF_MAP_JUMP;
+    return NULL;
+}
+
+const char *rf_map_hear(struct rf_map *map, uint64_t node)
+{
+    const struct rf_map_member *member = rf_map_find(map, node);
+    rf_assert(map->share == NULL);
+    if (member == NULL || !member->silent) {
+        return "the node has its vote";
+    }
+    map->members[member - map->members].silent = false;
+    map->epoch++;
+    return NULL;
+}

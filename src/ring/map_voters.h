@@ -1,0 +1,29 @@
+/* The voters of a map: the owners that decide about the next one. Pure functions. Thread: any. Blocks: no. */
+#ifndef RF_RING_MAP_VOTERS_H
+#define RF_RING_MAP_VOTERS_H
+
+#include "ring/map.h"
+
+/* Nine voters in three racks outlive the loss of a rack and of one more node. */
+#define RF_VOTERS_MAX 9u
+
+/* Returns the number of voters: all owners but the silent ones, up to RF_VOTERS_MAX. The racks take turns, each with the owner that
+ * has been there longest. Without RF_FEATURE_FULL_MAP they are the seven oldest owners. Of a member that lost its disk the new id votes.
+ * @param ret_nodes RF_VOTERS_MAX */
+uint32_t rf_map_voters(const struct rf_map *map, uint64_t *ret_nodes);
+
+/* Makes voters that are down silent, as long as live owners can take their places, and gives silent members that are up their votes
+ * back. The epoch stays. Returns whether anything has changed. */
+bool rf_map_replace_voters(struct rf_map *map, rf_map_is_down *is_down, void *context);
+
+/* ---- The next map, as in map.h. */
+
+/* So many voters are gone for ever that the others are no majority: from now on they decide alone. Nobody votes on this map, so its
+ * epoch is RF_MAP_JUMP higher, above all on which the missing ones may have agreed. Refused while a majority is up.
+ * @param is_down as for rf_map_cancel */
+#define RF_MAP_JUMP (1u << 20)
+const char *rf_map_recover(struct rf_map *map, rf_map_is_down *is_down, void *context);
+/* A silent member has a vote again. */
+const char *rf_map_hear(struct rf_map *map, uint64_t node);
+
+#endif

@@ -1,0 +1,65 @@
+"""What tests of operators' mistakes share: nodes that start without getting ready, and items that must never be missing."""
+import shutil
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+
+from conftest import attempt, until
+
+
+def launch(node, programs=None):
+    """Starts a node and does not wait for it. `ringfort dev` can stop it. Returns the process."""
+    with open(node.dir / "log", "ab") as log:
+        process = subprocess.Popen([(programs or node.cluster.programs) / "ringfortd", "--config", node.dir / "ringfort.yaml"],
+                                   stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=log)
+    (node.dir / "pid").write_text(f"{process.pid}\n")
+    return process
+
+
+def readiness(node):
+    """"ready", the reason why the node is not, or None when it does not answer."""
+    answer = attempt(node.request, "GET", "/health/ready")
+    return None if answer is None else answer.json().get("reason", "ready")
+
+
+def wait_ready(*nodes):
+    for node in nodes:
+        until(lambda node=node: readiness(node) == "ready", lambda node=node: f"{node.name} is ready: {node.log()[-2000:]}")
+
+
+def wipe(node):
+    shutil.rmtree(node.dir / "data")
+
+
+def each(action, nodes):
+    """Runs action(node) for all nodes at once."""
+    with ThreadPoolExecutor(len(nodes)) as pool:
+        return list(pool.map(action, nodes))
+
+
+def restart_all(cluster):
+    cluster.restart(lambda text: text)
+
+
+def fill(node, table, count):
+    """Writes items whose values are their keys, and returns the keys."""
+    keys = [f"key{i}" for i in range(count)]
+    for key in keys:
+        until(lambda key=key: node.put(key, key, table=table).ok, f"{key} is stored")
+    return keys
+
+
+def assert_served(node, table, keys):
+    """A strong read of each key gets its value in the end, and never "not found"."""
+    def is_served(key):
+        answer = node.request("GET", f"/api/v1/tables/{table}/items/{key}", params={"consistency": "strong"})
+        assert answer.status_code != 404, f"{key}: {answer.text}"
+        assert not answer.ok or answer.text == key
+        return answer.ok
+
+    for key in keys:
+        until(lambda key=key: is_served(key), f"{node.name} serves {key}", seconds=120)
+
+
+def wait_idle(nodes):
+    until(lambda: all(node.request("GET", "/admin/v1/plan").json().get("state") == "idle" for node in nodes), "no data moves",
+          seconds=120)

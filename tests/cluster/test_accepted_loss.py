@@ -1,0 +1,78 @@
+"""After `repair start --accept-loss` the owners merge what they have, however old the rows are (docs/repair.md)."""
+import shutil
+import time
+
+from conftest import Cluster, until, with_limits
+from mishaps import assert_served, each, fill, launch, wait_idle, wait_ready, wipe
+
+GRACE_S = 4
+
+
+def old_rows(cluster, copies):
+    """Writes rows, and waits until they are older than their table's tombstone_grace."""
+    text = f"version: 1\ntable: orders\nreplication: {{n: {copies}}}\ntombstone_grace: {GRACE_S}s\n"
+    assert cluster.nodes[0].request("PUT", "/admin/v1/tables/orders", data=text).ok
+    keys = fill(cluster.nodes[0], "orders", 40)
+    written = time.time()
+    cluster.ask(cluster.nodes[0], "repair", "start")
+    until(lambda: time.time() > written + GRACE_S + 1, "the rows are old")
+    return keys
+
+
+def quick(text):
+    return with_limits(text, "request_timeout: 1s") + "storage: {partitions: 2}\n"
+
+
+def accept_loss(node):
+    """The command also compares, which fails while partners have lost rows."""
+    until(lambda: node.request("GET", "/admin/v1/plan").json().get("state") == "moving", f"{node.name} copies")
+    node.cluster.cli("repair", "start", "--accept-loss", "--url", f"unix:{node.dir}/data/admin.sock", check=False)
+
+
+def is_whole(node):
+    return node.request("GET", "/admin/v1/repairs").json()["rebuild"]["losses"] == 0
+
+
+def assert_merged(cluster, keys):
+    wait_idle(cluster.nodes)
+    assert_served(cluster.nodes[1], "orders", keys)
+    until(lambda: all(is_whole(node) for node in cluster.nodes), "all replicas are whole", seconds=120)
+    for node in cluster.nodes:
+        assert_served(node, "orders", keys)
+
+
+def test_one_snapshot_is_all_that_is_left(tmp_path):
+    with Cluster(edit=quick) as cluster:
+        first, *others = cluster.nodes
+        keys = old_rows(cluster, 3)
+        cluster.ask(first, "snapshot", "create", "--name", "monday")
+        snapshots = [shutil.copytree(path, tmp_path / path.name) for path in (first.dir / "data/snapshots").glob("*-monday")]
+        each(lambda node: node.kill(), cluster.nodes)
+        each(wipe, cluster.nodes)
+        cluster.cli("storage", "restore", *snapshots, "--data-dir", first.dir / "data")
+        launch(first)
+        wait_ready(first)
+        first.sees("n1")
+        cluster.ask(first, "cluster", "recover", "n1")
+        each(launch, others)
+        wait_ready(*others)
+        each(accept_loss, others)
+        assert_merged(cluster, keys)
+
+
+def test_one_disk_is_lost_and_the_log_of_the_other():
+    with Cluster(nodes=2, edit=quick) as cluster:
+        first, second = cluster.nodes
+        keys = old_rows(cluster, 2)
+        cluster.ask(first, "flush")
+        each(lambda node: node.kill(), cluster.nodes)
+        wipe(second)
+        shutil.rmtree(first.dir / "data/wal")
+        launch(first)
+        wait_ready(first)
+        first.sees("n1")
+        cluster.ask(first, "cluster", "recover", "n1")
+        launch(second)
+        wait_ready(second)
+        accept_loss(second)
+        assert_merged(cluster, keys)
