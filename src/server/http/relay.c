@@ -92,7 +92,9 @@ static void write_request(const struct rf_exchange *exchange, struct rf_buf *to)
             rf_buf_append_str(to, "\r\n");
         }
     }
-    if (exchange->conn->role[0] != 0) { /* the certificate stays here: http/access.c */
+    uint64_t end_ms = exchange->conn->role_end_ms;
+    bool     expired = end_ms != 0 && end_ms <= rf_loop_now(&exchange->host->base.loop).wall_ms;
+    if (exchange->conn->role[0] != 0 && !expired) { /* the certificate stays here: http/access.c */
         rf_buf_append_str(to, "Ringfort-Role: ");
         rf_buf_append_str(to, exchange->conn->role);
         rf_buf_append_str(to, "\r\n");
@@ -255,7 +257,7 @@ static bool is_over(const struct rf_relay *relay)
     uint64_t                   wall_ms = rf_loop_now(&relay->host->base.loop).wall_ms;
     uint64_t                   expires_ms = relay->task->exchange->expires_ms;
     return relay->task->waits && (http == NULL || http->ended || relay->host->drained ||
-                                  (expires_ms != 0 && expires_ms + EXPIRY_MS < wall_ms));
+                                  (expires_ms != 0 && expires_ms < wall_ms - EXPIRY_MS));
 }
 
 static void on_close(struct rf_conn *conn, const char *why)
