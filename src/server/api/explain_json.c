@@ -13,12 +13,15 @@ void rf_version_text(char text[RF_VERSION_TEXT], const struct rf_version *versio
     text[33] = 0;
 }
 
-static void put_version(struct rf_buf *to, const char *name, const struct rf_version *version)
+static void put_version(struct rf_buf *to, const struct rf_explain_request *request,
+                        const char *name, const struct rf_version *version)
 {
     char text[RF_VERSION_TEXT];
     if (version->hlc != 0) {
         rf_version_text(text, version);
-        rf_json_text(to, name, text);
+        bool is_item = request->version_text != NULL && version->hlc == request->version.hlc &&
+                       version->writer == request->version.writer;
+        rf_json_text(to, name, is_item ? request->version_text : text);
     }
 }
 
@@ -142,8 +145,8 @@ static const char *outcome_of(const struct rf_explain_replica *replica)
                                                    : WORD(outcomes, replica->outcome);
 }
 
-static void put_answer(struct rf_buf *to, const struct rf_explain *explain,
-                       const struct rf_explain_replica *replica)
+static void put_answer(struct rf_buf *to, const struct rf_explain_request *request,
+                       const struct rf_explain *explain, const struct rf_explain_replica *replica)
 {
     bool found = replica->outcome == RF_EXPLAIN_ANSWERED && replica->status == RF_STORE_FOUND;
     if (replica->role != RF_EXPLAIN_UNASKED) {
@@ -152,7 +155,7 @@ static void put_answer(struct rf_buf *to, const struct rf_explain *explain,
     if (replica->outcome == RF_EXPLAIN_ANSWERED) {
         rf_assert(replica->answered_us >= replica->asked_us);
         rf_json_u64(to, "latency_us", replica->answered_us - replica->asked_us);
-        put_version(to, "version", &replica->version);
+        put_version(to, request, "version", &replica->version);
     }
     if (found && replica->expiry_ms != 0) {
         rf_json_u64(to, "expires_at", replica->expiry_ms);
@@ -166,7 +169,7 @@ static void put_answer(struct rf_buf *to, const struct rf_explain *explain,
     if (replica->fetched) {
         rf_json_bool(to, "fetched", true);
     }
-    put_version(to, "refused_for", &replica->newer);
+    put_version(to, request, "refused_for", &replica->newer);
 }
 
 static void put_replica(struct rf_buf *to, const struct rf_explain_request *request,
@@ -194,7 +197,7 @@ static void put_replica(struct rf_buf *to, const struct rf_explain_request *requ
     put_health(to, replica);
     rf_json_text(to, "asked", WORD(roles, replica->role));
     rf_json_text(to, "outcome", outcome_of(replica));
-    put_answer(to, explain, replica);
+    put_answer(to, request, explain, replica);
     if (replica->trace.present) {
         put_trace(to, &replica->trace, request->kind == RF_CLIENT_GET);
     }
@@ -203,7 +206,8 @@ static void put_replica(struct rf_buf *to, const struct rf_explain_request *requ
 
 /* ---- What followed ------------------------------------------------------------------------ */
 
-static void put_repairs(struct rf_buf *to, const struct rf_explain *explain)
+static void put_repairs(struct rf_buf *to, const struct rf_explain_request *request,
+                        const struct rf_explain *explain)
 {
     static const char *const states[] = {"", "pending", "done", "failed", "void"};
     rf_json_open(to, "repairs", "[");
@@ -212,7 +216,7 @@ static void put_repairs(struct rf_buf *to, const struct rf_explain *explain)
         if (replica->repair != RF_EXPLAIN_NOT_REPAIRED) {
             rf_json_open(to, NULL, "{");
             rf_json_text(to, "node", name_of(explain, replica->node));
-            put_version(to, "version", &replica->repair_version);
+            put_version(to, request, "version", &replica->repair_version);
             rf_json_text(to, "state", WORD(states, replica->repair));
             rf_json_close(to, "}");
         }
@@ -242,15 +246,16 @@ static void put_hints(struct rf_buf *to, const struct rf_explain *explain)
 /* ---- The object --------------------------------------------------------------------------- */
 
 /* The state of the key that was read: absent, deleted and expired keys all get the same 404 (D20). */
-static void put_state(struct rf_buf *to, const struct rf_row *row, uint64_t now_ms)
+static void put_state(struct rf_buf *to, const struct rf_explain_request *request,
+                      const struct rf_row *row)
 {
-    const char *state = !rf_row_exists(row)                               ? "absent"
-                        : (row->flags & RF_ROW_TOMBSTONE) != 0            ? "deleted"
-                        : (row->flags & RF_ROW_MARKER) != 0               ? "expired"
-                        : row->expiry_ms != 0 && row->expiry_ms <= now_ms ? "expired"
-                                                                          : "live";
+    const char *state = !rf_row_exists(row)                                        ? "absent"
+                        : (row->flags & RF_ROW_TOMBSTONE) != 0                     ? "deleted"
+                        : (row->flags & RF_ROW_MARKER) != 0                        ? "expired"
+                        : row->expiry_ms != 0 && row->expiry_ms <= request->now_ms ? "expired"
+                                                                                   : "live";
     rf_json_text(to, "state", state);
-    put_version(to, "version", &row->version);
+    put_version(to, request, "version", &row->version);
     if (row->expiry_ms != 0) {
         rf_json_u64(to, "expires_at", row->expiry_ms);
     }
@@ -276,7 +281,7 @@ static void put_record(struct rf_buf *to, const struct rf_explain_request *reque
     }
     rf_json_close(to, "]");
     if (request->kind == RF_CLIENT_GET) {
-        put_repairs(to, explain);
+        put_repairs(to, request, explain);
     } else {
         put_hints(to, explain);
     }
@@ -299,7 +304,7 @@ void rf_explain_json(struct rf_buf *to, const struct rf_explain_request *request
     rf_json_u64(to, "answered", reply->acked);
     rf_json_u64(to, "latency_us", request->latency_us);
     if (read && (reply->rc == RF_OK || reply->rc == RF_ITEM_NOT_FOUND)) {
-        put_state(to, &reply->row, request->now_ms);
+        put_state(to, request, &reply->row);
     }
     if (reply->explain != NULL) {
         put_record(to, request, reply->explain);

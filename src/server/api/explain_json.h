@@ -16,6 +16,9 @@ struct rf_explain_request {
     const char         *placement;   /* the table's plugin; NULL: not known */
     uint64_t            latency_us;
     uint64_t            now_ms; /* since the epoch: what has expired */
+    /* The stored version of the answer's item, and how the answer has it. They differ for a client's timestamp. NULL: there is no item. */
+    struct rf_version version;
+    const char       *version_text;
 };
 
 /* Appends the object. Without a record, because all were in use, it has the member `unavailable`. Without memory,

@@ -100,6 +100,13 @@ static void put_explain(struct rf_buf *body, const struct rf_item_op *op,
         .latency_us = now.mono_us - op->started_us,
         .now_ms = now.wall_ms,
     };
+    struct rf_row row = row_of(op, reply);
+    char          version[RF_VERSION_TEXT];
+    if (reply->rc == RF_OK && (row.flags & RF_ROW_SET) == 0) {
+        version_text(version, &row);
+        request.version = row.version;
+        request.version_text = version;
+    }
     rf_json_name(body, "explain");
     rf_explain_json(body, &request, reply);
 }
