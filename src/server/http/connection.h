@@ -63,8 +63,9 @@ struct rf_http_conn {
     /* The request that comes in. */
     uint64_t
         started_us; /* since when its head comes, with HTTP/1.1 also its body; 0: none comes in */
-    size_t   head_seen; /* HTTP/1.1: bytes of an incomplete head that have been looked at */
-    uint64_t skip;      /* HTTP/1.1: bytes of a refused request's body that are still to come */
+    size_t   head_seen;    /* HTTP/1.1: bytes of an incomplete head that have been looked at */
+    bool     skipped_line; /* HTTP/1.1: an empty line has come before that head */
+    uint64_t skip;         /* HTTP/1.1: bytes of a refused request's body that are still to come */
     /* While the node has too much to do (crowd.h). */
     uint64_t             rests_until_us; /* 0: it does not rest */
     struct rf_http_conn *next_resting, *previous_resting;

@@ -281,7 +281,8 @@ static size_t take_head(struct rf_http_conn *http, struct rf_slice bytes)
     struct rf_http_request request;
     char                   detail[200] = "";
     /* Some clients send an empty line behind a body (RFC 9112, 2.2). The connection stays idle. */
-    if (bytes.size >= 2 && memcmp(bytes.data, "\r\n", 2) == 0) {
+    if (bytes.size >= 2 && memcmp(bytes.data, "\r\n", 2) == 0 && !http->skipped_line) {
+        http->skipped_line = true;
         http->head_seen = 0;
         http->started_us = 0;
         return 2;
@@ -297,6 +298,7 @@ static size_t take_head(struct rf_http_conn *http, struct rf_slice bytes)
     if (rc == RF_MORE) {
         return 0;
     }
+    http->skipped_line = false;
     size_t used = rc == RF_OK ? turn_away(http, &request, bytes) : 0;
     if (used != 0 || http->rests_until_us != 0) {
         return used;
