@@ -261,7 +261,7 @@ export class Client {
       if (answer.status === 304) continue;
       const gone = answer.body.code === "RF-ITEM-NOT-FOUND";
       const item = gone ? null : itemOf(await this.#checked(answer), key);
-      after = gone ? "none" : answer.headers.etag.replaceAll('"', "");
+      after = gone ? "none" : answer.headers.etag;
       yield item;
     }
   }

@@ -61,6 +61,7 @@ def test_a_watch_sees_a_write_with_the_same_timestamp(site, path):
     now = int(time.time() * 1000)
     assert n1.put("seen", "a", timestamp=now, w=3).status_code == 201
     tag = n2.request("GET", path + "wait=1s").headers["ETag"].strip('"')
+    assert n2.request("GET", f'{path}wait=1ms&after=W/"{tag}"').status_code == 304, "as a compressing proxy has the tag"
     with concurrent.futures.ThreadPoolExecutor() as pool:
         waiting = pool.submit(n2.request, "GET", f"{path}wait=15s&after={tag}")
         assert n1.put("seen", "b", timestamp=now).status_code == 201

@@ -311,7 +311,7 @@ class _Methods:
             return [], after
         if response.status_code == 404 and _body(response).get("code") == "RF-ITEM-NOT-FOUND":
             return [None], "none"
-        return [_item(_checked(response), key)], response.headers["ETag"].strip('"')
+        return [_item(_checked(response), key)], response.headers["ETag"]
 
     def _batch(self, operations: Iterable[dict[str, Any]], consistency: Optional[str]) -> Steps[list[Union[Item, Error]]]:
         body = {"operations": list(operations), "table": self._table, **_some(consistency=consistency)}

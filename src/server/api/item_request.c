@@ -233,6 +233,10 @@ static void take_wait(struct rf_item_request *item, const struct written *value)
 static void take_after(struct rf_item_request *item, const struct written *value)
 {
     struct rf_slice tag = value->text;
+    if (tag.size > 2 &&
+        memcmp(tag.data, "W/", 2) == 0) { /* a proxy that compresses makes tags weak */
+        tag = rf_slice(tag.data + 2, tag.size - 2);
+    }
     if (tag.size >= 2 && tag.data[0] == '"' && tag.data[tag.size - 1] == '"') {
         tag = rf_slice(tag.data + 1, tag.size - 2); /* as an ETag has it */
     }
