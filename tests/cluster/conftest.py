@@ -27,14 +27,16 @@ FENCED = "ospke" in pathlib.Path("/proc/cpuinfo").read_text() and "tsan" not in 
 
 def until(condition, what, seconds=60):
     """Waits until condition() is true. The limit only ends a test that would never end. `what` is text, or returns it.
-    The last look begins after the limit, so a stall of the test itself is no failure."""
-    end, is_over = time.monotonic() + seconds, False
+    The last look begins after the limit, so a stall of the test itself is no failure. Looks get rarer while the wait goes on,
+    because they take the processor from the tests that run beside this one."""
+    end, is_over, pause = time.monotonic() + seconds, False, 0.01
     while not is_over:
         is_over = time.monotonic() >= end
         value = condition()
         if value:
             return value
-        time.sleep(0.01)
+        time.sleep(pause)
+        pause = min(1.1 * pause, 0.1)
     raise AssertionError(f"not in {seconds} s: {what() if callable(what) else what}")
 
 

@@ -183,7 +183,7 @@ def test_rows_travel_both_ways(configured):
     for node in (other, victim):
         until(lambda: node.metric("ringfort_repair_rows_received_total") >= 20, f"{node.name} has the rows of its partner")
     for level in ("ids", "rows"):
-        assert questions(other, level) + questions(victim, level) > 0, level
+        until(lambda: questions(other, level) + questions(victim, level), f"a question at the level {level}")  # both may have asked at once
 
 
 def test_a_new_table_raises_no_alarm(configured):

@@ -670,15 +670,16 @@ def test_read_only_file_system():
         assert n3.value("k") == b"v"
 
 
-def test_ten_thousand_waiting_clients(configured, tmp_path):
+@pytest.mark.parametrize("clients", [4000, pytest.param(10000, marks=pytest.mark.large)])
+def test_many_waiting_clients(configured, tmp_path, clients):
     """D25: each costs a node less than 20 KiB. The node is of the release build, because a sanitizer needs memory of its own."""
     release = BIN.parents[1] / "release" / "bin"
     if not (release / "ringfortd").exists():
         pytest.skip("needs `./dev build release`")
-    if resource.getrlimit(resource.RLIMIT_NOFILE)[1] < 16384:
-        pytest.skip("needs 16,384 descriptors")
+    if resource.getrlimit(resource.RLIMIT_NOFILE)[1] < 1.6 * clients:
+        pytest.skip(f"needs {1.6 * clients:.0f} descriptors")
     cluster = configured(lambda text, name: with_limits(patient(text), "max_connections: 11000"), nodes=1, programs=release)
     node, rows = cluster.nodes[0], tmp_path / "rows"
     names = {"RINGFORT_URL": node.url, "RINGFORT_CA": str(cluster.dir / "ca.crt"), "RINGFORT_TOKEN": cluster.token}
-    subprocess.run([BIN.parents[2] / "tools/bench_api.py", "watchers", rows, str(node.pid), "10000"], env={**os.environ, **names}, check=True)
+    subprocess.run([BIN.parents[2] / "tools/bench_api.py", "watchers", rows, str(node.pid), str(clients)], env={**os.environ, **names}, check=True)
     assert json.loads(rows.read_text())["bytes_per_client"] < 20 * 1024
