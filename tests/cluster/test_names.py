@@ -170,3 +170,22 @@ def test_listen_binds_every_address_of_a_name(tmp_path):
             finally:
                 process.terminate()
         assert process.returncode == 0
+
+
+@pytest.mark.skipif(not has_ipv6(), reason="needs IPv6")
+@pytest.mark.parametrize("one_name", [True, False], ids=["one name", "a name for each"])
+def test_names_with_both_families(tmp_path, one_name):
+    """Each node has an IPv4 and an IPv6 address, and listens on the first only."""
+    named = Named(tmp_path / "hosts")
+    names = [NAME if one_name else f"n{number}.test" for number in (1, 2, 3)]
+    # Nobody listens at these IPv6 addresses, and connections to them stay on this machine.
+    named.hosts.write_text("".join(f"::ffff:127.0.9.{number} {name}\n127.0.1.{number} {name}\n" for number, name in enumerate(names, 1)))
+    try:
+        named.change(r'peer: "[^"]*"', lambda number: f'peer: "127.0.1.{number + 1}:{named.port}"')
+        named.change(r"seeds: \[.*?\]", lambda _: "seeds: [" + ", ".join(f'"{name}:{named.port}"' for name in sorted(set(names))) + "]")
+        named.start()
+        named.wait_together()
+        assert all("seed=[::ffff:127.0.9." in node.log() for node in named.nodes)
+        assert [node["state"] for node in named.nodes[0].status()["nodes"]] == ["normal"] * 3
+    finally:
+        named.close()

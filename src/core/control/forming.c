@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "core/control/machine.h"
+#include "core/control/seeds.h"
 #include "ring/map_tables.h"
 
 #define ALONE_ROUNDS 3u /* of gossip without a message of another member */
@@ -121,6 +122,7 @@ static void ask_seeds(struct rf_control *control, const struct rf_member *self)
     put_settings(control, body);
     for (uint32_t i = 0; i < control->forming.n_seeds; i++) {
         struct rf_seed *seed = &control->forming.seeds[i];
+        seed->rounds = (uint8_t)(seed->rounds + (seed->rounds < RF_SEED_ROUNDS));
         if (strcmp(seed->address, self->peer_addr) == 0) {
             seed->answered = true;
             seed->member = *self;
@@ -135,26 +137,17 @@ static void ask_seeds(struct rf_control *control, const struct rf_member *self)
 
 /* ---- Making a cluster --------------------------------------------------------------------- */
 
-static bool is_setting_found(const struct rf_control *control, uint32_t setting)
+/* Is this the first address at which another node has answered? The same node may answer at several. */
+static bool is_new_node(const struct rf_control *control, uint32_t index)
 {
-    for (uint32_t i = 0; i < control->forming.n_seeds; i++) {
-        if (control->forming.seeds[i].setting == setting) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* The same node may answer at several addresses. */
-static bool is_repeated(const struct rf_control *control, uint32_t index)
-{
+    const struct rf_seed *seeds = control->forming.seeds;
     rf_assert(index < control->forming.n_seeds);
     for (uint32_t i = 0; i < index; i++) {
-        if (control->forming.seeds[i].member.node == control->forming.seeds[index].member.node) {
-            return true;
+        if (seeds[i].answered && seeds[i].member.node == seeds[index].member.node) {
+            return false;
         }
     }
-    return control->forming.seeds[index].member.node == control->config.self.node;
+    return seeds[index].answered && seeds[index].member.node != control->config.self.node;
 }
 
 /* This node and those behind its seeds, as one number; 0 while a seed has not answered. */
@@ -162,16 +155,13 @@ static uint64_t found_nodes(const struct rf_control *control)
 {
     uint64_t sum = rf_hash64(rf_slice(&control->config.self.node, 8), 0);
     for (uint32_t i = 0; i < control->config.n_seeds; i++) {
-        if (!is_setting_found(control, i)) {
+        if (!rf_seeds_have_answered(&control->forming, i)) {
             return 0;
         }
     }
     for (uint32_t i = 0; i < control->forming.n_seeds; i++) {
         const struct rf_seed *seed = &control->forming.seeds[i];
-        if (!seed->answered) {
-            return 0;
-        }
-        sum += is_repeated(control, i) ? 0 : rf_hash64(rf_slice(&seed->member.node, 8), 0);
+        sum += is_new_node(control, i) ? rf_hash64(rf_slice(&seed->member.node, 8), 0) : 0;
     }
     return sum | 1;
 }
@@ -187,6 +177,9 @@ static bool may_make(const struct rf_control *control)
     for (uint32_t i = 0; i < control->forming.n_seeds; i++) {
         const struct rf_seed *seed = &control->forming.seeds[i];
         bool                  own = seed->member.node == self->node;
+        if (!seed->answered) {
+            continue; /* `found` says whether that matters */
+        }
         if (!own && (seed->found != found || strcmp(seed->member.name, self->name) < 0)) {
             return false;
         }
@@ -214,7 +207,7 @@ static void make_cluster(struct rf_control *control)
     (void)rf_twin_merge(control, &control->config.self, 0);
     for (uint32_t i = 0; i < control->forming.n_seeds; i++) {
         const struct rf_member *member = &control->forming.seeds[i].member;
-        if (!is_repeated(control, i)) {
+        if (is_new_node(control, i)) {
             map.members[map.n++] = rf_map_owner(member);
             map.features &= control->forming.seeds[i].features;
             (void)rf_twin_merge(control, member, 0);

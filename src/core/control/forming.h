@@ -15,7 +15,8 @@ struct rf_seed {
     uint8_t          setting; /* which of cluster.seeds it belongs to */
     bool             named;   /* that is a name, and this one of the addresses behind it */
     bool             answered;
-    uint64_t         found; /* which nodes it found itself; 0: it still looks for some */
+    uint8_t          rounds; /* in which it was asked, up to RF_SEED_ROUNDS */
+    uint64_t         found;  /* which nodes it found itself; 0: it still looks for some */
     uint32_t         features;
     struct rf_member member;
 };
