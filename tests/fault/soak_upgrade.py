@@ -30,6 +30,10 @@ def release_of(programs):
     return re.search(r"\d+\.\d+\.\d+", subprocess.check_output([programs / "ringfortd", "--version"], text=True))[0]
 
 
+def releases(node):
+    return {one["name"]: one.get("release") for one in node.status()["nodes"]}
+
+
 class Upgrading(ConfiguredCluster):
     """Each node starts with the programs and plugins of its release."""
 
@@ -125,12 +129,30 @@ def compare(node):
           f"{node.name} is equal to its partners", 300)
 
 
+def check_feature(cluster, node):
+    """What the old release would misread is refused with the name of a member that runs it, until none does."""
+    old = [one.name for one in cluster.nodes if one.name not in cluster.upgraded]
+
+    def accept_loss():
+        return node.request("POST", "/admin/v1/repairs?wait=true", json={"accept_loss": True}, timeout=120)
+    if old:
+        answer = accept_loss()
+        assert answer.status_code == 409 and answer.json()["detail"].split()[0] in old, answer.text
+    else:
+        until(lambda: accept_loss().ok, "the features of the new release are in use")
+    assert f'ringfort_build_info{{version="{release_of(BIN)}"}} 1' in node.request("GET", "/metrics").text
+
+
 def roll(cluster, rng, loads, token):
     for turn, node in enumerate(rng.sample(cluster.nodes, len(cluster.nodes))):
         cluster.upgrade(node)
         restart(cluster, node, (Node.stop, Node.kill)[turn % 2], loads)
         other = rng.choice([one for one in cluster.nodes if one is not node])
         restart(cluster, other, Node.kill, loads)
+        expected = {one.name: release_of(BIN) for one in cluster.nodes if one.name in cluster.upgraded}
+        until(lambda: {name: release for name, release in releases(node).items() if release == release_of(BIN)} == expected,
+              lambda: f"{node.name} knows who runs the new release: {releases(node)}")
+        check_feature(cluster, node)
         for one in (node, other):
             compare(one)
             check_resting(one, token)
