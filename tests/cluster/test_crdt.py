@@ -163,3 +163,21 @@ def test_export_and_import_copy_large_values(tables, kind):
         run(tables, "import", "--table", f"{kind}_{target}", stdin=text)
         assert exported(tables, f"{kind}_{target}") == exported(tables, f"{kind}_from")
     assert {key: sorted(shown(node, f"{kind}_to", key)) for key in values} == {key: sorted(names) for key, names in values.items()}
+
+
+def test_limits_can_be_raised(tables):
+    """`table apply` changes max_size and max_siblings on all nodes, and the values stay. The type cannot change."""
+    def define(name, conflict):
+        return tables.nodes[0].request("PUT", f"/admin/v1/tables/{name}", data=f"version: 1\ntable: {name}\nconflict: {conflict}\n")
+
+    def write(node, table):
+        value = json.dumps({"add": [node.name * 300]})
+        return node.put("k", value, table=table, w=3).status_code
+    for table, conflict, low, high, refusal in (("small", "{plugin: conflict-crdt, options: {type: set, max_size: %s}}", "1KiB", "1MiB", 422),
+                                                ("few", "{plugin: conflict-siblings, options: {max_siblings: %s}}", 1, 9, 409)):
+        make_table(tables, table, "conflict: " + conflict % low)
+        assert [write(node, table) for node in tables.nodes] == [201, refusal, refusal]
+        assert define(table, conflict % high).json()["state"] == "done"
+        assert [write(node, table) for node in tables.nodes[1:]] == [201, 201]
+    assert len(shown(tables.nodes[0], "small", "k")) == len(tables.nodes[0].get("k", table="few").json()["siblings"]) == 3
+    assert define("small", "{plugin: conflict-crdt, options: {type: map, max_size: 1MiB}}").status_code == 409

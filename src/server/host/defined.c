@@ -191,7 +191,7 @@ static enum rf_rc check_table(const struct rf_server_table *before,
          before->conflict_options != table->conflict_options)) {
         snprintf(
             ret_why, 320,
-            "the conflict plugin and its options decide how values are stored, so they stay as "
+            "the conflict plugin, and of a merging one all options but sizes and times, decide how values are stored, so they stay as "
             "they are: make a table with another name, copy the items, then drop this table");
         return RF_CONFLICT;
     }

@@ -68,7 +68,13 @@ static struct rf_plugin_use *take_plugin(struct rf_server *server, struct rf_ser
         return NULL;
     }
     if (kind == RF_KIND_CONFLICT) {
+        size_t from = fixed->size;
         rf_plugins_fix(&table->config, &plugin->notes, use->options, fixed);
+        if (!fixed
+                 ->failed) { /* only these options decide how values are stored: limits may change */
+            table->conflict_options =
+                rf_hash64(rf_slice(fixed->data + from, fixed->size - from), 2);
+        }
     }
     return use;
 }
