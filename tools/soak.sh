@@ -4,6 +4,7 @@
 # kills take about half an hour.
 # tools/soak.sh sim [SEEDS] [FIRST] does so with simulated clusters. RINGFORT_BIN selects the build.
 # tools/soak.sh upgrade [NODES [SEED]] upgrades a cluster of the last release under load.
+# tools/soak.sh careless [SEQUENCES [FIRST [AT_ONCE]]] lets a careless operator restore, wipe, join and upgrade nodes.
 # tools/soak.sh timing runs the tests that compare latencies, rates or CPU times, one at a time. Keep the machine quiet meanwhile.
 set -euo pipefail
 cd "$(dirname "$(readlink -f "$0")")/.."
@@ -12,12 +13,12 @@ kill | freeze) ;;
 plugins) script=soak_plugins.py default=10000 ;;
 grow) script=soak_grow.py default=24 ;;
 changes) script=soak_changes.py default=10 ;;
-upgrade)
-    script=soak_upgrade.py default=5
+upgrade | careless)
+    if [ "$1" = upgrade ]; then script=soak_upgrade.py default=5; else script=../cluster/soak_careless.py default=300; fi
     RINGFORT_OLD_BIN=${RINGFORT_OLD_BIN:-$(tools/build_release.sh 6b49e7c2)}
     export RINGFORT_OLD_BIN ;;
 sim | timing) ;;
-*) echo "usage: ./dev soak kill|freeze|plugins|grow|changes|upgrade|sim|timing [ROUNDS, NODES, MINUTES of changes, or SEEDS]" >&2; exit 64 ;;
+*) echo "usage: ./dev soak kill|freeze|plugins|grow|changes|upgrade|careless|sim|timing [ROUNDS, NODES, MINUTES of changes, SEQUENCES or SEEDS]" >&2; exit 64 ;;
 esac
 export RINGFORT_BIN="${RINGFORT_BIN:-$PWD/build/release/bin}"
 if [ "$1" = timing ]; then

@@ -1,0 +1,250 @@
+"""A careless operator: random sequences of the documented procedures, with the usual mistakes.
+
+After each one, a strong read of an acknowledged item that is still on a member's disk never gets a 404. It gets the item, or an error;
+then the operator does what the nodes advise, until all items are served. Deleted items stay away unless a loss was accepted."""
+import base64
+import random
+import shutil
+import signal
+import time
+
+from conftest import BIN, attempt, until
+from mishaps import each, readiness
+from remedies import Remedies
+from site_of_nodes import FILES, Site, definition
+
+TABLES = (*FILES, "pairs")
+SETTLE_S = 150
+MACHINES_MAX = 7
+
+
+class Operator:
+    """`old` is the folder with the programs of the last release. With it, some clusters begin with that release."""
+
+    def __init__(self, seed, old=None):
+        self.rng, self.story, self.began = random.Random(seed), [], time.monotonic()
+        self.founders = self.rng.choice((1, 2, 3, 3, 3, 4))
+        self.site = Site(seeds=range(self.rng.choice((1, self.founders))), has_secret=self.rng.random() < 0.5,
+                         first_programs=old if old and self.rng.random() < 0.25 else BIN)
+        self.remedies = Remedies(self.site, self.note, self.forget_disk, self.forget_deletes)
+        self.items, self.deleted, self.written = set(), set(), 0
+        self.disks = None  # after a mishap: which items each machine still had. None: nothing was lost
+        self.snapshots = {}  # by machine: lists of folders
+        self.cluster_id = None
+
+    def note(self, text):
+        self.story.append(f"{time.monotonic() - self.began:6.1f} {text}")
+
+    def forget_disk(self, node):
+        if self.disks is not None:
+            self.disks.pop(node, None)
+
+    def forget_deletes(self):
+        self.deleted.clear()
+
+    def any_node(self):
+        return self.rng.choice(self.site.running())
+
+    def owners(self):
+        names = {one["name"] for one in self.any_node().json("/admin/v1/plan")["nodes"] if one["state"] == "normal"}
+        return [node for node in self.site.running() if node.name in names]
+
+    def some(self, nodes):
+        return self.rng.sample(nodes, self.rng.randint(1, len(nodes)))
+
+    # ---- What must hold
+
+    def batch(self, node, table, operations):
+        answer = attempt(node.request, "POST", "/api/v1/batch", json={"table": table, "consistency": "strong", "operations": operations})
+        return answer.json()["results"] if answer is not None and answer.ok else [{"status": 503, "body": {}}] * len(operations)
+
+    def may_be_lost(self, item):
+        members = [node for node in self.disks or () if node.process and node.process.poll() is None
+                   and readiness(node) not in ("left", "refused")]
+        return self.disks is not None and not any(item in self.disks[node] for node in members)
+
+    def judge(self, node, item, result):
+        """True: the answer is final."""
+        status, body = result["status"], result.get("body", {})
+        if status == 404 and item in self.items:
+            assert self.may_be_lost(item), f"{node.name} does not find {item}: {body}"
+            self.items.discard(item)
+        elif status in (200, 300):
+            assert item not in self.deleted, f"{node.name} has the deleted {item} again"
+            assert base64.b64encode(f"<<{item}>>".encode()).decode() in str(body), f"{item}: {body}"
+        elif body.get("code") in ("RF-REPLICAS-REBUILDING", "RF-QUORUM-UNAVAILABLE"):
+            assert "`ringfort" in body["detail"] or "try again" in body["detail"], f"no remedy in {body}"
+        return status in (200, 300, 404)
+
+    def read_all(self, node):
+        """True: all answers are final. A node that has founded a second cluster must stop by itself, which `settle` waits for."""
+        if node.json("/admin/v1/status").get("cluster_id") != self.cluster_id:
+            return False
+        final = True
+        for table in TABLES:
+            items = sorted(item for item in self.items | self.deleted if item.startswith(f"{table}/"))
+            results = self.batch(node, table, [{"op": "get", "key": item} for item in items]) if items else []
+            final = all([self.judge(node, item, result) for item, result in zip(items, results)]) and final
+        return final
+
+    def settle(self):
+        def is_settled():
+            served = self.read_all(random.choice(self.site.running()))
+            time.sleep(0.3)
+            return self.remedies.look() and served and all(self.read_all(node) for node in self.site.running())
+
+        until(is_settled, lambda: f"all items are served; the nodes say {self.remedies.said}", seconds=SETTLE_S)
+        self.disks = None
+
+    # ---- Procedures that lose nothing
+
+    def write(self):
+        for table in TABLES:
+            items = [f"{table}/k{self.written + i}" for i in range(12)]
+            puts = [{"op": "put", "key": item, "value": base64.b64encode(f"<<{item}>>".encode()).decode()} for item in items]
+            self.items |= {item for item, result in zip(items, self.batch(self.any_node(), table, puts)) if result["status"] == 201}
+        self.written += 12
+        for item in self.rng.sample(sorted(self.items), 4):
+            self.items.discard(item)
+            table = item.split("/")[0]
+            if self.batch(self.any_node(), table, [{"op": "delete", "key": item}])[0]["status"] < 300 and table == "default" \
+                    and len(self.owners()) >= 3:
+                self.deleted.add(item)
+
+    def snapshot(self, nodes=None):
+        name = f"s{len(self.story)}"
+        for node in self.some(self.site.running()) if nodes is None else nodes:
+            self.note(f"snapshot {name} of {node.name}")
+            if node.command("snapshot", "create", "--name", name)[0] == 0:
+                self.snapshots.setdefault(node, []).append(
+                    [shutil.copytree(path, self.site.dir / "backup" / node.name / path.name) for path in node.data.glob(f"snapshots/*-{name}")])
+
+    def commit(self, *changes):
+        """Each node takes its snapshot before, during or after the move, or none."""
+        moments = {node: self.rng.randrange(4) for node in self.site.running()}
+        self.snapshot([node for node in moments if moments[node] == 0])
+        node = self.rng.choice(self.owners())
+        for change in changes:
+            self.note(f"{' '.join(change)}: {node.command(*change)[1].strip()[-80:]!r}")
+        if not node.request("POST", "/admin/v1/plan/commit").ok:
+            node.request("DELETE", "/admin/v1/plan")
+        self.snapshot([node for node in moments if moments[node] == 1])
+        self.write()
+        self.settle()
+        self.snapshot([node for node in moments if moments[node] == 2])
+
+    def new_machine(self):
+        node = self.site.add_machine()
+        mistake = self.rng.choice(({}, {"files": {}}, {"files": {"default": FILES["default"]}}, {"secret": False},
+                                   {"files": {**FILES, "single": FILES["default"]}}))
+        self.note(f"new machine {node.name} with {mistake}")
+        node.seeds = [one.number for one in self.owners()]
+        node.vnodes = self.rng.choice((256, 256, 64))
+        node.configure(**mistake)
+        node.start()
+        self.settle()
+        return node
+
+    def join(self):
+        if len(self.site.nodes) + 2 <= MACHINES_MAX:
+            self.commit(*[("cluster", "join", self.new_machine().name) for _ in range(self.rng.randint(1, 2))])
+
+    def replace(self):
+        if len(self.site.nodes) < MACHINES_MAX:
+            self.commit(("cluster", "replace", self.rng.choice(self.owners()).name, "--with", self.new_machine().name))
+
+    def leave(self):
+        if len(self.owners()) > 3:
+            self.commit(("cluster", "leave", self.rng.choice(self.owners()).name))
+
+    def change_copies(self):
+        table, n = self.rng.choice(("single", "pairs")), self.rng.randint(1, min(3, len(self.owners())))
+        self.note(f"{table} gets {n} copies")
+        text = definition(table, f"replication: {{n: {n}, write_quorum: {n // 2 + 1}, read_quorum: {n // 2 + 1}}}")
+        self.any_node().request("PUT", f"/admin/v1/tables/{table}", data=text)
+
+    def restart(self):
+        nodes = self.some(self.site.running())
+        self.note(f"kill and start {[node.name for node in nodes]}")
+        for node in nodes:
+            node.end()
+        for node in nodes:
+            node.start()
+
+    def upgrade(self):
+        self.site.first_programs = BIN
+        for node in self.site.running():
+            self.note(f"upgrade {node.name}")
+            node.end(self.rng.choice((signal.SIGTERM, signal.SIGKILL)))
+            node.programs = BIN
+            node.configure()
+            node.start()
+            until(lambda: all(readiness(one) == "ready" for one in self.site.running()), "the node is upgraded")
+        until(lambda: all("upgrade_waits_for" not in node.status() for node in self.site.running()), "the upgrade is over")
+
+    # ---- Procedures after which only what is on the disks counts
+
+    def break_node(self, node, how, whole):
+        if how == "restore" and node in self.snapshots:
+            folders = self.rng.choice(self.snapshots[node])
+            self.note(f"restore {node.name} from {folders[0].name.rpartition('-')[2]}{' --whole-cluster' * whole}")
+            node.wipe()
+            done = self.site.cli("storage", "restore", *folders, "--data-dir", node.data, *["--whole-cluster"] * whole, check=False)
+            assert done.returncode == 0, done.stdout + done.stderr
+            node.configure(secret=self.rng.random() < 0.85)
+            if whole:
+                self.forget_deletes()
+        elif how == "log":
+            self.note(f"delete the log of {node.name}")
+            shutil.rmtree(node.data / "wal")
+        else:
+            self.note(f"wipe {node.name}")
+            node.wipe()
+
+    def mishap(self):
+        running, owners = self.site.running(), self.owners()
+        victims = running if self.rng.random() < 0.3 else self.some(running)
+        whole = self.rng.choice((0, 0, 0.5, 1, 1))
+        ways = {node: self.rng.choice(("restore", "restore", "restore", "wipe", "log")) for node in victims}
+        keeper = self.rng.choice(owners)  # without any owner's disk there is no cluster left
+        if keeper in ways and (ways[keeper] == "wipe" or keeper not in self.snapshots):
+            ways[keeper] = "log"
+        each(lambda node: node.command("flush"), running)
+        for node in victims:
+            node.end()
+        for node in victims:
+            self.break_node(node, ways[node], self.rng.random() < whole)
+        self.disks = {node: node.stored() for node in running}
+        for node in sorted(victims, key=lambda node: not node.data.exists()):
+            if not node.data.exists():  # an empty node can only find a cluster that runs
+                until(lambda: all(readiness(one) or one.process.poll() is not None for one in self.site.running()), "the others run")
+            node.start()
+
+    # ---- A sequence
+
+    def found(self):
+        for _ in range(self.founders):
+            self.site.add_machine().start()
+        until(lambda: all(readiness(node) == "ready" for node in self.site.nodes), "the cluster serves")
+        first = self.site.nodes[0]
+        self.cluster_id = first.status()["cluster_id"]
+        self.note(f"{self.founders} nodes of {first.programs}, seeds {list(self.site.seeds)}, secret {self.site.has_secret}")
+        spares = [one["name"] for one in first.status()["nodes"] if one["state"] == "joining"]
+        if spares:
+            assert all(first.command(*words)[0] == 0 for words in (*[("cluster", "join", name) for name in spares], ("cluster", "commit")))
+        until(lambda: first.request("PUT", "/admin/v1/tables/pairs", data=definition("pairs", "replication: {n: 2}")).ok, "a table")
+        self.write()
+        self.snapshot(self.site.nodes)
+        if first.programs != BIN:
+            self.upgrade()
+
+    def run(self, steps):
+        try:
+            self.found()
+            others = (self.join, self.join, self.replace, self.leave, self.change_copies, self.restart, self.snapshot, self.mishap)
+            for procedure in [*self.rng.choices(others, k=steps - 1), self.mishap]:
+                self.write()
+                procedure()
+                self.settle()
+        except AssertionError as error:
+            raise AssertionError("\n".join([*self.story, str(error)])) from error
