@@ -106,7 +106,8 @@ endif()
 rf_room(io rf_base PkgConfig::UV PkgConfig::OPENSSL Threads::Threads)
 rf_room(hooks rf_base rf_format rf_config rf_storage rf_policy rf_plugins rf_io)
 rf_room(http rf_base rf_io PkgConfig::OPENSSL)
-rf_room(server rf_base rf_format rf_config rf_ring rf_core rf_storage rf_policy rf_plugins rf_hooks rf_io rf_http
+rf_room(upgrade rf_base rf_format rf_storage)
+rf_room(server rf_base rf_format rf_config rf_ring rf_core rf_storage rf_upgrade rf_policy rf_plugins rf_hooks rf_io rf_http
     PkgConfig::JANSSON PkgConfig::NGHTTP2)
 # The web console is compiled into the server.
 file(GLOB console_files CONFIGURE_DEPENDS console/*.html console/*.css console/*.js console/*.svg)

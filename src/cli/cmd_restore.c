@@ -33,7 +33,8 @@ static struct rf_result read_map(const struct rf_restore_source *source, struct 
     struct rf_buf    state = {0};
     struct rf_result result = rf_restore_own_row(rf_fs_posix(), source, "cluster", &state);
     struct rf_reader reader = rf_reader(rf_buf_slice(&state));
-    if (rf_ok(result) && state.size != 0) {
+    /* Format 1 has no map. The first start makes one, and decides whether rows are gathered (src/upgrade). */
+    if (rf_ok(result) && state.size != 0 && state.data[0] != 1) {
         uint8_t format = rf_get_u8(&reader);
         (void)rf_get_u64(&reader);
         struct rf_slice map = rf_get_bytes(&reader, rf_get_u32(&reader));

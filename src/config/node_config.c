@@ -129,7 +129,7 @@ const struct rf_setting rf_node_settings[] = {
      "on: repairs use less than repair.bandwidth while they would delay clients"},
     {"clock.max_ahead", RF_SET_TIME, AT(clock.max_ahead_ms), 1, 60000, "500ms", NULL, START,
      "by how much the clocks of the nodes may differ"},
-    {"clock.test_offset", RF_SET_TIME, AT(clock.test_offset_ms), -30 * DAY_MS, 30 * DAY_MS, "0",
+    {"clock.test_offset", RF_SET_TIME, AT(clock.test_offset_ms), -3650 * DAY_MS, 3650 * DAY_MS, "0",
      NULL, LIVE, "tests only: shifts this node's wall clock"},
     {"log.level", RF_SET_CHOICE, AT(log.level), 0, 0, "info", "debug|info|warn|error", LIVE,
      "lowest level of the events that are logged"},

@@ -39,6 +39,8 @@ struct rf_client_op {
     uint64_t            timestamp_ms; /* client-stamped writes (D17); 0: the server stamps */
     bool                keyed;        /* a write with an idempotency key (D17): … */
     struct rf_idem      idem;         /* … hash and body; the rest is 0 */
+    uint8_t             early_body
+        [RF_IDEM_HASH]; /* idem.body as commit 6b3692d made it, for records from before an upgrade */
     bool
                       conditional; /* a write that succeeds only as the next one after the version `expects`: keyed, idem is 0 */
     struct rf_version expects; /* that of a strong read; hlc 0: the key has none */

@@ -66,7 +66,8 @@ struct rf_result rf_manifest_record_decode(struct rf_slice           *bytes,
     if (rf_load_le(at + 4, 4) != rf_crc32c(0, rf_slice(at + 8, size - 8))) {
         return rf_result(RF_CORRUPT);
     }
-    if (rf_load_le(at + 16, 2) != RECORD_FORMAT) {
+    uint16_t format = (uint16_t)rf_load_le(at + 16, 2);
+    if (format != RECORD_FORMAT && format != RF_MANIFEST_FORMAT_EARLY) {
         return rf_result(RF_WRONG_VERSION);
     }
     *ret_record = (struct rf_manifest_record){
@@ -75,6 +76,7 @@ struct rf_result rf_manifest_record_decode(struct rf_slice           *bytes,
         .generation = rf_load_le(at + 24, 8),
         .number = rf_load_le(at + 32, 8),
         .next_file = rf_load_le(at + 40, 8),
+        .format = format,
         .n_edits = (uint32_t)n_edits,
         .edits = rf_slice(at + RF_MANIFEST_HEADER, size - RF_MANIFEST_HEADER),
     };
@@ -91,6 +93,9 @@ struct rf_result rf_manifest_edit(const struct rf_manifest_record *record, uint3
     uint64_t       kind = rf_load_le(at, 4);
     if (kind < RF_EDIT_ADD || kind > RF_EDIT_WHOLE) {
         return rf_result(RF_CORRUPT);
+    }
+    if (record->format == RF_MANIFEST_FORMAT_EARLY && kind == RF_EDIT_WHOLE) {
+        kind = RF_EDIT_LOSS; /* 4 was the loss of a part of a file */
     }
     *ret_edit = (struct rf_edit){
         .kind = (enum rf_edit_kind)kind,

@@ -8,6 +8,9 @@
 #define RF_MANIFEST_EDIT_SIZE 64u
 #define RF_MANIFEST_EDITS_MAX 65536u /* in one record */
 
+/* The format of commit 6b3692d, which is read and never written. A loss of table 0 stands for all rows of the partition. */
+#define RF_MANIFEST_FORMAT_EARLY 2u
+
 enum rf_edit_kind {
     RF_EDIT_ADD = 1,    /* the file is part of the partition */
     RF_EDIT_REMOVE = 2, /* it is not any more */
@@ -34,6 +37,7 @@ struct rf_manifest_record {
     uint64_t        generation; /* of the manifest file: one more at each switch */
     uint64_t        number;     /* of the record in its file, from 0 */
     uint64_t        next_file;  /* no file number at or above it is in use */
+    uint16_t        format;     /* set by rf_manifest_record_decode only */
     uint32_t        n_edits;
     struct rf_slice edits;
 };

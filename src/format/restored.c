@@ -1,11 +1,18 @@
 #include "format/restored.h"
 
 #include "base/crc.h"
+#include "base/hash.h"
 #include "format/codec.h"
 
 #define MAGIC 0x53524652u /* "RFRS" */
 #define FORMAT 1u
 #define TABLE_SIZE 40u
+
+uint64_t rf_token_seed(uint64_t cluster, uint64_t hash_secret)
+{
+    uint64_t facts[2] = {cluster, hash_secret};
+    return rf_hash64(rf_slice(facts, sizeof(facts)), 0);
+}
 
 void rf_restored_put_table(struct rf_buf *tables, const struct rf_restored_table *table)
 {

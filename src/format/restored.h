@@ -22,6 +22,9 @@ struct rf_restored_record {
     struct rf_slice tables;     /* written by rf_restored_put_table, one after another */
 };
 
+/* All nodes place keys with the same seed: from the cluster's id, and the secret file if any. */
+uint64_t rf_token_seed(uint64_t cluster, uint64_t hash_secret);
+
 void rf_restored_put_table(struct rf_buf *tables, const struct rf_restored_table *table);
 /* The table's entry; all zeros when it had no snapshot. */
 struct rf_restored_table rf_restored_find(struct rf_slice tables, uint64_t table);

@@ -99,7 +99,7 @@ void rf_sst_footer_encode(uint8_t to[RF_SST_FOOTER], const struct rf_sst_info *i
 {
     memset(to, 0, RF_SST_FOOTER);
     rf_store_le(to, FOOTER_MAGIC, 4);
-    rf_store_le(to + 8, RF_SST_FORMAT, 2);
+    rf_store_le(to + 8, info->ungrouped ? RF_SST_FORMAT_UNGROUPED : RF_SST_FORMAT, 2);
     rf_store_le(to + 10, RF_SST_FOOTER, 2);
     rf_store_le(to + 12, info->partition, 4);
     rf_store_le(to + 16, info->file, 8);
@@ -123,7 +123,9 @@ struct rf_result rf_sst_footer_decode(const uint8_t       from[RF_SST_FOOTER],
         rf_load_le(from + 4, 4) != rf_crc32c(0, rf_slice(from + 8, RF_SST_FOOTER - 8))) {
         return rf_result(RF_CORRUPT);
     }
-    if (rf_load_le(from + 8, 2) != RF_SST_FORMAT || rf_load_le(from + 10, 2) != RF_SST_FOOTER) {
+    uint64_t format = rf_load_le(from + 8, 2);
+    if (format < RF_SST_FORMAT_UNGROUPED || format > RF_SST_FORMAT ||
+        rf_load_le(from + 10, 2) != RF_SST_FOOTER) {
         return rf_result(RF_WRONG_VERSION);
     }
     struct rf_sst_info info = {
@@ -132,6 +134,7 @@ struct rf_result rf_sst_footer_decode(const uint8_t       from[RF_SST_FOOTER],
         .table = rf_load_le(from + 24, 8),
         .level = (uint32_t)rf_load_le(from + 32, 4),
         .codec = (enum rf_sst_codec)rf_load_le(from + 36, 4),
+        .ungrouped = format == RF_SST_FORMAT_UNGROUPED,
     };
     size_t at = 40;
 #define X(field)                                                                                   \

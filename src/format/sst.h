@@ -7,7 +7,8 @@
 #include "base/slice.h"
 
 #define RF_SST_FORMAT 6u
-#define RF_SST_BLOCK_HEADER 8u /* bytes */
+#define RF_SST_FORMAT_UNGROUPED 5u /* still read: its index has no clock values of groups */
+#define RF_SST_BLOCK_HEADER 8u     /* bytes */
 #define RF_SST_INDEX_ENTRY 16u
 #define RF_SST_GROUP 32u /* data blocks for which the index has one highest clock value */
 #define RF_SST_FOOTER 200u
@@ -71,6 +72,7 @@ struct rf_sst_info {
     uint64_t          min_expiry_ms;     /* of values that expire; UINT64_MAX: none */
     uint64_t min_dead_hlc, max_dead_hlc; /* of tombstones and markers; UINT64_MAX, 0: none */
     uint64_t token_seed;                 /* of the hash of keys from which most tokens follow */
+    bool     ungrouped;                  /* it has RF_SST_FORMAT_UNGROUPED */
 };
 
 void rf_sst_footer_encode(uint8_t to[RF_SST_FOOTER], const struct rf_sst_info *info);

@@ -24,6 +24,7 @@
 #include "server/host/rights.h"
 #include "server/host/tables.h"
 #include "server/host/shard_host.h"
+#include "server/host/upgrade.h"
 #include "storage/file/whole_file.h"
 
 #define SEGMENT_MAX (16u * 1024 * 1024) /* bytes of a WAL segment */
@@ -33,12 +34,17 @@
 /* ---- Configuration ------------------------------------------------------------------------ */
 
 /* Prints all problems at once, also those of the files that a wrong configuration names. */
-static bool load_config(struct rf_server *server, const char *path)
+static bool load_config(struct rf_server *server, const char *path, bool *ret_unreadable)
 {
     struct rf_problems           problems = {0};
     const struct rf_node_config *config = &server->config;
     (void)rf_node_config_load(path, &server->config, &problems).rc;
     rf_node_config_fit(&server->config, rf_memory_limit(""));
+    *ret_unreadable = !rf_server_can_read(config); /* before anything is written to the directory */
+    if (*ret_unreadable) {
+        rf_problems_fini(&problems);
+        return false;
+    }
     server->hash_secret = rf_hash_secret_load(config, &problems);
     rf_fixed_put_node(&server->fixed, config, server->hash_secret);
     if (config->node.data_dir[0] != 0) {
@@ -58,6 +64,7 @@ static bool load_config(struct rf_server *server, const char *path)
     (void)rf_tokens_load(config, &server->rights.file, &problems).rc;
     server->rights.requests_per_second = config->limits.requests_per_second;
     server->fixed_changed = rf_fixed_compare(config, &server->fixed, &problems);
+    rf_server_restored_load(&server->restored, config, server->hash_secret, &problems);
     rf_tables_settle_files(server);
     if (server->hooks == NULL || !rf_rights_join(server)) {
         rf_problem(&problems, "out of memory");
@@ -315,15 +322,17 @@ static int run_once(const char *config_path, const struct rf_process *process, e
         (void)fail_start("out of memory");
         return 1;
     }
-    if (!load_config(server, config_path)) {
+    bool unreadable = false;
+    if (!load_config(server, config_path, &unreadable)) {
         rf_auth_drop(server->rights.auth);
         rf_tables_free(server);
         rf_hooks_free(server->hooks);
         rf_registry_free(server->registry);
         rf_buf_fini(&server->fixed);
         rf_buf_fini(&server->restored.bytes);
+        rf_buf_fini(&server->fixed);
         rf_mem_free(server);
-        return 2;
+        return unreadable ? 1 : 2;
     }
     server->config_path = config_path;
     server->client_ops = &rf_http_ops;
@@ -342,7 +351,7 @@ static int run_once(const char *config_path, const struct rf_process *process, e
     rf_background_init(server->n_shards);
     server->drain_delay_us = (uint64_t)server->config.limits.drain_delay_ms * 1000;
     server->started_ms = rf_clock_now().mono_us / 1000;
-    if (!open_engine(server) || !start_threads(server)) {
+    if (!rf_server_upgrade(server) || !open_engine(server) || !start_threads(server)) {
         unfinished = server;
         return 1;
     }

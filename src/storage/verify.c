@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "storage/file/manifest.h"
+#include "storage/formats.h"
 #include "storage/job/snapshot.h"
 #include "storage/file/sst_reader.h"
 #include "storage/log/wal.h"
@@ -120,6 +121,7 @@ struct walk {
     struct rf_verify_counts *counts;
     struct rf_wal_history    history;      /* of the log that is being read */
     bool                     has_log;      /* its README was found */
+    bool                     early;        /* RF_DIR_EARLY */
     uint32_t                 shard;        /* of it */
     struct rf_manifest      *manifest;     /* while its partition's files are looked at */
     uint32_t                 n_partitions; /* of the identity; 0: not known */
@@ -289,6 +291,18 @@ static void verify_name(void *argument, const char *name)
     }
 }
 
+static void see_table_file(void *argument, const char *name)
+{
+    *(bool *)argument = *(bool *)argument || strstr(name, ".sst") != NULL;
+}
+
+static bool has_table_files(const struct walk *walk, const char *dir)
+{
+    bool found = false;
+    (void)walk->fs.ops->list(walk->fs.context, dir, see_table_file, &found).rc;
+    return found;
+}
+
 static void verify_manifest(struct walk *walk, const char *dir, uint32_t partition)
 {
     char                     path[RF_MANIFEST_PATH];
@@ -302,7 +316,8 @@ static void verify_manifest(struct walk *walk, const char *dir, uint32_t partiti
     walk->manifest = &manifest;
     if (loaded.rc == RF_WRONG_VERSION) {
         report(walk, path, 0, true, "a manifest of a format that this release does not know");
-    } else if (is_damage(walk, loaded)) {
+    } else if (!(walk->early && loaded.rc == RF_NOT_FOUND && !has_table_files(walk, dir)) &&
+               is_damage(walk, loaded)) {
         report(walk, path, 0, true,
                loaded.rc == RF_NOT_FOUND ? "the manifest is missing"
                                          : "the manifest's first record is damaged");
@@ -386,18 +401,6 @@ static void verify_snapshot_entry(void *argument, const char *name)
     }
 }
 
-static bool is_snapshot_dir(struct rf_fs fs, const char *dir)
-{
-    char           path[PATH_SIZE];
-    struct rf_file file;
-    snprintf(path, sizeof(path), "%.4100s/snapshot", dir);
-    bool there = rf_ok(fs.ops->open(fs.context, path, RF_OPEN_READ, &file));
-    if (there) {
-        fs.ops->close(fs.context, file);
-    }
-    return there;
-}
-
 /* ---- The directory ------------------------------------------------------------------------ */
 
 static void verify_partition(struct walk *walk, uint32_t partition)
@@ -453,10 +456,28 @@ static void verify_identity(struct walk *walk)
     }
 }
 
+static struct rf_result verify_all(struct walk *walk)
+{
+    char         path[PATH_SIZE];
+    struct rf_fs fs = walk->fs;
+    snprintf(path, sizeof(path), "%.4096s/wal", walk->dir);
+    verify_identity(walk);
+    RF_TRY(fs.ops->list(fs.context, path, verify_segment, walk));
+    if (!walk->has_log && !walk->early) {
+        report(walk, path, 0, true, "files of the log were deleted");
+    }
+    for (uint32_t p = 0; p < walk->n_partitions; p++) {
+        verify_partition(walk, p);
+    }
+    RF_TRY(fs.ops->list(fs.context, walk->dir, verify_entry, walk));
+    snprintf(path, sizeof(path), "%.4096s/snapshots", walk->dir);
+    struct rf_result listed = fs.ops->list(fs.context, path, verify_snapshot_entry, walk);
+    return rf_ok(listed) || listed.rc == RF_NOT_FOUND ? walk->result : listed;
+}
+
 struct rf_result rf_verify_dir(struct rf_fs fs, const char *dir, rf_verify_each each,
                                void *argument, struct rf_verify_counts *ret_counts)
 {
-    char           path[PATH_SIZE];
     struct rf_file lock = {0};
     bool           locked = false;
     struct walk    walk = {.fs = rf_fs_read_only(&fs),
@@ -467,30 +488,21 @@ struct rf_result rf_verify_dir(struct rf_fs fs, const char *dir, rf_verify_each 
                            .result = rf_result(RF_OK)};
     rf_assert(dir[0] != 0 && each != NULL);
     *ret_counts = (struct rf_verify_counts){0};
-    if (is_snapshot_dir(fs, dir)) { /* also of a node that runs: it never changes */
+    if (rf_formats_has_file(fs, dir, "snapshot")) { /* also of a node that runs: it never changes */
         verify_snapshot(&walk, dir);
         return walk.result;
     }
-    snprintf(path, sizeof(path), "%.4096s/wal", dir);
     RF_TRY(lock_dir(&walk, &lock, &locked));
-    verify_identity(&walk);
-    struct rf_result listed = fs.ops->list(fs.context, path, verify_segment, &walk);
-    if (rf_ok(listed) && !walk.has_log) {
-        report(&walk, path, 0, true, "files of the log were deleted");
+    enum rf_dir_layout layout = rf_formats_layout(fs, dir);
+    walk.early = layout == RF_DIR_EARLY;
+    if (layout != RF_DIR_CURRENT) {
+        report(&walk, dir, 0, false,
+               walk.early ? "written by an earlier release; the next start upgrades it"
+                          : "not checked: its upgrade was interrupted; the next start finishes it");
     }
-    for (uint32_t p = 0; rf_ok(listed) && p < walk.n_partitions; p++) {
-        verify_partition(&walk, p);
-    }
-    if (rf_ok(listed)) {
-        listed = fs.ops->list(fs.context, dir, verify_entry, &walk);
-    }
-    if (rf_ok(listed)) {
-        snprintf(path, sizeof(path), "%.4096s/snapshots", dir);
-        listed = fs.ops->list(fs.context, path, verify_snapshot_entry, &walk);
-        listed = rf_result(listed.rc == RF_NOT_FOUND ? RF_OK : listed.rc);
-    }
+    struct rf_result result = layout == RF_DIR_UPGRADING ? rf_result(RF_OK) : verify_all(&walk);
     if (locked) {
         fs.ops->close(fs.context, lock);
     }
-    return rf_ok(listed) ? walk.result : listed;
+    return result;
 }

@@ -123,12 +123,20 @@ static void gathered(struct rf_control *control, uint64_t member, const char *wh
     }
 }
 
+/* May the snapshot of a member that is no partner have rows which the partners could not give? */
+static bool must_gather(const struct rf_control *control)
+{
+    const struct rf_rebuild *rebuild = &control->rebuild;
+    bool only_copy = rebuild->partners.size == 0 && rebuild->now.loss.max_hlc == UINT64_MAX;
+    return control->config.restored && (rebuild->now.accepted || only_copy);
+}
+
 static void copied(struct rf_control *control, struct rf_copy *copy, const char *why)
 {
     if (why != NULL) {
         give_up(control, copy->waits_for, why);
-    } else if (control->rebuild.now.accepted && control->config.restored) {
-        rf_gather_begin(control, gathered); /* what the partners lack may be in another snapshot */
+    } else if (must_gather(control)) {
+        rf_gather_begin(control, gathered);
     } else {
         make_whole(control);
     }

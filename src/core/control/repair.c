@@ -272,6 +272,12 @@ static void gave(struct rf_control *control, struct rf_survey *survey)
     control->repair.give_at_us = control->now.mono_us + (survey->failed ? RF_SECOND_US : 0);
 }
 
+/* Partitions that were told to keep all rows get the ranges again when that is over. */
+static bool must_give(const struct rf_control *control, const struct rf_repair_table *table)
+{
+    return !table->given || (table->held && !rf_gather_holds(control));
+}
+
 /* The partitions get the ranges of one table after another. True: all have them. */
 static bool give_ranges(struct rf_control *control)
 {
@@ -279,7 +285,7 @@ static bool give_ranges(struct rf_control *control)
     for (uint32_t t = 0; t < repair->n_tables; t++) {
         const struct rf_repair_table *table = &repair->tables[t];
         bool                          holds = rf_gather_holds(control);
-        if (table->given && (holds || !table->held)) {
+        if (!must_give(control, table)) {
             continue;
         }
         struct rf_store_op op = {.kind = RF_STORE_RANGES,
@@ -411,7 +417,7 @@ uint64_t rf_repair_wake_us(const struct rf_control *control)
                        : begins(control) ? repair->next_us
                                          : UINT64_MAX;
     for (uint32_t t = 0; t < repair->n_tables && !repair->own.used; t++) {
-        if (!repair->tables[t].given) {
+        if (must_give(control, &repair->tables[t])) {
             wake_us = repair->give_at_us;
             break;
         }

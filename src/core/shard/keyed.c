@@ -301,6 +301,14 @@ static void yield(struct rf_shard *shard, struct rf_slot *slot)
     }
 }
 
+/* Is it the record of this content, made by commit 6b3692d? */
+static bool is_early_body(const struct rf_slot *slot, const struct rf_idem_record *seen)
+{
+    static const uint8_t none[RF_IDEM_HASH] = {0};
+    return memcmp(slot->op.early_body, none, RF_IDEM_HASH) != 0 &&
+           memcmp(slot->op.early_body, seen->body, RF_IDEM_HASH) == 0;
+}
+
 /* A majority has promised: the version is that of the highest ballot that one of them has accepted, for it may be decided
  * already; else our stamp. Equal records of a majority do not end the agreement: an arriving owner has copied its record, and
  * accepted nothing (docs/decisions/146). */
@@ -322,7 +330,8 @@ static void choose(struct rf_shard *shard, struct rf_slot *slot)
         yield(shard, slot);
         return;
     }
-    if (memcmp(keyed->seen.body, slot->op.idem.body, RF_IDEM_HASH) != 0) {
+    if (memcmp(keyed->seen.body, slot->op.idem.body, RF_IDEM_HASH) != 0 &&
+        !is_early_body(slot, &keyed->seen)) {
         shard->stats.idempotency_conflicts++;
         /* Nothing is stored of this content, unless an earlier ballot of ours asked replicas to accept it. */
         slot->may_apply = keyed->proposed;

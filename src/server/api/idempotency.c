@@ -97,7 +97,10 @@ void rf_idem_fill(struct rf_client_op *op, struct rf_slice principal, struct rf_
     size_t at = put_number(facts, op->kind);
     at += put_number(facts + at, op->ttl_s);
     at += put_number(facts + at, op->timestamp_ms);
-    at += put_number(facts + at, rf_hash64(op->context, seed));
     rf_hash128(op->row.value, seed, facts + at);
+    rf_hash128(rf_slice(facts, at + RF_IDEM_HASH), seed,
+               op->early_body); /* there were no contexts */
+    memmove(facts + at + 8, facts + at, RF_IDEM_HASH);
+    (void)put_number(facts + at, rf_hash64(op->context, seed));
     rf_hash128(rf_slice(facts, sizeof(facts)), seed, op->idem.body);
 }

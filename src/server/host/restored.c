@@ -2,15 +2,8 @@
 
 #include <stdio.h>
 
-#include "base/hash.h"
 #include "io/fs_posix.h"
 #include "storage/file/whole_file.h"
-
-uint64_t rf_token_seed(uint64_t cluster, uint64_t hash_secret)
-{
-    uint64_t facts[2] = {cluster, hash_secret};
-    return rf_hash64(rf_slice(facts, sizeof(facts)), 0);
-}
 
 void rf_server_restored_load(struct rf_server_restored *self, const struct rf_node_config *config,
                              uint64_t hash_secret, struct rf_problems *problems)

@@ -11,9 +11,6 @@ struct rf_server_restored {
     struct rf_restored_record record; /* borrows the bytes; zeros when the file is damaged */
 };
 
-/* All nodes place keys with the same seed: from the cluster's id, and the secret file if any. */
-uint64_t rf_token_seed(uint64_t cluster, uint64_t hash_secret);
-
 /* Reads the file `restored`, if there is one, and reports a hash secret with which no row would be found. */
 void rf_server_restored_load(struct rf_server_restored *self, const struct rf_node_config *config,
                              uint64_t hash_secret, struct rf_problems *problems);

@@ -153,7 +153,7 @@ static struct rf_result make_fences(struct rf_sst *sst, struct rf_slice index)
     uint64_t n = sst->info.n_blocks;
     uint64_t n_groups = rf_sst_n_groups(n);
     if (n == 0 || index.size / RF_SST_INDEX_ENTRY < n ||
-        index.size != n * RF_SST_INDEX_ENTRY + n_groups * 8) {
+        index.size != n * RF_SST_INDEX_ENTRY + (sst->info.ungrouped ? 0 : n_groups * 8)) {
         return rf_result(RF_CORRUPT);
     }
     sst->fences = RF_NEW_ARRAY(struct fence, n + 1);
@@ -162,7 +162,9 @@ static struct rf_result make_fences(struct rf_sst *sst, struct rf_slice index)
         return rf_result(RF_NO_MEMORY);
     }
     for (uint64_t i = 0; i < n_groups; i++) {
-        sst->newest[i] = rf_load_le(index.data + n * RF_SST_INDEX_ENTRY + i * 8, 8);
+        sst->newest[i] = sst->info.ungrouped
+                             ? sst->info.max_hlc
+                             : rf_load_le(index.data + n * RF_SST_INDEX_ENTRY + i * 8, 8);
     }
     for (uint64_t i = 0; i < n; i++) {
         struct rf_sst_index_entry entry = rf_sst_index_get(index.data + i * RF_SST_INDEX_ENTRY);
