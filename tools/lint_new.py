@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Runs clang-tidy, ruff, shellcheck and ESLint on all sources that tools/lint/exempt.txt does not list, and mypy or tsc on those of them
 that are no tests. Usage: lint_new.py [FILE...]; without files it takes all."""
+import hashlib
 import os
 import pathlib
 import re
@@ -65,11 +66,26 @@ def findings(run: Run, exempt: set[str]) -> str:
     return done.stdout or f"{tool} ended with code {done.returncode}"
 
 
+def cached_findings(run: Run, exempt: set[str], headers: bytes) -> str:
+    """clang-tidy takes seconds for a file. It skips one that has passed with the same text, headers and checks."""
+    if run.command != TIDY:
+        return findings(run, exempt)
+    digest = hashlib.sha256(headers + repr(run).encode() + pathlib.Path(run.files[0]).read_bytes()).hexdigest()
+    passed = pathlib.Path("build/clang-tidy-passed", digest)
+    text = "" if passed.exists() else findings(run, exempt)
+    if not text:
+        passed.parent.mkdir(exist_ok=True)
+        passed.touch()
+    return text
+
+
 def main(arguments: list[str]) -> int:
     named = [os.path.relpath(path, ROOT) for path in arguments]
     os.chdir(ROOT)
     exempt = {line for line in pathlib.Path(EXEMPT).read_text().splitlines() if not line.startswith("#")}
-    paths = named or subprocess.check_output(["tools/list_files.sh"], text=True).splitlines()
+    everything = subprocess.check_output(["tools/list_files.sh"], text=True).splitlines()
+    headers = b"".join(pathlib.Path(path).read_bytes() for path in everything if path.endswith((".h", ".def", ".clang-tidy")))
+    paths = named or everything
     problems = [f"{path}: no such file" for path in named if not os.path.isfile(path)]
     if not named:
         problems += [f"{EXEMPT}: there is no {path}: write its new path there, or remove the line" for path in sorted(exempt - set(paths))]
@@ -77,7 +93,7 @@ def main(arguments: list[str]) -> int:
     if any(run.command == TIDY for run in runs) and not os.path.exists("build/dev/compile_commands.json"):
         subprocess.run(["cmake", "--preset", "dev"], stdout=subprocess.DEVNULL, check=True)
     with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
-        problems += [text.rstrip() for text in pool.map(lambda run: findings(run, exempt), runs) if text]
+        problems += [text.rstrip() for text in pool.map(lambda run: cached_findings(run, exempt, headers), runs) if text]
     print("\n".join(problems) or f"linters: no findings in {len({path for run in runs for path in run.files})} files")
     return 1 if problems else 0
 

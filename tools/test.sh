@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs tests. The exit code is 0 only if all of them passed. Each argument is one of these:
-#   a group      lint unit abi sim fuzz cluster fault (together the default), check, tsan, clang
+#   a group      lint unit abi sim fuzz cluster fault (together the default), check, large, tsan, clang
 #   a file       tests/unit/test_wal.c, tests/cluster/test_items.py, tests/cluster/test_items.py::test_ttl
 #   a name       test_wal, test_ttl: all unit programs, cases of them, Python files and Python functions of that name
 set -uo pipefail
@@ -32,20 +32,23 @@ run_pytest() { timeout --foreground -k 10 3000 /usr/bin/python3 -m pytest -q -rs
 run_ctest() { ctest --test-dir build/dev --output-on-failure --no-tests=error -j "$cores" "$@"; }
 suite() { run_pytest -n "$workers" --dist loadfile "$@"; } # the tests of a file may share a cluster
 
-# Work that keeps the cores busy. It yields to the tests with real processes, which have time limits.
+# Work that keeps the cores busy. What has no time limit of its own yields to the tests that have one.
 busy_groups() {
-    renice -n 19 -p "$BASHPID" >/dev/null
-    if wants lint || wants check; then check lint ./dev lint; fi
     if wants unit || wants check; then check unit run_ctest; fi
-    if wants abi; then check abi run_pytest tests/abi; fi
+    if wants lint || wants check; then check lint nice -n 19 ./dev lint; fi
     if wants check; then check "sim (some seeds)" tools/test_sim.sh quick; fi
-    if wants fuzz; then check fuzz tools/test_fuzz.sh; fi
-    if wants sim; then check sim tools/test_sim.sh; fi
-    if wants clang; then check clang ./dev build clang; fi
+    if wants abi; then check abi run_pytest tests/abi; fi
+    if wants fuzz; then check fuzz fuzz; fi
+    if wants sim; then check sim nice -n 19 tools/test_sim.sh; fi
+    if wants large; then check "sim (all with sanitizers)" nice -n 19 tools/test_sim.sh sanitized; fi
+    if wants clang; then check clang nice -n 19 ./dev build clang; fi
 }
+fuzz() { nice -n 19 ./dev build fuzz && tools/test_fuzz.sh; }
 waiting_group() { # cluster|fault
+    [ "$1" = fault ] || workers=$((workers * 3 / 2)) # the longer suite; both would otherwise not end together
     if wants "$1"; then check "$1" suite "tests/$1"
     elif wants check; then check "$1 (smoke)" suite -m smoke "tests/$1"; fi
+    if wants large && [ "$1" = fault ]; then check "$1 (large)" suite -m large "tests/$1"; fi
 }
 tsan() {
     # Threads of libuv's pool end with the process. A plugin's trap ends the process under this sanitizer. Its own memory
@@ -82,7 +85,7 @@ groups=() tests=()
 (($#)) || set -- lint unit abi sim fuzz cluster fault
 for word in "$@"; do
     case $word in
-    lint | unit | abi | sim | fuzz | cluster | fault | check | tsan | clang) groups+=("$word") ;;
+    lint | unit | abi | sim | fuzz | cluster | fault | check | large | tsan | clang) groups+=("$word") ;;
     *)
         mapfile -t found < <(find_tests "$word")
         ((${#found[@]})) || { echo "there is no group, file or test '$word'; see the top of tools/test.sh" >&2; exit 64; }
@@ -92,8 +95,8 @@ done
 wants() { [[ " ${groups[*]} " == *" $1 "* ]]; }
 
 if wants unit || wants check; then build dev
-elif wants lint || wants abi || wants sim || wants cluster || wants fault; then build dev programs; fi
-if wants sim || wants fault; then build release; fi # for large clusters, simulated and real
+elif wants lint || wants abi || wants sim || wants cluster || wants fault || wants large; then build dev programs; fi
+if wants sim || wants fault || wants large; then build release; fi # for large clusters, simulated and real
 # The parts of a pipeline run side by side, and Ctrl-C reaches all of them. Nothing flows through this one.
 { busy_groups >&3 | waiting_group cluster >&3 | waiting_group fault; } 3>&1
 if wants tsan; then build tsan programs; check tsan tsan; fi

@@ -2,15 +2,15 @@
 # Runs the simulator as a test, with sanitizers and slow assertions: many short seeds (all scenarios; 3 to 7
 # nodes; 1 or 3 shards), some with the real storage engine and power failures. Equal seeds must give equal digests.
 # Gossip runs with 1,200 nodes. RF_SIM_SEED sets the first seed (default 1), RF_SIM_SEEDS their number.
-# With the argument `quick` it runs only a few seeds of each kind.
+# With the argument `quick` it runs only a few seeds of each kind; with `sanitized` all seeds of the sweeps have sanitizers.
 set -euo pipefail
 cd "$(dirname "$(readlink -f "$0")")/.."
 
-first=${RF_SIM_SEED:-1} seeds=${RF_SIM_SEEDS:-240}
+mode=${1:-} first=${RF_SIM_SEED:-1} seeds=${RF_SIM_SEEDS:-240}
 sim=build/dev/bin/ringfort-sim
 [ -x $sim ] || ./dev build dev programs
 
-if [ "${1:-}" = quick ]; then
+if [ "$mode" = quick ]; then
     exec tools/side_by_side.sh <<END
 $sim --seed $first --seeds 12 --seconds 15
 $sim --seed $first --seeds 3 --seconds 10 --engine
@@ -21,19 +21,31 @@ END
 fi
 ./dev build release
 
-runs() {
-    for ((at = 0; at < seeds; at += 40)); do
-        echo "$sim --seed $((first + at)) --seeds $((seeds - at < 40 ? seeds - at : 40)) --seconds 25"
+# SEEDS OPTION...: the first quarter of the seeds runs with sanitizers, the rest in the release build, which is much faster.
+sweep() {
+    local all=$1 at=0 n program
+    local sanitized=$(((all + 3) / 4))
+    [ "$mode" != sanitized ] || sanitized=$all
+    shift
+    while ((at < all)); do
+        if ((at < sanitized)); then program=$sim n=$((sanitized - at)); else program=build/release/bin/ringfort-sim n=$((all - at)); fi
+        n=$((n < 40 ? n : 40))
+        echo "$program --seed $((first + at)) --seeds $n $*"
+        at=$((at + n))
     done
+}
+
+runs() {
+    sweep "$seeds" --seconds 25
+    sweep 24 --seconds 20 --engine
+    sweep 12 --seconds 20 --engine --scenario rot
+    sweep 60 --seconds 20 --siblings
+    sweep 12 --seconds 10 --siblings --engine
+    sweep 24 --seconds 15 --conditional
+    sweep 8 --seconds 10 --conditional --engine
     cat <<END
-$sim --seed $first --seeds 24 --seconds 20 --engine
-$sim --seed $first --seeds 12 --seconds 20 --engine --scenario rot
-$sim --seed $first --seeds 60 --seconds 20 --siblings
-$sim --seed $first --seeds 12 --seconds 10 --siblings --engine
 $sim --seed $first --seeds 8 --seconds 10 --counters
 $sim --seed $first --seeds 2 --seconds 10 --counters --engine
-$sim --seed $first --seeds 24 --seconds 15 --conditional
-$sim --seed $first --seeds 8 --seconds 10 --conditional --engine
 $sim --seed 200000 --seeds 3 --seconds 10 --twice --engine
 $sim --seed 100000 --seeds 16 --seconds 10 --twice
 END
@@ -88,8 +100,8 @@ END
     # Nodes join, leave, and lose their disks. In the first run a voter did not answer a repeated question, and the members
     # could agree on nothing any more.
     echo "$sim --seed 13 --scenario topology"
-    echo "$sim --seed $first --seeds 24 --scenario topology"
-    echo "$sim --seed $first --seeds 6 --seconds 20 --scenario topology --engine"
+    sweep 24 --scenario topology
+    sweep 6 --seconds 20 --scenario topology --engine
     echo "$sim --seed $first --seeds 6 --seconds 20 --scenario topology --siblings"
     # New nodes lost their disks before all members had met them, and changes of the cluster never ended.
     echo "$sim --seed 45 --scenario topology"

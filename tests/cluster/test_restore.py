@@ -30,7 +30,7 @@ def fill(node, table="default", keys=KEYS):
 def served(node, table="default", keys=KEYS):
     """The number of keys that a strong read returns. None of them may be called absent."""
     answers = batch(node, [{"op": "get", "table": table, "key": key, "consistency": "strong"} for key in keys])
-    assert [key for key, one in zip(keys, answers) if one["status"] == 404] == []
+    assert [key for key, one in zip(keys, answers, strict=True) if one["status"] == 404] == []
     return sum(one["status"] == 200 for one in answers)
 
 

@@ -53,7 +53,7 @@ def test_nodes_without_the_file_replace_all_others(cluster):
     keys = fill(old[0], "orders", 60)
     path.unlink()
     new = [cluster.add_spare(f"r{i}") for i in (1, 2, 3)]
-    for former, node in zip(old, new):
+    for former, node in zip(old, new, strict=True):
         cluster.ask(node, "cluster", "replace", former.name, "--with", node.name)
     cluster.ask(new[0], "cluster", "commit")
     wait_idle(new)
