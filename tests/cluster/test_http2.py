@@ -264,7 +264,10 @@ def test_rapid_reset(node):
 
 def test_watches_that_are_given_up():
     """A client may cancel any number of requests that wait, and have as many at a time as http.max_streams says."""
-    with one_node(lambda text: patient(text) + "http: {max_streams: 300}\n") as own:
+    with one_node(patient) as own:
+        config = own.nodes[0].dir / "ringfort.yaml"
+        config.write_text(config.read_text() + "http: {max_streams: 300}\n")
+        own.ask(own.nodes[0], "config", "reload")
         one = Http2(own.nodes[0])
         assert one.status(one.ask("/health/live")) == 200 and one.h2.remote_settings.max_concurrent_streams == 300
         for _ in range(3):

@@ -112,6 +112,7 @@ static void start_host(void)
     server.config.limits.max_requests = 1000;
     server.config.limits.request_timeout_ms = 2000;
     host.live = (struct rf_live){.auth = &auth,
+                                 .max_streams = 100,
                                  .max_value_bytes = VALUE_MAX,
                                  .client_memory_bytes = CLIENT_MEMORY,
                                  .header_timeout_ms = 10000,

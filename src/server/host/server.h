@@ -38,6 +38,7 @@ struct rf_live {
     int64_t             max_value_bytes, client_memory_bytes;
     int64_t             max_connections, max_connections_per_address;
     int64_t             header_timeout_ms, body_timeout_ms, idle_timeout_ms;
+    int64_t             max_streams;
     struct rf_addresses cors_origins;
     struct rf_auth     *auth; /* one reference */
 };

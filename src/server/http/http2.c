@@ -605,7 +605,7 @@ static bool make_session(struct rf_http_conn *http)
 
 bool rf_http2_begin(struct rf_http_conn *http)
 {
-    uint32_t streams = (uint32_t)http->host->base.server->config.http.max_streams;
+    uint32_t                     streams = (uint32_t)http->host->live.max_streams;
     const nghttp2_settings_entry settings[] = {
         {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, streams},
         {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, WINDOW},
