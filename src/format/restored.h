@@ -6,6 +6,8 @@
 #include "base/rc.h"
 
 #define RF_RESTORED_FILE "restored"
+/* A restore of the whole cluster adds this to each node's generation: above every run in which the others may have met the node. */
+#define RF_RESTORED_GENERATIONS (UINT64_C(1) << 20)
 
 /* The moment at which the snapshot of one table was taken. */
 struct rf_restored_table {

@@ -104,6 +104,8 @@ void rf_store_prefetch(struct rf_store *store, const struct rf_store_op *const *
 /* The owners of the table have changed: from now on operations with another layout are refused, also those that wait for the
  * disk. Thread: owner. Blocks: no. */
 void rf_store_set_layout(struct rf_store *store, uint64_t table, uint64_t layout);
+/* All tables begin anew as after a restore (RF_LOSS_RESTORED), also those that come until that is over. Thread: owner. */
+void rf_store_gather_again(struct rf_store *store);
 /* The table's settings; NULL: the store does not know the table. Thread: owner. */
 const struct rf_table_policy *rf_store_policy(const struct rf_store *store, uint64_t table);
 

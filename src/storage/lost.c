@@ -72,6 +72,20 @@ static bool has_losses(const struct rf_store *store, uint32_t partition)
     return found;
 }
 
+void rf_store_gather_again(struct rf_store *store)
+{
+    for (struct rf_part *part = NULL; (part = rf_tables_next(&store->tables, part)) != NULL;) {
+        const struct rf_damage *open = rf_losses_restored(&part->losses);
+        part->partition->restored = true;
+        if (open != NULL) { /* its rebuild may be under way, and must not end the new one */
+            rf_losses_end(&part->losses, open->id);
+        }
+        if (!part->table->policy.dropped) {
+            rf_losses_add_restored(&part->losses);
+        }
+    }
+}
+
 void rf_store_end_loss(struct rf_store *store, const struct rf_store_op *op,
                        struct rf_store_done *done)
 {

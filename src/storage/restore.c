@@ -13,8 +13,6 @@
 
 #define COPY_BYTES (1024u * 1024)
 #define PATH_SIZE 4400u
-/* Above every generation in which the other restored members may have met this node. */
-#define GENERATIONS_AHEAD (UINT64_C(1) << 20)
 
 struct work {
     const struct rf_restore  *restore;
@@ -319,7 +317,7 @@ static struct rf_result run(struct work *work)
                                    work->out->why));
     }
     /* After a restore of the whole cluster this data is the newest: the node goes on above all runs that others know. */
-    work->out->generation += work->restore->whole_cluster ? GENERATIONS_AHEAD : 0;
+    work->out->generation += work->restore->whole_cluster ? RF_RESTORED_GENERATIONS : 0;
     work->out->node = work->sources[0].manifest.node;
     work->out->cluster = work->sources[0].manifest.cluster;
     work->copy = rf_mem_alloc(COPY_BYTES);

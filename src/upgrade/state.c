@@ -61,18 +61,19 @@ static void put_entry(struct rf_buf *buf, const struct member *member)
 
 static void put_map(struct rf_buf *buf, const struct rf_buf *owners, uint32_t n_owners)
 {
-    struct rf_buf map = {0};
-    rf_put_u8(&map, MAP_FORMAT);
-    rf_put_varint(&map, 1); /* epoch */
-    rf_put_varint(&map, 1); /* layout */
-    rf_put_varint(&map, n_owners);
-    rf_buf_append_slice(&map, rf_buf_slice(owners));
-    rf_put_varint(&map, 0); /* tables */
-    rf_put_varint(&map, 0); /* roles and tokens */
-    rf_put_u32(buf, (uint32_t)map.size);
-    rf_buf_append_slice(buf, rf_buf_slice(&map));
-    buf->failed = buf->failed || map.failed || owners->failed;
-    rf_buf_fini(&map);
+    rf_put_u32(buf, 0);
+    size_t start = buf->size;
+    rf_put_u8(buf, MAP_FORMAT);
+    rf_put_varint(buf, 1); /* epoch */
+    rf_put_varint(buf, 1); /* layout */
+    rf_put_varint(buf, n_owners);
+    rf_buf_append_slice(buf, rf_buf_slice(owners));
+    rf_put_varint(buf, 0); /* tables */
+    rf_put_varint(buf, 0); /* roles and tokens */
+    buf->failed = buf->failed || owners->failed;
+    if (!buf->failed) {
+        rf_store_le(buf->data + start - 4, buf->size - start, 4);
+    }
 }
 
 bool rf_upgrade_state_is_old(struct rf_slice state)

@@ -174,8 +174,24 @@ def test_rows_and_tables_that_only_the_last_snapshot_has(cluster):
         until(lambda: served(n1, table, KEYS[:20]) == 20, "all rows are served")
 
 
+def test_member_that_no_other_snapshot_knows():
+    """n1 took its snapshot before n2 was started, and is running when the restored n2 appears. One replica answers a strong read."""
+    with one_node() as cluster:
+        n1 = cluster.nodes[0]
+        assert n1.request("PUT", "/admin/v1/tables/pair", data="version: 1\ntable: pair\nreplication: {n: 2, write_quorum: 2, read_quorum: 1}\n").ok
+        back_up(n1)
+        n2 = cluster.add()
+        fill(n1, "pair")
+        back_up(n2)
+        restore_all(cluster.nodes, started=[n1])
+        n2.start()
+        n1.sees("n1", "n2")
+        until(lambda: served(n1, "pair") == len(KEYS), "all rows are served")
+        until(lambda: rebuild(n1)["rebuilt"] != 0 and rebuild(n1)["losses"] == 0, "n1 has gathered its rows")
+
+
 def test_accepted_losses_gather_from_former_owners():
-    """The operator forgets --whole-cluster, and accepts the loss that the nodes report."""
+    """The operator forgets --whole-cluster, and accepts the loss that the nodes report. Each key has one copy."""
     with Cluster(nodes=1, edit=merges_off) as cluster:
         n1 = cluster.nodes[0]
         define(n1, "once")

@@ -17,17 +17,18 @@
 #include "storage/formats.h"
 #include "upgrade/upgrade.h"
 
+#define WORD(text) ((char[]){text}) /* posix_spawn takes no constant texts */
+
 extern char **environ;
 
 static char     kept[] = "/tmp/ringfort-test-XXXXXX";
 static uint64_t hash_secret;
 
-static void run(const char *const *words)
+static void run(char *const *words)
 {
     pid_t pid = 0;
     int   status = 0;
-    assert_int_equal(
-        0, posix_spawnp(&pid, words[0], NULL, NULL, (char *const *)(uintptr_t)words, environ));
+    assert_int_equal(0, posix_spawnp(&pid, words[0], NULL, NULL, words, environ));
     assert_int_equal(pid, waitpid(pid, &status, 0));
     assert_int_equal(0, status);
 }
@@ -38,7 +39,8 @@ static int unpack(void **state)
     struct rf_problems           problems = {0};
     (void)state;
     assert_non_null(mkdtemp(kept));
-    run((const char *const[]){"tar", "-xzf", "tests/stored/6b3692d.tar.gz", "-C", kept, NULL});
+    run((char *const[]){WORD("tar"), WORD("-xzf"), WORD("tests/stored/6b3692d.tar.gz"), WORD("-C"),
+                        kept, NULL});
     snprintf(config.cluster.hash_secret_file, sizeof(config.cluster.hash_secret_file), "%s/secret",
              kept);
     hash_secret = rf_hash_secret_load(&config, &problems);
@@ -51,7 +53,7 @@ static int unpack(void **state)
 static int clean_up(void **state)
 {
     (void)state;
-    run((const char *const[]){"rm", "-r", kept, NULL});
+    run((char *const[]){WORD("rm"), WORD("-r"), kept, NULL});
     return 0;
 }
 

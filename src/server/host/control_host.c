@@ -150,6 +150,7 @@ static void publish(struct rf_control_host *host)
     }
     rf_assert(view->n_tables == host->n_tables);
     disable_placements(host, view);
+    rf_server_restored_view(&host->base, host->view, view);
     atomic_store(&server->cluster, rf_control_cluster(host->control));
     atomic_store(&server->state_lost, false);
     atomic_store(&server->refused, false);

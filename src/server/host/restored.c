@@ -2,7 +2,10 @@
 
 #include <stdio.h>
 
+#include "base/log.h"
+#include "base/mem.h"
 #include "io/fs_posix.h"
+#include "server/host/shard_host.h"
 #include "storage/file/whole_file.h"
 
 void rf_server_restored_load(struct rf_server_restored *self, const struct rf_node_config *config,
@@ -26,5 +29,51 @@ void rf_server_restored_load(struct rf_server_restored *self, const struct rf_no
                 ? "the cluster of the restored snapshots had none, and it decides where data lies: remove the setting"
                 : "the cluster of the restored snapshots had another secret, and it decides where data lies: "
                   "name the file that its nodes had");
+    }
+}
+
+static bool gather_again(struct rf_task *task, struct rf_thread *thread)
+{
+    (void)task;
+    rf_store_gather_again(rf_shard_host_of(thread)->store);
+    return true;
+}
+
+/* A member of `view` that was restored with its whole cluster, and of which `before` knew nothing. NULL: there is none. */
+static const struct rf_member *find_newcomer(const struct rf_view *before,
+                                             const struct rf_view *view)
+{
+    for (uint32_t i = 0; i < view->ring->n_members; i++) {
+        const struct rf_member *member = &view->ring->members[i];
+        if (member->generation >= RF_RESTORED_GENERATIONS &&
+            rf_ring_by_node(before->ring, member->node) == RF_NO_MEMBER) {
+            return member;
+        }
+    }
+    return NULL;
+}
+
+void rf_server_restored_view(struct rf_thread *control, const struct rf_view *before,
+                             const struct rf_view *view)
+{
+    const struct rf_server *server = control->server;
+    const struct rf_member *newcomer =
+        server->restored.is_restored && before != NULL ? find_newcomer(before, view) : NULL;
+    if (newcomer == NULL) {
+        return;
+    }
+    rf_log(
+        RF_LOG_INFO, "gathering",
+        "peer=%s text=\"this restored member was not in the node's snapshots; the node asks all members for its rows again\"",
+        newcomer->name);
+    for (uint32_t s = 0; s < server->n_shards; s++) {
+        struct rf_task *task = RF_NEW(struct rf_task);
+        if (task == NULL) {
+            rf_log(RF_LOG_ERROR, "not_gathering",
+                   "text=\"out of memory; run `ringfort repair start --full`\"");
+            return;
+        }
+        task->run = gather_again;
+        rf_task_send(control, s, task);
     }
 }

@@ -121,7 +121,7 @@ static struct rf_result encode(const struct rf_home *home, const struct rf_snaps
         .table = run->table,
         .definition = run->definition,
         .wall_ms = run->wall_ms,
-        .kept_since_ms = run->started_ms,
+        .kept_since_ms = home->identity.generation == 1 ? 0 : run->started_ms,
         .secret = home->identity.log_secret,
         .fixed = fixed,
         .n_partitions = home->identity.n_partitions,
