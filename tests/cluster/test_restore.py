@@ -174,6 +174,43 @@ def test_rows_and_tables_that_only_the_last_snapshot_has(cluster):
         until(lambda: served(n1, table, KEYS[:20]) == 20, "all rows are served")
 
 
+def test_snapshots_around_a_leave():
+    """n1 takes its snapshot before n4 leaves, n2 while the step waits for n3, and the others afterwards. n4 is not restored."""
+    with Cluster(nodes=4) as cluster:
+        n1, n2, n3, n4 = cluster.nodes
+        fill(n1)
+        back_up(n1)
+        cluster.ask(n1, "cluster", "leave", "n4")
+        n3.freeze()
+        until(lambda: n1.request("POST", "/admin/v1/plan/commit").ok or n1.metric("ringfort_moving") == 1, "the step begins")
+        until(lambda: n2.metric("ringfort_moving") == 1, "n2 has the step's map")
+        back_up(n2)
+        n3.thaw()
+        until(lambda: n3.request("GET", "/admin/v1/plan").json()["state"] == "idle" and n1.metric("ringfort_moving") == 0
+              and n3.metric("ringfort_map_epoch") == n1.metric("ringfort_map_epoch"), "n4 has left")
+        back_up(n3)
+        n4.kill()
+        restore_all([n1, n2, n3])
+        until(lambda: served(n1) == len(KEYS), "all rows are served")
+        until(lambda: all(rebuild(node)["losses"] == 0 for node in (n1, n2, n3)), "nobody waits for n4")
+
+
+def test_member_without_a_snapshot_starts_empty(cluster):
+    n1, n2, n3 = cluster.nodes
+    fill(n1)
+    back_up(n1)
+    back_up(n2)
+    n3.kill()
+    shutil.rmtree(n3.dir / "data")
+    restore_all([n1, n2])
+    until(lambda: rebuild(n1).get("waits_for") == "n3", "n1 waits for the third member")
+    assert n1.get("never written", consistency="strong").json()["code"] == "RF-REPLICAS-REBUILDING"
+    n3.start()
+    until(lambda: {one["state"] for one in n1.status()["nodes"]} == {"normal"} and n1.get("never written", consistency="strong").status_code == 404,
+          "all nodes have their rows")
+    until(lambda: served(n3) == len(KEYS), "all rows are served")
+
+
 def test_member_that_no_other_snapshot_knows():
     """n1 took its snapshot before n2 was started, and is running when the restored n2 appears. One replica answers a strong read."""
     with one_node() as cluster:
