@@ -14,7 +14,7 @@ import sys
 import time
 
 BIN = pathlib.Path(os.environ["RINGFORT_BIN"])
-SCENARIOS = ["chaos", "topology", "rot", "operated", "repair", "hints", "topology", "calm"]
+SCENARIOS = ["chaos", "topology", "rot", "operated", "repair", "hints", "topology", "calm", "purge"]
 STORES = [[], ["--engine"], ["--siblings"], ["--siblings", "--engine"], ["--conditional"], ["--conditional", "--engine"]]
 SECONDS = [8, 15, 20, 25, 32]
 LONGEST_S = 900  # of one run

@@ -53,6 +53,9 @@ END
     for rule in 1 7 8 10 11 12 13 14; do
         echo "build/release/bin/ringfort-sim --schedule $rule --seed $first --seeds 4"
     done
+    # Purged rows returned from the log after a crash, and with a message of a comparison that was held up.
+    echo "build/release/bin/ringfort-sim --seed 1 --seeds 12 --seconds 10 --scenario purge --engine --siblings"
+    echo "build/release/bin/ringfort-sim --seed 1 --seeds 40 --seconds 20 --scenario purge"
     # A repaired damage is recorded even when the records of earlier repairs are not in memory.
     echo "$sim --seed 700127 --nodes 6 --shards 3 --seconds 20 --scenario rot --engine"
     # A strong read did not repair a damaged copy (S139).

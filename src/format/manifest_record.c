@@ -5,18 +5,19 @@
 #include "format/codec.h"
 
 #define RECORD_MAGIC 0x524d4652u /* "RFMR" */
-#define RECORD_FORMAT 3u
+#define RECORD_FORMAT 4u         /* 3 has no edits of the kind FLUSHED */
 #define FLAG_SNAPSHOT 1u
 
 static void put_edit(struct rf_buf *buf, const struct rf_edit *edit)
 {
+    bool flushed = edit->kind == RF_EDIT_FLUSHED;
     rf_put_u32(buf, edit->kind);
     rf_put_u32(buf, edit->level);
     rf_put_u64(buf, edit->file);
     rf_put_u64(buf, edit->table);
     rf_put_u64(buf, edit->size);
-    rf_put_u64(buf, edit->first_token);
-    rf_put_u64(buf, edit->last_token);
+    rf_put_u64(buf, flushed ? edit->flushed.run : edit->first_token);
+    rf_put_u64(buf, flushed ? edit->flushed.seq : edit->last_token);
     rf_put_u64(buf, edit->max_hlc);
     rf_put_u64(buf, edit->loss);
 }
@@ -67,7 +68,7 @@ struct rf_result rf_manifest_record_decode(struct rf_slice           *bytes,
         return rf_result(RF_CORRUPT);
     }
     uint16_t format = (uint16_t)rf_load_le(at + 16, 2);
-    if (format != RECORD_FORMAT && format != RF_MANIFEST_FORMAT_EARLY) {
+    if (format > RECORD_FORMAT || format < RF_MANIFEST_FORMAT_EARLY) {
         return rf_result(RF_WRONG_VERSION);
     }
     *ret_record = (struct rf_manifest_record){
@@ -91,8 +92,15 @@ struct rf_result rf_manifest_edit(const struct rf_manifest_record *record, uint3
     rf_assert(index < record->n_edits);
     const uint8_t *at = record->edits.data + (size_t)index * RF_MANIFEST_EDIT_SIZE;
     uint64_t       kind = rf_load_le(at, 4);
-    if (kind < RF_EDIT_ADD || kind > RF_EDIT_WHOLE) {
+    if (kind < RF_EDIT_ADD ||
+        kind > (record->format < RECORD_FORMAT ? RF_EDIT_WHOLE : RF_EDIT_FLUSHED)) {
         return rf_result(RF_CORRUPT);
+    }
+    if (kind == RF_EDIT_FLUSHED) {
+        *ret_edit = (struct rf_edit){.kind = RF_EDIT_FLUSHED,
+                                     .table = rf_load_le(at + 16, 8),
+                                     .flushed = {rf_load_le(at + 32, 8), rf_load_le(at + 40, 8)}};
+        return rf_result(RF_OK);
     }
     if (record->format == RF_MANIFEST_FORMAT_EARLY && kind == RF_EDIT_WHOLE) {
         kind = RF_EDIT_LOSS; /* 4 was the loss of a part of a file */

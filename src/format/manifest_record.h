@@ -16,8 +16,20 @@ enum rf_edit_kind {
     RF_EDIT_REMOVE = 2, /* it is not any more */
     RF_EDIT_LOSS =
         3, /* rows of a token interval are lost: those of a block, of a file, or of the log */
-    RF_EDIT_WHOLE = 4, /* the loss is over: other nodes have given these rows */
+    RF_EDIT_WHOLE = 4,   /* the loss is over: other nodes have given these rows */
+    RF_EDIT_FLUSHED = 5, /* the table's records before a position of the log are in files */
 };
+
+/* A position in the history of a partition's log. Within a run one shard logs the whole partition. */
+struct rf_log_point {
+    uint64_t run; /* rf_wal_run_of */
+    uint64_t seq; /* 0: no position */
+};
+
+static inline bool rf_log_point_before(struct rf_log_point a, struct rf_log_point b)
+{
+    return a.run != b.run ? a.run < b.run : a.seq < b.seq;
+}
 
 struct rf_edit {
     enum rf_edit_kind kind;
@@ -28,7 +40,8 @@ struct rf_edit {
     uint64_t          first_token, last_token; /* but for REMOVE */
     uint64_t
         max_hlc; /* but for REMOVE: highest clock value of a version in it; UINT64_MAX: not known */
-    uint64_t loss; /* LOSS, WHOLE: its number in the partition, ascending */
+    uint64_t            loss;    /* LOSS, WHOLE: its number in the partition, ascending */
+    struct rf_log_point flushed; /* FLUSHED, which has only this and `table` */
 };
 
 struct rf_manifest_record {

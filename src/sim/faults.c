@@ -161,6 +161,7 @@ void rf_sim_fault(struct rf_sim *sim)
     }
     switch (sim->options.scenario) {
     case RF_SIM_CHAOS:
+    case RF_SIM_PURGE:
         chaos(sim);
         break;
     case RF_SIM_ROT:

@@ -18,7 +18,7 @@
 
 static const char usage[] =
     "usage: ringfort-sim [--seed K] [--seeds N] [--nodes N] [--shards S] [--seconds T]\n"
-    "                    [--scenario chaos|calm|hints|rot|repair|topology|operated|rack] [--gossip-only] [--loss PPM]\n"
+    "                    [--scenario chaos|calm|hints|rot|repair|topology|operated|rack|purge] [--gossip-only] [--loss PPM]\n"
     "                    [--json FILE] [--plugins DIR] [--engine] [--siblings] [--conditional] [--twice]\n"
     "                    [--plugin FILE] [--vnodes V] [--copies N] [--counters]\n"
     "       ringfort-sim --schedule RULE [--seed K] [--seeds N]\n"
@@ -44,8 +44,8 @@ struct arguments {
 };
 
 /* By enum rf_sim_scenario. */
-static const char *const scenarios[] = {"chaos",  "calm",     "hints",    "rot",
-                                        "repair", "topology", "operated", "rack"};
+static const char *const scenarios[] = {"chaos",    "calm",     "hints", "rot",  "repair",
+                                        "topology", "operated", "rack",  "purge"};
 
 /* An assertion of the core ends the process: say which seed it was. */
 static char running[160];

@@ -577,6 +577,7 @@ static void make_store(struct rf_sim *sim, struct rf_sim_node *node)
         .hint_window_ms = hint_window_ms(sim),
         .grace_ms = sim->table.tombstone_grace_ms,
         .checking = sim->checking,
+        .short_segments = sim->options.scenario == RF_SIM_PURGE,
         .waits_for_orders = rf_sim_is_scheduled(sim),
         .conflict = sim->conflict,
         .compaction = sim->compaction,

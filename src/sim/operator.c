@@ -379,8 +379,7 @@ static bool is_majority_lost(const struct rf_sim *sim)
     return n_left <= n / 2;
 }
 
-/* What only lost disks had is given up: new owners do not wait for it. */
-static void accept_loss(struct rf_sim *sim)
+void rf_sim_accept_loss(struct rf_sim *sim)
 {
     struct rf_event event = {.kind = RF_EV_REPAIR, .as.repair.command = RF_REPAIR_ACCEPT_LOSS};
     for (uint32_t i = 0; i < sim->n_nodes; i++) {
@@ -429,7 +428,7 @@ void rf_sim_settle(struct rf_sim *sim)
         }
         if (lost ||
             i > ROUNDS_MAX / 2) { /* with W or R = 1 a lost disk may be the only one with a row */
-            accept_loss(sim);
+            rf_sim_accept_loss(sim);
         }
     }
     if (!is_settled(sim) && !sim->result.violated) {

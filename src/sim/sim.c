@@ -189,7 +189,8 @@ static uint64_t tombstone_grace_ms(const struct rf_sim_options *options)
 {
     uint64_t seed = options->seed;
     uint64_t least_ms = options->conditional ? 8000 : 1000;
-    bool     soon = seed % 3 == 1 && options->scenario != RF_SIM_RACK;
+    bool     soon =
+        options->scenario == RF_SIM_PURGE || (seed % 3 == 1 && options->scenario != RF_SIM_RACK);
     if (options->scenario == RF_SIM_SCHEDULE) {
         return 55000; /* owners can compare their rows before a hint is too old */
     }
@@ -349,7 +350,7 @@ static bool rows_equal(const struct rf_row *a, const struct rf_row *b)
 /* Reads a key strongly, with retries: the cluster must serve again, and repairs what differs. When the quorum needs all copies, as
  * with two, a damaged one has to be rebuilt first. That takes 10 seconds, and 30 when the disk does not give a block, which is tried
  * three times before. The row may have versions in several damaged files, which are found one after another. */
-static void read_key(struct rf_sim *sim, uint32_t k)
+void rf_sim_read_key(struct rf_sim *sim, uint32_t k)
 {
     bool rebuilds =
         sim->options.scenario == RF_SIM_ROT && sim->table.read_quorum == sim->options.copies;
@@ -374,7 +375,7 @@ static void read_key(struct rf_sim *sim, uint32_t k)
 static void read_all(struct rf_sim *sim)
 {
     for (uint32_t k = 0; k < sim->n_keys && !sim->result.violated; k++) {
-        read_key(sim, k);
+        rf_sim_read_key(sim, k);
     }
 }
 
@@ -510,7 +511,7 @@ static void check_key(struct rf_sim *sim, const struct rf_view *view, uint32_t k
     bool          rot = sim->options.scenario == RF_SIM_ROT;
     for (uint32_t i = 0; i < 6 && (copies.silent != 0 || (rot && !all_equal(&copies))); i++) {
         drop_copies(&copies);
-        read_key(sim, k);
+        rf_sim_read_key(sim, k);
         rf_sim_until(sim, sim->now_us + QUIET_US);
         copies = copies_of(sim, view, k);
     }
@@ -632,6 +633,15 @@ static uint64_t final_digest(struct rf_sim *sim)
 
 /* ---- One seed ----------------------------------------------------------------------------- */
 
+void rf_sim_begin_load(struct rf_sim *sim)
+{
+    sim->load = true;
+    for (uint32_t c = 0; c < sim->n_clients; c++) {
+        rf_sim_schedule(sim, RF_SIM_CLIENT, rf_sim_random(sim, 100000))->machine = c;
+    }
+    rf_sim_schedule(sim, RF_SIM_FAULT, 500000);
+}
+
 static void begin(struct rf_sim *sim)
 {
     for (uint32_t i = 0; i < sim->n_first; i++) {
@@ -642,11 +652,10 @@ static void begin(struct rf_sim *sim)
         rf_sim_play(sim);
         return;
     }
-    sim->load = true;
-    for (uint32_t c = 0; c < sim->n_clients; c++) {
-        rf_sim_schedule(sim, RF_SIM_CLIENT, rf_sim_random(sim, 100000))->machine = c;
+    rf_sim_begin_load(sim);
+    if (sim->options.scenario == RF_SIM_PURGE) {
+        rf_sim_play_lulls(sim);
     }
-    rf_sim_schedule(sim, RF_SIM_FAULT, 500000);
 }
 
 /* No plugin may fail, whatever happens to the cluster. */
@@ -726,6 +735,9 @@ static void end(struct rf_sim *sim)
         check_plugins(sim);
         check_purged(sim);
         check_former(sim);
+    }
+    if (!sim->result.violated && sim->options.scenario == RF_SIM_TOPOLOGY) {
+        rf_sim_play_mishap(sim);
     }
 }
 

@@ -426,6 +426,16 @@ void rf_sim_rack(struct rf_sim *sim);
 /* Has everything happened? */
 bool rf_sim_is_rack_over(const struct rf_sim *sim);
 
+/* --- lulls.c */
+/* Plays the scenario `purge`, whose load has begun. */
+void rf_sim_play_lulls(struct rf_sim *sim);
+/* By how many microseconds this message is late. */
+uint64_t rf_sim_hold_up(struct rf_sim *sim, const struct rf_message *message);
+
+/* --- mishap.c */
+/* Breaks many disks of a quiet cluster whose replicas are equal, and reads what is left. */
+void rf_sim_play_mishap(struct rf_sim *sim);
+
 /* --- scale.c */
 /* The first nodes start as members of a formed cluster. */
 void rf_sim_make_state(struct rf_sim *sim);
@@ -452,6 +462,8 @@ void rf_sim_commanded(struct rf_sim *sim, const struct rf_sim_node *node, uint64
                       const char *why);
 /* Have all first owners been replaced, if they are to be? */
 bool rf_sim_is_renewed(const struct rf_sim *sim);
+/* What only lost disks had is given up: new owners do not wait for it. */
+void rf_sim_accept_loss(struct rf_sim *sim);
 /* After healing: runs until all changes are over, which is a violation when they never end. */
 void rf_sim_settle(struct rf_sim *sim);
 void rf_sim_operator_fini(struct rf_sim *sim);
@@ -460,6 +472,10 @@ void rf_sim_operator_fini(struct rf_sim *sim);
 /* Makes nodes, registry and table; false (violated is set) when a part is missing. */
 bool rf_sim_init(struct rf_sim *sim);
 void rf_sim_fini(struct rf_sim *sim);
+/* Clients and faults begin. */
+void rf_sim_begin_load(struct rf_sim *sim);
+/* Reads a key strongly until that works. The answer is checked as any other. */
+void rf_sim_read_key(struct rf_sim *sim, uint32_t k);
 /* Runs until the virtual time, or a violation. */
 void rf_sim_until(struct rf_sim *sim, uint64_t at_us);
 

@@ -167,8 +167,8 @@ bool rf_sim_store_open(struct rf_sim_store *store, char why[512])
         .dir = "/data",
         .n_partitions = store->config.n_partitions,
         .n_shards = store->config.n_shards,
-        .segment_max = SEGMENT_BYTES,
-        .wal_allocate = SEGMENT_BYTES / 4,
+        .segment_max = store->config.short_segments ? SEGMENT_BYTES / 64 : SEGMENT_BYTES,
+        .wal_allocate = store->config.short_segments ? 0 : SEGMENT_BYTES / 4,
         .random = store->config.node,
         .secret = store->config.seed,
         .memtable_max = MEMTABLE_BYTES,
@@ -330,6 +330,13 @@ void rf_sim_store_flush(struct rf_sim_store *store)
     }
 }
 
+void rf_sim_store_compact(struct rf_sim_store *store)
+{
+    for (uint32_t s = 0; s < store->config.n_shards && store->engine != NULL; s++) {
+        rf_store_request_compaction(rf_engine_store(store->engine, s));
+    }
+}
+
 void rf_sim_store_merge(struct rf_sim_store *store)
 {
     for (uint32_t s = 0; s < store->config.n_shards && store->engine != NULL; s++) {
@@ -385,6 +392,21 @@ bool rf_sim_store_lose_file(struct rf_sim_store *store)
     char         path[256];
     snprintf(path, sizeof(path), "%s", last == NULL ? "" : last);
     return last != NULL && rf_ok(fs.ops->unlink(fs.context, path));
+}
+
+static void remove_from_log(void *argument, const char *name)
+{
+    const struct rf_fs *fs = argument;
+    char                path[256];
+    snprintf(path, sizeof(path), "/data/wal/%s", name);
+    rf_assert(rf_ok(fs->ops->unlink(fs->context, path)));
+}
+
+void rf_sim_store_lose_log(struct rf_sim_store *store)
+{
+    struct rf_fs fs = rf_disk_fs(store->disk);
+    rf_assert(store->engine == NULL);
+    rf_assert(rf_ok(fs.ops->list(fs.context, "/data/wal", remove_from_log, &fs)));
 }
 
 void rf_sim_store_set_token_seed(struct rf_sim_store *store, uint64_t seed)

@@ -22,6 +22,7 @@ struct rf_sim_store_config {
     uint64_t hint_window_ms;
     uint64_t grace_ms;     /* its tombstone_grace */
     bool     checking;     /* models check their marks after each change */
+    bool short_segments;   /* a few rows fill a segment of the log, so that neighbours are parted */
     bool waits_for_orders; /* the engine takes no snapshots, and merges only when it is asked to */
     struct rf_plugin_use *conflict;   /* of a table with siblings; NULL: the latest write wins */
     struct rf_plugin_use *compaction; /* of the engine; NULL: none */
@@ -52,6 +53,8 @@ void rf_sim_store_read_end(struct rf_sim_store *store, uint32_t shard, struct rf
 void rf_sim_store_work(struct rf_sim_store *store, uint32_t shard, struct rf_time now);
 /* The real engine is to flush all rows. */
 void rf_sim_store_flush(struct rf_sim_store *store);
+/* The real engine is to merge the files that it has, without a flush. */
+void rf_sim_store_compact(struct rf_sim_store *store);
 /* The real engine is to flush all rows, and to merge the files that it has, and loses its row cache; a model merges all the time. */
 void rf_sim_store_merge(struct rf_sim_store *store);
 
@@ -69,6 +72,8 @@ void rf_sim_store_rot(struct rf_sim_store *store);
 /* Removes the last table file of users in the order of paths: with one key, the newest one. The real engine only, while the node
  * is down. False: there is none. */
 bool rf_sim_store_lose_file(struct rf_sim_store *store);
+/* Empties the directory of the log. The real engine only, while the node is down. */
+void rf_sim_store_lose_log(struct rf_sim_store *store);
 void rf_sim_store_set_full(struct rf_sim_store *store, bool full);
 /* The durable row of a key, for the checkers and the start of a node: FOUND, whose blob the caller drops;
  * ABSENT; CANNOT_SAY; FAILED. */

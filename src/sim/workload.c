@@ -458,8 +458,9 @@ void rf_sim_client_run(struct rf_sim *sim, uint32_t client)
                             sim->clients[client].key, false);
         return;
     }
+    uint32_t            puts = sim->options.scenario == RF_SIM_PURGE ? 25 : 40;
     enum rf_client_kind kind = sim->options.conditional ? RF_CLIENT_GET
-                               : dice < 40              ? RF_CLIENT_PUT
+                               : dice < puts            ? RF_CLIENT_PUT
                                : dice < 50              ? RF_CLIENT_DELETE
                                                         : RF_CLIENT_GET;
     if (sim->options.siblings) {

@@ -30,17 +30,18 @@ struct log_reader {
     struct rf_replay *rows;
     char              dir[RF_PATH_SIZE];
     struct rf_result  result;
+    uint64_t          segment; /* that is being read */
     struct read_log   logs[RF_LOGS_MAX];
     bool              damaged;
 };
 
 static void take_record(void *argument, const struct rf_wal_record *record, uint64_t seq)
 {
-    struct log_reader *reader = argument;
-    (void)seq;
+    struct log_reader  *reader = argument;
+    struct rf_log_point at = {rf_wal_run_of(reader->segment), seq};
     rf_assert(record->row.key.size != 0);
     if (rf_ok(reader->result)) {
-        reader->result = rf_replay_add(reader->rows, record);
+        reader->result = rf_replay_add(reader->rows, record, at);
         reader->engine->recovery.records++;
     }
 }
@@ -81,6 +82,7 @@ static void read_segment(void *argument, const char *name)
     if (!rf_ok(reader->result) || !rf_wal_segment_parse(name, &shard, &segment)) {
         return;
     }
+    reader->segment = segment;
     struct rf_slice  bytes = {0};
     struct rf_result read = rf_wal_load(engine->home.config.fs, path, &bytes);
     if (rf_ok(read)) {
@@ -145,19 +147,32 @@ static struct rf_result end_histories(struct rf_engine *engine, struct log_reade
     return reader->damaged ? note_lost(engine, reader) : rf_result(RF_OK);
 }
 
+/* A number above those of all earlier runs. Whoever follows the log relies on that also when no segment is left, and recovery
+ * would skip the records of a run that a manifest counts as flushed. */
+static uint64_t next_run(const struct rf_engine *engine, const struct log_reader *reader)
+{
+    uint64_t run = engine->home.identity.generation - 1;
+    for (uint32_t s = 0; s < RF_LOGS_MAX; s++) {
+        uint64_t last = reader->logs[s].last_segment;
+        run = last != 0 && rf_wal_run_of(last) >= run ? rf_wal_run_of(last) + 1 : run;
+    }
+    for (uint32_t p = 0; p < engine->home.identity.n_partitions; p++) {
+        const struct rf_manifest *manifest = &engine->partitions[p].manifest;
+        for (uint32_t i = 0; i < manifest->n_flushed; i++) {
+            uint64_t flushed = manifest->flushed[i].flushed.run;
+            run = flushed >= run ? flushed + 1 : run;
+        }
+    }
+    return run;
+}
+
 /* Creates the logs of this run, one for each shard. */
 static struct rf_result begin_logs(struct rf_engine *engine, const struct log_reader *reader)
 {
     const struct rf_engine_config *config = &engine->home.config;
-    /* Numbers are never used twice, also when no earlier log is left: whoever follows the log relies on it. */
-    uint64_t runs = engine->home.identity.generation - 1;
-    uint64_t last = 0; /* all shards go on above it, so that numbers follow the order of runs */
-    for (uint32_t s = 0; s < RF_LOGS_MAX; s++) {
-        last = reader->logs[s].last_segment > last ? reader->logs[s].last_segment : last;
-    }
-    last = last == 0 ? runs << 32 : last;
+    uint64_t                       runs = engine->home.identity.generation - 1;
     engine->log_run.secret = engine->home.identity.log_secret;
-    engine->log_run.first_segment = last + 1;
+    engine->log_run.first_segment = (next_run(engine, reader) << RF_WAL_RUN_SHIFT) + 1;
     rf_assert(config->n_shards <= RF_LOGS_MAX && engine->home.identity.generation != 0);
     for (uint32_t s = 0; s < config->n_shards; s++) {
         const struct rf_wal_history *history = &reader->logs[s].history;

@@ -6,13 +6,6 @@
 
 #define GATHERED_MAX 32768u /* records */
 #define FAILURES_MAX 3u
-#define FAULTS_MAX 8u
-
-/* A damaged block that a lane has met. */
-struct lane_fault {
-    struct rf_part *part;
-    struct rf_fault fault;
-};
 
 /* Records gathered for one partition. The work on them touches only the lane, the partition's parts of all
  * tables, and atomic values. */
@@ -22,11 +15,7 @@ struct lane {
     struct rf_wal_record *records;
     uint32_t              n, cap;
     uint32_t              at; /* the records before it are in the memtables */
-    struct rf_find_room   room;
     struct rf_result      result;
-    struct lane_fault
-             faults[FAULTS_MAX]; /* noted when all lanes have ended; look-ups find the others */
-    uint32_t n_faults;
 };
 
 struct rf_replay {
@@ -72,7 +61,6 @@ void rf_replay_free(struct rf_replay *replay)
     for (uint32_t p = 0; replay->lanes != NULL && p < replay->engine->home.identity.n_partitions;
          p++) {
         rf_mem_free(replay->lanes[p].records);
-        rf_find_room_fini(&replay->lanes[p].room);
     }
     rf_mem_free(replay->lanes);
     rf_mem_free(replay->flushes);
@@ -96,43 +84,6 @@ static void run_all(const struct rf_replay *replay, void (*work)(void *argument,
 
 /* ---- Rows --------------------------------------------------------------------------------- */
 
-static void keep_faults(struct lane *lane, struct rf_part *part)
-{
-    for (uint32_t i = 0; i < lane->room.n_faults && lane->n_faults < FAULTS_MAX; i++) {
-        if (lane->room.faults[i].kind == RF_FAULT_DAMAGED) {
-            lane->faults[lane->n_faults++] = (struct lane_fault){part, lane->room.faults[i]};
-        }
-    }
-}
-
-/* Does a file, or the memtable that could not be flushed, have a row that wins against this one? Beside siblings no row
- * counts as old: it is joined once more, which changes nothing. */
-static bool is_old(struct lane *lane, struct rf_part *part, const struct rf_wal_record *record)
-{
-    struct rf_search search;
-    struct rf_row    row;
-    uint64_t         seq = 0;
-    if ((record->row.flags & RF_ROW_SET) != 0) {
-        return false;
-    }
-    if (part->frozen != NULL &&
-        rf_memtable_get(part->frozen, record->token, record->row.key, &row, &seq) &&
-        (row.flags & RF_ROW_SET) == 0 && rf_row_compare(&record->row, &row) <= 0) {
-        return true;
-    }
-    if (part->n_files == 0) {
-        return false;
-    }
-    rf_search_init(&search, &lane->room, record->token, record->row.key, &record->row);
-    for (uint32_t i = 0; i < part->n_files; i++) {
-        bool asked = rf_search_file(&search, part->files[i]);
-        rf_assert(asked);
-    }
-    keep_faults(lane, part);
-    return rf_row_exists(&search.best) && (search.best.flags & RF_ROW_SET) == 0 &&
-           rf_row_compare(&record->row, &search.best) <= 0;
-}
-
 static struct rf_result put_record(struct lane *lane, struct rf_store *store,
                                    const struct rf_wal_record *record)
 {
@@ -141,9 +92,6 @@ static struct rf_result put_record(struct lane *lane, struct rf_store *store,
     rf_assert(table != NULL && lane->n != 0);
     struct rf_part *part = &table->parts[lane->partition];
     rf_assert(part->partition->number == lane->partition && !part->partition->busy);
-    if (is_old(lane, part, record)) {
-        return rf_result(RF_OK);
-    }
     size_t           before = rf_part_memory(part);
     struct rf_result put =
         rf_part_recover(part, &lane->replay->engine->old_log, record->token, &record->row);
@@ -234,11 +182,6 @@ static void bound_memory(struct rf_replay *replay)
 
 static struct rf_result end_lane(struct lane *lane)
 {
-    for (uint32_t i = 0; i < lane->n_faults; i++) {
-        const struct rf_fault *fault = &lane->faults[i].fault;
-        rf_part_note_damage(lane->faults[i].part, fault->file, fault->block);
-    }
-    lane->n_faults = 0;
     rf_assert(lane->at <= lane->n);
     if (lane->at == lane->n) {
         lane->at = 0;
@@ -287,14 +230,29 @@ struct rf_result rf_replay_run(struct rf_replay *replay)
     return result;
 }
 
-struct rf_result rf_replay_add(struct rf_replay *replay, const struct rf_wal_record *record)
+/* A flushed row must not be replayed: a merge may have purged it since, with the tombstone that hid it. The exception is a row
+ * whose file is lost, because the log may have its last copy. */
+static bool is_flushed(const struct rf_part *part, const struct rf_wal_record *record,
+                       struct rf_log_point at)
 {
-    struct rf_engine *engine = replay->engine;
-    uint32_t          partition = rf_partition_of(&engine->home, record->token);
-    struct lane      *lane = &replay->lanes[partition];
-    struct rf_store  *store = rf_store_of_partition(engine, partition);
-    if (rf_tables_get(&store->tables, record->table) == NULL) {
+    return rf_log_point_before(at,
+                               rf_manifest_flushed(&part->partition->manifest, record->table)) &&
+           !rf_losses_in_file(&part->losses, record->token, record->row.version.hlc);
+}
+
+struct rf_result rf_replay_add(struct rf_replay *replay, const struct rf_wal_record *record,
+                               struct rf_log_point at)
+{
+    struct rf_engine            *engine = replay->engine;
+    uint32_t                     partition = rf_partition_of(&engine->home, record->token);
+    struct lane                 *lane = &replay->lanes[partition];
+    struct rf_store             *store = rf_store_of_partition(engine, partition);
+    const struct rf_store_table *table = rf_tables_get(&store->tables, record->table);
+    if (table == NULL) {
         return rf_result(RF_NO_MEMORY);
+    }
+    if (is_flushed(&table->parts[partition], record, at)) {
+        return rf_result(RF_OK);
     }
     if (lane->n == lane->cap) {
         uint32_t              cap = lane->cap == 0 ? 256 : lane->cap * 2;

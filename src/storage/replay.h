@@ -6,6 +6,7 @@
 #ifndef RF_STORAGE_REPLAY_H
 #define RF_STORAGE_REPLAY_H
 
+#include "format/manifest_record.h"
 #include "format/wal_record.h"
 
 struct rf_engine;
@@ -14,11 +15,12 @@ struct rf_replay;
 /* NULL without memory. */
 struct rf_replay *rf_replay_new(struct rf_engine *engine);
 void              rf_replay_free(struct rf_replay *replay);
-/* Takes a record; in the order of the log. It borrows its bytes until the next `run`. When many have been
+/* Takes a record, unless it was flushed; in the order of the log. It borrows its bytes until the next `run`. When many have been
  * gathered they are put in at once. RF_OK, RF_NO_MEMORY. Blocks: may. */
 RF_CHECKED struct rf_result rf_replay_add(struct rf_replay           *replay,
-                                          const struct rf_wal_record *record);
-/* Puts in what was gathered. RF_OK, RF_NO_MEMORY. Blocks: reads files, and flushes. */
+                                          const struct rf_wal_record *record,
+                                          struct rf_log_point         at);
+/* Puts in what was gathered. RF_OK, RF_NO_MEMORY. Blocks: flushes. */
 RF_CHECKED struct rf_result rf_replay_run(struct rf_replay *replay);
 
 #endif

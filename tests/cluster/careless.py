@@ -84,7 +84,7 @@ class Operator:
         for table in TABLES:
             items = sorted(item for item in self.items | self.deleted if item.startswith(f"{table}/"))
             results = self.batch(node, table, [{"op": "get", "key": item} for item in items]) if items else []
-            final = all([self.judge(node, item, result) for item, result in zip(items, results)]) and final
+            final = all([self.judge(node, item, result) for item, result in zip(items, results, strict=True)]) and final
         return final
 
     def settle(self):
@@ -102,7 +102,8 @@ class Operator:
         for table in TABLES:
             items = [f"{table}/k{self.written + i}" for i in range(12)]
             puts = [{"op": "put", "key": item, "value": base64.b64encode(f"<<{item}>>".encode()).decode()} for item in items]
-            self.items |= {item for item, result in zip(items, self.batch(self.any_node(), table, puts)) if result["status"] == 201}
+            self.items |= {item for item, result in zip(items, self.batch(self.any_node(), table, puts), strict=True)
+                           if result["status"] == 201}
         self.written += 12
         for item in self.rng.sample(sorted(self.items), 4):
             self.items.discard(item)

@@ -59,6 +59,11 @@ struct bench {
     uint32_t row_bytes; /* that a scan reads from files for each row; 0: all rows are in memory */
     uint32_t lose;      /* after so many messages one is lost; 0: none */
     bool     loses_ranges; /* the stores answer no RF_STORE_RANGES */
+    bool     holds_rows;   /* the next message with rows stays in `held` */
+    struct {
+        uint32_t        from, to;
+        struct rf_blob *frame;
+    } held;
 };
 
 /* ---- The store ---------------------------------------------------------------------------- */
@@ -348,6 +353,30 @@ static inline void host(struct cluster *cluster, uint32_t node, const struct rf_
     }
 }
 
+static inline void hold_rows(struct bench *bench)
+{
+    struct cluster   *cluster = &bench->cluster;
+    struct rf_blob   *frame = cluster->queue[cluster->first].frame;
+    struct rf_message message;
+    assert_rc_ok(rf_message_decode(rf_slice(frame->data, frame->size), &message));
+    if (message.kind == RF_MSG_ROWS) {
+        bench->held.from = cluster->queue[cluster->first].from;
+        bench->held.to = cluster->queue[cluster->first].to;
+        bench->held.frame = rf_blob_copy(rf_slice(frame->data, frame->size));
+        bench->holds_rows = false;
+        lose_one(cluster);
+    }
+}
+
+static inline void release_rows(struct bench *bench)
+{
+    struct cluster *cluster = &bench->cluster;
+    uint32_t        at = (cluster->first + cluster->n++) % QUEUE_MAX;
+    cluster->queue[at].from = bench->held.from;
+    cluster->queue[at].to = bench->held.to;
+    cluster->queue[at].frame = bench->held.frame;
+}
+
 /* Runs all machines until none has anything to do at this time. */
 static inline void settle(struct bench *bench)
 {
@@ -355,6 +384,9 @@ static inline void settle(struct bench *bench)
     for (bool busy = true; busy;) {
         if (bench->lose != 0 && cluster->n != 0 && --bench->lose == 0) {
             lose_all(cluster);
+        }
+        if (bench->holds_rows && cluster->n != 0) {
+            hold_rows(bench);
         }
         deliver(cluster);
         busy = bench->n_done != 0;

@@ -62,6 +62,32 @@ static void lost_completions_stop_no_comparison(void **state)
     stop(bench);
 }
 
+/* A message with rows is held up while the item is deleted, compared and purged on all nodes. */
+static void held_up_rows_bring_nothing_back(void **state)
+{
+    (void)state;
+    struct bench *bench = start(3);
+    seconds(bench, 10);
+    bench->holds_rows = true;
+    for (uint32_t i = 0; i < 30; i++) {
+        write_item(bench, i, 1u << i % NODES, 10);
+    }
+    seconds(bench, 120);
+    assert_non_null(bench->held.frame);
+    assert_int_equal(0, count_differences(bench));
+    for (uint32_t node = 0; node < NODES; node++) {
+        while (bench->stores[node].n != 0) {
+            rf_blob_drop(bench->stores[node].rows[--bench->stores[node].n].blob);
+        }
+    }
+    release_rows(bench);
+    seconds(bench, 20);
+    for (uint32_t node = 0; node < NODES; node++) {
+        assert_int_equal(0, bench->stores[node].n);
+    }
+    stop(bench);
+}
+
 /* Equal replicas exchange no rows, and their marks follow the clock. */
 static void equal_replicas_send_nothing(void **state)
 {
@@ -830,6 +856,7 @@ int main(void)
         cmocka_unit_test(missed_rows_arrive),
         cmocka_unit_test(many_tables),
         cmocka_unit_test(lost_completions_stop_no_comparison),
+        cmocka_unit_test(held_up_rows_bring_nothing_back),
         cmocka_unit_test(equal_replicas_send_nothing),
         cmocka_unit_test(overwritten_keys_do_not_stop_marks),
         cmocka_unit_test(late_rows_are_found),

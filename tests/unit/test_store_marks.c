@@ -810,6 +810,92 @@ static void test_old_sibling_in_memory(void **state)
     close_world(&world);
 }
 
+/* ---- Late rows in a log that outlives their delete ---------------------------------------- */
+
+#define IDLE_TABLE (TEST_TABLE + 1)
+
+/* Lets the segments so far go, then writes a row to another table that keeps all later ones. */
+static void pin_log_from_here(struct world *world)
+{
+    static const uint64_t  tables[2] = {TEST_TABLE, IDLE_TABLE};
+    struct rf_table_policy idle = {.id = IDLE_TABLE};
+    world->config.tables = tables;
+    world->config.n_tables = 2;
+    assert_rc_ok(rf_engine_add_table(world->engine, &idle));
+    for (uint32_t i = 0; i <= 400; i++) {
+        struct rf_row row =
+            row_of("filler", 1 + i,
+                   "0123456789012345678901234567890123456789012345678901234567890123456789");
+        assert_int_equal(RF_STORE_STORED,
+                         apply_row(world->store, IDLE_TABLE, &row, RF_APPLY_MERGE));
+        if (i % 50 == 49) {
+            flush_all_but(world, 0);
+        }
+    }
+}
+
+static void crash_and_start(struct world *world)
+{
+    rf_engine_close(world->engine);
+    rf_disk_crash(world->disk);
+    start(world);
+}
+
+static void purge_then_crash(struct world *world)
+{
+    wait_ms(world, 2 * GRACE_MS);
+    compare_all(world, 0);
+    compare_all(world, 1);
+    for (uint32_t i = 0; i < 3; i++) {
+        wait_ms(world, 3 * HINTS_MS);
+        (void)files_after_merge(world);
+    }
+    assert_int_equal(0, files_after_merge(world));
+    crash_and_start(world);
+    assert_no_value(world);
+}
+
+/* The disk did not give the deletes, so older values were logged unchecked. They are flushed, or a crash comes first. */
+static void test_late_value_in_the_log(void **state)
+{
+    (void)state;
+    for (int crashes_first = 0; crashes_first < 2; crashes_first++) {
+        struct world world;
+        open_world(&world);
+        uint64_t old = rf_hlc_make(world.now_ms - 1, 1);
+        write_file(&world, 0, 0);
+        pin_log_from_here(&world);
+        spoil_files(&world);
+        for (uint32_t key = 0; key < N_KEYS; key++) {
+            (void)store_row(&world, key, (struct item){old, UINT64_MAX});
+        }
+        rf_disk_mend(world.disk);
+        if (crashes_first) {
+            wait_ms(&world, INTERVAL_MS);
+            crash_and_start(&world);
+        }
+        flush_all_but(&world, IDLE_TABLE);
+        purge_then_crash(&world);
+        close_world(&world);
+    }
+}
+
+/* A sibling is logged without a look at the files, so no fault is needed. */
+static void test_late_sibling_in_the_log(void **state)
+{
+    struct world world;
+    (void)state;
+    open_siblings(&world);
+    struct rf_row value = set_of(1, rf_hlc_make(world.now_ms, 1), false);
+    struct rf_row deleted = delete_of(&value);
+    apply_set(&world, &deleted, RF_APPLY_MERGE);
+    pin_log_from_here(&world);
+    apply_set(&world, &value, RF_APPLY_MERGE);
+    flush_all_but(&world, IDLE_TABLE);
+    purge_then_crash(&world);
+    close_world(&world);
+}
+
 /* Rewrites the newest file alone, once. */
 static int32_t pick_newest(const struct rf_compaction_in *in, struct rf_compaction_out *out)
 {
@@ -863,6 +949,8 @@ int main(void)
                                        cmocka_unit_test(test_deleted_siblings_go),
                                        cmocka_unit_test(test_old_sibling_in_memory),
                                        cmocka_unit_test(test_old_sibling_in_another_file),
+                                       cmocka_unit_test(test_late_value_in_the_log),
+                                       cmocka_unit_test(test_late_sibling_in_the_log),
                                        cmocka_unit_test(test_crashes)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -17,7 +17,7 @@ static bool is_voter(const struct rf_control *control)
     return false;
 }
 
-void rf_calls_round(struct rf_control *control)
+void rf_calls_round(struct rf_control *control, rf_introduction *introduction)
 {
     struct rf_calls         *self = &control->calls;
     const struct rf_members *members = &control->members;
@@ -30,7 +30,7 @@ void rf_calls_round(struct rf_control *control)
         if (entry->alive && !entry->link_broke) {
             continue;
         }
-        body = body != NULL ? body : rf_forming_introduction(control);
+        body = body != NULL ? body : introduction(control);
         if (body == NULL) {
             return;
         }

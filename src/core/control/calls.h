@@ -20,8 +20,11 @@ struct rf_calls {
     bool     had_rival;               /* in the run before this one; durable */
 };
 
-void rf_calls_run(struct rf_control *control);   /* in every step */
-void rf_calls_round(struct rf_control *control); /* at each round of gossip */
+void rf_calls_run(struct rf_control *control); /* in every step */
+/* Makes the body of a call; NULL: the node cannot introduce itself. */
+typedef struct rf_buf *rf_introduction(struct rf_control *control);
+/* At each round of gossip. */
+void rf_calls_round(struct rf_control *control, rf_introduction *introduction);
 void rf_calls_link_broke(struct rf_control *control, uint64_t node);
 /* A member of a cluster that is not this node's calls it by its name. */
 void rf_calls_answer(struct rf_control *control, const struct rf_member *caller);

@@ -203,6 +203,24 @@ void rf_compare_list(struct rf_control *control, struct rf_compare *compare, enu
     rf_survey_ask(control, &compare->survey, &op, end);
 }
 
+/* A raised mark lets deletes go once it was saved twice, which takes longer than this (mark_interval_ms). */
+#define SETTLING_MIN_US RF_SECOND_US
+
+bool rf_compare_is_overtaken(const struct rf_control *control, const struct rf_compare *compare)
+{
+    return compare->overtaken_us != 0 &&
+           control->now.mono_us >= compare->overtaken_us + SETTLING_MIN_US;
+}
+
+static void overtake(const struct rf_control *control, struct rf_compare *other,
+                     const struct rf_compare *raising)
+{
+    if (other->partner == raising->partner && other->table == raising->table &&
+        other->overtaken_us == 0) {
+        other->overtaken_us = control->now.mono_us;
+    }
+}
+
 void rf_compare_raise(struct rf_control *control, struct rf_compare *compare,
                       struct rf_slice places, rf_survey_end *end)
 {
@@ -211,6 +229,10 @@ void rf_compare_raise(struct rf_control *control, struct rf_compare *compare,
     rf_assert(places.size % 4 == 0);
     for (size_t at = 0; at < places.size; at += 4) {
         append_joined(&spans, rf_shared_span(shared, (uint32_t)rf_load_le(places.data + at, 4)));
+    }
+    overtake(control, &control->repair.own, compare);
+    for (uint32_t i = 0; i < RF_SERVED_MAX; i++) {
+        overtake(control, &control->repair.served[i], compare);
     }
     ask_about(control, compare, RF_STORE_RAISE, &spans, end);
 }
@@ -256,6 +278,7 @@ void rf_compare_ask(struct rf_control *control, struct rf_compare *compare,
                                                     .attempt = compare->survey.slot,
                                                     .generation = ++compare->survey.number});
     message->request_id = compare->request_id;
+    compare->overtaken_us = 0;
     compare->answered = answered;
     compare->due_us = control->now.mono_us + compare->timeout_us;
 }
@@ -297,6 +320,10 @@ void rf_compare_ack(struct rf_control *control, struct rf_compare *compare,
     compare->unmerged = message->accepted_ms != 0 && !message->merged;
     if (body.status != RF_COMPARE_DONE && body.status != RF_COMPARE_LOWER) {
         rf_compare_stop(control, compare, describe(body.status));
+        return;
+    }
+    if (body.rows.size != 0 && rf_compare_is_overtaken(control, compare)) {
+        rf_compare_stop(control, compare, "the partner has not answered in time");
         return;
     }
     rf_compare_keep_rows(compare, message, body.rows);

@@ -34,6 +34,8 @@ struct rf_compare {
         rows; /* of the answer that waits, in survey.found; or those that the partner has sent, in … */
     struct rf_blob *frame;      /* … its message; one reference, or NULL */
     uint64_t        request_id; /* of the open question */
+    /* When marks with the partner first rose in another conversation, since the last question; 0: they have not. */
+    uint64_t overtaken_us;
 
     /* Who asks: */
     rf_compare_step   *next;     /* after the rest; NULL: none */
@@ -92,6 +94,9 @@ void rf_compare_rest(struct rf_control *control, struct rf_compare *compare, rf_
 void rf_compare_keep_rows(struct rf_compare *compare, const struct rf_message *message,
                           struct rf_slice rows);
 void rf_compare_drop_rows(struct rf_compare *compare);
+
+/* May the partner's rows have been held up so long that a delete of one of them was compared and purged meanwhile? */
+bool rf_compare_is_overtaken(const struct rf_control *control, const struct rf_compare *compare);
 
 /* Adds a shared range to `places` and `spans`. */
 void rf_compare_choose(struct rf_compare *compare, struct rf_shared shared, uint32_t place);

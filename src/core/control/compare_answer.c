@@ -555,6 +555,17 @@ static void take_rows(struct rf_control *control, struct rf_compare *compare,
     rf_survey_apply(control, &compare->survey, compare->table, compare->rows, compare->frame, done);
 }
 
+/* Rows count only as the sequel to the row ids that this node has answered last. Then they were read after that answer. */
+static bool are_rows_fresh(const struct rf_control *control, const struct rf_compare *compare,
+                           const struct rf_message *message, uint64_t table)
+{
+    uint32_t later =
+        rf_id_unpack(message->request_id).generation - rf_id_unpack(compare->request_id).generation;
+    return compare->partner == message->from && compare->link == message->link &&
+           compare->table == table && compare->kind == RF_COMPARE_IDS && later <= INT32_MAX &&
+           !rf_compare_is_overtaken(control, compare);
+}
+
 static bool copies(const struct rf_compare_body *body)
 {
     return body->kind == RF_COMPARE_COPY || body->kind == RF_COMPARE_RECORDS;
@@ -652,7 +663,8 @@ void rf_compare_question(struct rf_control *control, const struct rf_message *me
     bool off = control->repair.paused || control->config.repair_interval_us == 0;
     bool rebuilds =
         copies(&body) || body.kind == RF_COMPARE_LOST || body.kind == RF_COMPARE_RESTORED;
-    if (compare == NULL || (off && !rebuilds)) {
+    if (compare == NULL || (off && !rebuilds) ||
+        (body.kind == RF_COMPARE_ROWS && !are_rows_fresh(control, compare, message, body.table))) {
         answer_at_once(control, message, &body, RF_COMPARE_BUSY);
         return;
     }
@@ -671,6 +683,7 @@ void rf_compare_question(struct rf_control *control, const struct rf_message *me
     compare->lost_too = body.more;
     compare->link = message->link;
     compare->request_id = message->request_id;
+    compare->overtaken_us = 0;
     compare->due_us = control->now.mono_us + ANSWER_US;
     begin(control, compare, message, &body);
 }

@@ -283,7 +283,7 @@ static void round_if_due(struct rf_control *control)
                                storage);
     }
     rf_forming_look_for_others(control);
-    rf_calls_round(control);
+    rf_calls_round(control, rf_forming_introduction);
     rf_releases_round(control);
     rf_witness_round(control);
     rf_gossip_round(control);

@@ -432,11 +432,29 @@ uint64_t rf_maps_subject(const struct rf_map *map, const struct rf_map_command *
                                                  : rf_map_table_digest(map, name);
 }
 
+bool rf_maps_can_get_features(const struct rf_control *control, const struct rf_map *map)
+{
+    return (control->config.features & ~map->features) != 0 &&
+           rf_control_lacks(control, control->config.features, false) == NULL;
+}
+
+bool rf_maps_extend(struct rf_control *control, struct rf_map *map, bool edits)
+{
+    const struct rf_control_config *config = &control->config;
+    bool                            changed = rf_maps_can_get_features(control, map);
+    if (changed) {
+        map->secret = map->features == 0 ? config->secret_check : map->secret;
+        map->features |= config->features;
+    }
+    return (map->features != 0 && rf_map_adopt(map, config->files, config->n_files, edits)) ||
+           changed;
+}
+
 /* Arriving owners copy only the tables that they know, and the former owners delete the others. */
 static const char *commit(struct rf_control *control, struct rf_map *next)
 {
     const struct rf_control_config *config = &control->config;
-    (void)rf_upkeep_extend(control, next, false);
+    (void)rf_maps_extend(control, next, false);
     for (uint32_t t = 0; t < config->n_files && next->features != 0; t++) {
         if (rf_map_table(next, config->files[t].name) == NULL) {
             return "the map of the cluster has no room for all table files of this node, so new owners "

@@ -46,6 +46,11 @@ const char *rf_maps_change(struct rf_control *control, const struct rf_map_comma
 uint64_t rf_maps_subject(const struct rf_map *map, const struct rf_map_command *command);
 /* The map in use is another one, or was loaded: derives what follows from it. */
 void rf_maps_derive(struct rf_control *control);
+/* Have all members a feature that the map lacks? */
+bool rf_maps_can_get_features(const struct rf_control *control, const struct rf_map *map);
+/* Gives a copy of the map the features that all members have, and the tables of this node's files. Its epoch stays. Returns whether it
+ * has changed. @param edits as for rf_map_adopt */
+bool rf_maps_extend(struct rf_control *control, struct rf_map *map, bool edits);
 /* Is the node dead, or unknown? @param control struct rf_control */
 bool rf_maps_is_down(void *control, uint64_t node);
 /* Are more than half of the voters up? */

@@ -1,28 +1,9 @@
 #include "core/control/upkeep.h"
 
 #include "core/control/machine.h"
-#include "ring/map_tables.h"
 
 /* Between two changes of the voters, and before the first one after a start, when all members count as alive. In cluster.dead_after. */
 #define VOTERS_PAUSE 2u
-
-static bool can_get_features(const struct rf_control *control, const struct rf_map *map)
-{
-    return (control->config.features & ~map->features) != 0 &&
-           rf_control_lacks(control, control->config.features, false) == NULL;
-}
-
-bool rf_upkeep_extend(struct rf_control *control, struct rf_map *map, bool edits)
-{
-    const struct rf_control_config *config = &control->config;
-    bool                            changed = can_get_features(control, map);
-    if (changed) {
-        map->secret = map->features == 0 ? config->secret_check : map->secret;
-        map->features |= config->features;
-    }
-    return (map->features != 0 && rf_map_adopt(map, config->files, config->n_files, edits)) ||
-           changed;
-}
 
 /* The first voter that is up proposes what all members could see. */
 static bool leads(struct rf_control *control)
@@ -40,7 +21,7 @@ static bool leads(struct rf_control *control)
 static bool tend(struct rf_control *control, struct rf_map *next, bool tends_voters)
 {
     struct rf_upkeep *self = &control->upkeep;
-    bool              changed = rf_upkeep_extend(control, next, true);
+    bool              changed = rf_maps_extend(control, next, true);
     self->files_at = changed ? 0 : next->epoch;
     if (tends_voters && rf_map_replace_voters(next, rf_maps_is_down, control)) {
         self->voters_us = control->now.mono_us + VOTERS_PAUSE * control->config.dead_after_us;
@@ -67,7 +48,7 @@ static void look(struct rf_control *control)
     bool has_files = map->features != 0 && control->config.n_files != 0 &&
                      control->upkeep.files_at != map->epoch;
     bool due = tends_voters || has_files || wants_vote(control) ||
-               (is_first && can_get_features(control, map));
+               (is_first && rf_maps_can_get_features(control, map));
     if (!due || !rf_maps_has_majority(control) || !rf_ok(rf_map_copy(map, &next))) {
         return;
     }

@@ -14,9 +14,6 @@ struct rf_upkeep {
     uint64_t voters_us; /* voters stay until then */
 };
 
-/* Gives a copy of the map the features that all members have, and the tables of this node's files. Its epoch stays. Returns whether it
- * has changed. @param edits as for rf_map_adopt */
-bool rf_upkeep_extend(struct rf_control *control, struct rf_map *map, bool edits);
 /* At the end of every step. It needs no time of its own: each round of gossip is a step. */
 void rf_upkeep_run(struct rf_control *control);
 

@@ -21,6 +21,7 @@ void rf_manifest_fini(struct rf_manifest *manifest)
 {
     rf_mem_free(manifest->files);
     rf_mem_free(manifest->losses);
+    rf_mem_free(manifest->flushed);
     *manifest = (struct rf_manifest){0};
 }
 
@@ -55,6 +56,21 @@ bool rf_manifest_holds(const struct rf_manifest *manifest, uint64_t file)
     return find_file(manifest, file) < manifest->n_files;
 }
 
+static uint32_t find_flushed(const struct rf_manifest *manifest, uint64_t table)
+{
+    uint32_t at = 0;
+    while (at < manifest->n_flushed && manifest->flushed[at].table != table) {
+        at++;
+    }
+    return at;
+}
+
+struct rf_log_point rf_manifest_flushed(const struct rf_manifest *manifest, uint64_t table)
+{
+    uint32_t at = find_flushed(manifest, table);
+    return at < manifest->n_flushed ? manifest->flushed[at].flushed : (struct rf_log_point){0};
+}
+
 static struct rf_result grow_list(struct rf_edit **list, uint32_t *cap, uint32_t needed)
 {
     uint32_t to = *cap == 0 ? 8 : *cap;
@@ -76,6 +92,7 @@ static struct rf_result grow_list(struct rf_edit **list, uint32_t *cap, uint32_t
 static struct rf_result reserve(struct rf_manifest *manifest, uint32_t more)
 {
     RF_TRY(grow_list(&manifest->losses, &manifest->cap_losses, manifest->n_losses + more));
+    RF_TRY(grow_list(&manifest->flushed, &manifest->cap_flushed, manifest->n_flushed + more));
     return grow_list(&manifest->files, &manifest->cap_files, manifest->n_files + more);
 }
 
@@ -100,13 +117,27 @@ static void take_loss(struct rf_manifest *manifest, const struct rf_edit *edit)
     }
 }
 
-/* Applies the edit in memory. The caller has reserved room for one more file and one more loss. */
+/* An edit without a position removes the table's entry. */
+static void take_flushed(struct rf_manifest *manifest, const struct rf_edit *edit)
+{
+    uint32_t at = find_flushed(manifest, edit->table);
+    if (at < manifest->n_flushed) {
+        manifest->flushed[at] = manifest->flushed[--manifest->n_flushed];
+    }
+    if (edit->flushed.seq != 0) {
+        manifest->flushed[manifest->n_flushed++] = *edit;
+    }
+}
+
+/* Applies the edit in memory. The caller has reserved room for one more entry in each list. */
 static void take_edit(struct rf_manifest *manifest, const struct rf_edit *edit)
 {
     uint32_t at = find_file(manifest, edit->file);
     rf_assert(at <= manifest->n_files);
     if (edit->kind == RF_EDIT_LOSS || edit->kind == RF_EDIT_WHOLE) {
         take_loss(manifest, edit);
+    } else if (edit->kind == RF_EDIT_FLUSHED) {
+        take_flushed(manifest, edit);
     } else if (edit->kind == RF_EDIT_ADD && at == manifest->n_files) {
         rf_assert(manifest->n_files < manifest->cap_files);
         manifest->files[manifest->n_files++] = *edit;
@@ -235,7 +266,7 @@ static struct rf_result write_snapshot(struct rf_fs fs, struct rf_manifest *mani
                                        const struct rf_edit *edits, uint32_t n_edits,
                                        struct rf_buf *buf)
 {
-    uint32_t n = manifest->n_files + manifest->n_losses + n_edits;
+    uint32_t n = manifest->n_files + manifest->n_losses + manifest->n_flushed + n_edits;
     rf_assert(n <= RF_MANIFEST_EDITS_MAX);
     rf_assert(manifest->next_file >> 48 == manifest->partition);
     struct rf_edit *all = RF_NEW_ARRAY(struct rf_edit, n + 1);
@@ -248,6 +279,9 @@ static struct rf_result write_snapshot(struct rf_fs fs, struct rf_manifest *mani
     }
     for (uint32_t i = 0; i < manifest->n_losses; i++) {
         all[n++] = manifest->losses[i];
+    }
+    for (uint32_t i = 0; i < manifest->n_flushed; i++) {
+        all[n++] = manifest->flushed[i];
     }
     for (uint32_t i = 0; i < n_edits; i++) {
         all[n++] = edits[i];

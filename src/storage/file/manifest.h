@@ -20,12 +20,14 @@ struct rf_manifest {
     struct rf_edit
             *losses; /* kind LOSS; or WHOLE: repaired, but the file still has the damaged blocks */
     uint32_t n_losses, cap_losses;
-    uint64_t next_file; /* next free number; unique in the node: partition in the top bits */
-    uint64_t generation;
-    uint64_t n_records; /* in the file */
-    uint64_t size;      /* of the file: where the next record goes */
-    bool     exists;
-    bool     must_switch; /* the tail is not clean: the next commit writes a new file */
+    struct rf_edit *flushed; /* kind FLUSHED: at most one for each table */
+    uint32_t        n_flushed, cap_flushed;
+    uint64_t        next_file; /* next free number; unique in the node: partition in the top bits */
+    uint64_t        generation;
+    uint64_t        n_records; /* in the file */
+    uint64_t        size;      /* of the file: where the next record goes */
+    bool            exists;
+    bool            must_switch; /* the tail is not clean: the next commit writes a new file */
 };
 
 /* What loading found. */
@@ -54,6 +56,8 @@ void rf_manifest_sst_path(const struct rf_manifest *manifest, uint64_t file,
                           char ret_path[RF_MANIFEST_PATH]);
 /* The edit that adds the file. */
 struct rf_edit rf_edit_of(const struct rf_sst_info *info);
+/* The table's records before this position of the log are in files. */
+struct rf_log_point rf_manifest_flushed(const struct rf_manifest *manifest, uint64_t table);
 /* Does the manifest name the file? */
 bool rf_manifest_holds(const struct rf_manifest *manifest, uint64_t file);
 

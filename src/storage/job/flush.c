@@ -17,7 +17,7 @@ static void end_flush(struct rf_jobs *jobs, struct rf_job *job, struct rf_result
         rf_rewrite_undo(jobs, job);
     } else {
         rf_rewrite_take_outputs(jobs, job);
-        bool last_old = rf_part_drop_frozen(jobs->tables, job->part);
+        bool last_old = rf_part_drop_frozen(jobs->tables, job->part, self->flushed.seq != 0);
         rf_jobs_want_trim(jobs, last_old);
         job->part->work.idle_merges = 0;
         jobs->counters.flushes++;
@@ -33,15 +33,14 @@ static const struct rf_job_ops flush_ops = {
 
 static struct rf_job *begin_of(struct rf_jobs *jobs, struct rf_part *part)
 {
-    struct rf_job *job = rf_rewrite_new(jobs, &flush_ops, part, 0, 1);
-    if (job == NULL) {
-        return NULL;
-    }
     rf_assert(part->frozen != NULL || part->active != NULL);
     if (part->frozen == NULL) {
         rf_part_freeze(part);
     }
-    job->as.rewrite.memory_min_hlc = rf_part_memory_min_hlc(part, false);
+    struct rf_job *job = rf_rewrite_new(jobs, &flush_ops, part, 0, 1);
+    if (job == NULL) {
+        return NULL;
+    }
     jobs->flush.running++;
     return job;
 }

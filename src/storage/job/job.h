@@ -37,11 +37,13 @@ struct rf_rewrite {
                                     that can be read again one day */
     uint32_t n_lost;
     uint64_t
-         memory_min_hlc; /* dead rows from this version on stay: they may hide a memtable's value */
-    bool keeps_all;      /* more is lost than is known: all dead rows stay */
-    bool forgets_seen;   /* records of replaced siblings may go: no memtable holds such a sibling */
-    bool drops_dead;     /* dead rows go when no other file has an older one, settled or not */
-    bool drops_former;   /* rows of ranges that the node has given up go (part/former.h) */
+        memory_min_hlc; /* dead rows from this version on stay: they may hide a memtable's value */
+    struct rf_log_point
+         flushed;      /* the part's records before it are in files once the job has committed */
+    bool keeps_all;    /* more is lost than is known: all dead rows stay */
+    bool forgets_seen; /* records of replaced siblings may go: no memtable holds such a sibling */
+    bool drops_dead;   /* dead rows go when no other file has an older one, settled or not */
+    bool drops_former; /* rows of ranges that the node has given up go (part/former.h) */
     struct rf_span
          kept;     /* the range of the last row that stayed: the next rows are mostly in it, too */
     bool drop;     /* the inputs are not needed any more: there is no output */

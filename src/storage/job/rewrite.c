@@ -20,6 +20,24 @@ static bool is_young(const struct rf_jobs *jobs, const struct rf_memtable *memta
     return memtable == NULL || rf_memtable_first_seq(memtable) >= jobs->tables->hints_seq;
 }
 
+/* The position of the part's first record that stays in a memtable. There is none while rows of earlier runs stay: recovery reads
+ * those shard by shard, not in the order of time. @param frozen the frozen memtable stays, too. */
+static struct rf_log_point first_unflushed(const struct rf_jobs *jobs, const struct rf_part *part,
+                                           bool frozen)
+{
+    const struct rf_wal *wal = jobs->log->wal;
+    if (wal == NULL || part->active_pins || (frozen && part->frozen_pins)) {
+        return (struct rf_log_point){0};
+    }
+    uint64_t                  seq = rf_wal_next_seq(wal);
+    const struct rf_memtable *memtables[2] = {part->active, frozen ? part->frozen : NULL};
+    for (int i = 0; i < 2; i++) {
+        uint64_t first = memtables[i] == NULL ? UINT64_MAX : rf_memtable_first_seq(memtables[i]);
+        seq = first < seq ? first : seq;
+    }
+    return (struct rf_log_point){rf_wal_run_of(rf_wal_first_segment(wal)), seq};
+}
+
 struct rf_job *rf_rewrite_new(struct rf_jobs *jobs, const struct rf_job_ops *ops,
                               struct rf_part *part, uint32_t n_inputs, uint32_t max_outputs)
 {
@@ -31,14 +49,17 @@ struct rf_job *rf_rewrite_new(struct rf_jobs *jobs, const struct rf_job_ops *ops
     self->merge.end = true;              /* a drop goes to `commit` without reading a row */
     self->kept = (struct rf_span){1, 0}; /* none */
     self->policy = part->table->policy;
+    self->flushed = first_unflushed(jobs, part, n_inputs != 0);
     self->keeps_all = part->losses.all;
     /* A restart must not replay a value from the log without the tombstone that this job leaves out. So the segments of earlier
      * runs must be gone, and everything logged in this run must be durable. */
     self->drops_dead = part->table->traits->drops_dead && atomic_load(&jobs->old_log->gone) &&
                        rf_wal_durable_seq(jobs->log->wal) + 1 == rf_wal_next_seq(jobs->log->wal);
-    self->forgets_seen =
-        is_young(jobs, part->active) && (n_inputs == 0 || is_young(jobs, part->frozen));
-    self->memory_min_hlc = rf_part_memory_min_hlc(part, true);
+    /* A restart would replay all rows of a flush without a position, so that flush purges nothing. */
+    bool replayed = n_inputs == 0 && self->flushed.seq == 0;
+    self->memory_min_hlc = replayed ? 0 : rf_part_memory_min_hlc(part, n_inputs != 0);
+    self->forgets_seen = self->memory_min_hlc != 0 && is_young(jobs, part->active) &&
+                         (n_inputs == 0 || is_young(jobs, part->frozen));
     self->marks = rf_marks_copy(part->marks); /* without memory nothing has settled */
     self->n_inputs = n_inputs;
     self->max_outputs = max_outputs;
@@ -375,10 +396,7 @@ static struct rf_result commit(struct rf_job *job)
     rf_assert(self->writer == NULL);
     rf_assert(self->merge.end);
     job->done = true;
-    if (n == 0) {
-        return rf_result(RF_OK);
-    }
-    struct rf_edit *edits = RF_NEW_ARRAY(struct rf_edit, n);
+    struct rf_edit *edits = RF_NEW_ARRAY(struct rf_edit, n + 1);
     if (edits == NULL) {
         return rf_result(RF_NO_MEMORY);
     }
@@ -389,8 +407,15 @@ static struct rf_result commit(struct rf_job *job)
         edits[self->n_outputs + i] =
             (struct rf_edit){.kind = RF_EDIT_REMOVE, .file = self->inputs[i]->number};
     }
-    struct rf_result result = fs.ops->sync_dir(fs.context, manifest->dir);
-    if (rf_ok(result)) {
+    if (self->flushed.seq != 0) { /* a dropped table gives up its entry */
+        edits[n++] = (struct rf_edit){.kind = RF_EDIT_FLUSHED,
+                                      .table = self->policy.id,
+                                      .flushed = self->policy.dropped ? (struct rf_log_point){0}
+                                                                      : self->flushed};
+    }
+    struct rf_result result =
+        n == 0 ? rf_result(RF_OK) : fs.ops->sync_dir(fs.context, manifest->dir);
+    if (rf_ok(result) && n != 0) {
         self->commit_tried = true;
         result = rf_manifest_commit(fs, manifest, edits, n);
     }

@@ -691,6 +691,11 @@ uint64_t rf_wal_next_seq(const struct rf_wal *wal)
     return wal->next_seq;
 }
 
+uint64_t rf_wal_first_segment(const struct rf_wal *wal)
+{
+    return wal->config.segment;
+}
+
 bool rf_wal_waits(const struct rf_wal *wal)
 {
     return wal->again;

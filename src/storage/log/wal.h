@@ -60,6 +60,7 @@ uint64_t rf_wal_durable_seq(const struct rf_wal *wal); /* everything up to it is
 uint64_t rf_wal_writing_seq(
     const struct rf_wal *wal); /* last of the group on its way, or written */
 uint64_t rf_wal_next_seq(const struct rf_wal *wal);
+uint64_t rf_wal_first_segment(const struct rf_wal *wal);
 bool     rf_wal_waits(const struct rf_wal *wal); /* for space or a descriptor */
 bool     rf_wal_broken(const struct rf_wal *wal);
 /* Groups, bytes and records written, for metrics. */
@@ -87,6 +88,13 @@ void rf_wal_give_spare(struct rf_wal *wal, uint64_t segment);
 bool rf_wal_take_spare(struct rf_wal *wal, uint64_t *ret_segment);
 /* The n oldest segments were deleted, or given as spares. Owner. */
 void rf_wal_forget(struct rf_wal *wal, uint32_t n);
+
+/* Each run numbers its segments from a multiple of 2^32, plus 1: the upper half of a number tells the run. */
+#define RF_WAL_RUN_SHIFT 32u
+static inline uint64_t rf_wal_run_of(uint64_t segment)
+{
+    return segment >> RF_WAL_RUN_SHIFT;
+}
 
 /* The name of a segment in its directory, "000-0000000000000001.wal". */
 #define RF_WAL_NAME_SIZE 32u

@@ -280,6 +280,16 @@ bool rf_losses_hide(const struct rf_losses *losses, uint64_t token, uint64_t hlc
     return found;
 }
 
+bool rf_losses_in_file(const struct rf_losses *losses, uint64_t token, uint64_t hlc)
+{
+    bool found = false;
+    for (uint32_t i = 0; i < losses->n_damages; i++) {
+        const struct rf_damage *one = &losses->damages[i];
+        found = found || (one->file != 0 && !one->closed && hides(one, token, hlc));
+    }
+    return found;
+}
+
 uint64_t rf_losses_lost_hlc(const struct rf_losses *losses, uint64_t token, uint64_t hlc)
 {
     uint64_t highest = 0;

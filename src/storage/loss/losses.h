@@ -117,6 +117,8 @@ void rf_losses_remove(struct rf_losses *losses, uint64_t id);
 bool rf_losses_unrecorded(const struct rf_losses *losses, uint64_t file);
 /* May a version of the token at or above `hlc` be lost? */
 bool rf_losses_hide(const struct rf_losses *losses, uint64_t token, uint64_t hlc);
+/* May this version of the token have been in a file or block that is lost for good? */
+bool rf_losses_in_file(const struct rf_losses *losses, uint64_t token, uint64_t hlc);
 /* The highest version of the token at or above `hlc` that may be lost, as far as that is known; 0: none. */
 uint64_t rf_losses_lost_hlc(const struct rf_losses *losses, uint64_t token, uint64_t hlc);
 /* Losses that are not over. */

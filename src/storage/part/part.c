@@ -100,7 +100,7 @@ void rf_part_freeze(struct rf_part *part)
     part->active_pins = false;
 }
 
-bool rf_part_drop_frozen(struct rf_tables *tables, struct rf_part *part)
+bool rf_part_drop_frozen(struct rf_tables *tables, struct rf_part *part, bool recorded)
 {
     bool pinned = part->frozen_pins;
     rf_assert(part->frozen != NULL);
@@ -109,11 +109,15 @@ bool rf_part_drop_frozen(struct rf_tables *tables, struct rf_part *part)
     rf_memtable_free(part->frozen);
     part->frozen = NULL;
     part->frozen_pins = false;
+    part->flushed_early = part->flushed_early || !recorded;
     return pinned && rf_old_log_unpin(tables->old_log);
 }
 
 uint64_t rf_part_memory_min_hlc(const struct rf_part *part, bool frozen)
 {
+    if (part->flushed_early && (part->active_pins || (frozen && part->frozen_pins))) {
+        return 0;
+    }
     uint64_t active = part->active == NULL ? UINT64_MAX : rf_memtable_min_hlc(part->active);
     uint64_t other =
         !frozen || part->frozen == NULL ? UINT64_MAX : rf_memtable_min_hlc(part->frozen);

@@ -77,13 +77,14 @@ struct rf_part {
     struct rf_memtable    *active; /* NULL when empty */
     struct rf_memtable    *frozen; /* being flushed, or waiting for the next try */
     bool                   active_pins, frozen_pins; /* they hold rows of earlier runs' logs */
-    struct rf_data_file  **files;                    /* newest first */
-    uint32_t               n_files, cap_files;
-    struct rf_losses       losses;
-    struct rf_marks       *marks;  /* NULL: nothing is known to be equal on other nodes */
-    struct rf_recent       recent; /* of a table that other nodes have, too */
-    struct rf_part_work    work;
-    struct rf_part_former  former;
+    bool flushed_early; /* such rows were flushed while others stayed: a restart replays both */
+    struct rf_data_file **files; /* newest first */
+    uint32_t              n_files, cap_files;
+    struct rf_losses      losses;
+    struct rf_marks      *marks;  /* NULL: nothing is known to be equal on other nodes */
+    struct rf_recent      recent; /* of a table that other nodes have, too */
+    struct rf_part_work   work;
+    struct rf_part_former former;
 };
 
 /* A table's data in one store. Stays where it is. */
@@ -165,10 +166,12 @@ RF_CHECKED struct rf_result rf_part_recover(struct rf_part *part, struct rf_old_
 bool rf_part_want_flush(struct rf_part *part);
 /* Freezes the active memtable for its flush. The part must have an active memtable and no frozen one. */
 void rf_part_freeze(struct rf_part *part);
-/* The frozen memtable is in a file. True: no memtable holds rows of earlier runs' logs any more. */
-bool   rf_part_drop_frozen(struct rf_tables *tables, struct rf_part *part);
+/* The frozen memtable is in a file. True: no memtable holds rows of earlier runs' logs any more.
+ * @param recorded the manifest counts its rows as flushed */
+bool   rf_part_drop_frozen(struct rf_tables *tables, struct rf_part *part, bool recorded);
 size_t rf_part_memory(const struct rf_part *part);
-/* Returns a lower bound of the versions of values in the active memtable. @param frozen include the frozen memtable */
+/* Returns a lower bound of the versions of values in the active memtable, or 0 when a restart would replay flushed rows with it.
+ * @param frozen include the frozen memtable */
 uint64_t rf_part_memory_min_hlc(const struct rf_part *part, bool frozen);
 
 /* ---- part.c: files */

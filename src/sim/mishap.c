@@ -1,0 +1,82 @@
+/* The end of a run of `topology`: a careless operator loses many disks and logs at once, lets the rest go on alone, and accepts
+ * every loss on every node. Each item of which an owner has kept its copy must still be served. */
+#include "sim/sim_private.h"
+
+#define FLUSH_US 20000000u
+#define ROUND_US 30000000u
+#define ROUNDS 6u /* of accepting; comparisons and purges follow in the same time */
+
+/* A bit for each key of which one of these nodes is an owner. */
+static uint64_t keys_of(const struct rf_sim *sim, const struct rf_view *view, const bool *nodes)
+{
+    uint64_t keys = 0;
+    for (uint32_t k = 0; k < sim->n_keys; k++) {
+        char            space[16];
+        uint64_t        token = rf_ring_token(view->ring->seed, rf_sim_key(k, space));
+        const uint16_t *replicas = rf_view_replicas(view, &view->tables[0], token);
+        for (uint32_t r = 0; r < view->tables[0].n_placed; r++) {
+            keys |= (uint64_t)nodes[rf_sim_index_of(view->ring->members[replicas[r]].node)] << k;
+        }
+    }
+    return keys;
+}
+
+static bool is_owner(const struct rf_sim *sim, uint32_t index)
+{
+    return sim->nodes[index].up && rf_sim_state_of(sim, &sim->nodes[index]) == RF_MEMBER_NORMAL;
+}
+
+/* Returns the keys that are still on a disk. One owner at least keeps its table files, or no cluster would be left. */
+static uint64_t break_disks(struct rf_sim *sim)
+{
+    bool     kept[64] = {false};
+    uint32_t keeper = (uint32_t)rf_sim_random(sim, sim->n_nodes);
+    while (!is_owner(sim, keeper)) {
+        keeper = (keeper + 1) % sim->n_nodes;
+    }
+    for (uint32_t i = 0; i < sim->n_nodes; i++) {
+        kept[i] = i == keeper || !is_owner(sim, i) || rf_sim_chance(sim, 500000);
+    }
+    uint64_t keys = keys_of(sim, rf_sim_view_of(sim, sim->nodes[keeper].control), kept);
+    for (uint32_t i = 0; i < sim->n_nodes; i++) {
+        struct rf_sim_node *node = &sim->nodes[i];
+        bool loses_log = sim->options.engine && is_owner(sim, i) && rf_sim_chance(sim, 500000);
+        if (kept[i] && !loses_log) {
+            continue;
+        }
+        rf_sim_node_crash(sim, node);
+        if (kept[i]) {
+            rf_sim_store_lose_log(node->store);
+        } else {
+            rf_sim_node_erase(sim, node);
+            sim->result.disks_lost++;
+        }
+        rf_sim_node_start(sim, node);
+    }
+    return keys;
+}
+
+void rf_sim_play_mishap(struct rf_sim *sim)
+{
+    if (sim->n_nodes > 64) {
+        return;
+    }
+    for (uint32_t i = 0; i < sim->n_nodes; i++) {
+        if (sim->nodes[i].up) {
+            rf_sim_store_flush(sim->nodes[i].store);
+        }
+    }
+    rf_sim_until(sim, sim->now_us + FLUSH_US);
+    uint64_t keys = break_disks(sim);
+    rf_sim_accept_loss(sim);
+    rf_sim_settle(sim);
+    for (uint32_t round = 0; round < ROUNDS; round++) {
+        rf_sim_accept_loss(sim);
+        rf_sim_until(sim, sim->now_us + ROUND_US);
+    }
+    for (uint32_t k = 0; k < sim->n_keys && !sim->result.violated; k++) {
+        if ((keys >> k & 1) != 0) {
+            rf_sim_read_key(sim, k);
+        }
+    }
+}
