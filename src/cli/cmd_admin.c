@@ -3,8 +3,20 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "cli/cli.h"
+
+static void print_scrub(json_t *scrub)
+{
+    char      when[32];
+    struct tm parts;
+    time_t    ended = (time_t)(json_integer_value(json_object_get(scrub, "ended_ms")) / 1000);
+    if (ended != 0 && gmtime_r(&ended, &parts) != NULL) {
+        strftime(when, sizeof(when), "%Y-%m-%dT%H:%M:%SZ", &parts);
+        printf("scrub: last ended %s\n\n", when);
+    }
+}
 
 /* State of the disk of the node that was asked, and what the operator must do about it. */
 static void print_disk(json_t *disk)
@@ -105,6 +117,7 @@ int rf_cmd_status(struct rf_cli *cli)
     printf("cluster %s (%s), seen by %s, which is %s\n\n", rf_cli_text(root, "cluster"),
            rf_cli_text(root, "cluster_id"), rf_cli_text(root, "node"), rf_cli_text(root, "state"));
     print_disk(json_object_get(root, "disk"));
+    print_scrub(json_object_get(root, "scrub"));
     print_clock(json_object_get(root, "clock"));
     print_certificate(json_object_get(root, "certificate"));
     if (json_object_get(root, "upgrade_waits_for") != NULL) {

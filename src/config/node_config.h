@@ -67,6 +67,7 @@ struct rf_node_config {
         int64_t disk_reserve;         /* hundredths of a percent */
         int64_t compaction;           /* 0 on, 1 off */
         int64_t compaction_bandwidth; /* bytes per second; 0: no limit */
+        int64_t scrub_interval_ms;    /* 0: no scrub */
     } storage;
     struct {
         int64_t hint_window_ms;

@@ -5,19 +5,35 @@
 #include "format/codec.h"
 
 #define RECORD_MAGIC 0x524d4652u /* "RFMR" */
-#define RECORD_FORMAT 4u         /* 3 has no edits of the kind FLUSHED */
+#define RECORD_FORMAT 4u         /* 3 has no edits of the kinds FLUSHED and SCRUB */
 #define FLAG_SNAPSHOT 1u
+
+/* Edits of all kinds share the fields of one layout. */
+static struct rf_edit as_stored(const struct rf_edit *edit)
+{
+    struct rf_edit stored = *edit;
+    if (edit->kind == RF_EDIT_FLUSHED) {
+        stored.first_token = edit->flushed.run;
+        stored.last_token = edit->flushed.seq;
+    } else if (edit->kind == RF_EDIT_SCRUB) {
+        stored.file = edit->scrub.file;
+        stored.size = edit->scrub.block;
+        stored.first_token = edit->scrub.began_ms;
+        stored.last_token = edit->scrub.ended_ms;
+        stored.max_hlc = edit->scrub.limit;
+    }
+    return stored;
+}
 
 static void put_edit(struct rf_buf *buf, const struct rf_edit *edit)
 {
-    bool flushed = edit->kind == RF_EDIT_FLUSHED;
     rf_put_u32(buf, edit->kind);
     rf_put_u32(buf, edit->level);
     rf_put_u64(buf, edit->file);
     rf_put_u64(buf, edit->table);
     rf_put_u64(buf, edit->size);
-    rf_put_u64(buf, flushed ? edit->flushed.run : edit->first_token);
-    rf_put_u64(buf, flushed ? edit->flushed.seq : edit->last_token);
+    rf_put_u64(buf, edit->first_token);
+    rf_put_u64(buf, edit->last_token);
     rf_put_u64(buf, edit->max_hlc);
     rf_put_u64(buf, edit->loss);
 }
@@ -39,7 +55,8 @@ void rf_manifest_record_encode(struct rf_buf *buf, const struct rf_manifest_reco
     rf_put_u64(buf, record->number);
     rf_put_u64(buf, record->next_file);
     for (uint32_t i = 0; i < n_edits; i++) {
-        put_edit(buf, &edits[i]);
+        struct rf_edit stored = as_stored(&edits[i]);
+        put_edit(buf, &stored);
     }
     if (!buf->failed) {
         uint8_t *at = buf->data + start;
@@ -93,8 +110,17 @@ struct rf_result rf_manifest_edit(const struct rf_manifest_record *record, uint3
     const uint8_t *at = record->edits.data + (size_t)index * RF_MANIFEST_EDIT_SIZE;
     uint64_t       kind = rf_load_le(at, 4);
     if (kind < RF_EDIT_ADD ||
-        kind > (record->format < RECORD_FORMAT ? RF_EDIT_WHOLE : RF_EDIT_FLUSHED)) {
+        kind > (record->format < RECORD_FORMAT ? RF_EDIT_WHOLE : RF_EDIT_SCRUB)) {
         return rf_result(RF_CORRUPT);
+    }
+    if (kind == RF_EDIT_SCRUB) {
+        *ret_edit = (struct rf_edit){.kind = RF_EDIT_SCRUB,
+                                     .scrub = {.file = rf_load_le(at + 8, 8),
+                                               .block = rf_load_le(at + 24, 8),
+                                               .began_ms = rf_load_le(at + 32, 8),
+                                               .ended_ms = rf_load_le(at + 40, 8),
+                                               .limit = rf_load_le(at + 48, 8)}};
+        return rf_result(RF_OK);
     }
     if (kind == RF_EDIT_FLUSHED) {
         *ret_edit = (struct rf_edit){.kind = RF_EDIT_FLUSHED,

@@ -18,6 +18,14 @@ enum rf_edit_kind {
         3, /* rows of a token interval are lost: those of a block, of a file, or of the log */
     RF_EDIT_WHOLE = 4,   /* the loss is over: other nodes have given these rows */
     RF_EDIT_FLUSHED = 5, /* the table's records before a position of the log are in files */
+    RF_EDIT_SCRUB = 6,   /* how far the scrub has come */
+};
+
+struct rf_scrub_place {
+    uint64_t began_ms;    /* of the last pass; 0: there was none */
+    uint64_t ended_ms;    /* of the last complete pass; 0: there was none */
+    uint64_t limit;       /* the pass takes files with lower numbers; 0: it is over */
+    uint64_t file, block; /* the next to be read */
 };
 
 /* A position in the history of a partition's log. Within a run one shard logs the whole partition. */
@@ -40,8 +48,9 @@ struct rf_edit {
     uint64_t          first_token, last_token; /* but for REMOVE */
     uint64_t
         max_hlc; /* but for REMOVE: highest clock value of a version in it; UINT64_MAX: not known */
-    uint64_t            loss;    /* LOSS, WHOLE: its number in the partition, ascending */
-    struct rf_log_point flushed; /* FLUSHED, which has only this and `table` */
+    uint64_t              loss;    /* LOSS, WHOLE: its number in the partition, ascending */
+    struct rf_log_point   flushed; /* FLUSHED, which has only this and `table` */
+    struct rf_scrub_place scrub;   /* SCRUB, which has only this */
 };
 
 struct rf_manifest_record {

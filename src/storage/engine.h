@@ -205,6 +205,8 @@ uint32_t rf_store_n_compacted(const struct rf_store *store);
 /* When it is off (at first it is on), merges begin only on request, and files that
  * pile up do not slow writers down (S131). Thread: owner. */
 void rf_store_set_compaction(struct rf_store *store, bool on);
+/* All table files are read once in so many milliseconds; 0, as at first: never. Thread: owner. */
+void rf_store_set_scrub(struct rf_store *store, uint64_t interval_ms);
 /* Does a memtable wait for its flush, or is one being flushed? */
 bool rf_store_flush_wanted(const struct rf_store *store);
 /* Does a part wait for its major merge, or does one run? */
@@ -237,6 +239,9 @@ struct rf_store_stats {
     uint64_t expired_hints;  /* hints that expired in this store; dropped_rows includes them */
     uint64_t expired_values; /* values that became markers (D2) */
     uint64_t dropped_files;  /* deleted whole: nothing in them was needed any more (D2) */
+    uint64_t scrubbed_bytes;
+    /* The earliest of the last ends of the scrub in all partitions. 0: one has none yet; UINT64_MAX: none has needed a pass. */
+    uint64_t scrub_ended_ms;
     uint64_t failed_jobs;
     uint64_t files, file_bytes, file_memory; /* gauges; memory of indexes and filters */
     uint64_t former_bytes;    /* gauge: of files, of ranges that the node has given up; estimated */

@@ -318,6 +318,7 @@ static struct rf_result open_partition(struct rf_engine *engine, uint32_t partit
         result = load_manifest(engine, partition, &seen);
     }
     rf_mem_free(seen.numbers);
+    engine->partitions[partition].scrub = manifest->scrub;
     for (uint32_t i = 0; rf_ok(result) && i < manifest->n_files; i++) {
         struct rf_edit edit = manifest->files[i];
         result = open_file(engine, partition, &edit);

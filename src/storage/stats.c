@@ -81,6 +81,8 @@ static void add_jobs(struct rf_store_stats *stats, const struct rf_jobs *jobs)
     stats->expired_hints = jobs->counters.expired_hints;
     stats->expired_values = jobs->counters.expired_values;
     stats->dropped_files = jobs->counters.dropped_files;
+    stats->scrubbed_bytes = jobs->counters.scrubbed_bytes;
+    stats->scrub_ended_ms = rf_jobs_scrubbed_ms(jobs);
     stats->failed_jobs = jobs->counters.failed;
     const struct rf_snapshots *all = jobs->snapshot.all;
     for (uint32_t i = 0; jobs->place->shard == 0 && i < all->n; i++) {

@@ -745,6 +745,11 @@ void rf_store_set_compaction(struct rf_store *store, bool on)
     rf_jobs_set_merging(&store->jobs, on);
 }
 
+void rf_store_set_scrub(struct rf_store *store, uint64_t interval_ms)
+{
+    rf_jobs_set_scrub(&store->jobs, interval_ms);
+}
+
 bool rf_store_flush_wanted(const struct rf_store *store)
 {
     return rf_jobs_flush_wanted(&store->jobs);

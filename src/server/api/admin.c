@@ -148,6 +148,13 @@ static void put_disk(struct rf_buf *body, const struct rf_engine *engine)
     rf_json_close(body, "}");
 }
 
+static void put_scrub(struct rf_buf *body, struct rf_server *server)
+{
+    rf_json_open(body, "scrub", "{");
+    rf_json_u64(body, "ended_ms", rf_shard_host_sum_stats(server).store.scrub_ended_ms);
+    rf_json_close(body, "}");
+}
+
 static void put_clock(struct rf_buf *body, struct rf_server *server)
 {
     static const char *const   states[] = {"right", "unknown", "off"};
@@ -198,6 +205,7 @@ static void answer_status(struct rf_exchange *exchange)
     rf_json_u64(&body, "generation", rf_engine_generation(server->engine));
     rf_json_u64(&body, "uptime_ms", rf_clock_now().mono_us / 1000 - server->started_ms);
     put_disk(&body, server->engine);
+    put_scrub(&body, server);
     put_clock(&body, server);
     put_certificate(&body, server);
     rf_json_text(&body, "compaction", host->background.merges_off ? "off" : "on");

@@ -170,6 +170,8 @@ static const struct metric {
     {"ringfort_damaged_blocks_total",
      "Blocks whose checksum was wrong, or that merges could not read for long; they are never served.",
      AT(store.damaged_blocks)},
+    {"ringfort_scrubbed_bytes_total", "Bytes of table files that the scrub has checked.",
+     AT(store.scrubbed_bytes)},
     {"ringfort_unreadable_blocks_total",
      "Times that the disk did not give a block to a read; other replicas answer then.",
      AT(store.unread_blocks)},
@@ -559,6 +561,9 @@ static void answer_metrics(struct rf_exchange *exchange)
     rf_api_metric(&body, "ringfort_storage_read_only",
                   "1 when the log has failed and nothing is acknowledged.",
                   stats.store.read_only != 0);
+    rf_api_metric(&body, "ringfort_scrub_ended_timestamp_seconds",
+                  "When the last scrub of all table files ended; 0: none has yet.",
+                  stats.store.scrub_ended_ms / 1000);
     rf_api_metric(&body, "ringfort_compaction_on",
                   "0 when storage.compaction is off: files are merged only when that is asked for.",
                   stats.merges_off == 0);

@@ -51,6 +51,7 @@ bool rf_background_tune(struct rf_task *task, struct rf_thread *thread)
     struct rf_shard_host   *host = rf_shard_host_of(thread);
     const struct rf_tuning *tuning = (struct rf_tuning *)task;
     tune_merges(host, tuning->compaction, tuning->compaction_bandwidth);
+    rf_store_set_scrub(host->store, (uint64_t)tuning->scrub_interval_ms);
     for (uint32_t i = 0; i < tuning->n; i++) {
         if (!rf_ok(rf_store_tune(host->store, &tuning->tables[i]))) {
             rf_log(RF_LOG_WARN, "no_row_cache",
@@ -428,6 +429,7 @@ void rf_background_open(struct rf_shard_host *host)
     const struct rf_node_config *config = &host->base.server->config;
     bool on = config->storage.compaction == 0; /* the index of its choice in "on|off" */
     tune_merges(host, on, config->storage.compaction_bandwidth);
+    rf_store_set_scrub(host->store, (uint64_t)config->storage.scrub_interval_ms);
     for (uint32_t i = 0; i < RF_WORK_SLOTS; i++) {
         host->background.slots[i].host = host;
         uv_timer_init(&host->base.loop.uv, &host->background.slots[i].pause);

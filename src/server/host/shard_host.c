@@ -554,12 +554,16 @@ static void add_counters(void *sum, const void *part, size_t size)
 struct rf_shard_host_stats rf_shard_host_sum_stats(struct rf_server *server)
 {
     struct rf_shard_host_stats sum = {0};
+    uint64_t                   scrubbed_ms = UINT64_MAX;
     for (uint32_t s = 0; s < server->n_shards; s++) {
         struct rf_shard_host *host = &server->shard_hosts[s];
         uv_mutex_lock(&host->published_lock);
         add_counters(&sum, &host->published, sizeof(sum));
+        uint64_t ended_ms = host->published.store.scrub_ended_ms;
+        scrubbed_ms = ended_ms < scrubbed_ms ? ended_ms : scrubbed_ms;
         uv_mutex_unlock(&host->published_lock);
     }
+    sum.store.scrub_ended_ms = scrubbed_ms == UINT64_MAX ? 0 : scrubbed_ms;
     return sum;
 }
 

@@ -493,6 +493,7 @@ void rf_tables_reload(struct rf_server *server, struct rf_thread *control,
         return;
     }
     tuning->compaction = config->storage.compaction == 0;
+    tuning->scrub_interval_ms = config->storage.scrub_interval_ms;
     tuning->compaction_bandwidth = config->storage.compaction_bandwidth;
     *comparing = (struct comparing){.server = server,
                                     .config = config,

@@ -30,6 +30,7 @@ struct rf_tuning {
     struct rf_task         task; /* rf_background_tune */
     bool                   compaction;
     int64_t                compaction_bandwidth; /* of the node */
+    int64_t                scrub_interval_ms;
     uint32_t               n;
     struct rf_table_policy tables[]; /* rf_store_tune */
 };

@@ -138,6 +138,8 @@ static void take_edit(struct rf_manifest *manifest, const struct rf_edit *edit)
         take_loss(manifest, edit);
     } else if (edit->kind == RF_EDIT_FLUSHED) {
         take_flushed(manifest, edit);
+    } else if (edit->kind == RF_EDIT_SCRUB) {
+        manifest->scrub = edit->scrub;
     } else if (edit->kind == RF_EDIT_ADD && at == manifest->n_files) {
         rf_assert(manifest->n_files < manifest->cap_files);
         manifest->files[manifest->n_files++] = *edit;
@@ -266,7 +268,7 @@ static struct rf_result write_snapshot(struct rf_fs fs, struct rf_manifest *mani
                                        const struct rf_edit *edits, uint32_t n_edits,
                                        struct rf_buf *buf)
 {
-    uint32_t n = manifest->n_files + manifest->n_losses + manifest->n_flushed + n_edits;
+    uint32_t n = manifest->n_files + manifest->n_losses + manifest->n_flushed + 1 + n_edits;
     rf_assert(n <= RF_MANIFEST_EDITS_MAX);
     rf_assert(manifest->next_file >> 48 == manifest->partition);
     struct rf_edit *all = RF_NEW_ARRAY(struct rf_edit, n + 1);
@@ -282,6 +284,9 @@ static struct rf_result write_snapshot(struct rf_fs fs, struct rf_manifest *mani
     }
     for (uint32_t i = 0; i < manifest->n_flushed; i++) {
         all[n++] = manifest->flushed[i];
+    }
+    if (manifest->scrub.began_ms != 0) {
+        all[n++] = (struct rf_edit){.kind = RF_EDIT_SCRUB, .scrub = manifest->scrub};
     }
     for (uint32_t i = 0; i < n_edits; i++) {
         all[n++] = edits[i];

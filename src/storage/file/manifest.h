@@ -20,14 +20,15 @@ struct rf_manifest {
     struct rf_edit
             *losses; /* kind LOSS; or WHOLE: repaired, but the file still has the damaged blocks */
     uint32_t n_losses, cap_losses;
-    struct rf_edit *flushed; /* kind FLUSHED: at most one for each table */
-    uint32_t        n_flushed, cap_flushed;
-    uint64_t        next_file; /* next free number; unique in the node: partition in the top bits */
-    uint64_t        generation;
-    uint64_t        n_records; /* in the file */
-    uint64_t        size;      /* of the file: where the next record goes */
-    bool            exists;
-    bool            must_switch; /* the tail is not clean: the next commit writes a new file */
+    struct rf_edit       *flushed; /* kind FLUSHED: at most one for each table */
+    uint32_t              n_flushed, cap_flushed;
+    struct rf_scrub_place scrub;
+    uint64_t next_file; /* next free number; unique in the node: partition in the top bits */
+    uint64_t generation;
+    uint64_t n_records; /* in the file */
+    uint64_t size;      /* of the file: where the next record goes */
+    bool     exists;
+    bool     must_switch; /* the tail is not clean: the next commit writes a new file */
 };
 
 /* What loading found. */

@@ -114,8 +114,8 @@ struct rf_job *rf_jobs_begin(struct rf_jobs *jobs)
 {
     /* By priority: the first kind that has work gets the job. */
     static struct rf_job *(*const kinds[])(struct rf_jobs * jobs) = {
-        rf_record_begin,   rf_retry_begin, rf_flush_begin,
-        rf_snapshot_begin, rf_trim_begin,  rf_merge_begin,
+        rf_record_begin, rf_retry_begin, rf_flush_begin, rf_snapshot_begin,
+        rf_trim_begin,   rf_merge_begin, rf_scrub_begin,
     };
     struct rf_job *job = NULL;
     rf_assert(jobs->tables->place == jobs->place);

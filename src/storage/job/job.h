@@ -90,6 +90,16 @@ struct rf_retry {
     bool given, lost;
 };
 
+/* Some blocks of one file are checked. */
+struct rf_scrub {
+    struct rf_scrub_place place;
+    struct rf_data_file  *file;       /* NULL: the pass is over */
+    uint64_t              left_bytes; /* of the pass, before this step */
+    uint64_t              bytes;
+    enum rf_rc            fault;        /* of the block before `place` */
+    bool                  must_rewrite; /* the next start could not open the file */
+};
+
 /* A part's files are linked, a snapshot gets its manifest, or is removed. */
 struct rf_snapshot_job {
     const struct rf_snapshot_run *run; /* NULL: it removes one that was taken before */
@@ -113,6 +123,7 @@ struct rf_job {
         struct rf_trim         trim;
         struct rf_record       record;
         struct rf_retry        retry;
+        struct rf_scrub        scrub;
         struct rf_snapshot_job snapshot;
     } as;
 };
@@ -128,6 +139,7 @@ struct rf_job *rf_merge_begin(struct rf_jobs *jobs);
 struct rf_job *rf_trim_begin(struct rf_jobs *jobs);
 struct rf_job *rf_record_begin(struct rf_jobs *jobs);
 struct rf_job *rf_retry_begin(struct rf_jobs *jobs);
+struct rf_job *rf_scrub_begin(struct rf_jobs *jobs);
 struct rf_job *rf_snapshot_begin(struct rf_jobs *jobs);
 
 /* ---- flush.c */

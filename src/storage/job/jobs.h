@@ -63,12 +63,17 @@ struct rf_jobs {
     struct {
         uint64_t at_ms;
     } retry; /* what the disk did not give */
+    struct {
+        uint64_t interval_ms; /* 0: off */
+        uint64_t at_ms;
+        bool     running;
+    } scrub;
     struct rf_snapshot_part snapshot;
     struct {
         uint64_t flushes, flushed_rows, flushed_bytes;
         uint64_t merges, merged_in_bytes, merged_out_bytes;
         uint64_t former_rows, dropped_rows, expired_hints, expired_values, dropped_files;
-        uint64_t failed;
+        uint64_t scrubbed_bytes, failed;
     } counters;
 };
 
@@ -89,6 +94,10 @@ void rf_jobs_files_changed(struct rf_jobs *jobs, struct rf_part *part);
 void rf_jobs_rows_copied(struct rf_jobs *jobs, struct rf_part *part, size_t bytes);
 /* How far the merges are behind: the highest score of a part, or less during and after a large copy. */
 uint32_t rf_jobs_merge_backlog(const struct rf_jobs *jobs);
+/* As rf_store_set_scrub in engine.h. */
+void rf_jobs_set_scrub(struct rf_jobs *jobs, uint64_t interval_ms);
+/* As scrub_ended_ms in struct rf_store_stats. */
+uint64_t rf_jobs_scrubbed_ms(const struct rf_jobs *jobs);
 /* There may be something to delete. @param old_log the segments of earlier runs. */
 void rf_jobs_want_trim(struct rf_jobs *jobs, bool old_log);
 /* At the end of recovery: the segments of earlier runs stay. A flush during recovery may have asked to delete them before all

@@ -31,11 +31,13 @@ struct rf_data_file {
 
 /* What the tables of a partition share. */
 struct rf_partition {
-    uint32_t           number;
-    bool               busy;      /* a job holds it */
-    struct rf_manifest manifest;  /* of the job that holds the partition */
-    uint64_t           last_loss; /* highest number of a loss, in all tables */
-    bool               lost; /* rows of all tables are lost, also of those that are not known yet */
+    uint32_t              number;
+    bool                  busy;        /* a job holds it */
+    struct rf_manifest    manifest;    /* of the job that holds the partition */
+    struct rf_scrub_place scrub;       /* the owner thread's copy of the manifest's */
+    uint64_t              scrub_at_ms; /* its next step, by the monotonic clock */
+    uint64_t              last_loss;   /* highest number of a loss, in all tables */
+    bool lost; /* rows of all tables are lost, also of those that are not known yet */
     bool
         restored; /* rows are being gathered after a restore: also those of tables that are not known yet */
 };
