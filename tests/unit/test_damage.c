@@ -946,6 +946,9 @@ static void merge_bad_file(uint32_t n_others)
     if (n_others != 0) { /* the file is still bad after a restart */
         reopen(&damage);
         store = store_of(&damage);
+        rf_store_set_compaction(store, false);
+        assert_int_equal(0, run_store_jobs(store, 50000)); /* the old log goes, and makes room */
+        rf_store_set_compaction(store, true);
     }
     leave_free(damage.base.engine, damage.disk, 100);
     assert_int_equal(0, run_store_jobs(store, 100000));

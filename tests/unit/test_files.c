@@ -304,10 +304,9 @@ static void hints_go_away(void **state)
     assert_int_equal(1, rf_store_stats(store).expired_hints);
     assert_int_equal(RF_STORE_ABSENT, read_key(store, RF_TABLE_HINTS, rf_slice_str("hint")).status);
     assert_int_equal(RF_STORE_ABSENT, read_key(store, RF_TABLE_HINTS, rf_slice_str("old")).status);
-    reopen(files); /* the log still contains the tombstone, but never the hint */
-    struct rf_store_done done = read_key(store_of(files), RF_TABLE_HINTS, rf_slice_str("hint"));
-    assert_int_equal(RF_ROW_TOMBSTONE, done.row.flags);
-    rf_blob_drop(done.row.blob);
+    reopen(files); /* the log still contains the tombstone, which was flushed */
+    assert_int_equal(RF_STORE_ABSENT,
+                     read_key(store_of(files), RF_TABLE_HINTS, rf_slice_str("hint")).status);
 }
 
 static void first_file(char path[64])
@@ -421,7 +420,7 @@ static void damaged_tail_of_manifest(void **state)
     flush(files, 1);
     fill(files, 20, 101, "w");
     flush(files, 1); /* the file's record is the last one */
-    assert_true(rf_disk_flip(files->disk, "/node/p000/manifest", 48 + 154, 3));
+    assert_true(rf_disk_flip(files->disk, "/node/p000/manifest", 48 + 176 + 42, 3));
     reopen(files);
     assert_true(rf_engine_recovery(files->base.engine).adopted_files >= 1);
     assert_value(store_of(files), "k15", "w");
@@ -446,7 +445,7 @@ static void damage_amid_a_manifest(void **state)
     assert_int_equal(0, run_store_jobs(store_of(files), 1000)); /* the second record */
     fill(files, 20, 101, "w");
     flush(files, 1000); /* the third */
-    assert_true(rf_disk_flip(files->disk, "/node/p000/manifest", 48 + 154, 3));
+    assert_true(rf_disk_flip(files->disk, "/node/p000/manifest", 48 + 176 + 42, 3));
     for (unsigned i = 0; i < 2; i++) {
         reopen(files);
         assert_int_equal(1, rf_engine_recovery(files->base.engine).lost_partitions);

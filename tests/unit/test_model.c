@@ -318,8 +318,12 @@ static void check_read(struct model *model, unsigned t, unsigned k)
         return;
     }
     if (done.status == RF_STORE_ABSENT) {
-        struct rf_row newest = make_row(key, reference->acked, value);
-        bool          gone = tables[t] == RF_TABLE_HINTS && is_dead(model, &newest);
+        /* A hint's delete may be durable and purged although a crash came before its answer. */
+        bool gone = false;
+        for (uint32_t i = 0; i < reference->n_offered && tables[t] == RF_TABLE_HINTS; i++) {
+            struct rf_row row = make_row(key, reference->offered[i], value);
+            gone = gone || (reference->offered[i] >= reference->acked && is_dead(model, &row));
+        }
         demand(model, reference->acked == 0 || gone);
         return;
     }
