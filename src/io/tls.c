@@ -247,6 +247,28 @@ static SSL_TICKET_RETURN judge_ticket(SSL *ssl, SSL_SESSION *session, const unsi
     return status == SSL_TICKET_SUCCESS ? SSL_TICKET_RETURN_USE : SSL_TICKET_RETURN_USE_RENEW;
 }
 
+#define KEY_GROUPS "X25519:P-256"
+#define ALL_GROUPS                                                                                 \
+    KEY_GROUPS ":P-384:P-521" /* TLS 1.2 also takes the curves of certificates from this list */
+
+/* Gives the longer list only to clients without TLS 1.3: with it, an idle connection keeps about 3.5 KiB more resident. */
+static int choose_groups(SSL *ssl, int *ret_alert, void *user)
+{
+    const unsigned char *versions = NULL;
+    size_t               size = 0;
+    (void)user;
+    if (SSL_client_hello_get0_ext(ssl, TLSEXT_TYPE_supported_versions, &versions, &size) == 1) {
+        for (size_t at = 1; at + 1 < size; at += 2) { /* behind a byte with the length */
+            if ((versions[at] << 8 | versions[at + 1]) == TLS1_3_VERSION) {
+                return SSL_CLIENT_HELLO_SUCCESS;
+            }
+        }
+    }
+    *ret_alert = SSL_AD_INTERNAL_ERROR;
+    return SSL_set1_groups_list(ssl, ALL_GROUPS) == 1 ? SSL_CLIENT_HELLO_SUCCESS
+                                                      : SSL_CLIENT_HELLO_ERROR;
+}
+
 static void set_options(SSL_CTX *context, enum rf_tls_role role)
 {
     bool peer = role == RF_TLS_PEER_SERVER || role == RF_TLS_PEER_CLIENT;
@@ -261,14 +283,14 @@ static void set_options(SSL_CTX *context, enum rf_tls_role role)
     /* OpenSSL's three suites of TLS 1.3, with the cheapest one first (docs/decisions/259). */
     SSL_CTX_set_ciphersuites(
         context, "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256");
-    /* TLS 1.2 also takes the curves of certificates from this list. */
-    SSL_CTX_set1_groups_list(context, "X25519:P-256:P-384:P-521");
+    SSL_CTX_set1_groups_list(context, peer || role == RF_TLS_HTTPS ? KEY_GROUPS : ALL_GROUPS);
     if (role == RF_TLS_PEER_SERVER) {
         SSL_CTX_set_alpn_select_cb(context, choose_protocol, (void *)(uintptr_t)http1_only);
         SSL_CTX_set_num_tickets(context, 0); /* links live long: nothing to resume */
         SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT,
                            allow_missing_upper_crl);
     } else if (role == RF_TLS_HTTPS) {
+        SSL_CTX_set_client_hello_cb(context, choose_groups, NULL);
         SSL_CTX_set_num_tickets(context, 1);
         SSL_CTX_set_session_id_context(context, (const unsigned char *)"ringfort", 8);
         SSL_CTX_set_session_cache_mode(
