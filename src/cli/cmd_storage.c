@@ -239,21 +239,39 @@ static struct rf_result dump_table_file(struct rf_fs fs, const char *path, const
     return result;
 }
 
+/* The fields that only edits of the kinds `flushed` and `scrub` have. */
+static void put_positions(struct output *output, const struct rf_edit *edit)
+{
+    if (edit->kind == RF_EDIT_FLUSHED) {
+        put(output, output->json ? ",\"run\":%llu,\"seq\":%llu" : " run=%llu seq=%llu",
+            (unsigned long long)edit->flushed.run, (unsigned long long)edit->flushed.seq);
+    } else if (edit->kind == RF_EDIT_SCRUB) {
+        put(output,
+            output->json
+                ? ",\"began_ms\":%llu,\"ended_ms\":%llu,\"next_file\":\"%016llx\",\"next_block\":%llu"
+                : " began_ms=%llu ended_ms=%llu next_file=%016llx next_block=%llu",
+            (unsigned long long)edit->scrub.began_ms, (unsigned long long)edit->scrub.ended_ms,
+            (unsigned long long)edit->scrub.file, (unsigned long long)edit->scrub.block);
+    }
+}
+
 static void print_edit(struct output *output, const struct rf_manifest_record *record,
                        const struct rf_edit *edit)
 {
-    static const char *const kinds[] = {"?", "add", "remove", "loss", "whole"};
+    static const char *const kinds[] = {"?", "add", "remove", "loss", "whole", "flushed", "scrub"};
     put(output,
         output->json
             ? "{\"record\":%llu,\"edit\":\"%s\",\"file\":\"%016llx\",\"table\":\"%016llx\","
               "\"level\":%u,\"size\":%llu,\"first_token\":\"%016llx\","
-              "\"last_token\":\"%016llx\",\"loss\":\"%016llx\"}"
+              "\"last_token\":\"%016llx\",\"loss\":\"%016llx\""
             : "record=%llu %s file=%016llx table=%016llx level=%u size=%llu "
               "first_token=%016llx last_token=%016llx loss=%016llx",
         (unsigned long long)record->number, kinds[edit->kind], (unsigned long long)edit->file,
         (unsigned long long)edit->table, edit->level, (unsigned long long)edit->size,
         (unsigned long long)edit->first_token, (unsigned long long)edit->last_token,
         (unsigned long long)edit->loss);
+    put_positions(output, edit);
+    put(output, "%s", output->json ? "}" : "");
     print_line(output);
 }
 

@@ -104,6 +104,7 @@ def test_dump(data):
     assert keys == {f"key/{i}" for i in range(260)}
     edits = json.loads(run("storage", "dump", user_table(data).parent / "manifest", "-o", "json").stdout)
     assert any(edit["edit"] == "add" for edit in edits)
+    assert any(edit["edit"] == "flushed" and edit["seq"] >= 1 for edit in edits)
     assert json.loads(run("storage", "dump", data / "identity", "-o", "json").stdout)[0]["partitions"] >= 1
     text = run("storage", "dump", user_table(data))
     assert text.returncode == 0 and " value expires_at=0 size=" in text.stdout
