@@ -9,7 +9,7 @@
 #include "policy/conflict.h"
 #include "sim/sim_private.h"
 
-#define LOAD_AT_US 2500000u /* the cluster has formed by then */
+#define LOAD_AT_US 2500000u /* the cluster has mostly formed by then */
 #define QUIET_US 45000000u  /* after healing: detection, hints, repairs in the background */
 #define SETTLE_US 200000000u
 #define MERGE_US 20000000u /* merges of everything take less */
@@ -642,6 +642,17 @@ void rf_sim_begin_load(struct rf_sim *sim)
     rf_sim_schedule(sim, RF_SIM_FAULT, 500000);
 }
 
+/* Founders first wait for calls of a cluster that may exist, so they may be late. Where no request may fail, clients wait for all. */
+static void wait_for_founders(struct rf_sim *sim)
+{
+    uint64_t end_us = sim->now_us + LOAD_AT_US;
+    for (uint32_t i = 0; i < sim->n_first; i++) {
+        while (sim->nodes[i].open_at_us > sim->now_us && sim->now_us < end_us) {
+            rf_sim_until(sim, sim->now_us + 10000);
+        }
+    }
+}
+
 static void begin(struct rf_sim *sim)
 {
     for (uint32_t i = 0; i < sim->n_first; i++) {
@@ -651,6 +662,9 @@ static void begin(struct rf_sim *sim)
     if (rf_sim_is_scheduled(sim)) {
         rf_sim_play(sim);
         return;
+    }
+    if (sim->options.scenario == RF_SIM_CALM || sim->options.scenario == RF_SIM_OPERATED) {
+        wait_for_founders(sim);
     }
     rf_sim_begin_load(sim);
     if (sim->options.scenario == RF_SIM_PURGE) {
