@@ -22,35 +22,46 @@
 #define PAUSE_MS 1000u /* before the first new start; doubles up to the next one */
 #define PAUSE_MAX_MS 60000u
 #define LEFT_MS 1000u     /* after the first SIGKILL, the server ends without the process */
-#define TIDY_MS 1000u     /* after the end of a hook */
 #define STEADY_MS 300000u /* a process that ran for so long begins with short pauses again */
 
+/* Hooks that have ended keep their slots until their processes are gone. */
+#define SLOTS (4 * RF_HOOKS_MAX)
+
+struct memory {
+    struct rf_hook_shared *shared; /* NULL: there is none */
+    int                    fd;
+};
+
+/* The slot of a directory, that is of one plugin in one table. A hook with other options takes over the slot of the one before it, so
+ * the log is kept without a gap, and only one process uses the directory. The slot is free while it has no memory. */
 struct hook {
-    struct rf_hook_shared *shared;
-    int                    fd;     /* of the shared memory */
-    int                    server; /* the process ends when this pipe is closed; -1: closed */
-    pid_t                  pid;    /* 0: it does not run */
-    uint64_t               started_ms, start_at_ms, pause_ms;
-    _Atomic uint64_t       running; /* the process as others see it; 0: it does not run */
-    _Atomic uint64_t       restarts;
-    uint64_t               ended_ms; /* when its end was seen; 0: not yet */
-    bool                   tidy;     /* it has ended, and nothing of the log is left for it */
-    char                   log_dir[RF_HOOK_PATH];
+    struct memory    present;
+    struct memory    added;     /* until rf_hooks_start_added */
+    uint64_t         max_bytes; /* of the added one */
+    int              server;    /* the process ends when this pipe is closed; -1: closed */
+    pid_t            pid;       /* 0: it does not run */
+    uint64_t         started_ms, start_at_ms, pause_ms;
+    _Atomic uint64_t running; /* the process as others see it; 0: it does not run */
+    _Atomic uint64_t restarts;
+    char             table[64], dir[RF_HOOK_PATH], log_dir[RF_HOOK_PATH];
 };
 
 struct rf_hooks {
     char                   data_dir[RF_PATH_MAX + 1];
     char                   program[RF_PATH_MAX + 1];
-    struct hook            list[RF_HOOKS_MAX];
-    struct rf_log_follower followers[RF_HOOKS_MAX];
-    uint32_t               n;         /* added */
+    struct hook            list[SLOTS];
+    struct rf_log_follower followers[SLOTS];
+    uint32_t               n;         /* slots that were ever used */
     _Atomic uint32_t       n_started; /* of them; the others are not complete yet */
-    struct rf_log_run      run;
-    uint64_t               started_ms;
-    bool                   started; /* the watching thread runs */
-    _Atomic bool           stopping;
-    _Atomic bool           paused;
-    pthread_t              thread;
+    pthread_mutex_t lock; /* of the slots, between the thread that adds and the one that watches */
+    pthread_mutex_t
+        shown; /* also held to change `present`, but never during I/O: for rf_hooks_status */
+    struct rf_log_run run;
+    uint64_t          started_ms;
+    bool              started; /* the watching thread runs */
+    _Atomic bool      stopping;
+    _Atomic bool      paused;
+    pthread_t         thread;
 };
 
 extern char **environ;
@@ -76,17 +87,38 @@ struct rf_hooks *rf_hooks_new(const char *data_dir)
     if (hooks != NULL) {
         snprintf(hooks->data_dir, sizeof(hooks->data_dir), "%s", data_dir);
         find_program(hooks->program);
+        (void)pthread_mutex_init(&hooks->lock, NULL);
+        (void)pthread_mutex_init(&hooks->shown, NULL);
+        for (uint32_t i = 0; i < SLOTS; i++) {
+            hooks->followers[i].name = hooks->list[i].dir;
+            hooks->followers[i].dir = hooks->list[i].log_dir;
+            hooks->followers[i].gone = true;
+        }
     }
     return hooks;
 }
 
+static void drop_memory(struct memory *memory)
+{
+    if (memory->shared != NULL) {
+        (void)munmap(memory->shared, sizeof(struct rf_hook_shared));
+        (void)close(memory->fd);
+        memory->shared = NULL;
+    }
+}
+
 void rf_hooks_free(struct rf_hooks *hooks)
 {
-    for (uint32_t i = 0; hooks != NULL && i < hooks->n; i++) {
-        rf_assert(hooks->list[i].pid == 0);
-        (void)munmap(hooks->list[i].shared, sizeof(struct rf_hook_shared));
-        (void)close(hooks->list[i].fd);
+    if (hooks == NULL) {
+        return;
     }
+    for (uint32_t i = 0; i < hooks->n; i++) {
+        rf_assert(hooks->list[i].pid == 0);
+        drop_memory(&hooks->list[i].present);
+        drop_memory(&hooks->list[i].added);
+    }
+    (void)pthread_mutex_destroy(&hooks->lock);
+    (void)pthread_mutex_destroy(&hooks->shown);
     rf_mem_free(hooks);
 }
 
@@ -107,36 +139,44 @@ static struct rf_hook_shared *make_shared(int *ret_fd)
     return memory == MAP_FAILED ? NULL : memory;
 }
 
-struct rf_result rf_hooks_add(struct rf_hooks *hooks, const char *table, const char *plugin,
-                              uint64_t max_bytes, struct rf_hook_task **ret_task)
+static bool has_ended(const struct rf_hooks *hooks, const struct hook *hook)
 {
-    rf_assert(max_bytes != 0);
-    if (hooks->n == RF_HOOKS_MAX) {
-        return rf_result(RF_LIMIT);
-    }
-    struct hook *hook = &hooks->list[hooks->n];
-    *hook = (struct hook){.server = -1, .pause_ms = PAUSE_MS};
-    hook->shared = make_shared(&hook->fd);
-    if (hook->shared == NULL) {
-        return rf_result(RF_NO_MEMORY);
-    }
-    struct rf_hook_task *task = &hook->shared->task;
-    snprintf(task->table, sizeof(task->table), "%s", table);
-    snprintf(task->plugin, sizeof(task->plugin), "%s", plugin);
-    snprintf(task->wal_dir, sizeof(task->wal_dir), "%s/wal", hooks->data_dir);
-    snprintf(task->dir, sizeof(task->dir), "%s/hooks/%s/%s", hooks->data_dir, table, plugin);
-    rf_hook_path(task, RF_HOOK_LOG, hook->log_dir);
-    hooks->followers[hooks->n] =
-        (struct rf_log_follower){.name = task->dir, .dir = hook->log_dir, .max_bytes = max_bytes};
-    hooks->n++;
-    *ret_task = task;
-    return rf_result(RF_OK);
+    return atomic_load(&hooks->followers[hook - hooks->list].gone);
 }
 
-uint32_t rf_hooks_room(const struct rf_hooks *hooks)
+static bool is_free(const struct hook *hook)
 {
-    rf_assert(hooks->n <= RF_HOOKS_MAX);
-    return RF_HOOKS_MAX - hooks->n;
+    return hook->present.shared == NULL && hook->added.shared == NULL;
+}
+
+/* The index of the directory's slot; hooks->n: it has none. */
+static uint32_t find_slot(const struct rf_hooks *hooks, const char *dir)
+{
+    uint32_t i = 0;
+    while (i < hooks->n && (is_free(&hooks->list[i]) || strcmp(hooks->list[i].dir, dir) != 0)) {
+        i++;
+    }
+    return i;
+}
+
+/* Takes the memory over, and leaves none. */
+static void set_present(struct rf_hooks *hooks, struct hook *hook, struct memory *memory)
+{
+    struct memory before = hook->present;
+    pthread_mutex_lock(&hooks->shown);
+    hook->present = *memory;
+    pthread_mutex_unlock(&hooks->shown);
+    memory->shared = NULL;
+    drop_memory(&before);
+}
+
+uint32_t rf_hooks_room(const struct rf_hooks *hooks, const char *table)
+{
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < hooks->n; i++) {
+        n += !has_ended(hooks, &hooks->list[i]) && strcmp(hooks->list[i].table, table) != 0;
+    }
+    return n < RF_HOOKS_MAX ? RF_HOOKS_MAX - n : 0;
 }
 
 struct rf_log_follower *rf_hooks_followers(struct rf_hooks *hooks, const _Atomic uint32_t **ret_n)
@@ -154,16 +194,6 @@ struct walk {
     uint32_t               depth;
 };
 
-static bool is_configured(const struct rf_hooks *hooks, const char *dir)
-{
-    for (uint32_t i = 0; i < hooks->n; i++) {
-        if (strcmp(hooks->list[i].shared->task.dir, dir) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static void clean_entry(void *argument, const char *name)
 {
     struct walk *walk = argument;
@@ -178,7 +208,7 @@ static void clean_entry(void *argument, const char *name)
         }
         return;
     }
-    if (walk->depth == 1 && is_configured(walk->hooks, path)) {
+    if (walk->depth == 1 && find_slot(walk->hooks, path) < walk->hooks->n) {
         return;
     }
     walk->depth++;
@@ -197,6 +227,71 @@ static void remove_old_links(const struct rf_hooks *hooks)
     (void)fs.ops->list(fs.context, walk.path[0], clean_entry, &walk).rc;
 }
 
+/* Frees the slot of an ended hook, with what it has left of the log, once neither its process nor storage uses the directory. */
+static void release_if_ended(struct rf_hooks *hooks, struct hook *hook)
+{
+    struct walk  walk = {.hooks = hooks, .depth = 2};
+    struct rf_fs fs = rf_fs_posix();
+    if (hook->present.shared == NULL || hook->added.shared != NULL || hook->pid != 0 ||
+        !has_ended(hooks, hook) ||
+        atomic_load(&hooks->followers[hook - hooks->list].n_calls) != 0) {
+        return;
+    }
+    memcpy(walk.path[2], hook->log_dir, sizeof(hook->log_dir));
+    (void)fs.ops->list(fs.context, hook->log_dir, clean_entry, &walk).rc;
+    set_present(hooks, hook, &(struct memory){0});
+}
+
+/* The slot of the task's directory, else a free one. NULL: there is none. */
+static struct hook *take_slot(struct rf_hooks *hooks, const struct rf_hook_task *task)
+{
+    uint32_t found = find_slot(hooks, task->dir);
+    if (found < hooks->n) {
+        return &hooks->list[found];
+    }
+    for (uint32_t i = 0; i < SLOTS; i++) {
+        struct hook *hook = &hooks->list[i];
+        release_if_ended(hooks, hook);
+        if (is_free(hook)) {
+            hook->server = -1;
+            memcpy(hook->table, task->table, sizeof(hook->table));
+            memcpy(hook->dir, task->dir, sizeof(hook->dir));
+            rf_hook_path(task, RF_HOOK_LOG, hook->log_dir);
+            hooks->n += i == hooks->n;
+            return hook;
+        }
+    }
+    return NULL;
+}
+
+struct rf_result rf_hooks_add(struct rf_hooks *hooks, const char *table, const char *plugin,
+                              uint64_t max_bytes, struct rf_hook_task **ret_task)
+{
+    struct memory memory = {0};
+    rf_assert(max_bytes != 0);
+    memory.shared = make_shared(&memory.fd);
+    if (memory.shared == NULL) {
+        return rf_result(RF_NO_MEMORY);
+    }
+    struct rf_hook_task *task = &memory.shared->task;
+    snprintf(task->table, sizeof(task->table), "%s", table);
+    snprintf(task->plugin, sizeof(task->plugin), "%s", plugin);
+    snprintf(task->wal_dir, sizeof(task->wal_dir), "%s/wal", hooks->data_dir);
+    snprintf(task->dir, sizeof(task->dir), "%s/hooks/%s/%s", hooks->data_dir, table, plugin);
+    pthread_mutex_lock(&hooks->lock);
+    struct hook *hook = take_slot(hooks, task);
+    if (hook != NULL) {
+        drop_memory(&hook->added);
+        hook->added = memory;
+        hook->max_bytes = max_bytes;
+        *ret_task = task;
+    } else {
+        drop_memory(&memory);
+    }
+    pthread_mutex_unlock(&hooks->lock);
+    return rf_result(hook != NULL ? RF_OK : RF_LIMIT);
+}
+
 /* ---- Processes ---------------------------------------------------------------------------- */
 
 /* The process gets three descriptors and nothing else of the server: a pipe that ends with it, its log, the memory. */
@@ -213,7 +308,8 @@ static int spawn(const struct rf_hooks *hooks, const struct hook *hook, int serv
     int failed = posix_spawn_file_actions_adddup2(&files, server, STDIN_FILENO);
     failed = failed != 0 ? failed
                          : posix_spawn_file_actions_adddup2(&files, STDERR_FILENO, STDOUT_FILENO);
-    failed = failed != 0 ? failed : posix_spawn_file_actions_adddup2(&files, hook->fd, RF_HOOK_FD);
+    failed = failed != 0 ? failed
+                         : posix_spawn_file_actions_adddup2(&files, hook->present.fd, RF_HOOK_FD);
     failed =
         failed != 0 ? failed : posix_spawn_file_actions_addclosefrom_np(&files, RF_HOOK_FD + 1);
     /* A group of its own: Ctrl-C on a terminal ends the server, which ends its hooks in order. */
@@ -239,7 +335,7 @@ static void start_process(const struct rf_hooks *hooks, struct hook *hook)
     }
     if (failed != 0) {
         rf_log(RF_LOG_ERROR, "hook_not_started", "table=%s plugin=%s program=%s why=\"%s\"",
-               hook->shared->task.table, hook->shared->task.plugin, hooks->program,
+               hook->present.shared->task.table, hook->present.shared->task.plugin, hooks->program,
                strerror(failed));
         if (ends[1] >= 0) {
             (void)close(ends[1]);
@@ -252,37 +348,28 @@ static void start_process(const struct rf_hooks *hooks, struct hook *hook)
     atomic_store(&hook->running, (uint64_t)hook->pid);
 }
 
-static bool has_ended(const struct rf_hooks *hooks, const struct hook *hook)
+/* The process then ends in order. */
+static void close_pipe(struct hook *hook)
 {
-    return atomic_load(&hooks->followers[hook - hooks->list].gone);
-}
-
-/* Does the process of a former hook still use the directory? */
-static bool is_in_use(const struct rf_hooks *hooks, const struct hook *hook)
-{
-    bool used = false;
-    for (const struct hook *other = hooks->list; other < hook; other++) {
-        used = used ||
-               (other->pid != 0 && strcmp(other->shared->task.dir, hook->shared->task.dir) == 0);
+    if (hook->server >= 0) {
+        (void)close(hook->server);
+        hook->server = -1;
     }
-    return used;
 }
 
 /* Takes the end of a process, if it has ended. */
-static void reap(const struct rf_hooks *hooks, struct hook *hook)
+static void reap(struct hook *hook)
 {
     int status = 0;
     if (hook->pid == 0 || waitpid(hook->pid, &status, WNOHANG) != hook->pid) {
         return;
     }
     uint64_t now = now_ms();
+    bool     asked = hook->server < 0;
     hook->pid = 0;
     atomic_store(&hook->running, 0);
-    if (hook->server >= 0) {
-        (void)close(hook->server);
-        hook->server = -1;
-    }
-    if (atomic_load(&hooks->stopping) || has_ended(hooks, hook)) {
+    close_pipe(hook);
+    if (asked) {
         return;
     }
     hook->pause_ms = now - hook->started_ms > STEADY_MS ? PAUSE_MS : hook->pause_ms;
@@ -290,51 +377,25 @@ static void reap(const struct rf_hooks *hooks, struct hook *hook)
     atomic_fetch_add(&hook->restarts, 1);
     rf_log(RF_LOG_ERROR, "hook_ended",
            "table=%s plugin=%s %s=%d text=\"it is started again in %llu ms; no change is lost\"",
-           hook->shared->task.table, hook->shared->task.plugin,
+           hook->present.shared->task.table, hook->present.shared->task.plugin,
            WIFSIGNALED(status) ? "signal" : "code",
            WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status),
            (unsigned long long)hook->pause_ms);
     hook->pause_ms = hook->pause_ms * 2 > PAUSE_MAX_MS ? PAUSE_MAX_MS : hook->pause_ms * 2;
 }
 
-/* Deletes what an ended hook has left of the log, a while later: storage may just be adding a link. */
-static void tidy(const struct rf_hooks *hooks, struct hook *hook)
+static void look_after(struct rf_hooks *hooks, struct hook *hook)
 {
-    struct walk  walk = {.hooks = hooks, .depth = 2};
-    struct rf_fs fs = rf_fs_posix();
-    uint64_t     now = now_ms();
-    bool         used = false; /* by a later hook of the same table and plugin */
-    hook->ended_ms = hook->ended_ms == 0 ? now : hook->ended_ms;
-    if (hook->tidy || now < hook->ended_ms + TIDY_MS) {
-        return;
-    }
-    for (uint32_t i = 0; i < atomic_load(&hooks->n_started); i++) {
-        used = used || (!has_ended(hooks, &hooks->list[i]) &&
-                        strcmp(hooks->list[i].log_dir, hook->log_dir) == 0);
-    }
-    if (!used) {
-        memcpy(walk.path[2], hook->log_dir, sizeof(hook->log_dir));
-        (void)fs.ops->list(fs.context, hook->log_dir, clean_entry, &walk).rc;
-    }
-    hook->tidy = true;
-}
-
-static void look_after(const struct rf_hooks *hooks, struct hook *hook)
-{
-    if (hook->pid != 0 && has_ended(hooks, hook) && hook->server >= 0) {
-        (void)close(hook->server); /* it ends in order */
-        hook->server = -1;
-    }
     bool paused = atomic_load(&hooks->paused);
     if (hook->pid != 0) {
         if (paused) {
             (void)kill(hook->pid, SIGKILL);
         }
-        reap(hooks, hook);
+        reap(hook);
     } else if (has_ended(hooks, hook)) {
-        tidy(hooks, hook);
-    } else if (!paused && hook->shared->task.content_hash != 0 && now_ms() >= hook->start_at_ms &&
-               !is_in_use(hooks, hook)) {
+        release_if_ended(hooks, hook);
+    } else if (!paused && hook->present.shared->task.content_hash != 0 &&
+               now_ms() >= hook->start_at_ms) {
         start_process(hooks, hook);
     }
 }
@@ -345,7 +406,9 @@ static void *watch(void *argument)
     while (!atomic_load(&hooks->stopping)) {
         uint32_t n = atomic_load(&hooks->n_started);
         for (uint32_t i = 0; i < n; i++) {
+            pthread_mutex_lock(&hooks->lock);
             look_after(hooks, &hooks->list[i]);
+            pthread_mutex_unlock(&hooks->lock);
         }
         (void)usleep(LOOK_MS * 1000);
     }
@@ -358,7 +421,7 @@ static struct rf_result make_dirs(const struct rf_hooks *hooks, const struct hoo
 {
     char                       path[RF_HOOK_PATH];
     struct rf_fs               fs = rf_fs_posix();
-    const struct rf_hook_task *task = &hook->shared->task;
+    const struct rf_hook_task *task = &hook->added.shared->task;
     snprintf(path, sizeof(path), "%s/hooks", hooks->data_dir);
     RF_TRY(fs.ops->mkdir(fs.context, path));
     snprintf(path, sizeof(path), "%s/hooks/%s", hooks->data_dir, task->table);
@@ -380,16 +443,42 @@ static bool start_watching(struct rf_hooks *hooks)
     return started;
 }
 
+/* The added hook takes the place of the present one. Its process starts when that one's has ended. */
+static struct rf_result start_slot(struct rf_hooks *hooks, struct hook *hook)
+{
+    struct rf_log_follower *follower = &hooks->followers[hook - hooks->list];
+    struct rf_result        made = make_dirs(hooks, hook);
+    close_pipe(hook);
+    if (rf_ok(made)) {
+        hook->added.shared->task.run = hooks->run;
+        hook->start_at_ms = 0;
+        hook->pause_ms = PAUSE_MS;
+        atomic_store(&hook->running, 0);
+        atomic_store(&hook->restarts, 0);
+        atomic_store(&follower->lost, 0);
+        atomic_store(&follower->max_bytes, hook->max_bytes);
+        set_present(hooks, hook, &hook->added);
+    } else {
+        drop_memory(&hook->added);
+    }
+    atomic_store(&follower->gone, !rf_ok(made));
+    return made;
+}
+
 struct rf_result rf_hooks_start_added(struct rf_hooks *hooks)
 {
-    rf_assert(atomic_load(&hooks->n_started) <= hooks->n);
-    for (uint32_t i = atomic_load(&hooks->n_started); i < hooks->n; i++) {
-        hooks->list[i].shared->task.run = hooks->run;
-        RF_TRY(make_dirs(hooks, &hooks->list[i]));
-        atomic_store(&hooks->n_started, i + 1);
+    struct rf_result result = rf_result(RF_OK);
+    pthread_mutex_lock(&hooks->lock);
+    for (uint32_t i = 0; i < hooks->n; i++) {
+        if (hooks->list[i].added.shared != NULL) {
+            struct rf_result started = start_slot(hooks, &hooks->list[i]);
+            result = rf_ok(started) ? result : started;
+        }
     }
+    atomic_store(&hooks->n_started, hooks->n);
+    pthread_mutex_unlock(&hooks->lock);
     hooks->started = hooks->started || (hooks->n != 0 && start_watching(hooks));
-    return rf_result(hooks->started || hooks->n == 0 ? RF_OK : RF_NO_MEMORY);
+    return hooks->started || hooks->n == 0 ? result : rf_result(RF_NO_MEMORY);
 }
 
 struct rf_result rf_hooks_start(struct rf_hooks *hooks, const struct rf_log_run *run)
@@ -400,14 +489,17 @@ struct rf_result rf_hooks_start(struct rf_hooks *hooks, const struct rf_log_run 
     return rf_hooks_start_added(hooks);
 }
 
-void rf_hooks_end(struct rf_hooks *hooks, const char *table, uint32_t n)
+void rf_hooks_end(struct rf_hooks *hooks, const char *table)
 {
-    rf_assert(n <= hooks->n);
-    for (uint32_t i = 0; i < n; i++) {
-        if (strcmp(hooks->list[i].shared->task.table, table) == 0) {
+    pthread_mutex_lock(&hooks->lock);
+    for (uint32_t i = 0; i < hooks->n; i++) {
+        struct hook *hook = &hooks->list[i];
+        if (hook->added.shared == NULL && strcmp(hook->table, table) == 0) {
             atomic_store(&hooks->followers[i].gone, true);
+            close_pipe(hook);
         }
     }
+    pthread_mutex_unlock(&hooks->lock);
 }
 
 void rf_hooks_pause(struct rf_hooks *hooks, bool paused)
@@ -435,14 +527,11 @@ void rf_hooks_stop(struct rf_hooks *hooks)
     (void)pthread_join(hooks->thread, NULL);
     hooks->started = false;
     for (uint32_t i = 0; i < hooks->n; i++) {
-        if (hooks->list[i].server >= 0) {
-            (void)close(hooks->list[i].server);
-            hooks->list[i].server = -1;
-        }
+        close_pipe(&hooks->list[i]);
     }
     for (uint32_t i = 0; i < hooks->n; i++) {
         struct hook *hook = &hooks->list[i];
-        for (reap(hooks, hook); hook->pid != 0; reap(hooks, hook)) {
+        for (reap(hook); hook->pid != 0; reap(hook)) {
             if (now_ms() > kill_ms) {
                 (void)kill(hook->pid, SIGKILL);
             }
@@ -451,7 +540,8 @@ void rf_hooks_stop(struct rf_hooks *hooks)
                     RF_LOG_ERROR, "hook_left",
                     "table=%s plugin=%s pid=%d text=\"it cannot be ended: it waits for a disk, or a "
                     "mount that does not answer. Another one starts when it is gone\"",
-                    hook->shared->task.table, hook->shared->task.plugin, (int)hook->pid);
+                    hook->present.shared->task.table, hook->present.shared->task.plugin,
+                    (int)hook->pid);
                 hook->pid = 0;
                 break;
             }
@@ -467,18 +557,14 @@ uint32_t rf_hooks_count(const struct rf_hooks *hooks)
     return hooks == NULL ? 0 : atomic_load(&hooks->n_started);
 }
 
-struct rf_hook_status rf_hooks_status(const struct rf_hooks *hooks, uint32_t index)
+static struct rf_hook_status status_of(const struct rf_hooks *hooks, uint32_t index)
 {
-    rf_assert(index < atomic_load(&hooks->n_started));
     const struct hook             *hook = &hooks->list[index];
-    const struct rf_hook_progress *progress = &hook->shared->progress;
+    const struct rf_hook_progress *progress = &hook->present.shared->progress;
     uint64_t                       done_ms = atomic_load(&progress->done_ms);
     uint64_t                       now = now_ms();
     done_ms = done_ms == 0 ? hooks->started_ms : done_ms;
-    return (struct rf_hook_status){
-        .table = hook->shared->task.table,
-        .plugin = hook->shared->task.plugin,
-        .version = hook->shared->task.version,
+    struct rf_hook_status status = {
         .ended = has_ended(hooks, hook),
         .running = atomic_load(&hook->running) != 0,
         .pid = atomic_load(&hook->running),
@@ -490,4 +576,21 @@ struct rf_hook_status rf_hooks_status(const struct rf_hooks *hooks, uint32_t ind
         .position = atomic_load(&progress->positions),
         .lag_seconds = now > done_ms ? (now - done_ms) / 1000 : 0,
     };
+    const struct rf_hook_task *task = &hook->present.shared->task;
+    memcpy(status.table, task->table, sizeof(status.table) - 1);
+    memcpy(status.plugin, task->plugin, sizeof(status.plugin) - 1);
+    memcpy(status.version, task->version, sizeof(status.version) - 1);
+    return status;
+}
+
+struct rf_hook_status rf_hooks_status(struct rf_hooks *hooks, uint32_t index)
+{
+    struct rf_hook_status status = {.ended = true};
+    rf_assert(index < atomic_load(&hooks->n_started));
+    pthread_mutex_lock(&hooks->shown);
+    if (hooks->list[index].present.shared != NULL) {
+        status = status_of(hooks, index);
+    }
+    pthread_mutex_unlock(&hooks->shown);
+    return status;
 }

@@ -293,6 +293,20 @@ def test_hooks_by_apply():
         until(lambda: "ringfort_hook_running{" not in node.request("GET", "/metrics").text, "the hook has ended")
 
 
+def test_more_changes_than_a_node_has_hooks(world):
+    """A node has at most 64 hooks at a time. Those that were changed or dropped do not count, and the last one gets the changes."""
+    world.start()
+    node, path = world.node, "/admin/v1/tables/tracked"
+    for i in range(70):
+        answer = node.request("PUT", path, data=TABLE.format(n=1, w=1, hook=f"{{plugin: hook-changelog, backlog: {100 + i}MiB}}"))
+        assert answer.ok, (i, answer.text)
+        if i % 10 == 0:
+            assert node.request("DELETE", path).ok
+    world.put("last", "value")
+    until(lambda: "last" in [line.get("key") for line in world.changes()], "the hook has the change")
+    assert node.metric("ringfort_hook_running") == 1 and node.metric("ringfort_hook_restarts_total") == 0
+
+
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs root to mount a small disk")
 def test_hook_that_fills_the_disk(world):
     """A hook whose files fill the disk is stopped before the node refuses values, so it costs no other table."""

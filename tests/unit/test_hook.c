@@ -198,18 +198,48 @@ static void hooks_that_end(void **state)
         snprintf(path, sizeof(path), "%s/hooks/carts/old/log/000-0000000000000001.wal", dir);
         if (goes_on != 0) {
             assert_rc_ok(rf_hooks_add(hooks, "carts", "old", 1 << 20, &task));
-            assert_rc_ok(rf_hooks_start_added(hooks));
         }
-        rf_hooks_end(hooks, "carts", 1);
+        rf_hooks_end(hooks, "carts");
+        assert_rc_ok(rf_hooks_start_added(hooks));
         for (unsigned i = 0; i < (goes_on != 0 ? 150 : 2000) && access(path, F_OK) == 0; i++) {
             (void)usleep(10000);
         }
         assert_int_equal(goes_on != 0 ? 0 : -1, access(path, F_OK));
-        assert_int_equal(RF_HOOKS_MAX - 1 - goes_on, rf_hooks_room(hooks));
+        assert_int_equal(RF_HOOKS_MAX - goes_on, rf_hooks_room(hooks, "other"));
+        assert_int_equal(RF_HOOKS_MAX, rf_hooks_room(hooks, "carts"));
         rf_hooks_stop(hooks);
         rf_hooks_free(hooks);
         remove_temp_dir(dir);
     }
+}
+
+/* Hooks of ever new tables take the slots of ended ones, but not one into whose directory storage is linking a segment. */
+static void slots_are_reused(void **state)
+{
+    (void)state;
+    char                    dir[64], table[16];
+    struct rf_hook_task    *task = NULL;
+    const _Atomic uint32_t *n_followers = NULL;
+    make_temp_dir(dir);
+    struct rf_hooks        *hooks = start_hook(dir, &task);
+    struct rf_log_follower *followers = rf_hooks_followers(hooks, &n_followers);
+    assert_rc_ok(rf_hooks_start_added(hooks));
+    atomic_store(&followers[0].n_calls, 1);
+    rf_hooks_end(hooks, "carts");
+    for (unsigned i = 0; i < 5 * RF_HOOKS_MAX; i++) {
+        snprintf(table, sizeof(table), "t%u", i);
+        assert_rc_ok(rf_hooks_add(hooks, table, "old", 1 << 20, &task));
+        assert_rc_ok(rf_hooks_start_added(hooks));
+        struct rf_hook_status status = rf_hooks_status(hooks, 1);
+        assert_false(status.ended);
+        assert_string_equal(table, status.table);
+        rf_hooks_end(hooks, table);
+    }
+    assert_int_equal(2, atomic_load(n_followers));
+    assert_non_null(strstr(followers[0].dir, "/carts/old/"));
+    rf_hooks_stop(hooks);
+    rf_hooks_free(hooks);
+    remove_temp_dir(dir);
 }
 
 /* The server ends also when a process cannot be ended. Method: nobody learns of the end of a process whose parent ignores it. */
@@ -242,6 +272,7 @@ int main(void)
         cmocka_unit_test(position),
         cmocka_unit_test(removed_hooks),
         cmocka_unit_test(hooks_that_end),
+        cmocka_unit_test(slots_are_reused),
         cmocka_unit_test(process_that_cannot_be_ended),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -215,12 +215,11 @@ static void check_hooks(const struct rf_server *server, const struct rf_server_t
     if (made->problem[0] != 0 || made->config.n_hooks == 0) {
         return;
     }
-    if (!same && server->hooks != NULL && rf_hooks_room(server->hooks) < made->config.n_hooks) {
-        snprintf(
-            made->problem, sizeof(made->problem),
-            "this node has room for %u hooks, and needs a place for each that changes until it "
-            "starts again: restart it, or have fewer hooks",
-            RF_HOOKS_MAX);
+    if (!same && server->hooks != NULL &&
+        rf_hooks_room(server->hooks, made->config.table) < made->config.n_hooks) {
+        snprintf(made->problem, sizeof(made->problem),
+                 "all tables together have at most %u hooks: remove one from another table first",
+                 RF_HOOKS_MAX);
         return;
     }
     if (parse(text, &parsed) &&
@@ -421,17 +420,16 @@ static void follow_hooks(struct rf_server *server, const struct rf_server_table 
         before->view.id == after->view.id) {
         return;
     }
-    uint32_t n_before = rf_hooks_count(server->hooks);
     if (after != NULL) {
         add_hooks(server, after);
-        struct rf_result started = rf_hooks_start_added(server->hooks);
-        if (!rf_ok(started)) {
-            rf_log(RF_LOG_ERROR, "hooks_not_started", "table=%s why=\"%s\"", after->config.table,
-                   rf_rc_text(started.rc));
-        }
     }
-    if (before != NULL && before->config.n_hooks != 0) {
-        rf_hooks_end(server->hooks, before->config.table, n_before);
+    if (before != NULL) {
+        rf_hooks_end(server->hooks, before->config.table);
+    }
+    struct rf_result started = rf_hooks_start_added(server->hooks);
+    if (after != NULL && !rf_ok(started)) {
+        rf_log(RF_LOG_ERROR, "hooks_not_started", "table=%s why=\"%s\"", after->config.table,
+               rf_rc_text(started.rc));
     }
 }
 

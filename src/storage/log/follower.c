@@ -46,13 +46,9 @@ static struct rf_result link_segment(const struct rf_log_follower *follower, str
     return fs.ops->sync_dir(fs.context, follower->dir);
 }
 
-void rf_log_follower_keep(struct rf_log_follower *follower, struct rf_fs fs, const char *segment,
-                          const char *name, bool has_space)
+static void keep_segment(struct rf_log_follower *follower, struct rf_fs fs, const char *segment,
+                         const char *name, bool has_space)
 {
-    rf_assert(!rf_wal_is_spare(name)); /* its bytes would change */
-    if (atomic_load(&follower->gone)) {
-        return;
-    }
     struct rf_result kept =
         has_space ? link_segment(follower, fs, segment, name) : rf_result(RF_DISK_RESERVE);
     if (rf_ok(kept) || kept.rc == RF_NOT_FOUND) { /* not found: it was deleted by an earlier try */
@@ -68,4 +64,15 @@ void rf_log_follower_keep(struct rf_log_follower *follower, struct rf_fs fs, con
             follower->name, name, (unsigned long long)lost,
             kept.rc == RF_LIMIT ? "the backlog is full" : rf_rc_text(kept.rc));
     }
+}
+
+void rf_log_follower_keep(struct rf_log_follower *follower, struct rf_fs fs, const char *segment,
+                          const char *name, bool has_space)
+{
+    rf_assert(!rf_wal_is_spare(name)); /* its bytes would change */
+    atomic_fetch_add(&follower->n_calls, 1);
+    if (!atomic_load(&follower->gone)) {
+        keep_segment(follower, fs, segment, name, has_space);
+    }
+    atomic_fetch_sub(&follower->n_calls, 1);
 }

@@ -19,11 +19,14 @@ struct rf_log_run {
 };
 
 struct rf_log_follower {
-    const char *name;   /* for the log; borrowed */
-    const char *dir;    /* on the file system of the log; must exist; borrowed */
-    uint64_t max_bytes; /* of the segments in it; above it the next ones are lost to the follower */
+    const char *name; /* for the log; borrowed */
+    const char *dir;  /* on the file system of the log; must exist; borrowed */
+    /* Of the segments in it; above it the next ones are lost to the follower. */
+    _Atomic uint64_t max_bytes;
     _Atomic uint64_t lost; /* segments */
     _Atomic bool     gone; /* it gets no more segments */
+    /* Calls of rf_log_follower_keep under way. Once it is gone and has none, storage uses neither name nor dir. */
+    _Atomic uint32_t n_calls;
 };
 
 /* Links the segment into the follower's directory, durably. When that is full, the disk is short of space, or the link
