@@ -42,6 +42,9 @@ static bool            changed;
 static bool            starts_failed;
 static char            path[4200];   /* "": nothing is remembered */
 static _Atomic int     kept_fd = -1; /* of the file, open until the process ends */
+static bool            was_ready;
+static struct state    found; /* the bytes of the file before this start, whatever they are */
+static ssize_t         found_size = -1; /* -1: there was no file */
 
 static uint64_t wall_ms(void)
 {
@@ -86,14 +89,14 @@ static bool write_file(struct state *copy)
 
 void rf_quarantine_open(const char *data_dir)
 {
-    static struct state found;
     if (path[0] != 0) {
         return; /* the server starts again in its process */
     }
     snprintf(path, sizeof(path), "%.4096s/" RF_QUARANTINE_FILE, data_dir);
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
     if (fd >= 0) {
-        if (read(fd, &found, sizeof(found)) == (ssize_t)sizeof(found) && found.magic == MAGIC &&
+        found_size = read(fd, &found, sizeof(found));
+        if (found_size == (ssize_t)sizeof(found) && found.magic == MAGIC &&
             found.hash == hash_of(&found)) {
             state = found;
         }
@@ -101,8 +104,33 @@ void rf_quarantine_open(const char *data_dir)
     }
     starts_failed = all_recent(state.started_ms, STARTS_MAX - 1, wall_ms());
     remember(state.started_ms, STARTS_MAX, wall_ms());
-    struct state copy = state;
-    changed = !write_file(&copy); /* a new directory is made later */
+    changed = true;
+}
+
+void rf_quarantine_note_start(void)
+{
+    if (!was_ready && kept_fd < 0) {
+        struct state copy = state;
+        (void)write_file(&copy); /* a new directory is made later */
+    }
+}
+
+void rf_quarantine_undo_start(void)
+{
+    if (was_ready) {
+        return; /* the server has run in this process */
+    }
+    if (kept_fd >= 0 && flock(kept_fd, LOCK_EX | LOCK_NB) == 0) {
+        bool undone =
+            found_size < 0
+                ? unlink(path) == 0
+                : pwrite(kept_fd, &found, (size_t)found_size, 0) == found_size &&
+                      (found_size == (ssize_t)sizeof(found) || ftruncate(kept_fd, found_size) == 0);
+        (void)undone; /* else it counts as a start that ended early */
+        close(kept_fd);
+    }
+    path[0] = 0;
+    kept_fd = -1;
 }
 
 bool rf_quarantine_is_open(void)
@@ -134,6 +162,7 @@ bool rf_quarantine_starts_failed(void)
 void rf_quarantine_ready(void)
 {
     pthread_mutex_lock(&lock);
+    was_ready = true;
     changed = changed || state.started_ms[0] != 0;
     memset(state.started_ms, 0, sizeof(state.started_ms));
     pthread_mutex_unlock(&lock);

@@ -9,6 +9,11 @@
 
 /* Reads the file. Without this call nothing is remembered. Thread: before others call plugins. Blocks. */
 void rf_quarantine_open(const char *data_dir);
+/* Records this start in the file, once. Call it before a plugin is loaded that could end the process unnoticed. Thread: the one that
+ * opened. Blocks. */
+void rf_quarantine_note_start(void);
+/* The start is refused: puts the file back as rf_quarantine_open found it, and writes it no more. Thread: as above. Blocks. */
+void rf_quarantine_undo_start(void);
 /* Has rf_quarantine_open been called? Then this process is a server. */
 bool rf_quarantine_is_open(void);
 /* The two starts before this one ended within ten minutes, without order and before rf_quarantine_ready. Then only

@@ -119,8 +119,8 @@ static void start_hooks(struct rf_server *server)
     struct rf_result started = rf_hooks_start(server->hooks, rf_engine_log_run(server->engine));
     if (!rf_ok(started)) {
         rf_log(RF_LOG_ERROR, "hooks_not_started",
-               "why=\"%s\" text=\"no hook runs until the next start: their directories in %s/hooks "
-               "cannot be made\"",
+               "why=\"%s\" text=\"hooks whose directories in %s/hooks cannot be made do not run "
+               "until the next start\"",
                rf_rc_text(started.rc), server->config.node.data_dir);
     }
 }
@@ -207,6 +207,29 @@ static bool open_engine(struct rf_server *server)
     return true;
 }
 
+static bool is_dir_in_use(const struct rf_server *server)
+{
+    char           path[RF_PATH_MAX + 8];
+    struct rf_fs   fs = rf_fs_posix();
+    struct rf_file lock;
+    snprintf(path, sizeof(path), "%s/LOCK", server->config.node.data_dir);
+    if (!rf_ok(fs.ops->open(fs.context, path, RF_OPEN_READ, &lock))) {
+        return false;
+    }
+    bool in_use = fs.ops->lock(fs.context, lock).rc == RF_CONFLICT;
+    fs.ops->close(fs.context, lock);
+    return in_use;
+}
+
+/* Asked before the first write to the data directory, and again before the threads listen: recovery may take long. */
+static bool can_listen(const struct rf_server *server)
+{
+    char why[256];
+    return (rf_ok(rf_listen_probe(server->config.listen.client, why)) &&
+            rf_ok(rf_listen_probe(server->config.listen.peer, why))) ||
+           fail_start(why);
+}
+
 static bool start_threads(struct rf_server *server)
 {
     char why[256];
@@ -217,9 +240,8 @@ static bool start_threads(struct rf_server *server)
     if (server->shard_hosts == NULL || server->control == NULL || server->log_threads == NULL) {
         return fail_start("out of memory");
     }
-    if (!rf_ok(rf_listen_probe(server->config.listen.client, why)) ||
-        !rf_ok(rf_listen_probe(server->config.listen.peer, why))) {
-        return fail_start(why);
+    if (!can_listen(server)) {
+        return false;
     }
     for (uint32_t s = 0; s < server->n_shards; s++) {
         if (!rf_ok(rf_shard_host_init(&server->shard_hosts[s], server, s, why))) {
@@ -324,13 +346,13 @@ static int run_once(const char *config_path, const struct rf_process *process, e
     }
     bool unreadable = false;
     if (!load_config(server, config_path, &unreadable)) {
+        rf_quarantine_undo_start();
         rf_auth_drop(server->rights.auth);
         rf_tables_free(server);
         rf_hooks_free(server->hooks);
         rf_registry_free(server->registry);
         rf_buf_fini(&server->fixed);
         rf_buf_fini(&server->restored.bytes);
-        rf_buf_fini(&server->fixed);
         rf_mem_free(server);
         return unreadable ? 1 : 2;
     }
@@ -351,7 +373,15 @@ static int run_once(const char *config_path, const struct rf_process *process, e
     rf_background_init(server->n_shards);
     server->drain_delay_us = (uint64_t)server->config.limits.drain_delay_ms * 1000;
     server->started_ms = rf_clock_now().mono_us / 1000;
-    if (!rf_server_upgrade(server) || !open_engine(server) || !start_threads(server)) {
+    /* Of two processes with one configuration, the engine gives the better reason. */
+    if (!(is_dir_in_use(server) || can_listen(server)) || !rf_server_upgrade(server) ||
+        !open_engine(server)) {
+        rf_quarantine_undo_start();
+        unfinished = server;
+        return 1;
+    }
+    rf_quarantine_note_start();
+    if (!start_threads(server)) {
         unfinished = server;
         return 1;
     }

@@ -191,9 +191,6 @@ static struct rf_result begin(struct rf_old_dir *old, char ret_why[RF_UPGRADE_WH
             upgrade->dir);
         return rf_result(RF_INVALID_VALUE);
     }
-    if (is_old && upgrade->may_begin != NULL && !upgrade->may_begin(upgrade->argument, ret_why)) {
-        return rf_result(RF_CONFLICT);
-    }
     RF_TRY(upgrade->fs.ops->sync_dir(upgrade->fs.context,
                                      upgrade->dir)); /* step 3 may not be durable yet */
     RF_TRY(remove_stage(upgrade));                   /* what a crash has left of step 1 or 3 */

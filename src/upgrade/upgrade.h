@@ -22,14 +22,11 @@ struct rf_upgrade {
     uint32_t                       n_tables;
     uint64_t                       hash_secret; /* as configured; 0: none */
     uint64_t                       random; /* becomes the secret of the log, if there is none yet */
-    /* Is asked before the first write, and only if there is something to upgrade: can the node start afterwards? NULL: yes. */
-    bool (*may_begin)(void *argument, char ret_why[RF_UPGRADE_WHY]);
-    void *argument;
 };
 
 /* Upgrades the directory, finishes an upgrade that a crash has interrupted, or does nothing. After a failure the earlier release can
- * still use the directory, or else the next call goes on. RF_OK; RF_CONFLICT (a process uses the directory, or `may_begin` has
- * refused); RF_INVALID_VALUE (the hash secret is another one); RF_NO_MEMORY, or as rf_fs. */
+ * still use the directory, or else the next call goes on. RF_OK; RF_CONFLICT (a process uses the directory);
+ * RF_INVALID_VALUE (the hash secret is another one); RF_NO_MEMORY, or as rf_fs. */
 RF_CHECKED struct rf_result rf_upgrade_run(const struct rf_upgrade *upgrade,
                                            char                     ret_why[RF_UPGRADE_WHY]);
 

@@ -5,6 +5,7 @@ import json
 import pathlib
 import re
 import shutil
+import socket
 import struct
 import tarfile
 import time
@@ -15,7 +16,7 @@ from conftest import Cluster, Node, until, user_files
 from edge import crc32c, one_node, start_fails
 
 STORED = pathlib.Path(__file__).parents[1] / "stored"
-RELEASES = sorted(path.name.split(".")[0] for path in STORED.glob("*.tar.gz"))
+RELEASES = sorted(path.name.removesuffix(".tar.gz") for path in STORED.glob("*.tar.gz"))
 EARLY = "6b3692d"
 
 
@@ -178,8 +179,29 @@ def test_refused_upgrade_changes_nothing():
             config.write_text(wrong)
             code, said = start_fails(config)
             assert code == 1 and reason in said, said
-            assert contents(data).items() - before.items() <= {(data / "plugins.state", contents(data)[data / "plugins.state"])}
-            assert before.items() <= contents(data).items()
+            assert contents(data) == before
+
+
+@pytest.mark.parametrize("state", [None, b"half written", "kept"])
+def test_refused_configuration_changes_nothing(state):
+    """Also with plugins before whose loading a start is recorded, and whatever the file with that record holds."""
+    with Kept("6b49e7c2") as cluster, socket.create_server(("127.0.0.1", 0)) as taken:
+        n1 = cluster.nodes[0]
+        config, table, data = n1.dir / "ringfort.yaml", cluster.dir / "tables.d/pair.yaml", n1.dir / "data"
+        if state is None:
+            (data / "plugins.state").unlink()
+        elif state != "kept":
+            (data / "plugins.state").write_bytes(state)
+        before = contents(data)
+        for path, old, new, reason in ((config, "hash_secret_file: ../secret, ", "", "hash_secret_file"),
+                                       (table, "compression: none", "compression: wrong", "compression"),
+                                       (config, f":{n1.port}", f":{taken.getsockname()[1]}", "cannot listen")):
+            right = path.read_text()
+            path.write_text(right.replace(old, new))
+            code, said = start_fails(config)
+            assert code != 0 and reason in said, said
+            assert contents(data) == before, reason
+            path.write_text(right)
 
 
 def with_format(data, start, at, value, end=None):

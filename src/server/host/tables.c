@@ -39,6 +39,9 @@ static struct rf_result load_plugin(struct rf_server *server, enum rf_kind kind,
                  "its own plugins; see the log, then restart the node");
         return rf_result(RF_PLUGIN_REFUSED);
     }
+    if (!belongs_to_server(name)) {
+        rf_quarantine_note_start();
+    }
     return rf_registry_get(server->registry, kind, name, ret_plugin, why);
 }
 

@@ -5,7 +5,6 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "io/fs_posix.h"
-#include "io/listener.h"
 #include "server/host/defined.h"
 #include "server/host/tables.h"
 #include "storage/formats.h"
@@ -22,14 +21,6 @@ bool rf_server_can_read(const struct rf_node_config *config)
     return false;
 }
 
-/* A node that cannot listen would end right after its upgrade, with no way back to its former release. */
-static bool can_listen(void *argument, char ret_why[RF_UPGRADE_WHY])
-{
-    const struct rf_server *server = argument;
-    return rf_ok(rf_listen_probe(server->config.listen.client, ret_why)) &&
-           rf_ok(rf_listen_probe(server->config.listen.peer, ret_why));
-}
-
 bool rf_server_upgrade(struct rf_server *server)
 {
     char                     why[RF_UPGRADE_WHY] = "out of memory";
@@ -39,9 +30,7 @@ bool rf_server_upgrade(struct rf_server *server)
                                         .dir = server->config.node.data_dir,
                                         .tables = tables,
                                         .n_tables = n_tables,
-                                        .hash_secret = server->hash_secret,
-                                        .may_begin = can_listen,
-                                        .argument = server};
+                                        .hash_secret = server->hash_secret};
     for (uint32_t t = 0, at = 0; tables != NULL && t < n_tables; t++) {
         const struct rf_server_table *table = rf_table_slots_next(&server->tables, &at);
         const struct rf_table_config *config = &table->config;
