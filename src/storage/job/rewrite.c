@@ -29,13 +29,10 @@ static struct rf_log_point first_unflushed(const struct rf_jobs *jobs, const str
     if (wal == NULL || part->active_pins || (frozen && part->frozen_pins)) {
         return (struct rf_log_point){0};
     }
-    uint64_t                  seq = rf_wal_next_seq(wal);
-    const struct rf_memtable *memtables[2] = {part->active, frozen ? part->frozen : NULL};
-    for (int i = 0; i < 2; i++) {
-        uint64_t first = memtables[i] == NULL ? UINT64_MAX : rf_memtable_first_seq(memtables[i]);
-        seq = first < seq ? first : seq;
-    }
-    return (struct rf_log_point){rf_wal_run_of(rf_wal_first_segment(wal)), seq};
+    uint64_t first = rf_part_first_seq(part, frozen);
+    uint64_t next = rf_wal_next_seq(wal);
+    return (struct rf_log_point){rf_wal_run_of(rf_wal_first_segment(wal)),
+                                 first < next ? first : next};
 }
 
 struct rf_job *rf_rewrite_new(struct rf_jobs *jobs, const struct rf_job_ops *ops,

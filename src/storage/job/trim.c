@@ -196,11 +196,8 @@ static uint64_t pinned_seq(const struct rf_jobs *jobs)
 {
     uint64_t lowest = UINT64_MAX;
     for (const struct rf_part *part = NULL; (part = rf_tables_next(jobs->tables, part)) != NULL;) {
-        const struct rf_memtable *memtables[2] = {part->active, part->frozen};
-        for (int i = 0; i < 2; i++) {
-            uint64_t seq = memtables[i] == NULL ? UINT64_MAX : rf_memtable_first_seq(memtables[i]);
-            lowest = seq < lowest ? seq : lowest;
-        }
+        uint64_t seq = rf_part_first_seq(part, true);
+        lowest = seq < lowest ? seq : lowest;
     }
     return lowest;
 }

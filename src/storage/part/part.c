@@ -124,6 +124,14 @@ uint64_t rf_part_memory_min_hlc(const struct rf_part *part, bool frozen)
     return active < other ? active : other;
 }
 
+uint64_t rf_part_first_seq(const struct rf_part *part, bool frozen)
+{
+    uint64_t active = part->active == NULL ? UINT64_MAX : rf_memtable_first_seq(part->active);
+    uint64_t other =
+        !frozen || part->frozen == NULL ? UINT64_MAX : rf_memtable_first_seq(part->frozen);
+    return active < other ? active : other;
+}
+
 size_t rf_part_memory(const struct rf_part *part)
 {
     return (part->active == NULL ? 0 : rf_memtable_bytes(part->active)) +

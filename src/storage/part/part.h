@@ -175,6 +175,9 @@ size_t rf_part_memory(const struct rf_part *part);
 /* Returns a lower bound of the versions of values in the active memtable, or 0 when a restart would replay flushed rows with it.
  * @param frozen include the frozen memtable */
 uint64_t rf_part_memory_min_hlc(const struct rf_part *part, bool frozen);
+/* Returns the sequence number of the first record of the log that the active memtable holds; UINT64_MAX: none.
+ * @param frozen include the frozen memtable */
+uint64_t rf_part_first_seq(const struct rf_part *part, bool frozen);
 
 /* ---- part.c: files */
 /* An entry for an open table file; NULL without memory. */
