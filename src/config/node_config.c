@@ -52,7 +52,7 @@ const struct rf_setting rf_node_settings[] = {
     {"tls.key", RF_SET_PATH, AT(tls.key), 1, RF_PATH_MAX, NULL, NULL, LIVE,
      "private key of tls.cert (PEM); other users must not be able to read it"},
     {"tls.crl", RF_SET_PATH, AT(tls.crl), 1, RF_PATH_MAX, "", NULL, LIVE,
-     "the authority's list of revoked certificates (PEM): nodes and clients that it names get no new connection"},
+     "the authority's list of revoked certificates (PEM): nodes and clients that it names are locked out, also on open connections"},
     {"tls.client_cert", RF_SET_PATH, AT(tls.client_cert), 1, RF_PATH_MAX, "", NULL, LIVE,
      "certificate for clients, if it is another one than tls.cert"},
     {"tls.client_key", RF_SET_PATH, AT(tls.client_key), 1, RF_PATH_MAX, "", NULL, LIVE,

@@ -178,7 +178,8 @@ static int allow_missing_upper_crl(int valid, X509_STORE_CTX *store)
     return valid;
 }
 
-/* A resumed session is not verified again. So its ticket, which the server encrypts, says for how long the verification holds. */
+/* A resumed session is not verified again. So its ticket, which the server encrypts, says for how long the verification holds.
+ * The intermediate authorities follow in DER, because a later list may revoke them. */
 struct validity {
     int64_t chain_end_s;  /* since the epoch: the first certificate of the chain expires */
     int64_t ticket_end_s; /* that, or an earlier end of a revocation list */
@@ -212,11 +213,34 @@ static bool get_validity(SSL_SESSION *session, struct validity *ret_validity)
     void  *data = NULL;
     size_t size = 0;
     if (session == NULL || SSL_SESSION_get0_ticket_appdata(session, &data, &size) != 1 ||
-        size != sizeof(*ret_validity)) {
+        size < sizeof(*ret_validity)) {
         return false;
     }
-    memcpy(ret_validity, data, size);
+    memcpy(ret_validity, data, sizeof(*ret_validity));
     return true;
+}
+
+/* Without memory nothing is noted, and the certificate gives no role. */
+static void note_verified(SSL_SESSION *session, X509_STORE_CTX *store)
+{
+    STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(store);
+    struct validity validity = validity_of(store);
+    struct rf_buf   note = {0};
+    bool            whole = true;
+    rf_buf_append(&note, &validity, sizeof(validity));
+    for (int i = 1; i + 1 < sk_X509_num(chain) && whole; i++) {
+        unsigned char *der = NULL;
+        int            size = i2d_X509(sk_X509_value(chain, i), &der);
+        whole = size > 0;
+        if (whole) {
+            rf_buf_append(&note, der, (size_t)size);
+        }
+        OPENSSL_free(der);
+    }
+    if (whole && !note.failed) {
+        (void)SSL_SESSION_set1_ticket_appdata(session, note.data, note.size);
+    }
+    rf_buf_fini(&note);
 }
 
 /* A client may show whatever certificate it has, and prove who it is in another way: the handshake always goes on.
@@ -226,8 +250,7 @@ static int verify_client(X509_STORE_CTX *store, void *user)
     SSL *ssl = X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx());
     (void)user;
     if (X509_verify_cert(store) == 1) {
-        struct validity validity = validity_of(store);
-        (void)SSL_SESSION_set1_ticket_appdata(SSL_get_session(ssl), &validity, sizeof(validity));
+        note_verified(SSL_get_session(ssl), store);
     }
     ERR_clear_error();
     return 1;
@@ -338,6 +361,60 @@ struct rf_result rf_tls_crl(SSL_CTX *context, const char *crl, char ret_why[256]
     }
     X509_STORE_set_flags(store, X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL);
     return rf_result(RF_OK);
+}
+
+/* ---- Open connections --------------------------------------------------------------------- */
+
+/* Looks the serial number up, and checks no signature: a reload asks this for thousands of connections. */
+static bool is_revoked(X509 *certificate, const SSL_CTX *context)
+{
+    STACK_OF(X509_OBJECT) *objects = X509_STORE_get0_objects(SSL_CTX_get_cert_store(context));
+    for (int i = 0; i < sk_X509_OBJECT_num(objects); i++) {
+        X509_CRL *list = X509_OBJECT_get0_X509_CRL(sk_X509_OBJECT_value(objects, i));
+        if (list != NULL && X509_CRL_get0_by_cert(list, NULL, certificate) == 1) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool rf_tls_client_revoked(const SSL *ssl, const SSL_CTX *context)
+{
+    X509  *certificate = SSL_get0_peer_certificate(ssl);
+    void  *note = NULL;
+    size_t size = 0;
+    if (certificate == NULL ||
+        SSL_SESSION_get0_ticket_appdata(SSL_get_session(ssl), &note, &size) != 1 ||
+        size < sizeof(struct validity)) {
+        return false;
+    }
+    const unsigned char *at = (const unsigned char *)note + sizeof(struct validity);
+    const unsigned char *end = (const unsigned char *)note + size;
+    bool                 revoked = is_revoked(certificate, context);
+    while (!revoked && at < end) {
+        X509 *authority = d2i_X509(NULL, &at, end - at);
+        revoked = authority == NULL || is_revoked(authority, context);
+        X509_free(authority);
+    }
+    ERR_clear_error();
+    return revoked;
+}
+
+const char *rf_tls_peer_fault(const SSL *ssl, const SSL_CTX *context)
+{
+    STACK_OF(X509) *chain = SSL_get0_verified_chain(ssl);
+    for (int i = 0; i < sk_X509_num(chain); i++) {
+        X509 *certificate = sk_X509_value(chain, i);
+        if (seconds_until(X509_get0_notAfter(certificate)) < 0) {
+            return i == 0 ? "its certificate has expired"
+                          : "the certificate of its authority has expired";
+        }
+        if (is_revoked(certificate, context)) {
+            return i == 0 ? "its certificate is revoked"
+                          : "the certificate of its authority is revoked";
+        }
+    }
+    return NULL;
 }
 
 /* ---- Identity ----------------------------------------------------------------------------- */

@@ -44,6 +44,13 @@ bool rf_tls_identity(const SSL *ssl, const char *kind, char ret_cluster[64], cha
  * @param ret_end_ms when the first certificate of its chain expires, since the epoch */
 bool rf_tls_client_role(const SSL *ssl, const char *cluster, char ret_name[64],
                         uint64_t *ret_end_ms);
+/* Does a list of the context, which may be newer than the connection, revoke the certificate that gave the client its role, or one of its
+ * authorities? Thread: that of the context. */
+bool rf_tls_client_revoked(const SSL *ssl, const SSL_CTX *context);
+/* Why an open connection with another node must end: a certificate of its chain has expired, or a list of the context revokes it.
+ * A constant; NULL: it may go on. Call it after the handshake. Thread: that of the context. */
+const char *rf_tls_peer_fault(const SSL *ssl, const SSL_CTX *context);
+
 /* A node's files (PEM). crl: "" without one; client_cert and client_key: "" when the others serve HTTPS,
  * too. */
 struct rf_tls_files {

@@ -140,6 +140,40 @@ def test_a_revoked_authority(node, root, tmp_path):
     node.wait_log("certificate revoked")
 
 
+def test_a_revoked_client_loses_its_open_connections(node, root, tmp_path):
+    """Also with a resumed session, in which it has not shown its authority again, and for a watch. Other clients keep their role."""
+    middle, other = root.below(tmp_path / "middle"), root.below(tmp_path / "other")
+    certs = root.issue(ROLE, tmp_path / "a"), middle.issue(ROLE, tmp_path / "b"), other.issue(ROLE, tmp_path / "c")
+    reload(node)
+    sessions = [Session(node, cert, version) for cert in certs for version in VERSIONS]
+    for session in sessions:
+        assert (session.status(), session.status()) == (200, 200) and session.socket.session_reused
+    watcher = Session(node, certs[0], VERSIONS[1])
+    assert watcher.status() == 200
+    after = node.put("k", "v").json()["version"]
+    watcher.send(f"GET /api/v1/tables/default/items/k?wait=60s&after={after} HTTP/1.1\r\nHost: a\r\n\r\n")
+    (node.dir / "crl.pem").write_text(root.crl(certs[0][0], middle.folder / "ca.crt") + middle.crl() + other.crl())
+    set_tls(node, "crl: crl.pem")
+    reload(node)
+    assert [session.send(STATUS).response()[0] for session in sessions] == [401] * 4 + [200] * 2
+    assert sessions[0].closed() and watcher.response(head=True)[0] == 304
+
+
+@pytest.mark.parametrize("fault", ["has expired", "is revoked"])
+def test_a_link_ends_with_its_certificate(node, root, tmp_path, fault):
+    end = int(time.time()) + 8 if fault == "has expired" else None
+    peer = root.issue(PEER, tmp_path / "peer", end=end)
+    reload(node)
+    link = Raw(node.peer_port, node.cluster.dir / "ca.crt", peer).send(hello("n9"))
+    assert link.socket.recv(4096), "the node says hello"
+    if end is None:
+        (node.dir / "crl.pem").write_text(root.crl(peer[0]))
+        set_tls(node, "crl: crl.pem")
+        reload(node)
+    node.wait_log(f"its certificate {fault}")
+    assert link.closed()
+
+
 def test_a_list_that_would_lock_the_node_out(node, root, tmp_path):
     """`config check` and a reload name the cause. The list of the node's issuer is enough."""
     middle = root.below(tmp_path / "middle")

@@ -21,6 +21,11 @@ static void on_timer(struct rf_thread *thread)
     (void)thread;
 }
 
+static void ignore(struct rf_shard_host *host)
+{
+    (void)host;
+}
+
 static uint32_t n_hurried;
 
 static void hurry(struct rf_shard_host *host)
@@ -99,7 +104,7 @@ static void revoked_on_all_threads(void **state)
     struct rf_server  *server = test_calloc(1, sizeof(*server));
     atomic_store(&server->tls_end.at_s, INT64_MAX); /* it has no certificate */
     struct rf_thread                  control = {.server = server, .number = SHARDS};
-    static const struct rf_client_ops ops = {.hurry = hurry};
+    static const struct rf_client_ops ops = {.hurry = hurry, .check_certificates = ignore};
     (void)state;
     make_temp_dir(dir);
     configure(&server->config, dir);

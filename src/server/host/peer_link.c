@@ -543,11 +543,15 @@ void rf_links_sweep(struct rf_shard_host *host)
     uint64_t now_us = rf_clock_now().mono_us;
     for (uint32_t i = 0; i < host->peers.n_links; i++) {
         struct rf_link *link = host->peers.links[i];
+        bool            up = link != NULL && link->state == LINK_UP && !link->refused;
+        const char     *fault =
+            up ? rf_tls_peer_fault(rf_conn_ssl(link->conn), host->peers.server_tls) : NULL;
         if (link != NULL && link->conn != NULL && link->state != LINK_UP &&
             now_us - link->begun_us > HELLO_MAX_US) {
             rf_conn_abort(link->conn, "no hello in time");
-        } else if (link != NULL && link->state == LINK_UP && !link->refused &&
-                   !owns_id(link, link->node)) {
+        } else if (fault != NULL) {
+            refuse_link(link, fault);
+        } else if (up && !owns_id(link, link->node)) {
             refuse_link(link, FOREIGN_ID); /* the link came up before the member was known here */
         } else if (link != NULL && link->conn != NULL) {
             rf_conn_trim(link->conn); /* a busy link allocates its buffers again */

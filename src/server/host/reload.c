@@ -144,9 +144,14 @@ static bool take_reload(struct rf_task *task, struct rf_thread *thread)
     if (auth != NULL) {
         rf_rights_swap(host, &reload->live.auth);
     }
+    bool renews = reload->https != NULL;
     swap_context(&host->clients.tls, &reload->https);
     swap_context(&host->peers.server_tls, &reload->peer_server);
     swap_context(&host->peers.client_tls, &reload->peer_client);
+    if (renews) {
+        rf_links_sweep(host);
+        host->base.server->client_ops->check_certificates(host);
+    }
     return true;
 }
 

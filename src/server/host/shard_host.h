@@ -179,8 +179,8 @@ enum rf_rc rf_shard_host_messages(struct rf_shard_host *host, struct rf_message 
 
 /* --- peer_link.c */
 RF_CHECKED struct rf_result rf_links_init(struct rf_shard_host *host, char ret_why[256]);
-/* Closes links that have sent no hello in time, and links that use the node id of another member. Called about once a
- * second, and after a new view. */
+/* Closes links that have sent no hello in time, that use the node id of another member, or whose certificate has expired or
+ * is revoked. Called about once a second, after a new view, and after a reload. */
 void rf_links_sweep(struct rf_shard_host *host);
 /* Dials the members after a new view, unless there are more than 64. They then notice that this node is back, and dial
  * it before a request needs the link. A member that has moved is dialed at its new address. */
@@ -211,6 +211,8 @@ struct rf_client_ops {
     void (*changed)(struct rf_shard_host *host, uint64_t token, bool any);
     /* Answers all clients that wait for a change: they may have lost the right to see it. */
     void (*hurry)(struct rf_shard_host *host);
+    /* The host has new TLS contexts: open connections lose what the revoked certificates gave them. */
+    void (*check_certificates)(struct rf_shard_host *host);
     void (*close)(struct rf_shard_host *host); /* accepts nobody; what is under way is answered */
     void (*fini)(struct rf_shard_host *host);  /* after the last connection has ended */
 };

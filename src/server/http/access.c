@@ -78,7 +78,8 @@ static enum rf_rc identify(struct rf_exchange *exchange, char ret_detail[200])
     } else if (header.data == NULL && role[0] != 0 && !is_of_other_page(exchange->request)) {
         exchange->expires_ms = exchange->conn->role_end_ms;
         if (exchange->expires_ms != 0 && exchange->expires_ms <= wall_ms) {
-            snprintf(ret_detail, 200, "the client certificate has expired; connect with a new one");
+            snprintf(ret_detail, 200,
+                     "the client certificate has expired or is revoked; connect with a new one");
             return RF_UNAUTHENTICATED;
         }
         snprintf(principal, sizeof(exchange->principal), "role:%.58s", role); /* of a certificate */

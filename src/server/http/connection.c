@@ -32,6 +32,35 @@ static void hurry(struct rf_http_conn *http)
     rf_events_hurry(http);
 }
 
+/* Rights have ended, and those of any request may be among them. One whose body is still coming is checked again anyhow. */
+static void end_rights(struct rf_http_conn *http)
+{
+    uint64_t wall_ms = rf_loop_now(&http->host->base.loop).wall_ms;
+    for (struct rf_exchange *at = http->first; at != NULL; at = at->next) {
+        if (at->incoming == NULL && (at->expires_ms == 0 || at->expires_ms > wall_ms)) {
+            at->expires_ms = wall_ms;
+        }
+    }
+    hurry(http);
+}
+
+/* A revoked certificate counts as one that has expired, which each request checks anyway. Returns whether it was revoked just now. */
+static bool note_revoked(struct rf_http_conn *http)
+{
+    bool revoked = http->role_end_ms > 1 &&
+                   rf_tls_client_revoked(rf_conn_ssl(http->conn), http->host->clients.tls);
+    http->role_end_ms = revoked ? 1 : http->role_end_ms;
+    return revoked;
+}
+
+/* Why the connection of another member must end; NULL: it may go on, or is a client's. */
+static const char *member_fault(struct rf_http_conn *http)
+{
+    return http->is_member
+               ? rf_tls_peer_fault(rf_conn_ssl(http->conn), http->host->peers.server_tls)
+               : NULL;
+}
+
 /* ---- Callbacks of a connection ------------------------------------------------------------ */
 
 static void on_ready(struct rf_conn *conn)
@@ -42,6 +71,9 @@ static void on_ready(struct rf_conn *conn)
     if (ssl != NULL && !rf_tls_client_role(ssl, http->host->base.server->config.cluster.name,
                                            http->role, &http->role_end_ms)) {
         http->role[0] = 0;
+    }
+    if (ssl != NULL && SSL_get_SSL_CTX(ssl) != http->host->clients.tls) {
+        (void)note_revoked(http); /* it was accepted before the last reload */
     }
     http->ready = true;
     http->idle_us = rf_loop_now(&http->host->base.loop).mono_us;
@@ -326,8 +358,11 @@ static void sweep_one(struct rf_http_conn *http, uint64_t now_us)
     uint64_t idle_us = http->first == NULL ? now_us - http->idle_us : 0;
     uint64_t limit_us =
         http->is_member ? MEMBER_IDLE_US : (uint64_t)http->host->live.idle_timeout_ms * 1000;
-    bool sent = rf_conn_backlog(http->conn) == 0;
-    if (!is_reading(http, now_us)) {
+    bool        sent = rf_conn_backlog(http->conn) == 0;
+    const char *fault = member_fault(http);
+    if (fault != NULL) {
+        rf_conn_abort(http->conn, fault);
+    } else if (!is_reading(http, now_us)) {
         rf_conn_abort(http->conn, "the client does not read its answers");
     } else if (has_outdated_request(http)) {
         rf_conn_abort(http->conn, "requests have not begun while their rights were certain");
@@ -384,21 +419,29 @@ static struct rf_result open_clients(struct rf_shard_host *host, char ret_why[25
                      host->base.server->config.listen.client, on_client, host, ret_why);
 }
 
-/* Rights have ended, and those of any request may be among them. One whose body is still coming is checked again anyhow. */
 static void hurry_clients(struct rf_shard_host *host)
 {
     struct rf_http_conn *next = NULL;
-    uint64_t             wall_ms = rf_loop_now(&host->base.loop).wall_ms;
     for (struct rf_http_conn *http = host->clients.conns; http != NULL; http = next) {
         next = http->next;
-        for (struct rf_exchange *at = http->first; at != NULL; at = at->next) {
-            if (at->incoming == NULL && (at->expires_ms == 0 || at->expires_ms > wall_ms)) {
-                at->expires_ms = wall_ms;
-            }
-        }
-        hurry(http);
+        end_rights(http);
     }
     rf_thread_wake_at(&host->base, 0); /* requests behind the answered ones may have begun */
+}
+
+static void check_certificates(struct rf_shard_host *host)
+{
+    struct rf_http_conn *next = NULL;
+    for (struct rf_http_conn *http = host->clients.conns; http != NULL; http = next) {
+        const char *fault = member_fault(http);
+        next = http->next;
+        if (fault != NULL) {
+            rf_conn_abort(http->conn, fault);
+        } else if (note_revoked(http)) {
+            end_rights(http);
+        }
+    }
+    rf_thread_wake_at(&host->base, 0); /* as above */
 }
 
 /* Called when the node begins to stop, and again when its threads have ended: then what is not answered yet never will be. */
@@ -435,6 +478,7 @@ const struct rf_client_ops rf_http_ops = {
     .adopt = adopt_conn,
     .changed = rf_watch_changed,
     .hurry = hurry_clients,
+    .check_certificates = check_certificates,
     .close = close_clients,
     .fini = fini_clients,
 };

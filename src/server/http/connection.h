@@ -73,10 +73,11 @@ struct rf_http_conn {
     bool                 for_items;  /* HTTP/1.1: its last request was for items */
     bool                 has_waited; /* HTTP/2: since its last request that was let in */
     /* What it holds (admit.h). */
-    uint64_t held;        /* by exchanges and the request that comes in */
-    uint64_t counted;     /* in the budget of all */
-    char     role[64];    /* as its certificate has it; "": it has shown none */
-    uint64_t role_end_ms; /* when that certificate expires, by the wall clock; 0: there is none */
+    uint64_t held;     /* by exchanges and the request that comes in */
+    uint64_t counted;  /* in the budget of all */
+    char     role[64]; /* as its certificate has it; "": it has shown none */
+    /* When that certificate expires, by the wall clock; 1: it is revoked; 0: there is none. */
+    uint64_t role_end_ms;
     /* Its life (connection.c). */
     struct rf_address *address; /* where it counts (addresses.h); NULL: nowhere */
     uint32_t           uid;     /* of the client, when is_local */

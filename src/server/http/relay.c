@@ -430,7 +430,9 @@ void rf_relay_sweep(struct rf_shard_host *host)
 {
     uint64_t now_us = rf_loop_now(&host->base.loop).mono_us;
     for (struct rf_relay *relay = host->clients.relays; relay != NULL; relay = relay->next) {
-        if (is_late(relay, now_us)) {
+        if (is_late(relay, now_us) ||
+            (relay->ready &&
+             rf_tls_peer_fault(rf_conn_ssl(relay->conn), host->peers.server_tls) != NULL)) {
             relay->ended = true;
             rf_conn_abort(relay->conn, "");
         }
