@@ -37,14 +37,18 @@ static struct rf_promised *promised_of(const struct rf_store *store, uint64_t to
     return &store->promised[rf_partition_of(store->place.home, token)];
 }
 
-/* After damage it is not known which ballots were promised up to some time. Later ones were not. */
+/* After damage it is not known which ballots were promised up to the returned time. Later ones were not. The first question fixes it. */
+static uint64_t doubtful_until(struct rf_promised *self, uint64_t now_ms)
+{
+    if (self->doubt == UINT64_MAX) {
+        self->doubt = rf_hlc_make(now_ms + DOUBT_MS, 0);
+    }
+    return self->doubt;
+}
+
 static bool is_doubtful(const struct rf_store *store, const struct rf_idem *idem, uint64_t token)
 {
-    struct rf_promised *self = promised_of(store, token);
-    if (self->doubt == UINT64_MAX) {
-        self->doubt = rf_hlc_make(idem->now_ms + DOUBT_MS, 0);
-    }
-    return idem->ballot.hlc <= self->doubt;
+    return idem->ballot.hlc <= doubtful_until(promised_of(store, token), idem->now_ms);
 }
 
 /* Makes the promise valid for later runs, too, as soon as the log is durable up to *seq.
@@ -77,7 +81,7 @@ void rf_store_promises(struct rf_store *store, const struct rf_store_op *op,
 {
     struct rf_promised *self = &store->promised[op->partition];
     uint64_t            now_ms = store->place.wall_ms;
-    if (self->doubt == UINT64_MAX || self->doubt > rf_hlc_make(now_ms, 0)) {
+    if (doubtful_until(self, now_ms) > rf_hlc_make(now_ms, 0)) {
         done->status = RF_STORE_CANNOT_SAY;
         return;
     }

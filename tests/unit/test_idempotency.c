@@ -405,6 +405,23 @@ static void lost_promises_are_not_guessed(void **state)
     assert_int_equal(RF_STORE_PROMISED, prepare(replica, 305001 + AHEAD_MS));
 }
 
+/* The wait for lost promises also ends where no write has an idempotency key. Else no new owner could ever copy from the replica. */
+static void lost_promises_run_out_without_writes(void **state)
+{
+    struct replica    *replica = *state;
+    struct rf_store_op ask = {.kind = RF_STORE_PROMISES, .tag = 9, .table = RF_TABLE_IDEMPOTENCY};
+    assert_int_equal(RF_STORE_PROMISED, prepare(replica, 100));
+    flush(replica, 101);
+    assert_true(rf_disk_flip_some(replica->disk, ".sst", is_of_the_node));
+    reopen_engine(&replica->base);
+    set_store_time(store_of(replica), 5000);
+    assert_int_equal(RF_STORE_CANNOT_SAY, run_op(replica, ask).status);
+    set_store_time(store_of(replica), 305001);
+    struct rf_store_done done = run_op(replica, ask);
+    assert_int_equal(RF_STORE_STORED, done.status);
+    assert_int_equal(rf_hlc_make(305000, 0), done.row.version.hlc);
+}
+
 /* ---- The header, and the identity of a write ------------------------------------------------- */
 
 static enum rf_rc header_of(const char *const *values, uint32_t n, struct rf_slice *ret_key)
@@ -568,6 +585,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(replicas_that_lost_records_do_not_decide, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(lost_promises_are_not_guessed, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(lost_promises_run_out_without_writes, set_up, tear_down),
         cmocka_unit_test(header_syntax),
         cmocka_unit_test(hashes_of_a_write),
     };
