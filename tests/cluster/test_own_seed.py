@@ -29,6 +29,23 @@ def test_it_rejoins(grown):
     assert_served(first, "orders", keys)
 
 
+def test_it_becomes_a_spare_after_it_has_left():
+    """A node that has left advises an empty directory."""
+    with Cluster(nodes=1) as cluster:
+        first, second = cluster.nodes[0], cluster.add("--spare")
+        keys = fill(first, "default", 5)
+        cluster.ask(second, "cluster", "replace", "n1", "--with", "n2")
+        cluster.ask(second, "cluster", "commit")
+        first.kill()
+        wipe(first)
+        config = first.dir / "ringfort.yaml"
+        config.write_text(config.read_text().replace("gossip_interval: 200ms, dead_after: 2s", "gossip_interval: 2s, dead_after: 10s"))
+        launch(first)
+        wait_ready(first)
+        assert first.status()["cluster_id"] == second.status()["cluster_id"]
+        assert_served(first, "default", keys)
+
+
 def test_it_stops_serving_when_the_others_come_later(grown):
     """It says why, also after a restart, and its remedy works."""
     cluster, keys = grown

@@ -5,6 +5,7 @@
 
 #define CALLED_MAX 4u /* members in a round */
 #define WAIT_ROUNDS 2u
+#define DEPARTED_US (3600u * (uint64_t)RF_SECOND_US)
 #define YOUNG_US (86400u * (uint64_t)RF_SECOND_US)
 
 static bool is_voter(const struct rf_control *control)
@@ -17,27 +18,50 @@ static bool is_voter(const struct rf_control *control)
     return false;
 }
 
-void rf_calls_round(struct rf_control *control, rf_introduction *introduction)
+/* Returns the number of members that are to be called in this round. */
+static uint32_t choose(struct rf_control *control, const struct rf_member *ret_called[CALLED_MAX])
 {
-    struct rf_calls         *self = &control->calls;
-    const struct rf_members *members = &control->members;
-    struct rf_buf           *body = NULL;
-    uint32_t                 n_called = 0;
-    uint32_t                 n = is_voter(control) ? members->n : 0;
-    for (uint32_t i = 0; i < n && n_called < CALLED_MAX; i++) {
+    struct rf_calls   *self = &control->calls;
+    struct rf_members *members = &control->members;
+    uint32_t           n = 0;
+    for (uint32_t i = 0; i < members->n && n < CALLED_MAX; i++) {
         self->next = (self->next + 1) % members->n;
         const struct rf_node_entry *entry = &members->entries[self->next];
-        if (entry->alive && !entry->link_broke) {
-            continue;
+        if (!entry->alive || entry->link_broke) {
+            ret_called[n++] = rf_entry_member(entry);
         }
-        body = body != NULL ? body : introduction(control);
-        if (body == NULL) {
-            return;
+    }
+    for (uint32_t i = 0; i < RF_DEPARTED_MAX && n < CALLED_MAX; i++) {
+        const struct rf_departed *one = &self->departed[i];
+        if (control->now.mono_us < one->until_us &&
+            rf_members_by_name(members, one->member.name) == NULL) {
+            ret_called[n++] = &one->member;
         }
-        rf_control_send_to(control, entry->node, rf_entry_member(entry)->peer_addr, RF_MSG_FORM_ASK,
-                           body)
-            ->seed = entry->shared->name_hash;
-        n_called++;
+    }
+    return n;
+}
+
+void rf_calls_round(struct rf_control *control, rf_introduction *introduction)
+{
+    const struct rf_member *called[CALLED_MAX];
+    uint32_t                n = is_voter(control) ? choose(control, called) : 0;
+    struct rf_buf          *body = n == 0 ? NULL : introduction(control);
+    for (uint32_t i = 0; i < n && body != NULL; i++) {
+        rf_control_send_to(control, called[i]->node, called[i]->peer_addr, RF_MSG_FORM_ASK, body)
+            ->seed = rf_member_name_hash(called[i]->name);
+    }
+}
+
+void rf_calls_note_departed(struct rf_control *control)
+{
+    struct rf_calls     *self = &control->calls;
+    const struct rf_map *map = &control->maps.map;
+    for (uint32_t i = 0; i < control->members.n && is_voter(control); i++) {
+        const struct rf_member *member = rf_entry_member(&control->members.entries[i]);
+        if (rf_map_is_gone(map, member->node) && rf_map_by_name(map, member->name) == NULL) {
+            self->departed[self->n_departed++ % RF_DEPARTED_MAX] =
+                (struct rf_departed){*member, control->now.mono_us + DEPARTED_US};
+        }
     }
 }
 

@@ -156,6 +156,7 @@ static void use_taken(struct rf_control *control)
     maps->taken = (struct rf_map){0};
     maps->used_at_us = control->now.mono_us;
     rf_assert(maps->map.epoch > 0 && maps->map.layout <= maps->map.epoch);
+    rf_calls_note_departed(control);
     maps->unplaced = !rf_members_use_map(&control->members, &maps->map);
     control->next_round_us =
         control->now.mono_us; /* the next round of gossip passes the epoch on */

@@ -46,8 +46,8 @@ struct rf_not_ready rf_api_not_ready(struct rf_shard_host *host)
     if (atomic_load(&server->left)) {
         return (struct rf_not_ready){
             "left",
-            "the node has left the cluster; stop it, or start it with an empty data directory "
-            "to join again"};
+            "the node has left the cluster; stop it. To join again, start it with an empty data "
+            "directory and with members among its seeds"};
     }
     if (atomic_load(&server->second_cluster)) {
         return (struct rf_not_ready){"second_cluster", RF_SECOND_CLUSTER};

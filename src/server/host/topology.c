@@ -585,7 +585,8 @@ static void watch_self(struct rf_control_host *host, const struct rf_map *map)
     if (left && !atomic_exchange(&server->left, true)) {
         rf_log(RF_LOG_WARN, "left",
                "text=\"this node has left the cluster: it has no data that counts, and answers no "
-               "requests. Stop it; with an empty data directory it can join again\"");
+               "requests. Stop it; with an empty data directory and members among its seeds it "
+               "can join again\"");
     }
 }
 
