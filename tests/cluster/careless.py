@@ -30,7 +30,7 @@ class Operator:
         self.items, self.deleted, self.written = set(), set(), 0
         self.disks = None  # after a mishap: which items each machine still had. None: nothing was lost
         self.snapshots = {}  # by machine: lists of folders
-        self.cluster_id = None
+        self.cluster_id, self.refusal = None, None  # the last answer that was not final
 
     def note(self, text):
         self.story.append(f"{time.monotonic() - self.began:6.1f} {text}")
@@ -72,7 +72,9 @@ class Operator:
         elif status in (200, 300):
             assert item not in self.deleted, f"{node.name} has the deleted {item} again"
             assert base64.b64encode(f"<<{item}>>".encode()).decode() in str(body), f"{item}: {body}"
-        elif body.get("code") in ("RF-REPLICAS-REBUILDING", "RF-QUORUM-UNAVAILABLE"):
+        else:
+            self.refusal = f"{node.name} for {item}: {body.get('code')} {body.get('detail')}"
+        if body.get("code") in ("RF-REPLICAS-REBUILDING", "RF-QUORUM-UNAVAILABLE"):
             assert "`ringfort" in body["detail"] or "try again" in body["detail"], f"no remedy in {body}"
         return status in (200, 300, 404)
 
@@ -93,7 +95,8 @@ class Operator:
             time.sleep(0.3)
             return self.remedies.look() and served and all(self.read_all(node) for node in self.site.running())
 
-        until(is_settled, lambda: f"all items are served; the nodes say {self.remedies.said}", seconds=SETTLE_S)
+        self.refusal = None
+        until(is_settled, lambda: f"all items are served. Last refusal: {self.refusal}\n{self.remedies.report()}", seconds=SETTLE_S)
         self.disks = None
 
     # ---- Procedures that lose nothing

@@ -64,6 +64,9 @@ class Remedies:
         text = self.said[node.name] = f"{plan.get('no_majority', '')} {plan.get('problem', '')}"
         if node.json("/admin/v1/repairs").get("rebuild", {}).get("why"):
             text = self.said[node.name] = text + node.command("repair", "status")[1]
+        for move in plan.get("moves", []):
+            if move["node"] == node.name:
+                text += " ".join(move["errors"])
         if self.start_missing(node, plan):
             return True
         if "cluster recover" in text:
@@ -82,6 +85,16 @@ class Remedies:
             self.did(asked, f"accept the loss: {answer.status_code}")
             return True
         return False
+
+    def report(self):
+        """What each node says, for a test that fails."""
+        lines = []
+        for node in self.site.running():
+            plan = node.json("/admin/v1/plan")
+            members = " ".join(f"{one['name']}:{one['state']}{'' if one['alive'] else ':down'}" for one in plan.get("nodes", []))
+            lines.append(f"{node.name}: {readiness(node)} {self.said.get(node.name)!r}, epoch {plan.get('epoch')} {plan.get('state')} "
+                         f"[{members}] {plan.get('moves')} {node.json('/admin/v1/repairs').get('rebuild')}")
+        return "\n".join(lines)
 
     def look(self):
         """True: all nodes serve, no data moves, and nothing is missing."""

@@ -76,3 +76,18 @@ def test_one_disk_is_lost_and_the_log_of_the_other():
         wait_ready(second)
         accept_loss(second)
         assert_merged(cluster, keys)
+
+
+def test_a_former_owner_still_has_the_only_copy():
+    with Cluster(nodes=2, edit=lambda text: text + "storage: {partitions: 2, compaction: off}\n") as cluster:
+        first = cluster.nodes[0]
+        text = "version: 1\ntable: single\nreplication: {n: 1, write_quorum: 1, read_quorum: 1}\n"
+        assert first.request("PUT", "/admin/v1/tables/single", data=text).ok
+        keys = fill(first, "single", 40)
+        new = cluster.add()
+        new.kill()
+        wipe(new)
+        launch(new)
+        wait_ready(new)
+        accept_loss(new)
+        assert_served(new, "single", keys)

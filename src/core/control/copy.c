@@ -215,6 +215,10 @@ static bool is_accepted(const struct rf_control *control, const struct rf_copy *
     return copy->accepted && rf_witness_is_durable(control);
 }
 
+static const char lost_records[] =
+    "it has lost idempotency keys. Wait five minutes, or run `ringfort "
+    "repair start --accept-loss`";
+
 /* The partner has given all that it has of the chunk, or could not. */
 static void talked(struct rf_control *control, struct rf_compare *talk, const char *why)
 {
@@ -225,7 +229,9 @@ static void talked(struct rf_control *control, struct rf_compare *talk, const ch
         copy->asks_all = copy->asks_all || talk->unmerged || is_accepted(control, copy);
     } else {
         copy->waits_for = talk->partner;
-        copy->why = why != NULL ? why : "not enough memory";
+        copy->why = why == NULL                        ? "not enough memory"
+                    : talk->lost && copy->work.records ? lost_records
+                                                       : why;
         copy->again = copy->again || !rf_compare_gives_nothing(control, talk, talk->partner);
         if (control->now.mono_us >= talk->began_us + copy->timeout_us) {
             copy->timeout_us =
@@ -413,12 +419,58 @@ static void judge_own(struct rf_control *control, struct rf_copy *copy)
     replace_left(control, copy);
 }
 
+static void begin_talk(struct rf_control *control, struct rf_copy *copy, uint64_t partner)
+{
+    rf_buf_clear(&copy->forgotten.unknown);
+    rf_buf_clear(&copy->asked);
+    rf_buf_clear(&copy->ids);
+    rf_buf_append_slice(&copy->asked, rf_buf_slice(&copy->chunk));
+    rf_buf_append_slice(&copy->ids, rf_buf_slice(&copy->own));
+    rf_compare_begin(control, &copy->talk, copy->work.table, partner, copy->timeout_us, talked);
+    copy->talk.window = RF_WINDOW_ALL;
+    copy->summed =
+        !copy->work.records && copy->own.size != 0 && (copy->gave != 0 || copy->has_many);
+    if (copy->asked.failed || copy->ids.failed) {
+        rf_compare_stop(control, &copy->talk, "not enough memory");
+        return;
+    }
+    ask_when_due(control, copy);
+}
+
+static bool is_partner(const struct rf_copy *copy, uint64_t node)
+{
+    for (size_t at = 0; at < copy->partners.size; at += 8) {
+        if (rf_load_le(copy->partners.data + at, 8) == node) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Where a loss is accepted, a former owner that has not cleaned up yet may have the last copy of a row. Returns the next live member
+ * that is no partner; 0: none is left. */
+static uint64_t next_other_member(struct rf_control *control, struct rf_copy *copy)
+{
+    const struct rf_ring *ring = control->repair.view->ring;
+    if (!is_accepted(control, copy) || copy->work.records || copy->again) {
+        return 0;
+    }
+    while (copy->other < ring->n_members) {
+        uint64_t node = ring->members[copy->other++].node;
+        if (node != control->config.self.node && !is_partner(copy, node) &&
+            rf_repair_can_answer(control, node)) {
+            return node;
+        }
+    }
+    return 0;
+}
+
 /* The next partner that is alive; or the end of the chunk, when enough have given their rows. */
 static void ask_partner(struct rf_control *control, struct rf_copy *copy)
 {
     uint32_t n = (uint32_t)(copy->partners.size / 8);
     rf_assert(copy->busy && !copy->talk.used);
-    rf_assert(copy->partner <= n && copy->gave <= n);
+    rf_assert(copy->partner <= n);
     if (copy->gave == copy->needed && !copy->asks_all) {
         judge_own(control, copy);
         return;
@@ -430,22 +482,10 @@ static void ask_partner(struct rf_control *control, struct rf_copy *copy)
             copy->why = "a partner is down";
         }
     }
-    if (copy->partner < n) {
-        uint64_t partner = partner_at(copy, copy->partner++);
-        rf_buf_clear(&copy->forgotten.unknown);
-        rf_buf_clear(&copy->asked);
-        rf_buf_clear(&copy->ids);
-        rf_buf_append_slice(&copy->asked, rf_buf_slice(&copy->chunk));
-        rf_buf_append_slice(&copy->ids, rf_buf_slice(&copy->own));
-        rf_compare_begin(control, &copy->talk, copy->work.table, partner, copy->timeout_us, talked);
-        copy->talk.window = RF_WINDOW_ALL;
-        copy->summed =
-            !copy->work.records && copy->own.size != 0 && (copy->gave != 0 || copy->has_many);
-        if (copy->asked.failed || copy->ids.failed) {
-            rf_compare_stop(control, &copy->talk, "not enough memory");
-            return;
-        }
-        ask_when_due(control, copy);
+    uint64_t next =
+        copy->partner < n ? partner_at(copy, copy->partner++) : next_other_member(control, copy);
+    if (next != 0) {
+        begin_talk(control, copy, next);
     } else if ((copy->gave >= copy->needed || is_accepted(control, copy)) && !copy->again) {
         end_chunk(control, copy); /* no row is replaced: a missing partner may have it */
     } else {
@@ -464,6 +504,7 @@ static void ask_chunk(struct rf_control *control, struct rf_copy *copy, uint64_t
         return;
     }
     copy->partner = 0;
+    copy->other = 0;
     copy->again = false;
     copy->asks_all = false;
     copy->gave = 0;

@@ -38,6 +38,7 @@ struct rf_copy {
     struct rf_buf       group;      /* their spans; all of them have the same partners */
     struct rf_buf       partners;   /* u64 each */
     uint32_t            partner;    /* the next one to ask */
+    uint32_t            other;      /* then the next other member, by its place in the view */
     uint32_t            needed;     /* partners that must give their rows */
     bool                again;    /* a partner could give its rows later: it is to be asked again */
     bool                asks_all; /* one of those that gave may lack rows which a further one has */

@@ -8,7 +8,7 @@
 #define ANSWER_US (2u * RF_SECOND_US) /* a member answers the roll call from memory */
 
 static const char is_down[] =
-    "this node was restored, and the snapshots of any member may have rows for it. Start the member "
+    "this node was restored or has lost the only copy, and any member may have rows for it. Start the member "
     "that is down; if it is lost for good, run `ringfort repair start --accept-loss`";
 
 static struct rf_gathering *self_of(struct rf_control *control)
@@ -48,12 +48,12 @@ struct rf_compare_body rf_gather_answer(const struct rf_control *control, uint64
 {
     const struct rf_rebuild *rebuild = &control->rebuild;
     struct rf_restored_table own = rf_restored_find(control->config.restored_tables, table);
-    bool                     gathers = !rebuild->has_looked;
+    bool                     gathers = !rebuild->has_looked || rf_view_moves(control->repair.view);
     for (uint32_t i = 0; i < rebuild->n_losses; i++) {
         gathers = gathers ||
                   rf_view_table_by_id(control->repair.view, rebuild->losses[i].loss.table) != NULL;
     }
-    return (struct rf_compare_body){.more = control->config.restored && gathers,
+    return (struct rf_compare_body){.more = gathers,
                                     .digest = own.layout,
                                     .window = {0, own.kept_since_ms},
                                     .through = control->maps.map.epoch};

@@ -1,4 +1,4 @@
-/* After a restore: this node gathers the rows of its ranges from all members, not only from its partners.
+/* After a restore, or the loss of the only copy: this node gathers the rows of its ranges from all members, not only from its partners.
  *
  * Snapshots of different nodes are taken at different moments. When owners changed in between, rows lie in the snapshots
  * of nodes that no longer own them, and their present owners have none. So a restored node says "not found" only after it has

@@ -123,12 +123,12 @@ static void gathered(struct rf_control *control, uint64_t member, const char *wh
     }
 }
 
-/* May the snapshot of a member that is no partner have rows which the partners could not give? */
+/* The only copy is lost, but a former owner or its snapshot may still have the rows. Members of release 0.1.0 cannot be asked. */
 static bool must_gather(const struct rf_control *control)
 {
     const struct rf_rebuild *rebuild = &control->rebuild;
-    bool only_copy = rebuild->partners.size == 0 && rebuild->now.loss.max_hlc == UINT64_MAX;
-    return control->config.restored && (rebuild->now.accepted || only_copy);
+    return rebuild->partners.size == 0 && rebuild->now.loss.max_hlc == UINT64_MAX &&
+           (control->config.restored || control->maps.map.features != 0);
 }
 
 static void copied(struct rf_control *control, struct rf_copy *copy, const char *why)
