@@ -175,13 +175,13 @@ static bool is_bad(const struct rf_part *part, const struct rf_sst_info *info)
     return false;
 }
 
-/* Picks a bad file, to rewrite it alone. */
+/* Picks a bad or unsound file, to rewrite it alone. */
 static bool pick_bad(const struct rf_part *part, const struct rf_place *place, uint64_t free_bytes,
                      struct rf_pick *pick)
 {
     for (uint32_t i = 0; i < part->n_files; i++) {
         const struct rf_data_file *file = part->files[i];
-        if (is_bad(part, rf_sst_info(file->sst)) && may_merge(file, place) &&
+        if ((file->unsound || is_bad(part, rf_sst_info(file->sst))) && may_merge(file, place) &&
             rf_sst_info(file->sst)->file_size <= free_bytes) {
             *pick =
                 (struct rf_pick){.inputs = {i}, .n = 1, .bad = true, .output_level = file->level};

@@ -23,7 +23,8 @@ static bool opens_whole(const struct rf_job *job, uint64_t number)
     rf_manifest_sst_path(&job->part->partition->manifest, number, path);
     enum rf_rc rc = rf_sst_open(job->home->config.fs, path, number, &sst).rc;
     bool       damaged = rc == RF_OK ? rf_sst_filter_damaged(sst)
-                                     : rc == RF_CORRUPT || rc == RF_TRUNCATED || rc == RF_NOT_FOUND;
+                                     : rc == RF_CORRUPT || rc == RF_TRUNCATED || rc == RF_NOT_FOUND ||
+                                     rc == RF_IO_ERROR;
     rf_sst_close(sst);
     return !damaged;
 }
@@ -71,7 +72,10 @@ static void note_faults(struct rf_jobs *jobs, struct rf_part *part, const struct
             RF_LOG_ERROR, "file_damaged",
             "file=%016llx partition=%u text=\"the scrub cannot open a table file that is in use; a merge writes its rows anew. Check the disk\"",
             (unsigned long long)self->file->number, part->partition->number);
-        part->work.major = true;
+        self->file->unsound = true;
+        part->work.look = true;
+        /* While compaction is off, merges begin only on request. */
+        part->work.major = part->work.major || jobs->merge.off;
         jobs->merge.due = true;
     }
 }

@@ -23,6 +23,7 @@ struct rf_data_file {
     bool damaged;        /* not merged: what it has lost is not recorded, or no other node has it */
     /* Written by background jobs only: */
     bool     busy;      /* input of a merge */
+    bool     unsound;   /* the scrub could not open it again, so a start would lose it */
     uint64_t unread_ms; /* when a merge did not get a block of it; 0: never */
     /* Written by former.c only: the part of the file that the node has given up, in thousandths, under this layout. */
     uint32_t former_share;
