@@ -18,6 +18,7 @@ from edge import crc32c, one_node, start_fails
 STORED = pathlib.Path(__file__).parents[1] / "stored"
 RELEASES = sorted(path.name.removesuffix(".tar.gz") for path in STORED.glob("*.tar.gz"))
 EARLY = "6b3692d"
+CURRENT = "0.2.0"  # today's build writes these formats, so its smoke tests cover them
 
 
 class Kept(Cluster):
@@ -68,8 +69,7 @@ def contents(folder):
     return {path: path.is_file() and hashlib.sha256(path.read_bytes()).digest() for path in folder.rglob("*")}
 
 
-@pytest.mark.smoke
-@pytest.mark.parametrize("release", RELEASES)
+@pytest.mark.parametrize("release", [pytest.param(one, marks=[] if one == CURRENT else pytest.mark.smoke) for one in RELEASES])
 def test_directories(release):
     """All items with their versions; again after a merge of old and new files and a restart."""
     with Kept(release) as cluster:
@@ -202,6 +202,13 @@ def test_refused_configuration_changes_nothing(state):
             assert code != 0 and reason in said, said
             assert contents(data) == before, reason
             path.write_text(right)
+
+
+def test_second_process_names_the_directory():
+    """With the same configuration its ports are in use as well, which would be the worse hint."""
+    with one_node() as cluster:
+        code, said = start_fails(cluster.nodes[0].dir / "ringfort.yaml")
+        assert code == 1 and "another process uses the data directory" in said, said
 
 
 def with_format(data, start, at, value, end=None):

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
-"""Makes the kept data of a release: make.py COMMIT BIN, where BIN is the folder with the programs of that commit.
+"""Makes the kept data of a release: make.py RELEASE BIN, where BIN is the folder with the programs of that release.
 
-Three nodes get rows, snapshots, hints and more rows, and are killed. COMMIT.tar.gz then has their data directories, their
+Three nodes get rows, snapshots, hints and more rows, and are killed. RELEASE.tar.gz then has their data directories, their
 configuration, and expected.json with what they answered."""
 import base64
 import json
@@ -46,10 +46,11 @@ def until(condition):
 
 
 class Maker:
-    def __init__(self, programs, folder, early):
-        self.programs, self.dir, self.early = programs, folder, early
+    def __init__(self, programs, folder, release):
+        self.programs, self.dir, self.early = programs, folder, release == "6b3692d"
+        self.scrubs = release not in ("6b3692d", "6b49e7c2")
         self.keys, self.keyed = {}, []
-        self.files = FILES if early else FILES | LATER_FILES
+        self.files = FILES if self.early else FILES | LATER_FILES
         self.session = requests.Session()
         self.session.trust_env = False
 
@@ -153,6 +154,16 @@ class Maker:
         self.cli("dev", "start", "n2")
         until(lambda: self.read_all(1) and self.metric(1, "ringfort_healed_keys_total") > 0)
 
+    def scrub(self):
+        """One pass on n1, so that its manifests have the place of the scrub."""
+        config = self.dir / "n1/ringfort.yaml"
+        text = config.read_text()
+        config.write_text(text.replace("storage: {", "storage: {scrub_interval: 1s, "))
+        self.cli("config", "reload")
+        until(lambda: self.metric(0, "ringfort_scrub_ended_timestamp_seconds") > 0)
+        config.write_text(text)
+        self.cli("config", "reload")
+
     def make(self):
         self.start()
         expected = {"token": None if self.early else self.define()}
@@ -168,6 +179,8 @@ class Maker:
         self.on_all("flush")
         if self.early:
             self.damage()
+        if self.scrubs:
+            self.scrub()
         self.write_round(2)
         expected["items"] = self.read_all()
         self.cli("dev", "kill", "n3")
@@ -189,15 +202,15 @@ def anonymous(info):
 
 
 def main():
-    commit, programs = sys.argv[1], pathlib.Path(sys.argv[2])
+    release, programs = sys.argv[1], pathlib.Path(sys.argv[2])
     with tempfile.TemporaryDirectory() as temporary:
         folder = pathlib.Path(temporary) / "cluster"
-        maker = Maker(programs, folder, commit == "6b3692d")
+        maker = Maker(programs, folder, release)
         try:
             (folder.parent / "expected.json").write_text(json.dumps(maker.make(), indent=0))
         finally:
             maker.cli("dev", "down", "--keep")
-        with tarfile.open(pathlib.Path(__file__).with_name(f"{commit}.tar.gz"), "w:gz") as tar:
+        with tarfile.open(pathlib.Path(__file__).with_name(f"{release}.tar.gz"), "w:gz") as tar:
             tar.add(folder.parent / "expected.json", "expected.json", filter=anonymous)
             for config in folder.glob("n*/ringfort.yaml"):
                 config.write_text(re.sub(r'dir: "[^"]*plugins"', 'dir: "PLUGINS"', config.read_text()))
