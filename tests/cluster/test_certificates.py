@@ -174,6 +174,22 @@ def test_a_link_ends_with_its_certificate(node, root, tmp_path, fault):
     assert link.closed()
 
 
+def test_a_revoked_member_relays_no_more(node, root, tmp_path):
+    """Members hand their clients' requests over on connections of their own, and name the role themselves."""
+    member = root.issue("ringfort://dev/node/n1", tmp_path / "member")
+    reload(node)
+    relay = Session(node, member, VERSIONS[1])
+    relay.port = node.peer_port
+    relay.context.set_alpn_protocols(["http/1.1"])
+    assert relay.status() == 401
+    assert relay.send(STATUS.replace("Host:", "Ringfort-Role: admin\r\nHost:")).response()[0] == 200
+    (node.dir / "crl.pem").write_text(root.crl(member[0]))
+    set_tls(node, "crl: crl.pem")
+    reload(node)
+    relay.socket.settimeout(20)  # an idle one is closed after a minute
+    assert relay.closed()
+
+
 def test_a_list_that_would_lock_the_node_out(node, root, tmp_path):
     """`config check` and a reload name the cause. The list of the node's issuer is enough."""
     middle = root.below(tmp_path / "middle")
