@@ -50,7 +50,7 @@ enum rf_store_kind {
     RF_STORE_WHOLE, /* the loss `loss` of the table is over: partners have given what they had. STORED. After a crash
                        the loss may be there again, and is rebuilt once more */
     RF_STORE_PROMISES, /* ballots of writes with an idempotency key, in the whole partition: from now on none up to window.to is followed, durably.
-                          done.row.version.hlc: no higher one was promised. STORED, or CANNOT_SAY after damage */
+                          done.row.version.hlc: no higher one was promised. STORED, or CANNOT_SAY after damage, unless `lost_too` */
 };
 
 /* Rows with tokens from first to last and versions up to max_hlc may be missing: the replica does not answer for them.

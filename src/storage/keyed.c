@@ -81,7 +81,7 @@ void rf_store_promises(struct rf_store *store, const struct rf_store_op *op,
 {
     struct rf_promised *self = &store->promised[op->partition];
     uint64_t            now_ms = store->place.wall_ms;
-    if (doubtful_until(self, now_ms) > rf_hlc_make(now_ms, 0)) {
+    if (doubtful_until(self, now_ms) > rf_hlc_make(now_ms, 0) && !op->lost_too) {
         done->status = RF_STORE_CANNOT_SAY;
         return;
     }

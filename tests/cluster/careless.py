@@ -30,6 +30,7 @@ class Operator:
         self.items, self.deleted, self.written = set(), set(), 0
         self.disks = None  # after a mishap: which items each machine still had. None: nothing was lost
         self.snapshots = {}  # by machine: lists of folders
+        self.early_snapshots = set()  # machines that took one while they owned nothing
         self.cluster_id, self.refusal = None, None  # the last answer that was not final
 
     def note(self, text):
@@ -45,8 +46,8 @@ class Operator:
     def any_node(self):
         return self.rng.choice(self.site.running())
 
-    def owners(self):
-        names = {one["name"] for one in self.any_node().json("/admin/v1/plan")["nodes"] if one["state"] == "normal"}
+    def owners(self, asked=None):
+        names = {one["name"] for one in (asked or self.any_node()).json("/admin/v1/plan").get("nodes", []) if one["state"] == "normal"}
         return [node for node in self.site.running() if node.name in names]
 
     def some(self, nodes):
@@ -72,6 +73,9 @@ class Operator:
         elif status in (200, 300):
             assert item not in self.deleted, f"{node.name} has the deleted {item} again"
             assert base64.b64encode(f"<<{item}>>".encode()).decode() in str(body), f"{item}: {body}"
+        elif self.may_be_lost(item) and len(self.owners(node)) == 1:  # a restore has gone back to fewer nodes than its quorum
+            self.items.discard(item)
+            return True
         else:
             self.refusal = f"{node.name} for {item}: {body.get('code')} {body.get('detail')}"
         if body.get("code") in ("RF-REPLICAS-REBUILDING", "RF-QUORUM-UNAVAILABLE"):
@@ -119,6 +123,8 @@ class Operator:
         name = f"s{len(self.story)}"
         for node in self.some(self.site.running()) if nodes is None else nodes:
             self.note(f"snapshot {name} of {node.name}")
+            if node not in self.owners(node):
+                self.early_snapshots.add(node)
             if node.command("snapshot", "create", "--name", name)[0] == 0:
                 self.snapshots.setdefault(node, []).append(
                     [shutil.copytree(path, self.site.dir / "backup" / node.name / path.name) for path in node.data.glob(f"snapshots/*-{name}")])
@@ -211,7 +217,7 @@ class Operator:
         whole = self.rng.choice((0, 0, 0.5, 1, 1))
         ways = {node: self.rng.choice(("restore", "restore", "restore", "wipe", "log")) for node in victims}
         keeper = self.rng.choice(owners)  # without any owner's disk there is no cluster left
-        if keeper in ways and (ways[keeper] == "wipe" or keeper not in self.snapshots):
+        if keeper in ways and (ways[keeper] == "wipe" or keeper not in self.snapshots or keeper in self.early_snapshots):
             ways[keeper] = "log"
         each(lambda node: node.command("flush"), running)
         for node in victims:

@@ -416,6 +416,10 @@ static void lost_promises_run_out_without_writes(void **state)
     reopen_engine(&replica->base);
     set_store_time(store_of(replica), 5000);
     assert_int_equal(RF_STORE_CANNOT_SAY, run_op(replica, ask).status);
+    struct rf_store_op note = ask; /* it can take over the promises of others meanwhile */
+    note.window.to = rf_hlc_make(4000, 0);
+    note.lost_too = true;
+    assert_int_equal(RF_STORE_STORED, run_op(replica, note).status);
     set_store_time(store_of(replica), 305001);
     struct rf_store_done done = run_op(replica, ask);
     assert_int_equal(RF_STORE_STORED, done.status);

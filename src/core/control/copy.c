@@ -356,8 +356,10 @@ static void got_rows(struct rf_control *control, struct rf_compare *talk,
     copy->bytes += answer->rows.size;
     rf_repair_count(control, talk, answer->rows, false);
     if (copy->work.records) {
-        struct rf_store_op op = {
-            .kind = RF_STORE_PROMISES, .table = RF_TABLE_IDEMPOTENCY, .window = answer->window};
+        struct rf_store_op op = {.kind = RF_STORE_PROMISES,
+                                 .table = RF_TABLE_IDEMPOTENCY,
+                                 .window = answer->window,
+                                 .lost_too = true};
         talk->survey.share = (struct rf_share){0};
         rf_survey_ask(control, &talk->survey, &op, bound);
     } else {
