@@ -80,9 +80,7 @@ struct rf_result rf_http_client_init(struct rf_http_client *client, const char *
     RF_TRY(rf_http_client_point(client, url, ret_why));
     snprintf(client->token, sizeof(client->token), "%s", token == NULL ? "" : token);
     RF_TRY(rf_tls_context(RF_TLS_HTTPS_CLIENT, ca, NULL, NULL, &client->context, ret_why));
-    if (ca == NULL) {
-        SSL_CTX_set_default_verify_paths(client->context);
-    }
+    client->loads_system_roots = ca == NULL;
     return rf_result(RF_OK);
 }
 
@@ -160,6 +158,10 @@ static struct rf_result connect_client(struct rf_http_client *client, char why[2
     client->fd = dial(client, why);
     if (client->fd < 0) {
         return rf_result(RF_IO_ERROR);
+    }
+    if (client->loads_system_roots) { /* this takes longer than a request over a unix socket */
+        SSL_CTX_set_default_verify_paths(client->context);
+        client->loads_system_roots = false;
     }
     ERR_clear_error();
     client->ssl = SSL_new(client->context);

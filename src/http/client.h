@@ -17,6 +17,7 @@ struct rf_http_client {
     const char *idempotency_key; /* NULL: no such header; borrowed, visible characters only */
     const char *if_match, *if_none_match; /* the same */
     SSL_CTX    *context;
+    bool        loads_system_roots; /* before its first connection with TLS */
     SSL        *ssl;
     int         fd; /* -1: not connected */
     uint32_t    timeout_ms;
