@@ -15,6 +15,7 @@ from site_of_nodes import FILES, Site, definition
 
 TABLES = (*FILES, "pairs")
 SETTLE_S = 150
+CALL_S = 4  # ten rounds of gossip
 MACHINES_MAX = 7
 
 
@@ -30,6 +31,9 @@ class Operator:
         self.items, self.deleted, self.written = set(), set(), 0
         self.disks = None  # after a mishap: which items each machine still had. None: nothing was lost
         self.snapshots = {}  # by machine: lists of folders
+        self.members_then = {}  # by the first folder of a snapshot: the names that its node knew
+        self.rolled_back = {}  # the same by machine, for those that were restored with --whole-cluster in the last mishap
+        self.asked = 0  # when the last read began
         self.early_snapshots = set()  # machines that took one while they owned nothing
         self.cluster_id, self.refusal = None, None  # the last answer that was not final
 
@@ -59,16 +63,27 @@ class Operator:
         answer = attempt(node.request, "POST", "/api/v1/batch", json={"table": table, "consistency": "strong", "operations": operations})
         return answer.json()["results"] if answer is not None and answer.ok else [{"status": 503, "body": {}}] * len(operations)
 
+    def holders(self, item):
+        """The members that had the item on their disks after the mishap."""
+        return [node for node in self.disks if item in self.disks[node] and node.process and node.process.poll() is None
+                and readiness(node) not in ("left", "refused")]
+
     def may_be_lost(self, item):
-        members = [node for node in self.disks or () if node.process and node.process.poll() is None
-                   and readiness(node) not in ("left", "refused")]
-        return self.disks is not None and not any(item in self.disks[node] for node in members)
+        return self.disks is not None and not self.holders(item)
+
+    def cannot_know(self, node, item):
+        """Snapshots know nothing of members that joined later. Those must get the time to call."""
+        return self.disks is not None and bool(self.rolled_back) and all(
+            max(one.started, node.started) + CALL_S > self.asked and any(one.name not in known for known in self.rolled_back.values())
+            for one in self.holders(item))
 
     def judge(self, node, item, result):
         """True: the answer is final."""
         status, body = result["status"], result.get("body", {})
         if status == 404 and item in self.items:
-            assert self.may_be_lost(item), f"{node.name} does not find {item}: {body}"
+            if not self.may_be_lost(item):
+                assert self.cannot_know(node, item), f"{node.name} does not find {item}: {body}"
+                return False
             self.items.discard(item)
         elif status in (200, 300):
             assert item not in self.deleted, f"{node.name} has the deleted {item} again"
@@ -89,6 +104,7 @@ class Operator:
         final = True
         for table in TABLES:
             items = sorted(item for item in self.items | self.deleted if item.startswith(f"{table}/"))
+            self.asked = time.monotonic()
             results = self.batch(node, table, [{"op": "get", "key": item} for item in items]) if items else []
             final = all([self.judge(node, item, result) for item, result in zip(items, results, strict=True)]) and final
         return final
@@ -125,9 +141,11 @@ class Operator:
             self.note(f"snapshot {name} of {node.name}")
             if node not in self.owners(node):
                 self.early_snapshots.add(node)
+            known = {one["name"] for one in node.json("/admin/v1/plan").get("nodes", []) if one["state"] != "joining"}
             if node.command("snapshot", "create", "--name", name)[0] == 0:
                 self.snapshots.setdefault(node, []).append(
                     [shutil.copytree(path, self.site.dir / "backup" / node.name / path.name) for path in node.data.glob(f"snapshots/*-{name}")])
+                self.members_then[self.snapshots[node][-1][0]] = known
 
     def commit(self, *changes):
         """Each node takes its snapshot before, during or after the move, or none."""
@@ -203,6 +221,7 @@ class Operator:
             assert done.returncode == 0, done.stdout + done.stderr
             node.configure(secret=self.rng.random() < 0.85)
             if whole:
+                self.rolled_back[node] = self.members_then[folders[0]]
                 self.forget_deletes()
         elif how == "log":
             self.note(f"delete the log of {node.name}")
@@ -220,6 +239,7 @@ class Operator:
         if keeper in ways and (ways[keeper] == "wipe" or keeper not in self.snapshots or keeper in self.early_snapshots):
             ways[keeper] = "log"
         each(lambda node: node.command("flush"), running)
+        self.rolled_back = {}
         for node in victims:
             node.end()
         for node in victims:

@@ -4,6 +4,7 @@ import re
 import shutil
 import signal
 import subprocess
+import time
 
 from conftest import BIN, Cluster, Node, attempt
 
@@ -21,7 +22,7 @@ class Machine(Node):
     def __init__(self, site, number):
         super().__init__(site, number)
         self.process, self.programs, self.seeds, self.log_start = None, site.first_programs, site.seeds, 0
-        self.data, self.vnodes = self.dir / "data", 256
+        self.data, self.vnodes, self.started = self.dir / "data", 256, 0
         site.cli("dev", "cert", "node", self.name)
         self.configure()
 
@@ -42,6 +43,7 @@ class Machine(Node):
             "storage: {partitions: 2}\nrepair: {interval: 2s}\n")
 
     def start(self):
+        self.started = time.monotonic()
         with open(self.dir / "log", "ab") as log:
             self.log_start = log.tell()
             self.process = subprocess.Popen([self.programs / "ringfortd", "--config", self.dir / "ringfort.yaml"],
