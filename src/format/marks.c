@@ -507,7 +507,10 @@ static bool lower(struct rf_marks *marks, struct rf_span span, uint64_t limit)
 /* Notes it for rf_marks_save_falls. */
 static void note_fall(struct rf_marks *marks, struct rf_span span, uint64_t mark)
 {
-    for (uint32_t i = 0; i < marks->n_falls && i < FALLS_MAX; i++) {
+    if (marks->n_falls > FALLS_MAX) {
+        return; /* all marks will be saved, and there may be no list */
+    }
+    for (uint32_t i = 0; i < marks->n_falls; i++) {
         struct fall *fall = &marks->falls[i];
         if (fall->span.first == span.first && fall->span.last == span.last) {
             fall->mark = mark < fall->mark ? mark : fall->mark;

@@ -269,6 +269,21 @@ static void test_failed_save_is_repeated(void **state)
     fini(marks, &disk);
 }
 
+/* The first fall comes while all marks wait to be saved, so that there is no list of falls. */
+static void test_first_fall_after_a_failed_save(void **state)
+{
+    struct disk      disk = {0};
+    struct rf_marks *marks = two_ranges();
+    (void)state;
+    compare(marks, B, 10);
+    save(marks, &disk);
+    rf_marks_save_failed(marks);
+    assert_true(store(marks, &disk, 3, 5));
+    marks = give_ranges(restart(marks, &disk, 0), 2);
+    assert_int_equal(mark_of(marks, B, 0), 4);
+    fini(marks, &disk);
+}
+
 /* P1: C is away. A and B delete, agree, and must keep the tombstone, since C will return with the item. */
 static void test_lowest_partner_settles(void **state)
 {
@@ -707,6 +722,7 @@ int main(void)
         cmocka_unit_test(timing_copied_rows_cost_little),
         cmocka_unit_test(test_many_falls),
         cmocka_unit_test(test_failed_save_is_repeated),
+        cmocka_unit_test(test_first_fall_after_a_failed_save),
         cmocka_unit_test(test_lowest_partner_settles),
         cmocka_unit_test(test_settles_a_while_later),
         cmocka_unit_test(test_partner_forgets),
