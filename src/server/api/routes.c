@@ -73,7 +73,7 @@ static const uint8_t of_snapshots[] = {
     "\"directory\":\"/var/lib/ringfort/snapshots/carts-20260131T235959Z\",\"errors\":[]}"
 #define NODE                                                                                                   \
     "{\"name\":\"n2\",\"id\":\"5c83aa0000b7e11d\",\"state\":\"normal\",\"alive\":true,\"circuit_open\":false," \
-    "\"storage\":\"ok\",\"rack\":\"r1\",\"client\":\"10.0.0.2:7443\",\"peer\":\"10.0.0.2:7444\"}"
+    "\"storage\":\"ok\",\"rack\":\"r1\",\"client\":\"10.0.0.2:7443\",\"peer\":\"10.0.0.2:7444\",\"release\":\"0.2.0\"}"
 #define COMPACTION(state)                                                                          \
     "{\"id\":\"1\",\"state\":\"" state "\",\"began_at_ms\":1713400000000,"                         \
     "\"progress\":{\"done\":4,\"total\":16,\"unit\":\"partitions\"},\"rate\":0.5,\"eta_seconds\":24,\"errors\":[]}"
@@ -179,7 +179,8 @@ static const struct rf_route list[] = {
 
     {RF_HTTP_GET, "/admin/v1/status", RF_RIGHT_MONITOR, RF_CLASS_SMALL, JSON, rf_api_status,
      .summary = "What this node knows of itself and the cluster",
-     .answer = "{\"node\":\"n1\",\"state\":\"ready\"}"},
+     .answer =
+         "{\"node\":\"n1\",\"release\":\"0.2.0\",\"state\":\"ready\",\"scrub\":{\"ended_ms\":1713400000000}}"},
     {RF_HTTP_GET, "/admin/v1/nodes", RF_RIGHT_MONITOR, RF_CLASS_SMALL, JSON, rf_api_node_list,
      .summary = "The members of the cluster, as this node sees them",
      .answer = "{\"nodes\":[" NODE "]}"},
