@@ -163,6 +163,8 @@ def test_signing_in_and_out(browser, shared):
         page.sign_in(shared.token)
         page.shows("#verdict", "^Healthy 3 of 3 nodes up")
         page.shows("#nodes", "n1 up normal ok r1 .* n2 up normal ok r2 .* n3 up normal ok r3 ")
+        release = shared.cli("--version").stdout.split()[-1]
+        page.shows("#nodes", "Release " + " ".join(f"{one.name} up .*:{one.port} {re.escape(release)}" for one in shared.nodes))
         assert sum(map(float, re.findall(r"(\S+) %", page.text("#nodes")))) == pytest.approx(100, abs=0.2)
         assert node.put("counted", "v").status_code == 201
         assert node.request("POST", "/admin/v1/compactions?wait=true").status_code == 200

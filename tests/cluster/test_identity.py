@@ -1,5 +1,6 @@
 """Copied and restored data directories: S24, D10, C7."""
 import base64
+import re
 import shutil
 import time
 
@@ -157,3 +158,5 @@ def test_restored_directory_with_siblings(cluster):
     for node in cluster.nodes:
         assert values(node, "forgotten") == []
         assert values(node, "replaced") == [b"new", b"newest"]
+    n3.wait_log("event=rows_removed")
+    assert [re.findall(r"event=rows_removed rows=(\d+)", node.log()) for node in cluster.nodes] == [[], [], ["1"]]

@@ -6,6 +6,7 @@
 #include "test_util.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/mem.h"
@@ -64,7 +65,14 @@ struct cluster {
 #define CONTROL_REPAIR_US 0
 #endif
 
-static const char *const addresses[] = {"addr0", "addr1", "addr2", "addr3", "addr4"};
+static const char *const addresses[] = {"addr0",  "addr1",  "addr2", "addr3", "addr4",
+                                        "addr5",  "addr6",  "addr7", "addr8", "addr9",
+                                        "addr10", "addr11", "addr12"};
+
+static inline uint32_t machine_at(const char *address)
+{
+    return (uint32_t)strtoul(address + strlen("addr"), NULL, 10);
+}
 
 static inline uint64_t node_id(uint32_t index)
 {
@@ -116,7 +124,7 @@ static inline uint32_t whereabouts(const struct rf_control *control, uint64_t no
     while (rf_control_member(control, i)->node != node) {
         i++;
     }
-    return (uint32_t)(rf_control_member(control, i)->peer_addr[4] - '0');
+    return machine_at(rf_control_member(control, i)->peer_addr);
 }
 
 static inline void post(struct cluster *cluster, uint32_t from, uint32_t to,
@@ -144,7 +152,7 @@ static inline void carry_out(struct cluster *cluster, uint32_t node, struct rf_e
         post(cluster, node, (uint32_t)effect->as.message.link, &effect->as.message);
         break;
     case RF_FX_SEND_ADDR:
-        post(cluster, node, (uint32_t)(effect->text[4] - '0'), &effect->as.message);
+        post(cluster, node, machine_at(effect->text), &effect->as.message);
         break;
     case RF_FX_STORE:
         cluster->state_hlc[node] = effect->as.store.row.version.hlc;

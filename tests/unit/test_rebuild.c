@@ -238,6 +238,59 @@ static void deleted_rows_stay_deleted(void **state)
     assert_deleted_rows_stay_deleted(true);
 }
 
+/* The node finds a loss of any rows in each partition, and is whole again afterwards. */
+static void rebuild_all_partitions(struct bench *bench, uint32_t node, uint64_t first_id)
+{
+    for (uint32_t p = 0; p < CONTROL_PARTITIONS; p++) {
+        bench->stores[node].loss_partition = p;
+        bench->stores[node].loss = (struct rf_loss){
+            .table = TABLE, .id = first_id + p, .span = {0, UINT64_MAX}, .max_hlc = UINT64_MAX};
+        seconds(bench, 30);
+        assert_int_equal(0, bench->stores[node].loss.id);
+    }
+}
+
+/* A replica that has accepted a loss is no witness of a delete. Node 0 accepts one while node 2 is down. Node 1 learns that only from
+ * its partners, and keeps an old row that they lack. When all have been equal again, absence is proof of a delete as before. */
+static void an_accepted_loss_is_no_witness(void **state)
+{
+    (void)state;
+    struct bench   *bench = start(3);
+    struct rf_event accept = {.kind = RF_EV_REPAIR, .as.repair.command = RF_REPAIR_ACCEPT_LOSS};
+    command(bench, RF_REPAIR_PAUSE);
+    write_item(bench, 1, 2, 10);
+    bench->cluster.now.wall_ms += GRACE_MS;
+    crash(bench, 2);
+    seconds(bench, 20);
+    uint32_t partition = (uint32_t)(token_of(bench, rf_slice_str("k1")) % CONTROL_PARTITIONS);
+    lose_partition(bench, 0,
+                   (partition + 1) % CONTROL_PARTITIONS); /* so it does not copy the row */
+    seconds(bench, 20);
+    step(&bench->cluster, 0, &accept);
+    seconds(bench, 30);
+    assert_int_equal(0, bench->stores[0].loss.id);
+    start_again(bench, 2, 2);
+    command(bench, RF_REPAIR_PAUSE);
+    assert_true(find(bench, 0, "k1") == NULL && find(bench, 2, "k1") == NULL);
+
+    rebuild_all_partitions(bench, 1, 10);
+    assert_int_equal(1, count_values(find(bench, 1, "k1")));
+    assert_int_equal(0, rf_control_stats(bench->cluster.controls[1]).rows_forgotten);
+    command(bench, RF_REPAIR_RESUME);
+    seconds(bench, 60);
+    assert_int_equal(1, count_values(find(bench, 0, "k1")));
+    assert_int_equal(1, count_values(find(bench, 2, "k1")));
+
+    command(bench, RF_REPAIR_PAUSE);
+    write_item(bench, 2, 2, 10);
+    bench->cluster.now.wall_ms += GRACE_MS;
+    rebuild_all_partitions(bench, 1, 20);
+    assert_int_equal(1, count_values(find(bench, 1, "k1")));
+    assert_int_equal(0, count_values(find(bench, 1, "k2")));
+    assert_int_equal(1, rf_control_stats(bench->cluster.controls[1]).rows_forgotten);
+    stop(bench);
+}
+
 /* L2: a row that was young when the first partner was asked stays, however long the copy takes. It may have reached that partner after
  * its answer. Method: the bandwidth delays the question to the second partner, and tombstone_grace passes meanwhile. */
 static void a_slow_copy_keeps_young_rows(void **state)
@@ -406,6 +459,7 @@ int main(void)
         cmocka_unit_test(a_running_rebuild_shows_its_progress),
         cmocka_unit_test(live_partners_are_asked_again),
         cmocka_unit_test(deleted_rows_stay_deleted),
+        cmocka_unit_test(an_accepted_loss_is_no_witness),
         cmocka_unit_test(a_slow_copy_keeps_young_rows),
         cmocka_unit_test(a_paced_copy_takes_small_steps),
         cmocka_unit_test(each_partner_sets_the_pace),
