@@ -193,8 +193,9 @@ bool rf_check_plugin(const struct rf_plugin *plugin, struct rf_plugin_use *use,
         plugin->notes.note.kind == RF_KIND_CONFLICT ? rf_check_conflict(&checked, &run.n_properties)
         : plugin->notes.note.kind == RF_KIND_PLACEMENT ? rf_check_placement(&run.n_properties)
                                                        : rf_check_compaction(&run.n_properties);
-    void *shared =
-        mmap(NULL, sizeof(*run.one), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    void *shared = run.properties == NULL ? MAP_FAILED
+                                          : mmap(NULL, sizeof(*run.one), PROT_READ | PROT_WRITE,
+                                                 MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     if (shared == MAP_FAILED) {
         fprintf(stderr, "ringfort: out of memory\n");
         return false;

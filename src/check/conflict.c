@@ -1,6 +1,7 @@
 /* Rules of conflict plugins: what remains must not depend on the order and the grouping in which values meet. */
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/mman.h>
 
 #include "base/assert.h"
 #include "check/closed.h"
@@ -17,10 +18,11 @@ struct values {
     struct rf_value list[VALUES_MAX];
 };
 
-/* Of the case's values, each with one byte behind it. A plugin can only read it. */
-static _Alignas(4096) uint8_t memory[MEMORY];
-static size_t  used;
-static uint8_t behind; /* that byte, another one in each call: who reads it, gives other answers */
+/* Of the case's values, each with one byte behind it. A plugin can only read it. It is mapped: LeakSanitizer would
+ * scan a static array at the end of every command. */
+static uint8_t *memory;
+static size_t   used;
+static uint8_t  behind; /* that byte, another one in each call: who reads it, gives other answers */
 
 static void start_case(void)
 {
@@ -31,7 +33,7 @@ static void start_case(void)
 static struct rf_bytes keep(const void *data, uint64_t size)
 {
     uint8_t *to = memory + used;
-    rf_assert(size < sizeof(memory) - used);
+    rf_assert(size < MEMORY - used);
     memcpy(to, data, size);
     used += size + 1;
     return (struct rf_bytes){to, size};
@@ -68,7 +70,7 @@ static bool take_reply(struct rf_case *one, const struct call *call,
         }
     }
     if (reply->value != NULL) {
-        if (reply->value->size >= sizeof(memory) - used) {
+        if (reply->value->size >= MEMORY - used) {
             return rf_case_fail(one, "%s: the answers of one case have more than 64 MiB",
                                 rf_operation_name(call->operation));
         }
@@ -95,11 +97,11 @@ static bool ask(struct rf_checked *checked, struct rf_case *one, struct call *ca
                                    .sent = call->sent,
                                    .dot = call->dot};
     change_what_is_behind(from);
-    rf_closed_begin(memory, sizeof(memory));
+    rf_closed_begin(memory, MEMORY);
     uint64_t             start_ns = rf_check_now_ns();
     enum rf_store_status status = rf_conflict_ask(checked->use, call->operation, &in, &reply);
     rf_histogram_record(&checked->call_ns, rf_check_now_ns() - start_ns);
-    rf_closed_end(memory, sizeof(memory));
+    rf_closed_end(memory, MEMORY);
     call->refused = status == RF_STORE_BAD_VALUE || status == RF_STORE_TOO_MANY;
     bool good =
         call->refused || (status == RF_STORE_FOUND
@@ -411,6 +413,14 @@ const struct rf_property *rf_check_conflict(const struct rf_checked *checked, ui
         {"merge(a, b) is merge(b, a)", 10000, order_does_not_matter},
         {"merge(merge(a, b), c) is merge(a, merge(b, c))", 10000, grouping_does_not_matter},
     };
+    if (memory == NULL) {
+        void *mapped =
+            mmap(NULL, MEMORY, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+        if (mapped == MAP_FAILED) {
+            return NULL;
+        }
+        memory = mapped;
+    }
     const struct rf_conflict_ops *ops = checked->use->ops;
     bool                          merges = (ops->capabilities & RF_MERGES) != 0;
     *ret_n = merges ? 4 : 3;

@@ -20,7 +20,7 @@ struct rf_property {
     bool (*holds)(struct rf_checked *checked, struct rf_case *one);
 };
 
-/* The rules for the plugin. */
+/* The rules for the plugin. NULL: there is not enough memory. */
 const struct rf_property *rf_check_conflict(const struct rf_checked *checked, uint32_t *ret_n);
 const struct rf_property *rf_check_compaction(uint32_t *ret_n);
 const struct rf_property *rf_check_placement(uint32_t *ret_n);
