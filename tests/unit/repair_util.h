@@ -27,7 +27,8 @@
 #define DONE_MAX 1024u
 
 struct store {
-    struct rf_row    rows[ROWS_MAX]; /* by token and key */
+    struct rf_row    rows[ROWS_MAX];   /* by token and key */
+    uint64_t         tokens[ROWS_MAX]; /* of the rows */
     uint32_t         n;
     struct rf_marks *marks[CONTROL_PARTITIONS];
     uint32_t         n_scans, n_rows_scanned;
@@ -73,14 +74,13 @@ static inline uint64_t token_of(const struct bench *bench, struct rf_slice key)
     return rf_ring_token(bench->view->ring->seed, key);
 }
 
-static inline uint32_t seek(const struct bench *bench, const struct store *store, uint64_t token,
-                            struct rf_slice key)
+static inline uint32_t seek(const struct store *store, uint64_t token, struct rf_slice key)
 {
     uint32_t low = 0;
     uint32_t high = store->n;
     while (low < high) {
         uint32_t middle = low + (high - low) / 2;
-        uint64_t there = token_of(bench, store->rows[middle].key);
+        uint64_t there = store->tokens[middle];
         bool     below =
             there != token ? there < token : rf_slice_cmp(store->rows[middle].key, key) < 0;
         low = below ? middle + 1 : low;
@@ -89,11 +89,19 @@ static inline uint32_t seek(const struct bench *bench, const struct store *store
     return low;
 }
 
+/* As memmove, which copies single bytes under gcc's AddressSanitizer. */
+static inline void move_bytes(void *to, const void *from, size_t size)
+{
+    static struct rf_row between[ROWS_MAX];
+    memcpy(between, from, size);
+    memcpy(to, between, size);
+}
+
 static inline void put(struct bench *bench, uint32_t node, const struct rf_row *row)
 {
     struct store *store = &bench->stores[node];
     uint64_t      token = token_of(bench, row->key);
-    uint32_t      at = seek(bench, store, token, row->key);
+    uint32_t      at = seek(store, token, row->key);
     bool          there = at < store->n && rf_slice_eq(store->rows[at].key, row->key);
     if (there && bench->siblings) {
         struct rf_row sum;
@@ -115,19 +123,21 @@ static inline void put(struct bench *bench, uint32_t node, const struct rf_row *
         rf_blob_drop(store->rows[at].blob);
     } else {
         assert_true(store->n < ROWS_MAX);
-        memmove(&store->rows[at + 1], &store->rows[at], sizeof(*row) * (store->n - at));
+        move_bytes(&store->rows[at + 1], &store->rows[at], sizeof(*row) * (store->n - at));
+        move_bytes(&store->tokens[at + 1], &store->tokens[at], sizeof(token) * (store->n - at));
+        store->tokens[at] = token;
         store->n++;
     }
     assert_rc_ok(rf_row_copy(row, &store->rows[at]));
 }
 
-static inline bool is_in(struct rf_slice spans, uint64_t token, uint32_t *ret_span)
+/* Spans ascend, and so do the tokens of a scan: `at` is where the search begins, and moves on to the token's span. */
+static inline bool is_in(struct rf_slice spans, uint64_t token, uint32_t *at)
 {
-    for (uint32_t i = 0; i < spans.size / RF_SPAN_SIZE; i++) {
-        struct rf_span span = rf_span_at(spans, i);
-        if (token >= span.first && token <= span.last) {
-            *ret_span = i;
-            return true;
+    for (; *at < spans.size / RF_SPAN_SIZE; ++*at) {
+        struct rf_span span = rf_span_at(spans, *at);
+        if (token <= span.last) {
+            return token >= span.first;
         }
     }
     return false;
@@ -157,13 +167,13 @@ static inline void scan(struct bench *bench, struct store *store, const struct r
     }
     done->status = RF_STORE_FOUND;
     assert_true(n_spans <= SPANS_MAX);
-    for (uint32_t i = seek(bench, store, op->token, op->row.key); i < store->n; i++) {
+    for (uint32_t i = seek(store, op->token, op->row.key); i < store->n && span < n_spans; i++) {
         const struct rf_row *row = &store->rows[i];
-        uint64_t             token = token_of(bench, row->key);
-        uint64_t             check = rf_row_check(token, row, op->window);
-        if (token % CONTROL_PARTITIONS != op->partition || check == 0 ||
-            !is_in(op->row.value, token, &span) ||
-            (token == op->token && rf_slice_eq(row->key, op->row.key))) {
+        uint64_t             token = store->tokens[i];
+        bool                 asked =
+            token % CONTROL_PARTITIONS == op->partition && is_in(op->row.value, token, &span);
+        uint64_t check = asked ? rf_row_check(token, row, op->window) : 0;
+        if (check == 0 || (token == op->token && rf_slice_eq(row->key, op->row.key))) {
             continue;
         }
         if (op->gather != RF_GATHER_SUMS
@@ -393,7 +403,7 @@ static inline void settle(struct bench *bench)
         for (uint32_t i = 0; i < bench->n_done; i++) {
             struct rf_event event = {.kind = RF_EV_STORED, .as.stored = bench->done[0].done};
             uint32_t        node = bench->done[0].node;
-            memmove(&bench->done[0], &bench->done[1], sizeof(bench->done[0]) * --bench->n_done);
+            move_bytes(&bench->done[0], &bench->done[1], sizeof(bench->done[0]) * --bench->n_done);
             if (cluster->controls[node] != NULL) {
                 step(cluster, node, &event);
             }
@@ -522,7 +532,7 @@ static inline void write_item(struct bench *bench, uint32_t i, uint32_t nodes, u
 static inline const struct rf_row *find(struct bench *bench, uint32_t node, const char *key)
 {
     struct rf_slice      name = rf_slice_str(key);
-    uint32_t             at = seek(bench, &bench->stores[node], token_of(bench, name), name);
+    uint32_t             at = seek(&bench->stores[node], token_of(bench, name), name);
     const struct rf_row *row = &bench->stores[node].rows[at];
     return at < bench->stores[node].n && rf_slice_eq(row->key, name) ? row : NULL;
 }
@@ -582,7 +592,7 @@ static inline uint32_t count_differences(const struct bench *bench)
             for (uint32_t r = 0; r < bench->view->tables[0].n_placed; r++) {
                 uint64_t            id = bench->view->ring->members[replicas[r]].node;
                 const struct store *other = &bench->stores[(id >> 12) - 1];
-                uint32_t            at = seek(bench, other, token, row->key);
+                uint32_t            at = seek(other, token, row->key);
                 n += at == other->n || !rf_slice_eq(other->rows[at].key, row->key) ||
                      rf_row_compare(&other->rows[at], row) != 0 ||
                      (bench->siblings && !rf_slice_eq(other->rows[at].value, row->value));

@@ -102,7 +102,7 @@ static bool has_item(struct bench *bench, uint32_t node, uint32_t i, uint8_t fla
     char key[16];
     snprintf(key, sizeof(key), "k%u", i);
     struct rf_slice name = rf_slice_str(key);
-    uint32_t        at = seek(bench, &bench->stores[node], token_of(bench, name), name);
+    uint32_t        at = seek(&bench->stores[node], token_of(bench, name), name);
     return at < bench->stores[node].n && rf_slice_eq(bench->stores[node].rows[at].key, name) &&
            bench->stores[node].rows[at].flags == flags;
 }
@@ -262,7 +262,7 @@ static struct bench *begin_siblings(void)
 static const char *values_at(struct bench *bench, uint32_t node, const char *key)
 {
     struct rf_slice name = rf_slice_str(key);
-    uint32_t        at = seek(bench, &bench->stores[node], token_of(bench, name), name);
+    uint32_t        at = seek(&bench->stores[node], token_of(bench, name), name);
     assert_true(at < bench->stores[node].n);
     return values_of(&bench->stores[node].rows[at]);
 }

@@ -9,11 +9,11 @@ static void lose_partition(struct bench *bench, uint32_t node, uint32_t partitio
     struct store *store = &bench->stores[node];
     uint32_t      kept = 0;
     for (uint32_t i = 0; i < store->n; i++) {
-        bool lost =
-            token_of(bench, store->rows[i].key) % CONTROL_PARTITIONS == partition && i % 3 != 0;
+        bool lost = store->tokens[i] % CONTROL_PARTITIONS == partition && i % 3 != 0;
         if (lost) {
             rf_blob_drop(store->rows[i].blob);
         } else {
+            store->tokens[kept] = store->tokens[i];
             store->rows[kept++] = store->rows[i];
         }
     }
