@@ -83,6 +83,8 @@ rf_room(policy rf_base rf_format Threads::Threads)
 set_source_files_properties(src/policy/switch.c PROPERTIES COMPILE_OPTIONS -fno-lto)
 # These loop over all members or tokens. Without the option, gcc 12 at -O2 uses vectors only where it knows the number of rounds.
 set_source_files_properties(src/ring/ranges.c src/core/control/gossip.c src/core/control/detector.c PROPERTIES COMPILE_OPTIONS -ftree-vectorize)
+# At -O1 each word that xxHash reads is a call of the sanitizer's memcpy, which makes a hash several times slower.
+set_source_files_properties(src/base/hash.c PROPERTIES COMPILE_OPTIONS $<$<BOOL:${RF_ASAN}>:-O2>)
 rf_room(ring rf_base rf_policy)
 rf_room(core rf_base rf_format rf_ring)
 rf_room(storage rf_base rf_format rf_policy PkgConfig::LZ4)
@@ -230,12 +232,14 @@ endif()
 # Fuzz targets: each tests/fuzz/fuzz_NAME.c is one libFuzzer program (preset `fuzz`, clang).
 if(RF_FUZZ)
     file(GLOB fuzz_targets CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/fuzz/fuzz_*.c)
+    add_custom_target(fuzzers)
     foreach(source ${fuzz_targets})
         get_filename_component(name ${source} NAME_WE)
         add_executable(${name} ${source})
         target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR}/tests/fuzz)
         target_link_libraries(${name} PRIVATE rf_server)
         target_link_options(${name} PRIVATE -fsanitize=fuzzer)
+        add_dependencies(fuzzers ${name})
     endforeach()
 endif()
 

@@ -43,7 +43,7 @@ busy_groups() {
     if wants large; then check "sim (all with sanitizers)" nice -n 19 tools/test_sim.sh sanitized; fi
     if wants clang; then check clang nice -n 19 ./dev build clang; fi
 }
-fuzz() { nice -n 19 ./dev build fuzz && tools/test_fuzz.sh; }
+fuzz() { nice -n 19 ./dev build fuzz fuzzers && tools/test_fuzz.sh; }
 waiting_group() { # cluster|fault
     [ "$1" = fault ] || workers=$((workers * 3 / 2)) # the longer suite; both would otherwise not end together
     if wants "$1"; then check "$1" suite "tests/$1"

@@ -12,7 +12,7 @@ if [ "$name" = peers ]; then
     ./dev build dev || exit 1
     RF_FUZZ_SECONDS=${seconds:-60} exec python3 -m pytest -q -s -p no:cacheprovider tests/cluster/test_hostile_peers.py -k lying
 fi
-./dev build fuzz || exit 1
+./dev build fuzz fuzzers || exit 1
 export ASAN_OPTIONS=detect_leaks=1 UBSAN_OPTIONS=print_stacktrace=1
 failed=0
 seed=${RF_FUZZ_SEED:-1}
