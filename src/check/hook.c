@@ -130,12 +130,15 @@ static uint64_t now_ms(void)
     return rf_clock_now().mono_us / 1000;
 }
 
-/* Waits until the hook has acknowledged the first n records of the log. */
-static bool wait_for(const struct checking *checking, uint64_t n)
+/* Waits until the hook has acknowledged the first n records of the log. False at once when it has ended more often than expected. */
+static bool wait_for(const struct checking *checking, uint64_t n, uint64_t restarts)
 {
     uint64_t seen = 0;
     for (uint64_t since_ms = now_ms(); now_ms() < since_ms + PATIENCE_MS;) {
         struct rf_hook_status status = rf_hooks_status(checking->hooks, 0);
+        if (status.restarts > restarts) {
+            return false;
+        }
         if (status.position > n) { /* it is the number of the next one */
             return true;
         }
@@ -148,7 +151,7 @@ static bool wait_for(const struct checking *checking, uint64_t n)
 
 static bool takes_changes(struct checking *checking)
 {
-    return add_changes(checking, CHANGES) && wait_for(checking, CHANGES) &&
+    return add_changes(checking, CHANGES) && wait_for(checking, CHANGES, 0) &&
            rf_hooks_status(checking->hooks, 0).restarts == 0;
 }
 
@@ -159,7 +162,7 @@ static bool survives_kill(struct checking *checking)
         !add_changes(checking, CHANGES)) {
         return false;
     }
-    return wait_for(checking, 2 * CHANGES) && rf_hooks_status(checking->hooks, 0).restarts == 1;
+    return wait_for(checking, 2 * CHANGES, 1) && rf_hooks_status(checking->hooks, 0).restarts == 1;
 }
 
 static bool ends(struct checking *checking)
