@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from conftest import Cluster, free_ports, until
 from edge import Process, crc32c, one_node, start_fails
+from mishaps import launch, readiness, wipe
 
 KEYS = [f"k{i}" for i in range(300)]
 SINGLE = "version: 1\ntable: {}\nreplication: {{n: 1, write_quorum: 1, read_quorum: 1}}\n"
@@ -225,6 +226,45 @@ def test_member_that_no_other_snapshot_knows():
         n1.sees("n1", "n2")
         until(lambda: served(n1, "pair") == len(KEYS), "all rows are served")
         until(lambda: rebuild(n1)["rebuilt"] != 0 and rebuild(n1)["losses"] == 0, "n1 has gathered its rows")
+
+
+def test_later_owner_that_was_not_restored():
+    """Two of three owners answer a strong read, so they must take what the third has."""
+    with Cluster(edit=lambda text: text + "repair: {interval: 1h}\n") as cluster:
+        old = list(cluster.nodes)
+        for node in old:
+            back_up(node)
+        late = cluster.add()
+        fill(late)
+        cluster.ask(late, "flush")
+        keys = [key for key in KEYS if late.name in str(late.request("GET", "/admin/v1/ring/locate", params={"key": key}).json())]
+        late.kill()
+        restore_all(old)
+        until(lambda: all(rebuild(node)["losses"] == 0 for node in old), "the restored nodes have asked each other")
+        late.start()
+        for node in old:
+            until(lambda node=node: "event=gathering" in node.log(), f"{node.name} asks the later owner", seconds=20)
+        until(lambda: served(old[0], keys=keys) == len(keys) > 0, "the rows of the later owner are served")
+
+
+def test_snapshot_from_before_its_name_was_reused():
+    with Cluster(nodes=1) as cluster:
+        first = cluster.nodes[0]
+        back_up(first)
+        second = cluster.add("--spare")
+        change(cluster, "replace n1 --with n2")
+        first.kill()
+        wipe(first)
+        config = first.dir / "ringfort.yaml"
+        config.write_text(config.read_text().replace("seeds: [", f'seeds: ["127.0.0.1:{second.peer_port}", '))
+        first.start()
+        until(lambda: "joining" in str(second.request("GET", "/admin/v1/plan").json()["nodes"]), "n1 is a spare")
+        first.kill()
+        second.sees("n2")
+        restore(first, "--whole-cluster")
+        launch(first)
+        until(lambda: readiness(first) == "left", "n1 learns that it has left", seconds=20)
+        assert first.get("key").json()["code"] == "RF-NODE-LEFT"
 
 
 def test_accepted_losses_gather_from_former_owners():

@@ -358,6 +358,7 @@ static void admit(struct rf_control *control, const struct rf_message *message,
         say(control, message,
             "this node has left the cluster for good, or another one has its name and tokens now; give it "
             "an empty data directory");
+        rf_maps_fetch(control, message, 0); /* with its old map, it would go on serving */
     } else if (former != 0) {
         admit_again(control, message, asker, former);
     } else if (rf_twin_merge(control, asker, 0) && !introduces) {

@@ -52,14 +52,14 @@ const struct rf_table *rf_api_table(struct rf_shard_host *host, struct rf_item_r
 {
     const struct rf_view *view = rf_shard_view(host->shard);
     const char           *name = table_name(item);
+    if (atomic_load(&host->base.server->left)) {
+        item->rc = RF_NODE_LEFT;
+        return NULL;
+    }
     if (view == NULL) {
         item->rc = RF_STARTING;
         snprintf(item->detail, sizeof(item->detail),
                  "the node has just started and waits for the other members");
-        return NULL;
-    }
-    if (atomic_load(&host->base.server->left)) {
-        item->rc = RF_NODE_LEFT;
         return NULL;
     }
     if (atomic_load(&host->base.server->second_cluster)) {

@@ -39,14 +39,28 @@ static bool gather_again(struct rf_task *task, struct rf_thread *thread)
     return true;
 }
 
-/* A member of `view` that was restored with its whole cluster, and of which `before` knew nothing. NULL: there is none. */
-static const struct rf_member *find_newcomer(const struct rf_view *before,
-                                             const struct rf_view *view)
+/* Has the node seen no change of owners since its snapshots? Those of format 1 do not say. */
+static bool has_layout_of_snapshots(const struct rf_server *server, const struct rf_view *view)
 {
+    uint64_t table = view->n_tables == 0 ? 0 : view->tables[0].id;
+    uint64_t layout = rf_restored_find(server->restored.record.tables, table).layout;
+    return layout == 0 || layout == view->epoch;
+}
+
+/* A member of `view` that may have rows which the snapshots lack: it was restored with its whole cluster and `before` knew nothing
+ * of it, or it has become an owner without this node. NULL: there is none. */
+static const struct rf_member *find_newcomer(const struct rf_server *server,
+                                             const struct rf_view   *before,
+                                             const struct rf_view   *view)
+{
+    bool rolled_back = has_layout_of_snapshots(server, before);
     for (uint32_t i = 0; i < view->ring->n_members; i++) {
         const struct rf_member *member = &view->ring->members[i];
-        if (member->generation >= RF_RESTORED_GENERATIONS &&
-            rf_ring_by_node(before->ring, member->node) == RF_NO_MEMBER) {
+        uint16_t                known = rf_ring_by_node(before->ring, member->node);
+        bool                    was_spare =
+            known == RF_NO_MEMBER || before->ring->members[known].state == RF_MEMBER_JOINING;
+        if ((known == RF_NO_MEMBER && member->generation >= RF_RESTORED_GENERATIONS) ||
+            (rolled_back && was_spare && member->state == RF_MEMBER_NORMAL)) {
             return member;
         }
     }
@@ -58,13 +72,13 @@ void rf_server_restored_view(struct rf_thread *control, const struct rf_view *be
 {
     const struct rf_server *server = control->server;
     const struct rf_member *newcomer =
-        server->restored.is_restored && before != NULL ? find_newcomer(before, view) : NULL;
+        server->restored.is_restored && before != NULL ? find_newcomer(server, before, view) : NULL;
     if (newcomer == NULL) {
         return;
     }
     rf_log(
         RF_LOG_INFO, "gathering",
-        "peer=%s text=\"this restored member was not in the node's snapshots; the node asks all members for its rows again\"",
+        "peer=%s text=\"this member owned nothing in the node's snapshots; the node asks all members for its rows again\"",
         newcomer->name);
     for (uint32_t s = 0; s < server->n_shards; s++) {
         struct rf_task *task = RF_NEW(struct rf_task);

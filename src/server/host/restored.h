@@ -17,7 +17,7 @@ struct rf_server_restored {
 void rf_server_restored_load(struct rf_server_restored *self, const struct rf_node_config *config,
                              uint64_t hash_secret, struct rf_problems *problems);
 
-/* Call it before the shards get a new view. A restored node gathers its rows again when another restored one appears that had joined
+/* Call it before the shards get a new view. A restored node gathers its rows again when a member appears that had joined
  * after this node's snapshots: nobody has asked it for rows. @param before NULL: it is the first view. Thread: control's. */
 void rf_server_restored_view(struct rf_thread *control, const struct rf_view *before,
                              const struct rf_view *view);

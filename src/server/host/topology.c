@@ -579,10 +579,9 @@ static void log_map(const struct rf_map *before, const struct rf_map *now)
 
 static void watch_self(struct rf_control_host *host, const struct rf_map *map)
 {
-    struct rf_server           *server = host->base.server;
-    const struct rf_map_member *self = rf_map_find(map, rf_engine_node(server->engine));
-    bool                        left = self != NULL && self->state == RF_MEMBER_LEFT;
-    if (left && !atomic_exchange(&server->left, true)) {
+    struct rf_server *server = host->base.server;
+    if (rf_map_is_gone(map, rf_engine_node(server->engine)) &&
+        !atomic_exchange(&server->left, true)) {
         rf_log(RF_LOG_WARN, "left",
                "text=\"this node has left the cluster: it has no data that counts, and answers no "
                "requests. Stop it; with an empty data directory and members among its seeds it "
