@@ -64,8 +64,9 @@ if(RF_FUZZ)
 endif()
 
 # One library per folder of src/ (docs/layers.txt), from all source files in it.
-function(rf_room name)
-    file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/src/${name}/*.c)
+function(rf_room folder)
+    string(REPLACE / _ name ${folder})
+    file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/src/${folder}/*.c)
     list(FILTER sources EXCLUDE REGEX "/(main|host_[a-z]+)\\.c$")
     add_library(rf_${name} STATIC ${sources})
     target_link_libraries(rf_${name} PUBLIC rf_flags ${ARGN})
@@ -77,39 +78,40 @@ add_library(rf_host STATIC ${host_sources}) # the part of base that performs I/O
 target_link_libraries(rf_host PUBLIC rf_flags rf_base PkgConfig::ISAL)
 target_link_libraries(rf_base PUBLIC rf_host)
 rf_room(format rf_base)
+rf_room(store_api rf_base rf_format)
 rf_room(config rf_base PkgConfig::YAML)
-rf_room(policy rf_base rf_format Threads::Threads)
+rf_room(plugins/call rf_base rf_store_api Threads::Threads)
 # Its assembler and its variables refer to each other by name.
-set_source_files_properties(src/policy/switch.c PROPERTIES COMPILE_OPTIONS -fno-lto)
+set_source_files_properties(src/plugins/call/switch.c PROPERTIES COMPILE_OPTIONS -fno-lto)
 # These loop over all members or tokens. Without the option, gcc 12 at -O2 uses vectors only where it knows the number of rounds.
-set_source_files_properties(src/ring/ranges.c src/core/control/gossip.c src/core/control/detector.c PROPERTIES COMPILE_OPTIONS -ftree-vectorize)
+set_source_files_properties(src/ring/ranges.c src/core/control/gossip/gossip.c src/core/control/gossip/detector.c PROPERTIES COMPILE_OPTIONS -ftree-vectorize)
 # At -O1 each word that xxHash reads is a call of the sanitizer's memcpy, which makes a hash several times slower.
 set_source_files_properties(src/base/hash.c PROPERTIES COMPILE_OPTIONS $<$<BOOL:${RF_ASAN}>:-O2>)
-rf_room(ring rf_base rf_policy)
-rf_room(core rf_base rf_format rf_ring)
-rf_room(storage rf_base rf_format rf_policy PkgConfig::LZ4)
-rf_room(plugins rf_base rf_config rf_policy ${CMAKE_DL_LIBS})
+rf_room(ring rf_base rf_plugins_call)
+rf_room(core rf_base rf_format rf_store_api rf_ring)
+rf_room(storage rf_base rf_format rf_store_api rf_plugins_call PkgConfig::LZ4)
+rf_room(plugins/load rf_base rf_config rf_plugins_call ${CMAKE_DL_LIBS})
 # The names that a policy plugin may import. The documented list is compiled into the server.
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/docs/plugin-symbols.txt)
 file(STRINGS ${CMAKE_SOURCE_DIR}/docs/plugin-symbols.txt symbols REGEX "^[^#]")
 list(TRANSFORM symbols REPLACE "(.+)" "    \"\\1\",\n" OUTPUT_VARIABLE symbol_lines)
 string(CONCAT symbol_lines ${symbol_lines})
 file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/plugin_symbols.c CONTENT
-"#include \"plugins/elf_imports.h\"
+"#include \"plugins/load/elf_imports.h\"
 
 const char *const rf_plugin_symbols[] = {
 ${symbol_lines}};
 const uint32_t rf_n_plugin_symbols = sizeof(rf_plugin_symbols) / sizeof(rf_plugin_symbols[0]);
 ")
-target_sources(rf_plugins PRIVATE ${CMAKE_BINARY_DIR}/plugin_symbols.c)
+target_sources(rf_plugins_load PRIVATE ${CMAKE_BINARY_DIR}/plugin_symbols.c)
 if(RF_ASAN OR RF_TSAN)
-    target_compile_definitions(rf_plugins PRIVATE RF_SANITIZED)
+    target_compile_definitions(rf_plugins_load PRIVATE RF_SANITIZED)
 endif()
 rf_room(io rf_base PkgConfig::UV PkgConfig::OPENSSL Threads::Threads)
-rf_room(hooks rf_base rf_format rf_config rf_storage rf_policy rf_plugins rf_io)
+rf_room(hooks rf_base rf_format rf_config rf_storage rf_plugins_call rf_plugins_load rf_io)
 rf_room(http rf_base rf_io PkgConfig::OPENSSL)
 rf_room(upgrade rf_base rf_format rf_storage)
-rf_room(server rf_base rf_format rf_config rf_ring rf_core rf_storage rf_upgrade rf_policy rf_plugins rf_hooks rf_io rf_http
+rf_room(server rf_base rf_format rf_config rf_ring rf_core rf_storage rf_upgrade rf_plugins_call rf_plugins_load rf_hooks rf_io rf_http
     PkgConfig::JANSSON PkgConfig::NGHTTP2)
 # The web console is compiled into the server.
 file(GLOB console_files CONFIGURE_DEPENDS console/*.html console/*.css console/*.js console/*.svg)
@@ -118,7 +120,7 @@ add_custom_command(OUTPUT ${console_source} DEPENDS ${console_files} cmake/embed
     COMMAND ${CMAKE_COMMAND} "-DFILES=${console_files}" -DOUTPUT=${console_source} -P ${CMAKE_SOURCE_DIR}/cmake/embed_console.cmake)
 target_sources(rf_server PRIVATE ${console_source})
 
-rf_room(sim rf_base rf_format rf_config rf_ring rf_core rf_storage rf_plugins)
+rf_room(sim rf_base rf_format rf_config rf_ring rf_core rf_storage rf_plugins_load)
 
 add_executable(ringfortd src/server/main.c)
 target_link_libraries(ringfortd PRIVATE rf_server)
@@ -152,10 +154,8 @@ rf_plugin(hook-changelog)
 rf_plugin(placement-rack)
 rf_plugin(placement-simple)
 
-rf_room(check rf_base rf_format rf_config rf_storage rf_policy rf_ring rf_plugins rf_hooks rf_io)
-rf_room(devkit rf_base rf_io rf_config PkgConfig::OPENSSL)
-rf_room(cli rf_base rf_format rf_config rf_ring rf_storage rf_plugins rf_check rf_io rf_http rf_devkit
-    PkgConfig::JANSSON m)
+rf_room(cli rf_base rf_format rf_config rf_ring rf_storage rf_plugins_load rf_hooks rf_io rf_http
+    PkgConfig::OPENSSL PkgConfig::JANSSON m)
 add_executable(ringfort src/cli/main.c)
 target_link_libraries(ringfort PRIVATE rf_cli)
 
@@ -184,10 +184,10 @@ install(FILES README.md ARCHITECTURE.md CONTRIBUTING.md LICENSE DESTINATION shar
 install(DIRECTORY docs etc include plugins clients DESTINATION share/doc/ringfort
     PATTERN template EXCLUDE PATTERN __pycache__ EXCLUDE)
 
-# Tests: each tests/unit/test_NAME.c is one cmocka program.
+# Tests: each tests/unit/FOLDER/test_NAME.c is one cmocka program.
 pkg_check_modules(CMOCKA IMPORTED_TARGET cmocka)
 if(CMOCKA_FOUND AND CMAKE_BUILD_TYPE STREQUAL "Debug" AND NOT RF_FUZZ)
-    file(GLOB unit_tests CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/unit/test_*.c)
+    file(GLOB_RECURSE unit_tests CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/unit/test_*.c)
     enable_testing()
     add_library(select_cases OBJECT tests/unit/select_cases.c)
     target_link_libraries(select_cases PRIVATE rf_flags PkgConfig::CMOCKA)
@@ -223,7 +223,7 @@ if(CMOCKA_FOUND AND CMAKE_BUILD_TYPE STREQUAL "Debug" AND NOT RF_FUZZ)
     add_dependencies(programs ringfortd-next)
     # Only compiled: the programs for ./dev bench have to follow the interfaces that they use.
     add_library(bench_sources OBJECT bench/engine.c bench/engine_ringfort.c bench/guard.c bench/redis_load.c bench/start.c bench/tiers.c)
-    target_link_libraries(bench_sources PRIVATE rf_cli rf_storage rf_plugins rf_io rf_policy)
+    target_link_libraries(bench_sources PRIVATE rf_cli rf_storage rf_plugins_load rf_io rf_plugins_call)
     if(EXISTS /usr/include/rocksdb/c.h)
         target_sources(bench_sources PRIVATE bench/compaction.c)
     endif()
@@ -248,12 +248,12 @@ add_executable(bench_redis EXCLUDE_FROM_ALL bench/redis_load.c)
 target_link_libraries(bench_redis PRIVATE rf_cli)
 file(GLOB bench_engine_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/bench/engine*.c)
 add_executable(bench_engine EXCLUDE_FROM_ALL ${bench_engine_sources})
-target_link_libraries(bench_engine PRIVATE rf_storage rf_plugins rf_io rocksdb leveldb lmdb m)
+target_link_libraries(bench_engine PRIVATE rf_storage rf_plugins_load rf_io rocksdb leveldb lmdb m)
 add_executable(bench_tiers EXCLUDE_FROM_ALL bench/tiers.c)
 target_link_libraries(bench_tiers PRIVATE rf_storage rf_io)
 add_executable(bench_start EXCLUDE_FROM_ALL bench/start.c)
 target_link_libraries(bench_start PRIVATE rf_storage rf_io)
 add_executable(bench_compaction EXCLUDE_FROM_ALL bench/compaction.c)
-target_link_libraries(bench_compaction PRIVATE rf_storage rf_plugins rf_io rocksdb m)
+target_link_libraries(bench_compaction PRIVATE rf_storage rf_plugins_load rf_io rocksdb m)
 add_executable(bench_guard EXCLUDE_FROM_ALL bench/guard.c)
-target_link_libraries(bench_guard PRIVATE rf_policy)
+target_link_libraries(bench_guard PRIVATE rf_plugins_call)

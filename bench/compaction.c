@@ -28,7 +28,7 @@
 #include "base/mem.h"
 #include "base/rng.h"
 #include "io/fs_posix.h"
-#include "plugins/loader.h"
+#include "plugins/load/loader.h"
 #include "storage/engine.h"
 
 #define KEY_SIZE 16u

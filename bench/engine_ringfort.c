@@ -11,7 +11,7 @@
 #include "io/clock.h"
 #include "io/fs_posix.h"
 #include "io/parallel.h"
-#include "plugins/loader.h"
+#include "plugins/load/loader.h"
 #include "storage/engine.h"
 
 #define TABLE RF_TABLE_FIRST_USER

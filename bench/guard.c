@@ -12,7 +12,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
-#include "policy/quarantine.h"
+#include "plugins/call/quarantine.h"
 
 #define ROUNDS 3000u /* short ones, so that some are not interrupted; the fastest counts */
 #define CALLS 1000u

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "cli/bench_report.h"
+#include "cli/bench/bench_report.h"
 
 #define POOL_SIZE 65536u
 

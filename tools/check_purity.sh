@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Proves that the core performs no I/O: linked alone (base, format, ring, core), it may use only the external symbols in
+# Proves that the core performs no I/O: linked alone (base, format, store_api, ring, core), it may use only the external symbols in
 # docs/core-symbols.txt.
 set -euo pipefail
 cd "$(dirname "$(readlink -f "$0")")/.."
@@ -7,7 +7,8 @@ cd "$(dirname "$(readlink -f "$0")")/.."
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 # Compiled again without link-time optimization, so that the objects contain real symbols.
-for file in src/base/*.c src/format/*.c src/ring/*.c src/core/*.c src/core/*/*.c; do
+shopt -s globstar
+for file in src/{base,format,store_api,ring,core}/**/*.c; do
     case "$file" in src/base/host_*) continue ;; esac
     gcc -std=c17 -O2 -fno-pie -fstack-protector-strong -Isrc -Iinclude -c "$file" -o "$work/$(echo "$file" | tr / _).o"
 done

@@ -23,7 +23,7 @@ esac
 export RINGFORT_BIN="${RINGFORT_BIN:-$PWD/build/release/bin}"
 if [ "$1" = timing ]; then
     rc=0
-    mapfile -t programs < <(grep -l 'cmocka_unit_test(timing_' tests/unit/test_*.c | sed 's,.*/,,; s/\.c$//')
+    mapfile -t programs < <(grep -rl 'cmocka_unit_test(timing_' tests/unit | sed 's,.*/,,; s/\.c$//')
     ./dev build dev "${programs[@]}"
     for program in "${programs[@]}"; do RF_TEST='timing_*' "build/dev/bin/$program" || rc=1; done
     for folder in cluster fault; do /usr/bin/python3 -m pytest -q -s -m timing "tests/$folder" || rc=1; done

@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
 # Runs tests. The exit code is 0 only if all of them passed. Each argument is one of these:
 #   a group      lint unit abi sim fuzz cluster fault (together the default), check, large, tsan, clang
-#   a file       tests/unit/test_wal.c, tests/cluster/test_items.py, tests/cluster/test_items.py::test_ttl
+#   a file       tests/unit/storage/test_wal.c, tests/cluster/test_items.py, tests/cluster/test_items.py::test_ttl
 #   a name       test_wal, test_ttl: all unit programs, cases of them, Python files and Python functions of that name
 set -uo pipefail
+shopt -s globstar
 cd "$(dirname "$(readlink -f "$0")")/.."
 export ASAN_OPTIONS=detect_leaks=1:abort_on_error=0 UBSAN_OPTIONS=print_stacktrace=1
 export RINGFORT_BIN=$PWD/build/dev/bin
@@ -62,8 +63,8 @@ find_tests() { # FILE or NAME: prints FILE or FILE::CASE for each test that it m
     if [ -f "${1%%::*}" ]; then echo "$1"; return; fi
     [[ $1 =~ ^[a-z0-9_]+$ ]] || return
     compgen -G "tests/*/$1.py"
-    compgen -G "tests/unit/$1.c"
-    grep -lE "^def $1\(|cmocka_unit_test\w*\($1[,)]" tests/*/test_*.py tests/unit/test_*.c | sed "s/\$/::$1/"
+    compgen -G "tests/unit/**/$1.c"
+    grep -lE "^def $1\(|cmocka_unit_test\w*\($1[,)]" tests/*/test_*.py tests/unit/**/test_*.c | sed "s/\$/::$1/"
 }
 one_test() { # FILE or FILE::CASE
     local file=${1%%::*} program case=

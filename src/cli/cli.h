@@ -7,7 +7,7 @@
 #include <stdio.h>
 
 #include "http/client.h"
-#include "plugins/plugin_file.h"
+#include "plugins/load/plugin_file.h"
 
 #define RF_EXIT_OK 0
 #define RF_EXIT_FAILED 1

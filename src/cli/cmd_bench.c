@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
-#include "cli/bench_report.h"
+#include "cli/bench/bench_report.h"
 #include "cli/cli.h"
 #include "http/base64.h"
 #include "http/chunked.h"

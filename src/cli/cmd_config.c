@@ -14,8 +14,8 @@
 #include "config/tokens.h"
 #include "http/json.h"
 #include "io/tls.h"
-#include "plugins/check.h"
-#include "plugins/loader.h"
+#include "plugins/load/check.h"
+#include "plugins/load/loader.h"
 #include "ring/map_tables.h"
 
 #define NODE_FILE "ringfort.yaml"

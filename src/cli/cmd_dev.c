@@ -9,8 +9,8 @@
 
 #include "cli/cli.h"
 #include "cli/output.h"
-#include "devkit/certs.h"
-#include "devkit/devcluster.h"
+#include "cli/dev/certs.h"
+#include "cli/dev/devcluster.h"
 #include "http/base64.h"
 #include "io/clock.h"
 

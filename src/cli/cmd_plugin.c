@@ -8,7 +8,7 @@
 #include "base/buf.h"
 #include "base/mem.h"
 #include "base/name.h"
-#include "check/check.h"
+#include "cli/plugin_check/check.h"
 #include "cli/cli.h"
 
 bool rf_cli_plugin_file(const char *path, struct rf_plugin_file *ret_file)

@@ -8,8 +8,8 @@
 #include "base/mem.h"
 #include "cli/cli.h"
 #include "cli/placement_report.h"
-#include "plugins/plugin_file.h"
-#include "plugins/loader.h"
+#include "plugins/load/plugin_file.h"
+#include "plugins/load/loader.h"
 
 #define VNODES 256u /* of each node of a cluster that does not exist: the default */
 

@@ -16,7 +16,7 @@
 #include "storage/job/snapshot.h"
 #include "storage/file/sst_reader.h"
 #include "storage/verify.h"
-#include "storage/log/wal.h"
+#include "storage/wal/wal.h"
 
 /* Prints text lines, or the members of one JSON document. */
 struct output {

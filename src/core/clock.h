@@ -1,5 +1,5 @@
 /* What is known about this node's own wall clock. The control machine compares it with the clocks of the
- * other members (core/control/clock_watch.h); the shards act on the verdict.
+ * other members (core/control/gossip/clock_watch.h); the shards act on the verdict.
  *
  * A clock is described by its distance from the monotonic clock, its base. The base changes only when
  * somebody sets the clock. So a shard notices a jump at its next step, before it stamps a write, and

@@ -12,7 +12,7 @@
 #include "core/clock.h"
 #include "core/explain.h"
 #include "format/message.h"
-#include "format/store_op.h"
+#include "store_api/store_op.h"
 #include "ring/view.h"
 
 enum rf_client_kind { RF_CLIENT_GET, RF_CLIENT_PUT, RF_CLIENT_DELETE };

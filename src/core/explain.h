@@ -7,7 +7,7 @@
 #ifndef RF_CORE_EXPLAIN_H
 #define RF_CORE_EXPLAIN_H
 
-#include "format/store_op.h"
+#include "store_api/store_op.h"
 #include "ring/view.h"
 
 #define RF_EXPLAINS_MAX 32u /* requests of a shard that are explained at a time */

@@ -1,7 +1,7 @@
 #include "core/message_check.h"
 
 #include "format/set.h"
-#include "format/store_op.h"
+#include "store_api/store_op.h"
 
 static bool is_key(struct rf_slice key)
 {

@@ -111,7 +111,7 @@ struct rf_message {
     uint64_t probed; /* PROBE, PROBE_ACK: the node in question */
     uint64_t seed;   /* FORM_ASK, FORM_SAY: the asker's number for the seed that it asks */
     /* COMPARE, COMPARE_ACK: when a loss was last accepted, as the sender knows it, and whether it has been equal with all its partners
-     * since (core/control/witness.h) */
+     * since (core/control/repair/witness.h) */
     uint64_t        accepted_ms;
     struct rf_slice body; /* HELLO and control kinds; in a bundle: the messages behind this one */
     struct rf_slice

@@ -3,7 +3,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "format/set.h"
-#include "policy/quarantine.h"
+#include "plugins/call/quarantine.h"
 
 static void drop_made(struct rf_batch *batch)
 {

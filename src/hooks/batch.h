@@ -2,8 +2,8 @@
 #ifndef RF_HOOKS_BATCH_H
 #define RF_HOOKS_BATCH_H
 
-#include "policy/conflict.h"
-#include "storage/log/stream.h"
+#include "plugins/call/conflict.h"
+#include "storage/wal/stream.h"
 
 struct rf_batch {
     uint64_t          table;

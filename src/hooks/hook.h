@@ -6,8 +6,8 @@
 #include <stdatomic.h>
 
 #include "config/schema.h"
-#include "policy/guard.h"
-#include "storage/log/stream.h"
+#include "plugins/call/guard.h"
+#include "storage/wal/stream.h"
 
 #define RF_HOOK_FD 3            /* of the shared memory in the hook's process */
 #define RF_HOOK_GOODBYE_MS 5000 /* after the server has ended, a hook may work for so long */
@@ -46,7 +46,7 @@ struct rf_hook_shared {
 };
 
 /* What a hook's directory holds. */
-#define RF_HOOK_LOG "log"     /* links to segments of the log: storage/log/follower.h */
+#define RF_HOOK_LOG "log"     /* links to segments of the log: storage/wal/follower.h */
 #define RF_HOOK_FILES "files" /* the plugin's own */
 #define RF_HOOK_POSITION "position"
 

@@ -5,7 +5,7 @@
 
 #include "config/hook_config.h"
 #include "hooks/hook.h"
-#include "storage/log/follower.h"
+#include "storage/wal/follower.h"
 
 struct rf_hooks;
 

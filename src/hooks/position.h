@@ -2,7 +2,7 @@
 #ifndef RF_HOOKS_POSITION_H
 #define RF_HOOKS_POSITION_H
 
-#include "storage/log/stream.h"
+#include "storage/wal/stream.h"
 
 /* RF_OK; a file that is missing or damaged is the beginning of the logs, and the latter is logged. So is that of another
  * table: a table that is made again has changes that its former hook has passed over. @param table its id */

@@ -18,7 +18,7 @@
 #include "hooks/position.h"
 #include "io/clock.h"
 #include "io/fs_posix.h"
-#include "plugins/loader.h"
+#include "plugins/load/loader.h"
 
 #define ROUND_MS 100u      /* between two looks at the logs */
 #define SAVE_MS 1000u      /* between two writes of the position */

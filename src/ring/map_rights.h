@@ -1,4 +1,4 @@
-/* Roles and tokens in a map. Here they are texts with names; server/host/rights.h knows what is in them. Pure functions. Thread:
+/* Roles and tokens in a map. Here they are texts with names; server/catalog/rights.h knows what is in them. Pure functions. Thread:
  * any. Blocks: no. */
 #ifndef RF_RING_MAP_RIGHTS_H
 #define RF_RING_MAP_RIGHTS_H

@@ -4,7 +4,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/name.h"
-#include "format/store_op.h"
+#include "store_api/store_op.h"
 
 #define DEFINED_FORMAT 2u /* of the file; the first one has no number, and ends with the tables */
 #define INCARNATIONS_MAX 65535u

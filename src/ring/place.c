@@ -2,7 +2,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/mem.h"
-#include "policy/placement.h"
+#include "plugins/call/placement.h"
 #include "ring/ring.h"
 
 /* Memory for one call; the arrays have room for all members. */

@@ -16,7 +16,7 @@ struct rf_range {
     uint64_t partners[RF_REPLICAS_MAX - 1]; /* node ids, ascending */
 };
 
-/* Appends the ranges of the node in the encoding of format/marks.h: ascending, one for each ring position that the node
+/* Appends the ranges of the node in the encoding of store_api/marks.h: ascending, one for each ring position that the node
  * owns, and two for the position that wraps around the end of the tokens. Nothing when the table has no replicas, or
  * the node is unknown. While owners change: the ranges that the node owns already; the partners are the other owners
  * before and after. Out of memory shows in ret_buf->failed. */

@@ -18,7 +18,7 @@
 #define RF_REPLICAS_MAX (2u * RF_COPIES_MAX)
 #define RF_NO_MEMBER UINT16_MAX
 
-struct rf_plugin_use; /* policy/guard.h */
+struct rf_plugin_use; /* plugins/call/guard.h */
 
 struct rf_ring {
     uint32_t          magic;

@@ -4,7 +4,7 @@
  *
  * Writes bring the context of the client's last read. The server does not pass it on, and owners must ignore it, too. */
 #include "format/set.h"
-#include "policy/conflict.h"
+#include "plugins/call/conflict.h"
 #include "sim/sim_private.h"
 
 static uint64_t total_of(struct rf_sim *sim, const struct rf_row *row)

@@ -2,7 +2,7 @@
  * moment between its beginning and its end, and a strong read shows the last one (S94-S106, D7, D9;
  * linear.c). The checks by version in workload.c find most faults at once; this one, at the end of a run,
  * finds what versions cannot show, such as a write that is in effect twice under two versions. */
-#include "sim/linear.h"
+#include "sim/checker/linear.h"
 
 #include "base/mem.h"
 #include "sim/sim_private.h"

@@ -12,8 +12,8 @@
 #include <unistd.h>
 
 #include "base/log.h"
-#include "plugins/plugin_file.h"
-#include "sim/linear.h"
+#include "plugins/load/plugin_file.h"
+#include "sim/checker/linear.h"
 #include "sim/sim.h"
 
 static const char usage[] =
@@ -32,7 +32,7 @@ static const char usage[] =
     "  --copies    of each item, 3 if not given\n"
     "  --plugin    the clusters use this plugin: X.so\n"
     "  --twice     run every seed twice and compare the digests\n"
-    "  --history   judge what clients of a real cluster saw: is it linearizable? (sim/linear.h)\n";
+    "  --history   judge what clients of a real cluster saw: is it linearizable? (sim/checker/linear.h)\n";
 
 struct arguments {
     uint64_t             seed, seeds;

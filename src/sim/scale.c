@@ -4,7 +4,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
-#include "core/control/member_codec.h"
+#include "core/control/gossip/member_codec.h"
 #include "sim/sim_private.h"
 
 #define WARM_UP_US 20000000u

@@ -6,7 +6,7 @@
  *    writes with an idempotency key are, as for counters;
  *  - what replicas keep about former writes stands for writes that there were. */
 #include "format/set.h"
-#include "policy/conflict.h"
+#include "plugins/call/conflict.h"
 #include "sim/sim_private.h"
 
 #define LATE_US 6000000u /* so long after its beginning a request reads nothing any more */

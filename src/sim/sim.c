@@ -6,7 +6,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "format/set.h"
-#include "policy/conflict.h"
+#include "plugins/call/conflict.h"
 #include "sim/sim_private.h"
 
 #define LOAD_AT_US 2500000u /* the cluster has mostly formed by then */

@@ -9,7 +9,7 @@
 #include "core/lag.h"
 #include "core/own_rows.h"
 #include "core/shard/shard.h"
-#include "plugins/plugin_file.h"
+#include "plugins/load/plugin_file.h"
 #include "sim/sim.h"
 #include "sim/store.h"
 

@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "format/sst.h"
 #include "sim/disk.h"
-#include "sim/model_store.h"
+#include "sim/model/model_store.h"
 #include "storage/engine.h"
 #include "storage/job/snapshot.h"
 

@@ -4,8 +4,8 @@
 
 #include "base/rng.h"
 #include "base/time.h"
-#include "format/store_op.h"
-#include "plugins/loader.h"
+#include "store_api/store_op.h"
+#include "plugins/load/loader.h"
 
 #define RF_SIM_TIMEOUT_US 2000000u     /* of requests */
 #define RF_SIM_IDEM_WINDOW_MS 3600000u /* longer than a run */

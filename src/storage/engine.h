@@ -6,7 +6,7 @@
 #define RF_STORAGE_ENGINE_H
 
 #include "base/time.h"
-#include "format/store_op.h"
+#include "store_api/store_op.h"
 #include "storage/file/home.h"
 #include "storage/job/steps.h"
 #include "storage/part/policy.h"
@@ -52,7 +52,7 @@ uint64_t rf_engine_secret(const struct rf_engine *engine);
  * acknowledged writes may be missing (D10). Later writes of the identity keep both. The process
  * begins anew. RF_OK, RF_IO_ERROR, RF_DISK_RESERVE. Thread: that of rf_engine_keep_cluster. Blocks: yes. */
 RF_CHECKED struct rf_result rf_engine_raise(struct rf_engine *engine, uint64_t generation);
-/* For who reads the logs from outside (storage/log/stream.h). Valid until the engine is closed. Thread: any. */
+/* For who reads the logs from outside (storage/wal/stream.h). Valid until the engine is closed. Thread: any. */
 const struct rf_log_run *rf_engine_log_run(const struct rf_engine *engine);
 uint32_t                 rf_engine_n_partitions(const struct rf_engine *engine);
 /* The shard that owns a token's partition. Thread: any. */

@@ -4,10 +4,10 @@
 
 #include "base/assert.h"
 #include "base/rng.h"
-#include "format/repair_memo.h"
+#include "store_api/repair_memo.h"
 #include "storage/engine.h"
 #include "storage/job/jobs.h"
-#include "storage/log/follower.h"
+#include "storage/wal/follower.h"
 #include "storage/part/find.h"
 #include "storage/part/scan.h"
 

@@ -7,7 +7,7 @@
 #include "storage/file/identity.h"
 #include "storage/file/manifest.h"
 #include "storage/file/whole_file.h"
-#include "storage/log/wal.h"
+#include "storage/wal/wal.h"
 
 #define PATH_SIZE 4400u
 #define PARTITIONS_MAX 256u

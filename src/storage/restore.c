@@ -8,7 +8,7 @@
 #include "format/restored.h"
 #include "storage/file/whole_file.h"
 #include "storage/job/snapshot.h"
-#include "storage/log/wal.h"
+#include "storage/wal/wal.h"
 #include "storage/loss/losses.h"
 
 #define COPY_BYTES (1024u * 1024)

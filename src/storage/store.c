@@ -2,7 +2,7 @@
  * start_on_key and finish. The functions at the end pass calls of engine.h on to the log and the jobs. */
 #include "base/mem.h"
 #include "format/set.h"
-#include "format/table_traits.h"
+#include "store_api/table_traits.h"
 #include "storage/engine_private.h"
 #include "storage/part/former.h"
 
@@ -189,7 +189,7 @@ static enum rf_store_status put_both(struct rf_store *store, struct rf_store_tab
     return stored == RF_STORE_STORED ? put(store, table, op, seq) : stored;
 }
 
-/* Remembers a version that a repair has brought (format/repair_memo.h). Versions from the future are left out: no first
+/* Remembers a version that a repair has brought (store_api/repair_memo.h). Versions from the future are left out: no first
  * stamp can equal them, and after a wrong clock they would fill the memo. */
 static void note_repair(struct rf_store *store, const struct rf_store_table *table,
                         struct rf_version version)

@@ -9,7 +9,7 @@
 #include "storage/formats.h"
 #include "storage/job/snapshot.h"
 #include "storage/file/sst_reader.h"
-#include "storage/log/wal.h"
+#include "storage/wal/wal.h"
 
 /* ---- Files that can only be read ---------------------------------------------------------- */
 

@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "format/codec.h"
 #include "format/restored.h"
-#include "format/store_op.h"
+#include "store_api/store_op.h"
 #include "storage/file/sst_reader.h"
 #include "storage/verify.h"
 #include "upgrade/upgrade_private.h"

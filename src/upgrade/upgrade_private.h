@@ -4,7 +4,7 @@
 
 #include "storage/file/identity.h"
 #include "storage/file/manifest.h"
-#include "storage/log/wal.h"
+#include "storage/wal/wal.h"
 #include "upgrade/upgrade.h"
 
 #define RF_UPGRADE_PATH 4400u

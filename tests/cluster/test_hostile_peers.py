@@ -17,7 +17,7 @@ DIFFERS = 19  # has other owners than the sender
 
 
 def table_id(name):
-    """Computes the id as src/server/host/tables.c does."""
+    """Computes the id as src/server/catalog/tables.c does."""
     xxh = ctypes.CDLL("libxxhash.so.0")
     xxh.XXH3_64bits_withSeed.restype = ctypes.c_uint64
     xxh.XXH3_64bits_withSeed.argtypes = ctypes.c_char_p, ctypes.c_size_t, ctypes.c_uint64

@@ -268,7 +268,7 @@ def check_history(history):
 
 
 def check_linearizable(history):
-    """Passes the history to the simulator's checker (src/sim/linear.h). Keys and values become numbers; 0 means no
+    """Passes the history to the simulator's checker (src/sim/checker/linear.h). Keys and values become numbers; 0 means no
     value."""
     numbers = {None: 0}
     with tempfile.NamedTemporaryFile("w", prefix="ringfort-history-") as file:

@@ -1,7 +1,7 @@
 /* Decodes what a peer sends in a comparison of replicas, and uses its lists as a node does. */
 #include "fuzz.h"
 
-#include "core/control/compare_body.h"
+#include "core/control/repair/compare_body.h"
 
 /* A body that is accepted stands for one encoding only, except for numbers that are written longer than they must be. */
 static void encode_again(const struct rf_compare_body *body)

@@ -1,8 +1,8 @@
 /* Reads a hostile plugin file. */
 #include "fuzz.h"
 
-#include "plugins/elf_imports.h"
-#include "plugins/elf_note.h"
+#include "plugins/load/elf_imports.h"
+#include "plugins/load/elf_note.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {

@@ -4,7 +4,7 @@
 
 #include "http/chunked.h"
 #include "http/request.h"
-#include "server/api/idempotency.h"
+#include "server/api/items/idempotency.h"
 
 static void check_slice(struct rf_slice part, struct rf_slice whole)
 {

@@ -6,7 +6,7 @@
 #include "base/crc.h"
 #include "base/hash.h"
 #include "format/codec.h"
-#include "storage/log/wal.h"
+#include "storage/wal/wal.h"
 
 #define SECRET 7u
 #define SEGMENT 8u

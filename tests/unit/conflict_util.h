@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "policy/abi.h"
+#include "plugins/call/abi.h"
 
 /* An answer. `bytes` belongs to it. */
 struct answer {

@@ -5,7 +5,7 @@
 #include "test_util.h"
 
 #include "base/mem.h"
-#include "plugins/loader.h"
+#include "plugins/load/loader.h"
 
 /* A plugin with default options. The caller frees it with rf_mem_free. */
 static inline struct rf_plugin_use *test_plugin(struct rf_registry *registry, enum rf_kind kind,

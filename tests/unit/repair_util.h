@@ -1,5 +1,5 @@
 /* The control machines of three nodes, each with a store of four partitions that keeps its rows in one list and its marks
- * by format/marks.h. Nothing but comparisons and rebuilds moves rows between them. */
+ * by store_api/marks.h. Nothing but comparisons and rebuilds moves rows between them. */
 #ifndef RF_REPAIR_UTIL_H
 #define RF_REPAIR_UTIL_H
 
@@ -11,10 +11,10 @@
 #include "control_util.h"
 
 #include "format/codec.h"
-#include "format/marks.h"
+#include "store_api/marks.h"
 #include "format/set.h"
-#include "format/table_traits.h"
-#include "policy/guard.h"
+#include "store_api/table_traits.h"
+#include "plugins/call/guard.h"
 #include "ring/map_tables.h"
 #include "ring/ranges.h"
 

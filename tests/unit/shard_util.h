@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "core/shard/shard.h"
-#include "policy/guard.h"
+#include "plugins/call/guard.h"
 #include "test_util.h"
 
 #define TEST_NODES_MAX 8u

@@ -1,4 +1,4 @@
-/* Common parts of the unit tests. Each tests/unit/test_NAME.c is one program with a cmocka group. */
+/* Common parts of the unit tests. Each tests/unit/FOLDER/test_NAME.c is one program with a cmocka group. */
 #ifndef RF_TEST_UTIL_H
 #define RF_TEST_UTIL_H
 

@@ -5,7 +5,7 @@
 #include "shard_util.h"
 
 #include "core/shard/machine.h"
-#include "sim/model_store.h"
+#include "sim/model/model_store.h"
 
 #define NODES 3u
 #define TABLE 99u

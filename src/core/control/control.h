@@ -8,7 +8,7 @@
 #define RF_CORE_CONTROL_CONTROL_H
 
 #include "core/event.h"
-#include "core/control/member_pool.h"
+#include "core/control/gossip/member_pool.h"
 #include "ring/map.h"
 
 #define RF_SEEDS_MAX 32u
@@ -58,7 +58,8 @@ struct rf_control_config {
     uint64_t        secret_check;      /* equal on nodes with the same hash secret */
     struct rf_slice state;     /* encoded rf_cluster_state of the last run; empty at first start */
     uint64_t        state_hlc; /* no stored row of the state is newer; 0: there is none */
-    bool restored; /* the data directory was made from snapshots (core/control/gather.h) */
+    bool
+        restored; /* the data directory was made from snapshots (core/control/streaming/gather.h) */
     struct rf_slice restored_tables; /* format/restored.h; borrowed for the machine's life */
 };
 

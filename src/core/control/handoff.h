@@ -2,7 +2,7 @@
 #ifndef RF_CORE_CONTROL_HANDOFF_H
 #define RF_CORE_CONTROL_HANDOFF_H
 
-#include "core/control/members.h"
+#include "core/control/gossip/members.h"
 
 struct rf_control;
 

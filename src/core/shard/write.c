@@ -5,7 +5,7 @@
  * versions (decision 055). If all replicas are reachable, each stores the first stamp or refuses it (REFUSE_IF_NEWER); after
  * enough refusals the coordinator stamps again (MERGE). With a replica missing, refusals could leave open whether a read has
  * shown the first stamp. So the coordinator then asks for newer versions first (COMPARE), and lets the replicas store the
- * row afterwards (MERGE). These modes are enum rf_apply_mode in format/store_op.h. */
+ * row afterwards (MERGE). These modes are enum rf_apply_mode in store_api/store_op.h. */
 #include "core/shard/ask.h"
 #include "core/shard/requests.h"
 

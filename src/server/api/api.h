@@ -3,7 +3,7 @@
 #ifndef RF_SERVER_API_API_H
 #define RF_SERVER_API_API_H
 
-#include "server/api/ask.h"
+#include "server/api/admin/ask.h"
 
 struct rf_item_request;
 

@@ -11,13 +11,13 @@
 #include "core/own_rows.h"
 #include "io/clock.h"
 #include "io/fs_posix.h"
-#include "policy/quarantine.h"
-#include "server/host/defined.h"
+#include "plugins/call/quarantine.h"
+#include "server/catalog/defined.h"
 #include "server/host/shard_host.h"
 #include "server/host/rates.h"
 #include "server/host/releases.h"
 #include "server/host/reload.h"
-#include "server/host/rights.h"
+#include "server/catalog/rights.h"
 #include "storage/file/whole_file.h"
 
 #define EFFECTS_MAX 512u

@@ -13,7 +13,7 @@
 #include "base/mem.h"
 #include "base/name.h"
 #include "base/rng.h"
-#include "core/control/member_pool.h"
+#include "core/control/gossip/member_pool.h"
 #include "core/lag.h"
 #include "io/clock.h"
 #include "io/tls.h"

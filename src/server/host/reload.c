@@ -12,8 +12,8 @@
 #include "io/clock.h"
 #include "io/tls.h"
 #include "server/host/control_host.h"
-#include "server/host/rights.h"
-#include "server/host/tables.h"
+#include "server/catalog/rights.h"
+#include "server/catalog/tables.h"
 
 void rf_live_init(struct rf_live *live, const struct rf_node_config *config, struct rf_auth *auth)
 {

@@ -9,7 +9,7 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "server/host/control_host.h"
-#include "server/host/defined.h"
+#include "server/catalog/defined.h"
 #include "server/host/shard_host.h"
 
 static void command(struct rf_control_host *host, enum rf_repair_command what, uint64_t table)

@@ -10,9 +10,9 @@
 #include "core/control/control.h"
 #include "core/shard/shard.h"
 #include "hooks/hooks.h"
-#include "plugins/loader.h"
+#include "plugins/load/loader.h"
 #include "ring/map_tables.h"
-#include "server/host/table_slots.h"
+#include "server/catalog/table_slots.h"
 #include "server/host/thread.h"
 #include "server/host/restored.h"
 #include "storage/engine.h"
@@ -89,7 +89,7 @@ struct rf_server {
     struct rf_hooks        *hooks;              /* of all tables */
     struct rf_table_slots   tables;
     struct rf_map           defined; /* only its tables: those of the cluster's map. Control's */
-    struct rf_rights        rights;  /* host/rights.h */
+    struct rf_rights        rights;  /* catalog/rights.h */
     struct rf_watched       watched;
     struct rf_tls_end       tls_end; /* of the files in use */
     uint32_t                n_shards;

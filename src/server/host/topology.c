@@ -9,8 +9,8 @@
 #include "ring/map_rights.h"
 #include "ring/map_voters.h"
 #include "server/host/control_host.h"
-#include "server/host/defined.h"
-#include "server/host/rights.h"
+#include "server/catalog/defined.h"
+#include "server/catalog/rights.h"
 
 #define AGREE_WITHIN_US 8000000u /* the command line waits 10 s for an answer */
 

@@ -5,8 +5,8 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "io/fs_posix.h"
-#include "server/host/defined.h"
-#include "server/host/tables.h"
+#include "server/catalog/defined.h"
+#include "server/catalog/tables.h"
 #include "storage/formats.h"
 #include "upgrade/upgrade.h"
 

@@ -34,11 +34,11 @@ struct rf_item_op {
     bool                  weak;  /* r= or w= below the table's quorum: "guarantee":"eventual" */
     bool                  raw;   /* a read is answered with the bytes of the value */
     struct rf_watch      *watch; /* the client waits for a change: watch.h. NULL: it does not */
-    /* A conditional write reads the item first (api/conditional.c). `then` keeps the write, while `client` holds the read and
+    /* A conditional write reads the item first (api/items/conditional.c). `then` keeps the write, while `client` holds the read and
      * the write in turn. NULL: the operation is no conditional write. */
     struct rf_client_op *then;
     void (*on_reply)(struct rf_item_op *op, const struct rf_reply *reply);
-    void         *list;   /* of a listing: api/list.c; one block of memory. NULL: it is none */
+    void         *list; /* of a listing: api/items/list.c; one block of memory. NULL: it is none */
     struct rf_buf result; /* of a listing: JSON */
     /* In a batch: */
     const struct rf_item_op *after; /* an earlier one on the same item; NULL: there is none */

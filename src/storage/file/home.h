@@ -41,7 +41,7 @@ struct rf_engine_config {
         tables; /* the users' tables; borrowed until the engine is open. Damage of the log concerns them all */
     uint32_t n_tables;
     uint32_t
-        mark_interval_ms; /* marks of comparisons are saved so often (format/marks.h); more than twice the time limit
+        mark_interval_ms; /* marks of comparisons are saved so often (store_api/marks.h); more than twice the time limit
                                   of requests; 0: the default, a minute */
     uint64_t
              hint_window_ms; /* hints are delivered for so long; 0: not known, then what siblings have replaced stays */
@@ -52,7 +52,7 @@ struct rf_engine_config {
                     uint32_t n);
     void *run_context;
     struct rf_log_follower
-        *followers; /* storage/log/follower.h; borrowed. With some no file of the log is reused */
+        *followers; /* storage/wal/follower.h; borrowed. With some no file of the log is reused */
     const _Atomic uint32_t *n_followers; /* may grow while the engine is open; NULL: none */
     uint32_t
         disk_reserve; /* hundredths of a percent of the disk that are kept for merges. With less free

@@ -4,7 +4,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
-#include "format/table_traits.h"
+#include "store_api/table_traits.h"
 
 #define SANE_BYTES                                                                                 \
     (UINT64_C(1) << 60) /* larger figures of a disk are cut to this: sums must not overflow */

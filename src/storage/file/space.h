@@ -3,7 +3,7 @@
 #ifndef RF_STORAGE_FILE_SPACE_H
 #define RF_STORAGE_FILE_SPACE_H
 
-#include "format/store_op.h"
+#include "store_api/store_op.h"
 #include "storage/file/home.h"
 
 enum rf_space_level {

@@ -1,6 +1,6 @@
 /* Merge: several files become one, or a few. Files without a needed row are deleted unread. This file begins and ends
  * the job; pick.c chooses the files, and rewrite.c does the work. */
-#include "policy/guard.h"
+#include "plugins/call/guard.h"
 #include "storage/job/job.h"
 #include "storage/part/former.h"
 #include "storage/part/find.h"

@@ -1,7 +1,7 @@
 /* What to merge: the table's strategy decides, its plan is checked before anything acts on it. */
 #include "base/mem.h"
-#include "policy/compaction.h"
-#include "policy/conflict.h"
+#include "plugins/call/compaction.h"
+#include "plugins/call/conflict.h"
 #include "storage/job/job.h"
 #include "storage/part/former.h"
 #include "storage/part/purge.h"

@@ -13,7 +13,7 @@
 
 /* ---- Life --------------------------------------------------------------------------------- */
 
-/* Were all rows of the memtable logged after the marks last settled for hints (RF_SETTLING_HINTS, format/marks.h)? An
+/* Were all rows of the memtable logged after the marks last settled for hints (RF_SETTLING_HINTS, store_api/marks.h)? An
  * earlier row may hold a replaced sibling, which would come back if the merge dropped the record of that replacement. */
 static bool is_young(const struct rf_jobs *jobs, const struct rf_memtable *memtable)
 {

@@ -4,7 +4,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "storage/job/job.h"
-#include "storage/log/follower.h"
+#include "storage/wal/follower.h"
 
 /* A deletion that found no file descriptor is tried again after this time. Shard 0 also measures the disk so often. */
 #define RETRY_MS 1000u

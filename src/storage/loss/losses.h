@@ -1,15 +1,15 @@
 /* What a replica has lost of a table in one partition, and so cannot answer (D10, decision 025).
  *
  * Lost for good are the rows of a damaged block, file or log: they hide the keys of a token interval, up to the highest
- * version that was there, until other nodes have given them (core/control/rebuild.c). A block that the disk does not give
+ * version that was there, until other nodes have given them (core/control/streaming/rebuild.c). A block that the disk does not give
  * just now is "unread": it hides keys only from the look-ups that need it.
  *
  * Thread: owner, or recovery; unless stated otherwise. */
 #ifndef RF_STORAGE_LOSS_LOSSES_H
 #define RF_STORAGE_LOSS_LOSSES_H
 
-#include "format/store_op.h"
-#include "format/table_traits.h"
+#include "store_api/store_op.h"
+#include "store_api/table_traits.h"
 #include "storage/file/home.h"
 #include "storage/file/manifest.h"
 #include "storage/file/sst_reader.h"

@@ -5,9 +5,9 @@
 #ifndef RF_STORAGE_PART_PART_H
 #define RF_STORAGE_PART_PART_H
 
-#include "format/marks.h"
-#include "storage/log/log_queue.h"
-#include "storage/log/old_log.h"
+#include "store_api/marks.h"
+#include "storage/wal/log_queue.h"
+#include "storage/wal/old_log.h"
 #include "storage/loss/losses.h"
 #include "storage/part/memtable.h"
 #include "storage/part/policy.h"

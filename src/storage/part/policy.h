@@ -3,7 +3,7 @@
 #define RF_STORAGE_PART_POLICY_H
 
 #include "format/row.h"
-#include "policy/guard.h"
+#include "plugins/call/guard.h"
 #include "storage/file/home.h"
 
 struct rf_table_policy {

@@ -1,0 +1,23 @@
+/* `ringfort plugin check`: does a plugin keep the rules of its kind? Thread: one. Blocks: for seconds. */
+#ifndef RF_CLI_PLUGIN_CHECK_CHECK_H
+#define RF_CLI_PLUGIN_CHECK_CHECK_H
+
+#include "plugins/load/loader.h"
+
+struct rf_check_options {
+    uint64_t    seed;
+    uint32_t    cases;  /* of each property; 0: the usual number */
+    const char *replay; /* file with one case, which is run alone; NULL: none */
+};
+
+/* Checks the plugin, and prints to standard output what it found. The first case that breaks a rule is made smaller,
+ * printed, and saved in the file NAME.case of the working directory. Returns whether all rules are kept. */
+RF_CHECKED bool rf_check_plugin(const struct rf_plugin *plugin, struct rf_plugin_use *use,
+                                const struct rf_check_options *options);
+
+/* As rf_check_plugin, for a hook, which runs in processes of its own.
+ * @param dir of the plugin's file; notes: of that file; options: the plugin's struct options, RF_OPTIONS_SIZE bytes. */
+RF_CHECKED bool rf_check_hook(const char *dir, const struct rf_plugin_notes *notes,
+                              const void *options);
+
+#endif

@@ -1,0 +1,139 @@
+/* A conversation with one partner about the rows of one table (docs/repair.md). Who asks drives it; who answers keeps
+ * only the tickets of its marks, and without them one comparison is repeated. */
+#ifndef RF_CORE_CONTROL_REPAIR_COMPARE_H
+#define RF_CORE_CONTROL_REPAIR_COMPARE_H
+
+#include "core/control/repair/compare_body.h"
+#include "core/control/repair/pairs.h"
+#include "core/control/repair/survey.h"
+
+struct rf_compare;
+
+/* The next step of who asks. It begins a survey, asks the partner, or ends the conversation. */
+typedef void rf_compare_step(struct rf_control *control, struct rf_compare *compare);
+/* An answer of the partner; the body lives for this step. */
+typedef void rf_compare_answer(struct rf_control *control, struct rf_compare *compare,
+                               const struct rf_compare_body *answer);
+/* The conversation has ended. @param why NULL: as it should; else a reason for operators. */
+typedef void rf_compare_end(struct rf_control *control, struct rf_compare *compare,
+                            const char *why);
+
+struct rf_compare {
+    struct rf_survey survey; /* first: the ends of surveys cast back */
+    bool             used;
+    uint64_t         partner;
+    uint64_t         table;
+    struct rf_window window;
+    uint64_t         due_us; /* the rest is over, or the question has failed; UINT64_MAX: neither */
+    uint64_t         began_us; /* this question or batch */
+    struct rf_buf    places;   /* u32 each: places of the ranges in question (struct rf_shared) */
+    struct rf_buf    spans;    /* their tokens, or those of the batch */
+    struct rf_buf    sums;     /* of the spans: own ones, or those of who asks */
+    struct rf_buf    body;     /* of the last message */
+    struct rf_slice
+        rows; /* of the answer that waits, in survey.found; or those that the partner has sent, in … */
+    struct rf_blob *frame;      /* … its message; one reference, or NULL */
+    uint64_t        request_id; /* of the open question */
+    /* When marks with the partner first rose in another conversation, since the last question; 0: they have not. */
+    uint64_t overtaken_us;
+
+    /* Who asks: */
+    rf_compare_step   *next;     /* after the rest; NULL: none */
+    rf_compare_answer *answered; /* NULL: no question is open */
+    rf_compare_end    *end;
+    rf_compare_step   *equal;  /* after rf_compare_reconcile */
+    struct rf_buf      work;   /* struct work each: spans that differ; the batch is the last ones */
+    struct rf_buf      wanted; /* spans of rows that the partner wants */
+    uint32_t           batch;  /* rows whose ids are compared at a time */
+    bool               more;   /* the batch had more rows than fit into a message */
+    uint64_t           moved;  /* bytes of its rows, of the larger one of both messages */
+    uint64_t           timeout_us; /* for one question */
+    bool               lost;       /* the partner has lost rows itself, and said so */
+    bool
+        unmerged; /* the partner has answered last that it may lack rows since a loss was accepted */
+
+    /* Who answers: */
+    uint64_t link;
+    uint8_t  kind;         /* of the question */
+    uint64_t ticket_table; /* what the tickets of the last marks are for … */
+    uint64_t ticket_to;    /* … and up to where */
+    uint64_t
+        send_us; /* the answer in `body` waits for the node's bandwidth until then; 0: it does not */
+    bool     lost_too;     /* of the question: rows are wanted also where some are lost */
+    uint32_t summed_bytes; /* of the question: `bytes` in struct rf_compare_body */
+};
+
+/* ---- Who asks */
+
+/* After a conversation that failed: is the partner down, or has it lost the rows itself? Only then can an operator accept
+ * that it gives nothing. Other partners are asked again. */
+bool rf_compare_gives_nothing(struct rf_control *control, const struct rf_compare *compare,
+                              uint64_t partner);
+
+/* Begins a conversation; the steps follow. @param timeout_us for each question. */
+void rf_compare_begin(struct rf_control *control, struct rf_compare *compare, uint64_t table,
+                      uint64_t partner, uint64_t timeout_us, rf_compare_end *end);
+/* Ends it. @param why see rf_compare_end. */
+void rf_compare_stop(struct rf_control *control, struct rf_compare *compare, const char *why);
+/* Sends a question; table and window are those of the conversation. Other statuses than DONE and LOWER end it. */
+void rf_compare_ask(struct rf_control *control, struct rf_compare *compare,
+                    struct rf_compare_body *body, rf_compare_answer *answered);
+/* Adds a span that differs. Spans are compared together when each lies below the one that was added before it. @param rows the larger number of rows that a side has there, as far as it is known. */
+void rf_compare_add_work(struct rf_compare *compare, struct rf_span span, uint64_t rows);
+/* Makes the rows of all added spans equal on both sides, as far as their versions are in the window; then calls
+ * `equal`. */
+void rf_compare_reconcile(struct rf_control *control, struct rf_compare *compare,
+                          rf_compare_step *equal);
+
+/* Clients come first: the conversation rests as long as its last batch took, and until the node's bandwidth permits more. */
+void rf_compare_rest(struct rf_control *control, struct rf_compare *compare, rf_compare_step *next);
+
+/* ---- Both sides */
+
+/* Keeps the rows of a message, or none, in place of former ones. They are not copied: `rows` lies in the message's blob. */
+void rf_compare_keep_rows(struct rf_compare *compare, const struct rf_message *message,
+                          struct rf_slice rows);
+void rf_compare_drop_rows(struct rf_compare *compare);
+
+/* May the partner's rows have been held up so long that a delete of one of them was compared and purged meanwhile? */
+bool rf_compare_is_overtaken(const struct rf_control *control, const struct rf_compare *compare);
+
+/* Adds a shared range to `places` and `spans`. */
+void rf_compare_choose(struct rf_compare *compare, struct rf_shared shared, uint32_t place);
+/* Asks for a ticket, and for this side's marks of all shared ranges. */
+void rf_compare_ask_marks(struct rf_control *control, struct rf_compare *compare,
+                          rf_survey_end *end);
+enum rf_summing {
+    RF_SUM_ALL,  /* one sum or a few for all chosen ranges, which is quicker */
+    RF_SUM_EACH, /* a sum for each of them */
+    RF_SUM_PARTS, /* a sum for each span of a batch. It is not paced: the conversation rests between its batches */
+};
+/* Adds up the rows of `spans`. Reads of files count against the bandwidth, unless the window is recent. */
+void rf_compare_add_up(struct rf_control *control, struct rf_compare *compare, enum rf_summing how,
+                       rf_survey_end *end);
+/* Lists ids or rows of the conversation's table and window. */
+void rf_compare_list(struct rf_control *control, struct rf_compare *compare, enum rf_gather gather,
+                     struct rf_slice spans, rf_survey_end *end);
+/* Raises this side's marks of ranges that are equal. @param places u32 each, ascending */
+void rf_compare_raise(struct rf_control *control, struct rf_compare *compare,
+                      struct rf_slice places, rf_survey_end *end);
+/* A COMPARE_ACK or ROWS_ACK for this conversation. */
+void rf_compare_ack(struct rf_control *control, struct rf_compare *compare,
+                    const struct rf_message *message);
+/* Continues after a rest, and gives up after a timeout. */
+void rf_compare_run(struct rf_control *control, struct rf_compare *compare);
+/* For who answers: sends an answer that has waited for the bandwidth, and gives up a question that takes too long. */
+void rf_compare_expire(struct rf_control *control, struct rf_compare *compare);
+void rf_compare_fini(struct rf_compare *compare);
+
+/* ---- Who answers */
+
+/* A COMPARE or ROWS. */
+void rf_compare_question(struct rf_control *control, const struct rf_message *message);
+/* A message of a node that is no member here, or that came before this node had its first view. That may change soon: a question is
+ * refused, so that it is asked again at once. */
+void rf_compare_stranger(struct rf_control *control, const struct rf_message *message);
+/* The ranges have changed: who waits for an answer asks again. */
+void rf_compare_refuse(struct rf_control *control, struct rf_compare *compare);
+
+#endif

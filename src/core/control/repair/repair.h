@@ -1,0 +1,84 @@
+/* Which replicas are compared when (docs/repair.md). */
+#ifndef RF_CORE_CONTROL_REPAIR_REPAIR_H
+#define RF_CORE_CONTROL_REPAIR_REPAIR_H
+
+#include "core/control/repair/compare.h"
+#include "core/control/control.h"
+#include "core/control/repair/pairs.h"
+
+#define RF_SERVED_MAX 16u /* conversations in which questions are answered at a time */
+
+#define RF_SECOND_US 1000000u
+#define RF_COMPARE_TIMEOUT_US                                                                      \
+    (10u * RF_SECOND_US) /* for one answer; doubled after a slow failure */
+#define RF_COMPARE_TIMEOUT_MAX_US (40u * RF_SECOND_US)
+#define RF_RETRIES_DOUBLED 4u /* after a failure a pair waits for 1, 2, 4, then 8 seconds */
+
+/* Slots of surveys. */
+enum {
+    RF_SLOT_RANGES, /* new ranges go to the partitions */
+    RF_SLOT_OWN,    /* the comparison that this node asks for */
+    RF_SLOT_REBUILD,
+    RF_SLOT_SERVED,                                /* … and the ones after it: answers */
+    RF_SLOT_MOVE = RF_SLOT_SERVED + RF_SERVED_MAX, /* … and the ones after it */
+};
+
+struct rf_repair {
+    struct rf_view         *view; /* one reference; NULL before the first one */
+    struct rf_repair_table *tables;
+    uint32_t                n_tables;
+    struct rf_repair_pair  *pairs; /* by table, then partner */
+    uint32_t                n_pairs, cap_pairs;
+    struct rf_survey        giving;
+    uint64_t                giving_table;
+    bool                    giving_held; /* without its layout */
+    uint64_t                give_at_us;  /* a survey has failed: the next one */
+    struct rf_compare       own;
+    uint32_t                pair;       /* of the last own comparison */
+    uint64_t                next_us;    /* no pair is due before */
+    struct rf_buf           equal;      /* u32 each: places of the ranges whose sums are equal */
+    uint32_t                group_size; /* ranges in question at the beginning */
+    uint32_t
+        old_behind; /* they are old, and the pass goes on at this place after them; 0: they are not */
+    uint64_t began_us;
+    bool     is_full;  /* the comparison is a part of the full one that its pair wants */
+    bool     differs;  /* the comparison has found ranges that do */
+    bool     raised;   /* it has raised marks */
+    uint32_t n_served; /* of `served` that are used: mostly none, and steps need not look */
+    bool     paused;
+    bool     absent_noted;  /* the status of each pair shows whether its partner is dead */
+    bool     behind;        /* this node has missed writes: eventual reads should not ask it */
+    uint64_t judge_at_us;   /* … when that is looked at the next time */
+    uint64_t old_since_us;  /* it has ranges that were not equal for long; 0: it has none */
+    uint64_t bytes;         /* of rows that were exchanged since … */
+    uint64_t since_us;      /* … this time */
+    uint64_t rate;          /* bytes per second before that */
+    uint64_t pace_us;       /* repair.bandwidth permits more rows from then on, in and out */
+    uint64_t pass_left;     /* ranges that were left when the pass under way began, at … */
+    uint64_t pass_since_us; /* … this time */
+    bool     fell_behind;   /* a range has fallen behind since update_pass last counted */
+    bool     pairs_missing; /* rf_pairs_update found no memory; it is repeated each second */
+    /* Counters of former pairs, and of copies to arriving owners. */
+    struct rf_repair_status unpaired;
+    struct rf_compare       served[RF_SERVED_MAX];
+};
+
+void rf_repair_init(struct rf_control *control);
+void rf_repair_fini(struct rf_control *control);
+void rf_repair_view(struct rf_control *control, struct rf_view *view);
+void rf_repair_command(struct rf_control *control, const struct rf_event *event);
+void rf_repair_message(struct rf_control *control, const struct rf_message *message);
+/* The link to the node broke: its answers to questions of this one are lost, and these are asked again soon. */
+void rf_repair_link_broke(struct rf_control *control, uint64_t node);
+/* The node is dead, or answers again: then its comparisons are due at once. */
+void     rf_repair_alive(struct rf_control *control, uint64_t node, bool alive);
+void     rf_repair_stored(struct rf_control *control, const struct rf_store_done *done);
+void     rf_repair_check(const struct rf_control *control);
+void     rf_repair_run(struct rf_control *control); /* at the end of every step */
+uint64_t rf_repair_wake_us(const struct rf_control *control);
+
+/* --- compare_ranges.c */
+/* Begins a comparison; its end sets when the next one of the pair is due. */
+void rf_repair_begin(struct rf_control *control, struct rf_repair_pair *pair);
+
+#endif

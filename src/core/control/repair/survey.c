@@ -1,0 +1,497 @@
+#include "core/control/repair/survey.h"
+
+#include "base/mem.h"
+#include "core/control/machine.h"
+#include "core/message_check.h"
+#include "format/codec.h"
+#include "format/set.h"
+#include "store_api/table_traits.h"
+
+#define FILES_WINDOW 4u
+#define RECENT_MS 60000u /* stores remember the versions of about so long */
+#define TAKE_ROWS 128u /* that a store takes with one operation: requests of clients wait for it */
+#define TAKE_BYTES (64u * 1024)
+#define RESTS_US 4000000u /* a paced survey rests no longer: the partner must not give up */
+#define READ_PART 4u      /* a row that is only read counts so much less than one that is moved */
+
+static uint64_t make_tag(const struct rf_survey *survey, uint32_t partition)
+{
+    return rf_id_pack((struct rf_id){.machine = RF_CONTROL_SHARD,
+                                     .purpose = RF_ID_SERVICE,
+                                     .attempt = survey->slot,
+                                     .index = (uint16_t)partition,
+                                     .generation = survey->number});
+}
+
+void rf_survey_stop(struct rf_survey *survey)
+{
+    rf_blob_drop(survey->input);
+    survey->op = (struct rf_store_op){0};
+    survey->input = NULL;
+    survey->asking = false;
+    survey->n_open = 0;
+    survey->wake_us = 0;
+    survey->number++;
+}
+
+void rf_survey_fini(struct rf_survey *survey)
+{
+    rf_survey_stop(survey);
+    rf_buf_fini(&survey->found);
+    rf_buf_fini(&survey->next_key);
+    rf_mem_free(survey->tickets);
+    survey->tickets = NULL;
+}
+
+static void finish(struct rf_control *control, struct rf_survey *survey, bool failed)
+{
+    rf_assert(survey->asking);
+    rf_survey_stop(survey);
+    survey->failed = failed || survey->found.failed;
+    survey->end(control, survey);
+}
+
+static void begin(struct rf_survey *survey, rf_survey_end *end)
+{
+    rf_assert(end != NULL);
+    rf_assert(survey->slot < RF_ID_ATTEMPTS);
+    rf_survey_stop(survey);
+    rf_buf_clear(&survey->found);
+    survey->asking = true;
+    survey->failed = false;
+    survey->differs = false;
+    survey->lost = false;
+    survey->more = false;
+    survey->partition = 0;
+    survey->promised = 0;
+    survey->end = end;
+}
+
+/* ---- Questions to partitions -------------------------------------------------------------- */
+
+bool rf_survey_is_recent(const struct rf_control *control, struct rf_window window)
+{
+    return rf_hlc_ms(window.from) + RECENT_MS > control->now.wall_ms;
+}
+
+static bool is_paced(const struct rf_survey *survey)
+{
+    const struct rf_store_op *op = &survey->op;
+    return op->kind == RF_STORE_SCAN && op->gather == RF_GATHER_SUMS && op->max_bytes != 0;
+}
+
+/* How many partitions are asked at a time. Where the answer follows from memory they are asked at once, since waking the
+ * threads takes longer than the work. Losses must come in the order of partitions. Rows, and ids and sums that reach far back, visit files:
+ * a few at a time, because reads of clients use the same threads. */
+static uint32_t window_of(const struct rf_control *control, const struct rf_survey *survey)
+{
+    const struct rf_store_op *op = &survey->op;
+    if (is_paced(survey)) {
+        return 1;
+    }
+    if (op->kind == RF_STORE_SCAN) {
+        bool recent = rf_survey_is_recent(control, op->window);
+        return op->gather == RF_GATHER_SUMS && recent ? RF_SURVEY_WINDOW : FILES_WINDOW;
+    }
+    return op->kind == RF_STORE_LOSSES ? 1 : RF_SURVEY_WINDOW;
+}
+
+/* @param prefix goes before the list: a ticket, or the key behind which a scan goes on. False: no memory. */
+static bool ask_partition(struct rf_control *control, const struct rf_survey *survey,
+                          uint32_t partition, uint64_t token, struct rf_slice prefix)
+{
+    struct rf_blob *blob = survey->input;
+    struct rf_row   row = {.value = survey->list};
+    rf_assert(survey->asking && partition < control->config.n_partitions);
+    if (prefix.size != 0) { /* a completion has one blob for both */
+        blob = rf_blob_new(prefix.size + survey->list.size);
+        if (blob == NULL) {
+            return false;
+        }
+        memcpy(blob->data, prefix.data, prefix.size);
+        if (survey->list.size != 0) {
+            memcpy(blob->data + prefix.size, survey->list.data, survey->list.size);
+        }
+        bool is_key = survey->op.kind == RF_STORE_SCAN;
+        row.key = rf_slice(blob->data, is_key ? prefix.size : 0);
+        row.value = rf_slice(blob->data + row.key.size, blob->size - row.key.size);
+    }
+    struct rf_effect *effect = rf_effect_add(control->out, RF_FX_STORE);
+    effect->as.store = survey->op;
+    effect->as.store.tag = make_tag(survey, partition);
+    effect->as.store.partition = partition;
+    effect->as.store.token = survey->op.kind == RF_STORE_SCAN ? token : survey->op.token;
+    effect->as.store.row = row;
+    effect->as.store.row.blob = prefix.size != 0 ? blob : rf_blob_take(blob);
+    return true;
+}
+
+/* Can the partition have tokens of the share? */
+static bool has_share(const struct rf_control *control, const struct rf_survey *survey)
+{
+    uint32_t n = control->config.n_partitions;
+    uint32_t of = survey->share.of < n ? survey->share.of : n;
+    return of == 0 || survey->partition % of == survey->share.number % of;
+}
+
+/* Asks the next partitions that have tokens of the share; or ends, when all have answered. */
+static void ask_next(struct rf_control *control, struct rf_survey *survey)
+{
+    uint32_t window = window_of(control, survey);
+    while (survey->partition < control->config.n_partitions && survey->n_open < window) {
+        if (has_share(control, survey)) {
+            uint8_t ticket[8];
+            bool    raises = survey->op.kind == RF_STORE_RAISE;
+            rf_store_le(ticket, raises ? survey->tickets[survey->partition] : 0, 8);
+            if (!ask_partition(control, survey, survey->partition, 0,
+                               rf_slice(ticket, raises ? sizeof(ticket) : 0))) {
+                finish(control, survey, true);
+                return;
+            }
+            survey->n_open++;
+        }
+        survey->partition++;
+    }
+    if (survey->n_open == 0) {
+        finish(control, survey, false);
+    }
+}
+
+void rf_survey_ask(struct rf_control *control, struct rf_survey *survey,
+                   const struct rf_store_op *op, rf_survey_end *end)
+{
+    rf_assert(control->config.n_partitions <= RF_PARTITIONS_MAX);
+    struct rf_blob *input = op->row.value.size == 0 ? NULL
+                            : op->row.blob != NULL  ? rf_blob_take(op->row.blob)
+                                                    : rf_blob_copy(op->row.value);
+    rf_assert(input == NULL || input->size == op->row.value.size);
+    begin(survey, end);
+    survey->op = *op;
+    survey->op.row = (struct rf_row){0};
+    survey->input = input;
+    survey->list = input == NULL ? rf_slice(NULL, 0) : rf_slice(input->data, input->size);
+    bool has_tickets = op->kind == RF_STORE_MARKS || op->kind == RF_STORE_RAISE;
+    if (has_tickets && survey->tickets == NULL) {
+        survey->tickets = RF_NEW_ARRAY(uint64_t, control->config.n_partitions);
+    }
+    if ((op->row.value.size != 0 && input == NULL) || (has_tickets && survey->tickets == NULL)) {
+        finish(control, survey, true);
+        return;
+    }
+    if (op->kind == RF_STORE_SCAN) {
+        survey->op.token_last = UINT64_MAX;
+        survey->rests_end_us = control->now.mono_us + RESTS_US;
+    }
+    if (op->kind == RF_STORE_SCAN && op->gather == RF_GATHER_SUMS) {
+        uint32_t n = (uint32_t)(survey->list.size / RF_SPAN_SIZE);
+        for (uint32_t i = 0; i < n; i++) {
+            rf_sum_encode(&survey->found, (struct rf_sum){0});
+        }
+    }
+    if (survey->found.failed) {
+        finish(control, survey, true);
+        return;
+    }
+    ask_next(control, survey);
+}
+
+void rf_survey_fail(struct rf_control *control, struct rf_survey *survey, rf_survey_end *end)
+{
+    begin(survey, end);
+    finish(control, survey, true);
+}
+
+/* ---- Answers of partitions ---------------------------------------------------------------- */
+
+/* The sums of one partition are added to those of the others. */
+static void add_sums(struct rf_survey *survey, struct rf_slice sums)
+{
+    rf_assert(sums.size % RF_SUM_SIZE == 0);
+    rf_assert(sums.size == 0 || sums.size == survey->found.size);
+    for (uint32_t i = 0; i < sums.size / RF_SUM_SIZE; i++) {
+        struct rf_sum all = rf_sum_at(rf_buf_slice(&survey->found), i);
+        struct rf_sum more = rf_sum_at(sums, i);
+        bool          lost = all.rows == RF_SUM_LOST || more.rows == RF_SUM_LOST;
+        uint8_t      *at = survey->found.data + (size_t)i * RF_SUM_SIZE;
+        rf_store_le(at, lost ? RF_SUM_LOST : all.rows + more.rows, 8);
+        rf_store_le(at + 8, lost ? 0 : all.checks + more.checks, 8);
+    }
+}
+
+/* A partition has no sums, because too many of its blocks are unreadable. It must not count as empty. */
+static void lose_sums(struct rf_survey *survey)
+{
+    size_t n = survey->found.size / RF_SUM_SIZE;
+    survey->found.size = 0;
+    for (size_t i = 0; i < n; i++) {
+        rf_sum_encode(&survey->found, (struct rf_sum){.rows = RF_SUM_LOST});
+    }
+}
+
+/* The mark of the node for a range is the lowest of its partitions. */
+static void add_marks(struct rf_survey *survey, uint32_t partition, struct rf_slice answer)
+{
+    struct rf_reader reader = rf_reader(answer);
+    rf_assert(partition < RF_PARTITIONS_MAX);
+    survey->tickets[partition] = rf_get_u64(&reader);
+    if (survey->found.size == 0 && !survey->found.failed) { /* the first answer */
+        rf_buf_append_slice(&survey->found, reader.rest);
+        return;
+    }
+    rf_assert(survey->found.failed || reader.rest.size == survey->found.size);
+    for (size_t at = 0; at < survey->found.size; at += 8) {
+        uint64_t mark = rf_get_u64(&reader);
+        if (mark < rf_load_le(survey->found.data + at, 8)) {
+            rf_store_le(survey->found.data + at, mark, 8);
+        }
+    }
+}
+
+/* A partition may have tokens of other shares, too. */
+static void add_ids(struct rf_survey *survey, struct rf_slice ids)
+{
+    uint32_t of = survey->share.of;
+    for (uint32_t i = 0; i < ids.size / RF_ROW_ID_SIZE; i++) {
+        struct rf_row_id id = rf_row_id_at(ids, i);
+        if (of == 0 || id.token % of == survey->share.number) {
+            rf_row_id_encode(&survey->found, id);
+        }
+    }
+}
+
+static void add_losses(struct rf_survey *survey, uint32_t partition, struct rf_slice losses)
+{
+    for (uint32_t i = 0; i < losses.size / RF_LOSS_SIZE; i++) {
+        struct rf_loss loss = rf_loss_at(losses, i);
+        rf_put_u32(&survey->found, partition);
+        rf_loss_encode(&survey->found, &loss);
+    }
+}
+
+bool rf_survey_run(struct rf_control *control, struct rf_survey *survey)
+{
+    if (survey->wake_us == 0 || control->now.mono_us < survey->wake_us) {
+        return false;
+    }
+    struct rf_slice key = rf_buf_slice(&survey->next_key);
+    rf_assert(survey->asking && survey->n_open == 1 && survey->partition != 0);
+    survey->wake_us = 0;
+    if (key.size == 0) {
+        survey->n_open--;
+        ask_next(control, survey);
+    } else if (!ask_partition(control, survey, survey->partition - 1, survey->next_token, key)) {
+        finish(control, survey, true);
+    }
+    return true;
+}
+
+/* Counts what a partition has read against the bandwidth. False: the survey goes on at once. */
+static bool rest_after(struct rf_control *control, struct rf_survey *survey,
+                       const struct rf_store_done *done)
+{
+    struct rf_repair *repair = &control->repair;
+    uint64_t          most_us =
+        repair->pace_us > survey->rests_end_us ? repair->pace_us : survey->rests_end_us;
+    rf_repair_charge(control, done->read_bytes / READ_PART);
+    /* What the survey does not wait for must not hold up later rows. */
+    repair->pace_us = repair->pace_us < most_us ? repair->pace_us : most_us;
+    if (control->now.mono_us >= survey->rests_end_us) {
+        survey->more = survey->may_give_up;
+        if (survey->more) {
+            finish(control, survey, false);
+        }
+        return survey->more;
+    }
+    uint64_t pace_us = repair->pace_us;
+    rf_buf_clear(&survey->next_key);
+    rf_buf_append_slice(&survey->next_key, done->more ? done->row.key : rf_slice(NULL, 0));
+    if (survey->next_key.failed || pace_us <= control->now.mono_us) {
+        return false;
+    }
+    survey->next_token = done->token;
+    survey->wake_us = pace_us < survey->rests_end_us ? pace_us : survey->rests_end_us;
+    return true;
+}
+
+static void scanned(struct rf_control *control, struct rf_survey *survey, uint32_t partition,
+                    const struct rf_store_done *done)
+{
+    if (done->status == RF_STORE_CANNOT_SAY) {
+        survey->lost = true;
+        if (survey->op.gather == RF_GATHER_SUMS) {
+            lose_sums(survey);
+        }
+    } else if (survey->op.gather == RF_GATHER_SUMS) {
+        add_sums(survey, done->row.value);
+    } else if (done->status == RF_STORE_FOUND && survey->op.gather == RF_GATHER_IDS) {
+        add_ids(survey, done->row.value);
+    } else if (done->status == RF_STORE_FOUND) {
+        rf_buf_append_slice(&survey->found, done->row.value);
+    }
+    if (is_paced(survey) && done->read_bytes != 0 && rest_after(control, survey, done)) {
+        return;
+    }
+    bool full = survey->op.gather != RF_GATHER_SUMS && survey->found.size >= survey->op.max_bytes;
+    if (done->more && !full) { /* goes on behind the last row of the answer */
+        if (!ask_partition(control, survey, partition, done->token, done->row.key)) {
+            finish(control, survey, true);
+        }
+        return;
+    }
+    survey->n_open--;
+    if (full &&
+        (done->more || survey->n_open != 0 || survey->partition != control->config.n_partitions)) {
+        survey->more = true;
+        finish(control, survey, false);
+        return;
+    }
+    ask_next(control, survey);
+}
+
+uint64_t rf_survey_token(const struct rf_control *control, uint64_t table, const struct rf_row *row)
+{
+    return rf_table_token(table, row, control->repair.view->ring->seed);
+}
+
+/* ---- Rows of partners --------------------------------------------------------------------- */
+
+/* The next row of the list. False: it is none. */
+static bool next_row(struct rf_slice *list, struct rf_row *ret_row)
+{
+    struct rf_set set;
+    return rf_ok(rf_row_decode(list, ret_row)) && ret_row->key.size != 0 &&
+           ret_row->key.size <= RF_KEY_MAX && rf_version_check(ret_row->version) &&
+           ((ret_row->flags & RF_ROW_SET) == 0 || rf_ok(rf_set_open(ret_row, &set)));
+}
+
+/* Stores the next rows of the list that lie in one partition. Partners send them partition by partition. */
+static bool take_next(struct rf_control *control, struct rf_survey *survey)
+{
+    struct rf_slice    rest = survey->list;
+    struct rf_store_op op = {.kind = RF_STORE_TAKE,
+                             .tag = make_tag(survey, 0),
+                             .table = survey->op.table,
+                             .seed = control->repair.view->ring->seed};
+    for (uint32_t n = 0; n < TAKE_ROWS && rest.size != 0 && op.row.value.size < TAKE_BYTES; n++) {
+        struct rf_row row;
+        if (!next_row(&rest, &row)) {
+            return false;
+        }
+        uint64_t token = rf_survey_token(control, survey->op.table, &row);
+        uint32_t partition = (uint32_t)(token % control->config.n_partitions);
+        if (n != 0 && partition != op.partition) {
+            break;
+        }
+        op.partition = partition;
+        op.row.value = rf_slice(survey->list.data, survey->list.size - rest.size);
+    }
+    struct rf_effect *effect = rf_effect_add(control->out, RF_FX_STORE);
+    effect->as.store = op;
+    effect->as.store.row.blob = rf_blob_take(survey->input);
+    survey->list =
+        rf_slice(survey->list.data + op.row.value.size, survey->list.size - op.row.value.size);
+    return true;
+}
+
+/* Stores the next row of the list. */
+static bool apply_next(struct rf_control *control, struct rf_survey *survey)
+{
+    struct rf_row row;
+    if (!next_row(&survey->list, &row)) {
+        return false;
+    }
+    struct rf_effect *effect = rf_effect_add(control->out, RF_FX_STORE);
+    effect->as.store = (struct rf_store_op){
+        .kind = RF_STORE_APPLY,
+        .mode = RF_APPLY_REPAIR,
+        .tag = make_tag(survey, 0),
+        .table = survey->op.table,
+        .token = rf_survey_token(control, survey->op.table, &row),
+        .row = row,
+    };
+    effect->as.store.row.blob = rf_blob_take(survey->input);
+    return true;
+}
+
+/* Goes on with the rows for which the store must ask its disk: one by one, so that it can ask for many at a time. False: there
+ * are none, or no memory (found.failed). */
+static bool begin_left(struct rf_survey *survey)
+{
+    struct rf_blob *left =
+        survey->found.size == 0 ? NULL : rf_blob_copy(rf_buf_slice(&survey->found));
+    survey->found.failed = survey->found.failed || (survey->found.size != 0 && left == NULL);
+    if (left == NULL) {
+        return false;
+    }
+    rf_assert(survey->op.kind == RF_STORE_TAKE);
+    rf_blob_drop(survey->input);
+    survey->input = left;
+    survey->list = rf_slice(left->data, left->size);
+    survey->op.kind = RF_STORE_APPLY;
+    rf_buf_clear(&survey->found);
+    return true;
+}
+
+static void apply_more(struct rf_control *control, struct rf_survey *survey)
+{
+    rf_assert(control->repair.view != NULL && survey->n_open <= RF_SURVEY_WINDOW);
+    do {
+        while (survey->list.size != 0 && survey->n_open < RF_SURVEY_WINDOW) {
+            bool taken = survey->op.kind == RF_STORE_TAKE ? take_next(control, survey)
+                                                          : apply_next(control, survey);
+            if (!taken) {
+                finish(control, survey, true);
+                return;
+            }
+            survey->n_open++;
+        }
+    } while (survey->n_open == 0 && begin_left(survey));
+    if (survey->n_open == 0) {
+        finish(control, survey, false);
+    }
+}
+
+void rf_survey_apply(struct rf_control *control, struct rf_survey *survey, uint64_t table,
+                     struct rf_slice rows, struct rf_blob *blob, rf_survey_end *end)
+{
+    rf_assert(rows.size != 0 && blob != NULL);
+    begin(survey, end);
+    survey->op.kind = RF_STORE_TAKE;
+    survey->op.table = table;
+    survey->list = rows;
+    survey->input = rf_blob_take(blob);
+    apply_more(control, survey);
+}
+
+void rf_survey_stored(struct rf_control *control, struct rf_survey *survey,
+                      const struct rf_store_done *done)
+{
+    uint32_t partition = rf_id_unpack(done->tag).index;
+    if (!survey->asking || done->tag != make_tag(survey, partition)) {
+        return;
+    }
+    rf_assert(survey->n_open != 0);
+    bool answered = done->status == RF_STORE_STORED || done->kind == RF_STORE_SCAN ||
+                    done->kind == RF_STORE_LOSSES;
+    survey->differs = done->status == RF_STORE_DIFFERS;
+    if (!answered || survey->differs || done->status == RF_STORE_FAILED) {
+        finish(control, survey, true);
+    } else if (done->kind == RF_STORE_APPLY || done->kind == RF_STORE_TAKE) {
+        rf_buf_append_slice(&survey->found,
+                            done->kind == RF_STORE_TAKE ? done->row.value : rf_slice(NULL, 0));
+        survey->n_open--;
+        apply_more(control, survey);
+    } else if (done->kind == RF_STORE_SCAN) {
+        scanned(control, survey, partition, done);
+    } else {
+        if (done->kind == RF_STORE_MARKS) {
+            add_marks(survey, partition, done->row.value);
+        } else if (done->kind == RF_STORE_LOSSES && done->status == RF_STORE_FOUND) {
+            add_losses(survey, partition, done->row.value);
+        } else if (done->kind == RF_STORE_PROMISES && done->row.version.hlc > survey->promised) {
+            survey->promised = done->row.version.hlc;
+        }
+        survey->n_open--;
+        ask_next(control, survey);
+    }
+}

@@ -1,0 +1,79 @@
+/* Surveys: questions to all partitions of this node's store, whose answers are put together
+ * (docs/repair.md). Comparisons and rebuilds consist of them, on both sides. */
+#ifndef RF_CORE_CONTROL_REPAIR_SURVEY_H
+#define RF_CORE_CONTROL_REPAIR_SURVEY_H
+
+#include "core/control/repair/compare_body.h"
+#include "core/event.h"
+
+struct rf_control;
+struct rf_survey;
+
+#define RF_PARTITIONS_MAX 256u
+#define RF_SURVEY_WINDOW                                                                           \
+    32u /* operations of a survey under way at a time, so as many effects of a step */
+
+/* Called when a survey has ended. It may begin the next one. */
+typedef void rf_survey_end(struct rf_control *control, struct rf_survey *survey);
+
+struct rf_survey {
+    uint8_t  slot;   /* distinguishes the surveys of a machine; below RF_ID_ATTEMPTS */
+    uint32_t number; /* of the question: answers to former ones are void */
+    bool     asking;
+    struct rf_share
+                   share; /* only partitions with such tokens are asked, and only their ids count */
+    rf_survey_end *end;
+    struct rf_store_op op;        /* for each partition, without its row */
+    struct rf_slice    list;      /* row.value of the operation, in `input` */
+    struct rf_blob    *input;     /* one reference */
+    uint32_t           partition; /* the next one to ask */
+    uint32_t           n_open;    /* operations under way */
+
+    /* Sums with op.max_bytes are *paced*: the survey rests after each answer, as the node's bandwidth demands. */
+    bool
+        may_give_up; /* set by the caller: it ends with `more` when it has used up its time for rests */
+    uint64_t rests_end_us; /* it rests no more from then on */
+    uint64_t wake_us;      /* it rests until then; 0: it does not */
+    uint64_t
+        next_token; /* after the rest, the partition before `partition` goes on behind this token … */
+    struct rf_buf next_key; /* … and key; none: the next partition begins */
+
+    /* The result, valid until the next question. */
+    bool failed;  /* a partition could not answer */
+    bool differs; /* … because it has not got the map of the operation's layout yet */
+    bool
+         lost; /* rows of these spans may be missing here: IDS and ROWS are not complete, and all SUMS are RF_SUM_LOST */
+    bool more; /* there are more ids or rows than were asked for; of sums: they are incomplete */
+    struct rf_buf
+        found; /* SCAN: sums, ids or rows; MARKS: u64 for each span, the lowest of all partitions;
+                  LOSSES: u32 partition and struct rf_loss, each */
+    uint64_t
+        *tickets; /* of the last MARKS, for RAISE: one for each partition; NULL before the first */
+    uint64_t promised; /* PROMISES: the highest ballot of all partitions */
+};
+
+/* The token of a row of the table; records of idempotency keys have that of their item. */
+uint64_t rf_survey_token(const struct rf_control *control, uint64_t table,
+                         const struct rf_row *row);
+/* Do the stores usually have all versions of the window in memory? */
+bool rf_survey_is_recent(const struct rf_control *control, struct rf_window window);
+/* Asks all partitions of survey->share, except that a SCAN stops when it has found op->max_bytes.
+ * @param op row.value is copied, unless it is all of row.blob; partition, tag and token of a SCAN are set here. */
+void rf_survey_ask(struct rf_control *control, struct rf_survey *survey,
+                   const struct rf_store_op *op, rf_survey_end *end);
+/* Ends as a survey that has failed, when there was no memory for its question. */
+void rf_survey_fail(struct rf_control *control, struct rf_survey *survey, rf_survey_end *end);
+/* Stores encoded rows of a table, which a partner has sent; `failed` when one of them could not be stored, or is none.
+ * @param rows inside `blob`, of which the survey takes a reference. */
+void rf_survey_apply(struct rf_control *control, struct rf_survey *survey, uint64_t table,
+                     struct rf_slice rows, struct rf_blob *blob, rf_survey_end *end);
+/* A completion for this survey. */
+void rf_survey_stored(struct rf_control *control, struct rf_survey *survey,
+                      const struct rf_store_done *done);
+/* Goes on if a rest is over, and returns true then. */
+bool rf_survey_run(struct rf_control *control, struct rf_survey *survey);
+/* Forgets the question; the end is not called. */
+void rf_survey_stop(struct rf_survey *survey);
+void rf_survey_fini(struct rf_survey *survey);
+
+#endif

@@ -1,0 +1,61 @@
+#include "core/control/repair/witness.h"
+
+#include "core/control/machine.h"
+
+#define AHEAD_MAX_MS 86400000u /* a later time would keep all nodes in doubt until then */
+
+static void note(struct rf_control *control, uint64_t accepted_ms)
+{
+    control->witness.accepted_ms = accepted_ms;
+    control->witness.merged = false;
+}
+
+void rf_witness_accept(struct rf_control *control)
+{
+    uint64_t known_ms = control->witness.accepted_ms;
+    note(control, control->now.wall_ms > known_ms ? control->now.wall_ms : known_ms + 1);
+    control->witness.write = rf_state_touch(control);
+}
+
+bool rf_witness_is_durable(const struct rf_control *control)
+{
+    return control->witness.write <= control->state.done;
+}
+
+bool rf_witness_trusts(const struct rf_control *control)
+{
+    return control->witness.accepted_ms == 0 || control->witness.merged;
+}
+
+void rf_witness_message(struct rf_control *control, const struct rf_message *message)
+{
+    if (message->accepted_ms > control->witness.accepted_ms &&
+        message->accepted_ms < control->now.wall_ms + AHEAD_MAX_MS) {
+        note(control, message->accepted_ms);
+        (void)rf_state_touch(control);
+    }
+}
+
+static bool has_merged(const struct rf_control *control)
+{
+    const struct rf_repair *repair = &control->repair;
+    if (repair->view == NULL || rf_view_moves(repair->view) || control->config.unusable != NULL ||
+        !control->rebuild.has_looked || control->rebuild.n_losses != 0) {
+        return false;
+    }
+    for (uint32_t i = 0; i < repair->n_pairs; i++) {
+        const struct rf_repair_status *pair = &repair->pairs[i].status;
+        if (pair->partner != 0 && pair->oldest_equal_ms <= control->witness.accepted_ms) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void rf_witness_round(struct rf_control *control)
+{
+    if (!rf_witness_trusts(control) && has_merged(control)) {
+        control->witness.merged = true;
+        (void)rf_state_touch(control);
+    }
+}

@@ -1,0 +1,810 @@
+/* Ranges with the same partners are one group, which is copied in chunks: the partners get the ids of the own rows there, and
+ * give the rows that this node has not. The first partner gives one message, and that is the chunk. Its rows are own rows
+ * then: the other partners are only asked whether they have the same, and normally give nothing.
+ *
+ * A partner can go on behind a token only when its rows come in the order of tokens, which they do within one partition. So
+ * what does not fit into one answer is copied by partitions. */
+#include "core/control/streaming/copy.h"
+
+#include "core/control/machine.h"
+#include "format/codec.h"
+
+#define TIMEOUT_US (10u * RF_SECOND_US) /* doubled after a failed copy */
+#define TIMEOUT_MAX_US (160u * RF_SECOND_US)
+
+static void next_chunk(struct rf_control *control, struct rf_copy *copy);
+static void end_chunk(struct rf_control *control, struct rf_copy *copy);
+static void replace_left(struct rf_control *control, struct rf_copy *copy);
+static void ask_partner(struct rf_control *control, struct rf_copy *copy);
+static void forget_rest(struct rf_control *control, struct rf_copy *copy);
+
+static void step_begins(struct rf_control *control, struct rf_copy *copy)
+{
+    copy->due_us = control->now.mono_us + copy->timeout_us;
+}
+
+static void finish(struct rf_control *control, struct rf_copy *copy, uint64_t partner,
+                   const char *why)
+{
+    rf_assert(copy->busy && !copy->talk.used);
+    rf_survey_stop(&copy->talk.survey);
+    copy->busy = false;
+    copy->waits_for = partner;
+    copy->timeout_us = why == NULL ? TIMEOUT_US : copy->timeout_us;
+    copy->end(control, copy, why);
+}
+
+/* ---- Forgotten deletes ---------------------------------------------------------------------- */
+
+static void replaced(struct rf_control *control, struct rf_survey *survey)
+{
+    struct rf_copy *copy = (struct rf_copy *)survey;
+    rf_assert(copy->busy);
+    if (survey->failed) {
+        finish(control, copy, 0, "the store could not replace a forgotten row");
+        return;
+    }
+    replace_left(control, copy);
+}
+
+static bool copies_siblings(const struct rf_control *control, const struct rf_copy *copy)
+{
+    return !copy->work.records &&
+           rf_view_table_by_id(control->repair.view, copy->work.table)->keeps_siblings;
+}
+
+/* Deletes up to this version may be forgotten; 0: none. */
+static uint64_t forgotten_up_to(const struct rf_control *control, const struct rf_copy *copy)
+{
+    const struct rf_table *table = rf_view_table_by_id(control->repair.view, copy->work.table);
+    uint64_t               grace_ms = table->tombstone_grace_ms;
+    uint64_t               now_ms = rf_control_confirmed_ms(control);
+    uint64_t               floor =
+        grace_ms == 0 || now_ms <= grace_ms ? 0 : rf_hlc_make(now_ms - grace_ms, 0) - 1;
+    return floor < copy->work.max_hlc ? floor : copy->work.max_hlc;
+}
+
+static void got_left(struct rf_control *control, struct rf_survey *survey)
+{
+    struct rf_copy *copy = (struct rf_copy *)survey;
+    struct rf_buf   made = {0};
+    struct rf_slice rows = rf_buf_slice(&survey->found);
+    uint64_t        before = copy->forgotten.n_replaced;
+    rf_assert(copy->busy);
+    if (survey->failed || !rf_forgotten_replace(&copy->forgotten, copies_siblings(control, copy),
+                                                rows, survey->more, &made)) {
+        rf_buf_fini(&made);
+        finish(control, copy, 0,
+               survey->failed ? "the store could not read its rows" : "not enough memory");
+        return;
+    }
+    control->stats.rows_forgotten += copy->forgotten.n_replaced - before;
+    struct rf_blob *blob = made.size == 0 ? NULL : rf_blob_copy(rf_buf_slice(&made));
+    bool            failed = made.size != 0 && blob == NULL;
+    rf_buf_fini(&made);
+    if (failed) {
+        finish(control, copy, 0, "not enough memory");
+    } else if (blob == NULL) {
+        replace_left(control, copy);
+    } else {
+        step_begins(control, copy);
+        rf_survey_apply(control, survey, copy->work.table, rf_slice(blob->data, blob->size), blob,
+                        replaced);
+        rf_blob_drop(blob);
+    }
+}
+
+/* Reads the rows that no partner has, in order to replace them. The chunk ends when none is left. */
+static void replace_left(struct rf_control *control, struct rf_copy *copy)
+{
+    struct rf_slice left = rf_buf_slice(&copy->forgotten.left);
+    struct rf_buf   spans = {0};
+    for (uint32_t i = 0; i < left.size / RF_ROW_ID_SIZE; i++) {
+        rf_add_token(&spans, rf_row_id_at(left, i).token);
+    }
+    if (spans.failed || copy->forgotten.left.failed) {
+        finish(control, copy, 0, "not enough memory");
+    } else if (spans.size == 0) {
+        end_chunk(control, copy);
+    } else {
+        struct rf_store_op op = {.kind = RF_STORE_SCAN,
+                                 .gather = RF_GATHER_ROWS,
+                                 .table = copy->work.table,
+                                 .window = RF_WINDOW_ALL,
+                                 .lost_too = true,
+                                 .max_bytes = RF_COMPARE_BYTES,
+                                 .row.value = rf_buf_slice(&spans)};
+        step_begins(control, copy);
+        rf_survey_ask(control, &copy->talk.survey, &op, got_left);
+    }
+    rf_buf_fini(&spans);
+}
+
+/* ---- Lists ---------------------------------------------------------------------------------- */
+
+/* Removes the tokens up to `last` from ascending spans. This must need no memory: a list that is empty counts as copied. */
+static void pass_spans(struct rf_buf *spans, uint64_t last)
+{
+    struct rf_slice list = rf_buf_slice(spans);
+    rf_assert(list.size % RF_SPAN_SIZE == 0);
+    spans->size = 0;
+    for (uint32_t i = 0; i < list.size / RF_SPAN_SIZE; i++) {
+        struct rf_span span = rf_span_at(list, i);
+        if (span.last > last) { /* it is written over one that was read */
+            rf_span_encode(spans,
+                           (struct rf_span){span.first > last ? span.first : last + 1, span.last});
+        }
+    }
+}
+
+/* Removes the ids up to the token. */
+static void pass_ids(struct rf_buf *ids, uint64_t last)
+{
+    size_t passed = (size_t)rf_row_ids_through(rf_buf_slice(ids), last) * RF_ROW_ID_SIZE;
+    if (passed != 0 && passed != ids->size) {
+        memmove(ids->data, ids->data + passed, ids->size - passed);
+    }
+    ids->size -= passed;
+}
+
+/* The chunk is the part of the rest up to the token. */
+static void cut_chunk(struct rf_copy *copy, uint64_t last)
+{
+    struct rf_slice spans = rf_buf_slice(&copy->rest);
+    rf_assert(spans.size != 0 && spans.size % RF_SPAN_SIZE == 0);
+    rf_buf_clear(&copy->chunk);
+    for (uint32_t i = 0; i < spans.size / RF_SPAN_SIZE; i++) {
+        struct rf_span span = rf_span_at(spans, i);
+        if (span.first <= last) {
+            rf_span_encode(&copy->chunk,
+                           (struct rf_span){span.first, span.last < last ? span.last : last});
+        }
+    }
+    copy->last = last;
+}
+
+/* Of each token, the newest id stays. */
+static void drop_replaced(struct rf_buf *ids)
+{
+    uint32_t n = (uint32_t)(ids->size / RF_ROW_ID_SIZE);
+    size_t   kept = 0;
+    for (uint32_t i = 0; i < n; i++) {
+        struct rf_slice list = rf_slice(ids->data, ids->size);
+        if (i + 1 == n || rf_row_id_at(list, i).token != rf_row_id_at(list, i + 1).token) {
+            memmove(ids->data + kept, ids->data + (size_t)i * RF_ROW_ID_SIZE, RF_ROW_ID_SIZE);
+            kept += RF_ROW_ID_SIZE;
+        }
+    }
+    ids->size = kept;
+}
+
+/* Rows that a partner gave are own rows now. But where this node had other siblings, the next partner must give what it has, too. */
+static void add_own(struct rf_control *control, struct rf_copy *copy)
+{
+    bool            siblings = copies_siblings(control, copy);
+    size_t          size = copy->own.size;
+    struct rf_slice rows = copy->talk.rows;
+    struct rf_row   row;
+    while (rows.size != 0 && rf_ok(rf_row_decode(&rows, &row))) {
+        uint64_t token = rf_survey_token(control, copy->work.table, &row);
+        uint32_t check = (uint32_t)rf_row_check(token, &row, RF_WINDOW_ALL);
+        if (!siblings || !rf_row_ids_have(rf_slice(copy->own.data, size), token)) {
+            rf_row_id_encode(&copy->own, (struct rf_row_id){token, row.version.hlc, check});
+        }
+    }
+    rf_row_ids_sort(&copy->own);
+    if (!siblings) {
+        drop_replaced(&copy->own);
+    }
+}
+
+/* ---- One partner ---------------------------------------------------------------------------- */
+
+/* Goes on with smaller shares of the tokens, of which the group is copied one after another. */
+static void split(struct rf_control *control, struct rf_copy *copy, uint32_t of)
+{
+    rf_assert(of > copy->share.of);
+    copy->share.of = of;
+    rf_buf_clear(&copy->rest);
+    rf_buf_append_slice(&copy->rest, rf_buf_slice(&copy->group));
+    next_chunk(control, copy);
+}
+
+static bool is_accepted(const struct rf_control *control, const struct rf_copy *copy)
+{
+    return copy->accepted && rf_witness_is_durable(control);
+}
+
+static const char lost_records[] =
+    "it has lost idempotency keys. Wait five minutes, or run `ringfort "
+    "repair start --accept-loss`";
+
+/* The partner has given all that it has of the chunk, or could not. */
+static void talked(struct rf_control *control, struct rf_compare *talk, const char *why)
+{
+    struct rf_copy *copy = (struct rf_copy *)talk;
+    rf_assert(copy->busy);
+    if (why == NULL && rf_forgotten_end_partner(&copy->forgotten, copy->gave == 0)) {
+        copy->gave++;
+        copy->asks_all = copy->asks_all || talk->unmerged || is_accepted(control, copy);
+    } else {
+        copy->waits_for = talk->partner;
+        copy->why = why == NULL                        ? "not enough memory"
+                    : talk->lost && copy->work.records ? lost_records
+                                                       : why;
+        copy->again = copy->again || !rf_compare_gives_nothing(control, talk, talk->partner);
+        if (control->now.mono_us >= talk->began_us + copy->timeout_us) {
+            copy->timeout_us =
+                copy->timeout_us * 2 < TIMEOUT_MAX_US ? copy->timeout_us * 2 : TIMEOUT_MAX_US;
+        }
+        forget_rest(control, copy);
+    }
+    ask_partner(control, copy);
+}
+
+static void ask_rows(struct rf_control *control, struct rf_compare *talk);
+
+static void forget_rest(struct rf_control *control, struct rf_copy *copy)
+{
+    copy->talk.began_us = control->now.mono_us;
+}
+
+/* Asks after a rest. Where clients keep this node or the partner busy, the last question took longer, and so does the rest. Who
+ * sets no limit to the bandwidth wants all speed. */
+static void ask_when_due(struct rf_control *control, struct rf_copy *copy)
+{
+    if (control->config.repair_bandwidth == 0) {
+        forget_rest(control, copy);
+    }
+    rf_compare_rest(control, &copy->talk, ask_rows);
+}
+
+/* The partner's rows are stored. */
+static void go_on(struct rf_control *control, struct rf_copy *copy)
+{
+    if (copy->more && copy->gave == 0) {
+        cut_chunk(copy, copy->through);
+        copy->own.size =
+            (size_t)rf_row_ids_through(rf_buf_slice(&copy->own), copy->last) * RF_ROW_ID_SIZE;
+        copy->more = false;
+    }
+    if (!copy->work.records && (copy->gave + 1 < copy->needed || copy->talk.unmerged)) {
+        add_own(control, copy);
+    }
+    pass_spans(&copy->asked, copy->more ? copy->through : UINT64_MAX);
+    pass_ids(&copy->ids, copy->more ? copy->through : UINT64_MAX);
+    if (copy->asked.failed) {
+        rf_compare_stop(control, &copy->talk, "not enough memory");
+    } else if (copy->asked.size == 0) {
+        rf_compare_stop(control, &copy->talk, NULL);
+    } else {
+        ask_when_due(control, copy);
+    }
+}
+
+static void applied(struct rf_control *control, struct rf_survey *survey)
+{
+    struct rf_copy *copy = (struct rf_copy *)survey;
+    if (survey->failed) {
+        rf_compare_stop(control, &copy->talk, "the store could not take the partner's rows");
+        return;
+    }
+    go_on(control, copy);
+}
+
+static void apply_rows(struct rf_control *control, struct rf_copy *copy)
+{
+    struct rf_compare *talk = &copy->talk;
+    if (talk->rows.size == 0) {
+        go_on(control, copy);
+        return;
+    }
+    rf_survey_apply(control, &talk->survey, copy->work.records ? RF_TABLE_IDEMPOTENCY : talk->table,
+                    talk->rows, talk->frame, applied);
+}
+
+/* This node follows no ballot that may be lower than one that the partner has promised to follow. */
+static void bound(struct rf_control *control, struct rf_survey *survey)
+{
+    struct rf_copy *copy = (struct rf_copy *)survey;
+    if (survey->failed) {
+        rf_compare_stop(control, &copy->talk, "the store could not note the partner's promises");
+        return;
+    }
+    survey->share = copy->share;
+    apply_rows(control, copy);
+}
+
+static void ignore(struct rf_control *control, struct rf_compare *talk, const char *why)
+{
+    (void)control;
+    (void)talk;
+    (void)why;
+}
+
+static void got_rows(struct rf_control *control, struct rf_compare *talk,
+                     const struct rf_compare_body *answer)
+{
+    struct rf_copy *copy = (struct rf_copy *)talk;
+    struct rf_slice ids = rf_buf_slice(&copy->ids);
+    if (copy->summed && answer->sums.size != 0) { /* it has other rows */
+        copy->summed = false;
+        ask_rows(control, talk);
+        return;
+    }
+    if (answer->more && answer->share.of > copy->share.of) {
+        talk->end = ignore;
+        rf_compare_stop(control, talk, NULL);
+        split(control, copy, answer->share.of);
+        return;
+    }
+    if (answer->more && answer->through < rf_span_at(rf_buf_slice(&copy->asked), 0).first) {
+        rf_compare_stop(control, talk, "the partner does not go on");
+        return;
+    }
+    for (uint32_t i = 0; i < ids.size / RF_ROW_ID_SIZE; i++) {
+        if (rf_bit_at(answer->wanted, i)) {
+            rf_row_id_encode(&copy->forgotten.unknown, rf_row_id_at(ids, i));
+        }
+    }
+    if (copies_siblings(control, copy)) {
+        const struct rf_buf *own = copy->gave == 0 ? &copy->own : &copy->forgotten.left;
+        rf_forgotten_note_given(&copy->forgotten, rf_buf_slice(own), answer->rows);
+    }
+    copy->more = answer->more;
+    copy->through = answer->through;
+    copy->bytes += answer->rows.size;
+    rf_repair_count(control, talk, answer->rows, false);
+    if (copy->work.records) {
+        struct rf_store_op op = {.kind = RF_STORE_PROMISES,
+                                 .table = RF_TABLE_IDEMPOTENCY,
+                                 .window = answer->window,
+                                 .lost_too = true};
+        talk->survey.share = (struct rf_share){0};
+        rf_survey_ask(control, &talk->survey, &op, bound);
+    } else {
+        apply_rows(control, copy);
+    }
+}
+
+static struct rf_sum sum_of(struct rf_slice ids)
+{
+    struct rf_sum sum = {0};
+    for (uint32_t i = 0; i < ids.size / RF_ROW_ID_SIZE; i++) {
+        rf_sum_add(&sum, (struct rf_sum){1, rf_row_id_at(ids, i).check});
+    }
+    return sum;
+}
+
+static void ask_rows(struct rf_control *control, struct rf_compare *talk)
+{
+    struct rf_copy        *copy = (struct rf_copy *)talk;
+    struct rf_compare_body body = {.kind =
+                                       copy->work.records ? RF_COMPARE_RECORDS : RF_COMPARE_COPY,
+                                   .more = copy->work.lost_too || is_accepted(control, copy),
+                                   .spans = rf_buf_slice(&copy->asked)};
+    struct rf_buf          sum = {0};
+    rf_assert(copy->busy && copy->asked.size != 0);
+    if (copy->summed) {
+        rf_sum_encode(&sum, sum_of(rf_buf_slice(&copy->ids)));
+        if (sum.failed) {
+            rf_compare_stop(control, talk, "not enough memory");
+            return;
+        }
+        uint64_t given = copy->bytes - copy->bytes_before;
+        body.sums = rf_buf_slice(&sum);
+        body.bytes = given < RF_COMPARE_BYTES ? (uint32_t)given : RF_COMPARE_BYTES;
+    } else {
+        body.ids = rf_buf_slice(&copy->ids);
+    }
+    talk->began_us = control->now.mono_us;
+    rf_compare_ask(control, talk, &body, got_rows);
+    rf_buf_fini(&sum);
+}
+
+static uint64_t partner_at(const struct rf_copy *copy, uint32_t index)
+{
+    rf_assert(((size_t)index + 1) * 8 <= copy->partners.size);
+    uint32_t n = (uint32_t)(copy->partners.size / 8);
+    uint32_t at = (index + copy->share.number) % n; /* copies under way begin with different ones */
+    return rf_load_le(copy->partners.data + (size_t)at * 8, 8);
+}
+
+/* Enough partners have given their rows. */
+static void judge_own(struct rf_control *control, struct rf_copy *copy)
+{
+    if (!rf_witness_trusts(control)) {
+        end_chunk(control, copy);
+        return;
+    }
+    rf_forgotten_keep_old(&copy->forgotten, copies_siblings(control, copy));
+    replace_left(control, copy);
+}
+
+static void begin_talk(struct rf_control *control, struct rf_copy *copy, uint64_t partner)
+{
+    rf_buf_clear(&copy->forgotten.unknown);
+    rf_buf_clear(&copy->asked);
+    rf_buf_clear(&copy->ids);
+    rf_buf_append_slice(&copy->asked, rf_buf_slice(&copy->chunk));
+    rf_buf_append_slice(&copy->ids, rf_buf_slice(&copy->own));
+    rf_compare_begin(control, &copy->talk, copy->work.table, partner, copy->timeout_us, talked);
+    copy->talk.window = RF_WINDOW_ALL;
+    copy->summed =
+        !copy->work.records && copy->own.size != 0 && (copy->gave != 0 || copy->has_many);
+    if (copy->asked.failed || copy->ids.failed) {
+        rf_compare_stop(control, &copy->talk, "not enough memory");
+        return;
+    }
+    ask_when_due(control, copy);
+}
+
+static bool is_partner(const struct rf_copy *copy, uint64_t node)
+{
+    for (size_t at = 0; at < copy->partners.size; at += 8) {
+        if (rf_load_le(copy->partners.data + at, 8) == node) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Where a loss is accepted, a former owner that has not cleaned up yet may have the last copy of a row. Returns the next live member
+ * that is no partner; 0: none is left. */
+static uint64_t next_other_member(struct rf_control *control, struct rf_copy *copy)
+{
+    const struct rf_ring *ring = control->repair.view->ring;
+    if (!is_accepted(control, copy) || copy->work.records || copy->again) {
+        return 0;
+    }
+    while (copy->other < ring->n_members) {
+        uint64_t node = ring->members[copy->other++].node;
+        if (node != control->config.self.node && !is_partner(copy, node) &&
+            rf_repair_can_answer(control, node)) {
+            return node;
+        }
+    }
+    return 0;
+}
+
+/* The next partner that is alive; or the end of the chunk, when enough have given their rows. */
+static void ask_partner(struct rf_control *control, struct rf_copy *copy)
+{
+    uint32_t n = (uint32_t)(copy->partners.size / 8);
+    rf_assert(copy->busy && !copy->talk.used);
+    rf_assert(copy->partner <= n);
+    if (copy->gave == copy->needed && !copy->asks_all) {
+        judge_own(control, copy);
+        return;
+    }
+    while (copy->partner < n && !rf_repair_can_answer(control, partner_at(copy, copy->partner))) {
+        uint64_t down = partner_at(copy, copy->partner++);
+        if (!copy->again) { /* else one that is up is still to give its rows: the copy waits for that one */
+            copy->waits_for = down;
+            copy->why = "a partner is down";
+        }
+    }
+    uint64_t next =
+        copy->partner < n ? partner_at(copy, copy->partner++) : next_other_member(control, copy);
+    if (next != 0) {
+        begin_talk(control, copy, next);
+    } else if ((copy->gave >= copy->needed || is_accepted(control, copy)) && !copy->again) {
+        end_chunk(control, copy); /* no row is replaced: a missing partner may have it */
+    } else {
+        finish(control, copy, copy->waits_for, copy->why);
+    }
+}
+
+/* ---- What is copied next -------------------------------------------------------------------- */
+
+/* Copies the rest up to the token. `own` has the ids of the own rows there. */
+static void ask_chunk(struct rf_control *control, struct rf_copy *copy, uint64_t last)
+{
+    cut_chunk(copy, last);
+    if (copy->rest.failed || copy->chunk.failed || copy->own.failed) {
+        finish(control, copy, 0, "not enough memory");
+        return;
+    }
+    copy->partner = 0;
+    copy->other = 0;
+    copy->again = false;
+    copy->asks_all = false;
+    copy->gave = 0;
+    copy->bytes_before = copy->bytes;
+    rf_forgotten_begin(&copy->forgotten, control->repair.view->ring->seed,
+                       forgotten_up_to(control, copy));
+    ask_partner(control, copy);
+}
+
+/* A chunk has at most some thousand own rows, so that their ids fit into a question. */
+static void got_own(struct rf_control *control, struct rf_survey *survey)
+{
+    struct rf_copy *copy = (struct rf_copy *)survey;
+    uint32_t        n = (uint32_t)(survey->found.size / RF_ROW_ID_SIZE);
+    uint32_t        n_partitions = control->config.n_partitions;
+    rf_assert(copy->busy && copy->rest.size != 0);
+    if (survey->failed) {
+        finish(control, copy, 0, "the store could not list its rows");
+        return;
+    }
+    if (survey->more && n_partitions > 1 && n_partitions > copy->share.of) {
+        split(control, copy, n_partitions);
+        return;
+    }
+    rf_row_ids_sort(&survey->found);
+    copy->has_many = survey->more && n != 0;
+    uint64_t last =
+        copy->has_many ? rf_row_id_at(rf_buf_slice(&survey->found), n - 1).token : copy->last;
+    rf_buf_clear(&copy->own);
+    rf_buf_append_slice(&copy->own, rf_buf_slice(&survey->found));
+    ask_chunk(control, copy, last);
+}
+
+/* As rf_ranges_next, without partners that arrive themselves. */
+static bool next_range(struct rf_slice *ranges, struct rf_range *ret_range)
+{
+    bool     found = rf_ranges_next(ranges, ret_range);
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < ret_range->n_partners; i++) {
+        if ((ret_range->partners[i] & RF_PARTNER_ARRIVING) == 0) {
+            ret_range->partners[kept++] = ret_range->partners[i];
+        }
+    }
+    ret_range->n_partners = kept;
+    return found;
+}
+
+/* The part of the range that is to be copied. False: there is none. */
+static bool clip(const struct rf_copy_work *work, const struct rf_range *range,
+                 struct rf_span *ret_span)
+{
+    ret_span->first = range->first > work->span.first ? range->first : work->span.first;
+    ret_span->last = range->last < work->span.last ? range->last : work->span.last;
+    return ret_span->first <= ret_span->last;
+}
+
+static bool same_partners(const struct rf_range *a, const struct rf_range *b)
+{
+    return a->n_partners == b->n_partners &&
+           memcmp(a->partners, b->partners, sizeof(a->partners[0]) * a->n_partners) == 0;
+}
+
+/* Has an earlier range the same partners? Then it was copied with that. */
+static bool is_copied(const struct rf_copy_work *work, uint32_t number,
+                      const struct rf_range *range)
+{
+    struct rf_slice ranges = work->ranges;
+    struct rf_range other;
+    struct rf_span  span;
+    for (uint32_t i = 0; i < number && next_range(&ranges, &other); i++) {
+        if (clip(work, &other, &span) && same_partners(&other, range)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* How many owners must give their rows, so that one of them has each write that was acknowledged, or shown by a strong read (L3), and
+ * so that all quorums of the former owners contain one that has the map of the step (M6, M8)? */
+static uint32_t count_needed(const struct rf_table *table, const struct rf_copy_work *work,
+                             uint32_t n_partners)
+{
+    uint32_t owners = work->owns ? n_partners + 1 : n_partners;
+    uint32_t quorum =
+        table->read_quorum < table->write_quorum ? table->read_quorum : table->write_quorum;
+    uint32_t needed = work->records      ? owners - owners / 2 /* one of each majority */
+                      : owners >= quorum ? owners + 1 - quorum
+                                         : 1;
+    if (work->moves && work->owns) {
+        needed--; /* the node itself has lost nothing */
+    }
+    return needed < n_partners ? needed : n_partners;
+}
+
+/* The next ranges with other partners than those before. False: there are none. */
+static bool next_group(struct rf_control *control, struct rf_copy *copy)
+{
+    const struct rf_table *table = rf_view_table_by_id(control->repair.view, copy->work.table);
+    struct rf_slice        ranges = copy->work.ranges;
+    struct rf_range        chosen;
+    struct rf_range        range;
+    struct rf_span         span;
+    uint32_t               number = 0;
+    do {
+        if (!next_range(&ranges, &chosen)) {
+            return false;
+        }
+        number++;
+    } while (number <= copy->range || chosen.n_partners == 0 ||
+             !clip(&copy->work, &chosen, &span) || is_copied(&copy->work, number - 1, &chosen));
+    copy->range = number;
+    rf_buf_clear(&copy->group);
+    rf_span_encode(&copy->group, span);
+    while (next_range(&ranges, &range)) {
+        if (same_partners(&range, &chosen) && clip(&copy->work, &range, &span)) {
+            rf_span_encode(&copy->group, span);
+        }
+    }
+    rf_buf_clear(&copy->partners);
+    for (uint32_t i = 0; i < chosen.n_partners; i++) {
+        rf_put_u64(&copy->partners, chosen.partners[i]);
+    }
+    copy->needed = count_needed(table, &copy->work, chosen.n_partners);
+    copy->share = copy->work.share;
+    return true;
+}
+
+/* The next share of the group's tokens, when it is copied by shares; or else the next group. False: all is copied. */
+static bool next_rest(struct rf_control *control, struct rf_copy *copy)
+{
+    uint32_t step = copy->work.share.of == 0 ? 1 : copy->work.share.of;
+    bool     shares = copy->range != 0 && copy->share.number + step < copy->share.of;
+    if (shares) {
+        copy->share.number += step;
+    } else if (!next_group(control, copy)) {
+        return false;
+    }
+    rf_buf_clear(&copy->rest);
+    rf_buf_append_slice(&copy->rest, rf_buf_slice(&copy->group));
+    return true;
+}
+
+static uint64_t first_of_rest(const struct rf_copy *copy)
+{
+    return rf_span_at(rf_buf_slice(&copy->rest), 0).first;
+}
+
+/* Tokens are uniform, so the next chunk will be about as wide as this one. Without a limit, both sides would visit all rows that
+ * clients have written lately, for each chunk. */
+static void adjust_reach(struct rf_copy *copy)
+{
+    rf_assert(copy->last >= first_of_rest(copy));
+    uint64_t width = copy->last - first_of_rest(copy);
+    uint64_t twice = width >= UINT64_MAX / 2 ? UINT64_MAX : width * 2 + 1;
+    copy->reach = twice > copy->reach / 2 ? twice : copy->reach / 2;
+}
+
+/* This node has all rows of the chunk. */
+static void end_chunk(struct rf_control *control, struct rf_copy *copy)
+{
+    struct rf_slice chunk = rf_buf_slice(&copy->chunk);
+    uint64_t        width = 0;
+    for (uint32_t i = 0; i < chunk.size / RF_SPAN_SIZE; i++) {
+        struct rf_span span = rf_span_at(chunk, i);
+        width += (span.last - span.first) >> 20;
+    }
+    copy->copied += copy->share.of == 0 ? width : width / copy->share.of;
+    if (copy->last != UINT64_MAX && !copy->work.records) {
+        adjust_reach(copy);
+    }
+    pass_spans(&copy->rest, copy->last);
+    next_chunk(control, copy);
+}
+
+static void rewind_copy(struct rf_copy *copy)
+{
+    copy->range = 0;
+    copy->share = copy->work.share;
+    copy->copied = 0;
+    copy->reach = UINT64_MAX;
+    rf_buf_clear(&copy->rest);
+}
+
+static void next_chunk(struct rf_control *control, struct rf_copy *copy)
+{
+    rf_assert(copy->busy && !copy->talk.used);
+    if (copy->rest.size == 0 && !copy->rest.failed && !next_rest(control, copy)) {
+        finish(control, copy, 0, NULL);
+        return;
+    }
+    if (copy->rest.failed || copy->group.failed || copy->partners.failed) {
+        rewind_copy(copy); /* it is not known any more what is left */
+        finish(control, copy, 0, "not enough memory");
+        return;
+    }
+    copy->talk.survey.share = copy->share;
+    if (copy->work.records) { /* partners give all, for there are few */
+        rf_buf_clear(&copy->own);
+        ask_chunk(control, copy, UINT64_MAX);
+        return;
+    }
+    uint64_t first = first_of_rest(copy);
+    cut_chunk(copy, copy->reach > UINT64_MAX - first ? UINT64_MAX : first + copy->reach);
+    if (copy->chunk.failed) {
+        finish(control, copy, 0, "not enough memory");
+        return;
+    }
+    struct rf_store_op op = {.kind = RF_STORE_SCAN,
+                             .gather = RF_GATHER_IDS,
+                             .table = copy->work.table,
+                             .layout = rf_repair_layout(control, copy->work.table), /* M13 */
+                             .window = RF_WINDOW_ALL,
+                             .lost_too = true,
+                             .max_bytes = RF_COMPARE_IDS_MAX * RF_ROW_ID_SIZE,
+                             .row.value = rf_buf_slice(&copy->chunk)};
+    step_begins(control, copy);
+    rf_survey_ask(control, &copy->talk.survey, &op, got_own);
+}
+
+/* ---- Life ------------------------------------------------------------------------------------ */
+
+void rf_copy_init(struct rf_copy *copy, uint8_t slot)
+{
+    copy->talk.survey.slot = slot;
+    copy->timeout_us = TIMEOUT_US;
+}
+
+void rf_copy_begin(struct rf_control *control, struct rf_copy *copy,
+                   const struct rf_copy_work *work, rf_copy_end *end)
+{
+    rf_assert(!copy->busy && !copy->talk.used);
+    rf_assert(end != NULL && work->span.first <= work->span.last);
+    copy->busy = true;
+    copy->work = *work;
+    copy->end = end;
+    copy->bytes = 0;
+    rewind_copy(copy);
+    forget_rest(control, copy);
+    next_chunk(control, copy);
+}
+
+void rf_copy_again(struct rf_control *control, struct rf_copy *copy)
+{
+    rf_assert(!copy->busy && !copy->talk.used && copy->end != NULL);
+    copy->busy = true;
+    forget_rest(control, copy);
+    next_chunk(control, copy);
+}
+
+void rf_copy_stop(struct rf_control *control, struct rf_copy *copy)
+{
+    if (copy->talk.used) {
+        copy->talk.end = ignore;
+        rf_compare_stop(control, &copy->talk, NULL);
+    }
+    rf_survey_stop(&copy->talk.survey);
+    copy->busy = false;
+}
+
+void rf_copy_run(struct rf_control *control, struct rf_copy *copy)
+{
+    if (copy->talk.used) {
+        rf_compare_run(control, &copy->talk);
+    } else if (copy->busy && control->now.mono_us >= copy->due_us) {
+        finish(control, copy, 0, "the store has not answered in time");
+    }
+}
+
+uint64_t rf_copy_wake_us(const struct rf_copy *copy)
+{
+    return copy->talk.used ? copy->talk.due_us : copy->busy ? copy->due_us : UINT64_MAX;
+}
+
+void rf_copy_fini(struct rf_copy *copy)
+{
+    rf_compare_fini(&copy->talk);
+    rf_buf_fini(&copy->group);
+    rf_buf_fini(&copy->partners);
+    rf_buf_fini(&copy->rest);
+    rf_buf_fini(&copy->chunk);
+    rf_buf_fini(&copy->own);
+    rf_buf_fini(&copy->asked);
+    rf_buf_fini(&copy->ids);
+    rf_forgotten_fini(&copy->forgotten);
+}
+
+void rf_copy_check(const struct rf_copy *copy)
+{
+    rf_assert(copy->partners.size % 8 == 0 && copy->forgotten.left.size % RF_ROW_ID_SIZE == 0);
+    rf_assert(copy->rest.size % RF_SPAN_SIZE == 0 && copy->chunk.size % RF_SPAN_SIZE == 0);
+    rf_assert(copy->timeout_us >= TIMEOUT_US && copy->timeout_us <= TIMEOUT_MAX_US);
+}
+
+uint64_t rf_copy_estimate(uint64_t so_far, uint64_t copied, uint64_t width)
+{
+    while (width >= 1u << 20) {
+        width >>= 1;
+        copied >>= 1;
+    }
+    return copied == 0 || copied >= width ? so_far : so_far * width / copied;
+}

@@ -1,0 +1,81 @@
+/* Copying rows from the other owners: those that a disk has lost (rebuild.h), and those of ranges that this node gets.
+ * See docs/repair.md, rules L2 and L3, and docs/topology.md, rules M6 and M11. */
+#ifndef RF_CORE_CONTROL_STREAMING_COPY_H
+#define RF_CORE_CONTROL_STREAMING_COPY_H
+
+#include "core/control/repair/compare.h"
+#include "core/control/streaming/forgotten.h"
+
+struct rf_copy;
+
+/* What is copied: tokens of the ranges that lie in the span and in the share. */
+struct rf_copy_work {
+    uint64_t        table;
+    struct rf_slice ranges; /* encoded as by rf_ranges_of; they live as long as the copy */
+    struct rf_span  span;
+    struct rf_share share;   /* of 0: all tokens */
+    uint64_t        max_hlc; /* own rows above it are no forgotten deletes */
+    bool            moves;   /* owners or quorums of the ranges change */
+    bool            owns; /* the node is one of the owners before; else all of them are partners */
+    bool            records;  /* not the table's rows, but the records of idempotency keys there */
+    bool            lost_too; /* partners give what they have, also where they have lost rows */
+};
+
+/* The copy is over. @param why NULL: this node has all rows; else the reason why not, and copy->waits_for is the partner
+ * without which it could not go on (0: none). */
+typedef void rf_copy_end(struct rf_control *control, struct rf_copy *copy, const char *why);
+
+struct rf_copy {
+    struct rf_compare   talk; /* first: the ends of conversations and surveys cast back */
+    bool                busy;
+    bool                accepted; /* an operator accepts that rows of missing partners are lost */
+    struct rf_copy_work work;
+    rf_copy_end        *end;
+    uint64_t            due_us;     /* the own store must have answered by then */
+    uint64_t            timeout_us; /* for one answer of a partner or of the store */
+    struct rf_share     share;      /* tokens that are copied now */
+    uint32_t            range;      /* behind the first one of the ranges that are copied now */
+    struct rf_buf       group;      /* their spans; all of them have the same partners */
+    struct rf_buf       partners;   /* u64 each */
+    uint32_t            partner;    /* the next one to ask */
+    uint32_t            other;      /* then the next other member, by its place in the view */
+    uint32_t            needed;     /* partners that must give their rows */
+    bool                again;    /* a partner could give its rows later: it is to be asked again */
+    bool                asks_all; /* one of those that gave may lack rows which a further one has */
+    uint32_t            gave;     /* partners that have given all that they have of the chunk */
+    uint64_t            bytes_before; /* `bytes` when the chunk began */
+    struct rf_buf       rest;         /* spans of the group that are still to be copied */
+    struct rf_buf       chunk;        /* the first of them, which are copied now … */
+    uint64_t            last;         /* … up to this token */
+    uint64_t            reach;        /* a chunk ends at most so many tokens behind its first one */
+    struct rf_buf       own;          /* ids of own rows there, ascending */
+    bool                has_many;     /* the chunk ends where their number reached its limit */
+    struct rf_buf       asked, ids;   /* the part of both that the partner has not answered yet */
+    bool                summed;       /* it was asked whether it has the same rows */
+    bool                more;         /* it has more rows behind `through` */
+    uint64_t            through;
+    struct rf_forgotten forgotten;
+    uint64_t    waits_for; /* the partner without which the last try could not end; 0: none */
+    const char *why;
+    uint64_t    bytes;  /* of rows that have come, since the copy began */
+    uint64_t    copied; /* tokens that are done since then, in units of 2^20 */
+};
+
+/* @param slot of its surveys. */
+void rf_copy_init(struct rf_copy *copy, uint8_t slot);
+void rf_copy_fini(struct rf_copy *copy);
+/* Begins; steps and answers follow. */
+void rf_copy_begin(struct rf_control *control, struct rf_copy *copy,
+                   const struct rf_copy_work *work, rf_copy_end *end);
+/* After an end with a reason: goes on with the chunk that was copied then. */
+void rf_copy_again(struct rf_control *control, struct rf_copy *copy);
+/* Forgets the copy; the end is not called. */
+void     rf_copy_stop(struct rf_control *control, struct rf_copy *copy);
+void     rf_copy_run(struct rf_control *control, struct rf_copy *copy); /* in every step */
+uint64_t rf_copy_wake_us(const struct rf_copy *copy);
+void     rf_copy_check(const struct rf_copy *copy);
+/* Estimates the bytes or the time of a whole copy from those of its first part. Returns `so_far` while nothing is copied.
+ * @param copied, width tokens that are done, and all of them, in one unit */
+uint64_t rf_copy_estimate(uint64_t so_far, uint64_t copied, uint64_t width);
+
+#endif

@@ -1,0 +1,470 @@
+/* One loss after another: all partners forget what this replica had there, then it copies what enough of them have, and
+ * answers again. Only the loss itself is durable: after a crash its rebuild begins anew. */
+#include "core/control/streaming/rebuild.h"
+
+#include "base/mem.h"
+#include "core/control/machine.h"
+#include "format/codec.h"
+
+#define LOOK_US (5u * RF_SECOND_US)   /* between two questions for losses */
+#define STORE_US (10u * RF_SECOND_US) /* for the store */
+#define SETTLE_US (4u * RF_SECOND_US) /* twice the time that a write may take */
+#define RETRY_US (5u * RF_SECOND_US)  /* after a try that could not end */
+#define TELL_US (5u * RF_SECOND_US)   /* for a partner to forget something */
+#define GATHER_US                                                                                  \
+    (RF_SECOND_US / 4) /* after a try to gather: restored nodes start one after another */
+
+static const char doubtful[] =
+    "the restored snapshots were taken before and after a change of owners, and some rows may be in "
+    "none of them. Restore all nodes from snapshots that were taken together, or give those rows up "
+    "with `ringfort repair start --accept-loss`";
+
+/* ---- Beginning and ending ------------------------------------------------------------------ */
+
+static void step_begins(struct rf_control *control)
+{
+    control->rebuild.next_us = control->now.mono_us + STORE_US;
+}
+
+/* The loss stays. @param partner that is missing, or 0. */
+static void give_up(struct rf_control *control, uint64_t partner, const char *why)
+{
+    struct rf_rebuild *rebuild = &control->rebuild;
+    rf_assert(why != NULL && !rebuild->copy.talk.used);
+    rf_survey_stop(&rebuild->copy.talk.survey);
+    rebuild->busy = false;
+    rebuild->waits_for = partner;
+    rebuild->why = why;
+    rebuild->next_us = control->now.mono_us + RETRY_US;
+}
+
+static const struct rf_table *table_of(const struct rf_control *control, uint64_t id)
+{
+    return control->repair.view == NULL || rf_repair_table(control, id) == NULL
+               ? NULL
+               : rf_view_table_by_id(control->repair.view, id);
+}
+
+static struct rf_slice ranges_of(const struct rf_control *control)
+{
+    return rf_repair_ranges(rf_repair_table(control, control->rebuild.now.loss.table));
+}
+
+/* The part of the range that is lost. False: none is. */
+static bool clip(const struct rf_rebuild *rebuild, const struct rf_range *range,
+                 struct rf_span *ret_span)
+{
+    struct rf_span lost = rebuild->now.loss.span;
+    ret_span->first = range->first > lost.first ? range->first : lost.first;
+    ret_span->last = range->last < lost.last ? range->last : lost.last;
+    return ret_span->first <= ret_span->last;
+}
+
+/* An arriving owner has no marks that it could forget. Where this node itself arrives, the rebuild waits until it is an
+ * owner: RF_PARTNER_ARRIVING alone is a partner that never answers. */
+static void add_partners(struct rf_buf *partners, const struct rf_range *range)
+{
+    for (uint32_t i = 0; i < range->n_partners; i++) {
+        uint64_t partner = range->partners[i];
+        bool     known = (partner & RF_PARTNER_ARRIVING) != 0 && partner != RF_PARTNER_ARRIVING;
+        for (size_t at = 0; at < partners->size; at += 8) {
+            known = known || rf_load_le(partners->data + at, 8) == partner;
+        }
+        if (!known) {
+            rf_put_u64(partners, partner);
+        }
+    }
+}
+
+static uint64_t partner_at(const struct rf_rebuild *rebuild, uint32_t index)
+{
+    rf_assert(((size_t)index + 1) * 8 <= rebuild->partners.size);
+    return rf_load_le(rebuild->partners.data + (size_t)index * 8, 8);
+}
+
+static void ended(struct rf_control *control, struct rf_survey *survey)
+{
+    struct rf_rebuild *rebuild = &control->rebuild;
+    if (survey->failed) {
+        give_up(control, 0, "the store could not note that the rows are there again");
+        return;
+    }
+    rebuild->busy = false;
+    rebuild->why = NULL;
+    rebuild->waits_for = 0;
+    rebuild->n_done++;
+    rebuild->next_us = 0; /* the next loss */
+}
+
+static void make_whole(struct rf_control *control)
+{
+    struct rf_rebuild *rebuild = &control->rebuild;
+    rf_assert(rebuild->busy && rebuild->now.loss.id != 0);
+    struct rf_store_op op = {
+        .kind = RF_STORE_WHOLE, .table = rebuild->now.loss.table, .loss = rebuild->now.loss.id};
+    step_begins(control);
+    rf_survey_ask(control, &rebuild->copy.talk.survey, &op, ended);
+}
+
+static void gathered(struct rf_control *control, uint64_t member, const char *why)
+{
+    struct rf_rebuild *rebuild = &control->rebuild;
+    if (why != NULL) {
+        give_up(control, member, why);
+        if (member != 0 && rf_repair_can_answer(control, member)) {
+            rebuild->next_us = control->now.mono_us + GATHER_US;
+        }
+    } else if (!rebuild->now.accepted && rf_gather_is_doubtful(control)) {
+        rebuild->losses[rebuild->turn].doubtful = true;
+        give_up(control, 0, doubtful);
+        rebuild->next_us = 0; /* the next loss */
+    } else {
+        make_whole(control);
+    }
+}
+
+/* The only copy is lost, but a former owner or its snapshot may still have the rows. Members of release 0.1.0 cannot be asked. */
+static bool must_gather(const struct rf_control *control)
+{
+    const struct rf_rebuild *rebuild = &control->rebuild;
+    return rebuild->partners.size == 0 && rebuild->now.loss.max_hlc == UINT64_MAX &&
+           (control->config.restored || control->maps.map.features != 0);
+}
+
+static void copied(struct rf_control *control, struct rf_copy *copy, const char *why)
+{
+    if (why != NULL) {
+        give_up(control, copy->waits_for, why);
+    } else if (must_gather(control)) {
+        rf_gather_begin(control, gathered);
+    } else {
+        make_whole(control);
+    }
+}
+
+/* ---- Telling the partners -------------------------------------------------------------------- */
+
+static void inform_partner(struct rf_control *control);
+
+/* The partition that has lost rows. */
+static struct rf_share share_of(const struct rf_control *control)
+{
+    return (struct rf_share){control->config.n_partitions, control->rebuild.now.partition};
+}
+
+static void answered(struct rf_control *control, struct rf_compare *talk, const char *why)
+{
+    struct rf_rebuild *rebuild = &control->rebuild;
+    rf_assert(!talk->used);
+    uint64_t partner = partner_at(rebuild, rebuild->partner);
+    if (why != NULL &&
+        (!rebuild->now.accepted || !rf_compare_gives_nothing(control, talk, partner))) {
+        give_up(control, partner, why);
+        return;
+    }
+    rebuild->partner++;
+    inform_partner(control);
+}
+
+static void forgotten(struct rf_control *control, struct rf_compare *talk,
+                      const struct rf_compare_body *answer)
+{
+    (void)answer;
+    rf_compare_stop(control, talk, NULL);
+}
+
+/* All partners forget how far they are equal with this replica, before it copies from the first one. Else one of them
+ * could purge a delete that this replica has lost, while it copies the deleted row from another one. */
+static void inform_partner(struct rf_control *control)
+{
+    struct rf_rebuild *rebuild = &control->rebuild;
+    struct rf_compare *talk = &rebuild->copy.talk;
+    rf_assert(rebuild->busy && !talk->used);
+    rf_assert(rebuild->partner <= rebuild->partners.size / 8);
+    if (rebuild->partner == rebuild->partners.size / 8) {
+        struct rf_copy_work work = {.table = rebuild->now.loss.table,
+                                    .ranges = ranges_of(control),
+                                    .span = rebuild->now.loss.span,
+                                    .share = share_of(control),
+                                    .owns = true,
+                                    .max_hlc = rebuild->now.loss.max_hlc};
+        rebuild->copy.accepted = rebuild->now.accepted;
+        rebuild->began_us = control->now.mono_us;
+        rf_copy_begin(control, &rebuild->copy, &work, copied);
+        return;
+    }
+    uint64_t partner = partner_at(rebuild, rebuild->partner);
+    if (!rf_repair_can_answer(control, partner)) {
+        answered(control, talk, "a partner is down");
+        return;
+    }
+    struct rf_buf          spans = {0};
+    struct rf_compare_body body = {.kind = RF_COMPARE_LOST};
+    rf_span_encode(&spans, rebuild->now.loss.span);
+    body.spans = rf_buf_slice(&spans);
+    rf_compare_begin(control, talk, rebuild->now.loss.table, partner, TELL_US, answered);
+    talk->window = RF_WINDOW_ALL;
+    rf_compare_ask(control, talk, &body, forgotten);
+    rf_buf_fini(&spans);
+}
+
+static void own_forgotten(struct rf_control *control, struct rf_survey *survey)
+{
+    rf_assert(control->rebuild.busy);
+    if (survey->failed) {
+        give_up(control, 0, "the store could not forget its marks");
+        return;
+    }
+    inform_partner(control);
+}
+
+/* This replica's own marks claim that it has the rows, too. */
+static void forget_own(struct rf_control *control)
+{
+    struct rf_rebuild *rebuild = &control->rebuild;
+    struct rf_store_op op = {.kind = RF_STORE_FORGET,
+                             .table = rebuild->now.loss.table,
+                             .node = UINT64_MAX,
+                             .token = rebuild->now.loss.span.first,
+                             .token_last = rebuild->now.loss.span.last};
+    step_begins(control);
+    rf_survey_ask(control, &rebuild->copy.talk.survey, &op, own_forgotten);
+}
+
+static void start(struct rf_control *control, const struct rf_lost_part *part)
+{
+    struct rf_rebuild *rebuild = &control->rebuild;
+    struct rf_range    range;
+    struct rf_span     span;
+    rf_assert(!rebuild->busy && !rebuild->copy.talk.used);
+    rebuild->busy = true;
+    rebuild->now = *part;
+    rebuild->partner = 0;
+    rebuild->width = 0;
+    rebuild->copy.talk.survey.share = share_of(control);
+    rf_buf_clear(&rebuild->partners);
+    if (part->loss.max_hlc == RF_LOSS_RESTORED) {
+        if (control->witness.write == 0) {
+            rf_witness_accept(control); /* what came after the snapshots is given up */
+        }
+        rebuild->began_us = control->now.mono_us;
+        rf_gather_begin(control, gathered);
+        return;
+    }
+    struct rf_slice ranges = ranges_of(control);
+    while (rf_ranges_next(&ranges, &range)) {
+        if (clip(rebuild, &range, &span)) {
+            add_partners(&rebuild->partners, &range);
+            rebuild->width += ((span.last - span.first) >> 20) / control->config.n_partitions;
+        }
+    }
+    for (uint32_t i = 0; i < rebuild->partners.size / 8 && !rebuild->now.accepted; i++) {
+        if (!rf_repair_can_answer(control, partner_at(rebuild, i))) {
+            give_up(control, partner_at(rebuild, i), "a partner is down");
+            return;
+        }
+    }
+    if (rebuild->partners.failed) {
+        give_up(control, 0, "not enough memory");
+        return;
+    }
+    forget_own(control);
+}
+
+/* ---- Looking for losses ----------------------------------------------------------------------- */
+
+/* The loss as it is known already. NULL: it is new. Both lists are in the order of partitions. @param at where to begin in the
+ * former list; moves on. */
+static const struct rf_lost_part *find_known(const struct rf_rebuild   *rebuild,
+                                             const struct rf_lost_part *part, uint32_t *at)
+{
+    while (*at < rebuild->n_losses && rebuild->losses[*at].partition < part->partition) {
+        ++*at;
+    }
+    for (uint32_t i = *at; i < rebuild->n_losses; i++) {
+        const struct rf_lost_part *known = &rebuild->losses[i];
+        if (known->partition != part->partition) {
+            break;
+        }
+        if (known->loss.id == part->loss.id) {
+            return known;
+        }
+    }
+    return NULL;
+}
+
+static void take_losses(struct rf_control *control, struct rf_slice found)
+{
+    struct rf_rebuild   *rebuild = &control->rebuild;
+    uint32_t             n = (uint32_t)(found.size / (RF_LOSS_SIZE + 4));
+    uint32_t             at = 0;
+    struct rf_lost_part *list = n == 0 ? NULL : RF_NEW_ARRAY(struct rf_lost_part, n);
+    rf_assert(found.size % (RF_LOSS_SIZE + 4) == 0);
+    if (n != 0 && list == NULL) {
+        return; /* the next look */
+    }
+    for (uint32_t i = 0; i < n; i++) {
+        const uint8_t *from = found.data + (size_t)i * (RF_LOSS_SIZE + 4);
+        list[i].partition = (uint32_t)rf_load_le(from, 4);
+        list[i].loss = rf_loss_at(rf_slice(from + 4, RF_LOSS_SIZE), 0);
+        const struct rf_lost_part *known = find_known(rebuild, &list[i], &at);
+        uint64_t settle_us = list[i].loss.max_hlc == RF_LOSS_RESTORED ? 0 : SETTLE_US;
+        list[i].ready_us = known == NULL ? control->now.mono_us + settle_us : known->ready_us;
+        list[i].doubtful = known != NULL && known->doubtful;
+        list[i].accepted = known != NULL && known->accepted;
+    }
+    rf_mem_free(rebuild->losses);
+    rebuild->losses = list;
+    rebuild->n_losses = n;
+    rebuild->has_looked = true;
+}
+
+static void released(struct rf_control *control, uint64_t member, const char *why)
+{
+    (void)member;
+    (void)why; /* the next look asks again */
+    control->rebuild.busy = false;
+    control->rebuild.next_us = control->now.mono_us + LOOK_US;
+}
+
+static void looked(struct rf_control *control, struct rf_survey *survey)
+{
+    struct rf_rebuild *rebuild = &control->rebuild;
+    rf_assert(!rebuild->busy && !rebuild->copy.talk.used);
+    rebuild->next_us = control->now.mono_us + LOOK_US;
+    if (survey->failed) {
+        return;
+    }
+    take_losses(control, rf_buf_slice(&survey->found));
+    if (rebuild->n_losses == 0) {
+        rebuild->why = NULL;
+        rebuild->waits_for = 0;
+    }
+    for (uint32_t i = 0; i < rebuild->n_losses; i++) {
+        uint32_t                   at = (rebuild->turn + 1 + i) % rebuild->n_losses;
+        const struct rf_lost_part *part = &rebuild->losses[at];
+        bool is_due = part->ready_us <= control->now.mono_us && (part->accepted || !part->doubtful);
+        if (is_due && table_of(control, part->loss.table) != NULL) {
+            rebuild->turn = at;
+            start(control, part);
+            return;
+        }
+        if (part->doubtful) {
+            rebuild->why = doubtful;
+        } else if (is_due && part->loss.max_hlc == RF_LOSS_RESTORED &&
+                   rf_view_table_by_id(control->repair.view, part->loss.table) != NULL) {
+            rebuild->next_us =
+                control->now.mono_us + GATHER_US; /* the store is getting its ranges */
+            return;
+        }
+    }
+    if (rf_gather_holds(control) && control->repair.n_tables != 0) {
+        rebuild->busy = true;
+        rf_gather_release(control, released);
+    }
+}
+
+static bool is_on(const struct rf_control *control)
+{
+    return control->repair.view != NULL && control->config.n_partitions != 0;
+}
+
+void rf_rebuild_run(struct rf_control *control)
+{
+    struct rf_rebuild *rebuild = &control->rebuild;
+    if (!is_on(control) || control->out->max - control->out->n < RF_EFFECTS_MIN / 2) {
+        return;
+    }
+    if (rebuild->copy.busy || rebuild->copy.talk.used) {
+        rf_copy_run(control, &rebuild->copy);
+    } else if (control->now.mono_us >= rebuild->next_us && rebuild->busy) {
+        give_up(control, 0, "the store has not answered in time");
+    } else if (control->now.mono_us >= rebuild->next_us) {
+        struct rf_store_op op = {.kind = RF_STORE_LOSSES};
+        rebuild->copy.talk.survey.share = (struct rf_share){0};
+        step_begins(control);
+        rf_survey_ask(control, &rebuild->copy.talk.survey, &op, looked);
+    }
+}
+
+uint64_t rf_rebuild_wake_us(const struct rf_control *control)
+{
+    const struct rf_rebuild *rebuild = &control->rebuild;
+    if (!is_on(control)) {
+        return UINT64_MAX;
+    }
+    return rebuild->copy.busy || rebuild->copy.talk.used ? rf_copy_wake_us(&rebuild->copy)
+                                                         : rebuild->next_us;
+}
+
+/* ---- Life ------------------------------------------------------------------------------------ */
+
+void rf_rebuild_init(struct rf_control *control)
+{
+    rf_copy_init(&control->rebuild.copy, RF_SLOT_REBUILD);
+}
+
+void rf_rebuild_reset(struct rf_control *control)
+{
+    rf_copy_stop(control, &control->rebuild.copy);
+    control->rebuild.busy = false;
+    control->rebuild.next_us = 0;
+    control->rebuild.gathering.released = false;
+    for (uint32_t i = 0; i < control->rebuild.n_losses; i++) {
+        control->rebuild.losses[i].doubtful = false;
+    }
+}
+
+void rf_rebuild_accept(struct rf_control *control, uint64_t table)
+{
+    struct rf_rebuild *rebuild = &control->rebuild;
+    for (uint32_t i = 0; i < rebuild->n_losses; i++) {
+        struct rf_lost_part *part = &rebuild->losses[i];
+        part->accepted = part->accepted || table == 0 || part->loss.table == table;
+    }
+    rebuild->now.accepted = rebuild->now.accepted || table == 0 || rebuild->now.loss.table == table;
+    rebuild->next_us = rebuild->busy ? rebuild->next_us : 0;
+}
+
+void rf_rebuild_fini(struct rf_control *control)
+{
+    struct rf_rebuild *rebuild = &control->rebuild;
+    rf_copy_fini(&rebuild->copy);
+    rf_mem_free(rebuild->losses);
+    rf_buf_fini(&rebuild->partners);
+    rf_gather_fini(&rebuild->gathering);
+}
+
+void rf_rebuild_check(const struct rf_control *control)
+{
+    const struct rf_rebuild *rebuild = &control->rebuild;
+    rf_assert(rebuild->n_losses == 0 || rebuild->losses != NULL);
+    rf_assert(rebuild->copy.talk.survey.slot == RF_SLOT_REBUILD);
+    rf_assert(rebuild->busy || (!rebuild->copy.talk.used && !rebuild->copy.busy));
+    rf_assert(rebuild->partners.size % 8 == 0);
+    rf_copy_check(&rebuild->copy);
+}
+
+struct rf_rebuild_status rf_control_rebuild(const struct rf_control *control)
+{
+    const struct rf_rebuild *rebuild = &control->rebuild;
+    const struct rf_copy    *copy = &rebuild->copy;
+    struct rf_rebuild_status status = {.losses = rebuild->n_losses,
+                                       .rebuilt = rebuild->n_done,
+                                       .replaced = copy->forgotten.n_replaced,
+                                       .copying =
+                                           copy->busy && (copy->bytes != 0 || copy->copied != 0)};
+    if (!status.copying) { /* else the reason of an earlier try is over */
+        status.waits_for = rebuild->waits_for;
+        status.why = rebuild->why;
+        return status;
+    }
+    uint64_t took_ms = (control->now.mono_us - rebuild->began_us) / 1000;
+    rf_assert(rebuild->busy && rebuild->began_us <= control->now.mono_us);
+    status.percent = copy->copied < rebuild->width ? (uint32_t)(copy->copied * 100 / rebuild->width)
+                     : rebuild->width != 0         ? 100
+                                                   : 0;
+    status.bytes = copy->bytes;
+    status.eta_ms = rf_copy_estimate(took_ms, copy->copied, rebuild->width) - took_ms;
+    return status;
+}

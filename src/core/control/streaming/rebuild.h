@@ -1,0 +1,45 @@
+/* Rebuilding: this node's partitions have lost rows, and get them back from the other owners (docs/repair.md). */
+#ifndef RF_CORE_CONTROL_STREAMING_REBUILD_H
+#define RF_CORE_CONTROL_STREAMING_REBUILD_H
+
+#include "core/control/streaming/gather.h"
+
+struct rf_lost_part {
+    uint32_t       partition;
+    struct rf_loss loss;
+    uint64_t
+        ready_us; /* not before: what was under way when it was found may have to arrive at the partners */
+    bool accepted; /* an operator accepts that rows may be lost for good */
+    bool doubtful; /* its rows are gathered, but some may have been in no snapshot */
+};
+
+struct rf_rebuild {
+    struct rf_copy copy; /* its conversation and survey also serve what comes before and after it */
+    struct rf_lost_part *losses; /* by partition */
+    uint32_t             n_losses;
+    uint64_t             next_us; /* when to look for losses, or for one that can be rebuilt */
+    uint32_t             turn;    /* of the losses: the one that was tried last */
+    bool                 busy;    /* with this one: */
+    struct rf_lost_part  now;
+    uint64_t             width;    /* its tokens, in the unit of copy.copied */
+    uint64_t             began_us; /* of its copy */
+    struct rf_buf        partners; /* u64 each: owners of ranges in the loss */
+    uint32_t             partner;  /* the next one that is to forget its marks */
+    uint64_t            waits_for; /* a partner without which the last try could not end; 0: none */
+    const char         *why;       /* it could not; NULL: nothing waits */
+    uint64_t            n_done;
+    bool                has_looked; /* `losses` was read from the store at least once */
+    struct rf_gathering gathering;
+};
+
+void rf_rebuild_init(struct rf_control *control);
+void rf_rebuild_fini(struct rf_control *control);
+void rf_rebuild_run(struct rf_control *control); /* at the end of every step */
+/* Ranges have changed: a rebuild under way begins again. */
+void rf_rebuild_reset(struct rf_control *control);
+/* An operator accepts that the losses known so far may not come back. @param table 0: of all tables */
+void     rf_rebuild_accept(struct rf_control *control, uint64_t table);
+uint64_t rf_rebuild_wake_us(const struct rf_control *control);
+void     rf_rebuild_check(const struct rf_control *control);
+
+#endif

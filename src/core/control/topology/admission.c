@@ -1,0 +1,82 @@
+#include "core/control/topology/admission.h"
+
+#include "core/control/machine.h"
+#include "ring/map_tables.h"
+
+#define TABLE_SIZE 16u /* u64 id, u64 layout */
+
+/* Joins the parts of a sentence; the last one is NULL. */
+static const char *join(struct rf_control *control, const char *const *parts)
+{
+    struct rf_buf *text = rf_control_body(control);
+    for (; text != NULL && *parts != NULL; parts++) {
+        rf_buf_append_str(text, *parts);
+    }
+    if (text != NULL) {
+        rf_buf_append(text, "", 1);
+    }
+    return text == NULL || text->failed ? "this node does not fit into the cluster"
+                                        : (const char *)text->data;
+}
+
+#define SENTENCE(control, ...) join(control, (const char *const[]){__VA_ARGS__, NULL})
+
+/* False: the list does not have the table. */
+static bool find_layout(struct rf_slice tables, uint64_t id, uint64_t *ret_layout)
+{
+    for (size_t at = 0; at < tables.size; at += TABLE_SIZE) {
+        if (rf_load_le(tables.data + at, 8) == id) {
+            *ret_layout = rf_load_le(tables.data + at + 8, 8);
+            return true;
+        }
+    }
+    return false;
+}
+
+/* @param same_secret that is known. Else the layouts are the only sign of another one, and all of them count */
+static const char *check_table(struct rf_control *control, const struct rf_table *table,
+                               struct rf_slice tables, bool same_secret)
+{
+    const struct rf_map_table *known = rf_map_table(&control->maps.map, table->name);
+    const char                *self = control->config.self.name;
+    uint64_t                   layout = 0;
+    if (!find_layout(tables, table->id, &layout)) {
+        return known != NULL || control->cluster == 0
+                   ? NULL
+                   : SENTENCE(
+                         control, "table ", table->name, " is a file on ", self,
+                         ", and not in the map of the cluster yet; give this node the same file");
+    }
+    if (layout == table->layout || (same_secret && known != NULL && known->file_ms == 0)) {
+        return NULL; /* after `table apply` no file counts */
+    }
+    return SENTENCE(control, "table ", table->name, " has another n, placement or hash secret on ",
+                    self, "; give all nodes the same files");
+}
+
+const char *rf_admission_misfit(struct rf_control *control, const struct rf_member *asker,
+                                struct rf_reader *settings)
+{
+    const struct rf_control_config *config = &control->config;
+    uint64_t                        n = rf_get_varint(settings);
+    struct rf_slice                 tables =
+        rf_get_bytes(settings, n > settings->rest.size ? SIZE_MAX : n * TABLE_SIZE);
+    bool     says_more = !settings->bad && settings->rest.size != 0; /* release 0.1 does not */
+    uint32_t features = says_more ? rf_get_u32(settings) : 0;
+    if ((control->maps.map.features & ~features) != 0) {
+        return SENTENCE(control, asker->name,
+                        " runs an earlier release than all members, and would misread their map; "
+                        "upgrade it");
+    }
+    if (says_more && rf_get_u64(settings) != config->secret_check) {
+        return SENTENCE(control, "cluster.hash_secret_file decides where rows lie, and ",
+                        config->self.name, " has another hash secret; give all nodes the same one");
+    }
+    for (uint32_t t = 0; t < config->n_tables; t++) {
+        const char *why = check_table(control, &config->tables[t], tables, says_more);
+        if (why != NULL) {
+            return why;
+        }
+    }
+    return NULL;
+}

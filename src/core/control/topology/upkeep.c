@@ -1,0 +1,78 @@
+#include "core/control/topology/upkeep.h"
+
+#include "core/control/machine.h"
+
+/* Between two changes of the voters, and before the first one after a start, when all members count as alive. In cluster.dead_after. */
+#define VOTERS_PAUSE 2u
+
+/* The first voter that is up proposes what all members could see. */
+static bool leads(struct rf_control *control)
+{
+    uint32_t first = 0;
+    while (first < control->maps.n_voters &&
+           rf_maps_is_down(control, control->maps.voters[first])) {
+        first++;
+    }
+    return first < control->maps.n_voters &&
+           control->maps.voters[first] == control->config.self.node;
+}
+
+/* Makes the changes that are due. Returns whether there are any. */
+static bool tend(struct rf_control *control, struct rf_map *next, bool tends_voters)
+{
+    struct rf_upkeep *self = &control->upkeep;
+    bool              changed = rf_maps_extend(control, next, true);
+    self->files_at = changed ? 0 : next->epoch;
+    if (tends_voters && rf_map_replace_voters(next, rf_maps_is_down, control)) {
+        self->voters_us = control->now.mono_us + VOTERS_PAUSE * control->config.dead_after_us;
+        changed = true;
+    }
+    return changed;
+}
+
+/* A leading voter of release 0.1 gives nobody a vote back, so without features each member asks for its own. */
+static bool wants_vote(const struct rf_control *control)
+{
+    const struct rf_map        *map = &control->maps.map;
+    const struct rf_map_member *self = rf_map_find(map, control->config.self.node);
+    return map->features == 0 && self != NULL && self->silent;
+}
+
+static void look(struct rf_control *control)
+{
+    const struct rf_map *map = &control->maps.map;
+    bool                 is_first = leads(control);
+    struct rf_map        next = {0};
+    bool                 tends_voters =
+        is_first && map->features != 0 && control->now.mono_us >= control->upkeep.voters_us;
+    bool has_files = map->features != 0 && control->config.n_files != 0 &&
+                     control->upkeep.files_at != map->epoch;
+    bool due = tends_voters || has_files || wants_vote(control) ||
+               (is_first && rf_maps_can_get_features(control, map));
+    if (!due || !rf_maps_has_majority(control) || !rf_ok(rf_map_copy(map, &next))) {
+        return;
+    }
+    if (wants_vote(control)) {
+        (void)rf_map_hear(&next, control->config.self.node);
+    } else {
+        next.epoch += tend(control, &next, tends_voters);
+    }
+    rf_proposals_make(control, &next); /* which drops a map of the present epoch */
+}
+
+void rf_upkeep_run(struct rf_control *control)
+{
+    struct rf_upkeep *self = &control->upkeep;
+    uint64_t          epoch = control->maps.map.epoch;
+    if (self->voters_us == 0) {
+        self->voters_us = control->now.mono_us + VOTERS_PAUSE * control->config.dead_after_us;
+    }
+    /* The host withdraws files that contradict a map when it gets that map. */
+    bool ready = epoch != 0 && control->confirms.used == epoch && !rf_agree_is_busy(control) &&
+                 control->out->max - control->out->n >= RF_VOTERS_MAX + 8;
+    if (ready && (self->epoch != epoch || control->now.mono_us >= self->next_us)) {
+        self->epoch = epoch;
+        self->next_us = control->now.mono_us + control->config.gossip_interval_us;
+        look(control);
+    }
+}

@@ -1,0 +1,72 @@
+/* Calls into plugins that cannot hurt the server (docs/decisions/090). A call runs on a stack of its own and may write
+ * only there and to the memory for its answer. When it traps or takes too long, it ends with an error.
+ * Thread: any; nothing has to be prepared. Blocks: for the processor time of the operation at most. */
+#ifndef RF_PLUGINS_CALL_GUARD_H
+#define RF_PLUGINS_CALL_GUARD_H
+
+#include <stdatomic.h>
+
+#include "plugins/call/abi.h"
+
+/* What plugins are called for. Name and processor time of each operation are in guard.c. */
+enum rf_operation {
+    RF_OP_CHECK,
+    RF_OP_MERGE,
+    RF_OP_CHANGE,
+    RF_OP_SHOW,
+    RF_OP_PICK,
+    RF_OP_PLACE,
+    RF_OPERATIONS
+};
+
+#define RF_OPTIONS_SIZE 4096u /* bytes that a plugin's struct options may have */
+/* Calls that take so much processor time are slow: they delay the other requests of their thread. A plugin that has many of
+ * them fails, though each call stays within its own time. `place` delays no requests. */
+#define RF_SLOW_MS 5u
+
+/* One plugin in one table, or in none when the command line checks it. Every thread may point to it, so it stays
+ * where it is until they have ended. */
+struct rf_plugin_use {
+    const void      *ops; /* struct rf_compaction_ops, rf_conflict_ops or rf_placement_ops */
+    char             plugin[64], table[128];
+    uint64_t         table_id, content_hash;
+    bool             unfenced; /* its calls may write to all memory, as without protection keys */
+    _Atomic uint32_t off;      /* 1: quarantined; nothing is called any more */
+    _Atomic uint64_t failures[RF_OPERATIONS];      /* traps, time-outs, RF_FAILED, wrong answers */
+    _Atomic uint64_t slow_until_ms;                /* monotonic; 0: no call was slow */
+    _Atomic uint64_t rests_until_ms;               /* monotonic; 0: it does not rest */
+    uint64_t         options[RF_OPTIONS_SIZE / 8]; /* the plugin's struct options */
+};
+
+enum rf_call {
+    RF_CALL_OK,      /* the plugin returned; its result code is in *ret_rc */
+    RF_CALL_TRAPPED, /* it was ended by a fault of its own */
+    RF_CALL_TIMEOUT, /* it used up its processor time */
+    RF_CALL_OFF      /* it was not called: quarantined, at rest, or no memory for its stack */
+};
+
+/* Calls int32_t function(const void *in, void *out) of a plugin. `in` and everything that it points to may lie
+ * anywhere; the plugin can only read it. `out` and everything else that the plugin writes lies in one block of
+ * rf_guard_memory. Traps and time-outs are logged and counted as failures of `use`. */
+enum rf_call rf_guard_call(struct rf_plugin_use *use, enum rf_operation operation,
+                           const void *function, const void *in, void *out, int32_t *ret_rc);
+/* Returns zeroed memory that a plugin may write; valid until this thread calls the function again. Other threads must
+ * not read it. NULL: out of memory. */
+void *rf_guard_memory(size_t size);
+/* Call it in a child after fork(): timers are not inherited, and without one a loop would have no end. */
+void rf_guard_forked(void);
+/* Counts and logs a failure that the caller has found: RF_FAILED, or an answer that breaks a rule. */
+void rf_guard_blame(struct rf_plugin_use *use, enum rf_operation operation, const char *why);
+
+/* Is the plugin not called now? It is quarantined, or rests after a failure for which other tables had to wait. */
+bool rf_guard_is_off(const struct rf_plugin_use *use);
+
+const char *rf_operation_name(enum rf_operation operation);
+/* False: the processor has no protection keys, so that a plugin that traps ends the process. */
+bool rf_guard_protects(void);
+/* For a process that only checks plugins: a plugin that traps never ends it, whatever the processor can do. */
+void rf_guard_expect_faults(void);
+/* Why a plugin has failed in this thread last: "SIGSEGV with address 0x0, at offset 0x1139 of the plugin". */
+const char *rf_guard_reason(void);
+
+#endif

@@ -1,0 +1,116 @@
+#define _GNU_SOURCE /* REG_RIP */
+#include "plugins/call/switch.h"
+
+#include <ucontext.h>
+
+__thread struct rf_switch *rf_switch_mine;
+int                        rf_switch_keys;
+
+#if defined(__x86_64__)
+
+/* rf_switch_enter saves the registers that belong to the caller, changes the stack and takes the rights away.
+ * rf_switch_back is reached by an ordinary return and by a call that was ended. The function may have changed every
+ * register, so the address of the switch comes from thread-local storage.
+ * wrpkru needs ecx = edx = 0. */
+__asm__(
+    ".text\n"
+    ".globl rf_switch_enter\n"
+    ".type rf_switch_enter,@function\n"
+    "rf_switch_enter:\n"
+    "  push %rbp\n  push %rbx\n  push %r12\n  push %r13\n  push %r14\n  push %r15\n"
+    "  mov %rdi, %rbx\n"
+    "  mov %rsi, %r11\n"
+    "  mov %rdx, %rdi\n"
+    "  mov %rcx, %rsi\n"
+    "  mov %rsp, (%rbx)\n"
+    "  mov 8(%rbx), %rsp\n"
+    "  movl $1, 20(%rbx)\n"
+    "  mov 16(%rbx), %eax\n"
+    "  test %eax, %eax\n"
+    "  jz 1f\n"
+    "  xor %ecx, %ecx\n"
+    "  xor %edx, %edx\n"
+    "  wrpkru\n"
+    "1: call *%r11\n"
+    ".globl rf_switch_back\n"
+    "rf_switch_back:\n"
+    "  mov rf_switch_mine@gottpoff(%rip), %r10\n"
+    "  mov %fs:(%r10), %rbx\n"
+    "  cmpl $0, 16(%rbx)\n"
+    "  je 2f\n"
+    "  mov %eax, %r11d\n"
+    "  xor %eax, %eax\n"
+    "  xor %ecx, %ecx\n"
+    "  xor %edx, %edx\n"
+    "  wrpkru\n"
+    "  mov %r11d, %eax\n"
+    "2: movl $0, 20(%rbx)\n"
+    "  mov (%rbx), %rsp\n"
+    "  cld\n"
+    "  pop %r15\n  pop %r14\n  pop %r13\n  pop %r12\n  pop %rbx\n  pop %rbp\n"
+    "  ret\n"
+    ".size rf_switch_enter, .-rf_switch_enter\n"
+    /* The kernel starts handlers with the rights of a new process, which has none on the signal stack. */
+    ".globl rf_switch_handler\n"
+    ".type rf_switch_handler,@function\n"
+    "rf_switch_handler:\n"
+    "  cmpl $0, rf_switch_keys(%rip)\n"
+    "  je 3f\n"
+    "  mov %rdx, %r8\n"
+    "  xor %eax, %eax\n"
+    "  xor %ecx, %ecx\n"
+    "  xor %edx, %edx\n"
+    "  wrpkru\n"
+    "  mov %r8, %rdx\n"
+    "3: jmp rf_switch_signal\n"
+    ".size rf_switch_handler, .-rf_switch_handler\n");
+void rf_switch_back(void);
+
+bool rf_switch_leave(void *context)
+{
+    mcontext_t *registers = &((ucontext_t *)context)->uc_mcontext;
+    registers->gregs[REG_RIP] = (greg_t)(uintptr_t)rf_switch_back;
+    registers->fpregs->mxcsr = 0x1f80; /* the values that a process starts with */
+    registers->fpregs->cwd = 0x37f;
+    registers->fpregs->swd = 0;
+    registers->fpregs->ftw = 0;
+    return true;
+}
+
+uintptr_t rf_switch_instruction(const void *context)
+{
+    return (uintptr_t)((const ucontext_t *)context)->uc_mcontext.gregs[REG_RIP];
+}
+
+#else
+
+int32_t rf_switch_enter(struct rf_switch *mine, const void *function, const void *in, void *out)
+{
+    union {
+        const void *address;
+        int32_t (*call)(const void *, void *);
+    } of = {function};
+    mine->inside = 1;
+    int32_t rc = of.call(in, out);
+    mine->inside = 0;
+    return rc;
+}
+
+bool rf_switch_leave(void *context)
+{
+    (void)context;
+    return false;
+}
+
+uintptr_t rf_switch_instruction(const void *context)
+{
+    (void)context;
+    return 0;
+}
+
+void rf_switch_handler(int number, siginfo_t *info, void *context)
+{
+    rf_switch_signal(number, info, context);
+}
+
+#endif

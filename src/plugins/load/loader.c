@@ -1,0 +1,443 @@
+#define _GNU_SOURCE /* memfd_create, seals */
+#include "plugins/load/loader.h"
+
+#include <dlfcn.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/assert.h"
+#include "base/hash.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "plugins/load/abi1.h"
+#include "plugins/load/elf_imports.h"
+#include "plugins/call/quarantine.h"
+
+#define PLUGINS_MAX 64u
+#define FILE_MAX (64u * 1024 * 1024) /* bytes of a plugin file */
+
+struct rf_registry {
+    const char       *dir;
+    struct rf_plugin *plugins[PLUGINS_MAX];
+    uint32_t          n;
+};
+
+static const char *const kind_names[] = {"?", "compaction", "conflict", "placement", "hook"};
+
+static struct rf_result refuse(char why[512], const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+
+static struct rf_result refuse(char why[512], const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    vsnprintf(why, 512, format, args);
+    va_end(args);
+    return rf_result(RF_PLUGIN_REFUSED);
+}
+
+/* ---- Reading the file --------------------------------------------------------------------- */
+
+/* Checks owner and mode: who may write a plugin or its directory may run code in the server. */
+static struct rf_result check_owner(int fd, const char *what, const char *path, char why[512])
+{
+    struct stat status;
+    if (fstat(fd, &status) != 0) {
+        return refuse(why, "cannot look at %s: %s", path, strerror(errno));
+    }
+    if (status.st_uid != 0 && status.st_uid != geteuid()) {
+        return refuse(why,
+                      "the %s %s belongs to another user; it must belong to root or to the "
+                      "server's user",
+                      what, path);
+    }
+    if ((status.st_mode & (S_IWGRP | S_IWOTH)) != 0) {
+        return refuse(why, "the %s %s may be written by others; chmod go-w it", what, path);
+    }
+    return rf_result(RF_OK);
+}
+
+struct rf_result rf_plugin_dir_check(const char *dir, char ret_why[512])
+{
+    int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0) {
+        return refuse(ret_why, "cannot open the plugin directory %s: %s", dir, strerror(errno));
+    }
+    struct rf_result result = check_owner(fd, "plugin directory", dir, ret_why);
+    close(fd);
+    return result;
+}
+
+static struct rf_result read_all(int fd, const char *path, struct rf_buf *bytes, char why[512])
+{
+    struct stat status;
+    if (fstat(fd, &status) != 0 || !S_ISREG(status.st_mode) || status.st_size > FILE_MAX) {
+        return refuse(why, "%s is not a regular file of at most 64 MiB", path);
+    }
+    ssize_t got = 1;
+    while (got > 0 && rf_buf_reserve(bytes, 65536) != NULL) {
+        got = read(fd, bytes->data + bytes->size, 65536);
+        bytes->size += got > 0 ? (size_t)got : 0;
+    }
+    if (got != 0) {
+        return refuse(why, "cannot read %s", path);
+    }
+    return rf_result(RF_OK);
+}
+
+static struct rf_result read_plugin(const char *path, struct rf_buf *bytes, char why[512])
+{
+    int fd = open(path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC | O_NONBLOCK); /* a FIFO: no waiting */
+    if (fd < 0) {
+        return refuse(why, "cannot open %s: %s", path, strerror(errno));
+    }
+    struct rf_result result = check_owner(fd, "plugin", path, why);
+    if (rf_ok(result)) {
+        result = read_all(fd, path, bytes, why);
+    }
+    close(fd);
+    return result;
+}
+
+/* ---- Loading ------------------------------------------------------------------------------ */
+
+/* Loads a sealed copy of the checked bytes, so that a file that is replaced on disk cannot change or crash the
+ * running server. */
+static void *load_bytes(struct rf_slice bytes, const char *name, char why[512])
+{
+    char path[64];
+    int  fd = memfd_create(name, MFD_CLOEXEC | MFD_ALLOW_SEALING);
+    if (fd < 0) {
+        (void)refuse(why, "memfd_create: %s", strerror(errno));
+        return NULL;
+    }
+    void *handle = NULL;
+    bool  copied =
+        write(fd, bytes.data, bytes.size) == (ssize_t)bytes.size &&
+        fcntl(fd, F_ADD_SEALS, F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_WRITE | F_SEAL_SEAL) == 0;
+    if (copied) {
+        snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
+        handle = dlopen(path, RTLD_NOW | RTLD_LOCAL);
+    }
+    if (handle == NULL) {
+        (void)refuse(why, "it cannot be loaded: %s", copied ? dlerror() : "no memory for a copy");
+        close(fd);
+    }
+    /* After a success the descriptor stays open for ever. dlopen identifies objects by their path: another plugin
+     * with the same descriptor number would not be loaded. */
+    return handle;
+}
+
+static size_t ops_size_of(uint16_t kind)
+{
+    return kind == RF_KIND_COMPACTION ? sizeof(struct rf_compaction_ops)
+           : kind == RF_KIND_CONFLICT ? sizeof(struct rf_conflict_ops)
+           : kind == RF_KIND_HOOK     ? sizeof(struct rf_hook_ops)
+                                      : sizeof(struct rf_placement_ops);
+}
+
+/* Copies the table of operations: what a newer plugin has at its end is left out, what an older one lacks is NULL. */
+static struct rf_result take_ops(void *handle, struct rf_plugin *plugin, char why[512])
+{
+    void    *ops = dlsym(handle, "ringfort_plugin");
+    uint32_t size = 0;
+    uint16_t kind = plugin->notes.note.kind;
+    size_t   mine = ops_size_of(kind);
+    if (ops == NULL) {
+        return refuse(why, "it does not export ringfort_plugin");
+    }
+    plugin->symbol = ops;
+    if (plugin->notes.note.major == 1) {
+        const char *fault = rf_abi1_adapt(ops, plugin);
+        return fault == NULL ? rf_result(RF_OK) : refuse(why, "%s", fault);
+    }
+    memcpy(&size, ops, sizeof(size));
+    if (size != plugin->notes.note.ops_size || size < 3 * sizeof(uint64_t)) {
+        return refuse(why, "its operations table says %u bytes, its note %u", size,
+                      plugin->notes.note.ops_size);
+    }
+    memcpy(&plugin->ops, ops, size < mine ? size : mine);
+    bool complete = kind == RF_KIND_CONFLICT    ? plugin->ops.conflict.merge != NULL
+                    : kind == RF_KIND_HOOK      ? plugin->ops.hook.changes != NULL
+                    : kind == RF_KIND_PLACEMENT ? plugin->ops.placement.place != NULL
+                                                : plugin->ops.compaction.pick != NULL;
+    if (!complete) {
+        return refuse(why, "its main operation (%s) is missing",
+                      kind == RF_KIND_CONFLICT    ? "merge"
+                      : kind == RF_KIND_HOOK      ? "changes"
+                      : kind == RF_KIND_PLACEMENT ? "place"
+                                                  : "pick");
+    }
+    if (kind == RF_KIND_CONFLICT && plugin->ops.conflict.change != NULL &&
+        (plugin->ops.conflict.capabilities & RF_MERGES) == 0) {
+        return refuse(why, "it has the operation `change`, which is called only for plugins with "
+                           ".capabilities = RF_MERGES");
+    }
+    return rf_result(RF_OK);
+}
+
+static struct rf_result check_note(const struct rf_plugin *plugin, enum rf_kind kind,
+                                   const char *name, char why[512])
+{
+    const struct rf_plugin_note *note = &plugin->notes.note;
+    if (strcmp(note->name, name) != 0) {
+        return refuse(why, "%s calls itself '%s'; a plugin's file is named after it", plugin->path,
+                      note->name);
+    }
+    if (note->kind < RF_KIND_COMPACTION || note->kind > RF_KIND_HOOK) {
+        return refuse(why, "'%s' is of a kind that this server does not know", name);
+    }
+    if (note->kind == RF_KIND_HOOK && note->io_version != RF_IO_VERSION) {
+        return refuse(why,
+                      "'%s' was built for version %u of io_plugin.h, this server has %u: build "
+                      "it with this server's header",
+                      name, note->io_version, RF_IO_VERSION);
+    }
+    if (kind != 0 && note->kind != kind) {
+        return refuse(why, "'%s' is a %s plugin, a %s plugin is needed here", name,
+                      kind_names[note->kind], kind_names[kind]);
+    }
+    return rf_result(RF_OK);
+}
+
+/* Makes all checks that need no code of the plugin. `bytes` then holds the file. */
+static struct rf_result inspect_file(struct rf_plugin *plugin, const char *dir, enum rf_kind kind,
+                                     const char *name, struct rf_buf *bytes, char why[512])
+{
+    char reason[256] = "";
+    if (strchr(name, '/') != NULL || name[0] == '.') {
+        return refuse(why, "'%s' is a path; plugins are named, not addressed", name);
+    }
+    snprintf(plugin->path, sizeof(plugin->path), "%.900s/%.63s.so", dir, name);
+    RF_TRY(rf_plugin_dir_check(dir, why));
+    RF_TRY(read_plugin(plugin->path, bytes, why));
+    if (!rf_ok(rf_plugin_notes_read(rf_buf_slice(bytes), &plugin->notes, reason))) {
+        return refuse(why, "%s: %s", plugin->path, reason);
+    }
+    RF_TRY(check_note(plugin, kind, name, why));
+    bool policy = plugin->notes.note.kind != RF_KIND_HOOK; /* hooks may use anything */
+    bool old = plugin->notes.note.major == 1;
+    if (policy && !rf_ok(rf_plugin_imports_check(rf_buf_slice(bytes), NULL, reason))) {
+        if (!old || !rf_ok(rf_plugin_imports_check(rf_buf_slice(bytes), rf_abi1_symbols, reason))) {
+            return refuse(why, "%s: %s", plugin->path, reason);
+        }
+        plugin->notes.unfenced = true;
+    }
+    plugin->notes.capabilities = old ? 0 : rf_plugin_capabilities(rf_buf_slice(bytes));
+    plugin->notes.content_hash = rf_hash64(rf_buf_slice(bytes), 0);
+    return rf_result(RF_OK);
+}
+
+static struct rf_result load_file(struct rf_plugin *plugin, const char *dir, enum rf_kind kind,
+                                  const char *name, struct rf_buf *bytes, char why[512])
+{
+    RF_TRY(inspect_file(plugin, dir, kind, name, bytes, why));
+    void *handle = load_bytes(rf_buf_slice(bytes), name, why);
+    return handle == NULL ? rf_result(RF_PLUGIN_REFUSED) : take_ops(handle, plugin, why);
+}
+
+struct rf_result rf_plugin_inspect(const char *dir, enum rf_kind kind, const char *name,
+                                   struct rf_plugin_notes *ret_notes, char ret_why[512])
+{
+    struct rf_buf     bytes = {0};
+    struct rf_plugin *plugin = RF_NEW(struct rf_plugin);
+    if (plugin == NULL) {
+        return refuse(ret_why, "out of memory");
+    }
+    struct rf_result result = inspect_file(plugin, dir, kind, name, &bytes, ret_why);
+    if (rf_ok(result)) {
+        *ret_notes = plugin->notes;
+    }
+    rf_buf_fini(&bytes);
+    rf_mem_free(plugin);
+    return result;
+}
+
+/* ---- The registry ------------------------------------------------------------------------- */
+
+struct rf_registry *rf_registry_new(const char *dir)
+{
+    struct rf_registry *registry = RF_NEW(struct rf_registry);
+    if (registry != NULL) {
+        registry->dir = dir;
+    }
+    return registry;
+}
+
+void rf_registry_free(struct rf_registry *registry)
+{
+    for (uint32_t i = 0; registry != NULL && i < registry->n; i++) {
+        rf_mem_free(registry->plugins[i]);
+    }
+    rf_mem_free(registry);
+}
+
+uint32_t rf_registry_count(const struct rf_registry *registry)
+{
+    return registry->n;
+}
+
+const struct rf_plugin *rf_registry_at(const struct rf_registry *registry, uint32_t index)
+{
+    rf_assert(index < registry->n);
+    return registry->plugins[index];
+}
+
+struct rf_result rf_registry_get(struct rf_registry *registry, enum rf_kind kind, const char *name,
+                                 const struct rf_plugin **ret_plugin, char ret_why[512])
+{
+    struct rf_buf bytes = {0};
+    for (uint32_t i = 0; i < registry->n; i++) {
+        if (strcmp(registry->plugins[i]->notes.note.name, name) == 0) {
+            RF_TRY(check_note(registry->plugins[i], kind, name, ret_why));
+            *ret_plugin = registry->plugins[i];
+            return rf_result(RF_OK);
+        }
+    }
+    struct rf_plugin *plugin = registry->n == PLUGINS_MAX ? NULL : RF_NEW(struct rf_plugin);
+    if (plugin == NULL) {
+        return refuse(ret_why, "no room for another plugin (at most %u)", PLUGINS_MAX);
+    }
+    struct rf_result result = load_file(plugin, registry->dir, kind, name, &bytes, ret_why);
+    rf_buf_fini(&bytes);
+    if (!rf_ok(result)) {
+        rf_mem_free(plugin);
+        return result;
+    }
+    registry->plugins[registry->n++] = plugin;
+    *ret_plugin = plugin;
+    return rf_result(RF_OK);
+}
+
+/* ---- Options ------------------------------------------------------------------------------ */
+
+static struct rf_setting setting_of(const struct rf_option *option)
+{
+    static const enum rf_setting_type types[] = {
+        [RF_OPTION_INT] = RF_SET_INT,       [RF_OPTION_SIZE] = RF_SET_SIZE,
+        [RF_OPTION_TIME] = RF_SET_TIME,     [RF_OPTION_BOOL] = RF_SET_CHOICE,
+        [RF_OPTION_CHOICE] = RF_SET_CHOICE, [RF_OPTION_TEXT] = RF_SET_TEXT};
+    bool text = option->type == RF_OPTION_TEXT;
+    rf_assert(option->type >= RF_OPTION_INT && option->type <= RF_OPTION_TEXT);
+    return (struct rf_setting){
+        .path = option->name,
+        .type = types[option->type],
+        .offset = option->offset,
+        .min = option->min,
+        .max = text ? option->max - 1 : option->max, /* of a text: without the NUL */
+        .choices = option->type == RF_OPTION_BOOL     ? "false|true"
+                   : option->type == RF_OPTION_CHOICE ? option->text
+                                                      : NULL,
+    };
+}
+
+static void take_option(const struct rf_option *option, const struct rf_tree *entry,
+                        const char *plugin_name, const struct rf_document *document,
+                        uint8_t *options, struct rf_problems *problems)
+{
+    char              why[160] = "expected one value";
+    struct rf_setting row = setting_of(option);
+    const char       *text = entry->kind == RF_TREE_SCALAR ? entry->text : NULL;
+    if (entry->refused) {
+        return; /* the problem was reported before */
+    }
+    if (text == NULL || !rf_ok(rf_setting_parse(&row, text, "", options, why))) {
+        rf_problem_at(problems, document, entry->line, entry->column, "%s.%s: %s", plugin_name,
+                      option->name, why);
+    }
+}
+
+static void take_entry(const struct rf_plugin_notes *notes, const struct rf_tree *entry,
+                       const struct rf_document *document, uint8_t *options,
+                       struct rf_problems *problems)
+{
+    const char *names[RF_PLUGIN_OPTIONS_MAX];
+    for (uint32_t i = 0; i < notes->n_options; i++) {
+        names[i] = notes->options[i].name;
+        if (strcmp(names[i], entry->key) == 0) {
+            take_option(&notes->options[i], entry, notes->note.name, document, options, problems);
+            return;
+        }
+    }
+    const char *meant = rf_did_you_mean(entry->key, names, notes->n_options);
+    rf_problem_at(problems, document, entry->key_line, entry->key_column,
+                  "%s has no option '%s'%s%s%s", notes->note.name, entry->key,
+                  meant == NULL ? "" : "; did you mean '", meant == NULL ? "" : meant,
+                  meant == NULL ? "" : "'?");
+}
+
+void rf_plugin_options_take(const struct rf_plugin_notes *notes, const struct rf_tree *tree,
+                            const struct rf_document *document, uint8_t *ret_options,
+                            struct rf_problems *problems)
+{
+    for (uint32_t i = 0; i < notes->n_options; i++) {
+        const struct rf_option *option = &notes->options[i];
+        if (option->type == RF_OPTION_TEXT) {
+            snprintf((char *)ret_options + option->offset, (size_t)option->max, "%s", option->text);
+        } else {
+            memcpy(ret_options + option->offset, &option->def, sizeof(option->def));
+        }
+    }
+    if (tree != NULL && tree->kind != RF_TREE_MAP) {
+        rf_problem_at(problems, document, tree->line, tree->column, "options: expected a map");
+    }
+    for (uint32_t i = 0; tree != NULL && tree->kind == RF_TREE_MAP && i < tree->n_children; i++) {
+        take_entry(notes, &tree->children[i], document, ret_options, problems);
+    }
+}
+
+/* Asks the plugin whether its options fit together. A plugin that faults here has answered nothing: it must not keep the
+ * server from starting (C6). */
+static void ask_check(const struct rf_plugin *plugin, struct rf_plugin_use *use,
+                      const struct rf_document *document, struct rf_problems *problems)
+{
+    int32_t (*check)(const void *, struct rf_error *) =
+        plugin->ops.conflict.check; /* of any kind */
+    struct rf_error *error = check == NULL ? NULL : rf_guard_memory(sizeof(*error));
+    int32_t          rc = RF_FAILED;
+    if (error == NULL) {
+        return;
+    }
+    enum rf_call call =
+        rf_guard_call(use, RF_OP_CHECK, (const void *)(uintptr_t)check, use->options, error, &rc);
+    error->text[sizeof(error->text) - 1] = 0;
+    if (call == RF_CALL_OK && rc != RF_OK) {
+        rf_problem_in(problems, document == NULL ? "" : document->path,
+                      "%s refuses its options: %s", plugin->notes.note.name,
+                      error->text[0] == 0 ? "it gives no reason" : error->text);
+    }
+}
+
+struct rf_result rf_plugin_use_new(const struct rf_plugin *plugin, const char *table,
+                                   uint64_t table_id, const struct rf_tree *tree,
+                                   const struct rf_document *document,
+                                   struct rf_plugin_use **ret_use, struct rf_problems *problems)
+{
+    uint32_t              before = problems->count;
+    struct rf_plugin_use *use = RF_NEW(struct rf_plugin_use);
+    if (use == NULL) {
+        return rf_result(RF_NO_MEMORY);
+    }
+    use->ops = &plugin->ops;
+    use->unfenced = plugin->notes.unfenced;
+    use->table_id = table_id;
+    use->content_hash = plugin->notes.content_hash;
+    snprintf(use->plugin, sizeof(use->plugin), "%s", plugin->notes.note.name);
+    snprintf(use->table, sizeof(use->table), "%s", table);
+    rf_plugin_options_take(&plugin->notes, tree, document, (uint8_t *)use->options, problems);
+    rf_quarantine_admit(use);
+    if (problems->count == before) {
+        ask_check(plugin, use, document, problems);
+    }
+    if (problems->count != before) {
+        rf_mem_free(use);
+        return rf_result(RF_CONFIG_INVALID);
+    }
+    *ret_use = use;
+    return rf_result(RF_OK);
+}

@@ -1,0 +1,61 @@
+/* Finds, checks and loads plugins; the registry keeps the loaded ones until the process ends. Thread: one at a
+ * time. Blocks: reads files. */
+#ifndef RF_PLUGINS_LOAD_LOADER_H
+#define RF_PLUGINS_LOAD_LOADER_H
+
+#include "config/table_config.h"
+#include "plugins/load/elf_note.h"
+#include "plugins/call/guard.h"
+
+/* One loaded plugin. */
+struct rf_plugin {
+    struct rf_plugin_notes notes;
+    char                   path[RF_PATH_MAX + 1];
+    union {
+        struct rf_compaction_ops compaction;
+        struct rf_conflict_ops   conflict;
+        struct rf_placement_ops  placement;
+        struct rf_hook_ops       hook; /* only in a process of its own: src/hooks */
+    } ops; /* copy of the plugin's table; functions that an older plugin does not have are NULL */
+    const void *symbol; /* `ringfort_plugin`: an address inside the loaded file */
+    const struct rf_abi1_ops
+        *abi1; /* of a plugin of ABI 1.0; `ops` then has the adapter's functions */
+};
+
+struct rf_registry;
+
+/* @param dir directory of the files NAME.so; borrowed. Returns NULL without memory. */
+struct rf_registry *rf_registry_new(const char *dir);
+void                rf_registry_free(struct rf_registry *registry);
+
+/* Returns the plugin of that name; loads it if necessary. RF_OK, or RF_PLUGIN_REFUSED with a sentence. The plugin
+ * lives as long as the registry. */
+RF_CHECKED struct rf_result rf_registry_get(struct rf_registry *registry, enum rf_kind kind,
+                                            const char *name, const struct rf_plugin **ret_plugin,
+                                            char ret_why[512]);
+
+/* May plugins be taken from the directory? RF_OK or RF_PLUGIN_REFUSED with a sentence. */
+RF_CHECKED struct rf_result rf_plugin_dir_check(const char *dir, char ret_why[512]);
+/* Makes the checks of rf_registry_get that need no code of the plugin: owner, mode, note, imports. RF_OK, or
+ * RF_PLUGIN_REFUSED with a sentence. @param kind 0: any. */
+RF_CHECKED struct rf_result rf_plugin_inspect(const char *dir, enum rf_kind kind, const char *name,
+                                              struct rf_plugin_notes *ret_notes, char ret_why[512]);
+/* Fills the plugin's options struct: the defaults, then the values of a table file, checked against the notes.
+ * @param tree NULL: defaults only. @param ret_options RF_OPTIONS_SIZE bytes of zeros. Adds the problems. */
+void rf_plugin_options_take(const struct rf_plugin_notes *notes, const struct rf_tree *tree,
+                            const struct rf_document *document, uint8_t *ret_options,
+                            struct rf_problems *problems);
+
+uint32_t                rf_registry_count(const struct rf_registry *registry);
+const struct rf_plugin *rf_registry_at(const struct rf_registry *registry, uint32_t index);
+
+/* A plugin for one table, with the options of the table file (tree NULL: defaults only). The values are checked against
+ * the plugin's notes, then by its function `check`; problems are added.
+ * @param ret_use for the caller (rf_mem_free); borrows the plugin. RF_OK, RF_CONFIG_INVALID, RF_NO_MEMORY. */
+RF_CHECKED struct rf_result rf_plugin_use_new(const struct rf_plugin *plugin, const char *table,
+                                              uint64_t table_id, const struct rf_tree *tree,
+                                              const struct rf_document *document,
+                                              struct rf_plugin_use    **ret_use,
+                                              struct rf_problems       *problems);
+
+#endif

@@ -1,0 +1,261 @@
+/* Plugins in the status and the metrics, and /admin/v1/plugins. */
+#include "server/api/admin/plugins.h"
+
+#include <stdio.h>
+
+#include "base/mem.h"
+#include "http/json.h"
+#include "plugins/call/conflict.h"
+#include "plugins/call/quarantine.h"
+#include "server/host/control_host.h"
+
+#define KINDS 3u
+#define CONFLICT 1u
+
+/* A table's plugin of each kind. NULL: it was refused, or the table was dropped. */
+static struct rf_plugin_use *use_of(const struct rf_server_table *table, uint32_t kind)
+{
+    rf_assert(kind < KINDS);
+    if (table == NULL) {
+        return NULL;
+    }
+    return kind == 0          ? table->policy.compaction
+           : kind == CONFLICT ? table->policy.conflict
+                              : table->view.placement;
+}
+
+/* The same for all slots of tables in turn. @param index below KINDS times their number */
+static struct rf_plugin_use *use_at(const struct rf_server *server, uint32_t index)
+{
+    return use_of(atomic_load(&server->tables.list[index / KINDS].table), index % KINDS);
+}
+
+/* ---- Status ------------------------------------------------------------------------------- */
+
+/* What becomes of a table without its plugin (docs/plugins/safety.md). */
+static const char *describe_loss(uint32_t kind)
+{
+    return kind == 0          ? "the table is compacted by compaction-stl"
+           : kind == CONFLICT ? "concurrent values are kept as they are"
+                              : "the table keeps the replicas that it has";
+}
+
+bool rf_api_plugin_problem(const struct rf_server_table *table, char ret_text[512])
+{
+    struct rf_quarantined found;
+    snprintf(ret_text, 512, "%s", table->lacks);
+    for (uint32_t k = 0; k < KINDS; k++) {
+        const struct rf_plugin_use *use = use_of(table, k);
+        if (use != NULL && atomic_load(&use->off) != 0 && rf_quarantine_find(use, &found)) {
+            snprintf(ret_text, 512,
+                     "plugin '%s' is switched off, because its operation %s failed (%s); %s",
+                     use->plugin, rf_operation_name(found.operation), found.why, describe_loss(k));
+            return true;
+        }
+    }
+    return table->lacks[0] != 0;
+}
+
+uint32_t rf_api_count_degraded(const struct rf_server *server, bool *ret_merging)
+{
+    uint32_t n = 0;
+    *ret_merging = false;
+    const struct rf_server_table *table = NULL;
+    for (uint32_t at = 0; (table = rf_table_slots_next(&server->tables, &at)) != NULL;) {
+        bool degraded = table->lacks[0] != 0 || table->problem[0] != 0;
+        for (uint32_t k = 0; k < KINDS; k++) {
+            const struct rf_plugin_use *use = use_of(table, k);
+            bool                        off = use != NULL && atomic_load(&use->off) != 0;
+            degraded = degraded || off;
+            *ret_merging = *ret_merging || (off && k == CONFLICT && rf_conflict_merges(use));
+        }
+        n += degraded;
+    }
+    return n;
+}
+
+static void put_use(struct rf_buf *body, const struct rf_plugin_use *use)
+{
+    struct rf_quarantined found;
+    uint64_t              failures = 0;
+    for (uint32_t o = 0; o < RF_OPERATIONS; o++) {
+        failures += atomic_load(&use->failures[o]);
+    }
+    rf_json_open(body, NULL, "{");
+    rf_json_text(body, "table", use->table);
+    rf_json_u64(body, "failures", failures);
+    if (rf_quarantine_find(use, &found)) {
+        rf_json_u64(body, "off_since_ms", found.since_ms);
+        rf_json_text(body, "operation", rf_operation_name(found.operation));
+        rf_json_text(body, "why", found.why);
+    }
+    rf_json_close(body, "}");
+}
+
+/* A hook in one table, in the form of the other plugins. A failure is an end of its process. */
+static void put_hook(struct rf_buf *body, struct rf_hook_status hook)
+{
+    rf_json_open(body, NULL, "{");
+    rf_json_text(body, "name", hook.plugin);
+    rf_json_text(body, "version", hook.version);
+    rf_json_open(body, "tables", "[");
+    rf_json_open(body, NULL, "{");
+    rf_json_text(body, "table", hook.table);
+    rf_json_u64(body, "failures", hook.restarts);
+    rf_json_u64(body, "lag_seconds", hook.lag_seconds);
+    rf_json_close(body, "}");
+    rf_json_close(body, "]");
+    rf_json_close(body, "}");
+}
+
+void rf_api_put_plugins(struct rf_buf *body, const struct rf_server *server)
+{
+    rf_json_bool(body, "plugins_fenced", rf_guard_protects());
+    rf_json_open(body, "plugins", "[");
+    for (uint32_t i = 0; i < rf_registry_count(server->registry); i++) {
+        const struct rf_plugin *plugin = rf_registry_at(server->registry, i);
+        rf_json_open(body, NULL, "{");
+        rf_json_text(body, "name", plugin->notes.note.name);
+        rf_json_text(body, "version", plugin->notes.note.version);
+        rf_json_hex(body, "content_hash", plugin->notes.content_hash);
+        rf_json_open(body, "tables", "[");
+        for (uint32_t u = 0; u < server->tables.n * KINDS; u++) {
+            const struct rf_plugin_use *use = use_at(server, u);
+            if (use != NULL && strcmp(use->plugin, plugin->notes.note.name) == 0) {
+                put_use(body, use);
+            }
+        }
+        rf_json_close(body, "]");
+        rf_json_close(body, "}");
+    }
+    for (uint32_t i = 0; i < rf_hooks_count(server->hooks); i++) {
+        struct rf_hook_status status = rf_hooks_status(server->hooks, i);
+        if (!status.ended) {
+            put_hook(body, status);
+        }
+    }
+    rf_json_close(body, "]");
+}
+
+void rf_api_plugin_list(struct rf_exchange *exchange)
+{
+    struct rf_buf body = {0};
+    rf_json_open(&body, NULL, "{");
+    rf_api_put_plugins(&body, exchange->host->base.server);
+    rf_json_close(&body, "}");
+    rf_exchange_json(exchange, 200, &body);
+}
+
+/* ---- Metrics ------------------------------------------------------------------------------ */
+
+/* The operation of each kind whose failures are shown also when there are none, so that an alert sees the first one. */
+static const enum rf_operation main_operations[KINDS] = {RF_OP_PICK, RF_OP_MERGE, RF_OP_PLACE};
+
+/* Names of plugins and tables need no escapes: the loader and the table files allow only letters, digits and -_. */
+void rf_api_put_plugin_metrics(struct rf_buf *body, const struct rf_server *server)
+{
+    char line[384];
+    rf_buf_append_str(body, "# HELP ringfort_plugin_failures_total Calls into plugins that ended "
+                            "badly: faults, time-outs, wrong answers.\n"
+                            "# TYPE ringfort_plugin_failures_total counter\n");
+    for (uint32_t i = 0; i < server->tables.n * KINDS * RF_OPERATIONS; i++) {
+        uint32_t                    u = i / RF_OPERATIONS;
+        enum rf_operation           operation = (enum rf_operation)(i % RF_OPERATIONS);
+        const struct rf_plugin_use *use = use_at(server, u);
+        uint64_t failures = use == NULL ? 0 : atomic_load(&use->failures[operation]);
+        bool     shown = use != NULL && (failures != 0 || operation == main_operations[u % KINDS]);
+        if (shown) {
+            snprintf(
+                line, sizeof(line),
+                "ringfort_plugin_failures_total{plugin=\"%s\",table=\"%s\",operation=\"%s\"} %llu\n",
+                use->plugin, use->table, rf_operation_name(operation),
+                (unsigned long long)failures);
+            rf_buf_append_str(body, line);
+        }
+    }
+    rf_buf_append_str(body,
+                      "# HELP ringfort_plugin_off 1 when a plugin is switched off for a table "
+                      "because it has failed.\n# TYPE ringfort_plugin_off gauge\n");
+    for (uint32_t u = 0; u < server->tables.n * KINDS; u++) {
+        const struct rf_plugin_use *use = use_at(server, u);
+        if (use != NULL) {
+            snprintf(line, sizeof(line), "ringfort_plugin_off{plugin=\"%s\",table=\"%s\"} %u\n",
+                     use->plugin, use->table, atomic_load(&use->off));
+            rf_buf_append_str(body, line);
+        }
+    }
+}
+
+/* ---- Enable ------------------------------------------------------------------------------- */
+
+struct wanted {
+    struct rf_buf plugin, table; /* table "": all */
+};
+
+static bool take_wanted(struct rf_slice query, struct wanted *wanted)
+{
+    struct rf_buf name = {0};
+    struct rf_buf value = {0};
+    bool          valid = true;
+    while (valid && query.size != 0) {
+        struct rf_buf *to = NULL;
+        valid = rf_ok(rf_http_query_next(&query, &name, &value));
+        if (valid && rf_slice_is(rf_buf_slice(&name), "plugin")) {
+            to = &wanted->plugin;
+        } else if (valid && rf_slice_is(rf_buf_slice(&name), "table")) {
+            to = &wanted->table;
+        }
+        valid = to != NULL && to->size == 0 && value.size != 0;
+        if (valid) {
+            rf_buf_append(to, value.data, value.size);
+        }
+    }
+    rf_buf_fini(&name);
+    rf_buf_fini(&value);
+    return valid && wanted->plugin.size != 0 && !wanted->plugin.failed && !wanted->table.failed;
+}
+
+/* Returns the number of tables that use the plugin. */
+static uint32_t enable(struct rf_server *server, const struct wanted *wanted, uint32_t *ret_enabled)
+{
+    uint32_t n = 0;
+    *ret_enabled = 0;
+    for (uint32_t u = 0; u < server->tables.n * KINDS; u++) {
+        struct rf_plugin_use *use = use_at(server, u);
+        if (use != NULL && rf_slice_is(rf_buf_slice(&wanted->plugin), use->plugin) &&
+            (wanted->table.size == 0 || rf_slice_is(rf_buf_slice(&wanted->table), use->table))) {
+            *ret_enabled += rf_quarantine_end(use);
+            n++;
+        }
+    }
+    return n;
+}
+
+void rf_api_plugin_enable(struct rf_exchange *exchange)
+{
+    struct rf_thread *thread = &exchange->host->base;
+    struct wanted     wanted = {0};
+    struct rf_buf     body = {0};
+    struct rf_task   *place = RF_NEW(struct rf_task);
+    uint32_t          enabled = 0;
+    if (place == NULL) {
+        rf_exchange_problem(exchange, RF_NO_MEMORY, NULL, NULL);
+    } else if (!take_wanted(exchange->request->query, &wanted)) {
+        rf_exchange_problem(exchange, RF_BAD_QUERY,
+                            "use ?plugin=NAME and, for one table, &table=NAME", NULL);
+    } else if (enable(thread->server, &wanted, &enabled) == 0) {
+        rf_exchange_problem(exchange, RF_NOT_FOUND, "no such table uses a plugin of this name",
+                            NULL);
+    } else {
+        place->run = rf_control_host_place_again;
+        rf_task_send(thread, thread->server->n_shards, place);
+        place = NULL;
+        rf_json_open(&body, NULL, "{");
+        rf_json_u64(&body, "enabled", enabled);
+        rf_json_close(&body, "}");
+        rf_exchange_json(exchange, 200, &body);
+    }
+    rf_mem_free(place);
+    rf_buf_fini(&wanted.plugin);
+    rf_buf_fini(&wanted.table);
+}

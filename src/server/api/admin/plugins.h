@@ -1,0 +1,18 @@
+/* What the answers of other routes contain about plugins. Thread: any shard's. */
+#ifndef RF_SERVER_API_ADMIN_PLUGINS_H
+#define RF_SERVER_API_ADMIN_PLUGINS_H
+
+#include "server/api/api.h"
+
+/* Describes a plugin of the table that is switched off. False: there is none. */
+bool rf_api_plugin_problem(const struct rf_server_table *table, char ret_text[512]);
+/* Appends the member "plugins" of the status. */
+void rf_api_put_plugins(struct rf_buf *body, const struct rf_server *server);
+void rf_api_put_plugin_metrics(struct rf_buf *body, const struct rf_server *server);
+void rf_api_put_hook_metrics(struct rf_buf *body, const struct rf_server *server);
+
+/* Tables that work in a degraded way, because one of their plugins is missing, another one than before, or switched off.
+ * *ret_merging: does a merging plugin that is switched off belong to these? */
+uint32_t rf_api_count_degraded(const struct rf_server *server, bool *ret_merging);
+
+#endif

@@ -1,0 +1,242 @@
+/* /admin/v1/roles and /admin/v1/tokens: who may use the cluster. The members agree on changes (change.c); shards answer what they use. */
+#include <jansson.h>
+#include <openssl/crypto.h>
+#include <stdio.h>
+#include <sys/random.h>
+#include <time.h>
+
+#include "base/hex.h"
+#include "base/name.h"
+#include "http/json.h"
+#include "ring/map_rights.h"
+#include "server/api/api.h"
+#include "server/catalog/rights.h"
+#include "server/http/access.h"
+
+#define TOKEN_BYTES 20u /* random ones */
+#define BODY_MAX 4096u
+
+/* ---- Reading ------------------------------------------------------------------------------ */
+
+static void put_texts(struct rf_buf *body, const char *name, const char *list)
+{
+    rf_json_open(body, name, "[");
+    for (const char *at = list; *at != 0; at += strlen(at) + 1) {
+        rf_buf_append_str(body, at == list ? "" : ",");
+        rf_json_string(body, rf_slice_str(at));
+    }
+    rf_json_close(body, "]");
+}
+
+/* The members that define a role, as in a tokens file. */
+static void put_role(struct rf_buf *body, const struct rf_role *role)
+{
+    put_texts(body, "tables", role->tables);
+    put_texts(body, "prefixes", role->prefixes);
+    rf_json_open(body, "allow", "[");
+    if ((role->may & RF_MAY_READ) != 0) {
+        rf_json_item(body, "\"read\"");
+    }
+    if ((role->may & RF_MAY_WRITE) != 0) {
+        rf_json_item(body, "\"write\"");
+    }
+    if ((role->may & RF_MAY_DELETE) != 0) {
+        rf_json_item(body, "\"delete\"");
+    }
+    rf_json_close(body, "]");
+    rf_json_u64(body, "requests_per_second", (uint64_t)role->requests_per_second);
+}
+
+void rf_api_role_list(struct rf_exchange *exchange)
+{
+    const struct rf_tokens *tokens = &exchange->host->live.auth->tokens;
+    struct rf_buf           body = {0};
+    rf_json_open(&body, NULL, "{");
+    rf_json_open(&body, "roles", "[");
+    for (uint32_t i = 0; i < tokens->n_roles; i++) {
+        const struct rf_role *role = &tokens->roles[i];
+        rf_json_open(&body, NULL, "{");
+        rf_json_text(&body, "name", role->name);
+        put_role(&body, role);
+        rf_json_text(&body, "source", role->of_file ? "file" : "cluster");
+        rf_json_close(&body, "}");
+    }
+    rf_json_close(&body, "]");
+    rf_json_close(&body, "}");
+    rf_exchange_json(exchange, 200, &body);
+}
+
+void rf_api_token_list(struct rf_exchange *exchange)
+{
+    const struct rf_tokens *tokens = &exchange->host->live.auth->tokens;
+    struct rf_buf           body = {0};
+    rf_json_open(&body, NULL, "{");
+    rf_json_open(&body, "tokens", "[");
+    for (uint32_t i = 0; i < tokens->n; i++) {
+        const struct rf_token *token = &tokens->list[i];
+        rf_json_open(&body, NULL, "{");
+        rf_json_text(&body, "id", token->id);
+        rf_json_text(&body, "role", token->role);
+        if (token->expires_ms != RF_TOKEN_LASTS) {
+            time_t    seconds = (time_t)(token->expires_ms / 1000);
+            char      text[32];
+            struct tm parts;
+            gmtime_r(&seconds, &parts);
+            strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", &parts);
+            rf_json_text(&body, "expires", text);
+        }
+        rf_json_text(&body, "source", token->of_file ? "file" : "cluster");
+        rf_json_close(&body, "}");
+    }
+    rf_json_close(&body, "]");
+    rf_json_close(&body, "}");
+    rf_exchange_json(exchange, 200, &body);
+}
+
+/* ---- Changes ------------------------------------------------------------------------------ */
+
+static bool is_name(const char *text)
+{
+    return text != NULL && text[0] != 0 && strlen(text) <= RF_NAME_MAX && rf_name_check(text);
+}
+
+/* The name in the path. False: no role or token can have it, and the exchange is answered. */
+static bool take_name(struct rf_exchange *exchange, char ret_name[RF_NAME_MAX + 1])
+{
+    struct rf_slice name = exchange->captured[0];
+    size_t          n = name.size <= RF_NAME_MAX ? name.size : 0;
+    memcpy(ret_name, name.data, n);
+    ret_name[n] = 0;
+    if (strlen(ret_name) != name.size || !is_name(ret_name)) {
+        rf_exchange_problem(exchange, RF_INVALID_VALUE,
+                            "names of roles and tokens have letters, digits and ._-, at most 63",
+                            NULL);
+        return false;
+    }
+    return true;
+}
+
+/* Gives the name another text; an empty one removes it. @param members of the answer; taken over */
+static void change(struct rf_exchange *exchange, const char *kind, const char *name,
+                   const struct rf_buf *text, uint16_t status, struct rf_buf *members)
+{
+    char full[RF_RIGHT_NAME_MAX + 1];
+    snprintf(full, sizeof(full), "%s%s", kind, name);
+    rf_api_change(exchange, RF_TOPOLOGY_GRANT, full, rf_buf_slice(text), status, members);
+}
+
+static void remove_one(struct rf_exchange *exchange, const char *kind, const char *member)
+{
+    char          name[RF_NAME_MAX + 1];
+    struct rf_buf none = {0}, members = {0};
+    if (take_name(exchange, name)) {
+        rf_json_text(&members, member, name);
+        change(exchange, kind, name, &none, 200, &members);
+    }
+}
+
+bool rf_api_role_exists(const struct rf_exchange *exchange)
+{
+    char name[RF_NAME_MAX + 2]; /* a name that is cut is still too long */
+    snprintf(name, sizeof(name), "%.*s", (int)exchange->captured[0].size,
+             (const char *)exchange->captured[0].data);
+    return rf_tokens_role(&exchange->host->live.auth->tokens, name) != NULL;
+}
+
+void rf_api_role_set(struct rf_exchange *exchange)
+{
+    char           name[RF_NAME_MAX + 1], why[256];
+    struct rf_role role;
+    struct rf_buf  text = {0}, members = {0};
+    if (!take_name(exchange, name)) {
+        return;
+    }
+    enum rf_rc rc = rf_rights_parse(name, exchange->body, &role, why);
+    if (rc != RF_OK) {
+        rf_exchange_problem(exchange, rc, why, NULL);
+        return;
+    }
+    rf_json_open(&text, NULL, "{");
+    put_role(&text, &role);
+    rf_json_close(&text, "}");
+    rf_json_text(&members, "name", name);
+    put_role(&members, &role);
+    if (text.failed) {
+        rf_buf_fini(&members);
+        rf_exchange_problem(exchange, RF_NO_MEMORY, NULL, NULL);
+    } else {
+        change(exchange, RF_RIGHTS_ROLE, name, &text, 200, &members);
+    }
+    rf_buf_fini(&text);
+}
+
+void rf_api_role_remove(struct rf_exchange *exchange)
+{
+    remove_one(exchange, RF_RIGHTS_ROLE, "name");
+}
+
+void rf_api_token_revoke(struct rf_exchange *exchange)
+{
+    remove_one(exchange, RF_RIGHTS_TOKEN, "id");
+}
+
+/* Makes a token. The text for the map has its hash, the answer has the token: nobody can read it again. False: no random bytes. */
+static bool make_token(const char *id, const char *role, const char *expires, struct rf_buf *text,
+                       struct rf_buf *members)
+{
+    uint8_t bytes[TOKEN_BYTES], hash[32];
+    char    token[4 + 2 * TOKEN_BYTES + 1] = "rft_", digits[65];
+    if (getrandom(bytes, sizeof(bytes), 0) != (ssize_t)sizeof(bytes)) {
+        return false;
+    }
+    rf_hex_write(bytes, sizeof(bytes), token + 4);
+    rf_access_hash(rf_slice_str(token), hash);
+    rf_hex_write(hash, sizeof(hash), digits);
+    rf_json_text(members, "id", id);
+    rf_json_text(members, "role", role);
+    rf_json_text(members, "token", token);
+    rf_json_open(text, NULL, "{");
+    rf_json_text(text, "id", id);
+    rf_json_text(text, "role", role);
+    rf_json_text(text, "sha256", digits);
+    if (expires != NULL) {
+        rf_json_text(members, "expires", expires);
+        rf_json_text(text, "expires", expires);
+    }
+    rf_json_close(text, "}");
+    OPENSSL_cleanse(bytes, sizeof(bytes));
+    OPENSSL_cleanse(token, sizeof(token));
+    return !text->failed;
+}
+
+void rf_api_token_create(struct rf_exchange *exchange)
+{
+    struct rf_buf   text = {0}, members = {0};
+    struct rf_slice body = exchange->body;
+    json_t         *root = body.size > BODY_MAX ? NULL
+                                                : json_loadb((const char *)body.data, body.size,
+                                                             JSON_REJECT_DUPLICATES, NULL);
+    const char     *id = json_string_value(json_object_get(root, "id"));
+    const char     *role = json_string_value(json_object_get(root, "role"));
+    const char     *expires = json_string_value(json_object_get(root, "expires"));
+    uint64_t        expires_ms = 0;
+    if (!json_is_object(root)) {
+        rf_exchange_problem(exchange, RF_BAD_JSON, "the body is not a JSON object", NULL);
+    } else if (!is_name(id) || !is_name(role) ||
+               json_object_size(root) != 2 + (size_t)(expires != NULL)) {
+        rf_exchange_problem(exchange, RF_INVALID_VALUE,
+                            "the body names token and role, and perhaps an end: {\"id\":\"ci\","
+                            "\"role\":\"app\",\"expires\":\"2027-01-01T00:00:00Z\"}",
+                            NULL);
+    } else if (expires != NULL && !rf_tokens_time(expires, &expires_ms)) {
+        rf_exchange_problem(exchange, RF_INVALID_VALUE,
+                            "expires must look like 2027-01-01T00:00:00Z", NULL);
+    } else if (make_token(id, role, expires, &text, &members)) {
+        change(exchange, RF_RIGHTS_TOKEN, id, &text, 201, &members);
+    } else {
+        rf_exchange_problem(exchange, RF_NO_MEMORY, NULL, NULL);
+    }
+    json_decref(root);
+    rf_buf_fini(&text);
+    rf_buf_fini(&members);
+}

@@ -1,0 +1,191 @@
+/* /admin/v1/tables: definitions that the whole cluster shares. The members agree on them (catalog/defined.h). */
+#include <stdio.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "base/name.h"
+#include "http/json.h"
+#include "server/api/api.h"
+#include "server/catalog/defined.h"
+
+/* ---- Reading ------------------------------------------------------------------------------ */
+
+static void put_table(struct rf_buf *body, const struct rf_server_table *table)
+{
+    const struct rf_blob *text = table->definition == NULL ? table->file : table->definition;
+    rf_json_open(body, NULL, "{");
+    rf_json_text(body, "name", table->config.table);
+    rf_json_text(body, "source", table->is_applied ? "cluster" : "file");
+    rf_json_bool(body, "own_file", table->definition == NULL);
+    rf_json_u64(body, "incarnation", table->incarnation);
+    if (text != NULL) {
+        rf_json_name(body, "definition");
+        rf_json_string(body, rf_slice(text->data, text->size));
+    }
+    rf_json_bool(body, "file_ignored", atomic_load(&table->other_file));
+    if (table->problem[0] != 0) {
+        rf_json_text(body, "problem", table->problem);
+    }
+    rf_json_close(body, "}");
+}
+
+void rf_api_table_list(struct rf_exchange *exchange)
+{
+    struct rf_server *server = exchange->host->base.server;
+    struct rf_buf     body = {0};
+    rf_json_open(&body, NULL, "{");
+    rf_json_open(&body, "tables", "[");
+    const struct rf_server_table *table = NULL;
+    for (uint32_t at = 0; (table = rf_table_slots_next(&server->tables, &at)) != NULL;) {
+        put_table(&body, table);
+    }
+    rf_json_close(&body, "]");
+    rf_json_close(&body, "}");
+    rf_exchange_json(exchange, 200, &body);
+}
+
+/* The name in the path. False: no table can have it, and the exchange is answered. */
+static bool take_name(struct rf_exchange *exchange, char ret_name[RF_NAME_MAX + 1])
+{
+    struct rf_slice name = exchange->captured[0];
+    bool            fits = name.size != 0 && name.size <= RF_NAME_MAX;
+    snprintf(ret_name, RF_NAME_MAX + 1, "%.*s", fits ? (int)name.size : 0, (const char *)name.data);
+    if (!fits || strlen(ret_name) != name.size || !rf_name_check(ret_name)) {
+        rf_exchange_problem(exchange, RF_TABLE_NOT_FOUND,
+                            "names of tables have letters, digits and ._-, at most 63", NULL);
+        return false;
+    }
+    return true;
+}
+
+/* The table that the path names. NULL: there is none, and the exchange is answered. */
+static const struct rf_server_table *take_table(struct rf_exchange *exchange)
+{
+    const struct rf_server *server = exchange->host->base.server;
+    char                    name[RF_NAME_MAX + 1];
+    char                    detail[256];
+    if (!take_name(exchange, name)) {
+        return NULL;
+    }
+    const struct rf_server_table *table = rf_defined_find(exchange->host->base.server, name);
+    if (table == NULL) {
+        rf_exchange_problem(exchange, rf_api_no_table(server, name, detail), detail, NULL);
+    }
+    return table;
+}
+
+void rf_api_table_get(struct rf_exchange *exchange)
+{
+    const struct rf_server_table *table = take_table(exchange);
+    struct rf_buf                 body = {0};
+    if (table != NULL) {
+        put_table(&body, table);
+        rf_exchange_json(exchange, 200, &body);
+    }
+}
+
+/* ---- Sizes -------------------------------------------------------------------------------- */
+
+/* The stores add their part one after another. */
+struct size_ask {
+    struct rf_task       task;
+    struct rf_exchange  *exchange;
+    char                 name[RF_NAME_MAX + 1];
+    uint64_t             table;
+    uint32_t             n_asked; /* stores */
+    struct rf_table_size sum;
+};
+
+static bool add_size(struct rf_task *task, struct rf_thread *thread)
+{
+    struct size_ask *ask = (struct size_ask *)task;
+    rf_store_add_size(rf_shard_host_of(thread)->store, ask->table, &ask->sum);
+    return true;
+}
+
+static void answer_size(const struct size_ask *ask)
+{
+    struct rf_buf body = {0};
+    rf_json_open(&body, NULL, "{");
+    rf_json_text(&body, "name", ask->name);
+    rf_json_u64(&body, "files", ask->sum.files);
+    rf_json_u64(&body, "file_bytes", ask->sum.file_bytes);
+    rf_json_u64(&body, "file_rows", ask->sum.file_rows);
+    rf_json_u64(&body, "file_tombstones", ask->sum.file_tombstones);
+    rf_json_u64(&body, "memtable_bytes", ask->sum.memtable_bytes);
+    rf_json_u64(&body, "memtable_rows", ask->sum.memtable_rows);
+    rf_json_close(&body, "}");
+    rf_exchange_json(ask->exchange, 200, &body);
+}
+
+/* Sends a copy of the task to the next store, or answers after the last one. */
+static void ask_next_store(struct rf_task *task, struct rf_thread *thread)
+{
+    const struct size_ask *before = (struct size_ask *)task;
+    rf_assert(thread == &before->exchange->host->base);
+    if (before->n_asked == thread->server->n_shards) {
+        answer_size(before);
+        return;
+    }
+    struct size_ask *ask = RF_NEW(struct size_ask);
+    if (ask == NULL) {
+        rf_exchange_problem(before->exchange, RF_NO_MEMORY, NULL, NULL);
+        return;
+    }
+    *ask = *before;
+    ask->task = (struct rf_task){.run = add_size, .done = ask_next_store};
+    ask->n_asked++;
+    rf_task_send(thread, before->n_asked, &ask->task);
+}
+
+void rf_api_table_stats(struct rf_exchange *exchange)
+{
+    const struct rf_server_table *table = take_table(exchange);
+    if (table != NULL) {
+        struct size_ask first = {.exchange = exchange, .table = table->policy.id};
+        memcpy(first.name, table->config.table, sizeof(first.name));
+        ask_next_store(&first.task, &exchange->host->base);
+    }
+}
+
+/* ---- Changes ------------------------------------------------------------------------------ */
+
+static void change_table(struct rf_exchange *exchange, enum rf_topology_command command,
+                         const char *name, struct rf_slice text)
+{
+    struct rf_buf members = {0};
+    rf_json_text(&members, "name", name);
+    rf_api_change(exchange, command, name, text, 200, &members);
+}
+
+bool rf_api_table_exists(const struct rf_exchange *exchange)
+{
+    char name[RF_NAME_MAX + 2]; /* a name that is cut is still too long */
+    snprintf(name, sizeof(name), "%.*s", (int)exchange->captured[0].size,
+             (const char *)exchange->captured[0].data);
+    return rf_defined_find(exchange->host->base.server, name) != NULL;
+}
+
+void rf_api_table_put(struct rf_exchange *exchange)
+{
+    char name[RF_NAME_MAX + 1];
+    if (!take_name(exchange, name)) {
+        return;
+    }
+    if (exchange->body.size == 0 || exchange->body.size > RF_TABLE_TEXT_MAX) {
+        rf_exchange_problem(exchange, RF_INVALID_VALUE,
+                            "the body is the definition of the table, as in a table file, at most "
+                            "16 KiB",
+                            NULL);
+        return;
+    }
+    change_table(exchange, RF_TOPOLOGY_DEFINE, name, exchange->body);
+}
+
+void rf_api_table_drop(struct rf_exchange *exchange)
+{
+    const struct rf_server_table *table = take_table(exchange);
+    if (table != NULL) {
+        change_table(exchange, RF_TOPOLOGY_DROP, table->config.table, rf_slice(NULL, 0));
+    }
+}

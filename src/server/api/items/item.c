@@ -1,0 +1,541 @@
+/* Requests for items: from HTTP to a client operation. The reply becomes a response in item_answer.c. */
+#include <stdio.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "config/tree.h"
+#include "format/set.h"
+#include "http/json.h"
+#include "io/clock.h"
+#include "plugins/call/conflict.h"
+#include "server/api/api.h"
+#include "server/api/items/context.h"
+#include "server/api/items/idempotency.h"
+#include "server/api/items/item_request.h"
+#include "server/catalog/defined.h"
+#include "server/http/access.h"
+#include "server/http/quota.h"
+#include "server/http/relay.h"
+
+/* ---- Table and replicas ------------------------------------------------------------------- */
+
+const struct rf_server_table *rf_api_server_table(const struct rf_server *server, const char *name)
+{
+    return rf_defined_find(server, name);
+}
+
+enum rf_rc rf_api_no_table(const struct rf_server *server, const char *name, char ret_detail[256])
+{
+    const struct rf_server_table *known = rf_api_server_table(server, name);
+    const char                   *names[64];
+    uint32_t                      n = 0;
+    if (known != NULL) { /* its plugin was refused, or this thread gets it in a moment */
+        snprintf(ret_detail, 256, "%.250s",
+                 known->problem[0] == 0 ? "the table was just made; try again" : known->problem);
+        return RF_QUORUM_UNAVAILABLE;
+    }
+    for (uint32_t at = 0; n < 64 && (known = rf_table_slots_next(&server->tables, &at)) != NULL;) {
+        names[n++] = known->config.table;
+    }
+    const char *meant = rf_did_you_mean(name, names, n);
+    snprintf(ret_detail, 256, "no table '%s'%s%s%s", name, meant == NULL ? "" : "; did you mean '",
+             meant == NULL ? "" : meant, meant == NULL ? "" : "'?");
+    return RF_TABLE_NOT_FOUND;
+}
+
+static const char *table_name(const struct rf_item_request *item)
+{
+    return item->table[0] == 0 ? "default" : item->table;
+}
+
+const struct rf_table *rf_api_table(struct rf_shard_host *host, struct rf_item_request *item)
+{
+    const struct rf_view *view = rf_shard_view(host->shard);
+    const char           *name = table_name(item);
+    if (atomic_load(&host->base.server->left)) {
+        item->rc = RF_NODE_LEFT;
+        return NULL;
+    }
+    if (view == NULL) {
+        item->rc = RF_STARTING;
+        snprintf(item->detail, sizeof(item->detail),
+                 "the node has just started and waits for the other members");
+        return NULL;
+    }
+    if (atomic_load(&host->base.server->second_cluster)) {
+        item->rc = RF_NODE_LEFT;
+        snprintf(item->detail, sizeof(item->detail), "%s", RF_SECOND_CLUSTER);
+        return NULL;
+    }
+    const struct rf_table *table = rf_view_table(view, rf_slice_str(name));
+    if (table == NULL) {
+        item->rc = rf_api_no_table(host->base.server, name, item->detail);
+        item->elsewhere = item->rc == RF_QUORUM_UNAVAILABLE;
+    } else if (table->replicas == NULL && table->misplaced) {
+        item->rc = RF_QUORUM_UNAVAILABLE;
+        snprintf(item->detail, sizeof(item->detail), "%s", RF_MISPLACED);
+        item->elsewhere = true;
+    } else if (rf_conflict_merges(table->conflict) && rf_guard_is_off(table->conflict)) {
+        item->rc = RF_PLUGIN_OFF;
+        snprintf(item->detail, sizeof(item->detail),
+                 "the table's conflict plugin has failed on this node, and is not called now");
+        item->elsewhere = true;
+    }
+    return item->elsewhere ? NULL : table;
+}
+
+/* Names of the replicas for Ringfort-Replicas, so that clients can go straight to one (D21). */
+static void name_replicas(struct rf_exchange *exchange, const struct rf_table *table,
+                          struct rf_slice key)
+{
+    const struct rf_view *view = rf_shard_view(exchange->host->shard);
+    size_t                at = 0;
+    if (table->replicas == NULL) {
+        return;
+    }
+    const uint16_t *members = rf_view_replicas(view, table, rf_ring_token(view->ring->seed, key));
+    for (uint32_t i = 0; i < table->n_placed && at < sizeof(exchange->replicas); i++) {
+        rf_assert(members[i] < view->ring->n_members);
+        const char *name = view->ring->members[members[i]].name;
+        size_t      n = strlen(name);
+        if (at + n + 2 > sizeof(exchange->replicas)) {
+            break;
+        }
+        if (i != 0) {
+            exchange->replicas[at++] = ',';
+        }
+        memcpy(exchange->replicas + at, name, n);
+        at += n;
+    }
+    rf_assert(at < sizeof(exchange->replicas));
+    exchange->replicas[at] = 0;
+}
+
+/* ---- Checks that need table and clock ----------------------------------------------------- */
+
+/* A client's timestamp must not be older than half of tombstone_grace: the tombstone of a newer delete could be purged
+ * already, and the deleted item would come back. Nor may it be more than clock.max_ahead in the future (D17). */
+static void check_timestamp(const struct rf_server *server, const struct rf_table *table,
+                            struct rf_item_request *item)
+{
+    uint64_t now_ms = rf_clock_now().wall_ms;
+    uint64_t grace_ms = table->tombstone_grace_ms;
+    char     text[160];
+    if (item->timestamp_ms > now_ms + (uint64_t)server->config.clock.max_ahead_ms) {
+        snprintf(text, sizeof(text), "is %llu ms in the future; clock.max_ahead is %lld ms",
+                 (unsigned long long)(item->timestamp_ms - now_ms),
+                 (long long)server->config.clock.max_ahead_ms);
+        rf_item_error(item, "timestamp", text);
+    } else if (item->timestamp_ms + grace_ms / 2 < now_ms) {
+        item->rc = RF_TIMESTAMP_TOO_OLD; /* replicas answer the same for a write that comes late */
+        snprintf(item->detail, sizeof(item->detail),
+                 "it is %llu ms old; half of tombstone_grace is %llu ms",
+                 (unsigned long long)(now_ms - item->timestamp_ms),
+                 (unsigned long long)(grace_ms / 2));
+    }
+}
+
+/* In a table with siblings a client's timestamp would give two writes one name. Takes the context apart. */
+static void check_siblings(const struct rf_exchange *exchange, const struct rf_table *table,
+                           struct rf_item_request *item)
+{
+    const struct rf_context_scope scope = {
+        .secret = rf_shard_view(exchange->host->shard)->ring->seed,
+        .table = table->id,
+        .key = rf_buf_slice(&item->key),
+    };
+    struct rf_buf entries = {0};
+    if (item->timestamp_ms != 0) {
+        rf_item_error(item, "timestamp", "the server stamps all writes to a table with siblings");
+    }
+    if (item->value_size > RF_SET_WRITE_MAX) {
+        item->rc = RF_TOO_LARGE;
+        snprintf(item->detail, sizeof(item->detail),
+                 "the value has %llu bytes; in a table with siblings all values of a key may have "
+                 "%u together",
+                 (unsigned long long)item->value_size, RF_SET_WRITE_MAX);
+        return;
+    }
+    if (item->context.size != 0 && item->key.size != 0) {
+        item->rc = rf_context_take(rf_buf_slice(&item->context), &scope, &entries).rc;
+        rf_buf_fini(&item->context);
+        item->context = entries;
+    }
+    if (rf_conflict_merges(table->conflict)) {
+        rf_buf_clear(
+            &item->context); /* each write contains all that there is; a delete removes all */
+    }
+}
+
+static bool check_item(struct rf_exchange *exchange, struct rf_item_request *item,
+                       const struct rf_table **ret_table)
+{
+    static const enum rf_may may[] = {[RF_CLIENT_GET] = RF_MAY_READ,
+                                      [RF_CLIENT_PUT] = RF_MAY_WRITE,
+                                      [RF_CLIENT_DELETE] = RF_MAY_DELETE};
+    if (item->rc == RF_OK) {
+        item->rc = rf_access_item(exchange->role, may[item->kind], table_name(item),
+                                  rf_buf_slice(&item->key), item->detail);
+    }
+    if (item->rc != RF_OK) {
+        return false;
+    }
+    const struct rf_table *table = rf_api_table(exchange->host, item);
+    if (table == NULL) {
+        return false;
+    }
+    item->rc = rf_quota_table(exchange, table, item->detail);
+    if (item->rc != RF_OK) {
+        return false;
+    }
+    if (item->key.size != 0 && !exchange->batch.is) {
+        name_replicas(exchange, table, rf_buf_slice(&item->key));
+    }
+    if (item->quorum > table->n) {
+        rf_item_error(item, item->kind == RF_CLIENT_GET ? "r" : "w", "is above the table's n");
+    }
+    if (table->keeps_siblings) {
+        check_siblings(exchange, table, item);
+    } else if (item->context.size != 0) {
+        rf_item_error(item, "context", "is for tables with siblings; the latest write wins here");
+    }
+    if (item->timestamp_ms != 0 && !table->keeps_siblings) {
+        check_timestamp(exchange->host->base.server, table, item);
+    }
+    *ret_table = table;
+    return item->rc == RF_OK && item->errors.size == 0;
+}
+
+/* Is the header's media type this one (lower case), with or without parameters? */
+static bool is_media(struct rf_slice type, const char *media)
+{
+    size_t n = strlen(media);
+    for (size_t i = 0; i < n && type.size >= n; i++) {
+        uint8_t c = type.data[i];
+        if ((c >= 'A' && c <= 'Z' ? c + 32 : c) != media[i]) {
+            return false;
+        }
+    }
+    return type.size == n ||
+           (type.size > n && (type.data[n] == ';' || type.data[n] == ' ' || type.data[n] == '\t'));
+}
+
+/* A body is JSON, also without a Content-Type, and with that of a form, which is what `curl -d` sends. */
+static bool media_ok(const struct rf_exchange *exchange)
+{
+    struct rf_slice type = rf_http_header(exchange->request, "content-type");
+    return type.data == NULL || is_media(type, "application/json") ||
+           is_media(type, "application/x-www-form-urlencoded");
+}
+
+/* Without this check, a compressed body would be reported as invalid JSON. */
+static bool encoding_ok(const struct rf_exchange *exchange)
+{
+    struct rf_slice encoding = rf_http_header(exchange->request, "content-encoding");
+    return encoding.data == NULL || (is_media(encoding, "identity") &&
+                                     !rf_http_repeats(exchange->request, "content-encoding"));
+}
+
+/* ---- Starting ----------------------------------------------------------------------------- */
+
+static void refuse_item(struct rf_item_op *op, struct rf_item_request *item)
+{
+    struct rf_buf extra = {0};
+    if (item->elsewhere && op->exchange->batch.is) {
+        op->exchange->batch.elsewhere = true;
+    } else if (item->elsewhere && rf_relay(op->exchange, item->detail)) {
+        return;
+    }
+    if (item->rc == RF_OK) {
+        item->rc = RF_INVALID_VALUE;
+        rf_json_open(&extra, "errors", "[");
+        rf_buf_append_slice(&extra, rf_buf_slice(&item->errors));
+        rf_json_close(&extra, "]");
+    }
+    if (item->kind != RF_CLIENT_GET) {
+        rf_json_text(&extra, "write_outcome", "not_applied");
+    }
+    rf_api_item_problem(op, item->rc, item->detail[0] == 0 ? NULL : item->detail,
+                        rf_api_extra(&extra, item->kind == RF_CLIENT_GET ? "" : RF_NOT_APPLIED));
+    rf_buf_fini(&extra);
+}
+
+/* Key and value in one blob: what the operation's row points into. */
+static bool make_row(struct rf_item_request *item, struct rf_row *ret_row)
+{
+    size_t key_size = item->key.size;
+    bool   key_only = item->blob == NULL;
+    if (key_only) {
+        item->blob = rf_blob_copy(rf_buf_slice(&item->key));
+    }
+    if (item->blob == NULL) {
+        item->rc = RF_NO_MEMORY;
+        return false;
+    }
+    rf_assert(key_size >= 1 && key_size <= RF_KEY_MAX);
+    rf_assert(key_size + item->value_size <= item->blob->size);
+    uint8_t *key = item->blob->data;
+    memcpy(key, item->key.data, key_size);
+    *ret_row = (struct rf_row){
+        .key = rf_slice(key, key_size),
+        .value = rf_slice(key + key_size, key_only ? 0 : item->value_size),
+        .blob = item->blob,
+    };
+    return true;
+}
+
+/* Moves key, value and context into one blob, as the operation wants them. */
+static bool add_context(struct rf_item_request *item, struct rf_row *row,
+                        struct rf_slice *ret_context)
+{
+    const struct rf_slice parts[3] = {row->key, row->value, rf_buf_slice(&item->context)};
+    struct rf_blob       *blob = rf_blob_new(parts[0].size + parts[1].size + parts[2].size);
+    uint8_t              *to = blob == NULL ? NULL : blob->data;
+    if (blob == NULL) {
+        item->rc = RF_NO_MEMORY;
+        return false;
+    }
+    for (uint32_t i = 0; i < 3; i++) {
+        if (parts[i].size != 0) {
+            memcpy(to, parts[i].data, parts[i].size);
+        }
+        to += parts[i].size;
+    }
+    row->key = rf_slice(blob->data, parts[0].size);
+    row->value = rf_slice(blob->data + parts[0].size, parts[1].size);
+    *ret_context = rf_slice(to - parts[2].size, parts[2].size);
+    rf_blob_drop(item->blob);
+    row->blob = item->blob = blob;
+    return true;
+}
+
+/* What a request has besides its fields. */
+struct extras {
+    struct rf_slice context; /* entries, in the row's blob */
+    struct rf_slice keyed;   /* Idempotency-Key; data NULL: none */
+    uint32_t        number;  /* in its batch, from 1 on: each operation has a key of its own */
+    bool            raw;     /* the value travels as it is */
+};
+
+static void add_key(const struct rf_exchange *exchange, struct rf_client_op *op,
+                    const struct extras *extras)
+{
+    struct rf_slice principal = rf_slice_str(rf_access_writer(exchange));
+    rf_idem_fill(op, principal, extras->keyed, rf_shard_view(exchange->host->shard)->ring->seed);
+    for (uint32_t i = 0; i < 4; i++) {
+        op->idem.hash[i] ^= (uint8_t)(extras->number >> (8 * i));
+    }
+}
+
+static bool fill_op(struct rf_exchange *exchange, struct rf_item_op *op,
+                    const struct rf_item_request *item, const struct rf_table *table,
+                    const struct rf_row *row, const struct extras *extras)
+{
+    bool    read = item->kind == RF_CLIENT_GET;
+    bool    strong = item->strong;
+    uint8_t quorum = read ? table->read_quorum : table->write_quorum;
+    rf_assert(exchange->n_ops == 0 && item->quorum <= table->n);
+    if (read && !rf_item_given(item, RF_FIELD_CONSISTENCY)) {
+        strong = table->default_strong;
+    }
+    rf_blob_take(row->blob);
+    *op = (struct rf_item_op){
+        .exchange = exchange,
+        .on_reply = rf_api_item_answer,
+        .token = rf_ring_token(rf_shard_view(exchange->host->shard)->ring->seed, row->key),
+        .conflict = table->conflict,
+        .siblings = table->keeps_siblings,
+        .weak = item->quorum != 0 && item->quorum < quorum,
+        .raw = extras->raw,
+        .client = {.kind = item->kind,
+                   .strong = strong,
+                   .explain = item->explain,
+                   .quorum = item->quorum,
+                   .table = table->id,
+                   .ttl_s = item->ttl_s,
+                   .timestamp_ms = item->timestamp_ms,
+                   .row = *row,
+                   .context = extras->context},
+    };
+    if (extras->keyed.data != NULL) {
+        add_key(exchange, &op->client, extras);
+    }
+    return (read || exchange->precondition == NULL || rf_api_make_conditional(op)) &&
+           (item->wait_ms == 0 || rf_api_make_watch(op, item));
+}
+
+/* A condition needs versions that follow each other, and a record that contains the value. */
+static bool check_condition(const struct rf_table *table, struct rf_item_request *item,
+                            const struct rf_precondition *precondition)
+{
+    if (precondition == NULL || item->kind == RF_CLIENT_GET) {
+        return true;
+    }
+    if (table->keeps_siblings) {
+        item->rc = RF_BAD_REQUEST;
+        snprintf(item->detail, sizeof(item->detail),
+                 "a table with siblings takes no condition for writes; send the context of what "
+                 "you have read");
+    } else if (item->timestamp_ms != 0) {
+        rf_item_error(item, "timestamp", "the server stamps all writes with a condition");
+    } else if (item->value_size > RF_IDEM_VALUE_MAX) {
+        item->rc = RF_TOO_LARGE;
+        snprintf(item->detail, sizeof(item->detail),
+                 "the value has %llu bytes; with a condition it may have %u",
+                 (unsigned long long)item->value_size, RF_IDEM_VALUE_MAX);
+    }
+    return item->rc == RF_OK && item->errors.size == 0;
+}
+
+/* Makes the operation of a request that has been taken apart. False: it is refused, and has its answer. */
+static bool make_op(struct rf_exchange *exchange, struct rf_item_op *op,
+                    struct rf_item_request *item, struct extras *extras)
+{
+    const struct rf_table *table = NULL;
+    struct rf_row          row = {0};
+    op->exchange = exchange;
+    if (!check_item(exchange, item, &table) ||
+        !check_condition(table, item, exchange->precondition) || !make_row(item, &row) ||
+        (item->context.size != 0 && !add_context(item, &row, &extras->context))) {
+        refuse_item(op, item);
+        return false;
+    }
+    if (!fill_op(exchange, op, item, table, &row, extras)) {
+        rf_assert(!exchange->batch.is);
+        exchange->ops = op; /* freed with the answer */
+        exchange->n_ops = 1;
+        item->rc = RF_NO_MEMORY;
+        refuse_item(op, item);
+        return false;
+    }
+    return true;
+}
+
+void rf_api_make_op(struct rf_exchange *exchange, struct rf_item_op *op,
+                    struct rf_item_request *item, struct rf_slice keyed, uint32_t number)
+{
+    struct extras extras = {.keyed = item->kind == RF_CLIENT_GET ? rf_slice(NULL, 0) : keyed,
+                            .number = number + 1};
+    (void)make_op(exchange, op, item, &extras);
+}
+
+enum rf_rc rf_api_check_json(const struct rf_exchange *exchange, const char **ret_why)
+{
+    bool media = media_ok(exchange);
+    *ret_why =
+        media ? "the body must not have a Content-Encoding" : "the body must be application/json";
+    return media && encoding_ok(exchange) ? RF_OK : RF_UNSUPPORTED_MEDIA;
+}
+
+/* Takes what the headers have. RF_OK, or the problem with its detail, a constant. */
+static enum rf_rc take_headers(const struct rf_exchange *exchange, struct rf_item_request *item,
+                               struct extras *extras, const char **ret_why)
+{
+    const struct rf_http_request *request = exchange->request;
+    struct rf_slice               context = rf_http_header(request, "ringfort-context");
+    bool                          write = item->kind != RF_CLIENT_GET;
+    bool has_body = item->kind == RF_CLIENT_PUT || (write && exchange->body.size != 0);
+    /* Reads are idempotent as they are. */
+    if (write && !rf_ok(rf_idem_header(request, &extras->keyed, ret_why))) {
+        return RF_BAD_REQUEST;
+    }
+    if (write && extras->keyed.data != NULL && exchange->precondition != NULL) {
+        *ret_why = "a write has an Idempotency-Key or a condition, not both";
+        return RF_BAD_REQUEST;
+    }
+    if (has_body && !extras->raw && rf_api_check_json(exchange, ret_why) != RF_OK) {
+        return RF_UNSUPPORTED_MEDIA;
+    }
+    if (has_body && !encoding_ok(exchange)) {
+        *ret_why = "the body must not have a Content-Encoding";
+        return RF_UNSUPPORTED_MEDIA;
+    }
+    if (context.data != NULL && rf_http_repeats(request, "ringfort-context")) {
+        *ret_why = "a request has one Ringfort-Context at most";
+        return RF_BAD_REQUEST;
+    }
+    if (context.data != NULL) {
+        rf_item_take(item, RF_FIELD_CONTEXT, context);
+    }
+    return RF_OK;
+}
+
+/* Takes table and key from the path, and value and ttl as they are. */
+static void take_raw(const struct rf_exchange *exchange, struct rf_item_request *item)
+{
+    static const char *const        names[RF_CAPTURES_MAX] = {"table", "key"};
+    static const enum rf_item_field fields[RF_CAPTURES_MAX] = {RF_FIELD_TABLE, RF_FIELD_KEY};
+    struct rf_slice                 ttl = rf_http_header(exchange->request, "ringfort-ttl");
+    for (uint32_t i = 0; i < RF_CAPTURES_MAX; i++) {
+        struct rf_buf text = {0};
+        if (rf_ok(rf_http_decode(exchange->captured[i], false, &text))) {
+            rf_item_take(item, fields[i], rf_buf_slice(&text));
+        } else {
+            rf_item_error(item, names[i], "has a broken escape: use % and two hex digits");
+        }
+        rf_buf_fini(&text);
+    }
+    if (ttl.data != NULL && rf_http_repeats(exchange->request, "ringfort-ttl")) {
+        rf_item_error(item, "ttl", "stands in several headers Ringfort-TTL");
+    } else if (ttl.data != NULL) {
+        rf_item_take(item, RF_FIELD_TTL, ttl);
+    }
+    if (item->kind == RF_CLIENT_PUT) {
+        rf_item_take_raw(item, exchange->body);
+    }
+}
+
+static void start_item(struct rf_exchange *exchange, enum rf_client_kind kind, bool raw)
+{
+    const char            *why = NULL;
+    struct extras          extras = {.raw = raw};
+    struct rf_item_request item = {
+        .kind = kind,
+        .max_value_bytes = (uint64_t)exchange->host->live.max_value_bytes,
+    };
+    item.rc = take_headers(exchange, &item, &extras, &why);
+    if (item.rc != RF_OK) {
+        snprintf(item.detail, sizeof(item.detail), "%s", why);
+    } else {
+        if (raw) {
+            take_raw(exchange, &item);
+        }
+        rf_item_parse(&item, exchange->request->query, exchange->body);
+    }
+    if (make_op(exchange, &exchange->one, &item, &extras)) {
+        exchange->ops = &exchange->one;
+        exchange->n_ops = 1;
+        rf_exchange_run(exchange);
+    }
+    rf_item_fini(&item);
+}
+
+void rf_api_item_get(struct rf_exchange *exchange)
+{
+    start_item(exchange, RF_CLIENT_GET, false);
+}
+
+void rf_api_item_put(struct rf_exchange *exchange)
+{
+    start_item(exchange, RF_CLIENT_PUT, false);
+}
+
+void rf_api_item_delete(struct rf_exchange *exchange)
+{
+    start_item(exchange, RF_CLIENT_DELETE, false);
+}
+
+void rf_api_raw_get(struct rf_exchange *exchange)
+{
+    start_item(exchange, RF_CLIENT_GET, true);
+}
+
+void rf_api_raw_put(struct rf_exchange *exchange)
+{
+    start_item(exchange, RF_CLIENT_PUT, true);
+}
+
+void rf_api_raw_delete(struct rf_exchange *exchange)
+{
+    start_item(exchange, RF_CLIENT_DELETE, true);
+}

@@ -1,0 +1,116 @@
+/* GET …?wait=30s&after=VERSION: the answer comes when the item has another version than the client knows. */
+#include "base/assert.h"
+#include "base/mem.h"
+#include "format/set.h"
+#include "io/clock.h"
+#include "server/api/api.h"
+#include "server/api/items/item_request.h"
+#include "server/http/connection.h"
+#include "server/http/watch.h"
+
+#define AGAIN_US 20000000u /* by then the item is read again: a notice may be lost */
+#define RETRY_US 1000000u  /* after a read that has failed */
+#define SPREAD_US 5000000u /* so that many requests do not read at the same time */
+
+static uint64_t sooner(uint64_t a, uint64_t b)
+{
+    return a != 0 && a < b ? a : b;
+}
+
+/* The item's version, or RF_WATCH_NONE. @param ret_expiry_ms when the next part of it expires; 0: never */
+static void take_state(const struct rf_reply *reply, char ret_tag[RF_TAG_SIZE],
+                       uint64_t *ret_expiry_ms)
+{
+    struct rf_set set = {0};
+    uint64_t      now_ms = rf_clock_now().wall_ms;
+    bool          lives = reply->rc == RF_OK;
+    *ret_expiry_ms = lives ? reply->row.expiry_ms : 0;
+    if (lives && (reply->row.flags & RF_ROW_SET) != 0 && rf_ok(rf_set_open(&reply->row, &set))) {
+        lives = false;
+        *ret_expiry_ms = 0;
+        for (uint32_t i = 0; i < set.n_values; i++) {
+            uint64_t expiry_ms = rf_set_value_at(&set, i).expiry_ms;
+            bool     value_lives = expiry_ms == 0 || expiry_ms > now_ms;
+            lives = lives || value_lives;
+            if (value_lives && expiry_ms != 0) {
+                *ret_expiry_ms = sooner(*ret_expiry_ms, expiry_ms);
+            }
+        }
+    }
+    rf_api_tag(&reply->row, ret_tag);
+    if (!lives) {
+        memset(ret_tag, 0, RF_TAG_SIZE);
+        memcpy(ret_tag, RF_WATCH_NONE, sizeof(RF_WATCH_NONE));
+    }
+}
+
+bool rf_api_watch_rests(struct rf_item_op *op, enum rf_rc rc, const char *tag, uint64_t expiry_ms)
+{
+    struct rf_watch      *watch = op->watch;
+    struct rf_shard_host *host = op->exchange->host;
+    struct rf_time        now = rf_loop_now(&host->base.loop);
+    bool                  waits = op->exchange->conn != NULL && now.mono_us < watch->ends_us &&
+                 !atomic_load(&host->base.server->draining);
+    rf_assert(watch != NULL && watch->op == op);
+    uint64_t read_us = now.mono_us + AGAIN_US + (op->token >> 8) % SPREAD_US;
+    if (rc == RF_OK ? strcmp(tag, watch->after) != 0 : !watch->has_read || !rf_rc_retryable(rc)) {
+        return false;
+    }
+    watch->failed = rc;
+    watch->has_read = true;
+    if (!waits) {
+        rf_watch_end(op);
+        return true;
+    }
+    if (rc != RF_OK) {
+        read_us = now.mono_us + RETRY_US;
+    } else if (expiry_ms != 0) { /* nobody writes then */
+        uint64_t left_ms = expiry_ms > now.wall_ms ? expiry_ms - now.wall_ms : 0;
+        read_us = sooner(now.mono_us + (left_ms + 1) * 1000, read_us);
+    }
+    rf_watch_rest(op, read_us);
+    rf_exchange_go_on(
+        op->exchange->conn); /* requests behind this one may have waited for the read */
+    return true;
+}
+
+static void on_reply(struct rf_item_op *op, const struct rf_reply *reply)
+{
+    char       tag[RF_TAG_SIZE];
+    uint64_t   expiry_ms = 0;
+    enum rf_rc rc = reply->rc == RF_ITEM_NOT_FOUND ? RF_OK : reply->rc;
+    take_state(reply, tag, &expiry_ms);
+    if (!rf_api_watch_rests(op, rc, tag, expiry_ms)) {
+        rf_api_item_answer(op, reply);
+    }
+}
+
+/* A wait ends when its token expires: the client must not see what is written later. */
+static uint64_t allowed_wait_ms(const struct rf_exchange *exchange, uint64_t wait_ms,
+                                uint64_t wall_ms)
+{
+    if (exchange->expires_ms == 0) {
+        return wait_ms;
+    }
+    return sooner(wait_ms, exchange->expires_ms > wall_ms ? exchange->expires_ms - wall_ms : 0);
+}
+
+bool rf_api_make_watch(struct rf_item_op *op, const struct rf_item_request *item)
+{
+    struct rf_watch *watch = RF_NEW(struct rf_watch);
+    struct rf_time   now = rf_loop_now(&op->exchange->host->base.loop);
+    if (watch == NULL) {
+        return false;
+    }
+    _Static_assert(sizeof(watch->after) == sizeof(item->after), "both hold a version");
+    memcpy(watch->after, item->after, sizeof(watch->after));
+    watch->ends_us = now.mono_us + allowed_wait_ms(op->exchange, item->wait_ms, now.wall_ms) * 1000;
+    rf_assert(item->wait_ms != 0 && op->watch == NULL);
+    op->watch = watch;
+    op->exchange->waits = true;
+    op->on_reply = op->list != NULL ? op->on_reply : on_reply;
+    op->client.strong = true; /* an older version would count as a change */
+    op->client.watched = true;
+    rf_watch_begin(op);
+    return true;
+}

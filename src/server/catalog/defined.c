@@ -1,0 +1,584 @@
+#include "server/catalog/defined.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/assert.h"
+#include "base/file.h"
+#include "base/hash.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "config/fixed.h"
+#include "config/hook_config.h"
+#include "io/fs_posix.h"
+#include "plugins/load/check.h"
+#include "server/host/control_host.h"
+#include "server/host/rates.h"
+#include "server/host/shard_host.h"
+#include "server/catalog/tables.h"
+#include "storage/file/whole_file.h"
+
+struct rf_server_table *rf_defined_find(const struct rf_server *server, const char *name)
+{
+    struct rf_table_slot *slot = rf_table_slot_find(&server->tables, name);
+    return slot == NULL ? NULL : atomic_load(&slot->table);
+}
+
+struct rf_server_table *rf_defined_by_id(const struct rf_server *server, uint64_t id)
+{
+    struct rf_server_table *table = NULL;
+    for (uint32_t at = 0; (table = rf_table_slots_next(&server->tables, &at)) != NULL;) {
+        if (table->policy.id == id) {
+            break;
+        }
+    }
+    return table;
+}
+
+uint32_t rf_defined_count(const struct rf_server *server)
+{
+    uint32_t n = 0;
+    for (uint32_t at = 0; rf_table_slots_next(&server->tables, &at) != NULL;) {
+        n++;
+    }
+    return n;
+}
+
+/* ---- A definition ------------------------------------------------------------------------- */
+
+/* A definition as if it were a table file. */
+struct parsed {
+    struct rf_document     document;
+    struct rf_table_config config;
+    struct rf_table_file   file;
+    struct rf_problems     problems;
+};
+
+/* False: it is wrong; see the problems. */
+static bool parse(struct rf_slice text, struct parsed *ret_parsed)
+{
+    *ret_parsed = (struct parsed){.file = {.path = "definition"}};
+    ret_parsed->file.config = &ret_parsed->config;
+    ret_parsed->file.document = &ret_parsed->document;
+    return rf_ok(rf_table_config_parse("definition", text, &ret_parsed->config,
+                                       &ret_parsed->document, &ret_parsed->problems));
+}
+
+static void forget(struct parsed *parsed)
+{
+    rf_document_free(&parsed->document);
+    rf_problems_fini(&parsed->problems);
+}
+
+/* Makes a table of a definition. One that this node cannot use gets a `problem`. NULL without memory. */
+static struct rf_server_table *make_table(struct rf_server *server, const char *name,
+                                          uint32_t incarnation, struct rf_slice text)
+{
+    struct parsed           parsed;
+    struct rf_server_table *table = RF_NEW(struct rf_server_table);
+    if (table == NULL) {
+        return NULL;
+    }
+    table->incarnation = incarnation;
+    if (parse(text, &parsed)) {
+        rf_tables_fill(server, table, &parsed.file, incarnation, &parsed.problems);
+    }
+    if (name[0] != 0) {
+        snprintf(table->config.table, sizeof(table->config.table), "%s", name);
+        table->policy.id = rf_table_id(name, incarnation);
+    }
+    if (parsed.problems.count != 0 && table->problem[0] == 0) {
+        snprintf(table->problem, sizeof(table->problem), "%.500s",
+                 parsed.problems.n_list == 0 ? "its definition is wrong"
+                                             : parsed.problems.list[0].message);
+    }
+    forget(&parsed);
+    return table;
+}
+
+static struct rf_slice text_of(const struct rf_blob *text)
+{
+    return rf_slice(text->data, text->size);
+}
+
+bool rf_defined_agrees(struct rf_server *server, const struct rf_map_table *definition,
+                       struct rf_slice fixed)
+{
+    struct rf_server_table *defined =
+        make_table(server, definition->name, definition->incarnation, text_of(definition->text));
+    bool agrees = defined != NULL && rf_fixed_agree(rf_buf_slice(&defined->fixed), fixed);
+    rf_server_table_discard(defined);
+    return agrees;
+}
+
+/* Hooks whose plugin is refused on this node do not run here; the table works. Those of a table that this node cannot use are
+ * added, too: else the changes that wait for them would be deleted. */
+static void add_hooks(struct rf_server *server, const struct rf_server_table *table)
+{
+    struct parsed   parsed;
+    struct rf_slice text = rf_slice(table->definition->data, table->definition->size);
+    if (table->config.n_hooks == 0) {
+        return;
+    }
+    if (!server->config.plugins.allow_io) {
+        rf_log(RF_LOG_ERROR, "hooks_not_allowed",
+               "table=%s text=\"its hooks do not run on this node: plugins.allow_io is off\"",
+               table->config.table);
+        return;
+    }
+    if (parse(text, &parsed)) {
+        rf_tables_add_hooks(server, table, &parsed.file, &parsed.problems);
+    }
+    forget(&parsed);
+}
+
+/* Makes a table for a slot. NULL without memory. @param text, places the definition's present ones, or those after the step under way */
+static struct rf_server_table *make_used(struct rf_server          *server,
+                                         const struct rf_map_table *definition,
+                                         struct rf_blob *text, uint64_t places)
+{
+    struct rf_server_table *table =
+        make_table(server, definition->name, definition->incarnation, text_of(text));
+    if (table == NULL) {
+        return NULL;
+    }
+    rf_table_slots_keep_plugins(&server->tables, table);
+    rf_tables_set_places(table, places);
+    table->definition = rf_blob_take(text);
+    table->is_applied = definition->file_ms == 0;
+    if (table->problem[0] != 0) {
+        rf_log(RF_LOG_ERROR, "table_unusable", "table=%s text=\"%s\"", definition->name,
+               table->problem);
+    }
+    return table;
+}
+
+static bool same_placement(const struct rf_server_table *before,
+                           const struct rf_server_table *after)
+{
+    return strcmp(before->config.placement.plugin, after->config.placement.plugin) == 0 &&
+           before->placement_options == after->placement_options;
+}
+
+/* Does the definition need other owners, or other quorums? */
+static bool moves_rows(const struct rf_server_table *before, const struct rf_server_table *after)
+{
+    const struct rf_table_config *was = &before->config, *is = &after->config;
+    return was->n != is->n || was->write_quorum != is->write_quorum ||
+           was->read_quorum != is->read_quorum || !same_placement(before, after);
+}
+
+/* Compaction forgets what is older than max_ttl, since all older values have expired as well: that must stay true for items
+ * that were written before. */
+static bool shortens_lives(const struct rf_table_config *before,
+                           const struct rf_table_config *after)
+{
+    return after->max_ttl_ms != 0 &&
+           (before->max_ttl_ms == 0 || after->max_ttl_ms < before->max_ttl_ms);
+}
+
+/* What a definition may not change, or have. @param before the table in use; NULL: there is none */
+static enum rf_rc check_table(const struct rf_server_table *before,
+                              const struct rf_server_table *table, char ret_why[320])
+{
+    const char *problem = table->problem[0] != 0 ? table->problem : table->lacks;
+    if (problem[0] != 0) {
+        snprintf(ret_why, 320, "%.310s", problem);
+        return RF_INVALID_VALUE;
+    }
+    if (before != NULL && before->config.n != 0 &&
+        (strcmp(before->config.conflict.plugin, table->config.conflict.plugin) != 0 ||
+         before->conflict_options != table->conflict_options)) {
+        snprintf(
+            ret_why, 320,
+            "the conflict plugin, and of a merging one all options but sizes and times, decide how values are stored, so they stay as "
+            "they are: make a table with another name, copy the items, then drop this table");
+        return RF_CONFLICT;
+    }
+    if (before != NULL && before->config.n != 0 &&
+        shortens_lives(&before->config, &table->config)) {
+        snprintf(
+            ret_why, 320,
+            "max_ttl can only grow: items that were written before may live longer. Lower `ttl` "
+            "instead: it holds for new items that name none");
+        return RF_CONFLICT;
+    }
+    return RF_OK;
+}
+
+/* The node that is asked must be able to run the hooks. @param before the table in use; NULL: there is none */
+static void check_hooks(const struct rf_server *server, const struct rf_server_table *before,
+                        struct rf_slice text, struct rf_server_table *made)
+{
+    struct parsed parsed;
+    bool          same = before != NULL && before->hooks == made->hooks;
+    if (made->problem[0] != 0 || made->config.n_hooks == 0) {
+        return;
+    }
+    if (!same && server->hooks != NULL &&
+        rf_hooks_room(server->hooks, made->config.table) < made->config.n_hooks) {
+        snprintf(made->problem, sizeof(made->problem),
+                 "all tables together have at most %u hooks: remove one from another table first",
+                 RF_HOOKS_MAX);
+        return;
+    }
+    if (parse(text, &parsed) &&
+        rf_hooks_config_allowed(&server->config, &parsed.file, &parsed.problems)) {
+        rf_plugins_check(server->config.plugins.dir, &parsed.file, NULL, &parsed.problems);
+    }
+    if (parsed.problems.count != 0 && parsed.problems.n_list != 0) {
+        snprintf(made->problem, sizeof(made->problem), "%.500s", parsed.problems.list[0].message);
+    }
+    forget(&parsed);
+}
+
+/* The table for RF_TOPOLOGY_RESHAPE. NULL without memory. */
+static struct rf_blob *join_texts(const struct rf_server_table *before, const struct rf_blob *table)
+{
+    const struct rf_blob *present = before->definition != NULL ? before->definition : before->file;
+    size_t                used = strlen((const char *)table->data) + 1;
+    struct rf_buf         all = {0};
+    if (present == NULL) {
+        return NULL;
+    }
+    rf_buf_append(&all, table->data, used);
+    rf_buf_append(&all, present->data, present->size);
+    rf_buf_append(&all, "", 1);
+    rf_buf_append(&all, table->data + used, table->size - used);
+    struct rf_blob *joined = all.failed ? NULL : rf_blob_copy(rf_buf_slice(&all));
+    rf_buf_fini(&all);
+    return joined;
+}
+
+enum rf_rc rf_defined_check(struct rf_server *server, struct rf_blob *table, uint32_t n_owners,
+                            struct rf_map_command *ret_command, char ret_why[320])
+{
+    const char                   *name = (const char *)table->data;
+    size_t                        used = strlen(name) + 1;
+    const struct rf_server_table *before = rf_defined_find(server, name);
+    struct rf_server_table       *made =
+        make_table(server, "", 1, rf_slice(table->data + used, table->size - used));
+    enum rf_rc rc = made == NULL ? RF_NO_MEMORY : RF_INVALID_VALUE;
+    rf_assert(used > 1 && used <= table->size);
+    snprintf(ret_why, 320, "out of memory");
+    if (made == NULL) {
+        return rc;
+    }
+    if (before != NULL && before->config.n != 0 && same_placement(before, made)) {
+        rf_tables_set_places(made, before->places);
+    }
+    check_hooks(server, before, rf_slice(table->data + used, table->size - used), made);
+    if (made->problem[0] == 0 && made->view.name[0] != 0 && strcmp(made->view.name, name) != 0) {
+        snprintf(ret_why, 320, "the definition is that of a table '%s'", made->view.name);
+    } else {
+        rc = check_table(before, made, ret_why);
+    }
+    if (rc == RF_OK && before == NULL && rf_defined_count(server) >= RF_TABLES_MAX) {
+        snprintf(ret_why, 320, "a cluster has at most %u tables at a time: drop one first",
+                 RF_TABLES_MAX);
+        rc = RF_CONFLICT;
+    }
+    bool moves = rc == RF_OK && before != NULL && before->config.n != 0 && moves_rows(before, made);
+    if (moves && made->config.n > before->config.n && made->config.n > n_owners) {
+        snprintf(
+            ret_why, 320,
+            "the table would have %u copies of each key, and only %u nodes have data; let other "
+            "nodes join first",
+            (unsigned)made->config.n, n_owners);
+        rc = RF_CONFLICT;
+    }
+    struct rf_blob *text = rc != RF_OK ? NULL
+                           : moves     ? join_texts(before, table)
+                                       : rf_blob_take(table);
+    ret_command->command = moves ? RF_TOPOLOGY_RESHAPE : RF_TOPOLOGY_DEFINE;
+    ret_command->table = text;
+    ret_command->places = moves ? before->places : made->places;
+    ret_command->next_places = moves ? made->places : 0;
+    rf_server_table_discard(made);
+    return rc == RF_OK && text == NULL ? RF_NO_MEMORY : rc;
+}
+
+/* ---- The file ----------------------------------------------------------------------------- */
+
+void rf_defined_load(struct rf_server *server)
+{
+    char          path[RF_PATH_MAX + 16], why[RF_FILE_WHY];
+    struct rf_buf text = {0};
+    snprintf(path, sizeof(path), "%s/" RF_DEFINED_FILE, server->config.node.data_dir);
+    FILE    *file = rf_file_open(path, RF_FILE_PUBLIC, why);
+    uint8_t *start = file == NULL ? NULL : rf_buf_reserve(&text, RF_DEFINED_MAX);
+    text.size = start == NULL ? 0 : fread(start, 1, RF_DEFINED_MAX, file);
+    if (file != NULL) {
+        fclose(file);
+    }
+    (void)rf_map_tables_read(rf_buf_slice(&text), &server->defined);
+    rf_buf_fini(&text);
+}
+
+static void save(struct rf_server *server)
+{
+    struct rf_buf text = {0};
+    rf_map_tables_write(&text, &server->defined);
+    struct rf_result saved = text.failed
+                                 ? rf_result(RF_NO_MEMORY)
+                                 : rf_whole_file_write(rf_fs_posix(), server->config.node.data_dir,
+                                                       RF_DEFINED_FILE, rf_buf_slice(&text));
+    if (!rf_ok(saved)) {
+        rf_log(RF_LOG_WARN, "definitions_not_written",
+               "why=\"%s\" text=\"the next start takes the tables from the cluster's map\"",
+               rf_rc_text(saved.rc));
+    }
+    rf_buf_fini(&text);
+}
+
+void rf_defined_add(struct rf_server *server)
+{
+    for (uint32_t t = 0; t < server->defined.n_tables; t++) {
+        const struct rf_map_table *definition = &server->defined.tables[t];
+        struct rf_table_slot      *slot = rf_table_slot_get(&server->tables, definition->name);
+        rf_assert(slot != NULL);
+        if (definition->text != NULL && atomic_load(&slot->table) == NULL) {
+            struct rf_server_table *table =
+                make_used(server, definition, definition->text, definition->places);
+            if (table == NULL) {
+                continue; /* the first map brings it */
+            }
+            atomic_store(&table->other_file, slot->has_other_file);
+            atomic_store(&slot->table, table);
+            add_hooks(server, table);
+        }
+        slot->followed =
+            definition->next != NULL ? 0 : rf_map_table_digest(&server->defined, definition->name);
+    }
+}
+
+static bool is_known(const struct rf_server *server, uint64_t table)
+{
+    bool known = false;
+    for (uint32_t s = 0; s < server->n_shards && !known; s++) {
+        known = rf_store_policy(rf_engine_store(server->engine, s), table) != NULL;
+    }
+    return known;
+}
+
+struct rf_result rf_defined_drop(struct rf_server *server)
+{
+    for (uint32_t t = 0; t < server->defined.n_tables; t++) {
+        const struct rf_map_table *table = &server->defined.tables[t];
+        uint32_t last = table->text == NULL ? table->incarnation : table->incarnation - 1;
+        for (uint32_t i = 1; i <= last; i++) {
+            struct rf_table_policy policy = {.id = rf_table_id(table->name, i), .dropped = true};
+            if (is_known(server, policy.id)) {
+                RF_TRY(rf_engine_add_table(server->engine, &policy));
+            }
+        }
+    }
+    return rf_result(RF_OK);
+}
+
+/* ---- A new map ---------------------------------------------------------------------------- */
+
+struct policy_task {
+    struct rf_task         task; /* first */
+    struct rf_table_policy policy;
+};
+
+static bool set_policy(struct rf_task *task, struct rf_thread *thread)
+{
+    const struct rf_table_policy *policy = &((struct policy_task *)task)->policy;
+    enum rf_rc rc = rf_store_set_policy(rf_shard_host_of(thread)->store, policy).rc;
+    if (rc != RF_OK) {
+        rf_log(RF_LOG_ERROR, "table_not_changed", "table=%016llx text=\"%s; restart the node\"",
+               (unsigned long long)policy->id,
+               rc == RF_CONFLICT ? "the table was dropped, and an older map has brought it back"
+                                 : "out of memory");
+    }
+    return true;
+}
+
+/* The stores get the policy before the next view: tasks of one thread keep their order. */
+static void send_policy(struct rf_control_host *host, const struct rf_table_policy *policy)
+{
+    rf_assert(host->base.number == host->base.server->n_shards);
+    for (uint32_t s = 0; s < host->base.server->n_shards; s++) {
+        struct policy_task *task = RF_NEW(struct policy_task);
+        if (task == NULL) {
+            rf_log(RF_LOG_ERROR, "table_not_changed", "text=\"out of memory; restart the node\"");
+            return;
+        }
+        task->task.run = set_policy;
+        task->policy = *policy;
+        rf_task_send(&host->base, s, &task->task);
+    }
+}
+
+/* The hooks of a table run on until it has others, or another id. @param before, after NULL: the table is new, or dropped */
+static void follow_hooks(struct rf_server *server, const struct rf_server_table *before,
+                         const struct rf_server_table *after)
+{
+    if (before != NULL && after != NULL && before->hooks == after->hooks &&
+        before->view.id == after->view.id) {
+        return;
+    }
+    if (after != NULL) {
+        add_hooks(server, after);
+    }
+    if (before != NULL) {
+        rf_hooks_end(server->hooks, before->config.table);
+    }
+    struct rf_result started = rf_hooks_start_added(server->hooks);
+    if (after != NULL && !rf_ok(started)) {
+        rf_log(RF_LOG_ERROR, "hooks_not_started", "table=%s why=\"%s\"", after->config.table,
+               rf_rc_text(started.rc));
+    }
+}
+
+/* Does this node's file of the table go on counting? */
+static bool keeps_file(struct rf_server *server, const struct rf_server_table *table,
+                       const struct rf_map_table *definition)
+{
+    if (table == NULL || table->definition != NULL || definition->file_ms == 0) {
+        return false;
+    }
+    bool places_alike =
+        table->places == 0 || definition->places == 0 || table->places == definition->places;
+    if (places_alike && rf_defined_agrees(server, definition, rf_buf_slice(&table->fixed))) {
+        return true;
+    }
+    rf_tables_log_ignored(definition);
+    rf_server_forget_fixed(server, definition->name);
+    return false;
+}
+
+static void replace(struct rf_control_host *host, struct rf_table_slot *slot,
+                    const struct rf_map_table *definition, struct rf_server_table *after)
+{
+    struct rf_server_table *before = atomic_load(&slot->table);
+    if (before == NULL && after == NULL) {
+        return;
+    }
+    if (after != NULL) {
+        bool ignores =
+            before != NULL && (before->definition == NULL || atomic_load(&before->other_file));
+        atomic_store(&after->other_file, ignores && !after->is_applied);
+        send_policy(host, &after->policy);
+    }
+    atomic_store(&slot->table, after);
+    if (before != NULL && (after == NULL || after->incarnation != before->incarnation)) {
+        struct rf_table_policy dropped = {.id = before->policy.id, .dropped = true};
+        send_policy(host, &dropped);
+    }
+    follow_hooks(host->base.server, before, after);
+    rf_server_table_retire(before, &host->base);
+    rf_log(RF_LOG_INFO, after == NULL ? "table_dropped" : "table_defined",
+           "table=%s incarnation=%u", definition->name, definition->incarnation);
+}
+
+/* False without memory: nothing has changed. */
+static bool follow(struct rf_control_host *host, struct rf_table_slot *slot,
+                   const struct rf_map_table *definition)
+{
+    struct rf_server       *server = host->base.server;
+    struct rf_server_table *after = NULL, *next = NULL;
+    if (keeps_file(server, atomic_load(&slot->table), definition)) {
+        return true;
+    }
+    if (definition->text != NULL) {
+        after = make_used(server, definition, definition->text, definition->places);
+    }
+    if (definition->next != NULL) {
+        next = make_used(server, definition, definition->next, definition->next_places);
+    }
+    if ((after == NULL) != (definition->text == NULL) ||
+        (next == NULL) != (definition->next == NULL)) {
+        rf_server_table_retire(after, &host->base);
+        rf_server_table_retire(next, &host->base);
+        return false;
+    }
+    rf_server_table_retire(slot->next, &host->base);
+    slot->next = next;
+    replace(host, slot, definition, after);
+    return true;
+}
+
+static int by_name(const void *a, const void *b)
+{
+    const struct rf_table *left = a;
+    const struct rf_table *right = b;
+    return strcmp(left->name, right->name);
+}
+
+/* As requests see the table while it changes. False: this node cannot place it after the step; others serve it. */
+static bool fill_next(const struct rf_server_table *next, struct rf_table *table)
+{
+    if (next != NULL) {
+        table->next_placement = next->view.placement;
+        table->next_copies = next->view.n;
+        table->next_write_quorum = next->view.write_quorum;
+        table->next_read_quorum = next->view.read_quorum;
+    }
+    return next == NULL || next->problem[0] == 0;
+}
+
+void rf_defined_list(struct rf_control_host *host)
+{
+    struct rf_server *server = host->base.server;
+    uint32_t          n_before = host->n_tables;
+    host->n_tables = 0;
+    host->unusable = NULL;
+    host->n_files = 0;
+    for (uint32_t t = 0; t < server->tables.n; t++) {
+        struct rf_table_slot         *slot = &server->tables.list[t];
+        const struct rf_server_table *table = atomic_load(&slot->table);
+        if (table == NULL) {
+            continue;
+        }
+        rf_rates_set(&slot->rate, (uint64_t)table->config.requests_per_second);
+        host->tables[host->n_tables] = table->view;
+        host->tables[host->n_tables].rate = &slot->rate;
+        if (table->problem[0] == 0 && fill_next(slot->next, &host->tables[host->n_tables])) {
+            host->n_tables++;
+        } else {
+            host->unusable = slot->name;
+        }
+        if (table->offer.text != NULL && table->problem[0] == 0) {
+            host->files[host->n_files] = table->offer;
+            host->files[host->n_files++].places = table->places;
+        }
+    }
+    qsort(host->tables, host->n_tables, sizeof(*host->tables), by_name);
+    for (uint32_t t = 0; host->view != NULL && t < host->n_tables && n_before != 0; t++) {
+        const struct rf_table *last = rf_view_table_by_id(host->view, host->tables[t].id);
+        host->tables[t].misplaced = last != NULL && last->misplaced;
+    }
+}
+
+bool rf_defined_follow(struct rf_control_host *host)
+{
+    struct rf_server    *server = host->base.server;
+    const struct rf_map *map = rf_control_map(host->control);
+    bool                 changed = false, all = true;
+    for (uint32_t t = 0; t < map->n_tables; t++) {
+        struct rf_table_slot *slot = rf_table_slot_get(&server->tables, map->tables[t].name);
+        uint64_t              digest = rf_map_table_digest(map, map->tables[t].name);
+        if (slot != NULL && slot->followed == digest) {
+            continue;
+        }
+        if (slot != NULL && follow(host, slot, &map->tables[t])) {
+            slot->followed = digest;
+            changed = true;
+        } else {
+            all = false;
+        }
+    }
+    if (changed) {
+        rf_defined_list(host);
+        rf_control_set_tables(host->control, host->tables, host->n_tables, host->unusable);
+        rf_control_set_files(host->control, host->files, host->n_files);
+        rf_map_tables_fini(&server->defined);
+        if (rf_ok(rf_map_tables_copy(map, &server->defined))) {
+            save(server);
+        }
+    }
+    return all;
+}

@@ -1,0 +1,314 @@
+#include "server/catalog/rights.h"
+
+#include <jansson.h>
+#include <stdio.h>
+
+#include "base/assert.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "ring/map_rights.h"
+#include "server/host/control_host.h"
+#include "server/host/rates.h"
+#include "server/host/shard_host.h"
+
+/* ---- Both sources ------------------------------------------------------------------------- */
+
+/* Limits go on where they were: a new token must not open the door for a moment. */
+static void set_rates(const struct rf_rights *rights, struct rf_auth *auth)
+{
+    for (uint32_t i = 0; i < rf_auth_n_roles(auth); i++) {
+        const struct rf_role *role = rf_auth_role(auth, i);
+        const struct rf_role *before =
+            rights->auth == NULL ? NULL : rf_tokens_role(&rights->auth->tokens, role->name);
+        struct rf_rate *rate = &auth->rates[i];
+        if (before != NULL) {
+            struct rf_rate *last = rf_auth_rate(rights->auth, before);
+            atomic_store(&rate->interval_ns, atomic_load(&last->interval_ns));
+            atomic_store(&rate->due_ns, atomic_load(&last->due_ns));
+            atomic_store(&rate->limit, atomic_load(&last->limit));
+        }
+        rf_rates_set(rate,
+                     (uint64_t)(role->requests_per_second != 0 ? role->requests_per_second
+                                                               : rights->requests_per_second));
+    }
+}
+
+bool rf_rights_join(struct rf_server *server)
+{
+    struct rf_rights *rights = &server->rights;
+    struct rf_auth   *auth = rf_auth_new(server->config.auth.none);
+    if (auth == NULL) {
+        return false;
+    }
+    auth->tokens = rights->cluster;
+    if (!rf_tokens_add(&auth->tokens, &rights->file)) {
+        rf_log(
+            RF_LOG_ERROR, "too_many_tokens",
+            "text=\"the tokens file and the cluster have more than %u tokens or %u roles together; "
+            "the last ones of the file are not in use\"",
+            RF_TOKENS_MAX, RF_ROLES_MAX);
+    }
+    rf_assert(auth->tokens.n <= RF_TOKENS_MAX && auth->tokens.n_roles <= RF_ROLES_MAX);
+    rf_auth_seal(auth);
+    set_rates(rights, auth);
+    rf_auth_drop(rights->auth);
+    rights->auth = auth;
+    return true;
+}
+
+/* ---- Texts -------------------------------------------------------------------------------- */
+
+/* The part of a name behind `kind`; NULL: it is of another kind. */
+static const char *name_of(const char *name, const char *kind)
+{
+    size_t n = strlen(kind);
+    return strncmp(name, kind, n) == 0 ? name + n : NULL;
+}
+
+/* Reads one right as a tokens file of its own, so that a wrong text harms no other right. It ends with a line, so that no comment hides
+ * the bracket. Adds to the tokens. RF_OK, RF_CONFIG_INVALID, RF_NO_MEMORY. */
+static enum rf_rc take_right(const char *name, struct rf_slice text, struct rf_tokens *tokens,
+                             struct rf_problems *problems)
+{
+    const char   *role = name_of(name, RF_RIGHTS_ROLE);
+    struct rf_buf file = {0};
+    enum rf_rc    rc = RF_NO_MEMORY;
+    rf_buf_append_str(&file, role != NULL ? "tokens: []\nroles: {\"" : "tokens: [");
+    rf_buf_append_str(&file, role != NULL ? role : "");
+    rf_buf_append_str(&file, role != NULL ? "\": " : "");
+    rf_buf_append_slice(&file, text);
+    rf_buf_append_str(&file, role != NULL ? "\n}\n" : "\n]\n");
+    if (!file.failed) {
+        rc = rf_tokens_parse(name, rf_buf_slice(&file), tokens, problems).rc;
+    }
+    rf_buf_fini(&file);
+    return rc;
+}
+
+enum rf_rc rf_rights_parse(const char *name, struct rf_slice text, struct rf_role *ret_role,
+                           char ret_why[256])
+{
+    char               full[RF_RIGHT_NAME_MAX + 1];
+    struct rf_tokens  *tokens = RF_NEW(struct rf_tokens);
+    struct rf_problems problems = {0};
+    enum rf_rc         rc = RF_NO_MEMORY;
+    snprintf(full, sizeof(full), RF_RIGHTS_ROLE "%s", name);
+    snprintf(ret_why, 256, "out of memory");
+    if (tokens != NULL) {
+        rc = take_right(full, text, tokens, &problems);
+    }
+    if (rc == RF_OK && tokens->n_roles == 1 && tokens->n == 0) {
+        *ret_role = tokens->roles[0];
+    } else if (rc != RF_NO_MEMORY) {
+        rc = RF_INVALID_VALUE;
+        snprintf(ret_why, 256, "%.250s",
+                 problems.n_list == 0 ? "the text has more than a role" : problems.list[0].message);
+    }
+    rf_mem_free(tokens);
+    rf_problems_fini(&problems);
+    return rc;
+}
+
+/* ---- Changes ------------------------------------------------------------------------------ */
+
+/* The role in the text of a token. False: it has none, or there is no memory. */
+static bool role_of(struct rf_slice text, char ret_role[RF_NAME_MAX + 1])
+{
+    json_t     *root = json_loadb((const char *)text.data, text.size, 0, NULL);
+    const char *role = json_string_value(json_object_get(root, "role"));
+    snprintf(ret_role, RF_NAME_MAX + 1, "%s", role == NULL ? "" : role);
+    json_decref(root);
+    return ret_role[0] != 0;
+}
+
+/* The name of a token in the map with this role; NULL: there is none. */
+static const char *user_of(const struct rf_map *map, const char *role)
+{
+    char other[RF_NAME_MAX + 1];
+    for (uint32_t i = 0; i < map->n_rights; i++) {
+        const struct rf_map_right *right = &map->rights[i];
+        const char                *id = name_of(right->name, RF_RIGHTS_TOKEN);
+        if (id != NULL && role_of(rf_slice(right->text->data, right->text->size), other) &&
+            strcmp(other, role) == 0) {
+            return id;
+        }
+    }
+    return NULL;
+}
+
+static uint32_t count(const struct rf_map *map, const char *kind)
+{
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < map->n_rights; i++) {
+        n += name_of(map->rights[i].name, kind) != NULL;
+    }
+    return n;
+}
+
+static enum rf_rc check_role(const struct rf_map *map, const char *name, bool known, bool removed,
+                             char ret_why[320])
+{
+    /* A token may have lost its role when both were changed at the same time: a new role must not bring it back. */
+    const char *user = removed || !known ? user_of(map, name) : NULL;
+    if (removed && !known) {
+        snprintf(ret_why, 320, "the cluster has no role '%s'", name);
+        return RF_NOT_FOUND;
+    }
+    if (user != NULL) {
+        snprintf(ret_why, 320, "the token '%s' has this role: revoke it first", user);
+        return RF_CONFLICT;
+    }
+    if (!known && count(map, RF_RIGHTS_ROLE) >= RF_RIGHTS_ROLES_MAX) {
+        snprintf(ret_why, 320, "the cluster has %u roles, and cannot have more",
+                 RF_RIGHTS_ROLES_MAX);
+        return RF_CONFLICT;
+    }
+    return RF_OK;
+}
+
+static bool in_file(const struct rf_tokens *file, const char *id)
+{
+    for (uint32_t i = 0; i < file->n; i++) {
+        if (strcmp(file->list[i].id, id) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static enum rf_rc check_token(const struct rf_map *map, const char *id, bool known,
+                              struct rf_slice text, char ret_why[320])
+{
+    static const struct rf_tokens none;
+    char                          role[RF_NAME_MAX + 1], full[RF_RIGHT_NAME_MAX + 1];
+    bool                          has_role = role_of(text, role);
+    snprintf(full, sizeof(full), RF_RIGHTS_ROLE "%s", role);
+    if (!has_role || (rf_map_right_digest(map, full) == 0 && rf_tokens_role(&none, role) == NULL)) {
+        snprintf(ret_why, 320, "the cluster has no such role: `ringfort role set` makes one");
+        return RF_INVALID_VALUE;
+    }
+    if (known || count(map, RF_RIGHTS_TOKEN) >= RF_RIGHTS_TOKENS_MAX) {
+        snprintf(ret_why, 320,
+                 known ? "there is a token '%s' already: revoke it first, or use another name"
+                       : "no token '%s': the cluster has too many; revoke some",
+                 id);
+        return RF_CONFLICT;
+    }
+    return RF_OK;
+}
+
+enum rf_rc rf_rights_check(const struct rf_map *map, const struct rf_tokens *file,
+                           const struct rf_blob *right, char ret_why[320])
+{
+    const char *name = (const char *)right->data;
+    const char *role = name_of(name, RF_RIGHTS_ROLE);
+    const char *id = name_of(name, RF_RIGHTS_TOKEN);
+    size_t      used = strlen(name) + 1;
+    bool        removed = used == right->size;
+    bool        known = rf_map_right_digest(map, name) != 0;
+    rf_assert((role == NULL) != (id == NULL));
+    if (role != NULL) {
+        return check_role(map, role, known, removed, ret_why);
+    }
+    if (!removed) {
+        return check_token(map, id, known, rf_slice(right->data + used, right->size - used),
+                           ret_why);
+    }
+    if (!known) {
+        bool own = in_file(file, id);
+        snprintf(ret_why, 320,
+                 own ? "the token '%s' is in the tokens file of this node: remove it there"
+                     : "the cluster has no token '%s'",
+                 id);
+        return own ? RF_CONFLICT : RF_NOT_FOUND;
+    }
+    return RF_OK;
+}
+
+/* ---- A new map ---------------------------------------------------------------------------- */
+
+struct auth_task {
+    struct rf_task  task; /* first */
+    struct rf_auth *auth; /* one reference */
+};
+
+void rf_rights_swap(struct rf_shard_host *host, struct rf_auth **auth)
+{
+    struct rf_auth *before = host->live.auth;
+    rf_assert(before != NULL && *auth != NULL);
+    host->live.auth = *auth;
+    *auth = before;
+    if (!rf_auth_keeps(before, host->live.auth)) {
+        host->base.server->client_ops->hurry(host);
+    }
+}
+
+static bool take_auth(struct rf_task *task, struct rf_thread *thread)
+{
+    rf_rights_swap(rf_shard_host_of(thread), &((struct auth_task *)task)->auth);
+    return true;
+}
+
+static void release_auth(struct rf_task *task)
+{
+    rf_auth_drop(((struct auth_task *)task)->auth);
+}
+
+/* False: a shard gets it later, because there is no memory. */
+static bool send_to_shards(struct rf_control_host *host)
+{
+    struct rf_server *server = host->base.server;
+    bool              all = true;
+    rf_assert(server->rights.auth != NULL && host->base.number == server->n_shards);
+    for (uint32_t s = 0; s < server->n_shards; s++) {
+        struct auth_task *task = RF_NEW(struct auth_task);
+        all = all && task != NULL;
+        if (task != NULL) {
+            task->task = (struct rf_task){.run = take_auth, .release = release_auth};
+            task->auth = rf_auth_take(server->rights.auth);
+            rf_task_send(&host->base, s, &task->task);
+        }
+    }
+    return all;
+}
+
+/* Reads all roles of the map, then the tokens, which need them. What is wrong is logged and left out. False: no memory. */
+static bool take_map(const struct rf_map *map, struct rf_tokens *ret_tokens)
+{
+    static const char *const kinds[] = {RF_RIGHTS_ROLE, RF_RIGHTS_TOKEN};
+    enum rf_rc               rc = RF_OK;
+    for (uint32_t i = 0; i < 2 * map->n_rights && rc != RF_NO_MEMORY; i++) {
+        const struct rf_map_right *right = &map->rights[i % map->n_rights];
+        struct rf_problems         problems = {0};
+        if (name_of(right->name, kinds[i / map->n_rights]) == NULL) {
+            continue;
+        }
+        rc = take_right(right->name, rf_slice(right->text->data, right->text->size), ret_tokens,
+                        &problems);
+        if (rc != RF_OK) {
+            rf_log(RF_LOG_ERROR, "rights_refused", "name=%s text=\"%s\"", right->name,
+                   problems.n_list == 0 ? "out of memory" : problems.list[0].message);
+        }
+        rf_problems_fini(&problems);
+    }
+    return rc != RF_NO_MEMORY;
+}
+
+void rf_rights_follow(struct rf_control_host *host)
+{
+    struct rf_server    *server = host->base.server;
+    const struct rf_map *map = rf_control_map(host->control);
+    uint64_t             digest = rf_map_rights_digest(map, 0);
+    if (digest == server->rights.digest) {
+        return;
+    }
+    struct rf_tokens *tokens = RF_NEW(struct rf_tokens);
+    bool              taken = tokens != NULL && take_map(map, tokens);
+    if (taken) {
+        server->rights.cluster = *tokens;
+    }
+    if (taken && rf_rights_join(server) && send_to_shards(host)) {
+        server->rights.digest = digest;
+    } /* else the next call tries again */
+    rf_mem_free(tokens);
+}

@@ -1,0 +1,37 @@
+/* Who may use the server: tokens and roles of this node's tokens file, and those of the cluster's map, which all nodes have.
+ *
+ * In the map (ring/map_rights.h) a role has the name "role/NAME", and a token "token/ID". Their texts are JSON, and have the same members
+ * as in a tokens file. */
+#ifndef RF_SERVER_CATALOG_RIGHTS_H
+#define RF_SERVER_CATALOG_RIGHTS_H
+
+#include "server/host/server.h"
+
+#define RF_RIGHTS_ROLE "role/"
+#define RF_RIGHTS_TOKEN "token/"
+
+/* Of the map. The rest of RF_ROLES_MAX and RF_TOKENS_MAX is for the tokens files. */
+#define RF_RIGHTS_ROLES_MAX (RF_ROLES_MAX - 32u)
+#define RF_RIGHTS_TOKENS_MAX (RF_TOKENS_MAX - 64u)
+
+struct rf_control_host;
+struct rf_shard_host;
+
+/* Joins both sources in server->rights.auth. A role of the cluster goes before one of the file with the same name. False without
+ * memory: nothing has changed. Thread: control's, or before there are threads. */
+bool rf_rights_join(struct rf_server *server);
+/* Gives all shards what the map has, if that is new. Thread: control's. */
+void rf_rights_follow(struct rf_control_host *host);
+/* Gives the shard other rights; *auth becomes the former ones. Clients that wait for a change get an answer if somebody has lost rights.
+ * Thread: the shard's. */
+void rf_rights_swap(struct rf_shard_host *host, struct rf_auth **auth);
+/* Can the cluster get this role or token, or lose it? RF_OK; RF_INVALID_VALUE, RF_NOT_FOUND or RF_CONFLICT with a sentence.
+ * @param file what the node's tokens file has; @param right the name, a NUL, and its text, which is valid; an empty one removes it.
+ * Thread: any. */
+enum rf_rc rf_rights_check(const struct rf_map *map, const struct rf_tokens *file,
+                           const struct rf_blob *right, char ret_why[320]);
+/* Reads the text of a role. RF_OK; else RF_INVALID_VALUE or RF_NO_MEMORY with a sentence. Thread: any. */
+enum rf_rc rf_rights_parse(const char *name, struct rf_slice text, struct rf_role *ret_role,
+                           char ret_why[256]);
+
+#endif

@@ -1,0 +1,77 @@
+/* The tables of a node. Each name has one slot, which points to the table's present definition. The control thread replaces that as a
+ * whole, and frees the former one when every shard has ended the turn of its loop. So other threads read tables without a lock, and keep
+ * no pointer to one beyond their turn. */
+#ifndef RF_SERVER_CATALOG_TABLE_SLOTS_H
+#define RF_SERVER_CATALOG_TABLE_SLOTS_H
+
+#include <stdatomic.h>
+
+#include "base/rate.h"
+#include "config/table_config.h"
+#include "ring/map_tables.h"
+#include "ring/view.h"
+#include "server/host/thread.h"
+#include "storage/part/policy.h"
+
+#define RF_TABLE_SLOTS (RF_MAP_TABLES_MAX + RF_TABLES_MAX) /* the map's names, and those of files */
+
+/* One definition of a table, with its plugins. */
+struct rf_server_table {
+    struct rf_table_config config;
+    struct rf_table        view; /* as requests see it */
+    struct rf_table_policy policy;
+    uint64_t               options; /* rf_table_options_digest of what it was started with */
+    uint64_t               placement_options, conflict_options, hooks; /* digests */
+    uint64_t               places; /* rf_ring_fingerprint when the table was made; 0: not known */
+    uint32_t               incarnation; /* ring/map_tables.h */
+    struct rf_buf          fixed;       /* its lines of config/fixed.h */
+    struct rf_blob        *definition;  /* from the cluster's map; NULL: this node's file counts */
+    bool is_applied;           /* that was given to `table apply`; else it is another node's file */
+    struct rf_blob     *file;  /* the text of this node's file */
+    struct rf_map_table offer; /* that file, for the map; no text: it is not offered */
+    _Atomic bool other_file; /* this node's file of the table has something else, and is ignored */
+    char         problem[512]; /* why it cannot be served; "" when it can */
+    char     lacks[512]; /* why it is compacted by the default strategy; "" when its own is there */
+    uint32_t n_readers;  /* after it was replaced: shards that may still read it. Control's */
+};
+
+struct rf_table_slot {
+    char                              name[RF_NAME_MAX + 1];
+    _Atomic(struct rf_server_table *) table; /* NULL: it was dropped */
+    struct rf_server_table           *next; /* holds after the step under way, or NULL. Control's */
+    uint64_t                          followed; /* rf_map_table_digest that both fit. Control's */
+    bool             has_other_file;            /* at the start: a file of the table is ignored */
+    struct rf_rate   rate;                      /* host/rates.h */
+    _Atomic uint64_t bytes; /* of its rows on this node, renewed once a second */
+};
+
+struct rf_table_slots {
+    struct rf_table_slot *list; /* RF_TABLE_SLOTS */
+    _Atomic uint32_t      n;
+    /* Pointers to the plugins of all tables so far. Views and running merges point to them, so they stay; a definition with the same
+     * plugin and options gets the same one. Control's */
+    struct rf_buf uses;
+};
+
+/* ---- Thread: any. */
+/* The slot of a name; NULL: there is none. */
+struct rf_table_slot *rf_table_slot_find(const struct rf_table_slots *slots, const char *name);
+/* The next table that is not dropped; NULL after the last one. @param at 0 at first */
+struct rf_server_table *rf_table_slots_next(const struct rf_table_slots *slots, uint32_t *at);
+
+/* ---- Thread: control's, or before there are threads. */
+/* False without memory. */
+bool rf_table_slots_init(struct rf_table_slots *slots);
+void rf_table_slots_fini(struct rf_table_slots *slots);
+/* The slot of a name, new if need be. NULL: all are taken. */
+struct rf_table_slot *rf_table_slot_get(struct rf_table_slots *slots, const char *name);
+/* Orders the slots by name. Only before there are threads or views. */
+void rf_table_slots_sort(struct rf_table_slots *slots);
+/* Takes over the plugins of a table that is going to be used, or gives it equal ones. */
+void rf_table_slots_keep_plugins(struct rf_table_slots *slots, struct rf_server_table *table);
+/* Frees a table that was never used, with its plugins. NULL is allowed. */
+void rf_server_table_discard(struct rf_server_table *table);
+/* Frees a table that is in no slot any more, as soon as no shard reads it. NULL is allowed. */
+void rf_server_table_retire(struct rf_server_table *table, struct rf_thread *control);
+
+#endif

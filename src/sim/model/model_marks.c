@@ -1,0 +1,177 @@
+/* Marks of the model store, and the dead rows that may go: rules C2, P1 and P2 of docs/repair.md. */
+#include "base/assert.h"
+#include "format/codec.h"
+#include "sim/model/model_private.h"
+
+/* Makes a saved row of marks part of the sequence store->seq. */
+static void write_row(struct rf_model_store *store, uint32_t partition, struct rf_buf *buf,
+                      const struct rf_row *row)
+{
+    rf_assert(!buf->failed);
+    rf_model_change(store, RF_TABLE_MARKS, partition, row);
+    rf_buf_fini(buf);
+}
+
+static void save(struct rf_model_store *store, uint32_t partition)
+{
+    struct rf_buf buf = {0};
+    struct rf_row row = {0};
+    rf_marks_save(store->marks[partition], store->config.table, ++store->marks_version, &buf, &row);
+    write_row(store, partition, &buf, &row);
+}
+
+void rf_model_late(struct rf_model_store *store, uint64_t token, uint64_t hlc)
+{
+    uint32_t      partition = (uint32_t)(token & store->config.partition_mask);
+    struct rf_buf buf = {0};
+    struct rf_row row = {0};
+    if (rf_marks_late(store->marks[partition], token, hlc)) {
+        rf_marks_save_falls(store->marks[partition], store->config.table, ++store->marks_version,
+                            &buf, &row);
+        write_row(store, partition, &buf, &row);
+    }
+}
+
+static struct rf_result saved(struct rf_model_store *store, uint32_t partition,
+                              const struct rf_store_done *done)
+{
+    store->seq++;
+    save(store, partition);
+    return rf_model_answer_after(store, store->seq, done);
+}
+
+static void begin(struct rf_marks *marks, const struct rf_store_op *op, struct rf_store_done *done)
+{
+    struct rf_buf buf = {0};
+    (void)rf_buf_reserve(&buf, 512); /* mostly enough */
+    rf_blob_begin(&buf);
+    rf_marks_begin(marks, op->node, op->window.to, op->row.value, &buf);
+    done->row.blob = rf_blob_end(&buf);
+    rf_assert(done->row.blob != NULL);
+    done->row.value = rf_slice(done->row.blob->data, done->row.blob->size);
+}
+
+struct rf_result rf_model_marks(struct rf_model_store *store, const struct rf_store_op *op,
+                                struct rf_store_done *done)
+{
+    struct rf_marks **marks = &store->marks[op->partition];
+    rf_assert(op->table == store->config.table && op->partition <= store->config.partition_mask);
+    done->status = RF_STORE_STORED;
+    if (op->kind == RF_STORE_RANGES) {
+        rf_assert(rf_ok(rf_marks_set_ranges(marks, op->row.value, op->row.blob)));
+        store->kept[op->partition] = op->layout;
+        return saved(store, op->partition, done);
+    }
+    if (*marks == NULL) { /* before the first ranges */
+        done->status = RF_STORE_FAILED;
+    } else if (op->kind == RF_STORE_MARKS) {
+        begin(*marks, op, done);
+    } else if (op->kind == RF_STORE_RAISE) {
+        struct rf_reader reader = rf_reader(op->row.value);
+        uint64_t         ticket = rf_get_u64(&reader);
+        rf_assert(!reader.bad);
+        rf_marks_raise(*marks, op->node, op->window.to, ticket, reader.rest);
+    } else if (rf_marks_forget(*marks, op->node, (struct rf_span){op->token, op->token_last})) {
+        return saved(store, op->partition, done);
+    }
+    if (store->config.checking) {
+        rf_marks_check(*marks);
+    }
+    return rf_result(RF_OK);
+}
+
+void rf_model_free_marks(struct rf_model_store *store)
+{
+    for (uint32_t i = 0; i < MODEL_PARTITIONS_MAX; i++) {
+        rf_marks_free(store->marks[i]);
+        store->marks[i] = NULL;
+    }
+}
+
+void rf_model_load_marks(struct rf_model_store *store)
+{
+    const struct rf_model_map *map = &store->durable;
+    rf_model_free_marks(store);
+    for (uint32_t i = rf_model_seek(map, RF_TABLE_MARKS, 0, rf_slice(NULL, 0));
+         i < map->n && map->rows[i].table == RF_TABLE_MARKS; i++) {
+        rf_assert(map->rows[i].token < MODEL_PARTITIONS_MAX);
+        rf_assert(rf_ok(rf_marks_load(&store->marks[map->rows[i].token], &map->rows[i].row)));
+    }
+}
+
+/* ---- Dead rows ---------------------------------------------------------------------------- */
+
+/* Is the row dead for every reader, and do all replicas have it since the grace period? */
+static bool may_go(const struct rf_model_store *store, const struct rf_model_row *row)
+{
+    uint32_t       partition = (uint32_t)(row->token & store->config.partition_mask);
+    struct rf_span span = {row->token, row->token};
+    uint64_t       settled = rf_marks_settled(store->marks[partition], RF_SETTLING_READS, span);
+    uint64_t       grace = rf_hlc_make(store->config.grace_ms, 0);
+    uint64_t       expiry = rf_hlc_make(row->row.expiry_ms, 0);
+    bool           dead = (row->row.flags & RF_ROW_TOMBSTONE) != 0 || expiry != 0;
+    return dead && (row->row.flags & RF_ROW_SET) == 0 && settled > grace &&
+           row->row.version.hlc <= settled - grace && expiry <= settled - grace;
+}
+
+/* Has the node given up the row's range? */
+static bool is_former(const struct rf_model_store *store, const struct rf_model_row *row)
+{
+    uint32_t partition = (uint32_t)(row->token & store->config.partition_mask);
+    return store->layout != 0 && store->kept[partition] == store->layout &&
+           !rf_marks_touch(store->marks[partition], (struct rf_span){row->token, row->token});
+}
+
+static void remove_at(struct rf_model_map *map, uint32_t i)
+{
+    rf_blob_drop(map->rows[i].row.blob);
+    memmove(&map->rows[i], &map->rows[i + 1], sizeof(*map->rows) * (map->n - i - 1));
+    map->n--;
+}
+
+/* A merge of all files. A key that has a change which is not durable yet stays: a crash could leave an older version. */
+static void merge(struct rf_model_store *store)
+{
+    struct rf_model_map *map = &store->durable;
+    uint32_t             i = rf_model_seek(map, store->config.table, 0, rf_slice(NULL, 0));
+    while (i < map->n && map->rows[i].table == store->config.table) {
+        const struct rf_model_row *row = &map->rows[i];
+        bool                       former = is_former(store, row);
+        if ((!former && !may_go(store, row)) || rf_model_pending_seq(store, row) != 0) {
+            i++;
+            continue;
+        }
+        uint32_t live = rf_model_seek(&store->live, row->table, row->token, row->row.key);
+        rf_assert(live < store->live.n &&
+                  rf_slice_eq(store->live.rows[live].row.key, row->row.key));
+        remove_at(&store->live, live);
+        remove_at(map, i);
+        store->purged += !former;
+        store->given_up += former;
+    }
+}
+
+void rf_model_work(struct rf_model_store *store, uint64_t mono_ms)
+{
+    if (mono_ms >= store->settled_ms + store->config.mark_interval_ms) {
+        store->settled_ms = mono_ms;
+        store->seq++;
+        for (uint32_t i = 0; i <= store->config.partition_mask; i++) {
+            if (store->marks[i] != NULL) {
+                save(store, i);
+                rf_marks_settle(store->marks[i], RF_SETTLING_READS);
+            }
+        }
+    }
+    merge(store);
+}
+
+uint64_t rf_model_given_up(const struct rf_model_store *store)
+{
+    return store->given_up;
+}
+
+uint64_t rf_model_purged(const struct rf_model_store *store)
+{
+    return store->purged;
+}

@@ -1,0 +1,231 @@
+/* Authentication with the bearer tokens of RFC 6750, which are stored as hashes. */
+#include "mem_util.h"
+#include "test_util.h"
+
+#include <openssl/sha.h>
+#include <string.h>
+
+#include "ring/map_rights.h"
+#include "server/catalog/rights.h"
+#include "server/http/access.h"
+
+#define NOW_MS 1000000u
+
+static struct rf_auth auth;
+
+#define KEY(text) rf_slice_str(text)
+
+static void add_token(const char *text, const char *id, uint64_t expires_ms)
+{
+    struct rf_token *token = &auth.tokens.list[auth.tokens.n++];
+    SHA256((const uint8_t *)text, strlen(text), token->sha256);
+    strcpy(token->id, id);
+    strcpy(token->role, "admin");
+    token->expires_ms = expires_ms;
+}
+
+static int set_up(void **state)
+{
+    (void)state;
+    memset(&auth, 0, sizeof(auth));
+    add_token("rft_one", "one", RF_TOKEN_LASTS);
+    add_token("rft_two", "two", NOW_MS + 1);
+    add_token("rft_old", "old", NOW_MS);
+    add_token("rft_twice", "former", NOW_MS - 1);
+    add_token("rft_twice", "twice", NOW_MS + 1);
+    rf_auth_seal(&auth);
+    return 0;
+}
+
+/* Returns the id of the token in the header; NULL if it is refused. */
+static const char *who(const char *header)
+{
+    const struct rf_token *token = NULL;
+    bool known = rf_ok(rf_auth_check(&auth, rf_slice_str(header), NOW_MS, &token));
+    return known ? token->id : NULL;
+}
+
+/* Each token is accepted with its own id until it expires, whatever the case of the scheme. All others are
+ * refused. */
+static void tokens_are_told_apart(void **state)
+{
+    static const char *const wrong[] = {"",
+                                        "Bearer",
+                                        "Bearer ",
+                                        "Bearer rft_on",
+                                        "Bearer rft_onee",
+                                        "rft_one",
+                                        "Bearer  rft_one",
+                                        "Basic rft_one",
+                                        "Bearer RFT_ONE",
+                                        "Bearer rft_old",
+                                        "Bearerrft_one"};
+    (void)state;
+    assert_string_equal("one", who("Bearer rft_one"));
+    assert_string_equal("two", who("bEARER rft_two"));
+    assert_string_equal("twice", who("Bearer rft_twice"));
+    for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
+        assert_null(who(wrong[i]));
+    }
+}
+
+/* The whole hash is compared. Method: hashes that differ in one bit, in each byte. */
+static void every_byte_counts(void **state)
+{
+    (void)state;
+    auth.tokens.n = 0;
+    add_token("rft_one", "one", RF_TOKEN_LASTS);
+    for (size_t i = 0; i < 32; i++) {
+        auth.tokens.list[0].sha256[i] ^= 1;
+        assert_null(who("Bearer rft_one"));
+        auth.tokens.list[0].sha256[i] ^= 1;
+    }
+    assert_string_equal("one", who("Bearer rft_one"));
+}
+
+/* A role allows its verbs on its tables and keys, and the refusal is the same whatever exists. */
+static void roles_have_limits(void **state)
+{
+    static const struct rf_role app = {.name = "app",
+                                       .may = RF_MAY_READ | RF_MAY_WRITE,
+                                       .tables = "carts\0user_*\0",
+                                       .prefixes = "a:\0b\0"};
+    char                        detail[256];
+    (void)state;
+    assert_int_equal(RF_OK, rf_access_item(&app, RF_MAY_READ, "carts", KEY("a:1"), detail));
+    assert_int_equal(RF_OK, rf_access_item(&app, RF_MAY_WRITE, "user_1", KEY("b"), detail));
+    assert_int_equal(RF_OK, rf_access_item(&app, RF_MAY_READ, "user_", rf_slice(NULL, 0), detail));
+    assert_int_equal(RF_FORBIDDEN, rf_access_item(&app, RF_MAY_READ, "carts", KEY("a"), detail));
+    assert_string_equal("the role 'app' may not read items of the table 'carts' with this key",
+                        detail);
+    assert_int_equal(RF_FORBIDDEN, rf_access_item(&app, RF_MAY_DELETE, "carts", KEY("b"), detail));
+    assert_string_equal("the role 'app' may not delete items of the table 'carts'", detail);
+    assert_int_equal(RF_FORBIDDEN, rf_access_item(&app, RF_MAY_READ, "carts2", KEY("b"), detail));
+    assert_int_equal(RF_FORBIDDEN, rf_access_item(&app, RF_MAY_READ, "user", KEY("b"), detail));
+    const struct rf_role *admin = rf_tokens_role(&auth.tokens, "admin");
+    const struct rf_role *monitor = rf_tokens_role(&auth.tokens, "monitor");
+    assert_int_equal(RF_OK, rf_access_item(admin, RF_MAY_DELETE, "carts", KEY("\1"), detail));
+    assert_int_equal(RF_FORBIDDEN, rf_access_item(monitor, RF_MAY_READ, "carts", KEY("a"), detail));
+    assert_null(rf_tokens_role(&auth.tokens, "app"));
+}
+
+/* However many roles the cluster has, the tokens of a node's file work: the only administrator may be there. */
+static void files_have_room(void **state)
+{
+    static struct rf_tokens cluster, file;
+    (void)state;
+    cluster.n_roles = RF_ROLES_MAX;
+    for (uint32_t i = 0; i < RF_ROLES_MAX; i++) {
+        snprintf(cluster.roles[i].name, sizeof(cluster.roles[i].name), "role%u", i);
+    }
+    file.n_roles = 1;
+    strcpy(file.roles[0].name, "app");
+    file.n = 1;
+    strcpy(file.list[0].role, "admin");
+    assert_false(rf_tokens_add(&cluster, &file));
+    assert_int_equal(1, cluster.n);
+    assert_string_equal("admin", cluster.list[0].role);
+}
+
+static enum rf_rc check(const struct rf_map *map, const char *name, const char *text)
+{
+    char            bytes[256], why[320];
+    int             n = snprintf(bytes, sizeof(bytes), "%s%c%s", name, 0, text);
+    struct rf_blob *right = rf_blob_copy(rf_slice(bytes, (size_t)n));
+    enum rf_rc      rc = rf_rights_check(map, &auth.tokens, right, why);
+    rf_blob_drop(right);
+    return rc;
+}
+
+/* Two members remove a role and make a token for it at the same time. The token can be revoked, and until then no new role brings it to
+ * life. */
+static void tokens_without_role_can_be_revoked(void **state)
+{
+    static const char token[] = "{\"id\":\"t\",\"role\":\"app\"}", role[] = "{\"tables\":[]}";
+    struct rf_map     map = {0};
+    (void)state;
+    assert_int_equal(RF_INVALID_VALUE, check(&map, "token/t", token));
+    assert_int_equal(RF_NOT_FOUND, check(&map, "token/t", ""));
+    assert_int_equal(RF_CONFLICT, check(&map, "token/one", "")); /* of the file */
+    assert_null(rf_map_grant(&map, "token/t", rf_slice_str(token)));
+    assert_int_equal(RF_CONFLICT, check(&map, "role/app", role));
+    assert_int_equal(RF_OK, check(&map, "token/t", ""));
+    assert_null(rf_map_grant(&map, "token/t", rf_slice(NULL, 0)));
+    assert_int_equal(RF_OK, check(&map, "role/app", role));
+    assert_null(rf_map_grant(&map, "role/app", rf_slice_str(role)));
+    assert_int_equal(RF_OK, check(&map, "token/t", token));
+    assert_int_equal(RF_OK, check(&map, "role/app", ""));
+    rf_map_fini(&map);
+}
+
+/* JSON has numbers and truth values beside texts. */
+static void lists_have_texts(void **state)
+{
+    (void)state;
+    struct rf_role           role;
+    char                     why[256];
+    static const char *const wrong[] = {"false", "12", "1.5", "null", "[]", "\"\""};
+    for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
+        char text[100];
+        snprintf(text, sizeof(text), "{\"tables\":[\"*\"],\"allow\":[\"read\"],\"prefixes\":[%s]}",
+                 wrong[i]);
+        assert_int_equal(RF_INVALID_VALUE, rf_rights_parse("app", rf_slice_str(text), &role, why));
+    }
+    assert_int_equal(RF_OK, rf_rights_parse("app",
+                                            rf_slice_str("{\"tables\":[\"*\"],\"allow\":[\"read\"],"
+                                                         "\"prefixes\":[\"false\",\"12\"]}"),
+                                            &role, why));
+}
+
+/* Without memory a role is refused. It never loses a part, such as its prefixes. Method: each allocation fails once. */
+static void roles_are_whole(void **state)
+{
+    static const char text[] =
+        "{\"tables\":[\"*\"],\"allow\":[\"read\"],\"prefixes\":[\"a\",\"b\"]}";
+    struct rf_role role;
+    char           why[256];
+    unsigned       n = 0;
+    (void)state;
+    for (test_mem_countdown = 0; test_mem_countdown == 0 && n < 1000;) {
+        test_mem_countdown = ++n;
+        enum rf_rc rc = rf_rights_parse("app", rf_slice_str(text), &role, why);
+        assert_true(rc == RF_OK || rc == RF_NO_MEMORY);
+        assert_true(rc != RF_OK || memcmp(role.prefixes, "a\0b\0", 5) == 0);
+    }
+    test_mem_countdown = 0;
+    assert_in_range(n, 10, 999);
+}
+
+/* Who waits for a change is disturbed when somebody has lost rights, and not when there are more tokens. */
+static void losses_are_seen(void **state)
+{
+    static struct rf_auth before;
+    (void)state;
+    before = auth;
+    assert_true(rf_auth_keeps(&before, &auth));
+    add_token("rft_new", "new", RF_TOKEN_LASTS);
+    rf_auth_seal(&auth);
+    assert_true(rf_auth_keeps(&before, &auth));
+    assert_false(rf_auth_keeps(&auth, &before));
+    auth.tokens.n_roles = before.tokens.n_roles = 1;
+    strcpy(auth.tokens.roles[0].name, "app");
+    before.tokens.roles[0] = auth.tokens.roles[0];
+    assert_true(rf_auth_keeps(&before, &auth));
+    strcpy(auth.tokens.roles[0].prefixes, "a");
+    assert_false(rf_auth_keeps(&before, &auth));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(lists_have_texts),
+        cmocka_unit_test_setup(tokens_are_told_apart, set_up),
+        cmocka_unit_test_setup(every_byte_counts, set_up),
+        cmocka_unit_test_setup(roles_have_limits, set_up),
+        cmocka_unit_test_setup(files_have_room, set_up),
+        cmocka_unit_test_setup(tokens_without_role_can_be_revoked, set_up),
+        cmocka_unit_test_setup(roles_are_whole, set_up),
+        cmocka_unit_test_setup(losses_are_seen, set_up),
+    };
+    return cmocka_run_group_tests_name("auth", tests, NULL, NULL);
+}
