@@ -67,9 +67,11 @@ struct rf_result rf_control_new(const struct rf_control_config *config,
         rf_control_free(control);
         return rf_result(RF_NO_MEMORY);
     }
+    control->bodies = rf_member_pool_space(control->members.pool)->bodies;
     rf_forming_init(control);
     rf_repair_init(control);
     rf_rebuild_init(control);
+    rf_compare_init_responders(control);
     rf_move_init(control);
     if (config->state.size != 0) {
         struct rf_result decoded = rf_state_load(control, config->state);
@@ -99,6 +101,7 @@ void rf_control_free(struct rf_control *control)
     rf_move_fini(control);
     rf_rebuild_fini(control);
     rf_repair_fini(control);
+    rf_view_drop(control->view);
     rf_proposals_fini(control);
     rf_maps_fini(control);
     rf_agree_fini(control);
@@ -162,6 +165,18 @@ static bool may_send(struct rf_control *control, const struct rf_message *messag
     return true;
 }
 
+static void on_gossip(struct rf_control *control, const struct rf_message *message)
+{
+    struct rf_gossip_head head;
+    if (!rf_gossip_take_head(control, message, &head)) {
+        return;
+    }
+    if (control->maps.map.epoch != 0) {
+        rf_maps_note(control, message->from, head.epoch);
+    }
+    rf_gossip_message(control, message, &head);
+}
+
 static void on_message(struct rf_control *control, const struct rf_message *message)
 {
     bool silent = control->twin.silent && message->kind != RF_MSG_PROBE_ACK;
@@ -183,7 +198,7 @@ static void on_message(struct rf_control *control, const struct rf_message *mess
     case RF_MSG_GOSSIP_SYN:
     case RF_MSG_GOSSIP_ACK:
     case RF_MSG_GOSSIP_DELTA:
-        rf_gossip_message(control, message);
+        on_gossip(control, message);
         break;
     case RF_MSG_PROBE:
     case RF_MSG_PROBE_ACK:
@@ -197,7 +212,7 @@ static void on_message(struct rf_control *control, const struct rf_message *mess
     case RF_MSG_ROWS:
     case RF_MSG_ROWS_ACK:
         rf_witness_message(control, message);
-        rf_repair_message(control, message);
+        rf_repair_message(control, message, rf_rebuild_misses_rows(control));
         break;
     case RF_MSG_MAP:
     case RF_MSG_MAP_ACK:
@@ -238,10 +253,31 @@ static void on_stored(struct rf_control *control, const struct rf_store_done *do
     if (rf_id_unpack(done->tag).purpose == RF_ID_STATE) {
         rf_state_stored(control, done);
     } else if (rf_id_unpack(done->tag).purpose == RF_ID_SERVICE) {
-        rf_repair_stored(control, done);
+        rf_survey_stored(control, done);
     } else {
         rf_handoff_stored(control, done);
     }
+}
+
+static void on_view(struct rf_control *control, struct rf_view *view)
+{
+    if (rf_repair_view(control, view)) {
+        rf_rebuild_reset(control);
+    }
+    rf_move_view(control, view);
+}
+
+static void on_repair_command(struct rf_control *control, const struct rf_event *event)
+{
+    if (event->as.repair.command != RF_REPAIR_ACCEPT_LOSS) {
+        rf_repair_command(control, event);
+        return;
+    }
+    if (control->rebuild.n_losses != 0 || control->move.n_tables != 0) {
+        rf_witness_accept(control);
+    }
+    rf_rebuild_accept(control, event->as.repair.table);
+    rf_move_accept(control, event->as.repair.table);
 }
 
 /* What this node's storage takes has changed. The next heartbeat carries it and is sent at once: until the others have
@@ -275,7 +311,7 @@ static void round_if_due(struct rf_control *control)
             control->now.mono_us + RF_FORM_INTERVAL_US; /* sooner: clients wait for an exchange */
     }
     if (control->members.self != RF_NO_MEMBER) {
-        control->members.pulses.list[control->members.self] += 4;
+        rf_members_beat_self(&control->members);
         uint8_t storage = control->storage == RF_STORAGE_OK && control->repair.behind
                               ? RF_STORAGE_BEHIND
                               : control->storage;
@@ -285,7 +321,7 @@ static void round_if_due(struct rf_control *control)
     rf_forming_look_for_others(control);
     rf_calls_round(control, rf_forming_introduction);
     rf_releases_round(control);
-    rf_witness_round(control);
+    rf_witness_round(control, control->rebuild.has_looked && control->rebuild.n_losses == 0);
     rf_gossip_round(control);
     rf_detector_round(control);
 }
@@ -415,10 +451,9 @@ struct rf_result rf_control_step(struct rf_control *control, const struct rf_eve
         } else if (events[i].kind == RF_EV_STORED) {
             on_stored(control, &events[i].as.stored);
         } else if (events[i].kind == RF_EV_VIEW) {
-            rf_repair_view(control, events[i].as.view);
-            rf_move_view(control, events[i].as.view);
+            on_view(control, events[i].as.view);
         } else if (events[i].kind == RF_EV_REPAIR) {
-            rf_repair_command(control, &events[i]);
+            on_repair_command(control, &events[i]);
         } else if (events[i].kind == RF_EV_LINK && !events[i].as.peer.up) {
             rf_repair_link_broke(control, events[i].as.peer.node);
             rf_calls_link_broke(control, events[i].as.peer.node);
@@ -466,7 +501,7 @@ size_t rf_control_memory(const struct rf_control *control)
         2 * sizeof(uint16_t) * control->members.index_room;
     bytes += sizeof(struct rf_map_member) * (control->maps.map.n + control->maps.taken.n);
     for (uint32_t i = 0; i < RF_BODIES_MAX; i++) {
-        bytes += rf_member_pool_space(control->members.pool)->bodies[i].cap;
+        bytes += control->bodies[i].cap;
     }
     return bytes;
 }

@@ -1,6 +1,5 @@
-/* The control machine's state. Each part calls only those behind it: control.c (events); state.c (what is durable), forming,
- * gossip, detector, handoff; repair, rebuild, gather, move, copy, compare, pairs, survey; proposals, confirm, agree, maps; twin;
- * rates; members.c (the member table) and messages.c. */
+/* The control machine's state. Its parts call only downwards: control.c (events) and state.c (what is durable); streaming; repair;
+ * topology; gossip; messages.c. */
 #ifndef RF_CORE_CONTROL_MACHINE_H
 #define RF_CORE_CONTROL_MACHINE_H
 
@@ -61,8 +60,11 @@ struct rf_control {
     struct rf_upkeep         upkeep;
     struct rf_witness        witness;
     struct rf_calls          calls;
-    uint32_t                 n_bodies; /* of the pool, that this step has used */
-    struct rf_effects       *out;
+    struct rf_view
+        *view; /* the one that repair and streaming use; one reference, NULL before the first */
+    struct rf_buf     *bodies;   /* RF_BODIES_MAX buffers for the messages of a step; borrowed */
+    uint32_t           n_bodies; /* that this step has used */
+    struct rf_effects *out;
     /* Large parts come last, so that a step touches few pages. */
     struct rf_members     members;
     struct rf_maps        maps;

@@ -7,7 +7,7 @@ struct rf_buf *rf_control_body(struct rf_control *control)
     if (control->n_bodies == RF_BODIES_MAX) {
         return NULL;
     }
-    struct rf_buf *body = &rf_member_pool_space(control->members.pool)->bodies[control->n_bodies++];
+    struct rf_buf *body = &control->bodies[control->n_bodies++];
     rf_buf_clear(body);
     return body;
 }
@@ -20,8 +20,6 @@ static void fill_message(struct rf_control *control, struct rf_message *message,
     message->request_id = RF_CONTROL_SHARD;
     message->wall_ms = control->now.wall_ms;
     message->hlc = rf_hlc_make(control->now.wall_ms, 0);
-    message->accepted_ms = control->witness.accepted_ms;
-    message->merged = control->witness.merged;
     if (body != NULL && !body->failed) {
         message->body = rf_buf_slice(body);
     }

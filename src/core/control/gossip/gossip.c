@@ -87,7 +87,7 @@ static void put_head(struct rf_control *control, struct rf_buf *body,
         control->members.n_recent = 0;
     }
     rf_put_u64(body, control->cluster);
-    rf_put_varint(body, control->maps.map.epoch);
+    rf_put_varint(body, control->members.map->epoch);
     rf_put_u64(body, control->members.set_hash);
     rf_put_varint(body, control->members.n_recent + (about != NULL));
     if (about != NULL) {
@@ -101,23 +101,20 @@ static void put_head(struct rf_control *control, struct rf_buf *body,
     }
 }
 
-/* Reads the head and merges its entries. False when it is damaged or of another cluster. */
-static bool take_head(struct rf_control *control, const struct rf_message *message,
-                      struct rf_reader *reader, uint64_t *ret_hash)
+bool rf_gossip_take_head(struct rf_control *control, const struct rf_message *message,
+                         struct rf_gossip_head *ret_head)
 {
+    struct rf_reader *reader = &ret_head->rest;
+    *ret_head = (struct rf_gossip_head){.rest = rf_reader(message->body)};
+    if (control->cluster == 0 || message->kind == RF_MSG_GOSSIP_DELTA) {
+        return control->cluster != 0;
+    }
     uint64_t cluster = rf_get_u64(reader);
-    uint64_t epoch = rf_get_varint(reader);
-    uint64_t hash = rf_get_u64(reader);
+    ret_head->epoch = rf_get_varint(reader);
+    ret_head->set_hash = rf_get_u64(reader);
     uint64_t n = rf_get_varint(reader);
-    if (reader->bad || cluster != control->cluster || n > RF_RECENT_MAX + 1 ||
-        !rf_gossip_take_entries(control, reader, (uint32_t)n)) {
-        return false;
-    }
-    if (control->maps.map.epoch != 0) {
-        rf_maps_note(control, message->from, epoch);
-    }
-    *ret_hash = hash;
-    return true;
+    return !reader->bad && cluster == control->cluster && n <= RF_RECENT_MAX + 1 &&
+           rf_gossip_take_entries(control, reader, (uint32_t)n);
 }
 
 /* ---- Heartbeats ---------------------------------------------------------------------------- */
@@ -314,7 +311,7 @@ void rf_gossip_round(struct rf_control *control)
     prefetch(&control->members);
     struct rf_node_entry *partner = choose_partner(control);
     struct rf_buf        *body = partner == NULL ? NULL : rf_control_body(control);
-    control->forming.gossips_with = body == NULL ? 0 : rf_entry_member(partner)->node;
+    control->members.gossips_with = body == NULL ? 0 : rf_entry_member(partner)->node;
     if (body == NULL) {
         return;
     }
@@ -324,12 +321,11 @@ void rf_gossip_round(struct rf_control *control)
     rf_twin_address(control, rf_entry_member(partner)->node);
 }
 
-static void on_syn(struct rf_control *control, const struct rf_message *message)
+static void on_syn(struct rf_control *control, const struct rf_message *message,
+                   struct rf_reader reader, uint64_t hash)
 {
-    struct rf_reader reader = rf_reader(message->body);
-    uint64_t         hash = 0;
-    struct rf_buf   *body = rf_control_body(control);
-    if (body == NULL || !take_head(control, message, &reader, &hash)) {
+    struct rf_buf *body = rf_control_body(control);
+    if (body == NULL) {
         return;
     }
     if (hash == control->members.set_hash) {
@@ -444,19 +440,15 @@ static void send_digest(struct rf_control *control, const struct rf_message *req
     rf_control_answer(control, request, RF_MSG_GOSSIP_ACK, body);
 }
 
-static void on_ack(struct rf_control *control, const struct rf_message *message)
+static void on_ack(struct rf_control *control, const struct rf_message *message,
+                   struct rf_reader reader, uint64_t hash)
 {
-    struct rf_reader reader = rf_reader(message->body);
-    uint64_t         hash = 0;
-    if (!take_head(control, message, &reader, &hash)) {
-        return;
-    }
     uint8_t kind = rf_get_u8(&reader);
     if (reader.bad || kind > ACK_DIGEST) {
         return;
     }
-    if (message->from == control->forming.gossips_with) {
-        control->forming.gossips_with = 0;
+    if (message->from == control->members.gossips_with) {
+        control->members.gossips_with = 0;
     }
     if (kind == ACK_DIGEST) {
         answer_digest(control, message, &reader);
@@ -495,16 +487,14 @@ static void on_delta(struct rf_control *control, const struct rf_message *messag
     send_delta(control, message, n_entries, list, 0, NULL);
 }
 
-void rf_gossip_message(struct rf_control *control, const struct rf_message *message)
+void rf_gossip_message(struct rf_control *control, const struct rf_message *message,
+                       const struct rf_gossip_head *head)
 {
-    if (control->cluster == 0) {
-        return;
-    }
     prefetch(&control->members);
     if (message->kind == RF_MSG_GOSSIP_SYN) {
-        on_syn(control, message);
+        on_syn(control, message, head->rest, head->set_hash);
     } else if (message->kind == RF_MSG_GOSSIP_ACK) {
-        on_ack(control, message);
+        on_ack(control, message, head->rest, head->set_hash);
     } else {
         on_delta(control, message);
     }

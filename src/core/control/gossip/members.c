@@ -384,6 +384,17 @@ bool rf_members_use_map(struct rf_members *members, const struct rf_map *map)
     return true;
 }
 
+bool rf_members_can_answer(struct rf_members *members, uint64_t node)
+{
+    const struct rf_node_entry *entry = node == 0 ? NULL : rf_members_by_node(members, node);
+    return node == 0 || (entry != NULL && entry->alive);
+}
+
+void rf_members_beat_self(struct rf_members *members)
+{
+    members->pulses.list[members->self] += 4; /* the low two bits hold the storage state */
+}
+
 /* ---- Changes -------------------------------------------------------------------------------- */
 
 /* Do views with these entries of one member differ? Not when it has only begun another run: then a rack that returns

@@ -66,10 +66,12 @@ struct rf_members {
     uint32_t  self;                  /* index of our own entry; RF_NO_MEMBER before admission */
     uint64_t  recent[RF_RECENT_MAX]; /* node ids of entries that changed last */
     uint32_t  n_recent;
-    uint64_t  recent_us; /* when the last one of them has changed */
-    uint32_t  n_news;    /* entries of which the shards do not know everything */
-    bool      changed;   /* what views show of them: to be published */
-    bool      unsaved;   /* anything: to be stored */
+    uint64_t  recent_us;    /* when the last one of them has changed */
+    uint32_t  n_news;       /* entries of which the shards do not know everything */
+    bool      changed;      /* what views show of them: to be published */
+    bool      unsaved;      /* anything: to be stored */
+    uint64_t  newest_epoch; /* the highest epoch of a map that another member has */
+    uint64_t  gossips_with; /* since the last round, without an answer yet; 0: nobody */
 };
 
 /* @param pool shared with others; NULL: an own one. False without memory. */
@@ -130,5 +132,10 @@ void rf_members_set_probe(struct rf_members *members, struct rf_node_entry *entr
 /* The verdict on a member. The shards get it at the end of the step, or of a later one when the effects are full:
  * one message can bring back all members at once. */
 void rf_members_set_alive(struct rf_members *members, struct rf_node_entry *entry, bool alive);
+
+/* Is the member alive? Node 0 stands for the missing peer of a range with one replica, and always is. */
+bool rf_members_can_answer(struct rf_members *members, uint64_t node);
+/* Advances this node's heartbeat. */
+void rf_members_beat_self(struct rf_members *members);
 
 #endif

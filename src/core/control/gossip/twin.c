@@ -77,7 +77,7 @@ void rf_twin_address(struct rf_control *control, uint64_t node)
 
 void rf_twin_exchanged(struct rf_control *control)
 {
-    bool old_map = control->maps.known_epoch > control->maps.map.epoch;
+    bool old_map = control->members.newest_epoch > control->members.map->epoch;
     control->twin.unconfirmed =
         control->twin.unconfirmed && (control->twin.address != NULL || old_map);
 }

@@ -16,6 +16,18 @@ struct work {
 
 /* ---- Life --------------------------------------------------------------------------------- */
 
+void rf_compare_init_initiator(struct rf_control *control, struct rf_compare *compare,
+                               void *context)
+{
+    struct rf_compare **last = &control->repair.initiators;
+    while (*last != NULL) {
+        last = &(*last)->initiator.sibling;
+    }
+    *last = compare;
+    compare->initiator.context = context;
+    rf_survey_init(control, &compare->survey, compare);
+}
+
 void rf_compare_begin(struct rf_control *control, struct rf_compare *compare, uint64_t table,
                       uint64_t partner, uint64_t timeout_us, rf_compare_end *end)
 {
@@ -24,14 +36,15 @@ void rf_compare_begin(struct rf_control *control, struct rf_compare *compare, ui
     compare->used = true;
     compare->table = table;
     compare->partner = partner;
-    compare->timeout_us = timeout_us;
-    compare->end = end;
-    compare->batch = compare->batch == 0 ? RF_COMPARE_IDS_MAX : compare->batch;
+    compare->initiator.timeout_us = timeout_us;
+    compare->initiator.end = end;
+    compare->initiator.batch =
+        compare->initiator.batch == 0 ? RF_COMPARE_IDS_MAX : compare->initiator.batch;
     compare->due_us = control->now.mono_us + timeout_us;
-    compare->answered = NULL;
-    compare->next = NULL;
-    compare->lost = false;
-    rf_buf_clear(&compare->work);
+    compare->initiator.answered = NULL;
+    compare->initiator.next = NULL;
+    compare->initiator.lost = false;
+    rf_buf_clear(&compare->initiator.work);
 }
 
 void rf_compare_keep_rows(struct rf_compare *compare, const struct rf_message *message,
@@ -66,11 +79,11 @@ void rf_compare_stop(struct rf_control *control, struct rf_compare *compare, con
     rf_survey_stop(&compare->survey);
     rf_compare_drop_rows(compare);
     compare->used = false;
-    compare->answered = NULL;
-    compare->next = NULL;
+    compare->initiator.answered = NULL;
+    compare->initiator.next = NULL;
     compare->due_us = UINT64_MAX;
     trim(&compare->survey.found);
-    compare->end(control, compare, why);
+    compare->initiator.end(control, compare, why);
 }
 
 void rf_compare_fini(struct rf_compare *compare)
@@ -81,7 +94,7 @@ void rf_compare_fini(struct rf_compare *compare)
     rf_buf_fini(&compare->spans);
     rf_buf_fini(&compare->sums);
     rf_buf_fini(&compare->body);
-    rf_buf_fini(&compare->work);
+    rf_buf_fini(&compare->initiator.work);
     rf_buf_fini(&compare->wanted);
     *compare = (struct rf_compare){0};
 }
@@ -91,15 +104,15 @@ void rf_compare_run(struct rf_control *control, struct rf_compare *compare)
     if (!compare->used || control->now.mono_us < compare->due_us) {
         return;
     }
-    rf_compare_step *next = compare->next;
-    compare->next = NULL;
-    compare->due_us = control->now.mono_us + compare->timeout_us;
+    rf_compare_step *next = compare->initiator.next;
+    compare->initiator.next = NULL;
+    compare->due_us = control->now.mono_us + compare->initiator.timeout_us;
     if (next != NULL) {
         next(control, compare);
     } else {
         rf_compare_stop(control, compare,
-                        compare->answered != NULL ? "the partner has not answered in time"
-                                                  : "the store has not answered in time");
+                        compare->initiator.answered != NULL ? "the partner has not answered in time"
+                                                            : "the store has not answered in time");
     }
 }
 
@@ -107,11 +120,11 @@ void rf_compare_run(struct rf_control *control, struct rf_compare *compare)
 void rf_compare_rest(struct rf_control *control, struct rf_compare *compare, rf_compare_step *next)
 {
     uint64_t now_us = control->now.mono_us;
-    uint64_t rested_us = now_us + (now_us - compare->began_us);
-    rf_assert(now_us >= compare->began_us);
+    uint64_t rested_us = now_us + (now_us - compare->initiator.began_us);
+    rf_assert(now_us >= compare->initiator.began_us);
     rf_assert(compare->used && next != NULL);
     rf_compare_drop_rows(compare);
-    compare->next = next;
+    compare->initiator.next = next;
     compare->due_us = rested_us > control->repair.pace_us ? rested_us : control->repair.pace_us;
 }
 
@@ -256,7 +269,7 @@ void rf_compare_ask(struct rf_control *control, struct rf_compare *compare,
                     struct rf_compare_body *body, rf_compare_answer *answered)
 {
     rf_assert(compare->used && !compare->survey.asking);
-    rf_assert(compare->answered == NULL);
+    rf_assert(compare->initiator.answered == NULL);
     body->table = compare->table;
     body->window = compare->window;
     body->share = compare->survey.share;
@@ -273,14 +286,13 @@ void rf_compare_ask(struct rf_control *control, struct rf_compare *compare,
     bool               rows = body->kind == RF_COMPARE_ROWS;
     struct rf_message *message = rf_control_send(
         control, compare->partner, rows ? RF_MSG_ROWS : RF_MSG_COMPARE, &compare->body);
-    compare->request_id = rf_id_pack((struct rf_id){.machine = RF_CONTROL_SHARD,
-                                                    .purpose = RF_ID_SERVICE,
-                                                    .attempt = compare->survey.slot,
-                                                    .generation = ++compare->survey.number});
+    compare->survey.number++;
+    compare->request_id = rf_survey_tag(&compare->survey, 0);
+    rf_witness_stamp(control, message);
     message->request_id = compare->request_id;
     compare->overtaken_us = 0;
-    compare->answered = answered;
-    compare->due_us = control->now.mono_us + compare->timeout_us;
+    compare->initiator.answered = answered;
+    compare->due_us = control->now.mono_us + compare->initiator.timeout_us;
 }
 
 static const char *describe(uint8_t status)
@@ -298,26 +310,38 @@ static const char *describe(uint8_t status)
 bool rf_compare_gives_nothing(struct rf_control *control, const struct rf_compare *compare,
                               uint64_t partner)
 {
-    return compare->lost || !rf_repair_can_answer(control, partner);
+    return compare->initiator.lost || !rf_members_can_answer(&control->members, partner);
 }
 
-void rf_compare_ack(struct rf_control *control, struct rf_compare *compare,
-                    const struct rf_message *message)
+/* The session whose open question the message answers; NULL: there is none. */
+static struct rf_compare *find_initiator(const struct rf_control *control,
+                                         const struct rf_message *message)
 {
+    struct rf_compare *compare = control->repair.initiators;
+    while (compare != NULL &&
+           (compare->initiator.answered == NULL || message->from != compare->partner ||
+            message->request_id != compare->request_id)) {
+        compare = compare->initiator.sibling;
+    }
+    return compare;
+}
+
+void rf_compare_ack(struct rf_control *control, const struct rf_message *message)
+{
+    struct rf_compare     *compare = find_initiator(control, message);
     struct rf_compare_body body;
-    if (!compare->used || compare->answered == NULL || message->from != compare->partner ||
-        message->request_id != compare->request_id ||
-        !rf_ok(rf_compare_body_decode(message->body, &body)) || body.table != compare->table) {
+    if (compare == NULL || !rf_ok(rf_compare_body_decode(message->body, &body)) ||
+        body.table != compare->table) {
         return;
     }
-    rf_compare_answer *answered = compare->answered;
-    compare->answered = NULL;
-    compare->due_us = control->now.mono_us + compare->timeout_us;
+    rf_compare_answer *answered = compare->initiator.answered;
+    compare->initiator.answered = NULL;
+    compare->due_us = control->now.mono_us + compare->initiator.timeout_us;
     if (body.status == RF_COMPARE_DIFFERS) {
         rf_maps_differ(control, compare->partner);
     }
-    compare->lost = body.status == RF_COMPARE_NO_VOTE;
-    compare->unmerged = message->accepted_ms != 0 && !message->merged;
+    compare->initiator.lost = body.status == RF_COMPARE_NO_VOTE;
+    compare->initiator.unmerged = message->accepted_ms != 0 && !message->merged;
     if (body.status != RF_COMPARE_DONE && body.status != RF_COMPARE_LOWER) {
         rf_compare_stop(control, compare, describe(body.status));
         return;
@@ -336,24 +360,25 @@ void rf_compare_ack(struct rf_control *control, struct rf_compare *compare,
 static bool peek_work(const struct rf_compare *compare, size_t n, struct work *ret_work)
 {
     size_t from_end = (n + 1) * sizeof(*ret_work);
-    if (compare->work.size < from_end) {
+    if (compare->initiator.work.size < from_end) {
         return false;
     }
-    memcpy(ret_work, compare->work.data + compare->work.size - from_end, sizeof(*ret_work));
+    memcpy(ret_work, compare->initiator.work.data + compare->initiator.work.size - from_end,
+           sizeof(*ret_work));
     return true;
 }
 
 static void drop_work(struct rf_compare *compare, size_t n)
 {
-    rf_assert(n * sizeof(struct work) <= compare->work.size);
-    compare->work.size -= n * sizeof(struct work);
+    rf_assert(n * sizeof(struct work) <= compare->initiator.work.size);
+    compare->initiator.work.size -= n * sizeof(struct work);
 }
 
 void rf_compare_add_work(struct rf_compare *compare, struct rf_span span, uint64_t rows)
 {
     struct work work = {span, rows};
     rf_assert(span.first <= span.last);
-    rf_buf_append(&compare->work, &work, sizeof(work));
+    rf_buf_append(&compare->initiator.work, &work, sizeof(work));
 }
 
 static void next_batch(struct rf_control *control, struct rf_compare *compare);
@@ -384,7 +409,7 @@ static void got_sums(struct rf_control *control, struct rf_compare *compare,
 
 static void summed(struct rf_control *control, struct rf_survey *survey)
 {
-    struct rf_compare     *compare = (struct rf_compare *)survey;
+    struct rf_compare     *compare = survey->context;
     struct rf_compare_body body = {.kind = RF_COMPARE_SPANS};
     if (survey->failed) {
         rf_compare_stop(control, compare, "the store could not add up its rows");
@@ -422,19 +447,20 @@ static void end_batch(struct rf_control *control, struct rf_compare *compare)
     uint64_t full = RF_COMPARE_BYTES / 4 * 3;
     size_t   n = compare->spans.size / RF_SPAN_SIZE;
     rf_assert(n != 0);
-    if (compare->more) {
+    if (compare->initiator.more) {
         if (n == 1) { /* it may have more rows than were counted, and is cut next */
             drop_work(compare, 1);
             rf_compare_add_work(compare, rf_span_at(rf_buf_slice(&compare->spans), 0),
-                                compare->batch + 1);
+                                compare->initiator.batch + 1);
         }
-        compare->batch = compare->batch < 4 ? 1 : compare->batch / 4;
+        compare->initiator.batch = compare->initiator.batch < 4 ? 1 : compare->initiator.batch / 4;
     } else {
-        uint64_t next = compare->moved * 2 > full ? compare->batch * full / compare->moved
-                                                  : (uint64_t)compare->batch * 2;
+        uint64_t next = compare->initiator.moved * 2 > full
+                            ? compare->initiator.batch * full / compare->initiator.moved
+                            : (uint64_t)compare->initiator.batch * 2;
         next = next == 0 ? 1 : next;
         drop_work(compare, n);
-        compare->batch = next < RF_COMPARE_IDS_MAX ? (uint32_t)next : RF_COMPARE_IDS_MAX;
+        compare->initiator.batch = next < RF_COMPARE_IDS_MAX ? (uint32_t)next : RF_COMPARE_IDS_MAX;
     }
     rf_compare_rest(control, compare, next_batch);
 }
@@ -449,14 +475,15 @@ static void sent_rows(struct rf_control *control, struct rf_compare *compare,
 /* The rows that the partner wants, as far as they are still the newest. */
 static void got_wanted(struct rf_control *control, struct rf_survey *survey)
 {
-    struct rf_compare     *compare = (struct rf_compare *)survey;
+    struct rf_compare     *compare = survey->context;
     struct rf_compare_body body = {.kind = RF_COMPARE_ROWS, .rows = rf_buf_slice(&survey->found)};
     if (survey->failed || survey->lost) {
         rf_compare_stop(control, compare, "the store could not read its rows");
         return;
     }
-    compare->more = compare->more || survey->more;
-    compare->moved = body.rows.size > compare->moved ? body.rows.size : compare->moved;
+    compare->initiator.more = compare->initiator.more || survey->more;
+    compare->initiator.moved =
+        body.rows.size > compare->initiator.moved ? body.rows.size : compare->initiator.moved;
     rf_repair_count(control, compare, body.rows, true);
     rf_compare_ask(control, compare, &body, sent_rows);
 }
@@ -473,7 +500,7 @@ static void send_wanted(struct rf_control *control, struct rf_compare *compare)
 
 static void applied(struct rf_control *control, struct rf_survey *survey)
 {
-    struct rf_compare *compare = (struct rf_compare *)survey;
+    struct rf_compare *compare = survey->context;
     if (survey->failed) {
         rf_compare_stop(control, compare, "the store could not take the partner's rows");
         return;
@@ -492,8 +519,8 @@ static void got_rows(struct rf_control *control, struct rf_compare *compare,
         }
     }
     rf_repair_count(control, compare, answer->rows, false);
-    compare->more = answer->more;
-    compare->moved = answer->rows.size;
+    compare->initiator.more = answer->more;
+    compare->initiator.moved = answer->rows.size;
     if (answer->rows.size == 0) {
         send_wanted(control, compare);
         return;
@@ -504,14 +531,14 @@ static void got_rows(struct rf_control *control, struct rf_compare *compare,
 
 static void got_ids(struct rf_control *control, struct rf_survey *survey)
 {
-    struct rf_compare     *compare = (struct rf_compare *)survey;
+    struct rf_compare     *compare = survey->context;
     struct rf_compare_body body = {.kind = RF_COMPARE_IDS, .spans = rf_buf_slice(&compare->spans)};
     if (survey->failed || survey->lost) {
         rf_compare_stop(control, compare, "the store could not list its rows");
         return;
     }
     if (survey->more) { /* more than when they were counted */
-        compare->more = true;
+        compare->initiator.more = true;
         end_batch(control, compare);
         return;
     }
@@ -525,17 +552,17 @@ static void next_batch(struct rf_control *control, struct rf_compare *compare)
 {
     struct work work;
     uint64_t    rows = 0;
-    rf_assert(compare->batch >= 1 && compare->batch <= RF_COMPARE_IDS_MAX);
-    compare->began_us = control->now.mono_us;
-    if (compare->work.failed) {
+    rf_assert(compare->initiator.batch >= 1 && compare->initiator.batch <= RF_COMPARE_IDS_MAX);
+    compare->initiator.began_us = control->now.mono_us;
+    if (compare->initiator.work.failed) {
         rf_compare_stop(control, compare, "not enough memory");
         return;
     }
     if (!peek_work(compare, 0, &work)) {
-        compare->equal(control, compare);
+        compare->initiator.equal(control, compare);
         return;
     }
-    if (work.rows > compare->batch && work.span.first != work.span.last) {
+    if (work.rows > compare->initiator.batch && work.span.first != work.span.last) {
         drop_work(compare, 1);
         cut(control, compare, work.span);
         return;
@@ -548,7 +575,7 @@ static void next_batch(struct rf_control *control, struct rf_compare *compare)
         last = work.span.last;
         rf_span_encode(&compare->spans, work.span);
     } while (peek_work(compare, ++n, &work) && work.span.first > last &&
-             rows + work.rows <= compare->batch);
+             rows + work.rows <= compare->initiator.batch);
     if (compare->spans.failed) {
         rf_compare_stop(control, compare, "not enough memory");
         return;
@@ -560,23 +587,23 @@ static void next_batch(struct rf_control *control, struct rf_compare *compare)
  * of the ring, so that they do not send the same rows. */
 static void begin_anywhere(struct rf_control *control, struct rf_compare *compare)
 {
-    struct rf_slice all = rf_buf_slice(&compare->work);
+    struct rf_slice all = rf_buf_slice(&compare->initiator.work);
     struct rf_buf   turned = {0};
     size_t          n = all.size / sizeof(struct work);
-    if (n < 2 || compare->work.failed) {
+    if (n < 2 || compare->initiator.work.failed) {
         return;
     }
     size_t at = (size_t)rf_rng_below(&control->rng, n) * sizeof(struct work);
     rf_buf_append(&turned, all.data + at, all.size - at);
     rf_buf_append(&turned, all.data, at);
-    rf_buf_fini(&compare->work);
-    compare->work = turned;
+    rf_buf_fini(&compare->initiator.work);
+    compare->initiator.work = turned;
 }
 
 void rf_compare_reconcile(struct rf_control *control, struct rf_compare *compare,
                           rf_compare_step *equal)
 {
-    compare->equal = equal;
+    compare->initiator.equal = equal;
     begin_anywhere(control, compare);
     next_batch(control, compare);
 }

@@ -18,49 +18,60 @@ typedef void rf_compare_answer(struct rf_control *control, struct rf_compare *co
 typedef void rf_compare_end(struct rf_control *control, struct rf_compare *compare,
                             const char *why);
 
+/* The side that asks, and drives the session. */
+struct rf_initiator {
+    void              *context;  /* its owner, for the callbacks */
+    struct rf_compare *sibling;  /* the next one in the machine's list of initiators */
+    rf_compare_step   *next;     /* after the pause; NULL: none */
+    rf_compare_answer *answered; /* NULL: no question is open */
+    rf_compare_end    *end;
+    rf_compare_step   *equal;      /* after rf_compare_reconcile */
+    uint64_t           began_us;   /* of this question or batch */
+    uint64_t           timeout_us; /* for one question */
+    /* The spans that differ, each a struct work. The present batch is the last ones. */
+    struct rf_buf work;
+    uint32_t      batch; /* rows whose ids are compared at a time */
+    bool          more;  /* the batch had more rows than fit into a message */
+    uint64_t      moved; /* bytes of its rows, in the larger of both messages */
+    bool          lost;  /* the peer has answered that it has lost rows itself */
+    /* The peer's last answer said that it may lack rows since a loss was accepted. */
+    bool unmerged;
+};
+
+/* The side that answers. It serves one question at a time. */
+struct rf_responder {
+    uint64_t link;
+    uint8_t  kind;         /* of the question */
+    bool     lost_too;     /* the peer wants rows also where some are lost */
+    uint32_t summed_bytes; /* `bytes` of the question's body */
+    /* The table and the upper version for which the survey holds tickets to raise the repair watermarks. */
+    uint64_t ticket_table, ticket_to;
+    /* The answer in `body` waits for bandwidth until then; 0: it does not wait. */
+    uint64_t send_us;
+};
+
+/* One side of a session. It uses either `initiator` or `responder`, for its whole life. */
 struct rf_compare {
-    struct rf_survey survey; /* first: the ends of surveys cast back */
+    struct rf_survey survey; /* its context is this session */
     bool             used;
     uint64_t         partner;
     uint64_t         table;
     struct rf_window window;
-    uint64_t         due_us; /* the rest is over, or the question has failed; UINT64_MAX: neither */
-    uint64_t         began_us; /* this question or batch */
-    struct rf_buf    places;   /* u32 each: places of the ranges in question (struct rf_shared) */
-    struct rf_buf    spans;    /* their tokens, or those of the batch */
-    struct rf_buf    sums;     /* of the spans: own ones, or those of who asks */
-    struct rf_buf    body;     /* of the last message */
-    struct rf_slice
-        rows; /* of the answer that waits, in survey.found; or those that the partner has sent, in … */
-    struct rf_blob *frame;      /* … its message; one reference, or NULL */
-    uint64_t        request_id; /* of the open question */
-    /* When marks with the partner first rose in another conversation, since the last question; 0: they have not. */
-    uint64_t overtaken_us;
-
-    /* Who asks: */
-    rf_compare_step   *next;     /* after the rest; NULL: none */
-    rf_compare_answer *answered; /* NULL: no question is open */
-    rf_compare_end    *end;
-    rf_compare_step   *equal;  /* after rf_compare_reconcile */
-    struct rf_buf      work;   /* struct work each: spans that differ; the batch is the last ones */
-    struct rf_buf      wanted; /* spans of rows that the partner wants */
-    uint32_t           batch;  /* rows whose ids are compared at a time */
-    bool               more;   /* the batch had more rows than fit into a message */
-    uint64_t           moved;  /* bytes of its rows, of the larger one of both messages */
-    uint64_t           timeout_us; /* for one question */
-    bool               lost;       /* the partner has lost rows itself, and said so */
-    bool
-        unmerged; /* the partner has answered last that it may lack rows since a loss was accepted */
-
-    /* Who answers: */
-    uint64_t link;
-    uint8_t  kind;         /* of the question */
-    uint64_t ticket_table; /* what the tickets of the last marks are for … */
-    uint64_t ticket_to;    /* … and up to where */
-    uint64_t
-        send_us; /* the answer in `body` waits for the node's bandwidth until then; 0: it does not */
-    bool     lost_too;     /* of the question: rows are wanted also where some are lost */
-    uint32_t summed_bytes; /* of the question: `bytes` in struct rf_compare_body */
+    uint64_t         due_us; /* the pause ends, or the question times out; UINT64_MAX: neither */
+    uint64_t         request_id; /* of the open question */
+    struct rf_buf    places;     /* u32 each: places of the ranges in question (struct rf_shared) */
+    struct rf_buf    spans;      /* their tokens, or those of the batch */
+    struct rf_buf    sums;       /* of the spans: own ones, or the initiator's */
+    /* The initiator's: spans of rows that the peer wants. The responder's: sums, or a bit for each row that it wants. */
+    struct rf_buf wanted;
+    struct rf_buf body; /* of the last message */
+    /* Rows of the answer that waits, in survey.found; or those that the peer has sent, in `frame`. */
+    struct rf_slice rows;
+    struct rf_blob *frame; /* the peer's message; one reference, or NULL */
+    /* When watermarks with the peer first rose in another session, since the last question; 0: they have not. */
+    uint64_t            overtaken_us;
+    struct rf_initiator initiator;
+    struct rf_responder responder;
 };
 
 /* ---- Who asks */
@@ -70,6 +81,9 @@ struct rf_compare {
 bool rf_compare_gives_nothing(struct rf_control *control, const struct rf_compare *compare,
                               uint64_t partner);
 
+/* Registers a session in which this node asks, for the life of the machine. Answers and completions find it from then on. */
+void rf_compare_init_initiator(struct rf_control *control, struct rf_compare *compare,
+                               void *context);
 /* Begins a conversation; the steps follow. @param timeout_us for each question. */
 void rf_compare_begin(struct rf_control *control, struct rf_compare *compare, uint64_t table,
                       uint64_t partner, uint64_t timeout_us, rf_compare_end *end);
@@ -117,9 +131,8 @@ void rf_compare_list(struct rf_control *control, struct rf_compare *compare, enu
 /* Raises this side's marks of ranges that are equal. @param places u32 each, ascending */
 void rf_compare_raise(struct rf_control *control, struct rf_compare *compare,
                       struct rf_slice places, rf_survey_end *end);
-/* A COMPARE_ACK or ROWS_ACK for this conversation. */
-void rf_compare_ack(struct rf_control *control, struct rf_compare *compare,
-                    const struct rf_message *message);
+/* Gives a COMPARE_ACK or ROWS_ACK to the session that waits for it. */
+void rf_compare_ack(struct rf_control *control, const struct rf_message *message);
 /* Continues after a rest, and gives up after a timeout. */
 void rf_compare_run(struct rf_control *control, struct rf_compare *compare);
 /* For who answers: sends an answer that has waited for the bandwidth, and gives up a question that takes too long. */
@@ -128,8 +141,10 @@ void rf_compare_fini(struct rf_compare *compare);
 
 /* ---- Who answers */
 
-/* A COMPARE or ROWS. */
-void rf_compare_question(struct rf_control *control, const struct rf_message *message);
+void rf_compare_init_responders(struct rf_control *control);
+/* A COMPARE or ROWS. @param misses_rows this node may still need unowned rows of other members, which they may ask */
+void rf_compare_question(struct rf_control *control, const struct rf_message *message,
+                         bool misses_rows);
 /* A message of a node that is no member here, or that came before this node had its first view. That may change soon: a question is
  * refused, so that it is asked again at once. */
 void rf_compare_stranger(struct rf_control *control, const struct rf_message *message);

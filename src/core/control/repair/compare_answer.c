@@ -1,6 +1,7 @@
 /* The side that answers. One question at a time for each partner; a new one replaces the former. */
 #include "core/control/machine.h"
 #include "format/codec.h"
+#include "format/restored.h"
 
 #define ANSWER_US 60000000u /* a question that takes longer is given up */
 #define COPY_BYTES_MIN (32u * 1024)
@@ -10,16 +11,17 @@
 /* Sends the answer that is in `body`. */
 static void send_answer(struct rf_control *control, struct rf_compare *compare)
 {
-    struct rf_message request = {.link = compare->link};
+    struct rf_message request = {.link = compare->responder.link};
     rf_assert(compare->used && !compare->survey.asking);
-    bool               rows = compare->kind == RF_COMPARE_ROWS;
+    bool               rows = compare->responder.kind == RF_COMPARE_ROWS;
     struct rf_message *message = rf_control_answer(
         control, &request, rows ? RF_MSG_ROWS_ACK : RF_MSG_COMPARE_ACK, &compare->body);
     message->request_id = compare->request_id;
     message->body_end = compare->rows;
+    rf_witness_stamp(control, message);
     control->stats.compare_bytes_sent += compare->body.size + compare->rows.size;
     compare->rows = rf_slice(NULL, 0);
-    compare->send_us = 0;
+    compare->responder.send_us = 0;
     compare->used = false;
     control->repair.n_served--;
 }
@@ -29,14 +31,14 @@ static void answer(struct rf_control *control, struct rf_compare *compare,
 {
     rf_assert(compare->used);
     rf_assert(body->status <= RF_COMPARE_EARLY);
-    body->kind = compare->kind;
+    body->kind = compare->responder.kind;
     body->table = compare->table;
     rf_buf_clear(&compare->body);
     rf_compare_body_encode(&compare->body, body);
     rf_survey_stop(&compare->survey);
     rf_compare_drop_rows(compare);
     compare->rows = body->rows; /* in survey.found, until the next question */
-    if (control->now.mono_us >= compare->send_us) {
+    if (control->now.mono_us >= compare->responder.send_us) {
         send_answer(control, compare);
     }
 }
@@ -51,15 +53,14 @@ static void refuse(struct rf_control *control, struct rf_compare *compare,
 /* The last step of most questions. */
 static void done(struct rf_control *control, struct rf_survey *survey)
 {
-    refuse(control, (struct rf_compare *)survey,
-           survey->failed ? RF_COMPARE_FAILED : RF_COMPARE_DONE);
+    refuse(control, survey->context, survey->failed ? RF_COMPARE_FAILED : RF_COMPARE_DONE);
 }
 
 /* ---- Are we equal in these ranges? -------------------------------------------------------- */
 
 static void raised(struct rf_control *control, struct rf_survey *survey)
 {
-    struct rf_compare     *compare = (struct rf_compare *)survey;
+    struct rf_compare     *compare = survey->context;
     struct rf_compare_body body = {.sums = rf_buf_slice(&compare->wanted)};
     rf_repair_note_answer(control, compare);
     /* When all is equal, no question follows. With more partners than slots, the next partner reuses this slot, which is in the cache. */
@@ -97,7 +98,7 @@ static void judge(struct rf_compare *compare, struct rf_slice own)
 
 static void summed(struct rf_control *control, struct rf_survey *survey)
 {
-    struct rf_compare *compare = (struct rf_compare *)survey;
+    struct rf_compare *compare = survey->context;
     if (survey->failed) {
         refuse(control, compare, RF_COMPARE_FAILED);
         return;
@@ -113,7 +114,7 @@ static void summed(struct rf_control *control, struct rf_survey *survey)
 /* C1: a comparison begins at the lower mark of both sides. */
 static void marked(struct rf_control *control, struct rf_survey *survey)
 {
-    struct rf_compare *compare = (struct rf_compare *)survey;
+    struct rf_compare *compare = survey->context;
     struct rf_slice    places = rf_buf_slice(&compare->places);
     uint64_t           lowest = UINT64_MAX;
     if (survey->failed) {
@@ -121,8 +122,8 @@ static void marked(struct rf_control *control, struct rf_survey *survey)
         return;
     }
     rf_repair_note_marks(control, compare->table, compare->partner, rf_buf_slice(&survey->found));
-    compare->ticket_table = compare->table;
-    compare->ticket_to = compare->window.to;
+    compare->responder.ticket_table = compare->table;
+    compare->responder.ticket_to = compare->window.to;
     for (size_t at = 0; at < places.size; at += 4) {
         size_t place = rf_load_le(places.data + at, 4);
         rf_assert(place < survey->found.size / 8);
@@ -168,8 +169,8 @@ static void compare_ranges(struct rf_control *control, struct rf_compare *compar
         return;
     }
     if (body->kind == RF_COMPARE_EQUAL) {
-        bool current =
-            compare->ticket_table == compare->table && compare->ticket_to == compare->window.to;
+        bool current = compare->responder.ticket_table == compare->table &&
+                       compare->responder.ticket_to == compare->window.to;
         if (current) {
             rf_compare_raise(control, compare, rf_buf_slice(&compare->places), done);
         } else {
@@ -192,14 +193,14 @@ static void summed_spans(struct rf_control *control, struct rf_survey *survey)
 {
     struct rf_compare_body body = {.status = survey->failed ? RF_COMPARE_FAILED : RF_COMPARE_DONE,
                                    .sums = rf_buf_slice(&survey->found)};
-    answer(control, (struct rf_compare *)survey, &body);
+    answer(control, survey->context, &body);
 }
 
 /* ---- Which rows do you want, and which have you besides? ---------------------------------- */
 
 static void got_rows(struct rf_control *control, struct rf_survey *survey)
 {
-    struct rf_compare     *compare = (struct rf_compare *)survey;
+    struct rf_compare     *compare = survey->context;
     struct rf_compare_body body = {.more = survey->more,
                                    .wanted = rf_buf_slice(&compare->wanted),
                                    .rows = rf_buf_slice(&survey->found)};
@@ -280,7 +281,7 @@ static void match(struct rf_compare *compare, struct rf_slice here, struct rf_sl
 
 static void got_ids(struct rf_control *control, struct rf_survey *survey)
 {
-    struct rf_compare *compare = (struct rf_compare *)survey;
+    struct rf_compare *compare = survey->context;
     if (survey->failed || survey->lost) {
         refuse(control, compare, survey->lost ? RF_COMPARE_NO_VOTE : RF_COMPARE_FAILED);
         return;
@@ -292,7 +293,7 @@ static void got_ids(struct rf_control *control, struct rf_survey *survey)
     }
     rf_row_ids_sort(&survey->found);
     match(compare, rf_buf_slice(&survey->found), rf_buf_slice(&compare->sums),
-          rf_view_table_by_id(control->repair.view, compare->table)->keeps_siblings);
+          rf_view_table_by_id(control->view, compare->table)->keeps_siblings);
     if (compare->wanted.failed || compare->spans.failed) {
         refuse(control, compare, RF_COMPARE_FAILED);
         return;
@@ -332,7 +333,7 @@ static uint32_t seek_id(struct rf_slice ids, uint64_t token)
 /* The table whose rows are copied. */
 static uint64_t copied_table(const struct rf_compare *compare)
 {
-    return compare->kind == RF_COMPARE_RECORDS ? RF_TABLE_IDEMPOTENCY : compare->table;
+    return compare->responder.kind == RF_COMPARE_RECORDS ? RF_TABLE_IDEMPOTENCY : compare->table;
 }
 
 /* Up to which token has `found` all rows, although there are more? Many records can have one token, that of their item;
@@ -341,7 +342,7 @@ static uint64_t complete_through(const struct rf_control *control, const struct 
 {
     struct rf_row   row = {0};
     struct rf_slice rows = rf_buf_slice(&compare->survey.found);
-    bool            records = compare->kind == RF_COMPARE_RECORDS;
+    bool            records = compare->responder.kind == RF_COMPARE_RECORDS;
     uint64_t        first = 0;
     for (bool begun = false; rows.size != 0 && rf_ok(rf_row_decode(&rows, &row)); begun = true) {
         first = begun || !records ? first : rf_survey_token(control, RF_TABLE_IDEMPOTENCY, &row);
@@ -359,7 +360,7 @@ static void keep_missing(struct rf_control *control, struct rf_compare *compare,
     struct rf_slice rows = rf_buf_slice(found);
     struct rf_row   row;
     struct rf_share share = compare->survey.share;
-    bool siblings = rf_view_table_by_id(control->repair.view, compare->table)->keeps_siblings;
+    bool            siblings = rf_view_table_by_id(control->view, compare->table)->keeps_siblings;
     rf_buf_clear(&compare->wanted);
     for (uint32_t i = 0; i < ids.size / RF_ROW_ID_SIZE; i += 8) {
         rf_put_u8(&compare->wanted, 0);
@@ -413,7 +414,7 @@ static uint64_t next_turn_us(const struct rf_control *control)
 
 static void got_copy(struct rf_control *control, struct rf_survey *survey)
 {
-    struct rf_compare *compare = (struct rf_compare *)survey;
+    struct rf_compare *compare = survey->context;
     uint32_t           n_partitions = control->config.n_partitions;
     if (survey->failed || survey->lost) {
         refuse_copy(control, compare);
@@ -435,7 +436,7 @@ static void got_copy(struct rf_control *control, struct rf_survey *survey)
                                    .window = {0, compare->window.to},
                                    .wanted = rf_buf_slice(&compare->wanted),
                                    .rows = rf_buf_slice(&survey->found)};
-    compare->send_us = body.rows.size == 0 ? 0 : next_turn_us(control);
+    compare->responder.send_us = body.rows.size == 0 ? 0 : next_turn_us(control);
     rf_repair_count(control, compare, body.rows, true);
     answer(control, compare, &body);
 }
@@ -443,7 +444,7 @@ static void got_copy(struct rf_control *control, struct rf_survey *survey)
 /* Who asks may have all rows already: then no list of them need travel. */
 static void summed_copy(struct rf_control *control, struct rf_survey *survey)
 {
-    struct rf_compare     *compare = (struct rf_compare *)survey;
+    struct rf_compare     *compare = survey->context;
     struct rf_sum          total = rf_sums_total(rf_buf_slice(&survey->found));
     struct rf_sum          asked = rf_sum_at(rf_buf_slice(&compare->sums), 0);
     struct rf_compare_body body = {.through = UINT64_MAX};
@@ -453,10 +454,10 @@ static void summed_copy(struct rf_control *control, struct rf_survey *survey)
     }
     if (total.rows != asked.rows || (uint32_t)total.checks != (uint32_t)asked.checks) {
         body.sums = rf_buf_slice(&compare->sums);
-    } else if (compare->summed_bytes != 0) {
+    } else if (compare->responder.summed_bytes != 0) {
         /* The disk has read as much for the sum as it would for the rows themselves. */
-        compare->send_us = next_turn_us(control);
-        rf_repair_charge(control, compare->summed_bytes);
+        compare->responder.send_us = next_turn_us(control);
+        rf_repair_charge(control, compare->responder.summed_bytes);
     }
     answer(control, compare, &body);
 }
@@ -478,22 +479,22 @@ static void scan_copied(struct rf_control *control, struct rf_compare *compare,
     struct rf_store_op op = {.kind = RF_STORE_SCAN,
                              .gather = sums ? RF_GATHER_SUMS : RF_GATHER_ROWS,
                              .table = copied_table(compare),
-                             .layout = compare->kind == RF_COMPARE_RECORDS
+                             .layout = compare->responder.kind == RF_COMPARE_RECORDS
                                            ? 0
                                            : rf_repair_layout(control, compare->table),
                              .window = RF_WINDOW_ALL,
-                             .lost_too = compare->lost_too,
+                             .lost_too = compare->responder.lost_too,
                              .row.value = spans};
     if (!sums) { /* sums have no limit: summed_copy keeps their pace */
-        op.max_bytes =
-            compare->kind == RF_COMPARE_RECORDS ? RF_COMPARE_RECORD_BYTES : copy_bytes(control);
+        op.max_bytes = compare->responder.kind == RF_COMPARE_RECORDS ? RF_COMPARE_RECORD_BYTES
+                                                                     : copy_bytes(control);
     }
     rf_survey_ask(control, &compare->survey, &op, sums ? summed_copy : got_copy);
 }
 
 static void got_promises(struct rf_control *control, struct rf_survey *survey)
 {
-    struct rf_compare *compare = (struct rf_compare *)survey;
+    struct rf_compare *compare = survey->context;
     if (survey->failed) {
         refuse(control, compare, survey->differs ? RF_COMPARE_EARLY : RF_COMPARE_NO_VOTE);
         return;
@@ -513,7 +514,7 @@ static void copy_rows(struct rf_control *control, struct rf_compare *compare,
     rf_buf_clear(&compare->sums);
     rf_buf_append_slice(&compare->sums, body->sums.size != 0 ? body->sums : body->ids);
     if (body->kind == RF_COMPARE_COPY) {
-        compare->summed_bytes = body->bytes;
+        compare->responder.summed_bytes = body->bytes;
         scan_copied(control, compare, body->spans, body->sums.size != 0);
         return;
     }
@@ -527,13 +528,15 @@ static void copy_rows(struct rf_control *control, struct rf_compare *compare,
 
 /* ---- Questions ---------------------------------------------------------------------------- */
 
-/* The place for a question of this conversation of this partner; NULL: too many others ask. */
-static struct rf_compare *find_slot(struct rf_control *control, uint64_t partner, uint8_t slot)
+/* The responder for the session in which the peer asks; NULL: too many others ask. */
+static struct rf_compare *find_responder(struct rf_control *control, uint64_t partner,
+                                         uint64_t request_id)
 {
     struct rf_compare *free = NULL;
     for (uint32_t i = 0; i < RF_SERVED_MAX; i++) {
         struct rf_compare *compare = &control->repair.served[i];
-        if (compare->partner == partner && rf_id_unpack(compare->request_id).attempt == slot) {
+        if (compare->partner == partner &&
+            rf_survey_handle(compare->request_id) == rf_survey_handle(request_id)) {
             return compare;
         }
         if (!compare->used && (free == NULL || compare->due_us < free->due_us)) {
@@ -561,9 +564,9 @@ static bool are_rows_fresh(const struct rf_control *control, const struct rf_com
 {
     uint32_t later =
         rf_id_unpack(message->request_id).generation - rf_id_unpack(compare->request_id).generation;
-    return compare->partner == message->from && compare->link == message->link &&
-           compare->table == table && compare->kind == RF_COMPARE_IDS && later <= INT32_MAX &&
-           !rf_compare_is_overtaken(control, compare);
+    return compare->partner == message->from && compare->responder.link == message->link &&
+           compare->table == table && compare->responder.kind == RF_COMPARE_IDS &&
+           later <= INT32_MAX && !rf_compare_is_overtaken(control, compare);
 }
 
 static bool copies(const struct rf_compare_body *body)
@@ -571,8 +574,22 @@ static bool copies(const struct rf_compare_body *body)
     return body->kind == RF_COMPARE_COPY || body->kind == RF_COMPARE_RECORDS;
 }
 
+/* Answers the roll call of a member that gathers rows (streaming/gather.c). */
+static void describe_snapshot(struct rf_control *control, struct rf_compare *compare,
+                              bool misses_rows)
+{
+    struct rf_restored_table own =
+        rf_restored_find(control->config.restored_tables, compare->table);
+    struct rf_compare_body body = {.more = misses_rows,
+                                   .digest = own.layout,
+                                   .window = {0, own.kept_since_ms},
+                                   .through = control->maps.map.epoch};
+    answer(control, compare, &body);
+}
+
 static void begin(struct rf_control *control, struct rf_compare *compare,
-                  const struct rf_message *message, const struct rf_compare_body *body)
+                  const struct rf_message *message, const struct rf_compare_body *body,
+                  bool misses_rows)
 {
     if (rf_repair_table(control, body->table) == NULL) {
         refuse(control, compare, RF_COMPARE_OTHER);
@@ -590,8 +607,7 @@ static void begin(struct rf_control *control, struct rf_compare *compare,
     } else if (copies(body) && body->spans.size != 0) {
         copy_rows(control, compare, body);
     } else if (body->kind == RF_COMPARE_RESTORED) {
-        struct rf_compare_body says = rf_gather_answer(control, compare->table);
-        answer(control, compare, &says);
+        describe_snapshot(control, compare, misses_rows);
     } else if (body->kind == RF_COMPARE_ROWS && body->rows.size != 0) {
         take_rows(control, compare, message, body->rows);
     } else if (body->kind == RF_COMPARE_LOST && body->spans.size == RF_SPAN_SIZE) {
@@ -618,8 +634,10 @@ static void answer_at_once(struct rf_control *control, const struct rf_message *
     if (body != NULL) {
         rf_compare_body_encode(body, &says); /* it has no rows */
         control->stats.compare_bytes_sent += body->size;
-        rf_control_answer(control, message, rows ? RF_MSG_ROWS_ACK : RF_MSG_COMPARE_ACK, body)
-            ->request_id = message->request_id;
+        struct rf_message *reply =
+            rf_control_answer(control, message, rows ? RF_MSG_ROWS_ACK : RF_MSG_COMPARE_ACK, body);
+        reply->request_id = message->request_id;
+        rf_witness_stamp(control, reply);
     }
 }
 
@@ -635,14 +653,15 @@ void rf_compare_stranger(struct rf_control *control, const struct rf_message *me
 void rf_compare_refuse(struct rf_control *control, struct rf_compare *compare)
 {
     if (compare->used) {
-        compare->send_us = 0;
+        compare->responder.send_us = 0;
         refuse(control, compare, RF_COMPARE_DIFFERS);
     }
 }
 
 void rf_compare_expire(struct rf_control *control, struct rf_compare *compare)
 {
-    if (compare->used && compare->send_us != 0 && control->now.mono_us >= compare->send_us) {
+    if (compare->used && compare->responder.send_us != 0 &&
+        control->now.mono_us >= compare->responder.send_us) {
         send_answer(control, compare);
     } else if (compare->used && control->now.mono_us >= compare->due_us) {
         rf_survey_stop(&compare->survey);
@@ -652,11 +671,11 @@ void rf_compare_expire(struct rf_control *control, struct rf_compare *compare)
     }
 }
 
-void rf_compare_question(struct rf_control *control, const struct rf_message *message)
+void rf_compare_question(struct rf_control *control, const struct rf_message *message,
+                         bool misses_rows)
 {
     struct rf_compare_body body;
-    struct rf_compare     *compare =
-        find_slot(control, message->from, rf_id_unpack(message->request_id).attempt);
+    struct rf_compare     *compare = find_responder(control, message->from, message->request_id);
     if (!rf_ok(rf_compare_body_decode(message->body, &body))) {
         return;
     }
@@ -672,18 +691,25 @@ void rf_compare_question(struct rf_control *control, const struct rf_message *me
     rf_assert(compare < control->repair.served + RF_SERVED_MAX);
     rf_survey_stop(&compare->survey);
     rf_compare_drop_rows(compare);
-    compare->send_us = 0;
+    compare->responder.send_us = 0;
     control->repair.n_served += !compare->used;
     compare->used = true;
     compare->partner = message->from;
     compare->table = body.table;
     compare->window = body.window;
     compare->survey.share = body.share;
-    compare->kind = body.kind;
-    compare->lost_too = body.more;
-    compare->link = message->link;
+    compare->responder.kind = body.kind;
+    compare->responder.lost_too = body.more;
+    compare->responder.link = message->link;
     compare->request_id = message->request_id;
     compare->overtaken_us = 0;
     compare->due_us = control->now.mono_us + ANSWER_US;
-    begin(control, compare, message, &body);
+    begin(control, compare, message, &body, misses_rows);
+}
+
+void rf_compare_init_responders(struct rf_control *control)
+{
+    for (uint32_t i = 0; i < RF_SERVED_MAX; i++) {
+        rf_survey_init(control, &control->repair.served[i].survey, &control->repair.served[i]);
+    }
 }

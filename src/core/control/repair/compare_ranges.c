@@ -106,9 +106,9 @@ static void ended(struct rf_control *control, struct rf_compare *compare, const 
 static void raised_last(struct rf_control *control, struct rf_survey *survey)
 {
     if (!survey->failed) {
-        rf_repair_note_equal(control, own_pair(control), (struct rf_compare *)survey);
+        rf_repair_note_equal(control, own_pair(control), survey->context);
     }
-    rf_compare_stop(control, (struct rf_compare *)survey,
+    rf_compare_stop(control, survey->context,
                     survey->failed ? "the store could not save that the replicas are equal" : NULL);
 }
 
@@ -143,7 +143,7 @@ static void reconciled(struct rf_control *control, struct rf_compare *compare)
 
 static void raised_equal(struct rf_control *control, struct rf_survey *survey)
 {
-    struct rf_compare *compare = (struct rf_compare *)survey;
+    struct rf_compare *compare = survey->context;
     if (survey->failed || compare->places.size == 0) {
         raised_last(control, survey);
         return;
@@ -192,7 +192,7 @@ static void got_sums(struct rf_control *control, struct rf_compare *compare,
 static void add_up_all(struct rf_control *control, struct rf_compare *compare)
 {
     compare->survey.may_give_up = compare->places.size / 4 > 1;
-    compare->due_us = control->now.mono_us + compare->timeout_us;
+    compare->due_us = control->now.mono_us + compare->initiator.timeout_us;
     rf_compare_add_up(control, compare, RF_SUM_ALL, summed_all);
 }
 
@@ -239,13 +239,13 @@ static void got_sums(struct rf_control *control, struct rf_compare *compare,
         return;
     }
     split(repair, compare, answer->sums);
-    repair->differs = compare->work.size != 0;
+    repair->differs = compare->initiator.work.size != 0;
     raise_places(control, compare, rf_buf_slice(&repair->equal), raised_equal);
 }
 
 static void summed_each(struct rf_control *control, struct rf_survey *survey)
 {
-    struct rf_compare *compare = (struct rf_compare *)survey;
+    struct rf_compare *compare = survey->context;
     rf_buf_clear(&compare->sums);
     rf_buf_append_slice(&compare->sums, rf_buf_slice(&survey->found));
     if (survey->failed || compare->sums.failed) {
@@ -273,7 +273,7 @@ static void shrink_group(struct rf_control *control, struct rf_compare *compare)
 static void summed_all(struct rf_control *control, struct rf_survey *survey)
 {
     if (survey->more) {
-        shrink_group(control, (struct rf_compare *)survey);
+        shrink_group(control, survey->context);
         return;
     }
     struct rf_sum sum = rf_sums_total(rf_buf_slice(&survey->found));
@@ -362,7 +362,7 @@ static void choose_ranges(struct rf_control *control, struct rf_compare *compare
 static void marked(struct rf_control *control, struct rf_survey *survey)
 {
     struct rf_repair      *repair = &control->repair;
-    struct rf_compare     *compare = (struct rf_compare *)survey;
+    struct rf_compare     *compare = survey->context;
     struct rf_repair_pair *pair = own_pair(control);
     struct rf_slice        marks = rf_buf_slice(&survey->found);
     if (survey->failed) {

@@ -23,7 +23,7 @@ const struct rf_repair_table *rf_repair_table(const struct rf_control *control, 
 uint64_t rf_repair_layout(const struct rf_control *control, uint64_t table)
 {
     const struct rf_table *found =
-        control->repair.view == NULL ? NULL : rf_view_table_by_id(control->repair.view, table);
+        control->view == NULL ? NULL : rf_view_table_by_id(control->view, table);
     return found == NULL ? 0 : found->layout;
 }
 
@@ -347,13 +347,6 @@ void rf_repair_charge(struct rf_control *control, uint64_t bytes)
     uint64_t from_us =
         repair->pace_us > control->now.mono_us ? repair->pace_us : control->now.mono_us;
     repair->pace_us = from_us + (bandwidth == 0 ? 0 : bytes * RF_SECOND_US / bandwidth);
-}
-
-bool rf_repair_can_answer(struct rf_control *control, uint64_t partner)
-{
-    const struct rf_node_entry *entry =
-        partner == 0 ? NULL : rf_members_by_node(&control->members, partner);
-    return partner == 0 || (entry != NULL && entry->alive);
 }
 
 void rf_pairs_check(const struct rf_control *control)

@@ -23,7 +23,7 @@ struct rf_repair_table {
     struct rf_blob *ranges; /* rf_ranges_of; one reference */
     uint64_t        layout; /* rows of other ranges may go under this one; 0: none may */
     bool            given;  /* all partitions have them */
-    bool held; /* they got them without the layout, so that they keep all rows (rf_gather_holds) */
+    bool held; /* they got them without the layout, so that they keep all rows (keeps_unowned) */
     /* For each range: the highest mark with any partner that was seen since the start, + 1; 0: none was seen. */
     uint64_t           *newest;
     uint32_t            n_ranges;
@@ -85,8 +85,6 @@ struct rf_span rf_shared_span(struct rf_shared shared, uint32_t place);
 uint64_t rf_shared_digest(struct rf_shared shared);
 /* With how many partners does this node share ranges of the table? */
 uint32_t rf_repair_partners(const struct rf_repair *repair, uint64_t table);
-/* Is the partner alive? Partner 0 is nobody, who is always there. */
-bool rf_repair_can_answer(struct rf_control *control, uint64_t partner);
 /* The ranges in question are equal: that counts when they are all that the pair shares. */
 void rf_repair_note_equal(struct rf_control *control, struct rf_repair_pair *pair,
                           const struct rf_compare *compare);

@@ -65,7 +65,7 @@ static void update_absent(struct rf_control *control)
     }
     for (uint32_t p = 0; p < control->repair.n_pairs; p++) {
         struct rf_repair_status *status = &control->repair.pairs[p].status;
-        if (!rf_repair_can_answer(control, status->partner)) {
+        if (!rf_members_can_answer(&control->members, status->partner)) {
             status->error = no_answer;
         } else if (status->error == no_answer) {
             status->error = NULL;
@@ -193,13 +193,12 @@ static void stop_all(struct rf_control *control)
     struct rf_repair *repair = &control->repair;
     rf_survey_stop(&repair->giving);
     repair->give_at_us = control->now.mono_us; /* nobody answers any more what was given */
-    rf_rebuild_reset(control);
     if (repair->own.used) {
         rf_compare_stop(control, &repair->own, "the ring has changed");
     }
     for (uint32_t i = 0; i < RF_SERVED_MAX; i++) {
         rf_compare_refuse(control, &repair->served[i]);
-        repair->served[i].ticket_to = 0;
+        repair->served[i].responder.ticket_to = 0;
     }
 }
 
@@ -207,7 +206,7 @@ static void stop_all(struct rf_control *control)
 static bool same_owners(const struct rf_control *control, const struct rf_view *view)
 {
     const struct rf_repair *repair = &control->repair;
-    bool same = repair->view != NULL && repair->n_tables == view->n_tables && view->epoch != 0;
+    bool same = control->view != NULL && repair->n_tables == view->n_tables && view->epoch != 0;
     for (uint32_t t = 0; same && t < view->n_tables; t++) {
         const struct rf_table *table = &view->tables[t];
         same = repair->tables[t].given && repair->tables[t].id == table->id &&
@@ -216,29 +215,29 @@ static bool same_owners(const struct rf_control *control, const struct rf_view *
     return same;
 }
 
-void rf_repair_view(struct rf_control *control, struct rf_view *view)
+bool rf_repair_view(struct rf_control *control, struct rf_view *view)
 {
     struct rf_repair *repair = &control->repair;
     repair->absent_noted = false;
     if (same_owners(control, view)) {
         rf_view_take(view);
-        rf_view_drop(repair->view);
-        repair->view = view;
-        return;
+        rf_view_drop(control->view);
+        control->view = view;
+        return false;
     }
     struct rf_repair_table *tables = RF_NEW_ARRAY(struct rf_repair_table, view->n_tables + 1);
     if (tables == NULL) {
-        return; /* the next view comes with the next change */
+        return false; /* the next view comes with the next change */
     }
     bool changed = repair->n_tables != view->n_tables;
-    rf_assert(repair->view == NULL || repair->tables != NULL);
+    rf_assert(control->view == NULL || repair->tables != NULL);
     for (uint32_t t = 0; t < view->n_tables; t++) {
         tables[t].id = view->tables[t].id;
         tables[t].layout = layout_of(control, view, &view->tables[t]);
         tables[t].ranges = make_ranges(control, view, &view->tables[t]);
         if (tables[t].ranges == NULL || !make_newest(&tables[t])) {
             free_tables(tables, t + 1);
-            return;
+            return false;
         }
         const struct rf_repair_table *before = rf_repair_table(control, tables[t].id);
         tables[t].given = same_ranges(before, &tables[t]);
@@ -246,17 +245,18 @@ void rf_repair_view(struct rf_control *control, struct rf_view *view)
         changed = changed || !tables[t].given;
     }
     rf_view_take(view);
-    rf_view_drop(repair->view);
-    repair->view = view;
+    rf_view_drop(control->view);
+    control->view = view;
     if (!changed) {
         free_tables(tables, view->n_tables);
-        return;
+        return false;
     }
     stop_all(control);
     free_tables(repair->tables, repair->n_tables);
     repair->tables = tables;
     repair->n_tables = view->n_tables;
     rf_pairs_update(control, !is_new(control));
+    return true;
 }
 
 static void gave(struct rf_control *control, struct rf_survey *survey)
@@ -275,7 +275,7 @@ static void gave(struct rf_control *control, struct rf_survey *survey)
 /* Partitions that were told to keep all rows get the ranges again when that is over. */
 static bool must_give(const struct rf_control *control, const struct rf_repair_table *table)
 {
-    return !table->given || (table->held && !rf_gather_holds(control));
+    return !table->given || (table->held && !control->repair.keeps_unowned);
 }
 
 /* The partitions get the ranges of one table after another. True: all have them. */
@@ -284,7 +284,7 @@ static bool give_ranges(struct rf_control *control)
     struct rf_repair *repair = &control->repair;
     for (uint32_t t = 0; t < repair->n_tables; t++) {
         const struct rf_repair_table *table = &repair->tables[t];
-        bool                          holds = rf_gather_holds(control);
+        bool                          holds = control->repair.keeps_unowned;
         if (!must_give(control, table)) {
             continue;
         }
@@ -311,7 +311,7 @@ static bool can_ask(struct rf_control *control, const struct rf_repair_pair *pai
 {
     uint64_t partner = pair->status.partner;
     return (partner == 0 || control->config.self.node < partner || pair->wanted) &&
-           rf_repair_can_answer(control, partner);
+           rf_members_can_answer(&control->members, partner);
 }
 
 /* The next pair that is due, beginning behind the last one. */
@@ -339,7 +339,7 @@ static struct rf_repair_pair *next_pair(struct rf_control *control)
 
 static bool has_store(const struct rf_control *control)
 {
-    return control->repair.view != NULL && control->config.n_partitions != 0;
+    return control->view != NULL && control->config.n_partitions != 0;
 }
 
 /* Does this node begin comparisons? It answers those of others in any case, and rebuilds what is lost. */
@@ -378,7 +378,7 @@ void rf_repair_run(struct rf_control *control)
         update_absent(control);
         update_behind(control);
     }
-    if (repair->own.used && !rf_repair_can_answer(control, repair->own.partner)) {
+    if (repair->own.used && !rf_members_can_answer(&control->members, repair->own.partner)) {
         rf_compare_stop(control, &repair->own, no_answer);
         repair->absent_noted = false;
     }
@@ -423,7 +423,7 @@ uint64_t rf_repair_wake_us(const struct rf_control *control)
         }
     }
     for (uint32_t i = 0; i < RF_SERVED_MAX && repair->n_served != 0; i++) {
-        wake_us = earlier(wake_us, repair->served[i].send_us);
+        wake_us = earlier(wake_us, repair->served[i].responder.send_us);
         wake_us = earlier(wake_us, repair->served[i].survey.wake_us);
     }
     return earlier(wake_us, repair->own.survey.wake_us);
@@ -431,21 +431,11 @@ uint64_t rf_repair_wake_us(const struct rf_control *control)
 
 /* ---- Events ------------------------------------------------------------------------------- */
 
-/* The conversation that this node began with this slot; NULL: there is none. */
-static struct rf_compare *find_own(struct rf_control *control, uint8_t slot)
-{
-    bool moves = slot >= RF_SLOT_MOVE && slot < RF_SLOT_MOVE + RF_MOVE_SHARES;
-    return slot == RF_SLOT_OWN       ? &control->repair.own
-           : slot == RF_SLOT_REBUILD ? &control->rebuild.copy.talk
-           : moves                   ? &control->move.copies[slot - RF_SLOT_MOVE].copy.talk
-                                     : NULL;
-}
-
 void rf_repair_link_broke(struct rf_control *control, uint64_t node)
 {
-    for (uint8_t slot = 0; slot < RF_SLOT_MOVE + RF_MOVE_SHARES; slot++) {
-        struct rf_compare *own = find_own(control, slot);
-        if (own != NULL && own->answered != NULL && own->partner == node) {
+    for (struct rf_compare *own = control->repair.initiators; own != NULL;
+         own = own->initiator.sibling) {
+        if (own->initiator.answered != NULL && own->partner == node) {
             rf_compare_stop(control, own, "the link to the partner broke");
         }
     }
@@ -466,32 +456,18 @@ void rf_repair_alive(struct rf_control *control, uint64_t node, bool alive)
     }
 }
 
-void rf_repair_message(struct rf_control *control, const struct rf_message *message)
+void rf_repair_message(struct rf_control *control, const struct rf_message *message,
+                       bool misses_rows)
 {
     control->stats.compare_bytes_received += message->body.size;
     if (!has_store(control)) { /* it has just started: who asks would wait for 10 seconds */
         rf_compare_stranger(control, message);
         return;
     }
-    struct rf_compare *own = find_own(control, rf_id_unpack(message->request_id).attempt);
     if (message->kind == RF_MSG_COMPARE || message->kind == RF_MSG_ROWS) {
-        rf_compare_question(control, message);
-    } else if (own != NULL) {
-        rf_compare_ack(control, own, message);
-    }
-}
-
-void rf_repair_stored(struct rf_control *control, const struct rf_store_done *done)
-{
-    struct rf_repair  *repair = &control->repair;
-    uint8_t            slot = rf_id_unpack(done->tag).attempt;
-    struct rf_compare *own = find_own(control, slot);
-    if (slot == RF_SLOT_RANGES) {
-        rf_survey_stored(control, &repair->giving, done);
-    } else if (own != NULL) {
-        rf_survey_stored(control, &own->survey, done);
-    } else if (slot >= RF_SLOT_SERVED && slot < RF_SLOT_SERVED + RF_SERVED_MAX) {
-        rf_survey_stored(control, &repair->served[slot - RF_SLOT_SERVED].survey, done);
+        rf_compare_question(control, message, misses_rows);
+    } else {
+        rf_compare_ack(control, message);
     }
 }
 
@@ -537,20 +513,14 @@ void rf_repair_command(struct rf_control *control, const struct rf_event *event)
         control->config.repair_bandwidth = event->as.repair.bandwidth;
         control->repair.next_us = 0;
         control->repair.pace_us = 0;
-        for (uint8_t slot = 0; slot < RF_SLOT_MOVE + RF_MOVE_SHARES; slot++) {
-            struct rf_compare *own = find_own(control, slot);
-            if (own != NULL && own->next != NULL) { /* it rests for the former bandwidth */
+        for (struct rf_compare *own = control->repair.initiators; own != NULL;
+             own = own->initiator.sibling) {
+            if (own->initiator.next != NULL) { /* it pauses for the former bandwidth */
                 own->due_us = control->now.mono_us;
             }
         }
         break;
-    case RF_REPAIR_ACCEPT_LOSS:
-        if (control->rebuild.n_losses != 0 || control->move.n_tables != 0) {
-            rf_witness_accept(control);
-        }
-        rf_rebuild_accept(control, event->as.repair.table);
-        rf_move_accept(control, event->as.repair.table);
-        break;
+    case RF_REPAIR_ACCEPT_LOSS: /* concerns streaming */
     default:
         rf_unreachable();
     }
@@ -559,11 +529,9 @@ void rf_repair_command(struct rf_control *control, const struct rf_event *event)
 void rf_repair_init(struct rf_control *control)
 {
     struct rf_repair *repair = &control->repair;
-    repair->giving.slot = RF_SLOT_RANGES;
-    repair->own.survey.slot = RF_SLOT_OWN;
-    for (uint8_t i = 0; i < RF_SERVED_MAX; i++) {
-        repair->served[i].survey.slot = (uint8_t)(RF_SLOT_SERVED + i);
-    }
+    repair->keeps_unowned = control->config.restored;
+    rf_survey_init(control, &repair->giving, NULL);
+    rf_compare_init_initiator(control, &repair->own, NULL);
 }
 
 void rf_repair_fini(struct rf_control *control)
@@ -577,14 +545,13 @@ void rf_repair_fini(struct rf_control *control)
     free_tables(repair->tables, repair->n_tables);
     rf_mem_free(repair->pairs);
     rf_buf_fini(&repair->equal);
-    rf_view_drop(repair->view);
     *repair = (struct rf_repair){0};
 }
 
-static void check_compare(const struct rf_compare *compare, uint64_t slot)
+static void check_compare(const struct rf_compare *compare)
 {
     const struct rf_survey *survey = &compare->survey;
-    rf_assert(survey->slot == slot);
+    rf_assert(survey->context == compare);
     rf_assert(compare->used || (!survey->asking && compare->frame == NULL));
     rf_assert(!compare->used || compare->window.from <= compare->window.to);
     rf_assert(survey->asking || (survey->input == NULL && survey->n_open == 0));
@@ -595,19 +562,19 @@ void rf_repair_check(const struct rf_control *control)
 {
     const struct rf_repair *repair = &control->repair;
     rf_assert(repair->n_pairs <= repair->cap_pairs);
-    rf_assert(repair->n_tables == 0 || repair->view != NULL);
+    rf_assert(repair->n_tables == 0 || control->view != NULL);
     rf_assert(!repair->behind || repair->old_since_us != 0);
     rf_assert(repair->equal.size % 4 == 0);
     for (uint32_t t = 0; t < repair->n_tables; t++) {
         rf_assert(repair->tables[t].ranges != NULL && repair->tables[t].newest != NULL);
     }
     rf_pairs_check(control);
-    rf_assert(repair->own.answered == NULL || !repair->own.survey.asking);
-    check_compare(&repair->own, RF_SLOT_OWN);
+    rf_assert(repair->own.initiator.answered == NULL || !repair->own.survey.asking);
+    check_compare(&repair->own);
     uint32_t n_served = 0;
     for (uint32_t i = 0; i < RF_SERVED_MAX; i++) {
         n_served += repair->served[i].used;
-        check_compare(&repair->served[i], RF_SLOT_SERVED + i);
+        check_compare(&repair->served[i]);
     }
     rf_assert(n_served == repair->n_served);
 }

@@ -14,17 +14,13 @@
 #define RF_COMPARE_TIMEOUT_MAX_US (40u * RF_SECOND_US)
 #define RF_RETRIES_DOUBLED 4u /* after a failure a pair waits for 1, 2, 4, then 8 seconds */
 
-/* Slots of surveys. */
-enum {
-    RF_SLOT_RANGES, /* new ranges go to the partitions */
-    RF_SLOT_OWN,    /* the comparison that this node asks for */
-    RF_SLOT_REBUILD,
-    RF_SLOT_SERVED,                                /* … and the ones after it: answers */
-    RF_SLOT_MOVE = RF_SLOT_SERVED + RF_SERVED_MAX, /* … and the ones after it */
-};
-
 struct rf_repair {
-    struct rf_view         *view; /* one reference; NULL before the first one */
+    struct rf_survey *surveys[RF_SURVEYS_MAX]; /* all of this machine, by their handles */
+    uint8_t           n_surveys;
+    struct rf_compare
+        *initiators; /* the list of all sessions in which this node asks, also for streaming */
+    /* After a restore the store keeps rows of ranges that it has given up, until streaming knows that no member needs them. */
+    bool                    keeps_unowned;
     struct rf_repair_table *tables;
     uint32_t                n_tables;
     struct rf_repair_pair  *pairs; /* by table, then partner */
@@ -65,14 +61,16 @@ struct rf_repair {
 
 void rf_repair_init(struct rf_control *control);
 void rf_repair_fini(struct rf_control *control);
-void rf_repair_view(struct rf_control *control, struct rf_view *view);
+/* Makes the view the one in use. True: this node's ranges have changed, and all exchanges about the former ones have ended. */
+bool rf_repair_view(struct rf_control *control, struct rf_view *view);
 void rf_repair_command(struct rf_control *control, const struct rf_event *event);
-void rf_repair_message(struct rf_control *control, const struct rf_message *message);
+/* @param misses_rows as for rf_compare_question */
+void rf_repair_message(struct rf_control *control, const struct rf_message *message,
+                       bool misses_rows);
 /* The link to the node broke: its answers to questions of this one are lost, and these are asked again soon. */
 void rf_repair_link_broke(struct rf_control *control, uint64_t node);
 /* The node is dead, or answers again: then its comparisons are due at once. */
 void     rf_repair_alive(struct rf_control *control, uint64_t node, bool alive);
-void     rf_repair_stored(struct rf_control *control, const struct rf_store_done *done);
 void     rf_repair_check(const struct rf_control *control);
 void     rf_repair_run(struct rf_control *control); /* at the end of every step */
 uint64_t rf_repair_wake_us(const struct rf_control *control);

@@ -14,11 +14,26 @@
 #define RESTS_US 4000000u /* a paced survey rests no longer: the partner must not give up */
 #define READ_PART 4u      /* a row that is only read counts so much less than one that is moved */
 
-static uint64_t make_tag(const struct rf_survey *survey, uint32_t partition)
+void rf_survey_init(struct rf_control *control, struct rf_survey *survey, void *context)
+{
+    struct rf_repair *repair = &control->repair;
+    _Static_assert(RF_SURVEYS_MAX <= RF_ID_ATTEMPTS, "a handle fits into a tag");
+    rf_assert(repair->n_surveys < RF_SURVEYS_MAX);
+    survey->context = context;
+    survey->handle = repair->n_surveys++;
+    repair->surveys[survey->handle] = survey;
+}
+
+uint8_t rf_survey_handle(uint64_t tag)
+{
+    return rf_id_unpack(tag).attempt;
+}
+
+uint64_t rf_survey_tag(const struct rf_survey *survey, uint32_t partition)
 {
     return rf_id_pack((struct rf_id){.machine = RF_CONTROL_SHARD,
                                      .purpose = RF_ID_SERVICE,
-                                     .attempt = survey->slot,
+                                     .attempt = survey->handle,
                                      .index = (uint16_t)partition,
                                      .generation = survey->number});
 }
@@ -54,7 +69,6 @@ static void finish(struct rf_control *control, struct rf_survey *survey, bool fa
 static void begin(struct rf_survey *survey, rf_survey_end *end)
 {
     rf_assert(end != NULL);
-    rf_assert(survey->slot < RF_ID_ATTEMPTS);
     rf_survey_stop(survey);
     rf_buf_clear(&survey->found);
     survey->asking = true;
@@ -118,7 +132,7 @@ static bool ask_partition(struct rf_control *control, const struct rf_survey *su
     }
     struct rf_effect *effect = rf_effect_add(control->out, RF_FX_STORE);
     effect->as.store = survey->op;
-    effect->as.store.tag = make_tag(survey, partition);
+    effect->as.store.tag = rf_survey_tag(survey, partition);
     effect->as.store.partition = partition;
     effect->as.store.token = survey->op.kind == RF_STORE_SCAN ? token : survey->op.token;
     effect->as.store.row = row;
@@ -350,7 +364,7 @@ static void scanned(struct rf_control *control, struct rf_survey *survey, uint32
 
 uint64_t rf_survey_token(const struct rf_control *control, uint64_t table, const struct rf_row *row)
 {
-    return rf_table_token(table, row, control->repair.view->ring->seed);
+    return rf_table_token(table, row, control->view->ring->seed);
 }
 
 /* ---- Rows of partners --------------------------------------------------------------------- */
@@ -369,9 +383,9 @@ static bool take_next(struct rf_control *control, struct rf_survey *survey)
 {
     struct rf_slice    rest = survey->list;
     struct rf_store_op op = {.kind = RF_STORE_TAKE,
-                             .tag = make_tag(survey, 0),
+                             .tag = rf_survey_tag(survey, 0),
                              .table = survey->op.table,
-                             .seed = control->repair.view->ring->seed};
+                             .seed = control->view->ring->seed};
     for (uint32_t n = 0; n < TAKE_ROWS && rest.size != 0 && op.row.value.size < TAKE_BYTES; n++) {
         struct rf_row row;
         if (!next_row(&rest, &row)) {
@@ -404,7 +418,7 @@ static bool apply_next(struct rf_control *control, struct rf_survey *survey)
     effect->as.store = (struct rf_store_op){
         .kind = RF_STORE_APPLY,
         .mode = RF_APPLY_REPAIR,
-        .tag = make_tag(survey, 0),
+        .tag = rf_survey_tag(survey, 0),
         .table = survey->op.table,
         .token = rf_survey_token(control, survey->op.table, &row),
         .row = row,
@@ -434,7 +448,7 @@ static bool begin_left(struct rf_survey *survey)
 
 static void apply_more(struct rf_control *control, struct rf_survey *survey)
 {
-    rf_assert(control->repair.view != NULL && survey->n_open <= RF_SURVEY_WINDOW);
+    rf_assert(control->view != NULL && survey->n_open <= RF_SURVEY_WINDOW);
     do {
         while (survey->list.size != 0 && survey->n_open < RF_SURVEY_WINDOW) {
             bool taken = survey->op.kind == RF_STORE_TAKE ? take_next(control, survey)
@@ -463,11 +477,12 @@ void rf_survey_apply(struct rf_control *control, struct rf_survey *survey, uint6
     apply_more(control, survey);
 }
 
-void rf_survey_stored(struct rf_control *control, struct rf_survey *survey,
-                      const struct rf_store_done *done)
+void rf_survey_stored(struct rf_control *control, const struct rf_store_done *done)
 {
-    uint32_t partition = rf_id_unpack(done->tag).index;
-    if (!survey->asking || done->tag != make_tag(survey, partition)) {
+    rf_assert(rf_survey_handle(done->tag) < control->repair.n_surveys);
+    struct rf_survey *survey = control->repair.surveys[rf_survey_handle(done->tag)];
+    uint32_t          partition = rf_id_unpack(done->tag).index;
+    if (!survey->asking || done->tag != rf_survey_tag(survey, partition)) {
         return;
     }
     rf_assert(survey->n_open != 0);

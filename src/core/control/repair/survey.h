@@ -9,6 +9,7 @@
 struct rf_control;
 struct rf_survey;
 
+#define RF_SURVEYS_MAX 32u
 #define RF_PARTITIONS_MAX 256u
 #define RF_SURVEY_WINDOW                                                                           \
     32u /* operations of a survey under way at a time, so as many effects of a step */
@@ -17,8 +18,9 @@ struct rf_survey;
 typedef void rf_survey_end(struct rf_control *control, struct rf_survey *survey);
 
 struct rf_survey {
-    uint8_t  slot;   /* distinguishes the surveys of a machine; below RF_ID_ATTEMPTS */
-    uint32_t number; /* of the question: answers to former ones are void */
+    void    *context; /* its owner, for `end` */
+    uint8_t  handle;  /* by which the store's completions find it */
+    uint32_t number;  /* of the question: answers to former ones are void */
     bool     asking;
     struct rf_share
                    share; /* only partitions with such tokens are asked, and only their ids count */
@@ -52,6 +54,11 @@ struct rf_survey {
     uint64_t promised; /* PROMISES: the highest ballot of all partitions */
 };
 
+/* Registers the survey with the machine, for its whole life. */
+void rf_survey_init(struct rf_control *control, struct rf_survey *survey, void *context);
+/* The tag of an operation, or with partition 0 the id of a question to a peer. It names the survey and its present question. */
+uint64_t rf_survey_tag(const struct rf_survey *survey, uint32_t partition);
+uint8_t  rf_survey_handle(uint64_t tag);
 /* The token of a row of the table; records of idempotency keys have that of their item. */
 uint64_t rf_survey_token(const struct rf_control *control, uint64_t table,
                          const struct rf_row *row);
@@ -67,9 +74,8 @@ void rf_survey_fail(struct rf_control *control, struct rf_survey *survey, rf_sur
  * @param rows inside `blob`, of which the survey takes a reference. */
 void rf_survey_apply(struct rf_control *control, struct rf_survey *survey, uint64_t table,
                      struct rf_slice rows, struct rf_blob *blob, rf_survey_end *end);
-/* A completion for this survey. */
-void rf_survey_stored(struct rf_control *control, struct rf_survey *survey,
-                      const struct rf_store_done *done);
+/* Gives a completion to the survey that has asked for it. */
+void rf_survey_stored(struct rf_control *control, const struct rf_store_done *done);
 /* Goes on if a rest is over, and returns true then. */
 bool rf_survey_run(struct rf_control *control, struct rf_survey *survey);
 /* Forgets the question; the end is not called. */

@@ -36,11 +36,16 @@ void rf_witness_message(struct rf_control *control, const struct rf_message *mes
     }
 }
 
+void rf_witness_stamp(const struct rf_control *control, struct rf_message *message)
+{
+    message->accepted_ms = control->witness.accepted_ms;
+    message->merged = control->witness.merged;
+}
+
 static bool has_merged(const struct rf_control *control)
 {
     const struct rf_repair *repair = &control->repair;
-    if (repair->view == NULL || rf_view_moves(repair->view) || control->config.unusable != NULL ||
-        !control->rebuild.has_looked || control->rebuild.n_losses != 0) {
+    if (control->view == NULL || rf_view_moves(control->view) || control->config.unusable != NULL) {
         return false;
     }
     for (uint32_t i = 0; i < repair->n_pairs; i++) {
@@ -52,9 +57,9 @@ static bool has_merged(const struct rf_control *control)
     return true;
 }
 
-void rf_witness_round(struct rf_control *control)
+void rf_witness_round(struct rf_control *control, bool has_all_rows)
 {
-    if (!rf_witness_trusts(control) && has_merged(control)) {
+    if (!rf_witness_trusts(control) && has_all_rows && has_merged(control)) {
         control->witness.merged = true;
         (void)rf_state_touch(control);
     }

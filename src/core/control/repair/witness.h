@@ -25,6 +25,9 @@ bool rf_witness_is_durable(const struct rf_control *control);
 bool rf_witness_trusts(const struct rf_control *control);
 /* A partner's question or answer in a comparison. */
 void rf_witness_message(struct rf_control *control, const struct rf_message *message);
-void rf_witness_round(struct rf_control *control); /* at each round of gossip */
+/* Every message of a comparison carries what its sender knows of accepted losses. */
+void rf_witness_stamp(const struct rf_control *control, struct rf_message *message);
+/* @param has_all_rows the store is known to have no loss */
+void rf_witness_round(struct rf_control *control, bool has_all_rows); /* at each round of gossip */
 
 #endif

@@ -18,6 +18,12 @@ static void replace_left(struct rf_control *control, struct rf_copy *copy);
 static void ask_partner(struct rf_control *control, struct rf_copy *copy);
 static void forget_rest(struct rf_control *control, struct rf_copy *copy);
 
+static struct rf_copy *copy_of(const struct rf_survey *survey)
+{
+    const struct rf_compare *session = survey->context;
+    return session->initiator.context;
+}
+
 static void step_begins(struct rf_control *control, struct rf_copy *copy)
 {
     copy->due_us = control->now.mono_us + copy->timeout_us;
@@ -38,7 +44,7 @@ static void finish(struct rf_control *control, struct rf_copy *copy, uint64_t pa
 
 static void replaced(struct rf_control *control, struct rf_survey *survey)
 {
-    struct rf_copy *copy = (struct rf_copy *)survey;
+    struct rf_copy *copy = copy_of(survey);
     rf_assert(copy->busy);
     if (survey->failed) {
         finish(control, copy, 0, "the store could not replace a forgotten row");
@@ -50,13 +56,13 @@ static void replaced(struct rf_control *control, struct rf_survey *survey)
 static bool copies_siblings(const struct rf_control *control, const struct rf_copy *copy)
 {
     return !copy->work.records &&
-           rf_view_table_by_id(control->repair.view, copy->work.table)->keeps_siblings;
+           rf_view_table_by_id(control->view, copy->work.table)->keeps_siblings;
 }
 
 /* Deletes up to this version may be forgotten; 0: none. */
 static uint64_t forgotten_up_to(const struct rf_control *control, const struct rf_copy *copy)
 {
-    const struct rf_table *table = rf_view_table_by_id(control->repair.view, copy->work.table);
+    const struct rf_table *table = rf_view_table_by_id(control->view, copy->work.table);
     uint64_t               grace_ms = table->tombstone_grace_ms;
     uint64_t               now_ms = rf_control_confirmed_ms(control);
     uint64_t               floor =
@@ -66,7 +72,7 @@ static uint64_t forgotten_up_to(const struct rf_control *control, const struct r
 
 static void got_left(struct rf_control *control, struct rf_survey *survey)
 {
-    struct rf_copy *copy = (struct rf_copy *)survey;
+    struct rf_copy *copy = copy_of(survey);
     struct rf_buf   made = {0};
     struct rf_slice rows = rf_buf_slice(&survey->found);
     uint64_t        before = copy->forgotten.n_replaced;
@@ -222,18 +228,18 @@ static const char lost_records[] =
 /* The partner has given all that it has of the chunk, or could not. */
 static void talked(struct rf_control *control, struct rf_compare *talk, const char *why)
 {
-    struct rf_copy *copy = (struct rf_copy *)talk;
+    struct rf_copy *copy = talk->initiator.context;
     rf_assert(copy->busy);
     if (why == NULL && rf_forgotten_end_partner(&copy->forgotten, copy->gave == 0)) {
         copy->gave++;
-        copy->asks_all = copy->asks_all || talk->unmerged || is_accepted(control, copy);
+        copy->asks_all = copy->asks_all || talk->initiator.unmerged || is_accepted(control, copy);
     } else {
         copy->waits_for = talk->partner;
-        copy->why = why == NULL                        ? "not enough memory"
-                    : talk->lost && copy->work.records ? lost_records
-                                                       : why;
+        copy->why = why == NULL                                  ? "not enough memory"
+                    : talk->initiator.lost && copy->work.records ? lost_records
+                                                                 : why;
         copy->again = copy->again || !rf_compare_gives_nothing(control, talk, talk->partner);
-        if (control->now.mono_us >= talk->began_us + copy->timeout_us) {
+        if (control->now.mono_us >= talk->initiator.began_us + copy->timeout_us) {
             copy->timeout_us =
                 copy->timeout_us * 2 < TIMEOUT_MAX_US ? copy->timeout_us * 2 : TIMEOUT_MAX_US;
         }
@@ -246,7 +252,7 @@ static void ask_rows(struct rf_control *control, struct rf_compare *talk);
 
 static void forget_rest(struct rf_control *control, struct rf_copy *copy)
 {
-    copy->talk.began_us = control->now.mono_us;
+    copy->talk.initiator.began_us = control->now.mono_us;
 }
 
 /* Asks after a rest. Where clients keep this node or the partner busy, the last question took longer, and so does the rest. Who
@@ -268,7 +274,7 @@ static void go_on(struct rf_control *control, struct rf_copy *copy)
             (size_t)rf_row_ids_through(rf_buf_slice(&copy->own), copy->last) * RF_ROW_ID_SIZE;
         copy->more = false;
     }
-    if (!copy->work.records && (copy->gave + 1 < copy->needed || copy->talk.unmerged)) {
+    if (!copy->work.records && (copy->gave + 1 < copy->needed || copy->talk.initiator.unmerged)) {
         add_own(control, copy);
     }
     pass_spans(&copy->asked, copy->more ? copy->through : UINT64_MAX);
@@ -284,7 +290,7 @@ static void go_on(struct rf_control *control, struct rf_copy *copy)
 
 static void applied(struct rf_control *control, struct rf_survey *survey)
 {
-    struct rf_copy *copy = (struct rf_copy *)survey;
+    struct rf_copy *copy = copy_of(survey);
     if (survey->failed) {
         rf_compare_stop(control, &copy->talk, "the store could not take the partner's rows");
         return;
@@ -306,7 +312,7 @@ static void apply_rows(struct rf_control *control, struct rf_copy *copy)
 /* This node follows no ballot that may be lower than one that the partner has promised to follow. */
 static void bound(struct rf_control *control, struct rf_survey *survey)
 {
-    struct rf_copy *copy = (struct rf_copy *)survey;
+    struct rf_copy *copy = copy_of(survey);
     if (survey->failed) {
         rf_compare_stop(control, &copy->talk, "the store could not note the partner's promises");
         return;
@@ -325,7 +331,7 @@ static void ignore(struct rf_control *control, struct rf_compare *talk, const ch
 static void got_rows(struct rf_control *control, struct rf_compare *talk,
                      const struct rf_compare_body *answer)
 {
-    struct rf_copy *copy = (struct rf_copy *)talk;
+    struct rf_copy *copy = talk->initiator.context;
     struct rf_slice ids = rf_buf_slice(&copy->ids);
     if (copy->summed && answer->sums.size != 0) { /* it has other rows */
         copy->summed = false;
@@ -333,7 +339,7 @@ static void got_rows(struct rf_control *control, struct rf_compare *talk,
         return;
     }
     if (answer->more && answer->share.of > copy->share.of) {
-        talk->end = ignore;
+        talk->initiator.end = ignore;
         rf_compare_stop(control, talk, NULL);
         split(control, copy, answer->share.of);
         return;
@@ -378,7 +384,7 @@ static struct rf_sum sum_of(struct rf_slice ids)
 
 static void ask_rows(struct rf_control *control, struct rf_compare *talk)
 {
-    struct rf_copy        *copy = (struct rf_copy *)talk;
+    struct rf_copy        *copy = talk->initiator.context;
     struct rf_compare_body body = {.kind =
                                        copy->work.records ? RF_COMPARE_RECORDS : RF_COMPARE_COPY,
                                    .more = copy->work.lost_too || is_accepted(control, copy),
@@ -397,7 +403,7 @@ static void ask_rows(struct rf_control *control, struct rf_compare *talk)
     } else {
         body.ids = rf_buf_slice(&copy->ids);
     }
-    talk->began_us = control->now.mono_us;
+    talk->initiator.began_us = control->now.mono_us;
     rf_compare_ask(control, talk, &body, got_rows);
     rf_buf_fini(&sum);
 }
@@ -453,14 +459,14 @@ static bool is_partner(const struct rf_copy *copy, uint64_t node)
  * that is no partner; 0: none is left. */
 static uint64_t next_other_member(struct rf_control *control, struct rf_copy *copy)
 {
-    const struct rf_ring *ring = control->repair.view->ring;
+    const struct rf_ring *ring = control->view->ring;
     if (!is_accepted(control, copy) || copy->work.records || copy->again) {
         return 0;
     }
     while (copy->other < ring->n_members) {
         uint64_t node = ring->members[copy->other++].node;
         if (node != control->config.self.node && !is_partner(copy, node) &&
-            rf_repair_can_answer(control, node)) {
+            rf_members_can_answer(&control->members, node)) {
             return node;
         }
     }
@@ -477,7 +483,8 @@ static void ask_partner(struct rf_control *control, struct rf_copy *copy)
         judge_own(control, copy);
         return;
     }
-    while (copy->partner < n && !rf_repair_can_answer(control, partner_at(copy, copy->partner))) {
+    while (copy->partner < n &&
+           !rf_members_can_answer(&control->members, partner_at(copy, copy->partner))) {
         uint64_t down = partner_at(copy, copy->partner++);
         if (!copy->again) { /* else one that is up is still to give its rows: the copy waits for that one */
             copy->waits_for = down;
@@ -511,15 +518,14 @@ static void ask_chunk(struct rf_control *control, struct rf_copy *copy, uint64_t
     copy->asks_all = false;
     copy->gave = 0;
     copy->bytes_before = copy->bytes;
-    rf_forgotten_begin(&copy->forgotten, control->repair.view->ring->seed,
-                       forgotten_up_to(control, copy));
+    rf_forgotten_begin(&copy->forgotten, control->view->ring->seed, forgotten_up_to(control, copy));
     ask_partner(control, copy);
 }
 
 /* A chunk has at most some thousand own rows, so that their ids fit into a question. */
 static void got_own(struct rf_control *control, struct rf_survey *survey)
 {
-    struct rf_copy *copy = (struct rf_copy *)survey;
+    struct rf_copy *copy = copy_of(survey);
     uint32_t        n = (uint32_t)(survey->found.size / RF_ROW_ID_SIZE);
     uint32_t        n_partitions = control->config.n_partitions;
     rf_assert(copy->busy && copy->rest.size != 0);
@@ -604,7 +610,7 @@ static uint32_t count_needed(const struct rf_table *table, const struct rf_copy_
 /* The next ranges with other partners than those before. False: there are none. */
 static bool next_group(struct rf_control *control, struct rf_copy *copy)
 {
-    const struct rf_table *table = rf_view_table_by_id(control->repair.view, copy->work.table);
+    const struct rf_table *table = rf_view_table_by_id(control->view, copy->work.table);
     struct rf_slice        ranges = copy->work.ranges;
     struct rf_range        chosen;
     struct rf_range        range;
@@ -728,9 +734,10 @@ static void next_chunk(struct rf_control *control, struct rf_copy *copy)
 
 /* ---- Life ------------------------------------------------------------------------------------ */
 
-void rf_copy_init(struct rf_copy *copy, uint8_t slot)
+void rf_copy_init(struct rf_control *control, struct rf_copy *copy, void *context)
 {
-    copy->talk.survey.slot = slot;
+    rf_compare_init_initiator(control, &copy->talk, copy);
+    copy->context = context;
     copy->timeout_us = TIMEOUT_US;
 }
 
@@ -759,7 +766,7 @@ void rf_copy_again(struct rf_control *control, struct rf_copy *copy)
 void rf_copy_stop(struct rf_control *control, struct rf_copy *copy)
 {
     if (copy->talk.used) {
-        copy->talk.end = ignore;
+        copy->talk.initiator.end = ignore;
         rf_compare_stop(control, &copy->talk, NULL);
     }
     rf_survey_stop(&copy->talk.survey);

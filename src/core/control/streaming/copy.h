@@ -26,7 +26,8 @@ struct rf_copy_work {
 typedef void rf_copy_end(struct rf_control *control, struct rf_copy *copy, const char *why);
 
 struct rf_copy {
-    struct rf_compare   talk; /* first: the ends of conversations and surveys cast back */
+    struct rf_compare   talk;    /* its context is this copy */
+    void               *context; /* its owner, for `end` */
     bool                busy;
     bool                accepted; /* an operator accepts that rows of missing partners are lost */
     struct rf_copy_work work;
@@ -61,8 +62,7 @@ struct rf_copy {
     uint64_t    copied; /* tokens that are done since then, in units of 2^20 */
 };
 
-/* @param slot of its surveys. */
-void rf_copy_init(struct rf_copy *copy, uint8_t slot);
+void rf_copy_init(struct rf_control *control, struct rf_copy *copy, void *context);
 void rf_copy_fini(struct rf_copy *copy);
 /* Begins; steps and answers follow. */
 void rf_copy_begin(struct rf_control *control, struct rf_copy *copy,

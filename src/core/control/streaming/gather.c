@@ -21,12 +21,12 @@ static struct rf_gathering *self_of(struct rf_control *control)
 /* The next member that may have rows, or need some; NULL: there is none. One that is down while it leaves was given up by an operator. */
 static const struct rf_member *next_member(struct rf_control *control)
 {
-    const struct rf_ring *ring = control->repair.view->ring;
+    const struct rf_ring *ring = control->view->ring;
     while (self_of(control)->member < ring->n_members) {
         const struct rf_member *member = &ring->members[self_of(control)->member++];
-        bool                    gone =
-            member->state == RF_MEMBER_LEFT ||
-            (member->state == RF_MEMBER_LEAVING && !rf_repair_can_answer(control, member->node));
+        bool                    gone = member->state == RF_MEMBER_LEFT ||
+                    (member->state == RF_MEMBER_LEAVING &&
+                     !rf_members_can_answer(&control->members, member->node));
         if (!gone && member->node != control->config.self.node) {
             return member;
         }
@@ -42,21 +42,6 @@ static void ask(struct rf_control *control, uint64_t table, uint64_t member,
     rf_compare_begin(control, talk, table, member, ANSWER_US, ended);
     talk->window = RF_WINDOW_ALL;
     rf_compare_ask(control, talk, &body, answered);
-}
-
-struct rf_compare_body rf_gather_answer(const struct rf_control *control, uint64_t table)
-{
-    const struct rf_rebuild *rebuild = &control->rebuild;
-    struct rf_restored_table own = rf_restored_find(control->config.restored_tables, table);
-    bool                     gathers = !rebuild->has_looked || rf_view_moves(control->repair.view);
-    for (uint32_t i = 0; i < rebuild->n_losses; i++) {
-        gathers = gathers ||
-                  rf_view_table_by_id(control->repair.view, rebuild->losses[i].loss.table) != NULL;
-    }
-    return (struct rf_compare_body){.more = gathers,
-                                    .digest = own.layout,
-                                    .window = {0, own.kept_since_ms},
-                                    .through = control->maps.map.epoch};
 }
 
 /* ---- Do the snapshots belong together? ------------------------------------------------------ */
@@ -90,8 +75,7 @@ bool rf_gather_is_doubtful(const struct rf_control *control)
     const struct rf_gathering *self = &control->rebuild.gathering;
     const struct rf_map       *map = &control->maps.map;
     struct rf_restored_table   own = own_snapshot(control);
-    uint32_t                   copies =
-        rf_view_table_by_id(control->repair.view, control->rebuild.now.loss.table)->n_placed;
+    uint32_t copies = rf_view_table_by_id(control->view, control->rebuild.now.loss.table)->n_placed;
     uint64_t n_gone = 0;
     for (uint32_t i = 0; i < map->n; i++) {
         n_gone += map->members[i].state == RF_MEMBER_LEFT;
@@ -165,7 +149,7 @@ static void got_snapshot(struct rf_control *control, struct rf_compare *talk,
 static void called(struct rf_control *control, struct rf_compare *talk, const char *why)
 {
     /* A member of release 0.1.0 never answers. It can be passed over like one that is down. */
-    bool silent = control->now.mono_us - talk->began_us >= ANSWER_US;
+    bool silent = control->now.mono_us - talk->initiator.began_us >= ANSWER_US;
     if (why != NULL && !(silent && control->rebuild.now.accepted)) {
         self_of(control)->end(control, talk->partner, why);
         return;
@@ -177,17 +161,18 @@ static void call_next(struct rf_control *control)
 {
     const struct rf_lost_part *part = &control->rebuild.now;
     const struct rf_member    *member = next_member(control);
-    while (member != NULL && part->accepted && !rf_repair_can_answer(control, member->node)) {
+    while (member != NULL && part->accepted &&
+           !rf_members_can_answer(&control->members, member->node)) {
         member = next_member(control);
     }
     if (self_of(control)->sources.failed) {
         self_of(control)->end(control, 0, "not enough memory");
     } else if (member == NULL) {
         copy_next(control);
-    } else if (!rf_repair_can_answer(control, member->node)) {
+    } else if (!rf_members_can_answer(&control->members, member->node)) {
         self_of(control)->end(control, member->node, is_down);
     } else {
-        control->rebuild.copy.talk.began_us = control->now.mono_us;
+        control->rebuild.copy.talk.initiator.began_us = control->now.mono_us;
         ask(control, part->loss.table, member->node, got_snapshot, called);
     }
 }
@@ -211,11 +196,6 @@ void rf_gather_begin(struct rf_control *control, rf_gather_end *end)
 
 /* ---- Rows of ranges that this node has given up --------------------------------------------- */
 
-bool rf_gather_holds(const struct rf_control *control)
-{
-    return control->config.restored && !control->rebuild.gathering.released;
-}
-
 static void release_next(struct rf_control *control, struct rf_compare *talk, const char *why);
 
 static void got_state(struct rf_control *control, struct rf_compare *talk,
@@ -231,9 +211,9 @@ static void release_next(struct rf_control *control, struct rf_compare *talk, co
     if (why != NULL) {
         self->end(control, talk->partner, why);
     } else if (member == NULL) {
-        self->released = true;
+        control->repair.keeps_unowned = false;
         self->end(control, 0, NULL);
-    } else if (!rf_repair_can_answer(control, member->node)) {
+    } else if (!rf_members_can_answer(&control->members, member->node)) {
         self->end(control, member->node, is_down);
     } else {
         /* Any table will do: the member answers only when it has the same owners. */

@@ -21,7 +21,6 @@ struct rf_gathering {
     uint64_t       newest;       /* highest layout of the table's snapshots */
     uint32_t n_newest, n_owners; /* owners whose snapshots have that layout; all restored owners */
     uint32_t n_purged; /* members that may have deleted rows which this node's snapshot lacks */
-    bool     released; /* no member needs the rows of ranges that this node has given up */
 };
 
 /* Gathers the rows of the loss that is being rebuilt. */
@@ -29,14 +28,10 @@ void rf_gather_begin(struct rf_control *control, rf_gather_end *end);
 /* After an end without a reason: may there be rows that no snapshot had? */
 bool rf_gather_is_doubtful(const struct rf_control *control);
 
-/* Must the store keep the rows of ranges that this node has given up? */
-bool rf_gather_holds(const struct rf_control *control);
-/* Asks all members whether they still gather. `end` gets no reason when none does: then rf_gather_holds is false until owners
+/* Asks all members whether they still gather. `end` gets no reason when none does: then repair.keeps_unowned is false until owners
  * change again. */
 void rf_gather_release(struct rf_control *control, rf_gather_end *end);
 
-/* The answer to RF_COMPARE_RESTORED. */
-struct rf_compare_body rf_gather_answer(const struct rf_control *control, uint64_t table);
-void                   rf_gather_fini(struct rf_gathering *gathering);
+void rf_gather_fini(struct rf_gathering *gathering);
 
 #endif

@@ -180,7 +180,7 @@ void rf_move_view(struct rf_control *control, const struct rf_view *view)
 static void ended(struct rf_control *control, struct rf_copy *copy, const char *why)
 {
     struct rf_move       *move = &control->move;
-    struct rf_move_copy  *one = (struct rf_move_copy *)copy;
+    struct rf_move_copy  *one = copy->context;
     struct rf_move_table *table = &move->tables[one->table];
     rf_assert(one->table < move->n_tables);
     if (why != NULL) {
@@ -273,7 +273,7 @@ static void describe(struct rf_control *control, char *ret_why, bool *ret_blocke
             memcpy(ret_why, name.data, name.size);
             memcpy(ret_why + name.size, ": ", 2);
             memcpy(ret_why + name.size + 2, why.data, why.size + 1);
-            *ret_blocked = !rf_repair_can_answer(control, copy->waits_for);
+            *ret_blocked = !rf_members_can_answer(&control->members, copy->waits_for);
         } else if (move->copies[i].retry_us != 0) {
             memcpy(ret_why, copy->why, strlen(copy->why) + 1);
         }
@@ -327,12 +327,12 @@ static bool is_owner(const struct rf_member *member)
 /* The live owners with the smallest ids, ascending. Returns their number. */
 static uint32_t first_owners(struct rf_control *control, uint64_t ret_nodes[SOME])
 {
-    const struct rf_ring *ring = control->repair.view->ring;
+    const struct rf_ring *ring = control->view->ring;
     uint32_t              n = 0;
     for (uint32_t i = 0; i < ring->n_members; i++) {
         uint64_t node = ring->members[i].node;
         uint32_t at = n;
-        if (!is_owner(&ring->members[i]) || !rf_repair_can_answer(control, node)) {
+        if (!is_owner(&ring->members[i]) || !rf_members_can_answer(&control->members, node)) {
             continue;
         }
         while (at != 0 && ret_nodes[at - 1] > node) {
@@ -363,7 +363,7 @@ static void send_report(struct rf_control *control, const struct rf_move_report 
     bool     all = control->members.n <= ALL_MAX;
     for (uint32_t i = 0; i < (all ? control->members.n : n); i++) {
         uint64_t node = all ? rf_entry_member(&control->members.entries[i])->node : some[i];
-        if (node != control->config.self.node && rf_repair_can_answer(control, node)) {
+        if (node != control->config.self.node && rf_members_can_answer(&control->members, node)) {
             rf_control_send(control, node, RF_MSG_MAP, body);
         }
     }
@@ -442,7 +442,7 @@ static void report(struct rf_control *control)
 void rf_move_run(struct rf_control *control)
 {
     struct rf_move *move = &control->move;
-    if (move->epoch == 0 || control->repair.view == NULL || control->config.n_partitions == 0) {
+    if (move->epoch == 0 || control->view == NULL || control->config.n_partitions == 0) {
         return;
     }
     /* Before a copy tries again: the report says why it has failed. */
@@ -477,7 +477,7 @@ uint64_t rf_move_wake_us(const struct rf_control *control)
 void rf_move_init(struct rf_control *control)
 {
     for (uint8_t i = 0; i < RF_MOVE_SHARES; i++) {
-        rf_copy_init(&control->move.copies[i].copy, (uint8_t)(RF_SLOT_MOVE + i));
+        rf_copy_init(control, &control->move.copies[i].copy, &control->move.copies[i]);
     }
 }
 
@@ -512,7 +512,6 @@ void rf_move_check(const struct rf_control *control)
     }
     for (uint32_t i = 0; i < RF_MOVE_SHARES; i++) {
         const struct rf_move_copy *one = &move->copies[i];
-        rf_assert(one->copy.talk.survey.slot == RF_SLOT_MOVE + i);
         rf_assert(!one->copy.busy || (one->retry_us == 0 && one->table < move->n_tables));
         rf_copy_check(&one->copy);
     }

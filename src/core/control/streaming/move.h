@@ -22,7 +22,7 @@ struct rf_move_table {
 };
 
 struct rf_move_copy {
-    struct rf_copy copy; /* first: its end casts back */
+    struct rf_copy copy; /* its context is this struct */
     uint32_t       table;
     uint64_t       retry_us; /* after a failure; 0: it is free, or under way */
 };

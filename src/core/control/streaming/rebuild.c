@@ -40,9 +40,9 @@ static void give_up(struct rf_control *control, uint64_t partner, const char *wh
 
 static const struct rf_table *table_of(const struct rf_control *control, uint64_t id)
 {
-    return control->repair.view == NULL || rf_repair_table(control, id) == NULL
+    return control->view == NULL || rf_repair_table(control, id) == NULL
                ? NULL
-               : rf_view_table_by_id(control->repair.view, id);
+               : rf_view_table_by_id(control->view, id);
 }
 
 static struct rf_slice ranges_of(const struct rf_control *control)
@@ -111,7 +111,7 @@ static void gathered(struct rf_control *control, uint64_t member, const char *wh
     struct rf_rebuild *rebuild = &control->rebuild;
     if (why != NULL) {
         give_up(control, member, why);
-        if (member != 0 && rf_repair_can_answer(control, member)) {
+        if (member != 0 && rf_members_can_answer(&control->members, member)) {
             rebuild->next_us = control->now.mono_us + GATHER_US;
         }
     } else if (!rebuild->now.accepted && rf_gather_is_doubtful(control)) {
@@ -194,7 +194,7 @@ static void inform_partner(struct rf_control *control)
         return;
     }
     uint64_t partner = partner_at(rebuild, rebuild->partner);
-    if (!rf_repair_can_answer(control, partner)) {
+    if (!rf_members_can_answer(&control->members, partner)) {
         answered(control, talk, "a partner is down");
         return;
     }
@@ -259,7 +259,7 @@ static void start(struct rf_control *control, const struct rf_lost_part *part)
         }
     }
     for (uint32_t i = 0; i < rebuild->partners.size / 8 && !rebuild->now.accepted; i++) {
-        if (!rf_repair_can_answer(control, partner_at(rebuild, i))) {
+        if (!rf_members_can_answer(&control->members, partner_at(rebuild, i))) {
             give_up(control, partner_at(rebuild, i), "a partner is down");
             return;
         }
@@ -352,13 +352,13 @@ static void looked(struct rf_control *control, struct rf_survey *survey)
         if (part->doubtful) {
             rebuild->why = doubtful;
         } else if (is_due && part->loss.max_hlc == RF_LOSS_RESTORED &&
-                   rf_view_table_by_id(control->repair.view, part->loss.table) != NULL) {
+                   rf_view_table_by_id(control->view, part->loss.table) != NULL) {
             rebuild->next_us =
                 control->now.mono_us + GATHER_US; /* the store is getting its ranges */
             return;
         }
     }
-    if (rf_gather_holds(control) && control->repair.n_tables != 0) {
+    if (control->repair.keeps_unowned && control->repair.n_tables != 0) {
         rebuild->busy = true;
         rf_gather_release(control, released);
     }
@@ -366,7 +366,7 @@ static void looked(struct rf_control *control, struct rf_survey *survey)
 
 static bool is_on(const struct rf_control *control)
 {
-    return control->repair.view != NULL && control->config.n_partitions != 0;
+    return control->view != NULL && control->config.n_partitions != 0;
 }
 
 void rf_rebuild_run(struct rf_control *control)
@@ -401,7 +401,7 @@ uint64_t rf_rebuild_wake_us(const struct rf_control *control)
 
 void rf_rebuild_init(struct rf_control *control)
 {
-    rf_copy_init(&control->rebuild.copy, RF_SLOT_REBUILD);
+    rf_copy_init(control, &control->rebuild.copy, NULL);
 }
 
 void rf_rebuild_reset(struct rf_control *control)
@@ -409,10 +409,20 @@ void rf_rebuild_reset(struct rf_control *control)
     rf_copy_stop(control, &control->rebuild.copy);
     control->rebuild.busy = false;
     control->rebuild.next_us = 0;
-    control->rebuild.gathering.released = false;
+    control->repair.keeps_unowned = control->config.restored;
     for (uint32_t i = 0; i < control->rebuild.n_losses; i++) {
         control->rebuild.losses[i].doubtful = false;
     }
+}
+
+bool rf_rebuild_misses_rows(const struct rf_control *control)
+{
+    const struct rf_rebuild *rebuild = &control->rebuild;
+    bool                     misses = !rebuild->has_looked || rf_view_moves(control->view);
+    for (uint32_t i = 0; i < rebuild->n_losses && !misses; i++) {
+        misses = rf_view_table_by_id(control->view, rebuild->losses[i].loss.table) != NULL;
+    }
+    return misses;
 }
 
 void rf_rebuild_accept(struct rf_control *control, uint64_t table)
@@ -439,7 +449,6 @@ void rf_rebuild_check(const struct rf_control *control)
 {
     const struct rf_rebuild *rebuild = &control->rebuild;
     rf_assert(rebuild->n_losses == 0 || rebuild->losses != NULL);
-    rf_assert(rebuild->copy.talk.survey.slot == RF_SLOT_REBUILD);
     rf_assert(rebuild->busy || (!rebuild->copy.talk.used && !rebuild->copy.busy));
     rf_assert(rebuild->partners.size % 8 == 0);
     rf_copy_check(&rebuild->copy);

@@ -37,6 +37,8 @@ void rf_rebuild_fini(struct rf_control *control);
 void rf_rebuild_run(struct rf_control *control); /* at the end of every step */
 /* Ranges have changed: a rebuild under way begins again. */
 void rf_rebuild_reset(struct rf_control *control);
+/* May this node, or one that is bootstrapping, still need unowned rows of other members? */
+bool rf_rebuild_misses_rows(const struct rf_control *control);
 /* An operator accepts that the losses known so far may not come back. @param table 0: of all tables */
 void     rf_rebuild_accept(struct rf_control *control, uint64_t table);
 uint64_t rf_rebuild_wake_us(const struct rf_control *control);

@@ -272,7 +272,7 @@ void rf_forming_look_for_others(struct rf_control *control)
     if (rf_forming_is_alone(control)) {
         ask_seeds(control, self);
     }
-    uint64_t silent = control->forming.gossips_with;
+    uint64_t silent = control->members.gossips_with;
     if (silent != 0 && rf_members_by_node(&control->members, silent) != NULL) {
         rf_forming_introduce(control, silent);
     }

@@ -25,7 +25,6 @@ struct rf_forming {
     uint32_t       n_seeds;
     uint64_t       question;        /* request id of our questions to the seeds; random */
     uint64_t       last_message_us; /* from another member */
-    uint64_t       gossips_with;    /* since the last round, without an answer yet; 0: nobody */
     char           refused[256];
     struct rf_seed seeds[RF_SEED_ADDRESSES_MAX];
 };

@@ -303,8 +303,8 @@ void rf_maps_differ(struct rf_control *control, uint64_t node)
 
 void rf_maps_note(struct rf_control *control, uint64_t node, uint64_t epoch)
 {
-    control->maps.known_epoch =
-        epoch > control->maps.known_epoch ? epoch : control->maps.known_epoch;
+    control->members.newest_epoch =
+        epoch > control->members.newest_epoch ? epoch : control->members.newest_epoch;
     if (epoch > rf_maps_newest(control)->epoch) {
         rf_maps_differ(control, node);
     }

@@ -25,7 +25,6 @@ struct rf_maps {
     uint64_t      used_at_us; /* since then; the monotonic clock */
     bool     is_volatile;  /* it is not durable, because the log has failed: until the next start */
     uint64_t announced_us; /* when this node's group got an announcement last; 0: never */
-    uint64_t known_epoch;  /* the highest epoch that another member has */
     struct rf_map taken;   /* agreed on and newer: used when it is durable (M9); epoch 0: none */
     uint64_t      taken_write; /* number of the write of the state that makes it durable */
     bool          unplaced;    /* the table of members has not taken over the map yet: no memory */
