@@ -95,7 +95,7 @@ def make(document):
     lines += ["", "## Errors", "Every error is a problem document (RFC 9457, `application/problem+json`):", "", "```",
               json.dumps(problems["RF-ITEM-NOT-FOUND"]), "```", "",
               "Failed writes have `\"write_outcome\"`: `not_applied`, or `unknown` when replicas may have stored it. A client may send",
-              "the request again when `retryable` is true; [retries](promises.md#retries-d17) has what makes that safe for writes.", ""]
+              "the request again when `retryable` is true; an [idempotency key](guarantees.md#failed-writes-and-retries) makes that safe for writes.", ""]
     rows = [(f"`{code}`", str(p["status"]), "yes" if p["retryable"] else "", p["detail"] + (" (all routes)" if code in common else ""))
             for code, p in sorted(problems.items(), key=lambda item: (item[1]["status"], item[0]))]
     return "\n".join([*lines, *table(("code", "status", "retryable", "meaning"), rows)]) + "\n"
