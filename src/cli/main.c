@@ -78,7 +78,7 @@ static void print_help(FILE *to)
         "  --token and --dir; eval \"$(ringfort dev env)\" sets them for a development cluster\n"
         "  RINGFORT_URL may have several URLs, separated by commas\n"
         "\nexit codes: 0 done, 1 failed, 2 not found or configuration not valid,\n"
-        "            64 used wrongly, 69 no server\n",
+        "            3 `get` found several values, 64 used wrongly, 69 no server\n",
         to);
 }
 

@@ -1,4 +1,5 @@
 """The commands in the README and in the demonstration work exactly as written there."""
+import json
 import pathlib
 import re
 import subprocess
@@ -64,3 +65,22 @@ def test_named_commands_exist(tmp_path):
             assert {f"{words[0]} {word}" for word in words[1].split("|")} <= known, words
         else:
             assert set(words[0].split("|")) <= known | groups, words
+
+
+@pytest.mark.smoke
+def test_references_match_the_program():
+    """The generator reads C sources, not the program. Its pages have every setting, command and exit code that the program knows."""
+    def output(*words):
+        return subprocess.run([BIN / "ringfort", *words], text=True, capture_output=True, check=True).stdout
+    node, table = (ROOT / "docs/configuration.md").read_text().split("## Table files")
+    settings = json.loads(output("config", "defaults", "-o", "json"))
+    assert len(settings) > 70
+    for one in settings:
+        default = one["default"] if one["default"] in ("required", "unset") else f"`{one['default']}`"
+        effect = "reload" if one["live"] else "restart" if one["effect"] else "has no effect"
+        row = rf"^\| `{re.escape(one['key'])}` \|[^|]*\| {re.escape(default)} \| {effect} \|"
+        assert re.search(row, table if one["file"] == "table file" else node, re.M), one
+    page, usage = (ROOT / "docs/cli.md").read_text(), output("help")
+    commands = re.findall(r"^  ([a-z]+(?: [a-z]+)?) ", usage.split("commands:\n")[1].split("\n\n")[0], re.M)
+    assert len(commands) > 60 and not [name for name in commands if not re.search(rf"^\| `{name}[ `]", page, re.M)]
+    assert re.findall(r"\d+", usage.split("exit codes:")[1]) == re.findall(r"^\| (\d+) \|", page, re.M)
