@@ -16,6 +16,27 @@ struct rf_rate {
     _Atomic uint64_t limit; /* per second, as it is configured; others compute the interval */
 };
 
+/* Changes the interval. Requests that were let in ahead of time keep their number, so the debt is scaled to the new interval. */
+static inline void rf_rate_set_interval(struct rf_rate *rate, uint64_t interval_ns, uint64_t now_ns)
+{
+    uint64_t before_ns = atomic_exchange(&rate->interval_ns, interval_ns);
+    uint64_t due_ns = atomic_load(&rate->due_ns);
+    uint64_t next_ns = 0;
+    do {
+        double ahead = due_ns <= now_ns || before_ns == 0 ? 0 : (double)(due_ns - now_ns);
+        next_ns = now_ns + (uint64_t)(ahead / (double)(before_ns + 1) * (double)interval_ns);
+    } while (due_ns > now_ns && !atomic_compare_exchange_weak(&rate->due_ns, &due_ns, next_ns));
+}
+
+/* Sets the limit in requests per second; 0: none. A new or changed limit starts with the interval of the whole limit. */
+static inline void rf_rate_set_limit(struct rf_rate *rate, uint64_t limit, uint64_t now_ns)
+{
+    bool same = atomic_exchange(&rate->limit, limit) == limit;
+    if (!same || limit == 0) {
+        rf_rate_set_interval(rate, limit == 0 ? 0 : UINT64_C(1000000000) / limit, now_ns);
+    }
+}
+
 /* So many requests have been let in already. */
 static inline void rf_rate_owe(struct rf_rate *rate, uint64_t n, uint64_t now_ns)
 {

@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "plugins/call/guard.h"
 
 #define VIEW_MAGIC 0x56494557u
 
@@ -26,6 +27,9 @@ void rf_view_drop(struct rf_view *view)
     for (uint32_t t = 0; view->tables != NULL && t < view->n_tables; t++) {
         rf_mem_free(view->tables[t].replicas);
         rf_mem_free(view->tables[t].next);
+        rf_plugin_use_drop(view->tables[t].placement);
+        rf_plugin_use_drop(view->tables[t].next_placement);
+        rf_plugin_use_drop(view->tables[t].conflict);
     }
     rf_mem_free(view->tables);
     rf_mem_free(view->by_id);
@@ -225,6 +229,9 @@ static struct rf_result fill_tables(struct rf_view *view, const struct rf_table 
     for (uint32_t t = 0; rf_ok(result) && t < n_tables; t++) {
         rf_assert(t == 0 || strcmp(tables[t - 1].name, tables[t].name) < 0);
         view->tables[t] = tables[t];
+        rf_plugin_use_take(tables[t].placement);
+        rf_plugin_use_take(tables[t].next_placement);
+        rf_plugin_use_take(tables[t].conflict);
         view->n_tables = t + 1;
         insert_id(view, t);
         result = place_table(view, &view->tables[t], &sides, before);

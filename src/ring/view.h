@@ -55,6 +55,7 @@ struct rf_view {
 };
 
 /* Builds a view over the ring (takes a reference) and copies of the tables, given sorted by name.
+ * It also takes a reference to each plugin of the tables, since a view can outlive their definitions.
  * A table whose placement plugin fails becomes `misplaced`: it keeps the replicas that it has in the view
  * before, if any and if no range has changed since; else `replicas` is NULL, and requests answer 503.
  * While members are ARRIVING or LEAVING, the plugin is asked twice: for the owners before, and for those after.

@@ -19,7 +19,6 @@
 #include "plugins/call/quarantine.h"
 #include "server/api/api.h"
 #include "server/host/control_host.h"
-#include "server/catalog/defined.h"
 #include "server/host/reload.h"
 #include "server/catalog/rights.h"
 #include "server/catalog/tables.h"
@@ -46,27 +45,21 @@ static bool load_config(struct rf_server *server, const char *path, bool *ret_un
         return false;
     }
     server->hash_secret = rf_hash_secret_load(config, &problems);
-    rf_fixed_put_node(&server->fixed, config, server->hash_secret);
     if (config->node.data_dir[0] != 0) {
         rf_quarantine_open(config->node.data_dir);
     }
-    if (config->plugins.dir[0] != 0) {
-        server->registry = rf_registry_new(config->plugins.dir);
-    }
-    server->hooks = rf_hooks_new(config->node.data_dir);
-    if (!rf_table_slots_init(&server->tables) ||
-        rf_tables_load(server, &problems).rc == RF_NO_MEMORY) {
+    if (!rf_catalog_init(&server->catalog, config, server->hash_secret) ||
+        rf_tables_load(&server->catalog, &problems).rc == RF_NO_MEMORY) {
         rf_problem(&problems, "out of memory");
     }
     rf_server_watch_begin(server);
     rf_check_certificate(config, &problems);
     rf_note_tls_end(server, config);
-    (void)rf_tokens_load(config, &server->rights.file, &problems).rc;
-    server->rights.requests_per_second = config->limits.requests_per_second;
-    server->fixed_changed = rf_fixed_compare(config, &server->fixed, &problems);
+    (void)rf_tokens_load(config, &server->catalog.rights.file, &problems).rc;
+    server->catalog.fixed_changed = rf_fixed_compare(config, &server->catalog.fixed, &problems);
     rf_server_restored_load(&server->restored, config, server->hash_secret, &problems);
-    rf_tables_settle_files(server);
-    if (server->hooks == NULL || !rf_rights_join(server)) {
+    rf_tables_settle_files(&server->catalog);
+    if (!rf_rights_join(&server->catalog)) {
         rf_problem(&problems, "out of memory");
     }
     bool fine = problems.count == 0;
@@ -116,7 +109,8 @@ static void log_recovery(const struct rf_engine *engine)
 /* The node works without its hooks, too. */
 static void start_hooks(struct rf_server *server)
 {
-    struct rf_result started = rf_hooks_start(server->hooks, rf_engine_log_run(server->engine));
+    struct rf_result started =
+        rf_hooks_start(server->catalog.hooks, rf_engine_log_run(server->engine));
     if (!rf_ok(started)) {
         rf_log(RF_LOG_ERROR, "hooks_not_started",
                "why=\"%s\" text=\"hooks whose directories in %s/hooks cannot be made do not run "
@@ -132,20 +126,45 @@ static uint32_t mark_interval_ms(const struct rf_server *server)
     int64_t                       least_ms = 2 * server->config.limits.request_timeout_ms + 1000;
     int64_t                       interval_ms = 60000;
     const struct rf_server_table *table = NULL;
-    for (uint32_t at = 0; (table = rf_table_slots_next(&server->tables, &at)) != NULL;) {
+    for (uint32_t at = 0; (table = rf_table_slots_next(&server->catalog.tables, &at)) != NULL;) {
         int64_t grace_ms = (int64_t)table->view.tombstone_grace_ms;
         interval_ms = grace_ms < interval_ms ? grace_ms : interval_ms;
     }
     return (uint32_t)(interval_ms > least_ms ? interval_ms : least_ms);
 }
 
+static bool is_known(const struct rf_server *server, uint64_t table)
+{
+    bool known = false;
+    for (uint32_t s = 0; s < server->n_shards && !known; s++) {
+        known = rf_store_policy(rf_engine_store(server->engine, s), table) != NULL;
+    }
+    return known;
+}
+
+/* Lets the stores delete what they still have of dropped tables. */
+static struct rf_result drop_tables(struct rf_server *server)
+{
+    for (uint32_t t = 0; t < server->catalog.defined.n_tables; t++) {
+        const struct rf_map_table *table = &server->catalog.defined.tables[t];
+        uint32_t last = table->text == NULL ? table->incarnation : table->incarnation - 1;
+        for (uint32_t i = 1; i <= last; i++) {
+            struct rf_table_policy policy = {.id = rf_table_id(table->name, i), .dropped = true};
+            if (is_known(server, policy.id)) {
+                RF_TRY(rf_engine_add_table(server->engine, &policy));
+            }
+        }
+    }
+    return rf_result(RF_OK);
+}
+
 static struct rf_result add_tables(struct rf_server *server)
 {
     const struct rf_server_table *table = NULL;
-    for (uint32_t at = 0; (table = rf_table_slots_next(&server->tables, &at)) != NULL;) {
+    for (uint32_t at = 0; (table = rf_table_slots_next(&server->catalog.tables, &at)) != NULL;) {
         RF_TRY(rf_engine_add_table(server->engine, &table->policy));
     }
-    return rf_defined_drop(server);
+    return drop_tables(server);
 }
 
 static bool open_engine(struct rf_server *server)
@@ -156,13 +175,13 @@ static bool open_engine(struct rf_server *server)
     if (!get_random(random, sizeof(random))) {
         return false;
     }
-    uint32_t  n_tables = rf_defined_count(server);
+    uint32_t  n_tables = rf_catalog_count(&server->catalog);
     uint64_t *tables = RF_NEW_ARRAY(uint64_t, n_tables + 1);
     if (tables == NULL) {
         return fail_start("out of memory");
     }
     for (uint32_t t = 0, at = 0; t < n_tables; t++) {
-        tables[t] = rf_table_slots_next(&server->tables, &at)->policy.id;
+        tables[t] = rf_table_slots_next(&server->catalog.tables, &at)->policy.id;
     }
     struct rf_engine_config engine = {
         .fs = rf_fs_posix(),
@@ -181,11 +200,11 @@ static bool open_engine(struct rf_server *server)
         .mark_interval_ms = mark_interval_ms(server),
         .tables = tables,
         .n_tables = n_tables,
-        .idempotency_window_ms = rf_idempotency_window_ms(server),
+        .idempotency_window_ms = rf_idempotency_window_ms(&server->config),
         .disk_reserve = (uint32_t)config->storage.disk_reserve,
         .run_all = rf_parallel_run,
     };
-    engine.followers = rf_hooks_followers(server->hooks, &engine.n_followers);
+    engine.followers = rf_hooks_followers(server->catalog.hooks, &engine.n_followers);
     struct rf_result opened = rf_engine_open(&engine, &server->engine, &error);
     rf_mem_free(tables);
     if (!rf_ok(opened)) {
@@ -303,14 +322,10 @@ static void stop(struct rf_server *server)
     rf_mem_free(server->shard_hosts);
     rf_mem_free(server->control);
     rf_mem_free(server->log_threads);
-    rf_hooks_stop(server->hooks);
+    rf_hooks_stop(server->catalog.hooks);
     rf_engine_close(server->engine);
-    rf_tables_free(server);
-    rf_hooks_free(server->hooks);
-    rf_registry_free(server->registry);
-    rf_auth_drop(server->rights.auth);
+    rf_catalog_fini(&server->catalog);
     rf_mem_free(server->watched.config);
-    rf_buf_fini(&server->fixed);
     rf_buf_fini(&server->restored.bytes);
     rf_log(RF_LOG_INFO, "stopped", "text=\"bye\"");
 }
@@ -347,11 +362,7 @@ static int run_once(const char *config_path, const struct rf_process *process, e
     bool unreadable = false;
     if (!load_config(server, config_path, &unreadable)) {
         rf_quarantine_undo_start();
-        rf_auth_drop(server->rights.auth);
-        rf_tables_free(server);
-        rf_hooks_free(server->hooks);
-        rf_registry_free(server->registry);
-        rf_buf_fini(&server->fixed);
+        rf_catalog_fini(&server->catalog);
         rf_buf_fini(&server->restored.bytes);
         rf_mem_free(server);
         return unreadable ? 1 : 2;
@@ -388,7 +399,8 @@ static int run_once(const char *config_path, const struct rf_process *process, e
     rf_log(RF_LOG_INFO, "started",
            "client=%s peer=%s processors=%u threads=%u tables=%u memory_bytes=%llu",
            server->config.listen.client, server->config.listen.peer, rf_processors(""),
-           server->n_shards, rf_defined_count(server), (unsigned long long)rf_memory_limit(""));
+           server->n_shards, rf_catalog_count(&server->catalog),
+           (unsigned long long)rf_memory_limit(""));
     rf_control_host_run(server->control);
     stop(server);
     *ret_end = server->end;

@@ -6,6 +6,7 @@
 
 #include <stdatomic.h>
 
+#include "base/mem.h"
 #include "plugins/call/abi.h"
 
 /* What plugins are called for. Name and processor time of each operation are in guard.c. */
@@ -24,8 +25,8 @@ enum rf_operation {
  * them fails, though each call stays within its own time. `place` delays no requests. */
 #define RF_SLOW_MS 5u
 
-/* One plugin in one table, or in none when the command line checks it. Every thread may point to it, so it stays
- * where it is until they have ended. */
+/* One plugin in one table, or in none when the command line checks it. Table definitions, views and requests of all
+ * threads share it by reference count. */
 struct rf_plugin_use {
     const void      *ops; /* struct rf_compaction_ops, rf_conflict_ops or rf_placement_ops */
     char             plugin[64], table[128];
@@ -36,7 +37,26 @@ struct rf_plugin_use {
     _Atomic uint64_t slow_until_ms;                /* monotonic; 0: no call was slow */
     _Atomic uint64_t rests_until_ms;               /* monotonic; 0: it does not rest */
     uint64_t         options[RF_OPTIONS_SIZE / 8]; /* the plugin's struct options */
+    /* References beyond the creator's. Last, so that counting does not dirty the cache lines that every call reads. */
+    _Atomic uint32_t extra_refs;
 };
+
+/* Adds a reference, and returns `use`. NULL is allowed. */
+static inline struct rf_plugin_use *rf_plugin_use_take(struct rf_plugin_use *use)
+{
+    if (use != NULL) {
+        atomic_fetch_add_explicit(&use->extra_refs, 1, memory_order_relaxed);
+    }
+    return use;
+}
+
+/* Drops a reference; the last one frees `use`. NULL is allowed. */
+static inline void rf_plugin_use_drop(struct rf_plugin_use *use)
+{
+    if (use != NULL && atomic_fetch_sub_explicit(&use->extra_refs, 1, memory_order_acq_rel) == 0) {
+        rf_mem_free(use);
+    }
+}
 
 enum rf_call {
     RF_CALL_OK,      /* the plugin returned; its result code is in *ret_rc */

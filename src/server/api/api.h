@@ -55,8 +55,6 @@ bool rf_api_make_watch(struct rf_item_op *op, const struct rf_item_request *item
 bool rf_api_watch_rests(struct rf_item_op *op, enum rf_rc rc, const char *tag, uint64_t expiry_ms);
 /* conditional.c: the operation, a write, is performed when the exchange's precondition holds. False: no memory. */
 bool rf_api_make_conditional(struct rf_item_op *op);
-/* A table's settings by its name; NULL: there is none. */
-const struct rf_server_table *rf_api_server_table(const struct rf_server *server, const char *name);
 /* The item's table in the current view; NULL with the problem in the item. */
 const struct rf_table *rf_api_table(struct rf_shard_host *host, struct rf_item_request *item);
 /* Why there is no such table, with the name that may be meant. */

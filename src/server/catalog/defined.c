@@ -12,37 +12,8 @@
 #include "config/hook_config.h"
 #include "io/fs_posix.h"
 #include "plugins/load/check.h"
-#include "server/host/control_host.h"
-#include "server/host/rates.h"
-#include "server/host/shard_host.h"
 #include "server/catalog/tables.h"
 #include "storage/file/whole_file.h"
-
-struct rf_server_table *rf_defined_find(const struct rf_server *server, const char *name)
-{
-    struct rf_table_slot *slot = rf_table_slot_find(&server->tables, name);
-    return slot == NULL ? NULL : atomic_load(&slot->table);
-}
-
-struct rf_server_table *rf_defined_by_id(const struct rf_server *server, uint64_t id)
-{
-    struct rf_server_table *table = NULL;
-    for (uint32_t at = 0; (table = rf_table_slots_next(&server->tables, &at)) != NULL;) {
-        if (table->policy.id == id) {
-            break;
-        }
-    }
-    return table;
-}
-
-uint32_t rf_defined_count(const struct rf_server *server)
-{
-    uint32_t n = 0;
-    for (uint32_t at = 0; rf_table_slots_next(&server->tables, &at) != NULL;) {
-        n++;
-    }
-    return n;
-}
 
 /* ---- A definition ------------------------------------------------------------------------- */
 
@@ -71,17 +42,17 @@ static void forget(struct parsed *parsed)
 }
 
 /* Makes a table of a definition. One that this node cannot use gets a `problem`. NULL without memory. */
-static struct rf_server_table *make_table(struct rf_server *server, const char *name,
+static struct rf_server_table *make_table(struct rf_catalog *catalog, const char *name,
                                           uint32_t incarnation, struct rf_slice text)
 {
     struct parsed           parsed;
-    struct rf_server_table *table = RF_NEW(struct rf_server_table);
+    struct rf_server_table *table = rf_server_table_new();
     if (table == NULL) {
         return NULL;
     }
     table->incarnation = incarnation;
     if (parse(text, &parsed)) {
-        rf_tables_fill(server, table, &parsed.file, incarnation, &parsed.problems);
+        rf_tables_fill(catalog, table, &parsed.file, incarnation, &parsed.problems);
     }
     if (name[0] != 0) {
         snprintf(table->config.table, sizeof(table->config.table), "%s", name);
@@ -101,48 +72,48 @@ static struct rf_slice text_of(const struct rf_blob *text)
     return rf_slice(text->data, text->size);
 }
 
-bool rf_defined_agrees(struct rf_server *server, const struct rf_map_table *definition,
+bool rf_defined_agrees(struct rf_catalog *catalog, const struct rf_map_table *definition,
                        struct rf_slice fixed)
 {
     struct rf_server_table *defined =
-        make_table(server, definition->name, definition->incarnation, text_of(definition->text));
+        make_table(catalog, definition->name, definition->incarnation, text_of(definition->text));
     bool agrees = defined != NULL && rf_fixed_agree(rf_buf_slice(&defined->fixed), fixed);
-    rf_server_table_discard(defined);
+    rf_server_table_drop(defined);
     return agrees;
 }
 
 /* Hooks whose plugin is refused on this node do not run here; the table works. Those of a table that this node cannot use are
  * added, too: else the changes that wait for them would be deleted. */
-static void add_hooks(struct rf_server *server, const struct rf_server_table *table)
+static void add_hooks(struct rf_catalog *catalog, const struct rf_server_table *table)
 {
     struct parsed   parsed;
     struct rf_slice text = rf_slice(table->definition->data, table->definition->size);
     if (table->config.n_hooks == 0) {
         return;
     }
-    if (!server->config.plugins.allow_io) {
+    if (!catalog->config->plugins.allow_io) {
         rf_log(RF_LOG_ERROR, "hooks_not_allowed",
                "table=%s text=\"its hooks do not run on this node: plugins.allow_io is off\"",
                table->config.table);
         return;
     }
     if (parse(text, &parsed)) {
-        rf_tables_add_hooks(server, table, &parsed.file, &parsed.problems);
+        rf_tables_add_hooks(catalog, table, &parsed.file, &parsed.problems);
     }
     forget(&parsed);
 }
 
 /* Makes a table for a slot. NULL without memory. @param text, places the definition's present ones, or those after the step under way */
-static struct rf_server_table *make_used(struct rf_server          *server,
+static struct rf_server_table *make_used(struct rf_catalog         *catalog,
                                          const struct rf_map_table *definition,
                                          struct rf_blob *text, uint64_t places)
 {
     struct rf_server_table *table =
-        make_table(server, definition->name, definition->incarnation, text_of(text));
+        make_table(catalog, definition->name, definition->incarnation, text_of(text));
     if (table == NULL) {
         return NULL;
     }
-    rf_table_slots_keep_plugins(&server->tables, table);
+    rf_table_slot_share_plugins(rf_table_slot_find(&catalog->tables, definition->name), table);
     rf_tables_set_places(table, places);
     table->definition = rf_blob_take(text);
     table->is_applied = definition->file_ms == 0;
@@ -207,7 +178,7 @@ static enum rf_rc check_table(const struct rf_server_table *before,
 }
 
 /* The node that is asked must be able to run the hooks. @param before the table in use; NULL: there is none */
-static void check_hooks(const struct rf_server *server, const struct rf_server_table *before,
+static void check_hooks(const struct rf_catalog *catalog, const struct rf_server_table *before,
                         struct rf_slice text, struct rf_server_table *made)
 {
     struct parsed parsed;
@@ -215,16 +186,16 @@ static void check_hooks(const struct rf_server *server, const struct rf_server_t
     if (made->problem[0] != 0 || made->config.n_hooks == 0) {
         return;
     }
-    if (!same && server->hooks != NULL &&
-        rf_hooks_room(server->hooks, made->config.table) < made->config.n_hooks) {
+    if (!same && catalog->hooks != NULL &&
+        rf_hooks_room(catalog->hooks, made->config.table) < made->config.n_hooks) {
         snprintf(made->problem, sizeof(made->problem),
                  "all tables together have at most %u hooks: remove one from another table first",
                  RF_HOOKS_MAX);
         return;
     }
     if (parse(text, &parsed) &&
-        rf_hooks_config_allowed(&server->config, &parsed.file, &parsed.problems)) {
-        rf_plugins_check(server->config.plugins.dir, &parsed.file, NULL, &parsed.problems);
+        rf_hooks_config_allowed(catalog->config, &parsed.file, &parsed.problems)) {
+        rf_plugins_check(catalog->config->plugins.dir, &parsed.file, NULL, &parsed.problems);
     }
     if (parsed.problems.count != 0 && parsed.problems.n_list != 0) {
         snprintf(made->problem, sizeof(made->problem), "%.500s", parsed.problems.list[0].message);
@@ -250,14 +221,14 @@ static struct rf_blob *join_texts(const struct rf_server_table *before, const st
     return joined;
 }
 
-enum rf_rc rf_defined_check(struct rf_server *server, struct rf_blob *table, uint32_t n_owners,
+enum rf_rc rf_defined_check(struct rf_catalog *catalog, struct rf_blob *table, uint32_t n_owners,
                             struct rf_map_command *ret_command, char ret_why[320])
 {
     const char                   *name = (const char *)table->data;
     size_t                        used = strlen(name) + 1;
-    const struct rf_server_table *before = rf_defined_find(server, name);
+    const struct rf_server_table *before = rf_catalog_find(catalog, name);
     struct rf_server_table       *made =
-        make_table(server, "", 1, rf_slice(table->data + used, table->size - used));
+        make_table(catalog, "", 1, rf_slice(table->data + used, table->size - used));
     enum rf_rc rc = made == NULL ? RF_NO_MEMORY : RF_INVALID_VALUE;
     rf_assert(used > 1 && used <= table->size);
     snprintf(ret_why, 320, "out of memory");
@@ -267,13 +238,13 @@ enum rf_rc rf_defined_check(struct rf_server *server, struct rf_blob *table, uin
     if (before != NULL && before->config.n != 0 && same_placement(before, made)) {
         rf_tables_set_places(made, before->places);
     }
-    check_hooks(server, before, rf_slice(table->data + used, table->size - used), made);
+    check_hooks(catalog, before, rf_slice(table->data + used, table->size - used), made);
     if (made->problem[0] == 0 && made->view.name[0] != 0 && strcmp(made->view.name, name) != 0) {
         snprintf(ret_why, 320, "the definition is that of a table '%s'", made->view.name);
     } else {
         rc = check_table(before, made, ret_why);
     }
-    if (rc == RF_OK && before == NULL && rf_defined_count(server) >= RF_TABLES_MAX) {
+    if (rc == RF_OK && before == NULL && rf_catalog_count(catalog) >= RF_TABLES_MAX) {
         snprintf(ret_why, 320, "a cluster has at most %u tables at a time: drop one first",
                  RF_TABLES_MAX);
         rc = RF_CONFLICT;
@@ -294,35 +265,35 @@ enum rf_rc rf_defined_check(struct rf_server *server, struct rf_blob *table, uin
     ret_command->table = text;
     ret_command->places = moves ? before->places : made->places;
     ret_command->next_places = moves ? made->places : 0;
-    rf_server_table_discard(made);
+    rf_server_table_drop(made);
     return rc == RF_OK && text == NULL ? RF_NO_MEMORY : rc;
 }
 
 /* ---- The file ----------------------------------------------------------------------------- */
 
-void rf_defined_load(struct rf_server *server)
+void rf_defined_load(struct rf_catalog *catalog)
 {
     char          path[RF_PATH_MAX + 16], why[RF_FILE_WHY];
     struct rf_buf text = {0};
-    snprintf(path, sizeof(path), "%s/" RF_DEFINED_FILE, server->config.node.data_dir);
+    snprintf(path, sizeof(path), "%s/" RF_DEFINED_FILE, catalog->config->node.data_dir);
     FILE    *file = rf_file_open(path, RF_FILE_PUBLIC, why);
     uint8_t *start = file == NULL ? NULL : rf_buf_reserve(&text, RF_DEFINED_MAX);
     text.size = start == NULL ? 0 : fread(start, 1, RF_DEFINED_MAX, file);
     if (file != NULL) {
         fclose(file);
     }
-    (void)rf_map_tables_read(rf_buf_slice(&text), &server->defined);
+    (void)rf_map_tables_read(rf_buf_slice(&text), &catalog->defined);
     rf_buf_fini(&text);
 }
 
-static void save(struct rf_server *server)
+static void save(struct rf_catalog *catalog)
 {
     struct rf_buf text = {0};
-    rf_map_tables_write(&text, &server->defined);
-    struct rf_result saved = text.failed
-                                 ? rf_result(RF_NO_MEMORY)
-                                 : rf_whole_file_write(rf_fs_posix(), server->config.node.data_dir,
-                                                       RF_DEFINED_FILE, rf_buf_slice(&text));
+    rf_map_tables_write(&text, &catalog->defined);
+    struct rf_result saved =
+        text.failed ? rf_result(RF_NO_MEMORY)
+                    : rf_whole_file_write(rf_fs_posix(), catalog->config->node.data_dir,
+                                          RF_DEFINED_FILE, rf_buf_slice(&text));
     if (!rf_ok(saved)) {
         rf_log(RF_LOG_WARN, "definitions_not_written",
                "why=\"%s\" text=\"the next start takes the tables from the cluster's map\"",
@@ -331,89 +302,31 @@ static void save(struct rf_server *server)
     rf_buf_fini(&text);
 }
 
-void rf_defined_add(struct rf_server *server)
+void rf_defined_add(struct rf_catalog *catalog)
 {
-    for (uint32_t t = 0; t < server->defined.n_tables; t++) {
-        const struct rf_map_table *definition = &server->defined.tables[t];
-        struct rf_table_slot      *slot = rf_table_slot_get(&server->tables, definition->name);
+    for (uint32_t t = 0; t < catalog->defined.n_tables; t++) {
+        const struct rf_map_table *definition = &catalog->defined.tables[t];
+        struct rf_table_slot      *slot = rf_table_slot_get(&catalog->tables, definition->name);
         rf_assert(slot != NULL);
         if (definition->text != NULL && atomic_load(&slot->table) == NULL) {
             struct rf_server_table *table =
-                make_used(server, definition, definition->text, definition->places);
+                make_used(catalog, definition, definition->text, definition->places);
             if (table == NULL) {
                 continue; /* the first map brings it */
             }
             atomic_store(&table->other_file, slot->has_other_file);
             atomic_store(&slot->table, table);
-            add_hooks(server, table);
+            add_hooks(catalog, table);
         }
         slot->followed =
-            definition->next != NULL ? 0 : rf_map_table_digest(&server->defined, definition->name);
+            definition->next != NULL ? 0 : rf_map_table_digest(&catalog->defined, definition->name);
     }
-}
-
-static bool is_known(const struct rf_server *server, uint64_t table)
-{
-    bool known = false;
-    for (uint32_t s = 0; s < server->n_shards && !known; s++) {
-        known = rf_store_policy(rf_engine_store(server->engine, s), table) != NULL;
-    }
-    return known;
-}
-
-struct rf_result rf_defined_drop(struct rf_server *server)
-{
-    for (uint32_t t = 0; t < server->defined.n_tables; t++) {
-        const struct rf_map_table *table = &server->defined.tables[t];
-        uint32_t last = table->text == NULL ? table->incarnation : table->incarnation - 1;
-        for (uint32_t i = 1; i <= last; i++) {
-            struct rf_table_policy policy = {.id = rf_table_id(table->name, i), .dropped = true};
-            if (is_known(server, policy.id)) {
-                RF_TRY(rf_engine_add_table(server->engine, &policy));
-            }
-        }
-    }
-    return rf_result(RF_OK);
 }
 
 /* ---- A new map ---------------------------------------------------------------------------- */
 
-struct policy_task {
-    struct rf_task         task; /* first */
-    struct rf_table_policy policy;
-};
-
-static bool set_policy(struct rf_task *task, struct rf_thread *thread)
-{
-    const struct rf_table_policy *policy = &((struct policy_task *)task)->policy;
-    enum rf_rc rc = rf_store_set_policy(rf_shard_host_of(thread)->store, policy).rc;
-    if (rc != RF_OK) {
-        rf_log(RF_LOG_ERROR, "table_not_changed", "table=%016llx text=\"%s; restart the node\"",
-               (unsigned long long)policy->id,
-               rc == RF_CONFLICT ? "the table was dropped, and an older map has brought it back"
-                                 : "out of memory");
-    }
-    return true;
-}
-
-/* The stores get the policy before the next view: tasks of one thread keep their order. */
-static void send_policy(struct rf_control_host *host, const struct rf_table_policy *policy)
-{
-    rf_assert(host->base.number == host->base.server->n_shards);
-    for (uint32_t s = 0; s < host->base.server->n_shards; s++) {
-        struct policy_task *task = RF_NEW(struct policy_task);
-        if (task == NULL) {
-            rf_log(RF_LOG_ERROR, "table_not_changed", "text=\"out of memory; restart the node\"");
-            return;
-        }
-        task->task.run = set_policy;
-        task->policy = *policy;
-        rf_task_send(&host->base, s, &task->task);
-    }
-}
-
 /* The hooks of a table run on until it has others, or another id. @param before, after NULL: the table is new, or dropped */
-static void follow_hooks(struct rf_server *server, const struct rf_server_table *before,
+static void follow_hooks(struct rf_catalog *catalog, const struct rf_server_table *before,
                          const struct rf_server_table *after)
 {
     if (before != NULL && after != NULL && before->hooks == after->hooks &&
@@ -421,12 +334,12 @@ static void follow_hooks(struct rf_server *server, const struct rf_server_table 
         return;
     }
     if (after != NULL) {
-        add_hooks(server, after);
+        add_hooks(catalog, after);
     }
     if (before != NULL) {
-        rf_hooks_end(server->hooks, before->config.table);
+        rf_hooks_end(catalog->hooks, before->config.table);
     }
-    struct rf_result started = rf_hooks_start_added(server->hooks);
+    struct rf_result started = rf_hooks_start_added(catalog->hooks);
     if (after != NULL && !rf_ok(started)) {
         rf_log(RF_LOG_ERROR, "hooks_not_started", "table=%s why=\"%s\"", after->config.table,
                rf_rc_text(started.rc));
@@ -434,7 +347,7 @@ static void follow_hooks(struct rf_server *server, const struct rf_server_table 
 }
 
 /* Does this node's file of the table go on counting? */
-static bool keeps_file(struct rf_server *server, const struct rf_server_table *table,
+static bool keeps_file(struct rf_catalog *catalog, const struct rf_server_table *table,
                        const struct rf_map_table *definition)
 {
     if (table == NULL || table->definition != NULL || definition->file_ms == 0) {
@@ -442,16 +355,17 @@ static bool keeps_file(struct rf_server *server, const struct rf_server_table *t
     }
     bool places_alike =
         table->places == 0 || definition->places == 0 || table->places == definition->places;
-    if (places_alike && rf_defined_agrees(server, definition, rf_buf_slice(&table->fixed))) {
+    if (places_alike && rf_defined_agrees(catalog, definition, rf_buf_slice(&table->fixed))) {
         return true;
     }
     rf_tables_log_ignored(definition);
-    rf_server_forget_fixed(server, definition->name);
+    rf_catalog_forget_fixed(catalog, definition->name);
     return false;
 }
 
-static void replace(struct rf_control_host *host, struct rf_table_slot *slot,
-                    const struct rf_map_table *definition, struct rf_server_table *after)
+static void replace(struct rf_catalog *catalog, struct rf_table_slot *slot,
+                    const struct rf_map_table *definition, struct rf_server_table *after,
+                    rf_table_replaced_fn *replaced, void *user)
 {
     struct rf_server_table *before = atomic_load(&slot->table);
     if (before == NULL && after == NULL) {
@@ -461,124 +375,64 @@ static void replace(struct rf_control_host *host, struct rf_table_slot *slot,
         bool ignores =
             before != NULL && (before->definition == NULL || atomic_load(&before->other_file));
         atomic_store(&after->other_file, ignores && !after->is_applied);
-        send_policy(host, &after->policy);
     }
     atomic_store(&slot->table, after);
-    if (before != NULL && (after == NULL || after->incarnation != before->incarnation)) {
-        struct rf_table_policy dropped = {.id = before->policy.id, .dropped = true};
-        send_policy(host, &dropped);
-    }
-    follow_hooks(host->base.server, before, after);
-    rf_server_table_retire(before, &host->base);
+    replaced(user, before, after);
+    follow_hooks(catalog, before, after);
+    rf_server_table_drop(before);
     rf_log(RF_LOG_INFO, after == NULL ? "table_dropped" : "table_defined",
            "table=%s incarnation=%u", definition->name, definition->incarnation);
 }
 
 /* False without memory: nothing has changed. */
-static bool follow(struct rf_control_host *host, struct rf_table_slot *slot,
-                   const struct rf_map_table *definition)
+static bool follow(struct rf_catalog *catalog, struct rf_table_slot *slot,
+                   const struct rf_map_table *definition, rf_table_replaced_fn *replaced,
+                   void *user)
 {
-    struct rf_server       *server = host->base.server;
     struct rf_server_table *after = NULL, *next = NULL;
-    if (keeps_file(server, atomic_load(&slot->table), definition)) {
+    if (keeps_file(catalog, atomic_load(&slot->table), definition)) {
         return true;
     }
     if (definition->text != NULL) {
-        after = make_used(server, definition, definition->text, definition->places);
+        after = make_used(catalog, definition, definition->text, definition->places);
     }
     if (definition->next != NULL) {
-        next = make_used(server, definition, definition->next, definition->next_places);
+        next = make_used(catalog, definition, definition->next, definition->next_places);
     }
     if ((after == NULL) != (definition->text == NULL) ||
         (next == NULL) != (definition->next == NULL)) {
-        rf_server_table_retire(after, &host->base);
-        rf_server_table_retire(next, &host->base);
+        rf_server_table_drop(after);
+        rf_server_table_drop(next);
         return false;
     }
-    rf_server_table_retire(slot->next, &host->base);
+    rf_server_table_drop(slot->next);
     slot->next = next;
-    replace(host, slot, definition, after);
+    replace(catalog, slot, definition, after, replaced, user);
     return true;
 }
 
-static int by_name(const void *a, const void *b)
+struct rf_followed rf_defined_follow(struct rf_catalog *catalog, const struct rf_map *map,
+                                     rf_table_replaced_fn *replaced, void *user)
 {
-    const struct rf_table *left = a;
-    const struct rf_table *right = b;
-    return strcmp(left->name, right->name);
-}
-
-/* As requests see the table while it changes. False: this node cannot place it after the step; others serve it. */
-static bool fill_next(const struct rf_server_table *next, struct rf_table *table)
-{
-    if (next != NULL) {
-        table->next_placement = next->view.placement;
-        table->next_copies = next->view.n;
-        table->next_write_quorum = next->view.write_quorum;
-        table->next_read_quorum = next->view.read_quorum;
-    }
-    return next == NULL || next->problem[0] == 0;
-}
-
-void rf_defined_list(struct rf_control_host *host)
-{
-    struct rf_server *server = host->base.server;
-    uint32_t          n_before = host->n_tables;
-    host->n_tables = 0;
-    host->unusable = NULL;
-    host->n_files = 0;
-    for (uint32_t t = 0; t < server->tables.n; t++) {
-        struct rf_table_slot         *slot = &server->tables.list[t];
-        const struct rf_server_table *table = atomic_load(&slot->table);
-        if (table == NULL) {
-            continue;
-        }
-        rf_rates_set(&slot->rate, (uint64_t)table->config.requests_per_second);
-        host->tables[host->n_tables] = table->view;
-        host->tables[host->n_tables].rate = &slot->rate;
-        if (table->problem[0] == 0 && fill_next(slot->next, &host->tables[host->n_tables])) {
-            host->n_tables++;
-        } else {
-            host->unusable = slot->name;
-        }
-        if (table->offer.text != NULL && table->problem[0] == 0) {
-            host->files[host->n_files] = table->offer;
-            host->files[host->n_files++].places = table->places;
-        }
-    }
-    qsort(host->tables, host->n_tables, sizeof(*host->tables), by_name);
-    for (uint32_t t = 0; host->view != NULL && t < host->n_tables && n_before != 0; t++) {
-        const struct rf_table *last = rf_view_table_by_id(host->view, host->tables[t].id);
-        host->tables[t].misplaced = last != NULL && last->misplaced;
-    }
-}
-
-bool rf_defined_follow(struct rf_control_host *host)
-{
-    struct rf_server    *server = host->base.server;
-    const struct rf_map *map = rf_control_map(host->control);
-    bool                 changed = false, all = true;
+    struct rf_followed followed = {.complete = true};
     for (uint32_t t = 0; t < map->n_tables; t++) {
-        struct rf_table_slot *slot = rf_table_slot_get(&server->tables, map->tables[t].name);
+        struct rf_table_slot *slot = rf_table_slot_get(&catalog->tables, map->tables[t].name);
         uint64_t              digest = rf_map_table_digest(map, map->tables[t].name);
         if (slot != NULL && slot->followed == digest) {
             continue;
         }
-        if (slot != NULL && follow(host, slot, &map->tables[t])) {
+        if (slot != NULL && follow(catalog, slot, &map->tables[t], replaced, user)) {
             slot->followed = digest;
-            changed = true;
+            followed.changed = true;
         } else {
-            all = false;
+            followed.complete = false;
         }
     }
-    if (changed) {
-        rf_defined_list(host);
-        rf_control_set_tables(host->control, host->tables, host->n_tables, host->unusable);
-        rf_control_set_files(host->control, host->files, host->n_files);
-        rf_map_tables_fini(&server->defined);
-        if (rf_ok(rf_map_tables_copy(map, &server->defined))) {
-            save(server);
+    if (followed.changed) {
+        rf_map_tables_fini(&catalog->defined);
+        if (rf_ok(rf_map_tables_copy(map, &catalog->defined))) {
+            save(catalog);
         }
     }
-    return all;
+    return followed;
 }

@@ -4,42 +4,38 @@
 #ifndef RF_SERVER_CATALOG_DEFINED_H
 #define RF_SERVER_CATALOG_DEFINED_H
 
-#include "server/host/server.h"
-
-struct rf_control_host;
+#include "core/control/control.h"
+#include "server/catalog/catalog.h"
 
 /* ---- At the start, before there are threads. */
-/* Reads the definitions with which the last run has ended into server->defined. A file that cannot be read is the same
+/* Reads the definitions with which the last run has ended into catalog->defined. A file that cannot be read is the same
  * as none: the map has them, too. Blocks. */
-void rf_defined_load(struct rf_server *server);
+void rf_defined_load(struct rf_catalog *catalog);
 /* Does the table of a file place and read rows as the definition does, which came from a file, too? Blocks: loads plugins.
  * @param fixed the file's lines (config/fixed.h) */
-bool rf_defined_agrees(struct rf_server *server, const struct rf_map_table *definition,
+bool rf_defined_agrees(struct rf_catalog *catalog, const struct rf_map_table *definition,
                        struct rf_slice fixed);
-/* Adds the tables of server->defined for which no file counts. Blocks: loads plugins. */
-void rf_defined_add(struct rf_server *server);
-/* Lets the stores delete what they still have of dropped tables. RF_OK, RF_NO_MEMORY. */
-RF_CHECKED struct rf_result rf_defined_drop(struct rf_server *server);
+/* Adds the tables of catalog->defined for which no file counts. Blocks: loads plugins. */
+void rf_defined_add(struct rf_catalog *catalog);
 
 /* ---- While the server runs. Thread: control's. */
-/* Applies the definitions of the control machine's map: to be called before each new view is built. Blocks: loads
- * plugins, writes a file. False: there was no memory for all of them. */
-bool rf_defined_follow(struct rf_control_host *host);
-/* Sets the tables of which views are made, and the files that this node offers to the map. */
-void rf_defined_list(struct rf_control_host *host);
+/* Called when a slot has got another definition. Both are borrowed. `before` NULL: the table is new; `after` NULL: it was dropped. */
+typedef void rf_table_replaced_fn(void *user, struct rf_server_table *before,
+                                  const struct rf_server_table *after);
+
+struct rf_followed {
+    bool changed;  /* a definition differed from the last map's */
+    bool complete; /* false: memory ran out; a later call does the rest */
+};
+
+/* Applies the table definitions of a map. Blocks: loads plugins, writes a file. */
+struct rf_followed rf_defined_follow(struct rf_catalog *catalog, const struct rf_map *map,
+                                     rf_table_replaced_fn *replaced, void *user);
 /* Can the table get this definition? RF_OK; RF_INVALID_VALUE, RF_CONFLICT or RF_NO_MEMORY with a sentence.
  * @param table the name, a NUL, and the definition  @param n_owners nodes with data
  * @param ret_command RF_TOPOLOGY_DEFINE, or RESHAPE when rows have to move for it; the caller drops the reference to its table
  * Blocks: loads plugins. */
-enum rf_rc rf_defined_check(struct rf_server *server, struct rf_blob *table, uint32_t n_owners,
+enum rf_rc rf_defined_check(struct rf_catalog *catalog, struct rf_blob *table, uint32_t n_owners,
                             struct rf_map_command *ret_command, char ret_why[320]);
-
-/* ---- Thread: any. */
-/* A table in use, by its name; valid in this turn of the thread's loop. NULL: there is none. */
-struct rf_server_table *rf_defined_find(const struct rf_server *server, const char *name);
-/* The same by its id. */
-struct rf_server_table *rf_defined_by_id(const struct rf_server *server, uint64_t id);
-/* Number of the tables in use. */
-uint32_t rf_defined_count(const struct rf_server *server);
 
 #endif

@@ -6,10 +6,8 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "io/clock.h"
 #include "ring/map_rights.h"
-#include "server/host/control_host.h"
-#include "server/host/rates.h"
-#include "server/host/shard_host.h"
 
 /* ---- Both sources ------------------------------------------------------------------------- */
 
@@ -27,16 +25,16 @@ static void set_rates(const struct rf_rights *rights, struct rf_auth *auth)
             atomic_store(&rate->due_ns, atomic_load(&last->due_ns));
             atomic_store(&rate->limit, atomic_load(&last->limit));
         }
-        rf_rates_set(rate,
-                     (uint64_t)(role->requests_per_second != 0 ? role->requests_per_second
-                                                               : rights->requests_per_second));
+        int64_t limit = role->requests_per_second != 0 ? role->requests_per_second
+                                                       : rights->requests_per_second;
+        rf_rate_set_limit(rate, (uint64_t)limit, rf_clock_now().mono_us * 1000);
     }
 }
 
-bool rf_rights_join(struct rf_server *server)
+bool rf_rights_join(struct rf_catalog *catalog)
 {
-    struct rf_rights *rights = &server->rights;
-    struct rf_auth   *auth = rf_auth_new(server->config.auth.none);
+    struct rf_rights *rights = &catalog->rights;
+    struct rf_auth   *auth = rf_auth_new(catalog->config->auth.none);
     if (auth == NULL) {
         return false;
     }
@@ -227,51 +225,6 @@ enum rf_rc rf_rights_check(const struct rf_map *map, const struct rf_tokens *fil
 
 /* ---- A new map ---------------------------------------------------------------------------- */
 
-struct auth_task {
-    struct rf_task  task; /* first */
-    struct rf_auth *auth; /* one reference */
-};
-
-void rf_rights_swap(struct rf_shard_host *host, struct rf_auth **auth)
-{
-    struct rf_auth *before = host->live.auth;
-    rf_assert(before != NULL && *auth != NULL);
-    host->live.auth = *auth;
-    *auth = before;
-    if (!rf_auth_keeps(before, host->live.auth)) {
-        host->base.server->client_ops->hurry(host);
-    }
-}
-
-static bool take_auth(struct rf_task *task, struct rf_thread *thread)
-{
-    rf_rights_swap(rf_shard_host_of(thread), &((struct auth_task *)task)->auth);
-    return true;
-}
-
-static void release_auth(struct rf_task *task)
-{
-    rf_auth_drop(((struct auth_task *)task)->auth);
-}
-
-/* False: a shard gets it later, because there is no memory. */
-static bool send_to_shards(struct rf_control_host *host)
-{
-    struct rf_server *server = host->base.server;
-    bool              all = true;
-    rf_assert(server->rights.auth != NULL && host->base.number == server->n_shards);
-    for (uint32_t s = 0; s < server->n_shards; s++) {
-        struct auth_task *task = RF_NEW(struct auth_task);
-        all = all && task != NULL;
-        if (task != NULL) {
-            task->task = (struct rf_task){.run = take_auth, .release = release_auth};
-            task->auth = rf_auth_take(server->rights.auth);
-            rf_task_send(&host->base, s, &task->task);
-        }
-    }
-    return all;
-}
-
 /* Reads all roles of the map, then the tokens, which need them. What is wrong is logged and left out. False: no memory. */
 static bool take_map(const struct rf_map *map, struct rf_tokens *ret_tokens)
 {
@@ -294,21 +247,13 @@ static bool take_map(const struct rf_map *map, struct rf_tokens *ret_tokens)
     return rc != RF_NO_MEMORY;
 }
 
-void rf_rights_follow(struct rf_control_host *host)
+bool rf_rights_follow(struct rf_catalog *catalog, const struct rf_map *map)
 {
-    struct rf_server    *server = host->base.server;
-    const struct rf_map *map = rf_control_map(host->control);
-    uint64_t             digest = rf_map_rights_digest(map, 0);
-    if (digest == server->rights.digest) {
-        return;
-    }
     struct rf_tokens *tokens = RF_NEW(struct rf_tokens);
     bool              taken = tokens != NULL && take_map(map, tokens);
     if (taken) {
-        server->rights.cluster = *tokens;
+        catalog->rights.cluster = *tokens;
     }
-    if (taken && rf_rights_join(server) && send_to_shards(host)) {
-        server->rights.digest = digest;
-    } /* else the next call tries again */
     rf_mem_free(tokens);
+    return taken && rf_rights_join(catalog);
 }

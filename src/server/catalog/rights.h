@@ -5,7 +5,7 @@
 #ifndef RF_SERVER_CATALOG_RIGHTS_H
 #define RF_SERVER_CATALOG_RIGHTS_H
 
-#include "server/host/server.h"
+#include "server/catalog/catalog.h"
 
 #define RF_RIGHTS_ROLE "role/"
 #define RF_RIGHTS_TOKEN "token/"
@@ -14,17 +14,11 @@
 #define RF_RIGHTS_ROLES_MAX (RF_ROLES_MAX - 32u)
 #define RF_RIGHTS_TOKENS_MAX (RF_TOKENS_MAX - 64u)
 
-struct rf_control_host;
-struct rf_shard_host;
-
-/* Joins both sources in server->rights.auth. A role of the cluster goes before one of the file with the same name. False without
+/* Joins both sources in catalog->rights.auth. A role of the cluster goes before one of the file with the same name. False without
  * memory: nothing has changed. Thread: control's, or before there are threads. */
-bool rf_rights_join(struct rf_server *server);
-/* Gives all shards what the map has, if that is new. Thread: control's. */
-void rf_rights_follow(struct rf_control_host *host);
-/* Gives the shard other rights; *auth becomes the former ones. Clients that wait for a change get an answer if somebody has lost rights.
- * Thread: the shard's. */
-void rf_rights_swap(struct rf_shard_host *host, struct rf_auth **auth);
+bool rf_rights_join(struct rf_catalog *catalog);
+/* Takes the roles and tokens of a map, and joins them with the file's. False without memory. Thread: control's. */
+bool rf_rights_follow(struct rf_catalog *catalog, const struct rf_map *map);
 /* Can the cluster get this role or token, or lose it? RF_OK; RF_INVALID_VALUE, RF_NOT_FOUND or RF_CONFLICT with a sentence.
  * @param file what the node's tokens file has; @param right the name, a NUL, and its text, which is valid; an empty one removes it.
  * Thread: any. */

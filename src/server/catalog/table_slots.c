@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/assert.h"
 #include "base/mem.h"
 #include "plugins/call/guard.h"
 
@@ -51,101 +50,65 @@ void rf_table_slots_sort(struct rf_table_slots *slots)
 
 /* ---- Plugins -------------------------------------------------------------------------------- */
 
-static uint32_t count_uses(const struct rf_table_slots *slots)
+static void share(struct rf_plugin_use *present, struct rf_plugin_use **use)
 {
-    return (uint32_t)(slots->uses.size / sizeof(void *));
-}
-
-static struct rf_plugin_use *use_at(const struct rf_table_slots *slots, uint32_t index)
-{
-    return ((struct rf_plugin_use **)(void *)slots->uses.data)[index];
-}
-
-static void keep(struct rf_table_slots *slots, struct rf_plugin_use **use)
-{
-    for (uint32_t i = 0; *use != NULL && i < count_uses(slots); i++) {
-        struct rf_plugin_use *kept = use_at(slots, i);
-        if (kept->table_id == (*use)->table_id && kept->ops == (*use)->ops &&
-            memcmp(kept->options, (*use)->options, sizeof(kept->options)) == 0) {
-            rf_mem_free(*use);
-            *use = kept;
-            return;
-        }
-    }
-    if (*use != NULL) {
-        rf_buf_append(&slots->uses, use, sizeof(void *)); /* without memory it is never freed */
+    if (present != NULL && *use != NULL && present->table_id == (*use)->table_id &&
+        present->ops == (*use)->ops &&
+        memcmp(present->options, (*use)->options, sizeof(present->options)) == 0) {
+        rf_plugin_use_take(present);
+        rf_plugin_use_drop(*use);
+        *use = present;
     }
 }
 
-void rf_table_slots_keep_plugins(struct rf_table_slots *slots, struct rf_server_table *table)
+static void share_plugins(const struct rf_server_table *present, struct rf_server_table *table)
 {
-    keep(slots, &table->view.placement);
-    keep(slots, &table->policy.conflict);
-    keep(slots, &table->policy.compaction);
-    table->view.conflict = table->policy.conflict;
+    if (present != NULL) {
+        share(present->view.placement, &table->view.placement);
+        share(present->policy.conflict, &table->policy.conflict);
+        share(present->policy.compaction, &table->policy.compaction);
+        table->view.conflict = table->policy.conflict;
+    }
+}
+
+void rf_table_slot_share_plugins(const struct rf_table_slot *slot, struct rf_server_table *table)
+{
+    share_plugins(slot->next, table);
+    share_plugins(atomic_load(&slot->table), table);
 }
 
 /* ---- Life ----------------------------------------------------------------------------------- */
 
-static void free_table(struct rf_server_table *table)
+struct rf_server_table *rf_server_table_new(void)
+{
+    struct rf_server_table *table = RF_NEW(struct rf_server_table);
+    if (table != NULL) {
+        atomic_init(&table->refs, 1);
+    }
+    return table;
+}
+
+struct rf_server_table *rf_server_table_take(struct rf_server_table *table)
 {
     if (table != NULL) {
-        rf_buf_fini(&table->fixed);
-        rf_blob_drop(table->definition);
-        rf_blob_drop(table->file);
-        rf_blob_drop(table->offer.text);
-        rf_mem_free(table);
+        atomic_fetch_add_explicit(&table->refs, 1, memory_order_relaxed);
     }
+    return table;
 }
 
-void rf_server_table_discard(struct rf_server_table *table)
+void rf_server_table_drop(struct rf_server_table *table)
 {
-    if (table != NULL) {
-        rf_mem_free(table->view.placement);
-        rf_mem_free(table->policy.conflict);
-        rf_mem_free(table->policy.compaction);
-        free_table(table);
+    if (table == NULL || atomic_fetch_sub_explicit(&table->refs, 1, memory_order_acq_rel) != 1) {
+        return;
     }
-}
-
-/* A shard runs it between two of its handlers, and returns it. */
-struct visit {
-    struct rf_task          task; /* first */
-    struct rf_server_table *table;
-};
-
-static bool pass(struct rf_task *task, struct rf_thread *thread)
-{
-    (void)task;
-    (void)thread;
-    return true;
-}
-
-static void come_back(struct rf_task *task, struct rf_thread *thread)
-{
-    (void)task; /* so that `release` runs on the control thread, and not during its present turn */
-    (void)thread;
-}
-
-static void release(struct rf_task *task)
-{
-    struct rf_server_table *table = ((struct visit *)task)->table;
-    if (--table->n_readers == 0) {
-        free_table(table);
-    }
-}
-
-void rf_server_table_retire(struct rf_server_table *table, struct rf_thread *control)
-{
-    uint32_t n_shards = table == NULL ? 0 : control->number;
-    for (uint32_t s = 0; s < n_shards; s++) {
-        struct visit *visit = RF_NEW(struct visit);
-        table->n_readers++; /* without memory it is never freed */
-        if (visit != NULL) {
-            *visit = (struct visit){{.run = pass, .done = come_back, .release = release}, table};
-            rf_task_send(control, s, &visit->task);
-        }
-    }
+    rf_plugin_use_drop(table->view.placement);
+    rf_plugin_use_drop(table->policy.conflict);
+    rf_plugin_use_drop(table->policy.compaction);
+    rf_buf_fini(&table->fixed);
+    rf_blob_drop(table->definition);
+    rf_blob_drop(table->file);
+    rf_blob_drop(table->offer.text);
+    rf_mem_free(table);
 }
 
 bool rf_table_slots_init(struct rf_table_slots *slots)
@@ -157,12 +120,8 @@ bool rf_table_slots_init(struct rf_table_slots *slots)
 void rf_table_slots_fini(struct rf_table_slots *slots)
 {
     for (uint32_t i = 0; i < atomic_load(&slots->n); i++) {
-        free_table(atomic_load(&slots->list[i].table));
-        free_table(slots->list[i].next);
+        rf_server_table_drop(atomic_load(&slots->list[i].table));
+        rf_server_table_drop(slots->list[i].next);
     }
-    for (uint32_t i = 0; i < count_uses(slots); i++) {
-        rf_mem_free(use_at(slots, i));
-    }
-    rf_buf_fini(&slots->uses);
     rf_mem_free(slots->list);
 }

@@ -1,6 +1,6 @@
-/* The tables of a node. Each name has one slot, which points to the table's present definition. The control thread replaces that as a
- * whole, and frees the former one when every shard has ended the turn of its loop. So other threads read tables without a lock, and keep
- * no pointer to one beyond their turn. */
+/* The tables of a node. Each name has one slot, which points to the table's current definition. Definitions are reference counted, and
+ * the control thread replaces them as a whole. Other threads read a slot without a lock or a reference, and may use the definition
+ * until the end of their loop's turn: host/apply_map.c holds a reference to a replaced one for that long. */
 #ifndef RF_SERVER_CATALOG_TABLE_SLOTS_H
 #define RF_SERVER_CATALOG_TABLE_SLOTS_H
 
@@ -10,13 +10,13 @@
 #include "config/table_config.h"
 #include "ring/map_tables.h"
 #include "ring/view.h"
-#include "server/host/thread.h"
 #include "storage/part/policy.h"
 
 #define RF_TABLE_SLOTS (RF_MAP_TABLES_MAX + RF_TABLES_MAX) /* the map's names, and those of files */
 
-/* One definition of a table, with its plugins. */
+/* One definition of a table. It holds a reference to each of its three plugins. */
 struct rf_server_table {
+    _Atomic uint32_t       refs;
     struct rf_table_config config;
     struct rf_table        view; /* as requests see it */
     struct rf_table_policy policy;
@@ -31,13 +31,12 @@ struct rf_server_table {
     struct rf_map_table offer; /* that file, for the map; no text: it is not offered */
     _Atomic bool other_file; /* this node's file of the table has something else, and is ignored */
     char         problem[512]; /* why it cannot be served; "" when it can */
-    char     lacks[512]; /* why it is compacted by the default strategy; "" when its own is there */
-    uint32_t n_readers;  /* after it was replaced: shards that may still read it. Control's */
+    char lacks[512]; /* why it is compacted by the default strategy; "" when its own is there */
 };
 
 struct rf_table_slot {
     char                              name[RF_NAME_MAX + 1];
-    _Atomic(struct rf_server_table *) table; /* NULL: it was dropped */
+    _Atomic(struct rf_server_table *) table; /* one reference; NULL: it was dropped */
     struct rf_server_table           *next; /* holds after the step under way, or NULL. Control's */
     uint64_t                          followed; /* rf_map_table_digest that both fit. Control's */
     bool             has_other_file;            /* at the start: a file of the table is ignored */
@@ -48,12 +47,14 @@ struct rf_table_slot {
 struct rf_table_slots {
     struct rf_table_slot *list; /* RF_TABLE_SLOTS */
     _Atomic uint32_t      n;
-    /* Pointers to the plugins of all tables so far. Views and running merges point to them, so they stay; a definition with the same
-     * plugin and options gets the same one. Control's */
-    struct rf_buf uses;
 };
 
 /* ---- Thread: any. */
+/* An empty definition with one reference. NULL without memory. */
+struct rf_server_table *rf_server_table_new(void);
+/* Both allow NULL. The last reference frees the definition. */
+struct rf_server_table *rf_server_table_take(struct rf_server_table *table);
+void                    rf_server_table_drop(struct rf_server_table *table);
 /* The slot of a name; NULL: there is none. */
 struct rf_table_slot *rf_table_slot_find(const struct rf_table_slots *slots, const char *name);
 /* The next table that is not dropped; NULL after the last one. @param at 0 at first */
@@ -67,11 +68,7 @@ void rf_table_slots_fini(struct rf_table_slots *slots);
 struct rf_table_slot *rf_table_slot_get(struct rf_table_slots *slots, const char *name);
 /* Orders the slots by name. Only before there are threads or views. */
 void rf_table_slots_sort(struct rf_table_slots *slots);
-/* Takes over the plugins of a table that is going to be used, or gives it equal ones. */
-void rf_table_slots_keep_plugins(struct rf_table_slots *slots, struct rf_server_table *table);
-/* Frees a table that was never used, with its plugins. NULL is allowed. */
-void rf_server_table_discard(struct rf_server_table *table);
-/* Frees a table that is in no slot any more, as soon as no shard reads it. NULL is allowed. */
-void rf_server_table_retire(struct rf_server_table *table, struct rf_thread *control);
+/* Gives a new definition those plugins of the slot's definitions that equal its own, so that their failure counts carry over. */
+void rf_table_slot_share_plugins(const struct rf_table_slot *slot, struct rf_server_table *table);
 
 #endif

@@ -13,8 +13,7 @@
 #include "plugins/call/quarantine.h"
 #include "ring/ring.h"
 #include "server/catalog/defined.h"
-#include "server/host/shard_host.h"
-#include "server/host/table_offer.h"
+#include "server/catalog/table_offer.h"
 
 /* Plugins of this repository. After starts that failed, no others are loaded. */
 static bool belongs_to_server(const char *plugin)
@@ -30,7 +29,7 @@ static bool belongs_to_server(const char *plugin)
     return false;
 }
 
-static struct rf_result load_plugin(struct rf_server *server, enum rf_kind kind, const char *name,
+static struct rf_result load_plugin(struct rf_catalog *catalog, enum rf_kind kind, const char *name,
                                     const struct rf_plugin **ret_plugin, char why[512])
 {
     if (rf_quarantine_starts_failed() && !belongs_to_server(name)) {
@@ -42,12 +41,12 @@ static struct rf_result load_plugin(struct rf_server *server, enum rf_kind kind,
     if (!belongs_to_server(name)) {
         rf_quarantine_note_start();
     }
-    return rf_registry_get(server->registry, kind, name, ret_plugin, why);
+    return rf_registry_get(catalog->registry, kind, name, ret_plugin, why);
 }
 
 /* Loads one plugin with the table's options. A refused plugin is the table's problem, except that another strategy can compact
  * it; wrong options are a problem of the configuration. NULL: there is none. */
-static struct rf_plugin_use *take_plugin(struct rf_server *server, struct rf_server_table *table,
+static struct rf_plugin_use *take_plugin(struct rf_catalog *catalog, struct rf_server_table *table,
                                          enum rf_kind kind, const struct rf_policy_config *policy,
                                          const struct rf_document *document, struct rf_buf *fixed,
                                          struct rf_problems *problems)
@@ -55,9 +54,9 @@ static struct rf_plugin_use *take_plugin(struct rf_server *server, struct rf_ser
     const struct rf_plugin *plugin = NULL;
     struct rf_plugin_use   *use = NULL;
     char                    why[512];
-    bool  replaced = kind == RF_KIND_COMPACTION && server->compaction_default != NULL;
+    bool  replaced = kind == RF_KIND_COMPACTION && catalog->compaction_default != NULL;
     char *problem = replaced ? table->lacks : table->problem;
-    if (!rf_ok(load_plugin(server, kind, policy->plugin, &plugin, why))) {
+    if (!rf_ok(load_plugin(catalog, kind, policy->plugin, &plugin, why))) {
         if (problem[0] == 0) { /* the first problem is kept; the log has all of them */
             snprintf(problem, sizeof(table->problem), "plugin '%s' was refused: %.390s%s",
                      policy->plugin, why, replaced ? "; compaction-stl compacts the table" : "");
@@ -82,12 +81,12 @@ static struct rf_plugin_use *take_plugin(struct rf_server *server, struct rf_ser
     return use;
 }
 
-static void join_plugins(struct rf_server *server, struct rf_server_table *table,
+static void join_plugins(struct rf_catalog *catalog, struct rf_server_table *table,
                          const struct rf_document *document, struct rf_buf *fixed,
                          struct rf_problems *problems)
 {
     const struct rf_table_config *config = &table->config;
-    table->view.placement = take_plugin(server, table, RF_KIND_PLACEMENT, &config->placement,
+    table->view.placement = take_plugin(catalog, table, RF_KIND_PLACEMENT, &config->placement,
                                         document, fixed, problems);
     table->places = table->view.placement == NULL ? 0 : rf_ring_fingerprint(table->view.placement);
     if (table->places != 0) {
@@ -95,14 +94,14 @@ static void join_plugins(struct rf_server *server, struct rf_server_table *table
     }
     table->policy = (struct rf_table_policy){
         .id = table->view.id,
-        .conflict = take_plugin(server, table, RF_KIND_CONFLICT, &config->conflict, document, fixed,
-                                problems),
-        .compaction = take_plugin(server, table, RF_KIND_COMPACTION, &config->compaction, document,
+        .conflict = take_plugin(catalog, table, RF_KIND_CONFLICT, &config->conflict, document,
+                                fixed, problems),
+        .compaction = take_plugin(catalog, table, RF_KIND_COMPACTION, &config->compaction, document,
                                   fixed, problems),
-        .compaction_default = server->compaction_default,
+        .compaction_default = catalog->compaction_default,
         .max_ttl_ms = (uint64_t)config->max_ttl_ms,
         .tombstone_grace_ms = table->view.tombstone_grace_ms,
-        .max_ahead_ms = (uint64_t)server->config.clock.max_ahead_ms,
+        .max_ahead_ms = (uint64_t)catalog->config->clock.max_ahead_ms,
     };
     table->view.conflict = table->policy.conflict;
     const struct rf_conflict_ops *conflict =
@@ -133,22 +132,22 @@ static void fill_live(struct rf_table_policy *policy, const struct rf_table_conf
     policy->row_cache_bytes = (uint64_t)config->row_cache_bytes;
 }
 
-uint64_t rf_idempotency_window_ms(const struct rf_server *server)
+uint64_t rf_idempotency_window_ms(const struct rf_node_config *config)
 {
-    int64_t least_ms = 2 * server->config.limits.request_timeout_ms;
-    int64_t window_ms = server->config.limits.idempotency_window_ms;
+    int64_t least_ms = 2 * config->limits.request_timeout_ms;
+    int64_t window_ms = config->limits.idempotency_window_ms;
     return (uint64_t)(window_ms > least_ms ? window_ms : least_ms);
 }
 
-static uint64_t tombstone_grace_ms(const struct rf_server       *server,
+static uint64_t tombstone_grace_ms(const struct rf_catalog      *catalog,
                                    const struct rf_table_config *config)
 {
-    int64_t least_ms = 4 * server->config.limits.request_timeout_ms;
+    int64_t least_ms = 4 * catalog->config->limits.request_timeout_ms;
     return (uint64_t)(config->tombstone_grace_ms > least_ms ? config->tombstone_grace_ms
                                                             : least_ms);
 }
 
-static void fill_view(const struct rf_server *server, struct rf_server_table *table,
+static void fill_view(const struct rf_catalog *catalog, struct rf_server_table *table,
                       uint32_t incarnation)
 {
     const struct rf_table_config *config = &table->config;
@@ -161,20 +160,20 @@ static void fill_view(const struct rf_server *server, struct rf_server_table *ta
         .read_repair_confirm = config->read_repair == 0,
         .default_ttl_ms = (uint64_t)config->ttl_ms,
         .max_ttl_ms = (uint64_t)config->max_ttl_ms,
-        .tombstone_grace_ms = tombstone_grace_ms(server, config),
+        .tombstone_grace_ms = tombstone_grace_ms(catalog, config),
     };
     snprintf(table->view.name, sizeof(table->view.name), "%s", config->table);
 }
 
 /* compaction-stl with its default options, for tables whose plugin has failed. NULL: there is none. */
-static struct rf_plugin_use *load_default(struct rf_server *server)
+static struct rf_plugin_use *load_default(struct rf_catalog *catalog)
 {
     const struct rf_plugin *plugin = NULL;
     struct rf_plugin_use   *use = NULL;
     struct rf_problems      problems = {0};
     char                    why[512];
-    if (server->registry != NULL && rf_ok(rf_registry_get(server->registry, RF_KIND_COMPACTION,
-                                                          "compaction-stl", &plugin, why))) {
+    if (catalog->registry != NULL && rf_ok(rf_registry_get(catalog->registry, RF_KIND_COMPACTION,
+                                                           "compaction-stl", &plugin, why))) {
         (void)rf_plugin_use_new(plugin, "", 0, NULL, NULL, &use, &problems).rc;
     }
     rf_problems_fini(&problems);
@@ -182,15 +181,15 @@ static struct rf_plugin_use *load_default(struct rf_server *server)
 }
 
 /* Fills in what the hook's process needs. False: it cannot run; see `why`. */
-static bool fill_task(const struct rf_server *server, const struct rf_server_table *table,
+static bool fill_task(const struct rf_catalog *catalog, const struct rf_server_table *table,
                       const struct rf_hook_config *config, const struct rf_document *document,
                       struct rf_hook_task *task, struct rf_problems *problems, char why[512])
 {
     const struct rf_plugin_use *conflict = table->policy.conflict;
     struct rf_plugin_notes     *notes = RF_NEW(struct rf_plugin_notes);
     uint32_t                    before = problems->count;
-    snprintf(task->node, sizeof(task->node), "%s", server->config.node.name);
-    snprintf(task->plugin_dir, sizeof(task->plugin_dir), "%s", server->config.plugins.dir);
+    snprintf(task->node, sizeof(task->node), "%s", catalog->config->node.name);
+    snprintf(task->plugin_dir, sizeof(task->plugin_dir), "%s", catalog->config->plugins.dir);
     task->table_id = table->view.id;
     task->timeout_ms = (uint64_t)config->timeout_ms;
     if (rf_conflict_merges(conflict)) {
@@ -203,7 +202,7 @@ static bool fill_task(const struct rf_server *server, const struct rf_server_tab
                  "the table's conflict plugin is missing, and may have to make its values");
     } else if (notes == NULL) {
         snprintf(why, 512, "out of memory");
-    } else if (rf_ok(rf_plugin_inspect(server->config.plugins.dir, RF_KIND_HOOK, config->plugin,
+    } else if (rf_ok(rf_plugin_inspect(catalog->config->plugins.dir, RF_KIND_HOOK, config->plugin,
                                        notes, why))) {
         snprintf(task->version, sizeof(task->version), "%s", notes->note.version);
         rf_plugin_options_take(notes, config->options, document, (uint8_t *)task->options,
@@ -219,42 +218,44 @@ static bool fill_task(const struct rf_server *server, const struct rf_server_tab
 
 /* A hook with the options of the table file. One whose plugin is refused does not run until the next start; its table
  * works, and the log is kept for it. */
-static void add_hook(struct rf_server *server, const struct rf_server_table *table,
+static void add_hook(struct rf_catalog *catalog, const struct rf_server_table *table,
                      const struct rf_hook_config *config, const struct rf_document *document,
                      struct rf_problems *problems)
 {
     struct rf_hook_task *task = NULL;
     char                 why[512] = "too many hooks on this node, or no memory";
-    bool                 added = server->hooks != NULL &&
-                 rf_ok(rf_hooks_add(server->hooks, table->config.table, config->plugin,
+    bool                 added = catalog->hooks != NULL &&
+                 rf_ok(rf_hooks_add(catalog->hooks, table->config.table, config->plugin,
                                     (uint64_t)config->backlog_bytes, &task));
-    if (!added || !fill_task(server, table, config, document, task, problems, why)) {
+    if (!added || !fill_task(catalog, table, config, document, task, problems, why)) {
         rf_log(RF_LOG_ERROR, "plugin_refused",
                "table=%s plugin=%s text=\"%s; its hook does not run until the node is restarted\"",
                table->config.table, config->plugin, why);
     }
 }
 
-void rf_tables_add_hooks(struct rf_server *server, const struct rf_server_table *table,
+void rf_tables_add_hooks(struct rf_catalog *catalog, const struct rf_server_table *table,
                          const struct rf_table_file *file, struct rf_problems *problems)
 {
     for (uint32_t i = 0; i < file->config->n_hooks; i++) {
-        add_hook(server, table, &file->config->hook_list[i], file->document, problems);
+        add_hook(catalog, table, &file->config->hook_list[i], file->document, problems);
     }
 }
 
 struct loading {
-    struct rf_server   *server;
+    struct rf_catalog  *catalog;
     struct rf_problems *problems;
 };
 
-void rf_tables_fill(struct rf_server *server, struct rf_server_table *ret_table,
+void rf_tables_fill(struct rf_catalog *catalog, struct rf_server_table *ret_table,
                     const struct rf_table_file *file, uint32_t incarnation,
                     struct rf_problems *problems)
 {
     struct rf_buf                *fixed = &ret_table->fixed;
     const struct rf_table_config *config = file->config;
+    rf_assert(atomic_load(&ret_table->refs) == 1);
     *ret_table = (struct rf_server_table){
+        .refs = 1,
         .config = *config,
         .options = rf_table_options_digest(config),
         .placement_options = rf_tree_digest(config->placement.options, 1),
@@ -263,13 +264,13 @@ void rf_tables_fill(struct rf_server *server, struct rf_server_table *ret_table,
         .incarnation = incarnation,
     };
     rf_assert(incarnation != 0);
-    fill_view(server, ret_table, incarnation);
+    fill_view(catalog, ret_table, incarnation);
     rf_fixed_put_table(fixed, config);
-    if (server->registry != NULL) {
-        join_plugins(server, ret_table, file->document, fixed, problems);
+    if (catalog->registry != NULL) {
+        join_plugins(catalog, ret_table, file->document, fixed, problems);
     }
-    ret_table->view.layout = rf_fixed_layout(config, server->hash_secret) ^ ret_table->places;
-    fill_live(&ret_table->policy, &ret_table->config, &server->config); /* completes the policy */
+    ret_table->view.layout = rf_fixed_layout(config, catalog->hash_secret) ^ ret_table->places;
+    fill_live(&ret_table->policy, &ret_table->config, catalog->config); /* completes the policy */
 }
 
 void rf_tables_set_places(struct rf_server_table *table, uint64_t places)
@@ -300,10 +301,10 @@ void rf_tables_log_ignored(const struct rf_map_table *definition)
               "max_ttl, which counts: `ringfort table diff` compares them");
 }
 
-static void note_other_file(struct rf_server *server, const struct rf_map_table *definition,
+static void note_other_file(struct rf_catalog *catalog, const struct rf_map_table *definition,
                             bool differs)
 {
-    struct rf_table_slot   *slot = rf_table_slot_get(&server->tables, definition->name);
+    struct rf_table_slot   *slot = rf_table_slot_get(&catalog->tables, definition->name);
     struct rf_server_table *table = atomic_load(&slot->table);
     slot->has_other_file = differs;
     if (table != NULL) {
@@ -315,85 +316,84 @@ static void note_other_file(struct rf_server *server, const struct rf_map_table 
 }
 
 /* The table was given to `table apply`, or dropped: then its file counts for nothing. */
-static bool is_ignored(struct rf_server *server, const struct rf_table_file *file)
+static bool is_ignored(struct rf_catalog *catalog, const struct rf_table_file *file)
 {
-    const struct rf_map_table *defined = rf_map_table(&server->defined, file->config->table);
+    const struct rf_map_table *defined = rf_map_table(&catalog->defined, file->config->table);
     if (defined == NULL || defined->file_ms != 0) {
         return false;
     }
     bool equal =
         defined->text != NULL && rf_slice_eq(rf_buf_slice(&file->document->source),
                                              rf_slice(defined->text->data, defined->text->size));
-    note_other_file(server, defined, !equal);
+    note_other_file(catalog, defined, !equal);
     return true;
 }
 
 /* The cluster has the table from a file that places or reads rows in another way. @param fixed the lines of this file */
-static bool is_overruled(struct rf_server *server, const struct rf_table_file *file,
+static bool is_overruled(struct rf_catalog *catalog, const struct rf_table_file *file,
                          struct rf_slice fixed)
 {
-    const struct rf_map_table *defined = rf_map_table(&server->defined, file->config->table);
-    bool overruled = defined != NULL && !rf_defined_agrees(server, defined, fixed);
+    const struct rf_map_table *defined = rf_map_table(&catalog->defined, file->config->table);
+    bool overruled = defined != NULL && !rf_defined_agrees(catalog, defined, fixed);
     if (defined != NULL) {
-        note_other_file(server, defined, overruled);
+        note_other_file(catalog, defined, overruled);
     }
     return overruled;
 }
 
 static void take_table(void *user, const struct rf_table_file *file)
 {
-    struct loading   *loading = user;
-    struct rf_server *server = loading->server;
-    if (is_ignored(server, file)) {
+    struct loading    *loading = user;
+    struct rf_catalog *catalog = loading->catalog;
+    if (is_ignored(catalog, file)) {
         return;
     }
-    struct rf_server_table *table = RF_NEW(struct rf_server_table);
+    struct rf_server_table *table = rf_server_table_new();
     if (table == NULL) {
         rf_problem(loading->problems, "out of memory");
         return;
     }
-    rf_tables_fill(server, table, file, 1, loading->problems);
+    rf_tables_fill(catalog, table, file, 1, loading->problems);
     /* Also those of a file that is overruled: an edit of what decides where rows lie is refused. */
-    rf_buf_append_slice(&server->fixed, rf_buf_slice(&table->fixed));
-    if (is_overruled(server, file, rf_buf_slice(&table->fixed))) {
-        rf_server_table_discard(table);
+    rf_buf_append_slice(&catalog->fixed, rf_buf_slice(&table->fixed));
+    if (is_overruled(catalog, file, rf_buf_slice(&table->fixed))) {
+        rf_server_table_drop(table);
         return;
     }
-    rf_table_slots_keep_plugins(&server->tables, table);
     table->file = rf_blob_copy(rf_buf_slice(&file->document->source));
     table->offer = rf_table_offer(file);
-    atomic_store(&rf_table_slot_get(&server->tables, file->config->table)->table, table);
-    rf_tables_add_hooks(server, table, file, loading->problems);
+    atomic_store(&rf_table_slot_get(&catalog->tables, file->config->table)->table, table);
+    rf_tables_add_hooks(catalog, table, file, loading->problems);
 }
 
-struct rf_result rf_tables_load(struct rf_server *server, struct rf_problems *problems)
+struct rf_result rf_tables_load(struct rf_catalog *catalog, struct rf_problems *problems)
 {
-    struct loading   loading = {server, problems};
+    struct loading   loading = {catalog, problems};
     uint32_t         before = problems->count;
     struct rf_result loaded = rf_result(RF_OK);
-    server->compaction_default = load_default(server);
-    rf_defined_load(server);
-    if (server->config.tables_dir[0] != 0) {
-        loaded = rf_table_dir_load(&server->config, take_table, &loading, problems);
+    catalog->compaction_default = load_default(catalog);
+    rf_defined_load(catalog);
+    if (catalog->config->tables_dir[0] != 0) {
+        loaded = rf_table_dir_load(catalog->config, take_table, &loading, problems);
     }
-    rf_defined_add(server);
-    rf_table_slots_sort(&server->tables);
+    rf_defined_add(catalog);
+    rf_table_slots_sort(&catalog->tables);
     RF_TRY(loaded);
     return rf_result(problems->count == before ? RF_OK : RF_CONFIG_INVALID);
 }
 
-void rf_tables_settle_files(struct rf_server *server)
+void rf_tables_settle_files(struct rf_catalog *catalog)
 {
     struct rf_server_table *table = NULL;
-    for (uint32_t at = 0; (table = rf_table_slots_next(&server->tables, &at)) != NULL;) {
+    for (uint32_t at = 0; (table = rf_table_slots_next(&catalog->tables, &at)) != NULL;) {
         const char                *name = table->config.table;
-        const struct rf_map_table *defined = rf_map_table(&server->defined, name);
+        const struct rf_map_table *defined = rf_map_table(&catalog->defined, name);
         if (table->definition == NULL) {
             rf_tables_set_places(table, defined != NULL && defined->places != 0
                                             ? defined->places
-                                            : rf_fixed_places(&server->fixed, name));
-        } else if (!table->is_applied && rf_fixed_forget(&server->fixed, name)) {
-            server->fixed_changed = true;
+                                            : rf_fixed_places(&catalog->fixed, name));
+        } else if (!table->is_applied) {
+            rf_catalog_forget_fixed(catalog, name);
         }
     }
 }
@@ -401,15 +401,15 @@ void rf_tables_settle_files(struct rf_server *server)
 /* ---- Files that have changed -------------------------------------------------------------- */
 
 struct comparing {
-    struct rf_server            *server;
+    struct rf_catalog           *catalog;
     const struct rf_node_config *config;
     struct rf_problems          *problems;
     const char                  *table;
     void (*changed)(const char *what, bool live, void *user);
-    void             *user;
-    struct rf_tuning *tuning;               /* room for all of the server's tables */
-    struct rf_buf     fixed;                /* config/fixed.h */
-    bool              seen[RF_TABLE_SLOTS]; /* of the server's slots */
+    void          *user;
+    struct rf_buf *tuned;                /* struct rf_table_policy each */
+    struct rf_buf  fixed;                /* config/fixed.h */
+    bool           seen[RF_TABLE_SLOTS]; /* of the catalog's slots */
 };
 
 static void report_change(const struct comparing *comparing, const char *table, const char *what,
@@ -428,30 +428,30 @@ static void on_row(const struct rf_setting *row, void *user)
 
 static void compare_table(void *user, const struct rf_table_file *file)
 {
-    struct comparing *comparing = user;
-    struct rf_server *server = comparing->server;
-    size_t            start = comparing->fixed.size;
+    struct comparing  *comparing = user;
+    struct rf_catalog *catalog = comparing->catalog;
+    size_t             start = comparing->fixed.size;
     comparing->table = file->config->table;
-    if (is_ignored(server, file)) {
+    if (is_ignored(catalog, file)) {
         return;
     }
     rf_fixed_put_table(&comparing->fixed, file->config);
     rf_plugins_check(comparing->config->plugins.dir, file, &comparing->fixed, comparing->problems);
     struct rf_slice               fixed = rf_buf_slice(&comparing->fixed);
-    const struct rf_table_slot   *slot = rf_table_slot_find(&server->tables, comparing->table);
+    const struct rf_table_slot   *slot = rf_table_slot_find(&catalog->tables, comparing->table);
     const struct rf_server_table *table = slot == NULL ? NULL : atomic_load(&slot->table);
     if (table == NULL) {
         report_change(comparing, comparing->table, "new", false);
         return;
     }
-    comparing->seen[slot - server->tables.list] = true;
+    comparing->seen[slot - catalog->tables.list] = true;
     if (comparing->fixed.failed ||
-        is_overruled(server, file, rf_slice(fixed.data + start, fixed.size - start))) {
+        is_overruled(catalog, file, rf_slice(fixed.data + start, fixed.size - start))) {
         return;
     }
-    struct rf_table_policy *tuned = &comparing->tuning->tables[comparing->tuning->n++];
-    *tuned = (struct rf_table_policy){.id = table->view.id};
-    fill_live(tuned, file->config, comparing->config);
+    struct rf_table_policy tuned = {.id = table->view.id};
+    fill_live(&tuned, file->config, comparing->config);
+    rf_buf_append(comparing->tuned, &tuned, sizeof(tuned));
     rf_schema_diff(rf_table_settings, rf_n_table_settings, &table->config, file->config, on_row,
                    comparing);
     if (table->options != rf_table_options_digest(file->config)) {
@@ -459,72 +459,32 @@ static void compare_table(void *user, const struct rf_table_file *file)
     }
 }
 
-static size_t tuning_size(uint32_t n_tables)
-{
-    return sizeof(struct rf_tuning) + n_tables * sizeof(struct rf_table_policy);
-}
-
-static void send_tuning(struct rf_server *server, struct rf_thread *control,
-                        const struct rf_tuning *tuning, struct rf_problems *problems)
-{
-    rf_assert(tuning->n <= server->tables.n);
-    for (uint32_t s = 0; s < server->n_shards; s++) {
-        struct rf_tuning *copy = rf_mem_alloc(tuning_size(tuning->n));
-        if (copy == NULL) {
-            rf_problem(problems, "out of memory");
-            return;
-        }
-        memcpy(copy, tuning, tuning_size(tuning->n));
-        copy->task = (struct rf_task){.run = rf_background_tune};
-        rf_task_send(control, s, &copy->task);
-    }
-}
-
-void rf_tables_reload(struct rf_server *server, struct rf_thread *control,
-                      const struct rf_node_config *config,
+void rf_tables_reload(struct rf_catalog *catalog, const struct rf_node_config        *config,
                       void (*changed)(const char *what, bool live, void *user), void *user,
-                      struct rf_problems *problems)
+                      struct rf_buf *ret_tuned, struct rf_problems *problems)
 {
-    rf_assert(control == NULL || control->number == server->n_shards);
     uint32_t          before = problems->count;
     struct comparing *comparing = RF_NEW(struct comparing);
-    struct rf_tuning *tuning = rf_mem_alloc(tuning_size(server->tables.n));
-    if (comparing == NULL || tuning == NULL) {
+    if (comparing == NULL) {
         rf_problem(problems, "out of memory");
-        rf_mem_free(comparing);
-        rf_mem_free(tuning);
         return;
     }
-    tuning->compaction = config->storage.compaction == 0;
-    tuning->scrub_interval_ms = config->storage.scrub_interval_ms;
-    tuning->compaction_bandwidth = config->storage.compaction_bandwidth;
-    *comparing = (struct comparing){.server = server,
+    *comparing = (struct comparing){.catalog = catalog,
                                     .config = config,
                                     .problems = problems,
                                     .changed = changed,
                                     .user = user,
-                                    .tuning = tuning};
+                                    .tuned = ret_tuned};
     rf_fixed_put_node(&comparing->fixed, config, rf_hash_secret_load(config, problems));
     (void)rf_table_dir_load(config, compare_table, comparing, problems).rc;
     (void)rf_fixed_compare(config, &comparing->fixed, problems);
     rf_buf_fini(&comparing->fixed);
     /* When a file is wrong, its table is not known to be removed. */
-    for (uint32_t t = 0; t < server->tables.n && problems->count == before; t++) {
-        const struct rf_server_table *table = atomic_load(&server->tables.list[t].table);
+    for (uint32_t t = 0; t < catalog->tables.n && problems->count == before; t++) {
+        const struct rf_server_table *table = atomic_load(&catalog->tables.list[t].table);
         if (!comparing->seen[t] && table != NULL && table->definition == NULL) {
             report_change(comparing, table->config.table, "removed", false);
         }
     }
-    if (control != NULL) {
-        send_tuning(server, control, tuning, problems);
-    }
     rf_mem_free(comparing);
-    rf_mem_free(tuning);
-}
-
-void rf_tables_free(struct rf_server *server)
-{
-    rf_table_slots_fini(&server->tables);
-    rf_map_fini(&server->defined);
-    rf_mem_free(server->compaction_default);
 }

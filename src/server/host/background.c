@@ -7,7 +7,6 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "server/host/shard_host.h"
-#include "server/catalog/tables.h"
 #include "storage/job/snapshot.h"
 
 #define TURN_BYTES UINT64_C(8388608)

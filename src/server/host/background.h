@@ -97,6 +97,17 @@ void rf_background_init(uint32_t n_shards);
 /* Opens and closes the handles of a host's jobs. */
 void rf_background_open(struct rf_shard_host *host);
 void rf_background_close(struct rf_shard_host *host); /* after the thread has ended */
+
+/* What a shard's store takes over from changed files: those rows of the schemas that are LIVE. */
+struct rf_tuning {
+    struct rf_task         task; /* rf_background_tune */
+    bool                   compaction;
+    int64_t                compaction_bandwidth; /* of the node */
+    int64_t                scrub_interval_ms;
+    uint32_t               n;
+    struct rf_table_policy tables[]; /* rf_store_tune */
+};
+
 /* Takes changed settings over; the task is a struct rf_tuning. */
 bool rf_background_tune(struct rf_task *task, struct rf_thread *thread);
 /* Starts the store's jobs and reads that are due. Cheap when none is. */

@@ -12,12 +12,11 @@
 #include "io/clock.h"
 #include "io/fs_posix.h"
 #include "plugins/call/quarantine.h"
-#include "server/catalog/defined.h"
+#include "server/host/apply_map.h"
 #include "server/host/shard_host.h"
 #include "server/host/rates.h"
 #include "server/host/releases.h"
 #include "server/host/reload.h"
-#include "server/catalog/rights.h"
 #include "storage/file/whole_file.h"
 
 #define EFFECTS_MAX 512u
@@ -83,7 +82,7 @@ static void do_store(struct rf_control_host *host, struct rf_store_op *op)
 
 static const char *placement_of(const struct rf_server *server, const char *table)
 {
-    const struct rf_server_table *found = rf_defined_find(server, table);
+    const struct rf_server_table *found = rf_catalog_find(&server->catalog, table);
     rf_assert(found != NULL);
     return found->config.placement.plugin;
 }
@@ -138,9 +137,9 @@ static void publish(struct rf_control_host *host)
     if (!has_right_secret(host)) {
         return;
     }
-    bool has_tables = rf_defined_follow(host);
+    bool has_tables = rf_apply_tables(host);
     rf_server_keep_fixed(server);
-    rf_rights_follow(host);
+    rf_apply_rights(host);
     rf_engine_set_token_seed(server->engine, seed);
     host->view_missing = !rf_ok(
         rf_control_view(host->control, seed, host->tables, host->n_tables, host->view, &view));
@@ -448,10 +447,10 @@ static void run_machine(struct rf_control_host *host)
 void rf_server_keep_fixed(struct rf_server *server)
 {
     struct rf_result kept = rf_result(RF_OK);
-    if (server->fixed_changed) {
+    if (server->catalog.fixed_changed) {
         kept = rf_whole_file_write(rf_fs_posix(), server->config.node.data_dir, RF_FIXED_FILE,
-                                   rf_buf_slice(&server->fixed));
-        server->fixed_changed = false;
+                                   rf_buf_slice(&server->catalog.fixed));
+        server->catalog.fixed_changed = false;
     }
     if (!rf_ok(kept)) {
         rf_log(
@@ -460,11 +459,6 @@ void rf_server_keep_fixed(struct rf_server *server)
             "next start. Until then a change of settings that decide where data lies is not noticed\"",
             rf_rc_text(kept.rc), server->config.node.data_dir);
     }
-}
-
-void rf_server_forget_fixed(struct rf_server *server, const char *table)
-{
-    server->fixed_changed = rf_fixed_forget(&server->fixed, table) || server->fixed_changed;
 }
 
 /* Writes the cluster's id into the node's identity file, if it is not there yet. on_mail calls this after every completion with
@@ -618,7 +612,7 @@ static void on_watch(uv_timer_t *timer)
     rf_server_watch(host->base.server, &host->base);
     rf_quarantine_ready();
     rf_quarantine_save();
-    rf_hooks_pause(host->base.server->hooks, rf_engine_disk(host->base.server->engine).low);
+    rf_hooks_pause(host->base.server->catalog.hooks, rf_engine_disk(host->base.server->engine).low);
     rf_repairs_tick(host);
     log_forgotten(host);
     rf_topology_watch(host);
@@ -628,7 +622,7 @@ static void on_watch(uv_timer_t *timer)
     /* Repeats the call in `publish`, which may have found no memory. Not before the first view: the map from the disk may still
      * have bearer tokens that were revoked since. */
     if (host->view != NULL) {
-        rf_rights_follow(host);
+        rf_apply_rights(host);
     }
 }
 
@@ -745,7 +739,7 @@ struct rf_result rf_control_host_init(struct rf_control_host *host, struct rf_se
     if (host->effects == NULL || host->tables == NULL || host->files == NULL) {
         return rf_result(RF_NO_MEMORY);
     }
-    rf_defined_list(host);
+    rf_list_tables(host);
     struct rf_result made = make_machine(host);
     if (!rf_ok(made)) {
         snprintf(ret_why, 256, "the stored cluster state cannot be used: %s", rf_rc_text(made.rc));

@@ -17,27 +17,6 @@ static uint32_t count_alive(const struct rf_control_host *host)
     return n == 0 ? 1 : n;
 }
 
-/* What was let in too much, or too early, stays so many requests, whatever the interval is. */
-static void set_interval(struct rf_rate *rate, uint64_t interval_ns)
-{
-    uint64_t before_ns = atomic_exchange(&rate->interval_ns, interval_ns);
-    uint64_t now_ns = rf_clock_now().mono_us * 1000;
-    uint64_t due_ns = atomic_load(&rate->due_ns);
-    uint64_t next_ns = 0;
-    do {
-        double ahead = due_ns <= now_ns || before_ns == 0 ? 0 : (double)(due_ns - now_ns);
-        next_ns = now_ns + (uint64_t)(ahead / (double)(before_ns + 1) * (double)interval_ns);
-    } while (due_ns > now_ns && !atomic_compare_exchange_weak(&rate->due_ns, &due_ns, next_ns));
-}
-
-void rf_rates_set(struct rf_rate *rate, uint64_t limit)
-{
-    bool same = atomic_exchange(&rate->limit, limit) == limit;
-    if (!same || limit == 0) {
-        set_interval(rate, limit == 0 ? 0 : SECOND_NS / limit);
-    }
-}
-
 /* The share of this node, in thousandths. Somebody who begins here must find an open door: at least a part of the equal share. */
 static uint64_t share_of(const struct rf_control_host *host, uint64_t id, uint64_t limit)
 {
@@ -80,20 +59,20 @@ static bool renew(struct rf_control_host *host, struct rf_rate *rate, const char
     }
     uint64_t share = share_of(host, id, limit);
     rf_assert(share != 0);
-    set_interval(rate, SECOND_NS * MILLI / share);
+    rf_rate_set_interval(rate, SECOND_NS * MILLI / share, rf_clock_now().mono_us * 1000);
     return true;
 }
 
 bool rf_rates_renew(struct rf_control_host *host)
 {
     struct rf_server *server = host->base.server;
-    struct rf_auth   *auth = server->rights.auth;
+    struct rf_auth   *auth = server->catalog.rights.auth;
     bool              any = false;
     for (uint32_t i = 0; i < rf_auth_n_roles(auth); i++) {
         any = renew(host, &auth->rates[i], rf_auth_role(auth, i)->name, 1) || any;
     }
-    for (uint32_t t = 0; t < server->tables.n; t++) {
-        struct rf_table_slot *slot = &server->tables.list[t];
+    for (uint32_t t = 0; t < server->catalog.tables.n; t++) {
+        struct rf_table_slot *slot = &server->catalog.tables.list[t];
         if (atomic_load(&slot->table) != NULL) {
             any = renew(host, &slot->rate, slot->name, 2) || any;
         }

@@ -10,8 +10,6 @@
 
 struct rf_control_host;
 
-/* Gives a limit that is new, or has changed, its first share. @param limit requests per second of the cluster; 0: none */
-void rf_rates_set(struct rf_rate *rate, uint64_t limit);
 /* Reports how many requests came, and computes the shares anew. To be called every RF_RATES_MS. False: there are no limits. */
 bool rf_rates_renew(struct rf_control_host *host);
 

@@ -14,6 +14,7 @@
 #include "server/host/control_host.h"
 #include "server/catalog/rights.h"
 #include "server/catalog/tables.h"
+#include "server/host/apply_map.h"
 
 void rf_live_init(struct rf_live *live, const struct rf_node_config *config, struct rf_auth *auth)
 {
@@ -266,10 +267,10 @@ static bool load_tokens(struct rf_server *server, const struct rf_node_config *c
     enum rf_rc rc = tokens == NULL ? RF_NO_MEMORY : rf_tokens_load(config, tokens, problems).rc;
     bool       loaded = rc == RF_OK && same;
     if (loaded) {
-        server->rights.file = *tokens;
-        server->rights.requests_per_second = config->limits.requests_per_second;
+        server->catalog.rights.file = *tokens;
+        server->catalog.rights.requests_per_second = config->limits.requests_per_second;
     }
-    if (rc == RF_NO_MEMORY || (loaded && !rf_rights_join(server))) {
+    if (rc == RF_NO_MEMORY || (loaded && !rf_rights_join(&server->catalog))) {
         rf_problem(problems, "out of memory");
         server->watched.taken = 0; /* the next rf_server_watch tries again */
         loaded = false;
@@ -286,7 +287,7 @@ static void apply(struct rf_server *server, struct rf_thread *control,
     bool     tokens = load_tokens(server, config, problems);
     uint32_t before_tls = problems->count;
     rf_check_certificate(config, problems);
-    if (!send_to_shards(server, control, config, tokens ? server->rights.auth : NULL,
+    if (!send_to_shards(server, control, config, tokens ? server->catalog.rights.auth : NULL,
                         problems->count == before_tls, problems)) {
         server->watched.taken = 0; /* the next rf_server_watch tries again */
     } else if (problems->count == before_tls) {
@@ -344,8 +345,12 @@ bool rf_server_reload(struct rf_server *server, struct rf_thread *control,
         check_only(config, &problems);
     }
     if (config != NULL && config->tables_dir[0] != 0 && config->plugins.dir[0] != 0) {
-        rf_tables_reload(server, loaded ? control : NULL, config, on_table_changed, &report,
-                         &problems);
+        struct rf_buf tuned = {0};
+        rf_tables_reload(&server->catalog, config, on_table_changed, &report, &tuned, &problems);
+        if (loaded) {
+            rf_apply_tuning(control, config, &tuned, &problems);
+        }
+        rf_buf_fini(&tuned);
     }
     bool ok = log_outcome(&report, &problems);
     put_report(ret_report, &report, &problems);

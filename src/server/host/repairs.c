@@ -9,7 +9,6 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "server/host/control_host.h"
-#include "server/catalog/defined.h"
 #include "server/host/shard_host.h"
 
 static void command(struct rf_control_host *host, enum rf_repair_command what, uint64_t table)
@@ -197,7 +196,7 @@ static void yield_to_clients(struct rf_control_host *host)
 
 static uint64_t grace_ms(const struct rf_server *server, uint64_t table)
 {
-    const struct rf_server_table *found = rf_defined_by_id(server, table);
+    const struct rf_server_table *found = rf_catalog_by_id(&server->catalog, table);
     return found == NULL ? UINT64_MAX : found->view.tombstone_grace_ms;
 }
 

@@ -5,14 +5,10 @@
 #include <stdatomic.h>
 
 #include "config/node_config.h"
-#include "config/table_config.h"
 #include "config/tokens.h"
 #include "core/control/control.h"
 #include "core/shard/shard.h"
-#include "hooks/hooks.h"
-#include "plugins/load/loader.h"
-#include "ring/map_tables.h"
-#include "server/catalog/table_slots.h"
+#include "server/catalog/catalog.h"
 #include "server/host/thread.h"
 #include "server/host/restored.h"
 #include "storage/engine.h"
@@ -43,15 +39,6 @@ struct rf_live {
     struct rf_auth     *auth; /* one reference */
 };
 
-/* Roles and tokens from both sources, and what the shards use. Control's. */
-struct rf_rights {
-    struct rf_tokens file;                /* of this node: auth.tokens_file */
-    struct rf_tokens cluster;             /* of the cluster's map */
-    int64_t          requests_per_second; /* of roles without a limit of their own: limits.… */
-    uint64_t         digest;              /* of what the map has, when all shards got it */
-    struct rf_auth  *auth;                /* both together; one reference */
-};
-
 /* Files whose changes are noticed: certificates, keys, tokens (reload.c). The control thread's. */
 struct rf_watched {
     struct rf_node_config *config;      /* taken over by the last reload; NULL: that of the start */
@@ -79,24 +66,19 @@ struct rf_process {
 };
 
 struct rf_server {
-    struct rf_process       process;
-    enum rf_end             end;
-    const char             *config_path;
-    struct rf_node_config   config;
-    struct rf_engine       *engine;
-    struct rf_registry     *registry;
-    struct rf_plugin_use   *compaction_default; /* for tables whose own plugin has failed */
-    struct rf_hooks        *hooks;              /* of all tables */
-    struct rf_table_slots   tables;
-    struct rf_map           defined; /* only its tables: those of the cluster's map. Control's */
-    struct rf_rights        rights;  /* catalog/rights.h */
-    struct rf_watched       watched;
-    struct rf_tls_end       tls_end; /* of the files in use */
-    uint32_t                n_shards;
-    struct rf_shard_host   *shard_hosts; /* n_shards */
-    struct rf_log_thread   *log_threads; /* n_log_threads */
-    uint32_t                n_log_threads;
-    struct rf_control_host *control;
+    struct rf_process           process;
+    enum rf_end                 end;
+    const char                 *config_path;
+    struct rf_node_config       config;
+    struct rf_engine           *engine;
+    struct rf_catalog           catalog;
+    struct rf_watched           watched;
+    struct rf_tls_end           tls_end; /* of the files in use */
+    uint32_t                    n_shards;
+    struct rf_shard_host       *shard_hosts; /* n_shards */
+    struct rf_log_thread       *log_threads; /* n_log_threads */
+    uint32_t                    n_log_threads;
+    struct rf_control_host     *control;
     const struct rf_client_ops *client_ops;
     const struct rf_routes     *routes; /* server/http/router.h */
     uint64_t                    started_ms;
@@ -114,8 +96,6 @@ struct rf_server {
     _Atomic uint64_t client_bytes;   /* what they make the node hold (server/http/admit.h) */
     _Atomic uint64_t cluster;        /* id; 0 before admission */
     uint64_t         hash_secret;
-    struct rf_buf    fixed;         /* config/fixed.h. Control's */
-    bool             fixed_changed; /* the file in the data directory has other lines */
     struct rf_server_restored restored;
 };
 
@@ -123,17 +103,11 @@ struct rf_server {
  * 0 stopped as asked, 1 failed, 2 the configuration is wrong (all problems printed). */
 int rf_server_run(const char *config_path);
 
-/* Writes the settings that the directory's data depends on (config/fixed.h), if server->fixed has
+/* Writes the settings that the directory's data depends on (config/fixed.h), if the catalog has
  * new ones. Call it only when the node belongs to a cluster. Thread: control's. Blocks. */
 void rf_server_keep_fixed(struct rf_server *server);
-/* This node's file of the table does not count any more, so it may be corrected. Thread: control's. */
-void rf_server_forget_fixed(struct rf_server *server, const char *table);
 
 /* The thread with that number (shards first, control last). */
 struct rf_thread *rf_server_thread(struct rf_server *server, uint32_t number);
-
-/* tables.c. Replicas must not forget a decision while a request takes part in it (docs/decisions/187). So limits.idempotency_window
- * counts as two request timeouts at least, and the tombstone_grace of a table, of which half bounds the window, as four. */
-uint64_t rf_idempotency_window_ms(const struct rf_server *server);
 
 #endif

@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "core/own_rows.h"
 #include "io/clock.h"
+#include "server/catalog/tables.h"
 #include "server/host/control_host.h"
 #include "server/host/reload.h"
 
@@ -492,10 +493,10 @@ static void log_counters(struct rf_shard_host *host, const struct rf_shard_stats
 static void publish_sizes(struct rf_shard_host *host)
 {
     struct rf_server *server = host->base.server;
-    for (uint32_t t = 0; t < server->tables.n; t++) {
-        const struct rf_server_table *table = atomic_load(&server->tables.list[t].table);
+    for (uint32_t t = 0; t < server->catalog.tables.n; t++) {
+        const struct rf_server_table *table = atomic_load(&server->catalog.tables.list[t].table);
         uint64_t bytes = table == NULL ? 0 : rf_store_table_bytes(host->store, table->policy.id);
-        atomic_fetch_add(&server->tables.list[t].bytes, bytes - host->table_bytes[t]);
+        atomic_fetch_add(&server->catalog.tables.list[t].bytes, bytes - host->table_bytes[t]);
         host->table_bytes[t] = bytes;
     }
 }
@@ -595,7 +596,7 @@ static struct rf_result make_machine(struct rf_shard_host *host)
         .request_timeout_us = (uint64_t)server->config.limits.request_timeout_ms * 1000,
         .max_ahead_ms = (uint64_t)server->config.clock.max_ahead_ms,
         .hint_window_ms = (uint64_t)server->config.repair.hint_window_ms,
-        .idempotency_window_ms = rf_idempotency_window_ms(server),
+        .idempotency_window_ms = rf_idempotency_window_ms(&server->config),
         .hints_max_bytes = HINTS_MAX_BYTES / server->n_shards,
         .hlc_ceiling = rf_highest_ceiling(own_version, &rows),
         .rng_seed = server->run + host->base.number, /* ids that no former run has made */
@@ -615,7 +616,7 @@ static struct rf_result make_contexts(struct rf_shard_host *host, char why[256])
     host->clients.tls = contexts.https;
     host->peers.server_tls = contexts.peer_server;
     host->peers.client_tls = contexts.peer_client;
-    rf_live_init(&host->live, &host->base.server->config, host->base.server->rights.auth);
+    rf_live_init(&host->live, &host->base.server->config, host->base.server->catalog.rights.auth);
     return rf_result(RF_OK);
 }
 

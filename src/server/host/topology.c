@@ -291,13 +291,14 @@ static bool take_definition(struct rf_control_host *host, struct rf_topology_ask
     const struct rf_map *map = rf_control_map(host->control);
     const char          *name = change->table == NULL ? NULL : (const char *)change->table->data;
     if (change->command == RF_TOPOLOGY_DEFINE) {
-        ask->rc = rf_defined_check(host->base.server, change->table, count_owners_after(map),
-                                   command, ask->why);
+        ask->rc = rf_defined_check(&host->base.server->catalog, change->table,
+                                   count_owners_after(map), command, ask->why);
         command->before = rf_map_table_digest(map, name);
         ask->checked = command->before;
         ask->moves = ask->moves || command->command == RF_TOPOLOGY_RESHAPE;
     } else if (change->command == RF_TOPOLOGY_GRANT) {
-        ask->rc = rf_rights_check(map, &host->base.server->rights.file, change->table, ask->why);
+        ask->rc =
+            rf_rights_check(map, &host->base.server->catalog.rights.file, change->table, ask->why);
         command->before = rf_map_right_digest(map, name);
     }
     if (ask->rc == RF_OK && name != NULL && command->table == NULL) {

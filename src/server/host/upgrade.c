@@ -5,7 +5,6 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "io/fs_posix.h"
-#include "server/catalog/defined.h"
 #include "server/catalog/tables.h"
 #include "storage/formats.h"
 #include "upgrade/upgrade.h"
@@ -24,7 +23,7 @@ bool rf_server_can_read(const struct rf_node_config *config)
 bool rf_server_upgrade(struct rf_server *server)
 {
     char                     why[RF_UPGRADE_WHY] = "out of memory";
-    uint32_t                 n_tables = rf_defined_count(server);
+    uint32_t                 n_tables = rf_catalog_count(&server->catalog);
     struct rf_upgrade_table *tables = RF_NEW_ARRAY(struct rf_upgrade_table, n_tables + 1);
     struct rf_upgrade        upgrade = {.fs = rf_fs_posix(),
                                         .dir = server->config.node.data_dir,
@@ -32,7 +31,7 @@ bool rf_server_upgrade(struct rf_server *server)
                                         .n_tables = n_tables,
                                         .hash_secret = server->hash_secret};
     for (uint32_t t = 0, at = 0; tables != NULL && t < n_tables; t++) {
-        const struct rf_server_table *table = rf_table_slots_next(&server->tables, &at);
+        const struct rf_server_table *table = rf_table_slots_next(&server->catalog.tables, &at);
         const struct rf_table_config *config = &table->config;
         tables[t] = (struct rf_upgrade_table){
             .id = table->policy.id,

@@ -89,6 +89,7 @@ void rf_exchange_drop_ops(struct rf_exchange *exchange)
     for (uint32_t i = 0; i < exchange->n_ops; i++) {
         struct rf_item_op *op = &exchange->ops[i];
         rf_blob_drop(op->client.row.blob);
+        rf_plugin_use_drop(op->conflict);
         if (op->then != NULL) {
             rf_blob_drop(op->then->row.blob);
         }

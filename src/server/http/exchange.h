@@ -29,7 +29,7 @@ struct rf_item_op {
     uint64_t              token;
     uint64_t              started_us;
     uint64_t              entered_us; /* crowd.h */
-    struct rf_plugin_use *conflict;   /* the table's plugin */
+    struct rf_plugin_use *conflict;   /* the table's plugin; one reference */
     bool                  siblings;   /* the table keeps them; else the latest write wins */
     bool                  weak;  /* r= or w= below the table's quorum: "guarantee":"eventual" */
     bool                  raw;   /* a read is answered with the bytes of the value */

@@ -6,6 +6,8 @@
 #include "plugins/call/guard.h"
 #include "storage/file/home.h"
 
+/* The plugins are borrowed until the store gets its next policy for the table. Jobs and scans copy the policy and can outlive that,
+ * so they must not call the plugins of their copy. */
 struct rf_table_policy {
     uint64_t              id;
     struct rf_plugin_use *conflict;

@@ -35,11 +35,12 @@ static int32_t place_next(const struct rf_placement_in *in, struct rf_placement_
 static struct rf_view *make_view_moving(uint32_t n_nodes, uint8_t copies, uint32_t arriving,
                                         uint32_t leaving)
 {
-    struct rf_plugin_use plugin = {.ops = &(const struct rf_placement_ops){.place = place_next}};
-    struct rf_table      table = {.id = 99, .name = "t", .n = copies, .placement = &plugin};
-    struct rf_member     members[NODES] = {0};
-    struct rf_ring      *ring = NULL;
-    struct rf_view      *view = NULL;
+    static const struct rf_placement_ops ops = {.place = place_next};
+    static struct rf_plugin_use plugin = {.ops = &ops}; /* the view holds a reference to it */
+    struct rf_table             table = {.id = 99, .name = "t", .n = copies, .placement = &plugin};
+    struct rf_member            members[NODES] = {0};
+    struct rf_ring             *ring = NULL;
+    struct rf_view             *view = NULL;
     for (uint32_t i = 0; i < n_nodes; i++) {
         members[i] = (struct rf_member){
             .node = (uint64_t)(i + 1) << 8, .state = RF_MEMBER_NORMAL, .vnodes = 16};

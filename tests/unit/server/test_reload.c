@@ -63,7 +63,7 @@ static void start_threads(struct rf_server *server)
         struct rf_reload      contexts = {0};
         assert_rc_ok(rf_thread_init(&host->base, server, s));
         host->base.on_timer = on_timer;
-        rf_live_init(&host->live, &server->config, server->rights.auth);
+        rf_live_init(&host->live, &server->config, server->catalog.rights.auth);
         assert_rc_ok(rf_contexts_make(&server->config, &contexts, why));
         host->clients.tls = contexts.https;
         host->peers.server_tls = contexts.peer_server;
@@ -108,12 +108,13 @@ static void revoked_on_all_threads(void **state)
     (void)state;
     make_temp_dir(dir);
     configure(&server->config, dir);
+    server->catalog.config = &server->config;
     server->n_shards = SHARDS;
     server->client_ops = &ops;
     server->shard_hosts = test_calloc(SHARDS, sizeof(*server->shard_hosts));
     write_tokens(server, TOKEN);
-    assert_rc_ok(rf_tokens_load(&server->config, &server->rights.file, &problems));
-    assert_true(rf_rights_join(server));
+    assert_rc_ok(rf_tokens_load(&server->config, &server->catalog.rights.file, &problems));
+    assert_true(rf_rights_join(&server->catalog));
     start_threads(server);
     rf_server_watch_begin(server);
     assert_int_equal(SHARDS, count_tokens(server));
@@ -131,7 +132,7 @@ static void revoked_on_all_threads(void **state)
     assert_int_equal(SHARDS, n_hurried);  /* each thread has ended the waits of its clients */
 
     stop_threads(server);
-    rf_auth_drop(server->rights.auth);
+    rf_auth_drop(server->catalog.rights.auth);
     rf_problems_fini(&problems);
     remove_temp_dir(dir);
     test_free(server->shard_hosts);

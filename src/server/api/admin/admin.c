@@ -106,7 +106,7 @@ static void put_tables(struct rf_buf *body, struct rf_shard_host *host)
     char              problem[512];
     rf_json_open(body, "tables", "[");
     const struct rf_server_table *table = NULL;
-    for (uint32_t at = 0; (table = rf_table_slots_next(&server->tables, &at)) != NULL;) {
+    for (uint32_t at = 0; (table = rf_table_slots_next(&server->catalog.tables, &at)) != NULL;) {
         const struct rf_table_policy *policy = rf_store_policy(host->store, table->policy.id);
         if (policy == NULL) { /* this thread gets it in a moment */
             continue;

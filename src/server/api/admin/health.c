@@ -3,7 +3,6 @@
 #include "http/json.h"
 #include "server/api/api.h"
 #include "server/api/admin/plugins.h"
-#include "server/catalog/defined.h"
 #include "server/host/reload.h"
 #include "server/http/relay.h"
 
@@ -69,7 +68,7 @@ struct rf_not_ready rf_api_not_ready(struct rf_shard_host *host)
         return (struct rf_not_ready){
             "read_only", "the write-ahead log has failed; check the disk, then restart the node"};
     }
-    if (rf_defined_count(server) != 0 && count_usable_tables(view) == 0) {
+    if (rf_catalog_count(&server->catalog) != 0 && count_usable_tables(view) == 0) {
         return (struct rf_not_ready){
             "no_table", "no table can be used; see the problems of the tables in the status"};
     }
@@ -119,7 +118,8 @@ static const char *cluster_problem(struct rf_shard_host *host, struct rf_slice w
     }
     bool merging;
     (void)rf_api_count_degraded(host->base.server, &merging);
-    *ret_elsewhere = count_usable_tables(view) < rf_defined_count(host->base.server) || merging;
+    *ret_elsewhere =
+        count_usable_tables(view) < rf_catalog_count(&host->base.server->catalog) || merging;
     if (*ret_elsewhere) {
         return merging ? "plugin" : "table";
     }

@@ -30,14 +30,14 @@ static const struct metric {
 
 void rf_api_put_hook_metrics(struct rf_buf *body, const struct rf_server *server)
 {
-    uint32_t n = rf_hooks_count(server->hooks);
+    uint32_t n = rf_hooks_count(server->catalog.hooks);
     for (size_t m = 0; m < sizeof(metrics) / sizeof(metrics[0]) && n != 0; m++) {
         char line[256];
         snprintf(line, sizeof(line), "# HELP %s %s\n# TYPE %s %s\n", metrics[m].name,
                  metrics[m].help, metrics[m].name, metrics[m].type);
         rf_buf_append_str(body, line);
         for (uint32_t i = 0; i < n; i++) {
-            struct rf_hook_status status = rf_hooks_status(server->hooks, i);
+            struct rf_hook_status status = rf_hooks_status(server->catalog.hooks, i);
             uint64_t              value = 0;
             if (status.ended) {
                 continue;

@@ -358,7 +358,7 @@ static void put_usage(struct rf_buf *body, const struct rf_server *server)
     family(
         body, NAME, "histogram",
         "How long operations on items took, in batches as well. Of tables above the first 32, together: table=\"(others)\".");
-    for (uint32_t at = 0; (table = rf_table_slots_next(&server->tables, &at)) != NULL;) {
+    for (uint32_t at = 0; (table = rf_table_slots_next(&server->catalog.tables, &at)) != NULL;) {
         put_table_times(body, server, table->config.table, table->policy.id);
     }
     put_table_times(body, server, "(others)", 0);

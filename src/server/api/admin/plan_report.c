@@ -183,7 +183,7 @@ static void put_node(struct rf_buf *body, struct report *report, uint32_t member
 /* Of the table's rows on this node. */
 static double bytes_of(const struct rf_server *server, const char *table)
 {
-    const struct rf_table_slot *slot = rf_table_slot_find(&server->tables, table);
+    const struct rf_table_slot *slot = rf_table_slot_find(&server->catalog.tables, table);
     return slot == NULL ? 0 : (double)atomic_load(&slot->bytes);
 }
 

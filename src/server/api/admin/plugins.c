@@ -27,7 +27,7 @@ static struct rf_plugin_use *use_of(const struct rf_server_table *table, uint32_
 /* The same for all slots of tables in turn. @param index below KINDS times their number */
 static struct rf_plugin_use *use_at(const struct rf_server *server, uint32_t index)
 {
-    return use_of(atomic_load(&server->tables.list[index / KINDS].table), index % KINDS);
+    return use_of(atomic_load(&server->catalog.tables.list[index / KINDS].table), index % KINDS);
 }
 
 /* ---- Status ------------------------------------------------------------------------------- */
@@ -61,7 +61,7 @@ uint32_t rf_api_count_degraded(const struct rf_server *server, bool *ret_merging
     uint32_t n = 0;
     *ret_merging = false;
     const struct rf_server_table *table = NULL;
-    for (uint32_t at = 0; (table = rf_table_slots_next(&server->tables, &at)) != NULL;) {
+    for (uint32_t at = 0; (table = rf_table_slots_next(&server->catalog.tables, &at)) != NULL;) {
         bool degraded = table->lacks[0] != 0 || table->problem[0] != 0;
         for (uint32_t k = 0; k < KINDS; k++) {
             const struct rf_plugin_use *use = use_of(table, k);
@@ -112,14 +112,14 @@ void rf_api_put_plugins(struct rf_buf *body, const struct rf_server *server)
 {
     rf_json_bool(body, "plugins_fenced", rf_guard_protects());
     rf_json_open(body, "plugins", "[");
-    for (uint32_t i = 0; i < rf_registry_count(server->registry); i++) {
-        const struct rf_plugin *plugin = rf_registry_at(server->registry, i);
+    for (uint32_t i = 0; i < rf_registry_count(server->catalog.registry); i++) {
+        const struct rf_plugin *plugin = rf_registry_at(server->catalog.registry, i);
         rf_json_open(body, NULL, "{");
         rf_json_text(body, "name", plugin->notes.note.name);
         rf_json_text(body, "version", plugin->notes.note.version);
         rf_json_hex(body, "content_hash", plugin->notes.content_hash);
         rf_json_open(body, "tables", "[");
-        for (uint32_t u = 0; u < server->tables.n * KINDS; u++) {
+        for (uint32_t u = 0; u < server->catalog.tables.n * KINDS; u++) {
             const struct rf_plugin_use *use = use_at(server, u);
             if (use != NULL && strcmp(use->plugin, plugin->notes.note.name) == 0) {
                 put_use(body, use);
@@ -128,8 +128,8 @@ void rf_api_put_plugins(struct rf_buf *body, const struct rf_server *server)
         rf_json_close(body, "]");
         rf_json_close(body, "}");
     }
-    for (uint32_t i = 0; i < rf_hooks_count(server->hooks); i++) {
-        struct rf_hook_status status = rf_hooks_status(server->hooks, i);
+    for (uint32_t i = 0; i < rf_hooks_count(server->catalog.hooks); i++) {
+        struct rf_hook_status status = rf_hooks_status(server->catalog.hooks, i);
         if (!status.ended) {
             put_hook(body, status);
         }
@@ -158,7 +158,7 @@ void rf_api_put_plugin_metrics(struct rf_buf *body, const struct rf_server *serv
     rf_buf_append_str(body, "# HELP ringfort_plugin_failures_total Calls into plugins that ended "
                             "badly: faults, time-outs, wrong answers.\n"
                             "# TYPE ringfort_plugin_failures_total counter\n");
-    for (uint32_t i = 0; i < server->tables.n * KINDS * RF_OPERATIONS; i++) {
+    for (uint32_t i = 0; i < server->catalog.tables.n * KINDS * RF_OPERATIONS; i++) {
         uint32_t                    u = i / RF_OPERATIONS;
         enum rf_operation           operation = (enum rf_operation)(i % RF_OPERATIONS);
         const struct rf_plugin_use *use = use_at(server, u);
@@ -176,7 +176,7 @@ void rf_api_put_plugin_metrics(struct rf_buf *body, const struct rf_server *serv
     rf_buf_append_str(body,
                       "# HELP ringfort_plugin_off 1 when a plugin is switched off for a table "
                       "because it has failed.\n# TYPE ringfort_plugin_off gauge\n");
-    for (uint32_t u = 0; u < server->tables.n * KINDS; u++) {
+    for (uint32_t u = 0; u < server->catalog.tables.n * KINDS; u++) {
         const struct rf_plugin_use *use = use_at(server, u);
         if (use != NULL) {
             snprintf(line, sizeof(line), "ringfort_plugin_off{plugin=\"%s\",table=\"%s\"} %u\n",
@@ -220,7 +220,7 @@ static uint32_t enable(struct rf_server *server, const struct wanted *wanted, ui
 {
     uint32_t n = 0;
     *ret_enabled = 0;
-    for (uint32_t u = 0; u < server->tables.n * KINDS; u++) {
+    for (uint32_t u = 0; u < server->catalog.tables.n * KINDS; u++) {
         struct rf_plugin_use *use = use_at(server, u);
         if (use != NULL && rf_slice_is(rf_buf_slice(&wanted->plugin), use->plugin) &&
             (wanted->table.size == 0 || rf_slice_is(rf_buf_slice(&wanted->table), use->table))) {

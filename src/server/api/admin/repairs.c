@@ -9,7 +9,6 @@
 #include "server/api/api.h"
 #include "server/api/admin/topology_json.h"
 #include "server/host/control_host.h"
-#include "server/catalog/defined.h"
 
 #define PATH "/admin/v1/repairs"
 #define BODY_MAX 4096u
@@ -36,7 +35,7 @@ static const char *const level_names[RF_LEVELS] = {"sum", "ranges", "spans", "id
 
 static const char *table_name(const struct rf_control_host *host, uint64_t table)
 {
-    const struct rf_server_table *found = rf_defined_by_id(host->base.server, table);
+    const struct rf_server_table *found = rf_catalog_by_id(&host->base.server->catalog, table);
     return found == NULL ? "?" : found->config.table;
 }
 
@@ -338,7 +337,8 @@ static const char *take_body(struct rf_exchange *exchange, struct repair_ask *as
         problem = "\"table\" is the name of a table, the others are true or false";
     } else if (table != NULL) {
         const struct rf_server       *server = exchange->host->base.server;
-        const struct rf_server_table *found = rf_api_server_table(server, json_string_value(table));
+        const struct rf_server_table *found =
+            rf_catalog_find(&server->catalog, json_string_value(table));
         ask->table = found == NULL ? 0 : found->policy.id;
         if (found == NULL) {
             *ret_rc = rf_api_no_table(server, json_string_value(table), ret_detail);

@@ -76,7 +76,7 @@ static enum rf_rc take_create(struct rf_exchange *exchange, struct rf_snapshot_a
     if (*ret_detail != NULL) {
         return rc;
     }
-    const struct rf_server_table *table = rf_api_server_table(server, ask->table_name);
+    const struct rf_server_table *table = rf_catalog_find(&server->catalog, ask->table_name);
     if (table == NULL) {
         return RF_TABLE_NOT_FOUND;
     }

@@ -6,7 +6,6 @@
 #include "base/name.h"
 #include "http/json.h"
 #include "server/api/api.h"
-#include "server/catalog/defined.h"
 
 /* ---- Reading ------------------------------------------------------------------------------ */
 
@@ -36,7 +35,7 @@ void rf_api_table_list(struct rf_exchange *exchange)
     rf_json_open(&body, NULL, "{");
     rf_json_open(&body, "tables", "[");
     const struct rf_server_table *table = NULL;
-    for (uint32_t at = 0; (table = rf_table_slots_next(&server->tables, &at)) != NULL;) {
+    for (uint32_t at = 0; (table = rf_table_slots_next(&server->catalog.tables, &at)) != NULL;) {
         put_table(&body, table);
     }
     rf_json_close(&body, "]");
@@ -67,7 +66,8 @@ static const struct rf_server_table *take_table(struct rf_exchange *exchange)
     if (!take_name(exchange, name)) {
         return NULL;
     }
-    const struct rf_server_table *table = rf_defined_find(exchange->host->base.server, name);
+    const struct rf_server_table *table =
+        rf_catalog_find(&exchange->host->base.server->catalog, name);
     if (table == NULL) {
         rf_exchange_problem(exchange, rf_api_no_table(server, name, detail), detail, NULL);
     }
@@ -163,7 +163,7 @@ bool rf_api_table_exists(const struct rf_exchange *exchange)
     char name[RF_NAME_MAX + 2]; /* a name that is cut is still too long */
     snprintf(name, sizeof(name), "%.*s", (int)exchange->captured[0].size,
              (const char *)exchange->captured[0].data);
-    return rf_defined_find(exchange->host->base.server, name) != NULL;
+    return rf_catalog_find(&exchange->host->base.server->catalog, name) != NULL;
 }
 
 void rf_api_table_put(struct rf_exchange *exchange)

@@ -12,21 +12,15 @@
 #include "server/api/items/context.h"
 #include "server/api/items/idempotency.h"
 #include "server/api/items/item_request.h"
-#include "server/catalog/defined.h"
 #include "server/http/access.h"
 #include "server/http/quota.h"
 #include "server/http/relay.h"
 
 /* ---- Table and replicas ------------------------------------------------------------------- */
 
-const struct rf_server_table *rf_api_server_table(const struct rf_server *server, const char *name)
-{
-    return rf_defined_find(server, name);
-}
-
 enum rf_rc rf_api_no_table(const struct rf_server *server, const char *name, char ret_detail[256])
 {
-    const struct rf_server_table *known = rf_api_server_table(server, name);
+    const struct rf_server_table *known = rf_catalog_find(&server->catalog, name);
     const char                   *names[64];
     uint32_t                      n = 0;
     if (known != NULL) { /* its plugin was refused, or this thread gets it in a moment */
@@ -34,7 +28,8 @@ enum rf_rc rf_api_no_table(const struct rf_server *server, const char *name, cha
                  known->problem[0] == 0 ? "the table was just made; try again" : known->problem);
         return RF_QUORUM_UNAVAILABLE;
     }
-    for (uint32_t at = 0; n < 64 && (known = rf_table_slots_next(&server->tables, &at)) != NULL;) {
+    for (uint32_t at = 0;
+         n < 64 && (known = rf_table_slots_next(&server->catalog.tables, &at)) != NULL;) {
         names[n++] = known->config.table;
     }
     const char *meant = rf_did_you_mean(name, names, n);
@@ -343,7 +338,7 @@ static bool fill_op(struct rf_exchange *exchange, struct rf_item_op *op,
         .exchange = exchange,
         .on_reply = rf_api_item_answer,
         .token = rf_ring_token(rf_shard_view(exchange->host->shard)->ring->seed, row->key),
-        .conflict = table->conflict,
+        .conflict = rf_plugin_use_take(table->conflict),
         .siblings = table->keeps_siblings,
         .weak = item->quorum != 0 && item->quorum < quorum,
         .raw = extras->raw,

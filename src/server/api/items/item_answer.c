@@ -86,7 +86,8 @@ static void put_explain(struct rf_buf *body, const struct rf_item_op *op,
 {
     const struct rf_server       *server = op->exchange->host->base.server;
     const struct rf_server_table *table =
-        reply->explain == NULL ? NULL : rf_api_server_table(server, reply->explain->table->name);
+        reply->explain == NULL ? NULL
+                               : rf_catalog_find(&server->catalog, reply->explain->table->name);
     struct rf_time now = rf_clock_now();
     char           id[40];
     rf_exchange_id(op->exchange, id);

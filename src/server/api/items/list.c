@@ -408,12 +408,12 @@ static enum rf_rc prepare(struct rf_exchange *exchange, struct rf_item_request *
     *op = (struct rf_item_op){
         .exchange = exchange,
         .on_reply = on_rows,
-        .conflict = table->conflict,
         .siblings = table->keeps_siblings,
     };
     if (!next_question(list, table->id, item->wait_ms != 0, &op->client)) {
         return RF_NO_MEMORY;
     }
+    op->conflict = rf_plugin_use_take(table->conflict);
     op->list = list;
     op->token = rf_watch_prefix_token(table->id, rf_slice(list->prefix, list->n_prefix));
     exchange->ops = op;

@@ -1,4 +1,4 @@
-#include "server/host/table_offer.h"
+#include "server/catalog/table_offer.h"
 
 #include <stdio.h>
 #include <sys/stat.h>

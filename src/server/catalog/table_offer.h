@@ -1,6 +1,6 @@
 /* A table file as the cluster's map gets it, so that nodes without the file have the table, too. */
-#ifndef RF_SERVER_HOST_TABLE_OFFER_H
-#define RF_SERVER_HOST_TABLE_OFFER_H
+#ifndef RF_SERVER_CATALOG_TABLE_OFFER_H
+#define RF_SERVER_CATALOG_TABLE_OFFER_H
 
 #include "config/table_config.h"
 #include "ring/map_tables.h"
