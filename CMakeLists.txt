@@ -180,7 +180,7 @@ install(DIRECTORY ${package_dir} DESTINATION lib/cmake)
 install(FILES ${CMAKE_BINARY_DIR}/lib/pkgconfig/ringfort.pc DESTINATION lib/pkgconfig)
 install(DIRECTORY plugins/template DESTINATION share/ringfort)
 # Documents refer to each other and to examples as in the sources.
-install(FILES README.md ARCHITECTURE.md CONTRIBUTING.md LICENSE DESTINATION share/doc/ringfort)
+install(FILES README.md ARCHITECTURE.md CONTRIBUTING.md SECURITY.md LICENSE DESTINATION share/doc/ringfort)
 install(DIRECTORY docs etc include plugins clients DESTINATION share/doc/ringfort
     PATTERN template EXCLUDE PATTERN __pycache__ EXCLUDE)
 

@@ -1,11 +1,12 @@
 """The commands in the README and in the demonstration work exactly as written there."""
 import json
+import os
 import pathlib
 import re
 import subprocess
 
 import pytest
-from conftest import BIN
+from conftest import BIN, free_ports
 
 ROOT = pathlib.Path(__file__).parents[2]
 
@@ -84,3 +85,21 @@ def test_references_match_the_program():
     commands = re.findall(r"^  ([a-z]+(?: [a-z]+)?) ", usage.split("commands:\n")[1].split("\n\n")[0], re.M)
     assert len(commands) > 60 and not [name for name in commands if not re.search(rf"^\| `{name}[ `]", page, re.M)]
     assert re.findall(r"\d+", usage.split("exit codes:")[1]) == re.findall(r"^\| (\d+) \|", page, re.M)
+
+
+def test_first_steps_and_plugin(tmp_path):
+    """The README's commands start a cluster and use it. Its plugin compiles, passes the check, and decides in the table of its file."""
+    blocks = re.findall(r"^```(\w+)\n(.*?)^```", (ROOT / "README.md").read_text(), re.S | re.M)
+    files = dict(blocks)
+    (tmp_path / "largest.c").write_text(files["c"])
+    (tmp_path / "bids.yaml").write_text(files["yaml"])
+    (tmp_path / "include").symlink_to(ROOT / "include")
+    first, plugin = [text for kind, text in blocks if kind == "sh" and "dev up" in text]
+    env = {**os.environ, "PATH": f"{BIN}:{os.environ['PATH']}", "RINGFORT_DEV_DIR": str(tmp_path / "cluster")}
+    for script, line in ((first, "hello"), (plugin, "250")):
+        try:  # Other clusters of this machine may use the usual ports.
+            done = subprocess.run(["bash", "-eu", "-c", script.replace("dev up", f"dev up --port {free_ports(8)}")], cwd=tmp_path, env=env,
+                                  text=True, capture_output=True, timeout=600)
+        finally:
+            subprocess.run([BIN / "ringfort", "dev", "down"], env=env, capture_output=True, check=False)
+        assert done.returncode == 0 and line in done.stdout.splitlines(), done.stdout + done.stderr
