@@ -1,4 +1,4 @@
-/* What two replicas compare of their rows (docs/repair.md): sums over token spans, ids of rows, and the rows
+/* What two replicas compare of their rows (core/control/repair/README.md): sums over token spans, ids of rows, and the rows
  * themselves. Pure functions; stores count with them, and the core reads the results. Thread: any. Blocks: no. */
 #ifndef RF_FORMAT_COMPARE_H
 #define RF_FORMAT_COMPARE_H

@@ -1,4 +1,4 @@
-/* The map as a value: its bytes, its rules, and the next one (docs/topology.md). */
+/* The map as a value: its bytes, its rules, and the next one (core/control/topology/README.md). */
 #include "ring/map.h"
 
 #include "base/assert.h"

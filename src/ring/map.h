@@ -1,4 +1,4 @@
-/* The map of a cluster: who owns tokens, who gets and who gives up some, numbered by *epochs* (docs/topology.md). The
+/* The map of a cluster: who owns tokens, who gets and who gives up some, numbered by *epochs* (core/control/topology/README.md). The
  * members agree on each next map, so all maps of one epoch are equal. Pure functions. Thread: any. Blocks: no. */
 #ifndef RF_RING_MAP_H
 #define RF_RING_MAP_H

@@ -1,4 +1,4 @@
-/* The tables of a map: definitions on which the members have agreed (docs/topology.md). Pure functions. Thread: any.
+/* The tables of a map: definitions on which the members have agreed (core/control/topology/README.md). Pure functions. Thread: any.
  * Blocks: no. */
 #ifndef RF_RING_MAP_TABLES_H
 #define RF_RING_MAP_TABLES_H

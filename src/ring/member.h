@@ -14,7 +14,7 @@ enum rf_member_state {
     RF_MEMBER_JOINING = 1, /* known, coordinates, owns no tokens */
     RF_MEMBER_NORMAL = 2,  /* owns its tokens */
     RF_MEMBER_LEFT = 3,    /* gone for good; kept so that its id stays known */
-    /* While owners change (docs/topology.md): */
+    /* While owners change (core/control/topology/README.md): */
     RF_MEMBER_ARRIVING = 4, /* gets its tokens */
     RF_MEMBER_LEAVING = 5,  /* gives up its tokens */
 };

@@ -1,5 +1,5 @@
 /* Ranges of a table: the token intervals that a node owns, each with its *partners*, the other owners. Comparisons of
- * replicas work with them (docs/repair.md). Thread: any. Blocks: no. */
+ * replicas work with them (core/control/repair/README.md). Thread: any. Blocks: no. */
 #ifndef RF_RING_RANGES_H
 #define RF_RING_RANGES_H
 

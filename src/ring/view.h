@@ -31,7 +31,7 @@ struct rf_table {
     struct rf_plugin_use *conflict; /* for the host */
     struct rf_rate       *rate;     /* for the host: the limit of its requests; NULL: none */
     bool misplaced; /* the placement plugin failed or broke a rule: it is not asked again */
-    /* While the table itself changes (docs/topology.md): how it is placed after that, and its quorums then. */
+    /* While the table itself changes (core/control/topology/README.md): how it is placed after that, and its quorums then. */
     struct rf_plugin_use *next_placement; /* NULL: it does not change */
     uint8_t               next_copies;    /* as `n` */
     uint8_t               next_write_quorum, next_read_quorum;

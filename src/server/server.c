@@ -120,7 +120,7 @@ static void start_hooks(struct rf_server *server)
 }
 
 /* How often marks of comparisons are saved: once a minute, but as often as the deletes of a table with a short
- * tombstone_grace may leave the disk. Longer than two requests in any case (rule P2 of docs/repair.md). */
+ * tombstone_grace may leave the disk. Longer than two requests in any case (rule P2 of core/control/repair/README.md). */
 static uint32_t mark_interval_ms(const struct rf_server *server)
 {
     int64_t                       least_ms = 2 * server->config.limits.request_timeout_ms + 1000;

@@ -1,4 +1,4 @@
-/* The operator of a simulated cluster (docs/topology.md): gives commands about who owns tokens to random nodes at random
+/* The operator of a simulated cluster (core/control/topology/README.md): gives commands about who owns tokens to random nodes at random
  * times, starts new nodes, throws away disks, and ends the processes of nodes that have left. Checks the maps of all
  * nodes meanwhile. */
 #include <stdio.h>

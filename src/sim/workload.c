@@ -264,7 +264,7 @@ void rf_sim_saw_row(struct rf_sim *sim, const struct rf_row *row)
     if (seen->expiry_ms != row->expiry_ms) {
         rf_sim_violation(sim, "key %u: one version, two expiries", key);
     }
-    /* A rebuild puts a tombstone in the place of a forgotten row, under its version (rule L2 of docs/repair.md). */
+    /* A rebuild puts a tombstone in the place of a forgotten row, under its version (rule L2 of core/control/streaming/README.md). */
     bool forgotten = (row->flags & RF_ROW_TOMBSTONE) != 0 && seen->op != 0;
     if (!marker && !forgotten && seen->content != 0 && seen->content != content) {
         rf_sim_violation(sim, "key %u: version %llx/%llx was issued twice", key,

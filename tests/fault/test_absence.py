@@ -132,7 +132,7 @@ def questions(node, level):
 
 
 def test_an_old_delete_is_missed(configured):
-    """C2: n3 misses a DELETE with a client's timestamp of yesterday, long after the range was proven equal. The marks of the
+    """A2: n3 misses a DELETE with a client's timestamp of yesterday, long after the range was proven equal. The marks of the
     others fall, as `explain` shows. Operators see that n3 is not compared. After its return it gets the delete, and the marks rise."""
     cluster = quick(configured)
     writer, other, victim = cluster.nodes

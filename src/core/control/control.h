@@ -99,7 +99,7 @@ const char *rf_control_rival(const struct rf_control *control);
 /* Does the machine ask its seeds, so that the addresses behind their names are wanted? */
 bool rf_control_wants_seeds(const struct rf_control *control);
 
-/* Levels of the hash tree by which replicas are compared (docs/repair.md). */
+/* Levels of the hash tree by which replicas are compared (core/control/repair/README.md). */
 enum rf_repair_level {
     RF_LEVEL_SUM,    /* one sum of all ranges */
     RF_LEVEL_RANGES, /* a sum of each range */
@@ -124,7 +124,7 @@ struct rf_control_stats {
 };
 struct rf_control_stats rf_control_stats(const struct rf_control *control);
 
-/* ---- Repair: comparisons with partners (docs/repair.md) ------------------------------------- */
+/* ---- Repair: comparisons with partners (core/control/repair/README.md) ------------------------------------- */
 
 /* One table, as compared with one partner. */
 struct rf_repair_status {
@@ -173,7 +173,7 @@ struct rf_rebuild_status {
 };
 struct rf_rebuild_status rf_control_rebuild(const struct rf_control *control);
 
-/* ---- Topology: who owns tokens, and how that changes (docs/topology.md) ------------------------ */
+/* ---- Topology: who owns tokens, and how that changes (core/control/topology/README.md) ------------------------ */
 
 /* The tables have changed. @param tables, unusable as in the configuration; borrowed as long as the machine */
 void rf_control_set_tables(struct rf_control *control, const struct rf_table *tables,

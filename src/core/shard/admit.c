@@ -108,7 +108,7 @@ static enum rf_rc fill_replicas(struct rf_shard *shard, struct rf_slot *slot)
                                                             : RF_QUORUM_UNAVAILABLE;
 }
 
-/* Is the client's stamp so old that replicas may have purged a later delete of the key (rule C4)? The coordinator must
+/* Is the client's stamp so old that replicas may have purged a later delete of the key (rule A4)? The coordinator must
  * check this: other replicas refuse such a row, but its own store would take it. */
 static bool is_stamped_too_old(const struct rf_shard *shard, const struct rf_slot *slot)
 {

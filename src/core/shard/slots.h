@@ -33,7 +33,7 @@ enum rf_replica_state {
 };
 
 /* Replicas of which something is true: in [0] owners before a change, in [1] owners after it. A replica can be both. While
- * owners change, each quorum is needed in both groups (rules M3 and M4 of docs/topology.md). Else all are owners before, and
+ * owners change, each quorum is needed in both groups (rules M3 and M4 of core/control/topology/README.md). Else all are owners before, and
  * [1] is 0 everywhere. */
 struct rf_counts {
     uint8_t in[2];

@@ -197,7 +197,7 @@ static void inform_owner(struct rf_shard *shard, struct rf_slot *slot, struct rf
 }
 
 /* The plugin must see all values: one owner gets them, and no other one is asked to perform the write. An owner that has
- * them already is not asked to store them again, which it would refuse for an old row (rule C4 of docs/repair.md). */
+ * them already is not asked to store them again, which it would refuse for an old row (rule A4 of core/control/repair/README.md). */
 static void inform(struct rf_shard *shard, struct rf_slot *slot)
 {
     reopen(shard, slot);

@@ -480,7 +480,7 @@ static void note_answer(struct rf_slot *slot, struct rf_replica *replica,
     bool ok = answer->status == (comparing ? RF_STORE_ABSENT : RF_STORE_STORED) ||
               (answer->status == RF_STORE_NEWER && slot->state != RF_SLOT_RUNNING);
     replica->state = (uint8_t)(ok ? RF_REPLICA_OK : newer ? RF_REPLICA_NEWER : RF_REPLICA_FAILED);
-    /* A replica with one of these answers gets the row by a later repair (docs/repair.md), or by a hint after DIFFERS.
+    /* A replica with one of these answers gets the row by a later repair (core/control/repair/README.md), or by a hint after DIFFERS.
      * A replica that is starting also answers DIFFERS. An overloaded one (BUSY) has not refused, and gets a hint. */
     replica->refused = answer->status == RF_STORE_FULL || answer->status == RF_STORE_AHEAD ||
                        answer->status == RF_STORE_DIFFERS || answer->status == RF_STORE_TOO_OLD ||

@@ -1,4 +1,4 @@
-/* Rows of ranges that this node has given up: other nodes own them now, and merges leave them out (docs/topology.md, rule
+/* Rows of ranges that this node has given up: other nodes own them now, and merges leave them out (core/control/topology/README.md, rule
  * M13). Thread: owner. */
 #ifndef RF_STORAGE_PART_FORMER_H
 #define RF_STORAGE_PART_FORMER_H

@@ -11,7 +11,7 @@ bool rf_row_is_dead(const struct rf_row *row, uint64_t wall_ms);
 
 /* A dead row may go for two reasons. The first: all owners have had it for longer than the table's grace period, and
  * they accept nothing older any more. It may then go from a node on which no other file, and no log, has an older
- * version of its key (docs/repair.md). Returns the highest version to which that applies; 0: none.
+ * version of its key (core/control/repair/README.md). Returns the highest version to which that applies; 0: none.
  * @param settled of the row's token, or the lowest one of a file's (rf_marks_settled) */
 uint64_t rf_purge_floor(const struct rf_table_policy *policy, uint64_t settled);
 

@@ -1,4 +1,4 @@
-/* Checks of rows, which replicas compare (docs/repair.md). */
+/* Checks of rows, which replicas compare (core/control/repair/README.md). */
 #include "test_util.h"
 
 #include "format/compare.h"

@@ -1,4 +1,4 @@
-/* The map of a cluster: the rules for the next one, and its bytes (docs/topology.md). */
+/* The map of a cluster: the rules for the next one, and its bytes (core/control/topology/README.md). */
 #include "test_util.h"
 
 #include <stdio.h>

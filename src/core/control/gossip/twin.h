@@ -42,7 +42,7 @@ void rf_twin_address(struct rf_control *control, uint64_t node);
  * map, which may have revoked a client's rights. After three intervals of gossip (at least 1 s) rf_twin_run clears `unconfirmed`
  * without an exchange and without that map, unless a claim is open. */
 void rf_twin_exchanged(struct rf_control *control);
-/* May this node serve requests (rule L7 of docs/repair.md)? */
+/* May this node serve requests (rule L7 of core/control/streaming/README.md)? */
 bool rf_twin_may_serve(const struct rf_control *control);
 void rf_twin_run(struct rf_control *control); /* in every step */
 /* The random number and the age of this process: the end of a PROBE_ACK about its own node. */

@@ -1,4 +1,4 @@
-/* A conversation with one partner about the rows of one table (docs/repair.md). Who asks drives it; who answers keeps
+/* A conversation with one partner about the rows of one table (core/control/repair/README.md). Who asks drives it; who answers keeps
  * only the tickets of its marks, and without them one comparison is repeated. */
 #ifndef RF_CORE_CONTROL_REPAIR_COMPARE_H
 #define RF_CORE_CONTROL_REPAIR_COMPARE_H

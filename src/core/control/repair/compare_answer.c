@@ -111,7 +111,7 @@ static void summed(struct rf_control *control, struct rf_survey *survey)
     }
 }
 
-/* C1: a comparison begins at the lower mark of both sides. */
+/* A1: a comparison begins at the lower mark of both sides. */
 static void marked(struct rf_control *control, struct rf_survey *survey)
 {
     struct rf_compare *compare = survey->context;
@@ -164,7 +164,7 @@ static void compare_ranges(struct rf_control *control, struct rf_compare *compar
         refuse(control, compare, RF_COMPARE_OTHER);
         return;
     }
-    if (body->window.to > rf_hlc_make(control->now.wall_ms, 0)) { /* C3 */
+    if (body->window.to > rf_hlc_make(control->now.wall_ms, 0)) { /* A3 */
         refuse(control, compare, RF_COMPARE_AHEAD);
         return;
     }

@@ -221,7 +221,7 @@ static void got_sums(struct rf_control *control, struct rf_compare *compare,
             rf_compare_stop(control, compare, "the partner's answer makes no sense");
             return;
         }
-        compare->window.from = answer->window.from; /* C1 */
+        compare->window.from = answer->window.from; /* A1 */
         add_up_all(control, compare);
         return;
     }

@@ -1,4 +1,4 @@
-/* Which replicas are compared when (docs/repair.md). */
+/* Which replicas are compared when (core/control/repair/README.md). */
 #ifndef RF_CORE_CONTROL_REPAIR_REPAIR_H
 #define RF_CORE_CONTROL_REPAIR_REPAIR_H
 

@@ -1,5 +1,5 @@
 /* Surveys: questions to all partitions of this node's store, whose answers are put together
- * (docs/repair.md). Comparisons and rebuilds consist of them, on both sides. */
+ * (core/control/repair/README.md). Comparisons and rebuilds consist of them, on both sides. */
 #ifndef RF_CORE_CONTROL_REPAIR_SURVEY_H
 #define RF_CORE_CONTROL_REPAIR_SURVEY_H
 

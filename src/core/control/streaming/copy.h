@@ -1,5 +1,5 @@
 /* Copying rows from the other owners: those that a disk has lost (rebuild.h), and those of ranges that this node gets.
- * See docs/repair.md, rules L2 and L3, and docs/topology.md, rules M6 and M11. */
+ * See core/control/streaming/README.md, rules L2 and L3, and core/control/topology/README.md, rules M6 and M11. */
 #ifndef RF_CORE_CONTROL_STREAMING_COPY_H
 #define RF_CORE_CONTROL_STREAMING_COPY_H
 

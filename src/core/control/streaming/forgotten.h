@@ -1,4 +1,4 @@
-/* Finds own rows whose deletes the other replicas have forgotten, while a chunk is copied (copy.h; docs/repair.md, rule L2).
+/* Finds own rows whose deletes the other replicas have forgotten, while a chunk is copied (copy.h; core/control/streaming/README.md, rule L2).
  *
  * A row that is older than tombstone_grace, and of whose key no partner has anything, was deleted: a tombstone of the same version
  * takes its place. Where a partner has an older version, no delete can be forgotten, and a tombstone would hide that version, which

@@ -2,7 +2,7 @@
  *
  * Snapshots of different nodes are taken at different moments. When owners changed in between, rows lie in the snapshots
  * of nodes that no longer own them, and their present owners have none. So a restored node says "not found" only after it has
- * asked every member, and keeps the rows of ranges that it gave up until no member needs them (docs/repair.md).
+ * asked every member, and keeps the rows of ranges that it gave up until no member needs them (core/control/streaming/README.md).
  *
  * It works within a rebuild, and uses the conversation and the copy of struct rf_rebuild. */
 #ifndef RF_CORE_CONTROL_STREAMING_GATHER_H

@@ -1,4 +1,4 @@
-/* Owners change (docs/topology.md): this node copies the ranges that it gets; all members learn how far each arriving owner
+/* Owners change (core/control/topology/README.md): this node copies the ranges that it gets; all members learn how far each arriving owner
  * is; the step ends when all of them have everything. */
 #ifndef RF_CORE_CONTROL_STREAMING_MOVE_H
 #define RF_CORE_CONTROL_STREAMING_MOVE_H

@@ -1,4 +1,4 @@
-/* Rebuilding: this node's partitions have lost rows, and get them back from the other owners (docs/repair.md). */
+/* Rebuilding: this node's partitions have lost rows, and get them back from the other owners (core/control/streaming/README.md). */
 #ifndef RF_CORE_CONTROL_STREAMING_REBUILD_H
 #define RF_CORE_CONTROL_STREAMING_REBUILD_H
 

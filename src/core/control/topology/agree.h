@@ -1,4 +1,4 @@
-/* Agreement on the next map of the cluster (docs/topology.md): one decision for each epoch. */
+/* Agreement on the next map of the cluster (core/control/topology/README.md): one decision for each epoch. */
 #ifndef RF_CORE_CONTROL_TOPOLOGY_AGREE_H
 #define RF_CORE_CONTROL_TOPOLOGY_AGREE_H
 

@@ -1,4 +1,4 @@
-/* Rows that a replica has lost come back from the other owners (docs/repair.md, rules L1 to L5). */
+/* Rows that a replica has lost come back from the other owners (core/control/streaming/README.md, rules L1 to L5). */
 #include "repair_util.h"
 
 #define ITEMS 6000u

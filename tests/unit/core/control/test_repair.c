@@ -1,4 +1,4 @@
-/* Comparisons of replicas (docs/repair.md). Nothing but comparisons moves rows between the nodes. */
+/* Comparisons of replicas (core/control/repair/README.md). Nothing but comparisons moves rows between the nodes. */
 #include "repair_util.h"
 
 #define DAY_MS UINT64_C(86400000)
@@ -185,7 +185,7 @@ static void overwritten_keys_do_not_stop_marks(void **state)
     stop(bench);
 }
 
-/* C2: a row with an old version, which reaches one replica long after its range was compared, reaches the others. */
+/* A2: a row with an old version, which reaches one replica long after its range was compared, reaches the others. */
 static void late_rows_are_found(void **state)
 {
     (void)state;
@@ -207,7 +207,7 @@ static uint64_t mark_ms(const struct bench *bench, uint32_t node, const char *ke
     return rf_hlc_ms(rf_marks_lowest(bench->stores[node].marks[token % CONTROL_PARTITIONS], token));
 }
 
-/* C2: for a minute clients write 1,000 items a second with timestamps of yesterday, and each misses one replica. Marks fall, and
+/* A2: for a minute clients write 1,000 items a second with timestamps of yesterday, and each misses one replica. Marks fall, and
  * rise again when the stream has ended. Then nothing differs. */
 static void a_stream_of_old_writes(void **state)
 {
@@ -232,7 +232,7 @@ static void a_stream_of_old_writes(void **state)
     stop(bench);
 }
 
-/* C3: a node whose clock is a month ahead asks whether its partners are equal to it up to then. No mark rises above the
+/* A3: a node whose clock is a month ahead asks whether its partners are equal to it up to then. No mark rises above the
  * clock of a partner, so that no delete counts as known by all too early. */
 static void clock_ahead_raises_no_mark(void **state)
 {

@@ -1,4 +1,4 @@
-/* Who votes on the map of a cluster with more owners than voters (docs/topology.md): twelve control machines in three racks. */
+/* Who votes on the map of a cluster with more owners than voters (core/control/topology/README.md): twelve control machines in three racks. */
 #define NODES 12u
 #include "control_util.h"
 

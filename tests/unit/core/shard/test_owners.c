@@ -1,4 +1,4 @@
-/* Requests while owners change (rules M1 to M5 of docs/topology.md). Three copies, R = W = 2. Nodes 1, 2 and 3 own every
+/* Requests while owners change (rules M1 to M5 of core/control/topology/README.md). Three copies, R = W = 2. Nodes 1, 2 and 3 own every
  * key, and node 4 takes the place of node 1. Node 0 coordinates. */
 #include "coordinator_util.h"
 

@@ -36,7 +36,7 @@ static int set_up_counts(void **state)
     return set_up_table(state, &table);
 }
 
-/* Versions are too old to be stored after a second (rule C4 of docs/repair.md). */
+/* Versions are too old to be stored after a second (rule A4 of core/control/repair/README.md). */
 static int set_up_short(void **state)
 {
     struct rf_table table = test_table(TABLE);
