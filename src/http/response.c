@@ -50,7 +50,8 @@ const char *rf_http_status_text(uint16_t status)
     return "Unknown";
 }
 
-bool rf_http_is_value(const char *text)
+/* With CR LF in a value, whoever chose it could write fields, or a whole response, of their own. */
+static bool is_value(const char *text)
 {
     for (const char *at = text; *at != 0; at++) {
         if (((uint8_t)*at < 0x20 && *at != '\t') || *at == 0x7f) {
@@ -60,13 +61,11 @@ bool rf_http_is_value(const char *text)
     return true;
 }
 
-static void put_field(struct rf_buf *buf, struct rf_http_field field)
+void rf_response_add(struct rf_http_response *response, const char *name, const char *value)
 {
-    if (rf_http_is_value(field.value)) {
-        rf_buf_append_str(buf, field.name);
-        rf_buf_append_str(buf, ": ");
-        rf_buf_append_str(buf, field.value);
-        rf_buf_append_str(buf, "\r\n");
+    rf_assert(response->n_fields < RF_HTTP_FIELDS_MAX);
+    if (value != NULL && is_value(value)) {
+        response->fields[response->n_fields++] = (struct rf_http_field){name, value};
     }
 }
 
@@ -97,10 +96,11 @@ void rf_http_write(struct rf_buf *buf, const struct rf_http_response *response)
         rf_buf_append_str(buf, response->content_type);
     }
     rf_buf_append_str(buf, "\r\n");
-    for (uint32_t i = 0; i < RF_HTTP_FIELDS_MAX; i++) {
-        if (response->fields[i].name != NULL) {
-            put_field(buf, response->fields[i]);
-        }
+    for (uint32_t i = 0; i < response->n_fields; i++) {
+        rf_buf_append_str(buf, response->fields[i].name);
+        rf_buf_append_str(buf, ": ");
+        rf_buf_append_str(buf, response->fields[i].value);
+        rf_buf_append_str(buf, "\r\n");
     }
     if (!response->keep_alive) {
         rf_buf_append_str(buf, "Connection: close\r\n");

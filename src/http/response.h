@@ -4,10 +4,10 @@
 
 #include "base/buf.h"
 
-#define RF_HTTP_FIELDS_MAX 10u
+#define RF_HTTP_FIELDS_MAX 16u
 
 struct rf_http_field {
-    const char *name; /* NULL: none */
+    const char *name;
     const char *value;
 };
 
@@ -17,7 +17,8 @@ struct rf_http_response {
     const char          *date;          /* as in RFC 9110, 5.6.7; NULL: no such field */
     const char          *cache_control; /* NULL: no such field */
     struct rf_slice      body;
-    struct rf_http_field fields[RF_HTTP_FIELDS_MAX]; /* further ones */
+    struct rf_http_field fields[RF_HTTP_FIELDS_MAX]; /* further ones: rf_response_add */
+    uint32_t             n_fields;
     bool                 keep_alive;
     bool                 keep_alive_asked; /* by an HTTP/1.0 client */
     bool
@@ -25,10 +26,8 @@ struct rf_http_response {
     bool head_only; /* answer to HEAD: the length of the body, but no body */
 };
 
-/* Returns whether a text may be the value of a field. With CR LF in it, whoever chose the value could write fields, or a whole
- * response, of his own. */
-bool rf_http_is_value(const char *text);
-/* Fields without a valid value are left out. */
+/* Appends a header field, unless its value is NULL or has a control character. Both texts are borrowed until the response is written. */
+void        rf_response_add(struct rf_http_response *response, const char *name, const char *value);
 void        rf_http_write(struct rf_buf *buf, const struct rf_http_response *response);
 const char *rf_http_status_text(uint16_t status);
 

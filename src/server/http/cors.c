@@ -44,21 +44,19 @@ const struct rf_route rf_cors_preflight = {.method = RF_HTTP_OPTIONS, .handler =
 void rf_cors_permit(const struct rf_exchange *exchange, struct rf_http_response *response)
 {
     const struct rf_addresses *known = &exchange->host->live.cors_origins;
-    struct rf_http_field      *to = &response->fields[RF_HTTP_FIELDS_MAX - 4];
-    bool                       asks = exchange->route == &rf_cors_preflight;
-    if (known->n !=
-        0) { /* also without a permission: a cache must not give this answer to a page that has one */
-        to[2] = (struct rf_http_field){"Vary", "Origin"};
+    /* Also without a permission: a cache must not give this answer to a page that has one. */
+    if (known->n != 0) {
+        rf_response_add(response, "Vary", "Origin");
     }
     if (exchange->origin == 0 ||
         exchange->origin > known->n) { /* a reload may have changed the list */
         return;
     }
-    to[0] =
-        (struct rf_http_field){"Access-Control-Allow-Origin", known->list[exchange->origin - 1]};
-    to[1] = asks ? (struct rf_http_field){"Access-Control-Allow-Headers", REQUEST_HEADERS}
-                 : (struct rf_http_field){"Access-Control-Expose-Headers", ANSWER_HEADERS};
-    if (asks) {
-        to[3] = (struct rf_http_field){"Access-Control-Max-Age", AGE_S};
+    rf_response_add(response, "Access-Control-Allow-Origin", known->list[exchange->origin - 1]);
+    if (exchange->route == &rf_cors_preflight) {
+        rf_response_add(response, "Access-Control-Allow-Headers", REQUEST_HEADERS);
+        rf_response_add(response, "Access-Control-Max-Age", AGE_S);
+    } else {
+        rf_response_add(response, "Access-Control-Expose-Headers", ANSWER_HEADERS);
     }
 }

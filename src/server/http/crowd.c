@@ -92,14 +92,15 @@ struct rf_slice rf_crowd_refusal(struct rf_shard_host *host)
         rf_problem_json(&body, RF_OVERLOADED, "the node is overloaded", "-",
                         rf_slice_str("\"write_outcome\":\"not_applied\""));
         rf_buf_clear(&crowd->refusal);
-        rf_http_write(&crowd->refusal, &(struct rf_http_response){
-                                           .status = 503,
-                                           .cache_control = "no-store",
-                                           .content_type = "application/problem+json",
-                                           .body = rf_buf_slice(&body),
-                                           .keep_alive = true,
-                                           .fields = {{"Retry-After", "1"}},
-                                       });
+        struct rf_http_response response = {
+            .status = 503,
+            .cache_control = "no-store",
+            .content_type = "application/problem+json",
+            .body = rf_buf_slice(&body),
+            .keep_alive = true,
+        };
+        rf_response_add(&response, "Retry-After", "1");
+        rf_http_write(&crowd->refusal, &response);
         crowd->refusal.failed = crowd->refusal.failed || body.failed;
         rf_buf_fini(&body);
     }

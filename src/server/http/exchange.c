@@ -599,31 +599,23 @@ static const char *date_of(struct rf_shard_host *host)
 /* Adds the fields that the exchange has collected. */
 static void add_fields(const struct rf_exchange *exchange, struct rf_http_response *response)
 {
-    struct rf_http_field *fields = response->fields;
     if (exchange->replicas[0] != 0) {
-        fields[1] = (struct rf_http_field){"Ringfort-Replicas", exchange->replicas};
-    }
-    if (response->status == 503 || response->status == 429) {
-        fields[2] = (struct rf_http_field){"Retry-After", "1"};
+        rf_response_add(response, "Ringfort-Replicas", exchange->replicas);
     }
     if (response->status == 429 && exchange->limited) {
         const struct rf_quota *quota = &exchange->host->clients.quota;
-        fields[2].value = quota->retry;
-        fields[3] = (struct rf_http_field){"RateLimit-Policy", quota->policy};
-        fields[4] = (struct rf_http_field){"RateLimit", quota->state};
+        rf_response_add(response, "Retry-After", quota->retry);
+        rf_response_add(response, "RateLimit-Policy", quota->policy);
+        rf_response_add(response, "RateLimit", quota->state);
+    } else if (response->status == 503 || response->status == 429) {
+        rf_response_add(response, "Retry-After", "1");
     }
-    if (exchange->context != NULL) {
-        fields[3] = (struct rf_http_field){"Ringfort-Context", exchange->context};
+    rf_response_add(response, "Ringfort-Context", exchange->context);
+    rf_response_add(response, "Ringfort-TTL", exchange->ttl);
+    for (uint32_t i = 0; exchange->page_fields != NULL && i < RF_PAGE_FIELDS; i++) {
+        rf_response_add(response, exchange->page_fields[i].name, exchange->page_fields[i].value);
     }
-    if (exchange->ttl != NULL) {
-        fields[4] = (struct rf_http_field){"Ringfort-TTL", exchange->ttl};
-    }
-    if (exchange->page_fields != NULL) { /* in place of the fields of items */
-        memcpy(&fields[1], exchange->page_fields, RF_PAGE_FIELDS * sizeof(fields[0]));
-    }
-    if (exchange->coordinator != NULL) {
-        fields[5] = (struct rf_http_field){"Ringfort-Coordinator", exchange->coordinator};
-    }
+    rf_response_add(response, "Ringfort-Coordinator", exchange->coordinator);
     rf_cors_permit(exchange, response);
 }
 
@@ -678,7 +670,7 @@ void rf_exchange_answer(struct rf_exchange *exchange, uint16_t status, const cha
         .head_only = exchange->method == RF_HTTP_HEAD,
     };
     if (field != NULL) {
-        response.fields[0] = *field;
+        rf_response_add(&response, field->name, field->value);
     }
     add_fields(exchange, &response);
     host->clients.by_class[status / 100 % 6]++;

@@ -182,10 +182,8 @@ static int submit(struct rf_exchange *exchange, const struct rf_http_response *r
     if (response->content_type != NULL) {
         fields[n++] = field("content-type", response->content_type);
     }
-    for (uint32_t i = 0; i < RF_HTTP_FIELDS_MAX; i++) {
-        if (response->fields[i].name != NULL && rf_http_is_value(response->fields[i].value)) {
-            fields[n++] = field(response->fields[i].name, response->fields[i].value);
-        }
+    for (uint32_t i = 0; i < response->n_fields; i++) {
+        fields[n++] = field(response->fields[i].name, response->fields[i].value);
     }
     return nghttp2_submit_response(exchange->conn->http2->session, exchange->stream.id, fields, n,
                                    exchange->response.size == 0 ? NULL : &body);
