@@ -353,25 +353,6 @@ struct rf_result rf_http_parse(struct rf_slice bytes, struct rf_http_request *re
     return interpret(request, http_1_0);
 }
 
-size_t rf_http_alike(struct rf_slice bytes, const uint8_t *head,
-                     const struct rf_http_request *request)
-{
-    size_t front = (size_t)(request->query.data - head); /* method, path and any '?' */
-    size_t back = request->head_size - front - request->query.size;
-    size_t end = front;
-    rf_assert(front != 0 && front + request->query.size < request->head_size);
-    if (bytes.size < front + back || memcmp(bytes.data, head, front) != 0) {
-        return 0;
-    }
-    while (head[front - 1] == '?' && end < bytes.size - back && is_target_char(bytes.data[end])) {
-        end++;
-    }
-    bool fits = end <= RF_HTTP_TARGET_MAX && end + back <= RF_HTTP_HEAD_MAX;
-    return fits && memcmp(bytes.data + end, head + request->head_size - back, back) == 0
-               ? end + back
-               : 0;
-}
-
 bool rf_http_decidable(struct rf_slice bytes, size_t *seen)
 {
     size_t at = *seen;

@@ -45,12 +45,6 @@ struct rf_http_request {
 RF_CHECKED struct rf_result rf_http_parse(struct rf_slice         bytes,
                                           struct rf_http_request *ret_request);
 
-/* Do the bytes begin with a valid head that equals an earlier one, apart from its query? That is much faster to decide than to parse
- * them. Returns the size of that head; 0: they do not, or it is not complete.
- * @param head the bytes that rf_http_parse has accepted as `request` */
-size_t rf_http_alike(struct rf_slice bytes, const uint8_t *head,
-                     const struct rf_http_request *request);
-
 /* After RF_MORE: may rf_http_parse decide now that more bytes have come? So that a head in many small pieces is
  * not parsed from its start for each of them. *seen: bytes that earlier calls, or the parser, have looked at. */
 bool rf_http_decidable(struct rf_slice bytes, size_t *seen);

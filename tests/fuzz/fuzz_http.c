@@ -39,20 +39,6 @@ static void check_chunks(struct rf_slice bytes)
     rf_buf_fini(&parts);
 }
 
-/* What counts as alike must be a valid head with the same meaning. */
-static void check_alike(struct rf_slice bytes, const struct rf_http_request *first)
-{
-    struct rf_http_request second;
-    struct rf_slice rest = rf_slice(bytes.data + first->head_size, bytes.size - first->head_size);
-    size_t          size = rf_http_alike(rest, bytes.data, first);
-    if (size != 0) {
-        require(rf_ok(rf_http_parse(rest, &second)) && second.head_size == size);
-        require(second.method == first->method && rf_slice_eq(second.path, first->path));
-        require(second.content_length == first->content_length &&
-                second.keep_alive == first->keep_alive);
-    }
-}
-
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct rf_http_request request;
@@ -64,7 +50,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         require(request.head_size <= size && request.n_headers <= RF_HTTP_HEADERS_MAX);
         check_slice(request.path, bytes);
         check_slice(request.query, bytes);
-        check_alike(bytes, &request);
         for (uint32_t i = 0; i < request.n_headers; i++) {
             check_slice(request.headers[i].name, bytes);
             check_slice(request.headers[i].value, bytes);

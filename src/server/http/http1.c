@@ -231,22 +231,6 @@ static bool is_for_items(const struct rf_http_conn *http, const struct rf_http_r
            route->right == RF_RIGHT_ITEMS;
 }
 
-/* Refuses the whole requests from bytes[at] on that are like the one at the front. They need no parsing. Returns where they end. */
-static size_t refuse_alike(struct rf_http_conn *http, const struct rf_http_request *request,
-                           struct rf_slice bytes, size_t at)
-{
-    while (!rf_http1_is_full(http)) {
-        size_t head =
-            rf_http_alike(rf_slice(bytes.data + at, bytes.size - at), bytes.data, request);
-        if (head == 0 || head + request->content_length > bytes.size - at) {
-            break;
-        }
-        at += head + (size_t)request->content_length;
-        answer_refusal(http);
-    }
-    return at;
-}
-
 /* When the node has too much to do, a request for items waits. If there is still no room after the wait, this refuses it with a
  * prepared 503, which costs little. Returns the bytes used. 0: it is let in, or waits, or needs an answer of its own. */
 static size_t turn_away(struct rf_http_conn *http, const struct rf_http_request *request,
@@ -272,7 +256,7 @@ static size_t turn_away(struct rf_http_conn *http, const struct rf_http_request 
     http->started_us = 0;
     http->skip = size > bytes.size ? size - bytes.size : 0;
     answer_refusal(http);
-    return size < bytes.size ? refuse_alike(http, request, bytes, (size_t)size) : bytes.size;
+    return size < bytes.size ? (size_t)size : bytes.size;
 }
 
 /* Takes one request, or its head, off the front. Returns the bytes used, 0 when more must come. */

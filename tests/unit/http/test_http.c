@@ -531,49 +531,11 @@ static void addresses_of_urls(void **state)
     url_has_address("https://host:123456789", "");
 }
 
-static size_t alike(const char *first, const char *next, size_t size)
-{
-    struct rf_http_request request;
-    uint8_t               *copy = malloc(size); /* so that the sanitizer detects a read behind it */
-    memcpy(copy, next, size);
-    assert_int_equal(RF_OK, rf_http_parse(rf_slice_str(first), &request).rc);
-    size_t found = rf_http_alike(rf_slice(copy, size), (const uint8_t *)first, &request);
-    free(copy);
-    return found;
-}
-
-/* S157: a refusal skips the parser only for a complete head that has the same route, length and fields. */
-static void heads_that_are_alike(void **state)
-{
-    (void)state;
-#define REST " HTTP/1.1\r\n" HOST "Content-Length: 2\r\n\r\n"
-    static const char        first[] = "PUT /a?key=12" REST, longer[] = "PUT /a?key=345" REST;
-    static const char *const others[] = {
-        "GET /a?key=12" REST,
-        "PUT /b?key=12" REST,
-        "PUT /a?key=1 2" REST,
-        "PUT /a?key=1\r2" REST,
-        "PUT /a?key=12 HTTP/1.1\r\n" HOST "Content-Length: 3\r\n\r\n",
-        "PUT /a?key=12 HTTP/1.1\r\n" HOST "Content-Length: 2\r\nConnection: close\r\n\r\n",
-    };
-    assert_int_equal(strlen(first), alike(first, "PUT /a?key=12" REST "{}", strlen(first) + 2));
-    assert_int_equal(strlen(longer), alike(first, longer, strlen(longer)));
-    for (size_t size = 1; size < strlen(longer); size++) {
-        assert_int_equal(0, alike(first, longer, size));
-    }
-    for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++) {
-        assert_int_equal(0, alike(first, others[i], strlen(others[i])));
-    }
-    assert_int_equal(0, alike("PUT /a" REST, "PUT /ab" REST, strlen("PUT /ab" REST)));
-#undef REST
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(chunked_bodies),
         cmocka_unit_test(heads_in_pieces),
-        cmocka_unit_test(heads_that_are_alike),
         cmocka_unit_test(valid_forms),
         cmocka_unit_test(absolute_form),
         cmocka_unit_test(accepted_media),
