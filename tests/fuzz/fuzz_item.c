@@ -2,7 +2,7 @@
 #include "fuzz.h"
 
 #include "server/api/items/batch_request.h"
-#include "server/api/items/item_request.h"
+#include "server/api/item_request.h"
 
 /* The scanner for simple bodies and the JSON library must return the same result. */
 static void compare_paths(const struct rf_item_request *item, struct rf_slice query,

@@ -1,6 +1,8 @@
 /* Every route of a node. A new one is a row here and a handler in api.h. `tools/make_rest_reference.py` makes
  * docs/rest.md of this table. */
+#include "server/api/admin/admin.h"
 #include "server/api/api.h"
+#include "server/api/items/items.h"
 #include "server/http/events.h"
 
 #define JSON "application/json"

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "server/api/items/item_request.h"
+#include "server/api/item_request.h"
 
 static struct rf_item_request item;
 

@@ -2,7 +2,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "http/json.h"
-#include "server/api/api.h"
+#include "server/api/admin/admin.h"
 #include "server/host/control_host.h"
 
 #define CHANGES 2u /* the definition, and the confirmation by the other nodes */

@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "http/json.h"
 #include "io/clock.h"
-#include "server/api/api.h"
+#include "server/api/admin/admin.h"
 
 static const char *explain_failure(enum rf_rc rc)
 {

@@ -1,7 +1,7 @@
 /* /health: may this node get requests, and can the cluster serve them? */
 #include "base/assert.h"
 #include "http/json.h"
-#include "server/api/api.h"
+#include "server/api/admin/admin.h"
 #include "server/api/admin/plugins.h"
 #include "server/host/reload.h"
 #include "server/http/relay.h"

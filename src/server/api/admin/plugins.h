@@ -2,7 +2,7 @@
 #ifndef RF_SERVER_API_ADMIN_PLUGINS_H
 #define RF_SERVER_API_ADMIN_PLUGINS_H
 
-#include "server/api/api.h"
+#include "server/api/admin/admin.h"
 
 /* Describes a plugin of the table that is switched off. False: there is none. */
 bool rf_api_plugin_problem(const struct rf_server_table *table, char ret_text[512]);

@@ -6,8 +6,9 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "http/json.h"
-#include "server/api/api.h"
+#include "server/api/admin/admin.h"
 #include "server/api/admin/topology_json.h"
+#include "server/api/table_lookup.h"
 #include "server/host/control_host.h"
 
 #define PATH "/admin/v1/repairs"

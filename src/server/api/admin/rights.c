@@ -9,7 +9,7 @@
 #include "base/name.h"
 #include "http/json.h"
 #include "ring/map_rights.h"
-#include "server/api/api.h"
+#include "server/api/admin/admin.h"
 #include "server/catalog/rights.h"
 #include "server/http/access.h"
 

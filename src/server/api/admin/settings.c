@@ -4,7 +4,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "http/json.h"
-#include "server/api/api.h"
+#include "server/api/admin/admin.h"
 #include "server/host/reload.h"
 
 /* ---- The settings in force ---------------------------------------------------------------- */

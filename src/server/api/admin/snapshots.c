@@ -5,8 +5,9 @@
 
 #include "base/mem.h"
 #include "io/clock.h"
-#include "server/api/api.h"
+#include "server/api/admin/admin.h"
 #include "server/api/admin/snapshot_list.h"
+#include "server/api/table_lookup.h"
 
 #define BODY_MAX 4096u
 

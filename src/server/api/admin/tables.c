@@ -5,7 +5,8 @@
 #include "base/mem.h"
 #include "base/name.h"
 #include "http/json.h"
-#include "server/api/api.h"
+#include "server/api/admin/admin.h"
+#include "server/api/table_lookup.h"
 
 /* ---- Reading ------------------------------------------------------------------------------ */
 

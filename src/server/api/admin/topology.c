@@ -6,7 +6,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "http/json.h"
-#include "server/api/api.h"
+#include "server/api/admin/admin.h"
 #include "server/api/admin/topology_json.h"
 #include "server/host/control_host.h"
 

@@ -4,10 +4,10 @@
 
 #include "base/assert.h"
 #include "http/json.h"
-#include "server/api/api.h"
-#include "server/api/admin/plan_report.h"
 #include "ring/map_tables.h"
 #include "ring/map_voters.h"
+#include "server/api/admin/admin.h"
+#include "server/api/admin/plan_report.h"
 #include "server/host/control_host.h"
 #include "server/host/shard_host.h"
 

@@ -4,7 +4,7 @@
  * this version. If another client's write has come first, the machine stores nothing, and all begins anew. */
 #include "base/assert.h"
 #include "base/mem.h"
-#include "server/api/api.h"
+#include "server/api/items/items.h"
 
 static void on_written(struct rf_item_op *op, const struct rf_reply *reply);
 

@@ -3,81 +3,20 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "config/tree.h"
 #include "format/set.h"
 #include "http/json.h"
 #include "io/clock.h"
 #include "plugins/call/conflict.h"
-#include "server/api/api.h"
+#include "server/api/item_request.h"
 #include "server/api/items/context.h"
 #include "server/api/items/idempotency.h"
-#include "server/api/items/item_request.h"
+#include "server/api/items/items.h"
+#include "server/api/table_lookup.h"
 #include "server/http/access.h"
 #include "server/http/quota.h"
 #include "server/http/relay.h"
 
 /* ---- Table and replicas ------------------------------------------------------------------- */
-
-enum rf_rc rf_api_no_table(const struct rf_server *server, const char *name, char ret_detail[256])
-{
-    const struct rf_server_table *known = rf_catalog_find(&server->catalog, name);
-    const char                   *names[64];
-    uint32_t                      n = 0;
-    if (known != NULL) { /* its plugin was refused, or this thread gets it in a moment */
-        snprintf(ret_detail, 256, "%.250s",
-                 known->problem[0] == 0 ? "the table was just made; try again" : known->problem);
-        return RF_QUORUM_UNAVAILABLE;
-    }
-    for (uint32_t at = 0;
-         n < 64 && (known = rf_table_slots_next(&server->catalog.tables, &at)) != NULL;) {
-        names[n++] = known->config.table;
-    }
-    const char *meant = rf_did_you_mean(name, names, n);
-    snprintf(ret_detail, 256, "no table '%s'%s%s%s", name, meant == NULL ? "" : "; did you mean '",
-             meant == NULL ? "" : meant, meant == NULL ? "" : "'?");
-    return RF_TABLE_NOT_FOUND;
-}
-
-static const char *table_name(const struct rf_item_request *item)
-{
-    return item->table[0] == 0 ? "default" : item->table;
-}
-
-const struct rf_table *rf_api_table(struct rf_shard_host *host, struct rf_item_request *item)
-{
-    const struct rf_view *view = rf_shard_view(host->shard);
-    const char           *name = table_name(item);
-    if (atomic_load(&host->base.server->left)) {
-        item->rc = RF_NODE_LEFT;
-        return NULL;
-    }
-    if (view == NULL) {
-        item->rc = RF_STARTING;
-        snprintf(item->detail, sizeof(item->detail),
-                 "the node has just started and waits for the other members");
-        return NULL;
-    }
-    if (atomic_load(&host->base.server->second_cluster)) {
-        item->rc = RF_NODE_LEFT;
-        snprintf(item->detail, sizeof(item->detail), "%s", RF_SECOND_CLUSTER);
-        return NULL;
-    }
-    const struct rf_table *table = rf_view_table(view, rf_slice_str(name));
-    if (table == NULL) {
-        item->rc = rf_api_no_table(host->base.server, name, item->detail);
-        item->elsewhere = item->rc == RF_QUORUM_UNAVAILABLE;
-    } else if (table->replicas == NULL && table->misplaced) {
-        item->rc = RF_QUORUM_UNAVAILABLE;
-        snprintf(item->detail, sizeof(item->detail), "%s", RF_MISPLACED);
-        item->elsewhere = true;
-    } else if (rf_conflict_merges(table->conflict) && rf_guard_is_off(table->conflict)) {
-        item->rc = RF_PLUGIN_OFF;
-        snprintf(item->detail, sizeof(item->detail),
-                 "the table's conflict plugin has failed on this node, and is not called now");
-        item->elsewhere = true;
-    }
-    return item->elsewhere ? NULL : table;
-}
 
 /* Names of the replicas for Ringfort-Replicas, so that clients can go straight to one (D21). */
 static void name_replicas(struct rf_exchange *exchange, const struct rf_table *table,
@@ -169,7 +108,7 @@ static bool check_item(struct rf_exchange *exchange, struct rf_item_request *ite
                                       [RF_CLIENT_PUT] = RF_MAY_WRITE,
                                       [RF_CLIENT_DELETE] = RF_MAY_DELETE};
     if (item->rc == RF_OK) {
-        item->rc = rf_access_item(exchange->role, may[item->kind], table_name(item),
+        item->rc = rf_access_item(exchange->role, may[item->kind], rf_item_table(item),
                                   rf_buf_slice(&item->key), item->detail);
     }
     if (item->rc != RF_OK) {

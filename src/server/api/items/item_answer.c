@@ -8,9 +8,9 @@
 #include "http/json.h"
 #include "io/clock.h"
 #include "plugins/call/conflict.h"
-#include "server/api/api.h"
 #include "server/api/items/context.h"
 #include "server/api/items/explain_json.h"
+#include "server/api/items/items.h"
 
 #define BODY_KEEP_MAX (256u * 1024)
 

@@ -3,8 +3,8 @@
 #include "base/mem.h"
 #include "format/set.h"
 #include "io/clock.h"
-#include "server/api/api.h"
-#include "server/api/items/item_request.h"
+#include "server/api/item_request.h"
+#include "server/api/items/items.h"
 #include "server/http/connection.h"
 #include "server/http/watch.h"
 

@@ -1,4 +1,4 @@
-#include "server/api/items/item_request.h"
+#include "server/api/item_request.h"
 
 #include <jansson.h>
 #include <stdio.h>

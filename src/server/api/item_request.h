@@ -1,8 +1,8 @@
 /* An item request taken apart: from query and JSON body to checked fields. No exchange, no ring, no
  * clock: a pure function of its input, so that it can be tested and fuzzed alone.
  * Thread: any. Blocks: no. */
-#ifndef RF_SERVER_API_ITEMS_ITEM_REQUEST_H
-#define RF_SERVER_API_ITEMS_ITEM_REQUEST_H
+#ifndef RF_SERVER_API_ITEM_REQUEST_H
+#define RF_SERVER_API_ITEM_REQUEST_H
 
 #include "base/blob.h"
 #include "base/buf.h"
@@ -65,6 +65,11 @@ void rf_item_take(struct rf_item_request *item, enum rf_item_field field, struct
 /* Takes the bytes of the value, in place of a JSON body. */
 void rf_item_take_raw(struct rf_item_request *item, struct rf_slice value);
 bool rf_item_given(const struct rf_item_request *item, enum rf_item_field field);
+/* The name of the request's table. */
+static inline const char *rf_item_table(const struct rf_item_request *item)
+{
+    return item->table[0] == 0 ? "default" : item->table;
+}
 /* One more {"pointer", "detail"}; `field` is the member's or parameter's name. */
 void rf_item_error(struct rf_item_request *item, const char *field, const char *text);
 void rf_item_fini(struct rf_item_request *item);

@@ -1,0 +1,104 @@
+/* The handlers of the routes for administration, health and metrics, and what they share. server/api/api.h has the contract of a
+ * handler. */
+#ifndef RF_SERVER_API_ADMIN_ADMIN_H
+#define RF_SERVER_API_ADMIN_ADMIN_H
+
+#include "server/api/admin/ask.h"
+
+/* health.c */
+void rf_api_health_live(struct rf_exchange *exchange);
+void rf_api_health_ready(struct rf_exchange *exchange);
+void rf_api_health_cluster(struct rf_exchange *exchange);
+/* Why the node should get no requests: a word for programs, and a sentence with what to do. */
+struct rf_not_ready {
+    const char *word, *text; /* NULL: it is ready */
+};
+struct rf_not_ready rf_api_not_ready(struct rf_shard_host *host);
+
+/* admin.c */
+/* "normal", "joining" … for an enum rf_member_state. */
+const char *rf_api_member_state(uint8_t state);
+void        rf_api_ring(struct rf_exchange *exchange);
+void        rf_api_status(struct rf_exchange *exchange);
+void        rf_api_locate(struct rf_exchange *exchange);
+void        rf_api_node_list(struct rf_exchange *exchange);
+void        rf_api_node_get(struct rf_exchange *exchange);
+void        rf_api_hints(struct rf_exchange *exchange);
+void        rf_api_drain(struct rf_exchange *exchange);
+void        rf_api_clock_accept(struct rf_exchange *exchange);
+
+/* settings.c */
+void rf_api_config(struct rf_exchange *exchange);
+void rf_api_reload(struct rf_exchange *exchange);
+void rf_api_log_level(struct rf_exchange *exchange);
+
+/* compactions.c */
+void rf_api_flush(struct rf_exchange *exchange);
+void rf_api_compaction_start(struct rf_exchange *exchange);
+void rf_api_compaction_list(struct rf_exchange *exchange);
+void rf_api_compaction_get(struct rf_exchange *exchange);
+void rf_api_compaction_cancel(struct rf_exchange *exchange);
+
+/* repairs.c */
+void rf_api_repair_start(struct rf_exchange *exchange);
+void rf_api_repair_list(struct rf_exchange *exchange);
+void rf_api_repair_get(struct rf_exchange *exchange);
+void rf_api_repair_cancel(struct rf_exchange *exchange);
+void rf_api_repair_pause(struct rf_exchange *exchange);
+void rf_api_repair_resume(struct rf_exchange *exchange);
+/* Takes over the body, appends the metrics of repairs, or the member "repair" of the status, and then calls `finish`,
+ * which finishes the exchange and frees the body. The exchange's request is not valid any more then. */
+void rf_api_add_repairs(struct rf_exchange *exchange, struct rf_buf *body, bool metrics,
+                        void (*finish)(struct rf_exchange *exchange, struct rf_buf *body));
+
+/* topology.c */
+void rf_api_plan_get(struct rf_exchange *exchange);
+void rf_api_plan_add(struct rf_exchange *exchange);
+void rf_api_plan_cancel(struct rf_exchange *exchange);
+void rf_api_plan_commit(struct rf_exchange *exchange);
+void rf_api_plan_recover(struct rf_exchange *exchange);
+void rf_api_decommission(struct rf_exchange *exchange);
+
+/* change.c */
+/* Lets the members agree on a change of the map, and answers when all live nodes use it: with `status` and {`members`, "state": "done"}. Or
+ * with 202, when some do not use it yet. @param command DEFINE, DROP or GRANT, with `name` and `text` @param members taken over */
+void rf_api_change(struct rf_exchange *exchange, enum rf_topology_command command, const char *name,
+                   struct rf_slice text, uint16_t status, struct rf_buf *members);
+
+/* tables.c */
+void rf_api_table_list(struct rf_exchange *exchange);
+void rf_api_table_get(struct rf_exchange *exchange);
+void rf_api_table_stats(struct rf_exchange *exchange);
+bool rf_api_table_exists(const struct rf_exchange *exchange);
+void rf_api_table_put(struct rf_exchange *exchange);
+void rf_api_table_drop(struct rf_exchange *exchange);
+
+/* rights.c */
+void rf_api_role_list(struct rf_exchange *exchange);
+bool rf_api_role_exists(const struct rf_exchange *exchange);
+void rf_api_role_set(struct rf_exchange *exchange);
+void rf_api_role_remove(struct rf_exchange *exchange);
+void rf_api_token_list(struct rf_exchange *exchange);
+void rf_api_token_create(struct rf_exchange *exchange);
+void rf_api_token_revoke(struct rf_exchange *exchange);
+
+/* snapshots.c */
+void rf_api_snapshot_create(struct rf_exchange *exchange);
+void rf_api_snapshot_list(struct rf_exchange *exchange);
+void rf_api_snapshot_get(struct rf_exchange *exchange);
+void rf_api_snapshot_remove(struct rf_exchange *exchange);
+
+/* plugins.c */
+void rf_api_plugin_list(struct rf_exchange *exchange);
+void rf_api_plugin_enable(struct rf_exchange *exchange);
+
+/* metrics.c */
+/* Calls `answer`, which finishes the exchange, when the counters of all shard threads (rf_shard_host_sum_stats) contain
+ * what they did before this call. The exchange's request is not valid any more then. */
+void rf_api_with_counters(struct rf_exchange *exchange,
+                          void (*answer)(struct rf_exchange *exchange));
+/* Appends a metric without labels. A name that ends in _total is a counter, the others are gauges. */
+void rf_api_metric(struct rf_buf *body, const char *name, const char *help, uint64_t value);
+void rf_api_metrics(struct rf_exchange *exchange);
+
+#endif

@@ -1,0 +1,52 @@
+/* The handlers of the routes for items, and what they share. server/api/api.h has the contract of a handler. */
+#ifndef RF_SERVER_API_ITEMS_ITEMS_H
+#define RF_SERVER_API_ITEMS_ITEMS_H
+
+#include "server/api/item_request.h"
+#include "server/http/exchange.h"
+
+/* item.c */
+void rf_api_item_get(struct rf_exchange *exchange);
+void rf_api_item_put(struct rf_exchange *exchange);
+void rf_api_item_delete(struct rf_exchange *exchange);
+/* /api/v1/tables/{table}/items/{key}: values travel as they are. */
+void rf_api_raw_get(struct rf_exchange *exchange);
+void rf_api_raw_put(struct rf_exchange *exchange);
+void rf_api_raw_delete(struct rf_exchange *exchange);
+/* item_answer.c: the reply to an operation of item.c. */
+void rf_api_item_answer(struct rf_item_op *op, const struct rf_reply *reply);
+/* batch.c defines these two for all operations. They answer the request, or store the operation's result if it belongs to a
+ * batch. @param extra further members as JSON text; NULL: none @param etag NULL: none */
+void rf_api_item_result(struct rf_item_op *op, uint16_t status, struct rf_slice body,
+                        const struct rf_http_field *etag);
+void rf_api_item_problem(struct rf_item_op *op, enum rf_rc rc, const char *detail,
+                         const char *extra);
+/* Ends the text in `extra`, for rf_api_item_problem. Returns it; without memory `otherwise`. */
+const char *rf_api_extra(struct rf_buf *extra, const char *otherwise);
+/* Appends a row of a listing as an object. RF_ITEM_NOT_FOUND: a reader gets nothing of it. Else the plugin of its table fails.
+ * @param values or only key and version */
+enum rf_rc rf_api_put_listed(struct rf_buf *body, const struct rf_item_op *op,
+                             const struct rf_row *row, bool values);
+/* list.c */
+void rf_api_list(struct rf_exchange *exchange);
+/* batch.c */
+void rf_api_batch(struct rf_exchange *exchange);
+/* For it: makes an operation of a request, or its result when that is refused. @param keyed Idempotency-Key of the batch; data NULL:
+ * none @param number of the operation in it */
+void rf_api_make_op(struct rf_exchange *exchange, struct rf_item_op *op,
+                    struct rf_item_request *item, struct rf_slice keyed, uint32_t number);
+/* Is the body JSON by its headers? RF_OK, or RF_UNSUPPORTED_MEDIA with a sentence. */
+enum rf_rc rf_api_check_json(const struct rf_exchange *exchange, const char **ret_why);
+/* The condition of a write does not hold. @param tag of the item; "": there is none */
+void rf_api_item_unmet(struct rf_item_op *op, const char *tag);
+/* The entity tag of the row: changes with everything that a reader could get. */
+void rf_api_tag(const struct rf_row *row, char ret_tag[RF_TAG_SIZE]);
+/* watch.c: the operation, a read or a listing, is answered when the item or the list changes. False: no memory. */
+bool rf_api_make_watch(struct rf_item_op *op, const struct rf_item_request *item);
+/* Such an operation has read. True: the client knows that already, or the read is to be tried again: the request rests until the
+ * next read, or has its answer. @param tag of what was read, with RF_OK @param expiry_ms when that changes by itself; 0: never */
+bool rf_api_watch_rests(struct rf_item_op *op, enum rf_rc rc, const char *tag, uint64_t expiry_ms);
+/* conditional.c: the operation, a write, is performed when the exchange's precondition holds. False: no memory. */
+bool rf_api_make_conditional(struct rf_item_op *op);
+
+#endif
