@@ -26,7 +26,9 @@ static const uint8_t values[256] = {
 #include <tmmintrin.h>
 
 /* Twelve bytes and sixteen characters at a time, after Mula and Lemire, "Faster Base64 Encoding and Decoding Using AVX2 Instructions"
- * (2018). Both functions read and write 16 bytes in each round, and leave the end of the text to the caller. */
+ * (2018). Both functions read and write 16 bytes in each round, and leave the end of the text to the caller.
+ * Without them, JSON requests with values of 16 KiB cost a cluster of three nodes about 7 % more CPU time. OpenSSL's EVP_DecodeBlock
+ * is no replacement: it accepts blanks, padding in the middle, and leftover bits. */
 #define HAS_VECTORS() __builtin_cpu_supports("ssse3")
 
 /* Returns how many groups of three bytes it has encoded. */
