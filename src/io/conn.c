@@ -704,7 +704,7 @@ static void take_reads(struct rf_reads *reads)
 }
 
 /* Small reads wait until the other ready sockets are read. The kernel's code then runs many times in a row, and so does ours, which
- * keeps both in the processor's caches (docs/decisions/300). */
+ * keeps both in the processor's caches (cohort scheduling: Larus and Parkes, 2002). */
 static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *space)
 {
     struct rf_conn  *conn = stream->data;

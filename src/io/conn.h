@@ -62,8 +62,8 @@ RF_CHECKED struct rf_result rf_loop_init(struct rf_loop *loop);
 /* The time of this turn of the loop. The clock is read by the first call in a turn. */
 struct rf_time rf_loop_now(struct rf_loop *loop);
 /* Returns whether work that costs less in larger portions should wait for the next turn. That is so while input keeps coming, for
- * less than a millisecond and one more turn. After `true` the loop does not sleep, so the work never waits while the thread is idle
- * (docs/decisions/275). Only to be called from on_turn. */
+ * less than a millisecond and one more turn. After `true` the loop does not sleep, so the work never waits while the thread is idle.
+ * Only to be called from on_turn. */
 bool rf_loop_gathers(struct rf_loop *loop);
 /* All connections and handles must be closed and the loop have run out. */
 void rf_loop_fini(struct rf_loop *loop);

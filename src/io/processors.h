@@ -13,7 +13,7 @@ uint64_t rf_memory_limit(const char *root);
 #define RF_REQUEST_THREADS_MAX 64u /* the largest node.threads */
 
 /* The default number of request threads, 1 to RF_REQUEST_THREADS_MAX: one fewer than the processors, because the log, merges and
- * gossip need one, too (decision 110), and at most one for each 64 MiB of memory. @param processors at least 1 */
+ * gossip need one, too, and at most one for each 64 MiB of memory. @param processors at least 1 */
 uint32_t rf_request_threads(uint32_t processors, uint64_t memory_bytes);
 
 #endif

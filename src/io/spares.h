@@ -1,5 +1,5 @@
 /* Empty buffers that the connections of a loop share. The next connection that needs one gets memory that is still in the processor's
- * caches (docs/decisions/304). Thread: the loop's. Blocks: no. */
+ * caches. Thread: the loop's. Blocks: no. */
 #ifndef RF_IO_SPARES_H
 #define RF_IO_SPARES_H
 

@@ -303,7 +303,7 @@ static void set_options(SSL_CTX *context, enum rf_tls_role role)
                                      SSL_OP_CIPHER_SERVER_PREFERENCE |
                                      SSL_OP_IGNORE_UNEXPECTED_EOF);
     SSL_CTX_set_read_ahead(context, 1);
-    /* OpenSSL's three suites of TLS 1.3, with the cheapest one first (docs/decisions/259). */
+    /* OpenSSL's three suites of TLS 1.3, with the cheapest one first. AES-128 is as strong as the key exchange, X25519. */
     SSL_CTX_set_ciphersuites(
         context, "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256");
     SSL_CTX_set1_groups_list(context, peer || role == RF_TLS_HTTPS ? KEY_GROUPS : ALL_GROUPS);

@@ -27,7 +27,9 @@
 #include "storage/file/whole_file.h"
 
 #define SEGMENT_MAX (16u * 1024 * 1024) /* bytes of a WAL segment */
-#define WAL_ALLOCATE (1u << 20)         /* docs/decisions/023 */
+/* The WAL allocates this much ahead, because syncing a file that has grown also commits the file system's journal. Allocating whole
+ * segments would cost a small node 16 MiB for each shard. */
+#define WAL_ALLOCATE (1u << 20)
 #define NO_THREAD "a thread cannot be started: check the limits of processes and of memory"
 
 /* ---- Configuration ------------------------------------------------------------------------ */

@@ -1,4 +1,5 @@
-/* GET /console: the files of the web console (docs/decisions/253). */
+/* GET /console: the files of the web console. They are compiled in, so they always fit the node. They hold no data and
+ * need no credential: the page uses the public API. */
 #include "server/api/console.h"
 
 #include <stdio.h>

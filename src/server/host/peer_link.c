@@ -1,5 +1,6 @@
 /* Links to peers. A node sends its requests over the link that it dialed and gets the answers on it; links that others
- * dialed bring their requests (docs/decisions/002-links.md).
+ * dialed bring their requests. One shared link for each pair would need a rule for simultaneous dials, and would have to move
+ * between threads.
  *
  * Out: rf_link_send for requests, rf_link_answer for answers. In: on_data, take_frames, route_frame. shard_host.h
  * declares the public functions. */

@@ -16,7 +16,7 @@
 
 #define HINTS_MAX_BYTES (UINT64_C(1) << 30) /* hints that a node keeps for one other node */
 #define ROUNDS_MAX 4000u                    /* steps of the machine in one turn of the loop */
-/* Steps are small, so that events and effects stay in the processor's cache (docs/decisions/276). */
+/* Step once this many events are queued. A longer queue falls out of the CPU cache before it is processed. */
 #define CATCH_UP_EVENTS 32u
 #define EFFECTS_MAX 160u
 #define BUNDLE_GAP 24u /* effects that are searched for the next message of a bundle */
@@ -295,7 +295,7 @@ void rf_shard_host_catch_up(struct rf_shard_host *host)
 }
 
 /* Begins the next group of the log. While input keeps coming, the group waits for further turns of
- * the loop, so that more writes share its sync (docs/decisions/275). */
+ * the loop, so that more writes share its sync. */
 static void kick_log(struct rf_shard_host *host)
 {
     if (host->log_has_more && rf_loop_gathers(&host->base.loop)) {
@@ -643,7 +643,7 @@ struct rf_result rf_shard_host_init(struct rf_shard_host *host, struct rf_server
 }
 
 /* With SCHED_BATCH this thread does not preempt the one that wakes it, so each turn of the loop finds more work. With
- * two request threads a PUT costs half as much CPU (docs/decisions/075-request-threads.md). */
+ * two request threads a PUT costs half as much CPU. */
 static void prefer_batches(void)
 {
     struct sched_param none = {0};

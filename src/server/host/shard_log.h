@@ -7,7 +7,7 @@
 #include "storage/engine.h"
 
 /* Logs that share a thread. It syncs one after the other, so writes of the others gather meanwhile and share
- * their next sync (docs/decisions/076-log-threads.md). */
+ * their next sync. The price is latency: on a busy node a write waits for up to this many syncs. */
 #define RF_LOGS_PER_THREAD 4u
 
 struct rf_shard_log {

@@ -1,5 +1,5 @@
-/* The rate at which repairs and copies may move rows now: repair.bandwidth, or less while that would delay this node's clients
- * (docs/decisions/289-background-work-yields-to-clients.md). Pure and without allocation. Thread: one. Blocks: no. */
+/* The rate at which repairs and copies may move rows now: repair.bandwidth, or less while that would delay this node's clients.
+ * Pure and without allocation. Thread: one. Blocks: no. */
 #ifndef RF_SERVER_HOST_THROTTLE_H
 #define RF_SERVER_HOST_THROTTLE_H
 

@@ -1,4 +1,5 @@
-/* Counts the connections of each IP address over all threads, for limits.max_connections_per_address (docs/decisions/239).
+/* Counts the connections of each IP address over all threads, for limits.max_connections_per_address.
+ * The count is exact: counters by hash would need no lock, but would refuse clients for the connections of others.
  * Thread: any. Blocks: takes a mutex for one look-up, when a connection begins or ends. */
 #ifndef RF_SERVER_HTTP_ADDRESSES_H
 #define RF_SERVER_HTTP_ADDRESSES_H

@@ -3,7 +3,7 @@
  *
  * Above the limit, connections rest in a queue and are not read, so their requests gather in the sockets. A connection has its turn
  * when there is room: then all that it has sent is served. If its rest ends without room, all of it is refused with a 503, before
- * bodies and credentials are looked at. Other routes, and other nodes, are never refused (docs/decisions/150 and 260).
+ * bodies and credentials are looked at. Other routes, and other nodes, are never refused.
  * Thread: that of the host. Blocks: no. */
 #ifndef RF_SERVER_HTTP_CROWD_H
 #define RF_SERVER_HTTP_CROWD_H

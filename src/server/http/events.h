@@ -1,4 +1,4 @@
-/* Sends the lines of the log to clients as server-sent events (docs/decisions/238). The log keeps its recent lines, and a reader is
+/* Sends the lines of the log to clients as server-sent events. The log keeps its recent lines, and a reader is
  * a position in them, so a thread that logs never waits for a client. Thread: the host's. */
 #ifndef RF_SERVER_HTTP_EVENTS_H
 #define RF_SERVER_HTTP_EVENTS_H

@@ -1,6 +1,6 @@
 /* HTTP/2 (RFC 9113) with nghttp2: each stream is one exchange, and answers do not wait for each other. The head of a request
  * becomes the text of an HTTP/1.1 head, so that one strict parser decides for both versions what a request is.
- * docs/decisions/174 has the limits. */
+ * README.md has the limits. */
 #include <nghttp2/nghttp2.h>
 #include <stdio.h>
 

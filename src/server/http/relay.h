@@ -1,5 +1,5 @@
 /* Requests for a table that this node cannot use, because it lacks a plugin: another member performs them, and its answer goes
- * to the client (docs/decisions/127). They travel as HTTP to its port for peers, one hop at most. Thread: that of the host. */
+ * to the client. They travel as HTTP to its port for peers, one hop at most. Thread: that of the host. */
 #ifndef RF_SERVER_HTTP_RELAY_H
 #define RF_SERVER_HTTP_RELAY_H
 

@@ -1,4 +1,6 @@
-/* POST /admin/v1/flush, and /admin/v1/compactions: jobs that merge all files of the node (docs/decisions/236). */
+/* POST /admin/v1/flush, and /admin/v1/compactions: jobs that merge all files of the node.
+ * A compaction can take hours, so it is answered with 202 and a job; a flush takes seconds, and is answered when it is done. Only one
+ * compaction runs at a time: the store has one flag for each table and partition, so cancelling one job would silently end another. */
 #include <stdio.h>
 
 #include "base/assert.h"

@@ -37,7 +37,7 @@ static void finish(struct rf_exchange *exchange)
         siblings = siblings || op->siblings;
     }
     rf_json_close(&body, "]");
-    /* Without siblings, an import needs no idempotency key (docs/decisions/231). */
+    /* Where the latest write wins, an import can repeat a batch without an idempotency key, which saves a Paxos round for each item. */
     rf_json_bool(&body, "siblings", siblings);
     rf_json_close(&body, "}");
     if (body.failed) { /* the operations have been carried out */

@@ -1,4 +1,4 @@
-/* Conditional writes: If-Match and If-None-Match on a PUT, POST or DELETE (docs/decisions/184).
+/* Conditional writes: If-Match and If-None-Match on a PUT, POST or DELETE.
  *
  * A strong read finds the present version. When the condition holds, the write is given to the machine as the one that follows
  * this version. If another client's write has come first, the machine stores nothing, and all begins anew. */

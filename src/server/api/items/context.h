@@ -1,4 +1,4 @@
-/* Contexts of clients: which values of a key they have seen, for tables that keep siblings (D23, docs/decisions/101).
+/* Contexts of clients: which values of a key they have seen, for tables that keep siblings.
  * Text: base64url without padding of a format number (1), a count n (1), n x {store id (8), newest stamp seen (8)} and a
  * tag (8), numbers little-endian. The tag is a SipHash with the cluster's secret over table, key and entries: a client
  * that mixes up two keys must not replace values that it has never seen. Pure functions. Thread: any. Blocks: no. */
