@@ -160,7 +160,7 @@ static void poll_all(struct handle *handle)
             handle->last = done[i].status;
             rf_assert(handle->last == RF_STORE_STORED || handle->last == RF_STORE_FOUND ||
                       handle->last == RF_STORE_ABSENT);
-            rf_blob_drop(done[i].row.blob);
+            rf_blob_drop(rf_store_done_blob(&done[i]));
             if (handle->sent_ns != NULL) {
                 uint64_t at = handle->finished - handle->sent_first + i;
                 rf_histogram_record(handle->latency_ns,
@@ -361,10 +361,12 @@ static void submit_put(struct handle *handle, const char key[BENCH_KEY], struct 
     for (;;) {
         struct rf_store_op op = {
             .kind = RF_STORE_APPLY,
-            .mode = RF_APPLY_REFUSE_IF_NEWER,
+            .as.apply.mode = RF_APPLY_REFUSE_IF_NEWER,
             .table = TABLE,
             .token = token,
-            .row = {.version = {handle->hlc++, 1}, .key = rf_slice(key, BENCH_KEY), .value = value},
+            .as.apply.row = {.version = {handle->hlc++, 1},
+                             .key = rf_slice(key, BENCH_KEY),
+                             .value = value},
         };
         if (rf_lsm_ops.submit(handle->store, &op, &done).rc == RF_PENDING) {
             handle->submitted++;
@@ -390,7 +392,7 @@ static bool ringfort_get(void *self, const char key[BENCH_KEY], size_t value_byt
     struct rf_store_op   op = {.kind = RF_STORE_READ,
                                .table = TABLE,
                                .token = token_of(handle, key),
-                               .row = {.key = rf_slice(key, BENCH_KEY)}};
+                               .as.read.key = rf_slice(key, BENCH_KEY)};
     if (rf_lsm_ops.submit(handle->store, &op, &done).rc == RF_PENDING) {
         handle->submitted++; /* not in memory, or not logged yet: `poll` has the result */
         if (run_cold_reads(handle)) {
@@ -401,8 +403,8 @@ static bool ringfort_get(void *self, const char key[BENCH_KEY], size_t value_byt
         bench_check(done.status != RF_STORE_FOUND && done.status != RF_STORE_ABSENT, "ringfort",
                     "a read was not answered");
         found = done.status == RF_STORE_FOUND;
-        rf_assert(!found || done.row.value.size == value_bytes);
-        rf_blob_drop(found ? done.row.blob : NULL);
+        rf_assert(!found || done.as.read.row.value.size == value_bytes);
+        rf_blob_drop(found ? done.as.read.row.blob : NULL);
     }
     after_op(handle);
     return found;

@@ -61,7 +61,7 @@ static void put(struct rf_store *store, uint64_t table, uint64_t key)
     for (size_t i = 0; i < value_bytes; i += 8) {
         memcpy(value + i, &(uint64_t){key * (i + 1)}, 8);
     }
-    rf_assert(rf_ok(rf_row_copy(&row, &op.row)));
+    rf_assert(rf_ok(rf_row_copy(&row, &op.as.apply.row)));
     (void)rf_lsm_ops.submit(store, &op, &done).rc;
 }
 

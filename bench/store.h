@@ -14,7 +14,7 @@ static inline void bench_sync_log(struct rf_store *store)
         rf_store_log_end(store);
     }
     while (rf_lsm_ops.poll(store, &done, 1) == 1) {
-        rf_blob_drop(done.row.blob);
+        rf_blob_drop(rf_store_done_blob(&done));
     }
 }
 

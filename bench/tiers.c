@@ -40,7 +40,13 @@ static struct rf_store_op op_of(enum rf_store_kind kind, uint64_t key, struct rf
                               .key = rf_slice((const uint8_t *)&key, sizeof(key)),
                               .value = value};
     struct rf_store_op op = {.kind = kind, .table = TABLE, .token = rf_hash64(row.key, 0)};
-    rf_assert(rf_ok(rf_row_copy(&row, &op.row)));
+    struct rf_row      copy;
+    rf_assert(rf_ok(rf_row_copy(&row, &copy)));
+    if (kind == RF_STORE_READ) {
+        op.as.read = (struct rf_read_op){.key = copy.key, .blob = copy.blob};
+    } else {
+        op.as.apply.row = copy;
+    }
     return op;
 }
 
@@ -74,7 +80,7 @@ static bool read_key(struct rf_store *store, uint64_t key)
         rf_store_cold_end(store, read);
         rf_assert(rf_lsm_ops.poll(store, &done, 1) == 1);
     }
-    rf_blob_drop(done.row.blob);
+    rf_blob_drop(rf_store_done_blob(&done));
     return done.status == RF_STORE_FOUND;
 }
 

@@ -23,7 +23,7 @@ void rf_event_drop(const struct rf_event *event)
         rf_blob_drop(event->as.message.row.blob);
         break;
     case RF_EV_STORED:
-        rf_blob_drop(event->as.stored.row.blob);
+        rf_blob_drop(rf_store_done_blob(&event->as.stored));
         break;
     case RF_EV_VIEW:
         rf_view_drop(event->as.view);

@@ -92,9 +92,9 @@ struct rf_message {
     bool     digest;      /* READ: a digest is enough; READ_ACK: the row is without its value */
     bool
                     watched; /* READ, LIST: notify the requester when the key, or one with the prefix `context`, is written next */
-    bool            sees_all; /* UPDATE: see struct rf_store_op */
+    bool            sees_all; /* UPDATE: see struct rf_update_op */
     struct rf_slice context; /* UPDATE: what the client has seen; LIST: a prefix; LIST_ACK: a key */
-    /* LIST: see struct rf_store_op. row.key: go on behind it, may be empty */
+    /* LIST: see struct rf_scan_op. row.key: go on behind it, may be empty */
     uint32_t partition, n_partitions, max_bytes;
     uint64_t token_last;
     uint64_t
@@ -117,7 +117,7 @@ struct rf_message {
     struct rf_slice
         body_end; /* of the sender: what follows `body`. The receiver finds it in `body` */
 
-    struct rf_idem idem; /* WRITE, UPDATE: see struct rf_store_op */
+    struct rf_idem idem; /* WRITE, UPDATE: see store_api/store_op.h */
     struct rf_row
         row; /* WRITE, UPDATE, READ, HINT and their answers; key.size 0: only the version counts */
 };

@@ -132,10 +132,11 @@ static void send_event(struct rf_sim *sim, struct rf_sim_node *node, uint32_t fr
 /* An owner has performed a write: its dot exists from now on, also that of a delete. */
 static void saw_update(struct rf_sim *sim, const struct rf_store_done *done)
 {
-    struct rf_row bare = {.version = done->dot, .flags = RF_ROW_TOMBSTONE, .key = done->row.key};
-    uint32_t      key = rf_sim_key_number(done->row.key);
-    rf_sim_saw_row(sim, &done->row);
-    if (!rf_sim_is_issued(sim, &done->dot, key)) {
+    struct rf_row bare = {
+        .version = done->as.update.dot, .flags = RF_ROW_TOMBSTONE, .key = done->as.update.row.key};
+    uint32_t key = rf_sim_key_number(done->as.update.row.key);
+    rf_sim_saw_row(sim, &done->as.update.row);
+    if (!rf_sim_is_issued(sim, &done->as.update.dot, key)) {
         rf_sim_saw_row(sim, &bare);
     }
     rf_sim_performed(sim, done);
@@ -245,17 +246,18 @@ void rf_sim_submit(struct rf_sim *sim, struct rf_sim_node *node, uint32_t shard,
 {
     struct rf_store_done done;
     uint64_t             number = 0; /* of the client's write */
-    if (op->kind == RF_STORE_APPLY && op->mode != RF_APPLY_COMPARE && op->mode != RF_APPLY_REFUSE &&
-        op->table == RF_SIM_TABLE) {
-        rf_sim_saw_row(sim, &op->row);
-        number = rf_sim_op_of(sim, &op->row);
-    } else if (op->kind == RF_STORE_TAKE && op->table == RF_SIM_TABLE) {
-        saw_rows(sim, op->row.value);
+    if (op->kind == RF_STORE_APPLY && op->as.apply.mode != RF_APPLY_COMPARE &&
+        op->as.apply.mode != RF_APPLY_REFUSE && op->table == RF_SIM_TABLE) {
+        rf_sim_saw_row(sim, &op->as.apply.row);
+        number = rf_sim_op_of(sim, &op->as.apply.row);
+    } else if (op->kind == RF_STORE_INGEST && op->table == RF_SIM_TABLE) {
+        saw_rows(sim, op->as.ingest.rows);
         node->takes++;
     } else if (op->kind == RF_STORE_UPDATE) {
         rf_sim_begin_update(sim, node, op);
-    } else if (op->table == RF_TABLE_META && op->row.value.size != 0) {
-        share_state(sim, &op->row);
+    } else if (op->kind == RF_STORE_APPLY && op->table == RF_TABLE_META &&
+               op->as.apply.row.value.size != 0) {
+        share_state(sim, &op->as.apply.row);
     }
     bool at_once = rf_ok(rf_sim_store_submit(node->store, shard, op, &done));
     if (!at_once || done.status == RF_STORE_STORED) {
@@ -356,7 +358,7 @@ static void do_effect(struct rf_sim *sim, struct rf_sim_node *node, uint32_t mac
         break;
     case RF_FX_STORE:
         if (sim->gossip_only) {
-            rf_blob_drop(effect->as.store.row.blob);
+            rf_blob_drop(rf_store_op_blob(&effect->as.store));
         } else {
             do_store(sim, node, machine, &effect->as.store);
         }

@@ -150,7 +150,7 @@ void rf_sim_recycle(struct rf_sim *sim, struct rf_sim_event *event)
     if (event->kind == RF_SIM_MAIL) {
         rf_event_drop(&event->as.event);
     } else if (event->kind == RF_SIM_STORE) {
-        rf_blob_drop(event->as.store.row.blob);
+        rf_blob_drop(rf_store_op_blob(&event->as.store));
     }
     event->next = sim->queue.free;
     sim->queue.free = event;

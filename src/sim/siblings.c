@@ -300,11 +300,12 @@ void rf_sim_check_siblings(struct rf_sim *sim, struct rf_sim_op *op, const struc
 void rf_sim_performed(struct rf_sim *sim, const struct rf_store_done *done)
 {
     struct rf_set set;
-    rf_assert(done->status == RF_STORE_UPDATED && rf_ok(rf_set_open(&done->row, &set)));
+    rf_assert(done->status == RF_STORE_UPDATED && rf_ok(rf_set_open(&done->as.update.row, &set)));
     for (uint32_t i = 0; i < set.n_values; i++) {
-        struct rf_sim_op *write = rf_ballot_compare(rf_set_value_at(&set, i).dot, done->dot) == 0
-                                      ? writer_at(sim, &done->row, &set, i)
-                                      : NULL;
+        struct rf_sim_op *write =
+            rf_ballot_compare(rf_set_value_at(&set, i).dot, done->as.update.dot) == 0
+                ? writer_at(sim, &done->as.update.row, &set, i)
+                : NULL;
         if (write == NULL || !write->keyed) {
             continue;
         }
@@ -338,8 +339,8 @@ static void remove_update(struct rf_sim *sim, uint64_t i)
 void rf_sim_begin_update(struct rf_sim *sim, const struct rf_sim_node *node,
                          const struct rf_store_op *op)
 {
-    struct update update = {op->tag, node->index, node->incarnation, rf_sim_key_number(op->row.key),
-                            0};
+    struct update update = {op->tag, node->index, node->incarnation,
+                            rf_sim_key_number(op->as.update.row.key), 0};
     rf_buf_append(&sim->updates, &update, sizeof(update));
     rf_assert(!sim->updates.failed);
 }

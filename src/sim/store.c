@@ -103,7 +103,7 @@ static void close_engine(struct rf_sim_store *store)
         }
         while ((n = rf_lsm_ops.poll(one, done, 16)) != 0) {
             for (uint32_t i = 0; i < n; i++) {
-                rf_blob_drop(done[i].row.blob);
+                rf_blob_drop(rf_store_done_blob(&done[i]));
             }
         }
     }
@@ -446,8 +446,9 @@ enum rf_store_status rf_sim_store_get(struct rf_sim_store *store, uint64_t table
         return row != NULL ? RF_STORE_FOUND : RF_STORE_ABSENT;
     }
     struct rf_store_done done = {0};
-    struct rf_store_op op = {.kind = RF_STORE_READ, .table = table, .token = token, .row.key = key};
-    struct rf_store   *one = rf_engine_store(store->engine, shard_of(store, token));
+    struct rf_store_op   op = {
+          .kind = RF_STORE_READ, .table = table, .token = token, .as.read.key = key};
+    struct rf_store *one = rf_engine_store(store->engine, shard_of(store, token));
     /* Called between steps, when no operation is under way: the disk answers at once. */
     rf_disk_cold_one_in(store->disk, 0);
     bool answered = rf_ok(rf_lsm_ops.submit(one, &op, &done));
@@ -456,9 +457,9 @@ enum rf_store_status rf_sim_store_get(struct rf_sim_store *store, uint64_t table
         return RF_STORE_FAILED;
     }
     if (done.status != RF_STORE_FOUND) {
-        rf_blob_drop(done.row.blob);
+        rf_blob_drop(done.as.read.row.blob);
     } else {
-        *ret_row = done.row;
+        *ret_row = done.as.read.row;
     }
     return done.status;
 }

@@ -32,7 +32,8 @@ struct rf_cold_read {
 
 static bool is_same_key(const struct rf_store_op *a, const struct rf_store_op *b)
 {
-    return a->token == b->token && a->table == b->table && rf_slice_eq(a->row.key, b->row.key);
+    return a->token == b->token && a->table == b->table &&
+           rf_slice_eq(rf_store_op_key(a), rf_store_op_key(b));
 }
 
 static struct rf_cold_read **bucket_of(struct rf_cold_queue *queue, uint64_t token)
@@ -57,6 +58,26 @@ bool rf_cold_has(const struct rf_store *store, const struct rf_store_op *op)
 
 /* ---- Beginning ---------------------------------------------------------------------------- */
 
+/* Gives a copy of an operation its own reference. Without a blob, the caller's key or row does not stay, and is copied.
+ * False: no memory. */
+static bool retain(struct rf_store_op *op)
+{
+    if (rf_blob_take(rf_store_op_blob(op)) != NULL || rf_store_op_of_partition(op)) {
+        return true; /* a scan keeps its own copy of the operation */
+    }
+    if (op->kind == RF_STORE_READ) {
+        struct rf_read_op *read = &op->as.read;
+        read->blob = rf_blob_copy(read->key);
+        read->key.data = read->blob == NULL ? NULL : read->blob->data;
+        return read->blob != NULL;
+    }
+    struct rf_row *row = op->kind == RF_STORE_APPLY    ? &op->as.apply.row
+                         : op->kind == RF_STORE_UPDATE ? &op->as.update.row
+                                                       : &op->as.paxos.row;
+    struct rf_row  borrowed = *row;
+    return rf_ok(rf_row_copy(&borrowed, row));
+}
+
 static struct rf_result new_read(struct rf_store *store, const struct rf_store_op *op,
                                  struct rf_cold_read **ret_read)
 {
@@ -69,13 +90,9 @@ static struct rf_result new_read(struct rf_store *store, const struct rf_store_o
     }
     read->op = *op;
     read->losses_over = store->tables.losses.over;
-    if (op->row.blob == NULL && op->row.key.size != 0 &&
-        !rf_ok(rf_row_copy(&op->row, &read->op.row))) {
+    if (!retain(&read->op)) {
         rf_mem_free(read);
         return rf_result(RF_NO_MEMORY);
-    }
-    if (op->row.blob != NULL) {
-        rf_blob_take(op->row.blob);
     }
     read->waiters_end = &read->waiters;
     rf_assert(store->cold.n < RF_COLD_MAX);
@@ -99,7 +116,7 @@ static void free_read(struct rf_store *store, struct rf_cold_read *read)
     fini_lookup(&read->row);
     fini_lookup(&read->record);
     rf_scan_free(read->scan);
-    rf_blob_drop(read->op.row.blob);
+    rf_blob_drop(rf_store_op_blob(&read->op));
     rf_assert(store->cold.n != 0);
     store->cold.n--;
     rf_mem_free(read);
@@ -119,8 +136,10 @@ struct rf_result rf_cold_wait(struct rf_store *store, const struct rf_store_op *
     struct rf_cold_read *owner = find_key(store, op);
     rf_assert(owner != NULL);
     RF_TRY(new_read(store, op, &read));
-    if (op->trace != RF_TRACE_OFF) {
-        read->op.trace = RF_TRACE_QUEUED;
+    if (rf_store_op_trace(op) != RF_TRACE_OFF) {
+        enum rf_trace_wish *trace =
+            op->kind == RF_STORE_READ ? &read->op.as.read.trace : &read->op.as.apply.trace;
+        *trace = RF_TRACE_QUEUED;
     }
     *owner->waiters_end = read;
     owner->waiters_end = &read->next;
@@ -169,10 +188,11 @@ struct rf_result rf_cold_start(struct rf_store *store, const struct rf_store_op 
 {
     struct rf_cold_read *read = NULL;
     RF_TRY(new_read(store, op, &read));
-    struct rf_slice hash = rf_slice(read->op.idem.hash, RF_IDEM_HASH);
-    if (!take_lookup(store, &read->row, row, op->table, read->op.row.key) ||
-        (record != NULL &&
-         !take_lookup(store, &read->record, record, RF_TABLE_IDEMPOTENCY, hash))) {
+    const struct rf_idem *idem = rf_store_op_idem(&read->op);
+    rf_assert((idem == NULL) == (record == NULL));
+    if (!take_lookup(store, &read->row, row, op->table, rf_store_op_key(&read->op)) ||
+        (record != NULL && !take_lookup(store, &read->record, record, RF_TABLE_IDEMPOTENCY,
+                                        rf_slice(idem->hash, RF_IDEM_HASH)))) {
         free_read(store, read);
         return rf_result(RF_NO_MEMORY);
     }
@@ -223,9 +243,9 @@ void rf_cold_read_run(struct rf_cold_read *read, uint64_t now_us)
         rf_scan_run(read->scan);
         return;
     }
-    read->late = read->op.deadline_us != 0 && now_us >= read->op.deadline_us;
+    uint64_t deadline_us = read->op.kind == RF_STORE_READ ? read->op.as.read.deadline_us : 0;
+    read->late = deadline_us != 0 && now_us >= deadline_us;
     if (read->late) {
-        rf_assert(read->op.kind == RF_STORE_READ);
         return;
     }
     ask_files(&read->row);
@@ -282,7 +302,7 @@ static struct rf_result finish(struct rf_store *store, struct rf_cold_read *read
         return rf_store_start(store, &read->op, done); /* a file that was not asked is open again */
     }
     judge(store, &read->row, read->op.table);
-    if (!rf_idem_is_set(&read->op.idem)) {
+    if (rf_store_op_idem(&read->op) == NULL) {
         return rf_store_finish(store, &read->op, &read->row.lookup, NULL, done);
     }
     judge(store, &read->record, RF_TABLE_IDEMPOTENCY);

@@ -115,7 +115,7 @@ RF_CHECKED struct rf_result rf_partition_lose(struct rf_engine *engine, uint32_t
 RF_CHECKED struct rf_result rf_store_init(struct rf_store *store, struct rf_engine *engine,
                                           uint32_t shard);
 void                        rf_store_fini(struct rf_store *store);
-/* Runs an operation to its end, or until it waits. Does not take op->row.blob: a read of the disk that begins takes a
+/* Runs an operation to its end, or until it waits. Does not take over its blob: a read of the disk that begins takes a
  * reference of its own. RF_OK with done, RF_PENDING. */
 RF_CHECKED struct rf_result rf_store_start(struct rf_store *store, const struct rf_store_op *op,
                                            struct rf_store_done *done);
@@ -128,33 +128,42 @@ RF_CHECKED struct rf_result rf_store_finish(struct rf_store *store, const struct
 /* The answer to a scan that is over. */
 RF_CHECKED struct rf_result rf_store_finish_scan(struct rf_store *store, struct rf_scan *scan,
                                                  struct rf_store_done *done);
-/* Logs the row and puts it into its memtable. STORED, FULL or FAILED; its sequence in *ret_seq. */
+/* Logs the row of an APPLY and puts it into its memtable. STORED, FULL or FAILED; its sequence in *ret_seq. */
 enum rf_store_status rf_store_put(struct rf_store *store, struct rf_store_table *table,
                                   const struct rf_store_op *op, uint64_t *ret_seq);
 
-/* Stores a row that is newer than the key's, or joined with it; with an idempotency key first its record, in the same group
+/* Stores the row of an APPLY that is newer than the key's, or joined with it; with an idempotency key first its record, in the same group
  * of the log, so that a crash leaves both or neither. @param newer false: only the record. As rf_store_put; *seq: of the key's row before, then of what was stored. */
 enum rf_store_status rf_store_put_new(struct rf_store *store, struct rf_store_table *table,
                                       const struct rf_store_op *op, const struct rf_lookup *record,
                                       bool newer, uint64_t *seq);
 
 /* ---- lost.c: losses of a partition. Thread: owner. */
-/* LOSSES: FOUND, ABSENT; without memory `done` stays as it is: FAILED. */
-void rf_store_list_losses(struct rf_store *store, const struct rf_store_op *op,
-                          struct rf_store_done *done);
-/* PROMISES, in keyed.c. @param ret_seq the log must be durable up to here before the answer goes */
-void rf_store_promises(struct rf_store *store, const struct rf_store_op *op,
-                       struct rf_store_done *done, uint64_t *ret_seq);
-/* WHOLE: the loss hides nothing any more. */
-void rf_store_end_loss(struct rf_store *store, const struct rf_store_op *op,
-                       struct rf_store_done *done);
+/* LIST_LOSSES and END_LOSS. As rf_store_finish. */
+RF_CHECKED struct rf_result rf_store_list_losses(struct rf_store          *store,
+                                                 const struct rf_store_op *op,
+                                                 struct rf_store_done     *done);
+RF_CHECKED struct rf_result rf_store_end_loss(struct rf_store *store, const struct rf_store_op *op,
+                                              struct rf_store_done *done);
 
 /* ---- marks.c: comparisons of replicas. Thread: owner. */
-/* RANGES, MARKS, RAISE and FORGET. As rf_store_finish. */
-RF_CHECKED struct rf_result rf_store_compare(struct rf_store             *store,
-                                             const struct rf_store_table *table,
-                                             const struct rf_store_op    *op,
-                                             struct rf_store_done        *done);
+/* SET_RANGES, GET_MARKS, RAISE_MARKS and FORGET_MARKS. As rf_store_finish; or RF_NO_MEMORY, RF_CORRUPT for ranges. */
+RF_CHECKED struct rf_result rf_store_set_ranges(struct rf_store             *store,
+                                                const struct rf_store_table *table,
+                                                const struct rf_store_op    *op,
+                                                struct rf_store_done        *done);
+RF_CHECKED struct rf_result rf_store_get_marks(struct rf_store             *store,
+                                               const struct rf_store_table *table,
+                                               const struct rf_store_op    *op,
+                                               struct rf_store_done        *done);
+RF_CHECKED struct rf_result rf_store_raise_marks(struct rf_store             *store,
+                                                 const struct rf_store_table *table,
+                                                 const struct rf_store_op    *op,
+                                                 struct rf_store_done        *done);
+RF_CHECKED struct rf_result rf_store_forget_marks(struct rf_store             *store,
+                                                  const struct rf_store_table *table,
+                                                  const struct rf_store_op    *op,
+                                                  struct rf_store_done        *done);
 /* All owners of the token have had every row up to this version, and coordinators bring nothing so old. When such a row comes
  * again from a partner, it was purged here. */
 uint64_t rf_store_common_floor(const struct rf_part *part, uint64_t token);
@@ -185,14 +194,19 @@ RF_CHECKED struct rf_result rf_store_prepare(struct rf_store *store, const struc
                                              const struct rf_lookup *row,
                                              const struct rf_lookup *record,
                                              struct rf_store_done   *done);
-/* RECALL: answers whether the idempotency key is known. */
-void rf_store_recall(const struct rf_store_op *op, const struct rf_lookup *record,
-                     struct rf_store_done *done);
+/* RECALL: answers whether the idempotency key is known. As rf_store_finish. */
+RF_CHECKED struct rf_result rf_store_recall(const struct rf_store_op *op,
+                                            const struct rf_lookup   *record,
+                                            struct rf_store_done     *done);
 /* ACCEPT: keeps a record of the version, if the promise stands. As rf_store_finish. */
 RF_CHECKED struct rf_result rf_store_accept(struct rf_store *store, const struct rf_store_op *op,
                                             const struct rf_lookup *record,
                                             struct rf_store_done   *done);
-/* Stores the operation's record, unless one with a higher ballot is known. As rf_store_put. */
+/* FENCE_BALLOTS. As rf_store_finish. */
+RF_CHECKED struct rf_result rf_store_fence_ballots(struct rf_store          *store,
+                                                   const struct rf_store_op *op,
+                                                   struct rf_store_done     *done);
+/* Stores the record of an APPLY, unless one with a higher ballot is known. As rf_store_put. */
 enum rf_store_status rf_store_put_record(struct rf_store *store, const struct rf_store_op *op,
                                          const struct rf_lookup *record, uint64_t *ret_seq);
 

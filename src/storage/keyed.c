@@ -53,19 +53,17 @@ static bool is_doubtful(const struct rf_store *store, const struct rf_idem *idem
 
 /* Makes the promise valid for later runs, too, as soon as the log is durable up to *seq.
  * @param ahead so much more is promised, so that not every promise writes a row */
-static bool announce(struct rf_store *store, const struct rf_store_op *op, uint64_t ahead,
+static bool announce(struct rf_store *store, uint32_t partition, uint64_t hlc, uint64_t ahead,
                      uint64_t *seq)
 {
-    uint32_t            partition = rf_partition_of(store->place.home, op->token);
-    struct rf_promised *self = promised_of(store, op->token);
-    uint64_t            hlc = op->idem.ballot.hlc;
+    struct rf_promised *self = &store->promised[partition];
     rf_assert(hlc != 0 && self->floor <= self->ceiling);
     if (hlc > self->ceiling) {
         struct rf_store_op put = {
             .kind = RF_STORE_APPLY,
             .table = RF_TABLE_META,
             .token = partition,
-            .row = {.version = {hlc + ahead, 1}, .key = rf_slice_str(CEILING_KEY)}};
+            .as.apply.row = {.version = {hlc + ahead, 1}, .key = rf_slice_str(CEILING_KEY)}};
         struct rf_store_table *table = rf_tables_find(&store->tables, RF_TABLE_META);
         if (hlc + ahead < hlc || rf_store_put(store, table, &put, &self->seq) != RF_STORE_STORED) {
             return false;
@@ -76,31 +74,33 @@ static bool announce(struct rf_store *store, const struct rf_store_op *op, uint6
     return true;
 }
 
-void rf_store_promises(struct rf_store *store, const struct rf_store_op *op,
-                       struct rf_store_done *done, uint64_t *ret_seq)
+struct rf_result rf_store_fence_ballots(struct rf_store *store, const struct rf_store_op *op,
+                                        struct rf_store_done *done)
 {
-    struct rf_promised *self = &store->promised[op->partition];
-    uint64_t            now_ms = store->place.wall_ms;
-    if (doubtful_until(self, now_ms) > rf_hlc_make(now_ms, 0) && !op->lost_too) {
+    const struct rf_fence_op *fence = &op->as.fence;
+    struct rf_promised       *self = &store->promised[op->partition];
+    uint64_t                  now_ms = store->place.wall_ms;
+    uint64_t                  seq = 0;
+    if (doubtful_until(self, now_ms) > rf_hlc_make(now_ms, 0) && !fence->ignore_doubt) {
         done->status = RF_STORE_CANNOT_SAY;
-        return;
+        return rf_result(RF_OK);
     }
-    struct rf_store_op up = {.token = op->partition, .idem.ballot = {op->window.to, 0}};
     /* Exactly so much: two owners that follow each other's promises would else go on raising them. */
-    if (op->window.to > self->floor && announce(store, &up, 0, ret_seq)) {
-        self->floor = op->window.to;
+    if (fence->floor_hlc > self->floor &&
+        announce(store, op->partition, fence->floor_hlc, 0, &seq)) {
+        self->floor = fence->floor_hlc;
     }
-    bool bound = op->window.to <= self->floor;
-    done->status = bound ? RF_STORE_STORED : RF_STORE_FAILED;
-    done->row.version.hlc = self->ceiling > self->doubt ? self->ceiling : self->doubt;
+    done->status = fence->floor_hlc <= self->floor ? RF_STORE_STORED : RF_STORE_FAILED;
+    done->as.fence.highest_hlc = self->ceiling > self->doubt ? self->ceiling : self->doubt;
+    return seq == 0 ? rf_result(RF_OK) : rf_log_queue_wait(&store->log, RF_SYNC_GROUP, seq, done);
 }
 
 /* ---- What is known ------------------------------------------------------------------------- */
 
 /* Is there a record that may not be forgotten yet? */
-static bool is_known(const struct rf_store_op *op, const struct rf_lookup *record)
+static bool is_known(const struct rf_idem *idem, const struct rf_lookup *record)
 {
-    return record->found == RF_FIND_FOUND && rf_row_live(&record->search.best, op->idem.now_ms);
+    return record->found == RF_FIND_FOUND && rf_row_live(&record->search.best, idem->now_ms);
 }
 
 /* The highest ballot that this replica follows or has accepted. That of a record which may be forgotten
@@ -109,7 +109,7 @@ static struct rf_version followed(const struct rf_store *store, const struct rf_
                                   const struct rf_lookup *record)
 {
     struct rf_version highest = {promised_of(store, op->token)->floor, UINT64_MAX};
-    struct rf_version others[2] = {rf_promise_bound(&store->promises, op->idem.hash),
+    struct rf_version others[2] = {rf_promise_bound(&store->promises, op->as.paxos.idem.hash),
                                    record->search.best.version};
     for (uint32_t i = 0; i < 2; i++) {
         highest = rf_ballot_compare(others[i], highest) > 0 ? others[i] : highest;
@@ -121,7 +121,7 @@ static struct rf_version followed(const struct rf_store *store, const struct rf_
 static struct rf_version newer_than_stamp(struct rf_store *store, const struct rf_store_op *op,
                                           const struct rf_lookup *row)
 {
-    uint64_t                     stamp = op->row.version.hlc;
+    uint64_t                     stamp = op->as.paxos.row.version.hlc;
     const struct rf_store_table *table = rf_tables_find(&store->tables, op->table);
     rf_assert(table != NULL);
     uint64_t lost = stamp == 0 ? 0 : rf_tables_lost_hlc(&store->tables, table, &row->search, stamp);
@@ -137,7 +137,7 @@ static struct rf_result answer_newer(struct rf_store *store, struct rf_version v
 {
     store->newer++;
     done->status = RF_STORE_NEWER;
-    done->row.version = version;
+    done->as.prepare.newer = version;
     return rf_result(RF_OK);
 }
 
@@ -145,12 +145,12 @@ static struct rf_result promise(struct rf_store *store, const struct rf_store_op
                                 enum rf_store_status status, uint64_t seq,
                                 struct rf_store_done *done)
 {
-    if (!announce(store, op, AHEAD, &seq)) {
-        rf_blob_drop(done->row.blob);
-        done->row = (struct rf_row){0};
-        return rf_result(RF_OK); /* FAILED */
+    uint32_t partition = rf_partition_of(store->place.home, op->token);
+    if (!announce(store, partition, op->as.paxos.idem.ballot.hlc, AHEAD, &seq)) {
+        rf_store_done_fail(done);
+        return rf_result(RF_OK);
     }
-    rf_promise_give(&store->promises, &op->idem);
+    rf_promise_give(&store->promises, &op->as.paxos.idem);
     done->status = status;
     return rf_log_queue_wait(&store->log, rf_tables_find(&store->tables, op->table)->policy.sync,
                              seq, done);
@@ -160,22 +160,22 @@ struct rf_result rf_store_prepare(struct rf_store *store, const struct rf_store_
                                   const struct rf_lookup *row, const struct rf_lookup *record,
                                   struct rf_store_done *done)
 {
-    rf_assert(record != NULL && rf_idem_is_set(&op->idem));
+    rf_assert(record != NULL && rf_idem_is_set(&op->as.paxos.idem));
     const struct rf_version higher = followed(store, op, record);
     if (row->found == RF_FIND_CANNOT_SAY || record->found == RF_FIND_CANNOT_SAY ||
-        is_doubtful(store, &op->idem, op->token)) {
+        is_doubtful(store, &op->as.paxos.idem, op->token)) {
         store->cannot_say++;
         done->status = RF_STORE_CANNOT_SAY;
         return rf_result(RF_OK);
     }
-    if (rf_ballot_compare(higher, op->idem.ballot) >
+    if (rf_ballot_compare(higher, op->as.paxos.idem.ballot) >
         0) { /* the coordinator's next ballot must be above both */
         struct rf_version newer = newer_than_stamp(store, op, row);
         return answer_newer(store, rf_ballot_compare(newer, higher) > 0 ? newer : higher, done);
     }
     struct rf_row known = record->search.best;
-    bool          seen = is_known(op, record);
-    if (!seen || rf_idem_record_is_past(&op->idem, op->row.version, &known)) {
+    bool          seen = is_known(&op->as.paxos.idem, record);
+    if (!seen || rf_idem_record_is_past(&op->as.paxos.idem, op->as.paxos.row.version, &known)) {
         struct rf_version newer = newer_than_stamp(store, op, row);
         if (newer.hlc != 0) {
             return answer_newer(store, newer, done);
@@ -184,50 +184,41 @@ struct rf_result rf_store_prepare(struct rf_store *store, const struct rf_store_
     if (!seen) {
         return promise(store, op, RF_STORE_PROMISED, 0, done);
     }
-    return rf_ok(rf_row_copy(&known, &done->row))
+    return rf_ok(rf_row_copy(&known, &done->as.prepare.record))
                ? promise(store, op, RF_STORE_SEEN, record->search.seq, done)
                : rf_result(RF_OK); /* FAILED */
 }
 
-void rf_store_recall(const struct rf_store_op *op, const struct rf_lookup *record,
-                     struct rf_store_done *done)
+struct rf_result rf_store_recall(const struct rf_store_op *op, const struct rf_lookup *record,
+                                 struct rf_store_done *done)
 {
-    rf_assert(record != NULL && rf_idem_is_set(&op->idem));
+    rf_assert(record != NULL && rf_idem_is_set(&op->as.paxos.idem));
     rf_assert(record->search.token == op->token);
-    done->status = record->found == RF_FIND_CANNOT_SAY ? RF_STORE_CANNOT_SAY
-                   : is_known(op, record)              ? RF_STORE_SEEN
-                                                       : RF_STORE_ABSENT;
+    done->status = record->found == RF_FIND_CANNOT_SAY    ? RF_STORE_CANNOT_SAY
+                   : is_known(&op->as.paxos.idem, record) ? RF_STORE_SEEN
+                                                          : RF_STORE_ABSENT;
+    return rf_result(RF_OK);
 }
 
-/* Does the record hold the version of the APPLY? That is decided, so that the ballot does not matter. */
-static bool is_noted(const struct rf_store_op *op, const struct rf_lookup *record)
+/* Stores the record of a write, unless one with this ballot or a higher one is known. As rf_store_put. */
+static enum rf_store_status put_record(struct rf_store *store, const struct rf_idem *idem,
+                                       const struct rf_row *row, enum rf_apply_mode mode,
+                                       const struct rf_search *known, uint64_t *ret_seq)
 {
-    struct rf_idem_record known;
-    return op->kind == RF_STORE_APPLY && is_known(op, record) &&
-           rf_ok(rf_idem_record_open(&record->search.best, &known)) &&
-           rf_ballot_compare(known.version, op->row.version) == 0;
-}
-
-enum rf_store_status rf_store_put_record(struct rf_store *store, const struct rf_store_op *op,
-                                         const struct rf_lookup *record, uint64_t *ret_seq)
-{
-    uint8_t                 value[RF_IDEM_RECORD];
-    struct rf_store_op      put = {.kind = RF_STORE_APPLY,
-                                   .mode = op->mode,
-                                   .table = RF_TABLE_IDEMPOTENCY,
-                                   .token = op->token};
-    const struct rf_search *known = &record->search;
-    rf_assert(known->token == op->token && rf_idem_is_set(&op->idem));
-    if (rf_row_exists(&known->best) &&
-        (rf_ballot_compare(known->best.version, op->idem.ballot) >= 0 || is_noted(op, record))) {
+    uint8_t            value[RF_IDEM_RECORD];
+    struct rf_store_op put = {.kind = RF_STORE_APPLY,
+                              .table = RF_TABLE_IDEMPOTENCY,
+                              .token = known->token,
+                              .as.apply.mode = mode};
+    rf_assert(rf_idem_is_set(idem));
+    if (rf_row_exists(&known->best) && rf_ballot_compare(known->best.version, idem->ballot) >= 0) {
         *ret_seq = known->seq > *ret_seq ? known->seq : *ret_seq;
         return RF_STORE_STORED;
     }
     struct rf_buf space = {0};
-    if (!op->idem.whole) {
-        rf_idem_record_make(&op->idem, op->token, &op->row, value, &put.row);
-    } else if (!rf_ok(
-                   rf_idem_record_make_whole(&op->idem, op->token, &op->row, &space, &put.row))) {
+    if (!idem->whole) {
+        rf_idem_record_make(idem, put.token, row, value, &put.as.apply.row);
+    } else if (!rf_ok(rf_idem_record_make_whole(idem, put.token, row, &space, &put.as.apply.row))) {
         rf_buf_fini(&space);
         return RF_STORE_FAILED;
     }
@@ -237,19 +228,44 @@ enum rf_store_status rf_store_put_record(struct rf_store *store, const struct rf
     return stored;
 }
 
+/* Does the record hold the version of the APPLY? That is decided, so that the ballot does not matter. */
+static bool is_noted(const struct rf_apply_op *apply, const struct rf_lookup *record)
+{
+    struct rf_idem_record known;
+    return is_known(&apply->idem, record) &&
+           rf_ok(rf_idem_record_open(&record->search.best, &known)) &&
+           rf_ballot_compare(known.version, apply->row.version) == 0;
+}
+
+enum rf_store_status rf_store_put_record(struct rf_store *store, const struct rf_store_op *op,
+                                         const struct rf_lookup *record, uint64_t *ret_seq)
+{
+    const struct rf_apply_op *apply = &op->as.apply;
+    const struct rf_search   *known = &record->search;
+    rf_assert(op->kind == RF_STORE_APPLY && known->token == op->token);
+    if (is_noted(apply, record)) {
+        *ret_seq = known->seq > *ret_seq ? known->seq : *ret_seq;
+        return RF_STORE_STORED;
+    }
+    return put_record(store, &apply->idem, &apply->row, apply->mode, known, ret_seq);
+}
+
 struct rf_result rf_store_accept(struct rf_store *store, const struct rf_store_op *op,
                                  const struct rf_lookup *record, struct rf_store_done *done)
 {
-    struct rf_version promised = rf_promise_of(&store->promises, op->idem.hash);
-    uint64_t          seq = 0;
-    rf_assert(record != NULL && rf_idem_is_set(&op->idem));
-    if (rf_ballot_compare(promised, op->idem.ballot) != 0) {
+    const struct rf_paxos_op *paxos = &op->as.paxos;
+    struct rf_version         promised = rf_promise_of(&store->promises, paxos->idem.hash);
+    uint64_t                  seq = 0;
+    rf_assert(record != NULL && rf_idem_is_set(&paxos->idem));
+    if (rf_ballot_compare(promised, paxos->idem.ballot) != 0) {
         done->status = RF_STORE_OVERTAKEN;
         return rf_result(RF_OK);
     }
-    done->status = op->idem.whole && rf_space_refuses(store->disk.space, op)
-                       ? RF_STORE_FULL
-                       : rf_store_put_record(store, op, record, &seq);
+    done->status =
+        paxos->idem.whole &&
+                rf_space_refuses(store->disk.space, op->table, &paxos->row, RF_APPLY_MERGE)
+            ? RF_STORE_FULL
+            : put_record(store, &paxos->idem, &paxos->row, RF_APPLY_MERGE, &record->search, &seq);
     return done->status == RF_STORE_STORED
                ? rf_log_queue_wait(
                      &store->log, rf_tables_find(&store->tables, op->table)->policy.sync, seq, done)

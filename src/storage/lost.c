@@ -1,4 +1,4 @@
-/* What the core asks of a partition's losses, to rebuild them from other nodes: RF_STORE_LOSSES and RF_STORE_WHOLE. */
+/* What the core asks of a partition's losses, to rebuild them from other nodes: RF_STORE_LIST_LOSSES and RF_STORE_END_LOSS. */
 #include "storage/engine_private.h"
 
 /* No version that was acknowledged is so far ahead of this node's clock (decision 037). */
@@ -29,8 +29,8 @@ static void put_losses(const struct rf_losses *losses, struct rf_buf *found)
     }
 }
 
-void rf_store_list_losses(struct rf_store *store, const struct rf_store_op *op,
-                          struct rf_store_done *done)
+struct rf_result rf_store_list_losses(struct rf_store *store, const struct rf_store_op *op,
+                                      struct rf_store_done *done)
 {
     struct rf_buf found = {0};
     rf_assert(rf_shard_of(store->place.home, op->partition) == store->place.shard);
@@ -49,12 +49,13 @@ void rf_store_list_losses(struct rf_store *store, const struct rf_store_op *op,
     struct rf_blob *blob = found.size == 0 || !whole ? NULL : rf_blob_copy(rf_buf_slice(&found));
     if (blob != NULL) {
         done->status = RF_STORE_FOUND;
-        done->row.blob = blob;
-        done->row.value = rf_slice(blob->data, blob->size);
+        done->as.list_losses.blob = blob;
+        done->as.list_losses.losses = rf_slice(blob->data, blob->size);
     } else if (found.size == 0 && whole) {
         done->status = RF_STORE_ABSENT;
     }
     rf_buf_fini(&found);
+    return rf_result(RF_OK);
 }
 
 /* Is something lost in the partition that other nodes have? */
@@ -86,13 +87,13 @@ void rf_store_gather_again(struct rf_store *store)
     }
 }
 
-void rf_store_end_loss(struct rf_store *store, const struct rf_store_op *op,
-                       struct rf_store_done *done)
+struct rf_result rf_store_end_loss(struct rf_store *store, const struct rf_store_op *op,
+                                   struct rf_store_done *done)
 {
     const struct rf_store_table *table = rf_tables_find(&store->tables, op->table);
-    rf_assert(op->loss != 0);
+    rf_assert(op->as.end_loss.id != 0);
     if (table != NULL) {
-        rf_losses_end(&table->parts[op->partition].losses, op->loss);
+        rf_losses_end(&table->parts[op->partition].losses, op->as.end_loss.id);
     }
     /* The partition is whole: tables that come later are new. */
     if (!has_losses(store, op->partition)) {
@@ -100,4 +101,5 @@ void rf_store_end_loss(struct rf_store *store, const struct rf_store_op *op,
         store->tables.partitions[op->partition].restored = false;
     }
     done->status = RF_STORE_STORED;
+    return rf_result(RF_OK);
 }

@@ -5,7 +5,6 @@
  * A mark settles only when its saved row is durable in the log. The rows below the mark were logged before that row, so they are
  * durable, too. Segments are deleted in their order. So a restart that replays an old value also replays the dead row that hides
  * it, even if a merge has purged that dead row (P3). Thread: owner. */
-#include "format/codec.h"
 #include "storage/engine_private.h"
 #include "storage/part/merge_rows.h"
 #include "storage/part/purge.h"
@@ -31,9 +30,10 @@ static enum rf_store_status save(struct rf_store *store, struct rf_part *part, b
     enum rf_store_status status = RF_STORE_FAILED;
     rf_assert(part->marks != NULL && !part->table->traits->own);
     if (all) {
-        rf_marks_save(part->marks, part->table->id, next_version(store), &buf, &op.row);
+        rf_marks_save(part->marks, part->table->id, next_version(store), &buf, &op.as.apply.row);
     } else {
-        rf_marks_save_falls(part->marks, part->table->id, next_version(store), &buf, &op.row);
+        rf_marks_save_falls(part->marks, part->table->id, next_version(store), &buf,
+                            &op.as.apply.row);
     }
     if (!buf.failed) {
         status = rf_store_put(store, rf_tables_find(&store->tables, RF_TABLE_MARKS), &op,
@@ -97,58 +97,78 @@ void rf_store_save_marks(struct rf_store *store)
 
 /* ---- Operations --------------------------------------------------------------------------- */
 
-static void begin(struct rf_part *part, const struct rf_store_op *op, struct rf_store_done *done)
+static struct rf_part *part_of(const struct rf_store *store, const struct rf_store_table *table,
+                               const struct rf_store_op *op)
 {
-    struct rf_buf buf = {0};
-    rf_assert(op->kind == RF_STORE_MARKS && part->marks != NULL);
-    rf_marks_begin(part->marks, op->node, op->window.to, op->row.value, &buf);
-    done->row.blob = buf.failed ? NULL : rf_blob_copy(rf_buf_slice(&buf));
-    if (done->row.blob != NULL) {
-        done->row.value = rf_slice(done->row.blob->data, done->row.blob->size);
-        done->status = RF_STORE_STORED;
-    }
-    rf_buf_fini(&buf);
-}
-
-static void raise(struct rf_part *part, const struct rf_store_op *op, struct rf_store_done *done)
-{
-    struct rf_reader reader = rf_reader(op->row.value);
-    uint64_t         ticket = rf_get_u64(&reader);
-    rf_assert(!reader.bad);
-    rf_marks_raise(part->marks, op->node, op->window.to, ticket, reader.rest);
-    done->status = RF_STORE_STORED;
-}
-
-struct rf_result rf_store_compare(struct rf_store *store, const struct rf_store_table *table,
-                                  const struct rf_store_op *op, struct rf_store_done *done)
-{
-    struct rf_part *part = &table->parts[op->partition];
-    bool            changed = false;
     rf_assert(rf_shard_of(store->place.home, op->partition) == store->place.shard);
     rf_assert(!table->traits->own);
-    if (op->kind == RF_STORE_RANGES) {
-        RF_TRY(rf_marks_set_ranges(&part->marks, op->row.value, op->row.blob));
-        rf_former_set_layout(part, op->layout);
-        rf_jobs_files_changed(&store->jobs, part); /* there may be rows that can go */
-        changed = true;
-    } else if (part->marks == NULL) {
-        return rf_result(RF_OK); /* FAILED: the ranges are not known yet */
-    } else if (op->kind == RF_STORE_FORGET) {
-        changed =
-            rf_marks_forget(part->marks, op->node, (struct rf_span){op->token, op->token_last});
-    } else if (op->kind == RF_STORE_MARKS) {
-        begin(part, op, done);
-        return rf_result(RF_OK);
-    } else {
-        rf_assert(op->kind == RF_STORE_RAISE);
-        raise(part, op, done);
-        return rf_result(RF_OK);
-    }
-    /* Without a change the same question may have come a moment ago, and is not durable yet. */
+    return &table->parts[op->partition];
+}
+
+/* Answers when the marks are synced. Without a change it waits, too: the same operation may have come a moment ago. */
+static struct rf_result answer_when_saved(struct rf_store *store, struct rf_part *part,
+                                          bool changed, struct rf_store_done *done)
+{
     done->status = changed ? save(store, part, true) : RF_STORE_STORED;
     return done->status == RF_STORE_STORED
                ? rf_log_queue_wait(&store->log, RF_SYNC_GROUP, store->marks.seq, done)
                : rf_result(RF_OK);
+}
+
+struct rf_result rf_store_set_ranges(struct rf_store *store, const struct rf_store_table *table,
+                                     const struct rf_store_op *op, struct rf_store_done *done)
+{
+    const struct rf_set_ranges_op *set = &op->as.set_ranges;
+    struct rf_part                *part = part_of(store, table, op);
+    RF_TRY(rf_marks_set_ranges(&part->marks, set->ranges, set->blob));
+    rf_former_set_layout(part, set->cleanup_layout);
+    rf_jobs_files_changed(&store->jobs, part); /* there may be rows that can go */
+    return answer_when_saved(store, part, true, done);
+}
+
+struct rf_result rf_store_get_marks(struct rf_store *store, const struct rf_store_table *table,
+                                    const struct rf_store_op *op, struct rf_store_done *done)
+{
+    const struct rf_get_marks_op *get = &op->as.get_marks;
+    struct rf_part               *part = part_of(store, table, op);
+    struct rf_buf                 buf = {0};
+    if (part->marks == NULL) {
+        return rf_result(RF_OK); /* FAILED: the ranges are not known yet */
+    }
+    rf_blob_begin(&buf);
+    uint64_t        ticket = rf_marks_begin(part->marks, get->peer, get->up_to, get->spans, &buf);
+    struct rf_blob *blob = rf_blob_end(&buf);
+    if (blob != NULL) {
+        done->as.get_marks = (struct rf_get_marks_done){
+            .ticket = ticket, .marks = rf_slice(blob->data, blob->size), .blob = blob};
+        done->status = RF_STORE_STORED;
+    }
+    rf_buf_fini(&buf);
+    return rf_result(RF_OK);
+}
+
+struct rf_result rf_store_raise_marks(struct rf_store *store, const struct rf_store_table *table,
+                                      const struct rf_store_op *op, struct rf_store_done *done)
+{
+    const struct rf_raise_marks_op *raise = &op->as.raise_marks;
+    struct rf_part                 *part = part_of(store, table, op);
+    if (part->marks != NULL) {
+        rf_marks_raise(part->marks, raise->peer, raise->up_to, raise->ticket, raise->spans);
+        done->status = RF_STORE_STORED;
+    }
+    return rf_result(RF_OK);
+}
+
+struct rf_result rf_store_forget_marks(struct rf_store *store, const struct rf_store_table *table,
+                                       const struct rf_store_op *op, struct rf_store_done *done)
+{
+    const struct rf_forget_marks_op *forget = &op->as.forget_marks;
+    struct rf_part                  *part = part_of(store, table, op);
+    if (part->marks == NULL) {
+        return rf_result(RF_OK); /* FAILED: the ranges are not known yet */
+    }
+    bool changed = rf_marks_forget(part->marks, forget->peer, forget->tokens);
+    return answer_when_saved(store, part, changed, done);
 }
 
 /* ---- Recovery ----------------------------------------------------------------------------- */

@@ -1,5 +1,5 @@
 /* Operations of one shard's store: apply, read, scan. They enter at `submit` (rf_lsm_ops) and go through rf_store_start,
- * start_on_key and finish. The functions at the end pass calls of engine.h on to the log and the jobs. */
+ * start_on_key and dispatch. The functions at the end pass calls of engine.h on to the log and the jobs. */
 #include "base/mem.h"
 #include "format/set.h"
 #include "store_api/table_traits.h"
@@ -104,7 +104,7 @@ void rf_store_set_layout(struct rf_store *store, uint64_t table, uint64_t layout
 static bool is_refused(const struct rf_store *store, const struct rf_store_table *table,
                        const struct rf_store_op *op)
 {
-    if (table->policy.dropped || op->layout == 0 || op->kind == RF_STORE_RANGES) {
+    if (table->policy.dropped || op->layout == 0) {
         return table->policy.dropped;
     }
     const struct rf_part *part = rf_store_op_of_partition(op)
@@ -124,9 +124,10 @@ void rf_store_set_time(struct rf_store *store, struct rf_time now)
 
 static enum rf_store_status check_room(const struct rf_store *store, const struct rf_store_op *op)
 {
-    return rf_space_refuses(store->disk.space, op) ? RF_STORE_FULL
-           : !rf_jobs_have_room(&store->jobs)      ? RF_STORE_FAILED
-                                                   : RF_STORE_STORED;
+    return rf_space_refuses(store->disk.space, op->table, &op->as.apply.row, op->as.apply.mode)
+               ? RF_STORE_FULL
+           : !rf_jobs_have_room(&store->jobs) ? RF_STORE_FAILED
+                                              : RF_STORE_STORED;
 }
 
 /* Does the steps that may fail before the row goes into the log: a refused row must not appear after a restart. */
@@ -134,8 +135,8 @@ static enum rf_store_status make_ready(struct rf_store *store, struct rf_part *p
                                        const struct rf_store_op *op)
 {
     rf_assert(part->table->id == op->table);
-    return rf_part_make_room(&store->tables, part, &op->row)
-               ? rf_store_note_late(store, part, op->token, op->row.version.hlc)
+    return rf_part_make_room(&store->tables, part, &op->as.apply.row)
+               ? rf_store_note_late(store, part, op->token, op->as.apply.row.version.hlc)
                : RF_STORE_FAILED;
 }
 
@@ -144,7 +145,7 @@ static enum rf_store_status put(struct rf_store *store, struct rf_store_table *t
                                 const struct rf_store_op *op, uint64_t *ret_seq)
 {
     struct rf_part      *part = rf_table_part(&store->tables, table, op->token);
-    struct rf_wal_record record = {op->table, part->partition->number, op->token, op->row};
+    struct rf_wal_record record = {op->table, part->partition->number, op->token, op->as.apply.row};
     rf_assert(table->id == op->table);
     enum rf_store_status ready = make_ready(store, part, op);
     if (ready != RF_STORE_STORED) {
@@ -153,7 +154,7 @@ static enum rf_store_status put(struct rf_store *store, struct rf_store_table *t
     struct rf_result logged = rf_log_queue_append(&store->log, &record, table->policy.sync,
                                                   table->policy.sync_interval_ms, ret_seq);
     if (rf_ok(logged)) {
-        logged = rf_part_put(&store->tables, part, op->token, &op->row, *ret_seq);
+        logged = rf_part_put(&store->tables, part, op->token, &op->as.apply.row, *ret_seq);
     }
     rf_jobs_check_limits(&store->jobs, table);
     return rf_ok(logged) ? RF_STORE_STORED : RF_STORE_FAILED;
@@ -172,8 +173,8 @@ static enum rf_store_status put_both(struct rf_store *store, struct rf_store_tab
                                      const struct rf_store_op *op, const struct rf_lookup *record,
                                      uint64_t *seq)
 {
-    size_t               row_bytes = rf_row_size(&op->row) + RECORD_ROOM;
-    size_t               record_bytes = op->idem.whole ? row_bytes : RECORD_ROOM;
+    size_t               row_bytes = rf_row_size(&op->as.apply.row) + RECORD_ROOM;
+    size_t               record_bytes = op->as.apply.idem.whole ? row_bytes : RECORD_ROOM;
     enum rf_store_status room = check_room(store, op);
     if (room != RF_STORE_STORED) {
         return room;
@@ -208,8 +209,8 @@ enum rf_store_status rf_store_put_new(struct rf_store *store, struct rf_store_ta
                                   : newer                 ? rf_store_put(store, table, op, seq)
                                   : record != NULL ? rf_store_put_record(store, op, record, seq)
                                                    : RF_STORE_STORED;
-    if (newer && op->mode == RF_APPLY_REPAIR && stored == RF_STORE_STORED) {
-        note_repair(store, table, op->row.version);
+    if (newer && op->as.apply.mode == RF_APPLY_REPAIR && stored == RF_STORE_STORED) {
+        note_repair(store, table, op->as.apply.row.version);
     }
     return stored;
 }
@@ -217,11 +218,11 @@ enum rf_store_status rf_store_put_new(struct rf_store *store, struct rf_store_ta
 /* Does the coordinator want a refusal when the key has a newer row? */
 static bool refuses_newer(const struct rf_store_op *op)
 {
-    return op->mode == RF_APPLY_REFUSE_IF_NEWER || op->mode == RF_APPLY_COMPARE ||
-           op->mode == RF_APPLY_REFUSE;
+    return op->as.apply.mode == RF_APPLY_REFUSE_IF_NEWER || op->as.apply.mode == RF_APPLY_COMPARE ||
+           op->as.apply.mode == RF_APPLY_REFUSE;
 }
 
-/* Compares the row with the newest one of its key, and stores or refuses it as op->mode says. A damaged file hinders no write (D10):
+/* Compares the row with the newest one of its key, and stores or refuses it as its mode says. A damaged file hinders no write (D10):
  * the row is compared with what can be read.
  * @param search found the key's newest row @param record found the record of the write's idempotency key; NULL: it has none
  * @param seq of the key's row, then of what was stored. True: the answer waits until that is durable. */
@@ -230,14 +231,14 @@ static bool apply_row(struct rf_store *store, struct rf_store_table *table,
                       const struct rf_lookup *record, struct rf_store_done *done, uint64_t *seq)
 {
     bool newer = true;
-    rf_assert(rf_row_exists(&op->row) && search->token == op->token);
-    done->row.version = op->row.version;
+    rf_assert(rf_row_exists(&op->as.apply.row) && search->token == op->token);
+    done->as.apply.version = op->as.apply.row.version;
     if (rf_row_exists(&search->best)) {
-        int order = rf_row_compare(&op->row, &search->best);
+        int order = rf_row_compare(&op->as.apply.row, &search->best);
         if (order < 0) {
-            done->row.version = rf_store_winner(&op->row, &search->best);
+            done->as.apply.version = rf_store_winner(&op->as.apply.row, &search->best);
         }
-        if (order < 0 && op->mode == RF_APPLY_COMPARE) {
+        if (order < 0 && op->as.apply.mode == RF_APPLY_COMPARE) {
             store->newer++;
             done->status = RF_STORE_NEWER;
             return false;
@@ -246,7 +247,7 @@ static bool apply_row(struct rf_store *store, struct rf_store_table *table,
          * after a crash without it, a read could repair the refused one into its place. */
         if (order < 0 && refuses_newer(op)) {
             store->newer++;
-            done->status = rf_repair_memo_refusal(&store->repairs, op->row.version);
+            done->status = rf_repair_memo_refusal(&store->repairs, op->as.apply.row.version);
             return done->status != RF_STORE_FAILED;
         }
         newer =
@@ -254,21 +255,23 @@ static bool apply_row(struct rf_store *store, struct rf_store_table *table,
                              0; /* a row beside siblings is joined with them, also an older one */
     }
     /* A newer version may be lost: the coordinator stamps above all versions that may be (D7). */
-    uint64_t lost = op->mode == RF_APPLY_REPAIR
-                        ? 0
-                        : rf_tables_lost_hlc(&store->tables, table, search, op->row.version.hlc);
+    uint64_t lost =
+        op->as.apply.mode == RF_APPLY_REPAIR
+            ? 0
+            : rf_tables_lost_hlc(&store->tables, table, search, op->as.apply.row.version.hlc);
     if (lost != 0 && newer && refuses_newer(op)) {
         store->newer++;
-        done->row.version = (struct rf_version){.hlc = lost, .writer = UINT64_MAX};
+        done->as.apply.version = (struct rf_version){.hlc = lost, .writer = UINT64_MAX};
         done->status = RF_STORE_NEWER;
         return false;
     }
-    if (op->mode == RF_APPLY_COMPARE || (op->mode == RF_APPLY_REFUSE && newer)) {
+    if (op->as.apply.mode == RF_APPLY_COMPARE || (op->as.apply.mode == RF_APPLY_REFUSE && newer)) {
         done->status = RF_STORE_ABSENT;
         return false;
     }
-    if (lost > done->row.version.hlc) { /* a write that keeps its version may be superseded (D17) */
-        done->row.version = (struct rf_version){.hlc = lost, .writer = UINT64_MAX};
+    if (lost >
+        done->as.apply.version.hlc) { /* a write that keeps its version may be superseded (D17) */
+        done->as.apply.version = (struct rf_version){.hlc = lost, .writer = UINT64_MAX};
     }
     /* When the key's row wins, the answer waits until that is durable. */
     done->status = rf_store_put_new(store, table, op, record, newer, seq);
@@ -280,8 +283,8 @@ static bool apply_row(struct rf_store *store, struct rf_store_table *table,
  * lower the marks below the oldest value that it lacked (rule C2 of docs/repair.md). */
 static bool may_bring_old(const struct rf_part *part, const struct rf_store_op *op)
 {
-    return part->marks != NULL &&
-           (op->mode == RF_APPLY_REPAIR || rf_marks_watch(part->marks, op->row.version.hlc));
+    return part->marks != NULL && (op->as.apply.mode == RF_APPLY_REPAIR ||
+                                   rf_marks_watch(part->marks, op->as.apply.row.version.hlc));
 }
 
 static enum rf_store_status note_old_siblings(struct rf_store *store, struct rf_part *part,
@@ -289,8 +292,8 @@ static enum rf_store_status note_old_siblings(struct rf_store *store, struct rf_
                                               const struct rf_row      *present)
 {
     uint64_t floor = rf_store_common_floor(part, op->token);
-    rf_assert((op->row.flags & RF_ROW_SET) != 0);
-    uint64_t news = rf_row_oldest_news(present, &op->row, floor);
+    rf_assert((op->as.apply.row.flags & RF_ROW_SET) != 0);
+    uint64_t news = rf_row_oldest_news(present, &op->as.apply.row, floor);
     return news == 0 ? RF_STORE_STORED : rf_store_note_late(store, part, op->token, news);
 }
 
@@ -302,12 +305,14 @@ static bool apply_set(struct rf_store *store, struct rf_store_table *table,
 {
     bool          adds = true;
     struct rf_row sum;
-    done->row.version = op->row.version;
-    if (op->late && rf_row_brings_value(&search->best, &op->row, store->place.wall_ms)) {
+    done->as.apply.version = op->as.apply.row.version;
+    if (op->as.apply.late &&
+        rf_row_brings_value(&search->best, &op->as.apply.row, store->place.wall_ms)) {
         done->status = RF_STORE_TOO_OLD;
         return false;
     }
-    if (rf_row_exists(&search->best) && rf_ok(rf_row_join(&search->best, &op->row, &sum))) {
+    if (rf_row_exists(&search->best) &&
+        rf_ok(rf_row_join(&search->best, &op->as.apply.row, &sum))) {
         adds = sum.key.data != search->best.key.data;
         rf_blob_drop(sum.blob);
     }
@@ -327,33 +332,46 @@ static bool apply(struct rf_store *store, struct rf_store_table *table,
                   const struct rf_lookup *record, struct rf_store_done *done, uint64_t *seq)
 {
     *seq = search->seq;
-    bool waits = (op->row.flags & RF_ROW_SET) != 0
+    bool waits = (op->as.apply.row.flags & RF_ROW_SET) != 0
                      ? apply_set(store, table, op, search, record, done, seq)
                      : apply_row(store, table, op, search, record, done, seq);
-    if (op->mode == RF_APPLY_REPAIR && done->status == RF_STORE_STORED) {
+    if (op->as.apply.mode == RF_APPLY_REPAIR && done->status == RF_STORE_STORED) {
         const struct rf_part *part = rf_table_part(&store->tables, table, op->token);
         store->healed += rf_losses_in_range(&part->losses, op->token, op->token);
     }
     return waits;
 }
 
+static struct rf_result finish_apply(struct rf_store *store, struct rf_store_table *table,
+                                     const struct rf_store_op *op, const struct rf_search *search,
+                                     const struct rf_lookup *record, struct rf_store_done *done)
+{
+    uint64_t seq = 0;
+    if (op->as.apply.trace != RF_TRACE_OFF) {
+        rf_trace_attach(done, op, rf_table_part(&store->tables, table, op->token), search);
+    }
+    return apply(store, table, op, search, record, done, &seq)
+               ? rf_log_queue_wait(&store->log, table->policy.sync, seq, done)
+               : rf_result(RF_OK);
+}
+
 /* ---- Read --------------------------------------------------------------------------------- */
 
-/* S89, S90: a hit of the row cache touches nothing else. */
+/* The row cache comes first: a hit reads no memtable and no SSTable. */
 static bool read_cached(struct rf_store *store, struct rf_store_table *table,
                         const struct rf_store_op *op, struct rf_store_done *done,
                         struct rf_result *ret_result)
 {
     uint64_t seq = 0;
     if (table->cache == NULL || op->kind != RF_STORE_READ ||
-        !rf_row_cache_get(table->cache, op->token, op->row.key, store->place.wall_ms, &done->row,
-                          &seq)) {
+        !rf_row_cache_get(table->cache, op->token, op->as.read.key, store->place.wall_ms,
+                          &done->as.read.row, &seq)) {
         return false;
     }
     store->reads++;
-    rf_blob_take(done->row.blob);
+    rf_blob_take(done->as.read.row.blob);
     done->status = RF_STORE_FOUND;
-    if (op->trace != RF_TRACE_OFF) {
+    if (op->as.read.trace != RF_TRACE_OFF) {
         rf_trace_attach(done, op, rf_table_part(&store->tables, table, op->token), NULL);
     }
     *ret_result = rf_log_queue_wait(&store->log, table->policy.sync, seq, done);
@@ -368,24 +386,28 @@ static struct rf_result finish_read(struct rf_store *store, struct rf_store_tabl
     if (found != RF_FIND_FOUND) {
         store->cannot_say += found == RF_FIND_CANNOT_SAY;
         done->status = found == RF_FIND_ABSENT ? RF_STORE_ABSENT : RF_STORE_CANNOT_SAY;
+        if (op->as.read.trace != RF_TRACE_OFF) {
+            rf_trace_attach(done, op, rf_table_part(&store->tables, table, op->token), search);
+        }
         return rf_result(RF_OK);
     }
     store->memtable_hits += search->seq != 0;
-    if (op->digest && search->best.value.size > RF_DIGEST_ABOVE && table->cache == NULL &&
-        op->trace == RF_TRACE_OFF && op->row.blob != NULL) { /* nothing needs a copy of the row */
-        done->row = search->best;
-        done->row.key = op->row.key;
-        done->row.blob = rf_blob_take(op->row.blob);
-        rf_store_make_digest(done);
-    } else if (!rf_ok(rf_row_copy(&search->best, &done->row))) {
+    if (op->as.read.digest && search->best.value.size > RF_DIGEST_ABOVE && table->cache == NULL &&
+        op->as.read.trace == RF_TRACE_OFF &&
+        op->as.read.blob != NULL) { /* nothing needs a copy of the row */
+        done->as.read.row = search->best;
+        done->as.read.row.key = op->as.read.key;
+        done->as.read.row.blob = rf_blob_take(op->as.read.blob);
+        rf_store_make_digest(&done->as.read);
+    } else if (!rf_ok(rf_row_copy(&search->best, &done->as.read.row))) {
         done->status = RF_STORE_FAILED;
         return rf_result(RF_OK);
     }
     if (table->cache != NULL && !rf_row_cache_has(table->cache, search->token, search->key)) {
-        rf_row_cache_offer(table->cache, search->token, &done->row, search->seq);
+        rf_row_cache_offer(table->cache, search->token, &done->as.read.row, search->seq);
     }
     done->status = RF_STORE_FOUND;
-    if (op->trace != RF_TRACE_OFF) {
+    if (op->as.read.trace != RF_TRACE_OFF) {
         rf_trace_attach(done, op, rf_table_part(&store->tables, table, op->token), search);
     }
     /* The answer waits until the row is as durable as its table asks for: a client must not see a row that a crash can
@@ -424,37 +446,132 @@ static struct rf_result scan_partition(struct rf_store *store, const struct rf_s
     return begun;
 }
 
+/* ---- Look-ups ----------------------------------------------------------------------------- */
+
+/* The record of the operation's idempotency key. */
+static void find_record(struct rf_store *store, uint64_t token, const struct rf_idem *idem,
+                        struct rf_lookup *record)
+{
+    const struct rf_store_table *table = rf_tables_find(&store->tables, RF_TABLE_IDEMPOTENCY);
+    rf_search_init(&record->search, &store->record_room, token, rf_slice(idem->hash, RF_IDEM_HASH),
+                   NULL);
+    record->found = rf_tables_search(&store->tables, table, &record->search, true, &record->from);
+}
+
+/* Looks for the key's newest row. */
+static void find_row(struct rf_store *store, struct rf_store_table *table,
+                     const struct rf_store_op *op, struct rf_lookup *row)
+{
+    /* A late set is judged by all that the store has seen of its key, also in files with older versions only. */
+    bool apply = op->kind == RF_STORE_APPLY && !op->as.apply.late;
+    row->found = RF_FIND_ABSENT;
+    row->from = 0;
+    rf_search_init(&row->search, &store->tables.room, op->token, rf_store_op_key(op),
+                   apply ? &op->as.apply.row : NULL);
+    row->search.traced = rf_store_op_trace(op) != RF_TRACE_OFF;
+    if (apply && (op->as.apply.row.flags & RF_ROW_SET) != 0 &&
+        !may_bring_old(rf_table_part(&store->tables, table, op->token), op)) {
+        rf_tables_search_memtable(&store->tables, table, &row->search);
+    } else if (op->kind != RF_STORE_ACCEPT &&
+               op->kind != RF_STORE_RECALL) { /* which need only the record */
+        row->found = rf_tables_search(&store->tables, table, &row->search, true, &row->from);
+    }
+}
+
+/* ---- Ingest ------------------------------------------------------------------------------- */
+
+/* Stores the rows of a peer. Rows whose look-up would wait for the disk go back to the caller. */
+static struct rf_result ingest(struct rf_store *store, struct rf_store_table *table,
+                               const struct rf_store_op *op, struct rf_store_done *done)
+{
+    struct rf_slice    rest = op->as.ingest.rows;
+    struct rf_buf      left = {0};
+    uint64_t           last = 0; /* sequence of the log */
+    struct rf_store_op one = {
+        .kind = RF_STORE_APPLY, .table = op->table, .as.apply.mode = RF_APPLY_REPAIR};
+    done->status = RF_STORE_STORED;
+    rf_jobs_rows_copied(&store->jobs, &table->parts[op->partition], rest.size);
+    while (rest.size != 0 && done->status == RF_STORE_STORED) {
+        struct rf_lookup     row;
+        struct rf_store_done stored = {.status = RF_STORE_FAILED};
+        uint64_t             seq = 0;
+        struct rf_result     decoded = rf_row_decode(&rest, &one.as.apply.row);
+        rf_assert(rf_ok(decoded)); /* the core has checked them */
+        one.token = rf_table_token(op->table, &one.as.apply.row, op->as.ingest.seed);
+        rf_assert(rf_partition_of(store->place.home, one.token) == op->partition);
+        if (!rf_jobs_have_room_for_copy(&store->jobs)) {
+            done->status = RF_STORE_FAILED;
+            break;
+        }
+        if (!rf_cold_has(store, &one)) {
+            find_row(store, table, &one, &row);
+        } else {
+            row.found = RF_FIND_COLD;
+        }
+        if (row.found == RF_FIND_COLD) {
+            rf_row_encode(&left, &one.as.apply.row);
+            continue;
+        }
+        store->applies++;
+        (void)apply(store, table, &one, &row.search, NULL, &stored, &seq);
+        last = seq > last ? seq : last;
+        done->status = stored.status;
+    }
+    if (left.size != 0 && done->status == RF_STORE_STORED) {
+        done->as.ingest.blob = left.failed ? NULL : rf_blob_copy(rf_buf_slice(&left));
+        done->status = done->as.ingest.blob == NULL ? RF_STORE_FAILED : RF_STORE_STORED;
+        done->as.ingest.deferred = done->as.ingest.blob == NULL
+                                       ? rf_slice(NULL, 0)
+                                       : rf_slice(done->as.ingest.blob->data, left.size);
+    }
+    rf_buf_fini(&left);
+    return done->status == RF_STORE_STORED
+               ? rf_log_queue_wait(&store->log, table->policy.sync, last, done)
+               : rf_result(RF_OK);
+}
+
 /* ---- One operation ------------------------------------------------------------------------ */
 
-static struct rf_result finish(struct rf_store *store, struct rf_store_table *table,
-                               const struct rf_store_op *op, const struct rf_lookup *row,
-                               const struct rf_lookup *record, struct rf_store_done *done)
+/* Performs an operation that the store has admitted. As rf_store_finish; operations on a partition have no look-ups. */
+static struct rf_result dispatch(struct rf_store *store, struct rf_store_table *table,
+                                 const struct rf_store_op *op, const struct rf_lookup *row,
+                                 const struct rf_lookup *record, struct rf_store_done *done)
 {
-    rf_assert(table->id == op->table && done->tag == op->tag);
-    if (op->kind == RF_STORE_PREPARE) {
-        return rf_store_prepare(store, op, row, record, done);
-    }
-    if (op->kind == RF_STORE_ACCEPT) {
-        return rf_store_accept(store, op, record, done);
-    }
-    if (op->kind == RF_STORE_RECALL) {
-        rf_store_recall(op, record, done);
-        return rf_result(RF_OK);
-    }
-    if (op->kind == RF_STORE_UPDATE) {
-        return rf_store_update(store, table, op, row, record, done);
-    }
-    if (op->trace != RF_TRACE_OFF && (op->kind == RF_STORE_APPLY || row->found != RF_FIND_FOUND)) {
-        rf_trace_attach(done, op, rf_table_part(&store->tables, table, op->token),
-                        &row->search); /* a row that was found gets its trace in finish_read */
-    }
-    if (op->kind == RF_STORE_READ) {
+    rf_assert(done->tag == op->tag && (row == NULL) == rf_store_op_of_partition(op));
+    switch (op->kind) {
+    case RF_STORE_APPLY:
+        return finish_apply(store, table, op, &row->search, record, done);
+    case RF_STORE_READ:
         return finish_read(store, table, op, row->found, &row->search, done);
+    case RF_STORE_PREPARE:
+        return rf_store_prepare(store, op, row, record, done);
+    case RF_STORE_ACCEPT:
+        return rf_store_accept(store, op, record, done);
+    case RF_STORE_RECALL:
+        return rf_store_recall(op, record, done);
+    case RF_STORE_UPDATE:
+        return rf_store_update(store, table, op, row, record, done);
+    case RF_STORE_SCAN:
+        return scan_partition(store, op, done);
+    case RF_STORE_INGEST:
+        return ingest(store, table, op, done);
+    case RF_STORE_SET_RANGES:
+        return rf_store_set_ranges(store, table, op, done);
+    case RF_STORE_GET_MARKS:
+        return rf_store_get_marks(store, table, op, done);
+    case RF_STORE_RAISE_MARKS:
+        return rf_store_raise_marks(store, table, op, done);
+    case RF_STORE_FORGET_MARKS:
+        return rf_store_forget_marks(store, table, op, done);
+    case RF_STORE_LIST_LOSSES:
+        return rf_store_list_losses(store, op, done);
+    case RF_STORE_END_LOSS:
+        return rf_store_end_loss(store, op, done);
+    case RF_STORE_FENCE_BALLOTS:
+        return rf_store_fence_ballots(store, op, done);
+    default:
+        rf_unreachable();
     }
-    uint64_t seq = 0;
-    return apply(store, table, op, &row->search, record, done, &seq)
-               ? rf_log_queue_wait(&store->log, table->policy.sync, seq, done)
-               : rf_result(RF_OK);
 }
 
 struct rf_result rf_store_finish(struct rf_store *store, const struct rf_store_op *op,
@@ -467,37 +584,7 @@ struct rf_result rf_store_finish(struct rf_store *store, const struct rf_store_o
         done->status = RF_STORE_DIFFERS;
         return rf_result(RF_OK);
     }
-    return finish(store, table, op, row, record, done);
-}
-
-/* The record of the operation's idempotency key. */
-static void find_record(struct rf_store *store, const struct rf_store_op *op,
-                        struct rf_lookup *record)
-{
-    const struct rf_store_table *table = rf_tables_find(&store->tables, RF_TABLE_IDEMPOTENCY);
-    rf_search_init(&record->search, &store->record_room, op->token,
-                   rf_slice(op->idem.hash, RF_IDEM_HASH), NULL);
-    record->found = rf_tables_search(&store->tables, table, &record->search, true, &record->from);
-}
-
-/* Looks for the key's newest row. */
-static void find_row(struct rf_store *store, struct rf_store_table *table,
-                     const struct rf_store_op *op, struct rf_lookup *row)
-{
-    /* A late set is judged by all that the store has seen of its key, also in files with older versions only. */
-    bool apply = op->kind == RF_STORE_APPLY && !op->late;
-    row->found = RF_FIND_ABSENT;
-    row->from = 0;
-    rf_search_init(&row->search, &store->tables.room, op->token, op->row.key,
-                   apply ? &op->row : NULL);
-    row->search.traced = op->trace != RF_TRACE_OFF;
-    if (apply && (op->row.flags & RF_ROW_SET) != 0 &&
-        !may_bring_old(rf_table_part(&store->tables, table, op->token), op)) {
-        rf_tables_search_memtable(&store->tables, table, &row->search);
-    } else if (op->kind != RF_STORE_ACCEPT &&
-               op->kind != RF_STORE_RECALL) { /* which need only the record */
-        row->found = rf_tables_search(&store->tables, table, &row->search, true, &row->from);
-    }
+    return dispatch(store, table, op, row, record, done);
 }
 
 /* Runs an operation on one key: looks up its row and its idempotency record, then finishes it. If a block is not in
@@ -505,108 +592,49 @@ static void find_row(struct rf_store *store, struct rf_store_table *table,
 static struct rf_result start_on_key(struct rf_store *store, struct rf_store_table *table,
                                      const struct rf_store_op *op, struct rf_store_done *done)
 {
-    struct rf_lookup
-        row; /* rf_search_init clears it; clearing it here too would cost every request */
-    struct rf_lookup found;
+    struct rf_result cached;
+    if (read_cached(store, table, op, done, &cached)) {
+        return cached;
+    }
+    if (rf_cold_has(store, op)) {
+        return rf_cold_wait(store, op);
+    }
+    /* rf_search_init clears them; clearing them here too would cost every request. */
+    struct rf_lookup row, found;
     store->applies += op->kind == RF_STORE_APPLY;
     store->reads += op->kind == RF_STORE_READ;
     find_row(store, table, op, &row);
+    const struct rf_idem   *idem = rf_store_op_idem(op);
     const struct rf_lookup *record = NULL;
-    if (rf_idem_is_set(&op->idem)) {
-        find_record(store, op, &found);
+    if (idem != NULL) {
+        find_record(store, op->token, idem, &found);
         record = &found;
     }
     bool cold = row.found == RF_FIND_COLD || (record != NULL && record->found == RF_FIND_COLD);
     return cold ? rf_cold_start(store, op, &row, record)
-                : finish(store, table, op, &row, record, done);
-}
-
-/* Stores the rows of a partner. Rows whose look-up would wait for the disk are not stored; they go back to the caller in
- * done->row.value. */
-static struct rf_result take_rows(struct rf_store *store, struct rf_store_table *table,
-                                  const struct rf_store_op *op, struct rf_store_done *done)
-{
-    struct rf_slice    rest = op->row.value;
-    struct rf_buf      left = {0};
-    uint64_t           last = 0; /* sequence of the log */
-    struct rf_store_op one = {.kind = RF_STORE_APPLY, .mode = RF_APPLY_REPAIR, .table = op->table};
-    done->status = RF_STORE_STORED;
-    rf_jobs_rows_copied(&store->jobs, &table->parts[op->partition], rest.size);
-    while (rest.size != 0 && done->status == RF_STORE_STORED) {
-        struct rf_lookup     row;
-        struct rf_store_done stored = {.status = RF_STORE_FAILED};
-        uint64_t             seq = 0;
-        struct rf_result     decoded = rf_row_decode(&rest, &one.row);
-        rf_assert(rf_ok(decoded)); /* the core has checked them */
-        one.token = rf_table_token(op->table, &one.row, op->seed);
-        rf_assert(rf_partition_of(store->place.home, one.token) == op->partition);
-        if (!rf_jobs_have_room_for_copy(&store->jobs)) {
-            done->status = RF_STORE_FAILED;
-            break;
-        }
-        if (!rf_cold_has(store, &one)) {
-            find_row(store, table, &one, &row);
-        } else {
-            row.found = RF_FIND_COLD;
-        }
-        if (row.found == RF_FIND_COLD) {
-            rf_row_encode(&left, &one.row);
-            continue;
-        }
-        store->applies++;
-        (void)apply(store, table, &one, &row.search, NULL, &stored, &seq);
-        last = seq > last ? seq : last;
-        done->status = stored.status;
-    }
-    if (left.size != 0 && done->status == RF_STORE_STORED) {
-        done->row.blob = left.failed ? NULL : rf_blob_copy(rf_buf_slice(&left));
-        done->status = done->row.blob == NULL ? RF_STORE_FAILED : RF_STORE_STORED;
-        done->row.value =
-            done->row.blob == NULL ? rf_slice(NULL, 0) : rf_slice(done->row.blob->data, left.size);
-    }
-    rf_buf_fini(&left);
-    return done->status == RF_STORE_STORED
-               ? rf_log_queue_wait(&store->log, table->policy.sync, last, done)
-               : rf_result(RF_OK);
+                : dispatch(store, table, op, &row, record, done);
 }
 
 struct rf_result rf_store_start(struct rf_store *store, const struct rf_store_op *op,
                                 struct rf_store_done *done)
 {
-    bool                   of_all = op->kind == RF_STORE_LOSSES; /* of all tables */
-    struct rf_store_table *table = of_all ? NULL : rf_tables_get(&store->tables, op->table);
-    struct rf_result       result = rf_result(RF_NO_MEMORY);
+    struct rf_store_table *table =
+        op->kind == RF_STORE_LIST_LOSSES ? NULL : rf_tables_get(&store->tables, op->table);
+    /* Losses belong to the partition: one may also end after its table was dropped. */
+    bool needs_table = op->kind != RF_STORE_LIST_LOSSES && op->kind != RF_STORE_END_LOSS;
     *done = rf_store_failed(op);
-    rf_assert(op->context.size == 0 || op->row.blob != NULL); /* the blob contains the context */
-    if (op->kind == RF_STORE_LOSSES) {
-        rf_store_list_losses(store, op, done);
-    } else if (op->kind == RF_STORE_WHOLE) {
-        rf_store_end_loss(store, op, done);
-    } else if (table != NULL && is_refused(store, table, op)) {
+    if (needs_table && table == NULL) {
+        return rf_result(RF_OK); /* no memory: FAILED */
+    }
+    if (needs_table && is_refused(store, table, op)) {
         done->status = RF_STORE_DIFFERS;
         return rf_result(RF_OK);
-    } else if (table != NULL && op->kind == RF_STORE_PROMISES) {
-        uint64_t seq = 0;
-        rf_store_promises(store, op, done, &seq);
-        return seq == 0 ? rf_result(RF_OK)
-                        : rf_log_queue_wait(&store->log, RF_SYNC_GROUP, seq, done);
-    } else if (table != NULL && op->kind == RF_STORE_SCAN) {
-        result = scan_partition(store, op, done);
-    } else if (table != NULL && op->kind == RF_STORE_TAKE) {
-        result = take_rows(store, table, op, done);
-    } else if (table != NULL && rf_store_op_of_partition(op)) {
-        result = rf_store_compare(store, table, op, done);
-    } else if (table != NULL && read_cached(store, table, op, done, &result)) {
-        return result;
-    } else if (table != NULL && rf_cold_has(store, op)) {
-        result = rf_cold_wait(store, op);
-    } else if (table != NULL) {
-        result = start_on_key(store, table, op, done);
     }
-    if (rf_ok(result) || result.rc == RF_PENDING) {
-        return result;
-    }
-    return rf_result(RF_OK); /* a limit is reached, or there is no memory: FAILED */
+    struct rf_result result = rf_store_op_of_partition(op)
+                                  ? dispatch(store, table, op, NULL, NULL, done)
+                                  : start_on_key(store, table, op, done);
+    /* When a limit is reached, or there is no memory, the completion stays FAILED. */
+    return result.rc == RF_PENDING ? result : rf_result(RF_OK);
 }
 
 void rf_store_prefetch(struct rf_store *store, const struct rf_store_op *const *ops, uint32_t n)
@@ -635,8 +663,7 @@ static struct rf_result submit(void *argument, struct rf_store_op *op,
     struct rf_store *store = argument;
     rf_assert(store->magic == RF_STORE_MAGIC);
     struct rf_result result = rf_store_start(store, op, ret_done);
-    rf_blob_drop(op->row.blob);
-    op->row.blob = NULL;
+    rf_store_op_drop(op);
     return result;
 }
 

@@ -29,13 +29,13 @@ static bool is_repeated(const struct rf_store_op *op, const struct rf_lookup *re
 {
     struct rf_idem_record known;
     if (record == NULL || record->found != RF_FIND_FOUND ||
-        !rf_row_live(&record->search.best, op->idem.now_ms) ||
+        !rf_row_live(&record->search.best, op->as.update.idem.now_ms) ||
         !rf_ok(rf_idem_record_open(&record->search.best, &known))) {
         return false;
     }
-    bool same = memcmp(known.body, op->idem.body, RF_IDEM_HASH) == 0;
+    bool same = memcmp(known.body, op->as.update.idem.body, RF_IDEM_HASH) == 0;
     done->status = same ? RF_STORE_SEEN : RF_STORE_OTHER_BODY;
-    done->dot = known.ballot;
+    done->as.update.dot = known.ballot;
     return true;
 }
 
@@ -46,7 +46,7 @@ static void return_present(const struct rf_lookup *row, struct rf_store_done *do
     if (row->found == RF_FIND_CANNOT_SAY && done->status == RF_STORE_SEEN) {
         done->status =
             RF_STORE_CANNOT_SAY; /* the write itself may be lost here, and be nowhere else */
-    } else if (rf_row_exists(present) && !rf_ok(rf_row_copy(present, &done->row))) {
+    } else if (rf_row_exists(present) && !rf_ok(rf_row_copy(present, &done->as.update.row))) {
         done->status = RF_STORE_FAILED;
     }
 }
@@ -58,17 +58,22 @@ static void store_set(struct rf_store *store, struct rf_store_table *table,
                       const struct rf_store_op *op, const struct rf_lookup *record,
                       struct rf_store_done *done, uint64_t *ret_seq)
 {
-    struct rf_store_op change = *op;
-    uint64_t           seq = 0;
-    rf_assert(done->row.blob != NULL && done->row.version.hlc == done->dot.hlc);
-    bool is_delete = (op->row.flags & RF_ROW_TOMBSTONE) != 0;
-    change.mode = is_delete ? RF_APPLY_REPAIR : RF_APPLY_MERGE; /* deletes work on a full disk */
-    change.row = done->row;
-    change.idem.ballot = record == NULL ? op->idem.ballot : done->dot;
+    uint64_t seq = 0;
+    rf_assert(done->as.update.row.blob != NULL &&
+              done->as.update.row.version.hlc == done->as.update.dot.hlc);
+    bool               is_delete = (op->as.update.row.flags & RF_ROW_TOMBSTONE) != 0;
+    struct rf_store_op change = {
+        .kind = RF_STORE_APPLY,
+        .table = op->table,
+        .token = op->token,
+        .as.apply = {.row = done->as.update.row, .idem = op->as.update.idem}};
+    /* Deletes work on a full disk. */
+    change.as.apply.mode = is_delete ? RF_APPLY_REPAIR : RF_APPLY_MERGE;
+    change.as.apply.idem.ballot = record == NULL ? op->as.update.idem.ballot : done->as.update.dot;
     enum rf_store_status stored = rf_store_put_new(store, table, &change, record, true, &seq);
     if (stored != RF_STORE_STORED) {
-        rf_blob_drop(done->row.blob);
-        done->row = (struct rf_row){0};
+        rf_blob_drop(done->as.update.row.blob);
+        done->as.update.row = (struct rf_row){0};
         done->status = stored;
     } else if (record != NULL) {
         *ret_seq = seq;
@@ -82,20 +87,22 @@ static void perform(struct rf_store *store, struct rf_store_table *table,
 {
     const struct rf_search *search = &row->search;
     struct rf_row           present = search->best;
-    uint64_t                stamp = op->row.version.hlc;
-    present.key = op->row.key;
+    uint64_t                stamp = op->as.update.row.version.hlc;
+    present.key = op->as.update.row.key;
     stamp = stamp > store->dots.last ? stamp : store->dots.last + 1;
     store->dots.last = stamp;
     /* A stamp from the future, of a client's clock, counts for its key only. */
-    done->dot =
-        (struct rf_version){rf_set_stamp(&present, op->context, stamp), store_id(store, search)};
-    const struct rf_set_write write = {.dot = done->dot,
-                                       .is_delete = (op->row.flags & RF_ROW_TOMBSTONE) != 0,
-                                       .expiry_ms = rf_set_expiry_ms(&op->row, stamp),
-                                       .value = op->row.value,
-                                       .context = op->context};
-    done->status = rf_conflict_update(table->policy.conflict, &present, &write, op->sees_all,
-                                      store->place.wall_ms, &done->row);
+    done->as.update.dot = (struct rf_version){rf_set_stamp(&present, op->as.update.context, stamp),
+                                              store_id(store, search)};
+    const struct rf_set_write write = {.dot = done->as.update.dot,
+                                       .is_delete =
+                                           (op->as.update.row.flags & RF_ROW_TOMBSTONE) != 0,
+                                       .expiry_ms = rf_set_expiry_ms(&op->as.update.row, stamp),
+                                       .value = op->as.update.row.value,
+                                       .context = op->as.update.context};
+    done->status =
+        rf_conflict_update(table->policy.conflict, &present, &write, op->as.update.sees_all,
+                           store->place.wall_ms, &done->as.update.row);
     if (done->status == RF_STORE_UPDATED) {
         store_set(store, table, op, record, done, ret_seq);
     } else if (done->status == RF_STORE_TOO_MANY) {
@@ -109,14 +116,15 @@ struct rf_result rf_store_update(struct rf_store *store, struct rf_store_table *
 {
     uint64_t seq = 0;
     rf_assert(row->search.token == op->token && table->id == op->table);
-    rf_assert(record != NULL || !rf_idem_is_set(&op->idem));
+    rf_assert(record != NULL || !rf_idem_is_set(&op->as.update.idem));
+    rf_assert(op->as.update.context.size == 0 || op->as.update.row.blob != NULL);
     if (record != NULL && record->found == RF_FIND_CANNOT_SAY) {
         store->cannot_say++;
         done->status = RF_STORE_CANNOT_SAY;
     } else if (is_repeated(op, record, done)) {
         return_present(row, done);
         seq = record->search.seq;
-    } else if (rf_space_refuses(store->disk.space, op)) {
+    } else if (rf_space_refuses(store->disk.space, op->table, &op->as.update.row, RF_APPLY_MERGE)) {
         done->status = RF_STORE_FULL;
     } else {
         perform(store, table, op, row, record, done, &seq);

@@ -387,15 +387,15 @@ struct rf_result rf_marks_set_ranges(struct rf_marks **marks, struct rf_slice ra
 
 /* ---- Comparisons -------------------------------------------------------------------------- */
 
-void rf_marks_begin(struct rf_marks *marks, uint64_t partner, uint64_t top, struct rf_slice spans,
-                    struct rf_buf *ret_buf)
+uint64_t rf_marks_begin(struct rf_marks *marks, uint64_t partner, uint64_t top,
+                        struct rf_slice spans, struct rf_buf *ret_buf)
 {
     rf_assert(spans.size % RF_SPAN_SIZE == 0);
     marks->head.watch = top > marks->head.watch ? top : marks->head.watch;
-    rf_put_u64(ret_buf, ++marks->tickets);
     for (uint32_t i = 0; i < spans.size / RF_SPAN_SIZE; i++) {
         rf_put_u64(ret_buf, mark_in(&marks->runs, rf_span_at(spans, i), partner));
     }
+    return ++marks->tickets;
 }
 
 static void raise_span(struct rf_marks *marks, uint64_t partner, uint64_t top, uint64_t ticket,

@@ -14,7 +14,7 @@
 
 struct rf_marks; /* NULL: no ranges are known yet; nothing counts as equal */
 
-/* Ranges as the core gives them (RF_STORE_RANGES), ascending, without overlap, each within one interval of the ring:
+/* Ranges as the core gives them (RF_STORE_SET_RANGES), ascending, without overlap, each within one interval of the ring:
  * { u64 first token, u64 last token, u64 n partners, u64 partner × n }. */
 
 /* Takes over new ranges, also for the first time (*marks NULL). What was equal stays equal: where a range is cut or joined,
@@ -29,13 +29,13 @@ void                        rf_marks_free(struct rf_marks *marks);
 struct rf_marks *rf_marks_copy(const struct rf_marks *marks);
 void             rf_marks_check(const struct rf_marks *marks);
 
-/* A comparison with a partner up to `top` begins (RF_STORE_MARKS). Appends u64 ticket, then for each span the lowest u64 mark with this
+/* A comparison with a partner up to `top` begins (RF_STORE_GET_MARKS). Returns a ticket, and appends for each span the lowest u64 mark with this
  * partner (0: none). Rows that arrive later at or below `top` void the ticket for their range.
  * @param partner 0: of the ranges without partners
  * @param spans encoded (rf_span_encode); each is a range. */
-void rf_marks_begin(struct rf_marks *marks, uint64_t partner, uint64_t top, struct rf_slice spans,
-                    struct rf_buf *ret_buf);
-/* The spans are equal up to `top` (RF_STORE_RAISE). Ranges whose ticket is void, and marks that are higher, stay.
+uint64_t rf_marks_begin(struct rf_marks *marks, uint64_t partner, uint64_t top,
+                        struct rf_slice spans, struct rf_buf *ret_buf);
+/* The spans are equal up to `top` (RF_STORE_RAISE_MARKS). Ranges whose ticket is void, and marks that are higher, stay.
  * @param top as given to rf_marks_begin, or lower
  * @param spans encoded; each is a range, or several neighbours. */
 void rf_marks_raise(struct rf_marks *marks, uint64_t partner, uint64_t top, uint64_t ticket,

@@ -1,6 +1,6 @@
 /* Operations that the core asks of a store, and their completions. `core` and `storage` do not include each other;
  * the host passes these structs between them. The LSM (src/storage) and the simulator's model store (src/sim)
- * implement `struct rf_store_ops`. */
+ * implement `struct rf_store_ops`. Each kind of operation has its own payload, with its contract above it. */
 #ifndef RF_STORE_API_STORE_OP_H
 #define RF_STORE_API_STORE_OP_H
 
@@ -19,39 +19,339 @@
 #define RF_TABLE_FIRST_USER 16u
 
 enum rf_store_kind {
-    RF_STORE_APPLY,   /* make a row durable */
-    RF_STORE_READ,    /* the newest version of a key */
-    RF_STORE_PREPARE, /* promise to follow a ballot, and return what is known of an idempotency key:
-                         PROMISED, SEEN, NEWER or CANNOT_SAY; row.version: the stamp that the write is
-                         to get, hlc 0 when it is not refused for newer versions. With idem.whole: the lowest version
-                         that it may get; of a record with a lower one only the fields come back, without its row */
-    RF_STORE_ACCEPT, /* make a record of the version (and expiry) durable, if the ballot is the one that was
-                        promised last: STORED or OVERTAKEN; row: is not stored, and has a value only with idem.whole */
-    RF_STORE_RECALL, /* is there a record of the idempotency key? SEEN, ABSENT or CANNOT_SAY */
-    RF_STORE_UPDATE, /* a write to a table that keeps siblings, performed by one owner: joins what the store holds
-                        of the key, removes what op.context has seen, adds the value (row.flags: or deletes) under a
-                        new dot, and asks the table's conflict plugin. UPDATED: the new set is in log and memtable, but
-                        not durable; it is stored by an APPLY to all owners, this one included */
-    /* Of one partition: */
-    RF_STORE_SCAN, /* gathers its rows of a token range, in (token, key) order: FOUND, ABSENT or CANNOT_SAY. It visits a
-                      limited number of rows: `more` may be true although nothing was gathered yet */
-    RF_STORE_TAKE, /* row.value: encoded rows of a partner, whose tokens all lie in the partition. Each is stored as by an APPLY
-                      with REPAIR. STORED: done.row.value has those that were not, because the disk must be asked for
-                      their keys first; they are to be applied one by one */
-    /* Of one table in one partition, for comparisons of replicas (store_api/marks.h). All answer STORED, or FAILED
-     * without memory: */
-    RF_STORE_RANGES, /* row.value: the ranges of the table that this node owns, and their partners. `layout`: rows of
-                        all other ranges may go while that is the table's layout; 0: none may */
-    RF_STORE_MARKS, /* begins a comparison with `node` up to window.to; row.value: spans; done.row.value: ticket and marks */
-    RF_STORE_RAISE, /* equal with `node` up to window.to, if nothing came late; row.value: u64 ticket, then spans */
-    RF_STORE_FORGET, /* `node` has lost its rows from `token` to `token_last`: marks with it are 0, durably */
-    /* Of one partition, for rebuilding what was lost: */
-    RF_STORE_LOSSES, /* FOUND: row.value has a struct rf_loss for each loss of each table; or ABSENT */
-    RF_STORE_WHOLE, /* the loss `loss` of the table is over: partners have given what they had. STORED. After a crash
-                       the loss may be there again, and is rebuilt once more */
-    RF_STORE_PROMISES, /* ballots of writes with an idempotency key, in the whole partition: from now on none up to window.to is followed, durably.
-                          done.row.version.hlc: no higher one was promised. STORED, or CANNOT_SAY after damage, unless `lost_too` */
+    /* On one key. They go to the partition of op.token, and run in order for each key. */
+    RF_STORE_APPLY,
+    RF_STORE_READ,
+    RF_STORE_PREPARE,
+    RF_STORE_ACCEPT,
+    RF_STORE_RECALL,
+    RF_STORE_UPDATE,
+    /* On the partition op.partition. */
+    RF_STORE_SCAN,
+    RF_STORE_INGEST,
+    RF_STORE_SET_RANGES,
+    RF_STORE_GET_MARKS,
+    RF_STORE_RAISE_MARKS,
+    RF_STORE_FORGET_MARKS,
+    RF_STORE_LIST_LOSSES,
+    RF_STORE_END_LOSS,
+    RF_STORE_FENCE_BALLOTS,
 };
+
+/* Any operation may end with FAILED or DIFFERS; the contracts below name the other statuses.
+ * The numbers travel in acknowledgements between nodes, so they never change. */
+enum rf_store_status {
+    /* As durable as the table asks for, also when the row lost against a newer one. */
+    RF_STORE_STORED = 0,
+    /* Refused because of a newer version or a higher ballot. */
+    RF_STORE_NEWER = 1,
+    RF_STORE_FOUND = 2,
+    RF_STORE_ABSENT = 3,
+    /* The store may have lost data that the answer depends on. */
+    RF_STORE_CANNOT_SAY = 4,
+    /* The disk's reserve is reached. Reads and deletes still work. */
+    RF_STORE_FULL = 5,
+    /* A sync has failed, a limit is reached, or there is no memory. */
+    RF_STORE_FAILED = 6,
+    RF_STORE_PROMISED = 7,
+    /* There is a record of the idempotency key. */
+    RF_STORE_SEEN = 8,
+    /* Another ballot was promised since, or the promise is forgotten. */
+    RF_STORE_OVERTAKEN = 9,
+    RF_STORE_UPDATED = 10,
+    /* Too many siblings, or too large a set. */
+    RF_STORE_TOO_MANY = 11,
+    /* The conflict plugin refuses the value. */
+    RF_STORE_BAD_VALUE = 12,
+    /* The conflict plugin must see all acknowledged writes. */
+    RF_STORE_NEEDS_ALL = 13,
+    /* The plugin trapped, took too long or gave a wrong answer. */
+    RF_STORE_PLUGIN_FAILED = 14,
+    /* The plugin is switched off, and the table cannot be written without it. */
+    RF_STORE_PLUGIN_OFF = 15,
+    /* The idempotency key belongs to another request. */
+    RF_STORE_OTHER_BODY = 16,
+
+    /* A replica (core/shard/replica.c) gives the rest without asking its store. A store gives them
+     * only where a contract says so. */
+
+    /* Too many requests; nothing was done. */
+    RF_STORE_BUSY = 17,
+    /* The stamp is too far ahead of the replica's clock. */
+    RF_STORE_AHEAD = 18,
+    /* Replica and requester have different owners for the table: their layouts differ. */
+    RF_STORE_DIFFERS = 19,
+    /* The version is older than tombstone_grace, so newer deletes may have been purged. */
+    RF_STORE_TOO_OLD = 20,
+    /* The replica does not know the table yet, or lacks its plugin. */
+    RF_STORE_NO_TABLE = 21,
+};
+
+/* Whether the completion contains a trace (format/trace.h). */
+enum rf_trace_wish {
+    RF_TRACE_OFF,
+    RF_TRACE_ON,
+    RF_TRACE_QUEUED /* ON, set by a store: it waited */
+};
+
+/* A request to be notified of the next write. The host registers it (server/host/watches.h) before
+ * it submits the operation; stores ignore it. */
+struct rf_store_watch {
+    bool     wanted;
+    uint64_t link; /* of the peer that watches; 0: this node */
+    uint64_t id;   /* of the request */
+};
+
+/* ---- APPLY -------------------------------------------------------------------------------- */
+
+/* The numbers travel in WRITE messages, so they never change. 3, 4, 6 and 7 are taken by the modes
+ * RF_WRITE_… of format/message.h. */
+enum rf_apply_mode {
+    /* Keep the newest row, in whatever order rows arrive. */
+    RF_APPLY_MERGE = 0,
+    /* A server-stamped write: NEWER when the key has a newer row. */
+    RF_APPLY_REFUSE_IF_NEWER = 1,
+    /* MERGE of a row that the cluster has acknowledged before. It may use the disk's reserve. */
+    RF_APPLY_REPAIR = 2,
+    /* Store nothing: NEWER as for REFUSE_IF_NEWER, else ABSENT. */
+    RF_APPLY_COMPARE = 5,
+    /* Answer as REFUSE_IF_NEWER does, but with ABSENT instead of storing the row. */
+    RF_APPLY_REFUSE = 8,
+};
+
+/* Stores a row, or refuses it as `mode` says. STORED comes when the row, or the newer one that it
+ * lost against, is as durable as the table asks for. NEWER also waits for the newer row, except in
+ * mode COMPARE. Other statuses: ABSENT (see the modes), FULL, TOO_OLD (see `late`). */
+struct rf_apply_op {
+    struct rf_row row;
+    /* If set, its record is logged with the row, so that a crash leaves both or neither. */
+    struct rf_idem     idem;
+    enum rf_apply_mode mode;
+    enum rf_trace_wish trace;
+    /* The row is a set of siblings older than tombstone_grace: TOO_OLD if it would bring back a
+     * value. */
+    bool late;
+    /* Set by the host for prefix watches (server/host/watches.h), and returned to it. */
+    uint64_t other_prefixes;
+};
+
+struct rf_apply_done {
+    /* The row's own version if it won; else the one that it lost against (rf_store_winner). */
+    struct rf_version version;
+    /* The encoded trace; NULL: there is none. */
+    struct rf_blob *trace;
+    /* As in the operation: with them the host finds the watchers of the key. */
+    uint64_t token, other_prefixes;
+};
+
+/* ---- READ --------------------------------------------------------------------------------- */
+
+/* Finds the newest row of a key, which may be a delete or expired: FOUND, ABSENT or CANNOT_SAY.
+ * FOUND comes when the row is as durable as the table asks for, so that no client sees a row that a
+ * crash takes back. BUSY: the deadline passed while the read waited for the disk. */
+struct rf_read_op {
+    struct rf_slice key;
+    struct rf_blob *blob;
+    /* By the monotonic clock; 0: none. */
+    uint64_t           deadline_us;
+    enum rf_trace_wish trace;
+    /* The store may answer with a digest (rf_store_make_digest). */
+    bool                  digest;
+    struct rf_store_watch watch;
+};
+
+struct rf_read_done {
+    struct rf_row row; /* FOUND */
+    uint64_t      value_hash;
+    /* The row comes without its value, whose hash is `value_hash`. */
+    bool digest;
+    /* row.blob ends with an encoded trace. Without a row it holds nothing else. */
+    bool traced;
+};
+
+/* ---- PREPARE, ACCEPT, RECALL -------------------------------------------------------------- */
+
+/* Paxos for writes with an idempotency key or a condition. `idem` names instance and ballot.
+ *
+ * PREPARE promises to follow no lower ballot. The answer comes when the promise outlasts a restart:
+ * PROMISED, or SEEN if a value was accepted before. NEWER refuses, because of a higher ballot or of
+ * a row that is not older than row.version; with hlc 0, rows do not count. CANNOT_SAY: promises or
+ * records may be lost. With idem.whole, row.version is the lowest version that the write may get,
+ * and a record with a lower one comes back without its row.
+ *
+ * ACCEPT makes a record of the row's version and expiry durable, if the ballot is the one that was
+ * promised last: STORED, OVERTAKEN or FULL. With idem.whole the record contains the whole row. The
+ * row does not become visible: that takes an APPLY.
+ *
+ * RECALL asks whether there is a record, and changes nothing: SEEN, ABSENT or CANNOT_SAY. */
+struct rf_paxos_op {
+    /* The write that is proposed. It has a value only in an ACCEPT with idem.whole. */
+    struct rf_row  row;
+    struct rf_idem idem;
+};
+
+struct rf_prepare_done {
+    /* NEWER: the next ballot must be above this. */
+    struct rf_version newer;
+    /* SEEN: the accepted value (rf_idem_record_open). */
+    struct rf_row record;
+};
+
+/* ---- UPDATE ------------------------------------------------------------------------------- */
+
+/* One owner performs a write to a table with siblings. It removes from the key's set what `context`
+ * has seen, adds the value under a new dot, and asks the table's conflict plugin.
+ *
+ * UPDATED: the new set is in log and memtable, but durable only if the write has an idempotency
+ * key. The coordinator then has all owners APPLY it, this one included. SEEN: the write was
+ * performed before. NEEDS_ALL: the coordinator must store here what a quorum holds, and ask again
+ * with `sees_all`. These change nothing either: OTHER_BODY, TOO_MANY, BAD_VALUE, PLUGIN_FAILED,
+ * PLUGIN_OFF, FULL and CANNOT_SAY. */
+struct rf_update_op {
+    /* Key, stamp and expiry, with the value or the flag of a delete. */
+    struct rf_row row;
+    /* If set, the write is performed only once. */
+    struct rf_idem idem;
+    /* What the writer has seen (rf_set_context), inside row.blob. May be empty. */
+    struct rf_slice context;
+    /* The store has every acknowledged value of the key. */
+    bool sees_all;
+};
+
+struct rf_update_done {
+    /* UPDATED: the new set. SEEN, TOO_MANY: the present one, if any. BAD_VALUE: a row whose value
+     * is the plugin's message, as rf_conflict_update makes it and UPDATE_ACK carries it. */
+    struct rf_row row;
+    /* UPDATED, SEEN: names the write in the set. */
+    struct rf_version dot;
+};
+
+/* ---- SCAN --------------------------------------------------------------------------------- */
+
+/* What a SCAN gathers. */
+enum rf_gather {
+    RF_GATHER_ROWS, /* encoded rows, one after another (rf_row_decode), deletes and expired ones too */
+    RF_GATHER_SUMS, /* a struct rf_sum for each span; the sums of all answers must be added up (rf_sum_add) */
+    RF_GATHER_IDS, /* a struct rf_row_id for each row */
+};
+
+/* Visits the partition's rows in (token, key) order: FOUND, ABSENT, or CANNOT_SAY where rows may be
+ * lost. FOUND comes when all visited rows are as durable as the table asks for. One operation visits
+ * a limited number of rows, so `more` may be true although it has gathered nothing. */
+struct rf_scan_op {
+    struct rf_span tokens;
+    /* If not empty, the scan resumes behind this key at tokens.first. */
+    struct rf_slice after_key;
+    /* If not empty, only these parts of `tokens` count: encoded (rf_span_at), ascending, without
+     * overlap. They need `blob`. */
+    struct rf_slice spans;
+    struct rf_blob *blob;
+    /* The versions that count; zero: all. */
+    struct rf_window window;
+    enum rf_gather   gather;
+    /* ROWS, IDS: gathers at most so many bytes, but at least one row. SUMS: reads about so many
+     * bytes from files; 0: any number. */
+    uint32_t max_bytes;
+    /* Without it, SUMS and IDS may also count versions that were replaced lately. */
+    bool exact;
+    /* Gathers what can be read where rows may be lost, instead of CANNOT_SAY. */
+    bool ignore_losses;
+    /* The watch is for the keys with this prefix. */
+    struct rf_store_watch watch;
+    struct rf_slice       watch_prefix;
+};
+
+struct rf_scan_done {
+    struct rf_slice gathered;
+    /* With `more`, the next scan resumes behind `last_token` and `last_key`. */
+    bool            more;
+    uint64_t        last_token;
+    struct rf_slice last_key;
+    struct rf_blob *blob;
+    /* The size of the visited rows if some were in files, else 0. It counts against the bandwidth. */
+    uint32_t read_bytes;
+};
+
+/* ---- INGEST ------------------------------------------------------------------------------- */
+
+/* Stores rows that a peer has streamed, each as an APPLY in mode REPAIR would. STORED comes when
+ * all but the deferred ones are as durable as the table asks for. After FULL or FAILED, some of the
+ * rows may be stored. */
+struct rf_ingest_op {
+    /* Encoded and checked. Their tokens all lie in the partition. */
+    struct rf_slice rows;
+    struct rf_blob *blob;
+    /* Of the hash that makes tokens of keys (rf_table_token). */
+    uint64_t seed;
+};
+
+struct rf_ingest_done {
+    /* Rows that were not stored, because their keys must first be looked up on the disk. The caller
+     * applies them one by one, so that the look-ups run in parallel. */
+    struct rf_slice deferred;
+    struct rf_blob *blob;
+};
+
+/* ---- SET_RANGES --------------------------------------------------------------------------- */
+
+/* Tells the partition which ranges of the table this node owns, and with which peers. The other
+ * operations on repair watermarks (store_api/marks.h) fail until it has. STORED comes when the
+ * marks of the new ranges are synced. */
+struct rf_set_ranges_op {
+    /* As rf_marks_set_ranges takes them. */
+    struct rf_slice ranges;
+    struct rf_blob *blob;
+    /* Cleanup may remove the rows of all other ranges while the table has this layout; 0: never.
+     * A store may answer DIFFERS if the table has another one now. */
+    uint64_t cleanup_layout;
+};
+
+/* ---- GET_MARKS ---------------------------------------------------------------------------- */
+
+/* Begins an anti-entropy exchange about the versions up to `up_to`, and returns the watermarks that
+ * it starts from. STORED comes at once; nothing is written. */
+struct rf_get_marks_op {
+    /* A node id; 0 stands for the ranges without peers. */
+    uint64_t peer;
+    uint64_t up_to;
+    /* Encoded (rf_span_at). Each is a range. */
+    struct rf_slice spans;
+    struct rf_blob *blob;
+};
+
+struct rf_get_marks_done {
+    /* For RAISE_MARKS. A row that arrives later, at or below `up_to`, voids it for its range. */
+    uint64_t ticket;
+    /* A u64 for each span: the lowest watermark with the peer. */
+    struct rf_slice marks;
+    struct rf_blob *blob;
+};
+
+/* ---- RAISE_MARKS -------------------------------------------------------------------------- */
+
+/* Notes that the spans are equal with the peer up to `up_to`, except where the ticket is void.
+ * STORED comes at once. The watermarks are saved later: a crash only costs another exchange. */
+struct rf_raise_marks_op {
+    uint64_t peer;
+    /* That of the GET_MARKS which gave the ticket, or lower. */
+    uint64_t up_to;
+    uint64_t ticket;
+    /* Encoded (rf_span_at). Each is a range, or several neighbours. */
+    struct rf_slice spans;
+    struct rf_blob *blob;
+};
+
+/* ---- FORGET_MARKS ------------------------------------------------------------------------- */
+
+/* The peer has lost its rows of these tokens, so the watermarks with it fall to 0 there. STORED
+ * comes when that is synced. */
+struct rf_forget_marks_op {
+    /* UINT64_MAX: all peers, because this replica has lost its own rows. */
+    uint64_t       peer;
+    struct rf_span tokens;
+};
+
+/* ---- LIST_LOSSES -------------------------------------------------------------------------- */
 
 /* Rows with tokens from first to last and versions up to max_hlc may be missing: the replica does not answer for them.
  * Encoded: u64 table, u64 id, u64 first, u64 last, u64 max_hlc. */
@@ -68,146 +368,125 @@ struct rf_loss {
 void           rf_loss_encode(struct rf_buf *buf, const struct rf_loss *loss);
 struct rf_loss rf_loss_at(struct rf_slice losses, uint32_t i); /* i < size / RF_LOSS_SIZE */
 
-/* What a SCAN gathers. */
-enum rf_gather {
-    RF_GATHER_ROWS, /* encoded rows, one after another (rf_row_decode), deletes and expired ones too */
-    RF_GATHER_SUMS, /* a struct rf_sum for each span; the sums of all answers must be added up (rf_sum_add) */
-    RF_GATHER_IDS, /* a struct rf_row_id for each row */
+/* Lists what the partition has lost and other replicas can stream back: FOUND or ABSENT, at once.
+ * The operation has no payload, and covers all tables whatever op.table is. */
+struct rf_list_losses_done {
+    /* Encoded (rf_loss_at). */
+    struct rf_slice losses;
+    struct rf_blob *blob;
 };
 
-enum rf_apply_mode {
-    RF_APPLY_MERGE,           /* keep the newest, whatever order they arrive in */
-    RF_APPLY_REFUSE_IF_NEWER, /* a server-stamped write: answer NEWER when the key has a newer one (D7) */
-    RF_APPLY_REPAIR, /* MERGE of what the cluster acknowledged before: may use the disk's reserve */
-    /* 3, 4, 6 and 7 are modes of messages: RF_WRITE_… */
-    RF_APPLY_COMPARE = 5, /* store nothing: NEWER, as REFUSE_IF_NEWER would answer, or ABSENT */
-    RF_APPLY_REFUSE = 8,  /* answer as REFUSE_IF_NEWER, but instead of storing the row: ABSENT */
+/* ---- END_LOSS ----------------------------------------------------------------------------- */
+
+/* The lost range has been streamed back: the store serves reads for it again. STORED comes at once,
+ * also for an unknown id. After a crash the loss may be back, and is rebuilt once more. */
+struct rf_end_loss_op {
+    uint64_t id; /* of a struct rf_loss of the table */
 };
 
-enum rf_store_status {
-    RF_STORE_STORED, /* durable by the table's durability (also when it lost against a newer one) */
-    RF_STORE_NEWER, /* refused: row.version is the newer one; PREPARE: the higher one of newer version and ballot */
-    RF_STORE_FOUND, /* row holds a reference to its blob, the receiver drops it */
-    RF_STORE_ABSENT,
-    RF_STORE_CANNOT_SAY, /* may have lost data for this key (D10) */
-    RF_STORE_FULL,       /* disk reserve reached; reads and deletes still work */
-    RF_STORE_FAILED,     /* the store has stopped acknowledging (failed sync); or busy: a limit */
-    RF_STORE_PROMISED, /* PREPARE: the idempotency key is not known; no row is as new as the stamp */
-    RF_STORE_SEEN, /* PREPARE: promised; row is the record of the write that had this key before. RECALL: no row */
-    RF_STORE_OVERTAKEN, /* ACCEPT: another ballot was promised since, or the promise is forgotten */
-    /* UPDATE: */
-    RF_STORE_UPDATED, /* row is the new set, done.dot the name of this write in it */
-    RF_STORE_TOO_MANY, /* nothing was changed: too many siblings, or too large a set; row is the present one */
-    RF_STORE_BAD_VALUE, /* the plugin refuses the value; row.value is its text */
-    RF_STORE_NEEDS_ALL, /* the plugin must see all acknowledged writes: the coordinator stores what a quorum
-                           holds at this owner, and asks again with op.sees_all */
-    RF_STORE_PLUGIN_FAILED, /* the plugin trapped, took too long or gave a wrong answer; nothing was changed */
-    RF_STORE_PLUGIN_OFF, /* the plugin is switched off, and the table cannot be written without it */
-    RF_STORE_OTHER_BODY, /* the idempotency key belongs to another request */
-    /* core/shard/replica.c answers with these. A store does so only where that is noted: */
-    RF_STORE_BUSY, /* too many requests; nothing was done. Also of its store, for a read past its deadline */
-    RF_STORE_AHEAD, /* the stamp is too far ahead of its clock (D7) */
-    RF_STORE_DIFFERS, /* it has other owners for the table than the requester (rule M1 of docs/topology.md). Also of its
-                         store, when op.layout is not the present one */
-    RF_STORE_TOO_OLD, /* a version below its clock - tombstone_grace: newer deletes may be forgotten. Also of its store: op.late */
-    RF_STORE_NO_TABLE, /* it cannot use the table, for want of a plugin, or does not know it yet */
+/* ---- FENCE_BALLOTS ------------------------------------------------------------------------ */
+
+/* Carries Paxos promises over to a new owner. From now on the partition follows no ballot up to
+ * `floor_hlc`; with 0 the operation only asks for the highest promise. STORED comes when the floor
+ * is synced. CANNOT_SAY: after damage, the store does not know what it has promised. */
+struct rf_fence_op {
+    uint64_t floor_hlc;
+    /* Never answer CANNOT_SAY. `highest_hlc` then covers all that may have been promised. */
+    bool ignore_doubt;
 };
 
-/* Whether the completion contains a trace (format/trace.h). */
-enum rf_trace_wish {
-    RF_TRACE_OFF,
-    RF_TRACE_ON,
-    RF_TRACE_QUEUED /* ON, set by a store: it waited */
+struct rf_fence_done {
+    /* The partition has promised no higher ballot. */
+    uint64_t highest_hlc;
 };
 
+/* ---- Operations and completions ----------------------------------------------------------- */
+
+/* A payload holds at most one reference, as `blob` or in its row, and its slices point into that
+ * blob. A store copies the key or row of an operation without a blob if it needs it later. */
 struct rf_store_op {
     enum rf_store_kind kind;
-    enum rf_apply_mode mode;  /* APPLY */
-    enum rf_trace_wish trace; /* APPLY, READ */
-    uint64_t           tag;   /* comes back in the completion */
-    uint64_t           table; /* table id */
-    uint64_t
-        layout; /* of the table, for the requester; another one is refused: DIFFERS. 0: not compared */
-    uint64_t token; /* of row.key; SCAN: first token */
-    uint64_t
-        deadline_us; /* READ: nobody waits for it any more then, by the monotonic clock; 0: never */
-    struct rf_row row; /* APPLY: what to store (one blob reference); READ: its key only;
-                                 SCAN: key = go on after this key at `token`, may be empty; value = the spans that
-                                 count (rf_span_at), ascending, without overlap, in row.blob; or empty: one span,
-                                 from `token` to `token_last` */
-    struct rf_idem
-        idem; /* PREPARE, ACCEPT, RECALL; APPLY: not 0: the row's record, stored with it */
-    struct rf_slice
-        context; /* UPDATE: what the writer has seen (rf_set_context), inside row.blob; may be empty */
-    bool sees_all; /* UPDATE: the store has every acknowledged value of the key */
-    bool digest;   /* READ: the store may answer with a digest (rf_store_make_digest) */
-    /* For hosts, who note who watches which keys (server/host/watches.h). READ, SCAN: */
-    bool     watched; /* SCAN: keys with the prefix `context` */
-    uint64_t watch_link, watch_id;
-    uint64_t other_prefixes; /* APPLY: comes back in the completion */
-    bool late; /* REPAIR of a set that comes too late: TOO_OLD when it would bring back a value */
-    uint64_t token_last; /* SCAN: inclusive */
-    uint32_t partition;  /* the kinds for which rf_store_op_of_partition is true */
-    uint32_t
-                     max_bytes; /* SCAN of ROWS or IDS: gathers at most so many bytes, at least one row. Of SUMS: reads about so many from files; 0: any number */
-    enum rf_gather   gather;    /* SCAN */
-    struct rf_window window;    /* SCAN: versions that count; zero: all */
-    bool
-        exact; /* SCAN: of rows; else SUMS and IDS may also have versions that were replaced lately */
-    bool     lost_too; /* SCAN: also where rows may be missing: gathers what can be read */
-    uint64_t node;     /* MARKS, RAISE, FORGET: the partner; 0: ranges without partners */
-    uint64_t loss;     /* WHOLE: its id */
-    uint64_t seed;     /* TAKE: of the hash that makes tokens of keys (rf_table_token) */
+    uint32_t           partition; /* of an operation on a partition */
+    uint64_t           token;     /* of an operation on a key */
+    /* The requester's context. It comes back in the completion; stores do not interpret it. */
+    uint64_t tag;
+    uint64_t table;
+    /* The table's layout as the requester knows it. DIFFERS if the store has another; 0: any. */
+    uint64_t layout;
+    union {
+        struct rf_apply_op        apply;
+        struct rf_read_op         read;
+        struct rf_paxos_op        paxos;
+        struct rf_update_op       update;
+        struct rf_scan_op         scan;
+        struct rf_ingest_op       ingest;
+        struct rf_set_ranges_op   set_ranges;
+        struct rf_get_marks_op    get_marks;
+        struct rf_raise_marks_op  raise_marks;
+        struct rf_forget_marks_op forget_marks;
+        struct rf_end_loss_op     end_loss;
+        struct rf_fence_op        fence;
+    } as;
 };
 
+/* Kinds without a member here answer with their status alone. The receiver drops the reference
+ * (rf_store_done_blob), whatever the status is. */
 struct rf_store_done {
     enum rf_store_kind   kind;
     enum rf_store_status status;
     uint64_t             tag;
-    struct rf_row
-                      row; /* READ found: the row. SCAN found: value = what it gathered; with `more`: key and `token` say where to
-                                  go on. MARKS: value = ticket and marks (rf_marks_begin) */
-    struct rf_version dot; /* UPDATED, and SEEN of an UPDATE: names the write in the set */
-    bool              more; /* SCAN: there may be more behind `token` and row.key */
-    bool traced; /* APPLY, READ: row.blob ends with an encoded trace; it may hold nothing else */
-    bool digest; /* READ found: row is without its value, which has the hash `value_hash` */
-    uint32_t read_bytes; /* SCAN: of the rows that it has visited, if some were in files */
-    uint64_t value_hash;
-    uint64_t token;          /* SCAN found; APPLY: as in the operation */
-    uint64_t other_prefixes; /* APPLY: as in the operation */
+    union {
+        struct rf_prepare_done     prepare;
+        struct rf_apply_done       apply;
+        struct rf_read_done        read;
+        struct rf_update_done      update;
+        struct rf_scan_done        scan;
+        struct rf_ingest_done      ingest;
+        struct rf_get_marks_done   get_marks;
+        struct rf_list_losses_done list_losses;
+        struct rf_fence_done       fence;
+    } as;
 };
 
-/* A completion of the operation, FAILED until the store knows better. */
-static inline struct rf_store_done rf_store_failed(const struct rf_store_op *op)
-{
-    return (struct rf_store_done){.kind = op->kind,
-                                  .tag = op->tag,
-                                  .status = RF_STORE_FAILED,
-                                  .token = op->token,
-                                  .other_prefixes = op->other_prefixes};
-}
+/* An initializer zeroes only the first member of a union, so that one must span it. */
+_Static_assert(sizeof(struct rf_apply_op) == sizeof(((struct rf_store_op *)0)->as),
+               "put the largest payload first");
+_Static_assert(sizeof(struct rf_prepare_done) == sizeof(((struct rf_store_done *)0)->as),
+               "put the largest payload first");
 
-/* D11: a digest is the row without its value, and the hash of the value. A replica may answer with the whole row all the same: small
+/* The reference that the payload holds; NULL: none. */
+struct rf_blob *rf_store_op_blob(const struct rf_store_op *op);
+struct rf_blob *rf_store_done_blob(const struct rf_store_done *done);
+/* Drops the reference of the operation, which then holds none. */
+void rf_store_op_drop(struct rf_store_op *op);
+
+/* The key of an operation on a key. */
+struct rf_slice rf_store_op_key(const struct rf_store_op *op);
+/* The operation's idempotency key; NULL: it has none. */
+const struct rf_idem *rf_store_op_idem(const struct rf_store_op *op);
+/* RF_TRACE_OFF for kinds that cannot be traced. */
+enum rf_trace_wish rf_store_op_trace(const struct rf_store_op *op);
+
+/* A completion of the operation, FAILED until the store knows better. */
+struct rf_store_done rf_store_failed(const struct rf_store_op *op);
+/* Turns a completion into FAILED, and drops its payload. */
+void rf_store_done_fail(struct rf_store_done *done);
+
+/* The trace (rf_trace_decode) that came with a completion, in its blob; empty when none did: the operation
+ * did not ask, the store cannot tell, or the completion is a failure. */
+struct rf_slice rf_store_done_trace(const struct rf_store_done *done);
+
+/* A digest is the row without its value, and the hash of the value. A replica may answer with the whole row all the same: small
  * values, deletes. */
 #define RF_DIGEST_ABOVE 64u /* bytes of value: up to here the whole row is cheaper */
 
 /* Makes a digest of the row that a READ has found. */
-static inline void rf_store_make_digest(struct rf_store_done *done)
+static inline void rf_store_make_digest(struct rf_read_done *read)
 {
-    done->digest = true;
-    done->value_hash = rf_hash64(done->row.value, 0);
-    done->row.value = rf_slice(NULL, 0);
-    done->row.flags &= (uint8_t)~RF_ROW_SET; /* there is no set in it */
-}
-
-/* The trace (rf_trace_decode) that came with a completion, in its blob; empty when none did: the operation
- * did not ask, the store cannot tell, or the completion is a failure. */
-static inline struct rf_slice rf_store_done_trace(const struct rf_store_done *done)
-{
-    const struct rf_blob *blob = done->row.blob;
-    return done->traced && blob != NULL
-               ? rf_slice(blob->data + blob->size - RF_TRACE_SIZE, RF_TRACE_SIZE)
-               : rf_slice(NULL, 0);
+    read->digest = true;
+    read->value_hash = rf_hash64(read->row.value, 0);
+    read->row.value = rf_slice(NULL, 0);
+    read->row.flags &= (uint8_t)~RF_ROW_SET; /* there is no set in it */
 }
 
 /* The version in the completion of an APPLY that lost against the stored row: that of the stored row. Two rows
@@ -245,26 +524,7 @@ static inline bool rf_storage_takes_values(enum rf_storage_state state)
 /* Does the operation name its partition, not a token? */
 static inline bool rf_store_op_of_partition(const struct rf_store_op *op)
 {
-    switch (op->kind) {
-    case RF_STORE_SCAN:
-    case RF_STORE_TAKE:
-    case RF_STORE_RANGES:
-    case RF_STORE_MARKS:
-    case RF_STORE_RAISE:
-    case RF_STORE_FORGET:
-    case RF_STORE_LOSSES:
-    case RF_STORE_WHOLE:
-    case RF_STORE_PROMISES:
-        return true;
-    case RF_STORE_APPLY:
-    case RF_STORE_READ:
-    case RF_STORE_PREPARE:
-    case RF_STORE_ACCEPT:
-    case RF_STORE_RECALL:
-    case RF_STORE_UPDATE:
-    default:
-        return false;
-    }
+    return op->kind >= RF_STORE_SCAN;
 }
 
 /* The shard whose store performs the operation. @param n_partitions of the node, a power of two */
@@ -278,7 +538,7 @@ static inline uint32_t rf_store_op_shard(const struct rf_store_op *op, uint32_t 
 /* A store is driven by its owner thread. Everything that blocks happens elsewhere (the log thread,
  * background jobs) and shows as completions. */
 struct rf_store_ops {
-    /* Starts an operation and takes over its row reference. Returns RF_OK with *ret_done filled, or
+    /* Starts an operation and takes its reference out of it. Returns RF_OK with *ret_done filled, or
      * RF_PENDING: the completion comes out of `poll` later. Thread: owner. Blocks: no. */
     struct rf_result (*submit)(void *store, struct rf_store_op *op, struct rf_store_done *ret_done);
     /* Moves up to max finished completions out. Returns how many. Thread: owner. Blocks: no. */

@@ -155,13 +155,13 @@ static inline void carry_out(struct cluster *cluster, uint32_t node, struct rf_e
         post(cluster, node, machine_at(effect->text), &effect->as.message);
         break;
     case RF_FX_STORE:
-        cluster->state_hlc[node] = effect->as.store.row.version.hlc;
+        cluster->state_hlc[node] = effect->as.store.as.apply.row.version.hlc;
         cluster->writes[node] = true;
         cluster->written[node] = (struct rf_store_done){
             .kind = effect->as.store.kind, .status = RF_STORE_STORED, .tag = effect->as.store.tag};
         rf_blob_drop(cluster->storing[node]);
-        cluster->storing[node] = rf_blob_copy(effect->as.store.row.value);
-        rf_blob_drop(effect->as.store.row.blob);
+        cluster->storing[node] = rf_blob_copy(effect->as.store.as.apply.row.value);
+        rf_blob_drop(rf_store_op_blob(&effect->as.store));
         break;
     case RF_FX_PUBLISH:
         cluster->published[node]++;

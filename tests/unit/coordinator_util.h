@@ -74,14 +74,18 @@ static inline void take_effect(struct bench *bench, const struct rf_effect *effe
         rf_blob_drop(effect->as.reply.row.blob);
     } else if (effect->kind == RF_FX_STORE) {
         const struct rf_store_op *op = &effect->as.store;
+        struct rf_row             row = {.blob = rf_store_op_blob(op)};
+        if (op->kind == RF_STORE_APPLY) {
+            row = op->as.apply.row;
+        }
         note(bench,
              (struct asked){.node = SELF,
                             .write = op->kind == RF_STORE_APPLY,
                             .own_store = true,
-                            .watched = op->watched,
+                            .watched = op->kind == RF_STORE_READ && op->as.read.watch.wanted,
                             .id = op->tag,
                             .table = op->table},
-             &op->row);
+             &row);
     } else if (effect->kind == RF_FX_DIFFERS) {
         bench->n_differs++;
     } else if (effect->kind == RF_FX_CHANGED) {
@@ -146,12 +150,7 @@ static inline void answer(struct bench *bench, const struct asked *what,
         assert_rc_ok(rf_row_copy(row, &copy));
     }
     if (what->own_store) {
-        event.kind = RF_EV_STORED;
-        event.as.stored =
-            (struct rf_store_done){.kind = what->write ? RF_STORE_APPLY : RF_STORE_READ,
-                                   .status = status,
-                                   .tag = what->id,
-                                   .row = copy};
+        event = stored_event(what->write, status, what->id, copy);
     } else {
         event.kind = RF_EV_MESSAGE;
         event.as.message =

@@ -59,7 +59,7 @@ struct bench {
     uint32_t overwrite; /* a tenth of so many items is written again after each scan for sums */
     uint32_t row_bytes; /* that a scan reads from files for each row; 0: all rows are in memory */
     uint32_t lose;      /* after so many messages one is lost; 0: none */
-    bool     loses_ranges; /* the stores answer no RF_STORE_RANGES */
+    bool     loses_ranges; /* the stores answer no RF_STORE_SET_RANGES */
     bool     holds_rows;   /* the next message with rows stays in `held` */
     struct {
         uint32_t        from, to;
@@ -146,15 +146,16 @@ static inline bool is_in(struct rf_slice spans, uint64_t token, uint32_t *at)
 static inline bool is_lost(const struct store *store, const struct rf_store_op *op,
                            struct rf_span span)
 {
-    return store->loss.id != 0 && store->loss_partition == op->partition && !op->lost_too &&
-           span.first <= store->loss.span.last && span.last >= store->loss.span.first;
+    return store->loss.id != 0 && store->loss_partition == op->partition &&
+           !op->as.scan.ignore_losses && span.first <= store->loss.span.last &&
+           span.last >= store->loss.span.first;
 }
 
 static inline void scan(struct bench *bench, struct store *store, const struct rf_store_op *op,
                         struct rf_store_done *done, struct rf_buf *buf)
 {
     struct rf_sum sums[SPANS_MAX] = {0};
-    uint32_t      n_spans = (uint32_t)(op->row.value.size / RF_SPAN_SIZE);
+    uint32_t      n_spans = (uint32_t)(op->as.scan.spans.size / RF_SPAN_SIZE);
     uint32_t      span = 0;
     store->n_scans++;
     if (op->layout != 0 && store->layout != 0 && op->layout != store->layout) {
@@ -167,51 +168,46 @@ static inline void scan(struct bench *bench, struct store *store, const struct r
     }
     done->status = RF_STORE_FOUND;
     assert_true(n_spans <= SPANS_MAX);
-    for (uint32_t i = seek(store, op->token, op->row.key); i < store->n && span < n_spans; i++) {
+    for (uint32_t i = seek(store, op->as.scan.tokens.first, op->as.scan.after_key);
+         i < store->n && span < n_spans; i++) {
         const struct rf_row *row = &store->rows[i];
         uint64_t             token = store->tokens[i];
         bool                 asked =
-            token % CONTROL_PARTITIONS == op->partition && is_in(op->row.value, token, &span);
-        uint64_t check = asked ? rf_row_check(token, row, op->window) : 0;
-        if (check == 0 || (token == op->token && rf_slice_eq(row->key, op->row.key))) {
+            token % CONTROL_PARTITIONS == op->partition && is_in(op->as.scan.spans, token, &span);
+        uint64_t check = asked ? rf_row_check(token, row, op->as.scan.window) : 0;
+        if (check == 0 ||
+            (token == op->as.scan.tokens.first && rf_slice_eq(row->key, op->as.scan.after_key))) {
             continue;
         }
-        if (op->gather != RF_GATHER_SUMS
-                ? buf->size >= op->max_bytes
-                : op->max_bytes != 0 && done->read_bytes >= op->max_bytes) {
-            done->more = true;
+        if (op->as.scan.gather != RF_GATHER_SUMS
+                ? buf->size >= op->as.scan.max_bytes
+                : op->as.scan.max_bytes != 0 && done->as.scan.read_bytes >= op->as.scan.max_bytes) {
+            done->as.scan.more = true;
             break;
         }
         store->n_rows_scanned++;
-        done->read_bytes += bench->row_bytes;
-        done->token = token;
-        done->row.key = row->key;
+        done->as.scan.read_bytes += bench->row_bytes;
+        done->as.scan.last_token = token;
+        done->as.scan.last_key = row->key;
         sums[span].rows++;
         sums[span].checks += check;
-        if (op->gather == RF_GATHER_ROWS) {
+        if (op->as.scan.gather == RF_GATHER_ROWS) {
             rf_row_encode(buf, row);
-        } else if (op->gather == RF_GATHER_IDS) {
+        } else if (op->as.scan.gather == RF_GATHER_IDS) {
             rf_row_id_encode(buf, (struct rf_row_id){token, row->version.hlc, (uint32_t)check});
         }
     }
     bool any_lost = false;
     for (uint32_t i = 0; i < n_spans; i++) {
-        bool lost = is_lost(store, op, rf_span_at(op->row.value, i));
+        bool lost = is_lost(store, op, rf_span_at(op->as.scan.spans, i));
         any_lost = any_lost || lost;
-        if (op->gather == RF_GATHER_SUMS) {
+        if (op->as.scan.gather == RF_GATHER_SUMS) {
             rf_sum_encode(buf, lost ? (struct rf_sum){RF_SUM_LOST, 0} : sums[i]);
         }
     }
-    if (any_lost && op->gather != RF_GATHER_SUMS) {
+    if (any_lost && op->as.scan.gather != RF_GATHER_SUMS) {
         done->status = RF_STORE_CANNOT_SAY;
     }
-}
-
-static inline void raise_marks(struct rf_marks *marks, const struct rf_store_op *op)
-{
-    struct rf_slice value = op->row.value;
-    rf_marks_raise(marks, op->node, op->window.to, rf_load_le(value.data, 8),
-                   rf_slice(value.data + 8, value.size - 8));
 }
 
 static inline void write_item(struct bench *bench, uint32_t i, uint32_t nodes, uint32_t size);
@@ -220,11 +216,11 @@ static inline void write_item(struct bench *bench, uint32_t i, uint32_t nodes, u
 static inline void take(struct bench *bench, uint32_t node, const struct rf_store_op *op)
 {
     struct store   *store = &bench->stores[node];
-    struct rf_slice rest = op->row.value;
+    struct rf_slice rest = op->as.ingest.rows;
     struct rf_row   row;
     while (rest.size != 0) {
         assert_rc_ok(rf_row_decode(&rest, &row));
-        assert_true(rf_table_token(op->table, &row, op->seed) % CONTROL_PARTITIONS ==
+        assert_true(rf_table_token(op->table, &row, op->as.ingest.seed) % CONTROL_PARTITIONS ==
                     op->partition);
         if (op->table == TABLE) {
             store->n_taken++;
@@ -236,62 +232,82 @@ static inline void take(struct bench *bench, uint32_t node, const struct rf_stor
     }
 }
 
+/* Puts what an operation has encoded into its completion. */
+static inline void attach(struct rf_store_done *done, struct rf_buf *buf)
+{
+    size_t size = buf->size;
+    if (done->kind == RF_STORE_SCAN) {
+        rf_buf_append_slice(buf, done->as.scan.last_key);
+    }
+    struct rf_blob *blob = rf_blob_copy(rf_buf_slice(buf));
+    struct rf_slice bytes = rf_slice(blob->data, size);
+    if (done->kind == RF_STORE_SCAN) {
+        done->as.scan.gathered = bytes;
+        done->as.scan.last_key.data = blob->data + size;
+        done->as.scan.blob = blob;
+    } else if (done->kind == RF_STORE_GET_MARKS) {
+        done->as.get_marks.marks = bytes;
+        done->as.get_marks.blob = blob;
+    } else if (done->kind == RF_STORE_LIST_LOSSES) {
+        done->as.list_losses = (struct rf_list_losses_done){.losses = bytes, .blob = blob};
+    } else {
+        rf_blob_drop(blob);
+    }
+}
+
 static inline void do_store(struct bench *bench, uint32_t node, const struct rf_store_op *op)
 {
-    if (bench->loses_ranges && op->kind == RF_STORE_RANGES) {
+    if (bench->loses_ranges && op->kind == RF_STORE_SET_RANGES) {
         return;
     }
     struct store        *store = &bench->stores[node];
     struct rf_buf        buf = {0};
     struct rf_store_done done = {.kind = op->kind, .status = RF_STORE_STORED, .tag = op->tag};
     struct rf_marks    **marks = &store->marks[op->partition];
-    assert_true(op->table != 0 || op->kind == RF_STORE_LOSSES); /* as the real store */
-    if (op->kind == RF_STORE_TAKE) {
+    assert_true(op->table != 0 || op->kind == RF_STORE_LIST_LOSSES); /* as the real store */
+    if (op->kind == RF_STORE_INGEST) {
         take(bench, node, op);
     }
     if (op->kind == RF_STORE_APPLY && op->table == TABLE) {
-        assert_true(op->token == token_of(bench, op->row.key));
-        put(bench, node, &op->row);
+        assert_true(op->token == token_of(bench, op->as.apply.row.key));
+        put(bench, node, &op->as.apply.row);
     } else if (op->kind == RF_STORE_SCAN && op->table >= TABLE) {
         scan(bench, store, op, &done, &buf);
     } else if (op->kind == RF_STORE_SCAN) { /* there are no hints */
         uint32_t span = 0;
         bool     found = op->table == RF_TABLE_IDEMPOTENCY && store->record.key.size != 0 &&
-                     is_in(op->row.value, RECORD_TOKEN, &span) &&
+                     is_in(op->as.scan.spans, RECORD_TOKEN, &span) &&
                      RECORD_TOKEN % CONTROL_PARTITIONS == op->partition;
         done.status = found ? RF_STORE_FOUND : RF_STORE_ABSENT;
         if (found) {
             rf_row_encode(&buf, &store->record);
         }
-    } else if (op->kind == RF_STORE_PROMISES) {
-        store->promised = op->window.to > store->promised ? op->window.to : store->promised;
-        done.row.version.hlc = store->promised;
-    } else if (op->kind == RF_STORE_RANGES) {
-        assert_rc_ok(rf_marks_set_ranges(marks, op->row.value, NULL));
-    } else if (op->kind == RF_STORE_MARKS) {
-        rf_marks_begin(*marks, op->node, op->window.to, op->row.value, &buf);
-    } else if (op->kind == RF_STORE_RAISE) {
-        raise_marks(*marks, op);
-    } else if (op->kind == RF_STORE_LOSSES) {
+    } else if (op->kind == RF_STORE_FENCE_BALLOTS) {
+        store->promised =
+            op->as.fence.floor_hlc > store->promised ? op->as.fence.floor_hlc : store->promised;
+        done.as.fence.highest_hlc = store->promised;
+    } else if (op->kind == RF_STORE_SET_RANGES) {
+        assert_rc_ok(rf_marks_set_ranges(marks, op->as.set_ranges.ranges, NULL));
+    } else if (op->kind == RF_STORE_GET_MARKS) {
+        const struct rf_get_marks_op *get = &op->as.get_marks;
+        done.as.get_marks.ticket = rf_marks_begin(*marks, get->peer, get->up_to, get->spans, &buf);
+    } else if (op->kind == RF_STORE_RAISE_MARKS) {
+        const struct rf_raise_marks_op *raise = &op->as.raise_marks;
+        rf_marks_raise(*marks, raise->peer, raise->up_to, raise->ticket, raise->spans);
+    } else if (op->kind == RF_STORE_LIST_LOSSES) {
         bool lost = store->loss.id != 0 && store->loss_partition == op->partition;
         done.status = lost ? RF_STORE_FOUND : RF_STORE_ABSENT;
         if (lost) {
             rf_loss_encode(&buf, &store->loss);
         }
-    } else if (op->kind == RF_STORE_WHOLE) {
-        assert_true(op->partition == store->loss_partition && op->loss == store->loss.id);
+    } else if (op->kind == RF_STORE_END_LOSS) {
+        assert_true(op->partition == store->loss_partition && op->as.end_loss.id == store->loss.id);
         store->loss.id = 0;
-    } else if (op->kind == RF_STORE_FORGET) {
-        (void)rf_marks_forget(*marks, op->node, (struct rf_span){op->token, op->token_last});
+    } else if (op->kind == RF_STORE_FORGET_MARKS) {
+        (void)rf_marks_forget(*marks, op->as.forget_marks.peer, op->as.forget_marks.tokens);
     }
-    struct rf_slice key = done.row.key;
-    done.row.blob = rf_blob_new(buf.size + key.size + 1);
-    memcpy(done.row.blob->data, key.data == NULL ? (const uint8_t *)"" : key.data, key.size);
-    memcpy(done.row.blob->data + key.size, buf.data == NULL ? (const uint8_t *)"" : buf.data,
-           buf.size);
-    done.row.key = rf_slice(done.row.blob->data, key.size);
-    done.row.value = rf_slice(done.row.blob->data + key.size, buf.size);
-    if (op->kind == RF_STORE_SCAN && op->gather == RF_GATHER_SUMS &&
+    attach(&done, &buf);
+    if (op->kind == RF_STORE_SCAN && op->as.scan.gather == RF_GATHER_SUMS &&
         op->partition + 1 == CONTROL_PARTITIONS) {
         for (uint32_t i = 0; i < bench->overwrite; i += 10) {
             write_item(bench, i + store->n_scans % 10, 7, 10);
@@ -359,7 +375,7 @@ static inline void host(struct cluster *cluster, uint32_t node, const struct rf_
     struct bench *bench = (struct bench *)cluster;
     if (effect->kind == RF_FX_STORE) {
         do_store(bench, node, &effect->as.store);
-        rf_blob_drop(effect->as.store.row.blob);
+        rf_blob_drop(rf_store_op_blob(&effect->as.store));
     }
 }
 
@@ -407,7 +423,7 @@ static inline void settle(struct bench *bench)
             if (cluster->controls[node] != NULL) {
                 step(cluster, node, &event);
             }
-            rf_blob_drop(event.as.stored.row.blob);
+            rf_blob_drop(rf_store_done_blob(&event.as.stored));
         }
         for (uint32_t i = 0; i < NODES; i++) {
             struct rf_event tick = {.kind = RF_EV_TICK};
@@ -481,7 +497,7 @@ static inline void stop(struct bench *bench)
         }
     }
     for (uint32_t i = 0; i < bench->n_done; i++) {
-        rf_blob_drop(bench->done[i].done.row.blob);
+        rf_blob_drop(rf_store_done_blob(&bench->done[i].done));
     }
     rf_view_drop(bench->view);
     rf_mem_free(bench);

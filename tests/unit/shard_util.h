@@ -82,4 +82,18 @@ static inline struct rf_view *test_view(uint32_t n, const struct rf_table *table
     return view;
 }
 
+/* The completion of an APPLY, which takes only the row's version, or of a READ. */
+static inline struct rf_event stored_event(bool write, enum rf_store_status status, uint64_t tag,
+                                           struct rf_row row)
+{
+    struct rf_store_done done = {
+        .kind = write ? RF_STORE_APPLY : RF_STORE_READ, .status = status, .tag = tag};
+    if (write) {
+        done.as.apply.version = row.version;
+    } else {
+        done.as.read.row = row;
+    }
+    return (struct rf_event){.kind = RF_EV_STORED, .as.stored = done};
+}
+
 #endif

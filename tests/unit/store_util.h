@@ -56,17 +56,45 @@ static inline struct rf_row row_of(const char *key, uint64_t hlc, const char *va
         .version = {hlc, 1}, .key = rf_slice_str(key), .value = rf_slice_str(value)};
 }
 
+/* Gives the operation a copy of the row; a READ, and a SCAN that resumes, only of its key. */
+static inline void set_row(struct rf_store_op *op, const struct rf_row *row)
+{
+    struct rf_row copy;
+    assert_rc_ok(rf_row_copy(row, &copy));
+    switch ((int)op->kind) {
+    case RF_STORE_APPLY:
+        op->as.apply.row = copy;
+        break;
+    case RF_STORE_READ:
+        op->as.read.key = copy.key;
+        op->as.read.blob = copy.blob;
+        break;
+    case RF_STORE_PREPARE:
+    case RF_STORE_ACCEPT:
+    case RF_STORE_RECALL:
+        op->as.paxos.row = copy;
+        break;
+    case RF_STORE_SCAN:
+        op->as.scan.after_key = copy.key;
+        op->as.scan.blob = copy.blob;
+        break;
+    default:
+        assert_int_equal(RF_STORE_UPDATE, op->kind);
+        op->as.update.row = copy;
+    }
+}
+
 /* Starts an apply. The row is copied. */
 static inline struct rf_result start_apply(struct rf_store *store, uint64_t table,
                                            const struct rf_row *row, enum rf_apply_mode mode,
                                            struct rf_store_done *done)
 {
     struct rf_store_op op = {.kind = RF_STORE_APPLY,
-                             .mode = mode,
+                             .as.apply.mode = mode,
                              .tag = 1,
                              .table = table,
                              .token = rf_hash64(row->key, 0)};
-    assert_rc_ok(rf_row_copy(row, &op.row));
+    assert_rc_ok(rf_row_copy(row, &op.as.apply.row));
     return rf_lsm_ops.submit(store, &op, done);
 }
 
@@ -107,7 +135,7 @@ static inline enum rf_store_status put(struct rf_store *store, const char *key, 
     return apply_row(store, TEST_TABLE, &row, RF_APPLY_MERGE);
 }
 
-/* The caller drops done.row.blob. */
+/* The caller drops rf_store_done_blob(&done). */
 static inline struct rf_store_done read_key(struct rf_store *store, uint64_t table,
                                             struct rf_slice key)
 {
@@ -115,7 +143,7 @@ static inline struct rf_store_done read_key(struct rf_store *store, uint64_t tab
     struct rf_row        row = {.key = key};
     struct rf_store_op   op = {
           .kind = RF_STORE_READ, .tag = 2, .table = table, .token = rf_hash64(key, 0)};
-    assert_rc_ok(rf_row_copy(&row, &op.row));
+    set_row(&op, &row);
     if (rf_lsm_ops.submit(store, &op, &done).rc == RF_PENDING) {
         done = finish_one(store);
     }
@@ -131,9 +159,9 @@ static inline void assert_value(struct rf_store *store, const char *key, const c
         assert_int_equal(RF_STORE_ABSENT, done.status);
     } else {
         assert_int_equal(RF_STORE_FOUND, done.status);
-        assert_slice(done.row.value, value);
+        assert_slice(done.as.read.row.value, value);
     }
-    rf_blob_drop(done.row.blob);
+    rf_blob_drop(rf_store_done_blob(&done));
 }
 
 static inline struct rf_meta meta_of(struct rf_engine *engine, const char *key)

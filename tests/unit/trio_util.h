@@ -61,11 +61,11 @@ static inline void store(struct bench *bench, uint32_t node, struct rf_store_op 
     struct rf_store_done done = {.kind = op->kind, .tag = op->tag};
     bool                 doubts = op->kind == RF_STORE_PREPARE && bench->doubts[node];
     bool judged = op->kind == RF_STORE_UPDATE && bench->verdict != RF_STORE_STORED &&
-                  !(bench->verdict == RF_STORE_NEEDS_ALL && op->sees_all);
+                  !(bench->verdict == RF_STORE_NEEDS_ALL && op->as.update.sees_all);
     bool stores = op->table == TABLE && (op->kind == RF_STORE_UPDATE || op->kind == RF_STORE_APPLY);
     if (doubts || judged || (stores && bench->busy[node])) {
         done.status = doubts ? RF_STORE_CANNOT_SAY : judged ? bench->verdict : RF_STORE_BUSY;
-        rf_blob_drop(op->row.blob);
+        rf_blob_drop(rf_store_op_blob(op));
         put_done(bench, node, &done);
         return;
     }

@@ -44,14 +44,12 @@ static void scan(struct rf_control *control)
         .kind = RF_STORE_SCAN,
         .tag = make_id(handoff, 0xff),
         .table = RF_TABLE_HINTS,
-        .token = handoff->token,
-        .token_last = UINT64_MAX,
         .partition = handoff->partition,
-        .max_bytes = BATCH_BYTES,
+        .as.scan = {.tokens = {handoff->token, UINT64_MAX}, .max_bytes = BATCH_BYTES},
     };
     if (handoff->after != NULL) {
-        effect->as.store.row.key = rf_slice(handoff->after->data, handoff->after->size);
-        effect->as.store.row.blob = rf_blob_take(handoff->after);
+        effect->as.store.as.scan.after_key = rf_slice(handoff->after->data, handoff->after->size);
+        effect->as.store.as.scan.blob = rf_blob_take(handoff->after);
     }
 }
 
@@ -93,15 +91,15 @@ static void remove_hint(struct rf_control *control, uint32_t index)
     item->state = RF_HANDOFF_REMOVING;
     effect->as.store = (struct rf_store_op){
         .kind = RF_STORE_APPLY,
-        .mode = RF_APPLY_MERGE,
         .tag = make_id(handoff, index),
         .table = RF_TABLE_HINTS,
         .token = rf_hint_token(rf_hint_target(&item->hint)),
-        .row = {.version = item->hint.version,
-                .expiry_ms = item->hint.expiry_ms,
-                .flags = RF_ROW_TOMBSTONE,
-                .key = item->hint.key,
-                .blob = rf_blob_take(handoff->rows)},
+        .as.apply.mode = RF_APPLY_MERGE,
+        .as.apply.row = {.version = item->hint.version,
+                         .expiry_ms = item->hint.expiry_ms,
+                         .flags = RF_ROW_TOMBSTONE,
+                         .key = item->hint.key,
+                         .blob = rf_blob_take(handoff->rows)},
     };
 }
 
@@ -176,14 +174,14 @@ static bool pass_damaged(struct rf_control *control, uint64_t last_token)
 
 /* Reads the scanned rows up to a full batch or a target that cannot take its hints. Returns whether
  * the walk must go on behind what was read. */
-static bool read_rows(struct rf_control *control, const struct rf_store_done *done)
+static bool read_rows(struct rf_control *control, const struct rf_scan_done *scan)
 {
     struct rf_handoff *handoff = &control->handoff;
-    struct rf_slice    bytes = done->row.value;
+    struct rf_slice    bytes = scan->gathered;
     struct rf_row      hint = {0};
     for (bool first = true; bytes.size != 0; first = false) {
         if (!rf_ok(rf_row_decode(&bytes, &hint)) || rf_hint_target(&hint) == 0) {
-            return first ? pass_damaged(control, done->token) && done->more : true;
+            return first ? pass_damaged(control, scan->last_token) && scan->more : true;
         }
         uint64_t token = rf_hint_token(rf_hint_target(&hint));
         if (!can_deliver(control, rf_hint_target(&hint)) && !is_void(control, &hint)) {
@@ -198,7 +196,7 @@ static bool read_rows(struct rf_control *control, const struct rf_store_done *do
             return true;
         }
     }
-    return done->more;
+    return scan->more;
 }
 
 static void end_batch(struct rf_control *control)
@@ -223,9 +221,9 @@ static void scanned(struct rf_control *control, const struct rf_store_done *done
     bool more = false; /* the partition has further hints */
     if (done->status == RF_STORE_FOUND) {
         handoff->state = RF_HANDOFF_BATCH;
-        handoff->rows = rf_blob_take(done->row.blob);
+        handoff->rows = rf_blob_take(done->as.scan.blob);
         handoff->due_us = control->now.mono_us + BATCH_TIMEOUT_US;
-        more = read_rows(control, done);
+        more = read_rows(control, &done->as.scan);
     }
     if (handoff->n_items == 0 && more) {
         end_batch(control); /* there may be a million tombstones of delivered hints */

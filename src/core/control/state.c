@@ -212,14 +212,14 @@ void rf_state_run(struct rf_control *control)
         struct rf_slice   key = rf_slice(blob->data, key_size);
         effect->as.store = (struct rf_store_op){
             .kind = RF_STORE_APPLY,
-            .mode = RF_APPLY_MERGE,
             .tag = state_tag(control),
             .table = RF_TABLE_META,
             .token = rf_ring_token(0, key),
-            .row = {.version = {next_state_hlc(control), 1},
-                    .key = key,
-                    .value = rf_slice(blob->data + key_size, blob->size - key_size),
-                    .blob = blob},
+            .as.apply.mode = RF_APPLY_MERGE,
+            .as.apply.row = {.version = {next_state_hlc(control), 1},
+                             .key = key,
+                             .value = rf_slice(blob->data + key_size, blob->size - key_size),
+                             .blob = blob},
         };
     }
 }

@@ -66,10 +66,10 @@ void rf_ask_write(struct rf_shard *shard, struct rf_slot *slot, struct rf_replic
     rf_blob_take(row->blob);
     if (replica->node == shard->config.node) {
         struct rf_store_op *op = store(shard, slot, RF_STORE_APPLY);
-        op->mode = mode;
-        op->trace = traced ? RF_TRACE_ON : RF_TRACE_OFF;
-        op->row = sent;
-        op->idem = idem_now(shard, slot);
+        op->as.apply.mode = mode;
+        op->as.apply.trace = traced ? RF_TRACE_ON : RF_TRACE_OFF;
+        op->as.apply.row = sent;
+        op->as.apply.idem = idem_now(shard, slot);
         return;
     }
     rf_peer_asked(shard, replica);
@@ -88,10 +88,10 @@ void rf_ask_update(struct rf_shard *shard, struct rf_slot *slot, struct rf_repli
     rf_blob_take(row->blob);
     if (replica->node == shard->config.node) {
         struct rf_store_op *op = store(shard, slot, RF_STORE_UPDATE);
-        op->row = *row;
-        op->context = slot->op.context;
-        op->sees_all = slot->as.update.needs_all;
-        op->idem = idem_now(shard, slot);
+        op->as.update.row = *row;
+        op->as.update.context = slot->op.context;
+        op->as.update.sees_all = slot->as.update.needs_all;
+        op->as.update.idem = idem_now(shard, slot);
         return;
     }
     rf_peer_asked(shard, replica);
@@ -121,9 +121,9 @@ void rf_ask_agreement(struct rf_shard *shard, struct rf_slot *slot, struct rf_re
     rf_explain_asked_agreement(shard, slot, replica, kind);
     if (replica->node == shard->config.node) {
         struct rf_store_op *op = store(shard, slot, kind);
-        op->row = bare;
-        op->idem = idem_now(shard, slot);
-        name_record(slot, kind, &op->idem);
+        op->as.paxos.row = bare;
+        op->as.paxos.idem = idem_now(shard, slot);
+        name_record(slot, kind, &op->as.paxos.idem);
         return;
     }
     rf_peer_asked(shard, replica);
@@ -147,12 +147,12 @@ static void keep_hint(struct rf_shard *shard, struct rf_slot *slot, uint64_t tar
         return;
     }
     struct rf_store_op *op = store(shard, slot, RF_STORE_APPLY);
-    op->mode = RF_APPLY_MERGE;
+    op->as.apply.mode = RF_APPLY_MERGE;
     op->tag = rf_id_pack((struct rf_id){.machine = shard->config.shard, .purpose = RF_ID_HINT});
     op->table = RF_TABLE_HINTS;
     op->layout = 0;
     op->token = rf_hint_token(target);
-    op->row = hint;
+    op->as.apply.row = hint;
 }
 
 void rf_ask_hint(struct rf_shard *shard, struct rf_slot *slot, uint64_t holder, uint64_t target)
@@ -181,11 +181,13 @@ void rf_ask_read(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica
     rf_explain_asked_read(shard, slot, replica, digest);
     if (replica->node == shard->config.node) {
         struct rf_store_op *op = store(shard, slot, RF_STORE_READ);
-        op->deadline_us = slot->deadline_us;
-        op->watched = slot->op.watched;
-        op->watch_id = op->tag;
-        op->trace = traced ? RF_TRACE_ON : RF_TRACE_OFF;
-        op->row = key;
+        op->as.read = (struct rf_read_op){
+            .key = key.key,
+            .blob = key.blob,
+            .deadline_us = slot->deadline_us,
+            .trace = traced ? RF_TRACE_ON : RF_TRACE_OFF,
+            .watch = {.wanted = slot->op.watched, .id = op->tag},
+        };
         return;
     }
     rf_peer_asked_read(shard, replica);
@@ -206,12 +208,14 @@ void rf_ask_list(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica
     if (replica->node == shard->config.node) {
         struct rf_store_op *op = store(shard, slot, RF_STORE_SCAN);
         op->partition = page->partition;
-        op->token_last = slot->as.list.last;
-        op->max_bytes = page->max_bytes;
-        op->watched = slot->op.watched;
-        op->watch_id = op->tag;
-        op->context = slot->op.context;
-        op->row = after;
+        op->as.scan = (struct rf_scan_op){
+            .tokens = {slot->token, slot->as.list.last},
+            .after_key = after.key,
+            .blob = after.blob,
+            .max_bytes = page->max_bytes,
+            .watch = {.wanted = slot->op.watched, .id = op->tag},
+            .watch_prefix = slot->op.context,
+        };
         return;
     }
     rf_peer_asked(shard, replica);
@@ -224,4 +228,41 @@ void rf_ask_list(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica
     message->watched = slot->op.watched;
     message->context = slot->op.context;
     message->row = after;
+}
+
+struct rf_answer rf_answer_of_store(const struct rf_store_done *done)
+{
+    struct rf_answer answer = {.status = done->status,
+                               .to_write = done->kind != RF_STORE_READ,
+                               .trace = rf_store_done_trace(done)};
+    switch ((int)done->kind) {
+    case RF_STORE_APPLY:
+        answer.row.version = done->as.apply.version;
+        answer.row.blob = done->as.apply.trace;
+        break;
+    case RF_STORE_READ:
+        answer.row = done->as.read.row;
+        answer.digest = done->as.read.digest;
+        answer.value_hash = done->as.read.value_hash;
+        break;
+    case RF_STORE_PREPARE:
+        answer.row = done->status == RF_STORE_SEEN
+                         ? done->as.prepare.record
+                         : (struct rf_row){.version = done->as.prepare.newer};
+        break;
+    case RF_STORE_UPDATE:
+        answer.row = done->as.update.row;
+        answer.dot = done->as.update.dot;
+        break;
+    case RF_STORE_SCAN:
+        answer.row.key = done->as.scan.last_key;
+        answer.row.value = done->as.scan.gathered;
+        answer.row.blob = done->as.scan.blob;
+        answer.token = done->as.scan.last_token;
+        answer.more = done->as.scan.more;
+        break;
+    default:
+        break; /* the status says it all */
+    }
+    return answer;
 }

@@ -19,4 +19,8 @@ void rf_ask_agreement(struct rf_shard *shard, struct rf_slot *slot, struct rf_re
 /* Gives the row to a stand-in, to be kept for `target`; or keeps it on this node: then there is no answer. */
 void rf_ask_hint(struct rf_shard *shard, struct rf_slot *slot, uint64_t holder, uint64_t target);
 
+/* A completion in the form that answers have between nodes, so that a coordinator treats its own store as any other
+ * replica. It borrows the completion's blob. */
+struct rf_answer rf_answer_of_store(const struct rf_store_done *done);
+
 #endif

@@ -2,6 +2,7 @@
 #include "core/hint.h"
 #include "core/lag.h"
 #include "core/message_check.h"
+#include "core/shard/ask.h"
 #include "core/shard/requests.h"
 
 #define LIST_MAX (1u << 20) /* bytes of rows for one question of a listing */
@@ -251,11 +252,57 @@ static struct rf_store_op *add_hint_op(struct rf_shard *shard, const struct rf_m
     }
     struct rf_store_op *op = &rf_effect_add(shard->out, RF_FX_STORE)->as.store;
     op->kind = RF_STORE_APPLY;
-    op->mode = RF_APPLY_MERGE;
+    op->as.apply.mode = RF_APPLY_MERGE;
     op->table = RF_TABLE_HINTS;
     op->token = rf_hint_token(message->hint_target);
-    op->row = hint;
+    op->as.apply.row = hint;
     return op;
+}
+
+static void set_payload(const struct rf_shard *shard, const struct rf_message *message,
+                        struct rf_store_op *op)
+{
+    enum rf_trace_wish    trace = message->traced ? RF_TRACE_ON : RF_TRACE_OFF;
+    struct rf_store_watch watch = {message->watched, message->link, message->request_id};
+    struct rf_idem        idem = message->idem;
+    idem.now_ms = record_time_ms(shard, message);
+    switch ((int)op->kind) {
+    case RF_STORE_APPLY:
+        op->as.apply = (struct rf_apply_op){
+            .row = message->row, .idem = idem, .mode = apply_mode(message->mode), .trace = trace};
+        break;
+    case RF_STORE_READ:
+        op->as.read =
+            (struct rf_read_op){.key = message->row.key,
+                                .blob = message->row.blob,
+                                .deadline_us = rf_message_deadline_us(message, shard->now),
+                                .trace = trace,
+                                .digest = message->digest,
+                                .watch = watch};
+        break;
+    case RF_STORE_PREPARE:
+    case RF_STORE_ACCEPT:
+    case RF_STORE_RECALL:
+        op->as.paxos = (struct rf_paxos_op){.row = message->row, .idem = idem};
+        break;
+    case RF_STORE_UPDATE:
+        op->as.update = (struct rf_update_op){.row = message->row,
+                                              .idem = idem,
+                                              .context = message->context,
+                                              .sees_all = message->sees_all};
+        break;
+    case RF_STORE_SCAN:
+        op->as.scan = (struct rf_scan_op){
+            .tokens = {message->token, message->token_last},
+            .after_key = message->row.key,
+            .blob = message->row.blob,
+            .max_bytes = message->max_bytes < LIST_MAX ? message->max_bytes : LIST_MAX,
+            .watch = watch,
+            .watch_prefix = message->context};
+        break;
+    default:
+        rf_unreachable();
+    }
 }
 
 /* Adds the store operation for a request. NULL as for add_hint_op. */
@@ -266,33 +313,14 @@ static struct rf_store_op *add_op(struct rf_shard *shard, const struct rf_messag
     }
     struct rf_store_op *op = &rf_effect_add(shard->out, RF_FX_STORE)->as.store;
     op->kind = kind_of(message);
-    op->mode = apply_mode(message->mode);
     op->table = message->table;
     op->layout = message->layout;
-    op->row = message->row;
-    op->trace = message->traced ? RF_TRACE_ON : RF_TRACE_OFF;
-    if (message->kind == RF_MSG_WRITE || message->kind == RF_MSG_UPDATE) {
-        op->context = message->context;
-        op->sees_all = message->sees_all;
-        op->idem = message->idem;
-        op->idem.now_ms = record_time_ms(shard, message);
+    if (op->kind == RF_STORE_SCAN) {
+        op->partition = message->partition;
+    } else {
+        op->token = rf_ring_token(shard->view->ring->seed, message->row.key);
     }
-    if (message->kind == RF_MSG_READ) {
-        op->deadline_us = rf_message_deadline_us(message, shard->now);
-        op->digest = message->digest;
-    }
-    op->token = message->kind == RF_MSG_LIST
-                    ? message->token
-                    : rf_ring_token(shard->view->ring->seed, message->row.key);
-    if (message->kind == RF_MSG_LIST) {
-        op->context = message->context;
-    }
-    op->watched = message->watched;
-    op->watch_link = message->link;
-    op->watch_id = message->request_id;
-    op->token_last = message->token_last;
-    op->partition = message->partition;
-    op->max_bytes = message->max_bytes < LIST_MAX ? message->max_bytes : LIST_MAX;
+    set_payload(shard, message, op);
     rf_blob_take(message->row.blob);
     return op;
 }
@@ -350,19 +378,23 @@ static void serve(struct rf_shard *shard, const struct rf_message *message, enum
                   struct rf_store_op *op)
 {
     struct rf_service *service = take_service(shard, message);
-    op->late = age == AGE_SIBLINGS;
+    op->tag = service_id(shard, service);
+    if (op->kind != RF_STORE_APPLY) {
+        return;
+    }
+    struct rf_apply_op *apply = &op->as.apply;
+    apply->late = age == AGE_SIBLINGS;
     /* The store must not take a first stamp that is too old. Without a newer row it answers ABSENT, which rf_replica_stored turns
      * into NEWER, so the coordinator stamps again. If a strong read has written this row here already, REFUSE answers STORED. */
     if (age == AGE_STAMP) {
         service->old_stamp = message->row.version;
-        op->mode = op->mode == RF_APPLY_COMPARE ? RF_APPLY_COMPARE : RF_APPLY_REFUSE;
+        apply->mode = apply->mode == RF_APPLY_COMPARE ? RF_APPLY_COMPARE : RF_APPLY_REFUSE;
     }
-    if (age == AGE_DEAD && op->row.flags == 0) {
+    if (age == AGE_DEAD && apply->row.flags == 0) {
         /* For a node whose clock is behind, the value may not have expired yet. */
-        op->row.flags = RF_ROW_MARKER;
-        op->row.value = rf_slice(NULL, 0);
+        apply->row.flags = RF_ROW_MARKER;
+        apply->row.value = rf_slice(NULL, 0);
     }
-    op->tag = service_id(shard, service);
 }
 
 void rf_replica_message(struct rf_shard *shard, const struct rf_message *message, bool member)
@@ -409,11 +441,11 @@ void rf_replica_message(struct rf_shard *shard, const struct rf_message *message
 
 /* Completes the answer to a listing. The listed rows are the value of message->row, whose key and version are
  * dummies. */
-static void name_rows(struct rf_message *message, const struct rf_store_done *done)
+static void name_rows(struct rf_message *message, const struct rf_scan_done *scan)
 {
-    message->token = done->token;
-    message->more = done->more;
-    message->context = done->row.key;
+    message->token = scan->last_token;
+    message->more = scan->more;
+    message->context = scan->last_key;
     message->row.key = rf_slice_str("-");
     message->row.version = (struct rf_version){1, 1};
 }
@@ -427,28 +459,29 @@ void rf_replica_stored(struct rf_shard *shard, const struct rf_store_done *done)
         return; /* it counted as lost */
     }
     struct rf_store_done digest;
-    if (service->digest && done->status == RF_STORE_FOUND &&
-        done->row.value.size > RF_DIGEST_ABOVE) { /* the store has not made it */
+    if (service->digest && done->kind == RF_STORE_READ && done->status == RF_STORE_FOUND &&
+        done->as.read.row.value.size > RF_DIGEST_ABOVE) { /* the store has not made it */
         digest = *done;
-        rf_store_make_digest(&digest);
+        rf_store_make_digest(&digest.as.read);
         done = &digest;
     }
     shard->stats.hints_stored += service->kind == RF_MSG_HINT && done->status == RF_STORE_STORED;
+    struct rf_answer   stored = rf_answer_of_store(done);
     struct rf_message *message =
         answer(shard, service->link, service->request_id,
-               ack_of((enum rf_message_kind)service->kind), done->status, &done->row);
-    message->dot = done->dot;
+               ack_of((enum rf_message_kind)service->kind), done->status, &stored.row);
+    message->dot = stored.dot;
     if (service->kind == RF_MSG_LIST) {
-        name_rows(message, done);
+        name_rows(message, &done->as.scan);
     }
     if (service->old_stamp.hlc != 0 && done->status == RF_STORE_ABSENT) {
         message->status = RF_STORE_NEWER;
         message->row.version = service->old_stamp;
     }
-    message->digest = done->digest;
-    message->value_hash = done->value_hash;
+    message->digest = stored.digest;
+    message->value_hash = stored.value_hash;
     if (service->traced) {
-        message->trace = rf_store_done_trace(done); /* it lies in the row's blob */
+        message->trace = stored.trace; /* it lies in the row's blob */
     }
     free_service(shard, service);
 }

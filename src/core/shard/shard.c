@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "core/message_check.h"
 #include "core/own_rows.h"
+#include "core/shard/ask.h"
 #include "core/shard/requests.h"
 
 /* Most effects that one event can cause: 3 x 16 replicas and a reply. A broken link touches many requests: it is
@@ -370,15 +371,7 @@ static void on_stored(struct rf_shard *shard, const struct rf_store_done *done)
     } else if (purpose == RF_ID_SERVICE) {
         rf_replica_stored(shard, done);
     } else {
-        struct rf_answer answer = {
-            .status = done->status,
-            .to_write = done->kind != RF_STORE_READ,
-            .trace = rf_store_done_trace(done),
-            .dot = done->dot,
-            .token = done->token,
-            .more = done->more,
-            .row = done->row,
-        };
+        struct rf_answer answer = rf_answer_of_store(done);
         route_answer(shard, done->tag, shard->config.node, &answer);
     }
 }
@@ -536,13 +529,13 @@ static void raise_ceiling(struct rf_shard *shard)
     struct rf_slice   key = rf_slice(shard->ceiling_key->data, shard->ceiling_key->size);
     effect->as.store = (struct rf_store_op){
         .kind = RF_STORE_APPLY,
-        .mode = RF_APPLY_MERGE,
         .tag = ceiling_tag(shard),
         .table = RF_TABLE_META,
         .token = rf_ring_token(0, key),
-        .row = {.version = {ceiling, shard->config.node | shard->config.shard},
-                .key = key,
-                .blob = rf_blob_take(shard->ceiling_key)},
+        .as.apply.mode = RF_APPLY_MERGE,
+        .as.apply.row = {.version = {ceiling, shard->config.node | shard->config.shard},
+                         .key = key,
+                         .blob = rf_blob_take(shard->ceiling_key)},
     };
 }
 

@@ -78,8 +78,8 @@ static void notify_watchers(struct rf_shard_host *host, uint64_t token)
 static void route_stored(struct rf_shard_host *host, const struct rf_store_done *done)
 {
     if (done->kind == RF_STORE_APPLY && done->status == RF_STORE_STORED) {
-        notify_watchers(host, done->token);
-        uint64_t others = done->other_prefixes;
+        notify_watchers(host, done->as.apply.token);
+        uint64_t others = done->as.apply.other_prefixes;
         uint64_t token = 0;
         while (rf_watches_next_prefix(&host->watches, &others, &token)) {
             notify_watchers(host, token);
@@ -91,7 +91,7 @@ static void route_stored(struct rf_shard_host *host, const struct rf_store_done 
         struct rf_event *event =
             rf_queue_add(&host->queue, RF_EV_STORED, rf_loop_now(&host->base.loop));
         if (event == NULL) {
-            rf_blob_drop(done->row.blob);
+            rf_blob_drop(rf_store_done_blob(done));
         } else {
             event->as.stored = *done;
         }
@@ -99,17 +99,22 @@ static void route_stored(struct rf_shard_host *host, const struct rf_store_done 
     }
     struct rf_mail mail = {.kind = RF_MAIL_STORED, .as.stored = *done};
     if (!rf_thread_mail(&host->base, to, &mail)) {
-        rf_blob_drop(done->row.blob); /* without its completion the request times out */
+        rf_blob_drop(rf_store_done_blob(done)); /* without its completion the request times out */
     }
 }
 
 /* Registers the watcher before the store reads, so that it is notified of every change that the read misses. */
 static void note_watcher(struct rf_shard_host *host, const struct rf_store_op *op)
 {
-    struct rf_watcher watcher = {op->watch_link, op->watch_id};
+    const struct rf_store_watch *watch =
+        op->kind == RF_STORE_SCAN ? &op->as.scan.watch : &op->as.read.watch;
+    if (!watch->wanted) {
+        return;
+    }
+    struct rf_watcher watcher = {watch->link, watch->id};
     uint64_t          now_us = rf_loop_now(&host->base.loop).mono_us;
     if (op->kind == RF_STORE_SCAN) {
-        rf_watches_add_prefix(&host->watches, op->table, op->context, watcher, now_us);
+        rf_watches_add_prefix(&host->watches, op->table, op->as.scan.watch_prefix, watcher, now_us);
     } else {
         rf_watches_add(&host->watches, op->token, watcher, now_us);
     }
@@ -122,11 +127,11 @@ static void submit(struct rf_shard_host *host, struct rf_store_op *op)
     if (rf_id_unpack(op->tag).machine != RF_CONTROL_SHARD) {
         host->background.used_until_us = rf_loop_now(&host->base.loop).mono_us + RF_USED_US;
     }
-    if (op->watched) {
+    if (op->kind == RF_STORE_READ || op->kind == RF_STORE_SCAN) {
         note_watcher(host, op);
     } else if (op->kind == RF_STORE_APPLY && host->watches.n_prefixes != 0) {
-        op->other_prefixes = rf_watches_others(&host->watches, op->table, op->row.key,
-                                               rf_loop_now(&host->base.loop).mono_us);
+        op->as.apply.other_prefixes = rf_watches_others(
+            &host->watches, op->table, op->as.apply.row.key, rf_loop_now(&host->base.loop).mono_us);
     }
     if (rf_ok(rf_lsm_ops.submit(host->store, op, &done))) {
         route_stored(host, &done);
@@ -171,7 +176,7 @@ static void do_store(struct rf_shard_host *host, struct rf_store_op *op)
     struct rf_mail mail = {.kind = RF_MAIL_STORE, .as.store = *op};
     if (!rf_thread_mail(&host->base, owner, &mail)) {
         struct rf_store_done done = {.kind = op->kind, .status = RF_STORE_FAILED, .tag = op->tag};
-        rf_blob_drop(op->row.blob);
+        rf_store_op_drop(op);
         route_stored(host, &done);
     }
 }

@@ -134,10 +134,10 @@ static void drop_mail(struct rf_mail *mail)
 {
     switch (mail->kind) {
     case RF_MAIL_STORE:
-        rf_blob_drop(mail->as.store.row.blob);
+        rf_blob_drop(rf_store_op_blob(&mail->as.store));
         break;
     case RF_MAIL_STORED:
-        rf_blob_drop(mail->as.stored.row.blob);
+        rf_blob_drop(rf_store_done_blob(&mail->as.stored));
         break;
     case RF_MAIL_SEND:
     case RF_MAIL_SEND_ADDR:

@@ -1,6 +1,5 @@
 /* Marks of the model store, and the dead rows that may go: rules C2, P1 and P2 of docs/repair.md. */
 #include "base/assert.h"
-#include "format/codec.h"
 #include "sim/model/model_private.h"
 
 /* Makes a saved row of marks part of the sequence store->seq. */
@@ -33,51 +32,83 @@ void rf_model_late(struct rf_model_store *store, uint64_t token, uint64_t hlc)
 }
 
 static struct rf_result saved(struct rf_model_store *store, uint32_t partition,
-                              const struct rf_store_done *done)
+                              struct rf_store_done *done)
 {
+    done->status = RF_STORE_STORED;
     store->seq++;
     save(store, partition);
     return rf_model_answer_after(store, store->seq, done);
 }
 
-static void begin(struct rf_marks *marks, const struct rf_store_op *op, struct rf_store_done *done)
+/* NULL before the first SET_RANGES. */
+static struct rf_marks *marks_of(const struct rf_model_store *store, const struct rf_store_op *op)
 {
-    struct rf_buf buf = {0};
-    (void)rf_buf_reserve(&buf, 512); /* mostly enough */
-    rf_blob_begin(&buf);
-    rf_marks_begin(marks, op->node, op->window.to, op->row.value, &buf);
-    done->row.blob = rf_blob_end(&buf);
-    rf_assert(done->row.blob != NULL);
-    done->row.value = rf_slice(done->row.blob->data, done->row.blob->size);
+    rf_assert(op->table == store->config.table && op->partition <= store->config.partition_mask);
+    return store->marks[op->partition];
 }
 
-struct rf_result rf_model_marks(struct rf_model_store *store, const struct rf_store_op *op,
-                                struct rf_store_done *done)
+/* Answers at once. */
+static struct rf_result answer(const struct rf_model_store *store, const struct rf_marks *marks,
+                               struct rf_store_done *done)
 {
-    struct rf_marks **marks = &store->marks[op->partition];
-    rf_assert(op->table == store->config.table && op->partition <= store->config.partition_mask);
-    done->status = RF_STORE_STORED;
-    if (op->kind == RF_STORE_RANGES) {
-        rf_assert(rf_ok(rf_marks_set_ranges(marks, op->row.value, op->row.blob)));
-        store->kept[op->partition] = op->layout;
-        return saved(store, op->partition, done);
-    }
-    if (*marks == NULL) { /* before the first ranges */
-        done->status = RF_STORE_FAILED;
-    } else if (op->kind == RF_STORE_MARKS) {
-        begin(*marks, op, done);
-    } else if (op->kind == RF_STORE_RAISE) {
-        struct rf_reader reader = rf_reader(op->row.value);
-        uint64_t         ticket = rf_get_u64(&reader);
-        rf_assert(!reader.bad);
-        rf_marks_raise(*marks, op->node, op->window.to, ticket, reader.rest);
-    } else if (rf_marks_forget(*marks, op->node, (struct rf_span){op->token, op->token_last})) {
-        return saved(store, op->partition, done);
-    }
+    done->status = marks == NULL ? RF_STORE_FAILED : RF_STORE_STORED;
     if (store->config.checking) {
-        rf_marks_check(*marks);
+        rf_marks_check(marks);
     }
     return rf_result(RF_OK);
+}
+
+struct rf_result rf_model_set_ranges(struct rf_model_store *store, const struct rf_store_op *op,
+                                     struct rf_store_done *done)
+{
+    const struct rf_set_ranges_op *set = &op->as.set_ranges;
+    struct rf_marks               *marks = marks_of(store, op);
+    if (set->cleanup_layout != 0 && set->cleanup_layout != store->layout) {
+        done->status = RF_STORE_DIFFERS;
+        return rf_result(RF_OK);
+    }
+    rf_assert(rf_ok(rf_marks_set_ranges(&marks, set->ranges, set->blob)));
+    store->marks[op->partition] = marks;
+    store->kept[op->partition] = set->cleanup_layout;
+    return saved(store, op->partition, done);
+}
+
+struct rf_result rf_model_get_marks(struct rf_model_store *store, const struct rf_store_op *op,
+                                    struct rf_store_done *done)
+{
+    const struct rf_get_marks_op *get = &op->as.get_marks;
+    struct rf_marks              *marks = marks_of(store, op);
+    if (marks != NULL) {
+        struct rf_buf buf = {0};
+        rf_blob_begin(&buf);
+        uint64_t        ticket = rf_marks_begin(marks, get->peer, get->up_to, get->spans, &buf);
+        struct rf_blob *blob = rf_blob_end(&buf);
+        rf_assert(blob != NULL);
+        done->as.get_marks = (struct rf_get_marks_done){
+            .ticket = ticket, .marks = rf_slice(blob->data, blob->size), .blob = blob};
+    }
+    return answer(store, marks, done);
+}
+
+struct rf_result rf_model_raise_marks(struct rf_model_store *store, const struct rf_store_op *op,
+                                      struct rf_store_done *done)
+{
+    const struct rf_raise_marks_op *raise = &op->as.raise_marks;
+    struct rf_marks                *marks = marks_of(store, op);
+    if (marks != NULL) {
+        rf_marks_raise(marks, raise->peer, raise->up_to, raise->ticket, raise->spans);
+    }
+    return answer(store, marks, done);
+}
+
+struct rf_result rf_model_forget_marks(struct rf_model_store *store, const struct rf_store_op *op,
+                                       struct rf_store_done *done)
+{
+    const struct rf_forget_marks_op *forget = &op->as.forget_marks;
+    struct rf_marks                 *marks = marks_of(store, op);
+    return marks != NULL && rf_marks_forget(marks, forget->peer, forget->tokens)
+               ? saved(store, op->partition, done)
+               : answer(store, marks, done);
 }
 
 void rf_model_free_marks(struct rf_model_store *store)

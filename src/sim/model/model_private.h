@@ -71,9 +71,15 @@ struct rf_result rf_model_scan(struct rf_model_store *store, const struct rf_sto
                                struct rf_store_done *done);
 
 /* --- model_marks.c */
-/* RANGES, MARKS, RAISE, FORGET. Returns RF_OK with *done filled, or RF_PENDING. */
-struct rf_result rf_model_marks(struct rf_model_store *store, const struct rf_store_op *op,
-                                struct rf_store_done *done);
+/* The operations of these names. They return RF_OK with *done filled, or RF_PENDING. */
+struct rf_result rf_model_set_ranges(struct rf_model_store *store, const struct rf_store_op *op,
+                                     struct rf_store_done *done);
+struct rf_result rf_model_get_marks(struct rf_model_store *store, const struct rf_store_op *op,
+                                    struct rf_store_done *done);
+struct rf_result rf_model_raise_marks(struct rf_model_store *store, const struct rf_store_op *op,
+                                      struct rf_store_done *done);
+struct rf_result rf_model_forget_marks(struct rf_model_store *store, const struct rf_store_op *op,
+                                       struct rf_store_done *done);
 /* A row of the table of users is being stored, in the sequence store->seq: marks above it fall with it (C2).
  * @param hlc the oldest version that the store did not have (rf_row_oldest_news). */
 void rf_model_late(struct rf_model_store *store, uint64_t token, uint64_t hlc);

@@ -1,14 +1,14 @@
-/* What a scan gathers, as struct rf_store_op says: rows, their ids, or sums. */
+/* What a scan gathers, as struct rf_scan_op says: rows, their ids, or sums. */
 #include "base/assert.h"
 #include "sim/model/model_private.h"
 
 struct scan {
-    const struct rf_store_op *op;
-    struct rf_window          window;
-    struct rf_slice           spans; /* empty: all tokens */
-    uint32_t                  span;  /* the first one that does not end before the row */
-    struct rf_sum             sum;   /* of this span */
-    struct rf_buf             found;
+    const struct rf_scan_op *op;
+    struct rf_window         window;
+    struct rf_slice          spans; /* empty: all tokens */
+    uint32_t                 span;  /* the first one that does not end before the row */
+    struct rf_sum            sum;   /* of this span */
+    struct rf_buf            found;
 };
 
 /* Moves to the span of the token. False: it lies in none. */
@@ -67,14 +67,15 @@ static void answer(struct scan *scan, const struct rf_model_row *last, struct rf
     size_t size = scan->found.size;
     done->status = size == 0 ? RF_STORE_ABSENT : RF_STORE_FOUND;
     if (size != 0) {
-        if (done->more) {
+        if (done->as.scan.more) {
             rf_buf_append_slice(&scan->found, last->row.key);
         }
-        done->row.blob = rf_blob_copy(rf_buf_slice(&scan->found));
-        rf_assert(done->row.blob != NULL);
-        done->row.value = rf_slice(done->row.blob->data, size);
-        done->row.key = rf_slice(done->row.blob->data + size, done->row.blob->size - size);
-        done->token = last == NULL ? 0 : last->token;
+        done->as.scan.blob = rf_blob_copy(rf_buf_slice(&scan->found));
+        rf_assert(done->as.scan.blob != NULL);
+        done->as.scan.gathered = rf_slice(done->as.scan.blob->data, size);
+        done->as.scan.last_key =
+            rf_slice(done->as.scan.blob->data + size, done->as.scan.blob->size - size);
+        done->as.scan.last_token = last == NULL ? 0 : last->token;
     }
     rf_buf_fini(&scan->found);
 }
@@ -82,26 +83,28 @@ static void answer(struct scan *scan, const struct rf_model_row *last, struct rf
 struct rf_result rf_model_scan(struct rf_model_store *store, const struct rf_store_op *op,
                                struct rf_store_done *done)
 {
+    const struct rf_scan_op   *ask = &op->as.scan;
     const struct rf_model_map *map = &store->live;
     uint64_t                   seq = 0;
     const struct rf_model_row *last = NULL;
-    struct scan                scan = {.op = op, .window = op->window, .spans = op->row.value};
-    if (op->window.to == 0) {
+    struct scan                scan = {.op = ask, .window = ask->window, .spans = ask->spans};
+    if (ask->window.to == 0) {
         scan.window = RF_WINDOW_ALL;
     }
-    for (uint32_t i = rf_model_seek(map, op->table, op->token, op->row.key); i < map->n; i++) {
+    for (uint32_t i = rf_model_seek(map, op->table, ask->tokens.first, ask->after_key); i < map->n;
+         i++) {
         const struct rf_model_row *row = &map->rows[i];
-        if (row->table != op->table || row->token > op->token_last) {
+        if (row->table != op->table || row->token > ask->tokens.last) {
             break;
         }
-        bool resumed = op->row.key.size != 0 && row->token == op->token &&
-                       rf_slice_eq(row->row.key, op->row.key);
+        bool resumed = ask->after_key.size != 0 && row->token == ask->tokens.first &&
+                       rf_slice_eq(row->row.key, ask->after_key);
         if (resumed || (row->token & store->config.partition_mask) != op->partition ||
             !enter_span(&scan, row->token)) {
             continue;
         }
-        done->more = !take_row(&scan, row);
-        if (done->more) {
+        done->as.scan.more = !take_row(&scan, row);
+        if (done->as.scan.more) {
             break;
         }
         uint64_t changed = rf_model_pending_seq(store, row);

@@ -96,10 +96,10 @@ static void drop_waiting(struct rf_model_store *store)
 {
     for (uint32_t i = 0; i < store->n_waiting; i++) {
         rf_blob_drop(store->waiting[i].row.row.blob);
-        rf_blob_drop(store->waiting[i].done.row.blob);
+        rf_blob_drop(rf_store_done_blob(&store->waiting[i].done));
     }
     for (uint32_t i = 0; i < store->n_ready; i++) {
-        rf_blob_drop(store->ready[i].row.blob);
+        rf_blob_drop(rf_store_done_blob(&store->ready[i]));
     }
     store->n_waiting = 0;
     store->n_ready = 0;
@@ -179,10 +179,10 @@ struct rf_result rf_model_answer_after(struct rf_model_store *store, uint64_t se
     return rf_result(RF_PENDING);
 }
 
-static bool refuses_full(const struct rf_model_store *store, const struct rf_store_op *op)
+static bool refuses_full(const struct rf_model_store *store, uint64_t table,
+                         const struct rf_row *row)
 {
-    return store->full && op->table >= RF_TABLE_FIRST_USER && op->mode != RF_APPLY_REPAIR &&
-           (op->row.flags & RF_ROW_TOMBSTONE) == 0;
+    return store->full && table >= RF_TABLE_FIRST_USER && (row->flags & RF_ROW_TOMBSTONE) == 0;
 }
 
 void rf_model_change(struct rf_model_store *store, uint64_t table, uint64_t token,
@@ -203,8 +203,12 @@ void rf_model_change(struct rf_model_store *store, uint64_t table, uint64_t toke
 static const struct rf_row *record_of(const struct rf_model_store *store,
                                       const struct rf_store_op    *op)
 {
-    const struct rf_model_row *found = map_find(&store->live, RF_TABLE_IDEMPOTENCY, op->token,
-                                                rf_slice(op->idem.hash, RF_IDEM_HASH));
+    const struct rf_idem *idem = rf_store_op_idem(op);
+    if (idem == NULL) {
+        return NULL;
+    }
+    const struct rf_model_row *found =
+        map_find(&store->live, RF_TABLE_IDEMPOTENCY, op->token, rf_slice(idem->hash, RF_IDEM_HASH));
     return found == NULL ? NULL : &found->row;
 }
 
@@ -220,22 +224,23 @@ static uint64_t record_seq(const struct rf_model_store *store, const struct rf_s
     return rf_model_pending_seq(store, &place);
 }
 
-/* @param old what the store has of the key, or NULL. @param newer the row changes that. */
+/* Stores the row, and its record if `idem` is set, under the table and token of `op`.
+ * @param old what the store has of the key, or NULL. @param newer the row changes that. */
 static void store_changes(struct rf_model_store *store, const struct rf_store_op *op,
+                          const struct rf_row *row, const struct rf_idem *idem,
                           const struct rf_model_row *old, bool newer)
 {
-    struct rf_row nothing = {.key = op->row.key};
-    uint64_t news = newer ? rf_row_oldest_news(old == NULL ? &nothing : &old->row, &op->row, 0) : 0;
+    struct rf_row nothing = {.key = row->key};
+    uint64_t      news = newer ? rf_row_oldest_news(old == NULL ? &nothing : &old->row, row, 0) : 0;
     store->seq++;
-    if (rf_idem_is_set(&op->idem)) {
+    if (rf_idem_is_set(idem)) {
         uint8_t       value[RF_IDEM_RECORD];
         struct rf_row record;
         struct rf_buf space = {0};
-        if (op->idem.whole) {
-            rf_assert(
-                rf_ok(rf_idem_record_make_whole(&op->idem, op->token, &op->row, &space, &record)));
+        if (idem->whole) {
+            rf_assert(rf_ok(rf_idem_record_make_whole(idem, op->token, row, &space, &record)));
         } else {
-            rf_idem_record_make(&op->idem, op->token, &op->row, value, &record);
+            rf_idem_record_make(idem, op->token, row, value, &record);
         }
         rf_model_change(store, RF_TABLE_IDEMPOTENCY, op->token, &record);
         rf_buf_fini(&space);
@@ -244,7 +249,7 @@ static void store_changes(struct rf_model_store *store, const struct rf_store_op
         rf_model_late(store, op->token, news);
     }
     if (newer) {
-        rf_model_change(store, op->table, op->token, &op->row);
+        rf_model_change(store, op->table, op->token, row);
     }
 }
 
@@ -252,14 +257,15 @@ static void store_changes(struct rf_model_store *store, const struct rf_store_op
 static bool may_apply(struct rf_model_store *store, const struct rf_store_op *op,
                       const struct rf_model_row *old, struct rf_store_done *done)
 {
-    if (old == NULL || rf_row_compare(&op->row, &old->row) >= 0) {
+    if (old == NULL || rf_row_compare(&op->as.apply.row, &old->row) >= 0) {
         return true;
     }
-    done->row.version = rf_store_winner(&op->row, &old->row);
-    if (op->mode == RF_APPLY_COMPARE) {
+    done->as.apply.version = rf_store_winner(&op->as.apply.row, &old->row);
+    if (op->as.apply.mode == RF_APPLY_COMPARE) {
         done->status = RF_STORE_NEWER;
-    } else if (op->mode == RF_APPLY_REFUSE_IF_NEWER || op->mode == RF_APPLY_REFUSE) {
-        done->status = rf_repair_memo_refusal(&store->repairs, op->row.version);
+    } else if (op->as.apply.mode == RF_APPLY_REFUSE_IF_NEWER ||
+               op->as.apply.mode == RF_APPLY_REFUSE) {
+        done->status = rf_repair_memo_refusal(&store->repairs, op->as.apply.row.version);
     }
     return done->status == RF_STORE_STORED;
 }
@@ -282,49 +288,55 @@ static bool is_news(const struct rf_model_row *old, const struct rf_row *row)
 static uint64_t apply(struct rf_model_store *store, const struct rf_store_op *op,
                       struct rf_store_done *done)
 {
-    const struct rf_model_row *old = map_find(&store->live, op->table, op->token, op->row.key);
-    bool                       newer = is_news(old, &op->row);
-    done->row.version = op->row.version;
+    const struct rf_model_row *old =
+        map_find(&store->live, op->table, op->token, op->as.apply.row.key);
+    bool newer = is_news(old, &op->as.apply.row);
+    done->as.apply.version = op->as.apply.row.version;
     done->status = RF_STORE_STORED;
-    if (op->late && (old == NULL || rf_row_brings_value(&old->row, &op->row, 0))) {
+    if (op->as.apply.late &&
+        (old == NULL || rf_row_brings_value(&old->row, &op->as.apply.row, 0))) {
         done->status = RF_STORE_TOO_OLD;
         return 0;
     }
     if (!may_apply(store, op, old, done)) { /* a refusal waits until the newer row is durable */
-        bool waits = done->status == RF_STORE_NEWER && op->mode != RF_APPLY_COMPARE;
+        bool waits = done->status == RF_STORE_NEWER && op->as.apply.mode != RF_APPLY_COMPARE;
         return waits ? rf_model_pending_seq(store, old) : 0;
     }
-    if (op->mode == RF_APPLY_COMPARE || (op->mode == RF_APPLY_REFUSE && newer)) {
+    if (op->as.apply.mode == RF_APPLY_COMPARE || (op->as.apply.mode == RF_APPLY_REFUSE && newer)) {
         done->status = RF_STORE_ABSENT;
         return 0;
     }
-    if (!newer && !rf_idem_is_set(&op->idem)) {
+    if (!newer && !rf_idem_is_set(&op->as.apply.idem)) {
         return rf_model_pending_seq(store, old);
     }
-    if (newer && refuses_full(store, op)) {
+    if (newer && op->as.apply.mode != RF_APPLY_REPAIR &&
+        refuses_full(store, op->table, &op->as.apply.row)) {
         done->status = RF_STORE_FULL;
         return 0;
     }
-    if (op->mode == RF_APPLY_REPAIR) {
-        rf_repair_memo_note(&store->repairs, op->row.version);
+    if (op->as.apply.mode == RF_APPLY_REPAIR) {
+        rf_repair_memo_note(&store->repairs, op->as.apply.row.version);
     }
-    store_changes(store, op, old, newer);
+    store_changes(store, op, &op->as.apply.row, &op->as.apply.idem, old, newer);
     return store->seq;
 }
 
-/* As apply, for the rows of a TAKE. */
-static uint64_t take_rows(struct rf_model_store *store, const struct rf_store_op *op,
-                          struct rf_store_done *done)
+/* As apply, for the rows of an INGEST. */
+static uint64_t ingest(struct rf_model_store *store, const struct rf_store_op *op,
+                       struct rf_store_done *done)
 {
-    struct rf_slice    rest = op->row.value;
-    struct rf_store_op one = {.kind = RF_STORE_APPLY, .mode = RF_APPLY_REPAIR, .table = op->table};
-    uint64_t           last = 0;
+    struct rf_slice    rest = op->as.ingest.rows;
+    struct rf_store_op one = {
+        .kind = RF_STORE_APPLY, .table = op->table, .as.apply.mode = RF_APPLY_REPAIR};
+    uint64_t last = 0;
     while (rest.size != 0) {
-        struct rf_result decoded = rf_row_decode(&rest, &one.row);
+        struct rf_result decoded = rf_row_decode(&rest, &one.as.apply.row);
         rf_assert(rf_ok(decoded));
-        one.token = rf_table_token(op->table, &one.row, op->seed);
+        one.token = rf_table_token(op->table, &one.as.apply.row, op->as.ingest.seed);
         rf_assert((one.token & store->config.partition_mask) == op->partition);
-        uint64_t seq = apply(store, &one, done);
+        struct rf_store_done stored = rf_store_failed(&one);
+        uint64_t             seq = apply(store, &one, &stored);
+        done->status = stored.status;
         last = seq > last ? seq : last;
     }
     return last;
@@ -332,7 +344,7 @@ static uint64_t take_rows(struct rf_model_store *store, const struct rf_store_op
 
 static bool is_known(const struct rf_store_op *op, const struct rf_row *record)
 {
-    return record != NULL && rf_row_live(record, op->idem.now_ms);
+    return record != NULL && rf_row_live(record, op->as.paxos.idem.now_ms);
 }
 
 static struct rf_promises *promises_of(struct rf_model_store *store)
@@ -348,61 +360,64 @@ static struct rf_promises *promises_of(struct rf_model_store *store)
 static struct rf_result prepare(struct rf_model_store *store, const struct rf_store_op *op,
                                 struct rf_store_done *done)
 {
-    const struct rf_model_row *row = map_find(&store->live, op->table, op->token, op->row.key);
-    const struct rf_row       *record = record_of(store, op);
-    struct rf_version          higher = rf_promise_bound(promises_of(store), op->idem.hash);
-    bool                       known = is_known(op, record);
-    struct rf_row              seen = known ? *record : (struct rf_row){0};
-    bool past = known && rf_idem_record_is_past(&op->idem, op->row.version, &seen);
+    const struct rf_model_row *row =
+        map_find(&store->live, op->table, op->token, op->as.paxos.row.key);
+    const struct rf_row *record = record_of(store, op);
+    struct rf_version    higher = rf_promise_bound(promises_of(store), op->as.paxos.idem.hash);
+    bool                 known = is_known(op, record);
+    struct rf_row        seen = known ? *record : (struct rf_row){0};
+    bool                 past =
+        known && rf_idem_record_is_past(&op->as.paxos.idem, op->as.paxos.row.version, &seen);
     if (record != NULL && rf_ballot_compare(record->version, higher) > 0) {
         higher = record->version;
     }
     if (rf_ballot_compare(store->bound, higher) > 0) {
         higher = store->bound;
     }
-    bool newer =
-        row != NULL && op->row.version.hlc != 0 && row->row.version.hlc >= op->row.version.hlc;
+    bool newer = row != NULL && op->as.paxos.row.version.hlc != 0 &&
+                 row->row.version.hlc >= op->as.paxos.row.version.hlc;
     done->status = RF_STORE_NEWER;
-    done->row.version = higher;
+    done->as.prepare.newer = higher;
     if (newer && rf_ballot_compare(row->row.version, higher) > 0) {
-        done->row.version = row->row.version;
+        done->as.prepare.newer = row->row.version;
     }
-    if (rf_ballot_compare(higher, op->idem.ballot) > 0 || (newer && (!known || past))) {
+    if (rf_ballot_compare(higher, op->as.paxos.idem.ballot) > 0 || (newer && (!known || past))) {
         return rf_result(RF_OK);
     }
-    rf_promise_give(promises_of(store), &op->idem);
-    if (rf_ballot_compare(op->idem.ballot, store->promised) > 0) {
-        store->promised = op->idem.ballot;
+    rf_promise_give(promises_of(store), &op->as.paxos.idem);
+    if (rf_ballot_compare(op->as.paxos.idem.ballot, store->promised) > 0) {
+        store->promised = op->as.paxos.idem.ballot;
     }
     done->status = known ? RF_STORE_SEEN : RF_STORE_PROMISED;
     if (!known) {
         return rf_result(RF_OK);
     }
-    done->row = seen;
+    done->as.prepare.record = seen;
     rf_blob_take(seen.blob);
     return rf_model_answer_after(store, record_seq(store, op), done);
 }
 
-static void promises(struct rf_model_store *store, const struct rf_store_op *op,
-                     struct rf_store_done *done)
+static struct rf_result fence_ballots(struct rf_model_store *store, const struct rf_store_op *op,
+                                      struct rf_store_done *done)
 {
-    struct rf_version bound = {op->window.to, UINT64_MAX};
+    struct rf_version bound = {op->as.fence.floor_hlc, UINT64_MAX};
     store->bound = rf_ballot_compare(bound, store->bound) > 0 ? bound : store->bound;
     store->promised = rf_ballot_compare(bound, store->promised) > 0 ? bound : store->promised;
     done->status = RF_STORE_STORED;
-    done->row.version.hlc = store->promised.hlc;
+    done->as.fence.highest_hlc = store->promised.hlc;
+    return rf_result(RF_OK);
 }
 
 static struct rf_result accept_version(struct rf_model_store *store, const struct rf_store_op *op,
                                        struct rf_store_done *done)
 {
-    struct rf_version promised = rf_promise_of(promises_of(store), op->idem.hash);
+    struct rf_version promised = rf_promise_of(promises_of(store), op->as.paxos.idem.hash);
     done->status = RF_STORE_OVERTAKEN;
-    if (rf_ballot_compare(promised, op->idem.ballot) != 0) {
+    if (rf_ballot_compare(promised, op->as.paxos.idem.ballot) != 0) {
         return rf_result(RF_OK);
     }
     done->status = RF_STORE_STORED;
-    store_changes(store, op, NULL, false);
+    store_changes(store, op, &op->as.paxos.row, &op->as.paxos.idem, NULL, false);
     return rf_model_answer_after(store, store->seq, done);
 }
 
@@ -410,15 +425,15 @@ static struct rf_result accept_version(struct rf_model_store *store, const struc
 static bool is_repeated(const struct rf_model_store *store, const struct rf_store_op *op,
                         struct rf_store_done *done)
 {
-    const struct rf_row  *row = rf_idem_is_set(&op->idem) ? record_of(store, op) : NULL;
+    const struct rf_row  *row = record_of(store, op);
     struct rf_idem_record record;
-    if (row == NULL || !rf_row_live(row, op->idem.now_ms) ||
+    if (row == NULL || !rf_row_live(row, op->as.update.idem.now_ms) ||
         !rf_ok(rf_idem_record_open(row, &record))) {
         return false;
     }
-    bool same = memcmp(record.body, op->idem.body, RF_IDEM_HASH) == 0;
+    bool same = memcmp(record.body, op->as.update.idem.body, RF_IDEM_HASH) == 0;
     done->status = same ? RF_STORE_SEEN : RF_STORE_OTHER_BODY;
-    done->dot = record.ballot;
+    done->as.update.dot = record.ballot;
     return true;
 }
 
@@ -427,52 +442,95 @@ static bool is_repeated(const struct rf_model_store *store, const struct rf_stor
 static struct rf_result update(struct rf_model_store *store, const struct rf_store_op *op,
                                struct rf_store_done *done)
 {
-    const struct rf_model_row *old = map_find(&store->live, op->table, op->token, op->row.key);
-    struct rf_row      present = old != NULL ? old->row : (struct rf_row){.key = op->row.key};
-    struct rf_store_op change = *op;
+    const struct rf_model_row *old =
+        map_find(&store->live, op->table, op->token, op->as.update.row.key);
+    struct rf_row  present = old != NULL ? old->row : (struct rf_row){.key = op->as.update.row.key};
+    struct rf_idem idem = op->as.update.idem;
     done->status = RF_STORE_UPDATED;
-    if (is_repeated(store, op, done) || refuses_full(store, op)) {
+    if (is_repeated(store, op, done) || refuses_full(store, op->table, &op->as.update.row)) {
         done->status = done->status == RF_STORE_UPDATED ? RF_STORE_FULL : done->status;
-        done->row = old != NULL ? old->row : (struct rf_row){0};
-        rf_blob_take(done->row.blob);
+        done->as.update.row = old != NULL ? old->row : (struct rf_row){0};
+        rf_blob_take(done->as.update.row.blob);
         return rf_model_answer_after(store, record_seq(store, op), done);
     }
-    store->last_stamp =
-        op->row.version.hlc > store->last_stamp ? op->row.version.hlc : store->last_stamp + 1;
-    done->dot =
-        (struct rf_version){rf_set_stamp(&present, op->context, store->last_stamp), store->id};
-    const struct rf_set_write write = {.dot = done->dot,
-                                       .is_delete = (op->row.flags & RF_ROW_TOMBSTONE) != 0,
-                                       .expiry_ms = rf_set_expiry_ms(&op->row, store->last_stamp),
-                                       .value = op->row.value,
-                                       .context = op->context};
-    done->status = rf_conflict_update(store->config.conflict, &present, &write, op->sees_all,
-                                      rf_hlc_ms(op->row.version.hlc), &done->row);
+    store->last_stamp = op->as.update.row.version.hlc > store->last_stamp
+                            ? op->as.update.row.version.hlc
+                            : store->last_stamp + 1;
+    done->as.update.dot = (struct rf_version){
+        rf_set_stamp(&present, op->as.update.context, store->last_stamp), store->id};
+    const struct rf_set_write write = {
+        .dot = done->as.update.dot,
+        .is_delete = (op->as.update.row.flags & RF_ROW_TOMBSTONE) != 0,
+        .expiry_ms = rf_set_expiry_ms(&op->as.update.row, store->last_stamp),
+        .value = op->as.update.row.value,
+        .context = op->as.update.context};
+    done->status =
+        rf_conflict_update(store->config.conflict, &present, &write, op->as.update.sees_all,
+                           rf_hlc_ms(op->as.update.row.version.hlc), &done->as.update.row);
     if (done->status != RF_STORE_UPDATED) {
         if (done->status == RF_STORE_TOO_MANY && old != NULL) {
-            done->row = present;
+            done->as.update.row = present;
             rf_blob_take(present.blob);
         }
         return rf_result(RF_OK);
     }
-    change.row = done->row;
-    change.idem.ballot = rf_idem_is_set(&op->idem) ? done->dot : op->idem.ballot;
-    store_changes(store, &change, old, true);
-    return rf_model_answer_after(store, rf_idem_is_set(&op->idem) ? store->seq : 0, done);
+    idem.ballot = rf_idem_is_set(&idem) ? done->as.update.dot : idem.ballot;
+    store_changes(store, op, &done->as.update.row, &idem, old, true);
+    return rf_model_answer_after(store, rf_idem_is_set(&op->as.update.idem) ? store->seq : 0, done);
 }
 
 static struct rf_result read_row(struct rf_model_store *store, const struct rf_store_op *op,
                                  struct rf_store_done *done)
 {
-    const struct rf_model_row *found = map_find(&store->live, op->table, op->token, op->row.key);
+    const struct rf_model_row *found =
+        map_find(&store->live, op->table, op->token, op->as.read.key);
     if (found == NULL) {
         done->status = RF_STORE_ABSENT;
         return rf_result(RF_OK);
     }
     done->status = RF_STORE_FOUND;
-    done->row = found->row;
+    done->as.read.row = found->row;
     rf_blob_take(found->row.blob);
     return rf_model_answer_after(store, rf_model_pending_seq(store, found), done);
+}
+
+static struct rf_result dispatch(struct rf_model_store *store, const struct rf_store_op *op,
+                                 struct rf_store_done *done)
+{
+    switch (op->kind) {
+    case RF_STORE_APPLY:
+        return rf_model_answer_after(store, apply(store, op, done), done);
+    case RF_STORE_READ:
+        return read_row(store, op, done);
+    case RF_STORE_PREPARE:
+        return prepare(store, op, done);
+    case RF_STORE_ACCEPT:
+        return accept_version(store, op, done);
+    case RF_STORE_RECALL:
+        done->status = is_known(op, record_of(store, op)) ? RF_STORE_SEEN : RF_STORE_ABSENT;
+        return rf_result(RF_OK);
+    case RF_STORE_UPDATE:
+        return update(store, op, done);
+    case RF_STORE_SCAN:
+        return rf_model_scan(store, op, done);
+    case RF_STORE_INGEST:
+        return rf_model_answer_after(store, ingest(store, op, done), done);
+    case RF_STORE_SET_RANGES:
+        return rf_model_set_ranges(store, op, done);
+    case RF_STORE_GET_MARKS:
+        return rf_model_get_marks(store, op, done);
+    case RF_STORE_RAISE_MARKS:
+        return rf_model_raise_marks(store, op, done);
+    case RF_STORE_FORGET_MARKS:
+        return rf_model_forget_marks(store, op, done);
+    case RF_STORE_LIST_LOSSES:
+    case RF_STORE_END_LOSS:
+        return rf_result(RF_OK); /* FAILED: the model loses nothing, and keeps no losses */
+    case RF_STORE_FENCE_BALLOTS:
+        return fence_ballots(store, op, done);
+    default:
+        rf_unreachable();
+    }
 }
 
 static struct rf_result submit(void *argument, struct rf_store_op *op,
@@ -482,49 +540,12 @@ static struct rf_result submit(void *argument, struct rf_store_op *op,
     rf_assert(store->magic == MODEL_MAGIC);
     struct rf_store_done done = {.kind = op->kind, .tag = op->tag, .status = RF_STORE_FAILED};
     struct rf_result     result = rf_result(RF_OK);
-    bool                 differs = op->layout != 0 && op->layout != store->layout;
-    done.status = differs ? RF_STORE_DIFFERS : RF_STORE_FAILED;
-    switch (differs ? RF_STORE_LOSSES : op->kind) {
-    case RF_STORE_APPLY:
-        result = rf_model_answer_after(store, apply(store, op, &done), &done);
-        break;
-    case RF_STORE_TAKE:
-        result = rf_model_answer_after(store, take_rows(store, op, &done), &done);
-        break;
-    case RF_STORE_PREPARE:
-        result = prepare(store, op, &done);
-        break;
-    case RF_STORE_ACCEPT:
-        result = accept_version(store, op, &done);
-        break;
-    case RF_STORE_RECALL:
-        done.status = is_known(op, record_of(store, op)) ? RF_STORE_SEEN : RF_STORE_ABSENT;
-        break;
-    case RF_STORE_UPDATE:
-        result = update(store, op, &done);
-        break;
-    case RF_STORE_READ:
-        result = read_row(store, op, &done);
-        break;
-    case RF_STORE_SCAN:
-        result = rf_model_scan(store, op, &done);
-        break;
-    case RF_STORE_RANGES:
-    case RF_STORE_MARKS:
-    case RF_STORE_RAISE:
-    case RF_STORE_FORGET:
-        result = rf_model_marks(store, op, &done);
-        break;
-    case RF_STORE_PROMISES:
-        promises(store, op, &done);
-        break;
-    case RF_STORE_LOSSES:
-    case RF_STORE_WHOLE:
-    default:
-        break;
+    if (op->layout != 0 && op->layout != store->layout) {
+        done.status = RF_STORE_DIFFERS;
+    } else {
+        result = dispatch(store, op, &done);
     }
-    rf_blob_drop(op->row.blob);
-    op->row.blob = NULL;
+    rf_store_op_drop(op);
     if (rf_ok(result)) {
         *ret_done = done;
     }
@@ -579,7 +600,7 @@ static void settle(struct rf_model_store *store, uint64_t seq, bool answers)
         } else if (answers) {
             push_ready(store, &pending->done);
         } else {
-            rf_blob_drop(pending->done.row.blob);
+            rf_blob_drop(rf_store_done_blob(&pending->done));
         }
     }
     if (done != 0 && done != store->n_waiting) {

@@ -235,15 +235,16 @@ bool rf_space_is_ample(const struct rf_space *space)
 
 /* The reserve is there for deletes, for what was acknowledged before (repairs, delivered hints) and for the
  * node's own tables. The last quarter is for what brings space back, and for what a node cannot do without. */
-bool rf_space_refuses(const struct rf_space *space, const struct rf_store_op *op)
+bool rf_space_refuses(const struct rf_space *space, uint64_t table, const struct rf_row *row,
+                      enum rf_apply_mode mode)
 {
-    if ((op->row.flags & RF_ROW_TOMBSTONE) != 0 || !rf_space_is_full(space)) {
+    if ((row->flags & RF_ROW_TOMBSTONE) != 0 || !rf_space_is_full(space)) {
         return false;
     }
-    enum rf_reserve_use use = rf_table_traits(op->table)->reserve;
+    enum rf_reserve_use use = rf_table_traits(table)->reserve;
     bool                critical =
         atomic_load_explicit(&space->level, memory_order_relaxed) == RF_SPACE_CRITICAL ||
         atomic_load_explicit(&space->n_without, memory_order_relaxed) != 0;
-    bool repair = use == RF_RESERVE_REPAIRS && op->mode == RF_APPLY_REPAIR;
+    bool repair = use == RF_RESERVE_REPAIRS && mode == RF_APPLY_REPAIR;
     return use != RF_RESERVE_ALL && (critical || (use != RF_RESERVE_MOST && !repair));
 }

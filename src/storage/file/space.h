@@ -45,7 +45,8 @@ bool rf_space_is_full(const struct rf_space *space);
 /* Is there more free space than the alarm asks for? Thread: any. */
 bool rf_space_is_ample(const struct rf_space *space);
 /* Is this row refused for want of space? Thread: any. */
-bool rf_space_refuses(const struct rf_space *space, const struct rf_store_op *op);
+bool rf_space_refuses(const struct rf_space *space, uint64_t table, const struct rf_row *row,
+                      enum rf_apply_mode mode);
 
 /* Takes space for the output of a merge before it writes, so that merges at the same time do not count on the
  * same bytes. It may use the disk's reserve. RF_OK, or RF_DISK_RESERVE: there is less. The bytes count as taken

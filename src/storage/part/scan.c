@@ -29,7 +29,9 @@ struct place {
 /* When blocks must be read that are not in memory, rows of the memtables are copied, and the scan runs in a thread that
  * may wait for the disk. */
 struct rf_scan {
-    struct rf_store_op     op;
+    struct rf_scan_op      op;
+    uint64_t               table;
+    uint32_t               partition;
     struct rf_table_policy policy; /* a copy: the owner may change the table's meanwhile */
     uint64_t               wall_ms;
     uint64_t               losses_over;         /* at the begin */
@@ -85,14 +87,14 @@ static bool is_behind(const struct place *place, const struct rf_merge_rows *mer
 }
 
 /* Is the row one that an earlier operation has visited? */
-static bool is_visited(const struct rf_store_op *op, const struct rf_merge_rows *merge)
+static bool is_visited(const struct rf_scan_op *op, const struct rf_merge_rows *merge)
 {
-    return op->row.key.size != 0 && merge->token == op->token &&
-           rf_slice_cmp(merge->row->key, op->row.key) <= 0;
+    return op->after_key.size != 0 && merge->token == op->tokens.first &&
+           rf_slice_cmp(merge->row->key, op->after_key) <= 0;
 }
 
 /* Is the row an expired record of an idempotency key? Nobody needs a copy: a new owner follows no ballot below it
- * (RF_STORE_PROMISES). Its marker would not even name the item that it belongs to. */
+ * (RF_STORE_FENCE_BALLOTS). Its marker would not even name the item that it belongs to. */
 static bool is_over(const struct rf_scan *scan, const struct rf_row *row)
 {
     return scan->policy.id == RF_TABLE_IDEMPOTENCY && rf_row_is_dead(row, scan->wall_ms);
@@ -172,7 +174,7 @@ static struct rf_result visit_rows(struct rf_scan *scan, struct rf_merge_rows *m
     rf_assert(scan->span == 0 && !scan->more);
     rf_assert(max_visits > 1); /* the first row may be one that was visited before */
     RF_TRY(enter_span(scan, merge, &visits));
-    while (!merge->end && scan->span < scan->n_spans && merge->token <= scan->op.token_last &&
+    while (!merge->end && scan->span < scan->n_spans && merge->token <= scan->op.tokens.last &&
            !(scan->is_cut && is_behind(&scan->cut, merge))) {
         bool taken = is_visited(&scan->op, merge) || take(scan, merge);
         bool read_enough =
@@ -217,22 +219,22 @@ static struct rf_result merge_rows(struct rf_scan                 *scan,
                                    bool cached_only, uint32_t max_visits,
                                    bool (*take)(struct rf_scan *, const struct rf_merge_rows *))
 {
-    const struct rf_store_op *op = &scan->op;
-    struct rf_merge_rows      merge;
-    struct rf_result          result = rf_merge_rows_init(&merge, n_files + 2);
+    const struct rf_scan_op *op = &scan->op;
+    struct rf_merge_rows     merge;
+    struct rf_result         result = rf_merge_rows_init(&merge, n_files + 2);
     scan->n_memtables = 0;
     merge.may_skip = leave_out;
     merge.skip_argument = scan;
     merge.above = op->window.from;
     for (uint32_t i = 0; rf_ok(result) && i < 2; i++) {
         if (memtables[i] != NULL) {
-            rf_merge_rows_add_memtable(&merge, memtables[i], op->token, op->row.key);
+            rf_merge_rows_add_memtable(&merge, memtables[i], op->tokens.first, op->after_key);
             scan->n_memtables++;
         }
     }
     for (uint32_t i = 0; rf_ok(result) && i < n_files; i++) {
-        result =
-            rf_merge_rows_add_sst(&merge, scan->files[i]->sst, op->token, op->row.key, cached_only);
+        result = rf_merge_rows_add_sst(&merge, scan->files[i]->sst, op->tokens.first, op->after_key,
+                                       cached_only);
     }
     if (rf_ok(result)) {
         result = rf_merge_rows_start(&merge);
@@ -279,9 +281,9 @@ static bool prefers_rows(const struct rf_scan *scan, const struct rf_part *part)
 /* Counts the versions that came lately, without visiting rows. False: that is no answer. */
 static bool count_recent(struct rf_scan *scan, const struct rf_recent *recent)
 {
-    const struct rf_store_op *op = &scan->op;
-    if (op->exact || op->gather == RF_GATHER_ROWS || op->row.key.size != 0 || scan->n_spans == 0 ||
-        !rf_recent_has(recent, op->window)) {
+    const struct rf_scan_op *op = &scan->op;
+    if (op->exact || op->gather == RF_GATHER_ROWS || op->after_key.size != 0 ||
+        scan->n_spans == 0 || !rf_recent_has(recent, op->window)) {
         return false;
     }
     uint64_t lowest = rf_span_at(scan->spans, 0).first;
@@ -292,7 +294,7 @@ static bool count_recent(struct rf_scan *scan, const struct rf_recent *recent)
             continue;
         }
         if (version->hlc <= op->window.from || version->hlc > op->window.to ||
-            version->token < op->token || version->token > op->token_last) {
+            version->token < op->tokens.first || version->token > op->tokens.last) {
             continue;
         }
         uint32_t span = find_span(scan, version->token);
@@ -317,8 +319,10 @@ static bool count_recent(struct rf_scan *scan, const struct rf_recent *recent)
 static bool is_needed(const struct rf_scan *scan, const struct rf_data_file *file)
 {
     const struct rf_sst_info *info = rf_sst_info(file->sst);
-    uint64_t first = info->first_token > scan->op.token ? info->first_token : scan->op.token;
-    uint64_t last = info->last_token < scan->op.token_last ? info->last_token : scan->op.token_last;
+    uint64_t                  first =
+        info->first_token > scan->op.tokens.first ? info->first_token : scan->op.tokens.first;
+    uint64_t last =
+        info->last_token < scan->op.tokens.last ? info->last_token : scan->op.tokens.last;
     uint32_t span = find_span(scan, first);
     return info->max_hlc > scan->op.window.from && first <= last && span < scan->n_spans &&
            rf_span_at(scan->spans, span).first <= last;
@@ -326,18 +330,18 @@ static bool is_needed(const struct rf_scan *scan, const struct rf_data_file *fil
 
 /* RF_OK, RF_NO_MEMORY. */
 static struct rf_result init(struct rf_scan *scan, const struct rf_part *part,
-                             const struct rf_store_op *op)
+                             const struct rf_scan_op *op)
 {
     scan->op = *op;
     begin_found(scan);
-    rf_blob_take(scan->op.row.blob);
-    rf_assert(op->row.value.size == 0 || op->row.blob != NULL);
+    rf_blob_take(scan->op.blob);
+    rf_assert(op->spans.size == 0 || op->blob != NULL);
     if (op->window.to == 0) {
         scan->op.window = RF_WINDOW_ALL;
     }
-    rf_store_le(scan->range, op->token, 8);
-    rf_store_le(scan->range + 8, op->token_last, 8);
-    scan->spans = op->row.value.size != 0 ? op->row.value : rf_slice(scan->range, RF_SPAN_SIZE);
+    rf_store_le(scan->range, op->tokens.first, 8);
+    rf_store_le(scan->range + 8, op->tokens.last, 8);
+    scan->spans = op->spans.size != 0 ? op->spans : rf_slice(scan->range, RF_SPAN_SIZE);
     scan->n_spans = (uint32_t)(scan->spans.size / RF_SPAN_SIZE);
     scan->files = RF_NEW_ARRAY(struct rf_data_file *, part->n_files + 1);
     if (op->gather == RF_GATHER_SUMS) {
@@ -370,9 +374,12 @@ static struct rf_result leave_to_run(struct rf_scan *scan, const struct rf_part 
     if (scan->copies == NULL) {
         return rf_result(RF_NO_MEMORY);
     }
-    if (scan->op.row.blob == NULL && scan->op.row.key.size != 0) {
-        struct rf_row row = scan->op.row; /* the caller's key does not stay */
-        RF_TRY(rf_row_copy(&row, &scan->op.row));
+    if (scan->op.blob == NULL && scan->op.after_key.size != 0) {
+        scan->op.blob = rf_blob_copy(scan->op.after_key); /* the caller's key does not stay */
+        if (scan->op.blob == NULL) {
+            return rf_result(RF_NO_MEMORY);
+        }
+        scan->op.after_key.data = scan->op.blob->data;
     }
     RF_TRY(merge_rows(scan, memtables, 0, true, VISITS_OWNER, copy_row));
     scan->is_cut = scan->more;
@@ -391,11 +398,13 @@ struct rf_result rf_scan_begin(const struct rf_tables *tables, const struct rf_s
     struct rf_scan                 *scan = RF_NEW(struct rf_scan);
     rf_assert(op->partition < tables->place->home->identity.n_partitions);
     rf_assert(rf_shard_of(tables->place->home, op->partition) == tables->place->shard);
-    rf_assert(op->token <= op->token_last);
+    rf_assert(op->as.scan.tokens.first <= op->as.scan.tokens.last);
     if (scan == NULL) {
         return rf_result(RF_NO_MEMORY);
     }
-    struct rf_result begun = init(scan, part, op);
+    struct rf_result begun = init(scan, part, &op->as.scan);
+    scan->table = op->table;
+    scan->partition = op->partition;
     scan->policy = table->policy;
     scan->wall_ms = tables->place->wall_ms;
     scan->losses_over = tables->losses.over;
@@ -403,7 +412,7 @@ struct rf_result rf_scan_begin(const struct rf_tables *tables, const struct rf_s
         /* No client waits for a scan of spans or of the node's own tables. If files have some of its rows, it runs outside the owner
          * thread. */
         bool background =
-            op->gather == RF_GATHER_SUMS || op->row.value.size != 0 || table->traits->own;
+            scan->op.gather == RF_GATHER_SUMS || scan->op.spans.size != 0 || table->traits->own;
         scan->result = background && scan->n_files != 0 ? rf_result(RF_PENDING)
                                                         : merge_rows(scan, memtables, scan->n_files,
                                                                      true, VISITS_OWNER, take_row);
@@ -430,7 +439,7 @@ void rf_scan_free(struct rf_scan *scan)
     rf_mem_free(scan->files);
     rf_mem_free(scan->sums);
     rf_memtable_free(scan->copies);
-    rf_blob_drop(scan->op.row.blob);
+    rf_blob_drop(scan->op.blob);
     rf_buf_fini(&scan->found);
     rf_buf_fini(&scan->last.key);
     rf_buf_fini(&scan->cut.key);
@@ -446,8 +455,8 @@ const struct rf_table_policy *rf_scan_policy(const struct rf_scan *scan)
  * began: the scan may have passed those rows before they came back. */
 static bool is_lost(const struct rf_scan *scan, const struct rf_losses *losses, struct rf_span span)
 {
-    uint64_t end = scan->more ? scan->last.token : scan->op.token_last;
-    span.first = span.first > scan->op.token ? span.first : scan->op.token;
+    uint64_t end = scan->more ? scan->last.token : scan->op.tokens.last;
+    span.first = span.first > scan->op.tokens.first ? span.first : scan->op.tokens.first;
     span.last = span.last < end ? span.last : end;
     bool lost = scan->losses_over != losses->log->over ||
                 (span.first <= span.last && rf_losses_in_range(losses, span.first, span.last));
@@ -475,7 +484,7 @@ static bool judge(struct rf_scan *scan, struct rf_part *part)
             rf_unread_note(&part->losses, fault->file->sst, fault->block, true);
         }
     }
-    if (!part->table->traits->replicated || scan->op.lost_too) {
+    if (!part->table->traits->replicated || scan->op.ignore_losses) {
         return true; /* nobody has more, or the caller does not mind */
     }
     for (uint32_t i = 0; i < scan->n_spans; i++) {
@@ -492,7 +501,7 @@ static bool judge(struct rf_scan *scan, struct rf_part *part)
 }
 
 /* NULL without memory. */
-static struct rf_blob *make_answer(struct rf_scan *scan, struct rf_row *ret_row)
+static struct rf_blob *make_answer(struct rf_scan *scan, struct rf_scan_done *ret_done)
 {
     for (uint32_t i = 0; scan->sums != NULL && i < scan->n_spans; i++) {
         rf_sum_encode(&scan->found, scan->sums[i]);
@@ -505,21 +514,21 @@ static struct rf_blob *make_answer(struct rf_scan *scan, struct rf_row *ret_row)
     if (blob == NULL) {
         return NULL;
     }
-    ret_row->value = rf_slice(blob->data, size);
-    ret_row->key = rf_slice(blob->data + size, key.size);
-    ret_row->blob = blob;
+    ret_done->gathered = rf_slice(blob->data, size);
+    ret_done->last_key = rf_slice(blob->data + size, key.size);
+    ret_done->blob = blob;
     return blob;
 }
 
 uint64_t rf_scan_answer(const struct rf_tables *tables, struct rf_scan *scan,
                         struct rf_store_done *done)
 {
-    const struct rf_store_table *table = rf_tables_find(tables, scan->op.table);
+    const struct rf_store_table *table = rf_tables_find(tables, scan->table);
     rf_assert(table != NULL);
     rf_assert(scan->result.rc != RF_PENDING);
     rf_assert(scan->n_faults <= FAULTS_MAX);
-    bool can_say = judge(scan, &table->parts[scan->op.partition]) &&
-                   scan->result.rc != RF_CORRUPT && scan->result.rc != RF_IO_ERROR;
+    bool can_say = judge(scan, &table->parts[scan->partition]) && scan->result.rc != RF_CORRUPT &&
+                   scan->result.rc != RF_IO_ERROR;
     done->status = can_say ? RF_STORE_ABSENT : RF_STORE_CANNOT_SAY;
     if (can_say && !rf_ok(scan->result)) {
         done->status = RF_STORE_FAILED;
@@ -529,13 +538,14 @@ uint64_t rf_scan_answer(const struct rf_tables *tables, struct rf_scan *scan,
     if (done->status != RF_STORE_ABSENT || !found) {
         return 0;
     }
-    if (make_answer(scan, &done->row) == NULL) {
+    if (make_answer(scan, &done->as.scan) == NULL) {
         done->status = RF_STORE_FAILED;
         return 0;
     }
     done->status = RF_STORE_FOUND;
-    done->more = scan->more;
-    done->read_bytes = scan->read_bytes < UINT32_MAX ? (uint32_t)scan->read_bytes : UINT32_MAX;
-    done->token = scan->last.token;
+    done->as.scan.more = scan->more;
+    done->as.scan.read_bytes =
+        scan->read_bytes < UINT32_MAX ? (uint32_t)scan->read_bytes : UINT32_MAX;
+    done->as.scan.last_token = scan->last.token;
     return scan->max_seq;
 }

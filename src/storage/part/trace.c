@@ -51,7 +51,8 @@ static struct rf_trace trace_of(const struct rf_search *search, const struct rf_
 void rf_trace_attach(struct rf_store_done *done, const struct rf_store_op *op,
                      const struct rf_part *part, const struct rf_search *search)
 {
-    struct rf_row  *row = &done->row;
+    struct rf_row   none = {0};
+    struct rf_row  *row = op->kind == RF_STORE_READ ? &done->as.read.row : &none;
     size_t          size = row->key.size + row->value.size;
     struct rf_trace trace = {
         .present = true, .from = RF_TRACE_ROW_CACHE, .cache = RF_TRACE_CACHE_HIT};
@@ -63,8 +64,12 @@ void rf_trace_attach(struct rf_store_done *done, const struct rf_store_op *op,
         trace = trace_of(search, op, part->table);
     }
     trace.equal_until_ms = rf_hlc_ms(rf_marks_lowest(part->marks, op->token));
-    trace.queued = op->trace == RF_TRACE_QUEUED;
+    trace.queued = rf_store_op_trace(op) == RF_TRACE_QUEUED;
     rf_trace_encode(&trace, blob->data + size);
+    if (op->kind == RF_STORE_APPLY) {
+        done->as.apply.trace = blob;
+        return;
+    }
     if (row->key.size != 0) {
         memcpy(blob->data, row->key.data, row->key.size);
         row->key.data = blob->data;
@@ -75,5 +80,5 @@ void rf_trace_attach(struct rf_store_done *done, const struct rf_store_op *op,
     }
     rf_blob_drop(row->blob);
     row->blob = blob;
-    done->traced = true;
+    done->as.read.traced = true;
 }

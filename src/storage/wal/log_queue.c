@@ -9,10 +9,10 @@
 #define IDLE_US                                                                                    \
     1000000u /* after this time without a group, a log mark notes that the last one is durable */
 
-static void fini_list(struct rf_done_list *done)
+static void fini_list(struct rf_done_list *done, uint32_t first)
 {
-    for (uint32_t i = 0; i < done->n; i++) {
-        rf_blob_drop(done->list[i].row.blob);
+    for (uint32_t i = first; i < done->n; i++) {
+        rf_blob_drop(rf_store_done_blob(&done->list[i]));
     }
     rf_mem_free(done->list);
 }
@@ -26,12 +26,9 @@ void rf_log_queue_init(struct rf_log_queue *queue, const struct rf_place *place,
 
 void rf_log_queue_fini(struct rf_log_queue *queue)
 {
-    for (uint32_t i = 0; i < queue->ready_at; i++) {
-        queue->ready.list[i].row.blob = NULL; /* it belongs to who called `poll` */
-    }
-    fini_list(&queue->open);
-    fini_list(&queue->writing);
-    fini_list(&queue->ready);
+    fini_list(&queue->open, 0);
+    fini_list(&queue->writing, 0);
+    fini_list(&queue->ready, queue->ready_at); /* earlier ones belong to who called `poll` */
     rf_wal_free(queue->wal);
 }
 
@@ -80,18 +77,11 @@ bool rf_log_queue_reserve(struct rf_log_queue *queue)
 /* Writes into the completion's trace what it waits for. */
 static void trace(const struct rf_store_done *done, enum rf_trace_log log, uint64_t seq)
 {
-    struct rf_blob *blob = done->row.blob;
-    if (done->traced) {
-        rf_assert(blob != NULL && blob->size >= RF_TRACE_SIZE);
+    if (rf_store_done_trace(done).size != 0) {
+        struct rf_blob *blob = rf_store_done_blob(done);
+        rf_assert(blob->size >= RF_TRACE_SIZE);
         rf_trace_set_log(blob->data + blob->size - RF_TRACE_SIZE, log, seq);
     }
-}
-
-static void fail(struct rf_store_done *done)
-{
-    rf_blob_drop(done->row.blob);
-    done->row = (struct rf_row){0};
-    done->status = RF_STORE_FAILED;
 }
 
 struct rf_result rf_log_queue_wait(struct rf_log_queue *queue, enum rf_sync_mode mode, uint64_t seq,
@@ -111,14 +101,14 @@ struct rf_result rf_log_queue_wait(struct rf_log_queue *queue, enum rf_sync_mode
         queue->sync_open = queue->sync_open || (synced && !writing);
         return rf_result(RF_PENDING);
     }
-    fail(done);
+    rf_store_done_fail(done);
     return rf_result(RF_OK);
 }
 
 void rf_log_queue_complete(struct rf_log_queue *queue, struct rf_store_done *done)
 {
     if (!push(&queue->ready, done)) {
-        rf_blob_drop(done->row.blob);
+        rf_blob_drop(rf_store_done_blob(done));
     }
 }
 
@@ -280,7 +270,7 @@ static void fail_all(struct rf_log_queue *queue)
     rf_space_set_read_only(queue->disk);
     for (uint32_t l = 0; l < 2; l++) {
         for (uint32_t i = 0; i < lists[l]->n; i++) {
-            fail(&lists[l]->list[i]);
+            rf_store_done_fail(&lists[l]->list[i]);
         }
         release(queue, lists[l]);
     }

@@ -52,7 +52,7 @@ static void use_view(struct door *door)
     assert_rc_ok(rf_shard_step(door->host->shard, &event, 1, &effects));
     for (uint32_t i = 0; i < effects.n; i++) {
         assert_int_equal(RF_FX_STORE, effects.list[i].kind);
-        rf_blob_drop(effects.list[i].as.store.row.blob);
+        rf_blob_drop(rf_store_op_blob(&effects.list[i].as.store));
     }
 }
 

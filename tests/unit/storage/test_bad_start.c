@@ -53,7 +53,7 @@ static unsigned count_known(struct start *start)
             read_key(rf_engine_store(start->base.engine, 0), TEST_TABLE, rf_slice_str(key));
         assert_true(done.status == RF_STORE_FOUND || done.status == RF_STORE_CANNOT_SAY);
         known += done.status == RF_STORE_FOUND;
-        rf_blob_drop(done.row.blob);
+        rf_blob_drop(rf_store_done_blob(&done));
     }
     return known;
 }

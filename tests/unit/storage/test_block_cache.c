@@ -293,9 +293,9 @@ static void check_answer(struct busy *busy, const struct rf_store_done *done)
     size_t   size = size_of(done->tag, version);
     fill(expected, size, done->tag, version);
     assert_int_equal(RF_STORE_FOUND, done->status);
-    assert_int_equal(version, done->row.version.hlc);
-    assert_true(rf_slice_eq(done->row.value, rf_slice(expected, size)));
-    rf_blob_drop(done->row.blob);
+    assert_int_equal(version, done->as.read.row.version.hlc);
+    assert_true(rf_slice_eq(done->as.read.row.value, rf_slice(expected, size)));
+    rf_blob_drop(rf_store_done_blob(done));
     busy->open--;
 }
 
@@ -333,7 +333,7 @@ static void read_some(struct busy *busy, struct rf_store *store, struct rf_rng *
         struct rf_row        row = {.key = rf_slice_str(key)};
         struct rf_store_op   op = {
               .kind = RF_STORE_READ, .tag = number, .table = TEST_TABLE, .token = token_of(key)};
-        assert_rc_ok(rf_row_copy(&row, &op.row));
+        set_row(&op, &row);
         busy->open++;
         if (rf_ok(rf_lsm_ops.submit(store, &op, &done))) {
             check_answer(busy, &done);

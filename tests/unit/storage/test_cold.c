@@ -100,7 +100,7 @@ static struct rf_result submit_read(struct cold *cold, const char *key, uint64_t
     struct rf_row      row = {.key = rf_slice_str(key)};
     struct rf_store_op op = {
         .kind = RF_STORE_READ, .tag = tag, .table = TEST_TABLE, .token = token_of(key)};
-    assert_rc_ok(rf_row_copy(&row, &op.row));
+    set_row(&op, &row);
     return submit(cold, &op, done);
 }
 
@@ -109,12 +109,12 @@ static struct rf_result submit_apply(struct cold *cold, const char *key, uint64_
 {
     struct rf_row      row = row_of(key, hlc, value);
     struct rf_store_op op = {.kind = RF_STORE_APPLY,
-                             .mode = RF_APPLY_REFUSE_IF_NEWER,
+                             .as.apply.mode = RF_APPLY_REFUSE_IF_NEWER,
                              .tag = tag,
                              .table = TEST_TABLE,
                              .layout = cold->layout,
                              .token = token_of(key)};
-    assert_rc_ok(rf_row_copy(&row, &op.row));
+    assert_rc_ok(rf_row_copy(&row, &op.as.apply.row));
     return submit(cold, &op, done);
 }
 
@@ -158,9 +158,9 @@ static void expect(struct cold *cold, uint64_t tag, enum rf_store_status status,
     assert_int_equal(tag, done.tag);
     assert_int_equal(status, done.status);
     if (value != NULL) {
-        assert_slice(done.row.value, value);
+        assert_slice(done.as.read.row.value, value);
     }
-    rf_blob_drop(done.row.blob);
+    rf_blob_drop(rf_store_done_blob(&done));
 }
 
 static void store_flushed(struct cold *cold, const char *key, uint64_t hlc, const char *value)
@@ -193,7 +193,7 @@ static void reads_of_files(void **state)
     expect(cold, 2, RF_STORE_STORED, NULL);
     assert_rc_ok(submit_read(cold, "m", 3, &done));
     assert_int_equal(RF_STORE_FOUND, done.status);
-    rf_blob_drop(done.row.blob);
+    rf_blob_drop(rf_store_done_blob(&done));
     assert_int_equal(1, rf_store_stats(store_of(cold)).cold_reads);
 }
 
@@ -234,8 +234,8 @@ static void late_reads_do_not_use_the_disk(void **state)
                                  .tag = tag,
                                  .table = TEST_TABLE,
                                  .token = token_of("key"),
-                                 .deadline_us = tag * 1000};
-        assert_rc_ok(rf_row_copy(&key, &op.row));
+                                 .as.read.deadline_us = tag * 1000};
+        set_row(&op, &key);
         assert_rc(RF_PENDING, submit(cold, &op, &done));
     }
     uint64_t before = cold->disk_reads;
@@ -257,7 +257,7 @@ static void old_writes_ask_the_disk(void **state)
     assert_true(run_read(cold));
     done = take_done(cold);
     assert_int_equal(RF_STORE_NEWER, done.status);
-    assert_int_equal(20, done.row.version.hlc);
+    assert_int_equal(20, done.as.apply.version.hlc);
     /* A write that is newer than all files does not wait. */
     assert_int_equal(RF_PENDING, submit_apply(cold, "k", 21, "new", 2, &done).rc);
     assert_false(run_read(cold));
@@ -280,22 +280,22 @@ static void rows_of_a_partner(void **state)
     struct rf_row new = row_of(other, 5, "new");
     rf_row_encode(&rows, &old);
     rf_row_encode(&rows, &new);
-    struct rf_store_op op = {.kind = RF_STORE_TAKE,
+    struct rf_store_op op = {.kind = RF_STORE_INGEST,
                              .tag = 1,
                              .table = TEST_TABLE,
                              .partition = (uint32_t)(token_of("k") % 4),
-                             .row.blob = rf_blob_copy(rf_buf_slice(&rows))};
-    op.row.value = rf_slice(op.row.blob->data, op.row.blob->size);
+                             .as.ingest.blob = rf_blob_copy(rf_buf_slice(&rows))};
+    op.as.ingest.rows = rf_slice(op.as.ingest.blob->data, op.as.ingest.blob->size);
     assert_rc(RF_PENDING, submit(cold, &op, &done));
     assert_false(run_read(cold));
     sync_log(cold);
     done = take_done(cold);
     assert_int_equal(RF_STORE_STORED, done.status);
-    assert_true(rf_slice_eq(done.row.value, rf_slice(rows.data, rf_row_size(&old))));
-    rf_blob_drop(done.row.blob);
+    assert_true(rf_slice_eq(done.as.ingest.deferred, rf_slice(rows.data, rf_row_size(&old))));
+    rf_blob_drop(rf_store_done_blob(&done));
     assert_rc_ok(submit_read(cold, other, 2, &done));
-    assert_slice(done.row.value, "new");
-    rf_blob_drop(done.row.blob);
+    assert_slice(done.as.read.row.value, "new");
+    rf_blob_drop(rf_store_done_blob(&done));
     rf_buf_fini(&rows);
 }
 
@@ -370,7 +370,7 @@ static void damage_before_the_disk(void **state)
     done = take_done(cold);
     assert_int_equal(RF_STORE_CANNOT_SAY, done.status);
     assert_int_equal(1, rf_store_stats(store_of(cold)).damaged_blocks);
-    rf_blob_drop(done.row.blob);
+    rf_blob_drop(rf_store_done_blob(&done));
 }
 
 /* Two writes to a key with siblings that is on the disk: the second one waits for the first, and includes it. */
@@ -384,7 +384,7 @@ static void updates_keep_their_order(void **state)
         struct rf_row      row = row_of("k", 30, tag == 1 ? "first" : "second");
         struct rf_store_op op = {
             .kind = RF_STORE_UPDATE, .tag = tag, .table = TEST_TABLE, .token = token_of("k")};
-        assert_rc_ok(rf_row_copy(&row, &op.row));
+        assert_rc_ok(rf_row_copy(&row, &op.as.update.row));
         assert_int_equal(RF_PENDING, submit(cold, &op, &done).rc);
     }
     assert_true(run_read(cold));
@@ -394,11 +394,11 @@ static void updates_keep_their_order(void **state)
     expect(cold, 2, RF_STORE_UPDATED, NULL);
     sync_log(cold);
     assert_rc_ok(submit_read(cold, "k", 3, &done));
-    assert_rc_ok(rf_set_open(&done.row, &set));
+    assert_rc_ok(rf_set_open(&done.as.update.row, &set));
     assert_int_equal(3, set.n_values);
     assert_slice(rf_set_value_at(&set, 1).bytes, "first");
     assert_slice(rf_set_value_at(&set, 2).bytes, "second");
-    rf_blob_drop(done.row.blob);
+    rf_blob_drop(rf_store_done_blob(&done));
 }
 
 /* Too many waiting operations get an answer instead of more memory. All accepted ones are answered, and
@@ -441,31 +441,30 @@ static void scans(void **state)
         for (uint32_t partition = 0; partition < 4; partition++) {
             struct rf_store_op   next = {.kind = RF_STORE_SCAN,
                                          .table = TEST_TABLE,
-                                         .token_last = UINT64_MAX,
+                                         .as.scan.tokens.last = UINT64_MAX,
                                          .partition = partition,
-                                         .max_bytes = max};
-            struct rf_store_done done = {.more = true};
-            while (done.more) {
+                                         .as.scan.max_bytes = max};
+            struct rf_store_done done = {.as.scan.more = true};
+            while (done.as.scan.more) {
                 struct rf_store_op op = next;
-                struct rf_row      start = next.row;
-                rf_blob_take(op.row.blob);
+                struct rf_blob    *start = next.as.scan.blob;
+                rf_blob_take(rf_store_op_blob(&op));
                 assert_int_equal(RF_PENDING, submit(cold, &op, &done).rc);
                 assert_true(run_read(cold));
                 done = take_done(cold);
-                rf_blob_drop(start.blob);
-                next.row = (struct rf_row){0};
+                rf_blob_drop(start);
                 assert_int_equal(RF_STORE_FOUND, done.status);
-                struct rf_slice rows = done.row.value;
+                struct rf_slice rows = done.as.scan.gathered;
                 struct rf_row   row;
                 while (rows.size != 0) {
                     assert_rc_ok(rf_row_decode(&rows, &row));
                     seen++;
                 }
-                next.token = done.token;
-                assert_rc_ok(rf_row_copy(&(struct rf_row){.key = row.key}, &next.row));
-                rf_blob_drop(done.row.blob);
+                next.as.scan.tokens.first = done.as.scan.last_token;
+                set_row(&next, &(struct rf_row){.key = row.key});
+                rf_blob_drop(rf_store_done_blob(&done));
             }
-            rf_blob_drop(next.row.blob);
+            rf_blob_drop(rf_store_op_blob(&next));
         }
         assert_int_equal(200, seen);
     }

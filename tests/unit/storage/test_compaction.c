@@ -84,7 +84,7 @@ static void run_log(struct place *place)
         rf_store_log_end(place->store);
     }
     while (rf_lsm_ops.poll(place->store, &done, 1) != 0) {
-        rf_blob_drop(done.row.blob);
+        rf_blob_drop(rf_store_done_blob(&done));
     }
 }
 
@@ -168,7 +168,7 @@ static void copy_file(struct place *place)
     row.value = rf_slice(value, sizeof(value));
     rf_row_encode(&rows, &row);
     struct rf_store_op op = {
-        .kind = RF_STORE_TAKE, .table = TEST_TABLE, .row.value = rf_buf_slice(&rows)};
+        .kind = RF_STORE_INGEST, .table = TEST_TABLE, .as.ingest.rows = rf_buf_slice(&rows)};
     (void)rf_lsm_ops.submit(place->store, &op, &done).rc;
     run_log(place);
     flush(place);
@@ -247,8 +247,8 @@ static void jobs_run_side_by_side(void **state)
             }
         }
         struct rf_store_done done = read_key(place.store, TEST_TABLE, rf_slice_str("key00007"));
-        assert_int_equal(50, done.row.value.size);
-        rf_blob_drop(done.row.blob);
+        assert_int_equal(50, done.as.read.row.value.size);
+        rf_blob_drop(rf_store_done_blob(&done));
     }
     /* Deleting merged files does not wait for merges either. */
     n = 0;
@@ -333,8 +333,8 @@ static void merges_are_split(void **state)
         char key[16];
         snprintf(key, sizeof(key), "key%05u", i);
         struct rf_store_done done = read_key(place.store, TEST_TABLE, rf_slice_str(key));
-        assert_int_equal(200, done.row.value.size);
-        rf_blob_drop(done.row.blob);
+        assert_int_equal(200, done.as.read.row.value.size);
+        rf_blob_drop(rf_store_done_blob(&done));
     }
     close_place(&place);
 }

@@ -114,8 +114,8 @@ static bool check(struct damage *damage, unsigned i)
     struct rf_store_done done = get(damage, i);
     value_of(i, value);
     if (done.status == RF_STORE_FOUND) {
-        assert_slice(done.row.value, value);
-        rf_blob_drop(done.row.blob);
+        assert_slice(done.as.read.row.value, value);
+        rf_blob_drop(rf_store_done_blob(&done));
         return true;
     }
     assert_int_equal(RF_STORE_CANNOT_SAY, done.status);
@@ -153,18 +153,19 @@ static struct rf_store_done ask(struct damage *damage, struct rf_store_op op)
 static struct rf_loss loss_of(struct damage *damage)
 {
     struct rf_loss       loss = {0};
-    struct rf_store_done done = ask(damage, (struct rf_store_op){.kind = RF_STORE_LOSSES});
+    struct rf_store_done done = ask(damage, (struct rf_store_op){.kind = RF_STORE_LIST_LOSSES});
     if (done.status == RF_STORE_FOUND) {
-        loss = rf_loss_at(done.row.value, 0);
+        loss = rf_loss_at(done.as.list_losses.losses, 0);
         assert_int_equal(TEST_TABLE, loss.table);
-        rf_blob_drop(done.row.blob);
+        rf_blob_drop(rf_store_done_blob(&done));
     }
     return loss;
 }
 
 static void end_loss(struct damage *damage, uint64_t loss)
 {
-    struct rf_store_op whole = {.kind = RF_STORE_WHOLE, .table = TEST_TABLE, .loss = loss};
+    struct rf_store_op whole = {
+        .kind = RF_STORE_END_LOSS, .table = TEST_TABLE, .as.end_loss.id = loss};
     assert_int_equal(RF_STORE_STORED, ask(damage, whole).status);
 }
 
@@ -291,9 +292,9 @@ static bool read_without_memory(struct damage *damage, unsigned allocation)
         struct rf_store_op op = {.kind = RF_STORE_READ,
                                  .table = TEST_TABLE,
                                  .token = token_of(key),
-                                 .row.key = rf_slice_str(key)};
+                                 .as.read.key = rf_slice_str(key)};
         assert_rc_ok(rf_lsm_ops.submit(store_of(damage), &op, &done));
-        rf_blob_drop(done.row.blob);
+        rf_blob_drop(rf_store_done_blob(&done));
     }
     bool failed = test_mem_countdown == 0;
     test_mem_countdown = 0;
@@ -340,12 +341,13 @@ static void losses_are_listed_whole_or_not(void **state)
     assert_int_equal(2, rf_store_stats(store_of(&damage)).damages);
     for (unsigned n = 1; failed; n++) {
         test_mem_countdown = n;
-        struct rf_store_done done = ask(&damage, (struct rf_store_op){.kind = RF_STORE_LOSSES});
+        struct rf_store_done done =
+            ask(&damage, (struct rf_store_op){.kind = RF_STORE_LIST_LOSSES});
         failed = test_mem_countdown == 0;
         test_mem_countdown = 0;
         assert_int_equal(failed ? RF_STORE_FAILED : RF_STORE_FOUND, done.status);
-        assert_int_equal(failed ? 0 : 2 * RF_LOSS_SIZE, done.row.value.size);
-        rf_blob_drop(done.row.blob);
+        assert_int_equal(failed ? 0 : 2 * RF_LOSS_SIZE, done.as.list_losses.losses.size);
+        rf_blob_drop(rf_store_done_blob(&done));
     }
     drop(&damage);
 }
@@ -394,9 +396,9 @@ static void writes_below_the_lost_are_refused(void **state)
     struct rf_store_done done;
     assert_rc_ok(start_apply(store_of(&damage), TEST_TABLE, &row, RF_APPLY_REFUSE_IF_NEWER, &done));
     assert_int_equal(RF_STORE_NEWER, done.status);
-    assert_int_equal(100 + N_KEYS - 1, done.row.version.hlc);
+    assert_int_equal(100 + N_KEYS - 1, done.as.apply.version.hlc);
     assert_false(check(&damage, key));
-    row.version.hlc = done.row.version.hlc + 1;
+    row.version.hlc = done.as.apply.version.hlc + 1;
     assert_int_equal(RF_STORE_STORED,
                      apply_row(store_of(&damage), TEST_TABLE, &row, RF_APPLY_REFUSE_IF_NEWER));
     assert_value(store_of(&damage), name, "stamped by a slow clock");
@@ -418,7 +420,7 @@ static void older_writes_may_be_superseded(void **state)
             done = finish_one(store_of(&damage));
         }
         assert_int_equal(RF_STORE_STORED, done.status);
-        assert_int_equal(hlc == 50 ? 100 + N_KEYS - 1 : 200, done.row.version.hlc);
+        assert_int_equal(hlc == 50 ? 100 + N_KEYS - 1 : 200, done.as.apply.version.hlc);
     }
     drop(&damage);
 }
@@ -431,10 +433,10 @@ static void rows_come_back_amid_a_scan(void **state)
     struct damage        damage;
     struct rf_store_done done;
     struct rf_store_op   op = {.kind = RF_STORE_SCAN,
-                               .gather = RF_GATHER_ROWS,
+                               .as.scan.gather = RF_GATHER_ROWS,
                                .table = TEST_TABLE,
-                               .token_last = UINT64_MAX,
-                               .max_bytes = 1 << 20};
+                               .as.scan.tokens.last = UINT64_MAX,
+                               .as.scan.max_bytes = 1 << 20};
     (void)damage_block(&damage);
     struct rf_store_table *table = rf_tables_find(&store_of(&damage)->tables, TEST_TABLE);
     rf_disk_cold_one_in(damage.disk, 1);
@@ -527,8 +529,8 @@ static void purging_beside_a_damage(void **state)
     for (unsigned i = 0; i < N_KEYS; i++) {
         struct rf_store_done done = get(&damage, i);
         assert_int_equal((silent >> i & 1) != 0 ? RF_STORE_FOUND : RF_STORE_ABSENT, done.status);
-        assert_true(done.status == RF_STORE_ABSENT || done.row.flags == RF_ROW_TOMBSTONE);
-        rf_blob_drop(done.row.blob);
+        assert_true(done.status == RF_STORE_ABSENT || done.as.read.row.flags == RF_ROW_TOMBSTONE);
+        rf_blob_drop(rf_store_done_blob(&done));
     }
     drop(&damage);
 }
@@ -638,7 +640,7 @@ static void writes_below_a_bad_sector(void **state)
     struct rf_row row = row_of(name, 50, "stamped by a slow clock");
     assert_rc_ok(start_apply(store_of(&damage), TEST_TABLE, &row, RF_APPLY_REFUSE_IF_NEWER, &done));
     assert_int_equal(RF_STORE_NEWER, done.status);
-    assert_int_equal(100 + N_KEYS - 1, done.row.version.hlc);
+    assert_int_equal(100 + N_KEYS - 1, done.as.apply.version.hlc);
     drop(&damage);
 }
 
@@ -741,7 +743,7 @@ static void file_comes_back_amid_a_look_up(void **state)
     struct rf_store_done done;
     struct rf_row        row = {.key = rf_slice_str("key0")};
     struct rf_store_op op = {.kind = RF_STORE_READ, .table = TEST_TABLE, .token = token_of("key0")};
-    assert_rc_ok(rf_row_copy(&row, &op.row));
+    set_row(&op, &row);
     assert_rc(RF_PENDING, rf_lsm_ops.submit(store_of(&damage), &op, &done));
     struct rf_cold_read *read = rf_store_cold_begin(store_of(&damage));
     assert_non_null(read);
@@ -752,8 +754,8 @@ static void file_comes_back_amid_a_look_up(void **state)
     rf_store_cold_end(store_of(&damage), read);
     done = finish_one(store_of(&damage));
     assert_int_equal(RF_STORE_FOUND, done.status);
-    assert_int_equal(500, done.row.version.hlc);
-    rf_blob_drop(done.row.blob);
+    assert_int_equal(500, done.as.read.row.version.hlc);
+    rf_blob_drop(rf_store_done_blob(&done));
     drop(&damage);
 }
 
@@ -817,14 +819,14 @@ static bool can_scan(struct damage *damage)
 {
     struct rf_store_done done;
     struct rf_store_op   op = {.kind = RF_STORE_SCAN,
-                               .gather = RF_GATHER_IDS,
+                               .as.scan.gather = RF_GATHER_IDS,
                                .table = TEST_TABLE,
-                               .token_last = UINT64_MAX,
-                               .max_bytes = 1 << 20};
+                               .as.scan.tokens.last = UINT64_MAX,
+                               .as.scan.max_bytes = 1 << 20};
     if (rf_lsm_ops.submit(store_of(damage), &op, &done).rc == RF_PENDING) {
         done = finish_one(store_of(damage));
     }
-    rf_blob_drop(done.row.blob);
+    rf_blob_drop(rf_store_done_blob(&done));
     return done.status == RF_STORE_FOUND;
 }
 

@@ -108,7 +108,7 @@ static void copies_leave_room_for_clients(void **state)
         struct rf_row row = row_of(key, 1, value);
         rf_row_encode(&rows, &row);
         struct rf_store_op op = {
-            .kind = RF_STORE_TAKE, .table = TEST_TABLE, .row.value = rf_buf_slice(&rows)};
+            .kind = RF_STORE_INGEST, .table = TEST_TABLE, .as.ingest.rows = rf_buf_slice(&rows)};
         if (!rf_ok(rf_lsm_ops.submit(store_of(files), &op, &done))) {
             done = finish_one(store_of(files));
         }
@@ -173,7 +173,7 @@ static void many_tables_are_bounded(void **state)
     for (unsigned table = 0; table < 200; table += 7) {
         struct rf_store_done done = read_key(store, TEST_TABLE + table, rf_slice_str("k3"));
         assert_int_equal(RF_STORE_FOUND, done.status);
-        rf_blob_drop(done.row.blob);
+        rf_blob_drop(rf_store_done_blob(&done));
     }
 }
 
@@ -268,13 +268,13 @@ static void expiry_and_markers(void **state)
     assert_int_equal(1, rf_store_stats(store).expired_values);
     put(store, "short", 50, "older");
     struct rf_store_done done = read_key(store, TEST_TABLE, rf_slice_str("short"));
-    assert_int_equal(RF_ROW_MARKER, done.row.flags);
-    assert_int_equal(100, done.row.version.hlc);
-    assert_int_equal(5000, done.row.expiry_ms);
-    rf_blob_drop(done.row.blob);
+    assert_int_equal(RF_ROW_MARKER, done.as.read.row.flags);
+    assert_int_equal(100, done.as.read.row.version.hlc);
+    assert_int_equal(5000, done.as.read.row.expiry_ms);
+    rf_blob_drop(rf_store_done_blob(&done));
     done = read_key(store, TEST_TABLE, rf_slice_str("gone"));
-    assert_int_equal(RF_ROW_TOMBSTONE, done.row.flags);
-    rf_blob_drop(done.row.blob);
+    assert_int_equal(RF_ROW_TOMBSTONE, done.as.read.row.flags);
+    rf_blob_drop(rf_store_done_blob(&done));
 }
 
 /* Removed and expired hints leave no rows once all files with their keys are merged. */
@@ -333,7 +333,7 @@ static void damaged_block(void **state)
         struct rf_store_done done = read_key(store, TEST_TABLE, rf_slice_str(key));
         fine += done.status == RF_STORE_FOUND;
         silent += done.status == RF_STORE_CANNOT_SAY;
-        rf_blob_drop(done.row.blob);
+        rf_blob_drop(rf_store_done_blob(&done));
     }
     assert_int_equal(200, fine + silent);
     assert_in_range(silent, 10, 100);
@@ -344,8 +344,8 @@ static void damaged_block(void **state)
     }
     struct rf_store_op   op = {.kind = RF_STORE_SCAN,
                                .table = TEST_TABLE,
-                               .token_last = UINT64_MAX,
-                               .max_bytes = 1u << 30};
+                               .as.scan.tokens.last = UINT64_MAX,
+                               .as.scan.max_bytes = 1u << 30};
     struct rf_store_done done;
     assert_rc_ok(rf_lsm_ops.submit(store, &op, &done));
     assert_int_equal(RF_STORE_CANNOT_SAY, done.status);
@@ -522,7 +522,7 @@ static void damage_concerns_its_partition(void **state)
             bool                 mine = ((uint32_t)token_of(other) & 3) == own;
             struct rf_store_done done = read_key(store_of(files), TEST_TABLE, rf_slice_str(other));
             assert_int_equal(mine, done.status == RF_STORE_CANNOT_SAY);
-            rf_blob_drop(done.row.blob);
+            rf_blob_drop(rf_store_done_blob(&done));
         }
     }
 }

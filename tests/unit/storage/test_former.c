@@ -62,10 +62,13 @@ static void give_spans(struct rf_store *store, uint64_t layout, const struct rf_
     }
     for (uint32_t p = 0; p < 4; p++) {
         struct rf_store_done done;
-        struct rf_store_op   op = {
-              .kind = RF_STORE_RANGES, .table = TEST_TABLE, .partition = p, .layout = layout};
-        op.row.blob = rf_blob_copy(rf_buf_slice(&buf));
-        op.row.value = rf_slice(op.row.blob->data, op.row.blob->size);
+        struct rf_store_op   op = {.kind = RF_STORE_SET_RANGES,
+                                   .table = TEST_TABLE,
+                                   .partition = p,
+                                   .as.set_ranges.cleanup_layout = layout};
+        op.as.set_ranges.blob = rf_blob_copy(rf_buf_slice(&buf));
+        op.as.set_ranges.ranges =
+            rf_slice(op.as.set_ranges.blob->data, op.as.set_ranges.blob->size);
         done = rf_lsm_ops.submit(store, &op, &done).rc == RF_PENDING ? finish_one(store) : done;
         assert_int_equal(RF_STORE_STORED, done.status);
     }
@@ -88,7 +91,7 @@ static uint32_t count(struct rf_store *store, bool upper)
         if ((token_of(key) >= HALF) == upper) {
             struct rf_store_done done = read_key(store, TEST_TABLE, rf_slice_str(key));
             n += done.status == RF_STORE_FOUND;
-            rf_blob_drop(done.row.blob);
+            rf_blob_drop(rf_store_done_blob(&done));
         }
     }
     return n;
@@ -212,9 +215,9 @@ static bool serves(struct rf_store *store, uint32_t partition, uint64_t layout)
     struct rf_row      row = {.key = rf_slice_str(key)};
     struct rf_store_op op = {
         .kind = RF_STORE_READ, .table = TEST_TABLE, .layout = layout, .token = token_of(key)};
-    assert_rc_ok(rf_row_copy(&row, &op.row));
+    set_row(&op, &row);
     done = rf_lsm_ops.submit(store, &op, &done).rc == RF_PENDING ? finish_one(store) : done;
-    rf_blob_drop(done.row.blob);
+    rf_blob_drop(rf_store_done_blob(&done));
     return done.status != RF_STORE_DIFFERS;
 }
 

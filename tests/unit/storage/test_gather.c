@@ -115,37 +115,38 @@ struct answer {
 static struct answer ask(struct gathering *self, const struct question *question)
 {
     struct answer        answer = {0};
-    struct rf_store_done done = {.more = true};
+    struct rf_store_done done = {.as.scan.more = true};
     struct rf_buf        key = {0};
-    while (done.more) {
+    while (done.as.scan.more) {
         struct rf_store_op op = {.kind = RF_STORE_SCAN,
                                  .table = question->table == 0 ? TEST_TABLE : question->table,
-                                 .exact = question->exact,
-                                 .token = done.token,
-                                 .token_last = UINT64_MAX,
-                                 .gather = question->gather,
-                                 .window = question->window,
-                                 .max_bytes = question->max_bytes};
+                                 .as.scan.exact = question->exact,
+                                 .as.scan.tokens.first = done.as.scan.last_token,
+                                 .as.scan.tokens.last = UINT64_MAX,
+                                 .as.scan.gather = question->gather,
+                                 .as.scan.window = question->window,
+                                 .as.scan.max_bytes = question->max_bytes};
         uint64_t           key_size = key.size;
         rf_buf_append_slice(&key, rf_buf_slice(&question->spans));
-        op.row.blob = rf_blob_copy(rf_buf_slice(&key));
-        op.row.key = rf_slice(op.row.blob->data, key_size);
-        op.row.value = rf_slice(op.row.blob->data + key_size, question->spans.size);
+        op.as.scan.blob = rf_blob_copy(rf_buf_slice(&key));
+        op.as.scan.after_key = rf_slice(op.as.scan.blob->data, key_size);
+        op.as.scan.spans = rf_slice(op.as.scan.blob->data + key_size, question->spans.size);
         if (rf_lsm_ops.submit(store_of(self), &op, &done).rc == RF_PENDING) {
             done = finish_one(store_of(self));
         }
         rf_buf_clear(&key);
-        rf_buf_append_slice(&key, done.row.key);
+        rf_buf_append_slice(&key, done.as.scan.last_key);
         for (uint32_t i = 0;
-             question->gather == RF_GATHER_SUMS && i < done.row.value.size / RF_SUM_SIZE; i++) {
-            rf_sum_add(&answer.sums[i], rf_sum_at(done.row.value, i));
+             question->gather == RF_GATHER_SUMS && i < done.as.scan.gathered.size / RF_SUM_SIZE;
+             i++) {
+            rf_sum_add(&answer.sums[i], rf_sum_at(done.as.scan.gathered, i));
         }
         if (question->gather != RF_GATHER_SUMS) {
-            rf_buf_append_slice(&answer.found, done.row.value);
+            rf_buf_append_slice(&answer.found, done.as.scan.gathered);
         }
         answer.status = done.status;
         answer.n++;
-        rf_blob_drop(done.row.blob);
+        rf_blob_drop(rf_store_done_blob(&done));
     }
     rf_buf_fini(&key);
     return answer;
@@ -531,10 +532,10 @@ static void a_row_without_memory_is_not_absent(void **state)
             struct rf_store_done done = {0};
             struct rf_store_op   op = {.kind = RF_STORE_SCAN,
                                        .table = TEST_TABLE,
-                                       .exact = round % 2 == 0,
-                                       .token_last = UINT64_MAX,
-                                       .gather = (enum rf_gather)(round / 2 % 3),
-                                       .max_bytes = 100000};
+                                       .as.scan.exact = round % 2 == 0,
+                                       .as.scan.tokens.last = UINT64_MAX,
+                                       .as.scan.gather = (enum rf_gather)(round / 2 % 3),
+                                       .as.scan.max_bytes = 100000};
             test_mem_countdown = n;
             struct rf_result result = rf_lsm_ops.submit(store_of(self), &op, &done);
             failed = test_mem_countdown == 0;
@@ -545,7 +546,7 @@ static void a_row_without_memory_is_not_absent(void **state)
             n_failed += done.status == RF_STORE_FAILED;
             assert_true(done.status == RF_STORE_FOUND ||
                         (failed && done.status == RF_STORE_FAILED));
-            rf_blob_drop(done.row.blob);
+            rf_blob_drop(rf_store_done_blob(&done));
         }
     }
     assert_true(n_failed >= 12);

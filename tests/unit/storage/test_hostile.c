@@ -91,7 +91,7 @@ static struct rf_store_op op_of(struct hostile *self, enum rf_store_kind kind, u
     struct rf_store_op op = {
         .kind = kind, .table = TEST_TABLE + k % self->tables, .token = TOKEN, .tag = k};
     row.value = kind == RF_STORE_APPLY ? value_of(self, k, self->versions[k]) : rf_slice(NULL, 0);
-    assert_rc_ok(rf_row_copy(&row, &op.row));
+    set_row(&op, &row);
     return op;
 }
 
@@ -120,9 +120,9 @@ static bool check_key(struct hostile *self, unsigned k, bool lost)
     }
     assert_int_equal(self->versions[k] == 0 ? RF_STORE_ABSENT : RF_STORE_FOUND, done.status);
     if (done.status == RF_STORE_FOUND) {
-        assert_int_equal(self->versions[k], done.row.version.hlc);
-        assert_true(rf_slice_eq(done.row.value, value_of(self, k, self->versions[k])));
-        rf_blob_drop(done.row.blob);
+        assert_int_equal(self->versions[k], done.as.read.row.version.hlc);
+        assert_true(rf_slice_eq(done.as.read.row.value, value_of(self, k, self->versions[k])));
+        rf_blob_drop(rf_store_done_blob(&done));
     }
     return true;
 }
@@ -130,41 +130,40 @@ static bool check_key(struct hostile *self, unsigned k, bool lost)
 /* A scan returns every key of a table once and in order, whatever the size of its answers. */
 static void check_scan(struct hostile *self, uint64_t table)
 {
-    struct rf_store_done done = {.more = true};
+    struct rf_store_done done = {.as.scan.more = true};
     struct rf_store_op   op = {.kind = RF_STORE_SCAN,
                                .table = TEST_TABLE + table,
-                               .token = TOKEN,
-                               .token_last = TOKEN,
-                               .max_bytes = 1 + (uint32_t)rf_rng_below(&self->rng, 20000)};
+                               .as.scan.tokens.first = TOKEN,
+                               .as.scan.tokens.last = TOKEN,
+                               .as.scan.max_bytes = 1 + (uint32_t)rf_rng_below(&self->rng, 20000)};
     unsigned             n = 0, expected = 0;
-    while (done.more) {
+    while (done.as.scan.more) {
         struct rf_row      row = {0}, before = {0};
         struct rf_store_op one = op;
-        if (one.row.blob != NULL) {
-            rf_blob_take(one.row.blob); /* belongs to the operation */
+        if (one.as.scan.blob != NULL) {
+            rf_blob_take(rf_store_op_blob(&one)); /* belongs to the operation */
         }
         done = run(self, &one);
         if (done.status == RF_STORE_ABSENT) {
             break;
         }
         assert_int_equal(RF_STORE_FOUND, done.status);
-        for (struct rf_slice rows = done.row.value; rows.size != 0; before = row, n++) {
+        for (struct rf_slice rows = done.as.scan.gathered; rows.size != 0; before = row, n++) {
             assert_rc_ok(rf_row_decode(&rows, &row));
             assert_true(before.key.size == 0 || rf_slice_cmp(row.key, before.key) > 0);
         }
-        struct rf_blob *last = op.row.blob;
-        assert_true(last == NULL || rf_slice_cmp(row.key, op.row.key) > 0);
-        assert_rc_ok(
-            rf_row_copy(&(struct rf_row){.version = row.version, .key = row.key}, &op.row));
+        struct rf_blob *last = op.as.scan.blob;
+        assert_true(last == NULL || rf_slice_cmp(row.key, op.as.scan.after_key) > 0);
+        set_row(&op, &(struct rf_row){.key = row.key});
         rf_blob_drop(last);
-        rf_blob_drop(done.row.blob);
+        rf_blob_drop(rf_store_done_blob(&done));
     }
     for (unsigned k = 0; k < N_KEYS; k++) {
         expected += k % self->tables == table && self->versions[k] != 0;
     }
     assert_int_equal(expected, n);
-    if (op.row.blob != NULL) {
-        rf_blob_drop(op.row.blob);
+    if (op.as.scan.blob != NULL) {
+        rf_blob_drop(rf_store_op_blob(&op));
     }
 }
 

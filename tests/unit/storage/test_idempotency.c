@@ -82,24 +82,21 @@ static void flush(struct replica *replica, uint64_t wall_ms)
 /* A write at a time in milliseconds, with a ballot of the same time. */
 static struct rf_store_op op_at(enum rf_store_kind kind, uint64_t ballot_ms, uint64_t stamp_ms)
 {
-    struct rf_store_op op = {
-        .kind = kind,
-        .mode = RF_APPLY_MERGE,
-        .tag = 9,
-        .table = TEST_TABLE,
-        .token = token_of(KEY),
-        .idem = {.hash = {1, 2, 3},
-                 .body = {4, 5, 6},
-                 .ballot = {rf_hlc_make(ballot_ms, 0), 77},
-                 .until_ms = ballot_ms + WINDOW_MS,
-                 .now_ms = ballot_ms},
-    };
-    struct rf_row row = row_of(KEY, rf_hlc_make(stamp_ms, 0), "");
+    struct rf_store_op op = {.kind = kind, .tag = 9, .table = TEST_TABLE, .token = token_of(KEY)};
+    struct rf_idem     idem = {.hash = {1, 2, 3},
+                               .body = {4, 5, 6},
+                               .ballot = {rf_hlc_make(ballot_ms, 0), 77},
+                               .until_ms = ballot_ms + WINDOW_MS,
+                               .now_ms = ballot_ms};
+    struct rf_row      row = row_of(KEY, rf_hlc_make(stamp_ms, 0), "");
     row.version.writer = 77;
     if (kind == RF_STORE_APPLY) {
         row.value = rf_slice_str("value");
+        op.as.apply.idem = idem;
+    } else {
+        op.as.paxos.idem = idem;
     }
-    assert_rc_ok(rf_row_copy(&row, &op.row));
+    set_row(&op, &row);
     return op;
 }
 
@@ -113,7 +110,7 @@ static void run_cold(struct replica *replica)
     }
 }
 
-/* The caller drops done.row.blob. */
+/* The caller drops rf_store_done_blob(&done). */
 static struct rf_store_done run_op(struct replica *replica, struct rf_store_op op)
 {
     struct rf_store_done done;
@@ -128,7 +125,7 @@ static struct rf_store_done run_op(struct replica *replica, struct rf_store_op o
 static enum rf_store_status status_of(struct replica *replica, struct rf_store_op op)
 {
     struct rf_store_done done = run_op(replica, op);
-    rf_blob_drop(done.row.blob);
+    rf_blob_drop(rf_store_done_blob(&done));
     return done.status;
 }
 
@@ -148,10 +145,10 @@ static void assert_seen(struct replica *replica, uint64_t ballot_ms, uint64_t st
     struct rf_store_done  done = run_op(replica, op_at(RF_STORE_PREPARE, ballot_ms, ballot_ms));
     struct rf_idem_record record;
     assert_int_equal(RF_STORE_SEEN, done.status);
-    assert_rc_ok(rf_idem_record_open(&done.row, &record));
+    assert_rc_ok(rf_idem_record_open(&done.as.prepare.record, &record));
     assert_true(record.version.hlc == rf_hlc_make(stamp_ms, 0) && record.version.writer == 77);
     assert_int_equal(4, record.body[0]);
-    rf_blob_drop(done.row.blob);
+    rf_blob_drop(rf_store_done_blob(&done));
 }
 
 /* ---- Promises and records ------------------------------------------------------------------ */
@@ -165,7 +162,8 @@ static void promises_are_kept(void **state)
     assert_int_equal(RF_STORE_PROMISED, prepare(replica, 200));
     done = run_op(replica, op_at(RF_STORE_PREPARE, 150, 150));
     assert_int_equal(RF_STORE_NEWER, done.status);
-    assert_true(done.row.version.hlc == rf_hlc_make(200, 0)); /* the next ballot must exceed this */
+    assert_true(done.as.prepare.newer.hlc ==
+                rf_hlc_make(200, 0)); /* the next ballot must exceed this */
     assert_int_equal(RF_STORE_OVERTAKEN, accept_at(replica, 100));
     assert_int_equal(RF_STORE_PROMISED, prepare(replica, 300)); /* the refused try left nothing */
     assert_int_equal(RF_STORE_STORED, accept_at(replica, 300));
@@ -195,7 +193,7 @@ static void newer_rows_are_reported(void **state)
     assert_int_equal(RF_STORE_STORED, put(store_of(replica), KEY, rf_hlc_make(100, 0), "old"));
     struct rf_store_done done = run_op(replica, op_at(RF_STORE_PREPARE, 100, 100));
     assert_int_equal(RF_STORE_NEWER, done.status);
-    assert_true(done.row.version.hlc == rf_hlc_make(100, 0));
+    assert_true(done.as.prepare.newer.hlc == rf_hlc_make(100, 0));
     assert_int_equal(RF_STORE_PROMISED, status_of(replica, op_at(RF_STORE_PREPARE, 100, 0)));
     assert_int_equal(RF_STORE_PROMISED, prepare(replica, 101));
 }
@@ -218,7 +216,7 @@ static void a_restart_keeps_to_promises(void **state)
         assert_int_equal(RF_STORE_NEWER, prepare(replica, last_ms));
         struct rf_store_done done = run_op(replica, op_at(RF_STORE_PREPARE, last_ms, last_ms));
         /* the refusal is limited in time */
-        assert_true(rf_hlc_ms(done.row.version.hlc) <= last_ms + AHEAD_MS);
+        assert_true(rf_hlc_ms(done.as.prepare.newer.hlc) <= last_ms + AHEAD_MS);
         last_ms += AHEAD_MS + 1;
         assert_int_equal(RF_STORE_PROMISED, prepare(replica, last_ms));
         flush(replica, last_ms);
@@ -230,15 +228,16 @@ static void a_restart_keeps_to_promises(void **state)
 static void promises_can_be_taken_over(void **state)
 {
     struct replica    *replica = *state;
-    struct rf_store_op ask = {.kind = RF_STORE_PROMISES, .tag = 9, .table = RF_TABLE_IDEMPOTENCY};
+    struct rf_store_op ask = {
+        .kind = RF_STORE_FENCE_BALLOTS, .tag = 9, .table = RF_TABLE_IDEMPOTENCY};
     assert_int_equal(RF_STORE_PROMISED, prepare(replica, 100));
     struct rf_store_done done = run_op(replica, ask);
     assert_int_equal(RF_STORE_STORED, done.status);
-    assert_true(done.row.version.hlc >= rf_hlc_make(100, 0));
-    ask.window.to = rf_hlc_make(5000, 0);
+    assert_true(done.as.fence.highest_hlc >= rf_hlc_make(100, 0));
+    ask.as.fence.floor_hlc = rf_hlc_make(5000, 0);
     done = run_op(replica, ask);
     assert_int_equal(RF_STORE_STORED, done.status);
-    assert_int_equal(ask.window.to, done.row.version.hlc);
+    assert_int_equal(ask.as.fence.floor_hlc, done.as.fence.highest_hlc);
     assert_int_equal(RF_STORE_NEWER, prepare(replica, 5000));
     crash(replica);
     assert_int_equal(RF_STORE_NEWER, prepare(replica, 5000));
@@ -313,7 +312,7 @@ static void row_and_record_are_one(void **state)
         bool known = status_of(&replica, op_at(RF_STORE_PREPARE, 200, 0)) == RF_STORE_SEEN;
         assert_int_equal(row.status == RF_STORE_FOUND, known);
         found[known]++;
-        rf_blob_drop(row.row.blob);
+        rf_blob_drop(rf_store_done_blob(&row));
         drop(&replica);
     }
     assert_true(found[0] != 0 && found[1] != 0);
@@ -372,7 +371,7 @@ static void replicas_that_lost_records_do_not_decide(void **state)
 {
     struct replica    *replica = *state;
     struct rf_store_op other = op_at(RF_STORE_APPLY, 2000, 100);
-    other.idem.hash[0]++;
+    other.as.apply.idem.hash[0]++;
     assert_int_equal(RF_STORE_PROMISED, prepare(replica, 100));
     assert_int_equal(RF_STORE_STORED, accept_at(replica, 100));
     flush(replica, 101);
@@ -409,7 +408,8 @@ static void lost_promises_are_not_guessed(void **state)
 static void lost_promises_run_out_without_writes(void **state)
 {
     struct replica    *replica = *state;
-    struct rf_store_op ask = {.kind = RF_STORE_PROMISES, .tag = 9, .table = RF_TABLE_IDEMPOTENCY};
+    struct rf_store_op ask = {
+        .kind = RF_STORE_FENCE_BALLOTS, .tag = 9, .table = RF_TABLE_IDEMPOTENCY};
     assert_int_equal(RF_STORE_PROMISED, prepare(replica, 100));
     flush(replica, 101);
     assert_true(rf_disk_flip_some(replica->disk, ".sst", is_of_the_node));
@@ -417,13 +417,13 @@ static void lost_promises_run_out_without_writes(void **state)
     set_store_time(store_of(replica), 5000);
     assert_int_equal(RF_STORE_CANNOT_SAY, run_op(replica, ask).status);
     struct rf_store_op note = ask; /* it can take over the promises of others meanwhile */
-    note.window.to = rf_hlc_make(4000, 0);
-    note.lost_too = true;
+    note.as.fence.floor_hlc = rf_hlc_make(4000, 0);
+    note.as.fence.ignore_doubt = true;
     assert_int_equal(RF_STORE_STORED, run_op(replica, note).status);
     set_store_time(store_of(replica), 305001);
     struct rf_store_done done = run_op(replica, ask);
     assert_int_equal(RF_STORE_STORED, done.status);
-    assert_int_equal(rf_hlc_make(305000, 0), done.row.version.hlc);
+    assert_int_equal(rf_hlc_make(305000, 0), done.as.fence.highest_hlc);
 }
 
 /* ---- The header, and the identity of a write ------------------------------------------------- */
@@ -531,12 +531,12 @@ static void row_and_record_need_room(void **state)
             char          key[16];
             struct rf_row row;
             op = op_at(RF_STORE_APPLY, 100, 100);
-            rf_blob_drop(op.row.blob);
+            rf_blob_drop(rf_store_op_blob(&op));
             snprintf(key, sizeof(key), "key%u", n++);
             row = row_of(key, rf_hlc_make(100, 0), value);
-            assert_rc_ok(rf_row_copy(&row, &op.row));
+            set_row(&op, &row);
             op.token = token = token_of(key);
-            memcpy(op.idem.hash, &n, sizeof(n));
+            memcpy(op.as.apply.idem.hash, &n, sizeof(n));
         } while (rf_lsm_ops.submit(store_of(&replica), &op, &done).rc == RF_PENDING);
         assert_int_equal(RF_STORE_FAILED, done.status);
         assert_true(rf_store_log_begin(store_of(&replica)));
@@ -548,7 +548,7 @@ static void row_and_record_need_room(void **state)
         flush(&replica, 1000);
         op = op_at(RF_STORE_PREPARE, 200, 200);
         op.token = token;
-        memcpy(op.idem.hash, &n, sizeof(n));
+        memcpy(op.as.paxos.idem.hash, &n, sizeof(n));
         assert_int_equal(RF_STORE_PROMISED, status_of(&replica, op));
         drop(&replica);
     }

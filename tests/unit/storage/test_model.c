@@ -232,7 +232,7 @@ static void run_log(struct model *model, struct rf_store *store)
     }
     while (rf_lsm_ops.poll(store, &done, 1) != 0) {
         take_done(model, &done);
-        rf_blob_drop(done.row.blob);
+        rf_blob_drop(rf_store_done_blob(&done));
     }
 }
 
@@ -280,19 +280,20 @@ static void do_apply(struct model *model)
     struct rf_store_done done;
     struct rf_row        row = make_row(key, hlc, value);
     struct rf_store_op   op = {.kind = RF_STORE_APPLY,
-                               .mode =
+                               .as.apply.mode =
                                  below(model, 2) == 0 ? RF_APPLY_MERGE : RF_APPLY_REFUSE_IF_NEWER,
                                .tag = hlc << 16 | (uint64_t)t << 8 | k,
                                .table = tables[t],
                                .token = token_of(key)};
-    assert_rc_ok(rf_row_copy(&row, &op.row));
+    assert_rc_ok(rf_row_copy(&row, &op.as.apply.row));
     reference->offered[reference->n_offered++] = hlc;
     struct rf_store *store = store_of(model, key);
     struct rf_result result = rf_lsm_ops.submit(store, &op, &done);
     if (rf_ok(result) && done.status == RF_STORE_NEWER) {
         /* A block that cannot be read may have a newer row with the same hlc. */
         bool unread = may_be_silent(model) || may_fail(model);
-        demand(model, op.mode == RF_APPLY_REFUSE_IF_NEWER && done.row.version.hlc + unread > hlc);
+        demand(model, op.as.apply.mode == RF_APPLY_REFUSE_IF_NEWER &&
+                          done.as.apply.version.hlc + unread > hlc);
         return;
     }
     if (rf_ok(result)) {
@@ -311,7 +312,7 @@ static void check_read(struct model *model, unsigned t, unsigned k)
     struct rf_store *store = store_of(model, key);
     settle_log(model, store);
     struct rf_store_done done = read_key(store, tables[t], rf_slice_str(key));
-    uint64_t             hlc = done.row.version.hlc;
+    uint64_t             hlc = done.as.read.row.version.hlc;
     if (done.status == RF_STORE_FAILED || done.status == RF_STORE_CANNOT_SAY) {
         bool lost = may_be_silent(model) && t == 0 && done.status == RF_STORE_CANNOT_SAY;
         demand(model, lost || may_fail(model));
@@ -333,25 +334,25 @@ static void check_read(struct model *model, unsigned t, unsigned k)
     }
     demand(model, done.status == RF_STORE_FOUND && offered);
     demand(model, hlc >= reference->acked && hlc >= reference->newest);
-    check_content(model, key, &done.row);
+    check_content(model, key, &done.as.read.row);
     reference->acked = hlc;
     reference->newest = hlc;
-    rf_blob_drop(done.row.blob);
+    rf_blob_drop(rf_store_done_blob(&done));
 }
 
 /* A scan returns the same rows as reads do, each once and in order. */
 static void check_scan(struct model *model, unsigned t, uint32_t partition)
 {
-    struct rf_store_done done = {.more = true};
+    struct rf_store_done done = {.as.scan.more = true};
     struct rf_store_op   op = {.kind = RF_STORE_SCAN,
                                .table = tables[t],
                                .partition = partition,
-                               .token_last = UINT64_MAX,
-                               .max_bytes = 700};
+                               .as.scan.tokens.last = UINT64_MAX,
+                               .as.scan.max_bytes = 700};
     struct rf_store *store = rf_engine_store(model->engine, rf_engine_op_shard(model->engine, &op));
     uint64_t         last = 0;
     settle_log(model, store);
-    while (done.more) {
+    while (done.as.scan.more) {
         if (rf_lsm_ops.submit(store, &op, &done).rc == RF_PENDING) {
             demand(model, tables[t] == RF_TABLE_HINTS); /* they are read outside the owner thread */
             done = finish_one(store);
@@ -361,7 +362,7 @@ static void check_scan(struct model *model, unsigned t, uint32_t partition)
             demand(model, done.status == RF_STORE_ABSENT || lost || may_fail(model));
             break;
         }
-        struct rf_slice rows = done.row.value;
+        struct rf_slice rows = done.as.scan.gathered;
         struct rf_row   row = {0};
         while (rows.size != 0) {
             char key[16];
@@ -375,13 +376,11 @@ static void check_scan(struct model *model, unsigned t, uint32_t partition)
             demand(model, row.version.hlc >= model->keys[t][atoi(key + 3)].acked ||
                               (t != 0 && may_fail(model)));
         }
-        op.token = done.token;
-        rf_blob_drop(op.row.blob);
-        assert_rc_ok(rf_row_copy(&(struct rf_row){.key = row.key}, &op.row));
-        rf_blob_drop(done.row.blob);
-        done.row.blob = NULL;
+        op.as.scan.tokens.first = done.as.scan.last_token;
+        set_row(&op, &(struct rf_row){.key = row.key});
+        rf_blob_drop(rf_store_done_blob(&done));
     }
-    rf_blob_drop(op.row.blob);
+    rf_blob_drop(rf_store_op_blob(&op));
 }
 
 static void do_job(struct model *model)
@@ -423,7 +422,7 @@ static uint32_t silent_keys(struct model *model)
         struct rf_store     *store = store_of(model, key);
         struct rf_store_done done = read_key(store, TEST_TABLE, rf_slice_str(key));
         silent |= (uint32_t)(done.status == RF_STORE_CANNOT_SAY) << k;
-        rf_blob_drop(done.row.blob);
+        rf_blob_drop(rf_store_done_blob(&done));
     }
     return silent;
 }

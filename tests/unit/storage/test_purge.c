@@ -279,7 +279,7 @@ static void run_log(struct world *world)
         if (done.kind == RF_STORE_APPLY && done.status == RF_STORE_STORED) {
             world->cells[done.tag >> 16][done.tag >> 8 & 0xff].list[done.tag & 0xff].acked = true;
         }
-        rf_blob_drop(done.row.blob);
+        rf_blob_drop(rf_store_done_blob(&done));
     }
 }
 
@@ -318,11 +318,11 @@ static void do_apply(struct world *world)
     row.value = rf_slice(value, version.tombstone ? 0 : make_value(version.hlc, value));
     struct rf_store_done done;
     struct rf_store_op   op = {.kind = RF_STORE_APPLY,
-                               .mode = RF_APPLY_MERGE,
+                               .as.apply.mode = RF_APPLY_MERGE,
                                .tag = (uint64_t)kind << 16 | k << 8 | cell->n,
                                .table = ids[kind],
                                .token = token_of(key)};
-    assert_rc_ok(rf_row_copy(&row, &op.row));
+    assert_rc_ok(rf_row_copy(&row, &op.as.apply.row));
     cell->list[cell->n++] = version;
     struct rf_result result = rf_lsm_ops.submit(store_of(world), &op, &done);
     if (rf_ok(result) && done.status == RF_STORE_STORED) {
@@ -356,7 +356,7 @@ static void check_key(struct world *world, enum kind kind, unsigned k)
     struct rf_store_done done = read_key(store_of(world), ids[kind], rf_slice_str(key));
     struct version      *newest = newest_acked(cell);
     if (rf_disk_stopped(world->disk)) {
-        rf_blob_drop(done.row.blob);
+        rf_blob_drop(rf_store_done_blob(&done));
         return;
     }
     if (done.status == RF_STORE_ABSENT) {
@@ -364,16 +364,16 @@ static void check_key(struct world *world, enum kind kind, unsigned k)
         return;
     }
     demand(world, done.status == RF_STORE_FOUND);
-    struct version *found = find_version(cell, done.row.version.hlc);
+    struct version *found = find_version(cell, done.as.read.row.version.hlc);
     demand(world, found != NULL);
-    check_content(world, found, &done.row);
+    check_content(world, found, &done.as.read.row);
     if (newest == NULL || found->hlc >= newest->hlc) {
         found->acked = true; /* a read has returned it */
     } else {
         demand(world, may_be_gone(newest, kind, world->wall_ms));
         demand(world, is_dead(found, world->wall_ms));
     }
-    rf_blob_drop(done.row.blob);
+    rf_blob_drop(rf_store_done_blob(&done));
 }
 
 static void do_job(struct world *world)
@@ -453,13 +453,13 @@ static void count_rows(struct world *world, enum kind kind, uint64_t *ret_live, 
         struct rf_store_op   op = {.kind = RF_STORE_SCAN,
                                    .table = ids[kind],
                                    .partition = p,
-                                   .token_last = UINT64_MAX,
-                                   .max_bytes = 1 << 20};
+                                   .as.scan.tokens.last = UINT64_MAX,
+                                   .as.scan.max_bytes = 1 << 20};
         if (rf_lsm_ops.submit(store_of(world), &op, &done).rc == RF_PENDING) {
             done = finish_one(store_of(world)); /* hints are read outside the owner thread */
         }
         demand(world, done.status == RF_STORE_FOUND || done.status == RF_STORE_ABSENT);
-        struct rf_slice rows = done.row.value;
+        struct rf_slice rows = done.as.scan.gathered;
         struct rf_row   row;
         while (done.status == RF_STORE_FOUND && rows.size != 0) {
             demand(world, rf_ok(rf_row_decode(&rows, &row)));
@@ -468,7 +468,7 @@ static void count_rows(struct world *world, enum kind kind, uint64_t *ret_live, 
             *ret_dead += !live;
             demand(world, live || row.value.size == 0); /* S60: the value is removed */
         }
-        rf_blob_drop(done.row.blob);
+        rf_blob_drop(rf_store_done_blob(&done));
     }
 }
 
@@ -778,8 +778,8 @@ static void assert_tombstone(struct small *small, bool there)
 {
     struct rf_store_done done = read_key(small->store, TEST_TABLE, rf_slice_str("a"));
     assert_int_equal(there ? RF_STORE_FOUND : RF_STORE_ABSENT, done.status);
-    assert_true(!there || done.row.flags == RF_ROW_TOMBSTONE);
-    rf_blob_drop(done.row.blob);
+    assert_true(!there || done.as.read.row.flags == RF_ROW_TOMBSTONE);
+    rf_blob_drop(rf_store_done_blob(&done));
 }
 
 /* Merges keep a tombstone during its grace period and remove it afterwards (S112, S113). Method: a value and
@@ -837,8 +837,8 @@ static void immortal_values_keep_tombstones(void **state)
     assert_int_equal(1, work(&small, 950000));
     struct rf_store_done done = read_key(small.store, TEST_TABLE, rf_slice_str("a"));
     assert_int_equal(RF_STORE_FOUND, done.status);
-    assert_int_equal(RF_ROW_TOMBSTONE, done.row.flags);
-    rf_blob_drop(done.row.blob);
+    assert_int_equal(RF_ROW_TOMBSTONE, done.as.read.row.flags);
+    rf_blob_drop(rf_store_done_blob(&done));
     close_small(&small);
 }
 

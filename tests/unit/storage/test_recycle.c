@@ -79,10 +79,10 @@ static void check_all(struct fixture *fixture)
         snprintf(key, sizeof(key), "key%u", i);
         struct rf_store_done done = read_key(store_of(fixture), TEST_TABLE, rf_slice_str(key));
         assert_true(done.status != RF_STORE_CANNOT_SAY);
-        uint64_t found = done.status == RF_STORE_FOUND ? done.row.version.hlc : 0;
+        uint64_t found = done.status == RF_STORE_FOUND ? done.as.read.row.version.hlc : 0;
         assert_true(found >= fixture->acked[i] && found <= fixture->sent[i]);
         fixture->acked[i] = found;
-        rf_blob_drop(done.row.blob);
+        rf_blob_drop(rf_store_done_blob(&done));
     }
 }
 

@@ -162,11 +162,11 @@ static struct rf_store_op op_on(unsigned k, const struct rf_row *row, enum rf_st
 {
     char               key[16];
     struct rf_row      named = *row;
-    struct rf_store_op op = {.kind = kind, .mode = RF_APPLY_MERGE, .table = TEST_TABLE};
+    struct rf_store_op op = {.kind = kind, .table = TEST_TABLE};
     snprintf(key, sizeof(key), "key%u", k);
     named.key = rf_slice_str(key);
     op.token = token_of(key);
-    assert_rc_ok(rf_row_copy(&named, &op.row));
+    set_row(&op, &named);
     return op;
 }
 
@@ -211,14 +211,15 @@ static void read_one(struct model *model)
         return;
     }
     assert_int_equal(RF_STORE_FOUND, done.status);
-    assert_int_equal(model->keys[k].hlc, done.row.version.hlc);
+    assert_int_equal(model->keys[k].hlc, done.as.read.row.version.hlc);
     bool live = model->keys[k].flags == 0 &&
                 (model->keys[k].expiry_ms == 0 || model->keys[k].expiry_ms > model->wall_ms);
-    assert_int_equal(live, rf_row_live(&done.row, model->wall_ms));
+    assert_int_equal(live, rf_row_live(&done.as.read.row, model->wall_ms));
     if (live) {
-        assert_int_equal(model->keys[k].value, (unsigned)atoi((const char *)done.row.value.data));
+        assert_int_equal(model->keys[k].value,
+                         (unsigned)atoi((const char *)done.as.read.row.value.data));
     }
-    rf_blob_drop(done.row.blob);
+    rf_blob_drop(rf_store_done_blob(&done));
 }
 
 static void disturb(struct model *model)
@@ -288,7 +289,7 @@ static void waits_for_the_sync(void **state)
     for (unsigned i = 0; i < 3; i++) {
         struct rf_store_op op = {.kind = RF_STORE_READ, .table = TEST_TABLE};
         op.token = token_of("k");
-        assert_rc_ok(rf_row_copy(&row, &op.row));
+        set_row(&op, &row);
         assert_int_equal(RF_PENDING, rf_lsm_ops.submit(store_of(&model), &op, &done).rc);
     }
     assert_int_equal(2, rf_store_stats(store_of(&model)).cache_hits);
@@ -297,7 +298,7 @@ static void waits_for_the_sync(void **state)
     rf_store_log_end(store_of(&model));
     for (unsigned i = 0; i < 4; i++) {
         assert_int_equal(1, rf_lsm_ops.poll(store_of(&model), &done, 1));
-        rf_blob_drop(done.row.blob);
+        rf_blob_drop(rf_store_done_blob(&done));
     }
     rf_engine_close(model.base.engine);
     rf_disk_free(model.disk);

@@ -72,12 +72,12 @@ static struct rf_store_op update_op(const char *key, uint64_t stamp, const char 
     if (context.size != 0) {
         memcpy(blob->data + sizes[0] + sizes[1], context.data, context.size);
     }
-    op.row = (struct rf_row){.version = {stamp, 0},
-                             .flags = value == NULL ? RF_ROW_TOMBSTONE : 0,
-                             .key = rf_slice(blob->data, sizes[0]),
-                             .value = rf_slice(blob->data + sizes[0], sizes[1]),
-                             .blob = blob};
-    op.context = rf_slice(blob->data + sizes[0] + sizes[1], context.size);
+    op.as.update.row = (struct rf_row){.version = {stamp, 0},
+                                       .flags = value == NULL ? RF_ROW_TOMBSTONE : 0,
+                                       .key = rf_slice(blob->data, sizes[0]),
+                                       .value = rf_slice(blob->data + sizes[0], sizes[1]),
+                                       .blob = blob};
+    op.as.update.context = rf_slice(blob->data + sizes[0] + sizes[1], context.size);
     rf_buf_fini(&context);
     return op;
 }
@@ -98,13 +98,14 @@ static struct rf_store_done write_value(struct rf_store *store, const char *key,
     struct rf_store_op   op = update_op(key, stamp, value, seen);
     struct rf_store_done done = submit_update(store, &op);
     assert_int_equal(RF_STORE_UPDATED, done.status);
-    assert_int_equal(RF_STORE_STORED, apply_row(store, TEST_TABLE, &done.row, RF_APPLY_MERGE));
+    assert_int_equal(RF_STORE_STORED,
+                     apply_row(store, TEST_TABLE, &done.as.update.row, RF_APPLY_MERGE));
     return done;
 }
 
 static void write_blind(struct rf_store *store, const char *key, uint64_t stamp, const char *value)
 {
-    rf_blob_drop(write_value(store, key, stamp, value, NULL).row.blob);
+    rf_blob_drop(write_value(store, key, stamp, value, NULL).as.update.row.blob);
 }
 
 /* Reads and scans both return these values. */
@@ -112,22 +113,22 @@ static void assert_values(struct rf_store *store, const char *key, const char *v
 {
     struct rf_store_done done = read_key(store, TEST_TABLE, rf_slice_str(key));
     assert_int_equal(RF_STORE_FOUND, done.status);
-    assert_string_equal(values, values_of(&done.row));
-    rf_blob_drop(done.row.blob);
+    assert_string_equal(values, values_of(&done.as.read.row));
+    rf_blob_drop(rf_store_done_blob(&done));
     struct rf_store_op op = {.kind = RF_STORE_SCAN,
                              .table = TEST_TABLE,
-                             .token = token_of(key),
-                             .token_last = token_of(key),
+                             .as.scan.tokens.first = token_of(key),
+                             .as.scan.tokens.last = token_of(key),
                              .partition = (uint32_t)token_of(key) & 3,
-                             .max_bytes = 1000};
+                             .as.scan.max_bytes = 1000};
     if (rf_lsm_ops.submit(store, &op, &done).rc == RF_PENDING) {
         done = finish_one(store);
     }
     struct rf_row row;
     assert_int_equal(RF_STORE_FOUND, done.status);
-    assert_rc_ok(rf_row_decode(&done.row.value, &row));
+    assert_rc_ok(rf_row_decode(&done.as.scan.gathered, &row));
     assert_string_equal(values, values_of(&row));
-    rf_blob_drop(done.row.blob);
+    rf_blob_drop(rf_store_done_blob(&done));
 }
 
 static void flush(struct rf_store *store, uint64_t wall_ms)
@@ -161,9 +162,9 @@ static void rows_of_all_files_are_joined(void **state)
     assert_values(store_of(self), "k", "a,b,c,d");
     reopen_store(self);
     assert_values(store_of(self), "k", "a,b,c,d");
-    rf_blob_drop(write_value(store_of(self), "k", 50, "e", &seen.row).row.blob);
+    rf_blob_drop(write_value(store_of(self), "k", 50, "e", &seen.as.read.row).as.update.row.blob);
     assert_values(store_of(self), "k", "d,e");
-    rf_blob_drop(seen.row.blob);
+    rf_blob_drop(rf_store_done_blob(&seen));
     flush(store_of(self), 1);
     assert_values(store_of(self), "k", "d,e");
     rf_store_request_compaction(store_of(self));
@@ -202,10 +203,11 @@ static void an_update_is_logged_once(void **state)
     struct rf_store_done done = submit_update(store, &op), stored;
     assert_int_equal(RF_STORE_UPDATED, done.status);
     uint64_t next = rf_wal_next_seq(store->log.wal);
-    assert_rc(RF_PENDING, start_apply(store, TEST_TABLE, &done.row, RF_APPLY_MERGE, &stored));
+    assert_rc(RF_PENDING,
+              start_apply(store, TEST_TABLE, &done.as.update.row, RF_APPLY_MERGE, &stored));
     assert_int_equal(next, rf_wal_next_seq(store->log.wal));
     assert_int_equal(RF_STORE_STORED, finish_one(store).status);
-    rf_blob_drop(done.row.blob);
+    rf_blob_drop(rf_store_done_blob(&done));
 }
 
 /* A write with an idempotency key is performed once, also after a restart. */
@@ -215,26 +217,26 @@ static void a_repeated_write_has_its_first_dot(void **state)
     struct rf_store_done done[3];
     for (uint32_t i = 0; i < 3; i++) {
         struct rf_store_op op = update_op("k", 10 + i, "a", NULL);
-        op.idem = (struct rf_idem){.hash = {1},
-                                   .body = {(uint8_t)(i / 2)},
-                                   .ballot = {1, 1},
-                                   .until_ms = 5000,
-                                   .now_ms = 1000};
+        op.as.update.idem = (struct rf_idem){.hash = {1},
+                                             .body = {(uint8_t)(i / 2)},
+                                             .ballot = {1, 1},
+                                             .until_ms = 5000,
+                                             .now_ms = 1000};
         done[i] = submit_update(store_of(self), &op);
         if (i == 0) {
-            assert_int_equal(RF_STORE_STORED,
-                             apply_row(store_of(self), TEST_TABLE, &done[0].row, RF_APPLY_MERGE));
+            assert_int_equal(RF_STORE_STORED, apply_row(store_of(self), TEST_TABLE,
+                                                        &done[0].as.update.row, RF_APPLY_MERGE));
             reopen_store(self);
         }
     }
     assert_int_equal(RF_STORE_UPDATED, done[0].status);
     assert_int_equal(RF_STORE_SEEN, done[1].status);
     assert_int_equal(RF_STORE_OTHER_BODY, done[2].status);
-    assert_int_equal(done[0].dot.hlc, done[1].dot.hlc);
-    assert_int_equal(done[0].dot.writer, done[1].dot.writer);
+    assert_int_equal(done[0].as.update.dot.hlc, done[1].as.update.dot.hlc);
+    assert_int_equal(done[0].as.update.dot.writer, done[1].as.update.dot.writer);
     assert_values(store_of(self), "k", "a");
     for (uint32_t i = 0; i < 3; i++) {
-        rf_blob_drop(done[i].row.blob);
+        rf_blob_drop(rf_store_done_blob(&done[i]));
     }
 }
 
@@ -254,7 +256,7 @@ static void a_refused_write_leaves_nothing(void **state)
             .hash = {(uint8_t)n}, .ballot = {n, 1}, .until_ms = 5000, .now_ms = 1000};
         struct rf_store_op   op = update_op(key, 10 * n, value, NULL);
         struct rf_store_done done;
-        op.idem = idem;
+        op.as.update.idem = idem;
         test_mem_countdown = n;
         bool waits = rf_lsm_ops.submit(store_of(self), &op, &done).rc == RF_PENDING;
         reached = test_mem_countdown == 0;
@@ -266,11 +268,11 @@ static void a_refused_write_leaves_nothing(void **state)
             done = read_key(store_of(self), TEST_TABLE, rf_slice_str(key));
             assert_int_equal(RF_STORE_ABSENT, done.status);
             op = update_op(key, 10 * n, value, NULL);
-            op.idem = idem;
+            op.as.update.idem = idem;
             done = submit_update(store_of(self), &op);
         }
         assert_int_equal(RF_STORE_UPDATED, done.status);
-        rf_blob_drop(done.row.blob);
+        rf_blob_drop(rf_store_done_blob(&done));
     }
     assert_true(n_failed > 3);
 }
@@ -282,11 +284,12 @@ static void a_repeated_write_may_be_lost(void **state)
     struct siblings *self = *state;
     for (uint32_t i = 0; i < 2; i++) {
         struct rf_store_op op = update_op("k", 10 + i, "a", NULL);
-        op.idem = (struct rf_idem){.hash = {1}, .ballot = {1, 1}, .until_ms = 5000, .now_ms = 1000};
+        op.as.update.idem =
+            (struct rf_idem){.hash = {1}, .ballot = {1, 1}, .until_ms = 5000, .now_ms = 1000};
         struct rf_store_done done = submit_update(store_of(self), &op);
         assert_int_equal(i == 0 ? RF_STORE_UPDATED : RF_STORE_CANNOT_SAY, done.status);
-        assert_true(rf_row_exists(&done.row) == (i == 0));
-        rf_blob_drop(done.row.blob);
+        assert_true(rf_row_exists(&done.as.update.row) == (i == 0));
+        rf_blob_drop(rf_store_done_blob(&done));
         if (i == 0) {
             flush(store_of(self), 1000);
             rf_engine_close(self->base.engine);
@@ -305,12 +308,12 @@ static void each_value_has_its_own_time_to_live(void **state)
     struct rf_set    set;
     write_blind(store, "first", UINT64_C(5300) << RF_HLC_COUNTER_BITS, "a");
     struct rf_store_op op = update_op("k", UINT64_C(5000) << RF_HLC_COUNTER_BITS, "b", NULL);
-    op.row.expiry_ms = 5000 + 1000;
+    op.as.update.row.expiry_ms = 5000 + 1000;
     struct rf_store_done done = submit_update(store, &op);
-    assert_rc_ok(rf_set_open(&done.row, &set));
+    assert_rc_ok(rf_set_open(&done.as.update.row, &set));
     assert_int_equal(5300, rf_hlc_ms(rf_set_value_at(&set, 0).dot.hlc));
     assert_int_equal(5300 + 1000, rf_set_value_at(&set, 0).expiry_ms);
-    rf_blob_drop(done.row.blob);
+    rf_blob_drop(rf_store_done_blob(&done));
 }
 
 /* Merges drop expired values. What a set has seen stays for ever, also of a deleted key: nothing shows yet that all
@@ -320,10 +323,10 @@ static void nothing_seen_is_purged(void **state)
     struct siblings   *self = *state;
     struct rf_store   *store = store_of(self);
     struct rf_store_op op = update_op("ttl", 10, "short", NULL);
-    op.row.expiry_ms = 500;
+    op.as.update.row.expiry_ms = 500;
     struct rf_store_done done = submit_update(store, &op);
     struct rf_store_done deleted, first = write_value(store, "k", 10, "a", NULL);
-    rf_blob_drop(write_value(store, "k", 20, NULL, &first.row).row.blob);
+    rf_blob_drop(write_value(store, "k", 20, NULL, &first.as.update.row).as.update.row.blob);
     for (uint64_t ms = 100; ms < UINT64_C(1) << 45; ms *= 1000) {
         flush(store, ms);
         write_blind(store, "other", ms << RF_HLC_COUNTER_BITS, "x");
@@ -332,18 +335,18 @@ static void nothing_seen_is_purged(void **state)
         assert_int_equal(0, run_store_jobs(store, ms));
         /* An owner that missed the delete sends the value again. */
         assert_int_equal(RF_STORE_STORED,
-                         apply_row(store, TEST_TABLE, &first.row, RF_APPLY_REPAIR));
+                         apply_row(store, TEST_TABLE, &first.as.update.row, RF_APPLY_REPAIR));
         assert_values(store, "k", "");
         assert_values(store, "ttl", ms < 500 ? "short" : "");
     }
     deleted = read_key(store, TEST_TABLE, rf_slice_str("ttl"));
     struct rf_row sum;
-    assert_rc_ok(rf_row_join(&deleted.row, &done.row, &sum));
+    assert_rc_ok(rf_row_join(&deleted.as.read.row, &done.as.update.row, &sum));
     assert_string_equal("", values_of(&sum));
     rf_blob_drop(sum.blob);
-    rf_blob_drop(deleted.row.blob);
-    rf_blob_drop(done.row.blob);
-    rf_blob_drop(first.row.blob);
+    rf_blob_drop(rf_store_done_blob(&deleted));
+    rf_blob_drop(rf_store_done_blob(&done));
+    rf_blob_drop(rf_store_done_blob(&first));
 }
 
 /* ---- Random runs -------------------------------------------------------------------------- */
@@ -431,7 +434,7 @@ static void run_log(struct run *run)
             if (done.status == RF_STORE_STORED && done.tag >> 32 != 0) { /* else a repair */
                 run->keys[(done.tag >> 32) - 1].kept |= (uint64_t)1 << (done.tag & 63);
             }
-            rf_blob_drop(done.row.blob);
+            rf_blob_drop(rf_store_done_blob(&done));
         }
     }
 }
@@ -464,26 +467,26 @@ static void do_write(struct run *run, uint32_t k)
     struct rf_store   *store = store_with(run, name);
     struct rf_store_op op = update_op(name, 1 + below(run, 500), value, reads ? &key->seen : NULL);
     key->expiry_ms[w] = below(run, 6) == 0 ? run->wall_ms + 1 + below(run, 400) : 0;
-    op.row.expiry_ms = key->expiry_ms[w];
+    op.as.update.row.expiry_ms = key->expiry_ms[w];
     struct rf_store_done done = submit_update(store, &op), stored;
     key->written |= (uint64_t)1 << w;
     key->replaced |= reads ? mask_of(&key->seen) : 0;
     if (done.status != RF_STORE_UPDATED) {
-        rf_blob_drop(done.row.blob);
+        rf_blob_drop(rf_store_done_blob(&done));
         return;
     }
     struct rf_store_op apply = {.kind = RF_STORE_APPLY,
                                 .tag = (uint64_t)(k + 1) << 32 | w,
                                 .table = TEST_TABLE,
                                 .token = token_of(name),
-                                .row = done.row};
-    rf_blob_take(done.row.blob);
+                                .as.apply.row = done.as.update.row};
+    rf_blob_take(rf_store_done_blob(&done));
     (void)rf_lsm_ops.submit(store, &apply, &stored).rc;
     if (below(run, 2) == 0) { /* it reaches the other owner, whatever becomes of this one */
-        take(&key->other, &done.row);
+        take(&key->other, &done.as.update.row);
         key->given |= (uint64_t)1 << w;
     }
-    rf_blob_drop(done.row.blob);
+    rf_blob_drop(rf_store_done_blob(&done));
 }
 
 /* Reads, repairs both owners, and checks the values. After damage only both together have all of them. */
@@ -500,12 +503,12 @@ static void do_read(struct run *run, uint32_t k)
         return;
     }
     struct rf_row both = {.key = rf_slice_str(name)};
-    take(&both, &done.row);
+    take(&both, &done.as.read.row);
     take(&both, &key->other);
     check_values(run, key, &both, key->given | key->kept);
     rf_blob_drop(key->seen.blob);
     key->seen = both;
-    rf_blob_drop(done.row.blob);
+    rf_blob_drop(rf_store_done_blob(&done));
     if (below(run, 3) == 0) {
         struct rf_store_done stored;
         (void)start_apply(store_with(run, name), TEST_TABLE, &both, RF_APPLY_REPAIR, &stored).rc;

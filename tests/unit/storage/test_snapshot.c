@@ -646,7 +646,7 @@ static void damaged_manifest(void **state)
 static enum rf_store_status status_of(struct rf_engine *engine, const char *key)
 {
     struct rf_store_done done = read_key(rf_engine_store(engine, 0), TEST_TABLE, rf_slice_str(key));
-    rf_blob_drop(done.row.blob);
+    rf_blob_drop(rf_store_done_blob(&done));
     return done.status;
 }
 
@@ -718,7 +718,7 @@ static void replicas_restored_together(void **state)
     struct rf_store_done done =
         read_key(rf_engine_store(engine, 0), TEST_TABLE + 1, rf_slice_str("other"));
     assert_int_equal(RF_STORE_FOUND, done.status);
-    rf_blob_drop(done.row.blob);
+    rf_blob_drop(rf_store_done_blob(&done));
     rf_engine_close(engine);
     assert_rc(RF_CONFLICT, rf_restore_run(&order, &restored)); /* the directory is not empty */
     assert_non_null(strstr(restored.why, "not empty"));
@@ -753,10 +753,10 @@ static void end_losses(struct rf_store *store)
         for (uint32_t p = 0; p < store->place.home->identity.n_partitions; p++) {
             for (uint32_t i = 0; i < table->parts[p].losses.n_damages; i++) {
                 struct rf_store_done done;
-                struct rf_store_op   op = {.kind = RF_STORE_WHOLE,
+                struct rf_store_op   op = {.kind = RF_STORE_END_LOSS,
                                            .table = table->id,
                                            .partition = p,
-                                           .loss = table->parts[p].losses.damages[i].id};
+                                           .as.end_loss.id = table->parts[p].losses.damages[i].id};
                 assert_rc_ok(rf_lsm_ops.submit(store, &op, &done));
             }
         }

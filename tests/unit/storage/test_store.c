@@ -38,7 +38,7 @@ static void answers_wait_for_the_sync(void **state)
     struct rf_row         row = row_of("k", 10, "v");
     struct rf_store_op    op = {.kind = RF_STORE_READ, .tag = 9, .table = TEST_TABLE};
     assert_int_equal(RF_PENDING, start_apply(store, TEST_TABLE, &row, RF_APPLY_MERGE, &done).rc);
-    assert_rc_ok(rf_row_copy(&row, &op.row));
+    set_row(&op, &row);
     op.token = token_of("k");
     assert_int_equal(RF_PENDING, rf_lsm_ops.submit(store, &op, &done).rc);
     assert_int_equal(0, rf_lsm_ops.poll(store, &done, 1));
@@ -51,7 +51,7 @@ static void answers_wait_for_the_sync(void **state)
     assert_int_equal(1, rf_lsm_ops.poll(store, &done, 1));
     assert_int_equal(9, done.tag);
     assert_int_equal(RF_STORE_FOUND, done.status);
-    rf_blob_drop(done.row.blob);
+    rf_blob_drop(rf_store_done_blob(&done));
     assert_int_equal(2, rf_store_stats(store).applies + rf_store_stats(store).reads);
 }
 
@@ -100,7 +100,7 @@ static void interval_acknowledges_the_write(void **state)
     done = read_key(store, TEST_TABLE, rf_slice_str("k"));
     assert_int_equal(RF_STORE_FOUND, done.status);
     assert_false(all_durable(store));
-    rf_blob_drop(done.row.blob);
+    rf_blob_drop(rf_store_done_blob(&done));
     assert_int_equal(RF_STORE_STORED, put(store, "other", 10, "v"));
     assert_false(all_durable(store));
     assert_true(rf_store_log_wake_us(store) == 1010000);
@@ -189,15 +189,15 @@ static void newest_wins(void **state)
     struct rf_row row = row_of("k", 15, "late");
     assert_rc_ok(start_apply(store, TEST_TABLE, &row, RF_APPLY_REFUSE_IF_NEWER, &done));
     assert_int_equal(RF_STORE_NEWER, done.status);
-    assert_int_equal(20, done.row.version.hlc);
+    assert_int_equal(20, done.as.apply.version.hlc);
     row = row_of("k", 20, "");
     row.flags = RF_ROW_TOMBSTONE;
     assert_int_equal(RF_STORE_STORED, apply_row(store, TEST_TABLE, &row, RF_APPLY_MERGE));
     /* A write with the memtable's highest clock value must still be compared with its rows. */
     assert_int_equal(RF_STORE_STORED, put(store, "k", 20, "loses"));
     done = read_key(store, TEST_TABLE, rf_slice_str("k"));
-    assert_int_equal(RF_ROW_TOMBSTONE, done.row.flags);
-    rf_blob_drop(done.row.blob);
+    assert_int_equal(RF_ROW_TOMBSTONE, done.as.read.row.flags);
+    rf_blob_drop(rf_store_done_blob(&done));
 }
 
 /* When a version arrived by repair and was replaced since, its own late write is answered as stored. After
@@ -384,15 +384,15 @@ static void scan_in_pieces(void **state)
         struct rf_store_op   op = {.kind = RF_STORE_SCAN,
                                    .table = TEST_TABLE,
                                    .partition = p,
-                                   .token_last = UINT64_MAX,
-                                   .max_bytes = 100};
-        struct rf_store_done done = {.more = true};
+                                   .as.scan.tokens.last = UINT64_MAX,
+                                   .as.scan.max_bytes = 100};
+        struct rf_store_done done = {.as.scan.more = true};
         uint64_t             last = 0;
-        while (done.more) {
+        while (done.as.scan.more) {
             assert_int_equal(p, rf_engine_op_shard(fixture->engine, &op) + p);
             assert_rc_ok(rf_lsm_ops.submit(store, &op, &done));
             assert_int_equal(RF_STORE_FOUND, done.status);
-            struct rf_slice rows = done.row.value;
+            struct rf_slice rows = done.as.scan.gathered;
             struct rf_row   row = {0};
             while (rows.size != 0) {
                 assert_rc_ok(rf_row_decode(&rows, &row));
@@ -402,12 +402,12 @@ static void scan_in_pieces(void **state)
                 last = token;
                 seen++;
             }
-            assert_int_equal(done.token, last);
-            op.token = last;
-            assert_rc_ok(rf_row_copy(&(struct rf_row){.key = row.key}, &op.row));
-            rf_blob_drop(done.row.blob);
+            assert_int_equal(done.as.scan.last_token, last);
+            op.as.scan.tokens.first = last;
+            set_row(&op, &(struct rf_row){.key = row.key});
+            rf_blob_drop(rf_store_done_blob(&done));
         }
-        rf_blob_drop(op.row.blob);
+        rf_blob_drop(rf_store_op_blob(&op));
     }
     assert_int_equal(200, seen);
 }
@@ -496,8 +496,8 @@ static void large_writes_with_a_key(void **state)
     struct rf_store_op op = {.kind = RF_STORE_APPLY,
                              .table = TEST_TABLE,
                              .token = token_of("large"),
-                             .idem = {.hash = {1}, .ballot = {2, 1}, .until_ms = 1000}};
-    assert_rc_ok(rf_row_copy(&row, &op.row));
+                             .as.apply.idem = {.hash = {1}, .ballot = {2, 1}, .until_ms = 1000}};
+    assert_rc_ok(rf_row_copy(&row, &op.as.apply.row));
     rf_buf_fini(&value);
     assert_int_equal(RF_PENDING,
                      start_apply(store, TEST_TABLE, &small, RF_APPLY_MERGE, &done[0]).rc);
@@ -528,18 +528,18 @@ static void records_that_are_over_stay(void **state)
     for (uint32_t p = 0; p < 4; p++) {
         struct rf_store_done done = {0};
         struct rf_store_op   op = {.kind = RF_STORE_SCAN,
-                                   .gather = RF_GATHER_ROWS,
+                                   .as.scan.gather = RF_GATHER_ROWS,
                                    .table = RF_TABLE_IDEMPOTENCY,
                                    .partition = p,
-                                   .token_last = UINT64_MAX,
-                                   .max_bytes = 1 << 20};
+                                   .as.scan.tokens.last = UINT64_MAX,
+                                   .as.scan.max_bytes = 1 << 20};
         assert_rc_ok(rf_lsm_ops.submit(store, &op, &done));
-        struct rf_slice rows = done.row.value;
+        struct rf_slice rows = done.as.scan.gathered;
         for (struct rf_row row; rows.size != 0; n++) {
             assert_rc_ok(rf_row_decode(&rows, &row));
             assert_int_equal(6000, row.expiry_ms);
         }
-        rf_blob_drop(done.row.blob);
+        rf_blob_drop(rf_store_done_blob(&done));
     }
     assert_int_equal(3, n);
 }
@@ -555,21 +555,22 @@ static void digests_need_no_copy(void **state)
         struct rf_row        key = {.key = rf_slice_str("k")};
         struct rf_store_done done;
         struct rf_store_op   op = {.kind = RF_STORE_READ,
-                                   .digest = true,
+                                   .as.read.digest = true,
                                    .table = TEST_TABLE,
                                    .token = rf_hash64(key.key, 0)};
         memset(value, 'v', size);
         assert_int_equal(RF_STORE_STORED, put(store, "k", size, value));
-        assert_rc_ok(rf_row_copy(&key, &op.row));
-        struct rf_blob *request = rf_blob_take(op.row.blob);
+        set_row(&op, &key);
+        struct rf_blob *request = rf_blob_take(rf_store_op_blob(&op));
         assert_rc_ok(rf_lsm_ops.submit(store, &op, &done));
         assert_int_equal(RF_STORE_FOUND, done.status);
-        assert_int_equal(size, done.row.version.hlc);
-        assert_slice(done.row.key, "k");
-        assert_slice(done.row.value, is_long ? "" : value);
-        assert_true(done.digest == is_long && (done.row.blob == request) == is_long);
-        assert_true(!is_long || done.value_hash == rf_hash64(rf_slice_str(value), 0));
-        rf_blob_drop(done.row.blob);
+        assert_int_equal(size, done.as.read.row.version.hlc);
+        assert_slice(done.as.read.row.key, "k");
+        assert_slice(done.as.read.row.value, is_long ? "" : value);
+        assert_true(done.as.read.digest == is_long &&
+                    (done.as.read.row.blob == request) == is_long);
+        assert_true(!is_long || done.as.read.value_hash == rf_hash64(rf_slice_str(value), 0));
+        rf_blob_drop(rf_store_done_blob(&done));
         rf_blob_drop(request);
     }
 }

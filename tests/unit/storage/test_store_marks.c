@@ -127,7 +127,7 @@ static bool store_row(struct world *world, uint32_t key, struct item item)
     struct rf_row row = row_of(name, item.hlc, item.dead_ms == 0 ? "" : "value");
     row.flags = item.dead_ms == 0 ? RF_ROW_TOMBSTONE : 0;
     row.expiry_ms = item.dead_ms == UINT64_MAX ? 0 : item.dead_ms;
-    assert_rc_ok(rf_row_copy(&row, &op.row));
+    assert_rc_ok(rf_row_copy(&row, &op.as.apply.row));
     if (!run(world, &op, &done)) {
         return false;
     }
@@ -153,19 +153,19 @@ static bool read_item(struct world *world, uint32_t key, struct item *ret_item)
     struct rf_store_op   op = {.kind = RF_STORE_READ, .token = key_token(key)};
     name_of(key, name);
     struct rf_row row = {.key = rf_slice_str(name)};
-    assert_rc_ok(rf_row_copy(&row, &op.row));
+    set_row(&op, &row);
     if (!run(world, &op, &done)) {
         return false;
     }
-    rf_blob_drop(done.row.blob);
+    rf_blob_drop(rf_store_done_blob(&done));
     demand(world, done.status == RF_STORE_FOUND || done.status == RF_STORE_ABSENT);
     *ret_item = (struct item){0};
     if (done.status == RF_STORE_FOUND) {
-        bool is_delete = (done.row.flags & RF_ROW_TOMBSTONE) != 0;
-        *ret_item =
-            (struct item){done.row.version.hlc, is_delete                 ? 0
-                                                : done.row.expiry_ms == 0 ? UINT64_MAX
-                                                                          : done.row.expiry_ms};
+        bool is_delete = (done.as.read.row.flags & RF_ROW_TOMBSTONE) != 0;
+        *ret_item = (struct item){done.as.read.row.version.hlc, is_delete ? 0
+                                                                : done.as.read.row.expiry_ms == 0
+                                                                    ? UINT64_MAX
+                                                                    : done.as.read.row.expiry_ms};
     }
     if (ret_item->hlc == 0 && world->known[key].hlc != 0) {
         demand(world, may_be_gone(world, key));
@@ -194,9 +194,10 @@ static bool set_ranges(struct world *world)
     }
     for (uint32_t p = 0; p < N_PARTITIONS && done_all; p++) {
         struct rf_store_done done;
-        struct rf_store_op   op = {.kind = RF_STORE_RANGES, .partition = p};
-        op.row.blob = rf_blob_copy(rf_buf_slice(&buf));
-        op.row.value = rf_slice(op.row.blob->data, op.row.blob->size);
+        struct rf_store_op   op = {.kind = RF_STORE_SET_RANGES, .partition = p};
+        op.as.set_ranges.blob = rf_blob_copy(rf_buf_slice(&buf));
+        op.as.set_ranges.ranges =
+            rf_slice(op.as.set_ranges.blob->data, op.as.set_ranges.blob->size);
         done_all = run(world, &op, &done);
     }
     rf_buf_fini(&buf);
@@ -208,25 +209,27 @@ static bool begin(struct world *world, uint32_t partner, uint32_t partition, uin
                   uint64_t *ret_ticket, uint64_t ret_marks[N_RANGES])
 {
     struct rf_store_done done;
-    struct rf_store_op   op = {
-          .kind = RF_STORE_MARKS, .partition = partition, .node = nodes[partner], .window = {0, top}};
-    struct rf_buf spans = {0};
+    struct rf_store_op   op = {.kind = RF_STORE_GET_MARKS,
+                               .partition = partition,
+                               .as.get_marks.peer = nodes[partner],
+                               .as.get_marks.up_to = top};
+    struct rf_buf        spans = {0};
     for (uint32_t r = 0; r < N_RANGES; r++) {
         rf_span_encode(&spans, range_at(r));
     }
-    op.row.blob = rf_blob_copy(rf_buf_slice(&spans));
-    op.row.value = rf_slice(op.row.blob->data, op.row.blob->size);
+    op.as.get_marks.blob = rf_blob_copy(rf_buf_slice(&spans));
+    op.as.get_marks.spans = rf_slice(op.as.get_marks.blob->data, op.as.get_marks.blob->size);
     rf_buf_fini(&spans);
     if (!run(world, &op, &done)) {
         return false;
     }
-    struct rf_reader reader = rf_reader(done.row.value);
-    *ret_ticket = rf_get_u64(&reader);
+    struct rf_reader reader = rf_reader(done.as.get_marks.marks);
+    *ret_ticket = done.as.get_marks.ticket;
     for (uint32_t r = 0; r < N_RANGES; r++) {
         ret_marks[r] = rf_get_u64(&reader);
     }
     demand(world, !reader.bad && reader.rest.size == 0);
-    rf_blob_drop(done.row.blob);
+    rf_blob_drop(rf_store_done_blob(&done));
     return true;
 }
 
@@ -236,11 +239,12 @@ static bool raise_range(struct world *world, uint32_t partner, uint32_t partitio
     struct rf_store_done done;
     struct rf_buf        buf = {0};
     struct rf_store_op   op = {
-          .kind = RF_STORE_RAISE, .partition = partition, .node = nodes[partner], .window = {0, top}};
-    rf_put_u64(&buf, ticket);
+          .kind = RF_STORE_RAISE_MARKS,
+          .partition = partition,
+          .as.raise_marks = {.peer = nodes[partner], .up_to = top, .ticket = ticket}};
     rf_span_encode(&buf, range_at(range));
-    op.row.blob = rf_blob_copy(rf_buf_slice(&buf));
-    op.row.value = rf_slice(op.row.blob->data, op.row.blob->size);
+    op.as.raise_marks.blob = rf_blob_copy(rf_buf_slice(&buf));
+    op.as.raise_marks.spans = rf_slice(op.as.raise_marks.blob->data, op.as.raise_marks.blob->size);
     rf_buf_fini(&buf);
     return run(world, &op, &done);
 }
@@ -576,8 +580,9 @@ static void assert_no_value(struct world *world)
         char name[16];
         snprintf(name, sizeof(name), "k%u", key);
         struct rf_store_done done = read_key(world->store, TEST_TABLE, rf_slice_str(name));
-        assert_true(done.status == RF_STORE_ABSENT || (done.row.flags & RF_ROW_TOMBSTONE) != 0);
-        rf_blob_drop(done.row.blob);
+        assert_true(done.status == RF_STORE_ABSENT ||
+                    (done.as.read.row.flags & RF_ROW_TOMBSTONE) != 0);
+        rf_blob_drop(rf_store_done_blob(&done));
     }
 }
 
@@ -726,7 +731,7 @@ static void apply_set(struct world *world, struct rf_row *row, enum rf_apply_mod
 {
     struct rf_store_done done;
     struct rf_store_op   op = {
-          .kind = RF_STORE_APPLY, .mode = mode, .token = key_token(0), .row = *row};
+          .kind = RF_STORE_APPLY, .as.apply.mode = mode, .token = key_token(0), .as.apply.row = *row};
     assert_true(run(world, &op, &done));
     *row = (struct rf_row){0};
 }
@@ -932,8 +937,8 @@ static void test_old_sibling_in_another_file(void **state)
     assert_int_equal(1, rf_store_stats(world.store).compactions);
     struct rf_store_done done = read_key(world.store, TEST_TABLE, rf_slice_str("k0"));
     assert_int_equal(RF_STORE_FOUND, done.status);
-    assert_int_equal(RF_ROW_SET | RF_ROW_TOMBSTONE, done.row.flags);
-    rf_blob_drop(done.row.blob);
+    assert_int_equal(RF_ROW_SET | RF_ROW_TOMBSTONE, done.as.read.row.flags);
+    rf_blob_drop(rf_store_done_blob(&done));
     assert_int_equal(0, files_after_merge(&world));
     close_world(&world);
 }

@@ -24,11 +24,11 @@ static enum rf_store_status put_with(struct rf_store *store, uint64_t layout)
     struct rf_store_done done;
     struct rf_row        row = row_of("key", 5, "value");
     struct rf_store_op   op = {.kind = RF_STORE_APPLY,
-                               .mode = RF_APPLY_MERGE,
+                               .as.apply.mode = RF_APPLY_MERGE,
                                .table = NEW_TABLE,
                                .layout = layout,
                                .token = token_of("key")};
-    assert_rc_ok(rf_row_copy(&row, &op.row));
+    assert_rc_ok(rf_row_copy(&row, &op.as.apply.row));
     return rf_lsm_ops.submit(store, &op, &done).rc == RF_PENDING ? finish_one(store).status
                                                                  : done.status;
 }

@@ -62,12 +62,13 @@ static void flush(struct traced *traced)
 static struct rf_result submit(struct traced *traced, enum rf_store_kind kind, struct rf_row row,
                                struct rf_store_done *done)
 {
-    struct rf_store_op op = {.kind = kind,
-                             .mode = RF_APPLY_REFUSE_IF_NEWER,
-                             .trace = RF_TRACE_ON,
-                             .table = TEST_TABLE,
-                             .token = rf_hash64(row.key, 0)};
-    assert_rc_ok(rf_row_copy(&row, &op.row));
+    struct rf_store_op op = {.kind = kind, .table = TEST_TABLE, .token = rf_hash64(row.key, 0)};
+    if (kind == RF_STORE_APPLY) {
+        op.as.apply = (struct rf_apply_op){.mode = RF_APPLY_REFUSE_IF_NEWER, .trace = RF_TRACE_ON};
+    } else {
+        op.as.read.trace = RF_TRACE_ON;
+    }
+    set_row(&op, &row);
     return rf_lsm_ops.submit(store_of(traced), &op, done);
 }
 
@@ -101,10 +102,10 @@ static struct rf_trace run(struct traced *traced, enum rf_store_kind kind, struc
     assert_int_equal(status, done.status);
     struct rf_trace trace = trace_of(&done);
     if (status == RF_STORE_FOUND) { /* the bytes behind the row do not belong to it */
-        assert_slice(done.row.value, "value");
-        assert_true(rf_slice_eq(done.row.key, row.key));
+        assert_slice(done.as.read.row.value, "value");
+        assert_true(rf_slice_eq(done.as.read.row.key, row.key));
     }
-    rf_blob_drop(done.row.blob);
+    rf_blob_drop(rf_store_done_blob(&done));
     return trace;
 }
 
@@ -147,7 +148,7 @@ static void memtables_and_log(void **state)
     assert_int_equal(RF_TRACE_LOG_NONE, refused.log);
     struct rf_store_done done = read_key(store_of(&traced), TEST_TABLE, rf_slice_str("a"));
     assert_int_equal(0, rf_store_done_trace(&done).size);
-    rf_blob_drop(done.row.blob);
+    rf_blob_drop(rf_store_done_blob(&done));
     tear_down(&traced);
 }
 
@@ -228,7 +229,7 @@ static void cold_blocks(void **state)
         done = finish_one(store_of(&traced));
         assert_int_equal(i == 1, trace_of(&done).queued);
         assert_int_equal(i == 0 ? 1 : 0, trace_of(&done).blocks_disk);
-        rf_blob_drop(done.row.blob);
+        rf_blob_drop(rf_store_done_blob(&done));
     }
     tear_down(&traced);
 }

@@ -132,7 +132,7 @@ static void a_mark_ends_the_wait_for_a_sync(void **state)
     assert_false(rf_store_log_begin(store));
     assert_int_equal(1, rf_lsm_ops.poll(store, &done, 1));
     assert_int_equal(RF_STORE_STORED, done.status);
-    rf_blob_drop(done.row.blob);
+    rf_blob_drop(rf_store_done_blob(&done));
     drop(&fixture);
 }
 

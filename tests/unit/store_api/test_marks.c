@@ -58,10 +58,9 @@ static uint64_t begin_span(struct rf_marks *marks, uint64_t partner, uint64_t to
 {
     struct rf_buf spans = {0}, buf = {0};
     rf_span_encode(&spans, span);
-    rf_marks_begin(marks, partner, top, rf_buf_slice(&spans), &buf);
-    assert_int_equal(buf.size, 16);
-    uint64_t ticket = rf_load_le(buf.data, 8);
-    *ret_mark = rf_load_le(buf.data + 8, 8);
+    uint64_t ticket = rf_marks_begin(marks, partner, top, rf_buf_slice(&spans), &buf);
+    assert_int_equal(buf.size, 8);
+    *ret_mark = rf_load_le(buf.data, 8);
     rf_buf_fini(&spans);
     rf_buf_fini(&buf);
     return ticket;
@@ -582,16 +581,16 @@ static void model_begin(struct model *model)
     for (uint32_t range = 0; range < model->n_ranges; range++) {
         rf_span_encode(&spans, model->ranges[range]);
     }
-    rf_marks_begin(model->marks, partner, top, rf_buf_slice(&spans), &buf);
+    model->tickets[i].number =
+        rf_marks_begin(model->marks, partner, top, rf_buf_slice(&spans), &buf);
     rf_buf_fini(&spans);
-    assert_int_equal(buf.size, 8 + 8 * model->n_ranges);
-    model->tickets[i].number = rf_load_le(buf.data, 8);
+    assert_int_equal(buf.size, 8 * model->n_ranges);
     model->tickets[i].partner = partner;
     model->tickets[i].top = top;
     for (uint32_t t = 0; t < TOKENS; t++) {
         const struct model_token *token = &model->tokens[t];
         if (token->range != UINT32_MAX) {
-            assert_int_equal(rf_load_le(buf.data + 8 + (size_t)8 * token->range, 8),
+            assert_int_equal(rf_load_le(buf.data + (size_t)8 * token->range, 8),
                              token->partner[partner] ? token->mark[partner] : 0);
         }
     }

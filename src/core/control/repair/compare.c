@@ -141,11 +141,14 @@ void rf_compare_choose(struct rf_compare *compare, struct rf_shared shared, uint
 static void ask_about(struct rf_control *control, struct rf_compare *compare,
                       enum rf_store_kind kind, struct rf_buf *spans, rf_survey_end *end)
 {
-    struct rf_store_op op = {.kind = kind,
-                             .table = compare->table,
-                             .node = compare->partner,
-                             .window = compare->window,
-                             .row.value = rf_buf_slice(spans)};
+    struct rf_store_op op = {.kind = kind, .table = compare->table};
+    if (kind == RF_STORE_GET_MARKS) {
+        op.as.get_marks = (struct rf_get_marks_op){
+            .peer = compare->partner, .up_to = compare->window.to, .spans = rf_buf_slice(spans)};
+    } else {
+        op.as.raise_marks = (struct rf_raise_marks_op){
+            .peer = compare->partner, .up_to = compare->window.to, .spans = rf_buf_slice(spans)};
+    }
     if (spans->failed) {
         rf_survey_fail(control, &compare->survey, end);
     } else {
@@ -162,7 +165,7 @@ void rf_compare_ask_marks(struct rf_control *control, struct rf_compare *compare
     for (uint32_t place = 0; place < shared.n; place++) {
         rf_span_encode(&spans, rf_shared_span(shared, place));
     }
-    ask_about(control, compare, RF_STORE_MARKS, &spans, end);
+    ask_about(control, compare, RF_STORE_GET_MARKS, &spans, end);
 }
 
 /* Appends a range, or extends the last span by it. A store handles one span faster than its parts. */
@@ -182,20 +185,19 @@ void rf_compare_add_up(struct rf_control *control, struct rf_compare *compare, e
     struct rf_buf joined = {0};
     rf_assert(compare->used && compare->spans.size != 0);
     struct rf_slice    spans = rf_buf_slice(&compare->spans);
-    struct rf_store_op op = {.kind = RF_STORE_SCAN,
-                             .gather = RF_GATHER_SUMS,
-                             .table = compare->table,
-                             .window = compare->window,
-                             .row.value = spans};
+    struct rf_store_op op = {
+        .kind = RF_STORE_SCAN,
+        .table = compare->table,
+        .as.scan = {.gather = RF_GATHER_SUMS, .window = compare->window, .spans = spans}};
     if (how != RF_SUM_PARTS && control->config.repair_bandwidth != 0 &&
         !rf_survey_is_recent(control, compare->window)) {
-        op.max_bytes = STEP_BYTES;
+        op.as.scan.max_bytes = STEP_BYTES;
     }
     if (how == RF_SUM_ALL) {
         for (uint32_t i = 0; i < spans.size / RF_SPAN_SIZE; i++) {
             append_joined(&joined, rf_span_at(spans, i));
         }
-        op.row.value = joined.failed ? spans : rf_buf_slice(&joined);
+        op.as.scan.spans = joined.failed ? spans : rf_buf_slice(&joined);
     }
     rf_survey_ask(control, &compare->survey, &op, end);
     rf_buf_fini(&joined);
@@ -205,13 +207,13 @@ void rf_compare_list(struct rf_control *control, struct rf_compare *compare, enu
                      struct rf_slice spans, rf_survey_end *end)
 {
     bool               ids = gather == RF_GATHER_IDS;
-    struct rf_store_op op = {.kind = RF_STORE_SCAN,
-                             .gather = gather,
-                             .table = compare->table,
-                             .window = compare->window,
-                             .max_bytes =
-                                 ids ? RF_COMPARE_IDS_MAX * RF_ROW_ID_SIZE : RF_COMPARE_BYTES,
-                             .row.value = spans};
+    struct rf_store_op op = {
+        .kind = RF_STORE_SCAN,
+        .table = compare->table,
+        .as.scan = {.gather = gather,
+                    .window = compare->window,
+                    .max_bytes = ids ? RF_COMPARE_IDS_MAX * RF_ROW_ID_SIZE : RF_COMPARE_BYTES,
+                    .spans = spans}};
     rf_assert(ids || gather == RF_GATHER_ROWS);
     rf_survey_ask(control, &compare->survey, &op, end);
 }
@@ -247,7 +249,7 @@ void rf_compare_raise(struct rf_control *control, struct rf_compare *compare,
     for (uint32_t i = 0; i < RF_SERVED_MAX; i++) {
         overtake(control, &control->repair.served[i], compare);
     }
-    ask_about(control, compare, RF_STORE_RAISE, &spans, end);
+    ask_about(control, compare, RF_STORE_RAISE_MARKS, &spans, end);
 }
 
 static void count_question(struct rf_control *control, const struct rf_compare_body *body)

@@ -477,17 +477,18 @@ static void scan_copied(struct rf_control *control, struct rf_compare *compare,
                         struct rf_slice spans, bool sums)
 {
     struct rf_store_op op = {.kind = RF_STORE_SCAN,
-                             .gather = sums ? RF_GATHER_SUMS : RF_GATHER_ROWS,
                              .table = copied_table(compare),
                              .layout = compare->responder.kind == RF_COMPARE_RECORDS
                                            ? 0
                                            : rf_repair_layout(control, compare->table),
-                             .window = RF_WINDOW_ALL,
-                             .lost_too = compare->responder.lost_too,
-                             .row.value = spans};
+                             .as.scan = {.gather = sums ? RF_GATHER_SUMS : RF_GATHER_ROWS,
+                                         .window = RF_WINDOW_ALL,
+                                         .ignore_losses = compare->responder.lost_too,
+                                         .spans = spans}};
     if (!sums) { /* sums have no limit: summed_copy keeps their pace */
-        op.max_bytes = compare->responder.kind == RF_COMPARE_RECORDS ? RF_COMPARE_RECORD_BYTES
-                                                                     : copy_bytes(control);
+        op.as.scan.max_bytes = compare->responder.kind == RF_COMPARE_RECORDS
+                                   ? RF_COMPARE_RECORD_BYTES
+                                   : copy_bytes(control);
     }
     rf_survey_ask(control, &compare->survey, &op, sums ? summed_copy : got_copy);
 }
@@ -518,7 +519,7 @@ static void copy_rows(struct rf_control *control, struct rf_compare *compare,
         scan_copied(control, compare, body->spans, body->sums.size != 0);
         return;
     }
-    struct rf_store_op op = {.kind = RF_STORE_PROMISES,
+    struct rf_store_op op = {.kind = RF_STORE_FENCE_BALLOTS,
                              .table = compare->table,
                              .layout = rf_repair_layout(control, compare->table)};
     rf_buf_clear(&compare->spans);
@@ -612,11 +613,9 @@ static void begin(struct rf_control *control, struct rf_compare *compare,
         take_rows(control, compare, message, body->rows);
     } else if (body->kind == RF_COMPARE_LOST && body->spans.size == RF_SPAN_SIZE) {
         struct rf_span     span = rf_span_at(body->spans, 0);
-        struct rf_store_op op = {.kind = RF_STORE_FORGET,
+        struct rf_store_op op = {.kind = RF_STORE_FORGET_MARKS,
                                  .table = compare->table,
-                                 .node = compare->partner,
-                                 .token = span.first,
-                                 .token_last = span.last};
+                                 .as.forget_marks = {.peer = compare->partner, .tokens = span}};
         rf_survey_ask(control, &compare->survey, &op, done);
     } else {
         refuse(control, compare, RF_COMPARE_DONE);

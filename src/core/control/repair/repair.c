@@ -288,10 +288,11 @@ static bool give_ranges(struct rf_control *control)
         if (!must_give(control, table)) {
             continue;
         }
-        struct rf_store_op op = {.kind = RF_STORE_RANGES,
+        struct rf_store_op op = {.kind = RF_STORE_SET_RANGES,
                                  .table = table->id,
-                                 .layout = holds ? 0 : table->layout,
-                                 .row = {.value = rf_repair_ranges(table), .blob = table->ranges}};
+                                 .as.set_ranges = {.ranges = rf_repair_ranges(table),
+                                                   .blob = table->ranges,
+                                                   .cleanup_layout = holds ? 0 : table->layout}};
         /* Also when the store has not answered in time. */
         if (control->now.mono_us >= repair->give_at_us) {
             repair->give_at_us = control->now.mono_us + GIVE_US;

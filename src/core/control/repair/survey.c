@@ -91,7 +91,8 @@ bool rf_survey_is_recent(const struct rf_control *control, struct rf_window wind
 static bool is_paced(const struct rf_survey *survey)
 {
     const struct rf_store_op *op = &survey->op;
-    return op->kind == RF_STORE_SCAN && op->gather == RF_GATHER_SUMS && op->max_bytes != 0;
+    return op->kind == RF_STORE_SCAN && op->as.scan.gather == RF_GATHER_SUMS &&
+           op->as.scan.max_bytes != 0;
 }
 
 /* How many partitions are asked at a time. Where the answer follows from memory they are asked at once, since waking the
@@ -104,39 +105,51 @@ static uint32_t window_of(const struct rf_control *control, const struct rf_surv
         return 1;
     }
     if (op->kind == RF_STORE_SCAN) {
-        bool recent = rf_survey_is_recent(control, op->window);
-        return op->gather == RF_GATHER_SUMS && recent ? RF_SURVEY_WINDOW : FILES_WINDOW;
+        bool recent = rf_survey_is_recent(control, op->as.scan.window);
+        return op->as.scan.gather == RF_GATHER_SUMS && recent ? RF_SURVEY_WINDOW : FILES_WINDOW;
     }
-    return op->kind == RF_STORE_LOSSES ? 1 : RF_SURVEY_WINDOW;
+    return op->kind == RF_STORE_LIST_LOSSES ? 1 : RF_SURVEY_WINDOW;
 }
 
-/* @param prefix goes before the list: a ticket, or the key behind which a scan goes on. False: no memory. */
-static bool ask_partition(struct rf_control *control, const struct rf_survey *survey,
-                          uint32_t partition, uint64_t token, struct rf_slice prefix)
+/* The survey's operation for one partition, without a reference yet. */
+static struct rf_store_op *add_op(struct rf_control *control, const struct rf_survey *survey,
+                                  uint32_t partition)
 {
-    struct rf_blob *blob = survey->input;
-    struct rf_row   row = {.value = survey->list};
     rf_assert(survey->asking && partition < control->config.n_partitions);
-    if (prefix.size != 0) { /* a completion has one blob for both */
-        blob = rf_blob_new(prefix.size + survey->list.size);
-        if (blob == NULL) {
-            return false;
-        }
-        memcpy(blob->data, prefix.data, prefix.size);
-        if (survey->list.size != 0) {
-            memcpy(blob->data + prefix.size, survey->list.data, survey->list.size);
-        }
-        bool is_key = survey->op.kind == RF_STORE_SCAN;
-        row.key = rf_slice(blob->data, is_key ? prefix.size : 0);
-        row.value = rf_slice(blob->data + row.key.size, blob->size - row.key.size);
+    struct rf_store_op *op = &rf_effect_add(control->out, RF_FX_STORE)->as.store;
+    *op = survey->op;
+    op->tag = rf_survey_tag(survey, partition);
+    op->partition = partition;
+    return op;
+}
+
+static void ask_partition(struct rf_control *control, const struct rf_survey *survey,
+                          uint32_t partition)
+{
+    struct rf_store_op *op = add_op(control, survey, partition);
+    rf_blob_take(survey->input);
+    if (op->kind == RF_STORE_RAISE_MARKS) {
+        op->as.raise_marks.ticket = survey->tickets[partition];
     }
-    struct rf_effect *effect = rf_effect_add(control->out, RF_FX_STORE);
-    effect->as.store = survey->op;
-    effect->as.store.tag = rf_survey_tag(survey, partition);
-    effect->as.store.partition = partition;
-    effect->as.store.token = survey->op.kind == RF_STORE_SCAN ? token : survey->op.token;
-    effect->as.store.row = row;
-    effect->as.store.row.blob = prefix.size != 0 ? blob : rf_blob_take(blob);
+}
+
+/* Continues the scan of a partition behind this token and key. False: no memory. */
+static bool resume_scan(struct rf_control *control, const struct rf_survey *survey,
+                        uint32_t partition, uint64_t token, struct rf_slice key)
+{
+    struct rf_buf buf = {0}; /* an operation has one blob for key and spans */
+    rf_blob_begin(&buf);
+    rf_buf_append_slice(&buf, key);
+    rf_buf_append_slice(&buf, survey->op.as.scan.spans);
+    struct rf_blob *blob = rf_blob_end(&buf);
+    if (blob == NULL) {
+        return false;
+    }
+    struct rf_scan_op *scan = &add_op(control, survey, partition)->as.scan;
+    scan->tokens.first = token;
+    scan->after_key = rf_slice(blob->data, key.size);
+    scan->spans = rf_slice(blob->data + key.size, blob->size - key.size);
+    scan->blob = blob;
     return true;
 }
 
@@ -154,14 +167,7 @@ static void ask_next(struct rf_control *control, struct rf_survey *survey)
     uint32_t window = window_of(control, survey);
     while (survey->partition < control->config.n_partitions && survey->n_open < window) {
         if (has_share(control, survey)) {
-            uint8_t ticket[8];
-            bool    raises = survey->op.kind == RF_STORE_RAISE;
-            rf_store_le(ticket, raises ? survey->tickets[survey->partition] : 0, 8);
-            if (!ask_partition(control, survey, survey->partition, 0,
-                               rf_slice(ticket, raises ? sizeof(ticket) : 0))) {
-                finish(control, survey, true);
-                return;
-            }
+            ask_partition(control, survey, survey->partition);
             survey->n_open++;
         }
         survey->partition++;
@@ -171,33 +177,57 @@ static void ask_next(struct rf_control *control, struct rf_survey *survey)
     }
 }
 
+/* Gives an operation's list a blob that outlasts the call, with one reference. False: no memory. */
+static bool keep_list(struct rf_slice *list, struct rf_blob **blob)
+{
+    *blob = list->size == 0 ? NULL : *blob != NULL ? rf_blob_take(*blob) : rf_blob_copy(*list);
+    if (*blob != NULL) {
+        rf_assert((*blob)->size == list->size);
+        list->data = (*blob)->data;
+    }
+    return *blob != NULL || list->size == 0;
+}
+
+static bool keep_input(struct rf_store_op *op)
+{
+    switch ((int)op->kind) {
+    case RF_STORE_SCAN:
+        return keep_list(&op->as.scan.spans, &op->as.scan.blob);
+    case RF_STORE_SET_RANGES:
+        return keep_list(&op->as.set_ranges.ranges, &op->as.set_ranges.blob);
+    case RF_STORE_GET_MARKS:
+        return keep_list(&op->as.get_marks.spans, &op->as.get_marks.blob);
+    case RF_STORE_RAISE_MARKS:
+        return keep_list(&op->as.raise_marks.spans, &op->as.raise_marks.blob);
+    default:
+        rf_assert(rf_store_op_blob(op) == NULL);
+        return true;
+    }
+}
+
 void rf_survey_ask(struct rf_control *control, struct rf_survey *survey,
                    const struct rf_store_op *op, rf_survey_end *end)
 {
     rf_assert(control->config.n_partitions <= RF_PARTITIONS_MAX);
-    struct rf_blob *input = op->row.value.size == 0 ? NULL
-                            : op->row.blob != NULL  ? rf_blob_take(op->row.blob)
-                                                    : rf_blob_copy(op->row.value);
-    rf_assert(input == NULL || input->size == op->row.value.size);
+    struct rf_store_op own = *op;
+    bool               kept = keep_input(&own); /* first: the list may lie in the former result */
     begin(survey, end);
-    survey->op = *op;
-    survey->op.row = (struct rf_row){0};
-    survey->input = input;
-    survey->list = input == NULL ? rf_slice(NULL, 0) : rf_slice(input->data, input->size);
-    bool has_tickets = op->kind == RF_STORE_MARKS || op->kind == RF_STORE_RAISE;
+    survey->op = own;
+    survey->input = rf_store_op_blob(&own);
+    bool has_tickets = op->kind == RF_STORE_GET_MARKS || op->kind == RF_STORE_RAISE_MARKS;
     if (has_tickets && survey->tickets == NULL) {
         survey->tickets = RF_NEW_ARRAY(uint64_t, control->config.n_partitions);
     }
-    if ((op->row.value.size != 0 && input == NULL) || (has_tickets && survey->tickets == NULL)) {
+    if (!kept || (has_tickets && survey->tickets == NULL)) {
         finish(control, survey, true);
         return;
     }
     if (op->kind == RF_STORE_SCAN) {
-        survey->op.token_last = UINT64_MAX;
+        survey->op.as.scan.tokens = (struct rf_span){0, UINT64_MAX};
         survey->rests_end_us = control->now.mono_us + RESTS_US;
     }
-    if (op->kind == RF_STORE_SCAN && op->gather == RF_GATHER_SUMS) {
-        uint32_t n = (uint32_t)(survey->list.size / RF_SPAN_SIZE);
+    if (op->kind == RF_STORE_SCAN && op->as.scan.gather == RF_GATHER_SUMS) {
+        uint32_t n = (uint32_t)(op->as.scan.spans.size / RF_SPAN_SIZE);
         for (uint32_t i = 0; i < n; i++) {
             rf_sum_encode(&survey->found, (struct rf_sum){0});
         }
@@ -243,11 +273,12 @@ static void lose_sums(struct rf_survey *survey)
 }
 
 /* The mark of the node for a range is the lowest of its partitions. */
-static void add_marks(struct rf_survey *survey, uint32_t partition, struct rf_slice answer)
+static void add_marks(struct rf_survey *survey, uint32_t partition,
+                      const struct rf_get_marks_done *answer)
 {
-    struct rf_reader reader = rf_reader(answer);
+    struct rf_reader reader = rf_reader(answer->marks);
     rf_assert(partition < RF_PARTITIONS_MAX);
-    survey->tickets[partition] = rf_get_u64(&reader);
+    survey->tickets[partition] = answer->ticket;
     if (survey->found.size == 0 && !survey->found.failed) { /* the first answer */
         rf_buf_append_slice(&survey->found, reader.rest);
         return;
@@ -293,7 +324,7 @@ bool rf_survey_run(struct rf_control *control, struct rf_survey *survey)
     if (key.size == 0) {
         survey->n_open--;
         ask_next(control, survey);
-    } else if (!ask_partition(control, survey, survey->partition - 1, survey->next_token, key)) {
+    } else if (!resume_scan(control, survey, survey->partition - 1, survey->next_token, key)) {
         finish(control, survey, true);
     }
     return true;
@@ -301,12 +332,12 @@ bool rf_survey_run(struct rf_control *control, struct rf_survey *survey)
 
 /* Counts what a partition has read against the bandwidth. False: the survey goes on at once. */
 static bool rest_after(struct rf_control *control, struct rf_survey *survey,
-                       const struct rf_store_done *done)
+                       const struct rf_scan_done *scan)
 {
     struct rf_repair *repair = &control->repair;
     uint64_t          most_us =
         repair->pace_us > survey->rests_end_us ? repair->pace_us : survey->rests_end_us;
-    rf_repair_charge(control, done->read_bytes / READ_PART);
+    rf_repair_charge(control, scan->read_bytes / READ_PART);
     /* What the survey does not wait for must not hold up later rows. */
     repair->pace_us = repair->pace_us < most_us ? repair->pace_us : most_us;
     if (control->now.mono_us >= survey->rests_end_us) {
@@ -318,11 +349,11 @@ static bool rest_after(struct rf_control *control, struct rf_survey *survey,
     }
     uint64_t pace_us = repair->pace_us;
     rf_buf_clear(&survey->next_key);
-    rf_buf_append_slice(&survey->next_key, done->more ? done->row.key : rf_slice(NULL, 0));
+    rf_buf_append_slice(&survey->next_key, scan->more ? scan->last_key : rf_slice(NULL, 0));
     if (survey->next_key.failed || pace_us <= control->now.mono_us) {
         return false;
     }
-    survey->next_token = done->token;
+    survey->next_token = scan->last_token;
     survey->wake_us = pace_us < survey->rests_end_us ? pace_us : survey->rests_end_us;
     return true;
 }
@@ -330,31 +361,33 @@ static bool rest_after(struct rf_control *control, struct rf_survey *survey,
 static void scanned(struct rf_control *control, struct rf_survey *survey, uint32_t partition,
                     const struct rf_store_done *done)
 {
+    const struct rf_scan_op   *asked = &survey->op.as.scan;
+    const struct rf_scan_done *scan = &done->as.scan;
     if (done->status == RF_STORE_CANNOT_SAY) {
         survey->lost = true;
-        if (survey->op.gather == RF_GATHER_SUMS) {
+        if (asked->gather == RF_GATHER_SUMS) {
             lose_sums(survey);
         }
-    } else if (survey->op.gather == RF_GATHER_SUMS) {
-        add_sums(survey, done->row.value);
-    } else if (done->status == RF_STORE_FOUND && survey->op.gather == RF_GATHER_IDS) {
-        add_ids(survey, done->row.value);
+    } else if (asked->gather == RF_GATHER_SUMS) {
+        add_sums(survey, scan->gathered);
+    } else if (done->status == RF_STORE_FOUND && asked->gather == RF_GATHER_IDS) {
+        add_ids(survey, scan->gathered);
     } else if (done->status == RF_STORE_FOUND) {
-        rf_buf_append_slice(&survey->found, done->row.value);
+        rf_buf_append_slice(&survey->found, scan->gathered);
     }
-    if (is_paced(survey) && done->read_bytes != 0 && rest_after(control, survey, done)) {
+    if (is_paced(survey) && scan->read_bytes != 0 && rest_after(control, survey, scan)) {
         return;
     }
-    bool full = survey->op.gather != RF_GATHER_SUMS && survey->found.size >= survey->op.max_bytes;
-    if (done->more && !full) { /* goes on behind the last row of the answer */
-        if (!ask_partition(control, survey, partition, done->token, done->row.key)) {
+    bool full = asked->gather != RF_GATHER_SUMS && survey->found.size >= asked->max_bytes;
+    if (scan->more && !full) { /* goes on behind the last row of the answer */
+        if (!resume_scan(control, survey, partition, scan->last_token, scan->last_key)) {
             finish(control, survey, true);
         }
         return;
     }
     survey->n_open--;
     if (full &&
-        (done->more || survey->n_open != 0 || survey->partition != control->config.n_partitions)) {
+        (scan->more || survey->n_open != 0 || survey->partition != control->config.n_partitions)) {
         survey->more = true;
         finish(control, survey, false);
         return;
@@ -379,14 +412,15 @@ static bool next_row(struct rf_slice *list, struct rf_row *ret_row)
 }
 
 /* Stores the next rows of the list that lie in one partition. Partners send them partition by partition. */
-static bool take_next(struct rf_control *control, struct rf_survey *survey)
+static bool ingest_next(struct rf_control *control, struct rf_survey *survey)
 {
-    struct rf_slice    rest = survey->list;
-    struct rf_store_op op = {.kind = RF_STORE_TAKE,
+    struct rf_slice    rest = survey->rows;
+    struct rf_store_op op = {.kind = RF_STORE_INGEST,
                              .tag = rf_survey_tag(survey, 0),
                              .table = survey->op.table,
-                             .seed = control->view->ring->seed};
-    for (uint32_t n = 0; n < TAKE_ROWS && rest.size != 0 && op.row.value.size < TAKE_BYTES; n++) {
+                             .as.ingest.seed = control->view->ring->seed};
+    for (uint32_t n = 0; n < TAKE_ROWS && rest.size != 0 && op.as.ingest.rows.size < TAKE_BYTES;
+         n++) {
         struct rf_row row;
         if (!next_row(&rest, &row)) {
             return false;
@@ -397,13 +431,13 @@ static bool take_next(struct rf_control *control, struct rf_survey *survey)
             break;
         }
         op.partition = partition;
-        op.row.value = rf_slice(survey->list.data, survey->list.size - rest.size);
+        op.as.ingest.rows = rf_slice(survey->rows.data, survey->rows.size - rest.size);
     }
     struct rf_effect *effect = rf_effect_add(control->out, RF_FX_STORE);
     effect->as.store = op;
-    effect->as.store.row.blob = rf_blob_take(survey->input);
-    survey->list =
-        rf_slice(survey->list.data + op.row.value.size, survey->list.size - op.row.value.size);
+    effect->as.store.as.ingest.blob = rf_blob_take(survey->input);
+    survey->rows = rf_slice(survey->rows.data + op.as.ingest.rows.size,
+                            survey->rows.size - op.as.ingest.rows.size);
     return true;
 }
 
@@ -411,19 +445,18 @@ static bool take_next(struct rf_control *control, struct rf_survey *survey)
 static bool apply_next(struct rf_control *control, struct rf_survey *survey)
 {
     struct rf_row row;
-    if (!next_row(&survey->list, &row)) {
+    if (!next_row(&survey->rows, &row)) {
         return false;
     }
     struct rf_effect *effect = rf_effect_add(control->out, RF_FX_STORE);
     effect->as.store = (struct rf_store_op){
         .kind = RF_STORE_APPLY,
-        .mode = RF_APPLY_REPAIR,
         .tag = rf_survey_tag(survey, 0),
         .table = survey->op.table,
         .token = rf_survey_token(control, survey->op.table, &row),
-        .row = row,
+        .as.apply = {.row = row, .mode = RF_APPLY_REPAIR},
     };
-    effect->as.store.row.blob = rf_blob_take(survey->input);
+    effect->as.store.as.apply.row.blob = rf_blob_take(survey->input);
     return true;
 }
 
@@ -437,10 +470,10 @@ static bool begin_left(struct rf_survey *survey)
     if (left == NULL) {
         return false;
     }
-    rf_assert(survey->op.kind == RF_STORE_TAKE);
+    rf_assert(survey->op.kind == RF_STORE_INGEST);
     rf_blob_drop(survey->input);
     survey->input = left;
-    survey->list = rf_slice(left->data, left->size);
+    survey->rows = rf_slice(left->data, left->size);
     survey->op.kind = RF_STORE_APPLY;
     rf_buf_clear(&survey->found);
     return true;
@@ -450,9 +483,9 @@ static void apply_more(struct rf_control *control, struct rf_survey *survey)
 {
     rf_assert(control->view != NULL && survey->n_open <= RF_SURVEY_WINDOW);
     do {
-        while (survey->list.size != 0 && survey->n_open < RF_SURVEY_WINDOW) {
-            bool taken = survey->op.kind == RF_STORE_TAKE ? take_next(control, survey)
-                                                          : apply_next(control, survey);
+        while (survey->rows.size != 0 && survey->n_open < RF_SURVEY_WINDOW) {
+            bool taken = survey->op.kind == RF_STORE_INGEST ? ingest_next(control, survey)
+                                                            : apply_next(control, survey);
             if (!taken) {
                 finish(control, survey, true);
                 return;
@@ -470,9 +503,9 @@ void rf_survey_apply(struct rf_control *control, struct rf_survey *survey, uint6
 {
     rf_assert(rows.size != 0 && blob != NULL);
     begin(survey, end);
-    survey->op.kind = RF_STORE_TAKE;
+    survey->op.kind = RF_STORE_INGEST;
     survey->op.table = table;
-    survey->list = rows;
+    survey->rows = rows;
     survey->input = rf_blob_take(blob);
     apply_more(control, survey);
 }
@@ -487,24 +520,26 @@ void rf_survey_stored(struct rf_control *control, const struct rf_store_done *do
     }
     rf_assert(survey->n_open != 0);
     bool answered = done->status == RF_STORE_STORED || done->kind == RF_STORE_SCAN ||
-                    done->kind == RF_STORE_LOSSES;
+                    done->kind == RF_STORE_LIST_LOSSES;
     survey->differs = done->status == RF_STORE_DIFFERS;
     if (!answered || survey->differs || done->status == RF_STORE_FAILED) {
         finish(control, survey, true);
-    } else if (done->kind == RF_STORE_APPLY || done->kind == RF_STORE_TAKE) {
-        rf_buf_append_slice(&survey->found,
-                            done->kind == RF_STORE_TAKE ? done->row.value : rf_slice(NULL, 0));
+    } else if (done->kind == RF_STORE_APPLY || done->kind == RF_STORE_INGEST) {
+        rf_buf_append_slice(&survey->found, done->kind == RF_STORE_INGEST
+                                                ? done->as.list_losses.losses
+                                                : rf_slice(NULL, 0));
         survey->n_open--;
         apply_more(control, survey);
     } else if (done->kind == RF_STORE_SCAN) {
         scanned(control, survey, partition, done);
     } else {
-        if (done->kind == RF_STORE_MARKS) {
-            add_marks(survey, partition, done->row.value);
-        } else if (done->kind == RF_STORE_LOSSES && done->status == RF_STORE_FOUND) {
-            add_losses(survey, partition, done->row.value);
-        } else if (done->kind == RF_STORE_PROMISES && done->row.version.hlc > survey->promised) {
-            survey->promised = done->row.version.hlc;
+        if (done->kind == RF_STORE_GET_MARKS) {
+            add_marks(survey, partition, &done->as.get_marks);
+        } else if (done->kind == RF_STORE_LIST_LOSSES && done->status == RF_STORE_FOUND) {
+            add_losses(survey, partition, done->as.list_losses.losses);
+        } else if (done->kind == RF_STORE_FENCE_BALLOTS &&
+                   done->as.fence.highest_hlc > survey->promised) {
+            survey->promised = done->as.fence.highest_hlc;
         }
         survey->n_open--;
         ask_next(control, survey);

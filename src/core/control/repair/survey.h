@@ -25,13 +25,13 @@ struct rf_survey {
     struct rf_share
                    share; /* only partitions with such tokens are asked, and only their ids count */
     rf_survey_end *end;
-    struct rf_store_op op;        /* for each partition, without its row */
-    struct rf_slice    list;      /* row.value of the operation, in `input` */
+    struct rf_store_op op;        /* for each partition; its slices lie in `input` */
+    struct rf_slice    rows;      /* that rf_survey_apply has still to store, in `input` */
     struct rf_blob    *input;     /* one reference */
     uint32_t           partition; /* the next one to ask */
     uint32_t           n_open;    /* operations under way */
 
-    /* Sums with op.max_bytes are *paced*: the survey rests after each answer, as the node's bandwidth demands. */
+    /* Sums with max_bytes are *paced*: the survey rests after each answer, as the node's bandwidth demands. */
     bool
         may_give_up; /* set by the caller: it ends with `more` when it has used up its time for rests */
     uint64_t rests_end_us; /* it rests no more from then on */
@@ -47,11 +47,11 @@ struct rf_survey {
          lost; /* rows of these spans may be missing here: IDS and ROWS are not complete, and all SUMS are RF_SUM_LOST */
     bool more; /* there are more ids or rows than were asked for; of sums: they are incomplete */
     struct rf_buf
-        found; /* SCAN: sums, ids or rows; MARKS: u64 for each span, the lowest of all partitions;
-                  LOSSES: u32 partition and struct rf_loss, each */
-    uint64_t
-        *tickets; /* of the last MARKS, for RAISE: one for each partition; NULL before the first */
-    uint64_t promised; /* PROMISES: the highest ballot of all partitions */
+        found; /* SCAN: sums, ids or rows; GET_MARKS: u64 for each span, the lowest of all partitions;
+                  LIST_LOSSES: u32 partition and struct rf_loss, each */
+    uint64_t *
+        tickets; /* of the last GET_MARKS, for RAISE_MARKS: one for each partition; NULL before the first */
+    uint64_t promised; /* FENCE_BALLOTS: the highest ballot of all partitions */
 };
 
 /* Registers the survey with the machine, for its whole life. */
@@ -64,8 +64,9 @@ uint64_t rf_survey_token(const struct rf_control *control, uint64_t table,
                          const struct rf_row *row);
 /* Do the stores usually have all versions of the window in memory? */
 bool rf_survey_is_recent(const struct rf_control *control, struct rf_window window);
-/* Asks all partitions of survey->share, except that a SCAN stops when it has found op->max_bytes.
- * @param op row.value is copied, unless it is all of row.blob; partition, tag and token of a SCAN are set here. */
+/* Asks all partitions of survey->share, except that a SCAN stops when it has found max_bytes.
+ * @param op its spans or ranges are copied, unless they are all of its blob. Partition, tag, the tokens of a SCAN and the ticket
+ * of a RAISE_MARKS are set here. */
 void rf_survey_ask(struct rf_control *control, struct rf_survey *survey,
                    const struct rf_store_op *op, rf_survey_end *end);
 /* Ends as a survey that has failed, when there was no memory for its question. */

@@ -114,12 +114,12 @@ static void replace_left(struct rf_control *control, struct rf_copy *copy)
         end_chunk(control, copy);
     } else {
         struct rf_store_op op = {.kind = RF_STORE_SCAN,
-                                 .gather = RF_GATHER_ROWS,
                                  .table = copy->work.table,
-                                 .window = RF_WINDOW_ALL,
-                                 .lost_too = true,
-                                 .max_bytes = RF_COMPARE_BYTES,
-                                 .row.value = rf_buf_slice(&spans)};
+                                 .as.scan = {.gather = RF_GATHER_ROWS,
+                                             .window = RF_WINDOW_ALL,
+                                             .ignore_losses = true,
+                                             .max_bytes = RF_COMPARE_BYTES,
+                                             .spans = rf_buf_slice(&spans)}};
         step_begins(control, copy);
         rf_survey_ask(control, &copy->talk.survey, &op, got_left);
     }
@@ -362,10 +362,10 @@ static void got_rows(struct rf_control *control, struct rf_compare *talk,
     copy->bytes += answer->rows.size;
     rf_repair_count(control, talk, answer->rows, false);
     if (copy->work.records) {
-        struct rf_store_op op = {.kind = RF_STORE_PROMISES,
-                                 .table = RF_TABLE_IDEMPOTENCY,
-                                 .window = answer->window,
-                                 .lost_too = true};
+        struct rf_store_op op = {
+            .kind = RF_STORE_FENCE_BALLOTS,
+            .table = RF_TABLE_IDEMPOTENCY,
+            .as.fence = {.floor_hlc = answer->window.to, .ignore_doubt = true}};
         talk->survey.share = (struct rf_share){0};
         rf_survey_ask(control, &talk->survey, &op, bound);
     } else {
@@ -720,14 +720,16 @@ static void next_chunk(struct rf_control *control, struct rf_copy *copy)
         finish(control, copy, 0, "not enough memory");
         return;
     }
+    /* With the layout set, the store refuses this scan while a cleanup under an older map runs. Otherwise we would skip
+     * rows that it is about to delete. */
     struct rf_store_op op = {.kind = RF_STORE_SCAN,
-                             .gather = RF_GATHER_IDS,
                              .table = copy->work.table,
-                             .layout = rf_repair_layout(control, copy->work.table), /* M13 */
-                             .window = RF_WINDOW_ALL,
-                             .lost_too = true,
-                             .max_bytes = RF_COMPARE_IDS_MAX * RF_ROW_ID_SIZE,
-                             .row.value = rf_buf_slice(&copy->chunk)};
+                             .layout = rf_repair_layout(control, copy->work.table),
+                             .as.scan = {.gather = RF_GATHER_IDS,
+                                         .window = RF_WINDOW_ALL,
+                                         .ignore_losses = true,
+                                         .max_bytes = RF_COMPARE_IDS_MAX * RF_ROW_ID_SIZE,
+                                         .spans = rf_buf_slice(&copy->chunk)}};
     step_begins(control, copy);
     rf_survey_ask(control, &copy->talk.survey, &op, got_own);
 }

@@ -100,8 +100,9 @@ static void make_whole(struct rf_control *control)
 {
     struct rf_rebuild *rebuild = &control->rebuild;
     rf_assert(rebuild->busy && rebuild->now.loss.id != 0);
-    struct rf_store_op op = {
-        .kind = RF_STORE_WHOLE, .table = rebuild->now.loss.table, .loss = rebuild->now.loss.id};
+    struct rf_store_op op = {.kind = RF_STORE_END_LOSS,
+                             .table = rebuild->now.loss.table,
+                             .as.end_loss.id = rebuild->now.loss.id};
     step_begins(control);
     rf_survey_ask(control, &rebuild->copy.talk.survey, &op, ended);
 }
@@ -222,11 +223,10 @@ static void own_forgotten(struct rf_control *control, struct rf_survey *survey)
 static void forget_own(struct rf_control *control)
 {
     struct rf_rebuild *rebuild = &control->rebuild;
-    struct rf_store_op op = {.kind = RF_STORE_FORGET,
-                             .table = rebuild->now.loss.table,
-                             .node = UINT64_MAX,
-                             .token = rebuild->now.loss.span.first,
-                             .token_last = rebuild->now.loss.span.last};
+    struct rf_store_op op = {
+        .kind = RF_STORE_FORGET_MARKS,
+        .table = rebuild->now.loss.table,
+        .as.forget_marks = {.peer = UINT64_MAX, .tokens = rebuild->now.loss.span}};
     step_begins(control);
     rf_survey_ask(control, &rebuild->copy.talk.survey, &op, own_forgotten);
 }
@@ -380,7 +380,7 @@ void rf_rebuild_run(struct rf_control *control)
     } else if (control->now.mono_us >= rebuild->next_us && rebuild->busy) {
         give_up(control, 0, "the store has not answered in time");
     } else if (control->now.mono_us >= rebuild->next_us) {
-        struct rf_store_op op = {.kind = RF_STORE_LOSSES};
+        struct rf_store_op op = {.kind = RF_STORE_LIST_LOSSES};
         rebuild->copy.talk.survey.share = (struct rf_share){0};
         step_begins(control);
         rf_survey_ask(control, &rebuild->copy.talk.survey, &op, looked);

@@ -150,7 +150,7 @@ static uint32_t step_alone(struct cluster *cluster, struct rf_event *event, uint
     for (uint32_t i = 0; i < effects.n; i++) {
         n_alive += cluster->list[i].kind == RF_FX_ALIVE && cluster->list[i].as.up;
         if (cluster->list[i].kind == RF_FX_STORE) {
-            rf_blob_drop(cluster->list[i].as.store.row.blob);
+            rf_blob_drop(rf_store_op_blob(&cluster->list[i].as.store));
         }
     }
     rf_control_check(cluster->controls[0]);
@@ -388,7 +388,7 @@ static struct rf_store_op hint_step(struct rf_control *control, struct rf_time n
     for (uint32_t i = 0; i < effects.n; i++) {
         if (list[i].kind == RF_FX_STORE) {
             op = list[i].as.store.table == RF_TABLE_HINTS ? list[i].as.store : op;
-            rf_blob_drop(list[i].as.store.row.blob);
+            rf_blob_drop(rf_store_op_blob(&list[i].as.store));
         }
     }
     return op;
@@ -422,14 +422,15 @@ static void damaged_hints_end_the_walk(void **state)
     for (; op.kind == RF_STORE_SCAN && scans < 10; scans++) {
         struct rf_slice      bytes = scans % 2 == 0 ? rf_slice_str("damaged") : rf_buf_slice(&row);
         struct rf_blob      *blob = rf_blob_copy(bytes);
-        bool                 first = op.token == 0;
+        bool                 first = op.as.scan.tokens.first == 0;
         struct rf_store_done done = {.kind = RF_STORE_SCAN,
                                      .status = first ? RF_STORE_FOUND : RF_STORE_ABSENT,
                                      .tag = op.tag,
-                                     .token = 10,
-                                     .more = first};
-        assert_int_equal(first ? 0 : 11, op.token);
-        done.row = (struct rf_row){.value = rf_slice(blob->data, blob->size), .blob = blob};
+                                     .as.scan.last_token = 10,
+                                     .as.scan.more = first};
+        assert_int_equal(first ? 0 : 11, op.as.scan.tokens.first);
+        done.as.scan.gathered = rf_slice(blob->data, blob->size);
+        done.as.scan.blob = blob;
         op = hint_step(control, now,
                        first ? &done
                              : &(struct rf_store_done){.kind = RF_STORE_SCAN,
@@ -564,7 +565,7 @@ static void count_sent(struct cluster *cluster, enum rf_message_kind kind, uint3
     for (uint32_t i = 0; i < effects.n; i++) {
         const struct rf_effect *effect = &cluster->list[i];
         if (effect->kind == RF_FX_STORE) {
-            rf_blob_drop(effect->as.store.row.blob);
+            rf_blob_drop(rf_store_op_blob(&effect->as.store));
         } else if (effect->kind == RF_FX_SEND && effect->as.message.kind == kind) {
             counts[rf_members_by_node(&control->members, effect->node) -
                    control->members.entries]++;

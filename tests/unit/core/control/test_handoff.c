@@ -44,7 +44,7 @@ static void take_effect(struct bench *bench, const struct rf_effect *effect)
         bench->n_scans += effect->as.store.kind == RF_STORE_SCAN;
         bench->wanted[bench->n_wanted++] = effect->as.store;
     } else if (effect->kind == RF_FX_STORE) {
-        rf_blob_drop(effect->as.store.row.blob);
+        rf_blob_drop(rf_store_op_blob(&effect->as.store));
     } else if (effect->kind == RF_FX_SEND && effect->as.message.kind == RF_MSG_WRITE) {
         struct rf_buf frame = {0};
         rf_message_encode(&frame, &effect->as.message);
@@ -140,18 +140,20 @@ static void scan(struct bench *bench, const struct rf_store_op *op)
 {
     struct rf_buf        rows = {0};
     struct rf_store_done done = {
-        .kind = RF_STORE_SCAN, .status = RF_STORE_ABSENT, .tag = op->tag, .more = false};
+        .kind = RF_STORE_SCAN, .status = RF_STORE_ABSENT, .tag = op->tag, .as.scan.more = false};
     for (uint32_t i = 0; i < bench->n_hints; i++) {
         uint64_t token = rf_hint_token(rf_hint_target(&bench->hints[i]));
-        if (token > op->token ||
-            (token == op->token && rf_slice_cmp(bench->hints[i].key, op->row.key) > 0)) {
+        if (token > op->as.scan.tokens.first ||
+            (token == op->as.scan.tokens.first &&
+             rf_slice_cmp(bench->hints[i].key, op->as.scan.after_key) > 0)) {
             rf_row_encode(&rows, &bench->hints[i]);
             done.status = RF_STORE_FOUND;
-            done.token = token;
+            done.as.scan.last_token = token;
         }
     }
     struct rf_blob *blob = rf_blob_copy(rf_buf_slice(&rows));
-    done.row = (struct rf_row){.value = rf_slice(blob->data, blob->size), .blob = blob};
+    done.as.scan.gathered = rf_slice(blob->data, blob->size);
+    done.as.scan.blob = blob;
     rf_buf_fini(&rows);
     step(bench, (struct rf_event){.kind = RF_EV_STORED, .as.stored = done});
     rf_blob_drop(blob);
@@ -160,10 +162,10 @@ static void scan(struct bench *bench, const struct rf_store_op *op)
 /* The newer of two rows stays, as in every table. */
 static void remove_hint(struct bench *bench, const struct rf_store_op *op)
 {
-    assert_int_equal(RF_ROW_TOMBSTONE, op->row.flags);
+    assert_int_equal(RF_ROW_TOMBSTONE, op->as.apply.row.flags);
     for (uint32_t i = 0; i < bench->n_hints; i++) {
-        if (rf_slice_eq(bench->hints[i].key, op->row.key) &&
-            rf_row_compare(&op->row, &bench->hints[i]) > 0) {
+        if (rf_slice_eq(bench->hints[i].key, op->as.apply.row.key) &&
+            rf_row_compare(&op->as.apply.row, &bench->hints[i]) > 0) {
             bench->hints[i].flags = RF_ROW_TOMBSTONE;
             bench->hints[i].value = rf_slice(NULL, 0);
         }
@@ -185,7 +187,7 @@ static void store_works(struct bench *bench)
         } else {
             remove_hint(bench, &op);
         }
-        rf_blob_drop(op.row.blob);
+        rf_blob_drop(rf_store_op_blob(&op));
     }
 }
 
@@ -284,7 +286,7 @@ static int tear_down(void **state)
         forget_first(bench);
     }
     for (uint32_t i = 0; i < bench->n_wanted; i++) {
-        rf_blob_drop(bench->wanted[i].row.blob);
+        rf_blob_drop(rf_store_op_blob(&bench->wanted[i]));
     }
     for (uint32_t i = 0; i < bench->n_hints; i++) {
         rf_blob_drop(bench->hints[i].blob);
@@ -330,11 +332,11 @@ static void the_walk_rests_between_tombstones(void **state)
     pass(bench, SECOND_US);
     step(bench, (struct rf_event){.kind = RF_EV_TICK});
     assert_int_equal(1, bench->n_wanted);
-    struct rf_store_done done = {.kind = RF_STORE_SCAN,
-                                 .status = RF_STORE_FOUND,
-                                 .tag = bench->wanted[--bench->n_wanted].tag,
-                                 .more = true,
-                                 .row = {.value = rf_slice(blob->data, blob->size), .blob = blob}};
+    struct rf_store_done done = {
+        .kind = RF_STORE_SCAN,
+        .status = RF_STORE_FOUND,
+        .tag = bench->wanted[--bench->n_wanted].tag,
+        .as.scan = {.more = true, .gathered = rf_slice(blob->data, blob->size), .blob = blob}};
     pass(bench, 5000);
     step(bench, (struct rf_event){.kind = RF_EV_STORED, .as.stored = done});
     pass(bench, 4999);
@@ -343,7 +345,7 @@ static void the_walk_rests_between_tombstones(void **state)
     pass(bench, 1);
     step(bench, (struct rf_event){.kind = RF_EV_TICK});
     assert_int_equal(1, bench->n_wanted);
-    assert_true(rf_slice_eq(bench->hints[0].key, bench->wanted[0].row.key));
+    assert_true(rf_slice_eq(bench->hints[0].key, bench->wanted[0].as.scan.after_key));
     rf_blob_drop(blob);
     rf_buf_fini(&rows);
 }

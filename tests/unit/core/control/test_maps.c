@@ -485,7 +485,7 @@ static void announcements_survive_a_dead_member(void **state)
             const struct rf_node_entry *entry = rf_members_by_node(&control->members, list[i].node);
             asked[group_of_name(rf_entry_member(entry)->name)]++;
         } else if (list[i].kind == RF_FX_STORE) {
-            rf_blob_drop(list[i].as.store.row.blob);
+            rf_blob_drop(rf_store_op_blob(&list[i].as.store));
         }
     }
     for (uint32_t g = 0; g < GROUPS; g++) {
@@ -516,7 +516,7 @@ static uint32_t count_passed_on(struct cluster *cluster, uint64_t later_us)
     for (uint32_t i = 0; i < effects.n; i++) {
         n += list[i].kind == RF_FX_SEND && list[i].as.message.kind == RF_MSG_MAP;
         if (list[i].kind == RF_FX_STORE) {
-            rf_blob_drop(list[i].as.store.row.blob);
+            rf_blob_drop(rf_store_op_blob(&list[i].as.store));
         }
     }
     rf_buf_fini(&body);

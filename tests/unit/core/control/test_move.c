@@ -14,11 +14,12 @@ static bool     loses_ranges;   /* stores do not answer yet what ranges they got
 
 static void move_host(struct cluster *cluster, uint32_t node, const struct rf_effect *effect)
 {
-    if (effect->kind == RF_FX_STORE && effect->as.store.kind == RF_STORE_TAKE) {
+    if (effect->kind == RF_FX_STORE && effect->as.store.kind == RF_STORE_INGEST) {
         cluster->now.mono_us += take_us;
     }
-    if (loses_ranges && effect->kind == RF_FX_STORE && effect->as.store.kind == RF_STORE_RANGES) {
-        rf_blob_drop(effect->as.store.row.blob);
+    if (loses_ranges && effect->kind == RF_FX_STORE &&
+        effect->as.store.kind == RF_STORE_SET_RANGES) {
+        rf_blob_drop(rf_store_op_blob(&effect->as.store));
         return;
     }
     changed[node] = changed[node] || effect->kind == RF_FX_PUBLISH;

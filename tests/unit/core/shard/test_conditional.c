@@ -117,7 +117,7 @@ static void an_expired_lock(void **state)
     struct rf_store_op op = {.kind = RF_STORE_APPLY,
                              .table = TABLE,
                              .token = rf_ring_token(bench->view->ring->seed, row.key)};
-    assert_rc_ok(rf_row_copy(&row, &op.row));
+    assert_rc_ok(rf_row_copy(&row, &op.as.apply.row));
     store(bench, 2, &op);
     bench->head = bench->tail; /* nobody waits for it */
     start(bench, 0, "a", nothing);

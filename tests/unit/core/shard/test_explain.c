@@ -38,12 +38,12 @@ static void take_store(struct bench *bench, const struct rf_store_op *op)
 {
     if (op->table == TABLE || op->table == TABLE_OF_TWO) {
         bench->asked[1] = op->tag;
-        bench->traced[1] = op->trace == RF_TRACE_ON;
-        bench->compares[1] = op->kind == RF_STORE_APPLY && op->mode == RF_APPLY_COMPARE;
+        bench->traced[1] = rf_store_op_trace(op) == RF_TRACE_ON;
+        bench->compares[1] = op->kind == RF_STORE_APPLY && op->as.apply.mode == RF_APPLY_COMPARE;
     } else if (op->table == RF_TABLE_META) {
         bench->ceiling = op->tag;
     }
-    rf_blob_drop(op->row.blob);
+    rf_blob_drop(rf_store_op_blob(op));
 }
 
 static void take_effect(struct bench *bench, const struct rf_effect *effect)
@@ -171,6 +171,16 @@ static struct rf_blob *blob_of(const struct rf_trace *trace)
     return blob;
 }
 
+static void add_trace(struct rf_store_done *done, const struct rf_trace *trace)
+{
+    if (done->kind == RF_STORE_READ) {
+        done->as.read.traced = trace->present;
+        done->as.read.row.blob = blob_of(trace);
+    } else if (trace->present) {
+        done->as.apply.trace = blob_of(trace);
+    }
+}
+
 /* Node 1 … 3 answers its last request, with a trace if it was asked for one. */
 static void answer_row(struct bench *bench, uint32_t node, enum rf_store_status status,
                        struct rf_row row, bool digest)
@@ -184,14 +194,9 @@ static void answer_row(struct bench *bench, uint32_t node, enum rf_store_status 
     if (status == RF_STORE_FOUND) {
         row.key = rf_slice_str(bench->key);
     }
-    struct rf_event event = {.kind = RF_EV_STORED,
-                             .as.stored = {.kind = write ? RF_STORE_APPLY : RF_STORE_READ,
-                                           .status = status,
-                                           .tag = bench->asked[node],
-                                           .row = row}};
+    struct rf_event event = stored_event(write, status, bench->asked[node], row);
     if (node == 1) {
-        event.as.stored.traced = trace.present;
-        event.as.stored.row.blob = blob_of(&trace);
+        add_trace(&event.as.stored, &trace);
         step(bench, event);
         rf_event_drop(&event);
         return;
@@ -632,11 +637,9 @@ static void a_replica_sends_the_trace(void **state)
         assert_int_equal(wanted, bench->traced[1]);
         struct rf_trace trace = {
             .present = wanted, .from = RF_TRACE_MEMTABLE, .sequence = wanted ? 7 : 0};
-        struct rf_event done = {.kind = RF_EV_STORED,
-                                .as.stored = {.status = i < 2 ? RF_STORE_ABSENT : RF_STORE_STORED,
-                                              .tag = bench->asked[1],
-                                              .traced = wanted,
-                                              .row.blob = blob_of(&trace)}};
+        struct rf_event done = stored_event(i >= 2, i < 2 ? RF_STORE_ABSENT : RF_STORE_STORED,
+                                            bench->asked[1], (struct rf_row){0});
+        add_trace(&done.as.stored, &trace);
         step(bench, done);
         rf_event_drop(&done);
         assert_int_equal(wanted, bench->answer.trace.size != 0);

@@ -490,7 +490,7 @@ static bool writes_before(const struct delivery *one)
         struct rf_store_op   op = {.kind = RF_STORE_APPLY,
                                    .table = TABLE,
                                    .token = rf_ring_token(hot->view->ring->seed, key)};
-        assert_rc_ok(rf_row_copy(&row, &op.row));
+        assert_rc_ok(rf_row_copy(&row, &op.as.apply.row));
         (void)rf_model_ops.submit(hot->stores[node], &op, &done).rc;
         while (rf_model_sync_begin(hot->stores[node])) {
             rf_model_sync_end(hot->stores[node]);

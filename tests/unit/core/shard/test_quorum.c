@@ -34,13 +34,13 @@ static void take_store(struct bench *bench, const struct rf_store_op *op)
     if (op->table == TABLE) {
         bench->id = op->tag;
         bench->writes[1] += op->kind == RF_STORE_APPLY;
-        bench->modes[1] = (uint8_t)op->mode;
+        bench->modes[1] = op->kind == RF_STORE_APPLY ? (uint8_t)op->as.apply.mode : 0;
     } else if (op->table == RF_TABLE_HINTS) {
         bench->n_local_hints++;
         bench->hint_tag = op->tag;
-        bench->hint_expiry_ms = op->row.expiry_ms;
+        bench->hint_expiry_ms = op->as.apply.row.expiry_ms;
     }
-    rf_blob_drop(op->row.blob);
+    rf_blob_drop(rf_store_op_blob(op));
 }
 
 static void take_effect(struct bench *bench, const struct rf_effect *effect)
@@ -120,11 +120,7 @@ static void answer(struct bench *bench, uint64_t node, bool write, enum rf_store
         row.key = running(bench)->op.row.key;
     }
     if (node == SELF) {
-        step(bench, (struct rf_event){.kind = RF_EV_STORED,
-                                      .as.stored = {.kind = write ? RF_STORE_APPLY : RF_STORE_READ,
-                                                    .status = status,
-                                                    .tag = bench->id,
-                                                    .row = row}});
+        step(bench, stored_event(write, status, bench->id, row));
         return;
     }
     step(bench, (struct rf_event){.kind = RF_EV_MESSAGE,

@@ -39,7 +39,7 @@ static void take_effect(struct bench *bench, const struct rf_effect *effect)
         if (effect->as.store.table == TABLE) {
             bench->asked_id[1] = effect->as.store.tag;
         }
-        rf_blob_drop(effect->as.store.row.blob);
+        rf_blob_drop(rf_store_op_blob(&effect->as.store));
         break;
     case RF_FX_SEND_ADDR:
     case RF_FX_ANSWER:

@@ -51,25 +51,28 @@ static void store(struct bench *bench, uint32_t node, const struct rf_store_op *
     struct rf_event event = {.kind = RF_EV_STORED};
     event.as.stored =
         (struct rf_store_done){.kind = op->kind, .tag = op->tag, .status = RF_STORE_STORED};
-    event.as.stored.row.version = op->row.version;
+    if (op->kind == RF_STORE_APPLY) {
+        event.as.stored.as.apply.version = op->as.apply.row.version;
+    }
     if (op->kind == RF_STORE_READ) {
         bool found = rf_row_exists(&bench->nodes[node].row);
         event.as.stored.status = found ? RF_STORE_FOUND : RF_STORE_ABSENT;
         if (bench->nodes[node].damaged) {
             event.as.stored.status = RF_STORE_CANNOT_SAY;
         } else {
-            event.as.stored.row = bench->nodes[node].row;
-            rf_blob_take(event.as.stored.row.blob);
+            event.as.stored.as.read.row = bench->nodes[node].row;
+            rf_blob_take(rf_store_done_blob(&event.as.stored));
         }
-    } else if (op->mode == RF_APPLY_COMPARE) {
+    } else if (op->as.apply.mode == RF_APPLY_COMPARE) {
         event.as.stored.status = RF_STORE_ABSENT; /* clients write one after the other */
-    } else if (op->table >= TABLE && rf_row_compare(&op->row, &bench->nodes[node].row) > 0) {
-        bench->nodes[node].row = op->row;
+    } else if (op->table >= TABLE &&
+               rf_row_compare(&op->as.apply.row, &bench->nodes[node].row) > 0) {
+        bench->nodes[node].row = op->as.apply.row;
         bench->nodes[node].row.key = rf_slice(bench->value->data, 1);
         bench->nodes[node].row.value = rf_slice(bench->value->data + 1, VALUE_SIZE);
         bench->nodes[node].row.blob = bench->value;
     }
-    rf_blob_drop(op->row.blob);
+    rf_blob_drop(rf_store_op_blob(op));
     push(bench, node, &event);
 }
 
@@ -151,7 +154,7 @@ static void run(struct bench *bench)
         if (event.kind == RF_EV_MESSAGE) {
             rf_blob_drop(event.as.message.row.blob);
         } else if (event.kind == RF_EV_STORED) {
-            rf_blob_drop(event.as.stored.row.blob);
+            rf_blob_drop(rf_store_done_blob(&event.as.stored));
         }
     }
 }

@@ -19,7 +19,7 @@ static void drop_rows(const struct bench *bench)
 {
     for (uint32_t i = 0; i < bench->effects.n; i++) {
         const struct rf_effect *effect = &bench->list[i];
-        rf_blob_drop(effect->kind == RF_FX_STORE   ? effect->as.store.row.blob
+        rf_blob_drop(effect->kind == RF_FX_STORE   ? rf_store_op_blob(&effect->as.store)
                      : effect->kind == RF_FX_REPLY ? effect->as.reply.row.blob
                                                    : effect->as.message.row.blob);
     }
@@ -131,8 +131,8 @@ static void dead_rows_are_repaired(void **state)
         step(bench, (struct rf_event){.kind = RF_EV_MESSAGE, .as.message = repair});
         assert_int_equal(RF_FX_STORE, bench->list[0].kind);
         assert_int_equal(i == 0 ? RF_ROW_MARKER : RF_ROW_TOMBSTONE,
-                         bench->list[0].as.store.row.flags);
-        assert_int_equal(0, bench->list[0].as.store.row.value.size);
+                         bench->list[0].as.store.as.apply.row.flags);
+        assert_int_equal(0, bench->list[0].as.store.as.apply.row.value.size);
         drop_rows(bench);
         repair.row.flags = RF_ROW_TOMBSTONE;
         repair.row.expiry_ms = 0;
@@ -154,12 +154,12 @@ static void old_stamps_are_made_again(void **state)
         enum rf_store_status status = found[i / 2];
         assert_int_equal(RF_STORE_PROMISED,
                          send_row(bench, RF_MSG_WRITE, modes[i % 2], TABLE, GRACE_MS + 1));
-        assert_int_equal(asked[i % 2], bench->list[0].as.store.mode);
+        assert_int_equal(asked[i % 2], bench->list[0].as.store.as.apply.mode);
         struct rf_store_done done = {
             .kind = RF_STORE_APPLY,
             .tag = bench->list[0].as.store.tag,
             .status = status,
-            .row.version = {status == RF_STORE_NEWER ? rf_hlc_make(NOW_MS, 0) : 0, 9}};
+            .as.apply.version = {status == RF_STORE_NEWER ? rf_hlc_make(NOW_MS, 0) : 0, 9}};
         step(bench, (struct rf_event){.kind = RF_EV_STORED, .as.stored = done});
         const struct rf_message *answer = &bench->list[0].as.message;
         assert_int_equal(status == RF_STORE_STORED ? RF_STORE_STORED : RF_STORE_NEWER,

@@ -46,16 +46,17 @@ static void store(struct bench *bench, uint32_t node, struct rf_store_op *op)
     if (op->table == TABLE && bench->full[node]) {
         done->status = RF_STORE_FULL;
     } else if (op->table == TABLE) {
-        bool newer = bench->stored[node] > op->row.version.hlc;
-        done->row.version.hlc = newer ? bench->stored[node] : op->row.version.hlc;
-        bool refuses = op->mode == RF_APPLY_REFUSE_IF_NEWER || op->mode == RF_APPLY_COMPARE;
-        done->status = newer && refuses               ? RF_STORE_NEWER
-                       : op->mode == RF_APPLY_COMPARE ? RF_STORE_ABSENT
-                                                      : RF_STORE_STORED;
-        bench->stored[node] =
-            op->mode == RF_APPLY_COMPARE ? bench->stored[node] : done->row.version.hlc;
+        bool newer = bench->stored[node] > op->as.apply.row.version.hlc;
+        done->as.apply.version.hlc = newer ? bench->stored[node] : op->as.apply.row.version.hlc;
+        bool refuses =
+            op->as.apply.mode == RF_APPLY_REFUSE_IF_NEWER || op->as.apply.mode == RF_APPLY_COMPARE;
+        done->status = newer && refuses                        ? RF_STORE_NEWER
+                       : op->as.apply.mode == RF_APPLY_COMPARE ? RF_STORE_ABSENT
+                                                               : RF_STORE_STORED;
+        bench->stored[node] = op->as.apply.mode == RF_APPLY_COMPARE ? bench->stored[node]
+                                                                    : done->as.apply.version.hlc;
     }
-    rf_blob_drop(op->row.blob);
+    rf_blob_drop(rf_store_op_blob(op));
     put(&bench->answers, node, &event);
 }
 

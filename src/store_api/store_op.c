@@ -1,0 +1,156 @@
+/* What code that handles any kind of operation or completion needs from the payloads. */
+#include "store_api/store_op.h"
+
+#include "base/assert.h"
+
+/* Where the payload holds its reference; NULL: the kind has none. */
+static struct rf_blob *const *blob_field(const struct rf_store_op *op)
+{
+    switch (op->kind) {
+    case RF_STORE_APPLY:
+        return &op->as.apply.row.blob;
+    case RF_STORE_READ:
+        return &op->as.read.blob;
+    case RF_STORE_PREPARE:
+    case RF_STORE_ACCEPT:
+    case RF_STORE_RECALL:
+        return &op->as.paxos.row.blob;
+    case RF_STORE_UPDATE:
+        return &op->as.update.row.blob;
+    case RF_STORE_SCAN:
+        return &op->as.scan.blob;
+    case RF_STORE_INGEST:
+        return &op->as.ingest.blob;
+    case RF_STORE_SET_RANGES:
+        return &op->as.set_ranges.blob;
+    case RF_STORE_GET_MARKS:
+        return &op->as.get_marks.blob;
+    case RF_STORE_RAISE_MARKS:
+        return &op->as.raise_marks.blob;
+    case RF_STORE_FORGET_MARKS:
+    case RF_STORE_LIST_LOSSES:
+    case RF_STORE_END_LOSS:
+    case RF_STORE_FENCE_BALLOTS:
+    default:
+        return NULL;
+    }
+}
+
+struct rf_blob *rf_store_op_blob(const struct rf_store_op *op)
+{
+    struct rf_blob *const *field = blob_field(op);
+    return field == NULL ? NULL : *field;
+}
+
+void rf_store_op_drop(struct rf_store_op *op)
+{
+    struct rf_blob **field = (struct rf_blob **)blob_field(op);
+    if (field != NULL) {
+        rf_blob_drop(*field);
+        *field = NULL;
+    }
+}
+
+struct rf_blob *rf_store_done_blob(const struct rf_store_done *done)
+{
+    switch (done->kind) {
+    case RF_STORE_APPLY:
+        return done->as.apply.trace;
+    case RF_STORE_READ:
+        return done->as.read.row.blob;
+    case RF_STORE_PREPARE:
+        return done->as.prepare.record.blob;
+    case RF_STORE_UPDATE:
+        return done->as.update.row.blob;
+    case RF_STORE_SCAN:
+        return done->as.scan.blob;
+    case RF_STORE_INGEST:
+        return done->as.ingest.blob;
+    case RF_STORE_GET_MARKS:
+        return done->as.get_marks.blob;
+    case RF_STORE_LIST_LOSSES:
+        return done->as.list_losses.blob;
+    case RF_STORE_ACCEPT:
+    case RF_STORE_RECALL:
+    case RF_STORE_SET_RANGES:
+    case RF_STORE_RAISE_MARKS:
+    case RF_STORE_FORGET_MARKS:
+    case RF_STORE_END_LOSS:
+    case RF_STORE_FENCE_BALLOTS:
+    default:
+        return NULL;
+    }
+}
+
+struct rf_slice rf_store_op_key(const struct rf_store_op *op)
+{
+    switch ((int)op->kind) {
+    case RF_STORE_APPLY:
+        return op->as.apply.row.key;
+    case RF_STORE_READ:
+        return op->as.read.key;
+    case RF_STORE_PREPARE:
+    case RF_STORE_ACCEPT:
+    case RF_STORE_RECALL:
+        return op->as.paxos.row.key;
+    case RF_STORE_UPDATE:
+        return op->as.update.row.key;
+    default:
+        rf_unreachable();
+    }
+}
+
+const struct rf_idem *rf_store_op_idem(const struct rf_store_op *op)
+{
+    const struct rf_idem *idem = NULL;
+    switch ((int)op->kind) {
+    case RF_STORE_APPLY:
+        idem = &op->as.apply.idem;
+        break;
+    case RF_STORE_PREPARE:
+    case RF_STORE_ACCEPT:
+    case RF_STORE_RECALL:
+        idem = &op->as.paxos.idem;
+        break;
+    case RF_STORE_UPDATE:
+        idem = &op->as.update.idem;
+        break;
+    default:
+        return NULL;
+    }
+    return rf_idem_is_set(idem) ? idem : NULL;
+}
+
+enum rf_trace_wish rf_store_op_trace(const struct rf_store_op *op)
+{
+    return op->kind == RF_STORE_APPLY  ? op->as.apply.trace
+           : op->kind == RF_STORE_READ ? op->as.read.trace
+                                       : RF_TRACE_OFF;
+}
+
+struct rf_store_done rf_store_failed(const struct rf_store_op *op)
+{
+    struct rf_store_done done = {.kind = op->kind, .tag = op->tag, .status = RF_STORE_FAILED};
+    if (op->kind == RF_STORE_APPLY) {
+        done.as.apply.token = op->token;
+        done.as.apply.other_prefixes = op->as.apply.other_prefixes;
+    } else if (op->kind == RF_STORE_SCAN) {
+        done.as.scan.last_token = op->as.scan.tokens.first;
+    }
+    return done;
+}
+
+void rf_store_done_fail(struct rf_store_done *done)
+{
+    rf_blob_drop(rf_store_done_blob(done));
+    *done = (struct rf_store_done){.kind = done->kind, .tag = done->tag, .status = RF_STORE_FAILED};
+}
+
+struct rf_slice rf_store_done_trace(const struct rf_store_done *done)
+{
+    bool traced =
+        done->kind == RF_STORE_APPLY || (done->kind == RF_STORE_READ && done->as.read.traced);
+    const struct rf_blob *blob = traced ? rf_store_done_blob(done) : NULL;
+    return blob == NULL ? rf_slice(NULL, 0)
+                        : rf_slice(blob->data + blob->size - RF_TRACE_SIZE, RF_TRACE_SIZE);
+}
