@@ -83,8 +83,6 @@ rf_room(config rf_base PkgConfig::YAML)
 rf_room(plugins/call rf_base rf_store_api Threads::Threads)
 # Its assembler and its variables refer to each other by name.
 set_source_files_properties(src/plugins/call/switch.c PROPERTIES COMPILE_OPTIONS -fno-lto)
-# These loop over all members or tokens. Without the option, gcc 12 at -O2 uses vectors only where it knows the number of rounds.
-set_source_files_properties(src/ring/ranges.c src/core/control/gossip/gossip.c src/core/control/gossip/detector.c PROPERTIES COMPILE_OPTIONS -ftree-vectorize)
 # At -O1 each word that xxHash reads is a call of the sanitizer's memcpy, which makes a hash several times slower.
 set_source_files_properties(src/base/hash.c PROPERTIES COMPILE_OPTIONS $<$<BOOL:${RF_ASAN}>:-O2>)
 rf_room(ring rf_base rf_plugins_call)

@@ -25,13 +25,6 @@ static inline void rf_prefetch(const void *at, size_t size)
     }
 }
 
-/* All cache lines from `first` up to and with `last`. */
-static inline void rf_prefetch_span(const void *first, const void *last)
-{
-    rf_prefetch(first, (uintptr_t)last - (uintptr_t)first);
-    rf_prefetch_line(last);
-}
-
 /* For a row or record of about `size` bytes, which may begin anywhere in a cache line. */
 static inline void rf_prefetch_row(const void *at, size_t size)
 {

@@ -1,7 +1,6 @@
 #include "ring/ranges.h"
 
 #include "base/assert.h"
-#include "base/vectors.h"
 #include "format/codec.h"
 #include "format/compare.h"
 
@@ -60,23 +59,9 @@ static uint8_t find_partners(const struct rf_ring *ring, const struct rf_owners 
     return groups;
 }
 
-#define BLOCK 128u /* owners that are looked at together */
-
-/* The first place from `at` on where the member is in the list; `n`: there is none. Of 300,000 positions it owns a few hundred, so the
- * others must cost next to nothing. */
-RF_WIDE_VECTORS
+/* The first place from `at` on where the member is in the list; `n`: there is none. */
 static size_t find_member(const uint16_t *list, size_t at, size_t n, uint16_t member)
 {
-    for (; at + BLOCK <= n; at += BLOCK) {
-        uint16_t found =
-            0; /* as wide as the members, so that the compiler compares many at a time */
-        for (size_t i = 0; i < BLOCK; i++) {
-            found |= list[at + i] == member ? UINT16_MAX : 0;
-        }
-        if (found != 0) {
-            break;
-        }
-    }
     while (at < n && list[at] != member) {
         at++;
     }

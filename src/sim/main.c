@@ -2,12 +2,10 @@
  * the seed when a promise is broken. */
 #include <inttypes.h>
 #include <libgen.h>
-#include <malloc.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -460,22 +458,6 @@ static int run_scale(const struct arguments *arguments)
     return gossip_ok(&result) && ok ? 0 : 1;
 }
 
-/* 1,200 nodes have more than 1 GB, and each event needs the memory of another node. With pages of 4 KiB the processor mostly waits for their
- * addresses. So the heap grows once, and asks for huge pages; only pages that are used take memory. A failure changes nothing. */
-static void use_huge_pages(uint32_t n_nodes)
-{
-    const uintptr_t page = 2u << 20;
-    size_t          size = (size_t)n_nodes * 2 * page;
-    if (n_nodes <= 64 || mallopt(M_MMAP_MAX, 0) == 0 || mallopt(M_TRIM_THRESHOLD, -1) == 0) {
-        return;
-    }
-    void *heap = malloc(size);
-    if (heap != NULL) {
-        (void)madvise((void *)(((uintptr_t)heap + page) & ~(page - 1)), size - page, MADV_HUGEPAGE);
-    }
-    free(heap);
-}
-
 int main(int argc, char **argv)
 {
     if (argc == 3 && strcmp(argv[1], "--history") == 0) {
@@ -494,7 +476,6 @@ int main(int argc, char **argv)
     if (!parse(&arguments, argc, argv) || !prepare_plugin(&arguments)) {
         return 64;
     }
-    use_huge_pages(arguments.nodes);
     if (arguments.gossip_only || (arguments.nodes > 64 && !arguments.scenario_given)) {
         arguments.nodes = arguments.nodes != 0 ? arguments.nodes : 1200;
         return run_scale(&arguments);

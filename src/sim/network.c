@@ -54,7 +54,6 @@ static void post(struct rf_sim *sim, struct rf_sim_node *from, struct rf_sim_nod
         event->from = from->index;
         event->link = make_link(from);
         event->frame = rf_blob_take(frame);
-        rf_sim_expect(sim, event, message);
     }
 }
 
@@ -81,7 +80,6 @@ void rf_sim_link_event(struct rf_sim *sim, struct rf_sim_node *node, uint32_t pe
         event->as.event = (struct rf_event){.kind = RF_EV_LINK};
         event->as.event.as.peer.node = sim->nodes[peer].id;
         event->as.event.as.peer.up = up;
-        rf_sim_expect(sim, event, NULL);
     }
 }
 

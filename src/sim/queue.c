@@ -64,7 +64,6 @@ static struct rf_sim_place take_far(struct rf_sim_queue *queue)
     queue->heap[0] = queue->heap[--queue->n];
     if (queue->n != 0) {
         sift_down(queue, 0);
-        __builtin_prefetch(queue->heap[0].event);
     }
     return first;
 }
@@ -100,7 +99,6 @@ static void advance(struct rf_sim *sim, uint64_t to_us)
     while (queue->n != 0 && queue->heap[0].at_us - to_us < RF_SIM_WHEEL_US) {
         struct rf_sim_place place = take_far(queue);
         put_near(queue, place.at_us, place.event);
-        rf_sim_expect(sim, place.event, NULL);
     }
 }
 

@@ -114,7 +114,6 @@ void rf_sim_until(struct rf_sim *sim, uint64_t at_us)
         uint64_t what = (uint64_t)event->kind << 56 | (uint64_t)event->machine << 32 | event->node;
         sim->trace = rf_sim_mix(rf_sim_mix(sim->trace, sim->now_us), what);
         sim->result.events++;
-        rf_sim_warm(sim);
         do_event(sim, event);
         rf_sim_recycle(sim, event);
     }

@@ -15,7 +15,6 @@
 
 #define RF_SIM_SHARDS_MAX 8u
 #define RF_SIM_IDLE_QUEUES 256u
-#define RF_SIM_EXPECTED 64u
 /* With more nodes, the threads of a node give each other work without a delay (docs/decisions/290). */
 #define RF_SIM_DELAYS_MAX 256u
 #define RF_SIM_STATES 4u
@@ -109,14 +108,6 @@ struct rf_sim_node {
     struct rf_sim_machine machines[RF_SIM_SHARDS_MAX + 1];
     uint64_t              takes; /* how often its store has got rows of a partner */
     char                  address[RF_ADDR_MAX + 1];
-};
-
-/* What is known of an event that comes soon; warm.c. */
-struct rf_sim_expected {
-    const struct rf_sim_node *node;  /* NULL: none */
-    uint64_t                  from;  /* id of the sender of a message; else 0 */
-    uint32_t                  needs; /* which parts of the node */
-    uint32_t                  stage; /* the next one */
 };
 
 struct rf_sim_view {
@@ -237,9 +228,6 @@ struct rf_sim {
     struct rf_row
              states[RF_SIM_STATES]; /* the last different ones that nodes have stored; node.c */
     uint32_t n_states;
-    struct rf_sim_expected
-             expected[RF_SIM_EXPECTED]; /* events whose memory is being fetched; warm.c */
-    uint32_t n_expected;
     /* In large clusters: the node whose event is handled, else NULL; and a bit for each of its machines that has got work. */
     struct rf_sim_node *at_once;
     uint32_t            ready;
@@ -340,14 +328,6 @@ void rf_sim_submit(struct rf_sim *sim, struct rf_sim_node *node, uint32_t shard,
 void rf_sim_work(struct rf_sim *sim, struct rf_sim_node *node, uint32_t shard);
 void rf_sim_sync_done(struct rf_sim *sim, struct rf_sim_node *node, uint32_t shard);
 void rf_sim_read_done(struct rf_sim *sim, struct rf_sim_node *node, uint32_t shard);
-
-/* --- warm.c */
-/* The event comes within a millisecond: the processor begins to fetch the memory of its node. Changes no run.
- * @param message FRAME: what it carries; else NULL */
-void rf_sim_expect(struct rf_sim *sim, const struct rf_sim_event *event,
-                   const struct rf_message *message);
-/* Before each event: fetches the next stage for those that are expected. */
-void rf_sim_warm(struct rf_sim *sim);
 
 /* --- views.c */
 struct rf_view *rf_sim_view_of(struct rf_sim *sim, const struct rf_control *control);

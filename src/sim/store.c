@@ -349,13 +349,6 @@ void rf_sim_store_merge(struct rf_sim_store *store)
     }
 }
 
-void rf_sim_store_prefetch(const struct rf_sim_store *store, bool contents)
-{
-    for (uint32_t s = 0; s < store->config.n_shards && !store->config.engine; s++) {
-        rf_model_prefetch(store->models[s], contents);
-    }
-}
-
 /* ---- Looking inside ----------------------------------------------------------------------- */
 
 static bool is_of_users(struct rf_slice bytes)

@@ -89,7 +89,4 @@ uint64_t rf_sim_store_given_up(const struct rf_sim_store *store);
 void rf_sim_store_sum(const struct rf_sim_store *store, uint64_t *cold_reads, uint64_t *damages,
                       uint64_t *rebuilt_losses);
 
-/* Lets the processor fetch the stores of the shards; or, when it has these, their contents. */
-void rf_sim_store_prefetch(const struct rf_sim_store *store, bool contents);
-
 #endif

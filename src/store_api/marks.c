@@ -4,7 +4,6 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/prefetch.h"
 #include "format/codec.h"
 
 #define FALLS_MAX 64u /* with more of them all marks are saved */
@@ -146,9 +145,6 @@ static uint32_t find_run(const struct runs *runs, uint64_t token)
     uint32_t high = runs->n;
     while (low < high) {
         uint32_t middle = low + (high - low) / 2;
-        rf_prefetch_line(
-            &runs->list[low + (middle - low) / 2]); /* the search reads one of these two next */
-        rf_prefetch_line(&runs->list[middle + (high - middle) / 2]);
         if (runs->list[middle].span.last < token) {
             low = middle + 1;
         } else {
@@ -613,9 +609,6 @@ void rf_marks_save(struct rf_marks *marks, uint64_t table, uint64_t version, str
     rf_assert(ret_buf->size == 0);
     rf_marks_key(table, ROW_ALL, key);
     rf_buf_append(ret_buf, key, sizeof(key));
-    for (uint32_t i = 0; i < runs->n; i++) {
-        rf_prefetch_line(runs->list[i].owners);
-    }
     for (uint32_t i = 0; i < runs->n; i = end) {
         const struct run *run = &runs->list[i];
         for (end = i + 1; end < runs->n && continues(&runs->list[end], &runs->list[end - 1]);

@@ -3,7 +3,6 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/mem.h"
-#include "base/prefetch.h"
 #include "format/set.h"
 #include "store_api/table_traits.h"
 #include "plugins/call/conflict.h"
@@ -636,16 +635,6 @@ void rf_model_crash(struct rf_model_store *store, struct rf_rng *rng)
 }
 
 /* ---- Looking inside ----------------------------------------------------------------------- */
-
-void rf_model_prefetch(const struct rf_model_store *store, bool contents)
-{
-    if (contents) {
-        rf_prefetch(store->live.rows, 4 * sizeof(*store->live.rows)); /* most have no more */
-        rf_prefetch(store->marks[0], 2 * RF_CACHE_LINE);
-    } else {
-        rf_prefetch_span(store, &store->marks[0]);
-    }
-}
 
 const struct rf_row *rf_model_find(const struct rf_model_store *store, uint64_t table,
                                    uint64_t token, struct rf_slice key)

@@ -62,7 +62,4 @@ uint64_t rf_model_digest(const struct rf_model_store *store);
 
 extern const struct rf_store_ops rf_model_ops;
 
-/* As rf_sim_store_prefetch. */
-void rf_model_prefetch(const struct rf_model_store *store, bool contents);
-
 #endif

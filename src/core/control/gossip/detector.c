@@ -2,7 +2,6 @@
  * probed directly, and two others are asked for the heartbeat that they know (after SWIM, Das et al.
  * 2002); it is dead when the probes have failed and dead_after is over. Only our own monotonic clock
  * counts; a recovered node shows by its moving heartbeat. */
-#include "base/vectors.h"
 #include "core/control/machine.h"
 
 #define PROBE_ROUNDS 3u
@@ -46,11 +45,9 @@ static uint32_t suspect_time(const struct rf_control *control)
 /* For how long the member has been silent; 0 when it is dead already, or is this node. */
 static uint32_t silence_of(const struct rf_pulses *pulses, size_t index, uint32_t now)
 {
-    return (now - pulses->changed[index]) &
-           (pulses->watched[index] == RF_WATCHED_NEVER ? 0 : UINT32_MAX);
+    return pulses->watched[index] == RF_WATCHED_NEVER ? 0 : now - pulses->changed[index];
 }
 
-RF_WIDE_VECTORS
 static uint32_t longest_silence(const struct rf_pulses *pulses, uint32_t n, uint32_t now)
 {
     uint32_t longest = 0;
@@ -210,9 +207,6 @@ static void on_probe(struct rf_control *control, const struct rf_message *messag
         rf_twin_asked(control, message);
     } else {
         struct rf_reader reader = rf_reader(message->body);
-        for (size_t at = 0; at + sizeof(uint64_t) <= reader.rest.size; at += sizeof(uint64_t)) {
-            rf_members_prefetch(&control->members, rf_load_le(reader.rest.data + at, 8));
-        }
         while (reader.rest.size >= sizeof(uint64_t)) {
             uint64_t                    node = rf_get_u64(&reader);
             const struct rf_node_entry *other = rf_members_by_node(&control->members, node);

@@ -8,14 +8,11 @@
  * (DELTA).
  *
  * ACK: u8 kind (0 heartbeats, 1 digest). */
-#include "base/prefetch.h"
-#include "base/vectors.h"
 #include "core/control/machine.h"
 
 #define ACK_HEARTBEATS 0
 #define ACK_DIGEST 1
 #define DELTA_ENTRIES_MAX 512u
-#define AHEAD 8u /* entries */
 #define LAG_BYTES_MAX 5u
 #define MARKED 0x80u /* in a byte of a varint: more follow */
 #define NEWS_ROUNDS                                                                                \
@@ -119,48 +116,19 @@ bool rf_gossip_take_head(struct rf_control *control, const struct rf_message *me
 
 /* ---- Heartbeats ---------------------------------------------------------------------------- */
 
-/* 1,200 of them go out and come in twice per second and node. So the loops over all have no branches, and the compiler uses vectors. */
-
-/* The next byte from `at` on whose highest bit is set; `n`: there is none. */
-static uint32_t next_marked(const uint8_t *bytes, uint32_t at, uint32_t n)
-{
-    for (; at + 8 <= n; at += 8) {
-        uint64_t marks = rf_load_le(bytes + at, 8) & UINT64_C(0x8080808080808080);
-        if (marks != 0) {
-            return at + (uint32_t)__builtin_ctzll(marks) / 8;
-        }
-    }
-    while (at < n && bytes[at] < MARKED) {
-        at++;
-    }
-    return at;
-}
-
-RF_WIDE_VECTORS
 static uint32_t highest_heartbeat(const uint32_t *pulses, uint32_t n)
 {
-    int32_t highest = 0; /* all processors can compare vectors of signed numbers */
-    for (size_t i = 0; i < n; i++) {
-        int32_t heartbeat = (int32_t)(pulses[i] >> 2);
-        highest = heartbeat > highest ? heartbeat : highest;
+    uint32_t highest = 0;
+    for (uint32_t i = 0; i < n; i++) {
+        highest = pulses[i] >> 2 > highest ? pulses[i] >> 2 : highest;
     }
-    return (uint32_t)highest;
+    return highest;
 }
 
 /* What the heartbeat lacks to the highest, with the state of the storage; and from such a lag the pulse again. */
 static uint32_t mirror(uint32_t pulse, uint32_t highest)
 {
     return (highest << 2) - (pulse & ~3u) + (pulse & 3);
-}
-
-RF_WIDE_VECTORS
-static void make_firsts(const uint32_t *restrict pulses, uint32_t n, uint32_t highest,
-                        uint8_t *restrict ret_firsts)
-{
-    for (size_t i = 0; i < n; i++) {
-        uint32_t lag = mirror(pulses[i], highest);
-        ret_firsts[i] = (uint8_t)(lag | (lag >> 7 != 0 ? MARKED : 0));
-    }
 }
 
 /* The lags are varints. The first bytes of all come first, then the other bytes of those that have more. */
@@ -175,53 +143,53 @@ static void put_heartbeats(struct rf_control *control, struct rf_buf *body)
     if (firsts == NULL) {
         return;
     }
-    make_firsts(pulses, n, highest, firsts);
     uint8_t *at = firsts + n;
-    for (uint32_t i = next_marked(firsts, 0, n); i < n; i = next_marked(firsts, i + 1, n)) {
-        at = rf_store_varint(at, mirror(pulses[i], highest) >> 7);
+    for (uint32_t i = 0; i < n; i++) {
+        uint32_t lag = mirror(pulses[i], highest);
+        firsts[i] = (uint8_t)lag;
+        if (lag >= MARKED) {
+            firsts[i] |= MARKED;
+            at = rf_store_varint(at, lag >> 7);
+        }
     }
     rf_assert((size_t)(at - firsts) <= (size_t)n * LAG_BYTES_MAX);
     body->size += (size_t)(at - firsts);
 }
 
-/* Takes in the heartbeats whose lags have one byte and which only show that members are alive. Marks the other newer ones, and all
- * longer lags. A lag above the highest heartbeat is false, and never newer. */
-RF_WIDE_VECTORS
-static void take_usual(const uint8_t *restrict firsts, uint32_t n, uint32_t highest, uint32_t now,
-                       const uint8_t *restrict watched, uint32_t *restrict known,
-                       uint32_t *restrict changed, uint8_t *restrict ret_left)
+/* Takes in a newer heartbeat that only shows that the member is alive. False: it changes more, and was not taken. */
+static bool take_usual(struct rf_control *control, uint32_t index, uint32_t pulse)
 {
-    for (size_t i = 0; i < n; i++) {
-        uint32_t first = firsts[i];
-        uint32_t before = known[i];
-        int32_t  heartbeat = (int32_t)highest - (int32_t)(first >> 2);
-        uint32_t newer = heartbeat > (int32_t)(before >> 2) ? UINT32_MAX : 0;
-        uint32_t usual = (watched[i] | (first & MARKED) | ((first ^ before) & 3)) == 0 ? newer : 0;
-        ret_left[i] = (uint8_t)((newer ^ usual) | first);
-        known[i] = before ^ ((before ^ (uint32_t)heartbeat << 2) & ~3u & usual);
-        changed[i] ^= (changed[i] ^ now) & usual;
+    const struct rf_pulses *known = &control->members.pulses;
+    if (known->watched[index] != 0 || (pulse & 3) != (known->list[index] & 3)) {
+        return false;
     }
+    known->list[index] = pulse;
+    known->changed[index] = rf_pulse_time(control->now.mono_us);
+    return true;
+}
+
+/* Is the pulse with this lag newer than the known one? A lag above the highest heartbeat is false, and never newer. */
+static bool is_newer(const struct rf_members *members, uint32_t index, uint32_t lag,
+                     uint32_t highest)
+{
+    return lag >> 2 <= highest && highest - (lag >> 2) > members->pulses.list[index] >> 2;
 }
 
 /* Takes in one heartbeat, from the first byte of its lag and the further ones that the reader has. False: it is damaged. */
-static bool take_other(struct rf_control *control, uint32_t index, uint8_t first, uint32_t highest,
-                       struct rf_reader *reader)
+static bool take_heartbeat(struct rf_control *control, uint32_t index, uint8_t first,
+                           uint32_t highest, struct rf_reader *reader)
 {
     struct rf_members *members = &control->members;
     uint64_t           rest = (first & MARKED) != 0 ? rf_get_varint(reader) : 0;
     uint32_t           lag = (uint32_t)rest << 7 | (first & ~MARKED);
     uint32_t           pulse = mirror(lag, highest);
-    uint32_t           before = members->pulses.list[index];
-    uint32_t           newer = pulse >> 2 > before >> 2 ? UINT32_MAX : 0;
-    if (reader->bad || rest > UINT32_MAX >> 7 || lag >> 2 > highest) {
+    if (first >= MARKED && (reader->bad || rest > UINT32_MAX >> 7 || lag >> 2 > highest)) {
         return false;
     }
-    if (((members->pulses.watched[index] | ((pulse ^ before) & 3)) & newer) == 0) {
-        /* Half of the heartbeats are newer, so the processor would mispredict a branch. */
-        uint32_t *changed = &members->pulses.changed[index];
-        members->pulses.list[index] = before ^ ((before ^ pulse) & newer);
-        *changed ^= (*changed ^ rf_pulse_time(control->now.mono_us)) & newer;
-    } else if (index != members->self) {
+    if (!is_newer(members, index, lag, highest) || take_usual(control, index, pulse)) {
+        return true;
+    }
+    if (index != members->self) {
         rf_members_beat(members, &members->entries[index], pulse);
     } else {
         rf_twin_beat(control, pulse >> 2);
@@ -231,35 +199,29 @@ static bool take_other(struct rf_control *control, uint32_t index, uint8_t first
 
 static void take_heartbeats(struct rf_control *control, struct rf_reader *reader)
 {
-    const struct rf_pulses *known = &control->members.pulses;
-    uint8_t                 left[RF_MEMBERS_MAX];
-    uint64_t                highest = rf_get_varint(reader);
-    struct rf_slice         firsts = rf_get_bytes(reader, control->members.n);
-    uint32_t                n = (uint32_t)firsts.size;
+    uint64_t        highest = rf_get_varint(reader);
+    struct rf_slice firsts = rf_get_bytes(reader, control->members.n);
+    uint32_t        n = (uint32_t)firsts.size;
     rf_assert(n <= RF_MEMBERS_MAX);
     if (n == 0) {
         return; /* the message is too short */
     }
     /* A heartbeat that is too high to be true is read as the highest possible one. */
     highest = highest > RF_PULSE_MAX >> 2 ? RF_PULSE_MAX >> 2 : highest;
-    take_usual(firsts.data, n, (uint32_t)highest, rf_pulse_time(control->now.mono_us),
-               known->watched, known->list, known->changed, left);
-    uint32_t i = next_marked(left, 0, n);
-    while (i < n && take_other(control, i, firsts.data[i], (uint32_t)highest, reader)) {
-        i = next_marked(left, i + 1, n);
+    uint32_t i = 0;
+    while (i < n && take_heartbeat(control, i, firsts.data[i], (uint32_t)highest, reader)) {
+        i++;
+    }
+    /* Lags of one byte can be read behind a damaged one, too. They may keep members alive. */
+    for (; i < n; i++) {
+        uint32_t lag = firsts.data[i];
+        if (lag < MARKED && is_newer(&control->members, i, lag, (uint32_t)highest)) {
+            (void)take_usual(control, i, mirror(lag, (uint32_t)highest));
+        }
     }
 }
 
 /* ---- Exchange ----------------------------------------------------------------------------- */
-
-/* The entry that a walk over all members needs soon. */
-static void prefetch_ahead(const struct rf_members *members, uint32_t index)
-{
-    if (index + AHEAD < members->n) {
-        const struct rf_shared_member *shared = members->entries[index + AHEAD].shared;
-        rf_prefetch_span(&shared->name_hash, &shared->member.version);
-    }
-}
 
 static void put_digest(struct rf_control *control, struct rf_buf *body)
 {
@@ -271,20 +233,11 @@ static void put_digest(struct rf_control *control, struct rf_buf *body)
     }
     for (uint32_t i = 0; i < members->n; i++) {
         const struct rf_shared_member *shared = members->entries[i].shared;
-        prefetch_ahead(members, i);
         memcpy(at, shared->summary, RF_SUMMARY_MAX);
         at = rf_store_varint(at + shared->summary_size, members->pulses.list[i]);
     }
     body->size = (size_t)(at - body->data);
     rf_assert(body->size <= body->cap);
-}
-
-/* Prefetches the recently changed entries, which every message of gossip carries. */
-static void prefetch(const struct rf_members *members)
-{
-    for (uint32_t i = 0; i < members->n_recent; i++) {
-        rf_members_prefetch(members, members->recent[i]);
-    }
 }
 
 /* A random other member: live ones, and now and then a dead one, so that a healed partition or a
@@ -308,7 +261,6 @@ static struct rf_node_entry *choose_partner(struct rf_control *control)
 void rf_gossip_round(struct rf_control *control)
 {
     rf_assert(control->cluster != 0);
-    prefetch(&control->members);
     struct rf_node_entry *partner = choose_partner(control);
     struct rf_buf        *body = partner == NULL ? NULL : rf_control_body(control);
     control->members.gossips_with = body == NULL ? 0 : rf_entry_member(partner)->node;
@@ -357,7 +309,6 @@ static bool compare_digest(struct rf_control *control, struct rf_reader *reader,
         return false;
     }
     for (uint64_t i = 0; i < n; i++) {
-        prefetch_ahead(members, next);
         uint64_t hash = rf_get_u64(reader);
         uint64_t generation = rf_get_varint(reader);
         uint64_t version = rf_get_varint(reader);
@@ -490,7 +441,6 @@ static void on_delta(struct rf_control *control, const struct rf_message *messag
 void rf_gossip_message(struct rf_control *control, const struct rf_message *message,
                        const struct rf_gossip_head *head)
 {
-    prefetch(&control->members);
     if (message->kind == RF_MSG_GOSSIP_SYN) {
         on_syn(control, message, head->rest, head->set_hash);
     } else if (message->kind == RF_MSG_GOSSIP_ACK) {

@@ -25,13 +25,10 @@ struct rf_shared_member {
 };
 
 #define RF_BODIES_MAX 8u
-#define RF_PLACE_HINTS 16384u
 
 /* The machines of a pool never run at the same time, so they share working memory, too. */
 struct rf_pool_space {
     struct rf_buf bodies[RF_BODIES_MAX]; /* of the messages of the last step */
-    /* By the hash of a node id: the place at which a table of members had it last. */
-    uint16_t places[RF_PLACE_HINTS];
 };
 
 /* Node ids are random, but not in their low bits. */

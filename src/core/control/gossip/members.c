@@ -2,7 +2,6 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/prefetch.h"
 #include "core/control/gossip/member_codec.h"
 
 /* ---- Look-ups ------------------------------------------------------------------------------- */
@@ -72,27 +71,8 @@ static bool build_index(struct rf_members *members)
     return true;
 }
 
-static uint16_t *hint_of(const struct rf_members *members, uint64_t node)
-{
-    return &rf_member_pool_space(members->pool)->places[rf_node_hash(node) % RF_PLACE_HINTS];
-}
-
-void rf_members_prefetch(const struct rf_members *members, uint64_t node)
-{
-    uint16_t place = *hint_of(members, node);
-    if (place < members->n) {
-        rf_prefetch_line(&members->entries[place].node);
-        rf_prefetch_line(&members->pulses.list[place]);
-    }
-}
-
 struct rf_node_entry *rf_members_by_node(struct rf_members *members, uint64_t node)
 {
-    uint16_t *hint = hint_of(members, node);
-    /* The tables of one pool are nearly equal, and their own indexes are seldom in the cache. */
-    if (*hint < members->n && members->entries[*hint].node == node) {
-        return &members->entries[*hint];
-    }
     if (members->index_cap == 0 && !build_index(members)) {
         return NULL;
     }
@@ -101,7 +81,6 @@ struct rf_node_entry *rf_members_by_node(struct rf_members *members, uint64_t no
          at = (at + 1) & mask) {
         struct rf_node_entry *entry = &members->entries[members->by_node[at] - 1];
         if (entry->node == node) {
-            *hint = (uint16_t)(entry - members->entries);
             return entry;
         }
     }

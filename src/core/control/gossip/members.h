@@ -84,8 +84,6 @@ void rf_members_check(const struct rf_members *members);
 struct rf_node_entry *rf_members_by_name(const struct rf_members *members, const char *name);
 struct rf_node_entry *rf_members_by_node(struct rf_members *members, uint64_t node);
 struct rf_node_entry *rf_members_by_name_hash(struct rf_members *members, uint64_t hash);
-/* Lets the processor fetch the entry of a node, so that several look-ups wait for memory at the same time. */
-void rf_members_prefetch(const struct rf_members *members, uint64_t node);
 
 static inline const struct rf_member *rf_entry_member(const struct rf_node_entry *entry)
 {

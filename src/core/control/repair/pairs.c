@@ -2,7 +2,6 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
-#include "base/prefetch.h"
 #include "core/control/machine.h"
 #include "format/codec.h"
 #include "store_api/marks.h"
@@ -37,9 +36,6 @@ static uint32_t seek_pair(const struct rf_repair *repair, uint64_t table, uint64
     while (low < high) {
         uint32_t                       middle = low + (high - low) / 2;
         const struct rf_repair_status *status = &repair->pairs[middle].status;
-        rf_prefetch_line(
-            &repair->pairs[low + (middle - low) / 2]); /* the search reads one of these two next */
-        rf_prefetch_line(&repair->pairs[middle + (high - middle) / 2]);
         bool below = status->table != table ? status->table < table : status->partner < partner;
         low = below ? middle + 1 : low;
         high = below ? high : middle;

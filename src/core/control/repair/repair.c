@@ -61,9 +61,6 @@ static void update_absent(struct rf_control *control)
     }
     control->repair.absent_noted = true;
     for (uint32_t p = 0; p < control->repair.n_pairs; p++) {
-        rf_members_prefetch(&control->members, control->repair.pairs[p].status.partner);
-    }
-    for (uint32_t p = 0; p < control->repair.n_pairs; p++) {
         struct rf_repair_status *status = &control->repair.pairs[p].status;
         if (!rf_members_can_answer(&control->members, status->partner)) {
             status->error = no_answer;
