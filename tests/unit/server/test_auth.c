@@ -3,6 +3,7 @@
 #include "test_util.h"
 
 #include <openssl/sha.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "ring/map_rights.h"

@@ -464,7 +464,7 @@ static uint32_t count_open_questions(const struct bench *bench)
     uint32_t n = 0;
     for (uint32_t node = 0; node < NODES; node++) {
         for (uint32_t i = 0; i < RF_MOVE_SHARES; i++) {
-            n += bench->cluster.controls[node]->move.copies[i].copy.talk.answered != NULL;
+            n += bench->cluster.controls[node]->move.copies[i].copy.talk.initiator.answered != NULL;
         }
     }
     return n;
