@@ -121,9 +121,11 @@ static void start_host(void)
     require(rf_ok(rf_thread_init(&host.base, &server, 0)));
     host.base.on_timer = ignore_timer;
     host.base.loop.on_turn = answer_operations;
+    static struct rf_clients clients;
+    host.clients = &clients;
     require(rf_http_watches_open(&host));
     rf_crowd_init(&host);
-    host.clients.crowd.max = 1000;
+    host.clients->crowd.max = 1000;
     rf_events_init(&host);
     for (int i = 0; i < 3; i++) {
         rf_log(RF_LOG_ERROR, "example", "text=\"clients read this line as an event\"");
@@ -134,8 +136,8 @@ static void start_host(void)
 static void on_ready(struct rf_conn *conn)
 {
     require(rf_http_ops.adopt(&host, conn));
-    host.clients.conns->is_member = false;
-    require(rf_http2_begin(host.clients.conns));
+    host.clients->conns->is_member = false;
+    require(rf_http2_begin(host.clients->conns));
 }
 
 static size_t on_data(struct rf_conn *conn, struct rf_slice bytes)
@@ -157,10 +159,10 @@ static const struct rf_conn_callbacks until_ready = {
 
 static void check_limits(size_t heap_before)
 {
-    const struct rf_http_conn *http = host.clients.conns;
+    const struct rf_http_conn *http = host.clients->conns;
     uint64_t                   n_answers = 0;
     for (uint32_t i = 0; i < 6; i++) {
-        n_answers += host.clients.by_class[i];
+        n_answers += host.clients->by_class[i];
     }
     require(http == NULL || http->n_exchanges <= REQUESTS_MAX);
     require(host.queue.n <= REQUESTS_MAX + CANCELLED_MAX + 1 + n_answers);
@@ -192,24 +194,24 @@ static void end_client(int client, uint8_t choices, size_t heap_before)
         shutdown(client, SHUT_WR);
         run_turn(client, choices, heap_before);
     }
-    if (host.clients.conns != NULL) {
-        rf_events_hurry(host.clients.conns); /* as when a token is revoked */
+    if (host.clients->conns != NULL) {
+        rf_events_hurry(host.clients->conns); /* as when a token is revoked */
         uint64_t now_us = rf_loop_now(&host.base.loop).mono_us;
-        rf_http2.check_time(host.clients.conns, now_us + hour_us);
+        rf_http2.check_time(host.clients->conns, now_us + hour_us);
         run_turn(client, choices, heap_before);
     }
     close(client);
     run_turn(-1, READS_NOTHING, heap_before);
-    if (host.clients.conns != NULL) {
-        rf_conn_abort(host.clients.conns->conn, "");
+    if (host.clients->conns != NULL) {
+        rf_conn_abort(host.clients->conns->conn, "");
     }
     store_rests = false;
     run_turn(-1, READS_NOTHING, heap_before);
-    require(host.clients.conns == NULL && host.base.loop.n_conns == 0);
-    require(host.queue.n == 0 && host.queue.kept == 0 && host.clients.crowd.inside == 0);
+    require(host.clients->conns == NULL && host.base.loop.n_conns == 0);
+    require(host.queue.n == 0 && host.queue.kept == 0 && host.clients->crowd.inside == 0);
     require(server.client_bytes == 0 && server.n_clients == 0);
     for (uint32_t i = 0; i < RF_EVENT_READERS; i++) {
-        require(host.clients.readers[i].exchange == NULL);
+        require(host.clients->readers[i].exchange == NULL);
     }
 }
 
@@ -227,7 +229,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     size_t  piece = size / ((size_t)(choices >> PIECES_SHIFT) + 1) + 1;
     size_t  heap_before = __sanitizer_get_current_allocated_bytes();
     store_rests = (choices & STORE_RESTS) != 0;
-    memset(host.clients.by_class, 0, sizeof(host.clients.by_class));
+    memset(host.clients->by_class, 0, sizeof(host.clients->by_class));
     require(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, ends) == 0);
     require(rf_conn_accept(&host.base.loop, ends[0], NULL, &until_ready, NULL) != NULL);
     send_bytes(ends[1], preface, sizeof(preface));

@@ -146,7 +146,7 @@ static bool take_reload(struct rf_task *task, struct rf_thread *thread)
         rf_rights_swap(host, &reload->live.auth);
     }
     bool renews = reload->https != NULL;
-    swap_context(&host->clients.tls, &reload->https);
+    swap_context(&host->https, &reload->https);
     swap_context(&host->peers.server_tls, &reload->peer_server);
     swap_context(&host->peers.client_tls, &reload->peer_client);
     if (renews) {

@@ -532,15 +532,13 @@ void rf_shard_host_publish_stats(struct rf_shard_host *host)
         .store = rf_store_stats(host->store),
         .log_rests = host->log.rests,
         .job_rests = atomic_load(&host->background.rests),
-        .refused = host->clients.crowd.refused,
-        .limited = host->clients.quota.refused,
         .merges_off = host->background.merges_off,
         .hint_bytes = rf_store_table_bytes(host->store, RF_TABLE_HINTS),
     };
-    memcpy(stats.http_by_class, host->clients.by_class, sizeof(stats.http_by_class));
+    host->base.server->client_ops->count(host, &stats);
     uv_mutex_lock(&host->published_lock);
     host->published = stats;
-    move_latencies(&host->published_latencies, &host->clients.latencies);
+    move_latencies(&host->published_latencies, &host->latencies);
     uv_mutex_unlock(&host->published_lock);
     log_counters(
         host,
@@ -618,7 +616,7 @@ static struct rf_result make_contexts(struct rf_shard_host *host, char why[256])
 {
     struct rf_reload contexts = {0};
     RF_TRY(rf_contexts_make(&host->base.server->config, &contexts, why));
-    host->clients.tls = contexts.https;
+    host->https = contexts.https;
     host->peers.server_tls = contexts.peer_server;
     host->peers.client_tls = contexts.peer_client;
     rf_live_init(&host->live, &host->base.server->config, host->base.server->catalog.rights.auth);
@@ -693,14 +691,14 @@ void rf_shard_host_fini(struct rf_shard_host *host)
     rf_queue_fini(&host->queue);
     rf_watches_fini(&host->watches);
     rf_thread_fini(&host->base);
+    host->base.server->client_ops->release(host);
     rf_shard_free(host->shard);
     rf_mem_free(host->effects);
     rf_mem_free(host->table_bytes);
     rf_blob_drop(host->releases);
-    SSL_CTX_free(host->clients.tls);
+    SSL_CTX_free(host->https);
     SSL_CTX_free(host->peers.server_tls);
     SSL_CTX_free(host->peers.client_tls);
     rf_auth_drop(host->live.auth);
-    rf_buf_fini(&host->clients.body);
     uv_mutex_destroy(&host->published_lock);
 }

@@ -10,16 +10,10 @@
 #include "server/host/background.h"
 #include "server/host/shard_log.h"
 #include "server/host/server.h"
-#include "server/host/usage.h"
 
 #define RF_LINKS_MAX 8192u
 
-#define RF_EVENT_READERS 32u /* per thread */
-
-struct rf_exchange;
-struct rf_http_conn;
-struct rf_relay;
-struct rf_http_watches;
+struct rf_clients; /* server/http/clients.h */
 struct rf_link;
 
 struct rf_shard_host_stats {
@@ -31,77 +25,6 @@ struct rf_shard_host_stats {
     uint64_t              limited;    /* requests above the rate of their role or table */
     uint64_t              merges_off; /* 1 when merges are off */
     uint64_t              hint_bytes; /* of files and memtables with hints */
-};
-
-/* Operations on items that the machine works on; server/http/crowd.h. */
-struct rf_crowd {
-    uint32_t inside;
-    uint32_t max;       /* at a time */
-    uint64_t since_us;  /* when `max` was set */
-    uint64_t worked_us; /* by the thread's loop until then */
-    uint64_t sum_us;    /* time that the operations took that were answered since */
-    uint64_t n;         /* their number */
-    bool     was_full;  /* since then */
-    uint64_t full_us;   /* when it was full last */
-    uint64_t refused;   /* requests, since the start of the node */
-
-    struct rf_buf        refusal;      /* the whole answer */
-    struct rf_http_conn *first, *last; /* connections that rest, in the order in which that ends */
-    uv_timer_t           rest;
-    struct rf_http_conn *turn;     /* the connection that is read now, after its rest; NULL: none */
-    bool                 had_room; /* when that turn began */
-};
-
-/* The last refusal for a rate: server/http/quota.h. */
-struct rf_quota {
-    char     policy[128], state[128], retry[24]; /* header fields */
-    uint64_t refused;                            /* requests, since the start of the node */
-};
-
-/* A client of server/http/events.h. */
-struct rf_event_reader {
-    struct rf_exchange *exchange; /* NULL: the entry is free */
-    uint64_t            next;     /* number of the line that it gets next */
-    uint64_t            sent_us;  /* when it last got something */
-};
-
-/* Limits the lines that the log gets about failed requests. */
-struct rf_failure_log {
-    uint64_t second;   /* of the monotonic clock */
-    uint32_t n_logged; /* in that second */
-    uint64_t left_out; /* since the last line */
-};
-
-/* Written by server/http only. */
-struct rf_clients {
-    struct rf_quota        quota;
-    struct rf_listener     listener;
-    struct rf_listener     local; /* the unix socket; of the first shard only */
-    bool                   has_local;
-    struct rf_event_reader readers[RF_EVENT_READERS];
-    uv_timer_t             readers_timer;
-    struct rf_failure_log
-                         failures[2]; /* of status 500, and of the others, which may be many more */
-    SSL_CTX             *tls;
-    struct rf_http_conn *conns;
-    uint32_t             n_conns;
-    struct rf_exchange  *orphans; /* their clients are gone, and they still run */
-    struct rf_exchange  *spares;  /* memory of ended exchanges, for the next ones */
-    uint32_t             n_spares;
-    uv_timer_t           sweep;
-    uint64_t             request_number;
-    struct rf_usage      usage;
-    struct rf_histogram
-        latencies; /* of operations on items since the counters were last published, in microseconds */
-    struct rf_crowd         crowd;
-    struct rf_http_watches *watches; /* server/http/watch.c */
-    struct rf_relay        *relays;  /* server/http/relay.h */
-    uint32_t                n_relays;
-    uint64_t helper;    /* the node that has performed the last request for this one; 0: none has */
-    struct rf_buf body; /* scratch: of the response that is being made */
-    uint64_t      by_class[6]; /* answers: 2xx, 3xx, … */
-    uint64_t      date_s;      /* since the epoch: the time in `date` */
-    char          date[32];    /* for the Date header */
 };
 
 /* Written by peer_link.c only. */
@@ -131,9 +54,12 @@ struct rf_shard_host {
     uint64_t       layouts_logged; /* layout_refusals in the last line about them */
     struct rf_live live;
     struct rf_background background;
-    struct rf_clients    clients;
-    struct rf_links      peers;
-    bool                 drained; /* serves no clients any more */
+    struct rf_clients   *clients; /* from client_ops->open until client_ops->release */
+    SSL_CTX             *https;   /* for new connections of clients */
+    /* Of operations on items since the counters were last published, in microseconds. */
+    struct rf_histogram latencies;
+    struct rf_links     peers;
+    bool                drained; /* serves no clients any more */
     /* What other threads may read: a copy of the counters, renewed once a second. */
     uv_mutex_t                 published_lock;
     struct rf_shard_host_stats published;
@@ -213,8 +139,12 @@ struct rf_client_ops {
     void (*hurry)(struct rf_shard_host *host);
     /* The host has new TLS contexts: open connections lose what the revoked certificates gave them. */
     void (*check_certificates)(struct rf_shard_host *host);
+    /* Fills in the counters of answers and refusals. */
+    void (*count)(const struct rf_shard_host *host, struct rf_shard_host_stats *stats);
     void (*close)(struct rf_shard_host *host); /* accepts nobody; what is under way is answered */
     void (*fini)(struct rf_shard_host *host);  /* after the last connection has ended */
+    /* Frees host->clients, after the loop has closed the handles in it. */
+    void (*release)(struct rf_shard_host *host);
 };
 
 #endif

@@ -47,8 +47,8 @@ static void end_rights(struct rf_http_conn *http)
 /* A revoked certificate counts as one that has expired, which each request checks anyway. Returns whether it was revoked just now. */
 static bool note_revoked(struct rf_http_conn *http)
 {
-    bool revoked = http->role_end_ms > 1 &&
-                   rf_tls_client_revoked(rf_conn_ssl(http->conn), http->host->clients.tls);
+    bool revoked =
+        http->role_end_ms > 1 && rf_tls_client_revoked(rf_conn_ssl(http->conn), http->host->https);
     http->role_end_ms = revoked ? 1 : http->role_end_ms;
     return revoked;
 }
@@ -72,7 +72,7 @@ static void on_ready(struct rf_conn *conn)
                                            http->role, &http->role_end_ms)) {
         http->role[0] = 0;
     }
-    if (ssl != NULL && SSL_get_SSL_CTX(ssl) != http->host->clients.tls) {
+    if (ssl != NULL && SSL_get_SSL_CTX(ssl) != http->host->https) {
         (void)note_revoked(http); /* it was accepted before the last reload */
     }
     http->ready = true;
@@ -127,14 +127,14 @@ static void on_close(struct rf_conn *conn, const char *why)
     if (http->previous != NULL) {
         http->previous->next = http->next;
     } else {
-        rf_assert(host->clients.conns == http);
-        host->clients.conns = http->next;
+        rf_assert(host->clients->conns == http);
+        host->clients->conns = http->next;
     }
     if (http->next != NULL) {
         http->next->previous = http->previous;
     }
-    rf_assert(host->clients.n_conns != 0);
-    host->clients.n_conns--;
+    rf_assert(host->clients->n_conns != 0);
+    host->clients->n_conns--;
     atomic_fetch_sub(&host->base.server->n_clients, 1);
     rf_mem_free(http);
 }
@@ -183,7 +183,7 @@ static uint32_t connection_limit(const struct rf_shard_host *host)
 
 static void enlist(struct rf_http_conn *http)
 {
-    struct rf_clients *clients = &http->host->clients;
+    struct rf_clients *clients = http->host->clients;
     http->next = clients->conns;
     if (http->next != NULL) {
         http->next->previous = http;
@@ -248,7 +248,7 @@ static void on_client(void *user, int fd)
 {
     struct rf_shard_host *host = user;
     struct rf_server     *server = host->base.server;
-    struct rf_http_conn  *http = accept_conn(host, fd, host->clients.tls);
+    struct rf_http_conn  *http = accept_conn(host, fd, host->https);
     uint32_t              per_address = (uint32_t)host->live.max_connections_per_address;
     if (http == NULL) {
         return;
@@ -293,11 +293,11 @@ static void open_local(struct rf_shard_host *host)
 {
     char path[LOCAL_PATH_SIZE];
     char why[256];
-    rf_assert(host->base.number == 0 && !host->clients.has_local);
+    rf_assert(host->base.number == 0 && !host->clients->has_local);
     local_path(host, path);
-    host->clients.has_local = rf_ok(rf_listen_local(&host->clients.local, &host->base.loop.uv, path,
-                                                    on_local_client, host, why));
-    if (!host->clients.has_local) {
+    host->clients->has_local = rf_ok(rf_listen_local(&host->clients->local, &host->base.loop.uv,
+                                                     path, on_local_client, host, why));
+    if (!host->clients->has_local) {
         rf_log(RF_LOG_WARN, "no_admin_socket",
                "why=\"%s\" text=\"administration works only through listen.client\"", why);
     }
@@ -306,9 +306,9 @@ static void open_local(struct rf_shard_host *host)
 static void close_local(struct rf_shard_host *host)
 {
     char path[LOCAL_PATH_SIZE];
-    if (host->clients.has_local) {
-        host->clients.has_local = false;
-        rf_listener_close(&host->clients.local);
+    if (host->clients->has_local) {
+        host->clients->has_local = false;
+        rf_listener_close(&host->clients->local);
         local_path(host, path);
         (void)unlink(path); /* else the next start replaces it */
     }
@@ -391,7 +391,7 @@ static void on_sweep(uv_timer_t *timer)
     rf_shard_host_publish_stats(host);
     rf_links_sweep(host);
     rf_relay_sweep(host);
-    for (struct rf_http_conn *http = host->clients.conns; http != NULL; http = next) {
+    for (struct rf_http_conn *http = host->clients->conns; http != NULL; http = next) {
         next = http->next;
         sweep_one(http, now_us);
     }
@@ -403,7 +403,8 @@ static void on_sweep(uv_timer_t *timer)
 
 static struct rf_result open_clients(struct rf_shard_host *host, char ret_why[256])
 {
-    if (!rf_http_watches_open(host)) {
+    host->clients = RF_NEW(struct rf_clients);
+    if (host->clients == NULL || !rf_http_watches_open(host)) {
         return rf_result(RF_NO_MEMORY);
     }
     rf_crowd_init(host);
@@ -411,18 +412,18 @@ static struct rf_result open_clients(struct rf_shard_host *host, char ret_why[25
     if (host->base.number == 0) {
         open_local(host);
     }
-    uv_timer_init(&host->base.loop.uv, &host->clients.sweep);
-    host->clients.sweep.data = host;
-    uv_timer_start(&host->clients.sweep, on_sweep, 0, SWEEP_MAX_MS);
-    uv_unref((uv_handle_t *)&host->clients.sweep);
-    return rf_listen(&host->clients.listener, &host->base.loop.uv,
+    uv_timer_init(&host->base.loop.uv, &host->clients->sweep);
+    host->clients->sweep.data = host;
+    uv_timer_start(&host->clients->sweep, on_sweep, 0, SWEEP_MAX_MS);
+    uv_unref((uv_handle_t *)&host->clients->sweep);
+    return rf_listen(&host->clients->listener, &host->base.loop.uv,
                      host->base.server->config.listen.client, on_client, host, ret_why);
 }
 
 static void hurry_clients(struct rf_shard_host *host)
 {
     struct rf_http_conn *next = NULL;
-    for (struct rf_http_conn *http = host->clients.conns; http != NULL; http = next) {
+    for (struct rf_http_conn *http = host->clients->conns; http != NULL; http = next) {
         next = http->next;
         end_rights(http);
     }
@@ -432,7 +433,7 @@ static void hurry_clients(struct rf_shard_host *host)
 static void check_certificates(struct rf_shard_host *host)
 {
     struct rf_http_conn *next = NULL;
-    for (struct rf_http_conn *http = host->clients.conns; http != NULL; http = next) {
+    for (struct rf_http_conn *http = host->clients->conns; http != NULL; http = next) {
         const char *fault = member_fault(http);
         next = http->next;
         if (fault != NULL) {
@@ -448,10 +449,10 @@ static void check_certificates(struct rf_shard_host *host)
 static void close_clients(struct rf_shard_host *host)
 {
     struct rf_http_conn *next = NULL;
-    rf_listener_close(&host->clients.listener);
+    rf_listener_close(&host->clients->listener);
     close_local(host);
     rf_relay_close(host);
-    for (struct rf_http_conn *http = host->clients.conns; http != NULL; http = next) {
+    for (struct rf_http_conn *http = host->clients->conns; http != NULL; http = next) {
         next = http->next;
         http->protocol->drain(http);
         hurry(http);
@@ -465,11 +466,25 @@ static void close_clients(struct rf_shard_host *host)
 
 static void fini_clients(struct rf_shard_host *host)
 {
-    uv_close((uv_handle_t *)&host->clients.sweep, NULL);
+    uv_close((uv_handle_t *)&host->clients->sweep, NULL);
     rf_exchange_free_all(host);
     rf_crowd_fini(host);
     rf_events_fini(host);
     rf_http_watches_close(host);
+}
+
+static void release_clients(struct rf_shard_host *host)
+{
+    rf_buf_fini(&host->clients->body);
+    rf_mem_free(host->clients);
+    host->clients = NULL;
+}
+
+static void count_answers(const struct rf_shard_host *host, struct rf_shard_host_stats *stats)
+{
+    stats->refused = host->clients->crowd.refused;
+    stats->limited = host->clients->quota.refused;
+    memcpy(stats->http_by_class, host->clients->by_class, sizeof(stats->http_by_class));
 }
 
 const struct rf_client_ops rf_http_ops = {
@@ -479,6 +494,8 @@ const struct rf_client_ops rf_http_ops = {
     .changed = rf_watch_changed,
     .hurry = hurry_clients,
     .check_certificates = check_certificates,
+    .count = count_answers,
     .close = close_clients,
     .fini = fini_clients,
+    .release = release_clients,
 };

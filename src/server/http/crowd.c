@@ -18,12 +18,12 @@ static void on_look(uv_timer_t *timer);
 
 bool rf_crowd_is_full(const struct rf_shard_host *host)
 {
-    return host->clients.crowd.inside >= host->clients.crowd.max;
+    return host->clients->crowd.inside >= host->clients->crowd.max;
 }
 
 bool rf_crowd_has_spare(struct rf_shard_host *host)
 {
-    struct rf_crowd *crowd = &host->clients.crowd;
+    struct rf_crowd *crowd = &host->clients->crowd;
     bool             spare = crowd->inside < crowd->max / 2;
     crowd->was_full = crowd->was_full || !spare; /* lets the limit grow */
     return spare;
@@ -31,7 +31,7 @@ bool rf_crowd_has_spare(struct rf_shard_host *host)
 
 uint64_t rf_crowd_enter(struct rf_shard_host *host)
 {
-    struct rf_crowd *crowd = &host->clients.crowd;
+    struct rf_crowd *crowd = &host->clients->crowd;
     uint64_t         now_us = rf_loop_now(&host->base.loop).mono_us;
     crowd->inside++;
     if (rf_crowd_is_full(host)) {
@@ -51,7 +51,7 @@ static uint64_t within(uint64_t value, uint64_t least, uint64_t most)
  * thread that is idle most of the time waits for disks and other nodes, and serves more at the same speed. */
 static void adjust(struct rf_shard_host *host, uint64_t now_us)
 {
-    struct rf_crowd *crowd = &host->clients.crowd;
+    struct rf_crowd *crowd = &host->clients->crowd;
     uint64_t         most = (uint64_t)host->base.server->config.limits.max_requests;
     uint64_t aim_us = (uint64_t)host->base.server->config.limits.request_timeout_ms * 1000 / SHARE;
     bool     busy = (host->base.loop.worked_us - crowd->worked_us) * 2 > now_us - crowd->since_us;
@@ -62,7 +62,7 @@ static void adjust(struct rf_shard_host *host, uint64_t now_us)
 
 void rf_crowd_leave(struct rf_shard_host *host, uint64_t since_us)
 {
-    struct rf_crowd *crowd = &host->clients.crowd;
+    struct rf_crowd *crowd = &host->clients->crowd;
     uint64_t         now_us = rf_loop_now(&host->base.loop).mono_us;
     rf_assert(crowd->inside != 0 && now_us >= since_us);
     if (crowd->inside-- == crowd->max && crowd->first != NULL) {
@@ -85,7 +85,7 @@ void rf_crowd_leave(struct rf_shard_host *host, uint64_t since_us)
 /* The answer is made once. It has no Date, which a 5xx may leave out (RFC 9110, 6.6.1): each byte is encrypted and copied. */
 struct rf_slice rf_crowd_refusal(struct rf_shard_host *host)
 {
-    struct rf_crowd *crowd = &host->clients.crowd;
+    struct rf_crowd *crowd = &host->clients->crowd;
     crowd->refused++;
     if (crowd->refusal.size == 0 || crowd->refusal.failed) {
         struct rf_buf body = {0};
@@ -109,7 +109,7 @@ struct rf_slice rf_crowd_refusal(struct rf_shard_host *host)
 
 void rf_crowd_forget(struct rf_http_conn *http)
 {
-    struct rf_crowd *crowd = &http->host->clients.crowd;
+    struct rf_crowd *crowd = &http->host->clients->crowd;
     if (http->rests_until_us == 0) {
         return;
     }
@@ -127,7 +127,7 @@ void rf_crowd_forget(struct rf_http_conn *http)
 enum rf_verdict rf_crowd_judge(const struct rf_http_conn *http)
 {
     const struct rf_shard_host *host = http->host;
-    const struct rf_crowd      *crowd = &host->clients.crowd;
+    const struct rf_crowd      *crowd = &host->clients->crowd;
     if (crowd->turn != http) {
         return rf_crowd_is_full(host) || crowd->first != NULL ? RF_VERDICT_WAIT : RF_VERDICT_SERVE;
     }
@@ -145,7 +145,7 @@ bool rf_crowd_refuses(const struct rf_http_conn *http)
 
 bool rf_crowd_lasts(const struct rf_http_conn *http)
 {
-    const struct rf_crowd *crowd = &http->host->clients.crowd;
+    const struct rf_crowd *crowd = &http->host->clients->crowd;
     uint64_t               now_us = rf_loop_now(&http->host->base.loop).mono_us;
     return crowd->turn == http && http->for_items &&
            (rf_crowd_is_full(http->host) || now_us - crowd->full_us < PERIOD_US);
@@ -154,7 +154,7 @@ bool rf_crowd_lasts(const struct rf_http_conn *http)
 /* Reads what the connection has sent during its rest, and serves or refuses it. */
 static void take_turn(struct rf_http_conn *http)
 {
-    struct rf_crowd *crowd = &http->host->clients.crowd;
+    struct rf_crowd *crowd = &http->host->clients->crowd;
     crowd->turn = http;
     crowd->had_room = !rf_crowd_is_full(http->host);
     rf_conn_read_ahead(http->conn);
@@ -166,7 +166,7 @@ static void take_turn(struct rf_http_conn *http)
 static void on_look(uv_timer_t *timer)
 {
     struct rf_shard_host *host = timer->data;
-    struct rf_crowd      *crowd = &host->clients.crowd;
+    struct rf_crowd      *crowd = &host->clients->crowd;
     uint64_t              now_us = rf_loop_now(&host->base.loop).mono_us;
     struct rf_http_conn  *last = crowd->last;
     for (struct rf_http_conn *http = NULL; http != last && crowd->first != NULL;) {
@@ -184,7 +184,7 @@ static void on_look(uv_timer_t *timer)
 
 void rf_crowd_rest(struct rf_http_conn *http)
 {
-    struct rf_crowd *crowd = &http->host->clients.crowd;
+    struct rf_crowd *crowd = &http->host->clients->crowd;
     uint64_t         now_us = rf_loop_now(&http->host->base.loop).mono_us;
     crowd->was_full = crowd->was_full || rf_crowd_is_full(http->host);
     if (http->rests_until_us != 0) {
@@ -204,15 +204,15 @@ void rf_crowd_rest(struct rf_http_conn *http)
 void rf_crowd_init(struct rf_shard_host *host)
 {
     uint64_t most = (uint64_t)host->base.server->config.limits.max_requests;
-    host->clients.crowd.max = (uint32_t)(most < LEAST ? most : LEAST);
-    uv_timer_init(&host->base.loop.uv, &host->clients.crowd.rest);
-    host->clients.crowd.rest.data = host;
-    uv_unref((uv_handle_t *)&host->clients.crowd.rest);
+    host->clients->crowd.max = (uint32_t)(most < LEAST ? most : LEAST);
+    uv_timer_init(&host->base.loop.uv, &host->clients->crowd.rest);
+    host->clients->crowd.rest.data = host;
+    uv_unref((uv_handle_t *)&host->clients->crowd.rest);
 }
 
 void rf_crowd_fini(struct rf_shard_host *host)
 {
-    rf_assert(host->clients.crowd.first == NULL);
-    uv_close((uv_handle_t *)&host->clients.crowd.rest, NULL);
-    rf_buf_fini(&host->clients.crowd.refusal);
+    rf_assert(host->clients->crowd.first == NULL);
+    uv_close((uv_handle_t *)&host->clients->crowd.rest, NULL);
+    rf_buf_fini(&host->clients->crowd.refusal);
 }

@@ -71,7 +71,7 @@ static void on_look(uv_timer_t *timer)
     uint64_t              wall_ms = rf_loop_now(&host->base.loop).wall_ms;
     bool                  any = false;
     for (uint32_t i = 0; i < RF_EVENT_READERS; i++) {
-        struct rf_event_reader *reader = &host->clients.readers[i];
+        struct rf_event_reader *reader = &host->clients->readers[i];
         if (reader->exchange != NULL) {
             any = true;
             serve(reader,
@@ -98,7 +98,7 @@ static bool take_start(const struct rf_exchange *exchange, uint64_t *ret_next)
 
 void rf_events_begin(struct rf_exchange *exchange)
 {
-    struct rf_clients *clients = &exchange->host->clients;
+    struct rf_clients *clients = exchange->host->clients;
     uint64_t           next = 0;
     uint32_t           i = 0;
     while (i < RF_EVENT_READERS && clients->readers[i].exchange != NULL) {
@@ -133,7 +133,7 @@ void rf_events_begin(struct rf_exchange *exchange)
 void rf_events_hurry(struct rf_http_conn *http)
 {
     for (uint32_t i = 0; i < RF_EVENT_READERS && http->first != NULL; i++) {
-        struct rf_event_reader *reader = &http->host->clients.readers[i];
+        struct rf_event_reader *reader = &http->host->clients->readers[i];
         if (reader->exchange != NULL && reader->exchange->conn == http) {
             serve(reader, true);
         }
@@ -142,7 +142,7 @@ void rf_events_hurry(struct rf_http_conn *http)
 
 void rf_events_forget(struct rf_exchange *exchange)
 {
-    struct rf_event_reader *readers = exchange->host->clients.readers;
+    struct rf_event_reader *readers = exchange->host->clients->readers;
     uint32_t                i = 0;
     while (readers[i].exchange != exchange) {
         i++;
@@ -154,15 +154,15 @@ void rf_events_forget(struct rf_exchange *exchange)
 
 void rf_events_init(struct rf_shard_host *host)
 {
-    uv_timer_init(&host->base.loop.uv, &host->clients.readers_timer);
-    host->clients.readers_timer.data = host;
-    uv_unref((uv_handle_t *)&host->clients.readers_timer);
+    uv_timer_init(&host->base.loop.uv, &host->clients->readers_timer);
+    host->clients->readers_timer.data = host;
+    uv_unref((uv_handle_t *)&host->clients->readers_timer);
 }
 
 void rf_events_fini(struct rf_shard_host *host)
 {
     for (uint32_t i = 0; i < RF_EVENT_READERS; i++) {
-        rf_assert(host->clients.readers[i].exchange == NULL);
+        rf_assert(host->clients->readers[i].exchange == NULL);
     }
-    uv_close((uv_handle_t *)&host->clients.readers_timer, NULL);
+    uv_close((uv_handle_t *)&host->clients->readers_timer, NULL);
 }

@@ -33,25 +33,25 @@
 
 static struct rf_exchange *take_memory(struct rf_shard_host *host)
 {
-    struct rf_exchange *exchange = host->clients.spares;
+    struct rf_exchange *exchange = host->clients->spares;
     if (exchange == NULL) {
         return RF_NEW(struct rf_exchange);
     }
-    host->clients.spares = exchange->next;
-    host->clients.n_spares--;
+    host->clients->spares = exchange->next;
+    host->clients->n_spares--;
     *exchange = (struct rf_exchange){0};
     return exchange;
 }
 
 static void give_memory(struct rf_shard_host *host, struct rf_exchange *exchange)
 {
-    if (host->clients.n_spares == SPARES_MAX) {
+    if (host->clients->n_spares == SPARES_MAX) {
         rf_mem_free(exchange);
         return;
     }
-    exchange->next = host->clients.spares;
-    host->clients.spares = exchange;
-    host->clients.n_spares++;
+    exchange->next = host->clients->spares;
+    host->clients->spares = exchange;
+    host->clients->n_spares++;
 }
 
 struct rf_exchange *rf_exchange_new(struct rf_http_conn *http)
@@ -64,7 +64,7 @@ struct rf_exchange *rf_exchange_new(struct rf_http_conn *http)
     exchange->magic = RF_EXCHANGE_MAGIC;
     exchange->host = http->host;
     exchange->conn = http;
-    exchange->number = ++http->host->clients.request_number;
+    exchange->number = ++http->host->clients->request_number;
     if (http->last == NULL) {
         http->first = exchange;
     } else {
@@ -404,7 +404,7 @@ static void detach(struct rf_exchange *exchange)
     if (exchange->batch.is) {
         cut_batch(exchange);
     }
-    exchange->orphan_at = &exchange->host->clients.orphans;
+    exchange->orphan_at = &exchange->host->clients->orphans;
     exchange->next_orphan = *exchange->orphan_at;
     *exchange->orphan_at = exchange;
     if (exchange->next_orphan != NULL) {
@@ -414,11 +414,11 @@ static void detach(struct rf_exchange *exchange)
 
 void rf_exchange_free_all(struct rf_shard_host *host)
 {
-    rf_assert(host->clients.conns == NULL);
-    while (host->clients.orphans != NULL) {
-        free_exchange(host->clients.orphans);
+    rf_assert(host->clients->conns == NULL);
+    while (host->clients->orphans != NULL) {
+        free_exchange(host->clients->orphans);
     }
-    while (host->clients.spares != NULL) {
+    while (host->clients->spares != NULL) {
         rf_mem_free(take_memory(host));
     }
 }
@@ -519,8 +519,8 @@ static void note_time(const struct rf_item_op *op)
     bool                       read = client->kind == RF_CLIENT_GET;
     if (op->list == NULL && op->watch == NULL && !(read && op->then != NULL)) {
         uint64_t now_us = rf_loop_now(&host->base.loop).mono_us;
-        rf_histogram_record(&host->clients.latencies, now_us - op->entered_us);
-        rf_usage_time(&host->clients.usage, client->table, client->kind,
+        rf_histogram_record(&host->latencies, now_us - op->entered_us);
+        rf_usage_time(&host->clients->usage, client->table, client->kind,
                       read ? client->strong || client->quorum > 1 : !op->weak,
                       now_us - op->started_us);
     }
@@ -585,15 +585,15 @@ void rf_exchange_leave(struct rf_http_conn *http)
 static const char *date_of(struct rf_shard_host *host)
 {
     uint64_t now_s = rf_loop_now(&host->base.loop).wall_ms / 1000;
-    if (now_s != host->clients.date_s) {
+    if (now_s != host->clients->date_s) {
         time_t    seconds = (time_t)now_s;
         struct tm parts;
         gmtime_r(&seconds, &parts);
-        strftime(host->clients.date, sizeof(host->clients.date), "%a, %d %b %Y %H:%M:%S GMT",
+        strftime(host->clients->date, sizeof(host->clients->date), "%a, %d %b %Y %H:%M:%S GMT",
                  &parts);
-        host->clients.date_s = now_s;
+        host->clients->date_s = now_s;
     }
-    return host->clients.date;
+    return host->clients->date;
 }
 
 /* Adds the fields that the exchange has collected. */
@@ -603,7 +603,7 @@ static void add_fields(const struct rf_exchange *exchange, struct rf_http_respon
         rf_response_add(response, "Ringfort-Replicas", exchange->replicas);
     }
     if (response->status == 429 && exchange->limited) {
-        const struct rf_quota *quota = &exchange->host->clients.quota;
+        const struct rf_quota *quota = &exchange->host->clients->quota;
         rf_response_add(response, "Retry-After", quota->retry);
         rf_response_add(response, "RateLimit-Policy", quota->policy);
         rf_response_add(response, "RateLimit", quota->state);
@@ -673,9 +673,9 @@ void rf_exchange_answer(struct rf_exchange *exchange, uint16_t status, const cha
         rf_response_add(&response, field->name, field->value);
     }
     add_fields(exchange, &response);
-    host->clients.by_class[status / 100 % 6]++;
+    host->clients->by_class[status / 100 % 6]++;
     if (status >= 400) {
-        rf_usage_refusal(&host->clients.usage, exchange->principal, status);
+        rf_usage_refusal(&host->clients->usage, exchange->principal, status);
     }
     if (exchange->audited) {
         char id[40];
@@ -727,7 +727,7 @@ void rf_exchange_log_problem(const struct rf_exchange *exchange, enum rf_rc rc, 
     const char *text = detail != NULL ? detail : rf_rc_text(rc);
     bool        of_items = exchange->route != NULL && exchange->route->right == RF_RIGHT_ITEMS;
     if (status == 500 || (status > 500 && of_items)) {
-        struct rf_failure_log *log = &exchange->host->clients.failures[status != 500];
+        struct rf_failure_log *log = &exchange->host->clients->failures[status != 500];
         uint64_t               second = rf_loop_now(&exchange->host->base.loop).mono_us / 1000000;
         log->n_logged = second == log->second ? log->n_logged : 0;
         log->second = second;

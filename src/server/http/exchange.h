@@ -6,6 +6,7 @@
 #include "http/request.h"
 #include "http/response.h"
 #include "server/host/shard_host.h"
+#include "server/http/clients.h"
 #include "server/http/precondition.h"
 #include "server/http/router.h"
 

@@ -212,7 +212,7 @@ static size_t refuse_head(struct rf_exchange *exchange, struct rf_slice bytes, e
 /* Answers that the node has too much to do, after the answers to all earlier requests. */
 static void answer_refusal(struct rf_http_conn *http)
 {
-    http->host->clients.by_class[5]++;
+    http->host->clients->by_class[5]++;
     if (http->last != NULL) {
         http->last->n_refusals++;
         http->n_refusals++;

@@ -11,7 +11,7 @@
 static enum rf_rc refuse(struct rf_exchange *exchange, const struct rf_rate *rate, const char *kind,
                          const char *name, uint64_t wait_ns, char ret_detail[200])
 {
-    struct rf_quota   *quota = &exchange->host->clients.quota;
+    struct rf_quota   *quota = &exchange->host->clients->quota;
     unsigned long long limit = atomic_load(&rate->limit);
     unsigned long long wait_s = wait_ns / SECOND_NS + 1;
     snprintf(quota->policy, sizeof(quota->policy), "\"%s %s\";q=%llu;w=1", kind, name, limit);
@@ -28,7 +28,7 @@ static enum rf_rc refuse(struct rf_exchange *exchange, const struct rf_rate *rat
 void rf_quota_relay(struct rf_exchange *exchange, const char *policy, const char *state,
                     const char *retry)
 {
-    struct rf_quota *quota = &exchange->host->clients.quota;
+    struct rf_quota *quota = &exchange->host->clients->quota;
     exchange->limited = policy != NULL && state != NULL && retry != NULL;
     if (exchange->limited) {
         snprintf(quota->policy, sizeof(quota->policy), "%s", policy);

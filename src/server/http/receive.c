@@ -57,7 +57,7 @@ static enum rf_rc accept_head(struct rf_exchange *exchange, char ret_detail[200]
     }
     const struct rf_route *route = exchange->route;
     if (route->right == RF_RIGHT_ITEMS && rf_crowd_refuses(exchange->conn)) {
-        host->clients.crowd.refused++;
+        host->clients->crowd.refused++;
         return RF_OVERLOADED;
     }
     rc = rf_access_check(exchange, ret_detail);

@@ -243,7 +243,7 @@ static size_t on_data(struct rf_conn *conn, struct rf_slice bytes)
     }
     bool refused = is_refusal(&head, body);
     if (!refused || !ask(relay->host, task)) {
-        relay->host->clients.helper = refused ? 0 : relay->node;
+        relay->host->clients->helper = refused ? 0 : relay->node;
         answer(relay, task, &head, body);
     }
     rf_buf_fini(&head);
@@ -263,19 +263,19 @@ static bool is_over(const struct rf_relay *relay)
 static void on_close(struct rf_conn *conn, const char *why)
 {
     struct rf_relay  *relay = rf_conn_user(conn);
-    struct rf_relay **link = &relay->host->clients.relays;
+    struct rf_relay **link = &relay->host->clients->relays;
     struct task      *task = relay->task;
     (void)why;
     while (*link != relay) {
         link = &(*link)->next;
     }
     *link = relay->next;
-    relay->host->clients.n_relays--;
+    relay->host->clients->n_relays--;
     rf_admit_count(relay->host, 0, &relay->counted);
     if (task != NULL) {
         bool hangs = task->quick && relay->ended; /* by rf_relay_sweep */
         bool again = !hangs && (!relay->ready || task->exchange->method <= RF_HTTP_HEAD);
-        relay->host->clients.helper = 0;
+        relay->host->clients->helper = 0;
         if (is_over(relay)) {
             fail(task, relay->ready, RF_DRAINING, "the wait has ended early");
         } else if (!again || !ask(relay->host, task)) {
@@ -290,13 +290,13 @@ static const struct rf_conn_callbacks callbacks = {
 
 static struct rf_relay *dial(struct rf_shard_host *host, const struct rf_member *member)
 {
-    bool             full = host->clients.n_relays == RELAYS_MAX;
+    bool             full = host->clients->n_relays == RELAYS_MAX;
     struct rf_relay *relay =
         full || host->peers.client_tls == NULL ? NULL : RF_NEW(struct rf_relay);
     if (relay == NULL) {
         return NULL;
     }
-    *relay = (struct rf_relay){.host = host, .node = member->node, .next = host->clients.relays};
+    *relay = (struct rf_relay){.host = host, .node = member->node, .next = host->clients->relays};
     snprintf(relay->name, sizeof(relay->name), "%s", member->name);
     relay->conn = rf_conn_dial(&host->base.loop, member->peer_addr, 0, host->peers.client_tls,
                                &callbacks, relay);
@@ -305,8 +305,8 @@ static struct rf_relay *dial(struct rf_shard_host *host, const struct rf_member 
         return NULL;
     }
     rf_tls_ask_http(rf_conn_ssl(relay->conn));
-    host->clients.relays = relay;
-    host->clients.n_relays++;
+    host->clients->relays = relay;
+    host->clients->n_relays++;
     return relay;
 }
 
@@ -327,7 +327,7 @@ static bool may_ask(const struct rf_shard_host *host, const struct task *task, u
 static const struct rf_member *choose(const struct rf_shard_host *host, const struct task *task)
 {
     const struct rf_ring *ring = rf_shard_view(host->shard)->ring;
-    uint16_t              last = rf_ring_by_node(ring, host->clients.helper);
+    uint16_t              last = rf_ring_by_node(ring, host->clients->helper);
     if (last != RF_NO_MEMBER && may_ask(host, task, last)) {
         return &ring->members[last];
     }
@@ -344,7 +344,7 @@ static const struct rf_member *choose(const struct rf_shard_host *host, const st
 static bool may_wait(const struct rf_shard_host *host)
 {
     uint32_t n = 0;
-    for (const struct rf_relay *relay = host->clients.relays; relay != NULL; relay = relay->next) {
+    for (const struct rf_relay *relay = host->clients->relays; relay != NULL; relay = relay->next) {
         n += relay->task != NULL && relay->task->waits;
     }
     return n < WAITS_MAX;
@@ -358,7 +358,7 @@ static bool ask(struct rf_shard_host *host, struct task *task)
     if (member == NULL || (task->waits && !may_wait(host))) {
         return false;
     }
-    struct rf_relay *relay = host->clients.relays;
+    struct rf_relay *relay = host->clients->relays;
     while (relay != NULL && (relay->task != NULL || relay->ended || relay->node != member->node)) {
         relay = relay->next;
     }
@@ -429,7 +429,7 @@ static bool is_late(const struct rf_relay *relay, uint64_t now_us)
 void rf_relay_sweep(struct rf_shard_host *host)
 {
     uint64_t now_us = rf_loop_now(&host->base.loop).mono_us;
-    for (struct rf_relay *relay = host->clients.relays; relay != NULL; relay = relay->next) {
+    for (struct rf_relay *relay = host->clients->relays; relay != NULL; relay = relay->next) {
         if (is_late(relay, now_us) ||
             (relay->ready &&
              rf_tls_peer_fault(rf_conn_ssl(relay->conn), host->peers.server_tls) != NULL)) {
@@ -441,7 +441,7 @@ void rf_relay_sweep(struct rf_shard_host *host)
 
 void rf_relay_close(struct rf_shard_host *host)
 {
-    for (struct rf_relay *relay = host->clients.relays; relay != NULL; relay = relay->next) {
+    for (struct rf_relay *relay = host->clients->relays; relay != NULL; relay = relay->next) {
         if (relay->task == NULL || is_over(relay) || host->base.server->ended) {
             relay->ended = true;
             rf_conn_abort(relay->conn, "");

@@ -61,7 +61,7 @@ static void on_look(uv_timer_t *timer);
 /* Something is due in the bucket then. */
 static void expect(struct rf_shard_host *host, struct bucket *bucket, uint64_t due_us)
 {
-    struct rf_http_watches *watches = host->clients.watches;
+    struct rf_http_watches *watches = host->clients->watches;
     uint64_t                now_us = rf_loop_now(&host->base.loop).mono_us;
     bucket->due_us = due_us < bucket->due_us ? due_us : bucket->due_us;
     if (due_us < watches->due_us) {
@@ -80,7 +80,7 @@ static uint64_t due(const struct rf_watch *watch)
 /* Does what is due in the bucket. Reads begin only while there is room for requests. */
 static void look(struct rf_shard_host *host, struct bucket *bucket, uint64_t now_us)
 {
-    struct rf_http_watches *watches = host->clients.watches;
+    struct rf_http_watches *watches = host->clients->watches;
     bucket->due_us = UINT64_MAX;
     watches->next = bucket->first;
     while (watches->next != NULL) {
@@ -106,7 +106,7 @@ static void look(struct rf_shard_host *host, struct bucket *bucket, uint64_t now
 static void on_look(uv_timer_t *timer)
 {
     struct rf_shard_host   *host = timer->data;
-    struct rf_http_watches *watches = host->clients.watches;
+    struct rf_http_watches *watches = host->clients->watches;
     uint64_t                now_us = rf_loop_now(&host->base.loop).mono_us;
     watches->due_us = UINT64_MAX;
     for (uint32_t i = 0; i < BUCKETS; i++) {
@@ -122,7 +122,7 @@ static void on_look(uv_timer_t *timer)
 
 void rf_watch_begin(struct rf_item_op *op)
 {
-    struct rf_http_watches *watches = op->exchange->host->clients.watches;
+    struct rf_http_watches *watches = op->exchange->host->clients->watches;
     struct rf_watch        *watch = op->watch;
     struct bucket          *bucket = bucket_of(watches, op->token);
     rf_assert(watch->at == NULL && op->client.watched);
@@ -139,7 +139,7 @@ void rf_watch_begin(struct rf_item_op *op)
 void rf_watch_rest(struct rf_item_op *op, uint64_t read_us)
 {
     struct rf_watch *watch = op->watch;
-    struct bucket   *bucket = bucket_of(op->exchange->host->clients.watches, op->token);
+    struct bucket   *bucket = bucket_of(op->exchange->host->clients->watches, op->token);
     rf_assert(watch->at != NULL);
     rf_assert(op->state == RF_OP_DONE && !watch->rests);
     watch->rests = true;
@@ -154,7 +154,7 @@ void rf_watch_forget(struct rf_item_op *op)
         return;
     }
     if (watch->at != NULL) {
-        struct rf_http_watches *watches = op->exchange->host->clients.watches;
+        struct rf_http_watches *watches = op->exchange->host->clients->watches;
         rf_assert(watches->n != 0 && *watch->at == watch);
         watches->n--;
         watches->next = watches->next == watch ? watch->next : watches->next;
@@ -171,7 +171,7 @@ void rf_watch_forget(struct rf_item_op *op)
 
 static void all_changed(struct rf_shard_host *host, uint64_t now_us)
 {
-    struct rf_http_watches *watches = host->clients.watches;
+    struct rf_http_watches *watches = host->clients->watches;
     for (uint32_t i = 0; i < BUCKETS; i++) {
         struct bucket *bucket = &watches->buckets[i];
         for (struct rf_watch *watch = bucket->first; watch != NULL; watch = watch->next) {
@@ -185,7 +185,7 @@ static void all_changed(struct rf_shard_host *host, uint64_t now_us)
 
 void rf_watch_changed(struct rf_shard_host *host, uint64_t token, bool any)
 {
-    struct rf_http_watches *watches = host->clients.watches;
+    struct rf_http_watches *watches = host->clients->watches;
     uint64_t                now_us = rf_loop_now(&host->base.loop).mono_us;
     struct bucket          *bucket = bucket_of(watches, token);
     if (watches->n == 0) {
@@ -229,7 +229,7 @@ void rf_watch_hurry(struct rf_http_conn *http)
 bool rf_http_watches_open(struct rf_shard_host *host)
 {
     struct rf_http_watches *watches = RF_NEW(struct rf_http_watches);
-    host->clients.watches = watches;
+    host->clients->watches = watches;
     if (watches == NULL) {
         return false;
     }
@@ -246,17 +246,17 @@ bool rf_http_watches_open(struct rf_shard_host *host)
 static void on_closed(uv_handle_t *handle)
 {
     struct rf_shard_host *host = handle->data;
-    rf_mem_free(host->clients.watches);
-    host->clients.watches = NULL;
+    rf_mem_free(host->clients->watches);
+    host->clients->watches = NULL;
 }
 
 void rf_http_watches_close(struct rf_shard_host *host)
 {
     for (uint32_t i = 0; i < BUCKETS; i++) { /* of clients that left while a read was under way */
-        while (host->clients.watches->buckets[i].first != NULL) {
-            rf_watch_forget(host->clients.watches->buckets[i].first->op);
+        while (host->clients->watches->buckets[i].first != NULL) {
+            rf_watch_forget(host->clients->watches->buckets[i].first->op);
         }
     }
-    rf_assert(host->clients.watches->n == 0);
-    uv_close((uv_handle_t *)&host->clients.watches->timer, on_closed);
+    rf_assert(host->clients->watches->n == 0);
+    uv_close((uv_handle_t *)&host->clients->watches->timer, on_closed);
 }

@@ -65,7 +65,7 @@ static void start_threads(struct rf_server *server)
         host->base.on_timer = on_timer;
         rf_live_init(&host->live, &server->config, server->catalog.rights.auth);
         assert_rc_ok(rf_contexts_make(&server->config, &contexts, why));
-        host->clients.tls = contexts.https;
+        host->https = contexts.https;
         host->peers.server_tls = contexts.peer_server;
         host->peers.client_tls = contexts.peer_client;
     }
@@ -89,7 +89,7 @@ static void stop_threads(struct rf_server *server)
         struct rf_shard_host *host = &server->shard_hosts[s];
         rf_thread_fini(&host->base);
         rf_auth_drop(host->live.auth);
-        SSL_CTX_free(host->clients.tls);
+        SSL_CTX_free(host->https);
         SSL_CTX_free(host->peers.server_tls);
         SSL_CTX_free(host->peers.client_tls);
     }

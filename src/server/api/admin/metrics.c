@@ -295,7 +295,7 @@ static void put_times(struct rf_buf *body, const char *labels, const struct rf_s
     uint64_t sum_us = 0;
     uint64_t count = 0;
     for (uint32_t s = 0; s < server->n_shards; s++) {
-        const struct rf_usage *usage = &server->shard_hosts[s].clients.usage;
+        const struct rf_usage *usage = &server->shard_hosts[s].clients->usage;
         for (uint32_t t = 0; t <= RF_USAGE_TABLES; t++) {
             const struct rf_times *times = &usage->tables[t].by[kind][strong];
             if (atomic_load(&usage->tables[t].table) != table) {
@@ -370,7 +370,7 @@ static uint64_t sum_refusals(const struct rf_server *server, const char *princip
 {
     uint64_t sum = 0;
     for (uint32_t s = 0; s < server->n_shards; s++) {
-        const struct rf_usage *usage = &server->shard_hosts[s].clients.usage;
+        const struct rf_usage *usage = &server->shard_hosts[s].clients->usage;
         uint32_t               n = atomic_load(&usage->n_clients);
         for (uint32_t c = 0; c < n; c++) {
             bool same = strcmp(usage->clients[c].principal, principal) == 0;
@@ -384,7 +384,7 @@ static uint64_t sum_refusals(const struct rf_server *server, const char *princip
 static bool is_listed(const struct rf_server *server, uint32_t thread, const char *principal)
 {
     for (uint32_t s = 0; s < thread; s++) {
-        const struct rf_usage *usage = &server->shard_hosts[s].clients.usage;
+        const struct rf_usage *usage = &server->shard_hosts[s].clients->usage;
         uint32_t               n = atomic_load(&usage->n_clients);
         for (uint32_t c = 0; c < n; c++) {
             if (strcmp(usage->clients[c].principal, principal) == 0) {
@@ -402,7 +402,7 @@ static void put_refusals(struct rf_buf *body, const struct rf_server *server)
         body, name, "counter",
         "Requests refused with this status, by the id of the client's token; \"\" when it is not known.");
     for (uint32_t s = 0; s < server->n_shards; s++) {
-        const struct rf_usage *usage = &server->shard_hosts[s].clients.usage;
+        const struct rf_usage *usage = &server->shard_hosts[s].clients->usage;
         uint32_t               n = atomic_load(&usage->n_clients);
         for (uint32_t i = 0; i < n * RF_REFUSAL_KINDS; i++) {
             const char *principal = usage->clients[i / RF_REFUSAL_KINDS].principal;

@@ -91,7 +91,7 @@ void rf_api_item_problem(struct rf_item_op *op, enum rf_rc rc, const char *detai
     }
     rf_exchange_id(op->exchange, id);
     rf_exchange_log_problem(op->exchange, rc, detail, id);
-    rf_usage_refusal(&op->exchange->host->clients.usage, op->exchange->principal, rf_rc_http(rc));
+    rf_usage_refusal(&op->exchange->host->clients->usage, op->exchange->principal, rf_rc_http(rc));
     rf_problem_json(&body, rc, detail, id, rf_slice_str(extra == NULL ? "" : extra));
     put_result(op, rf_rc_http(rc), rf_buf_slice(&body));
     rf_buf_fini(&body);

@@ -431,7 +431,7 @@ static void quote(const char tag[RF_TAG_SIZE], char ret_quoted[RF_TAG_SIZE + 2])
 
 void rf_api_item_answer(struct rf_item_op *op, const struct rf_reply *reply)
 {
-    struct rf_buf       *body = &op->exchange->host->clients.body;
+    struct rf_buf       *body = &op->exchange->host->clients->body;
     uint16_t             status = op->client.kind == RF_CLIENT_PUT ? 201 : 200;
     enum rf_rc           rc = code_of(op, reply);
     char                 tag[RF_TAG_SIZE] = "";

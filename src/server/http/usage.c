@@ -1,4 +1,4 @@
-#include "server/host/usage.h"
+#include "server/http/usage.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 /* What /metrics shows of each table and each client: how long operations on items take, and requests that were refused. Each thread
  * writes numbers of its own and takes no lock; any thread may read them. */
-#ifndef RF_SERVER_HOST_USAGE_H
-#define RF_SERVER_HOST_USAGE_H
+#ifndef RF_SERVER_HTTP_USAGE_H
+#define RF_SERVER_HTTP_USAGE_H
 
 #include <stdatomic.h>
 
