@@ -312,6 +312,7 @@ static struct rf_plugin_use start_server(const char *table)
 {
     struct rf_plugin_use use = use_of(table);
     rf_quarantine_open(dir);
+    rf_quarantine_note_start();
     rf_quarantine_admit(&use);
     return use;
 }
