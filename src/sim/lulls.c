@@ -90,6 +90,10 @@ void rf_sim_play_lulls(struct rf_sim *sim)
     for (uint32_t burst = 0; burst < BURSTS && !sim->result.violated; burst++) {
         rf_sim_until(sim, sim->now_us + (uint64_t)sim->options.seconds * 1000000 / BURSTS);
         lull(sim);
+        /* A server reads the expected version within the request that replaces it, so that read never spans a lull. */
+        for (uint32_t c = 0; c < sim->n_clients && sim->options.conditional; c++) {
+            sim->clients[c].has_context = false;
+        }
         rf_sim_begin_load(sim);
     }
 }

@@ -26,7 +26,26 @@ static bool is_owner(const struct rf_sim *sim, uint32_t index)
     return sim->nodes[index].up && rf_sim_state_of(sim, &sim->nodes[index]) == RF_MEMBER_NORMAL;
 }
 
-/* Returns the keys that are still on a disk. One owner at least keeps its table files, or no cluster would be left. */
+/* A bit for each key of which a running node without tokens has a row, as a cancelled join leaves it. After an accepted loss the
+ * owners take such a row even if it was deleted since, because it may as well be the last copy. */
+static uint64_t keys_on_spares(const struct rf_sim *sim, const struct rf_view *view)
+{
+    uint64_t keys = 0;
+    for (uint32_t i = 0; i < sim->n_nodes; i++) {
+        for (uint32_t k = 0; k < sim->n_keys && sim->nodes[i].up && !is_owner(sim, i); k++) {
+            char            space[16];
+            struct rf_slice key = rf_sim_key(k, space);
+            struct rf_row   row = {0};
+            (void)rf_sim_store_get(sim->nodes[i].store, RF_SIM_TABLE, key,
+                                   rf_ring_token(view->ring->seed, key), &row);
+            keys |= (uint64_t)rf_row_exists(&row) << k;
+            rf_blob_drop(row.blob);
+        }
+    }
+    return keys;
+}
+
+/* Returns the keys that must read as before. One owner at least keeps its table files, or no cluster would be left. */
 static uint64_t break_disks(struct rf_sim *sim)
 {
     bool     kept[64] = {false};
@@ -37,7 +56,8 @@ static uint64_t break_disks(struct rf_sim *sim)
     for (uint32_t i = 0; i < sim->n_nodes; i++) {
         kept[i] = i == keeper || !is_owner(sim, i) || rf_sim_chance(sim, 500000);
     }
-    uint64_t keys = keys_of(sim, rf_sim_view_of(sim, sim->nodes[keeper].control), kept);
+    const struct rf_view *view = rf_sim_view_of(sim, sim->nodes[keeper].control);
+    uint64_t              keys = keys_of(sim, view, kept) & ~keys_on_spares(sim, view);
     for (uint32_t i = 0; i < sim->n_nodes; i++) {
         struct rf_sim_node *node = &sim->nodes[i];
         bool loses_log = sim->options.engine && is_owner(sim, i) && rf_sim_chance(sim, 500000);
