@@ -525,9 +525,8 @@ void rf_survey_stored(struct rf_control *control, const struct rf_store_done *do
     if (!answered || survey->differs || done->status == RF_STORE_FAILED) {
         finish(control, survey, true);
     } else if (done->kind == RF_STORE_APPLY || done->kind == RF_STORE_INGEST) {
-        rf_buf_append_slice(&survey->found, done->kind == RF_STORE_INGEST
-                                                ? done->as.list_losses.losses
-                                                : rf_slice(NULL, 0));
+        rf_buf_append_slice(&survey->found, done->kind == RF_STORE_INGEST ? done->as.ingest.deferred
+                                                                          : rf_slice(NULL, 0));
         survey->n_open--;
         apply_more(control, survey);
     } else if (done->kind == RF_STORE_SCAN) {

@@ -18,9 +18,11 @@ struct rf_survey;
 typedef void rf_survey_end(struct rf_control *control, struct rf_survey *survey);
 
 struct rf_survey {
-    void    *context; /* its owner, for `end` */
-    uint8_t  handle;  /* by which the store's completions find it */
-    uint32_t number;  /* of the question: answers to former ones are void */
+    void *context; /* its owner, for `end` */
+    /* Its index in rf_repair.surveys, by which completions find it. The handle is also part of the peer protocol: it travels in the
+     * `attempt` bits of a request id, and the peer tells this node's sessions apart by it (find_responder). It cannot move to other bits. */
+    uint8_t  handle;
+    uint32_t number; /* of the question: answers to former ones are void */
     bool     asking;
     struct rf_share
                    share; /* only partitions with such tokens are asked, and only their ids count */
