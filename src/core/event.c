@@ -13,6 +13,34 @@ struct rf_effect *rf_effect_add(struct rf_effects *effects, enum rf_effect_kind 
     return effect;
 }
 
+struct rf_map_entry rf_map_entry_make(const char *name, struct rf_slice definition,
+                                      struct rf_slice previous)
+{
+    struct rf_buf bytes = {0};
+    size_t        name_size = strlen(name) + 1;
+    rf_assert(name_size > 1);
+    rf_blob_begin(&bytes);
+    rf_buf_append(&bytes, name, name_size);
+    rf_buf_append_slice(&bytes, definition);
+    rf_buf_append_slice(&bytes, previous);
+    struct rf_blob *blob = rf_blob_end(&bytes);
+    if (blob == NULL) {
+        return (struct rf_map_entry){0};
+    }
+    return (struct rf_map_entry){
+        .name = (const char *)blob->data,
+        .definition = rf_slice(blob->data + name_size, definition.size),
+        .previous = rf_slice(blob->data + name_size + definition.size, previous.size),
+        .blob = blob,
+    };
+}
+
+struct rf_map_entry rf_map_entry_take(const struct rf_map_entry *entry)
+{
+    (void)rf_blob_take(entry->blob);
+    return *entry;
+}
+
 void rf_event_drop(const struct rf_event *event)
 {
     switch (event->kind) {
@@ -29,7 +57,7 @@ void rf_event_drop(const struct rf_event *event)
         rf_view_drop(event->as.view);
         break;
     case RF_EV_TOPOLOGY:
-        rf_blob_drop(event->as.topology.table);
+        rf_blob_drop(event->as.topology.entry.blob);
         break;
     case RF_EV_TICK:
     case RF_EV_ALIVE:

@@ -76,23 +76,36 @@ enum rf_topology_command {
     RF_TOPOLOGY_REPLACE, /* plans that `node` takes the place of `instead_of`, which leaves for good */
     RF_TOPOLOGY_COMMIT,  /* begins with all planned changes */
     RF_TOPOLOGY_CANCEL,  /* drops the changes under way, or else the planned ones */
-    RF_TOPOLOGY_DEFINE,  /* `table` gets this definition: ring/map_tables.h */
+    RF_TOPOLOGY_DEFINE,  /* the table `entry` gets its definition: ring/map_tables.h */
     RF_TOPOLOGY_RESHAPE, /* the same when its copies, quorums or placement change: a step begins */
-    RF_TOPOLOGY_DROP,    /* drops `table` */
-    RF_TOPOLOGY_GRANT,   /* `table` is a role or token, with its text: ring/map_rights.h */
+    RF_TOPOLOGY_DROP,    /* drops the table `entry` */
+    RF_TOPOLOGY_GRANT,   /* the role or token `entry` gets its definition: ring/map_rights.h */
     RF_TOPOLOGY_RECOVER, /* goes on without the owners that are dead, when those that live are no majority; after CONFIRM */
     RF_TOPOLOGY_CONFIRM, /* changes nothing, and is over when all live members serve requests with the present map */
 };
+
+/* The table, role or token that a command changes. All zero for commands about nodes. */
+struct rf_map_entry {
+    const char     *name;
+    struct rf_slice definition; /* empty for DROP, and for a GRANT that removes the role or token */
+    struct rf_slice previous;   /* RESHAPE: the definition that holds until the rows are streamed */
+    struct rf_blob *blob;       /* one reference; owns the three above */
+};
+
+/* Copies its arguments into a new blob. Without memory, the entry is all zero. */
+struct rf_map_entry rf_map_entry_make(const char *name, struct rf_slice definition,
+                                      struct rf_slice previous);
+/* The same entry, with one more reference to its blob. */
+struct rf_map_entry rf_map_entry_take(const struct rf_map_entry *entry);
 
 struct rf_map_command {
     enum rf_topology_command command;
     uint64_t                 ticket; /* comes back in RF_FX_TOPOLOGY; not 0 */
     uint64_t                 node, instead_of;
-    /* DEFINE, DROP, GRANT: the name, a NUL, the definition. RESHAPE: the name, a NUL, the definition until then, a NUL, the new one.
-     * One reference */
-    struct rf_blob *table;
-    uint64_t
-             before; /* DEFINE, RESHAPE: rf_map_table_digest of the table for which the definition was checked; GRANT: rf_map_right_digest */
+    struct rf_map_entry      entry; /* DEFINE, RESHAPE, DROP, GRANT */
+    /* The digest of the entry against which the definition was checked: rf_map_table_digest for DEFINE and RESHAPE,
+     * rf_map_right_digest for GRANT. The command is refused if another one has changed the entry since. */
+    uint64_t before;
     uint64_t places, next_places; /* DEFINE, RESHAPE: as in struct rf_map_table */
 };
 

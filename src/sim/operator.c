@@ -233,7 +233,6 @@ static void reshape(struct rf_sim *sim)
     const struct rf_map       *map = node->up ? rf_control_map(node->control) : &sim->map;
     const struct rf_map_table *table = rf_map_table(map, sim->table.name);
     char                       present[4] = {0};
-    struct rf_buf              text = {0};
     if (!node->up || map->epoch == 0) {
         return;
     }
@@ -242,14 +241,12 @@ static void reshape(struct rf_sim *sim)
     if (table != NULL) {
         memcpy(present, table->text->data, 3);
     }
-    rf_buf_append(&text, sim->table.name, strlen(sim->table.name) + 1);
-    rf_buf_append(&text, present, sizeof(present));
-    rf_buf_append(&text, next, 3);
+    struct rf_map_entry entry =
+        rf_map_entry_make(sim->table.name, rf_slice_str(next), rf_slice_str(present));
     struct rf_event event = {.as.topology = {.command = RF_TOPOLOGY_RESHAPE,
-                                             .table = rf_blob_copy(rf_buf_slice(&text)),
+                                             .entry = entry,
                                              .before = rf_map_table_digest(map, sim->table.name)}};
-    rf_buf_fini(&text);
-    rf_assert(event.as.topology.table != NULL);
+    rf_assert(entry.blob != NULL);
     give(sim, node, &event);
 }
 

@@ -203,34 +203,26 @@ static void check_hooks(const struct rf_catalog *catalog, const struct rf_server
     forget(&parsed);
 }
 
-/* The table for RF_TOPOLOGY_RESHAPE. NULL without memory. */
-static struct rf_blob *join_texts(const struct rf_server_table *before, const struct rf_blob *table)
+/* The entry for RF_TOPOLOGY_RESHAPE, which also has the definition in use. All zero without memory. */
+static struct rf_map_entry with_previous(const struct rf_map_entry    *table,
+                                         const struct rf_server_table *before)
 {
-    const struct rf_blob *present = before->definition != NULL ? before->definition : before->file;
-    size_t                used = strlen((const char *)table->data) + 1;
-    struct rf_buf         all = {0};
-    if (present == NULL) {
-        return NULL;
+    const struct rf_blob *previous = before->definition != NULL ? before->definition : before->file;
+    if (previous == NULL) {
+        return (struct rf_map_entry){0};
     }
-    rf_buf_append(&all, table->data, used);
-    rf_buf_append(&all, present->data, present->size);
-    rf_buf_append(&all, "", 1);
-    rf_buf_append(&all, table->data + used, table->size - used);
-    struct rf_blob *joined = all.failed ? NULL : rf_blob_copy(rf_buf_slice(&all));
-    rf_buf_fini(&all);
-    return joined;
+    return rf_map_entry_make(table->name, table->definition,
+                             rf_slice(previous->data, previous->size));
 }
 
-enum rf_rc rf_defined_check(struct rf_catalog *catalog, struct rf_blob *table, uint32_t n_owners,
-                            struct rf_map_command *ret_command, char ret_why[320])
+enum rf_rc rf_defined_check(struct rf_catalog *catalog, const struct rf_map_entry *table,
+                            uint32_t n_owners, struct rf_map_command *ret_command,
+                            char ret_why[320])
 {
-    const char                   *name = (const char *)table->data;
-    size_t                        used = strlen(name) + 1;
+    const char                   *name = table->name;
     const struct rf_server_table *before = rf_catalog_find(catalog, name);
-    struct rf_server_table       *made =
-        make_table(catalog, "", 1, rf_slice(table->data + used, table->size - used));
-    enum rf_rc rc = made == NULL ? RF_NO_MEMORY : RF_INVALID_VALUE;
-    rf_assert(used > 1 && used <= table->size);
+    struct rf_server_table       *made = make_table(catalog, "", 1, table->definition);
+    enum rf_rc                    rc = made == NULL ? RF_NO_MEMORY : RF_INVALID_VALUE;
     snprintf(ret_why, 320, "out of memory");
     if (made == NULL) {
         return rc;
@@ -238,7 +230,7 @@ enum rf_rc rf_defined_check(struct rf_catalog *catalog, struct rf_blob *table, u
     if (before != NULL && before->config.n != 0 && same_placement(before, made)) {
         rf_tables_set_places(made, before->places);
     }
-    check_hooks(catalog, before, rf_slice(table->data + used, table->size - used), made);
+    check_hooks(catalog, before, table->definition, made);
     if (made->problem[0] == 0 && made->view.name[0] != 0 && strcmp(made->view.name, name) != 0) {
         snprintf(ret_why, 320, "the definition is that of a table '%s'", made->view.name);
     } else {
@@ -258,15 +250,15 @@ enum rf_rc rf_defined_check(struct rf_catalog *catalog, struct rf_blob *table, u
             (unsigned)made->config.n, n_owners);
         rc = RF_CONFLICT;
     }
-    struct rf_blob *text = rc != RF_OK ? NULL
-                           : moves     ? join_texts(before, table)
-                                       : rf_blob_take(table);
+    if (rc == RF_OK) {
+        ret_command->entry = moves ? with_previous(table, before) : rf_map_entry_take(table);
+        rc = ret_command->entry.blob == NULL ? RF_NO_MEMORY : RF_OK;
+    }
     ret_command->command = moves ? RF_TOPOLOGY_RESHAPE : RF_TOPOLOGY_DEFINE;
-    ret_command->table = text;
     ret_command->places = moves ? before->places : made->places;
     ret_command->next_places = moves ? made->places : 0;
     rf_server_table_drop(made);
-    return rc == RF_OK && text == NULL ? RF_NO_MEMORY : rc;
+    return rc;
 }
 
 /* ---- The file ----------------------------------------------------------------------------- */

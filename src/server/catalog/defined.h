@@ -32,10 +32,11 @@ struct rf_followed {
 struct rf_followed rf_defined_follow(struct rf_catalog *catalog, const struct rf_map *map,
                                      rf_table_replaced_fn *replaced, void *user);
 /* Can the table get this definition? RF_OK; RF_INVALID_VALUE, RF_CONFLICT or RF_NO_MEMORY with a sentence.
- * @param table the name, a NUL, and the definition  @param n_owners nodes with data
- * @param ret_command RF_TOPOLOGY_DEFINE, or RESHAPE when rows have to move for it; the caller drops the reference to its table
+ * @param n_owners nodes with data
+ * @param ret_command RF_TOPOLOGY_DEFINE, or RESHAPE when rows have to move for it; with RF_OK, the caller owns a reference to its entry
  * Blocks: loads plugins. */
-enum rf_rc rf_defined_check(struct rf_catalog *catalog, struct rf_blob *table, uint32_t n_owners,
-                            struct rf_map_command *ret_command, char ret_why[320]);
+enum rf_rc rf_defined_check(struct rf_catalog *catalog, const struct rf_map_entry *table,
+                            uint32_t n_owners, struct rf_map_command *ret_command,
+                            char ret_why[320]);
 
 #endif

@@ -196,21 +196,19 @@ static enum rf_rc check_token(const struct rf_map *map, const char *id, bool kno
 }
 
 enum rf_rc rf_rights_check(const struct rf_map *map, const struct rf_tokens *file,
-                           const struct rf_blob *right, char ret_why[320])
+                           const struct rf_map_entry *right, char ret_why[320])
 {
-    const char *name = (const char *)right->data;
+    const char *name = right->name;
     const char *role = name_of(name, RF_RIGHTS_ROLE);
     const char *id = name_of(name, RF_RIGHTS_TOKEN);
-    size_t      used = strlen(name) + 1;
-    bool        removed = used == right->size;
+    bool        removed = right->definition.size == 0;
     bool        known = rf_map_right_digest(map, name) != 0;
     rf_assert((role == NULL) != (id == NULL));
     if (role != NULL) {
         return check_role(map, role, known, removed, ret_why);
     }
     if (!removed) {
-        return check_token(map, id, known, rf_slice(right->data + used, right->size - used),
-                           ret_why);
+        return check_token(map, id, known, right->definition, ret_why);
     }
     if (!known) {
         bool own = in_file(file, id);

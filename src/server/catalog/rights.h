@@ -5,6 +5,7 @@
 #ifndef RF_SERVER_CATALOG_RIGHTS_H
 #define RF_SERVER_CATALOG_RIGHTS_H
 
+#include "core/event.h"
 #include "server/catalog/catalog.h"
 
 #define RF_RIGHTS_ROLE "role/"
@@ -20,10 +21,10 @@ bool rf_rights_join(struct rf_catalog *catalog);
 /* Takes the roles and tokens of a map, and joins them with the file's. False without memory. Thread: control's. */
 bool rf_rights_follow(struct rf_catalog *catalog, const struct rf_map *map);
 /* Can the cluster get this role or token, or lose it? RF_OK; RF_INVALID_VALUE, RF_NOT_FOUND or RF_CONFLICT with a sentence.
- * @param file what the node's tokens file has; @param right the name, a NUL, and its text, which is valid; an empty one removes it.
+ * @param file what the node's tokens file has; @param right its definition is valid; an empty one removes it.
  * Thread: any. */
 enum rf_rc rf_rights_check(const struct rf_map *map, const struct rf_tokens *file,
-                           const struct rf_blob *right, char ret_why[320]);
+                           const struct rf_map_entry *right, char ret_why[320]);
 /* Reads the text of a role. RF_OK; else RF_INVALID_VALUE or RF_NO_MEMORY with a sentence. Thread: any. */
 enum rf_rc rf_rights_parse(const char *name, struct rf_slice text, struct rf_role *ret_role,
                            char ret_why[256]);

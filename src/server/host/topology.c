@@ -289,20 +289,20 @@ static bool take_definition(struct rf_control_host *host, struct rf_topology_ask
                             const struct rf_topology_change *change, struct rf_map_command *command)
 {
     const struct rf_map *map = rf_control_map(host->control);
-    const char          *name = change->table == NULL ? NULL : (const char *)change->table->data;
+    const char          *name = change->entry.name;
     if (change->command == RF_TOPOLOGY_DEFINE) {
-        ask->rc = rf_defined_check(&host->base.server->catalog, change->table,
+        ask->rc = rf_defined_check(&host->base.server->catalog, &change->entry,
                                    count_owners_after(map), command, ask->why);
         command->before = rf_map_table_digest(map, name);
         ask->checked = command->before;
         ask->moves = ask->moves || command->command == RF_TOPOLOGY_RESHAPE;
     } else if (change->command == RF_TOPOLOGY_GRANT) {
         ask->rc =
-            rf_rights_check(map, &host->base.server->catalog.rights.file, change->table, ask->why);
+            rf_rights_check(map, &host->base.server->catalog.rights.file, &change->entry, ask->why);
         command->before = rf_map_right_digest(map, name);
     }
-    if (ask->rc == RF_OK && name != NULL && command->table == NULL) {
-        command->table = rf_blob_take(change->table);
+    if (ask->rc == RF_OK && command->entry.blob == NULL) {
+        command->entry = rf_map_entry_take(&change->entry);
     }
     return ask->rc == RF_OK;
 }
@@ -456,7 +456,7 @@ static bool has_met_file(const struct rf_control_host *host, const struct rf_top
         return false;
     }
     const struct rf_map       *map = rf_control_map(host->control);
-    const char                *name = (const char *)change->table->data;
+    const char                *name = change->entry.name;
     const struct rf_map_table *table = rf_map_table(map, name);
     return table != NULL && table->file_ms != 0 && rf_map_table_digest(map, name) != ask->checked;
 }

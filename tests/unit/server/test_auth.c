@@ -130,11 +130,10 @@ static void files_have_room(void **state)
 
 static enum rf_rc check(const struct rf_map *map, const char *name, const char *text)
 {
-    char            bytes[256], why[320];
-    int             n = snprintf(bytes, sizeof(bytes), "%s%c%s", name, 0, text);
-    struct rf_blob *right = rf_blob_copy(rf_slice(bytes, (size_t)n));
-    enum rf_rc      rc = rf_rights_check(map, &auth.tokens, right, why);
-    rf_blob_drop(right);
+    char                why[320];
+    struct rf_map_entry right = rf_map_entry_make(name, rf_slice_str(text), rf_slice(NULL, 0));
+    enum rf_rc          rc = rf_rights_check(map, &auth.tokens, &right, why);
+    rf_blob_drop(right.blob);
     return rc;
 }
 

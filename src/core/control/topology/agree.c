@@ -191,7 +191,7 @@ static void end(struct rf_control *control, const char *why)
     if (proposal->command.ticket != 0) {
         rf_maps_end(control, proposal->command.ticket, why);
     }
-    rf_blob_drop(proposal->command.table);
+    rf_blob_drop(proposal->command.entry.blob);
     rf_buf_fini(&proposal->own);
     rf_buf_fini(&proposal->value);
     *proposal = (struct rf_proposal){0};
@@ -271,9 +271,7 @@ static void begin(struct rf_control *control, const struct rf_map_command *comma
                                      .command = *command,
                                      .epoch = control->maps.map.epoch + 1,
                                      .until_us = until_us};
-    if (command->table != NULL) {
-        (void)rf_blob_take(command->table);
-    }
+    (void)rf_blob_take(command->entry.blob);
     if (next != NULL) {
         set_own(proposal, next);
     }
@@ -482,7 +480,7 @@ struct rf_result rf_agree_get_state(struct rf_control *control, struct rf_reader
 void rf_agree_fini(struct rf_control *control)
 {
     rf_buf_fini(&control->agree.vote.map);
-    rf_blob_drop(control->agree.proposal.command.table);
+    rf_blob_drop(control->agree.proposal.command.entry.blob);
     rf_buf_fini(&control->agree.proposal.own);
     rf_buf_fini(&control->agree.proposal.value);
 }

@@ -379,32 +379,20 @@ static const char *plan_leave(struct rf_control *control, uint64_t node, struct 
     return rf_map_forget(next, &member);
 }
 
-static const char *define_table(const struct rf_map_command *command, struct rf_map *next,
-                                const char *name, struct rf_slice text)
-{
-    if (command->command == RF_TOPOLOGY_DEFINE) {
-        return rf_map_define(next, name, text);
-    }
-    struct rf_slice present = rf_slice_str((const char *)text.data);
-    rf_assert(present.size != 0 && present.size + 1 < text.size);
-    return rf_map_reshape(next, name, present,
-                          rf_slice(text.data + present.size + 1, text.size - present.size - 1));
-}
-
 static const char *change_table(const struct rf_map_command *command, struct rf_map *next)
 {
-    const struct rf_blob *table = command->table;
-    const char           *name = (const char *)table->data;
-    size_t                used = strlen(name) + 1;
-    rf_assert(used > 1 && used <= table->size);
+    const struct rf_map_entry *table = &command->entry;
+    const char                *name = table->name;
+    bool                       reshapes = command->command == RF_TOPOLOGY_RESHAPE;
+    rf_assert(name != NULL && reshapes == (table->previous.size != 0));
     if (command->command == RF_TOPOLOGY_DROP) {
         return rf_map_drop(next, name);
     }
     if (command->before != rf_map_table_digest(next, name)) {
         return "somebody else has changed the table at the same time; look at it, then try again";
     }
-    const char *why =
-        define_table(command, next, name, rf_slice(table->data + used, table->size - used));
+    const char *why = reshapes ? rf_map_reshape(next, name, table->previous, table->definition)
+                               : rf_map_define(next, name, table->definition);
     if (why == NULL) {
         rf_map_note_places(next, name, command->places, command->next_places);
     }
@@ -413,22 +401,20 @@ static const char *change_table(const struct rf_map_command *command, struct rf_
 
 static const char *change_right(const struct rf_map_command *command, struct rf_map *next)
 {
-    const struct rf_blob *right = command->table;
-    const char           *name = (const char *)right->data;
-    size_t                used = strlen(name) + 1;
-    rf_assert(used > 1 && used <= right->size);
+    const char *name = command->entry.name;
+    rf_assert(name != NULL);
     if (command->before != rf_map_right_digest(next, name)) {
         return "somebody else has changed it at the same time; look at it, then try again";
     }
-    return rf_map_grant(next, name, rf_slice(right->data + used, right->size - used));
+    return rf_map_grant(next, name, command->entry.definition);
 }
 
 uint64_t rf_maps_subject(const struct rf_map *map, const struct rf_map_command *command)
 {
-    if (command->table == NULL) {
+    const char *name = command->entry.name;
+    if (name == NULL) {
         return rf_map_plan_digest(map);
     }
-    const char *name = (const char *)command->table->data;
     return command->command == RF_TOPOLOGY_GRANT ? rf_map_right_digest(map, name)
                                                  : rf_map_table_digest(map, name);
 }

@@ -86,9 +86,7 @@ static void enqueue(struct rf_control *control, const struct rf_map_command *com
     }
     commands->list[commands->n++] =
         (struct rf_waiting_command){*command, control->now.mono_us + RF_AGREE_WITHIN_US};
-    if (command->table != NULL) {
-        (void)rf_blob_take(command->table);
-    }
+    (void)rf_blob_take(command->entry.blob);
 }
 
 /* Takes the oldest command. One whose time is over must not surprise an operator minutes later. */
@@ -103,7 +101,7 @@ static void dequeue(struct rf_control *control)
         rf_maps_end(control, first.command.ticket,
                     "no majority of the nodes that decide about the map has answered");
     }
-    rf_blob_drop(first.command.table);
+    rf_blob_drop(first.command.entry.blob);
 }
 
 static bool may_dequeue(const struct rf_control *control)
@@ -173,7 +171,7 @@ uint64_t rf_proposals_wake_us(const struct rf_control *control)
 void rf_proposals_fini(struct rf_control *control)
 {
     for (uint32_t i = 0; i < control->commands.n; i++) {
-        rf_blob_drop(control->commands.list[i].command.table);
+        rf_blob_drop(control->commands.list[i].command.entry.blob);
     }
     rf_mem_free(control->commands.list);
 }

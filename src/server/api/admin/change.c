@@ -49,7 +49,7 @@ static void release(struct rf_task *task)
 {
     struct change_ask *ask = (struct change_ask *)task;
     rf_buf_fini(&ask->members);
-    rf_blob_drop(ask->base.changes[0].table);
+    rf_blob_drop(ask->base.changes[0].entry.blob);
     rf_mem_free(ask->base.changes);
 }
 
@@ -58,22 +58,16 @@ void rf_api_change(struct rf_exchange *exchange, enum rf_topology_command comman
 {
     struct change_ask         *ask = RF_NEW(struct change_ask);
     struct rf_topology_change *changes = RF_NEW_ARRAY(struct rf_topology_change, CHANGES);
-    size_t                     used = strlen(name) + 1;
-    struct rf_blob            *table = rf_blob_new(used + text.size);
-    rf_assert(used > 1);
-    if (ask == NULL || changes == NULL || table == NULL) {
+    struct rf_map_entry        entry = rf_map_entry_make(name, text, rf_slice(NULL, 0));
+    if (ask == NULL || changes == NULL || entry.blob == NULL) {
         rf_mem_free(ask);
         rf_mem_free(changes);
-        rf_blob_drop(table);
+        rf_blob_drop(entry.blob);
         rf_buf_fini(members);
         rf_exchange_problem(exchange, RF_NO_MEMORY, NULL, NULL);
         return;
     }
-    memcpy(table->data, name, used);
-    if (text.size != 0) {
-        memcpy(table->data + used, text.data, text.size);
-    }
-    changes[0] = (struct rf_topology_change){.command = command, .table = table};
+    changes[0] = (struct rf_topology_change){.command = command, .entry = entry};
     changes[1] = (struct rf_topology_change){.command = RF_TOPOLOGY_CONFIRM};
     *ask = (struct change_ask){
         .base = {.task = {.run = rf_topology_run, .done = reply, .release = release},

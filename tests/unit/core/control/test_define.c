@@ -8,16 +8,12 @@ static void give(struct cluster *cluster, uint32_t node, enum rf_topology_comman
                  const char *name, const char *text)
 {
     static uint64_t ticket;
-    struct rf_buf   both = {0};
     struct rf_event event = {.kind = RF_EV_TOPOLOGY,
                              .as.topology = {.command = command, .ticket = ++ticket}};
-    rf_buf_append(&both, name, strlen(name) + 1);
-    rf_buf_append_str(&both, text);
-    event.as.topology.table = rf_blob_copy(rf_buf_slice(&both));
+    event.as.topology.entry = rf_map_entry_make(name, rf_slice_str(text), rf_slice(NULL, 0));
     const struct rf_map *map = rf_control_map(cluster->controls[node]);
     event.as.topology.before = command == RF_TOPOLOGY_GRANT ? rf_map_right_digest(map, name)
                                                             : rf_map_table_digest(map, name);
-    rf_buf_fini(&both);
     cluster->commands[node].ticket = 0;
     step(cluster, node, &event);
     rf_event_drop(&event);

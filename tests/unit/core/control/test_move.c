@@ -694,15 +694,10 @@ static void maps_follow_each_other(void **state)
 /* Gives the table another number of copies and other quorums: three digits each. */
 static void reshape(struct bench *bench, const char *present, const char *next)
 {
-    struct rf_buf   all = {0};
     struct rf_event event = {.kind = RF_EV_TOPOLOGY,
                              .as.topology = {.command = RF_TOPOLOGY_RESHAPE, .ticket = 1}};
-    rf_buf_append(&all, "t", 2);
-    rf_buf_append(&all, present, 4);
-    rf_buf_append(&all, next, 3);
-    event.as.topology.table = rf_blob_copy(rf_buf_slice(&all));
+    event.as.topology.entry = rf_map_entry_make("t", rf_slice_str(next), rf_slice_str(present));
     event.as.topology.before = rf_map_table_digest(rf_control_map(bench->cluster.controls[0]), "t");
-    rf_buf_fini(&all);
     step(&bench->cluster, 0, &event);
     rf_event_drop(&event);
     settle(bench);
