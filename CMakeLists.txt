@@ -43,7 +43,7 @@ target_compile_options(rf_flags INTERFACE -Wall -Wextra -Werror -Wshadow -Wconve
     $<$<CONFIG:Release>:-D_FORTIFY_SOURCE=2>)
 target_link_options(rf_flags INTERFACE -Wl,-z,relro,-z,now)
 # gcc copies and clears structs of some hundred bytes, such as events, with `rep` instructions, which start slowly. The C library
-# chooses the best instructions for the processor (docs/decisions/259).
+# chooses the best instructions for the processor.
 if(CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
     target_compile_options(rf_flags INTERFACE $<$<CONFIG:Release>:-mstringop-strategy=libcall>)
 endif()

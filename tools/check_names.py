@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """Fails when a document or a comment names something that does not exist: the target of a link or its anchor, a file, a function or
-constant (`rf_…`, `RF_…`), or a promise of tests/promises.md. Names with placeholders (test_NAME.c, sst_*.c) are not checked,
-and old decisions may name what has gone since."""
+constant (`rf_…`, `RF_…`), or a promise of tests/promises.md. Names with placeholders (test_NAME.c, sst_*.c) are not checked."""
 import pathlib
 import re
 import subprocess
@@ -30,9 +29,9 @@ for f, content in text.items():
             page = (root / f).parent / target if target else root / f
             if not page.exists():
                 problems.append(f"{f}: the link to {target} leads nowhere")
-            elif anchor and page.suffix == ".md" and not f.startswith("docs/decisions/") and anchor not in anchors(page):
+            elif anchor and page.suffix == ".md" and anchor not in anchors(page):
                 problems.append(f"{f}: {target or f} has no heading #{anchor}")
-    if f.startswith("docs/decisions/") or f == "CHANGELOG.md":
+    if f == "CHANGELOG.md":
         continue
     parts = re.findall(r"`[^`\n]+`" if document else r"/\*.*?\*/", content, re.S)
     for part in parts:

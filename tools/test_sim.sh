@@ -49,7 +49,7 @@ $sim --seed $first --seeds 2 --seconds 10 --counters --engine
 $sim --seed 200000 --seeds 3 --seconds 10 --twice --engine
 $sim --seed 100000 --seeds 16 --seconds 10 --twice
 END
-    # Each of these fails without its rule of siblings (docs/decisions/095). Rule 9 has the schedule of rule 10.
+    # Each of these fails without its rule of siblings (src/core/shard/README.md). Rule 9 has the schedule of rule 10.
     for rule in 1 7 8 10 11 12 13 14; do
         echo "build/release/bin/ringfort-sim --schedule $rule --seed $first --seeds 4"
     done
@@ -77,11 +77,11 @@ END
     echo "$sim --seed 810047 --nodes 6 --shards 3 --seconds 20 --scenario chaos --siblings"
     # Owners that copied from each other promised to follow ballots only from seconds ahead on.
     echo "$sim --seed 555002 --nodes 4 --shards 1 --seconds 20 --scenario operated --engine"
-    # One of two owners had a value that a strong read showed. It lost its disk, and the value was gone (docs/decisions/188).
+    # One of two owners had a value that a strong read showed. It lost its disk, and the value was gone.
     echo "$sim --seed 80000089 --nodes 4 --shards 1 --seconds 15 --copies 2 --scenario topology --siblings"
     # The owner that performed a write left the cluster, and its answer was ignored.
     echo "$sim --seed 20260723 --nodes 7 --shards 3 --seconds 20 --scenario operated --siblings"
-    # A strong read asked an owner again that had left. Copies filled the memtables of arriving owners (docs/decisions/246).
+    # A strong read asked an owner again that had left. Copies filled the memtables of arriving owners.
     echo "$sim --seed 1225700499 --nodes 7 --shards 3 --seconds 26 --scenario operated --siblings"
     echo "$sim --seed 1225101915 --nodes 4 --shards 1 --seconds 25 --scenario operated --siblings --engine"
     # Versions of each key stay in order without faults, in a longer run.
@@ -94,7 +94,7 @@ END
     echo "$sim --seed 434175280 --nodes 3 --shards 1 --seconds 40 --engine"
     # A conditional write was stored by another client's request, and refused as if that had been another write.
     echo "$sim --seed 1071 --nodes 3 --shards 3 --seconds 15 --scenario chaos --conditional"
-    # In these runs a write took effect twice before docs/decisions/055.
+    # A write took effect twice: it was stamped again after a read had shown its first stamp.
     for seed in 2016 4016 6004; do
         echo "$sim --seed $seed"
     done

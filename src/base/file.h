@@ -1,4 +1,5 @@
-/* Opening the files that an operator writes: configuration, certificates, keys, tokens. */
+/* Opening the files that an operator writes: configuration, certificates, keys, tokens.
+ * Whoever can write one of them can gain access. The group may read and write them, since deployments share secrets that way. */
 #ifndef RF_BASE_FILE_H
 #define RF_BASE_FILE_H
 

@@ -1,4 +1,5 @@
-/* The sink of the log: lines in logfmt on standard error, without ever waiting for their reader (docs/decisions/078). */
+/* The sink of the log: lines in logfmt on standard error, without ever waiting for their reader.
+ * A line that finds no room is counted and dropped. A thread with a queue would lose the last lines before a crash. */
 #include "base/log.h"
 
 #include <fcntl.h>

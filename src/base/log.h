@@ -26,7 +26,7 @@ enum rf_log_level rf_log_level(void);
 /* "debug", "info", "warn" or "error". */
 const char *rf_log_level_name(enum rf_log_level level);
 
-/* ---- Recent lines: docs/decisions/238. No function takes a lock or waits. */
+/* ---- Recent lines, for GET /admin/v1/events. No function takes a lock or waits. */
 
 #define RF_LOG_LINE_MAX 2048u /* bytes */
 #define RF_LOG_KEPT 256u      /* lines */

@@ -1,4 +1,4 @@
-/* The command import: writes the lines of an export in batches (docs/decisions/231). Keys and values go from the lines into the
+/* The command import: writes the lines of an export in batches. Keys and values go from the lines into the
  * batches as they are written: the node checks them. */
 #include <errno.h>
 #include <poll.h>

@@ -77,7 +77,7 @@ bool rf_cli_random(uint64_t *ret_number)
     return got;
 }
 
-/* ---- Several nodes (docs/decisions/230) --------------------------------------------------- */
+/* ---- Several nodes ------------------------------------------------------------------------ */
 
 struct rf_result rf_cli_client(const struct rf_cli *cli, uint32_t timeout_ms,
                                struct rf_http_client *ret_client, char ret_why[256])

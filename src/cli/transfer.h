@@ -1,5 +1,5 @@
 /* What export and import have in common: one connection, requests that are repeated, progress, and an orderly end after SIGINT or
- * SIGTERM (docs/decisions/231). Thread: the main one. Blocks: yes. */
+ * SIGTERM. Thread: the main one. Blocks: yes. */
 #ifndef RF_CLI_TRANSFER_H
 #define RF_CLI_TRANSFER_H
 

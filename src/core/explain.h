@@ -2,6 +2,8 @@
  * shard machine fills while the request runs, and lends to the host with the reply. Times are those of
  * the machine's steps: what happens within one step has one time.
  *
+ * The request waits for nothing more than without the flag, or the record would describe a different request.
+ *
  * Records are a fixed number per shard. When all are in use the request runs as any other, and its
  * answer has `unavailable`. */
 #ifndef RF_CORE_EXPLAIN_H

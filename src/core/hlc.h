@@ -7,7 +7,7 @@
  * so that nodes whose clocks are as far off as they may be still believe those stamps.
  *
  * It goes back in one case: physical clocks were wrong and have been set right, so that it would have to
- * wait for more than max_ahead (docs/decisions/060). */
+ * wait for more than max_ahead. */
 #ifndef RF_CORE_HLC_H
 #define RF_CORE_HLC_H
 

@@ -1,4 +1,4 @@
-/* What replicas keep of a write that carries an idempotency key (D17, docs/decisions/037).
+/* What replicas keep of a write that carries an idempotency key (D17).
  *
  * All requests with one idempotency key are one write, whichever coordinators they go through. Which
  * version it has is agreed upon as in Lamport, "Paxos Made Simple", 2001: a coordinator takes a ballot and
@@ -59,7 +59,7 @@ void rf_idem_record_make(const struct rf_idem *idem, uint64_t token, const struc
 RF_CHECKED struct rf_result rf_idem_record_open(const struct rf_row   *row,
                                                 struct rf_idem_record *ret_record);
 
-/* The record of a conditional write (docs/decisions/184) contains the row, so that any coordinator can complete the write:
+/* The record of a conditional write contains the row, so that any coordinator can complete the write:
  * behind the fields above flags (1 byte) and value. */
 #define RF_IDEM_VALUE_MAX                                                                          \
     (8u * 1024 * 1024) /* bytes; one such record fits into a message of RF_COMPARE_RECORDS */

@@ -45,6 +45,8 @@ enum rf_row_flags {
     RF_ROW_SET = 4,       /* the value is a set: format/set.h */
 };
 
+/* Events and effects carry a row by value, and only key and value are shared. So a coordinator can stamp a write again while
+ * messages with the first version are still queued. */
 struct rf_row {
     struct rf_version version;
     uint64_t        expiry_ms; /* since the epoch; 0 = never. Fixed once by the coordinator (S34) */
@@ -68,7 +70,8 @@ static inline bool rf_row_live(const struct rf_row *row, uint64_t wall_ms)
 
 /* The total order of versions (D7): clock, then tombstone over value, then writer, then the later
  * expiry (never is the latest), then the larger value bytes. A marker equals the row that it stands
- * for, and wins and loses against others as that did. < 0 when a is older, > 0 when newer. */
+ * for, and wins and loses against others as that did; that is why the expiry comes before the value.
+ * < 0 when a is older, > 0 when newer. */
 int rf_row_compare(const struct rf_row *a, const struct rf_row *b);
 
 /* Bytes that rf_row_encode appends. */

@@ -1,4 +1,4 @@
-/* Clients that write only on a condition (`--conditional`, docs/decisions/184): each reads a key strongly, and replaces what it has
+/* Clients that write only on a condition (`--conditional`): each reads a key strongly, and replaces what it has
  * found, if nobody else has meanwhile. So the writes of a key are a chain, in which every write follows exactly one
  * other. The checks of workload.c and history.c hold as well. */
 #include "sim/sim_private.h"

@@ -1,5 +1,6 @@
 /* The scenario `schedule`: one key of a table with siblings goes through a fixed order of rare events, which random faults hardly
- * ever produce. Each schedule goes wrong without the rule of docs/decisions/095 that has its number. The usual checks judge it.
+ * ever produce. Each schedule goes wrong without the rule of siblings that has its number (core/shard/README.md).
+ * The usual checks judge it.
  *
  * A, B and C own the key. D is the fourth node, and keeps the hints. Files are flushed and merged only when a schedule asks for it.
  * The seed decides delays, ids, and which nodes own the key. */

@@ -549,7 +549,7 @@ static void merge_all(struct rf_sim *sim)
     rf_sim_until(sim, sim->now_us + MERGE_US);
 }
 
-/* Merges delete the rows of keys that a node owns no more. A node without tokens keeps them all (docs/decisions/172). The real
+/* Merges delete the rows of keys that a node owns no more. A node without tokens keeps them all. The real
  * engine does not rewrite a file for a few such rows, so it has to merge all files first. */
 static void check_former(struct rf_sim *sim)
 {
@@ -699,7 +699,7 @@ static void be_off(struct rf_sim *sim)
 }
 
 /* Deletes and expired items have left every replica some time after their grace period, and a merge (S61, S112). Sets remember
- * deletes for a hint window more (docs/decisions/095). */
+ * deletes for a hint window more, because a hint may still hold the deleted value. */
 static void check_purged(struct rf_sim *sim)
 {
     const struct rf_view *view = rf_sim_view_of(sim, any_control(sim));

@@ -64,7 +64,7 @@ struct rf_sim_result {
     char     why[512]; /* the first violation */
 };
 
-/* Is there a schedule for this rule of docs/decisions/095? */
+/* Is there a schedule for this rule of siblings (core/shard/README.md)? */
 bool rf_sim_has_schedule(uint32_t rule);
 /* Runs one seed. Blocks: no (computes). */
 struct rf_sim_result rf_sim_run(const struct rf_sim_options *options);

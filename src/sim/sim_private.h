@@ -15,7 +15,7 @@
 
 #define RF_SIM_SHARDS_MAX 8u
 #define RF_SIM_IDLE_QUEUES 256u
-/* With more nodes, the threads of a node give each other work without a delay (docs/decisions/290). */
+/* With more nodes, the threads of a node give each other work without a delay. */
 #define RF_SIM_DELAYS_MAX 256u
 #define RF_SIM_STATES 4u
 #define RF_SIM_TABLE 4711u             /* id of the one user table */

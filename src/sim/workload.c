@@ -669,7 +669,7 @@ static void check_explain(struct rf_sim *sim, const struct rf_sim_op *op,
 static bool may_fail(const struct rf_sim *sim, const struct rf_sim_node *node,
                      const struct rf_sim_op *op, const struct rf_reply *reply)
 {
-    /* The owner that was to perform the write has left before it did (docs/decisions/176). */
+    /* The owner that was to perform the write has left before it did. */
     bool left = rf_sim_is_operated(sim) && sim->table.performs_once && op->keyed &&
                 reply->rc == RF_REPLICA_TIMEOUT && reply->outcome_unknown;
     /* Several clients replace one item at the same time (docs/conditional.md). */

@@ -109,7 +109,8 @@ void rf_store_gather_again(struct rf_store *store);
 /* The table's settings; NULL: the store does not know the table. Thread: owner. */
 const struct rf_table_policy *rf_store_policy(const struct rf_store *store, uint64_t table);
 
-/* A row of RF_TABLE_META as recovery left it (decision 298). */
+/* A row of RF_TABLE_META as recovery left it. No other node has these rows, so after damage the node goes on with
+ * what it can read, above the versions that may be hidden. */
 struct rf_meta {
     struct rf_slice
         value; /* of the newest row that can be read; empty: there is none. Borrows the engine's memory */

@@ -1,4 +1,4 @@
-/* A replica's part in writes with an idempotency key (D17, docs/decisions/037): it promises to follow a
+/* A replica's part in writes with an idempotency key (D17): it promises to follow a
  * coordinator's ballot, and keeps a record of what it accepted beside the row. Both belong to one key, whose
  * operations run in order (cold.c).
  *

@@ -1,4 +1,4 @@
-"""The memory and CPU time that clients can make a node use (docs/decisions/070). All limits are relative to the
+"""The memory and CPU time that clients can make a node use. All limits are relative to the
 clients' load, so sanitizers and slow machines do not matter."""
 import base64
 import os

@@ -1,4 +1,4 @@
-"""Web pages may use the API when http.cors_origins names their origin (docs/decisions/175)."""
+"""Web pages may use the API when http.cors_origins names their origin."""
 import pytest
 import requests
 from edge import one_node, reconfigure, start_fails

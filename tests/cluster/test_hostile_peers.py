@@ -1,5 +1,5 @@
-"""Real servers with sanitizers against a peer that has a valid certificate and sends wrong messages: C7,
-docs/decisions/066. RF_FUZZ_SECONDS prolongs the campaign, RF_FUZZ_SEED repeats one (`./dev fuzz peers SECONDS`)."""
+"""Real servers with sanitizers against a peer that has a valid certificate and sends wrong messages (C7).
+RF_FUZZ_SECONDS prolongs the campaign, RF_FUZZ_SEED repeats one (`./dev fuzz peers SECONDS`)."""
 import ctypes
 import os
 import random

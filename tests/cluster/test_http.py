@@ -167,7 +167,7 @@ def test_pipelined_requests_for_one_item(raw):
 
 
 def test_date(shared):
-    """RFC 9110, 6.6.1: an answer has the current date. Only the 503 of a full node has none (decision 277)."""
+    """RFC 9110, 6.6.1: an answer has the current date. Only the 503 of a full node has none."""
     before = int(time.time())
     for path in ("/health/live", "/api/v1/item?key=nothing", "/nowhere"):
         reply = email.utils.parsedate_to_datetime(shared.nodes[0].request("GET", path).headers["Date"]).timestamp()

@@ -1,4 +1,4 @@
-"""HTTP/2 (docs/decisions/174): real clients get the same answers as with HTTP/1.1, many at a time, and no client can make a node
+"""HTTP/2: real clients get the same answers as with HTTP/1.1, many at a time, and no client can make a node
 work or hold memory for nothing."""
 import asyncio
 import functools

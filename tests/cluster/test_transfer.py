@@ -1,4 +1,4 @@
-"""The command line with several nodes, and exports and imports that are refused or stopped (docs/decisions/230, 231)."""
+"""The command line with several nodes, and exports and imports that are refused or stopped."""
 import base64
 import contextlib
 import http.server

@@ -9,7 +9,7 @@ from faultlib import Load, add_lines, check_history, final_reads, replicas_equal
 
 def only_unknown(load, freezes):
     """Nothing fails, but for writes that race for a key when a node freezes: one has stored them, another one knows
-    a newer version, and the third is silent. Their outcome is unknown (docs/decisions/055). Such a write takes its
+    a newer version, and the third is silent. Their outcome is unknown. Such a write takes its
     client until the deadline, and by then the silence is known: at most one for each client and freeze."""
     bad = [op for op in load.history if op.outcome != "ok"]
     other = [op for op in bad if op.kind == "get" or op.outcome != "unknown"]

@@ -39,7 +39,7 @@ class RetryLoad(Load):
 def test_rolling_restart(cluster):
     """Each node is stopped with SIGTERM and started under load. Only that node refuses requests (no connection, or 503
     while it stops and starts), and another node serves them. A write whose outcome the end of a replica leaves open
-    is rare: at most one for each client and restart (docs/decisions/055)."""
+    is rare: at most one for each client and restart."""
     windows = []
     with RetryLoad(cluster) as load:
         for node in cluster.nodes:

@@ -186,7 +186,7 @@ void rf_state_run(struct rf_control *control)
     struct rf_state *state = &control->state;
     rf_assert(!state->writing || state->began_us <= control->now.mono_us);
     if (state->writing && control->now.mono_us >= state->began_us + LOST_US) {
-        write_failed(control); /* a host without memory loses completions (decision 204) */
+        write_failed(control); /* a host without memory loses completions */
     }
     if (!state->changed || state->writing || control->now.mono_us < state->retry_us ||
         control->cluster == 0) {

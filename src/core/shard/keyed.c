@@ -1,4 +1,4 @@
-/* The coordinator of a write with an idempotency key (D17, docs/decisions/037): however often it is
+/* The coordinator of a write with an idempotency key (D17): however often it is
  * tried and through whichever nodes, it is one write with one version.
  *
  * Which version is agreed upon before any replica stores the row, as in Lamport, "Paxos Made Simple",
@@ -10,7 +10,7 @@
  * In a table whose plugin merges all values, such as counters, the writer of this version is the owner that performs the
  * write (update.c).
  *
- * A conditional write takes the same way (docs/decisions/184). What is agreed upon is the item's next row. All conditional
+ * A conditional write takes the same way. What is agreed upon is the item's next row. All conditional
  * writes of an item take part in one agreement, and rows up to the version that the client expects do not count. Records
  * contain the whole row, so that the others can complete the winner's write before they answer. */
 #include "core/shard/ask.h"
@@ -311,7 +311,7 @@ static bool is_early_body(const struct rf_slot *slot, const struct rf_idem_recor
 
 /* A majority has promised: the version is that of the highest ballot that one of them has accepted, for it may be decided
  * already; else our stamp. Equal records of a majority do not end the agreement: an arriving owner has copied its record, and
- * accepted nothing (docs/decisions/146). */
+ * accepted nothing. */
 static void choose(struct rf_shard *shard, struct rf_slot *slot)
 {
     const struct rf_keyed *keyed = &slot->as.keyed;

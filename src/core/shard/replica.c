@@ -135,7 +135,7 @@ static void free_service(struct rf_shard *shard, struct rf_service *service)
 
 /* Is an entry of shard->services free? A host that runs out of memory may drop a completion, whose entry then stays in use.
  * So when all entries are taken, this frees those that are older than LOST_US and than twice request_timeout. No coordinator
- * waits that long (decision 204). */
+ * waits that long. */
 static bool has_free_service(struct rf_shard *shard)
 {
     uint64_t now_us = shard->now.mono_us;

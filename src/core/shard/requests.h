@@ -70,7 +70,7 @@ static inline uint32_t rf_informed(const struct rf_table *table, uint32_t group,
 }
 
 /* The fewest of n replicas that hold a version when a strong read shows it, so that no later strong read misses it (D9), also
- * after one of them has lost its disk and has copied the rows of others (docs/decisions/188). */
+ * after one of them has lost its disk and has copied the rows of others. */
 static inline uint32_t rf_shown_by(const struct rf_table *table, uint32_t group, uint32_t n)
 {
     uint32_t read = rf_read_quorum(table, group);

@@ -256,7 +256,7 @@ static bool on_peer(struct rf_shard *shard, const struct rf_event *event)
 
 /* ---- Answers -------------------------------------------------------------------------------- */
 
-/* Owners after a change copy rows, which may take all room in their memtables and logs for a moment (decision 246). Where the key
+/* Owners after a change copy rows, which may take all room in their memtables and logs for a moment. Where the key
  * gets no new owner, a busy replica is overloaded, and asking again would add to that. */
 static bool is_busy_with_change(const struct rf_slot *slot, const struct rf_replica *replica,
                                 enum rf_store_status status)

@@ -1,4 +1,4 @@
-/* The versions of writes, and what this node's clock permits (D7, docs/decisions/060). */
+/* The versions of writes, and what this node's clock permits (D7). */
 #include "core/shard/requests.h"
 
 enum rf_clock_state rf_shard_clock(const struct rf_shard *shard)

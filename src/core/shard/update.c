@@ -1,5 +1,4 @@
-/* The coordinator of a write or delete to a table with siblings, until its new row is made
- * (docs/decisions/100).
+/* The coordinator of a write or delete to a table with siblings, until its new row is made.
  *
  * ASKING: one owner performs the write. It removes from the key's values those that the client's context has seen, adds
  * the new one, and answers with the whole set. From then on that set is a row like any other, which write.c sends to

@@ -2,7 +2,7 @@
  * that missed it.
  *
  * A write must get a version above all writes that were acknowledged before it began (D7). No read may see it under two
- * versions (decision 055). If all replicas are reachable, each stores the first stamp or refuses it (REFUSE_IF_NEWER); after
+ * versions. If all replicas are reachable, each stores the first stamp or refuses it (REFUSE_IF_NEWER); after
  * enough refusals the coordinator stamps again (MERGE). With a replica missing, refusals could leave open whether a read has
  * shown the first stamp. So the coordinator then asks for newer versions first (COMPARE), and lets the replicas store the
  * row afterwards (MERGE). These modes are enum rf_apply_mode in store_api/store_op.h. */
@@ -94,8 +94,8 @@ static bool may_be_shown(const struct rf_slot *slot)
 
 /* May replicas store the first stamp without a round of comparison? They may if their answers will prove whether a read can
  * have seen a refused stamp. The answers cannot prove that while owners change or are about to, or while a replica is down,
- * not yet reached or unable to take the write (decision 195). Nor can they if W > R: a read may then show a stamp that
- * fewer than W replicas hold (decision 055). */
+ * not yet reached or unable to take the write. Nor can they if W > R: a read may then show a stamp that
+ * fewer than W replicas hold. */
 static bool may_store_at_once(const struct rf_shard *shard, const struct rf_slot *slot)
 {
     struct rf_counts shown = rf_quorum(slot, rf_shown_by);

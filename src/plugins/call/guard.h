@@ -1,4 +1,4 @@
-/* Calls into plugins that cannot hurt the server (docs/decisions/090). A call runs on a stack of its own and may write
+/* Calls into plugins that cannot hurt the server. A call runs on a stack of its own and may write
  * only there and to the memory for its answer. When it traps or takes too long, it ends with an error.
  * Thread: any; nothing has to be prepared. Blocks: for the processor time of the operation at most. */
 #ifndef RF_PLUGINS_CALL_GUARD_H

@@ -1,4 +1,4 @@
-/* Data blocks of files, read and checked, packed as in the file, for one shard (decisions 040, 045).
+/* Data blocks of files, read and checked, packed as in the file, for one shard.
  *
  * A ring of bytes: blocks lie in it one behind the other, a hand goes round and writes over the oldest.
  * There is no table of places: the owner of a block keeps its place, 8 bytes that the cache gives out. They

@@ -1,5 +1,5 @@
 /* Free space of the disk: what is kept for merges, when new values are refused, and the alarm before that.
- * Any thread measures; the result holds for the whole node (decision 033). */
+ * Any thread measures; the result holds for the whole node. */
 #ifndef RF_STORAGE_FILE_SPACE_H
 #define RF_STORAGE_FILE_SPACE_H
 

@@ -3,7 +3,7 @@
  * never compressed, so that a search needs no decompression up to its row; the body may be.
  *
  * A token that is the hash of its row's key is not stored whole: its high bits are enough to search, and
- * the rest follows from the key (decision 046).
+ * the rest follows from the key.
  *
  * Thread: a builder belongs to one; a view may be read by any. Blocks: no. */
 #ifndef RF_STORAGE_FILE_SST_ROWS_H

@@ -73,7 +73,7 @@ static void prepare(struct rf_jobs *jobs, struct rf_part *part)
 }
 
 /* One part is prepared at a time, and the others go on filling their memtables. If all were frozen at once, the new memtables would grow
- * beside them, and in the end between the holes that they leave: the process would take half as much memory again (decision 203). */
+ * beside them, and in the end between the holes that they leave: the process would take half as much memory again. */
 struct rf_job *rf_flush_begin(struct rf_jobs *jobs)
 {
     struct rf_part *ready = NULL;

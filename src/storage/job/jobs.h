@@ -115,7 +115,7 @@ void rf_jobs_check_limits(struct rf_jobs *jobs, struct rf_store_table *table);
 uint64_t rf_jobs_memory_max(const struct rf_jobs *jobs);
 /* May another row be taken in? */
 bool rf_jobs_have_room(const struct rf_jobs *jobs);
-/* May a row of a copy or a comparison? These leave the last eighth of the room to clients (decision 246). */
+/* May a row of a copy or a comparison? These leave the last eighth of the room to clients. */
 bool rf_jobs_have_room_for_copy(const struct rf_jobs *jobs);
 /* The table was dropped: its memtables and files are looked at again. */
 void rf_jobs_drop_table(struct rf_jobs *jobs, struct rf_store_table *table);

@@ -98,8 +98,7 @@ void rf_rewrite_fini(struct rf_job *job)
 
 /* ---- Start -------------------------------------------------------------------------------- */
 
-/* Does the manifest record this block as lost? Then the merge may skip it and rewrite the rest of the file (decision
- * 025). */
+/* Does the manifest record this block as lost? Then the merge may skip it and rewrite the rest of the file. */
 static bool is_known_damage(void *argument, uint32_t input, uint64_t block, enum rf_rc why)
 {
     const struct rf_rewrite *self = argument;

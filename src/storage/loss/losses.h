@@ -1,4 +1,4 @@
-/* What a replica has lost of a table in one partition, and so cannot answer (D10, decision 025).
+/* What a replica has lost of a table in one partition, and so cannot answer (D10).
  *
  * Lost for good are the rows of a damaged block, file or log: they hide the keys of a token interval, up to the highest
  * version that was there, until other nodes have given them (core/control/streaming/rebuild.c). A block that the disk does not give

@@ -1,7 +1,7 @@
 /* Blocks that the disk does not give (EIO): a bad sector, or a disk that gives nothing for a while.
  *
  * Such a block hides a key only from the look-ups that need it. When the disk gives it again, the key can be
- * answered again. Nothing of this outlives the process (decision 025). */
+ * answered again. Nothing of this outlives the process. */
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"

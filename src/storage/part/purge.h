@@ -1,4 +1,4 @@
-/* What may leave files for good (D2, D13, docs/decisions/027-purge.md). Pure functions over a table's
+/* What may leave files for good (D2, D13). Pure functions over a table's
  * policy, a file's statistics and the time. */
 #ifndef RF_STORAGE_PART_PURGE_H
 #define RF_STORAGE_PART_PURGE_H

@@ -1,5 +1,5 @@
 /* Versions that a part has received lately, also those that newer ones have replaced since. Comparisons of replicas count
- * them without visiting rows (docs/decisions/120-recent-versions.md). Thread: owner. Blocks: no. */
+ * them without visiting rows. Thread: owner. Blocks: no. */
 #ifndef RF_STORAGE_PART_RECENT_H
 #define RF_STORAGE_PART_RECENT_H
 

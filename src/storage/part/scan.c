@@ -268,7 +268,7 @@ static uint32_t find_span(const struct rf_scan *scan, uint64_t token)
 }
 
 /* Ids are asked for a few spans at a time, and each question would go through all recent versions. After many overwrites the rows of the
- * spans are far fewer (docs/decisions/296). */
+ * spans are far fewer. */
 static bool prefers_rows(const struct rf_scan *scan, const struct rf_part *part)
 {
     uint64_t versions = part->recent.end - part->recent.first;

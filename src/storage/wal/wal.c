@@ -492,7 +492,7 @@ static void allocate(struct rf_wal *wal, uint64_t end)
 }
 
 /* The first sync of an allocated block must also write the file's metadata, which nearly doubles its cost. So zeros are written
- * ahead of small groups, and one sync pays for many blocks (docs/decisions/023). A failure does not matter. */
+ * ahead of small groups, and one sync pays for many blocks. A failure does not matter. */
 static void write_zeros(struct rf_wal *wal)
 {
     static const uint8_t zeros[ZEROS];

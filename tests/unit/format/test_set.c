@@ -64,7 +64,7 @@ static void unknown_values_go_unless_they_were_missed(void **state)
     (void)state;
     for (uint64_t store = 1; store <= 2; store++) {
         struct rf_row known = empty(), row = empty(), less;
-        /* After a second write of store 1, any younger value may be the one that replaced the first (decision 141). */
+        /* After a second write of store 1, any younger value may be the one that replaced the first. */
         write_value(&row, 3, store == 1 ? 5 : 15, "forgotten", NULL);
         write_value(&known, 1, 10, "first", NULL);
         replace(&row, join(&row, &known));

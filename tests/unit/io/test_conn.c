@@ -1,4 +1,4 @@
-/* The order in which a loop reads, hands out and sends (decisions 275 and 300), on real sockets without TLS. */
+/* The order in which a loop reads, hands out and sends, on real sockets without TLS. */
 #include "test_util.h"
 
 #include <sys/ioctl.h>

@@ -194,7 +194,7 @@ static struct cluster *new_small_cluster(uint32_t n_nodes, uint32_t n_racks, uin
 }
 
 /* S25: the limit of 1.15 also holds for 3 to 24 nodes in one to four equal racks, with equal and with different weights. Two heavy nodes of
- * four would each have to hold everything; there the limit is 1.35 (decision 105). */
+ * four would each have to hold everything; there the limit is 1.35. */
 static void small_clusters_are_balanced(void **state)
 {
     (void)state;

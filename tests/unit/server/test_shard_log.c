@@ -1,4 +1,4 @@
-/* On which thread the log of a shard is written (server/host/shard_log.h, decision 076). */
+/* On which thread the log of a shard is written (server/host/shard_log.h). */
 #include "store_util.h"
 
 #include "io/fs_posix.h"

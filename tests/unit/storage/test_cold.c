@@ -214,8 +214,7 @@ static void operations_keep_their_order(void **state)
     assert_true(run_read(cold));
     assert_false(run_read(cold)); /* the other operations found the row in the memtable */
     expect(cold, 1, RF_STORE_FOUND, "first");
-    sync_log(
-        cold); /* a refusal waits as well, until the newer row is durable (docs/decisions/055) */
+    sync_log(cold); /* a refusal waits as well, until the newer row is durable */
     expect(cold, 2, RF_STORE_STORED, NULL);
     expect(cold, 3, RF_STORE_NEWER, NULL);
     expect(cold, 4, RF_STORE_FOUND, "second");

@@ -1,5 +1,5 @@
 /* Reads that must not wait for the disk, on file systems with and without RWF_NOWAIT. Look-ups never delay
- * the thread that owns a shard (D1, decision 025). The mounts need root; without root only the file system of
+ * the thread that owns a shard (D1). The mounts need root; without root only the file system of
  * the test's directory is tested. */
 #define _GNU_SOURCE
 #include <fcntl.h>

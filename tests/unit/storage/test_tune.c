@@ -144,7 +144,7 @@ static uint64_t calls_of_put(struct fixture *fixture, uint64_t hlc, const char *
     return rf_disk_calls(fixture->disk) - before;
 }
 
-/* Decision 023: the log writes zeros ahead of small groups that are synced, once in 64 KiB. Other groups cause none. */
+/* The log writes zeros ahead of small groups that are synced, once in 64 KiB. Other groups cause none. */
 static void zeros_precede_small_synced_groups(void **state)
 {
     (void)state;

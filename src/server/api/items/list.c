@@ -1,5 +1,7 @@
 /* GET /api/v1/tables/{table}/items: pages of a table's items. A page consists of answers to several questions (core/shard/list.c), one
- * partition after another. Whatever a client asks for, a page has at most PAGE_BYTES and one more item. */
+ * partition after another. Whatever a client asks for, a page has at most PAGE_BYTES and one more item.
+ *
+ * The cursor is only a place: partition, token and key. Nodes keep no state for it, so it is valid for ever and on every node. */
 #include <stdio.h>
 
 #include "base/assert.h"

@@ -1,4 +1,4 @@
-/* Conditional writes: of several that replace the same version, one succeeds (D24, docs/decisions/184). Method: as
+/* Conditional writes: of several that replace the same version, one succeeds (D24). Method: as
  * test_keyed.c. A client's strong read is left out: the tests say what it has found. */
 #include "trio_util.h"
 

@@ -338,7 +338,7 @@ static void reads_take_the_new_map(void **state)
 }
 
 /* A write keeps its stamp when it starts again. When its replicas know newer versions by then, its outcome is unknown: a
- * second stamp could bring it into effect twice (docs/decisions/055). */
+ * second stamp could bring it into effect twice. */
 static void writes_keep_their_stamp(void **state)
 {
     struct bench   *bench = *state;

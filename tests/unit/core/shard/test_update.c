@@ -1,6 +1,6 @@
 /* Writes and strong reads of tables with siblings (D23, S159). Method: three machines with model stores, each an owner
  * of the key. Values are single letters; what a row or answer holds is compared as a text of them. The schedules are
- * those that go wrong without one of the rules in docs/decisions/100. */
+ * those that go wrong without one of the rules for siblings in core/shard/README.md. */
 #include "trio_util.h"
 
 #include "format/set.h"

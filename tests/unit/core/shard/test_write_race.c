@@ -15,7 +15,7 @@ struct bench {
     bool             frozen[NODES]; /* receives no messages */
     bool             full[NODES];   /* stores nothing */
     uint64_t         stored[NODES]; /* newest clock value */
-    /* Answers overtake requests, because requests use a connection of their own (decision 002). */
+    /* Answers overtake requests, because requests use a connection of their own. */
     struct queue {
         uint32_t head, tail;
         struct {
