@@ -167,7 +167,7 @@ RF_CHECKED struct rf_result rf_store_forget_marks(struct rf_store             *s
 /* All owners of the token have had every row up to this version, and coordinators bring nothing so old. When such a row comes
  * again from a partner, it was purged here. */
 uint64_t rf_store_common_floor(const struct rf_part *part, uint64_t token);
-/* A row with this version is about to be logged. When marks fall below it, that is logged first (C2). STORED, or FULL or
+/* A row with this version is about to be logged. When marks fall below it, that is logged first (A2). STORED, or FULL or
  * FAILED: the row must not be stored. */
 enum rf_store_status rf_store_note_late(struct rf_store *store, struct rf_part *part,
                                         uint64_t token, uint64_t hlc);

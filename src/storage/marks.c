@@ -1,4 +1,4 @@
-/* Marks of a store's tables (store_api/marks.h, docs/repair.md): the operations of comparisons, and which rows of
+/* Marks of a store's tables (store_api/marks.h, core/control/repair/README.md): the operations of comparisons, and which rows of
  * RF_TABLE_MARKS make them durable. A crash may leave marks on the disk that claim less than memory did, never more: a fall is
  * in the same group of the log as the row that is its reason, and a rise is written down later.
  *

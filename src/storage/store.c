@@ -280,7 +280,7 @@ static bool apply_row(struct rf_store *store, struct rf_store_table *table,
 
 /* May the set contain an old value that this replica lacks? A set that was joined from several replicas can; one that a
  * single owner has made has older values only beside its newest one. The store must then search all files for the key, and
- * lower the marks below the oldest value that it lacked (rule C2 of docs/repair.md). */
+ * lower the marks below the oldest value that it lacked (rule A2 of core/control/repair/README.md). */
 static bool may_bring_old(const struct rf_part *part, const struct rf_store_op *op)
 {
     return part->marks != NULL && (op->as.apply.mode == RF_APPLY_REPAIR ||

@@ -480,7 +480,7 @@ uint64_t rf_marks_lowest(const struct rf_marks *marks, uint64_t token)
     return marks != NULL && touches(&marks->runs, i, token) ? lowest_mark(&marks->runs.list[i]) : 0;
 }
 
-/* ---- Late rows (C2) ----------------------------------------------------------------------- */
+/* ---- Late rows (A2) ----------------------------------------------------------------------- */
 
 /* Marks in the span are not above `limit` from now on. False: they were not. */
 static bool lower(struct rf_marks *marks, struct rf_span span, uint64_t limit)

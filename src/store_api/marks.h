@@ -1,8 +1,8 @@
-/* Marks of one table in one partition (docs/repair.md): up to which version this replica and each partner hold the same
+/* Marks of one table in one partition (core/control/repair/README.md): up to which version this replica and each partner hold the same
  * rows. A *range* is a token interval with one set of owners; the *partners* are the other owners. A range without
  * partners has one mark, with partner 0.
  *
- * Rules C1, C2, P1 and P2 of docs/repair.md live here, for the real store and for the simulator's. A store checks every row that it
+ * Rules A1, A2, P1 and P2 of core/control/repair/README.md live here, for the real store and for the simulator's. A store checks every row that it
  * stores: the real one in rf_store_note_late (storage/marks.c), the simulator's with rf_marks_late. When marks have fallen, the store
  * writes the row of rf_marks_save_falls into RF_TABLE_MARKS, in the same group of the log. Thread: owner. Blocks: no. */
 #ifndef RF_STORE_API_MARKS_H
@@ -55,7 +55,7 @@ uint64_t rf_marks_lowest(const struct rf_marks *marks, uint64_t token);
 /* Might a row with this version be late? Cheap. */
 static inline bool rf_marks_watch(const struct rf_marks *marks, uint64_t hlc);
 /* A row is being stored. False, and cheap, in the usual case: it is newer than all comparisons. True: marks have fallen
- * below it, and the row of rf_marks_save_falls must be written down together with the row (C2). */
+ * below it, and the row of rf_marks_save_falls must be written down together with the row (A2). */
 static inline bool rf_marks_late(struct rf_marks *marks, uint64_t token, uint64_t hlc);
 
 /* ---- What is durable: two rows of RF_TABLE_MARKS for each table and partition. Their token is the number of the partition,

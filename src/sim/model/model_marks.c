@@ -1,4 +1,4 @@
-/* Marks of the model store, and the dead rows that may go: rules C2, P1 and P2 of docs/repair.md. */
+/* Marks of the model store, and the dead rows that may go: rules A2, P1 and P2 of core/control/repair/README.md. */
 #include "base/assert.h"
 #include "sim/model/model_private.h"
 

@@ -80,7 +80,7 @@ struct rf_result rf_model_raise_marks(struct rf_model_store *store, const struct
                                       struct rf_store_done *done);
 struct rf_result rf_model_forget_marks(struct rf_model_store *store, const struct rf_store_op *op,
                                        struct rf_store_done *done);
-/* A row of the table of users is being stored, in the sequence store->seq: marks above it fall with it (C2).
+/* A row of the table of users is being stored, in the sequence store->seq: marks above it fall with it (A2).
  * @param hlc the oldest version that the store did not have (rf_row_oldest_news). */
 void rf_model_late(struct rf_model_store *store, uint64_t token, uint64_t hlc);
 /* After a crash: what the disk has. */

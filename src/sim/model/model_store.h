@@ -47,7 +47,7 @@ void rf_model_set_layout(struct rf_model_store *store, uint64_t layout);
 void rf_model_set_full(struct rf_model_store *store, bool full);
 
 /* Background work: saves the marks when their interval is over, and merges all files, which removes dead rows that every
- * replica has (docs/repair.md). */
+ * replica has (core/control/repair/README.md). */
 void rf_model_work(struct rf_model_store *store, uint64_t mono_ms);
 /* Rows that merges have removed so far. */
 uint64_t rf_model_purged(const struct rf_model_store *store);

@@ -1,4 +1,4 @@
-/* A node deletes the rows of ranges that other nodes own now (rule M13 of docs/topology.md). The store keeps the lower half of
+/* A node deletes the rows of ranges that other nodes own now (rule M13 of core/control/topology/README.md). The store keeps the lower half of
  * all tokens, and gives up the upper half. */
 #include "space_util.h"
 #include "store_util.h"

@@ -1,4 +1,4 @@
-/* What comparisons of replicas ask a store (docs/repair.md): sums, row ids and rows of token spans, of versions within a
+/* What comparisons of replicas ask a store (core/control/repair/README.md): sums, row ids and rows of token spans, of versions within a
  * window. */
 #include "mem_util.h"
 #include "store_util.h"

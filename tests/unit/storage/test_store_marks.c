@@ -1,5 +1,5 @@
-/* Marks in the storage engine (docs/repair.md): the operations of comparisons, that no crash leaves a mark on the disk that
- * claims too much (C1, C2), and that what merges purge never returns (P1 to P4, D13, S113, S114).
+/* Marks in the storage engine (core/control/repair/README.md): the operations of comparisons, that no crash leaves a mark on the disk that
+ * claims too much (A1, A2), and that what merges purge never returns (P1 to P4, D13, S113, S114).
  *
  * Method: this store, A, compares itself with two partners that are maps with marks of their own. Values, deletes and values that
  * expire reach A, or a partner, or both, also late. Files are merged. The disk stops or loses power between any two calls.
@@ -268,7 +268,7 @@ static bool write_somewhere(struct world *world)
     uint64_t    to = 1 + rf_rng_below(&world->rng, 7);
     uint64_t    kind = rf_rng_below(&world->rng, 4);
     bool        late = rf_rng_below(&world->rng, 3) == 0;
-    uint64_t    age_ms = late ? rf_rng_below(&world->rng, GRACE_MS) : 0; /* C4 */
+    uint64_t    age_ms = late ? rf_rng_below(&world->rng, GRACE_MS) : 0; /* A4 */
     uint64_t    hlc = rf_hlc_make(world->now_ms - age_ms, (uint16_t)++world->n_rows);
     struct item item = {hlc, kind == 0   ? 0
                              : kind == 1 ? world->now_ms + rf_rng_below(&world->rng, GRACE_MS)
@@ -321,7 +321,7 @@ static bool compare(struct world *world)
     }
     for (uint32_t r = 0; r < N_RANGES; r++) {
         uint64_t *other = &world->partners[partner].marks[partition][r];
-        uint64_t  from = marks[r] < *other ? marks[r] : *other; /* C1 */
+        uint64_t  from = marks[r] < *other ? marks[r] : *other; /* A1 */
         uint64_t  n_rows = world->n_rows;
         bool      equal = false;
         if (!exchange(world, partner, partition, r, from, top, &equal) ||

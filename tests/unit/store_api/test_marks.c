@@ -1,4 +1,4 @@
-/* Marks of ranges: rules C1, C2, P1 and P2 of docs/repair.md, and random operations beside a model. */
+/* Marks of ranges: rules A1, A2, P1 and P2 of core/control/repair/README.md, and random operations beside a model. */
 #include "store_api/marks.h"
 
 #include <time.h>
@@ -166,7 +166,7 @@ static void fini(struct rf_marks *marks, struct disk *disk)
     }
 }
 
-/* C1: A and B are equal up to 10, and A stores a late row of version 5. B asks from 10 on. A must answer with a mark
+/* A1: A and B are equal up to 10, and A stores a late row of version 5. B asks from 10 on. A must answer with a mark
  * below 5, or nobody ever compares the row. */
 static void test_late_row_lowers_the_mark(void **state)
 {
@@ -183,7 +183,7 @@ static void test_late_row_lowers_the_mark(void **state)
     fini(marks, &disk);
 }
 
-/* C2: A and B compare an empty range up to 10. A row of version 9 reaches A late, and nobody else, while the comparison is
+/* A2: A and B compare an empty range up to 10. A row of version 9 reaches A late, and nobody else, while the comparison is
  * under way. Its result must not count: the row would stay on A alone for ever. */
 static void test_late_row_voids_a_comparison(void **state)
 {
@@ -202,7 +202,7 @@ static void test_late_row_voids_a_comparison(void **state)
     fini(marks, &disk);
 }
 
-/* C2: the fall is durable with the row, so that it also holds after a crash. */
+/* A2: the fall is durable with the row, so that it also holds after a crash. */
 static void test_fall_survives_a_restart(void **state)
 {
     (void)state;

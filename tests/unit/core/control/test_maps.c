@@ -1,4 +1,4 @@
-/* Agreement on the map of the cluster, and how it spreads (docs/topology.md). Several control machines, whose messages
+/* Agreement on the map of the cluster, and how it spreads (core/control/topology/README.md). Several control machines, whose messages
  * the tests lose, repeat and delay. */
 #include "control_util.h"
 

@@ -1,4 +1,4 @@
-/* Owners change: who gets ranges copies them from the owners before (docs/topology.md, rules M6 to M12). */
+/* Owners change: who gets ranges copies them from the owners before (core/control/topology/README.md, rules M6 to M12). */
 #define NODES 4u
 #define CONTROL_PARTITIONS 16 /* several for each of the four copies of a table */
 
@@ -447,7 +447,7 @@ static void waits_for_usable_tables(void **state)
     stop(bench);
 }
 
-/* The first owner cannot use a table, and gets no data in this step. Another owner ends the step (docs/topology.md). */
+/* The first owner cannot use a table, and gets no data in this step. Another owner ends the step (core/control/topology/README.md). */
 static void others_end_the_step(void **state)
 {
     (void)state;

@@ -1,4 +1,4 @@
-/* Rows that reach a replica later than tombstone_grace after their version: rule C4 of docs/repair.md. The tombstone of
+/* Rows that reach a replica later than tombstone_grace after their version: rule A4 of core/control/repair/README.md. The tombstone of
  * a newer delete may be purged by then, and the row would bring the deleted item back. */
 #include "shard_util.h"
 
