@@ -40,7 +40,7 @@ enum rf_message_kind {
     RF_MSG_COMPARE_ACK = 40,
     RF_MSG_ROWS = 41, /* rows that the receiver misses, as a comparison has shown */
     RF_MSG_ROWS_ACK = 42,
-    RF_MSG_MAP = 43, /* about the map of the cluster (docs/topology.md) */
+    RF_MSG_MAP = 43, /* about the map of the cluster (core/control/topology/README.md) */
     RF_MSG_MAP_ACK = 44,
     RF_MSG_RATE = 45, /* how many requests of a limited rate came: core/control/rates.h */
     RF_MSG_RATE_ACK = 46,
@@ -52,7 +52,7 @@ enum rf_message_kind {
 #define RF_WRITE_PREPARE 3u
 #define RF_WRITE_ACCEPT 4u
 #define RF_WRITE_RECALL 6u
-/* Mode of a WRITE that delivers a hint: RF_APPLY_REPAIR, but a row that is too old (C4 of docs/repair.md) is dropped,
+/* Mode of a WRITE that delivers a hint: RF_APPLY_REPAIR, but a row that is too old (A4 of core/control/repair/README.md) is dropped,
  * and the answer is STORED: comparisons bring what is missing. */
 #define RF_WRITE_HINTED 7u
 

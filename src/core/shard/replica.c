@@ -180,7 +180,7 @@ static enum rf_apply_mode apply_mode(uint8_t mode)
                                             : RF_APPLY_MERGE;
 }
 
-/* Is it a row that comes too late (rule C4)? A coordinator's write to its own store needs no check. Such a write is late only
+/* Is it a row that comes too late (rule A4)? A coordinator's write to its own store needs no check. Such a write is late only
  * if the process was suspended, and a suspended node takes part in no comparison, so no newer delete was purged. A client's
  * timestamp is the exception: is_stamped_too_old in admit.c checks it. */
 static bool is_too_old(const struct rf_shard *shard, const struct rf_table *table,
@@ -325,7 +325,7 @@ static struct rf_store_op *add_op(struct rf_shard *shard, const struct rf_messag
     return op;
 }
 
-/* Whether a row is too old (rule C4), and how the replica treats it then. */
+/* Whether a row is too old (rule A4), and how the replica treats it then. */
 enum age {
     AGE_FINE,     /* not too old */
     AGE_DEAD,     /* a strong read repairs a dead row, which brings nothing back: it is stored */

@@ -27,7 +27,7 @@ enum rf_clock_state rf_shard_clock(const struct rf_shard *shard);
  * max_ahead. Returns false while this node's own clock may be wrong. */
 bool rf_shard_is_ahead(const struct rf_shard *shard, uint64_t hlc);
 /* Is the version older than this node's hybrid clock minus the table's tombstone_grace? Then a newer delete may have
- * been purged, and a row that a coordinator sends so late could bring the deleted item back (rule C4 of docs/repair.md). */
+ * been purged, and a row that a coordinator sends so late could bring the deleted item back (rule A4 of core/control/repair/README.md). */
 bool rf_shard_is_too_old(const struct rf_shard *shard, const struct rf_table *table, uint64_t hlc);
 /* Makes the next stamp of the hybrid clock. False: the slot waits for the clock, and is started again. */
 bool rf_stamp_next(struct rf_shard *shard, struct rf_slot *slot, struct rf_version *ret_stamp);

@@ -298,7 +298,7 @@ static void rows_of_a_partner(void **state)
     rf_buf_fini(&rows);
 }
 
-/* M1, M7 of docs/topology.md: operations with another layout than the table's are refused, also a write that has waited for
+/* M1, M7 of core/control/topology/README.md: operations with another layout than the table's are refused, also a write that has waited for
  * the disk while the owners changed: a node that copies this one's rows may have passed the key. */
 static void former_layouts_are_refused(void **state)
 {
