@@ -30,6 +30,7 @@ pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
 pkg_check_modules(LZ4 REQUIRED IMPORTED_TARGET liblz4)
 pkg_check_modules(XXHASH REQUIRED IMPORTED_TARGET libxxhash)
 pkg_check_modules(ISAL REQUIRED IMPORTED_TARGET libisal)
+pkg_check_modules(CURL REQUIRED IMPORTED_TARGET libcurl>=7.80)
 pkg_check_modules(NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2)
 
 # Compiler flags for all sources. Assertions stay on in every build.
@@ -153,7 +154,7 @@ rf_plugin(placement-rack)
 rf_plugin(placement-simple)
 
 rf_room(cli rf_base rf_format rf_config rf_ring rf_storage rf_plugins_load rf_hooks rf_io rf_http
-    PkgConfig::OPENSSL PkgConfig::JANSSON m)
+    PkgConfig::OPENSSL PkgConfig::JANSSON PkgConfig::CURL m)
 add_executable(ringfort src/cli/main.c)
 target_link_libraries(ringfort PRIVATE rf_cli)
 

@@ -6,6 +6,7 @@
 #include <jansson.h>
 #include <stdio.h>
 
+#include "cli/http_client.h"
 #include "http/client.h"
 #include "plugins/load/plugin_file.h"
 
@@ -17,6 +18,7 @@
 #define RF_EXIT_USAGE 64
 #define RF_EXIT_UNAVAILABLE 69
 
+#define RF_OPTIONS_MAX 128
 #define RF_PREFIXES_MAX 64
 #define RF_URLS_MAX 32
 #define RF_URL_SIZE 300
@@ -27,6 +29,9 @@ struct rf_cli {
     uint32_t    n_urls, url_at; /* url_at: the node that is asked first */
     const char *if_match, *if_none_match, *key_file, *value_file;
     const char *ca, *token, *table, *dir, *idempotency_key, *context, *cursor;
+    const char *token_file, *client_cert, *client_key;
+    const char *profile; /* its name as given; after rf_profile_apply the file in force, or NULL */
+    const char *san;
     const char *name, *data_dir, *racks, *rack; /* NULL: not given */
     const char *placement, *replay, *plugin, *with;
     const char *role, *allow, *expires;
@@ -35,9 +40,11 @@ struct rf_cli {
     long        rate;
     uint32_t    timeout_ms; /* for an answer; 0: the usual time */
     bool        help, strong, explain, json, keep, raw;
+    bool        version, confirm, yes, values;
+    long        limit, days;
     bool        whole_cluster, full, accept_loss, spare;
     long        ttl_s, nodes, port, threads, copies, seed, cases, w;
-    uint64_t    given; /* bit i: the command line had option i of options.c */
+    bool        given[RF_OPTIONS_MAX]; /* the command line had this row of options.c */
     char      **words;
     int         n_words;
     char        token_kept[256];      /* what `token` points to */
@@ -49,18 +56,26 @@ struct rf_cli {
  * argv does. Only for commands of one word. */
 #define RF_OWN_OPTIONS (-1)
 
-struct rf_command {
-    const char *name;  /* "put", or "dev kill" */
-    const char *words; /* "KEY VALUE" */
-    int         min, max;
-    const char *options; /* codes of the options that it takes (options.c) */
-    const char *help;
-    int (*run)(struct rf_cli *cli);
+enum rf_command_asks {
+    RF_NO_NODE,
+    RF_ONE_NODE, /* it concerns the node that it asks, so it takes one URL */
+    RF_ANY_NODE, /* it takes several URLs */
 };
 
-#define RF_SERVER_OPTIONS "ucfto" /* options of every command that asks a node */
-/* Among the options of a command: any node can serve it, so it takes several URLs. Other commands take one. */
-#define RF_ANY_NODE "+"
+struct rf_command {
+    const char          *name;  /* "put", or "dev kill" */
+    const char          *words; /* "KEY VALUE" */
+    int                  min, max;
+    const char          *topic;
+    enum rf_command_asks asks;
+    const char          *options; /* ids of options.c, separated by blanks */
+    int (*run)(struct rf_cli *cli);
+    const char *help;
+    const char *example; /* without the program's name */
+};
+
+/* Every command that asks a node takes these, too. */
+#define RF_SERVER_OPTIONS "url ca token-file token client-cert client-key profile output"
 
 /* A request, for rf_cli_send. All of it is borrowed. */
 struct rf_cli_message {
@@ -73,15 +88,25 @@ struct rf_cli_message {
 extern const struct rf_command rf_commands[];
 extern const int               rf_n_commands;
 
-/* Reads the options into `cli`; getopt's optind then shows the first word. -1 to go on, else the exit code. */
-int rf_options_take(struct rf_cli *cli, int argc, char **argv);
-/* Does the command take all options that were given? If not, prints which one it does not take. */
-bool rf_options_fit(const struct rf_cli *cli, const struct rf_command *command);
-/* Adds the URLs of a list, separated by commas or blanks. False: it has none, too many, or one that is too long. */
-bool rf_options_add_urls(struct rf_cli *cli, const char *list);
-/* Prints one line of help for each option whose code is in `codes`. */
-void rf_options_print(FILE *to, const char *codes);
-
+/* cmd_init.c */
+int rf_cmd_init(struct rf_cli *cli);
+/* cmd_cert.c */
+int rf_cmd_cert_node(struct rf_cli *cli);
+int rf_cmd_cert_client(struct rf_cli *cli);
+int rf_cmd_cert_renew(struct rf_cli *cli);
+int rf_cmd_cert_revoke(struct rf_cli *cli);
+int rf_cmd_cert_ls(struct rf_cli *cli);
+/* cmd_profile.c */
+int rf_cmd_profile_save(struct rf_cli *cli);
+int rf_cmd_profile_use(struct rf_cli *cli);
+int rf_cmd_profile_ls(struct rf_cli *cli);
+int rf_cmd_profile_show(struct rf_cli *cli);
+/* cmd_list.c */
+int rf_cmd_ls(struct rf_cli *cli);
+int rf_cmd_watch(struct rf_cli *cli);
+/* help.c, completion.c */
+int rf_cmd_version(struct rf_cli *cli);
+int rf_cmd_completion(struct rf_cli *cli);
 /* cmd_item.c */
 int rf_cmd_put(struct rf_cli *cli);
 int rf_cmd_get(struct rf_cli *cli);
@@ -195,6 +220,11 @@ void rf_cli_set_token(struct rf_cli *cli, struct rf_slice text);
 void rf_cli_beside(const char *name, char ret_path[1024]);
 /* Takes the value of --token and prints a warning: every local user can see it. */
 void rf_cli_take_token(struct rf_cli *cli, const char *token);
+/* With a profile that says so, asks on the terminal whether the command shall do what the text says. False: it shall not. */
+RF_CHECKED bool rf_cli_confirm(const struct rf_cli *cli, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+/* Prints the value as one line, and releases it. Returns the exit code; NULL, as after a lack of memory, fails. */
+int rf_cli_print_json(json_t *value);
 /* Reads the token from a file. False: it cannot; a message is printed. */
 bool rf_cli_take_token_file(struct rf_cli *cli, const char *path);
 /* Sends one request to the first node that answers, from cli->url_at on, where `client` must point; both then show the last node that

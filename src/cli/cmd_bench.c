@@ -9,6 +9,8 @@
 #include "base/mem.h"
 #include "cli/bench/bench_report.h"
 #include "cli/cli.h"
+#include "cli/options.h"
+#include "cli/profile.h"
 #include "http/base64.h"
 #include "http/chunked.h"
 #include "http/json.h"
@@ -36,7 +38,6 @@ struct bench {
     const char           *json, *path;
     char                  addresses[RF_LOAD_ADDRESSES_MAX][272];
     bool                  strong, fill;
-    bool                  has_urls; /* --url has replaced those of the environment */
     struct items          items;
 };
 
@@ -484,8 +485,6 @@ static bool take_word(struct bench *bench, int option)
         bench->row.system = optarg;
         return true;
     case OPT_URL:
-        bench->cli->n_urls = bench->has_urls ? bench->cli->n_urls : 0;
-        bench->has_urls = true;
         return rf_options_add_urls(bench->cli, optarg);
     case OPT_CA:
         bench->cli->ca = optarg;
@@ -542,6 +541,10 @@ static int take_options(struct bench *bench)
 static int finish_options(struct bench *bench)
 {
     struct rf_load_config *load = &bench->load;
+    /* A URL of the command line may be any server, also one without TLS, which must not get a profile's token. */
+    if (!(bench->cli->n_urls == 0 ? rf_profile_apply : rf_profile_apply_environment)(bench->cli)) {
+        return RF_EXIT_USAGE;
+    }
     if (bench->cli->token_fault != NULL) {
         fprintf(stderr, "ringfort: %s\n", bench->cli->token_fault);
         return RF_EXIT_USAGE;

@@ -339,6 +339,9 @@ int rf_cmd_cluster_recover(struct rf_cli *cli)
 {
     struct rf_buf body = {0};
     json_t       *plan = NULL;
+    if (!rf_cli_confirm(cli, "Go on without all other nodes, and give up what only they have")) {
+        return RF_EXIT_FAILED;
+    }
     rf_json_open(&body, NULL, "{");
     rf_json_open(&body, "survivors", "[");
     for (int i = 0; i < cli->n_words; i++) {

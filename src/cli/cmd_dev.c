@@ -74,7 +74,8 @@ static bool is_ready(const struct rf_devcluster *dev, uint32_t node, char ret_wh
     snprintf(url, sizeof(url), "https://127.0.0.1:%u", dev->base_port + 2 * node);
     snprintf(ca, sizeof(ca), "%s/ca.crt", dev->dir);
     bool ready = false;
-    if (rf_ok(rf_http_client_init(&client, url, ca, NULL, 1000, ret_why))) {
+    if (rf_ok(
+            rf_http_client_init(&client, url, (struct rf_http_access){.ca = ca}, 1000, ret_why))) {
         bool answered = rf_ok(rf_http_client_do(&client, "GET", "/health/ready", rf_slice(NULL, 0),
                                                 &result, ret_why));
         ready = answered && result.status == 200;

@@ -233,6 +233,10 @@ int rf_cmd_repair_start(struct rf_cli *cli)
     struct rf_http_result result = {0};
     struct rf_buf         body = {0};
     char                  target[64] = "";
+    if (cli->accept_loss &&
+        !rf_cli_confirm(cli, "Give up the rows that no replica can give back")) {
+        return RF_EXIT_FAILED;
+    }
     rf_json_open(&body, NULL, "{");
     if (cli->table != NULL) {
         rf_json_text(&body, "table", cli->table);

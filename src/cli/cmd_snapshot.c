@@ -209,6 +209,9 @@ int rf_cmd_snapshot_rm(struct rf_cli *cli)
         fprintf(stderr, "ringfort: '%s' is not the name of a snapshot\n", cli->words[0]);
         return RF_EXIT_USAGE;
     }
+    if (!rf_cli_confirm(cli, "Remove the snapshot %s", cli->words[0])) {
+        return RF_EXIT_FAILED;
+    }
     int code = rf_cli_request(cli, "DELETE", target, rf_slice(NULL, 0), &result);
     if (code == RF_EXIT_OK && result.status != 200 && result.status != 202) {
         code = rf_cli_problem(cli, &result);

@@ -114,7 +114,10 @@ int rf_cmd_table_apply(struct rf_cli *cli)
 int rf_cmd_table_drop(struct rf_cli *cli)
 {
     json_t *root = NULL;
-    int     code = ask(cli, "DELETE", cli->words[0], rf_slice(NULL, 0), &root);
+    if (!rf_cli_confirm(cli, "Drop the table %s and delete its data on all nodes", cli->words[0])) {
+        return RF_EXIT_FAILED;
+    }
+    int code = ask(cli, "DELETE", cli->words[0], rf_slice(NULL, 0), &root);
     return finish(cli, code, root, "is dropped");
 }
 

@@ -7,94 +7,23 @@
 #include <string.h>
 
 #include "cli/cli.h"
+#include "cli/help.h"
+#include "cli/options.h"
 #include "cli/output.h"
+#include "cli/profile.h"
 #include "config/tree.h"
-
-/* ---- Help --------------------------------------------------------------------------------- */
-
-/* Is the first word of the command's name `group`? True for every command when `group` is NULL. */
-static bool is_of_group(const struct rf_command *command, const char *group)
-{
-    size_t n = group == NULL ? 0 : strlen(group);
-    return n == 0 || (strncmp(command->name, group, n) == 0 &&
-                      (command->name[n] == 0 || command->name[n] == ' '));
-}
-
-static int count_commands(const char *group)
-{
-    int n = 0;
-    for (int i = 0; i < rf_n_commands; i++) {
-        n += is_of_group(&rf_commands[i], group);
-    }
-    return n;
-}
-
-static void print_commands(FILE *to, const char *group)
-{
-    for (int i = 0; i < rf_n_commands; i++) {
-        char line[64];
-        if (is_of_group(&rf_commands[i], group)) {
-            snprintf(line, sizeof(line), "%s %s", rf_commands[i].name, rf_commands[i].words);
-            fprintf(to, "  %-22s %s\n", line, rf_commands[i].help);
-        }
-    }
-}
-
-/* Prints help for one command, or for all commands that begin with a word such as "dev". */
-static void print_command_help(const char *group)
-{
-    const struct rf_command *command = NULL;
-    char                     codes[256] = "";
-    for (int i = 0; i < rf_n_commands; i++) {
-        if (is_of_group(&rf_commands[i], group)) {
-            command = command == NULL ? &rf_commands[i] : command;
-            strncat(codes, rf_commands[i].options, sizeof(codes) - strlen(codes) - 1);
-        }
-    }
-    if (count_commands(group) == 1) {
-        printf("usage: ringfort %s%s%s [OPTIONS]\n\n  %s\n", command->name,
-               command->words[0] == 0 ? "" : " ", command->words, command->help);
-    } else {
-        printf("usage: ringfort %s COMMAND [WORDS] [OPTIONS]\n\ncommands:\n", group);
-        print_commands(stdout, group);
-    }
-    puts("\noptions:");
-    rf_options_print(stdout, codes);
-}
-
-static void print_help(FILE *to)
-{
-    fputs("ringfort " RF_VERSION ": the command line of Ringfort\n\n"
-          "usage: ringfort COMMAND [WORDS] [OPTIONS]\n\ncommands:\n",
-          to);
-    print_commands(to, NULL);
-    fputs(
-        "\noptions of commands that ask a node (those of one command: ringfort COMMAND --help):\n",
-        to);
-    rf_options_print(to, RF_SERVER_OPTIONS);
-    fputs(
-        "\nenvironment:\n"
-        "  RINGFORT_URL, RINGFORT_CA, RINGFORT_TOKEN and RINGFORT_DEV_DIR stand for --url, --ca,\n"
-        "  --token and --dir; eval \"$(ringfort dev env)\" sets them for a development cluster\n"
-        "  RINGFORT_URL may have several URLs, separated by commas\n"
-        "\nexit codes: 0 done, 1 failed, 2 not found or configuration not valid,\n"
-        "            3 `get` found several values, 64 used wrongly, 69 no server\n",
-        to);
-}
-
-/* ---- Finding the command ------------------------------------------------------------------ */
 
 /* Reports words that are not a command, with the most similar command and the others of the same group. */
 static int refuse_command(char **words, int n_words)
 {
     char        text[128];
-    const char *names[64];
+    const char *names[256];
     uint32_t    n = 0;
-    bool        group = count_commands(words[0]) > 1;
+    bool        group = rf_help_count(words[0]) > 1;
     snprintf(text, sizeof(text), "%.60s%s%.60s", words[0], n_words > 1 && group ? " " : "",
              n_words > 1 && group ? words[1] : "");
-    for (int i = 0; i < rf_n_commands && n < 64; i++) {
-        if (!group || is_of_group(&rf_commands[i], words[0])) {
+    for (int i = 0; i < rf_n_commands && n < 256; i++) {
+        if (!group || rf_command_is_of(&rf_commands[i], words[0])) {
             names[n++] = rf_commands[i].name;
         }
     }
@@ -104,7 +33,7 @@ static int refuse_command(char **words, int n_words)
             meant == NULL ? "" : "'?");
     if (group) {
         fputs("; there are:\n", stderr);
-        print_commands(stderr, words[0]);
+        rf_help_commands(stderr, words[0]);
     } else {
         fputs("; see ringfort --help\n", stderr);
     }
@@ -140,14 +69,45 @@ static const struct rf_command *command_with_own_options(int argc, char **argv)
     return NULL;
 }
 
+/* Do the URLs suit the command? If not, a message was printed. */
+static bool urls_fit(const struct rf_cli *cli, const struct rf_command *command)
+{
+    if (cli->n_urls > 1 && command->asks == RF_ONE_NODE) {
+        fprintf(
+            stderr,
+            "ringfort: '%s' concerns one node, and there are %u URLs; name the node with one --url\n",
+            command->name, cli->n_urls);
+        return false;
+    }
+    /* An idempotency key holds for one principal, and the socket has another one than a token. */
+    for (uint32_t i = 0; cli->n_urls > 1 && i < cli->n_urls; i++) {
+        if (strncmp(cli->urls[i], "unix:", 5) == 0) {
+            fputs(
+                "ringfort: a unix: URL must be the only one, because a write that is repeated with "
+                "another credential counts twice\n",
+                stderr);
+            return false;
+        }
+    }
+    return true;
+}
+
+static int start(struct rf_cli *cli, const struct rf_command *command)
+{
+    if (command->asks != RF_NO_NODE && !(rf_profile_apply(cli) && urls_fit(cli, command))) {
+        return RF_EXIT_USAGE;
+    }
+    return command->run(cli);
+}
+
 static int run_command(struct rf_cli *cli)
 {
     char                   **words = cli->words;
     int                      n_words = cli->n_words;
     const struct rf_command *command = find_command(cli);
-    bool                     group = count_commands(words[0]) > 1;
+    bool                     group = rf_help_count(words[0]) > 1;
     if (cli->help && (command != NULL || group)) {
-        print_command_help(command != NULL ? command->name : words[0]);
+        rf_help_command(command != NULL ? command->name : words[0]);
         return RF_EXIT_OK;
     }
     if (command == NULL || (group && command->max == 0 && cli->n_words > 0)) {
@@ -156,7 +116,7 @@ static int run_command(struct rf_cli *cli)
     if (command->min == RF_OWN_OPTIONS) { /* its name stands behind an option */
         cli->words--;
         cli->n_words++;
-        return command->run(cli);
+        return start(cli, command);
     }
     if (!rf_options_fit(cli, command)) {
         return RF_EXIT_USAGE;
@@ -167,13 +127,7 @@ static int run_command(struct rf_cli *cli)
         fprintf(stderr, "usage: ringfort %s %s\n", command->name, command->words);
         return RF_EXIT_USAGE;
     }
-    return command->run(cli);
-}
-
-static const char *env_or(const char *name, const char *otherwise)
-{
-    const char *value = getenv(name);
-    return value == NULL || value[0] == 0 ? otherwise : value;
+    return start(cli, command);
 }
 
 int rf_cli_end_output(int code)
@@ -187,48 +141,34 @@ int rf_cli_end_output(int code)
     return RF_EXIT_FAILED;
 }
 
-/* Without --url the environment names the nodes. False: a message was printed. */
-static bool has_urls(struct rf_cli *cli)
-{
-    bool good = cli->n_urls != 0 ||
-                rf_options_add_urls(cli, env_or("RINGFORT_URL", "https://127.0.0.1:7443"));
-    if (!good) {
-        fprintf(stderr, "ringfort: RINGFORT_URL must have 1 to %d URLs like https://host:7443\n",
-                RF_URLS_MAX);
-    }
-    /* An idempotency key holds for one principal, and the socket has another one than a token. */
-    for (uint32_t i = 0; good && cli->n_urls > 1 && i < cli->n_urls; i++) {
-        if (strncmp(cli->urls[i], "unix:", 5) == 0) {
-            fputs(
-                "ringfort: a unix: URL must be the only one, because a write that is repeated with "
-                "another credential counts twice\n",
-                stderr);
-            good = false;
-        }
-    }
-    return good;
-}
-
 static int run(int argc, char **argv)
 {
+    const char   *dir = getenv("RINGFORT_DEV_DIR");
     struct rf_cli cli = {
-        .ca = env_or("RINGFORT_CA", NULL),
-        .dir = env_or("RINGFORT_DEV_DIR", "/tmp/ringfort-dev"),
+        .dir = dir == NULL || dir[0] == 0 ? "/tmp/ringfort-dev" : dir,
         .placement = "placement-rack",
         .nodes = 3,
         .port = 7443,
         .seed = 1,
     };
-    rf_cli_set_token(&cli, rf_slice_str(env_or("RINGFORT_TOKEN", "")));
+    const char *secret = getenv("RINGFORT_TOKEN");
+    rf_output_hide(secret == NULL ? "" : secret); /* also where it is not used */
+    if (argc >= 2 && strcmp(argv[1], RF_COMPLETE_WORD) == 0) {
+        rf_complete(argv + 2, argc - 2);
+        return RF_EXIT_OK;
+    }
     const struct rf_command *own = command_with_own_options(argc, argv);
     if (own != NULL) {
         cli.words = argv + 1;
         cli.n_words = argc - 1;
-        return has_urls(&cli) ? own->run(&cli) : RF_EXIT_USAGE;
+        return start(&cli, own);
     }
     int code = rf_options_take(&cli, argc, argv);
     if (code >= 0) {
         return code;
+    }
+    if (cli.version) {
+        return rf_cmd_version(&cli);
     }
     cli.words = argv + optind;
     cli.n_words = argc - optind;
@@ -238,10 +178,10 @@ static int run(int argc, char **argv)
         cli.n_words--;
     }
     if (cli.n_words == 0) {
-        print_help(cli.help ? stdout : stderr);
+        rf_help_overview(cli.help ? stdout : stderr);
         return cli.help ? RF_EXIT_OK : RF_EXIT_USAGE;
     }
-    return has_urls(&cli) ? run_command(&cli) : RF_EXIT_USAGE;
+    return run_command(&cli);
 }
 
 int main(int argc, char **argv)

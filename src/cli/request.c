@@ -82,7 +82,7 @@ bool rf_cli_random(uint64_t *ret_number)
 struct rf_result rf_cli_client(const struct rf_cli *cli, uint32_t timeout_ms,
                                struct rf_http_client *ret_client, char ret_why[256])
 {
-    struct rf_http_client unused = {.fd = -1};
+    struct rf_http_client unused = {0};
     if (cli->token_fault != NULL) {
         snprintf(ret_why, 256, "%s", cli->token_fault);
         return rf_result(RF_INVALID_VALUE);
@@ -91,8 +91,8 @@ struct rf_result rf_cli_client(const struct rf_cli *cli, uint32_t timeout_ms,
          i++) { /* a wrong URL must not stay unnoticed until a node fails */
         RF_TRY(rf_http_client_point(&unused, cli->urls[i], ret_why));
     }
-    return rf_http_client_init(ret_client, cli->urls[cli->url_at], cli->ca, cli->token, timeout_ms,
-                               ret_why);
+    struct rf_http_access access = {cli->ca, cli->token, cli->client_cert, cli->client_key};
+    return rf_http_client_init(ret_client, cli->urls[cli->url_at], access, timeout_ms, ret_why);
 }
 
 void rf_cli_next_node(struct rf_cli *cli, struct rf_http_client *client)
@@ -246,7 +246,8 @@ int rf_cli_problem(const struct rf_cli *cli, const struct rf_http_result *result
         fprintf(stderr, "  the item has the version %s\n", rf_cli_text(root, "version"));
     }
     if (result->status == 401) {
-        fputs("  the token comes from --token-file or RINGFORT_TOKEN\n", stderr);
+        fputs("  the token comes from --token-file or RINGFORT_TOKEN, or from the profile\n",
+              stderr);
     }
     json_decref(root);
     return result->status == 404 ? RF_EXIT_NOT_FOUND : RF_EXIT_FAILED;
@@ -281,6 +282,18 @@ int rf_cli_ask_to_print(struct rf_cli *cli, const char *method, const char *targ
         *ret_root = NULL;
     }
     return code;
+}
+
+int rf_cli_print_json(json_t *value)
+{
+    bool printed = json_dumpf(value, stdout, JSON_COMPACT) == 0;
+    json_decref(value);
+    if (!printed) {
+        fputs("ringfort: the result cannot be written as JSON\n", stderr);
+        return RF_EXIT_FAILED;
+    }
+    putchar('\n');
+    return RF_EXIT_OK;
 }
 
 const char *rf_cli_text(json_t *object, const char *name)

@@ -43,6 +43,7 @@ int rf_transfer_init(struct rf_transfer *transfer, struct rf_cli *cli, bool fini
     if (!rf_ok(made)) {
         return rf_cli_no_answer(cli, made, why);
     }
+    transfer->client.is_cancelled = rf_transfer_interrupted;
     catch_signal(SIGINT, finish_io);
     catch_signal(SIGTERM, finish_io);
     return RF_EXIT_OK;
@@ -58,7 +59,9 @@ static void print_count(const struct rf_transfer *transfer, const char *end)
 
 void rf_transfer_fini(struct rf_transfer *transfer)
 {
-    print_count(transfer, "\n");
+    if (!transfer->interactive) {
+        print_count(transfer, "\n");
+    }
     rf_http_client_fini(&transfer->client);
     rf_buf_fini(&transfer->result.body);
 }
@@ -75,8 +78,12 @@ void rf_transfer_show(struct rf_transfer *transfer)
 bool rf_transfer_pause(struct rf_transfer *transfer, bool limited)
 {
     transfer->limited = (transfer->failures == 0 ? 0 : transfer->limited) + limited;
-    if (++transfer->failures - transfer->limited >= TRIES) {
+    if (++transfer->failures - transfer->limited >= (transfer->interactive ? 1 : TRIES) &&
+        !transfer->endless) {
         return false;
+    }
+    if (transfer->endless && transfer->failures == 1 && !limited && !interrupted) {
+        fputs("ringfort: no node serves the request; trying again until one does\n", stderr);
     }
     if (limited && !transfer->limit_shown) {
         fputs("ringfort: a limit of requests per second slows the transfer down\n", stderr);

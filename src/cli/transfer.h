@@ -1,4 +1,4 @@
-/* What export and import have in common: one connection, requests that are repeated, progress, and an orderly end after SIGINT or
+/* What export, import, ls and watch have in common: one connection, requests that are repeated, progress, and an orderly end after SIGINT or
  * SIGTERM. Thread: the main one. Blocks: yes. */
 #ifndef RF_CLI_TRANSFER_H
 #define RF_CLI_TRANSFER_H
@@ -17,7 +17,10 @@ struct rf_transfer {
     uint32_t              failures; /* in a row; the command sets it to 0 when it gets further */
     uint32_t              limited;  /* refusals by a rate limit among them */
     bool                  limit_shown;
-    time_t                shown; /* when the progress was last printed */
+    bool
+           interactive; /* somebody waits for the answer: no count is printed, and only a rate limit is waited out */
+    bool   endless; /* no number of failures ends it */
+    time_t shown;   /* when the progress was last printed */
 };
 
 /* Returns the exit code; with another one than RF_EXIT_OK a message was printed, and there is nothing to free.

@@ -1,12 +1,14 @@
 #define _GNU_SOURCE /* accept4, O_PATH, struct ucred */
 #include "io/listener.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <netdb.h>
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -76,6 +78,16 @@ static void on_ready(uv_poll_t *handle, int status, int events)
 }
 
 /* ---- Addresses ---------------------------------------------------------------------------- */
+
+bool rf_is_loopback(const char *host)
+{
+    struct in_addr  v4;
+    struct in6_addr v6;
+    const char     *dot = strrchr(host, '.');
+    return strcasecmp(dot == NULL ? host : dot + 1, "localhost") == 0 ||
+           (inet_pton(AF_INET, host, &v4) == 1 && ntohl(v4.s_addr) >> 24 == 127) ||
+           (inet_pton(AF_INET6, host, &v6) == 1 && IN6_IS_ADDR_LOOPBACK(&v6));
+}
 
 bool rf_split_address(const char *address, char ret_host[256], char ret_port[8])
 {

@@ -52,6 +52,8 @@ RF_CHECKED struct rf_result rf_listen_probe(const char *address, char ret_why[25
 
 /* Does an earlier element of the list have the same address? /etc/hosts may name one in several lines. */
 bool rf_address_is_repeated(const struct addrinfo *list, const struct addrinfo *one);
+/* Does the host always mean this machine: 127.0.0.0/8, ::1, localhost, or a name below it (RFC 6761)? */
+bool rf_is_loopback(const char *host);
 /* Takes "host:port" or "[host]:port" apart. False when it is neither. */
 bool rf_split_address(const char *address, char ret_host[256], char ret_port[8]);
 

@@ -55,8 +55,8 @@ def commands(programs):
     overview = output(programs / "ringfort", "--help")
     yield from (f"variable {name}" for name in re.findall(r"RINGFORT_[A-Z_]+", overview))
     yield from (f"flag {flag}" for flag in re.findall(FLAG, overview))
-    listed = overview.partition("commands:\n")[2].partition("\n\n")[0]
-    for name in re.findall(r"(?m)^  ([a-z]+(?: [a-z]+)?)(?=  | [A-Z\[])", listed):
+    listed = overview.partition(":\n")[2].partition("\noptions")[0]
+    for name in re.findall(r"(?m)^  ([a-z]+(?: [a-z]+)?)(?=  | [A-Z\[]| [a-z]+\|)", listed):
         yield f"command {name}"
         for flag in re.findall(FLAG, output(programs / "ringfort", *name.split(), "--help").replace("ringfort --help", "")):
             yield from (f"flag {flag}", f"command {name} {flag}")

@@ -1,0 +1,132 @@
+/* Completion in shells. The scripts only pass the command line to this program, so they never fall behind its commands. */
+#include <string.h>
+
+#include "cli/help.h"
+#include "cli/options.h"
+
+static const struct {
+    const char *shell, *script;
+} scripts[] = {
+    {"bash", "# Completion of ringfort in bash.\n"
+             "_ringfort() {\n"
+             "    local line words\n"
+             "    read -ra words <<<\"${COMP_LINE:0:COMP_POINT}\"\n"
+             "    [[ ${COMP_LINE:COMP_POINT-1:1} != ' ' ]] || words+=('')\n"
+             "    COMPREPLY=()\n"
+             "    while IFS= read -r line; do\n"
+             "        COMPREPLY+=(\"${line%%$'\\t'*}\")\n"
+             "    done < <(\"$1\" " RF_COMPLETE_WORD " \"${words[@]:1}\" 2>/dev/null)\n"
+             "}\n"
+             "complete -o default -F _ringfort ringfort\n"},
+    {"zsh",
+     "#compdef ringfort\n"
+     "_ringfort() {\n"
+     "    local -a candidates\n"
+     "    candidates=(${(f)\"$($words[1] " RF_COMPLETE_WORD
+     " \"${(@)words[2,CURRENT]}\" 2>/dev/null)\"})\n"
+     "    candidates=(\"${(@)candidates/$'\\t'/:}\")\n"
+     "    if [[ -n $candidates ]]; then _describe -V ringfort candidates; else _files; fi\n"
+     "}\n"
+     "if [[ $funcstack[1] == _ringfort ]]; then _ringfort \"$@\"; else compdef _ringfort ringfort; fi\n"},
+    {"fish",
+     "# Completion of ringfort in fish.\n"
+     "function __ringfort_candidates\n"
+     "    set -l words (commandline -opc)\n"
+     "    set -l current (commandline -ct)\n"
+     "    $words[1] " RF_COMPLETE_WORD " $words[2..] \"$current\" 2>/dev/null\n"
+     "end\n"
+     "complete -c ringfort -f -n 'count (__ringfort_candidates) >/dev/null' -a '(__ringfort_candidates)'\n"},
+};
+
+int rf_cmd_completion(struct rf_cli *cli)
+{
+    for (size_t i = 0; i < sizeof(scripts) / sizeof(scripts[0]); i++) {
+        if (strcmp(cli->words[0], scripts[i].shell) == 0) {
+            fputs(scripts[i].script, stdout);
+            return RF_EXIT_OK;
+        }
+    }
+    fprintf(stderr, "ringfort: there is no completion for '%s', but for bash, zsh and fish\n",
+            cli->words[0]);
+    return RF_EXIT_USAGE;
+}
+
+static void offer(const char *begun, const char *dashes, const char *word, int size,
+                  const char *description)
+{
+    char candidate[64];
+    snprintf(candidate, sizeof(candidate), "%s%.*s", dashes, size, word);
+    if (strncmp(candidate, begun, strlen(begun)) == 0) {
+        printf("%s\t%s\n", candidate, description);
+    }
+}
+
+/* Offers the next word of the commands whose name begins with `before`, which is empty or ends with a blank. */
+static void offer_commands(const char *before, const char *begun)
+{
+    size_t      skipped = strlen(before);
+    const char *last = "";
+    for (int i = 0; i < rf_n_commands; i++) {
+        const struct rf_command *command = &rf_commands[i];
+        if (strncmp(command->name, before, skipped) != 0) {
+            continue;
+        }
+        const char *word = command->name + skipped;
+        size_t      size = strcspn(word, " ");
+        if (strcspn(last, " ") != size || strncmp(last, word, size) != 0) {
+            offer(begun, "", word, (int)size, word[size] == 0 ? command->help : command->topic);
+        }
+        last = word;
+    }
+}
+
+static void offer_options(const struct rf_command *command, const char *begun)
+{
+    for (size_t i = 0; i < rf_cli_n_options; i++) {
+        const struct rf_cli_option *option = &rf_cli_options[i];
+        if (strcmp(option->id, "help") == 0 ||
+            (command != NULL && rf_command_takes(command, option->id))) {
+            offer(begun, "--", option->id, rf_cli_option_name_size(option), option->help);
+        }
+    }
+}
+
+/* The option whose value follows this word; NULL: it is none, or a flag. */
+static const struct rf_cli_option *option_before_value(const char *word)
+{
+    const struct rf_cli_option *option = strcmp(word, "-o") == 0       ? rf_options_find("output")
+                                         : strncmp(word, "--", 2) == 0 ? rf_options_find(word + 2)
+                                                                       : NULL;
+    return option != NULL && option->value != NULL ? option : NULL;
+}
+
+void rf_complete(char **words, int n_words)
+{
+    const struct rf_command *command = NULL;
+    char name[128] = ""; /* the words so far that are no options, each with a blank behind it */
+    const char *begun = n_words == 0 ? "" : words[n_words - 1];
+    for (int at = 0; at < n_words - 1; at++) {
+        const struct rf_cli_option *option = option_before_value(words[at]);
+        if (option != NULL && ++at == n_words - 1) {
+            if (strcmp(option->id, "output") == 0) {
+                offer(begun, "", "json", 4, option->help);
+            }
+            return;
+        }
+        if (option != NULL || words[at][0] == '-' ||
+            (name[0] == 0 && strcmp(words[at], "help") == 0)) {
+            continue;
+        }
+        size_t size = strlen(name);
+        snprintf(name + size, sizeof(name) - size, "%s", words[at]);
+        for (int i = 0; i < rf_n_commands; i++) {
+            command = strcmp(rf_commands[i].name, name) == 0 ? &rf_commands[i] : command;
+        }
+        strncat(name, " ", sizeof(name) - strlen(name) - 1);
+    }
+    if (begun[0] == '-') {
+        offer_options(command, begun);
+    } else {
+        offer_commands(name, begun);
+    }
+}

@@ -1,0 +1,358 @@
+#include "cli/http_client.h"
+
+#include <curl/curl.h>
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <strings.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "base/text.h"
+#include "http/client.h"
+#include "io/clock.h"
+#include "io/listener.h"
+#include "io/tls.h"
+
+#define ANSWER_MAX (128u * 1024 * 1024) /* bytes: the largest value as base64 has 86 MiB */
+
+/* One request and its answer. */
+struct exchange {
+    struct rf_http_client *client;
+    struct rf_http_result *result;
+    bool (*take)(struct rf_slice bytes, void *user);
+    void      *user;
+    bool       has_head, timed_out;
+    int        socket_errno;
+    curl_off_t bytes;    /* sent and received so far */
+    uint64_t   moved_us; /* when `bytes` last grew */
+    char       error[CURL_ERROR_SIZE];
+};
+
+struct rf_result rf_http_client_point(struct rf_http_client *client, const char *url,
+                                      char ret_why[256])
+{
+    client->socket_path = strncmp(url, "unix:", 5) == 0 ? url + 5 : NULL;
+    if (client->socket_path != NULL) {
+        snprintf(client->address, sizeof(client->address), "localhost");
+    } else if (!rf_http_url_address(url, "https://", client->address)) {
+        char shown[1024];
+        snprintf(shown, sizeof(shown), "%s", url);
+        rf_text_hide_secrets(shown, strlen(shown));
+        snprintf(ret_why, 256, "'%.150s' is not an address like https://host:7443", shown);
+        return rf_result(RF_INVALID_VALUE);
+    }
+    return rf_result(RF_OK);
+}
+
+struct rf_result rf_http_client_init(struct rf_http_client *client, const char *url,
+                                     struct rf_http_access access, uint32_t timeout_ms,
+                                     char ret_why[256])
+{
+    SSL_CTX *context = NULL;
+    access.key = access.key == NULL ? access.cert : access.key;
+    *client = (struct rf_http_client){.access = access, .timeout_ms = timeout_ms};
+    RF_TRY(rf_http_client_point(client, url, ret_why));
+    /* libcurl would find a bad file only when it connects, and would not say what is wrong with it. */
+    RF_TRY(
+        rf_tls_context(RF_TLS_HTTPS_CLIENT, access.ca, access.cert, access.key, &context, ret_why));
+    SSL_CTX_free(context);
+    client->curl = curl_easy_init();
+    if (client->curl == NULL) {
+        snprintf(ret_why, 256, "libcurl does not start");
+        return rf_result(RF_NO_MEMORY);
+    }
+    return rf_result(RF_OK);
+}
+
+void rf_http_client_fini(struct rf_http_client *client)
+{
+    curl_easy_cleanup(client->curl);
+    client->curl = NULL;
+}
+
+/* ---- Callbacks ---------------------------------------------------------------------------- */
+
+/* The path of a socket may be longer than libcurl allows. */
+static curl_socket_t open_local(void *user, curlsocktype purpose, struct curl_sockaddr *address)
+{
+    struct exchange *exchange = user;
+    (void)purpose;
+    (void)address;
+    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd >= 0 && rf_local_connect(fd, exchange->client->socket_path) == 0) {
+        return fd;
+    }
+    exchange->socket_errno = errno;
+    if (fd >= 0) {
+        close(fd);
+    }
+    return CURL_SOCKET_BAD;
+}
+
+static int is_connected(void *user, curl_socket_t fd, curlsocktype purpose)
+{
+    (void)user;
+    (void)fd;
+    (void)purpose;
+    return CURL_SOCKOPT_ALREADY_CONNECTED;
+}
+
+/* libcurl sends a request again by itself when a kept connection breaks. The first one may have taken effect, so only the caller can decide that. */
+static int before_sending(void *user, char *peer, char *local, int peer_port, int local_port)
+{
+    struct exchange *exchange = user;
+    bool             again = exchange->result->sent;
+    (void)peer;
+    (void)local;
+    (void)peer_port;
+    (void)local_port;
+    exchange->result->sent = true;
+    return again ? CURL_PREREQFUNC_ABORT : CURL_PREREQFUNC_OK;
+}
+
+static int on_progress(void *user, curl_off_t down_total, curl_off_t down, curl_off_t up_total,
+                       curl_off_t up)
+{
+    struct exchange *exchange = user;
+    uint64_t         now_us = rf_clock_now().mono_us;
+    (void)down_total;
+    (void)up_total;
+    if (down + up != exchange->bytes) {
+        exchange->bytes = down + up;
+        exchange->moved_us = now_us;
+    }
+    exchange->timed_out =
+        now_us - exchange->moved_us > exchange->client->timeout_ms * UINT64_C(1000);
+    return exchange->timed_out ||
+           (exchange->client->is_cancelled != NULL && exchange->client->is_cancelled());
+}
+
+static size_t on_header(char *line, size_t one, size_t size, void *user)
+{
+    struct exchange *exchange = user;
+    (void)one;
+    exchange->has_head = true;
+    const char *open =
+        size > 5 && strncasecmp(line, "etag:", 5) == 0 ? memchr(line, '"', size) : NULL;
+    const char *close =
+        open == NULL ? NULL : memchr(open + 1, '"', size - (size_t)(open + 1 - line));
+    if (close != NULL) {
+        snprintf(exchange->result->etag, sizeof(exchange->result->etag), "%.*s",
+                 (int)(close - open - 1), open + 1);
+    }
+    return size;
+}
+
+static long status_of(CURL *curl)
+{
+    long status = 0;
+    return curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status) == CURLE_OK ? status : 0;
+}
+
+/* Any other result than `size` ends the request. */
+static size_t on_body(char *bytes, size_t one, size_t size, void *user)
+{
+    struct exchange *exchange = user;
+    struct rf_buf   *body = &exchange->result->body;
+    (void)one;
+    if (exchange->take != NULL && status_of(exchange->client->curl) == 200) {
+        return exchange->take(rf_slice(bytes, size), exchange->user) ? size : 0;
+    }
+    rf_buf_append(body, bytes, size);
+    return body->failed || body->size > ANSWER_MAX ? 0 : size;
+}
+
+/* ---- One exchange ------------------------------------------------------------------------- */
+
+/* Adds nothing without a value. False: there is no memory. */
+static bool add_header(struct curl_slist **headers, const char *start, const char *value)
+{
+    if (value == NULL) {
+        return true;
+    }
+    struct rf_buf line = {0};
+    rf_buf_append_str(&line, start);
+    rf_buf_append(&line, value, strlen(value) + 1);
+    struct curl_slist *longer =
+        line.failed ? NULL : curl_slist_append(*headers, (const char *)line.data);
+    rf_buf_fini(&line);
+    *headers = longer == NULL ? *headers : longer;
+    return longer != NULL;
+}
+
+static bool make_headers(const struct rf_http_client *client, bool has_body,
+                         struct curl_slist **headers)
+{
+    return add_header(headers, "Authorization: Bearer ",
+                      client->socket_path == NULL ? client->access.token : NULL) &&
+           add_header(headers, "Idempotency-Key: ", client->idempotency_key) &&
+           add_header(headers, "If-Match: ", client->if_match) &&
+           add_header(headers, "If-None-Match: ", client->if_none_match) &&
+           add_header(headers, "Content-Type:", has_body ? " application/json" : "") &&
+           add_header(headers, "Accept-Encoding: ", "identity") && /* else a proxy may compress */
+           add_header(headers, "Expect:", "");                     /* it would cost a round trip */
+}
+
+static bool is_loopback(const char *address)
+{
+    char host[256];
+    char port[8];
+    return rf_split_address(address, host, port) && rf_is_loopback(host);
+}
+
+static void set_connection(CURL *curl, struct exchange *exchange)
+{
+    const struct rf_http_client *client = exchange->client;
+    if (client->socket_path != NULL) {
+        curl_easy_setopt(curl, CURLOPT_UNIX_SOCKET_PATH, "opened by open_local");
+        curl_easy_setopt(curl, CURLOPT_OPENSOCKETFUNCTION, open_local);
+        curl_easy_setopt(curl, CURLOPT_OPENSOCKETDATA, exchange);
+        curl_easy_setopt(curl, CURLOPT_SOCKOPTFUNCTION, is_connected);
+    }
+    if (is_loopback(client->address)) { /* a proxy would reach its own machine */
+        curl_easy_setopt(curl, CURLOPT_PROXY, "");
+    }
+    if (client->access.ca != NULL) { /* and no other authority */
+        curl_easy_setopt(curl, CURLOPT_CAINFO, client->access.ca);
+        curl_easy_setopt(curl, CURLOPT_CAPATH, NULL);
+    }
+    curl_easy_setopt(curl, CURLOPT_SSLCERT, client->access.cert);
+    curl_easy_setopt(curl, CURLOPT_SSLKEY, client->access.key);
+    curl_easy_setopt(curl, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
+    curl_easy_setopt(curl, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
+    curl_easy_setopt(curl, CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L);
+    curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT_MS, (long)client->timeout_ms);
+    curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
+}
+
+static void set_callbacks(CURL *curl, struct exchange *exchange)
+{
+    curl_easy_setopt(curl, CURLOPT_PREREQFUNCTION, before_sending);
+    curl_easy_setopt(curl, CURLOPT_PREREQDATA, exchange);
+    curl_easy_setopt(curl, CURLOPT_XFERINFOFUNCTION, on_progress);
+    curl_easy_setopt(curl, CURLOPT_XFERINFODATA, exchange);
+    curl_easy_setopt(curl, CURLOPT_NOPROGRESS, 0L);
+    curl_easy_setopt(curl, CURLOPT_HEADERFUNCTION, on_header);
+    curl_easy_setopt(curl, CURLOPT_HEADERDATA, exchange);
+    curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_body);
+    curl_easy_setopt(curl, CURLOPT_WRITEDATA, exchange);
+    curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, exchange->error);
+}
+
+static bool is_proxy_set(void)
+{
+    static const char *const names[] = {"https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY"};
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        const char *value = getenv(names[i]);
+        if (value != NULL && value[0] != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void explain(const struct exchange *exchange, CURLcode code, char why[256])
+{
+    const struct rf_http_client *client = exchange->client;
+    const char *detail = exchange->error[0] != 0 ? exchange->error : curl_easy_strerror(code);
+    long        os_errno = 0;
+    bool        tls = code == CURLE_SSL_CONNECT_ERROR || code == CURLE_PEER_FAILED_VERIFICATION ||
+               strstr(detail, "alert") != NULL;
+    bool proxied = !is_loopback(client->address) && is_proxy_set();
+    curl_easy_getinfo(client->curl, CURLINFO_OS_ERRNO, &os_errno);
+    if (exchange->socket_errno != 0) {
+        snprintf(why, 256, "cannot connect to %.180s: %s", client->socket_path,
+                 strerror(exchange->socket_errno));
+    } else if (tls) {
+        snprintf(why, 256, "TLS with %.80s failed: %.150s", client->address, detail);
+    } else if (exchange->has_head) {
+        snprintf(why, 256, "the answer of %.100s is incomplete", client->address);
+    } else if (exchange->result->sent && exchange->timed_out) {
+        snprintf(why, 256, "%.100s has not answered within %u s", client->address,
+                 client->timeout_ms / 1000);
+    } else if (exchange->result->sent) {
+        snprintf(why, 256, "%.100s closed the connection without an answer", client->address);
+    } else if (proxied) {
+        snprintf(why, 256,
+                 "cannot connect to %.70s: %.110s; a proxy is set, see https_proxy and no_proxy",
+                 client->address, detail);
+    } else if (code == CURLE_COULDNT_RESOLVE_HOST) {
+        snprintf(why, 256, "cannot find the address of %.200s", client->address);
+    } else {
+        snprintf(why, 256, "cannot connect to %.100s: %.120s", client->address,
+                 exchange->timed_out || code == CURLE_OPERATION_TIMEDOUT ? strerror(ETIMEDOUT)
+                 : os_errno != 0                                         ? strerror((int)os_errno)
+                                                                         : detail);
+    }
+}
+
+static CURLcode perform(struct exchange *exchange, const char *method, const char *target,
+                        struct rf_slice body)
+{
+    CURL              *curl = exchange->client->curl;
+    struct curl_slist *headers = NULL;
+    struct rf_buf      url = {0};
+    CURLcode           code = CURLE_OUT_OF_MEMORY;
+    rf_buf_append_str(&url, exchange->client->socket_path != NULL ? "http://" : "https://");
+    rf_buf_append_str(&url, exchange->client->address);
+    rf_buf_append(&url, target, strlen(target) + 1);
+    curl_easy_reset(curl); /* the connection stays */
+    if (!url.failed && make_headers(exchange->client, body.data != NULL, &headers)) {
+        set_connection(curl, exchange);
+        set_callbacks(curl, exchange);
+        curl_easy_setopt(curl, CURLOPT_URL, (const char *)url.data);
+        curl_easy_setopt(curl, CURLOPT_PATH_AS_IS, 1L); /* a name may be ".." */
+        curl_easy_setopt(curl, CURLOPT_USERAGENT, "ringfort/" RF_VERSION);
+        curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
+        curl_easy_setopt(curl, CURLOPT_CUSTOMREQUEST, method);
+        if (body.data != NULL) {
+            curl_easy_setopt(curl, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)body.size);
+            curl_easy_setopt(curl, CURLOPT_POSTFIELDS, (const char *)body.data);
+        }
+        code = curl_easy_perform(curl);
+        curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, NULL);
+        curl_easy_setopt(curl, CURLOPT_NOPROGRESS,
+                         1L); /* closing a connection would call it, too */
+    }
+    curl_slist_free_all(headers);
+    rf_buf_fini(&url);
+    return code;
+}
+
+static struct rf_result exchange_with(struct exchange *exchange, const char *method,
+                                      const char *target, struct rf_slice body, char ret_why[256])
+{
+    struct rf_http_result *result = exchange->result;
+    curl_off_t             retry_after_s = 0;
+    rf_buf_clear(&result->body);
+    *result = (struct rf_http_result){.body = result->body};
+    exchange->moved_us = rf_clock_now().mono_us;
+    CURLcode code = perform(exchange, method, target, body);
+    long     status = status_of(exchange->client->curl);
+    if (code != CURLE_OK && !(exchange->take != NULL && status == 200)) {
+        explain(exchange, code, ret_why);
+        return rf_result(RF_IO_ERROR);
+    }
+    curl_easy_getinfo(exchange->client->curl, CURLINFO_RETRY_AFTER, &retry_after_s);
+    result->status = (uint16_t)status;
+    result->retry_after_s =
+        retry_after_s < 0 || retry_after_s > UINT32_MAX ? 0 : (uint32_t)retry_after_s;
+    return rf_result(RF_OK);
+}
+
+struct rf_result rf_http_client_do(struct rf_http_client *client, const char *method,
+                                   const char *target, struct rf_slice body,
+                                   struct rf_http_result *result, char ret_why[256])
+{
+    struct exchange exchange = {.client = client, .result = result};
+    return exchange_with(&exchange, method, target, body, ret_why);
+}
+
+struct rf_result rf_http_client_follow(struct rf_http_client *client, const char *target,
+                                       bool (*take)(struct rf_slice bytes, void *user), void *user,
+                                       struct rf_http_result *result, char ret_why[256])
+{
+    struct exchange exchange = {.client = client, .result = result, .take = take, .user = user};
+    return exchange_with(&exchange, "GET", target, rf_slice(NULL, 0), ret_why);
+}

@@ -1,0 +1,58 @@
+/* The command line's HTTP client, on libcurl: one request at a time, on a connection that is kept. Thread: one. Blocks: yes. */
+#ifndef RF_CLI_HTTP_CLIENT_H
+#define RF_CLI_HTTP_CLIENT_H
+
+#include "base/buf.h"
+#include "base/rc.h"
+
+/* Whom the client trusts, and how it proves who it is. Each may be NULL; all are borrowed. */
+struct rf_http_access {
+    const char *ca; /* PEM file; NULL: the system's authorities */
+    const char *token;
+    const char *cert, *key; /* PEM files; without `key` the key is in `cert` */
+};
+
+struct rf_http_client {
+    void       *curl;
+    char        address[272]; /* "host:port" or "[host]:port" */
+    const char *socket_path; /* of a unix socket, which gets neither TLS nor the token; NULL: TCP */
+    struct rf_http_access access;
+    uint32_t              timeout_ms; /* without any progress */
+    /* Headers, or NULL. Borrowed, and of visible characters only. */
+    const char *idempotency_key, *if_match, *if_none_match;
+    /* Asked about once a second while a request waits; true ends it. May be NULL. */
+    bool (*is_cancelled)(void);
+};
+
+struct rf_http_result {
+    uint16_t      status;        /* 0: there was no answer */
+    uint32_t      retry_after_s; /* 0: the answer has no Retry-After */
+    bool          sent;          /* false: no connection was made, so the server has done nothing */
+    char          etag[128];     /* without its quotes; "": there is none */
+    struct rf_buf body;
+};
+
+/* @param url "https://host:port" or "unix:PATH"; it must outlive the client.
+ * RF_OK; RF_INVALID_VALUE, RF_CONFIG_INVALID or RF_NO_MEMORY with a sentence. */
+RF_CHECKED struct rf_result rf_http_client_init(struct rf_http_client *client, const char *url,
+                                                struct rf_http_access access, uint32_t timeout_ms,
+                                                char ret_why[256]);
+void                        rf_http_client_fini(struct rf_http_client *client);
+/* Further requests go to `url`. RF_OK; RF_INVALID_VALUE with a sentence. */
+RF_CHECKED struct rf_result rf_http_client_point(struct rf_http_client *client, const char *url,
+                                                 char ret_why[256]);
+
+/* One request. @param body data NULL: none. The result's body is cleared first; the caller frees
+ * it. RF_OK whatever the status; RF_IO_ERROR with a sentence when there was no answer. */
+RF_CHECKED struct rf_result rf_http_client_do(struct rf_http_client *client, const char *method,
+                                              const char *target, struct rf_slice body,
+                                              struct rf_http_result *result, char ret_why[256]);
+
+/* A GET whose answer lasts until the server closes the connection. With status 200, `take` gets each piece of the body, and returns
+ * whether it wants more. Another answer is in `result`. Results as of rf_http_client_do. */
+RF_CHECKED struct rf_result rf_http_client_follow(struct rf_http_client *client, const char *target,
+                                                  bool (*take)(struct rf_slice bytes, void *user),
+                                                  void *user, struct rf_http_result *result,
+                                                  char ret_why[256]);
+
+#endif

@@ -1,0 +1,323 @@
+#include "cli/setup/authority.h"
+
+#include <arpa/inet.h>
+#include <openssl/err.h>
+#include <openssl/pem.h>
+
+#include "base/file.h"
+
+#define CLOCK_SLACK_S 3600L /* a certificate is valid at once, also where the clock is behind */
+#define SERIAL_BITS 127
+
+static bool report(bool done, const char *what)
+{
+    if (!done) {
+        const char *reason = ERR_reason_error_string(ERR_peek_last_error());
+        fprintf(stderr, "ringfort: cannot make %s: %s\n", what,
+                reason == NULL ? "OpenSSL gives no reason" : reason);
+    }
+    return done;
+}
+
+/* ---- Files -------------------------------------------------------------------------------- */
+
+static bool save_pem(struct rf_path path, BIO *pem, bool written, unsigned mode)
+{
+    char *bytes = NULL;
+    long  size = written ? BIO_get_mem_data(pem, &bytes) : 0;
+    bool  saved = report(written, path.text) && rf_save(path, rf_slice(bytes, (size_t)size), mode);
+    BIO_free(pem);
+    return saved;
+}
+
+bool rf_certificate_save(struct rf_path path, const X509 *certificate)
+{
+    BIO *pem = BIO_new(BIO_s_mem());
+    return save_pem(path, pem, pem != NULL && PEM_write_bio_X509(pem, certificate) == 1,
+                    RF_MODE_PUBLIC);
+}
+
+bool rf_key_save(struct rf_path path, const EVP_PKEY *key)
+{
+    BIO *pem = BIO_new(BIO_s_secmem());
+    return save_pem(path, pem,
+                    pem != NULL &&
+                        PEM_write_bio_PrivateKey(pem, key, NULL, NULL, 0, NULL, NULL) == 1,
+                    RF_MODE_SECRET);
+}
+
+bool rf_crl_save(struct rf_path path, const X509_CRL *list)
+{
+    BIO *pem = BIO_new(BIO_s_mem());
+    return save_pem(path, pem, pem != NULL && PEM_write_bio_X509_CRL(pem, list) == 1,
+                    RF_MODE_PUBLIC);
+}
+
+static FILE *open_pem(const char *path, enum rf_file_content content)
+{
+    char  why[RF_FILE_WHY];
+    FILE *file = rf_file_open(path, content, why);
+    if (file == NULL) {
+        fprintf(stderr, "ringfort: cannot read %s: %s\n", path, why);
+    }
+    return file;
+}
+
+static void *close_pem(FILE *file, const char *path, void *read, const char *what)
+{
+    fclose(file);
+    if (read == NULL) {
+        fprintf(stderr, "ringfort: %s has no %s in PEM form\n", path, what);
+    }
+    return read;
+}
+
+X509 *rf_certificate_load(const char *path)
+{
+    FILE *file = open_pem(path, RF_FILE_PUBLIC);
+    return file == NULL
+               ? NULL
+               : close_pem(file, path, PEM_read_X509(file, NULL, NULL, NULL), "certificate");
+}
+
+X509_CRL *rf_crl_load(const char *path)
+{
+    FILE *file = open_pem(path, RF_FILE_PUBLIC);
+    return file == NULL ? NULL
+                        : close_pem(file, path, PEM_read_X509_CRL(file, NULL, NULL, NULL),
+                                    "revocation list");
+}
+
+/* The empty passphrase keeps OpenSSL from asking for one. */
+static EVP_PKEY *load_key(const char *path)
+{
+    FILE *file = open_pem(path, RF_FILE_SECRET);
+    return file == NULL ? NULL
+                        : close_pem(file, path, PEM_read_PrivateKey(file, NULL, NULL, ""),
+                                    "key without a passphrase");
+}
+
+/* ---- Certificates ------------------------------------------------------------------------- */
+
+static bool add_extension(X509 *certificate, X509 *issuer, int id, const char *value)
+{
+    X509V3_CTX context;
+    X509V3_set_ctx(&context, issuer, certificate, NULL, NULL, 0);
+    X509_EXTENSION *extension = X509V3_EXT_conf_nid(NULL, &context, id, value);
+    bool            added = extension != NULL && X509_add_ext(certificate, extension, -1) == 1;
+    X509_EXTENSION_free(extension);
+    return added;
+}
+
+static X509 *new_certificate(EVP_PKEY *key, const char *common_name)
+{
+    X509 *certificate = key == NULL ? NULL : X509_new();
+    if (certificate != NULL && X509_set_version(certificate, X509_VERSION_3) == 1 &&
+        X509_set_pubkey(certificate, key) == 1 &&
+        X509_NAME_add_entry_by_txt(X509_get_subject_name(certificate), "CN", MBSTRING_UTF8,
+                                   (const unsigned char *)common_name, -1, -1, 0) == 1) {
+        return certificate;
+    }
+    X509_free(certificate);
+    return NULL;
+}
+
+/* Gives the certificate a serial number and its time, and signs it. @param issuer NULL: it signs itself */
+static bool sign(X509 *certificate, const X509 *issuer, EVP_PKEY *issuer_key, long days)
+{
+    BIGNUM *serial = BN_new();
+    bool    made =
+        serial != NULL && BN_rand(serial, SERIAL_BITS, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY) == 1 &&
+        BN_to_ASN1_INTEGER(serial, X509_get_serialNumber(certificate)) != NULL &&
+        X509_set_issuer_name(certificate,
+                             X509_get_subject_name(issuer == NULL ? certificate : issuer)) == 1 &&
+        X509_gmtime_adj(X509_getm_notBefore(certificate), -CLOCK_SLACK_S) != NULL &&
+        X509_time_adj_ex(X509_getm_notAfter(certificate), (int)days, 0, NULL) != NULL;
+    BN_free(serial);
+    if (made && issuer != NULL &&
+        ASN1_TIME_compare(X509_get0_notAfter(certificate), X509_get0_notAfter(issuer)) > 0) {
+        made = X509_set1_notAfter(certificate, X509_get0_notAfter(issuer)) == 1;
+    }
+    return made && X509_sign(certificate, issuer_key, EVP_sha256()) != 0;
+}
+
+bool rf_authority_create(struct rf_authority *authority, const char *dir, const char *common_name)
+{
+    authority->key = EVP_EC_gen("P-256");
+    X509 *ca = authority->certificate = new_certificate(authority->key, common_name);
+    bool  made = ca != NULL &&
+                add_extension(ca, ca, NID_basic_constraints, "critical,CA:TRUE,pathlen:0") &&
+                add_extension(ca, ca, NID_key_usage, "critical,keyCertSign,cRLSign") &&
+                add_extension(ca, ca, NID_subject_key_identifier, "hash") &&
+                sign(ca, NULL, authority->key, RF_AUTHORITY_DAYS);
+    return report(made, "the authority") &&
+           rf_key_save(rf_path("%s/ca.key", dir), authority->key) &&
+           rf_certificate_save(rf_path("%s/ca.crt", dir), ca);
+}
+
+bool rf_authority_load(struct rf_authority *authority, const char *dir)
+{
+    struct rf_path certificate = rf_path("%s/ca.crt", dir);
+    struct rf_path key = rf_path("%s/ca.key", dir);
+    authority->certificate = rf_certificate_load(certificate.text);
+    authority->key = authority->certificate == NULL ? NULL : load_key(key.text);
+    if (authority->key != NULL &&
+        X509_check_private_key(authority->certificate, authority->key) != 1) {
+        fprintf(stderr, "ringfort: %s is not the key of %s\n", key.text, certificate.text);
+        return false;
+    }
+    return authority->key != NULL;
+}
+
+void rf_authority_fini(struct rf_authority *authority)
+{
+    X509_free(authority->certificate);
+    EVP_PKEY_free(authority->key);
+    *authority = (struct rf_authority){0};
+}
+
+static bool add_names(X509 *certificate, X509 *issuer, const struct rf_subject *subject)
+{
+    struct rf_buf names = {0};
+    rf_append(&names, "URI:ringfort://%s/%s/%s", subject->cluster, subject->kind,
+              subject->identity);
+    for (const char *at = subject->hosts; *at != 0; at += *at == ',') {
+        char            host[256];
+        struct in6_addr address;
+        size_t          size = strcspn(at, ",");
+        snprintf(host, sizeof(host), "%.*s", (int)size, at);
+        bool numeric =
+            inet_pton(AF_INET, host, &address) == 1 || inet_pton(AF_INET6, host, &address) == 1;
+        rf_append(&names, ",%s:%s", numeric ? "IP" : "DNS", host);
+        at += size;
+    }
+    rf_buf_append(&names, "", 1);
+    bool added = !names.failed &&
+                 add_extension(certificate, issuer, NID_subject_alt_name, (const char *)names.data);
+    rf_buf_fini(&names);
+    return added;
+}
+
+/* An authority that has expired would give certificates that were never valid. */
+static bool is_current(const struct rf_authority *authority)
+{
+    bool current = X509_cmp_current_time(X509_get0_notAfter(authority->certificate)) > 0;
+    if (!current) {
+        fputs("ringfort: the authority has expired; run `ringfort cert renew ca` first\n", stderr);
+    }
+    return current;
+}
+
+X509 *rf_authority_issue(const struct rf_authority *authority, const struct rf_subject *subject,
+                         long days, EVP_PKEY **ret_key)
+{
+    if (!is_current(authority)) {
+        return NULL;
+    }
+    X509     *ca = authority->certificate;
+    EVP_PKEY *key = EVP_EC_gen("P-256");
+    X509     *leaf = new_certificate(key, subject->name);
+    bool      made = leaf != NULL &&
+                add_extension(leaf, ca, NID_basic_constraints, "critical,CA:FALSE") &&
+                add_extension(leaf, ca, NID_key_usage, "critical,digitalSignature") &&
+                add_extension(leaf, ca, NID_ext_key_usage,
+                              subject->hosts[0] == 0 ? "clientAuth" : "serverAuth,clientAuth") &&
+                add_extension(leaf, ca, NID_subject_key_identifier, "hash") &&
+                add_extension(leaf, ca, NID_authority_key_identifier, "keyid") &&
+                add_names(leaf, ca, subject) && sign(leaf, ca, authority->key, days);
+    if (!report(made, "the certificate")) {
+        X509_free(leaf);
+        EVP_PKEY_free(key);
+        return NULL;
+    }
+    *ret_key = key;
+    return leaf;
+}
+
+X509 *rf_authority_renew(const struct rf_authority *authority, const X509 *former, long days)
+{
+    const X509 *issuer = former == authority->certificate ? NULL : authority->certificate;
+    if (issuer != NULL && !is_current(authority)) {
+        return NULL;
+    }
+    X509 *renewed = X509_dup(former);
+    if (!report(renewed != NULL && sign(renewed, issuer, authority->key, days),
+                "the certificate")) {
+        X509_free(renewed);
+        return NULL;
+    }
+    return renewed;
+}
+
+/* ---- Revocation --------------------------------------------------------------------------- */
+
+/* Takes the entry, also when it fails. */
+static bool add_entry(X509_CRL *list, X509_REVOKED *entry)
+{
+    if (entry != NULL && X509_CRL_add0_revoked(list, entry) == 1) {
+        return true;
+    }
+    X509_REVOKED_free(entry);
+    return false;
+}
+
+static X509_REVOKED *new_entry(X509 *certificate, ASN1_TIME *now)
+{
+    X509_REVOKED *entry = X509_REVOKED_new();
+    if (entry != NULL &&
+        X509_REVOKED_set_serialNumber(entry, X509_get_serialNumber(certificate)) == 1 &&
+        X509_REVOKED_set_revocationDate(entry, now) == 1) {
+        return entry;
+    }
+    X509_REVOKED_free(entry);
+    return NULL;
+}
+
+/* RFC 5280 asks for the identifier of the authority's key, and for a number that grows from list to list. */
+static bool add_list_extensions(X509_CRL *list, X509 *ca, const X509_CRL *former)
+{
+    X509V3_CTX    context;
+    ASN1_INTEGER *before =
+        former == NULL ? NULL : X509_CRL_get_ext_d2i(former, NID_crl_number, NULL, NULL);
+    ASN1_INTEGER *number = ASN1_INTEGER_new();
+    X509V3_set_ctx(&context, ca, NULL, NULL, list, 0);
+    X509_EXTENSION *key_id =
+        X509V3_EXT_conf_nid(NULL, &context, NID_authority_key_identifier, "keyid");
+    bool added = number != NULL && key_id != NULL &&
+                 ASN1_INTEGER_set(number, ASN1_INTEGER_get(before) + 1) == 1 &&
+                 X509_CRL_add1_ext_i2d(list, NID_crl_number, number, 0, 0) == 1 &&
+                 X509_CRL_add_ext(list, key_id, -1) == 1;
+    X509_EXTENSION_free(key_id);
+    ASN1_INTEGER_free(number);
+    ASN1_INTEGER_free(before);
+    return added;
+}
+
+X509_CRL *rf_authority_revoke(const struct rf_authority *authority, X509_CRL *former,
+                              X509 *const *revoked, size_t n)
+{
+    X509      *ca = authority->certificate;
+    X509_CRL  *list = X509_CRL_new();
+    ASN1_TIME *now = X509_gmtime_adj(NULL, -CLOCK_SLACK_S);
+    bool       made = list != NULL && now != NULL &&
+                X509_CRL_set_version(list, X509_CRL_VERSION_2) == 1 &&
+                X509_CRL_set_issuer_name(list, X509_get_subject_name(ca)) == 1 &&
+                X509_CRL_set1_lastUpdate(list, now) == 1 &&
+                X509_CRL_set1_nextUpdate(list, X509_get0_notAfter(ca)) == 1 &&
+                add_list_extensions(list, ca, former);
+    STACK_OF(X509_REVOKED) *entries = former == NULL ? NULL : X509_CRL_get_REVOKED(former);
+    for (int i = 0; made && i < sk_X509_REVOKED_num(entries); i++) {
+        made = add_entry(list, X509_REVOKED_dup(sk_X509_REVOKED_value(entries, i)));
+    }
+    for (size_t i = 0; made && i < n; i++) {
+        made = add_entry(list, new_entry(revoked[i], now));
+    }
+    made =
+        made && X509_CRL_sort(list) == 1 && X509_CRL_sign(list, authority->key, EVP_sha256()) != 0;
+    ASN1_TIME_free(now);
+    if (!report(made, "the revocation list")) {
+        X509_CRL_free(list);
+        return NULL;
+    }
+    return list;
+}

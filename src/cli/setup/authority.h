@@ -1,0 +1,48 @@
+/* A certificate authority, with ECDSA P-256 keys. All functions print why they fail. Thread: any. Blocks: those with a path. */
+#ifndef RF_CLI_SETUP_AUTHORITY_H
+#define RF_CLI_SETUP_AUTHORITY_H
+
+#include <openssl/x509v3.h>
+
+#include "cli/setup/save.h"
+
+#define RF_AUTHORITY_DAYS 3650
+
+struct rf_authority {
+    X509     *certificate;
+    EVP_PKEY *key;
+};
+
+/* What a new certificate says. */
+struct rf_subject {
+    const char *cluster;
+    const char *kind;     /* "node" or "role" */
+    const char *identity; /* the name of the node, or the role */
+    const char *name;     /* the common name */
+    const char *hosts;    /* DNS names and IP addresses, separated by commas; may be empty */
+};
+
+/* Makes a key and a certificate, and writes them to ca.key and ca.crt in the directory. Call rf_authority_fini whatever the result. */
+RF_CHECKED bool rf_authority_create(struct rf_authority *authority, const char *dir,
+                                    const char *common_name);
+/* Reads those files. Call rf_authority_fini whatever the result. */
+RF_CHECKED bool rf_authority_load(struct rf_authority *authority, const char *dir);
+void            rf_authority_fini(struct rf_authority *authority);
+
+/* Makes a key, and a certificate for it that ends after `days`, or with the authority if that is earlier. The caller frees both. NULL: failed. */
+X509 *rf_authority_issue(const struct rf_authority *authority, const struct rf_subject *subject,
+                         long days, EVP_PKEY **ret_key);
+/* A certificate with the same key and names, and a new time. That of the authority itself may be given, too. NULL: failed. */
+X509 *rf_authority_renew(const struct rf_authority *authority, const X509 *former, long days);
+/* A list with all entries of `former`, which may be NULL, and these certificates. It is valid as long as the authority. NULL: failed. */
+X509_CRL *rf_authority_revoke(const struct rf_authority *authority, X509_CRL *former,
+                              X509 *const *revoked, size_t n);
+
+/* NULL: failed. */
+X509           *rf_certificate_load(const char *path);
+X509_CRL       *rf_crl_load(const char *path);
+RF_CHECKED bool rf_certificate_save(struct rf_path path, const X509 *certificate);
+RF_CHECKED bool rf_key_save(struct rf_path path, const EVP_PKEY *key);
+RF_CHECKED bool rf_crl_save(struct rf_path path, const X509_CRL *list);
+
+#endif

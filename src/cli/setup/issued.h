@@ -1,0 +1,36 @@
+/* The certificates that a cluster's authority has issued, and its revocation list. All functions print why they fail. Blocks: yes. */
+#ifndef RF_CLI_SETUP_ISSUED_H
+#define RF_CLI_SETUP_ISSUED_H
+
+#include "cli/setup/authority.h"
+
+struct rf_issued_certificate {
+    X509 *certificate;
+    char  name[65];
+    char  role[64]; /* "": it belongs to a node */
+    bool  revoked;
+    bool  newest; /* of those with its name */
+};
+
+struct rf_issued {
+    const char                   *dir;
+    struct rf_issued_certificate *list; /* oldest first */
+    size_t                        n;
+    X509_CRL                     *crl;
+};
+
+/* Reads issued/ and crl.pem of the directory, which it borrows. Call rf_issued_fini whatever the result. */
+RF_CHECKED bool rf_issued_load(struct rf_issued *issued, const char *dir);
+void            rf_issued_fini(struct rf_issued *issued);
+/* Records a new certificate, and takes it, also when that fails. Pointers into the list end with this. */
+RF_CHECKED bool rf_issued_add(struct rf_issued *issued, X509 *certificate);
+/* NULL: nothing was issued under this name. */
+const struct rf_issued_certificate *rf_issued_newest(const struct rf_issued *issued,
+                                                     const char             *name);
+
+/* When a certificate ends, as RFC 3339. */
+void rf_certificate_end(const X509 *certificate, char ret_text[32]);
+/* Appends the DNS names and IP addresses of a certificate, separated by commas. */
+void rf_certificate_hosts(const X509 *certificate, struct rf_buf *hosts);
+
+#endif

@@ -1,0 +1,465 @@
+#include "cli/setup/site.h"
+
+#include <arpa/inet.h>
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <openssl/rand.h>
+#include <openssl/sha.h>
+#include <stdlib.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "base/name.h"
+#include "io/listener.h"
+
+#define AT(field) (uint32_t) offsetof(struct rf_site_settings, field)
+#define START RF_EFFECT_AT_START
+#define TOKEN_BYTES 20
+#define PORT_MAX 65534 /* the next one is needed, too */
+
+static const struct rf_setting site_settings[] = {
+    {"version", RF_SET_VERSION, AT(version), 1, 1, NULL, NULL, START, "of this file's format"},
+    {"name", RF_SET_NAME, AT(name), 1, 63, NULL, NULL, START, "of the cluster"},
+    {"seeds", RF_SET_ADDRESSES, AT(seeds), 1, RF_ADDRESSES_MAX, NULL, NULL, START,
+     "cluster.seeds of new nodes"},
+    {"data_dir", RF_SET_TEXT, AT(data_dir), 1, RF_PATH_MAX, RF_SITE_DATA_DIR, NULL, START,
+     "node.data_dir of new nodes"},
+    {"plugins_dir", RF_SET_TEXT, AT(plugins_dir), 0, RF_PATH_MAX, "", NULL, START,
+     "plugins.dir of new nodes"},
+    {"san", RF_SET_TEXT, AT(san), 0, RF_PATH_MAX, "", NULL, START,
+     "further hosts in the certificates of new nodes"},
+    {"port", RF_SET_INT, AT(port), 1, PORT_MAX, "7443", NULL, START,
+     "for clients, where a new node names none"},
+    {"replicas", RF_SET_INT, AT(replicas), 1, 3, "3", NULL, START, "of the table `default`"},
+};
+
+/* ---- Names and hosts ---------------------------------------------------------------------- */
+
+bool rf_site_check_name(const char *what, const char *name)
+{
+    bool good = name[0] != 0 && strlen(name) < 64 && rf_name_check(name);
+    if (!good) {
+        fprintf(
+            stderr,
+            "ringfort: '%s' cannot be the name of %s: a name has 1 to 63 letters, digits and ._-, and begins with neither . nor -\n",
+            name, what);
+    }
+    return good;
+}
+
+static bool is_numeric(const char *host)
+{
+    struct in6_addr address;
+    return inet_pton(AF_INET, host, &address) == 1 || inet_pton(AF_INET6, host, &address) == 1;
+}
+
+/* Digits and dots alone are a mistyped address, not a name. */
+static bool is_host(const char *host)
+{
+    size_t size = strlen(host);
+    return is_numeric(host) ||
+           (size < 254 && rf_name_check(host) && strspn(host, "0123456789.") != size &&
+            strstr(host, "..") == NULL && host[size - 1] != '.');
+}
+
+static bool check_host(const char *host, bool wildcard)
+{
+    bool any = strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0;
+    if (any || !is_host(wildcard && strncmp(host, "*.", 2) == 0 ? host + 2 : host)) {
+        fprintf(stderr,
+                "ringfort: '%s' is not a DNS name or IP address under which others reach a node\n",
+                host);
+        return false;
+    }
+    return true;
+}
+
+bool rf_site_check_hosts(const char *hosts)
+{
+    if (strlen(hosts) > RF_PATH_MAX) {
+        fprintf(stderr, "ringfort: the list of hosts has more than %u bytes\n", RF_PATH_MAX);
+        return false;
+    }
+    bool good = true;
+    for (const char *at = hosts; good && at != NULL;) {
+        char        host[300];
+        const char *comma = strchr(at, ',');
+        snprintf(host, sizeof(host), "%.*s", (int)strcspn(at, ","), at);
+        good = check_host(host, true);
+        at = comma == NULL ? NULL : comma + 1;
+    }
+    return good;
+}
+
+/* Cuts ":PORT" and brackets off. Returns the host; NULL: the port is wrong. */
+static char *split_port(char *address, long *ret_port)
+{
+    char *close = address[0] == '[' ? strchr(address, ']') : NULL;
+    char *colon = strchr(close == NULL ? address : close, ':');
+    bool  bare = close == NULL && colon != strrchr(address, ':'); /* IPv6 without brackets */
+    if (colon != NULL && !bare) {
+        char *end = NULL;
+        *colon = 0;
+        *ret_port = strtol(colon + 1, &end, 10);
+        if (*end != 0 || *ret_port < 1 || *ret_port > PORT_MAX) {
+            return NULL;
+        }
+    }
+    if (close != NULL && close[1] == 0) {
+        *close = 0;
+        return address + 1;
+    }
+    return address;
+}
+
+bool rf_site_node_parse(const char *word, struct rf_site_node *ret_node)
+{
+    /* The other entries of the directory. */
+    static const char *const taken[] = {"ca",     "ca.crt",      "ca.key",       "crl.pem",
+                                        "token",  "tokens.yaml", "cluster.yaml", "profile.yaml",
+                                        "issued", "clients"};
+    struct rf_site_node      node = {0};
+    char                     name[512];
+    snprintf(name, sizeof(name), "%s", word);
+    char *address = strchr(name, '=');
+    char *rack = address == NULL ? NULL : strchr(address, '@');
+    if (address != NULL) {
+        *address++ = 0;
+    }
+    if (rack != NULL) {
+        *rack++ = 0;
+    }
+    const char *host = address == NULL ? NULL : split_port(address, &node.port);
+    if (host == NULL) {
+        fprintf(
+            stderr,
+            "ringfort: '%s' is not a node; write NAME=HOST, as in n1=10.0.0.1, n2=db2.example.com:7443 or n3=10.0.0.3@zone-b\n",
+            word);
+        return false;
+    }
+    if (!rf_site_check_name("a node", name) || !check_host(host, false) ||
+        (rack != NULL && !rf_site_check_name("a rack", rack))) {
+        return false;
+    }
+    if (strlen(host) >= sizeof(node.host)) {
+        fprintf(stderr, "ringfort: the host of a node has at most %zu characters\n",
+                sizeof(node.host) - 1);
+        return false;
+    }
+    for (size_t i = 0; i < sizeof(taken) / sizeof(taken[0]); i++) {
+        if (strcmp(name, taken[i]) == 0) {
+            fprintf(
+                stderr,
+                "ringfort: the directory needs the name '%s' for itself; give the node another one\n",
+                name);
+            return false;
+        }
+    }
+    snprintf(node.name, sizeof(node.name), "%.63s", name);
+    memcpy(node.host, host, strlen(host) + 1);
+    snprintf(node.rack, sizeof(node.rack), "%s", rack == NULL ? "" : rack);
+    *ret_node = node;
+    return true;
+}
+
+void rf_site_node_address(const struct rf_site_node *node, long offset,
+                          char ret_address[RF_ADDRESS_MAX + 1])
+{
+    bool brackets = strchr(node->host, ':') != NULL;
+    snprintf(ret_address, RF_ADDRESS_MAX + 1, "%s%s%s:%u", brackets ? "[" : "", node->host,
+             brackets ? "]" : "", (uint16_t)(node->port + offset));
+}
+
+/* ---- The directory ------------------------------------------------------------------------ */
+
+static bool lock(struct rf_site *site)
+{
+    site->lock_fd = open(site->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (site->lock_fd < 0 || flock(site->lock_fd, LOCK_EX) != 0) {
+        fprintf(stderr, "ringfort: cannot open the directory %s: %s\n", site->dir, strerror(errno));
+        return false;
+    }
+    return true;
+}
+
+/* A volume of its own has lost+found, and still counts as empty. */
+static bool check_empty(const char *path)
+{
+    DIR *dir = opendir(path);
+    bool empty = dir != NULL;
+    for (const struct dirent *entry = NULL; empty && (entry = readdir(dir)) != NULL;) {
+        empty = entry->d_name[0] == '.' || strcmp(entry->d_name, "lost+found") == 0;
+    }
+    if (dir != NULL) {
+        closedir(dir);
+    }
+    if (!empty) {
+        fprintf(
+            stderr,
+            "ringfort: %s is not empty, and nothing in it was changed. Name a new directory with --dir; `ringfort cert node` adds a node to an existing one\n",
+            path);
+    }
+    return empty;
+}
+
+static void append_seeds(struct rf_buf *text, const struct rf_addresses *seeds)
+{
+    for (uint32_t i = 0; i < seeds->n; i++) {
+        rf_append(text, "%s\"%s\"", i == 0 ? "[" : ", ", seeds->list[i]);
+    }
+    rf_append(text, "]\n");
+}
+
+static void append_text(struct rf_buf *text, const char *key, const char *value)
+{
+    if (value[0] != 0) {
+        rf_append(text, "%s: ", key);
+        rf_append_quoted(text, value);
+        rf_append(text, "\n");
+    }
+}
+
+static bool save_settings(const struct rf_site *site)
+{
+    const struct rf_site_settings *settings = &site->settings;
+    struct rf_buf                  text = {0};
+    rf_append(
+        &text,
+        "# What `ringfort cert node` writes into the folder of a new node. No node reads this file.\nversion: 1\nname: \"%s\"\nseeds: ",
+        settings->name);
+    append_seeds(&text, &settings->seeds);
+    rf_append(&text, "port: %lld\nreplicas: %lld\n", (long long)settings->port,
+              (long long)settings->replicas);
+    append_text(&text, "data_dir", settings->data_dir);
+    append_text(&text, "plugins_dir", settings->plugins_dir);
+    append_text(&text, "san", settings->san);
+    return rf_save_text(rf_path("%s/cluster.yaml", site->dir), &text, RF_MODE_PUBLIC);
+}
+
+static void append_hex(struct rf_buf *text, const uint8_t *bytes, size_t size)
+{
+    for (size_t i = 0; i < size; i++) {
+        rf_append(text, "%02x", bytes[i]);
+    }
+}
+
+static bool save_token(const char *dir)
+{
+    uint8_t       secret[TOKEN_BYTES];
+    uint8_t       hash[SHA256_DIGEST_LENGTH];
+    struct rf_buf token = {0};
+    struct rf_buf tokens = {0};
+    if (RAND_priv_bytes(secret, sizeof(secret)) != 1) {
+        fputs("ringfort: the system gives no random numbers\n", stderr);
+        return false;
+    }
+    rf_append(&token, "rft_");
+    append_hex(&token, secret, sizeof(secret));
+    SHA256(token.data, token.size, hash);
+    rf_append(&token, "\n");
+    if (!rf_save_text(rf_path("%s/token", dir), &token, RF_MODE_SECRET)) {
+        return false;
+    }
+    rf_append(
+        &tokens,
+        "# The hash of the operator's token. `ringfort token create` makes all others.\nversion: 1\ntokens:\n  - {id: operator, role: admin, sha256: \"");
+    append_hex(&tokens, hash, sizeof(hash));
+    rf_append(&tokens, "\"}\n");
+    return rf_save_text(rf_path("%s/tokens.yaml", dir), &tokens, RF_MODE_SECRET);
+}
+
+bool rf_site_create(struct rf_site *site, const char *dir, const struct rf_site_settings *settings)
+{
+    char common_name[65]; /* the most that X.509 allows */
+    *site = (struct rf_site){.dir = dir, .settings = *settings, .issued.dir = dir, .lock_fd = -1};
+    snprintf(common_name, sizeof(common_name), "Ringfort CA (%.50s)", settings->name);
+    if (!rf_save_directory(rf_path("%s", dir)) || !lock(site) || !check_empty(dir) ||
+        !rf_authority_create(&site->authority, dir, common_name)) {
+        return false;
+    }
+    site->issued.crl = rf_authority_revoke(&site->authority, NULL, NULL, 0);
+    return site->issued.crl != NULL && rf_site_publish(site) &&
+           rf_save_directory(rf_path("%s/issued", dir)) && save_token(dir) && save_settings(site);
+}
+
+static bool load_settings(struct rf_site *site)
+{
+    struct rf_path     path = rf_path("%s/cluster.yaml", site->dir);
+    struct rf_problems problems = {0};
+    struct rf_document document = {0};
+    if (access(path.text, F_OK) != 0) {
+        fprintf(
+            stderr,
+            "ringfort: there is no %s; name the directory that `ringfort init` has written with --dir\n",
+            path.text);
+        return false;
+    }
+    bool good =
+        rf_ok(rf_tree_load(path.text, &document, &problems)) &&
+        rf_ok(rf_schema_apply(site_settings, sizeof(site_settings) / sizeof(site_settings[0]),
+                              &document, &document.root, &site->settings, &problems));
+    if (problems.text.size != 0) {
+        fwrite(problems.text.data, 1, problems.text.size, stderr);
+    }
+    rf_document_free(&document);
+    rf_problems_fini(&problems);
+    return good && (site->settings.san[0] == 0 || rf_site_check_hosts(site->settings.san));
+}
+
+bool rf_site_open(struct rf_site *site, const char *dir)
+{
+    *site = (struct rf_site){.dir = dir, .lock_fd = -1};
+    return lock(site) && load_settings(site) && rf_authority_load(&site->authority, dir) &&
+           rf_issued_load(&site->issued, dir);
+}
+
+void rf_site_close(struct rf_site *site)
+{
+    rf_issued_fini(&site->issued);
+    rf_authority_fini(&site->authority);
+    if (site->lock_fd >= 0) {
+        close(site->lock_fd);
+    }
+}
+
+/* ---- Certificates ------------------------------------------------------------------------- */
+
+static struct rf_path folder_of(const struct rf_site *site, const struct rf_issued_certificate *one)
+{
+    return rf_path("%s/%s", site->dir, one->role[0] == 0 ? one->name : "clients");
+}
+
+struct rf_path rf_site_path(const struct rf_site *site, const struct rf_issued_certificate *one,
+                            const char *suffix)
+{
+    return rf_path("%s/%s.%s", folder_of(site, one).text, one->role[0] == 0 ? "node" : one->name,
+                   suffix);
+}
+
+bool rf_site_save_certificate(const struct rf_site *site, const struct rf_issued_certificate *one)
+{
+    return rf_save_directory(folder_of(site, one)) &&
+           rf_certificate_save(rf_site_path(site, one, "crt"), one->certificate);
+}
+
+bool rf_site_issue(struct rf_site *site, const struct rf_subject *subject, long days)
+{
+    EVP_PKEY *key = NULL;
+    X509     *certificate = rf_authority_issue(&site->authority, subject, days, &key);
+    bool      made = certificate != NULL && rf_issued_add(&site->issued, certificate);
+    if (made) {
+        const struct rf_issued_certificate *one = rf_issued_newest(&site->issued, subject->name);
+        made =
+            rf_site_save_certificate(site, one) && rf_key_save(rf_site_path(site, one, "key"), key);
+    }
+    EVP_PKEY_free(key);
+    return made;
+}
+
+static bool publish_in(const struct rf_site *site, const char *dir)
+{
+    return rf_certificate_save(rf_path("%s/ca.crt", dir), site->authority.certificate) &&
+           rf_crl_save(rf_path("%s/crl.pem", dir), site->issued.crl);
+}
+
+bool rf_site_publish(const struct rf_site *site)
+{
+    bool saved = publish_in(site, site->dir);
+    for (size_t i = 0; saved && i < site->issued.n; i++) {
+        const struct rf_issued_certificate *one = &site->issued.list[i];
+        struct rf_path                      folder = folder_of(site, one);
+        if (one->newest && one->role[0] == 0 && access(folder.text, F_OK) == 0) {
+            saved = publish_in(site, folder.text);
+        }
+    }
+    return saved;
+}
+
+/* ---- The folder of a node ----------------------------------------------------------------- */
+
+/* On a machine, its own name often stands for a loopback address (Debian writes 127.0.1.1 into /etc/hosts). So a node with a DNS name
+ * listens on all addresses, and tells the others its name. */
+static void append_listen(struct rf_buf *text, const struct rf_site_node *node)
+{
+    char client[RF_ADDRESS_MAX + 1];
+    char peer[RF_ADDRESS_MAX + 1];
+    rf_site_node_address(node, 0, client);
+    rf_site_node_address(node, 1, peer);
+    if (!is_numeric(node->host) && !rf_is_loopback(node->host)) {
+        rf_append(text, "listen:\n  client: \"0.0.0.0:%ld\"\n  peer: \"0.0.0.0:%ld\"\nadvertise:\n",
+                  node->port, node->port + 1);
+    } else {
+        rf_append(text, "listen:\n");
+    }
+    rf_append(text, "  client: \"%s\"\n  peer: \"%s\"\n", client, peer);
+}
+
+static bool save_node_config(const struct rf_site *site, const struct rf_site_node *node)
+{
+    const struct rf_site_settings *settings = &site->settings;
+    struct rf_buf                  text = {0};
+    bool own_directory = node->shares_host && settings->data_dir[0] == '/';
+    rf_append(
+        &text,
+        "# `ringfort config check ringfort.yaml` checks this file; `ringfort config defaults` lists all settings.\nversion: 1\nnode:\n  name: \"%s\"\n",
+        node->name);
+    append_text(&text, "  rack", node->rack);
+    append_text(&text, "  data_dir",
+                own_directory ? rf_path("%s/%s", settings->data_dir, node->name).text
+                              : settings->data_dir);
+    rf_append(&text, "cluster:\n  name: \"%s\"\n  seeds: ", settings->name);
+    append_seeds(&text, &settings->seeds);
+    append_listen(&text, node);
+    rf_append(
+        &text,
+        "tls:\n  ca: ca.crt\n  cert: node.crt\n  key: node.key\n  crl: crl.pem\nauth:\n  tokens_file: tokens.yaml\n");
+    append_text(&text, "plugins:\n  dir", settings->plugins_dir);
+    return rf_save_text(rf_path("%s/%s/ringfort.yaml", site->dir, node->name), &text,
+                        RF_MODE_PUBLIC);
+}
+
+static bool save_default_table(const struct rf_site *site, const char *folder)
+{
+    struct rf_buf text = {0};
+    long long     n = site->settings.replicas;
+    rf_append(
+        &text,
+        "version: 1\ntable: default\nreplication: {n: %lld, write_quorum: %lld, read_quorum: %lld}\n",
+        n, n / 2 + 1, n / 2 + 1);
+    rf_append(&text, "placement: {plugin: placement-rack}\nconflict: {plugin: conflict-lww}\n");
+    return rf_save_text(rf_path("%s/tables.d/default.yaml", folder), &text, RF_MODE_PUBLIC);
+}
+
+static bool copy_tokens(const struct rf_site *site, const char *folder)
+{
+    struct rf_path from = rf_path("%s/tokens.yaml", site->dir);
+    struct rf_buf  text = {0};
+    char           why[RF_FILE_WHY];
+    FILE          *file = rf_file_open(from.text, RF_FILE_SECRET, why);
+    if (file == NULL) {
+        fprintf(stderr, "ringfort: cannot read %s: %s\n", from.text, why);
+        return false;
+    }
+    for (int c = 0; (c = getc(file)) != EOF;) {
+        rf_buf_append(&text, &(uint8_t){(uint8_t)c}, 1);
+    }
+    fclose(file);
+    return rf_save_text(rf_path("%s/tokens.yaml", folder), &text, RF_MODE_SECRET);
+}
+
+bool rf_site_add_node(struct rf_site *site, const struct rf_site_node *node, const char *san,
+                      long days)
+{
+    struct rf_path    folder = rf_path("%s/%s", site->dir, node->name);
+    const char       *common = site->settings.san;
+    struct rf_path    hosts = rf_path("%s%s%s%s%s", node->host, common[0] == 0 ? "" : ",", common,
+                                   san == NULL ? "" : ",", san == NULL ? "" : san);
+    struct rf_subject subject = {site->settings.name, "node", node->name, node->name, hosts.text};
+    /* The certificate comes last: a node counts as known once it has one, and its folder is not written again then. */
+    return rf_save_directory(folder) && rf_save_directory(rf_path("%s/tables.d", folder.text)) &&
+           publish_in(site, folder.text) && copy_tokens(site, folder.text) &&
+           save_default_table(site, folder.text) && save_node_config(site, node) &&
+           rf_site_issue(site, &subject, days);
+}

@@ -1,0 +1,69 @@
+/* The directory that `ringfort init` writes: an authority, and a folder for each node. All functions print why they fail. Blocks: yes. */
+#ifndef RF_CLI_SETUP_SITE_H
+#define RF_CLI_SETUP_SITE_H
+
+#include "cli/setup/issued.h"
+#include "config/schema.h"
+
+#define RF_SITE_DAYS 825
+#define RF_SITE_DATA_DIR "/var/lib/ringfort"
+
+/* cluster.yaml: what the folders of all nodes have in common. */
+struct rf_site_settings {
+    int64_t             version;
+    char                name[64];
+    struct rf_addresses seeds;
+    char                data_dir[RF_PATH_MAX + 1];
+    char                plugins_dir[RF_PATH_MAX + 1]; /* "": that of the package */
+    char                san[RF_PATH_MAX + 1];
+    int64_t             port, replicas;
+};
+
+struct rf_site {
+    const char             *dir;
+    struct rf_site_settings settings;
+    struct rf_authority     authority;
+    struct rf_issued        issued;
+    int                     lock_fd;
+};
+
+/* NODE=HOST[:PORT][@RACK] */
+struct rf_site_node {
+    char name[64];
+    char host[RF_ADDRESS_MAX - 7]; /* without brackets; room is left for them and a port */
+    char rack[64];                 /* "": the default */
+    long port;                     /* for clients; peers use the next one. 0: none was given */
+    bool shares_host;
+};
+
+/* Makes the authority and the operator's token in a directory that is empty or missing. Call rf_site_close whatever the result. */
+RF_CHECKED bool rf_site_create(struct rf_site *site, const char *dir,
+                               const struct rf_site_settings *settings);
+/* Opens such a directory, and keeps other commands out of it. Call rf_site_close whatever the result. */
+RF_CHECKED bool rf_site_open(struct rf_site *site, const char *dir);
+void            rf_site_close(struct rf_site *site);
+
+/* Can a node or client have this name? @param what for the message */
+RF_CHECKED bool rf_site_check_name(const char *what, const char *name);
+/* Is it a list of DNS names and IP addresses, separated by commas? */
+RF_CHECKED bool rf_site_check_hosts(const char *hosts);
+RF_CHECKED bool rf_site_node_parse(const char *word, struct rf_site_node *ret_node);
+/* "host:port" or "[host]:port". @param offset 0 for clients, 1 for peers */
+void rf_site_node_address(const struct rf_site_node *node, long offset,
+                          char ret_address[RF_ADDRESS_MAX + 1]);
+
+/* Writes the whole folder of a node. @param san further hosts, or NULL */
+RF_CHECKED bool rf_site_add_node(struct rf_site *site, const struct rf_site_node *node,
+                                 const char *san, long days);
+/* Makes a key and a certificate, records it, and writes both. */
+RF_CHECKED bool rf_site_issue(struct rf_site *site, const struct rf_subject *subject, long days);
+/* Writes a recorded certificate to its place, whose directory is made if it has gone. */
+RF_CHECKED bool rf_site_save_certificate(const struct rf_site               *site,
+                                         const struct rf_issued_certificate *one);
+/* Where the certificate or key of a node or client lies. @param suffix "crt" or "key" */
+struct rf_path rf_site_path(const struct rf_site *site, const struct rf_issued_certificate *one,
+                            const char *suffix);
+/* Writes ca.crt and crl.pem to the directory, and to the folders of all nodes that are still there. */
+RF_CHECKED bool rf_site_publish(const struct rf_site *site);
+
+#endif
