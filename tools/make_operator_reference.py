@@ -29,10 +29,29 @@ explains one setting. Settings marked *reload* take effect with `ringfort config
 | time | a number with `ms`, `s`, `m`, `h` or `d`, such as `10s`; or `0` |
 | rate | a size per second, such as `50MiB/s` |
 | name | letters, digits, `.`, `_` and `-`, not starting with `.` or `-` |
-| path | absolute, or relative to the directory of the file |
+| path | absolute, relative to the directory of the file, or in the home directory with `~/` |
 | address | `host:port` |
 
 Configuration files must be regular files that are not writable by every user. Files with a secret must not be readable by every user either.
+
+## Environment variables
+Any value in a node's file, its table files and its tokens file can come from the node's environment.
+
+```yaml
+node:
+  name: ${NODE_NAME}          # an error if NODE_NAME is not set
+  threads: ${THREADS:-4}      # 4 if THREADS is not set or empty
+  rack: ${ZONE:-}             # without ZONE, as if the line were not there
+cluster: {name: prod, seeds: "${SEEDS}"}  # such as a:7444,b:7444. Within {} and [] the quotes are needed
+```
+
+The value of a variable is taken as it is, and never read as YAML. For the characters `${` write `$${`. `config check` uses the environment
+in which it runs. If a file, or a folder that is not empty, has the very name that a path setting spells out (`${DATA}`, `~/data`), the node
+uses it and prints a warning.
+
+`config show` and `table show` print the values in force, and other nodes get the values of a table file. The options of hooks are the
+exception, because they may be secrets: their variables are shown and passed on as written, so each node needs such a file itself. Nothing is
+replaced in a file for `table apply`, or in anything else that comes over HTTP.
 """
 TABLE_FILES = """## Table files
 A table file defines one table. Put it into `tables_dir`, or give it to `ringfort table apply`, which changes the table on all nodes without a

@@ -61,7 +61,7 @@ static bool is_ignored(const struct checking *checking, const struct rf_table_fi
             checking->problems, file->document, 1, 1,
             "this file is ignored: the table was dropped; `ringfort table apply` makes it "
             "again");
-    } else if (!rf_slice_eq(rf_buf_slice(&file->document->source),
+    } else if (!rf_slice_eq(rf_document_text(file->document),
                             rf_slice(table->text->data, table->text->size))) {
         rf_warning_at(checking->problems, file->document, 1, 1,
                       "this file is ignored: the cluster has another definition of the table; "

@@ -6,6 +6,7 @@
 
 #include "base/file.h"
 #include "base/hash.h"
+#include "config/environment.h"
 
 #define VALUE_RATE (8 << 20) /* bytes per second that replicas store at least */
 #define AT(field) (uint32_t) offsetof(struct rf_node_config, field)
@@ -28,7 +29,7 @@ const struct rf_setting rf_node_settings[] = {
     {"cluster.name", RF_SET_NAME, AT(cluster.name), 1, 63, NULL, NULL, START,
      "name of the cluster; all its certificates contain it"},
     {"cluster.seeds", RF_SET_ADDRESSES, AT(cluster.seeds), 0, 0, NULL, NULL, START,
-     "peer addresses that a node asks at its first start"},
+     "peer addresses that a node asks at its first start; the port is 7444 unless given"},
     {"cluster.vnodes", RF_SET_INT, AT(cluster.vnodes), 1, 4096, "256", NULL, START,
      "number of tokens that the node has on the ring"},
     {"cluster.gossip_interval", RF_SET_TIME, AT(cluster.gossip_interval_ms), 100, 60000, "1s", NULL,
@@ -244,11 +245,6 @@ static void check_together(const struct rf_node_config *config, const struct rf_
                       auth == NULL ? document->root.column : auth->key_column,
                       "the key 'auth.tokens_file' is missing; to run open, write `auth: none`");
     }
-    const struct rf_tree *cluster = rf_tree_get(&document->root, "cluster");
-    const struct rf_tree *seeds = cluster == NULL ? NULL : rf_tree_get(cluster, "seeds");
-    if (seeds != NULL && seeds->kind == RF_TREE_LIST && seeds->n_children == 0) {
-        place(problems, document, "cluster", "seeds", "at least one seed is needed");
-    }
     bool cert = gives(document, "tls", "client_cert");
     if (cert != gives(document, "tls", "client_key")) {
         place(problems, document, "tls", cert ? "client_cert" : "client_key",
@@ -258,6 +254,27 @@ static void check_together(const struct rf_node_config *config, const struct rf_
     check_listen(config, document, problems);
 }
 
+/* Earlier releases took ${NAME} in a path for the name of a folder. A node that has its data there must not start without it. */
+static void keep_literal_paths(struct rf_document *document, struct rf_problems *problems)
+{
+    char base_dir[RF_PATH_MAX + 1];
+    rf_schema_base_dir(document, base_dir);
+    for (uint32_t i = 0; i < rf_n_node_settings; i++) {
+        const struct rf_setting *row = &rf_node_settings[i];
+        struct rf_tree *node = (struct rf_tree *)(uintptr_t)rf_tree_find(document, row->path);
+        if (row->type == RF_SET_PATH && node != NULL && node->kind == RF_TREE_SCALAR &&
+            (strstr(node->text, "${") != NULL || node->text[0] == '~') &&
+            rf_schema_path_in_use(base_dir, node->text)) {
+            node->verbatim = true;
+            rf_warning_at(
+                problems, document, node->line, node->column,
+                "%s: a folder or file of this very name exists, so it is used; to use the path that "
+                "the name stands for, stop the node and move it there",
+                row->path);
+        }
+    }
+}
+
 struct rf_result rf_node_config_load(const char *path, struct rf_node_config *ret_config,
                                      struct rf_problems *problems)
 {
@@ -265,6 +282,10 @@ struct rf_result rf_node_config_load(const char *path, struct rf_node_config *re
     uint32_t              before = problems->count;
     struct rf_node_config config = {0};
     (void)rf_tree_load(path, &document, problems).rc;
+    if (document.root.kind == RF_TREE_MAP) {
+        keep_literal_paths(&document, problems);
+        (void)rf_environment_expand(&document, problems);
+    }
     (void)rf_schema_apply(rf_node_settings, rf_n_node_settings, &document, &document.root, &config,
                           problems)
         .rc;

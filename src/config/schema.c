@@ -1,14 +1,18 @@
 #include "config/schema.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/assert.h"
 #include "base/name.h"
 
 #define CANDIDATES_MAX 96u
+#define PEER_PORT ":7444"
+#define SEPARATORS ", \t\r\n"
 
 /* ---- Values ------------------------------------------------------------------------------- */
 
@@ -136,6 +140,23 @@ static bool is_address(const char *text)
     return parse_digits(colon + 1, &port, &rest) && *rest == 0 && port >= 1 && port <= 65535;
 }
 
+bool rf_schema_path_in_use(const char *base_dir, const char *path)
+{
+    char full[2 * RF_PATH_MAX + 2];
+    bool relative = path[0] != '/' && base_dir[0] != 0;
+    snprintf(full, sizeof(full), "%s%s%s", relative ? base_dir : "", relative ? "/" : "", path);
+    DIR *dir = opendir(full);
+    if (dir == NULL) {
+        return access(full, F_OK) == 0;
+    }
+    uint32_t n = 0;
+    while (n < 3 && readdir(dir) != NULL) {
+        n++;
+    }
+    closedir(dir);
+    return n == 3; /* . and .. and another one */
+}
+
 static struct rf_result parse_text(const struct rf_setting *row, const char *text,
                                    const char *base_dir, char *ret_text, char why[160])
 {
@@ -148,6 +169,19 @@ static struct rf_result parse_text(const struct rf_setting *row, const char *tex
     }
     if (text[0] == 0) {
         return refuse(why, "must not be empty");
+    }
+    if (row->type == RF_SET_PATH && text[0] == '~' && !rf_schema_path_in_use(base_dir, text)) {
+        base_dir = getenv("HOME");
+        if (text[1] != '/') {
+            return refuse(
+                why,
+                "only ~/ stands for a home directory; write the whole path, or ./~ for a folder of such a name");
+        }
+        if (base_dir == NULL || base_dir[0] != '/') {
+            return refuse(why,
+                          "~ needs the environment variable HOME; set it, or write the whole path");
+        }
+        text += 1 + strspn(text + 1, "/");
     }
     bool   relative = row->type == RF_SET_PATH && text[0] != '/' && base_dir[0] != 0;
     size_t n = strlen(text) + (relative ? strlen(base_dir) + 1 : 0);
@@ -331,37 +365,62 @@ static void drop_default_port(char *origin)
     }
 }
 
+/* Adds a word of a list. False: it is no address, or the list is full. */
+static bool add_address(struct rf_addresses *addresses, bool origin, const char *word, size_t n)
+{
+    if (addresses->n == RF_ADDRESSES_MAX || n > RF_ADDRESS_MAX) {
+        return false;
+    }
+    char  *text = addresses->list[addresses->n];
+    bool   bare = !origin && (memchr(word, ':', n) == NULL || word[n - 1] == ']');
+    size_t size =
+        (size_t)snprintf(text, RF_ADDRESS_MAX + 1, "%.*s%s", (int)n, word, bare ? PEER_PORT : "");
+    if (size > RF_ADDRESS_MAX || !(origin ? is_origin(text) : is_address(text))) {
+        return false;
+    }
+    if (origin) {
+        drop_default_port(text);
+    }
+    addresses->n++;
+    return true;
+}
+
+/* One text may hold several addresses, because an environment variable cannot be a list. */
+static bool add_addresses(struct rf_addresses *addresses, bool origins, const struct rf_tree *item)
+{
+    bool good = item->kind == RF_TREE_SCALAR;
+    for (const char *at = item->text; good && *(at += strspn(at, SEPARATORS)) != 0;) {
+        size_t n = strcspn(at, SEPARATORS);
+        good = add_address(addresses, origins, at, n);
+        at += n;
+    }
+    return good;
+}
+
 static void take_addresses(struct checker *checker, const struct rf_setting *row,
                            const struct rf_tree *entry)
 {
     struct rf_addresses *addresses =
         (struct rf_addresses *)(void *)((uint8_t *)checker->target + row->offset);
     bool origins = row->type == RF_SET_ORIGINS;
-    if (entry->kind != RF_TREE_LIST) {
-        rf_problem_at(checker->problems, checker->document, entry->line, entry->column,
-                      "%s: expected a list, such as [\"%s\"]", row->path,
-                      origins ? "https://app.example.com" : "10.0.0.1:7444");
-        return;
-    }
-    for (uint32_t i = 0; i < entry->n_children; i++) {
-        const struct rf_tree *item = &entry->children[i];
+    bool list = entry->kind == RF_TREE_LIST;
+    addresses->n = 0;
+    for (uint32_t i = 0; i < (list ? entry->n_children : 1); i++) {
+        const struct rf_tree *item = list ? &entry->children[i] : entry;
         if (item->refused) {
             return;
         }
-        if (item->kind != RF_TREE_SCALAR ||
-            !(origins ? is_origin(item->text) : is_address(item->text)) ||
-            strlen(item->text) > RF_ADDRESS_MAX || i == RF_ADDRESSES_MAX) {
+        if (!add_addresses(addresses, origins, item)) {
             rf_problem_at(checker->problems, checker->document, item->line, item->column,
                           "%s: expected at most 32 %s", row->path,
                           origins ? "origins, such as https://app.example.com, in lower case"
                                   : "addresses host:port");
             return;
         }
-        snprintf(addresses->list[i], sizeof(addresses->list[i]), "%s", item->text);
-        if (origins) {
-            drop_default_port(addresses->list[i]);
-        }
-        addresses->n = i + 1;
+    }
+    if (addresses->n == 0 && !origins) {
+        rf_problem_at(checker->problems, checker->document, entry->line, entry->column,
+                      "%s: at least one seed is needed", row->path);
     }
 }
 
@@ -484,6 +543,13 @@ static void fill_defaults(struct checker *checker)
     }
 }
 
+void rf_schema_base_dir(const struct rf_document *document, char ret_dir[RF_PATH_MAX + 1])
+{
+    const char *slash = strrchr(document->path, '/');
+    snprintf(ret_dir, RF_PATH_MAX + 1, "%.*s", slash == NULL ? 1 : (int)(slash - document->path),
+             slash == NULL ? "." : document->path);
+}
+
 struct rf_result rf_schema_apply(const struct rf_setting *rows, uint32_t n_rows,
                                  const struct rf_document *document, const struct rf_tree *map,
                                  void *ret_struct, struct rf_problems *problems)
@@ -499,10 +565,7 @@ struct rf_result rf_schema_apply(const struct rf_setting *rows, uint32_t n_rows,
     if (map->kind != RF_TREE_MAP) { /* rf_tree_load has reported it */
         return rf_result(RF_CONFIG_INVALID);
     }
-    const char *slash = strrchr(document->path, '/');
-    snprintf(checker.base_dir, sizeof(checker.base_dir), "%.*s",
-             slash == NULL ? 1 : (int)(slash - document->path),
-             slash == NULL ? "." : document->path);
+    rf_schema_base_dir(document, checker.base_dir);
     check_map(&checker);
     if (document->whole) {
         fill_defaults(&checker);

@@ -6,9 +6,9 @@
 #include "config/tree.h"
 
 enum rf_setting_type {
-    RF_SET_TEXT,        /* char[max + 1] */
-    RF_SET_NAME,        /* char[max + 1]: letters, digits, . _ -; not starting with . or - */
-    RF_SET_PATH,        /* char[max + 1]; relative ones are taken from the file's directory */
+    RF_SET_TEXT, /* char[max + 1] */
+    RF_SET_NAME, /* char[max + 1]: letters, digits, . _ -; not starting with . or - */
+    RF_SET_PATH, /* char[max + 1]; relative ones are taken from the file's directory, ~/ from $HOME */
     RF_SET_ADDRESS,     /* char[max + 1]: host:port */
     RF_SET_INT,         /* int64_t */
     RF_SET_SIZE,        /* int64_t bytes: 64MiB; B KiB MiB GiB TiB, or 0 */
@@ -17,7 +17,7 @@ enum rf_setting_type {
     RF_SET_PERCENT,     /* int64_t hundredths of a percent: 5%, 2.5% */
     RF_SET_BOOL,        /* bool */
     RF_SET_CHOICE,      /* int64_t index into choices "a|b|c" */
-    RF_SET_ADDRESSES,   /* struct rf_addresses: a list */
+    RF_SET_ADDRESSES,   /* struct rf_addresses: a list, or a text with commas */
     RF_SET_ORIGINS,     /* struct rf_addresses: a list of https://host[:port], or "*" */
     RF_SET_VERSION,     /* int64_t: must be 1 */
     RF_SET_SUBTREE,     /* const struct rf_tree *: the caller checks it */
@@ -59,6 +59,12 @@ RF_CHECKED struct rf_result rf_schema_apply(const struct rf_setting *rows, uint3
                                             const struct rf_document *document,
                                             const struct rf_tree *map, void *ret_struct,
                                             struct rf_problems *problems);
+
+/* The directory from which the relative paths of a document are taken. */
+void rf_schema_base_dir(const struct rf_document *document, char ret_dir[RF_PATH_MAX + 1]);
+
+/* Is there a file, or a directory that is not empty, at the path as it is written? Blocks. */
+bool rf_schema_path_in_use(const char *base_dir, const char *path);
 
 /* Calls `changed` for every setting whose value differs in the two structs, except SUBTREE rows. */
 void rf_schema_diff(const struct rf_setting *rows, uint32_t n_rows, const void *before,

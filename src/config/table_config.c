@@ -8,6 +8,8 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "config/environment.h"
+#include "config/tree_text.h"
 
 #define AT(field) (uint32_t) offsetof(struct rf_table_config, field)
 #define DAY_MS INT64_C(86400000)
@@ -120,6 +122,7 @@ struct rf_result rf_table_config_load(const char *path, struct rf_table_config *
 {
     uint32_t before = problems->count;
     (void)rf_tree_load(path, ret_document, problems).rc;
+    rf_environment_warn(ret_document, problems);
     return take_document(ret_document, ret_config, problems, before);
 }
 
@@ -135,26 +138,14 @@ struct rf_result rf_table_config_parse(const char *path, struct rf_slice source,
 
 /* ---- Options ------------------------------------------------------------------------------ */
 
-/* Walks the tree with a stack of its own: its depth is at most RF_TREE_DEPTH_MAX. */
 uint64_t rf_tree_digest(const struct rf_tree *tree, uint64_t seed)
 {
-    struct frame {
-        const struct rf_tree *node;
-        uint32_t              at;
-    } stack[RF_TREE_DEPTH_MAX + 1];
-    uint32_t depth = 0;
-    uint64_t digest = seed;
-    while (tree != NULL || depth > 0) {
-        if (tree != NULL) {
-            uint64_t shape = (uint64_t)tree->kind << 32 | tree->n_children;
-            digest = rf_hash64(rf_slice_str(tree->key == NULL ? "" : tree->key), digest ^ shape);
-            digest = rf_hash64(rf_slice_str(tree->text == NULL ? "" : tree->text), digest);
-            stack[depth++] = (struct frame){.node = tree};
-        }
-        struct frame *frame = &stack[depth - 1];
-        bool          more = frame->at < frame->node->n_children;
-        tree = more ? &frame->node->children[frame->at++] : NULL;
-        depth -= !more;
+    struct rf_tree_walk walk = {.next = tree};
+    uint64_t            digest = seed;
+    for (const struct rf_tree *node = NULL; (node = rf_tree_next(&walk)) != NULL;) {
+        uint64_t shape = (uint64_t)node->kind << 32 | node->n_children;
+        digest = rf_hash64(rf_slice_str(node->key == NULL ? "" : node->key), digest ^ shape);
+        digest = rf_hash64(rf_slice_str(node->text == NULL ? "" : node->text), digest);
     }
     return digest;
 }
@@ -173,6 +164,26 @@ static int is_table_file(const struct dirent *entry)
     const char *end = strrchr(entry->d_name, '.');
     return entry->d_name[0] != '.' && end != NULL &&
            (strcmp(end, ".yaml") == 0 || strcmp(end, ".yml") == 0);
+}
+
+/* Other nodes get the definition from the map, where no variable is replaced, so its text needs the values. The options of hooks are the
+ * exception: they may be secrets, and decide nothing about the table's rows. */
+static void resolve_variables(struct rf_document *document, struct rf_problems *problems)
+{
+    if (!rf_environment_expand(document, problems)) {
+        return;
+    }
+    const struct rf_tree *hooks = rf_tree_get(&document->root, "hooks");
+    for (uint32_t h = 0; hooks != NULL && h < hooks->n_children; h++) {
+        const struct rf_tree *options = rf_tree_get(&hooks->children[h], "options");
+        for (uint32_t i = 0; options != NULL && i < options->n_children; i++) {
+            options->children[i].verbatim = true;
+        }
+    }
+    rf_tree_write(&document->root, true, &document->resolved);
+    if (document->resolved.failed) {
+        rf_problem(problems, "out of memory");
+    }
 }
 
 /* Names of the tables that were found so far. */
@@ -226,7 +237,10 @@ struct rf_result rf_table_dir_load(const struct rf_node_config *config,
         struct rf_table_config table;
         snprintf(path, sizeof(path), "%s/%s", dir, names[i]->d_name);
         struct rf_table_file file = {path, &table, &document};
-        if (rf_ok(rf_table_config_load(path, &table, &document, problems)) &&
+        uint32_t             known = problems->count;
+        (void)rf_tree_load(path, &document, problems).rc;
+        resolve_variables(&document, problems);
+        if (rf_ok(take_document(&document, &table, problems, known)) &&
             is_new(found, &file, problems) && rf_hooks_config_allowed(config, &file, problems)) {
             take(user, &file);
         }

@@ -45,7 +45,7 @@ struct rf_table_config {
 extern const struct rf_setting rf_table_settings[];
 extern const uint32_t          rf_n_table_settings;
 
-/* Loads and checks one file. The document owns the option trees: free it after the last use of the config, also
+/* Loads and checks a file for `table apply`, whose variables are not replaced. The document owns the option trees: free it after the last use of the config, also
  * after a failure. RF_OK, RF_CONFIG_INVALID. Blocks. */
 RF_CHECKED struct rf_result rf_table_config_load(const char             *path,
                                                  struct rf_table_config *ret_config,

@@ -11,6 +11,7 @@
 #include "base/hex.h"
 #include "base/mem.h"
 #include "base/name.h"
+#include "config/environment.h"
 #include "config/schema.h"
 
 #define SECRET_MIN 12u /* bytes of a word that may be a token */
@@ -310,6 +311,7 @@ struct rf_result rf_tokens_load(const struct rf_node_config *config, struct rf_t
     size_t           from = problems->text.size;
     struct rf_result taken = rf_tree_load(path, &document, problems);
     if (taken.rc != RF_NO_MEMORY) {
+        (void)rf_environment_expand(&document, problems);
         taken = take_document(&document, ret_tokens, problems, before);
     }
     hide_long_words(&problems->text, from);

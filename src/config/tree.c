@@ -155,8 +155,7 @@ void rf_problem_in(struct rf_problems *problems, const char *path, const char *f
     append_problem(problems, path, text);
 }
 
-/* Finds the value of a setting such as "tls.cert". NULL: the document does not have it. */
-static const struct rf_tree *find_setting(const struct rf_document *document, const char *setting)
+const struct rf_tree *rf_tree_find(const struct rf_document *document, const char *setting)
 {
     const struct rf_tree *at = &document->root;
     char                  key[64];
@@ -181,7 +180,7 @@ void rf_problem_of(struct rf_problems *problems, const char *path, const char *s
     vsnprintf(text, sizeof(text), format, args);
     va_end(args);
     (void)rf_tree_load(path, &document, &known).rc;
-    const struct rf_tree *place = find_setting(&document, setting);
+    const struct rf_tree *place = rf_tree_find(&document, setting);
     if (place == NULL) {
         rf_problem_in(problems, path, "%s: %s", setting, text);
     } else {
@@ -337,14 +336,12 @@ static void open_node(struct builder *builder, yaml_mark_t mark, enum rf_tree_ki
     }
 }
 
-/* Without quotes, YAML reads these words as "no value", not as text. */
-static bool is_null(const yaml_event_t *event)
+bool rf_tree_reads_null(const char *text)
 {
     static const char *const words[] = {"", "~", "null", "Null", "NULL"};
-    bool                     plain = event->data.scalar.style == YAML_PLAIN_SCALAR_STYLE;
     bool                     found = false;
-    for (size_t i = 0; plain && i < sizeof(words) / sizeof(words[0]); i++) {
-        found = found || strcmp((const char *)event->data.scalar.value, words[i]) == 0;
+    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
+        found = found || strcmp(text, words[i]) == 0;
     }
     return found;
 }
@@ -388,7 +385,7 @@ static void on_scalar(struct builder *builder, const yaml_event_t *event)
         }
         return;
     }
-    if (is_null(event)) {
+    if (event->data.scalar.style == YAML_PLAIN_SCALAR_STYLE && rf_tree_reads_null(text)) {
         report(
             builder, event->start_mark,
             "no value is given; write one, or remove the key (text that reads null needs quotes)");
@@ -534,11 +531,11 @@ struct rf_result rf_tree_load(const char *path, struct rf_document *ret_document
 }
 
 /* Walks the tree with a stack of its own: its depth is at most RF_TREE_DEPTH_MAX. */
-void rf_document_free(struct rf_document *document)
+void rf_tree_fini(struct rf_tree *tree)
 {
     struct rf_tree *stack[RF_TREE_DEPTH_MAX + 2];
     uint32_t        depth = 0;
-    stack[depth++] = &document->root;
+    stack[depth++] = tree;
     while (depth > 0) {
         struct rf_tree *node = stack[depth - 1];
         if (node->n_children > 0) {
@@ -548,8 +545,41 @@ void rf_document_free(struct rf_document *document)
         rf_mem_free(node->children);
         rf_mem_free(node->text);
         rf_mem_free(node->key);
+        rf_mem_free(node->written);
         depth--;
     }
+    *tree = (struct rf_tree){0};
+}
+
+const struct rf_tree *rf_tree_next(struct rf_tree_walk *walk)
+{
+    const struct rf_tree *node = walk->next;
+    while (node == NULL && walk->depth > 0) {
+        const struct rf_tree *parent = walk->stack[walk->depth - 1].node;
+        if (walk->stack[walk->depth - 1].at < parent->n_children) {
+            node = &parent->children[walk->stack[walk->depth - 1].at++];
+        } else {
+            walk->depth--;
+        }
+    }
+    if (node != NULL) {
+        rf_assert(walk->depth <= RF_TREE_DEPTH_MAX);
+        walk->stack[walk->depth].node = node;
+        walk->stack[walk->depth++].at = 0;
+    }
+    walk->next = NULL;
+    return node;
+}
+
+struct rf_slice rf_document_text(const struct rf_document *document)
+{
+    return rf_buf_slice(document->resolved.size != 0 ? &document->resolved : &document->source);
+}
+
+void rf_document_free(struct rf_document *document)
+{
+    rf_tree_fini(&document->root);
+    rf_buf_fini(&document->resolved);
     rf_mem_free(document->path);
     rf_buf_fini(&document->source);
     *document = (struct rf_document){0};

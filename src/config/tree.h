@@ -17,11 +17,13 @@ struct rf_tree {
     enum rf_tree_kind kind;
     uint32_t          line, column; /* from 1 */
     char             *text;         /* of a scalar */
-    char             *key;          /* key of which this node is the value; NULL in lists */
+    char             *written; /* the text before its variables were replaced; NULL: it has none */
+    char             *key;     /* key of which this node is the value; NULL in lists */
     uint32_t          key_line, key_column;
     struct rf_tree   *children; /* of a map or list */
     uint32_t          n_children;
-    bool              plain; /* a scalar without quotes: perhaps a number, or true or false */
+    bool              plain;    /* a scalar without quotes: perhaps a number, or true or false */
+    bool              verbatim; /* its variables are not replaced, or their values not passed on */
     bool refused; /* its form was reported as a problem: no further ones are reported for it */
 };
 
@@ -48,6 +50,7 @@ struct rf_problems {
 struct rf_document {
     char          *path; /* as in messages */
     struct rf_buf  source;
+    struct rf_buf  resolved; /* of a table file with variables: the text for other nodes */
     struct rf_tree root;
     bool whole; /* the file was read to its end, so a key that is not in the tree is missing */
 };
@@ -62,6 +65,30 @@ RF_CHECKED struct rf_result rf_tree_parse(const char *path, struct rf_slice sour
                                           struct rf_document *ret_document,
                                           struct rf_problems *problems);
 void                        rf_document_free(struct rf_document *document);
+
+/* Frees what a node owns. */
+void rf_tree_fini(struct rf_tree *tree);
+
+/* The text of a document that other nodes and operators get. It borrows the document. */
+struct rf_slice rf_document_text(const struct rf_document *document);
+
+/* A walk through a tree, parents first. It starts as {.next = root}. */
+struct rf_tree_walk {
+    const struct rf_tree *next;
+    uint32_t              depth;
+    struct {
+        const struct rf_tree *node;
+        uint32_t              at;
+    } stack[RF_TREE_DEPTH_MAX + 1];
+};
+/* NULL: the walk has ended. The children of the node may be changed before the next call. */
+const struct rf_tree *rf_tree_next(struct rf_tree_walk *walk);
+
+/* Without quotes, YAML reads these words as "no value", not as text. */
+bool rf_tree_reads_null(const char *text);
+
+/* The value of a setting such as "tls.cert"; NULL when the document does not have it. */
+const struct rf_tree *rf_tree_find(const struct rf_document *document, const char *setting);
 
 /* The value of a key in a map; NULL when the map does not have it. */
 const struct rf_tree *rf_tree_get(const struct rf_tree *map, const char *key);

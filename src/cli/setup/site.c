@@ -400,7 +400,7 @@ static bool save_node_config(const struct rf_site *site, const struct rf_site_no
 {
     const struct rf_site_settings *settings = &site->settings;
     struct rf_buf                  text = {0};
-    bool own_directory = node->shares_host && settings->data_dir[0] == '/';
+    bool own_directory = node->shares_host && strchr("/~$", settings->data_dir[0]) != NULL;
     rf_append(
         &text,
         "# `ringfort config check ringfort.yaml` checks this file; `ringfort config defaults` lists all settings.\nversion: 1\nnode:\n  name: \"%s\"\n",

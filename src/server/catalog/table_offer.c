@@ -58,7 +58,7 @@ static uint64_t written_ms(const char *path)
 
 struct rf_map_table rf_table_offer(const struct rf_table_file *file)
 {
-    struct rf_slice     source = rf_buf_slice(&file->document->source);
+    struct rf_slice     source = rf_document_text(file->document);
     struct rf_buf       bare = {0};
     struct rf_map_table offer = {.incarnation = 1, .file_ms = written_ms(file->path)};
     snprintf(offer.name, sizeof(offer.name), "%s", file->config->table);

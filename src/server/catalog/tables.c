@@ -323,7 +323,7 @@ static bool is_ignored(struct rf_catalog *catalog, const struct rf_table_file *f
         return false;
     }
     bool equal =
-        defined->text != NULL && rf_slice_eq(rf_buf_slice(&file->document->source),
+        defined->text != NULL && rf_slice_eq(rf_document_text(file->document),
                                              rf_slice(defined->text->data, defined->text->size));
     note_other_file(catalog, defined, !equal);
     return true;
@@ -360,7 +360,7 @@ static void take_table(void *user, const struct rf_table_file *file)
         rf_server_table_drop(table);
         return;
     }
-    table->file = rf_blob_copy(rf_buf_slice(&file->document->source));
+    table->file = rf_blob_copy(rf_document_text(file->document));
     table->offer = rf_table_offer(file);
     atomic_store(&rf_table_slot_get(&catalog->tables, file->config->table)->table, table);
     rf_tables_add_hooks(catalog, table, file, loading->problems);

@@ -213,7 +213,7 @@ static void all_problems_at_once(void **state)
     (void)state;
     assert_int_equal(RF_CONFIG_INVALID, load("version: 2\n"
                                              "node: {name: \"-x\", rak: r1}\n"
-                                             "cluster: {name: c, seeds: [nonsense], vnodes: many}\n"
+                                             "cluster: {name: c, seeds: [no/sense], vnodes: many}\n"
                                              "listen: {peer: \"127.0.0.1:99999\"}\n"
                                              "limits: {max_value: 8}\n"
                                              "storage: 7\n"
@@ -616,6 +616,51 @@ static void keys_without_effect(void **state)
     warned(NULL);
 }
 
+static const char with_variables[] =
+    "version: 1\n"
+    "node:\n"
+    "  name: ${RF_T_NAME}\n"
+    "  data_dir: /d/${RF_T_NAME}/$${x}\n"
+    "  rack: ${RF_T_EMPTY:-}\n"
+    "  threads: ${RF_T_NONE:-${RF_T_NUMBER}}\n"
+    "cluster: {name: \"${RF_T_NONE:-c}\", seeds: \"${RF_T_SEEDS}\"}\n"
+    "listen: {peer: \"127.0.0.1:${RF_T_NUMBER:-${RF_T_NONE}}\"}\n"
+    "tls: {ca: ~/ca.crt, cert: \"${RF_T_YAML}\", key: a.key, client_key: \"${RF_T_NONE:-}\"}\n"
+    "http: {http2: \"${RF_T_NONE:-false}\"}\n"
+    "auth: none\n";
+
+/* Settings of each type can come from the environment, and a value is never read as YAML or expanded again. */
+static void variables(void **state)
+{
+    (void)state;
+    setenv("RF_T_NAME", "n7", 1);
+    setenv("RF_T_EMPTY", "", 1);
+    setenv("RF_T_NUMBER", "3", 1);
+    setenv("RF_T_SEEDS", "a:1, b,[::1]", 1);
+    setenv("RF_T_YAML", "/x\", key: ${RF_T_NAME}", 1);
+    setenv("HOME", "/home/rf", 1);
+    assert_int_equal(RF_OK, load(with_variables));
+    assert_string_equal("/d/n7/${x}", node->node.data_dir);
+    assert_string_equal("r1", node->node.rack);
+    assert_int_equal(3, node->node.threads);
+    assert_string_equal("c", node->cluster.name);
+    assert_int_equal(3, node->cluster.seeds.n);
+    assert_string_equal("b:7444", node->cluster.seeds.list[1]);
+    assert_string_equal("[::1]:7444", node->cluster.seeds.list[2]);
+    assert_string_equal("127.0.0.1:3", node->listen.peer);
+    assert_string_equal("/home/rf/ca.crt", node->tls.ca);
+    assert_string_equal("/x\", key: ${RF_T_NAME}", node->tls.cert);
+    assert_false(node->http.http2);
+    refused("tables_dir: ${RF_T_NONE}\n",
+            ":7:13: error: the environment variable RF_T_NONE is not set");
+    assert_int_equal(1, problems.count);
+    refused("tables_dir: ${RF_T_EMPTY}\n", "tables_dir: must not be empty");
+    refused("tables_dir: ${RF_T_NAME:?x}\n", "expected ${NAME} or ${NAME:-default}");
+    refused("tables_dir: ${RF_T_NAME:-x\n", "expected ${NAME} or ${NAME:-default}");
+    refused("tables_dir: ${RF_T_NAME\n", "expected ${NAME} or ${NAME:-default}");
+    refused("tables_dir: ~anna/x\n", "only ~/ stands for a home directory");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, fresh, clean)
 
 /* A start never waits for a FIFO or a device, whichever setting names it. An alarm ends a test that would
@@ -697,6 +742,7 @@ int main(void)
         TEST(files_are_guarded),
         TEST(null_is_no_value),
         TEST(defaults),
+        TEST(variables),
         TEST(derived_values),
         TEST(rows_are_sound),
         TEST(all_problems_at_once),

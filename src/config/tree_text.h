@@ -1,0 +1,11 @@
+/* Writes a tree as YAML again. */
+#ifndef RF_CONFIG_TREE_TEXT_H
+#define RF_CONFIG_TREE_TEXT_H
+
+#include "config/tree.h"
+
+/* Appends the tree in one line, or a map with one line for each of its keys if `lines`. Values that are `verbatim` appear as the file
+ * has them, not with the values of their variables. */
+void rf_tree_write(const struct rf_tree *tree, bool lines, struct rf_buf *text);
+
+#endif
