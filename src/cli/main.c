@@ -106,7 +106,7 @@ static int run_command(struct rf_cli *cli)
     int                      n_words = cli->n_words;
     const struct rf_command *command = find_command(cli);
     bool                     group = rf_help_count(words[0]) > 1;
-    if (cli->help && (command != NULL || group)) {
+    if (cli->help && (command != NULL || rf_help_count(words[0]) != 0)) {
         rf_help_command(command != NULL ? command->name : words[0]);
         return RF_EXIT_OK;
     }

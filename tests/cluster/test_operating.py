@@ -1,4 +1,5 @@
-"""The commands in docs/operating.md create a cluster, back it up and restore it, exactly as written there."""
+"""The commands in docs/operating.md and docs/certificates.md create a cluster and keep it running, exactly as written there."""
+import os
 import pathlib
 import re
 import shutil
@@ -12,9 +13,7 @@ ROOT = pathlib.Path(__file__).parents[2]
 NAMES = ("n1", "n2", "n3")
 
 
-CLIENT = "export RINGFORT_URL=https://10.0.0.1:7443 RINGFORT_CA=ca.crt RINGFORT_TOKEN=$(cat token)"
-CARTS = f'''{CLIENT}
-printf 'version: 1\\ntable: carts\\n' > carts.yaml
+CARTS = '''printf 'version: 1\\ntable: carts\\n' > carts.yaml
 ringfort table apply carts.yaml
 ringfort put milk 2 --table carts'''
 
@@ -23,25 +22,32 @@ class ByHand:
     """Replaces the documented addresses of three machines by loopback addresses and free ports."""
 
     def __init__(self, folder):
-        self.folder, self.port, self.nodes = folder, free_ports(2), {}
+        self.folder, self.port, self.nodes = folder, free_ports(6), {}
         self.urls = [f"https://127.0.0.{i}:{self.port}" for i in (1, 2, 3)]
         text = (ROOT / "docs/operating.md").read_text()
-        (self.files, self.rights, self.renew, self.revoke, self.dead, self.snapshots, self.copy, self.all_lost,
+        (self.init, self.first, self.trial, self.rights, self.add, self.dead, self.snapshots, self.copy, self.all_lost,
          self.one_lost) = re.findall(r"```sh\n(.*?)```", text, re.S)
+        self.client, self.renew, self.revoke = re.findall(r"```sh\n(.*?)```", (ROOT / "docs/certificates.md").read_text(), re.S)
+        self.site = folder / "prod"
 
-    def run(self, script, machine="."):
-        for old, new in (("10.0.0.", "127.0.0."), (":7443", f":{self.port}"), (":7444", f":{self.port + 1}"),
-                         ("/usr/lib/ringfort/plugins", str(BIN.parent / "lib/ringfort/plugins"))):
-            script = script.replace(old, new)
+    def run(self, script, machine=".", check=True):
+        script = script.replace("10.0.0.", "127.0.0.").replace(":7443", f":{self.port}")
+        env = {name: value for name, value in os.environ.items() if not name.startswith("RINGFORT_")}
         done = subprocess.run(["bash", "-euo", "pipefail", "-c", f'PATH="{BIN}:$PATH"\n{script}'], cwd=self.folder / machine,
-                              text=True, capture_output=True)
-        assert done.returncode == 0, done.stdout + done.stderr
-        return done.stdout
+                              text=True, capture_output=True, env={**env, "XDG_CONFIG_HOME": str(self.folder / "config")})
+        assert done.returncode == 0 or not check, done.stdout + done.stderr
+        return done.stdout if check else done
+
+    def set_up(self, options=""):
+        self.run(f"{self.init.strip()} --port {self.port} --data-dir data {options}")
+        self.connect()
+        self.start(*NAMES)
+        assert self.run(self.first).endswith("stored\nhello\n")
 
     def connect(self):
         self.session = requests.Session()
-        self.session.trust_env, self.session.verify = False, str(self.folder / "ca.crt")
-        self.session.headers["Authorization"] = "Bearer " + (self.folder / "token").read_text().strip()
+        self.session.trust_env, self.session.verify = False, str(self.site / "ca.crt")
+        self.session.headers["Authorization"] = "Bearer " + (self.site / "token").read_text().strip()
 
     def ready(self, url):
         try:
@@ -51,9 +57,9 @@ class ByHand:
 
     def start(self, *names):
         for name in names:
-            with open(self.folder / name / "log", "a") as log:
+            with open(self.site / name / "log", "a") as log:
                 self.nodes[name] = subprocess.Popen([str(BIN / "ringfortd"), "--config", f"{name}/ringfort.yaml"],
-                                                    cwd=self.folder, stdout=log, stderr=log)
+                                                    cwd=self.site, stdout=log, stderr=log)
         until(lambda: all(self.ready(url) for url in self.urls), "all three are ready")
 
     def stop(self, *names):
@@ -61,7 +67,7 @@ class ByHand:
         for _, node in ends:
             node.terminate()
         codes = {name: node.wait(60) for name, node in ends}
-        assert set(codes.values()) <= {0}, [(self.folder / name / "log").read_text()[-2000:] for name in codes]
+        assert set(codes.values()) <= {0}, [(self.site / name / "log").read_text()[-2000:] for name in codes]
 
     def kill(self, name):
         node = self.nodes.pop(name)
@@ -95,30 +101,27 @@ def by_hand(tmp_path):
 
 def test_by_hand_and_restored(by_hand):
     """S63: a first start, a backup of all tables, the loss of all nodes, and the loss of one node."""
-    assert "10.0.0." in by_hand.files and ":7444" in by_hand.files and "/usr/lib/" in by_hand.files
-    by_hand.run(by_hand.files)
-    by_hand.connect()
-    by_hand.start(*NAMES)
+    by_hand.set_up()
     by_hand.run(CARTS)
-    by_hand.run(f"{CLIENT}\n{by_hand.rights}")
-    assert by_hand.run(f"{CLIENT}\nringfort put cart:1 milk --token-file shop.token; ringfort token ls").count("shop-1") == 1
+    by_hand.run(by_hand.rights)
+    assert by_hand.run("ringfort put cart:1 milk --token-file shop.token; ringfort token ls").count("shop-1") == 1
     by_hand.put("dg==")
     assert by_hand.values() == {"dg=="}
     assert by_hand.run(by_hand.snapshots).count("-monday: ") == 6
     for name in NAMES:
-        assert by_hand.run(by_hand.copy, name).count(": 0 damaged") == 2
+        assert by_hand.run(by_hand.copy, f"prod/{name}").count(": 0 damaged") == 2
     by_hand.put("bmV3")
     by_hand.stop(*NAMES)
     for name in NAMES:
-        shutil.rmtree(by_hand.folder / name / "data")
-        by_hand.run(by_hand.all_lost, name)
+        shutil.rmtree(by_hand.site / name / "data")
+        by_hand.run(by_hand.all_lost, f"prod/{name}")
     by_hand.start(*NAMES)
     until(lambda: by_hand.values() == {"dg=="}, "what was backed up is there, and nothing newer")
-    assert by_hand.run(f"{CLIENT}\nringfort get milk --table carts --strong") == "2\n"
+    assert by_hand.run("ringfort get milk --table carts --strong") == "2\n"
     by_hand.put("bmV3")
     by_hand.stop("n3")
-    shutil.rmtree(by_hand.folder / "n3/data")
-    by_hand.run(by_hand.one_lost, "n3")
+    shutil.rmtree(by_hand.site / "n3/data")
+    by_hand.run(by_hand.one_lost, "prod/n3")
     by_hand.start("n3")
     until(lambda: by_hand.values() == {"bmV3"}, "n3 is back, and does not bring back what it had")
     by_hand.stop(*NAMES)
@@ -126,21 +129,16 @@ def test_by_hand_and_restored(by_hand):
 
 def test_machines_die(by_hand):
     """D14: a machine is replaced under its own name, then one by a machine with another name."""
-    by_hand.run(by_hand.files)
-    by_hand.connect()
-    by_hand.start(*NAMES)
+    by_hand.set_up()
     by_hand.put("dg==")
     by_hand.kill("n3")
     by_hand.put("bmV3")
-    shutil.rmtree(by_hand.folder / "n3/data")
+    shutil.rmtree(by_hand.site / "n3/data")
     by_hand.start("n3")
     until(lambda: by_hand.own(2) == "bmV3", "n3 has its data again")
     until(by_hand.idle, "no data moves")
     by_hand.kill("n2")
-    entries = "n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3"
-    loop = by_hand.files[by_hand.files.index("# Each node"):]
-    assert entries in loop
-    by_hand.run(loop.replace(entries, "n4=10.0.0.4"))
+    by_hand.run(by_hand.add)
     by_hand.urls[1] = by_hand.urls[0].replace("127.0.0.1", "127.0.0.4")
     by_hand.start("n4")
     assert "n4 replaces n2" in by_hand.run(by_hand.dead)
@@ -149,20 +147,37 @@ def test_machines_die(by_hand):
 
 
 def test_certificates(by_hand):
-    """C7: a running node takes a renewed certificate, and one more is revoked."""
+    """C7: running nodes take renewed certificates, of their own and of the authority, and lock out revoked ones of clients and nodes."""
     def left():
         metrics = by_hand.session.get(by_hand.urls[0] + "/metrics").text
         return int(re.search(r"^ringfort_certificate_expires_seconds (\d+)", metrics, re.M)[1])
-    by_hand.run(by_hand.files.replace("-days 825", "-days 3"))
-    by_hand.connect()
-    by_hand.start(*NAMES)
+
+    def alive():
+        return {node["name"] for node in by_hand.session.get(by_hand.urls[0] + "/admin/v1/status").json()["nodes"] if node["alive"]}
+    by_hand.set_up("--days 3")
     assert 0 < left() <= 3 * 86400
+    assert "n3" in by_hand.run(by_hand.client)
+    as_client = "--client-cert prod/clients/grafana.crt --client-key prod/clients/grafana.key"
+    assert "RF-FORBIDDEN" in by_hand.run(f"ringfort get greeting {as_client}", check=False).stderr
     by_hand.run(by_hand.renew)
     until(lambda: left() > 800 * 86400, "n1 uses its new certificate")
-    by_hand.run(by_hand.revoke)
-    by_hand.stop("n2")
-    for name in ("n1", "n3"):
-        shutil.copy(by_hand.folder / "crl.pem", by_hand.folder / name)
-        config = by_hand.folder / name / "ringfort.yaml"
-        config.write_text(config.read_text().replace("tls: {", "tls: {crl: crl.pem, "))
-    by_hand.run(f"{CLIENT}\nringfort config reload\nringfort --url https://10.0.0.3:7443 config reload")
+    by_hand.run("ringfort cert renew ca --days 20000 --dir prod; ringfort cert renew --days 9000 --dir prod")
+    until(lambda: left() > 8000 * 86400, "n1 uses the new authority and its list")
+    by_hand.run(f"ringfort status {as_client}; ringfort cert revoke grafana --dir prod")
+    until(lambda: by_hand.run(f"ringfort status {as_client}", check=False).returncode != 0, "the client is locked out")
+    revoke, new_key = by_hand.revoke.splitlines()
+    by_hand.run(revoke)
+    until(lambda: alive() == {"n1", "n3"}, "n2 is locked out")
+    by_hand.run(new_key)
+    until(lambda: alive() == set(NAMES), "n2 is back with its new key")
+    by_hand.stop(*NAMES)
+
+
+def test_rehearsal_on_one_machine(by_hand):
+    script = by_hand.trial.replace("--data-dir", f"--port {by_hand.port} --data-dir")
+    said = by_hand.run(f"""trap 'kill $(jobs -p); wait' EXIT
+{script}
+export RINGFORT_PROFILE=trial/profile.yaml
+until ringfort put k v --w 3; do ((SECONDS < 60)); sleep 0.1; done
+ringfort get k --strong --url https://localhost:{by_hand.port + 4}""")
+    assert said.endswith("stored\nv\n")
