@@ -44,6 +44,8 @@ struct rf_cli {
     long        limit, days;
     bool        whole_cluster, full, accept_loss, spare;
     long        ttl_s, nodes, port, threads, copies, seed, cases, w;
+    bool
+                prints_lines; /* set by a command whose JSON is one object for each item or event, so perhaps none */
     bool        given[RF_OPTIONS_MAX]; /* the command line had this row of options.c */
     char      **words;
     int         n_words;

@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "cli/cli.h"
+#include "cli/progress.h"
 #include "http/json.h"
 
 #define PATH "/admin/v1/plan"
@@ -171,7 +172,7 @@ static void print_table(json_t *table)
         }
     }
     if (json_array_size(nodes) > ROWS_MAX) {
-        printf("  and %zu more that move less; --json lists all nodes\n",
+        printf("  and %zu more that move less; -o json lists all nodes\n",
                json_array_size(nodes) - ROWS_MAX);
     }
 }
@@ -291,27 +292,31 @@ int rf_cmd_cluster_cancel(struct rf_cli *cli)
     return show(cli, "DELETE", PATH, rf_slice(NULL, 0));
 }
 
-static int plan_change(struct rf_cli *cli, const char *change, const char *node)
+/* @param silent the plan is not printed */
+static int plan_change(struct rf_cli *cli, const char *change, const char *node, bool silent)
 {
     struct rf_buf body = {0};
+    json_t       *plan = NULL;
     rf_json_open(&body, NULL, "{");
     rf_json_open(&body, change, "[");
     rf_json_string(&body, rf_slice_str(node));
     rf_json_close(&body, "]");
     rf_json_close(&body, "}");
-    int code = show(cli, "POST", PATH, rf_buf_slice(&body));
+    int code = silent ? ask(cli, "POST", PATH, rf_buf_slice(&body), &plan)
+                      : show(cli, "POST", PATH, rf_buf_slice(&body));
+    json_decref(plan);
     rf_buf_fini(&body);
     return code;
 }
 
 int rf_cmd_cluster_join(struct rf_cli *cli)
 {
-    return plan_change(cli, "join", cli->words[0]);
+    return plan_change(cli, "join", cli->words[0], false);
 }
 
 int rf_cmd_cluster_leave(struct rf_cli *cli)
 {
-    return plan_change(cli, "leave", cli->words[0]);
+    return plan_change(cli, "leave", cli->words[0], false);
 }
 
 int rf_cmd_cluster_replace(struct rf_cli *cli)
@@ -362,6 +367,28 @@ int rf_cmd_cluster_recover(struct rf_cli *cli)
     return code;
 }
 
+/* One bar for all nodes that get data. False: there is no terminal for it. */
+static bool draw_moves(json_t *plan)
+{
+    size_t      i = 0;
+    json_t     *move = NULL;
+    double      done = 0, total = 0, left_s = 0;
+    const char *error = NULL;
+    json_array_foreach (json_object_get(plan, "moves"), i, move) {
+        done += number_of(json_object_get(move, "progress"), "done");
+        total += number_of(json_object_get(move, "progress"), "total");
+        left_s = number_of(move, "eta_seconds") > left_s ? number_of(move, "eta_seconds") : left_s;
+        error = error != NULL
+                    ? error
+                    : json_string_value(json_array_get(json_object_get(move, "errors"), 0));
+    }
+    return error != NULL ? rf_progress_draw((uint64_t)done, (uint64_t)total, "%s", error)
+           : left_s != 0 ? rf_progress_draw((uint64_t)done, (uint64_t)total,
+                                            "%.1f MiB moved, %.0f s left", done / 1048576, left_s)
+                         : rf_progress_draw((uint64_t)done, (uint64_t)total, "%.1f MiB moved",
+                                            done / 1048576);
+}
+
 int rf_cli_follow(struct rf_cli *cli)
 {
     json_t *plan = NULL;
@@ -369,7 +396,7 @@ int rf_cli_follow(struct rf_cli *cli)
         int  code = ask(cli, "GET", PATH, rf_slice(NULL, 0), &plan);
         bool moves = code == RF_EXIT_OK && is_state(plan, "moving");
         bool stuck = moves && json_object_get(plan, "problem") != NULL;
-        if (moves && (stuck || n % POLLS_PER_LINE == 0)) {
+        if (moves && (stuck || (!draw_moves(plan) && n % POLLS_PER_LINE == 0))) {
             print_moves(stderr, plan);
         }
         if (stuck) {
@@ -460,7 +487,7 @@ int rf_cli_check_no_plan(struct rf_cli *cli)
 int rf_cli_change(struct rf_cli *cli, const char *change, const char *node)
 {
     json_t *plan = NULL;
-    int     code = plan_change(cli, change, node);
+    int     code = plan_change(cli, change, node, cli->json);
     if (code != RF_EXIT_OK) {
         return code;
     }

@@ -186,7 +186,7 @@ static uint32_t choose_node(const struct rf_devcluster *dev, int except, bool *r
     return chosen;
 }
 
-static void print_env(const struct rf_devcluster *dev)
+static void print_env(const struct rf_cli *cli, const struct rf_devcluster *dev)
 {
     bool  runs = false;
     char  path[600];
@@ -198,12 +198,20 @@ static void print_env(const struct rf_devcluster *dev)
         (void)!fgets(token, sizeof(token), file);
         fclose(file);
     }
+    char        url[64];
+    const char *shown = dir == NULL ? dev->dir : dir;
+    snprintf(url, sizeof(url), "https://127.0.0.1:%u",
+             dev->base_port + 2 * choose_node(dev, -1, &runs));
     rf_output_exact(false);
-    printf("export RINGFORT_URL=https://127.0.0.1:%u\n",
-           dev->base_port + 2 * choose_node(dev, -1, &runs));
-    print_variable("RINGFORT_CA", dir == NULL ? dev->dir : dir, "/ca.crt");
-    print_variable("RINGFORT_TOKEN", token, "");
-    print_variable("RINGFORT_DEV_DIR", dir == NULL ? dev->dir : dir, "");
+    if (cli->json) {
+        (void)rf_cli_print_json(json_pack("{ss,ss+,ss,ss}", "url", url, "ca", shown, "/ca.crt",
+                                          "token", token, "dir", shown));
+    } else {
+        printf("export RINGFORT_URL=%s\n", url);
+        print_variable("RINGFORT_CA", shown, "/ca.crt");
+        print_variable("RINGFORT_TOKEN", token, "");
+        print_variable("RINGFORT_DEV_DIR", shown, "");
+    }
     free(dir);
 }
 
@@ -309,7 +317,7 @@ static int bring_up(struct rf_cli *cli, struct rf_devcluster *dev)
     if (dev->plugin != NULL) {
         print_plugin_lines(dev);
     }
-    print_env(dev);
+    print_env(cli, dev);
     return RF_EXIT_OK;
 }
 
@@ -506,7 +514,7 @@ int rf_cmd_dev_env(struct rf_cli *cli)
     if (!open_dev(cli, &dev)) {
         return RF_EXIT_NOT_FOUND;
     }
-    print_env(&dev);
+    print_env(cli, &dev);
     return RF_EXIT_OK;
 }
 
@@ -530,6 +538,9 @@ int rf_cmd_dev_cert(struct rf_cli *cli)
     if (!rf_ok(rf_certs_make(dev.dir, "dev", kind, name, cert, key))) {
         fprintf(stderr, "ringfort: cannot write %s\n", cert);
         return RF_EXIT_FAILED;
+    }
+    if (cli->json) {
+        return rf_cli_print_json(json_pack("{ss,ss}", "cert", cert, "key", key));
     }
     printf("%s\n%s\n", cert, key);
     return RF_EXIT_OK;

@@ -55,6 +55,7 @@ int rf_cmd_export(struct rf_cli *cli)
         return code;
     }
     char *cursor = cli->cursor == NULL ? NULL : strdup(cli->cursor);
+    cli->prints_lines = true;
     rf_output_exact(false);
     do {
         make_target(cli, cursor, &target);

@@ -289,7 +289,7 @@ int rf_cmd_watch(struct rf_cli *cli)
         fputs("ringfort: watch takes either a KEY or one --prefix\n", stderr);
         return RF_EXIT_USAGE;
     }
-    cli->values = true;
+    cli->values = cli->prints_lines = true;
     if (cli->n_prefixes != 0) {
         begin_listing(cli, &target);
     } else {

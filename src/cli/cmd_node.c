@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "cli/cli.h"
+#include "cli/progress.h"
 #include "http/json.h"
 
 #define COMPACTIONS "/admin/v1/compactions"
@@ -127,6 +128,7 @@ int rf_cmd_events(struct rf_cli *cli)
     struct printer        printer = {.json = cli->json};
     char why[256] = "the node sends no further events: it stops, or rights have changed";
     int  code = RF_EXIT_USAGE;
+    cli->prints_lines = true;
     if (rf_ok(rf_cli_client(cli, SILENCE_MS, &client, why))) {
         bool answered = rf_ok(rf_http_client_follow(&client, "/admin/v1/events", print_events,
                                                     &printer, &result, why));
@@ -167,7 +169,7 @@ int rf_cmd_compaction_start(struct rf_cli *cli)
     int         code = rf_cli_ask(cli, "POST", COMPACTIONS, rf_slice(NULL, 0), &job);
     const char *target = make_path(&path, COMPACTIONS "/", rf_cli_text(job, "id"), "");
     while (strcmp(rf_cli_text(job, "state"), "running") == 0) {
-        if (progress_of(job, "done") != shown) {
+        if (!rf_progress_of_job("compaction", job) && progress_of(job, "done") != shown) {
             shown = progress_of(job, "done");
             print_compaction(stderr, job);
         }
@@ -175,6 +177,7 @@ int rf_cmd_compaction_start(struct rf_cli *cli)
         json_decref(job);
         code = rf_cli_ask(cli, "GET", target, rf_slice(NULL, 0), &job);
     }
+    cli->json = json;
     if (job != NULL && json) {
         json_dumpf(job, stdout, JSON_COMPACT);
         puts("");

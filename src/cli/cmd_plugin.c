@@ -10,6 +10,7 @@
 #include "base/name.h"
 #include "cli/plugin_check/check.h"
 #include "cli/cli.h"
+#include "cli/output.h"
 
 bool rf_cli_plugin_file(const char *path, struct rf_plugin_file *ret_file)
 {
@@ -68,8 +69,8 @@ static bool read_text(const char *path, struct rf_buf *to)
     return !to->failed;
 }
 
-/* Makes a file of the working directory from a template. */
-static bool make_file(const char *template, const char *file, const char *name)
+/* Makes a file of the working directory from a template, and adds its name to `files`. */
+static bool make_file(const char *template, const char *file, const char *name, json_t *files)
 {
     char          share[80], from[1024];
     struct rf_buf text = {0}, path = {0}, filled = {0};
@@ -84,7 +85,7 @@ static bool make_file(const char *template, const char *file, const char *name)
         made = to != NULL && fwrite(filled.data, 1, filled.size, to) == filled.size;
         made = to != NULL && fclose(to) == 0 && made;
         if (made) {
-            printf("%s\n", (const char *)path.data);
+            json_array_append_new(files, json_string((const char *)path.data));
         } else {
             fprintf(stderr, "ringfort: cannot make %s: %s\n", (const char *)path.data,
                     strerror(errno));
@@ -116,9 +117,18 @@ int rf_cmd_plugin_new(struct rf_cli *cli)
         return RF_EXIT_USAGE;
     }
     snprintf(source, sizeof(source), "%s.c", kind);
-    if (!make_file(source, "my_plugin.c", name) ||
-        !make_file("CMakeLists.txt", "CMakeLists.txt", name) ||
-        !make_file("README.md", "README.md", name)) {
+    json_t *files = json_array();
+    bool    made = make_file(source, "my_plugin.c", name, files) &&
+                make_file("CMakeLists.txt", "CMakeLists.txt", name, files) &&
+                make_file("README.md", "README.md", name, files);
+    if (made && cli->json) {
+        return rf_cli_print_json(json_pack("{so}", "files", files));
+    }
+    for (size_t i = 0; i < json_array_size(files) && !cli->json; i++) {
+        puts(json_string_value(json_array_get(files, i)));
+    }
+    json_decref(files);
+    if (!made) {
         return RF_EXIT_FAILED;
     }
     printf("\nBuild it, and check it:\n"
@@ -151,6 +161,29 @@ static void print_option(const struct rf_option *option)
     printf("\n%19s%s\n", "", option->doc);
 }
 
+static json_t *option_as_json(const struct rf_option *option)
+{
+    json_t *object = json_pack("{ss,ss}", "name", option->name, "doc", option->doc);
+    json_t *more = NULL;
+    if (option->type == RF_OPTION_TEXT) {
+        more = json_pack("{ss,ss}", "type", "text", "default", option->text);
+    } else if (option->type == RF_OPTION_BOOL) {
+        more = json_pack("{ss,sb}", "type", "bool", "default", option->def != 0);
+    } else if (option->type == RF_OPTION_CHOICE) {
+        struct rf_slice word = rf_plugin_choice(option, option->def);
+        more = json_pack("{ss,ss,ss%}", "type", "choice", "choices", option->text, "default",
+                         word.data, word.size);
+    } else {
+        const char *type = option->type == RF_OPTION_SIZE   ? "bytes"
+                           : option->type == RF_OPTION_TIME ? "milliseconds"
+                                                            : "number";
+        more = json_pack("{ss,sI,sI,sI}", "type", type, "min", (json_int_t)option->min, "max",
+                         (json_int_t)option->max, "default", (json_int_t)option->def);
+    }
+    json_object_update_new(object, more);
+    return object;
+}
+
 int rf_cmd_plugin_info(struct rf_cli *cli)
 {
     static struct rf_plugin_file file;
@@ -158,6 +191,15 @@ int rf_cmd_plugin_info(struct rf_cli *cli)
         return RF_EXIT_INVALID;
     }
     const struct rf_plugin_note *note = &file.notes.note;
+    if (cli->json) {
+        json_t *options = json_array();
+        for (uint32_t i = 0; i < file.notes.n_options; i++) {
+            json_array_append_new(options, option_as_json(&file.notes.options[i]));
+        }
+        return rf_cli_print_json(json_pack(
+            "{ss,ss,ss,so,so}", "name", note->name, "version", note->version, "kind", file.kind,
+            "abi", json_sprintf("%u.%u", note->major, note->minor), "options", options));
+    }
     printf("%s %s: a %s plugin for ABI %u.%u\n", note->name, note->version, file.kind, note->major,
            note->minor);
     for (uint32_t i = 0; i < file.notes.n_options; i++) {
@@ -240,7 +282,7 @@ static int check_hook(const struct rf_cli *cli, const struct rf_plugin_file *fil
     return rf_cli_end_output(code);
 }
 
-int rf_cmd_plugin_check(struct rf_cli *cli)
+static int check_file(const struct rf_cli *cli)
 {
     static struct rf_plugin_file file;
     const struct rf_plugin      *plugin = NULL;
@@ -265,4 +307,24 @@ int rf_cmd_plugin_check(struct rf_cli *cli)
     rf_mem_free(use);
     rf_registry_free(registry);
     return rf_cli_end_output(code);
+}
+
+int rf_cmd_plugin_check(struct rf_cli *cli)
+{
+    struct rf_buf report = {0};
+    if (!cli->json) {
+        return check_file(cli);
+    }
+    if (!rf_output_capture()) {
+        fprintf(stderr, "ringfort: cannot collect the report: %s\n", strerror(errno));
+        return RF_EXIT_FAILED;
+    }
+    int code = check_file(cli);
+    rf_output_captured(&report);
+    if (report.size != 0) {
+        (void)rf_cli_print_json(json_pack("{sb,ss%}", "passed", code == RF_EXIT_OK, "report",
+                                          report.data, report.size));
+    }
+    rf_buf_fini(&report);
+    return code;
 }

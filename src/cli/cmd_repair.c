@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "cli/cli.h"
+#include "cli/progress.h"
 #include "http/json.h"
 
 #define PATH "/admin/v1/repairs"
@@ -202,7 +203,7 @@ static int wait_for(struct rf_cli *cli, const char *target, struct rf_http_resul
         }
         json_t *root = json_loadb((const char *)result->body.data, result->body.size, 0, NULL);
         bool    runs = strcmp(rf_cli_text(root, "state"), "running") == 0;
-        if (runs && n % POLLS_PER_LINE == 0) {
+        if (runs && !rf_progress_of_job("repair", root) && n % POLLS_PER_LINE == 0) {
             fprintf(stderr, "repair %s: ", rf_cli_text(root, "id"));
             print_progress(stderr, root);
         }

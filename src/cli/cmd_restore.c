@@ -2,9 +2,9 @@
 #include <stdio.h>
 
 #include "cli/cli.h"
+#include "cli/progress.h"
 #include "format/codec.h"
 #include "format/restored.h"
-#include "io/fs_posix.h"
 #include "ring/map_tables.h"
 #include "storage/restore.h"
 
@@ -127,7 +127,7 @@ int rf_cmd_storage_restore(struct rf_cli *cli)
     struct maps        maps = {0};
     struct rf_restored restored;
     struct rf_restore  restore = {
-         .fs = rf_fs_posix(),
+         .fs = rf_progress_fs(cli->words, cli->n_words, 2), /* it copies, and verifies */
          .snapshots = (const char *const *)cli->words,
          .n = (uint32_t)cli->n_words,
          .dir = cli->data_dir,

@@ -6,6 +6,7 @@
 
 #include "base/hash.h"
 #include "cli/cli.h"
+#include "cli/progress.h"
 #include "http/json.h"
 
 #define PATH "/admin/v1/snapshots"
@@ -67,7 +68,7 @@ static int wait_for(struct rf_cli *cli, const char *target, bool gone,
         json_t     *root = parse(result);
         const char *state = rf_cli_text(root, "state");
         bool        over = strcmp(state, "running") != 0 && strcmp(state, "removing") != 0;
-        if (!over && n % 10 == 0) {
+        if (!over && !rf_progress_of_job(rf_cli_text(root, "id"), root) && n % 10 == 0) {
             print_progress(root);
         }
         json_decref(root);

@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "cli/cli.h"
+#include "cli/progress.h"
 #include "format/set.h"
 #include "format/sst.h"
 #include "http/base64.h"
@@ -87,8 +88,8 @@ int rf_cmd_storage_verify(struct rf_cli *cli)
     if (cli->json) {
         printf("{\"findings\":[");
     }
-    struct rf_result result =
-        rf_verify_dir(rf_fs_posix(), cli->words[0], print_finding, &output, &counts);
+    struct rf_result result = rf_verify_dir(rf_progress_fs(cli->words, 1, 1), cli->words[0],
+                                            print_finding, &output, &counts);
     if (cli->json) {
         printf(
             "],\"complete\":%s,\"segments\":%llu,\"records\":%llu,\"manifests\":%llu,"

@@ -12,6 +12,7 @@
 #include "cli/output.h"
 #include "cli/profile.h"
 #include "config/tree.h"
+#include "http/json.h"
 
 /* Reports words that are not a command, with the most similar command and the others of the same group. */
 static int refuse_command(char **words, int n_words)
@@ -141,6 +142,24 @@ int rf_cli_end_output(int code)
     return RF_EXIT_FAILED;
 }
 
+/* With -o json, a command that has printed nothing still gives its outcome as an object. */
+static int finish_json(const struct rf_cli *cli, int code)
+{
+    if (!cli->json || !rf_output_is_empty() || (code == RF_EXIT_OK && cli->prints_lines)) {
+        return code;
+    }
+    struct rf_buf text = {0};
+    rf_json_open(&text, NULL, "{");
+    rf_json_text(&text, "title", code == RF_EXIT_OK ? "Done" : "Failed");
+    if (code != RF_EXIT_OK) {
+        rf_json_text(&text, "detail", rf_output_last_message());
+    }
+    rf_json_close(&text, "}");
+    printf("%.*s\n", (int)text.size, (const char *)text.data);
+    rf_buf_fini(&text);
+    return code;
+}
+
 static int run(int argc, char **argv)
 {
     const char   *dir = getenv("RINGFORT_DEV_DIR");
@@ -165,7 +184,7 @@ static int run(int argc, char **argv)
     }
     int code = rf_options_take(&cli, argc, argv);
     if (code >= 0) {
-        return code;
+        return finish_json(&cli, code);
     }
     if (cli.version) {
         return rf_cmd_version(&cli);
@@ -181,7 +200,7 @@ static int run(int argc, char **argv)
         rf_help_overview(cli.help ? stdout : stderr);
         return cli.help ? RF_EXIT_OK : RF_EXIT_USAGE;
     }
-    return run_command(&cli);
+    return finish_json(&cli, run_command(&cli));
 }
 
 int main(int argc, char **argv)

@@ -1,8 +1,11 @@
-#define _GNU_SOURCE /* fopencookie */
+#define _GNU_SOURCE /* fopencookie, memfd_create */
 #include "cli/output.h"
 
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <sys/ioctl.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include "base/buf.h"
@@ -10,10 +13,12 @@
 
 #define SECRET_MIN 8u /* a shorter one may be part of any word */
 #define UTF8_MAX 4u
+#define ERASE_LINE "\r\033[K"
 
 struct stream {
     int           fd;
     bool          exact;
+    bool          used;
     struct rf_buf in; /* between writes: the start of a character, or a CR that an LF may follow */
     struct rf_buf out;
 };
@@ -21,6 +26,8 @@ struct stream {
 static struct stream output = {.fd = STDOUT_FILENO};
 static struct stream errors = {.fd = STDERR_FILENO};
 static char          secret[256];
+static char          message[4096]; /* standard error from its last "ringfort: " on */
+static bool          has_status;    /* the terminal shows a status line */
 
 static bool write_all(int fd, const uint8_t *bytes, size_t size)
 {
@@ -88,15 +95,37 @@ static bool write_escaped(struct stream *stream, bool last)
     return write_all(stream->fd, stream->out.data, stream->out.size);
 }
 
+static void erase_status(void)
+{
+    if (has_status) {
+        (void)write_all(STDERR_FILENO, (const uint8_t *)ERASE_LINE, strlen(ERASE_LINE));
+        has_status = false;
+    }
+}
+
+static void keep_message(struct rf_slice text)
+{
+    static const char start[] = "ringfort: ";
+    size_t skipped = text.size >= strlen(start) && memcmp(text.data, start, strlen(start)) == 0
+                         ? strlen(start)
+                         : 0;
+    size_t used = skipped != 0 ? 0 : strlen(message);
+    snprintf(message + used, sizeof(message) - used, "%.*s", (int)(text.size - skipped),
+             (const char *)text.data + skipped);
+}
+
 static ssize_t write_stream(void *cookie, const char *bytes, size_t size)
 {
     struct stream *stream = cookie;
+    erase_status();
+    stream->used = true;
     if (stream->exact) {
         return write_all(stream->fd, (const uint8_t *)bytes, size) ? (ssize_t)size : 0;
     }
     rf_buf_append(&stream->in, bytes, size);
     if (stream == &errors) { /* it has no buffer, so a message comes whole */
         hide_secrets(&stream->in);
+        keep_message(rf_buf_slice(&stream->in));
     }
     return write_escaped(stream, false) ? (ssize_t)size : 0;
 }
@@ -129,7 +158,62 @@ void rf_output_exact(bool to_terminal)
     output.exact = to_terminal || !isatty(STDOUT_FILENO);
 }
 
+bool rf_output_has_status(void)
+{
+    const char *term = getenv("TERM");
+    return isatty(STDERR_FILENO) && (term == NULL || strcmp(term, "dumb") != 0);
+}
+
+bool rf_output_status(const char *line)
+{
+    struct winsize window = {0};
+    char           text[512];
+    if (!rf_output_has_status()) {
+        return false;
+    }
+    /* A line that wraps could not be erased. */
+    bool sized = ioctl(STDERR_FILENO, TIOCGWINSZ, &window) == 0 && window.ws_col != 0;
+    snprintf(text, sizeof(text), "%.*s", (sized ? window.ws_col : 80) - 1, line);
+    rf_text_sanitize(text, strlen(text));
+    text[strcspn(text, "\t\n")] = 0;
+    has_status = dprintf(STDERR_FILENO, ERASE_LINE "%s", text) > 0;
+    return true;
+}
+
+bool rf_output_is_empty(void)
+{
+    return fflush(stdout) == 0 && !output.used;
+}
+
+const char *rf_output_last_message(void)
+{
+    for (size_t size = strlen(message); size != 0 && message[size - 1] == '\n'; size--) {
+        message[size - 1] = 0;
+    }
+    return message;
+}
+
+bool rf_output_capture(void)
+{
+    int fd = memfd_create("output", MFD_CLOEXEC);
+    output.fd = fd < 0 ? output.fd : fd;
+    return fd >= 0;
+}
+
+void rf_output_captured(struct rf_buf *text)
+{
+    (void)rf_output_finish();
+    for (ssize_t n = 1; n > 0 && rf_buf_reserve(text, BUFSIZ) != NULL;
+         text->size += n > 0 ? (size_t)n : 0) {
+        n = pread(output.fd, text->data + text->size, BUFSIZ, (off_t)text->size);
+    }
+    close(output.fd);
+    output.fd = STDOUT_FILENO;
+    output.used = false;
+}
+
 bool rf_output_finish(void)
 {
+    erase_status();
     return fflush(stdout) == 0 && ferror(stdout) == 0 && write_escaped(&output, true);
 }
