@@ -3,6 +3,7 @@
 
 #include "cli/cli.h"
 #include "cli/progress.h"
+#include "io/fs_posix.h"
 #include "format/codec.h"
 #include "format/restored.h"
 #include "ring/map_tables.h"
