@@ -76,8 +76,8 @@ def on_terminal(env, *words):
 def test_progress_bars(site, env):
     """A bar is erased before other output, and only a terminal gets one."""
     bar = r"\r\x1b\[K\[[= ]{30}\] +\d+ % [^\r\n]*\r\x1b\[K"
-    site.cli("put", "k", "v")
-    site.cli("snapshot", "create", "default", "--name", "bars")
+    assert site.nodes[0].put("k", "v").ok
+    on_terminal(env, "snapshot", "create", "default", "--name", "bars")
     snapshot = site.nodes[0].dir / "data/snapshots/bars"
     for words in (("repair", "start", "--full"), ("compaction", "start"), ("storage", "verify", snapshot), ("dev", "add")):
         shown = on_terminal(env, *words)
