@@ -46,11 +46,11 @@ struct bench {
 /* Keys are "bench" and 11 digits: 16 bytes. */
 static void put_key(struct rf_buf *out, uint64_t key)
 {
-    char text[16] = "bench00000000000";
+    char text[] = "bench00000000000";
     for (int i = 15; i >= 5; i--, key /= 10) {
         text[i] = (char)('0' + key % 10);
     }
-    rf_buf_append(out, text, sizeof(text));
+    rf_buf_append(out, text, sizeof(text) - 1);
 }
 
 static void add_value(const struct items *items, uint64_t random, struct rf_buf *out)

@@ -264,7 +264,7 @@ static double time_lookups(const struct rf_ring *ring, uint64_t seed)
         sum += ring->owners[rf_ring_find(ring, rf_rng_next(&rng))];
     }
     double took = now_ns() - start;
-    return sum == 0 ? 0 : took / LOOKUPS;
+    return sum == 0 ? 0 : took / (double)LOOKUPS;
 }
 
 struct rf_sim_ring_result rf_sim_ring(uint32_t n_nodes, uint64_t seed, const char *plugin_dir)

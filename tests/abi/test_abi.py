@@ -147,3 +147,11 @@ def test_operations_of_another_size(flags, tmp_path):
     """C4: a plugin's table of operations may be smaller or larger than the server's."""
     code, text = check(build(tmp_path, *flags))
     assert code == 0 and "FAILED" not in text, text
+
+
+def test_check_with_large_pages(tmp_path):
+    """`plugin check` closes the variables of a plugin also where pages have 64 KiB."""
+    subprocess.run(["gcc", *STRICT, f"-I{ROOT}/src", "-fPIE", "-pie", "-Wl,--wrap=sysconf,--wrap=mprotect,-z,max-page-size=65536",
+                    ROOT / "tests/abi/large_pages.c", ROOT / "src/cli/plugin_check/closed.c", "-o", tmp_path / "large"], check=True)
+    done = subprocess.run([tmp_path / "large"], capture_output=True, text=True)
+    assert done.returncode == 0, done.stderr

@@ -144,7 +144,7 @@ static double moved(const struct placed *before, const struct placed *after)
         }
     }
     uint32_t n_before = before->ring->n_owners, n_after = after->ring->n_owners;
-    return (double)n / SAMPLES / after->copies * (n_before > n_after ? n_before : n_after);
+    return (double)n / (double)SAMPLES / after->copies * (n_before > n_after ? n_before : n_after);
 }
 
 /* What moves from the ring `before` to a ring of these members. False: the plugin has failed. */

@@ -112,7 +112,7 @@ GUARDED static struct host host_for(struct rf_error *error)
 GUARDED static int32_t check(const void *options, struct rf_error *error)
 {
     struct host host = host_for(error);
-    return ops_of(options)->check(&host, options) == 0 ? RF_OK : RF_BAD_OPTIONS;
+    return ops_of(options)->check(&host, options) == 0 ? (int32_t)RF_OK : RF_BAD_OPTIONS;
 }
 
 GUARDED static int32_t merge(const struct rf_conflict_in *in, struct rf_conflict_out *out)
@@ -130,7 +130,7 @@ GUARDED static int32_t merge(const struct rf_conflict_in *in, struct rf_conflict
     const struct rf_abi1_ops *ops = ops_of(in->options);
     int32_t rc = ops->merge(&host, in->options, items, sizeof(*items), in->n_values, out->kept,
                             &out->n_kept);
-    return rc == 0 ? RF_OK : RF_FAILED;
+    return rc == 0 ? (int32_t)RF_OK : RF_FAILED;
 }
 
 /* ABI 1.0 did not show the free space, so a plan that exceeds it is no fault: the merge waits. */
@@ -217,7 +217,7 @@ GUARDED static int32_t place_one(const struct rf_placement_in *in, const struct 
         out->replicas[(size_t)position * in->copies + i] =
             (uint16_t)(walk->chosen[i] < n ? walk->nodes[walk->chosen[i]] : in->n_nodes);
     }
-    return rc == 0 ? RF_OK : RF_FAILED;
+    return rc == 0 ? (int32_t)RF_OK : RF_FAILED;
 }
 
 GUARDED static int32_t place(const struct rf_placement_in *in, struct rf_placement_out *out)

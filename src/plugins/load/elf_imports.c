@@ -209,8 +209,9 @@ static struct rf_result check_libraries(const struct dynamic *dynamic, char why[
         if (name == NULL) {
             return refuse(why, "the names of its libraries lie outside the file");
         }
+        /* On aarch64, the dynamic linker has the canary of the stack protector. */
         if (strcmp(name, "libc.so.6") != 0 && strcmp(name, "libm.so.6") != 0 &&
-            !is_of_sanitizer(name)) {
+            strcmp(name, "ld-linux-aarch64.so.1") != 0 && !is_of_sanitizer(name)) {
             snprintf(why, 256,
                      "it needs the library '%.80s'; a policy plugin may need only libc "
                      "and libm",

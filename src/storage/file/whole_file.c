@@ -62,8 +62,8 @@ struct rf_result rf_whole_file_overwrite(struct rf_fs fs, const char *dir, const
     struct rf_file file;
     uint64_t       size = 0;
     rf_assert(bytes.size != 0 && bytes.size <= RF_SECTOR);
-    rf_assert(strlen(dir) + strlen(name) + 6 < sizeof(path));
-    snprintf(path, sizeof(path), "%s/%s.new", dir, name);
+    int length = snprintf(path, sizeof(path), "%s/%s.new", dir, name);
+    rf_assert(length > 0 && (size_t)length < sizeof(path));
     (void)fs.ops->unlink(fs.context, path).rc; /* what rf_whole_file_write has left */
     snprintf(path, sizeof(path), "%s/%s", dir, name);
     RF_TRY(fs.ops->open(fs.context, path, RF_OPEN_WRITE, &file));
