@@ -33,12 +33,13 @@ pkg_check_modules(ISAL REQUIRED IMPORTED_TARGET libisal)
 pkg_check_modules(CURL REQUIRED IMPORTED_TARGET libcurl>=7.80)
 pkg_check_modules(NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2)
 
-# Compiler flags for all sources. Assertions stay on in every build.
+# Compiler flags for all sources. Assertions stay on in every build. Only the presets make warnings errors, since each new compiler has new ones.
+# Users build the preset `release` too, so that one does it only where the variable CI is set.
 add_library(rf_flags INTERFACE)
 target_compile_definitions(rf_flags INTERFACE _POSIX_C_SOURCE=200809L _DEFAULT_SOURCE
     RF_VERSION="${PROJECT_VERSION}" $<$<BOOL:${RF_SLOW_ASSERTS}>:RF_SLOW_ASSERTS>)
 target_include_directories(rf_flags INTERFACE ${CMAKE_SOURCE_DIR}/src ${CMAKE_SOURCE_DIR}/include)
-target_compile_options(rf_flags INTERFACE -Wall -Wextra -Werror -Wshadow -Wconversion
+target_compile_options(rf_flags INTERFACE -Wall -Wextra -Wshadow -Wconversion
     -Wstrict-prototypes -Wmissing-prototypes -Wvla -Wundef -Wformat=2 -Wswitch-enum
     -fno-omit-frame-pointer -fstack-protector-strong
     $<$<CONFIG:Release>:-D_FORTIFY_SOURCE=2>)
@@ -134,7 +135,7 @@ function(rf_plugin_of name folder)
     add_library(${name} MODULE ${ARGN})
     add_dependencies(programs ${name})
     target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR}/include)
-    target_compile_options(${name} PRIVATE -Wall -Wextra -Werror -Wshadow -Wconversion
+    target_compile_options(${name} PRIVATE -Wall -Wextra -Wshadow -Wconversion
         -Wstrict-prototypes -Wmissing-prototypes -fvisibility=hidden)
     set_target_properties(${name} PROPERTIES PREFIX ""
         LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/lib/ringfort/${folder})
@@ -179,9 +180,9 @@ install(DIRECTORY ${package_dir} DESTINATION lib/cmake)
 install(FILES ${CMAKE_BINARY_DIR}/lib/pkgconfig/ringfort.pc DESTINATION lib/pkgconfig)
 install(DIRECTORY plugins/template DESTINATION share/ringfort)
 # Documents refer to each other and to examples as in the sources.
-install(FILES README.md ARCHITECTURE.md CONTRIBUTING.md SECURITY.md LICENSE DESTINATION share/doc/ringfort)
-install(DIRECTORY docs etc include plugins clients DESTINATION share/doc/ringfort
-    PATTERN template EXCLUDE PATTERN __pycache__ EXCLUDE)
+install(FILES README.md ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md SECURITY.md LICENSE DESTINATION share/doc/ringfort)
+install(DIRECTORY docs etc include plugins clients packaging DESTINATION share/doc/ringfort
+    PATTERN template EXCLUDE PATTERN debian EXCLUDE PATTERN __pycache__ EXCLUDE)
 
 # Tests: each tests/unit/FOLDER/test_NAME.c is one cmocka program.
 pkg_check_modules(CMOCKA IMPORTED_TARGET cmocka)
@@ -223,6 +224,9 @@ if(CMOCKA_FOUND AND CMAKE_BUILD_TYPE STREQUAL "Debug" AND NOT RF_FUZZ)
     # Only compiled: the programs for ./dev bench have to follow the interfaces that they use.
     add_library(bench_sources OBJECT bench/engine.c bench/engine_ringfort.c bench/guard.c bench/redis_load.c bench/start.c bench/tiers.c)
     target_link_libraries(bench_sources PRIVATE rf_cli rf_storage rf_plugins_load rf_io rf_plugins_call)
+    # Only compiled, for warnings and clang-tidy: their tests link them.
+    add_library(test_sources OBJECT tests/abi/large_pages.c tests/packages/check_imports.c)
+    target_link_libraries(test_sources PRIVATE rf_flags)
     if(EXISTS /usr/include/rocksdb/c.h)
         target_sources(bench_sources PRIVATE bench/compaction.c)
     endif()

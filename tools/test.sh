@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs tests. The exit code is 0 only if all of them passed. Each argument is one of these:
-#   a group      lint unit abi sim fuzz cluster fault (together the default), check, large, tsan, clang
+#   a group      lint unit abi sim fuzz cluster fault (together the default), check, large, tsan, clang, packages
 #   a file       tests/unit/storage/test_wal.c, tests/cluster/test_items.py, tests/cluster/test_items.py::test_ttl
 #   a name       test_wal, test_ttl: all unit programs, cases of them, Python files and Python functions of that name
 set -uo pipefail
@@ -70,7 +70,7 @@ one_test() { # FILE or FILE::CASE
     local file=${1%%::*} program case=
     [ "$file" = "$1" ] || case=${1#*::}
     if [[ $file != *.c ]]; then
-        build dev programs
+        if [[ $file == tests/packages/* ]]; then ./dev package || exit 1; else build dev programs; fi
         if [ -n "$case" ]; then check "$1" run_pytest -m "" "$1"; else check "$1" run_pytest "$1"; fi
     elif [ -n "$case" ] && ! grep -qw -- "$case" "$file"; then
         echo "$file has no test $case" >&2
@@ -86,7 +86,7 @@ groups=() tests=()
 (($#)) || set -- lint unit abi sim fuzz cluster fault
 for word in "$@"; do
     case $word in
-    lint | unit | abi | sim | fuzz | cluster | fault | check | large | tsan | clang) groups+=("$word") ;;
+    lint | unit | abi | sim | fuzz | cluster | fault | check | large | tsan | clang | packages) groups+=("$word") ;;
     *)
         mapfile -t found < <(find_tests "$word")
         ((${#found[@]})) || { echo "there is no group, file or test '$word'; see the top of tools/test.sh" >&2; exit 64; }
@@ -101,6 +101,7 @@ if wants sim || wants fault || wants large; then build release; fi # for large c
 # The parts of a pipeline run side by side, and Ctrl-C reaches all of them. Nothing flows through this one.
 { busy_groups >&3 | waiting_group cluster >&3 | waiting_group fault; } 3>&1
 if wants tsan; then build tsan programs; check tsan tsan; fi
+if wants packages; then ./dev package || exit 1; check packages run_pytest tests/packages; fi
 for one in "${tests[@]}"; do one_test "$one"; done
 
 printf '\n%d passed, %d failed, in %d s\n' "$(grep -c '^ok' "$results")" "$(grep -c '^failed' "$results")" "$SECONDS"

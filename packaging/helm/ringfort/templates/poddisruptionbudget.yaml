@@ -1,0 +1,12 @@
+# With three copies of each key, a quorum survives the loss of one pod.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ .Release.Name }}
+  labels:
+    {{- include "ringfort.labels" . | nindent 4 }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      {{- include "ringfort.selector" . | nindent 6 }}

@@ -1,0 +1,48 @@
+image:
+  # Required: where you have pushed the image of packaging/Containerfile.
+  repository: ""
+  # Default: the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+# Required: the name that you gave to `ringfort init`.
+cluster: ""
+# The Secret with ca.crt, crl.pem, tokens.yaml, and POD.crt and POD.key for each pod. Default: the name of the release.
+secret: ""
+# At least as many as a table has copies. A further pod gets data only through `ringfort cluster join`.
+replicas: 3
+
+# The zone of each pod is its rack. Kubernetes tells a pod its zone from release 1.35 on. With false, all pods are in one rack.
+# A node keeps the rack of its first start, so choose before you install.
+racksFromZones: true
+# No two pods run on one machine. Set it to false to try the chart on a single one.
+onePerMachine: true
+
+storage:
+  size: 20Gi
+  # Default: that of the Kubernetes cluster.
+  className: ""
+
+resources:
+  requests: {cpu: "1", memory: 2Gi}
+  limits: {memory: 2Gi}
+
+service:
+  type: ClusterIP
+  annotations: {}
+
+podAnnotations: {}
+nodeSelector: {}
+tolerations: []
+
+# Further settings of the nodes (docs/configuration.md). A change restarts the pods, one after another.
+config:
+  limits:
+    # A pod that stops goes on answering until the Service has dropped it.
+    drain_delay: 5s
+
+# The tables of a new cluster. Later, use `ringfort table apply`.
+tables:
+  default:
+    replication: {"n": 3, write_quorum: 2, read_quorum: 2}

@@ -1,0 +1,210 @@
+"""Buildah builds the image. Its nodes run in namespaces, as an engine would start them from the compose file and the chart."""
+import contextlib
+import json
+import os
+import re
+import shlex
+import shutil
+import signal
+import subprocess
+
+import pytest
+import yaml
+from roots import ROOT, Network, blocks, child_of, run, until
+
+CHART = ROOT / "packaging/helm/ringfort"
+VALUES = ["--set", "cluster=prod", "--set", "image.repository=registry.invalid/ringfort"]
+
+
+class Image:
+    def __init__(self, base, folder):
+        buildah = ["buildah", "--root", folder / "storage", "--runroot", folder / "run", "--storage-driver", "vfs"]
+        bare = run(*buildah, "from", "scratch").strip()
+        run(*buildah, "add", "--quiet", bare, base.path, "/")
+        run(*buildah, "commit", "--quiet", "--rm", bare, "localhost/base")
+        run("unshare", "--mount", *buildah, "build", "--isolation", "chroot", "--format", "docker", "--pull-never", "--build-arg", "BASE=localhost/base",
+            "-f", "packaging/Containerfile", "-t", "ringfort", ".", cwd=ROOT)
+        self.config = json.loads(run(*buildah, "inspect", "--type", "image", "ringfort"))["Docker"]["config"]
+        self.path = run(*buildah, "mount", run(*buildah, "from", "--pull-never", "ringfort").strip()).strip()
+
+
+class Container:
+    """A command of the image: process 1 of its namespace, with the image's user, and able to write only its volumes."""
+
+    def __init__(self, image, network, command, env, mounts, log):
+        variables = [*image.config["Env"], *(f"{name}={value}" for name, value in env.items())]
+        self.log, self.enter = log, ["env", "-i", *variables, shutil.which("chroot"), f"--userspec={image.config['User']}", image.path]
+        steps = [["mount", "--bind", image.path, image.path], ["mount", "-t", "proc", "proc", f"{image.path}/proc"]]
+        for source, target, read_only in [("/dev", "/dev", True), *mounts]:
+            steps += [["mkdir", "-p", image.path + target] if os.path.isdir(source) else ["touch", image.path + target],
+                      ["mount", "--bind", "-o", "ro" if read_only else "rw", str(source), image.path + target]]
+        steps += [["mount", "-o", "remount,bind,ro", image.path], ["exec", "setpriv", "--no-new-privs", *self.enter, *command]]
+        with log.open("a") as file:
+            self.process = subprocess.Popen(["ip", "netns", "exec", network, "unshare", "--mount", "--pid", "--fork", "--kill-child", "sh", "-ec",
+                                             "\n".join(map(shlex.join, steps))], stdin=subprocess.DEVNULL, stdout=file, stderr=file)
+
+    def pid(self):
+        assert self.process.poll() is None, self.log.read_text()
+        return until(lambda: child_of(self.process), "the container runs")
+
+    def run(self, *command, code=0):
+        return run("nsenter", "--target", self.pid(), "--mount", "--net", "--pid", *self.enter, *command, code=code)
+
+    def passes(self, *command):
+        return self.run("sh", "-c", '"$@" && echo passed', "sh", *command, code=None).endswith("passed\n")
+
+    def stop(self):
+        os.kill(int(self.pid()), signal.SIGTERM)
+        assert self.process.wait(60) == 0, self.log.read_text()
+
+    def close(self):
+        self.process.kill()
+        self.process.wait()
+
+
+@pytest.fixture(scope="module")
+def image(base, module_scratch):
+    return Image(base, module_scratch)
+
+
+@pytest.fixture
+def stack(scratch):
+    with contextlib.ExitStack() as one:
+        yield one
+
+
+def hosts_file(folder, names):
+    (folder / "hosts").write_text("127.0.0.1 localhost\n" + "".join(f"10.0.0.{number} {name}\n" for number, name in enumerate(names, 1)))
+    return folder / "hosts", "/etc/hosts", True
+
+
+def test_image(image, stack, scratch):
+    """It does not run as root, and names a variable that is missing. The manual names all of them."""
+    assert image.config["User"] == "7443:7443"
+    node = Container(image, stack.enter_context(Network(1)).hosts[0], image.config["Cmd"], {}, [], scratch / "log")
+    assert node.process.wait(60) == 2 and "RINGFORT_NODE" in node.log.read_text()
+    variables = set(re.findall(r"\$\{(\w+)", (ROOT / "packaging/container.yaml").read_text()))
+    assert variables and not [name for name in variables if f"`{name}`" not in (ROOT / "docs/install.md").read_text()]
+
+
+def test_compose(image, stack, scratch):
+    """The nodes become healthy, serve a client with the token, stop on SIGTERM, and keep their data through a second `up`."""
+    services = json.loads(run("docker-compose", "-f", ROOT / "packaging/compose.yaml", "config", "--format", "json"))["services"]
+    names = ["n1", "n2", "n3", "setup"]
+    assert sorted(services) == names
+    networks = dict(zip(names, stack.enter_context(Network(4)).hosts, strict=True))
+    _, *health_check = image.config["Healthcheck"]["Test"]
+
+    def start(name):
+        service, mounts = services[name], [hosts_file(scratch, names)]
+        for volume in service["volumes"]:
+            if not (scratch / volume["source"]).exists():  # a new volume begins as a copy of the image's directory
+                run("cp", "-a", image.path + volume["target"], scratch / volume["source"])
+            mounts.append((scratch / volume["source"], volume["target"], volume.get("read_only", False)))
+        command = service.get("command") or image.config["Cmd"]
+        container = Container(image, networks[name], command, service.get("environment", {}), mounts, scratch / f"{name}.log")
+        return stack.enter_context(contextlib.closing(container))
+
+    client = ["ringfort", "--url", "https://localhost:7443", "--ca", "/etc/ringfort/ca.crt", "--token-file", "/etc/ringfort/token"]
+    for first in (True, False):
+        setup = start("setup")
+        assert setup.process.wait(60) == 0, setup.log.read_text()
+        nodes = [start("n1")]
+        if first:
+            until(lambda: "not_ready" in nodes[0].run(*health_check, code=None), "n1 waits for the others")
+            assert not nodes[0].passes(*health_check)
+        nodes += [start("n2"), start("n3")]
+        until(lambda: all(node.passes(*health_check) for node in nodes), "all are healthy")
+        if first:
+            nodes[0].run(*client, "put", "greeting", "hello")
+        assert nodes[2].run(*client, "get", "greeting", "--strong") == "hello\n"
+        assert "n3" in nodes[1].run("ringfort", "status")
+        for node in nodes:
+            node.stop()
+
+
+def render(*words, code=0):
+    return run("helm", "template", "ringfort", CHART, "--namespace", "db", "--kube-version", "1.35.0", *words, code=code)
+
+
+def objects(*words):
+    return {(one["kind"], one["metadata"]["name"]): one for one in yaml.safe_load_all(render(*VALUES, *words))}
+
+
+def test_chart():
+    """Services and budget select the pods, more replicas restart no pod, and what cannot work is refused."""
+    run("helm", "lint", "--strict", "--kube-version", "1.35.0", CHART, *VALUES)
+    found = objects()
+    pod = found["StatefulSet", "ringfort"]["spec"]["template"]
+    budget, nodes = found["PodDisruptionBudget", "ringfort"]["spec"], found["Service", "ringfort-nodes"]["spec"]
+    for selector in (budget["selector"]["matchLabels"], nodes["selector"], found["Service", "ringfort"]["spec"]["selector"]):
+        assert selector and selector.items() <= pod["metadata"]["labels"].items()
+    assert budget["maxUnavailable"] == 1 and nodes["publishNotReadyAddresses"]
+    assert objects("--set", "replicas=5")["StatefulSet", "ringfort"]["spec"]["template"] == pod
+    assert objects("--set", "config.log.level=debug")["StatefulSet", "ringfort"]["spec"]["template"] != pod
+    assert "set image.repository" in render("--set", "cluster=prod", code=1)
+    assert "set racksFromZones to false" in render(*VALUES, "--kube-version", "1.34.2", code=1)
+    assert "fieldPath: \"metadata.labels" not in render(*VALUES, "--kube-version", "1.34.2", "--set", "racksFromZones=false")
+
+
+def project(folder, files, mode, group):
+    """Lays files out as the kubelet does for a Secret or a ConfigMap: behind links, and owned by root."""
+    for name, text in files.items():
+        path = folder / "..2000_01_01" / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(text)
+        path.chmod(mode)
+        os.chown(path, 0, group)
+    (folder / "..data").symlink_to("..2000_01_01")
+    for path in (folder / "..data").iterdir():
+        (folder / path.name).symlink_to(f"..data/{path.name}")
+    return folder
+
+
+def test_pods(image, installed, stack, scratch):
+    """With the manual's Secret the pods pass their probes and have their zones as racks. One comes back with another address."""
+    (make_secret,) = [text for text in blocks("docs/install.md", "sh") if "secret" in text]
+    installed.run(f"mkdir helm; cd helm\n{make_secret}", "alice")
+    shutil.move(installed.path / "home/alice/helm", scratch)
+    found = objects()
+    stateful = found["StatefulSet", "ringfort"]["spec"]
+    pod = stateful["template"]["spec"]
+    (container,), group = pod["containers"], pod["securityContext"]["fsGroup"]
+    assert f"{pod['securityContext']['runAsUser']}:{group}" == image.config["User"]
+    config, secret = pod["volumes"][0]["configMap"], pod["volumes"][1]["secret"]
+    data = found["ConfigMap", config["name"]]["data"]
+    keys = {path.name: path.read_text() for path in (scratch / "helm/secret").iterdir()}
+    volumes = {"config": project(scratch / "config", {item["path"]: data[item["key"]] for item in config["items"]}, 0o644, group),
+               "secret": project(scratch / "secret", keys, secret["defaultMode"], group)}
+    hosts = [f"ringfort-{number}.{stateful['serviceName']}.db.svc" for number in range(stateful["replicas"])]
+    network = stack.enter_context(Network(4))
+
+    def start(number, place):
+        fields = {"metadata.name": f"ringfort-{number}", "metadata.labels['topology.kubernetes.io/zone']": f"zone-{number}"}
+        env = {one["name"]: fields[one["valueFrom"]["fieldRef"]["fieldPath"]] for one in container["env"]}
+        volumes["data"] = scratch / f"data-{number}"
+        run("install", "-d", "-g", group, "-m", "2775", volumes["data"], volumes["data"] / "lost+found")
+        mounts = [(volumes[one["name"]], one["mountPath"], one.get("readOnly", False)) for one in container["volumeMounts"]]
+        mounts.append((scratch / "hosts", "/etc/hosts", True))
+        return stack.enter_context(contextlib.closing(Container(image, network.hosts[place], container["command"], env, mounts, scratch / f"{number}.log")))
+
+    def passes_probes(number):
+        ports = {one["name"]: one["containerPort"] for one in container["ports"]}
+        probes = [container[f"{kind}Probe"]["httpGet"] for kind in ("startup", "liveness", "readiness")]
+        return all(pods[number].passes("curl", "-sSf", "--cacert", "/etc/ringfort/secret/ca.crt",
+                                       f"{one['scheme']}://{hosts[number]}:{ports[one['port']]}{one['path']}") for one in probes)
+
+    hosts_file(scratch, [f"{hosts[0]} ringfort.db.svc", *hosts[1:]])
+    pods = [start(number, number) for number in range(3)]
+    until(lambda: all(map(passes_probes, range(3))), "all pods are ready")
+    status = pods[0].run("ringfort", "status")
+    assert all(re.search(rf"ringfort-{number} .*zone-{number}", status) for number in range(3)), status
+    token = (scratch / "helm/prod/token").read_text().strip()
+    client = ["env", f"RINGFORT_TOKEN={token}", "ringfort", "--url", "https://ringfort.db.svc:7443", "--ca", "/etc/ringfort/secret/ca.crt"]
+    pods[1].run(*client, "put", "greeting", "hello")
+    pods[2].stop()
+    hosts_file(scratch, [f"{hosts[0]} ringfort.db.svc", hosts[1], "gone", hosts[2]])
+    pods[2] = start(2, 3)
+    until(lambda: passes_probes(2), "the pod is ready again")
+    until(lambda: pods[1].passes(*client, "put", "other", "x", "--w", "3"), "the others reach it")
+    assert pods[2].run("ringfort", "get", "greeting", "--strong") == "hello\n"

@@ -1,0 +1,115 @@
+"""The packages contain all that a user needs, on a Debian 12 that has nothing else."""
+import json
+import re
+import shutil
+import zipfile
+
+import pytest
+import yaml
+from roots import PACKAGES, ROOT, blocks, package, run
+
+
+@pytest.fixture(scope="module")
+def workplace(installed, module_scratch):
+    """A system on which alice writes plugins."""
+    root = installed.copy(module_scratch / "root")
+    root.install(package("ringfort-dev_*.deb"), "gcc", "cmake", "make", "pkgconf", "curl", "man-db", "bash-completion", "zsh", "fish")
+    return root
+
+
+def test_files_and_versions():
+    """There are five packages, with the same release as the chart."""
+    version = re.search(r"project\(ringfort VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text())[1]
+    checked = run("sha256sum", "--check", "SHA256SUMS", cwd=PACKAGES).splitlines()
+    assert len(checked) == 5 and all(version in line for line in checked), checked
+    chart = yaml.safe_load((ROOT / "packaging/helm/ringfort/Chart.yaml").read_text())
+    assert chart["version"] == chart["appVersion"] == version
+
+
+def test_lintian():
+    assert run("lintian", "--allow-root", "--fail-on", "error,warning", *PACKAGES.glob("*.deb")) == ""
+
+
+def test_dependencies_are_enough(installed):
+    """An ordinary user runs a cluster with nothing but what the package depends on."""
+    said = installed.run('eval "$(ringfort dev up)"; ringfort put k bare; ringfort get k --strong; ringfort dev down', "alice")
+    assert "bare" in said.splitlines()
+
+
+def test_readme(workplace):
+    """The README's cluster, HTTP requests and plugin, without the sources."""
+    shell = blocks("README.md", "sh")
+    first, plugin = [text for text in shell if "dev up" in text]
+    (requests,) = [text for text in shell if "curl --cacert" in text]
+    for name, kind in (("largest.c", "c"), ("bids.yaml", "yaml")):
+        (workplace.path / "home/alice" / name).write_text(blocks("README.md", kind)[0])
+    said = workplace.run(f'curl() {{ command curl -sS --fail-with-body "$@"; echo; }}\n{first}{requests}ringfort dev down\n{plugin}', "alice")
+    assert {"hello", "any bytes", "250"} <= set(said.splitlines()), said
+
+
+def test_tutorial(workplace):
+    """The tutorial's plugin is built with ringfort-dev, and its commands print what the page shows. One of them is meant to fail."""
+    said = workplace.run("set +e\n" + "".join(blocks("docs/plugins/tutorial.md", "sh")), "alice")
+    for line in "".join(blocks("docs/plugins/tutorial.md", "text")).splitlines():
+        assert re.search(re.escape(line).replace("…", ".+"), said), f"no '{line}' in:\n{said}"
+    assert workplace.run("test -e $(pkg-config --variable plugindir ringfort)/conflict-lww.so && echo found", "alice") == "found\n"
+
+
+def test_man_pages(workplace):
+    """They name every command of the manual, and every setting that the installed program knows."""
+    def page(name):
+        return workplace.run(f"MANWIDTH=200 man --warnings {name}", "alice")
+    commands = re.findall(r"^\| `([a-z]+(?: [a-z]+)?)[ `]", (ROOT / "docs/cli.md").read_text(), re.M)
+    keys = [one["key"] for one in json.loads(workplace.run("ringfort config defaults -o json", "alice"))]
+    program, settings = page("ringfort"), page("ringfort.yaml")
+    assert len(commands) > 60 and not [name for name in commands if f"ringfort {name}" not in program]
+    assert len(keys) > 70 and not [key for key in keys if key not in settings]
+    assert "--idempotency-key KEY" in program and "--config FILE" in page("ringfort-plugin-host")
+    assert "troff:" not in program + settings
+
+
+@pytest.mark.parametrize("script, expected", [
+    (". /usr/share/bash-completion/bash_completion; __load_completion ringfort; complete -p ringfort", "complete "),
+    ("zsh -c 'autoload -U compinit; compinit -D; echo $_comps[ringfort]'", "_ringfort"),
+    ("""fish -c 'complete -C "ringfort snap"'""", "snapshot")], ids=["bash", "zsh", "fish"])
+def test_shells_find_the_completion(script, expected, workplace):
+    assert expected in workplace.run(f"set +eu; {script}", "alice")
+
+
+def test_links_of_the_manual(installed):
+    pages = list((installed.path / "usr/share/doc/ringfort/docs").glob("*.md"))
+    links = [(page, link) for page in pages for link in re.findall(r"\]\(([^)#:]+)[^):]*\)", page.read_text())]
+    installed_too = [(page, link) for page, link in links if not re.match(r"\.\./(src|tests|tools|bench|console)\b", link)]
+    assert len(installed_too) > 50 and not [f"{page.name}: {link}" for page, link in installed_too if not (page.parent / link).exists()]
+
+
+def test_tarball(base, scratch):
+    """With the libraries that the manual names, it runs the manual's rehearsal. After a move it still finds its plugins and templates."""
+    root = base.copy(scratch / "root")
+    root.install(*re.search(r"sudo apt install (libssl.*)", (ROOT / "docs/install.md").read_text())[1].split())
+    shutil.copy(package("*.tar.gz"), root.path / "home/alice")
+    (unpack,) = [text for text in blocks("docs/install.md", "sh") if "tar -x" in text]
+    (rehearse,) = [text for text in blocks("docs/operating.md", "sh") if "init trial" in text]
+    said = root.run(f"""{unpack}{rehearse}
+        ringfort profile use trial/profile.yaml
+        timeout 100 sh -c 'until ringfort put k unpacked; do sleep 0.2; done'
+        ringfort get k --strong""", "alice")
+    assert "unpacked" in said.splitlines()
+    said = root.run("""mv ringfort-*/ 'another place'; PATH="$PWD/another place/bin:$PATH"
+        eval "$(ringfort dev up)"; ringfort put k moved; ringfort get k --strong; ringfort dev down; ringfort plugin new conflict mine""", "alice")
+    assert {"moved", "mine.c"} <= set(said.splitlines())
+
+
+def test_wheel(tmp_path):
+    run("/usr/bin/python3", "-m", "venv", "--system-site-packages", tmp_path)
+    run(tmp_path / "bin/pip", "install", "--no-index", package("*.whl"))
+    assert run(tmp_path / "bin/python", "-c", "import ringfort; print(ringfort.Client and ringfort.__file__)", cwd="/").startswith(str(tmp_path))
+    sources = {f"ringfort/{path.name}" for path in (ROOT / "clients/python/ringfort").iterdir() if path.is_file()}
+    assert sources <= set(zipfile.ZipFile(package("*.whl")).namelist())
+
+
+def test_npm_package(tmp_path):
+    (tmp_path / "package.json").write_text("{}")
+    run("npm", "install", "--offline", "--no-audit", package("*.tgz"), cwd=tmp_path)
+    assert run("node", "--input-type=module", "-e", 'import { Client } from "ringfort"; console.log(typeof Client)', cwd=tmp_path) == "function\n"
+    assert (tmp_path / "node_modules/ringfort/ringfort.d.ts").exists()

@@ -1,0 +1,158 @@
+"""Three machines with the package boot systemd, and an operator on a fourth follows the manual."""
+import contextlib
+import pathlib
+import re
+import signal
+import subprocess
+
+import pytest
+from roots import ROOT, Network, blocks, child_of, package, run, shell, until
+
+MANUAL = "docs/operating.md"
+KEYS = "ospke" in pathlib.Path("/proc/cpuinfo").read_text()
+CRASHING = """#include <ringfort/plugin.h>
+static int32_t merge(const struct rf_conflict_in *in, struct rf_conflict_out *out) { (void)in; (void)out; __builtin_trap(); }
+RF_CONFLICT_PLUGIN("crashing", "1", .merge = merge);
+"""
+
+
+class Machine:
+    """A system that systemd-nspawn has booted."""
+
+    def __init__(self, root, network):
+        self.root, self.log = root, root.path.with_suffix(".log")
+        with self.log.open("w") as log:  # nspawn's own filter of system calls would forbid protection keys
+            self.process = subprocess.Popen(["unshare", "--mount", "systemd-nspawn", "--boot", "--register=no", "--keep-unit", "--console=pipe",
+                                             "--link-journal=no", "--system-call-filter=@pkey", f"--network-namespace-path=/run/netns/{network}",
+                                             f"--directory={root.path}"], stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+
+    def run(self, script, user="root", code=0):
+        init = until(lambda: child_of(self.process), f"the machine boots ({self.log})")
+        return run("nsenter", "--target", init, "--all", "--root", "--wd", *shell(script, user), code=code)
+
+    def service(self, name):
+        return self.run(f"systemctl show --value --property {name} ringfort").strip()
+
+    def wait_until_ready(self):
+        ask = "curl -sS --unix-socket /var/lib/ringfort/admin.sock http://localhost/health/ready"
+        try:
+            until(lambda: '"ready"' in self.run(ask, code=None), "the node is ready")
+        except AssertionError as error:
+            raise AssertionError(self.run("journalctl -u ringfort -n 40")) from error
+
+    def close(self):
+        self.process.send_signal(signal.SIGTERM)
+        self.process.wait(120)
+
+
+def block(words):
+    (found,) = [text for text in blocks(MANUAL, "sh") if words in text]
+    return found
+
+
+@pytest.fixture(scope="module")
+def machines(installed, module_scratch):
+    """The operator's machine, and those of n1 to n3 with a running cluster."""
+    model = installed.copy(module_scratch / "model")
+    model.install("systemd", "dbus", "openssh-server", "curl")
+    model.run("mkdir .ssh; ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519; echo 'StrictHostKeyChecking accept-new' > .ssh/config", "alice")
+    model.run("install -D /home/alice/.ssh/id_ed25519.pub .ssh/authorized_keys; : > /etc/machine-id")
+    with contextlib.ExitStack() as stack:
+        network = stack.enter_context(Network(4))
+        *nodes, operator = [stack.enter_context(contextlib.closing(Machine(model.copy(module_scratch / host), host))) for host in network.hosts]
+        for node in nodes:
+            until(lambda: node.run("systemctl is-active ssh", code=None) == "active\n", "ssh runs")
+            assert (node.service("ActiveState"), node.service("UnitFileState")) == ("inactive", "disabled")
+        operator.run(block("init prod"), "alice")
+        copy_and_start = re.search(r"^    scp .*\n    ssh .*\n", (ROOT / MANUAL).read_text(), re.M)[0]
+        for number in (1, 2, 3):
+            operator.run(copy_and_start.replace("n1", f"n{number}").replace("10.0.0.1", f"10.0.0.{number}"), "alice")
+        for node in nodes:
+            node.wait_until_ready()
+        assert operator.run(block("profile use"), "alice").endswith("hello\n")
+        yield operator, *nodes
+
+
+def apply_table(operator, name, text):
+    operator.run(f"echo '{{version: 1, table: {name}, {text}}}' > {name}.yaml; ringfort table apply {name}.yaml", "alice")
+
+
+def test_manual(machines):
+    """After the setup, the manual's roles, snapshots and console work."""
+    operator, n1, *_ = machines
+    assert "shop-1" in operator.run(block("role set"), "alice")
+    operator.run(block("snapshot create"), "alice")
+    n1.run("ln -s /var/lib/ringfort data\n" + block("storage verify"))
+    assert "<html" in operator.run("curl -sSfL --cacert prod/ca.crt https://10.0.0.1:7443/console", "alice")
+
+
+def test_restrictions(machines):
+    """The unit scores 2 or less, and its restrictions are in force."""
+    n1 = machines[1]
+    assert float(re.search(r"Overall exposure level for ringfort.service: (\S+)", n1.run("systemd-analyze security ringfort"))[1]) <= 2
+    pid = n1.service("MainPID")
+    status = dict(line.split(":\t") for line in n1.run(f"cat /proc/{pid}/status").splitlines())
+    assert (status["NoNewPrivs"], int(status["CapBnd"], 16), status["Uid"].split()[0]) == ("1", 0, n1.run("id -u ringfort").strip())
+    assert "Read-only file system" in n1.run(f"touch /proc/{pid}/root/etc/ringfort/new", code=1)
+    assert n1.service("OOMPolicy") == "continue"
+
+
+def test_reload(machines):
+    n1 = machines[1]
+    before = n1.run("journalctl -u ringfort").count("reloaded")
+    n1.run("systemctl reload ringfort")
+    until(lambda: n1.run("journalctl -u ringfort").count("reloaded") > before, "the node has read its files")
+
+
+def test_hook(machines):
+    """A hook writes into a directory that is allowed as the manual says, has its lower priority, and is started again after a kill."""
+    operator, *nodes = machines
+    for node in nodes:
+        node.run(f"""echo 'plugins: {{allow_io: true}}' >> /etc/ringfort/ringfort.yaml
+            install -d -o ringfort /srv/ringfort
+            echo '{blocks("docs/install.md", "ini")[0]}' | install -D -m 644 /dev/stdin /etc/systemd/system/ringfort.service.d/override.conf
+            systemctl daemon-reload; systemctl restart ringfort""")
+        node.wait_until_ready()
+    apply_table(operator, "orders", "hooks: [{plugin: hook-changelog, options: {dir: /srv/ringfort}}]")
+    n1, pid = nodes[0], nodes[0].service("MainPID")
+    for key in ("first", "second"):
+        operator.run(f"ringfort put --table orders {key} x --w 3", "alice")
+        until(lambda: f'"key":"{key}"' in n1.run("grep -rh key /srv/ringfort", code=None), "the hook has the change")
+        (hook,) = n1.run(f"cat /proc/{pid}/task/*/children").split()
+        assert n1.run(f"cut -d' ' -f19 /proc/{hook}/stat; kill -KILL {hook}") == "10\n"
+    assert n1.service("MainPID") == pid
+
+
+@pytest.mark.skipif(not KEYS, reason="the processor has no protection keys")
+def test_crashing_plugin(machines, tmp_path):
+    """The filter of system calls allows protection keys, so a plugin that crashes does not end the node."""
+    operator, *nodes = machines
+    (tmp_path / "crashing.c").write_text(CRASHING)
+    for node in nodes:
+        run("gcc", "-shared", "-fPIC", f"-I{ROOT}/include", tmp_path / "crashing.c", "-o", node.root.path / "usr/lib/ringfort/plugins/crashing.so")
+    pids = [node.service("MainPID") for node in nodes]
+    apply_table(operator, "bids", "conflict: {plugin: crashing}")
+    operator.run("ringfort put --table bids k 1 || :; ringfort put --table bids k 2 || :; ringfort get --table bids k --strong", "alice", code=None)
+    until(lambda: any("SIGILL" in node.run("journalctl -u ringfort") for node in nodes), "the plugin has crashed")
+    assert operator.run("ringfort get greeting --strong", "alice") == "hello\n"
+    assert [node.service("MainPID") for node in nodes] == pids
+
+
+def test_upgrade_removal_and_purge(machines):
+    """An upgrade restarts the node. Removal stops it, and after a purge the package finds the same configuration and data."""
+    n3 = machines[3]
+    install = f"dpkg -i /root/{package('ringfort_*.deb').name}"
+    run("cp", package("ringfort_*.deb"), n3.root.path / "root")
+    pid = n3.service("MainPID")
+    n3.run(install)
+    n3.wait_until_ready()
+    assert n3.service("MainPID") not in (pid, "0")
+    n3.run("apt-get remove -y ringfort")
+    assert n3.service("MainPID") == "0" and not (n3.root.path / "usr/bin/ringfortd").exists()
+    checksums = "find /etc/ringfort /var/lib/ringfort -type f -user ringfort -exec sha256sum {} + | sort"
+    before = n3.run(checksums)
+    assert "/var/lib/ringfort is kept" in n3.run("apt-get purge -y ringfort")
+    assert n3.run(checksums) == before and "node.key" in before and "/var/lib/ringfort/" in before
+    n3.run(f"{install}; systemctl enable --now ringfort")
+    n3.wait_until_ready()
+    assert n3.run("ringfort get greeting --url unix:/var/lib/ringfort/admin.sock") == "hello\n"
