@@ -16,9 +16,17 @@ export interface Item {
 }
 
 export interface Options {
+  /** Default: $RINGFORT_TOKEN, unless another credential is given; "" sends none. */
   token?: string;
-  /** Certificate authority (PEM); without it, those of Node count. */
-  ca?: string | Buffer;
+  /** A file with the token, in place of `token`. */
+  tokenFile?: string | URL;
+  /** The cluster's authority: PEM, or the path of its file. Default: $RINGFORT_CA, or the authorities of Node. */
+  ca?: string | Buffer | URL;
+  /** A certificate that gives a role, in the same forms. Default: $RINGFORT_CLIENT_CERT, unless another credential is given. */
+  clientCert?: string | Buffer | URL;
+  /** Its key, unless that is in the same file. Default: $RINGFORT_CLIENT_KEY. */
+  clientKey?: string | Buffer | URL;
+  /** The table of calls that name none. Default: "default". */
   table?: string;
   /** How often a request is sent at most. Default: 5. */
   tries?: number;
@@ -29,6 +37,8 @@ export interface Options {
 }
 
 export interface WriteOptions {
+  /** Default: the client's. */
+  table?: string;
   /** Seconds. */
   ttl?: number;
   context?: string;
@@ -39,9 +49,9 @@ export interface WriteOptions {
 }
 
 export type Operation =
-  | { op: "put"; key: Key; value: Value; ttl?: number; context?: string; w?: number }
-  | { op: "get"; key: Key }
-  | { op: "delete"; key: Key; context?: string; w?: number };
+  | { op: "put"; key: Key; value: Value; ttl?: number; context?: string; w?: number; table?: string }
+  | { op: "get"; key: Key; consistency?: "eventual" | "strong"; table?: string }
+  | { op: "delete"; key: Key; context?: string; w?: number; table?: string };
 
 /** A request has failed. */
 export class RingfortError extends Error {
@@ -60,18 +70,23 @@ export class Conflict extends RingfortError {}
 export class SiblingsError extends RingfortError {}
 
 export class Client {
-  constructor(urls: string | string[], options?: Options);
+  /** `urls` are nodes of the cluster, as a list or separated by commas. Default: $RINGFORT_URL, or https://127.0.0.1:7443. */
+  constructor(urls?: string | URL | (string | URL)[], options?: Options);
+  constructor(options: Options);
   /** Ends the connections. Requests that are under way fail, and so does each `watch`. */
   close(): void;
+  /** Stores a value, and returns the item with its new version. */
   put(key: Key, value: Value, options?: WriteOptions): Promise<Item>;
   /** null: there is no item. */
-  get(key: Key, options?: { consistency?: "eventual" | "strong" }): Promise<Item | null>;
+  get(key: Key, options?: { table?: string; consistency?: "eventual" | "strong" }): Promise<Item | null>;
+  /** Deletes the item, if there is one. */
   delete(key: Key, options?: Omit<WriteOptions, "ttl">): Promise<void>;
   /** Replaces the value by change(value), again until nobody else was faster. Without `ttl` the item gets that of the table, not what is left of the old one's. */
-  update(key: Key, change: (value: Buffer | null) => Value | Promise<Value>, options?: { ttl?: number }): Promise<Item>;
+  update(key: Key, change: (value: Buffer | null) => Value | Promise<Value>, options?: { table?: string; ttl?: number }): Promise<Item>;
   /** The item, and then again whenever it has changed; null: there is none. Of quick changes the last one is seen. */
-  watch(key: Key): AsyncGenerator<Item | null, void>;
+  watch(key: Key, options?: { table?: string }): AsyncGenerator<Item | null, void>;
   /** Up to 1,000 operations. Each has a result: an item, or an error that is returned, not thrown. */
-  batch(operations: Operation[], options?: { consistency?: "eventual" | "strong" }): Promise<(Item | RingfortError)[]>;
-  items(options?: { prefix?: string; values?: boolean }): AsyncGenerator<Item, void>;
+  batch(operations: Operation[], options?: { table?: string; consistency?: "eventual" | "strong" }): Promise<(Item | RingfortError)[]>;
+  /** All items whose keys begin with `prefix`, in no particular order. They have their values only with `values`. */
+  items(options?: { table?: string; prefix?: string; values?: boolean }): AsyncGenerator<Item, void>;
 }

@@ -1,5 +1,6 @@
 // Client for the Ringfort key-value store. ringfort.d.ts has the types and says what each method does.
 import { randomUUID } from "node:crypto";
+import { readFileSync } from "node:fs";
 import https from "node:https";
 import { Ring } from "./ring.js";
 
@@ -9,9 +10,24 @@ const RING_MS = 60000; // after which the ring is read again: it says which node
 const CONNECT_MS = 3000;
 
 const pause = (ms) => new Promise((done) => setTimeout(done, ms));
-const toBytes = (value) => (typeof value === "string" ? Buffer.from(value) : Buffer.from(value.buffer, value.byteOffset, value.byteLength));
+const variable = (name) => process.env[`RINGFORT_${name}`] || undefined;
 const toBase64 = (value) => toBytes(value).toString("base64");
 const keyOf = (key) => (typeof key === "string" ? { key } : { key_b64: toBase64(key) });
+
+function toBytes(given) {
+  if (typeof given === "string" || given instanceof ArrayBuffer) return Buffer.from(given);
+  if (ArrayBuffer.isView(given)) return Buffer.from(given.buffer, given.byteOffset, given.byteLength);
+  throw new TypeError(`keys and values are strings or bytes, not ${given === null ? "null" : typeof given}`);
+}
+
+/** A mistyped option would have no effect. It gets a warning and no error, since programs may pass objects with more members. */
+const warned = new Set();
+function warnOfOthers(method, others) {
+  for (const name of Object.keys(others).map((option) => `${method} has no option "${option}"`)) {
+    if (!warned.has(name)) process.emitWarning(printable(name), "RingfortWarning");
+    warned.add(name);
+  }
+}
 
 /** The text for a message: without tokens, and with escapes for the characters that a terminal would obey. */
 function printable(text) {
@@ -21,7 +37,8 @@ function printable(text) {
 
 export class RingfortError extends Error {
   constructor(status, problem) {
-    super(printable(`${problem.detail ?? "no answer"} (${problem.code ?? status})`));
+    const reasons = Array.isArray(problem.errors) ? problem.errors.map((one) => `; ${one?.pointer}: ${one?.detail}`) : [];
+    super(printable(`${problem.detail ?? "no answer"} (${problem.code ?? status})${reasons.join("")}`));
     this.name = this.constructor.name;
     this.status = status;
     this.problem = problem;
@@ -63,6 +80,19 @@ function itemOf(body, key) {
   return siblings.length === 0 ? item : Object.defineProperty(item, "value", { get, enumerable: false });
 }
 
+/** Takes lists apart at commas and white space, and removes closing slashes. */
+function urlList(urls) {
+  const found = [urls ?? variable("URL") ?? "https://127.0.0.1:7443"].flat().join().match(/[^,\s]+/g) ?? [];
+  // The text is not quoted: it may be a token in the wrong place.
+  if (found.length === 0 || !found.every((url) => /^https:\/\/[^/]/i.test(url))) throw new TypeError("the URLs of nodes look like https://host:7443");
+  return found.map((url) => url.replace(/\/+$/, ""));
+}
+
+/** A certificate or key is given as its content, or as the path or URL of its file. */
+function pemOf(given) {
+  return given instanceof URL || (typeof given === "string" && given !== "" && !given.includes("-----BEGIN")) ? readFileSync(given) : given;
+}
+
 /** A token from a file may have white space or a byte order mark around it. */
 function authorizationOf(given) {
   const token = String(given ?? "").trim();
@@ -72,14 +102,20 @@ function authorizationOf(given) {
 
 /** A key makes repeated requests one write. It needs a majority of the replicas, so writes with a `w` of their own get none. */
 function idempotencyOf(writes) {
-  return writes.some(({ w }) => w !== undefined) ? {} : { "Idempotency-Key": randomUUID() };
+  return writes.some(({ w }) => w !== undefined && w !== null) ? {} : { "Idempotency-Key": randomUUID() };
 }
 
 /** Is it a write without an idempotency key? If it may have succeeded, a second one would count twice, or fail its condition. */
 const isOnce = ({ method, headers = {} }) => method !== "GET" && !("Idempotency-Key" in headers);
 
+function operationOf({ op, key, value, table, consistency, ttl, context, w, ...others }) {
+  warnOfOthers("an operation of batch", others);
+  return { op, ...keyOf(key), value: value === undefined ? value : toBase64(value), table, consistency, ttl, context, w };
+}
+
 function conditionOf(version) {
-  if (version === undefined) return undefined;
+  if (version === undefined) return undefined; // null, as from `item && item.version`, must not make the write unconditional
+  if (version === null) throw new TypeError('ifVersion is a version, or "" for an item that must not exist');
   return version === "" ? { "If-None-Match": "*" } : { "If-Match": `"${version}"` };
 }
 
@@ -88,11 +124,18 @@ export class Client {
   #headers;
   #agent;
 
-  constructor(urls, { token, ca, table = "default", tries = 5, timeout = 10000, route = false } = {}) {
-    this.urls = [urls].flat().map((url) => ({ url, order: Math.random() })).sort((a, b) => a.order - b.order).map(({ url }) => url);
-    this.#headers = authorizationOf(token);
-    this.#agent = new https.Agent({ keepAlive: true, ca });
-    Object.assign(this, { table, tries, timeout, route, closed: false, ring: undefined, ringDue: 0, avoid: new Map() });
+  constructor(urls, options) {
+    if (urls?.constructor === Object) [urls, options] = [undefined, urls];
+    const { token, tokenFile, clientCert, clientKey, ca = variable("CA"), table = "default", tries = 5, timeout = 10000, route = false, ...others } = options ?? {};
+    warnOfOthers("Client", others);
+    if (token !== undefined && tokenFile !== undefined) throw new TypeError("give a token or a tokenFile, not both");
+    const given = token !== undefined || tokenFile !== undefined || clientCert !== undefined;
+    const cert = pemOf(given ? clientCert : variable("CLIENT_CERT"));
+    const key = pemOf(clientKey ?? (given ? undefined : variable("CLIENT_KEY"))) ?? cert;
+    this.urls = urlList(urls).map((url) => ({ url, order: Math.random() })).sort((a, b) => a.order - b.order).map(({ url }) => url);
+    this.#headers = authorizationOf(tokenFile !== undefined ? readFileSync(tokenFile) : given ? token : variable("TOKEN"));
+    this.#agent = new https.Agent({ keepAlive: true, ca: pemOf(ca), cert, key });
+    Object.assign(this, { table, tries, timeout, route, closed: false, rings: new Map(), ringDue: new Map(), avoid: new Map() });
   }
 
   close() {
@@ -104,7 +147,7 @@ export class Client {
 
   /** One try. Rejects when no whole answer comes; error.unsent: the node has not got the request. */
   #once(url, { method, path, params = {}, json, headers = {}, waitMs = 0 }) {
-    const query = new URLSearchParams(Object.entries(params).filter(([, value]) => value !== undefined));
+    const query = new URLSearchParams(Object.entries(params).filter(([, value]) => value !== undefined && value !== null));
     const body = json && Buffer.from(JSON.stringify(json));
     const type = body && { "Content-Type": "application/json", "Content-Length": body.length };
     return new Promise((resolve, reject) => {
@@ -193,71 +236,76 @@ export class Client {
   }
 
   /** The nodes that have the key, in any order. None: the client does not route. */
-  #nodesOf(key) {
-    const nodes = this.ring?.nodes(toBytes(key)) ?? [];
+  #nodesOf(table, key) {
+    const nodes = this.rings.get(table)?.nodes(toBytes(key)) ?? [];
     const first = Math.floor(Math.random() * nodes.length);
     return [...nodes.slice(first), ...nodes.slice(0, first)];
   }
 
   /** To a node that has the key, when the client routes. */
-  async #ofKey(key, request) {
+  async #ofKey(table, key, request) {
     const urlsOf = (nodes) => nodes.filter((node) => node.alive).map((node) => `https://${node.client}`);
-    if (this.route && Date.now() >= this.ringDue) {
-      this.ringDue = Date.now() + 1000;
-      const ring = { method: "GET", path: "/api/v1/ring", params: { table: this.table } };
-      const answer = await this.#send(ring, urlsOf(this.#nodesOf(key))); // the nodes of `urls` may be gone
+    if (this.route && Date.now() >= (this.ringDue.get(table) ?? 0)) {
+      this.ringDue.set(table, Date.now() + 1000);
+      const ring = { method: "GET", path: "/api/v1/ring", params: { table } };
+      const answer = await this.#send(ring, urlsOf(this.#nodesOf(table, key))); // the nodes of `urls` may be gone
       if (answer.status === 200) {
-        this.ring = new Ring(await this.#checked(answer));
-        this.ringDue = Date.now() + RING_MS;
+        this.rings.set(table, new Ring(await this.#checked(answer)));
+        this.ringDue.set(table, Date.now() + RING_MS);
       }
     }
-    const nodes = this.#nodesOf(key);
+    const nodes = this.#nodesOf(table, key);
     const answer = await this.#send(request, urlsOf(nodes));
     const names = answer.headers["ringfort-replicas"]?.split(",") ?? [];
     const moved = nodes.length !== 0 && !names.every((name) => nodes.some((node) => node.name === name)); // others have the key now
-    if (moved) this.ringDue = Math.min(this.ringDue, Date.now() + 1000);
+    if (moved) this.ringDue.set(table, Math.min(this.ringDue.get(table), Date.now() + 1000));
     return answer;
   }
 
-  #write(method, key, members, condition) {
-    const json = { ...keyOf(key), ...members, table: this.table };
+  #write(method, table, key, members, condition) {
+    const json = { ...keyOf(key), ...members, table };
     const headers = condition ?? idempotencyOf([members]);
-    return this.#checked(this.#ofKey(key, { method, path: "/api/v1/item", json, headers }));
+    return this.#checked(this.#ofKey(table, key, { method, path: "/api/v1/item", json, headers }));
   }
 
   // ---- Methods
 
-  async put(key, value, { ttl, context, ifVersion, w } = {}) {
-    const written = await this.#write("POST", key, { value: toBase64(value), ttl, context, w }, conditionOf(ifVersion));
+  async put(key, value, { table, ttl, context, ifVersion, w, ...others } = {}) {
+    warnOfOthers("put", others);
+    const written = await this.#write("POST", table ?? this.table, key, { value: toBase64(value), ttl, context, w }, conditionOf(ifVersion));
     return { ...itemOf(written, key), value: toBytes(value) };
   }
 
-  async get(key, { consistency } = {}) {
-    const params = { ...keyOf(key), table: this.table, consistency };
-    const answer = await this.#ofKey(key, { method: "GET", path: "/api/v1/item", params });
+  async get(key, { table, consistency, ...others } = {}) {
+    warnOfOthers("get", others);
+    const params = { ...keyOf(key), table: table ?? this.table, consistency };
+    const answer = await this.#ofKey(params.table, key, { method: "GET", path: "/api/v1/item", params });
     return answer.body.code === "RF-ITEM-NOT-FOUND" ? null : itemOf(await this.#checked(answer), key);
   }
 
-  async delete(key, { context, ifVersion, w } = {}) {
-    await this.#write("DELETE", key, { context, w }, conditionOf(ifVersion));
+  async delete(key, { table, context, ifVersion, w, ...others } = {}) {
+    warnOfOthers("delete", others);
+    await this.#write("DELETE", table ?? this.table, key, { context, w }, conditionOf(ifVersion));
   }
 
-  async update(key, change, { ttl } = {}) {
+  async update(key, change, { table, ttl, ...others } = {}) {
+    warnOfOthers("update", others);
     for (;;) {
-      const old = await this.get(key, { consistency: "strong" });
+      const old = await this.get(key, { table, consistency: "strong" });
       const value = await change(old && old.value);
       try {
-        return await this.put(key, value, { ttl, ifVersion: old ? old.version : "" });
+        return await this.put(key, value, { table, ttl, ifVersion: old ? old.version : "" });
       } catch (error) {
         if (!(error instanceof Conflict)) throw error;
       }
     }
   }
 
-  async *watch(key) {
+  async *watch(key, { table, ...others } = {}) {
+    warnOfOthers("watch", others);
     for (let after; ; ) {
-      const params = { ...keyOf(key), table: this.table, wait: `${WAIT_S}s`, after };
-      const answer = await this.#ofKey(key, { method: "GET", path: "/api/v1/item", params, waitMs: WAIT_S * 1000 });
+      const params = { ...keyOf(key), table: table ?? this.table, wait: `${WAIT_S}s`, after };
+      const answer = await this.#ofKey(params.table, key, { method: "GET", path: "/api/v1/item", params, waitMs: WAIT_S * 1000 });
       if (answer.status === 304) continue;
       const gone = answer.body.code === "RF-ITEM-NOT-FOUND";
       const item = gone ? null : itemOf(await this.#checked(answer), key);
@@ -266,16 +314,18 @@ export class Client {
     }
   }
 
-  async batch(operations, { consistency } = {}) {
-    const list = operations.map(({ op, key, value, ttl, context, w }) => ({ op, ...keyOf(key), value: value === undefined ? value : toBase64(value), ttl, context, w }));
-    const json = { operations: list, table: this.table, consistency };
+  async batch(operations, { table, consistency, ...others } = {}) {
+    warnOfOthers("batch", others);
+    const list = operations.map(operationOf);
+    const json = { operations: list, table: table ?? this.table, consistency };
     const answer = await this.#send({ method: "POST", path: "/api/v1/batch", json, headers: idempotencyOf(list) });
     const { results } = await this.#checked(answer);
     return results.map(({ status, body }, i) => (status < 400 ? itemOf({ ...list[i], ...body }, operations[i].key) : errorOf(status, body, answer.inDoubt)));
   }
 
-  async *items({ prefix, values = false } = {}) {
-    const path = `/api/v1/tables/${this.table}/items`;
+  async *items({ table, prefix, values = false, ...others } = {}) {
+    warnOfOthers("items", others);
+    const path = `/api/v1/tables/${encodeURIComponent(table ?? this.table)}/items`;
     for (let cursor; ; ) {
       const page = await this.#checked(this.#send({ method: "GET", path, params: { limit: 1000, prefix, values, cursor } }));
       for (const item of page.items) yield itemOf(item);

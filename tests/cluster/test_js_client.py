@@ -254,8 +254,8 @@ def test_nodes_that_are_gone(shared):
     assert run(shared, """
         await store.put("gone", "1");
         store.urls = ["https://127.0.0.1:1"];
-        store.ringDue = 0;
-        show((await store.get("gone", { consistency: "strong" })).value.toString(), store.ringDue !== 0);
+        store.ringDue.clear();
+        show((await store.get("gone", { consistency: "strong" })).value.toString(), store.ringDue.size !== 0);
     """, route=True) == ["1", True]
 
 

@@ -1,4 +1,5 @@
 """No message has a secret in it, and text of users reaches a terminal as text."""
+import json
 import os
 import pty
 import subprocess
@@ -105,5 +106,5 @@ def test_clients_show_no_secret(site):
         show(inspect(store, { depth: 20 }));
         await running;
         try { new Client("https://127.0.0.1:1", { token: options.token + "\\nx" }); } catch (error) { show(inspect(error)); }
-        show(new RingfortError(400, { detail: options.hostile }).message);""", hostile=HOSTILE)
+        show(new RingfortError(400, { detail: HOSTILE }).message);""".replace("HOSTILE", json.dumps(HOSTILE)))
     assert "line break" in refusal and site.token not in printed + refusal and is_text(message)

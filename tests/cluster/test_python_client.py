@@ -197,8 +197,8 @@ def test_nodes_that_are_gone(shared):
     """A client that routes goes on without the nodes of its `urls`, also when it is time to read the ring again."""
     with ringfort.Client(**options(shared, route=True)) as store:
         store.put("gone", b"1")
-        store._urls, store._ring_due = ["https://127.0.0.1:1"], 0
-        assert store.get("gone", consistency="strong").value == b"1" and store._ring_due != 0
+        store._urls, store._ring_due = ["https://127.0.0.1:1"], {}
+        assert store.get("gone", consistency="strong").value == b"1" and store._ring_due != {}
 
 
 def test_a_dead_node(patient_cluster):

@@ -7,23 +7,28 @@ from __future__ import annotations
 import asyncio
 import base64
 import dataclasses
+import datetime
+import math
 import random
 import re
-import ssl
 import time
+import urllib.parse
 import uuid
 from typing import Any, AsyncIterator, Callable, Generator, Iterable, Iterator, Optional, Sequence, TypeVar, Union
 
 import httpx
 
+from ._access import Path, authorization, tls_context, url_list
 from ._ring import Ring
 
 __all__ = ["Client", "AsyncClient", "Item", "Error", "Conflict", "SiblingsError"]
 
 Key = Union[str, bytes]
+Value = Union[str, bytes, bytearray, memoryview]  # text is stored as UTF-8
+Duration = Union[float, datetime.timedelta]  # a number counts seconds
 T = TypeVar("T")
 Steps = Generator["Request", httpx.Response, T]
-Change = Callable[[Optional[bytes]], bytes]
+Change = Callable[[Optional[bytes]], Value]
 
 WAIT_S = 30  # for one request of `watch`
 AVOID_S = 5.0  # for which a node that did not answer is asked last
@@ -38,10 +43,13 @@ def _printable(text: str) -> str:
 
 
 class Error(Exception):
-    """A request has failed. `write_outcome` is "not_applied" or "unknown" for writes. `status` is 0 when no node has answered."""
+    """A request has failed. `write_outcome` is "not_applied" or "unknown" for writes. `status` is 0 when no node has answered.
+    `code` names the error, and `problem` is the server's whole answer."""
 
     def __init__(self, status: int, problem: dict[str, Any]) -> None:
-        super().__init__(_printable(f"{problem.get('detail', 'no answer')} ({problem.get('code', status)})"))
+        fields = problem.get("errors")
+        reasons = [f"; {one.get('pointer')}: {one.get('detail')}" for one in fields if isinstance(one, dict)] if isinstance(fields, list) else []
+        super().__init__(_printable(f"{problem.get('detail', 'no answer')} ({problem.get('code', status)}){''.join(reasons)}"))
         self.status, self.problem = status, problem
         self.code: str = problem.get("code", "")
         self.write_outcome: Optional[str] = problem.get("write_outcome")
@@ -57,6 +65,8 @@ class SiblingsError(Error):
 
 @dataclasses.dataclass(frozen=True)
 class Item:
+    """An item as it was read or written. `version` is for `if_version`, and `context` for tables with siblings."""
+
     key: Key
     value: bytes = b""
     version: str = ""
@@ -101,12 +111,28 @@ class Request:
         return self.method != "GET" and "Idempotency-Key" not in self.headers
 
 
-def _bytes(key: Key) -> bytes:
-    return key.encode() if isinstance(key, str) else key
+def _bytes(given: Value) -> bytes:
+    try:
+        return given.encode() if isinstance(given, str) else memoryview(given).tobytes()  # bytes(5) would be five zeros
+    except TypeError:
+        raise TypeError(f"keys and values are str or bytes, not {type(given).__name__}") from None
+
+
+def _base64(given: Value) -> str:
+    return base64.b64encode(_bytes(given)).decode()
+
+
+def _seconds(duration: Duration) -> float:
+    return duration.total_seconds() if isinstance(duration, datetime.timedelta) else duration
+
+
+def _ttl(ttl: Optional[Duration]) -> Optional[float]:
+    """A node counts whole seconds. An item lives at least as long as was asked."""
+    return math.ceil(_seconds(ttl)) if isinstance(ttl, (float, datetime.timedelta)) else ttl
 
 
 def _key(key: Key) -> dict[str, str]:
-    return {"key": key} if isinstance(key, str) else {"key_b64": base64.b64encode(key).decode()}
+    return {"key": key} if isinstance(key, str) else {"key_b64": _base64(key)}
 
 
 def _urls_of(nodes: Iterable[dict[str, Any]]) -> list[str]:
@@ -124,14 +150,6 @@ def _condition(version: Optional[str]) -> dict[str, str]:
 def _idempotency(*writes: dict[str, Any]) -> dict[str, str]:
     """A key makes repeated requests one write. It needs a majority of the replicas, so writes with a `w` of their own get none."""
     return {} if any("w" in write for write in writes) else {"Idempotency-Key": uuid.uuid4().hex}
-
-
-def _authorization(token: Optional[str]) -> dict[str, str]:
-    """A token from a file may have white space or a byte order mark around it. httpx would quote an invalid one in its error."""
-    token = (token or "").strip("\ufeff \t\r\n")
-    if not (token.isascii() and token.isprintable()):
-        raise ValueError("the token has a line break or another character that no token has")
-    return {"Authorization": f"Bearer {token}"} if token else {}
 
 
 def _item(body: dict[str, Any], key: Optional[Key] = None) -> Item:
@@ -182,31 +200,49 @@ class _Methods:
     """What both clients do."""
 
     @staticmethod
-    def Put(key: Key, value: bytes, ttl: Optional[int] = None, context: Optional[str] = None, w: Optional[int] = None) -> dict[str, Any]:
-        return {"op": "put", **_key(key), "value": base64.b64encode(value).decode(), **_some(ttl=ttl, context=context, w=w)}
+    def Put(key: Key, value: Value, ttl: Optional[Duration] = None, context: Optional[str] = None, w: Optional[int] = None, *,
+            table: Optional[str] = None) -> dict[str, Any]:
+        """A write for `batch`, with the arguments of `put`."""
+        return {"op": "put", **_key(key), "value": _base64(value), **_some(ttl=_ttl(ttl), context=context, w=w, table=table)}
 
     @staticmethod
-    def Get(key: Key) -> dict[str, Any]:
-        return {"op": "get", **_key(key)}
+    def Get(key: Key, *, table: Optional[str] = None) -> dict[str, Any]:
+        """A read for `batch`."""
+        return {"op": "get", **_key(key), **_some(table=table)}
 
     @staticmethod
-    def Delete(key: Key, context: Optional[str] = None, w: Optional[int] = None) -> dict[str, Any]:
-        return {"op": "delete", **_key(key), **_some(context=context, w=w)}
+    def Delete(key: Key, context: Optional[str] = None, w: Optional[int] = None, *, table: Optional[str] = None) -> dict[str, Any]:
+        """A delete for `batch`, with the arguments of `delete`."""
+        return {"op": "delete", **_key(key), **_some(context=context, w=w, table=table)}
 
-    def __init__(self, urls: Union[str, Sequence[str]], token: Optional[str] = None, ca: Optional[str] = None,
-                 table: str = "default", tries: int = 5, timeout: float = 10, route: bool = False) -> None:
-        """@param ca path of the certificate authority; None: that of the system @param tries how often a request is sent at most
-        @param timeout seconds for each try @param route send requests to the nodes that have the key, at the addresses that
-        the cluster names; `urls` are then for the start, and for when they fail"""
-        self._urls = [urls] if isinstance(urls, str) else list(urls)
+    def __init__(self, urls: Union[str, Sequence[str], None] = None, token: Optional[str] = None, ca: Optional[Path] = None,
+                 table: str = "default", tries: int = 5, timeout: Duration = 10, route: bool = False, *,
+                 token_file: Optional[Path] = None, client_cert: Optional[Path] = None, client_key: Optional[Path] = None) -> None:
+        """Prepares a client. It connects with its first request.
+
+        Args:
+            urls: Nodes of the cluster, as a list or separated by commas. Default: $RINGFORT_URL, or https://127.0.0.1:7443.
+            token: The bearer token. Default: $RINGFORT_TOKEN, unless another credential is given; "" sends none.
+            ca: File of the cluster's authority. Default: $RINGFORT_CA, or the authorities of the system.
+            table: The table of calls that name none.
+            tries: How often a request is sent at most.
+            timeout: For each try.
+            route: Send requests to the nodes that have the key, at the addresses that the cluster names. `urls` are then for the
+                start, and for when those fail.
+            token_file: A file with the token, in place of `token`.
+            client_cert: File of a certificate that gives a role. Default: $RINGFORT_CLIENT_CERT, unless another credential is given.
+            client_key: File of its key, unless that is in the same file. Default: $RINGFORT_CLIENT_KEY.
+        """
+        self._urls = url_list(urls)
         random.shuffle(self._urls)
-        self._table, self._tries, self._timeout, self._route = table, tries, timeout, route
+        self._table, self._tries, self._timeout, self._route = table, tries, _seconds(timeout), route
         self._closed = False
-        self._ring: Optional[Ring] = None
-        self._ring_due = 0.0  # not asked for before
+        self._rings: dict[str, Ring] = {}  # by table
+        self._ring_due: dict[str, float] = {}  # table -> its ring is not asked for before
         self._avoid: dict[str, float] = {}  # URL -> until when
-        self._options: dict[str, Any] = {"verify": ssl.create_default_context(cafile=ca), "trust_env": False,
-                                         "headers": _authorization(token),
+        from_environment = token is None and token_file is None and client_cert is None
+        self._options: dict[str, Any] = {"verify": tls_context(ca, client_cert, client_key, from_environment), "trust_env": False,
+                                         "headers": authorization(token, token_file, from_environment),
                                          "limits": httpx.Limits(max_connections=None, max_keepalive_connections=100)}
         self._connect()
 
@@ -226,25 +262,28 @@ class _Methods:
         timeout = httpx.Timeout(self._timeout + request.wait_s, connect=min(self._timeout, 3))
         return {"params": request.params, "json": request.json, "headers": request.headers, "timeout": timeout}
 
-    def _nodes_of(self, key: Key) -> list[dict[str, Any]]:
+    def _table_or_default(self, table: Optional[str]) -> str:
+        return self._table if table is None else table
+
+    def _nodes_of(self, table: str, key: Key) -> list[dict[str, Any]]:
         """The nodes that have the key, in any order. None: the client does not route."""
-        nodes = list(self._ring.nodes(_bytes(key))) if self._ring else []
+        nodes = list(self._rings[table].nodes(_bytes(key))) if table in self._rings else []
         random.shuffle(nodes)
         return nodes
 
-    def _of_key(self, key: Key, request: Request) -> Steps[httpx.Response]:
+    def _of_key(self, table: str, key: Key, request: Request) -> Steps[httpx.Response]:
         """Sends the request to a node that has the key, when the client routes."""
-        if self._route and time.monotonic() >= self._ring_due:
-            self._ring_due = time.monotonic() + 1
+        if self._route and time.monotonic() >= self._ring_due.get(table, 0):
+            self._ring_due[table] = time.monotonic() + 1
             # The nodes of `urls` may be gone.
-            answer = yield Request("GET", "/api/v1/ring", {"table": self._table}, nodes=_urls_of(self._nodes_of(key)))
+            answer = yield Request("GET", "/api/v1/ring", {"table": table}, nodes=_urls_of(self._nodes_of(table, key)))
             if answer.status_code == 200:
-                self._ring, self._ring_due = Ring(_checked(answer)), time.monotonic() + RING_S
-        nodes = self._nodes_of(key)
+                self._rings[table], self._ring_due[table] = Ring(_checked(answer)), time.monotonic() + RING_S
+        nodes = self._nodes_of(table, key)
         response = yield dataclasses.replace(request, nodes=_urls_of(nodes))
         names = response.headers.get("Ringfort-Replicas")
         if nodes and names and not set(names.split(",")) <= {node["name"] for node in nodes}:
-            self._ring_due = min(self._ring_due, time.monotonic() + 1)  # other nodes have the key now
+            self._ring_due[table] = min(self._ring_due[table], time.monotonic() + 1)  # other nodes have the key now
         return response
 
     # ---- What is tried again
@@ -273,61 +312,67 @@ class _Methods:
 
     # ---- Methods
 
-    def _write(self, method: str, key: Key, body: dict[str, Any], condition: dict[str, str]) -> Steps[dict[str, Any]]:
+    def _write(self, method: str, table: Optional[str], key: Key, body: dict[str, Any], condition: dict[str, str]) -> Steps[dict[str, Any]]:
+        table = self._table_or_default(table)
         headers = condition or _idempotency(body)
-        request = Request(method, "/api/v1/item", json={**_key(key), **body, "table": self._table}, headers=headers)
-        return _checked((yield from self._of_key(key, request)))
+        request = Request(method, "/api/v1/item", json={**_key(key), **body, "table": table}, headers=headers)
+        return _checked((yield from self._of_key(table, key, request)))
 
-    def _put(self, key: Key, value: bytes, ttl: Optional[int], context: Optional[str], condition: dict[str, str],
+    def _put(self, table: Optional[str], key: Key, value: Value, ttl: Optional[Duration], context: Optional[str], condition: dict[str, str],
              w: Optional[int] = None) -> Steps[Item]:
-        body = {"value": base64.b64encode(value).decode(), **_some(ttl=ttl, context=context, w=w)}
-        written = yield from self._write("POST", key, body, condition)
-        return dataclasses.replace(_item(written, key), value=value)
+        body = {"value": _base64(value), **_some(ttl=_ttl(ttl), context=context, w=w)}
+        written = yield from self._write("POST", table, key, body, condition)
+        return dataclasses.replace(_item(written, key), value=_bytes(value))
 
-    def _delete(self, key: Key, context: Optional[str], condition: dict[str, str], w: Optional[int]) -> Steps[None]:
-        yield from self._write("DELETE", key, _some(context=context, w=w), condition)
+    def _delete(self, table: Optional[str], key: Key, context: Optional[str], condition: dict[str, str], w: Optional[int]) -> Steps[None]:
+        yield from self._write("DELETE", table, key, _some(context=context, w=w), condition)
 
-    def _get(self, key: Key, consistency: Optional[str]) -> Steps[Optional[Item]]:
-        params = {**_key(key), "table": self._table, **_some(consistency=consistency)}
-        response = yield from self._of_key(key, Request("GET", "/api/v1/item", params))
+    def _get(self, table: Optional[str], key: Key, consistency: Optional[str]) -> Steps[Optional[Item]]:
+        table = self._table_or_default(table)
+        params = {**_key(key), "table": table, **_some(consistency=consistency)}
+        response = yield from self._of_key(table, key, Request("GET", "/api/v1/item", params))
         if response.status_code == 404 and _body(response).get("code") == "RF-ITEM-NOT-FOUND":
             return None
         return _item(_checked(response), key)
 
-    def _update(self, key: Key, change: Change, ttl: Optional[int]) -> Steps[Item]:
+    def _update(self, table: Optional[str], key: Key, change: Change, ttl: Optional[Duration]) -> Steps[Item]:
         while True:
-            old = yield from self._get(key, "strong")
+            old = yield from self._get(table, key, "strong")
             value = change(old.value if old else None)
             try:
-                return (yield from self._put(key, value, ttl, None, _condition(old.version if old else "")))
+                return (yield from self._put(table, key, value, ttl, None, _condition(old.version if old else "")))
             except Conflict:
                 continue
 
-    def _next(self, key: Key, after: Optional[str]) -> Steps[tuple[list[Optional[Item]], Optional[str]]]:
+    def _next(self, table: Optional[str], key: Key, after: Optional[str]) -> Steps[tuple[list[Optional[Item]], Optional[str]]]:
         """Waits for another version than `after`. Returns [the item or None], or [] when nothing has changed; and the version."""
-        params = {**_key(key), "table": self._table, "wait": f"{WAIT_S}s", **_some(after=after)}
-        response = yield from self._of_key(key, Request("GET", "/api/v1/item", params, wait_s=WAIT_S))
+        table = self._table_or_default(table)
+        params = {**_key(key), "table": table, "wait": f"{WAIT_S}s", **_some(after=after)}
+        response = yield from self._of_key(table, key, Request("GET", "/api/v1/item", params, wait_s=WAIT_S))
         if response.status_code == 304:
             return [], after
         if response.status_code == 404 and _body(response).get("code") == "RF-ITEM-NOT-FOUND":
             return [None], "none"
         return [_item(_checked(response), key)], response.headers["ETag"]
 
-    def _batch(self, operations: Iterable[dict[str, Any]], consistency: Optional[str]) -> Steps[list[Union[Item, Error]]]:
-        body = {"operations": list(operations), "table": self._table, **_some(consistency=consistency)}
+    def _batch(self, table: Optional[str], operations: Iterable[dict[str, Any]], consistency: Optional[str]) -> Steps[list[Union[Item, Error]]]:
+        body: dict[str, Any] = {"operations": list(operations), "table": self._table_or_default(table), **_some(consistency=consistency)}
         response = yield Request("POST", "/api/v1/batch", json=body, headers=_idempotency(*body["operations"]))
         results = _checked(response)["results"]
         return [_item({**operation, **one["body"]}) if one["status"] < 400 else _error(response, one["status"], one["body"])
                 for operation, one in zip(body["operations"], results)]
 
-    def _page(self, prefix: str, values: bool, cursor: Optional[str]) -> Steps[tuple[list[Item], Optional[str]]]:
-        params = {"limit": 1000, "prefix": prefix, "values": str(values).lower(), **_some(cursor=cursor)}
-        body = _checked((yield Request("GET", f"/api/v1/tables/{self._table}/items", params)))
+    def _page(self, table: Optional[str], prefix: str, values: bool, cursor: Optional[str]) -> Steps[tuple[list[Item], Optional[str]]]:
+        params = {"limit": 1000, "prefix": prefix, "values": str(bool(values)).lower(), **_some(cursor=cursor)}
+        path = f"/api/v1/tables/{urllib.parse.quote(self._table_or_default(table), safe='')}/items"
+        body = _checked((yield Request("GET", path, params)))
         return [_item(item) for item in body["items"]], body.get("cursor")
 
 
 class Client(_Methods):
-    """May be used by several threads."""
+    """A client that several threads may share. Keys and values are str or bytes; values come back as bytes.
+
+    Each call takes `table=`, and raises `Error` when it has failed on all tries."""
 
     def _connect(self) -> None:
         self._http = httpx.Client(**self._options)
@@ -339,6 +384,7 @@ class Client(_Methods):
         self.close()
 
     def close(self) -> None:
+        """Ends the connections. Later calls fail."""
         self._closed = True
         self._http.close()
 
@@ -369,46 +415,64 @@ class Client(_Methods):
             result: T = end.value
             return result
 
-    def put(self, key: Key, value: bytes, ttl: Optional[int] = None, context: Optional[str] = None,
-            if_version: Optional[str] = None, w: Optional[int] = None) -> Item:
-        """@param if_version write only while the item has this version; "": while there is none. Else Conflict is raised.
-        @param w replicas that must acknowledge; None: the table's quorum"""
-        return self._run(self._put(key, value, ttl, context, _condition(if_version), w))
+    def put(self, key: Key, value: Value, ttl: Optional[Duration] = None, context: Optional[str] = None,
+            if_version: Optional[str] = None, w: Optional[int] = None, *, table: Optional[str] = None) -> Item:
+        """Stores a value, and returns the item with its new version.
 
-    def get(self, key: Key, consistency: Optional[str] = None) -> Optional[Item]:
-        return self._run(self._get(key, consistency))
+        Args:
+            ttl: How long the item lives, in seconds or as a timedelta. Default: the table's.
+            context: In a table with siblings, that of the item whose values this one replaces.
+            if_version: Write only while the item has this version; "": only while there is none. Otherwise `Conflict` is raised.
+            w: How many replicas must acknowledge. Default: the table's write quorum.
+        """
+        return self._run(self._put(table, key, value, ttl, context, _condition(if_version), w))
 
-    def delete(self, key: Key, context: Optional[str] = None, if_version: Optional[str] = None, w: Optional[int] = None) -> None:
-        self._run(self._delete(key, context, _condition(if_version), w))
+    def get(self, key: Key, consistency: Optional[str] = None, *, table: Optional[str] = None) -> Optional[Item]:
+        """Returns the item, or None if there is none.
 
-    def update(self, key: Key, change: Change, ttl: Optional[int] = None) -> Item:
-        """Replaces the value by change(value), again until nobody else was faster. None: there is no item.
+        Args:
+            consistency: "strong" sees every acknowledged write, and "eventual" asks one replica. Default: the table's.
+        """
+        return self._run(self._get(table, key, consistency))
 
-        @param ttl seconds; None: that of the table, not what is left of the old item's"""
-        return self._run(self._update(key, change, ttl))
+    def delete(self, key: Key, context: Optional[str] = None, if_version: Optional[str] = None, w: Optional[int] = None,
+               *, table: Optional[str] = None) -> None:
+        """Deletes the item, if there is one. The other arguments are those of `put`."""
+        self._run(self._delete(table, key, context, _condition(if_version), w))
 
-    def watch(self, key: Key) -> Iterator[Optional[Item]]:
+    def update(self, key: Key, change: Change, ttl: Optional[Duration] = None, *, table: Optional[str] = None) -> Item:
+        """Replaces the value by change(value), again until nobody else was faster.
+
+        Args:
+            change: Gets the present value, or None if there is no item. It may be called several times.
+            ttl: Default: the table's, not what is left of the old item's.
+        """
+        return self._run(self._update(table, key, change, ttl))
+
+    def watch(self, key: Key, *, table: Optional[str] = None) -> Iterator[Optional[Item]]:
         """The item, and then again whenever it has changed; None: there is none. Of quick changes the last one is seen."""
         after: Optional[str] = None
         while True:
-            items, after = self._run(self._next(key, after))
+            items, after = self._run(self._next(table, key, after))
             yield from items
 
-    def batch(self, operations: Iterable[dict[str, Any]], consistency: Optional[str] = None) -> list[Union[Item, Error]]:
+    def batch(self, operations: Iterable[dict[str, Any]], consistency: Optional[str] = None,
+              *, table: Optional[str] = None) -> list[Union[Item, Error]]:
         """Up to 1,000 of Put, Get and Delete. Each has a result: an item, or an error that is returned, not raised."""
-        return self._run(self._batch(operations, consistency))
+        return self._run(self._batch(table, operations, consistency))
 
-    def items(self, prefix: str = "", values: bool = False) -> Iterator[Item]:
+    def items(self, prefix: str = "", values: bool = False, *, table: Optional[str] = None) -> Iterator[Item]:
+        """All items whose keys begin with `prefix`, in no particular order. They have their values only with `values`."""
         cursor: Optional[str] = None
         while True:
-            page, cursor = self._run(self._page(prefix, values, cursor))
+            page, cursor = self._run(self._page(table, prefix, values, cursor))
             yield from page
             if cursor is None:
                 return
 
 
 class AsyncClient(_Methods):
-    """The methods of Client."""
+    """The methods of `Client`, for asyncio."""
 
     def _connect(self) -> None:
         self._http = httpx.AsyncClient(**self._options)
@@ -420,6 +484,7 @@ class AsyncClient(_Methods):
         await self.close()
 
     async def close(self) -> None:
+        """Ends the connections. Later calls fail."""
         self._closed = True
         await self._http.aclose()
 
@@ -450,33 +515,42 @@ class AsyncClient(_Methods):
             result: T = end.value
             return result
 
-    async def put(self, key: Key, value: bytes, ttl: Optional[int] = None, context: Optional[str] = None,
-                  if_version: Optional[str] = None, w: Optional[int] = None) -> Item:
-        return await self._run(self._put(key, value, ttl, context, _condition(if_version), w))
+    async def put(self, key: Key, value: Value, ttl: Optional[Duration] = None, context: Optional[str] = None,
+                  if_version: Optional[str] = None, w: Optional[int] = None, *, table: Optional[str] = None) -> Item:
+        """Stores a value, and returns the item with its new version. See `Client.put`."""
+        return await self._run(self._put(table, key, value, ttl, context, _condition(if_version), w))
 
-    async def get(self, key: Key, consistency: Optional[str] = None) -> Optional[Item]:
-        return await self._run(self._get(key, consistency))
+    async def get(self, key: Key, consistency: Optional[str] = None, *, table: Optional[str] = None) -> Optional[Item]:
+        """Returns the item, or None if there is none. See `Client.get`."""
+        return await self._run(self._get(table, key, consistency))
 
-    async def delete(self, key: Key, context: Optional[str] = None, if_version: Optional[str] = None, w: Optional[int] = None) -> None:
-        await self._run(self._delete(key, context, _condition(if_version), w))
+    async def delete(self, key: Key, context: Optional[str] = None, if_version: Optional[str] = None, w: Optional[int] = None,
+                     *, table: Optional[str] = None) -> None:
+        """Deletes the item, if there is one. The other arguments are those of `put`."""
+        await self._run(self._delete(table, key, context, _condition(if_version), w))
 
-    async def update(self, key: Key, change: Change, ttl: Optional[int] = None) -> Item:
-        return await self._run(self._update(key, change, ttl))
+    async def update(self, key: Key, change: Change, ttl: Optional[Duration] = None, *, table: Optional[str] = None) -> Item:
+        """Replaces the value by change(value), again until nobody else was faster. See `Client.update`."""
+        return await self._run(self._update(table, key, change, ttl))
 
-    async def watch(self, key: Key) -> AsyncIterator[Optional[Item]]:
+    async def watch(self, key: Key, *, table: Optional[str] = None) -> AsyncIterator[Optional[Item]]:
+        """The item, and then again whenever it has changed; None: there is none. Of quick changes the last one is seen."""
         after: Optional[str] = None
         while True:
-            items, after = await self._run(self._next(key, after))
+            items, after = await self._run(self._next(table, key, after))
             for item in items:
                 yield item
 
-    async def batch(self, operations: Iterable[dict[str, Any]], consistency: Optional[str] = None) -> list[Union[Item, Error]]:
-        return await self._run(self._batch(operations, consistency))
+    async def batch(self, operations: Iterable[dict[str, Any]], consistency: Optional[str] = None,
+                    *, table: Optional[str] = None) -> list[Union[Item, Error]]:
+        """Up to 1,000 of Put, Get and Delete. Each has a result: an item, or an error that is returned, not raised."""
+        return await self._run(self._batch(table, operations, consistency))
 
-    async def items(self, prefix: str = "", values: bool = False) -> AsyncIterator[Item]:
+    async def items(self, prefix: str = "", values: bool = False, *, table: Optional[str] = None) -> AsyncIterator[Item]:
+        """All items whose keys begin with `prefix`, in no particular order. They have their values only with `values`."""
         cursor: Optional[str] = None
         while True:
-            page, cursor = await self._run(self._page(prefix, values, cursor))
+            page, cursor = await self._run(self._page(table, prefix, values, cursor))
             for item in page:
                 yield item
             if cursor is None:

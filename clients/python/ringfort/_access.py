@@ -1,0 +1,57 @@
+"""How a client reaches a cluster: URLs, authority and credential, from its arguments or else from the variables of the command line."""
+from __future__ import annotations
+
+import os
+import pathlib
+import re
+import ssl
+from collections.abc import Sequence
+from typing import Union
+
+Path = Union[str, "os.PathLike[str]"]
+
+
+def _variable(name: str) -> str | None:
+    return os.environ.get(f"RINGFORT_{name}") or None
+
+
+def url_list(urls: str | Sequence[str] | None) -> list[str]:
+    """Takes lists apart at commas and white space, and removes closing slashes."""
+    if urls is None:
+        urls = _variable("URL") or "https://127.0.0.1:7443"
+    found = re.findall(r"[^,\s]+", urls if isinstance(urls, str) else ",".join(map(str, urls)))
+    if not found or not all(re.match(r"(?i)https?://[^/]", url) for url in found):
+        raise ValueError("the URLs of nodes look like https://host:7443")  # not quoted: it may be a token in the wrong place
+    return [url.rstrip("/") for url in found]
+
+
+def _existing(what: str, path: Path) -> str:
+    """The errors of ssl do not name the file."""
+    expanded = os.path.expanduser(path)
+    if not os.path.exists(expanded):
+        raise FileNotFoundError(f"{what}: there is no file {expanded[:200]!r}" if "\n" not in expanded else f"{what} must be the path of a file")
+    return expanded
+
+
+def tls_context(ca: Path | None, cert: Path | None, key: Path | None, credential_from_environment: bool) -> ssl.SSLContext:
+    ca = _variable("CA") if ca is None else ca
+    context = ssl.create_default_context(cafile=_existing("ca", ca) if ca else None)
+    if credential_from_environment:
+        cert, key = _variable("CLIENT_CERT"), key or _variable("CLIENT_KEY")
+    if key and not cert:
+        raise ValueError("there is a client key, but no client certificate")
+    if cert:
+        context.load_cert_chain(_existing("client_cert", cert), _existing("client_key", key) if key else None)
+    return context
+
+
+def authorization(token: str | None, token_file: Path | None, from_environment: bool) -> dict[str, str]:
+    """A token from a file may have white space or a byte order mark around it. httpx would quote an invalid one in its error."""
+    if token is not None and token_file is not None:
+        raise ValueError("give a token or a token_file, not both")
+    if token_file is not None:
+        token = pathlib.Path(token_file).expanduser().read_text(encoding="utf-8", errors="replace")
+    token = ((_variable("TOKEN") if from_environment else token) or "").strip("\ufeff \t\r\n")
+    if not (token.isascii() and token.isprintable()):
+        raise ValueError("the token has a line break or another character that no token has")
+    return {"Authorization": f"Bearer {token}"} if token else {}

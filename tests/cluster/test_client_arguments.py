@@ -1,0 +1,136 @@
+"""Both clients with arguments as people pass them, and installed from a Git URL."""
+import asyncio
+import datetime
+import inspect
+import json
+import os
+import pathlib
+import shutil
+import subprocess
+
+import pytest
+from conftest import Cluster, patient
+from test_js_client import run as run_js
+from test_python_client import options, ringfort
+
+ROOT = pathlib.Path(__file__).parents[2]
+
+
+@pytest.fixture(scope="module")
+def site():
+    """Four nodes, and a table with one copy: its keys lie elsewhere than those of `default`."""
+    with Cluster(nodes=4, edit=patient) as cluster:
+        table = "version: 1\ntable: other\nreplication: {n: 1, write_quorum: 1, read_quorum: 1}\n"
+        assert cluster.nodes[0].request("PUT", "/admin/v1/tables/other", data=table).ok
+        cluster.cli("dev", "cert", "role", "admin")
+        yield cluster
+
+
+def variables(site):
+    return {"RINGFORT_URL": ", ".join(f"{node.url}/" for node in site.nodes), "RINGFORT_CA": str(site.dir / "ca.crt"), "RINGFORT_TOKEN": site.token + "\n"}
+
+
+@pytest.mark.parametrize("route", [False, True])
+def test_python_takes_a_table_for_each_call(site, route):
+    key = f"py-{route}"
+    with ringfort.Client(**options(site, route=route)) as store:
+        store.put(key, "ä", table="other")
+        assert store.get(key, "strong") is None and store.get(key, table="other").value == "ä".encode()
+        assert store.update(key, lambda old: old.decode() + "!", table="other").value == "ä!".encode()
+        assert next(store.watch(key, table="other")).value == "ä!".encode()
+        assert [item.key for item in store.items(key, table="other")] == [key]
+        found, absent = store.batch([store.Get(key), store.Get(key, table="default")], table="other")
+        assert found.value == "ä!".encode() and absent.status == 404
+        store.delete(key, table="other")
+        assert store.get(key, table="other") is None
+
+    async def later():
+        async with ringfort.AsyncClient(**options(site, route=route)) as store:
+            await store.batch([store.Put(key, "async", table="other")])
+            return [item.value async for item in store.items(key, values=True, table="other")], await store.get(key, "strong")
+    assert asyncio.run(later()) == ([b"async"], None)
+
+
+def test_python_arguments(site, monkeypatch):
+    for name, value in variables(site).items():
+        monkeypatch.setenv(name, value)
+    with ringfort.Client(timeout=datetime.timedelta(seconds=30)) as store:
+        for ttl, seconds in ((datetime.timedelta(hours=1), 3600), (90.0, 90), (datetime.timedelta(seconds=99.5), 100)):
+            item = store.put(bytearray(b"k"), memoryview(b"v"), ttl=ttl)
+            assert item.expires_at - item.timestamp == seconds * 1000
+        with pytest.raises(TypeError, match="not int"):
+            store.put("k", 5)
+        with pytest.raises(ringfort.Error, match="/key: a key has 1 to 2048 bytes"):
+            store.put("", "v")
+    monkeypatch.setenv("RINGFORT_TOKEN", "wrong")
+    for credential in ({"token_file": site.dir / "token"}, {"client_cert": site.dir / "role-admin.crt", "client_key": site.dir / "role-admin.key"}):
+        with ringfort.Client(site.nodes[0].url + "/", ca=site.dir / "ca.crt", **credential) as store:
+            assert store.get("k", "strong").value == b"v"
+    with pytest.raises(FileNotFoundError, match="none.crt"):
+        ringfort.Client(ca="none.crt")
+    with pytest.raises(ValueError, match="https://host:7443"):
+        ringfort.Client("localhost:7443")
+
+
+def test_python_has_docstrings():
+    for kind in (getattr(ringfort, name) for name in ringfort.__all__):
+        methods = [method for name, method in inspect.getmembers(kind, inspect.isfunction) if not name.startswith("_")]
+        assert [one for one in (kind, *methods) if not one.__doc__] == []
+
+
+@pytest.mark.parametrize("route", [False, True])
+def test_js_takes_a_table_for_each_call(site, route):
+    assert run_js(site, f"const key = 'js-{route}';" + """
+        const other = { table: "other" }, text = (item) => item.value.toString();
+        await store.put(key, "a", other);
+        show(await store.get(key, { consistency: "strong" }), text(await store.get(key, other)));
+        show(text(await store.update(key, (old) => `${old}b`, other)), text((await store.watch(key, other).next()).value));
+        for await (const item of store.items({ ...other, prefix: key, values: true })) show(text(item));
+        const [found, absent] = await store.batch([{ op: "get", key }, { op: "get", key, table: "default" }], other);
+        await store.delete(key, other);
+        show(text(found), absent.status, await store.get(key, other));""", route=route) == [None, "a", "ab", "ab", "ab", "ab", 404, None]
+
+
+def test_js_arguments(site):
+    script = f"""import {{ Client }} from {json.dumps(str(ROOT / "clients/js/ringfort.js"))};
+        const dir = {json.dumps(str(site.dir))}, store = new Client();
+        await store.put("js", new TextEncoder().encode("v").buffer, {{ tabel: "other" }});
+        for (const wrong of [["", "v"], ["k", 5], ["k", "v", {{ ifVersion: null }}]]) {{
+          await store.put(...wrong).catch((error) => console.log(error.message));
+        }}
+        store.close();
+        process.env.RINGFORT_TOKEN = "wrong";
+        const certificate = {{ clientCert: `${{dir}}/role-admin.crt`, clientKey: new URL(`file://${{dir}}/role-admin.key`) }};
+        for (const credential of [{{ tokenFile: `${{dir}}/token` }}, certificate]) {{
+          const other = new Client({{ ca: `${{dir}}/ca.crt`, ...credential }});
+          console.log((await other.get("js", {{ consistency: "strong" }})).value.toString());
+          other.close();
+        }}"""
+    done = subprocess.run(["node", "--input-type=module"], input=script, env={**os.environ, **variables(site)}, text=True,
+                          capture_output=True, timeout=120, check=False)
+    empty, number, null, *values = done.stdout.splitlines() or pytest.fail(done.stderr)
+    assert "/key: a key has 1 to 2048 bytes" in empty and "not number" in number and "ifVersion" in null and values == ["v", "v"]
+    assert 'put has no option "tabel"' in done.stderr
+
+
+def test_installed_from_git(site, tmp_path):
+    """Debian's packages stand in for the registry: pip, setuptools, wheel and httpx."""
+    repository, project = tmp_path / "ringfort", tmp_path / "project"
+    shutil.copytree(ROOT / "clients", repository / "clients", ignore=shutil.ignore_patterns("__pycache__", "build", "*.egg-info"))
+    shutil.copy(ROOT / "package.json", repository)
+    project.mkdir()
+    (project / "package.json").write_text("{}")
+    script = f"""
+        git -C {repository} init -q && git -C {repository} add . && git -C {repository} -c user.name=test -c user.email=test@example.com commit -qm test
+        /usr/bin/python3 -m venv --system-site-packages venv
+        venv/bin/pip install -q --no-index --no-build-isolation 'git+file://{repository}#subdirectory=clients/python'
+        npm install --silent --no-audit --no-update-notifier git+file://{repository}
+        rm -rf {repository}
+        venv/bin/python -c 'import ringfort; ringfort.Client().put("git", "both")'
+        node --input-type=module -e 'import {{ Client }} from "ringfort"; const store = new Client();
+            console.log(`${{(await store.get("git", {{ consistency: "strong" }})).value}}`); store.close()'
+    """
+    done = subprocess.run(["bash", "-ec", script], cwd=project, env={"PATH": os.environ["PATH"], "HOME": str(tmp_path), **variables(site)}, text=True,
+                          capture_output=True, timeout=300, check=False)
+    assert done.stdout == "both\n", done.stderr
+    assert json.loads((ROOT / "package.json").read_text())["version"] == json.loads((ROOT / "clients/js/package.json").read_text())["version"]
