@@ -206,6 +206,7 @@ static void put_fields(struct line *line, const char *format, va_list *args)
 /* ---- Recent lines ------------------------------------------------------------------------- */
 
 #define BEING_WRITTEN UINT64_MAX
+#define SERIES_GAP_S 60u
 
 /* A sequence lock: a reader copies the line, and then checks that `number` is still the same. */
 static struct kept_line {
@@ -334,19 +335,23 @@ static bool log_dropped(void)
     return true;
 }
 
-void rf_log(enum rf_log_level level, const char *event, const char *format, ...)
+/* @param nth line of its series; 1: there is no series */
+static void log_line(enum rf_log_level level, const char *event, uint64_t nth, const char *format,
+                     va_list *args)
 {
+    bool stands_out = (nth & (nth - 1)) == 0;
     bool prints = (int)level >= atomic_load_explicit(&level_now, memory_order_relaxed);
-    bool keeps = level >= RF_LOG_INFO && atomic_load(&first_number) != 0;
+    bool keeps = level >= RF_LOG_INFO && stands_out && atomic_load(&first_number) != 0;
     if (!prints && !keeps) {
         return;
     }
     struct line line = {.at = 0};
-    va_list     args;
     begin_line(&line, level, event);
-    va_start(args, format);
-    put_fields(&line, format, &args);
-    va_end(args);
+    put_fields(&line, format, args);
+    if (nth > 1 && stands_out) {
+        put(&line, " repeated=", strlen(" repeated="));
+        put_number(&line, nth, 10, 0);
+    }
     rf_text_sanitize(line.text, line.at);
     if (keeps) {
         keep_line(&line);
@@ -354,4 +359,27 @@ void rf_log(enum rf_log_level level, const char *event, const char *format, ...)
     if (prints && (!log_dropped() || !write_line(&line))) {
         atomic_fetch_add(&n_dropped, 1);
     }
+}
+
+void rf_log(enum rf_log_level level, const char *event, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    log_line(level, event, 1, format, &args);
+    va_end(args);
+}
+
+void rf_log_repeated(struct rf_log_series *series, enum rf_log_level level, const char *event,
+                     const char *format, ...)
+{
+    struct timespec now;
+    va_list         args;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    if (atomic_exchange(&series->last_s, (uint64_t)now.tv_sec) + SERIES_GAP_S <
+        (uint64_t)now.tv_sec) {
+        atomic_store(&series->n, 0);
+    }
+    va_start(args, format);
+    log_line(level, event, atomic_fetch_add(&series->n, 1) + 1, format, &args);
+    va_end(args);
 }

@@ -26,6 +26,16 @@ enum rf_log_level rf_log_level(void);
 /* "debug", "info", "warn" or "error". */
 const char *rf_log_level_name(enum rf_log_level level);
 
+/* Lines of one kind that follow each other within a minute. All zero is a new one; any thread may use it. */
+struct rf_log_series {
+    _Atomic uint64_t n, last_s;
+};
+
+/* As rf_log, for what may happen many times a second. All lines are printed, but only the 1st, 2nd, 4th and so on of a series are
+ * kept as recent lines, so that they do not push out the line with their cause. From the 2nd on, these end with `repeated=N`. */
+void rf_log_repeated(struct rf_log_series *series, enum rf_log_level level, const char *event,
+                     const char *format, ...) __attribute__((format(printf, 4, 5)));
+
 /* ---- Recent lines, for GET /admin/v1/events. No function takes a lock or waits. */
 
 #define RF_LOG_LINE_MAX 2048u /* bytes */

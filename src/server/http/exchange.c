@@ -723,18 +723,20 @@ static bool may_write(const struct rf_exchange *exchange)
 void rf_exchange_log_problem(const struct rf_exchange *exchange, enum rf_rc rc, const char *detail,
                              const char *id)
 {
-    uint16_t    status = rf_rc_http(rc);
-    const char *text = detail != NULL ? detail : rf_rc_text(rc);
-    bool        of_items = exchange->route != NULL && exchange->route->right == RF_RIGHT_ITEMS;
+    static struct rf_log_series series[RF_RC_COUNT]; /* of all threads, which share the events */
+    uint16_t                    status = rf_rc_http(rc);
+    const char                 *text = detail != NULL ? detail : rf_rc_text(rc);
+    bool of_items = exchange->route != NULL && exchange->route->right == RF_RIGHT_ITEMS;
     if (status == 500 || (status > 500 && of_items)) {
         struct rf_failure_log *log = &exchange->host->clients->failures[status != 500];
         uint64_t               second = rf_loop_now(&exchange->host->base.loop).mono_us / 1000000;
         log->n_logged = second == log->second ? log->n_logged : 0;
         log->second = second;
         if (log->n_logged < FAILURES_PER_S) {
-            rf_log(status == 500 ? RF_LOG_ERROR : RF_LOG_WARN, "request_failed",
-                   "request=%s status=%u code=%s left_out=%llu text=\"%s\"", id, status,
-                   rf_rc_code(rc), (unsigned long long)log->left_out, text);
+            rf_log_repeated(&series[rc], status == 500 ? RF_LOG_ERROR : RF_LOG_WARN,
+                            "request_failed",
+                            "request=%s status=%u code=%s left_out=%llu text=\"%s\"", id, status,
+                            rf_rc_code(rc), (unsigned long long)log->left_out, text);
             log->n_logged++;
             log->left_out = 0;
             return;
