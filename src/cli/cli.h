@@ -1,5 +1,5 @@
 /* The command line `ringfort`. One table of commands serves dispatch and help. Exit codes: 0 done, 1 failed, 2 not
- * found or configuration not valid, 3 several values, 64 used wrongly, 69 no server. */
+ * found or configuration not valid, 3 several values, 4 and 5 not healthy, 64 used wrongly, 69 no server. */
 #ifndef RF_CLI_CLI_H
 #define RF_CLI_CLI_H
 
@@ -15,6 +15,8 @@
 #define RF_EXIT_NOT_FOUND 2
 #define RF_EXIT_INVALID 2  /* of `config check`; ringfortd ends with the same code */
 #define RF_EXIT_SIBLINGS 3 /* of `get`: the key has several values */
+#define RF_EXIT_DEGRADED 4 /* of `health`: the cluster serves, and needs attention */
+#define RF_EXIT_OUTAGE 5   /* of `health`: requests fail */
 #define RF_EXIT_USAGE 64
 #define RF_EXIT_UNAVAILABLE 69
 
@@ -124,6 +126,8 @@ int rf_cmd_status(struct rf_cli *cli);
 int rf_cmd_clock_accept(struct rf_cli *cli);
 int rf_cmd_ring(struct rf_cli *cli);
 int rf_cmd_ring_locate(struct rf_cli *cli);
+/* cmd_health.c */
+int rf_cmd_health(struct rf_cli *cli);
 /* cmd_node.c */
 int rf_cmd_config_show(struct rf_cli *cli);
 int rf_cmd_table_stats(struct rf_cli *cli);

@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "cli/cli.h"
+#include "cli/health.h"
 
 static void print_scrub(json_t *scrub)
 {
@@ -91,17 +92,10 @@ static void print_repair(json_t *repair)
 /* Nothing when all is well. */
 static void print_topology(json_t *topology)
 {
-    size_t      i = 0;
-    json_t     *node = NULL;
     const char *state = rf_cli_text(topology, "state");
     if (strcmp(state, "idle") != 0) {
         printf("data: %s  ! `ringfort cluster status`\n\n",
                strcmp(state, "moving") == 0 ? "moves to other nodes" : "a change is planned");
-    }
-    json_array_foreach (json_object_get(topology, "missing"), i, node) {
-        printf("data: %s does not answer  ! if it is lost for good: `ringfort cluster replace %s "
-               "--with NODE`, or start it with an empty data directory\n\n",
-               json_string_value(node), json_string_value(node));
     }
 }
 
@@ -113,6 +107,11 @@ int rf_cmd_status(struct rf_cli *cli)
     int     code = rf_cli_ask_to_print(cli, "GET", "/admin/v1/status", &root);
     if (root == NULL) {
         return code;
+    }
+    json_t *health = json_object_get(root, "health"); /* release 0.1 has none */
+    if (health != NULL) {
+        rf_cli_print_health(health);
+        printf("\n");
     }
     printf("cluster %s (%s), seen by %s, which is %s\n\n", rf_cli_text(root, "cluster"),
            rf_cli_text(root, "cluster_id"), rf_cli_text(root, "node"), rf_cli_text(root, "state"));
@@ -130,15 +129,7 @@ int rf_cmd_status(struct rf_cli *cli)
         printf(
             "compaction: off  ! the number of files grows; set storage.compaction to on, and reload\n\n");
     }
-    printf("%-12s %-6s %-8s %-10s %-8s %-24s %-24s %s\n", "NODE", "ALIVE", "STATE", "STORAGE",
-           "RACK", "CLIENT", "PEER", "RELEASE");
-    json_array_foreach (json_object_get(root, "nodes"), i, item) {
-        printf("%-12s %-6s %-8s %-10s %-8s %-24s %-24s %s\n", rf_cli_text(item, "name"),
-               json_is_true(json_object_get(item, "alive")) ? "yes" : "no",
-               rf_cli_text(item, "state"), rf_cli_text(item, "storage"), rf_cli_text(item, "rack"),
-               rf_cli_text(item, "client"), rf_cli_text(item, "peer"),
-               rf_cli_text(item, "release"));
-    }
+    rf_cli_print_nodes(json_object_get(root, "nodes"));
     printf("\n%-16s %-3s %-3s %-3s %-16s %-18s %s\n", "TABLE", "N", "W", "R", "CONFLICT",
            "PLACEMENT", "COMPACTION");
     json_array_foreach (json_object_get(root, "tables"), i, item) {

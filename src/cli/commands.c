@@ -101,7 +101,10 @@ const struct rf_command rf_commands[] = {
      "end a token, on all nodes", "token revoke shop-1"},
 
     {"status", "", 0, 0, MONITORING, RF_ANY_NODE, "", rf_cmd_status,
-     "show the nodes and tables of the cluster", "status"},
+     "show whether the cluster is healthy, its nodes with their load, and its tables", "status"},
+    {"health", "", 0, 0, MONITORING, RF_ANY_NODE, "", rf_cmd_health,
+     "say whether the cluster is healthy, and what to do if not; the exit code is the verdict",
+     "health -o json"},
     {"events", "", 0, 0, MONITORING, RF_ONE_NODE, "", rf_cmd_events,
      "print what happens on a node, until Ctrl-C", "events"},
     {"hints", "", 0, 0, MONITORING, RF_ONE_NODE, "", rf_cmd_hints,

@@ -124,6 +124,7 @@ bool rf_message_check(const struct rf_message *message)
     case RF_MSG_RELEASE_ACK:
         return true;
     case RF_MSG_HELLO: /* for the host */
+    case RF_MSG_REPORT:
     default:
         return false;
     }

@@ -46,6 +46,7 @@ enum rf_message_kind {
     RF_MSG_RATE_ACK = 46,
     RF_MSG_RELEASE = 47, /* which release do you run, with which features? */
     RF_MSG_RELEASE_ACK = 48,
+    RF_MSG_REPORT = 49, /* for the host, without an answer: server/host/reports.h */
 };
 
 /* Modes of a WRITE that stores no row: RF_STORE_PREPARE, RF_STORE_ACCEPT or RF_STORE_RECALL is asked. */

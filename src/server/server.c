@@ -412,7 +412,8 @@ static int run_once(const char *config_path, const struct rf_process *process, e
 
 int rf_server_run(const char *config_path)
 {
-    struct rf_process process = {.began_us = rf_clock_now().mono_us};
+    struct rf_process process = {.began_us = rf_clock_now().mono_us,
+                                 .began_wall_ms = rf_clock_now().wall_ms};
     enum rf_end       end = RF_END_AGAIN;
     int               code = 0;
     if (!get_random(&process.number, sizeof(process.number))) {

@@ -79,7 +79,7 @@ def test_families(shared):
         families = scrape(node)
         assert len(families) >= 20
         for name, family in families.items():
-            assert name.startswith("ringfort_"), name
+            assert name.startswith(("ringfort_", "process_")), name
             assert family["samples"] or name in ("ringfort_operation_duration_seconds", "ringfort_client_refusals_total"), name
             assert (family["type"] == "counter") == name.endswith("_total"), f"{name} is a {family['type']}"
             assert all(value >= 0 for value in family["samples"].values()), name

@@ -177,6 +177,15 @@ static void on_gossip(struct rf_control *control, const struct rf_message *messa
     rf_gossip_message(control, message, &head);
 }
 
+static void on_map(struct rf_control *control, const struct rf_message *message)
+{
+    if (message->body.size != 0 && message->body.data[0] == RF_MAP_MOVE) {
+        rf_move_message(control, message);
+    } else {
+        rf_proposals_message(control, message);
+    }
+}
+
 static void on_message(struct rf_control *control, const struct rf_message *message)
 {
     bool silent = control->twin.silent && message->kind != RF_MSG_PROBE_ACK;
@@ -216,11 +225,7 @@ static void on_message(struct rf_control *control, const struct rf_message *mess
         break;
     case RF_MSG_MAP:
     case RF_MSG_MAP_ACK:
-        if (message->body.size != 0 && message->body.data[0] == RF_MAP_MOVE) {
-            rf_move_message(control, message);
-        } else {
-            rf_proposals_message(control, message);
-        }
+        on_map(control, message);
         break;
     case RF_MSG_RATE:
     case RF_MSG_RATE_ACK:
@@ -232,6 +237,7 @@ static void on_message(struct rf_control *control, const struct rf_message *mess
         rf_releases_message(control, message);
         break;
     case RF_MSG_HELLO:
+    case RF_MSG_REPORT:
     case RF_MSG_WRITE:
     case RF_MSG_UPDATE:
     case RF_MSG_UPDATE_ACK:

@@ -73,9 +73,23 @@ static const uint8_t of_snapshots[] = {
     "\"eta_seconds\":0,\"taken_at_ms\":1769903999000,\"files\":4,\"bytes\":1048576,\"rows\":9000," \
     "\"complete\":true,"                                                                           \
     "\"directory\":\"/var/lib/ringfort/snapshots/carts-20260131T235959Z\",\"errors\":[]}"
-#define NODE                                                                                                   \
-    "{\"name\":\"n2\",\"id\":\"5c83aa0000b7e11d\",\"state\":\"normal\",\"alive\":true,\"circuit_open\":false," \
-    "\"storage\":\"ok\",\"rack\":\"r1\",\"client\":\"10.0.0.2:7443\",\"peer\":\"10.0.0.2:7444\",\"release\":\"0.2.0\"}"
+#define NODE                                                                                                            \
+    "{\"name\":\"n2\",\"id\":\"5c83aa0000b7e11d\",\"state\":\"normal\",\"alive\":true,\"circuit_open\":false,"          \
+    "\"storage\":\"ok\",\"rack\":\"r1\",\"client\":\"10.0.0.2:7443\",\"peer\":\"10.0.0.2:7444\",\"release\":\"0.2.0\"," \
+    "\"figures\":{\"reads_per_second\":812.4,\"writes_per_second\":95.2,\"failures_per_second\":0.2,\"p50_us\":410,"    \
+    "\"p99_us\":2300,\"cpu\":0.31,\"memory_bytes\":412000000,\"data_bytes\":39000000000,"                               \
+    "\"disk_free_bytes\":58000000000,\"disk_total_bytes\":100000000000,\"uptime_seconds\":86400}}"
+#define HEALTH                                                                                            \
+    "{\"verdict\":\"degraded\",\"cluster\":\"prod\",\"seen_by\":\"n1\",\"nodes_up\":3,\"nodes_total\":4," \
+    "\"serves\":{\"read\":true,\"strong\":true,\"write\":true},"                                          \
+    "\"problems\":[{\"code\":\"node_down\",\"severity\":\"warning\",\"text\":\"n3 is down\","             \
+    "\"advice\":\"Start n3 again.\",\"nodes\":[\"n3\"],\"tables\":[]}],"                                  \
+    "\"affected_tables\":[{\"name\":\"carts\",\"verdict\":\"degraded\",\"missing_a_replica\":0.7512,"     \
+    "\"failing\":{\"read\":0,\"strong\":0,\"write\":0}}]}"
+#define HISTORY                                                                                                \
+    "{\"step_ms\":5000,\"at_ms\":[1713400000000,1713400005000],\"reads_per_second\":[812,0],"                  \
+    "\"writes_per_second\":[95,0],\"failures_per_second\":[1,0],\"p50_us\":[410,null],\"p99_us\":[2300,null]," \
+    "\"cpu\":[1,0.002],\"disk_used\":[0.42,0.42]}"
 #define COMPACTION(state)                                                                          \
     "{\"id\":\"1\",\"state\":\"" state "\",\"began_at_ms\":1713400000000,"                         \
     "\"progress\":{\"done\":4,\"total\":16,\"unit\":\"partitions\"},\"rate\":0.5,\"eta_seconds\":24,\"errors\":[]}"
@@ -181,13 +195,31 @@ static const struct rf_route list[] = {
 
     {RF_HTTP_GET, "/admin/v1/status", RF_RIGHT_MONITOR, RF_CLASS_SMALL, JSON, rf_api_status,
      .summary = "What this node knows of itself and the cluster",
-     .answer =
-         "{\"node\":\"n1\",\"release\":\"0.2.0\",\"state\":\"ready\",\"scrub\":{\"ended_ms\":1713400000000}}"},
+     .answer = "{\"node\":\"n1\",\"release\":\"0.2.0\",\"state\":\"ready\",\"health\":" HEALTH
+               ",\"scrub\":{\"ended_ms\":1713400000000}}"},
+    {RF_HTTP_GET, "/admin/v1/health", RF_RIGHT_MONITOR, RF_CLASS_SMALL, JSON, rf_api_health_verdict,
+     .summary = "The verdict about the whole cluster",
+     .text =
+         "The status is 200 whatever the `verdict` is: `healthy`, `degraded` or `unavailable`. The numbers of "
+         "`affected_tables` are shares of the table's keys, from 0 to 1.",
+     .answer = HEALTH},
+    {RF_HTTP_GET, "/admin/v1/history", RF_RIGHT_MONITOR, RF_CLASS_SMALL, JSON, rf_api_history,
+     .summary = "The load of the cluster in the last hour",
+     .text =
+         "Each list has a value for each time of `at_ms`, or null where it is not known. Rates are sums over the nodes; "
+         "the other values are those of the node with the highest one. The history begins with the start of this node.",
+     .answer = HISTORY},
     {RF_HTTP_GET, "/admin/v1/nodes", RF_RIGHT_MONITOR, RF_CLASS_SMALL, JSON, rf_api_node_list,
      .summary = "The members of the cluster, as this node sees them",
+     .text =
+         "A member that is down or runs release 0.1 has no `figures`. Rates and latencies are those of five seconds, "
+         "and the latencies are null when there was no request. `cpu` counts processors.",
      .answer = "{\"nodes\":[" NODE "]}"},
     {RF_HTTP_GET, "/admin/v1/nodes/{name}", RF_RIGHT_MONITOR, RF_CLASS_SMALL, JSON, rf_api_node_get,
      .summary = "One member, as this node sees it", .answer = NODE, .errors = of_node},
+    {RF_HTTP_GET, "/admin/v1/nodes/{name}/history", RF_RIGHT_MONITOR, RF_CLASS_SMALL, JSON,
+     rf_api_node_history, .summary = "The load of one member in the last hour", .answer = HISTORY,
+     .errors = of_node},
     {RF_HTTP_GET, "/admin/v1/plugins", RF_RIGHT_MONITOR, RF_CLASS_SMALL, JSON, rf_api_plugin_list,
      .summary = "The plugins of this node, and their failures in each table",
      .answer =
@@ -210,7 +242,8 @@ static const struct rf_route list[] = {
     {RF_HTTP_GET, "/admin/v1/events", RF_RIGHT_ADMIN, RF_CLASS_SMALL, RF_EVENTS_MEDIA,
      rf_events_begin, .summary = "Follow what happens on this node, as server-sent events",
      .text =
-         "Each event is a line of the log, of level info or above, whatever `log.level` is. The node keeps the last 256. A "
+         "Each event is a line of the log, of level info or above, whatever `log.level` is. The node keeps the last 256. "
+         "Of a run of `request_failed` with one code, only the 1st, 2nd, 4th, 8th and so on are events. A "
          "client that is further behind gets an event of the type `missed`. The answer ends when the node stops, or when a "
          "right is taken from any client: then ask again with `Last-Event-ID`.",
      .headers = "Last-Event-ID",

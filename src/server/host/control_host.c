@@ -62,6 +62,13 @@ static void mail_frame(struct rf_control_host *host, uint32_t to, enum rf_mail_k
     }
 }
 
+void rf_control_host_send(struct rf_control_host *host, uint64_t node,
+                          const struct rf_message *message)
+{
+    struct rf_effect effect = {.kind = RF_FX_SEND, .node = node, .as.message = *message};
+    mail_frame(host, rf_link_thread(host->base.server, node), RF_MAIL_SEND, &effect);
+}
+
 static void send_to_address(struct rf_control_host *host, struct rf_effect *effect)
 {
     uint64_t hash = rf_hash64(rf_slice_str(effect->text), 0);
@@ -148,6 +155,9 @@ static void publish(struct rf_control_host *host)
         return;
     }
     rf_assert(view->n_tables == host->n_tables);
+    if (host->view == NULL) {
+        rf_reports_begin(host);
+    }
     disable_placements(host, view);
     rf_server_restored_view(&host->base, host->view, view);
     atomic_store(&server->cluster, rf_control_cluster(host->control));
@@ -510,6 +520,10 @@ static void on_mail(struct rf_thread *thread, struct rf_mail *mail)
     } else if (!rf_event_from_frame(mail->as.frame.blob, mail->as.frame.node, mail->as.frame.name,
                                     mail->as.frame.link, &event)) {
         return;
+    } else if (event.as.message.kind == RF_MSG_REPORT) {
+        rf_reports_take(host, &event.as.message);
+        rf_blob_drop(event.as.message.row.blob);
+        return;
     }
     rf_control_host_event(host, &event);
 }
@@ -613,7 +627,10 @@ static void on_watch(uv_timer_t *timer)
     rf_quarantine_ready();
     rf_quarantine_save();
     rf_hooks_pause(host->base.server->catalog.hooks, rf_engine_disk(host->base.server->engine).low);
-    rf_repairs_tick(host);
+    struct rf_histogram latencies = {0};
+    rf_shard_host_take_latencies(host->base.server, &latencies);
+    rf_repairs_tick(host, &latencies);
+    rf_reports_tick(host, &latencies);
     log_forgotten(host);
     rf_topology_watch(host);
     if (host->view_missing) {
@@ -731,6 +748,7 @@ struct rf_result rf_control_host_init(struct rf_control_host *host, struct rf_se
 {
     snprintf(ret_why, 256, "out of memory");
     RF_TRY(rf_thread_init(&host->base, server, server->n_shards));
+    RF_TRY(rf_reports_init(&host->reports));
     host->base.on_mail = on_mail;
     host->base.on_timer = on_timer;
     host->effects = RF_NEW_ARRAY(struct rf_effect, EFFECTS_MAX);
@@ -792,6 +810,7 @@ void rf_control_host_fini(struct rf_control_host *host)
     rf_thread_fini(&host->base);
     rf_control_free(host->control);
     rf_seed_names_fini(host);
+    rf_reports_fini(&host->reports);
     rf_mem_free(host->effects);
     rf_mem_free(host->tables);
     rf_mem_free(host->files);

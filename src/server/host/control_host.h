@@ -3,6 +3,7 @@
 #define RF_SERVER_HOST_CONTROL_HOST_H
 
 #include "server/host/repairs.h"
+#include "server/host/reports.h"
 #include "server/host/seed_names.h"
 #include "server/host/server.h"
 #include "server/host/topology.h"
@@ -12,6 +13,7 @@ struct rf_control_host {
     struct rf_control    *control;
     struct rf_seed_names  seed_names;
     struct rf_repairs     repairs;
+    struct rf_reports     reports;
     struct rf_topology    topology;
     struct rf_event_queue queue;
     struct rf_effect     *effects;
@@ -43,6 +45,9 @@ RF_CHECKED struct rf_result rf_control_host_init(struct rf_control_host *host,
                                                  struct rf_server *server, char ret_why[256]);
 /* Hands the machine an event and carries out what it wants. Thread: control. */
 void rf_control_host_event(struct rf_control_host *host, struct rf_event *event);
+/* Sends a message of the host, which is borrowed. It may be lost. Thread: control. */
+void rf_control_host_send(struct rf_control_host *host, uint64_t node,
+                          const struct rf_message *message);
 /* Name of a member; "?" when there is none with that id. Borrowed until the next event. Thread: control. */
 const char *rf_control_host_name(const struct rf_control_host *host, uint64_t node);
 /* Runs the control thread on the calling (main) thread, until the server has stopped. */

@@ -178,14 +178,12 @@ void rf_repairs_configure(struct rf_control_host *host, const struct rf_node_con
     configure_machine(host);
 }
 
-static void yield_to_clients(struct rf_control_host *host)
+static void yield_to_clients(struct rf_control_host *host, const struct rf_histogram *latencies)
 {
-    struct rf_repairs  *repairs = &host->repairs;
-    struct rf_histogram latencies = {0};
-    uint64_t            bytes = rf_control_stats(host->control).paced_bytes;
-    uint64_t            rate = repairs->throttle.rate;
-    rf_shard_host_take_latencies(host->base.server, &latencies);
-    rf_throttle_update(&repairs->throttle, &latencies, bytes - repairs->paced_bytes);
+    struct rf_repairs *repairs = &host->repairs;
+    uint64_t           bytes = rf_control_stats(host->control).paced_bytes;
+    uint64_t           rate = repairs->throttle.rate;
+    rf_throttle_update(&repairs->throttle, latencies, bytes - repairs->paced_bytes);
     repairs->paced_bytes = bytes;
     if (repairs->throttle.rate != rate) {
         configure_machine(host);
@@ -273,7 +271,7 @@ static void log_blocked(struct rf_control_host *host)
     rf_mem_free(partners);
 }
 
-void rf_repairs_tick(struct rf_control_host *host)
+void rf_repairs_tick(struct rf_control_host *host, const struct rf_histogram *latencies)
 {
     struct rf_repair_job *job = running(&host->repairs);
     if (host->stopping) {
@@ -281,6 +279,6 @@ void rf_repairs_tick(struct rf_control_host *host)
     } else if (job != NULL) {
         watch_job(host, job);
     }
-    yield_to_clients(host);
+    yield_to_clients(host, latencies);
     log_blocked(host);
 }

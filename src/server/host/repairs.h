@@ -78,7 +78,7 @@ uint32_t rf_repairs_partners(const struct rf_control_host *host,
                              struct rf_repair_partner    **ret_partners);
 
 /* Notices the end of jobs, adjusts the rate to the latencies of clients, and logs the nodes that block deletes. To be called
- * every second. */
-void rf_repairs_tick(struct rf_control_host *host);
+ * every second. @param latencies of clients since the last call */
+void rf_repairs_tick(struct rf_control_host *host, const struct rf_histogram *latencies);
 
 #endif

@@ -63,6 +63,7 @@ enum rf_end {
 struct rf_process {
     uint64_t number; /* random */
     uint64_t began_us;
+    uint64_t began_wall_ms;
 };
 
 struct rf_server {

@@ -534,6 +534,7 @@ void rf_shard_host_publish_stats(struct rf_shard_host *host)
         .job_rests = atomic_load(&host->background.rests),
         .merges_off = host->background.merges_off,
         .hint_bytes = rf_store_table_bytes(host->store, RF_TABLE_HINTS),
+        .published_us = rf_clock_now().mono_us,
     };
     host->base.server->client_ops->count(host, &stats);
     uv_mutex_lock(&host->published_lock);

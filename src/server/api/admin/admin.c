@@ -4,8 +4,10 @@
 #include "base/assert.h"
 #include "http/json.h"
 #include "io/clock.h"
+#include "plugins/call/conflict.h"
 #include "server/api/admin/admin.h"
 #include "server/api/admin/plugins.h"
+#include "server/api/admin/verdict.h"
 #include "server/api/item_request.h"
 #include "server/api/table_lookup.h"
 #include "server/host/control_host.h"
@@ -26,7 +28,8 @@ const char *rf_api_member_state(uint8_t state)
     return names[state];
 }
 
-static void put_node(struct rf_buf *body, struct rf_shard_host *host, uint16_t m)
+/* @param figures not in the ring, which every client may read */
+static void put_node(struct rf_buf *body, struct rf_shard_host *host, uint16_t m, bool figures)
 {
     rf_assert(m < rf_shard_view(host->shard)->ring->n_members);
     const struct rf_member *member = &rf_shard_view(host->shard)->ring->members[m];
@@ -47,15 +50,18 @@ static void put_node(struct rf_buf *body, struct rf_shard_host *host, uint16_t m
     if (rf_releases_find(host->releases, member->node, release)) {
         rf_json_text(body, "release", release);
     }
+    if (figures) {
+        rf_api_put_figures(body, host, m);
+    }
     rf_json_close(body, "}");
 }
 
-static void put_nodes(struct rf_buf *body, struct rf_shard_host *host)
+static void put_nodes(struct rf_buf *body, struct rf_shard_host *host, bool figures)
 {
     const struct rf_view *view = rf_shard_view(host->shard);
     rf_json_open(body, "nodes", "[");
     for (uint16_t m = 0; view != NULL && m < view->ring->n_members; m++) {
-        put_node(body, host, m);
+        put_node(body, host, m, figures);
     }
     rf_json_close(body, "]");
 }
@@ -64,7 +70,7 @@ void rf_api_node_list(struct rf_exchange *exchange)
 {
     struct rf_buf body = {0};
     rf_json_open(&body, NULL, "{");
-    put_nodes(&body, exchange->host);
+    put_nodes(&body, exchange->host, true);
     rf_json_close(&body, "}");
     rf_exchange_json(exchange, 200, &body);
 }
@@ -75,7 +81,7 @@ void rf_api_node_get(struct rf_exchange *exchange)
     struct rf_buf         body = {0};
     for (uint16_t m = 0; view != NULL && m < view->ring->n_members; m++) {
         if (rf_slice_is(exchange->captured[0], view->ring->members[m].name)) {
-            put_node(&body, exchange->host, m);
+            put_node(&body, exchange->host, m, true);
             rf_exchange_json(exchange, 200, &body);
             return;
         }
@@ -101,6 +107,17 @@ static bool is_misplaced(const struct rf_shard_host *host, const char *name)
     return table != NULL && table->misplaced;
 }
 
+/* What becomes of concurrent writes, which tells a client how to change an item: by condition, by context, or by operation. */
+static const char *concurrent_writes_of(const struct rf_server_table *table)
+{
+    if (!table->view.keeps_siblings) {
+        return "latest";
+    }
+    return table->policy.conflict != NULL && rf_conflict_merges(table->policy.conflict)
+               ? "merged"
+               : "siblings";
+}
+
 static void put_tables(struct rf_buf *body, struct rf_shard_host *host)
 {
     struct rf_server *server = host->base.server;
@@ -118,6 +135,7 @@ static void put_tables(struct rf_buf *body, struct rf_shard_host *host)
         rf_json_u64(body, "write_quorum", (uint64_t)table->config.write_quorum);
         rf_json_u64(body, "read_quorum", (uint64_t)table->config.read_quorum);
         rf_json_text(body, "conflict", table->config.conflict.plugin);
+        rf_json_text(body, "concurrent_writes", concurrent_writes_of(table));
         rf_json_text(body, "placement", table->config.placement.plugin);
         rf_json_text(body, "compaction", table->config.compaction.plugin);
         put_durability(body, policy);
@@ -203,6 +221,7 @@ static void answer_status(struct rf_exchange *exchange)
     rf_json_hex(&body, "cluster_id", atomic_load(&server->cluster));
     rf_json_hex(&body, "ring_digest", view == NULL ? 0 : view->ring->digest);
     rf_json_text(&body, "state", reason.word == NULL ? "ready" : reason.word);
+    rf_verdict_put_json(&body, "health", host);
     rf_json_u64(&body, "generation", rf_engine_generation(server->engine));
     rf_json_u64(&body, "uptime_ms", rf_clock_now().mono_us / 1000 - server->started_ms);
     put_disk(&body, server->engine);
@@ -210,7 +229,7 @@ static void answer_status(struct rf_exchange *exchange)
     put_clock(&body, server);
     put_certificate(&body, server);
     rf_json_text(&body, "compaction", host->background.merges_off ? "off" : "on");
-    put_nodes(&body, host);
+    put_nodes(&body, host, true);
     put_tables(&body, host);
     rf_api_put_plugins(&body, server);
     rf_api_add_repairs(exchange, &body, false, finish_status);
@@ -303,7 +322,7 @@ void rf_api_ring(struct rf_exchange *exchange)
     rf_json_hex(&body, "digest", view->ring->digest);
     rf_json_hex(&body, "hash_seed", view->ring->seed);
     rf_json_text(&body, "hash", "xxh3-64");
-    put_nodes(&body, exchange->host);
+    put_nodes(&body, exchange->host, false);
     put_tokens(&body, view->ring);
     if (table != NULL) {
         put_replicas(&body, view->ring, table);

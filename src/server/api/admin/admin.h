@@ -9,6 +9,7 @@
 void rf_api_health_live(struct rf_exchange *exchange);
 void rf_api_health_ready(struct rf_exchange *exchange);
 void rf_api_health_cluster(struct rf_exchange *exchange);
+void rf_api_health_verdict(struct rf_exchange *exchange);
 /* Why the node should get no requests: a word for programs, and a sentence with what to do. */
 struct rf_not_ready {
     const char *word, *text; /* NULL: it is ready */
@@ -26,6 +27,16 @@ void        rf_api_node_get(struct rf_exchange *exchange);
 void        rf_api_hints(struct rf_exchange *exchange);
 void        rf_api_drain(struct rf_exchange *exchange);
 void        rf_api_clock_accept(struct rf_exchange *exchange);
+
+/* load.c */
+/* Appends the member "figures" of the view's member `m`, if it is alive and has reported them. */
+void rf_api_put_figures(struct rf_buf *body, struct rf_shard_host *host, uint16_t m);
+void rf_api_history(struct rf_exchange *exchange);
+void rf_api_node_history(struct rf_exchange *exchange);
+
+/* process.c */
+/* Appends the metrics process_…. Thread: control, because it takes time for each open connection. */
+void rf_api_put_process_metrics(struct rf_buf *body, const struct rf_server *server);
 
 /* settings.c */
 void rf_api_config(struct rf_exchange *exchange);

@@ -2,7 +2,8 @@
 #include "base/assert.h"
 #include "http/json.h"
 #include "server/api/admin/admin.h"
-#include "server/api/admin/plugins.h"
+#include "server/api/admin/verdict.h"
+#include "server/catalog/degraded.h"
 #include "server/host/reload.h"
 #include "server/http/relay.h"
 
@@ -117,7 +118,7 @@ static const char *cluster_problem(struct rf_shard_host *host, struct rf_slice w
         return bad_clock(host->base.server).word;
     }
     bool merging;
-    (void)rf_api_count_degraded(host->base.server, &merging);
+    (void)rf_catalog_count_degraded(&host->base.server->catalog, &merging);
     *ret_elsewhere =
         count_usable_tables(view) < rf_catalog_count(&host->base.server->catalog) || merging;
     if (*ret_elsewhere) {
@@ -173,6 +174,13 @@ void rf_api_health_cluster(struct rf_exchange *exchange)
     rf_buf_fini(&what);
 }
 
+void rf_api_health_verdict(struct rf_exchange *exchange)
+{
+    struct rf_buf body = {0};
+    rf_verdict_put_json(&body, NULL, exchange->host);
+    rf_exchange_json(exchange, 200, &body);
+}
+
 void rf_api_health_live(struct rf_exchange *exchange)
 {
     struct rf_buf body = {0};
@@ -187,7 +195,7 @@ void rf_api_health_ready(struct rf_exchange *exchange)
     struct rf_not_ready reason = rf_api_not_ready(exchange->host);
     struct rf_buf       body = {0};
     bool                merging;
-    uint32_t            degraded = rf_api_count_degraded(exchange->host->base.server, &merging);
+    uint32_t degraded = rf_catalog_count_degraded(&exchange->host->base.server->catalog, &merging);
     rf_json_open(&body, NULL, "{");
     rf_json_text(&body, "status", reason.word == NULL ? "ready" : "not_ready");
     if (reason.word != NULL) {

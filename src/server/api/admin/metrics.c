@@ -9,6 +9,7 @@
 #include "server/host/control_host.h"
 #include "server/host/reload.h"
 #include "server/api/admin/plugins.h"
+#include "server/api/admin/verdict.h"
 
 static void family(struct rf_buf *body, const char *name, const char *type, const char *help)
 {
@@ -554,6 +555,7 @@ static void answer_metrics(struct rf_exchange *exchange)
     family(&body, "ringfort_build_info", "gauge", "Always 1; the label is this node's release.");
     rf_buf_append_str(&body, "ringfort_build_info{version=\"" RF_VERSION "\"} 1\n");
     put_cluster(&body, exchange->host, stats.store.expired_hints);
+    rf_verdict_put_metrics(&body, exchange->host);
     put_requests(&body, &stats);
     put_usage(&body, exchange->host->base.server);
     put_refusals(&body, exchange->host->base.server);

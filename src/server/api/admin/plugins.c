@@ -5,7 +5,6 @@
 
 #include "base/mem.h"
 #include "http/json.h"
-#include "plugins/call/conflict.h"
 #include "plugins/call/quarantine.h"
 #include "server/host/control_host.h"
 
@@ -54,24 +53,6 @@ bool rf_api_plugin_problem(const struct rf_server_table *table, char ret_text[51
         }
     }
     return table->lacks[0] != 0;
-}
-
-uint32_t rf_api_count_degraded(const struct rf_server *server, bool *ret_merging)
-{
-    uint32_t n = 0;
-    *ret_merging = false;
-    const struct rf_server_table *table = NULL;
-    for (uint32_t at = 0; (table = rf_table_slots_next(&server->catalog.tables, &at)) != NULL;) {
-        bool degraded = table->lacks[0] != 0 || table->problem[0] != 0;
-        for (uint32_t k = 0; k < KINDS; k++) {
-            const struct rf_plugin_use *use = use_of(table, k);
-            bool                        off = use != NULL && atomic_load(&use->off) != 0;
-            degraded = degraded || off;
-            *ret_merging = *ret_merging || (off && k == CONFLICT && rf_conflict_merges(use));
-        }
-        n += degraded;
-    }
-    return n;
 }
 
 static void put_use(struct rf_buf *body, const struct rf_plugin_use *use)

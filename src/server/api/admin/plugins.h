@@ -11,8 +11,4 @@ void rf_api_put_plugins(struct rf_buf *body, const struct rf_server *server);
 void rf_api_put_plugin_metrics(struct rf_buf *body, const struct rf_server *server);
 void rf_api_put_hook_metrics(struct rf_buf *body, const struct rf_server *server);
 
-/* Tables that work in a degraded way, because one of their plugins is missing, another one than before, or switched off.
- * *ret_merging: does a merging plugin that is switched off belong to these? */
-uint32_t rf_api_count_degraded(const struct rf_server *server, bool *ret_merging);
-
 #endif

@@ -483,6 +483,7 @@ static enum rf_rc write_metrics(struct rf_control_host *host, struct repair_ask 
     struct rf_repair_partner *partners = NULL;
     uint32_t                  n = rf_repairs_partners(host, &partners);
     char                      line[160];
+    rf_api_put_process_metrics(&ask->body, host->base.server);
     rf_topology_put_metrics(host, &ask->body);
     put_sums(&ask->body, host);
     put_levels(&ask->body, host);

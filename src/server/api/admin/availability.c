@@ -1,0 +1,56 @@
+#include "server/api/admin/availability.h"
+
+#define ABLE (RF_ANSWERS_READS | RF_TAKES_WRITES)
+
+static uint32_t count_able(const uint16_t *replicas, uint32_t n, const uint8_t *abilities,
+                           uint8_t ability)
+{
+    uint32_t able = 0;
+    for (uint32_t r = 0; r < n; r++) {
+        able += (abilities[replicas[r]] & ability) != 0;
+    }
+    return able;
+}
+
+/* While owners change, strong reads and writes need a quorum of those before and one of those after. */
+static void add_range(struct rf_availability *sum, const struct rf_table *table, uint32_t position,
+                      const uint8_t *abilities, double share)
+{
+    bool lost[RF_OUTAGES] = {false};
+    for (uint32_t group = 0; group < (table->next == NULL ? 1U : 2U); group++) {
+        uint32_t        n = group == 0 ? table->n_placed : table->n_next;
+        const uint16_t *row = (group == 0 ? table->replicas : table->next) + (size_t)position * n;
+        uint32_t        readers = count_able(row, n, abilities, RF_ANSWERS_READS);
+        uint32_t        writers = count_able(row, n, abilities, RF_TAKES_WRITES);
+        lost[RF_OUTAGE_READ] |= group == 0 && readers == 0;
+        lost[RF_OUTAGE_STRONG] |= readers < rf_read_quorum(table, group);
+        lost[RF_OUTAGE_WRITE] |= writers < rf_write_quorum(table, group);
+        lost[RF_OUTAGE_COPY] |= writers < n;
+    }
+    for (uint32_t l = 0; l < RF_OUTAGES; l++) {
+        sum->lost[l] += lost[l] ? share : 0;
+    }
+}
+
+struct rf_availability rf_availability_of(const struct rf_view *view, const struct rf_table *table,
+                                          const uint8_t *abilities)
+{
+    const struct rf_ring  *ring = view->ring;
+    struct rf_availability sum = {{0}};
+    bool                   all_able = true;
+    if (table->replicas == NULL) {
+        return sum;
+    }
+    for (uint32_t m = 0; m < ring->n_members; m++) {
+        all_able = all_able && (abilities[m] == ABLE || ring->members[m].state == RF_MEMBER_LEFT);
+    }
+    if (all_able || ring->n_tokens == 1) { /* one range stands for all */
+        add_range(&sum, table, 0, abilities, 1);
+        return sum;
+    }
+    for (uint32_t i = 0; i < ring->n_tokens; i++) {
+        uint64_t width = ring->tokens[i] - ring->tokens[i == 0 ? ring->n_tokens - 1 : i - 1];
+        add_range(&sum, table, i, abilities, (double)width / 0x1p64);
+    }
+    return sum;
+}

@@ -1,0 +1,30 @@
+/* Which keys of a table an outage affects. It follows the table's replicas range by range, so two dead nodes of one rack are less
+ * of an outage than two of different racks. Thread: any. Blocks: no. */
+#ifndef RF_SERVER_API_ADMIN_AVAILABILITY_H
+#define RF_SERVER_API_ADMIN_AVAILABILITY_H
+
+#include "ring/view.h"
+
+/* What a member does as a replica. */
+#define RF_ANSWERS_READS 1u
+#define RF_TAKES_WRITES 2u
+
+enum rf_outage {
+    RF_OUTAGE_READ,   /* eventual reads fail */
+    RF_OUTAGE_STRONG, /* strong reads fail */
+    RF_OUTAGE_WRITE,  /* writes fail */
+    RF_OUTAGE_COPY,   /* a replica is missing, or takes no writes */
+    RF_OUTAGES,
+};
+
+/* Shares of all keys, from 0 to 1. */
+struct rf_availability {
+    double lost[RF_OUTAGES];
+};
+
+/* All 0 for a table without replicas: this node cannot place it, and does not know.
+ * @param abilities RF_ANSWERS_READS and RF_TAKES_WRITES, for each member of the view */
+struct rf_availability rf_availability_of(const struct rf_view *view, const struct rf_table *table,
+                                          const uint8_t *abilities);
+
+#endif

@@ -1,0 +1,406 @@
+#include "server/api/admin/verdict.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "http/json.h"
+#include "server/api/admin/admin.h"
+#include "server/api/admin/availability.h"
+#include "server/host/control_host.h"
+
+#define NAMED_MAX 5u /* nodes or tables in a sentence */
+
+/* What this node sees of a member, above the alarms that the member reports. */
+#define DOWN (UINT64_C(1) << 32)
+#define SILENT (UINT64_C(1) << 33)
+#define FULL (UINT64_C(1) << 34)
+#define READ_ONLY (UINT64_C(1) << 35)
+#define BEHIND (UINT64_C(1) << 36)
+
+/* The worst first. In `advice`, commands stand between backticks, and @ stands for the first of the nodes. */
+static const struct trouble {
+    uint64_t    bit;
+    const char *code, *of_one, *of_many, *advice;
+} troubles[] = {
+    {DOWN, "node_down", "is down", "are down",
+     "Start @ again. If its disk is lost, start it with an empty data directory. If the machine is "
+     "lost, run `ringfort cluster replace @ --with NODE` and `ringfort cluster commit`."},
+    {SILENT, "node_silent", "leaves requests unanswered", "leave requests unanswered",
+     "Restart @, or see why its disk hangs."},
+    {READ_ONLY, "disk_failed", "cannot write to its disk", "cannot write to their disks",
+     "Check the disk, then restart @."},
+    {FULL, "disk_full", "has a full disk", "have full disks",
+     "Add space, or delete items and run `ringfort compaction start` on @."},
+    {RF_ALARM_CLOCK, "clock_off", "has a wrong clock", "have wrong clocks",
+     "@ refuses writes until its clock agrees with those of the others."},
+    {RF_ALARM_DAMAGED, "data_damaged", "has lost data", "have lost data",
+     "@ copies the rows from the other replicas. If this lasts, see `ringfort repair status` there."},
+    {RF_ALARM_PLUGIN, "plugin_problem", "has a table whose plugin is missing or switched off",
+     "have tables whose plugins are missing or switched off",
+     "`ringfort status` on @ names the table and the cause."},
+    {RF_ALARM_CHANGE_STUCK, "change_stuck", "waits for a change of owners that cannot end",
+     "wait for a change of owners that cannot end", "`ringfort cluster status` says what to do."},
+    {RF_ALARM_DISK_LOW, "disk_low", "has little free disk space", "have little free disk space",
+     "Make room or add space before @ refuses new values."},
+    {RF_ALARM_CERTIFICATE, "certificate_expires", "has a certificate that expires within 30 days",
+     "have certificates that expire within 30 days",
+     "Run `ringfort cert renew`. `ringfort status` on @ names the file."},
+    {BEHIND, "catching_up", "is catching up", "are catching up",
+     "@ was away, and gets what it has missed. Wait until that is done."},
+    {RF_ALARM_STOPPING, "node_stopping", "is stopping", "are stopping",
+     "Wait until @ is back before you stop another node."},
+    {RF_ALARM_HOOK_BEHIND, "hook_behind", "has a hook that is more than a minute behind",
+     "have hooks that are more than a minute behind", "See `ringfort plugin ls` and the log on @."},
+    {RF_ALARM_TOMBSTONES, "tombstones_blocked", "keeps deleted items on disk for an absent node",
+     "keep deleted items on disk for an absent node",
+     "`ringfort status` on @ names that node. Start it again, or replace it."},
+    {RF_ALARM_REPAIR_OFF, "repair_off", "does not compare its replicas",
+     "do not compare their replicas",
+     "Run `ringfort repair resume` on @, or set `repair.interval`."},
+    {RF_ALARM_COMPACTION_OFF, "compaction_off", "has compaction switched off",
+     "have compaction switched off",
+     "Set `storage.compaction: on` on @, and run `ringfort config reload`."},
+};
+#define N_TROUBLES (sizeof(troubles) / sizeof(troubles[0]))
+
+static const struct request_kind {
+    const char *name, *code, *words;
+} kinds[RF_OUTAGE_COPY] = {
+    [RF_OUTAGE_READ] = {"read", "reads_fail", "Eventual reads"},
+    [RF_OUTAGE_STRONG] = {"strong", "strong_reads_fail", "Strong reads"},
+    [RF_OUTAGE_WRITE] = {"write", "writes_fail", "Writes"},
+};
+
+enum level { HEALTHY, DEGRADED, UNAVAILABLE };
+
+struct verdict {
+    const struct rf_view   *view; /* NULL: the node has none yet */
+    uint32_t                n_members, n_tables;
+    uint64_t               *troubles;          /* by member */
+    struct rf_availability *tables;            /* by table */
+    struct rf_not_ready     cut_off;           /* why this node cannot speak for the cluster */
+    uint64_t                any;               /* trouble of any member */
+    bool                    fails[RF_OUTAGES]; /* for some key */
+    uint32_t                n_nodes, n_up;     /* without those that have left */
+    enum level              level;
+};
+
+/* ---- Judging ------------------------------------------------------------------------------ */
+
+static uint64_t find_troubles(struct rf_shard_host *host, const struct rf_member *member,
+                              uint16_t m)
+{
+    enum rf_storage_state storage = rf_shard_storage(host->shard, m);
+    struct rf_figures     figures = {{0}};
+    if (!rf_shard_alive(host->shard, m)) {
+        return DOWN;
+    }
+    (void)rf_reports_find(&host->base.server->control->reports, member, &figures);
+    return (figures.of[RF_FIGURE_ALARMS] & UINT32_MAX) |
+           (rf_shard_circuit_open(host->shard, m) ? SILENT : 0) |
+           (storage == RF_STORAGE_FULL ? FULL : 0) |
+           (storage == RF_STORAGE_READ_ONLY ? READ_ONLY : 0) |
+           (storage == RF_STORAGE_BEHIND ? BEHIND : 0);
+}
+
+/* A node that stops, or has a bad disk or clock, still knows the cluster, and the others report the same of it. */
+static struct rf_not_ready find_cut_off(struct rf_shard_host *host)
+{
+    struct rf_not_ready reason = rf_api_not_ready(host);
+    const char         *word = reason.word == NULL ? "" : reason.word;
+    bool                knows = rf_shard_view(host->shard) != NULL &&
+                 (strcmp(word, "draining") == 0 || strcmp(word, "read_only") == 0 ||
+                  strcmp(word, "clock_offset") == 0);
+    return knows ? (struct rf_not_ready){NULL, NULL} : reason;
+}
+
+static void judge_members(struct verdict *verdict, struct rf_shard_host *host, uint8_t *abilities)
+{
+    for (uint16_t m = 0; m < verdict->n_members; m++) {
+        const struct rf_member *member = &verdict->view->ring->members[m];
+        if (member->state == RF_MEMBER_LEFT) {
+            continue;
+        }
+        uint64_t found = verdict->troubles[m] = find_troubles(host, member, m);
+        verdict->n_nodes++;
+        verdict->n_up += (found & DOWN) == 0;
+        abilities[m] = (found & (DOWN | SILENT)) != 0      ? 0
+                       : (found & (FULL | READ_ONLY)) != 0 ? RF_ANSWERS_READS
+                                                           : RF_ANSWERS_READS | RF_TAKES_WRITES;
+        for (size_t t = 0; t < N_TROUBLES; t++) { /* not those of later releases */
+            verdict->any |= found & troubles[t].bit;
+        }
+    }
+}
+
+static void fini_verdict(struct verdict *verdict)
+{
+    rf_mem_free(verdict->troubles);
+    rf_mem_free(verdict->tables);
+}
+
+/* False: there is no memory, and nothing to free. */
+static bool init_verdict(struct verdict *verdict, struct rf_shard_host *host)
+{
+    const struct rf_view *view = rf_shard_view(host->shard);
+    *verdict = (struct verdict){.view = view,
+                                .n_members = view == NULL ? 0 : view->ring->n_members,
+                                .n_tables = view == NULL ? 0 : view->n_tables,
+                                .cut_off = find_cut_off(host)};
+    uint8_t *abilities = RF_NEW_ARRAY(uint8_t, verdict->n_members + 1);
+    verdict->troubles = RF_NEW_ARRAY(uint64_t, verdict->n_members + 1);
+    verdict->tables = RF_NEW_ARRAY(struct rf_availability, verdict->n_tables + 1);
+    if (abilities == NULL || verdict->troubles == NULL || verdict->tables == NULL) {
+        rf_mem_free(abilities);
+        fini_verdict(verdict);
+        return false;
+    }
+    judge_members(verdict, host, abilities);
+    for (uint32_t t = 0; view != NULL && t < view->n_tables; t++) {
+        verdict->tables[t] = rf_availability_of(view, &view->tables[t], abilities);
+        for (uint32_t l = 0; l < RF_OUTAGES; l++) {
+            verdict->fails[l] |= verdict->tables[t].lost[l] > 0;
+        }
+    }
+    rf_mem_free(abilities);
+    bool fails = verdict->cut_off.word != NULL || verdict->fails[RF_OUTAGE_READ] ||
+                 verdict->fails[RF_OUTAGE_STRONG] || verdict->fails[RF_OUTAGE_WRITE];
+    verdict->level = fails ? UNAVAILABLE : verdict->any != 0 ? DEGRADED : HEALTHY;
+    return true;
+}
+
+/* ---- Problems ----------------------------------------------------------------------------- */
+
+/* The nodes or tables of a problem. */
+struct names {
+    uint32_t      n;
+    const char   *first[NAMED_MAX];
+    struct rf_buf json;
+};
+
+static void add_name(struct names *names, const char *name)
+{
+    if (names->n < NAMED_MAX) {
+        names->first[names->n] = name;
+    }
+    rf_buf_append_str(&names->json, names->n++ == 0 ? "" : ",");
+    rf_json_string(&names->json, rf_slice_str(name));
+}
+
+/* "a", "a and b", "a, b, c, d, e and 7 more". */
+static void put_names(struct rf_buf *text, const struct names *names)
+{
+    for (uint32_t i = 0; i < names->n && i < NAMED_MAX; i++) {
+        rf_buf_append_str(text, i == 0 ? "" : i + 1 == names->n ? " and " : ", ");
+        rf_buf_append_str(text, names->first[i]);
+    }
+    if (names->n > NAMED_MAX) {
+        rf_buf_append_str(text, " and ");
+        rf_buf_append_u64(text, names->n - NAMED_MAX);
+        rf_buf_append_str(text, " more");
+    }
+}
+
+struct problem {
+    const char   *code;
+    bool          critical;
+    struct rf_buf text, advice;
+    struct names  nodes, tables;
+};
+
+/* Frees the problem's buffers. */
+static void put_problem(struct rf_buf *body, struct problem *problem)
+{
+    struct rf_buf *parts[] = {&problem->text, &problem->advice, &problem->nodes.json,
+                              &problem->tables.json};
+    rf_json_open(body, NULL, "{");
+    rf_json_text(body, "code", problem->code);
+    rf_json_text(body, "severity", problem->critical ? "critical" : "warning");
+    rf_json_name(body, "text");
+    rf_json_string(body, rf_buf_slice(&problem->text));
+    rf_json_name(body, "advice");
+    rf_json_string(body, rf_buf_slice(&problem->advice));
+    rf_json_open(body, "nodes", "[");
+    rf_buf_append_slice(body, rf_buf_slice(&problem->nodes.json));
+    rf_json_close(body, "]");
+    rf_json_open(body, "tables", "[");
+    rf_buf_append_slice(body, rf_buf_slice(&problem->tables.json));
+    rf_json_close(body, "]");
+    rf_json_close(body, "}");
+    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
+        body->failed = body->failed || parts[i]->failed;
+        rf_buf_fini(parts[i]);
+    }
+}
+
+static void put_cut_off(struct rf_buf *body, const struct verdict *verdict, const char *node)
+{
+    struct problem problem = {.code = "not_ready", .critical = true};
+    add_name(&problem.nodes, node);
+    rf_buf_append_str(&problem.text, node);
+    rf_buf_append_str(&problem.text, " is not ready for requests");
+    rf_buf_append_str(&problem.advice, "Another node may know more of the cluster. Reason: ");
+    rf_buf_append_str(&problem.advice, verdict->cut_off.text);
+    rf_buf_append_str(&problem.advice, ".");
+    put_problem(body, &problem);
+}
+
+static void put_failing(struct rf_buf *body, const struct verdict *verdict, uint32_t loss)
+{
+    struct problem problem = {.code = kinds[loss].code, .critical = true};
+    for (uint32_t t = 0; t < verdict->n_tables; t++) {
+        if (verdict->tables[t].lost[loss] > 0) {
+            add_name(&problem.tables, verdict->view->tables[t].name);
+        }
+    }
+    rf_buf_append_str(&problem.text, kinds[loss].words);
+    rf_buf_append_str(&problem.text, problem.tables.n == 1 ? " fail for keys of the table "
+                                                           : " fail for keys of the tables ");
+    put_names(&problem.text, &problem.tables);
+    rf_buf_append_str(&problem.advice,
+                      verdict->fails[RF_OUTAGE_COPY]
+                          ? "Too few of their replicas can serve them."
+                          : "Fewer nodes own data than the quorum needs. Add nodes, or lower it.");
+    put_problem(body, &problem);
+}
+
+static void put_trouble(struct rf_buf *body, const struct verdict *verdict,
+                        const struct trouble *trouble)
+{
+    struct problem problem = {.code = trouble->code};
+    for (uint32_t m = 0; m < verdict->n_members; m++) {
+        if ((verdict->troubles[m] & trouble->bit) != 0) {
+            add_name(&problem.nodes, verdict->view->ring->members[m].name);
+        }
+    }
+    put_names(&problem.text, &problem.nodes);
+    rf_buf_append_str(&problem.text, " ");
+    rf_buf_append_str(&problem.text, problem.nodes.n == 1 ? trouble->of_one : trouble->of_many);
+    for (const char *at = trouble->advice; *at != 0; at++) {
+        if (*at == '@') {
+            rf_buf_append_str(&problem.advice, problem.nodes.first[0]);
+        } else {
+            rf_buf_append(&problem.advice, at, 1);
+        }
+    }
+    rf_buf_append_str(&problem.advice, problem.nodes.n == 1 ? "" : " Likewise for the others.");
+    put_problem(body, &problem);
+}
+
+static void put_problems(struct rf_buf *body, const struct verdict *verdict, const char *node)
+{
+    rf_json_open(body, "problems", "[");
+    if (verdict->cut_off.word != NULL) {
+        put_cut_off(body, verdict, node);
+    }
+    for (uint32_t l = 0; l < RF_OUTAGE_COPY; l++) {
+        if (verdict->fails[l]) {
+            put_failing(body, verdict, l);
+        }
+    }
+    for (size_t t = 0; t < N_TROUBLES; t++) {
+        if ((verdict->any & troubles[t].bit) != 0) {
+            put_trouble(body, verdict, &troubles[t]);
+        }
+    }
+    rf_json_close(body, "]");
+}
+
+/* ---- JSON and metrics --------------------------------------------------------------------- */
+
+static const char *const level_names[] = {"healthy", "degraded", "unavailable"};
+
+/* With significant digits, so that no share above 0 is written as 0. */
+static void put_share(struct rf_buf *body, double share)
+{
+    char text[32];
+    snprintf(text, sizeof(text), "%.4g", share);
+    rf_buf_append_str(body, text);
+}
+
+static void put_affected_tables(struct rf_buf *body, const struct verdict *verdict)
+{
+    rf_json_open(body, "affected_tables", "[");
+    for (uint32_t t = 0; t < verdict->n_tables; t++) {
+        const double *lost = verdict->tables[t].lost;
+        bool fails = lost[RF_OUTAGE_READ] + lost[RF_OUTAGE_STRONG] + lost[RF_OUTAGE_WRITE] > 0;
+        if (!fails && lost[RF_OUTAGE_COPY] <= 0) {
+            continue;
+        }
+        rf_json_open(body, NULL, "{");
+        rf_json_text(body, "name", verdict->view->tables[t].name);
+        rf_json_text(body, "verdict", level_names[fails ? UNAVAILABLE : DEGRADED]);
+        rf_json_name(body, "missing_a_replica");
+        put_share(body, lost[RF_OUTAGE_COPY]);
+        rf_json_open(body, "failing", "{");
+        for (uint32_t l = 0; l < RF_OUTAGE_COPY; l++) {
+            rf_json_name(body, kinds[l].name);
+            put_share(body, lost[l]);
+        }
+        rf_json_close(body, "}");
+        rf_json_close(body, "}");
+    }
+    rf_json_close(body, "]");
+}
+
+void rf_verdict_put_json(struct rf_buf *body, const char *name, struct rf_shard_host *host)
+{
+    const struct rf_node_config *config = &host->base.server->config;
+    struct verdict               verdict;
+    if (!init_verdict(&verdict, host)) {
+        body->failed = true;
+        return;
+    }
+    rf_json_open(body, name, "{");
+    rf_json_text(body, "verdict", level_names[verdict.level]);
+    rf_json_text(body, "cluster", config->cluster.name);
+    rf_json_text(body, "seen_by", config->node.name);
+    rf_json_u64(body, "nodes_up", verdict.n_up);
+    rf_json_u64(body, "nodes_total", verdict.n_nodes);
+    rf_json_open(body, "serves", "{");
+    for (uint32_t l = 0; l < RF_OUTAGE_COPY; l++) {
+        rf_json_bool(body, kinds[l].name, verdict.cut_off.word == NULL && !verdict.fails[l]);
+    }
+    rf_json_close(body, "}");
+    put_problems(body, &verdict, config->node.name);
+    put_affected_tables(body, &verdict);
+    rf_json_close(body, "}");
+    fini_verdict(&verdict);
+}
+
+void rf_verdict_put_metrics(struct rf_buf *body, struct rf_shard_host *host)
+{
+    struct verdict verdict;
+    char           line[RF_NAME_MAX + 80];
+    if (!init_verdict(&verdict, host)) {
+        body->failed = true;
+        return;
+    }
+    rf_api_metric(body, "ringfort_ready", "1 when /health/ready answers 200.",
+                  rf_api_not_ready(host).word == NULL);
+    rf_api_metric(body, "ringfort_cluster_health",
+                  "The verdict of `ringfort health`: 0 healthy, 1 degraded, 2 unavailable.",
+                  verdict.level);
+    rf_buf_append_str(body,
+                      "# HELP ringfort_member_up 1 when this node believes the member alive.\n"
+                      "# TYPE ringfort_member_up gauge\n");
+    for (uint32_t m = 0; m < verdict.n_members; m++) {
+        const struct rf_member *member = &verdict.view->ring->members[m];
+        snprintf(line, sizeof(line), "ringfort_member_up{member=\"%s\"} %d\n", member->name,
+                 (verdict.troubles[m] & DOWN) == 0);
+        rf_buf_append_str(body, member->state == RF_MEMBER_LEFT ? "" : line);
+    }
+    rf_buf_append_str(body, "# HELP ringfort_table_unavailable_ratio Share of a table's keys with "
+                            "too few replicas for such requests.\n"
+                            "# TYPE ringfort_table_unavailable_ratio gauge\n");
+    for (uint32_t i = 0; i < verdict.n_tables * RF_OUTAGE_COPY; i++) {
+        snprintf(line, sizeof(line),
+                 "ringfort_table_unavailable_ratio{table=\"%s\",request=\"%s\"} ",
+                 verdict.view->tables[i / RF_OUTAGE_COPY].name, kinds[i % RF_OUTAGE_COPY].name);
+        rf_buf_append_str(body, line);
+        put_share(body, verdict.tables[i / RF_OUTAGE_COPY].lost[i % RF_OUTAGE_COPY]);
+        rf_buf_append_str(body, "\n");
+    }
+    fini_verdict(&verdict);
+}

@@ -1,0 +1,161 @@
+#include "server/host/figures.h"
+
+#include <string.h>
+#include <time.h>
+
+#include "base/mem.h"
+#include "format/codec.h"
+#include "io/clock.h"
+#include "server/catalog/degraded.h"
+#include "server/host/control_host.h"
+#include "server/host/reload.h"
+#include "server/host/shard_host.h"
+
+#define HOOK_LAG_MAX_S 60u
+
+/* ---- Alarms ------------------------------------------------------------------------------- */
+
+static bool has_late_hook(const struct rf_server *server)
+{
+    for (uint32_t i = 0; i < rf_hooks_count(server->catalog.hooks); i++) {
+        struct rf_hook_status hook = rf_hooks_status(server->catalog.hooks, i);
+        if (!hook.ended && hook.lag_seconds > HOOK_LAG_MAX_S) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool keeps_tombstones(const struct rf_control_host *host)
+{
+    struct rf_repair_partner *partners = NULL;
+    uint32_t                  n = rf_repairs_partners(host, &partners);
+    bool                      keeps = false;
+    for (uint32_t i = 0; i < n; i++) {
+        keeps = keeps || partners[i].tables_blocked != 0;
+    }
+    rf_mem_free(partners);
+    return keeps;
+}
+
+static uint64_t find_alarms(const struct rf_control_host     *host,
+                            const struct rf_shard_host_stats *stats)
+{
+    struct rf_server    *server = host->base.server;
+    struct rf_disk_space disk = rf_engine_disk(server->engine);
+    char                 why[320];
+    bool                 merging = false;
+    bool stuck = rf_map_is_moving(rf_control_map(host->control)) && rf_topology_is_stuck(host, why);
+    return (disk.low && !disk.full ? RF_ALARM_DISK_LOW : 0) |
+           (atomic_load(&server->clock) == RF_CLOCK_OFF ? RF_ALARM_CLOCK : 0) |
+           (rf_tls_left_s(server) < RF_TLS_WARN_S ? RF_ALARM_CERTIFICATE : 0) |
+           (stats->merges_off != 0 ? RF_ALARM_COMPACTION_OFF : 0) |
+           (host->repairs.paused || host->repairs.interval_ms == 0 ? RF_ALARM_REPAIR_OFF : 0) |
+           (stats->store.damages + stats->store.lost_partitions != 0 ? RF_ALARM_DAMAGED : 0) |
+           (keeps_tombstones(host) ? RF_ALARM_TOMBSTONES : 0) |
+           (has_late_hook(server) ? RF_ALARM_HOOK_BEHIND : 0) |
+           (rf_catalog_count_degraded(&server->catalog, &merging) != 0 ? RF_ALARM_PLUGIN : 0) |
+           (host->stopping ? RF_ALARM_STOPPING : 0) | (stuck ? RF_ALARM_CHANGE_STUCK : 0);
+}
+
+/* ---- Load --------------------------------------------------------------------------------- */
+
+static struct rf_meter_reading take_reading(const struct rf_shard_host_stats *stats,
+                                            uint32_t                          n_shards)
+{
+    struct timespec cpu = {0};
+    (void)clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &cpu);
+    return (struct rf_meter_reading){
+        .reads = stats->shard.reads,
+        .writes = stats->shard.writes + stats->shard.deletes,
+        .failures = stats->shard.quorum_failures + stats->shard.timeouts +
+                    stats->shard.full_refusals + stats->refused,
+        /* The counters are up to a second old, which would be a fifth of the window. */
+        .counted_us = stats->published_us / n_shards,
+        .cpu_us = (uint64_t)cpu.tv_sec * 1000000 + (uint64_t)cpu.tv_nsec / 1000,
+        .mono_us = rf_clock_now().mono_us,
+    };
+}
+
+static uint64_t per_1000_s(uint64_t n, uint64_t us)
+{
+    return us == 0 ? 0 : (uint64_t)((double)n * 1e9 / (double)us);
+}
+
+/* A request that ends within a turn of its thread takes no time, but 0 stands for no request. */
+static uint64_t latency_at(const struct rf_histogram *latencies, uint32_t share)
+{
+    uint64_t us = rf_histogram_value_at(latencies, share);
+    return us == 0 && latencies->count != 0 ? 1 : us;
+}
+
+static void end_window(struct rf_meter *meter, struct rf_meter_reading now)
+{
+    const struct rf_meter_reading *began = &meter->began;
+    uint64_t                      *of = meter->figures.of;
+    uint64_t                       us = now.counted_us - began->counted_us;
+    of[RF_FIGURE_READS] = per_1000_s(now.reads - began->reads, us);
+    of[RF_FIGURE_WRITES] = per_1000_s(now.writes - began->writes, us);
+    of[RF_FIGURE_FAILURES] = per_1000_s(now.failures - began->failures, us);
+    of[RF_FIGURE_P50_US] = latency_at(&meter->latencies, 50000);
+    of[RF_FIGURE_P99_US] = latency_at(&meter->latencies, 99000);
+    of[RF_FIGURE_CPU] = (now.cpu_us - began->cpu_us) * 1000 / (now.mono_us - began->mono_us + 1);
+    memset(&meter->latencies, 0, sizeof(meter->latencies));
+    meter->began = now;
+}
+
+void rf_meter_gauge(struct rf_meter *meter, struct rf_server *server)
+{
+    struct rf_shard_host_stats stats = rf_shard_host_sum_stats(server);
+    struct rf_disk_space       disk = rf_engine_disk(server->engine);
+    uint64_t                  *of = meter->figures.of;
+    size_t                     resident = 0;
+    (void)uv_resident_set_memory(&resident);
+    of[RF_FIGURE_MEMORY_BYTES] = resident;
+    of[RF_FIGURE_DATA_BYTES] = stats.store.file_bytes + stats.store.wal_live_bytes;
+    of[RF_FIGURE_DISK_FREE_BYTES] = disk.free_bytes;
+    of[RF_FIGURE_DISK_TOTAL_BYTES] = disk.total_bytes;
+    of[RF_FIGURE_UPTIME_S] = (rf_clock_now().mono_us / 1000 - server->started_ms) / 1000;
+}
+
+bool rf_meter_tick(struct rf_meter *meter, const struct rf_control_host *host,
+                   const struct rf_histogram *latencies)
+{
+    struct rf_server          *server = host->base.server;
+    struct rf_shard_host_stats stats = rf_shard_host_sum_stats(server);
+    rf_meter_gauge(meter, server);
+    meter->figures.of[RF_FIGURE_ALARMS] = find_alarms(host, &stats);
+    rf_histogram_merge(&meter->latencies, latencies);
+    if (meter->ticks == 0) { /* the first window begins with the node, when all counters were 0 */
+        meter->began.counted_us = meter->began.mono_us = server->started_ms * 1000;
+    }
+    if (++meter->ticks % RF_FIGURES_WINDOW_S != 0) {
+        return false;
+    }
+    end_window(meter, take_reading(&stats, server->n_shards));
+    return true;
+}
+
+/* ---- On the wire -------------------------------------------------------------------------- */
+
+void rf_figures_encode(struct rf_buf *body, const struct rf_figures *figures)
+{
+    for (uint32_t f = 0; f < RF_FIGURES; f++) {
+        rf_put_varint(body, figures->of[f]);
+    }
+}
+
+bool rf_figures_decode(struct rf_slice body, struct rf_figures *ret_figures)
+{
+    struct rf_reader  reader = rf_reader(body);
+    struct rf_figures figures;
+    for (uint32_t f = 0; f < RF_FIGURES; f++) {
+        figures.of[f] = rf_get_varint(&reader);
+        /* Readers of JSON refuse larger numbers. */
+        reader.bad = reader.bad || figures.of[f] > (uint64_t)INT64_MAX;
+    }
+    if (!reader.bad) {
+        *ret_figures = figures;
+    }
+    return !reader.bad;
+}

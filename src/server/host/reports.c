@@ -1,0 +1,258 @@
+#include "server/host/reports.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "core/control/gossip/member_pool.h"
+#include "core/request_id.h"
+#include "io/clock.h"
+#include "server/host/control_host.h"
+
+#define TOLD_PER_S 12u /* members: all of 60 get the figures of each window */
+#define SECOND_US UINT64_C(1000000)
+#define VALID_MIN_S 10u
+#define KEPT_US (3600 * SECOND_US)
+#define FIRST_REPORTING RF_RELEASE(0, 2, 0)
+#define UNKNOWN (-1.0F)
+
+/* It belongs to a name, so the history goes on when a node comes back with an empty disk and a new id. */
+struct rf_reporter {
+    char              name[RF_NAME_MAX + 1];
+    uint64_t          node;
+    uint64_t          heard_us;
+    struct rf_figures figures;
+    float             values[RF_HISTORY_POINTS][RF_SERIES];
+};
+
+struct rf_result rf_reports_init(struct rf_reports *reports)
+{
+    reports->valid_us = VALID_MIN_S * SECOND_US;
+    return rf_result(uv_mutex_init(&reports->lock) == 0 ? RF_OK : RF_NO_MEMORY);
+}
+
+void rf_reports_fini(struct rf_reports *reports)
+{
+    for (uint32_t i = 0; i < reports->n_reporters; i++) {
+        rf_mem_free(reports->reporters[i]);
+    }
+    rf_mem_free((void *)reports->reporters);
+    uv_mutex_destroy(&reports->lock);
+}
+
+/* ---- Reporters; with the lock ------------------------------------------------------------- */
+
+static struct rf_reporter *find_reporter(const struct rf_reports *reports, const char *name)
+{
+    for (uint32_t i = 0; i < reports->n_reporters; i++) {
+        if (strcmp(reports->reporters[i]->name, name) == 0) {
+            return reports->reporters[i];
+        }
+    }
+    return NULL;
+}
+
+static void clear_points(float (*values)[RF_SERIES], uint32_t n)
+{
+    for (uint32_t p = 0; p < n; p++) {
+        for (uint32_t s = 0; s < RF_SERIES; s++) {
+            values[p][s] = UNKNOWN;
+        }
+    }
+}
+
+/* NULL without memory. */
+static struct rf_reporter *add_reporter(struct rf_reports *reports, const char *name)
+{
+    struct rf_reporter **list = (struct rf_reporter **)rf_mem_realloc(
+        (void *)reports->reporters, (reports->n_reporters + 1) * sizeof(struct rf_reporter *));
+    if (list == NULL) {
+        return NULL;
+    }
+    reports->reporters = list;
+    struct rf_reporter *reporter = RF_NEW(struct rf_reporter);
+    if (reporter != NULL) {
+        snprintf(reporter->name, sizeof(reporter->name), "%s", name);
+        clear_points(reporter->values, RF_HISTORY_POINTS);
+        list[reports->n_reporters++] = reporter;
+    }
+    return reporter;
+}
+
+static bool is_fresh(const struct rf_reports *reports, const struct rf_reporter *reporter)
+{
+    return rf_clock_now().mono_us - reporter->heard_us <= reports->valid_us;
+}
+
+static void fill_point(float values[RF_SERIES], const uint64_t of[RF_FIGURES])
+{
+    values[RF_SERIES_READS] = (float)of[RF_FIGURE_READS] / 1000;
+    values[RF_SERIES_WRITES] = (float)of[RF_FIGURE_WRITES] / 1000;
+    values[RF_SERIES_FAILURES] = (float)of[RF_FIGURE_FAILURES] / 1000;
+    values[RF_SERIES_CPU] = (float)of[RF_FIGURE_CPU] / 1000;
+    if (of[RF_FIGURE_P99_US] != 0) {
+        values[RF_SERIES_P50_US] = (float)of[RF_FIGURE_P50_US];
+        values[RF_SERIES_P99_US] = (float)of[RF_FIGURE_P99_US];
+    }
+    if (of[RF_FIGURE_DISK_TOTAL_BYTES] != 0) {
+        values[RF_SERIES_DISK_USED] =
+            1 - (float)of[RF_FIGURE_DISK_FREE_BYTES] / (float)of[RF_FIGURE_DISK_TOTAL_BYTES];
+    }
+}
+
+/* ---- The control thread ------------------------------------------------------------------- */
+
+static void keep_figures(struct rf_reports *reports, const struct rf_member *member,
+                         const struct rf_figures *figures)
+{
+    uv_mutex_lock(&reports->lock);
+    struct rf_reporter *reporter = find_reporter(reports, member->name);
+    reporter = reporter != NULL ? reporter : add_reporter(reports, member->name);
+    if (reporter != NULL) {
+        reporter->node = member->node;
+        reporter->heard_us = rf_clock_now().mono_us;
+        reporter->figures = *figures;
+    }
+    uv_mutex_unlock(&reports->lock);
+}
+
+/* Its index; false: no member has this id. */
+static bool find_member(const struct rf_control *control, uint64_t node, uint32_t *ret_index)
+{
+    for (uint32_t i = 0; i < rf_control_n_members(control); i++) {
+        if (rf_control_member(control, i)->node == node) {
+            *ret_index = i;
+            return true;
+        }
+    }
+    return false;
+}
+
+void rf_reports_take(struct rf_control_host *host, const struct rf_message *message)
+{
+    struct rf_figures figures;
+    uint32_t          i = 0;
+    if (find_member(host->control, message->from, &i) &&
+        rf_member_name_hash(rf_control_member(host->control, i)->name) == message->from_name &&
+        rf_figures_decode(message->body, &figures)) {
+        keep_figures(&host->reports, rf_control_member(host->control, i), &figures);
+    }
+}
+
+static void tell_members(struct rf_control_host *host, uint32_t self)
+{
+    struct rf_reports *reports = &host->reports;
+    uint32_t           n = rf_control_n_members(host->control);
+    struct rf_buf      body = {0};
+    rf_figures_encode(&body, &reports->meter.figures);
+    struct rf_message message = {
+        .kind = RF_MSG_REPORT, .request_id = RF_CONTROL_SHARD, .body = rf_buf_slice(&body)};
+    for (uint32_t turn = 0; turn < n && turn < TOLD_PER_S && !body.failed; turn++) {
+        uint32_t i = reports->told = (reports->told + 1) % n;
+        if (i != self && rf_control_alive(host->control, i) &&
+            rf_control_release(host->control, i) >= FIRST_REPORTING) {
+            rf_control_host_send(host, rf_control_member(host->control, i)->node, &message);
+        }
+    }
+    rf_buf_fini(&body);
+}
+
+/* Also forgets the nodes that have been silent for the whole history. */
+static void add_point(struct rf_reports *reports, const struct rf_control *control)
+{
+    uint32_t at = (uint32_t)(reports->n_points % RF_HISTORY_POINTS);
+    uint32_t kept = 0;
+    uv_mutex_lock(&reports->lock);
+    reports->n_points++;
+    reports->at_ms[at] = rf_clock_now().wall_ms;
+    reports->valid_us = (VALID_MIN_S + 2 * rf_control_n_members(control) / TOLD_PER_S) * SECOND_US;
+    for (uint32_t r = 0; r < reports->n_reporters; r++) {
+        struct rf_reporter *reporter = reports->reporters[r];
+        uint32_t            i = 0;
+        clear_points(&reporter->values[at], 1);
+        if (is_fresh(reports, reporter) && find_member(control, reporter->node, &i) &&
+            rf_control_alive(control, i)) {
+            fill_point(reporter->values[at], reporter->figures.of);
+        }
+        if (rf_clock_now().mono_us - reporter->heard_us > KEPT_US) {
+            rf_mem_free(reporter);
+        } else {
+            reports->reporters[kept++] = reporter;
+        }
+    }
+    reports->n_reporters = kept;
+    uv_mutex_unlock(&reports->lock);
+}
+
+void rf_reports_begin(struct rf_control_host *host)
+{
+    struct rf_meter *meter = &host->reports.meter;
+    uint32_t         self = 0;
+    rf_meter_gauge(meter, host->base.server);
+    if (find_member(host->control, rf_engine_node(host->base.server->engine), &self)) {
+        keep_figures(&host->reports, rf_control_member(host->control, self), &meter->figures);
+    }
+}
+
+void rf_reports_tick(struct rf_control_host *host, const struct rf_histogram *latencies)
+{
+    struct rf_reports *reports = &host->reports;
+    bool               window_ended = rf_meter_tick(&reports->meter, host, latencies);
+    uint32_t           self = 0;
+    if (host->view != NULL &&
+        find_member(host->control, rf_engine_node(host->base.server->engine), &self)) {
+        keep_figures(reports, rf_control_member(host->control, self), &reports->meter.figures);
+        tell_members(host, self);
+    }
+    if (window_ended) {
+        add_point(reports, host->control);
+    }
+}
+
+/* ---- Any thread --------------------------------------------------------------------------- */
+
+bool rf_reports_find(struct rf_reports *reports, const struct rf_member *member,
+                     struct rf_figures *ret_figures)
+{
+    uv_mutex_lock(&reports->lock);
+    const struct rf_reporter *reporter = find_reporter(reports, member->name);
+    bool found = reporter != NULL && reporter->node == member->node && is_fresh(reports, reporter);
+    if (found) {
+        *ret_figures = reporter->figures;
+    }
+    uv_mutex_unlock(&reports->lock);
+    return found;
+}
+
+static void merge_point(float into[RF_SERIES], const float values[RF_SERIES])
+{
+    for (uint32_t s = 0; s < RF_SERIES; s++) {
+        if (s <= RF_SERIES_FAILURES && into[s] >= 0 && values[s] >= 0) {
+            into[s] += values[s];
+        } else if (values[s] > into[s]) {
+            into[s] = values[s];
+        }
+    }
+}
+
+void rf_reports_history(struct rf_reports *reports, const char *name,
+                        struct rf_history *ret_history)
+{
+    uv_mutex_lock(&reports->lock);
+    uint32_t n =
+        reports->n_points < RF_HISTORY_POINTS ? (uint32_t)reports->n_points : RF_HISTORY_POINTS;
+    uint64_t first = reports->n_points - n;
+    ret_history->n = n;
+    clear_points(ret_history->values, n);
+    for (uint32_t p = 0; p < n; p++) {
+        ret_history->at_ms[p] = reports->at_ms[(first + p) % RF_HISTORY_POINTS];
+    }
+    for (uint32_t r = 0; r < reports->n_reporters; r++) {
+        const struct rf_reporter *reporter = reports->reporters[r];
+        bool                      wanted = name == NULL || strcmp(reporter->name, name) == 0;
+        for (uint32_t p = 0; p < n && wanted; p++) {
+            merge_point(ret_history->values[p], reporter->values[(first + p) % RF_HISTORY_POINTS]);
+        }
+    }
+    uv_mutex_unlock(&reports->lock);
+}
