@@ -1,4 +1,5 @@
 # For Prometheus: the metrics of three nodes. To make the token: ringfort token create prometheus --role monitor
+rule_files: [alerts.yml]
 scrape_configs:
   - job_name: ringfort
     scheme: https

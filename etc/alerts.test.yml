@@ -1,0 +1,254 @@
+# Tests of alerts.yml: promtool test rules alerts.test.yml
+# Each alert stays quiet for a node that is well and for a short disturbance, and then fires.
+rule_files: [alerts.yml]
+evaluation_interval: 1m
+tests:
+  - interval: 1m
+    input_series:
+      - {series: 'ringfort_table_unavailable_ratio{job="ringfort", instance="a", table="carts", request="write"}', values: 0 0 0.5x3}
+      - {series: 'ringfort_table_unavailable_ratio{job="ringfort", instance="a", table="carts", request="read"}', values: 0x5}
+    alert_rule_test:
+      - {alertname: RingfortKeysUnavailable, eval_time: 2m}
+      - alertname: RingfortKeysUnavailable
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: ringfort, table: carts, request: write}
+            exp_annotations:
+              summary: "50% of the keys of carts have too few replicas for write requests."
+              action: "Run `ringfort health`, and bring back the nodes that it names."
+  - interval: 1m
+    input_series:
+      - {series: 'ringfort_member_up{job="ringfort", instance="a", member="n3"}', values: 1 1 0x4}
+      - {series: 'ringfort_member_up{job="ringfort", instance="b", member="n3"}', values: 1 1 0x4}
+      - {series: 'ringfort_member_up{job="ringfort", instance="c", member="n3"}', values: 1x6}
+      - {series: 'ringfort_member_up{job="ringfort", instance="a", member="n1"}', values: 1x6}
+      - {series: 'ringfort_member_up{job="ringfort", instance="b", member="n1"}', values: 1x6}
+      - {series: 'ringfort_member_up{job="ringfort", instance="c", member="n1"}', values: 1 1 0x4}
+    alert_rule_test:
+      - {alertname: RingfortNodeDead, eval_time: 3m}
+      - alertname: RingfortNodeDead
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ringfort, member: n3}
+            exp_annotations:
+              summary: "The other nodes cannot reach n3."
+              action: "Start it again, or replace it."
+  - interval: 1m
+    input_series:
+      - {series: 'ringfort_coordinated_requests_total{job="ringfort", instance="a", op="put"}', values: 0+1000x30}
+      - {series: 'ringfort_quorum_failures_total{job="ringfort", instance="a"}', values: 0+5x10 150+100x19}
+      - {series: 'ringfort_request_timeouts_total{job="ringfort", instance="a"}', values: 0x30}
+      - {series: 'ringfort_full_refusals_total{job="ringfort", instance="a"}', values: 0x30}
+      - {series: 'ringfort_requests_refused_total{job="ringfort", instance="a"}', values: 0x30}
+    alert_rule_test:
+      - {alertname: RingfortRequestsFail, eval_time: 12m}
+      - alertname: RingfortRequestsFail
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: ringfort}
+            exp_annotations:
+              summary: "10% of the requests fail."
+              action: "Run `ringfort health`. If the cluster is healthy, it is overloaded."
+  - interval: 1m
+    input_series:
+      - {series: 'ringfort_moving{job="ringfort", instance="a"}', values: 0 1x730}
+    alert_rule_test:
+      - {alertname: RingfortChangeDoesNotEnd, eval_time: 11h}
+      - alertname: RingfortChangeDoesNotEnd
+        eval_time: 12h5m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ringfort}
+            exp_annotations:
+              summary: "Data has been moving for 12 hours."
+              action: "See `ringfort cluster status`."
+  - interval: 1m
+    input_series:
+      - {series: 'ringfort_tombstones_blocked{job="ringfort", instance="a", node="n3"}', values: 0 2x20}
+      - {series: 'ringfort_tombstones_blocked{job="ringfort", instance="a", node="n2"}', values: 0x21}
+    alert_rule_test:
+      - {alertname: RingfortTombstonesBlocked, eval_time: 15m}
+      - alertname: RingfortTombstonesBlocked
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ringfort, node: n3}
+            exp_annotations:
+              summary: "Deleted items stay on disk because n3 is absent."
+              action: "Start it again, or replace it."
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="ringfort", instance="a"}', values: 1 1 0x5}
+      - {series: 'up{job="ringfort", instance="b"}', values: 1x7}
+      - {series: 'up{job="other", instance="c"}', values: 0x7}
+    alert_rule_test:
+      - {alertname: RingfortScrapeFails, eval_time: 3m}
+      - alertname: RingfortScrapeFails
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ringfort, instance: a}
+            exp_annotations:
+              summary: "Prometheus gets no metrics from a."
+              action: "If the node runs, check the token and the certificates of Prometheus."
+  - interval: 1m
+    input_series:
+      - {series: 'ringfort_ready{job="ringfort", instance="a"}', values: 1 1 0x8}
+      - {series: 'ringfort_ready{job="ringfort", instance="b"}', values: 1x10}
+    alert_rule_test:
+      - {alertname: RingfortNodeNotReady, eval_time: 6m}
+      - alertname: RingfortNodeNotReady
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ringfort, instance: a}
+            exp_annotations:
+              summary: "a cannot serve requests."
+              action: "Its /health/ready says why."
+  - interval: 1m
+    input_series:
+      - {series: 'ringfort_operation_duration_seconds_bucket{job="ringfort", instance="a", le="0.250000"}', values: 0+900x20}
+      - {series: 'ringfort_operation_duration_seconds_bucket{job="ringfort", instance="a", le="0.500000"}', values: 0+1000x20}
+      - {series: 'ringfort_operation_duration_seconds_bucket{job="ringfort", instance="a", le="+Inf"}', values: 0+1000x20}
+      - {series: 'ringfort_operation_duration_seconds_bucket{job="ringfort", instance="b", le="0.250000"}', values: 0+995x20}
+      - {series: 'ringfort_operation_duration_seconds_bucket{job="ringfort", instance="b", le="0.500000"}', values: 0+1000x20}
+      - {series: 'ringfort_operation_duration_seconds_bucket{job="ringfort", instance="b", le="+Inf"}', values: 0+1000x20}
+    alert_rule_test:
+      - {alertname: RingfortSlowRequests, eval_time: 9m}
+      - alertname: RingfortSlowRequests
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ringfort, instance: a}
+            exp_annotations:
+              summary: "1% of the requests through a take more than 250 ms."
+              action: "Compare the nodes in `ringfort status`, and repeat a slow request with --explain."
+  - interval: 1m
+    input_series:
+      - {series: 'ringfort_storage_disk_low{job="ringfort", instance="a"}', values: 0 0 1x4}
+      - {series: 'ringfort_storage_disk_low{job="ringfort", instance="b"}', values: 0x6}
+    alert_rule_test:
+      - {alertname: RingfortDiskLow, eval_time: 2m}
+      - alertname: RingfortDiskLow
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ringfort, instance: a}
+            exp_annotations:
+              summary: "The disk of a is nearly full."
+              action: "Make room or add space."
+  - interval: 1m
+    input_series:
+      - {series: 'ringfort_storage_disk_full{job="ringfort", instance="a"}', values: 0 0 1x4}
+      - {series: 'ringfort_storage_disk_full{job="ringfort", instance="b"}', values: 0x6}
+    alert_rule_test:
+      - {alertname: RingfortDiskFull, eval_time: 2m}
+      - alertname: RingfortDiskFull
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: ringfort, instance: a}
+            exp_annotations:
+              summary: "a refuses new values, because its disk is full."
+              action: "Add space, or delete items and run `ringfort compaction start` there."
+  - interval: 1m
+    input_series:
+      - {series: 'ringfort_damaged_ranges{job="ringfort", instance="a"}', values: 0 0 3x8}
+      - {series: 'ringfort_damaged_ranges{job="ringfort", instance="b"}', values: 0x10}
+      - {series: 'ringfort_lost_partitions{job="ringfort", instance="a"}', values: 0x10}
+      - {series: 'ringfort_lost_partitions{job="ringfort", instance="b"}', values: 0x10}
+    alert_rule_test:
+      - {alertname: RingfortDataDamaged, eval_time: 6m}
+      - alertname: RingfortDataDamaged
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ringfort, instance: a}
+            exp_annotations:
+              summary: "a has lost data, and has not yet copied it from the other replicas."
+              action: "See `ringfort repair status` there, and check its disk."
+  - interval: 1m
+    input_series:
+      - {series: 'ringfort_clock_off{job="ringfort", instance="a"}', values: 0 0 1x4}
+      - {series: 'ringfort_clock_off{job="ringfort", instance="b"}', values: 0x6}
+    alert_rule_test:
+      - {alertname: RingfortClockOff, eval_time: 2m}
+      - alertname: RingfortClockOff
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ringfort, instance: a}
+            exp_annotations:
+              summary: "a refuses writes, because its clock disagrees with the others."
+              action: "Set the clock right."
+  - interval: 1m
+    input_series:
+      - {series: 'ringfort_plugin_off{job="ringfort", instance="a", plugin="mine", table="carts"}', values: 0 0 1x3}
+      - {series: 'ringfort_plugin_off{job="ringfort", instance="b", plugin="mine", table="carts"}', values: 0x5}
+    alert_rule_test:
+      - {alertname: RingfortPluginOff, eval_time: 1m}
+      - alertname: RingfortPluginOff
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ringfort, instance: a, plugin: mine, table: carts}
+            exp_annotations:
+              summary: "a has switched off mine for carts."
+              action: "See `ringfort plugin ls` there."
+  - interval: 1m
+    input_series:
+      - {series: 'ringfort_hook_lag_seconds{job="ringfort", instance="a", plugin="mine", table="carts"}', values: 60 60 61x8}
+      - {series: 'ringfort_hook_lag_seconds{job="ringfort", instance="b", plugin="mine", table="carts"}', values: 60x10}
+    alert_rule_test:
+      - {alertname: RingfortHookBehind, eval_time: 6m}
+      - alertname: RingfortHookBehind
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ringfort, instance: a, plugin: mine, table: carts}
+            exp_annotations:
+              summary: "The hook mine of carts is behind on a."
+              action: "See the log of the node."
+  - interval: 1m
+    input_series:
+      - {series: 'ringfort_compaction_on{job="ringfort", instance="a"}', values: 1 1 0x363}
+      - {series: 'ringfort_compaction_on{job="ringfort", instance="b"}', values: 1x365}
+    alert_rule_test:
+      - {alertname: RingfortCompactionOff, eval_time: 361m}
+      - alertname: RingfortCompactionOff
+        eval_time: 362m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ringfort, instance: a}
+            exp_annotations:
+              summary: "Compaction has been off on a for 6 hours."
+              action: "Set `storage.compaction: on`, and reload."
+  - interval: 1m
+    input_series:
+      - {series: 'ringfort_repair_on{job="ringfort", instance="a"}', values: 1 1 0x363}
+      - {series: 'ringfort_repair_on{job="ringfort", instance="b"}', values: 1x365}
+    alert_rule_test:
+      - {alertname: RingfortRepairOff, eval_time: 361m}
+      - alertname: RingfortRepairOff
+        eval_time: 362m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ringfort, instance: a}
+            exp_annotations:
+              summary: "Repair has been off on a for 6 hours."
+              action: "Run `ringfort repair resume`, or set `repair.interval`."
+  - interval: 1m
+    input_series:
+      - {series: 'ringfort_certificate_expires_seconds{job="ringfort", instance="a"}', values: 2592000 2592000 2591999x3}
+      - {series: 'ringfort_certificate_expires_seconds{job="ringfort", instance="b"}', values: 2592000x5}
+    alert_rule_test:
+      - {alertname: RingfortCertificateExpires, eval_time: 1m}
+      - alertname: RingfortCertificateExpires
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ringfort, instance: a}
+            exp_annotations:
+              summary: "A certificate of a expires within 30 days."
+              action: "Run `ringfort cert renew`."
+  - interval: 1m
+    input_series:
+      - {series: 'process_open_fds{job="ringfort", instance="a"}', values: 900 900 901x8}
+      - {series: 'process_open_fds{job="ringfort", instance="b"}', values: 900x10}
+      - {series: 'process_max_fds{job="ringfort", instance="a"}', values: 1000x10}
+      - {series: 'process_max_fds{job="ringfort", instance="b"}', values: 1000x10}
+    alert_rule_test:
+      - {alertname: RingfortFileDescriptorsLow, eval_time: 6m}
+      - alertname: RingfortFileDescriptorsLow
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ringfort, instance: a}
+            exp_annotations:
+              summary: "a uses more than 90% of its file descriptors."
+              action: "Raise LimitNOFILE, or lower `limits.max_connections`."

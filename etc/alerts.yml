@@ -1,0 +1,139 @@
+# Alert rules for Prometheus; docs/monitoring.md explains them. Each cluster is a job whose name begins with "ringfort".
+# After a change, run: promtool test rules alerts.test.yml
+groups:
+  - name: ringfort-cluster
+    rules:
+      - alert: RingfortKeysUnavailable
+        expr: max by (job, table, request) (ringfort_table_unavailable_ratio) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the keys of {{ $labels.table }} have too few replicas for {{ $labels.request }} requests."
+          action: "Run `ringfort health`, and bring back the nodes that it names."
+      # The majority decides, so that one node that is cut off does not report all others.
+      - alert: RingfortNodeDead
+        expr: avg by (job, member) (ringfort_member_up) <= 0.5
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The other nodes cannot reach {{ $labels.member }}."
+          action: "Start it again, or replace it."
+      - alert: RingfortRequestsFail
+        expr: |
+          sum by (job) (
+            rate(ringfort_quorum_failures_total[5m]) + rate(ringfort_request_timeouts_total[5m])
+            + rate(ringfort_full_refusals_total[5m]) + rate(ringfort_requests_refused_total[5m])
+          ) / (
+            sum by (job) (rate(ringfort_coordinated_requests_total[5m])) + sum by (job) (rate(ringfort_requests_refused_total[5m]))
+          ) > 0.01
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the requests fail."
+          action: "Run `ringfort health`. If the cluster is healthy, it is overloaded."
+      - alert: RingfortChangeDoesNotEnd
+        expr: max by (job) (ringfort_moving) == 1
+        for: 12h
+        labels: {severity: warning}
+        annotations:
+          summary: "Data has been moving for 12 hours."
+          action: "See `ringfort cluster status`."
+      - alert: RingfortTombstonesBlocked
+        expr: max by (job, node) (ringfort_tombstones_blocked) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Deleted items stay on disk because {{ $labels.node }} is absent."
+          action: "Start it again, or replace it."
+
+  - name: ringfort-node
+    rules:
+      - alert: RingfortScrapeFails
+        expr: up{job=~"ringfort.*"} == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Prometheus gets no metrics from {{ $labels.instance }}."
+          action: "If the node runs, check the token and the certificates of Prometheus."
+      - alert: RingfortNodeNotReady
+        expr: ringfort_ready == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot serve requests."
+          action: "Its /health/ready says why."
+      - alert: RingfortSlowRequests
+        expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(ringfort_operation_duration_seconds_bucket[5m]))) > 0.25
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "1% of the requests through {{ $labels.instance }} take more than 250 ms."
+          action: "Compare the nodes in `ringfort status`, and repeat a slow request with --explain."
+      - alert: RingfortDiskLow
+        expr: ringfort_storage_disk_low == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is nearly full."
+          action: "Make room or add space."
+      - alert: RingfortDiskFull
+        expr: ringfort_storage_disk_full == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} refuses new values, because its disk is full."
+          action: "Add space, or delete items and run `ringfort compaction start` there."
+      - alert: RingfortDataDamaged
+        expr: ringfort_damaged_ranges + ringfort_lost_partitions > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has lost data, and has not yet copied it from the other replicas."
+          action: "See `ringfort repair status` there, and check its disk."
+      - alert: RingfortClockOff
+        expr: ringfort_clock_off == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} refuses writes, because its clock disagrees with the others."
+          action: "Set the clock right."
+      - alert: RingfortPluginOff
+        expr: ringfort_plugin_off == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has switched off {{ $labels.plugin }} for {{ $labels.table }}."
+          action: "See `ringfort plugin ls` there."
+      - alert: RingfortHookBehind
+        expr: ringfort_hook_lag_seconds > 60
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The hook {{ $labels.plugin }} of {{ $labels.table }} is behind on {{ $labels.instance }}."
+          action: "See the log of the node."
+      - alert: RingfortCompactionOff
+        expr: ringfort_compaction_on == 0
+        for: 6h
+        labels: {severity: warning}
+        annotations:
+          summary: "Compaction has been off on {{ $labels.instance }} for 6 hours."
+          action: "Set `storage.compaction: on`, and reload."
+      - alert: RingfortRepairOff
+        expr: ringfort_repair_on == 0
+        for: 6h
+        labels: {severity: warning}
+        annotations:
+          summary: "Repair has been off on {{ $labels.instance }} for 6 hours."
+          action: "Run `ringfort repair resume`, or set `repair.interval`."
+      - alert: RingfortCertificateExpires
+        expr: ringfort_certificate_expires_seconds < 30 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "A certificate of {{ $labels.instance }} expires within 30 days."
+          action: "Run `ringfort cert renew`."
+      - alert: RingfortFileDescriptorsLow
+        expr: process_open_fds{job=~"ringfort.*"} / process_max_fds > 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses more than 90% of its file descriptors."
+          action: "Raise LimitNOFILE, or lower `limits.max_connections`."
