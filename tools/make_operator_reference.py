@@ -25,12 +25,18 @@ explains one setting. Settings marked *reload* take effect with `ringfort config
 
 | type | how it is written |
 |---|---|
-| size | a number with `B`, `KiB`, `MiB`, `GiB` or `TiB`, such as `64MiB`; or `0` |
-| time | a number with `ms`, `s`, `m`, `h` or `d`, such as `10s`; or `0` |
+| switch | `true`, `yes`, `on` or `1`, and `false`, `no`, `off` or `0`; capitals are allowed |
+| size | `64MiB` or `64Mi` in powers of 1024, `64MB` or `64M` in powers of 1000; from `B` up to `TiB`, also as `1.5GiB`; or `0` |
+| time | with `ms`, `s`, `m`, `h`, `d` or `w`: `90m`, `1.5h`, `1h30m`, `90 minutes`; or `0` |
+| date | as in RFC 3339: `2027-01-01T00:00:00Z`, `2027-01-01 01:00:00+01:00` |
 | rate | a size per second, such as `50MiB/s` |
 | name | letters, digits, `.`, `_` and `-`, not starting with `.` or `-` |
 | path | absolute, relative to the directory of the file, or in the home directory with `~/` |
-| address | `host:port` |
+| address | `host:port`. A list of addresses may also be one text with commas |
+
+Options of plugins, flags such as `--ttl` and parameters of requests take the same spellings. A key with `null` counts as absent, and so does a
+section without keys. Anchors, aliases and merge keys (`<<`) work within one document, up to a [limit](limits.md#clusters-and-nodes); a key
+`x-NAME` at the top may hold an anchor. A table file may have several tables, separated by `---`.
 
 Configuration files must be regular files that are not writable by every user. Files with a secret must not be readable by every user either.
 

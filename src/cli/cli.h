@@ -199,9 +199,10 @@ int rf_cli_check_no_plan(struct rf_cli *cli);
 /* A node joins (change "join") or leaves ("leave"): prints the plan, and carries it out. A change that is refused does not stay planned.
  * Call rf_cli_check_no_plan before. Returns the exit code. */
 int rf_cli_change(struct rf_cli *cli, const char *change, const char *node);
-/* cmd_table.c */
+/* cmd_table_apply.c */
 int rf_cmd_table_apply(struct rf_cli *cli);
 int rf_cmd_table_diff(struct rf_cli *cli);
+/* cmd_table.c */
 int rf_cmd_table_ls(struct rf_cli *cli);
 int rf_cmd_table_show(struct rf_cli *cli);
 int rf_cmd_table_drop(struct rf_cli *cli);

@@ -2,9 +2,11 @@
 #include <jansson.h>
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 
 #include "base/name.h"
 #include "cli/cli.h"
+#include "config/spelling.h"
 #include "http/json.h"
 #include "ring/member.h"
 
@@ -142,6 +144,20 @@ int rf_cmd_role_ls(struct rf_cli *cli)
 
 /* ---- Tokens ------------------------------------------------------------------------------- */
 
+/* The end of a token in UTC, for a date or for a time from now. Anything else goes to the node, which says what it expects. */
+static const char *end_of(const char *text, char space[32])
+{
+    int64_t ms = 0, now_ms = (int64_t)time(NULL) * 1000;
+    if (rf_spelling_duration(rf_slice_str(text), &ms) == RF_SPELLING_OK && ms > 0 &&
+        ms < INT64_MAX - now_ms) {
+        ms += now_ms;
+    } else if (!rf_spelling_instant(rf_slice_str(text), &ms)) {
+        return text;
+    }
+    rf_spelling_write_instant(ms, space);
+    return space;
+}
+
 int rf_cmd_token_create(struct rf_cli *cli)
 {
     struct rf_buf body = {0};
@@ -155,7 +171,7 @@ int rf_cmd_token_create(struct rf_cli *cli)
     rf_json_text(&body, "id", cli->words[0]);
     rf_json_text(&body, "role", cli->role);
     if (cli->expires != NULL) {
-        rf_json_text(&body, "expires", cli->expires);
+        rf_json_text(&body, "expires", end_of(cli->expires, text));
     }
     rf_json_close(&body, "}");
     int code = ask(cli, "POST", TOKENS, NULL, rf_buf_slice(&body), &root);

@@ -1,11 +1,10 @@
-/* The commands table …: definitions of tables that the whole cluster shares. Any node can be asked. */
+/* The commands table ls, show and drop: definitions of tables that the whole cluster shares. Any node can be asked. */
 #include <jansson.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "cli/cli.h"
 #include "cli/output.h"
-#include "config/table_config.h"
 #include "ring/member.h"
 
 #define PATH "/admin/v1/tables"
@@ -34,80 +33,6 @@ static int finish(const struct rf_cli *cli, int code, json_t *root, const char *
                    : "; not every node has the change yet, but will get it");
     }
     json_decref(root);
-    return code;
-}
-
-/* Loads a table file, and checks what can be checked without a server. False: the problems are printed. */
-static bool load(const char *path, struct rf_table_config *ret_config,
-                 struct rf_document *ret_document)
-{
-    struct rf_problems problems = {0};
-    struct rf_result   loaded = rf_table_config_load(path, ret_config, ret_document, &problems);
-    if (problems.warnings.size != 0) {
-        fwrite(problems.warnings.data, 1, problems.warnings.size, stderr);
-    }
-    if (problems.text.size != 0) {
-        fwrite(problems.text.data, 1, problems.text.size, stderr);
-    }
-    rf_problems_fini(&problems);
-    return rf_ok(loaded);
-}
-
-/* Does the cluster use this definition? Returns an exit code, with a message when it does not. */
-static int check_outcome(struct rf_cli *cli, const char *table, struct rf_slice definition)
-{
-    struct rf_http_result result = {0};
-    char                  target[128];
-    snprintf(target, sizeof(target), PATH "/%s", table);
-    int code = rf_cli_request(cli, "GET", target, rf_slice(NULL, 0), &result);
-    if (code == RF_EXIT_OK) {
-        json_t *root = json_loadb((const char *)result.body.data, result.body.size, 0, NULL);
-        json_t *used = json_object_get(root, "definition");
-        if (!rf_slice_eq(definition, rf_slice(json_string_value(used), json_string_length(used)))) {
-            fprintf(stderr,
-                    "ringfort: the change was cancelled: the table has another definition\n");
-            code = RF_EXIT_FAILED;
-        }
-        json_decref(root);
-    }
-    rf_buf_fini(&result.body);
-    return code;
-}
-
-/* The nodes copy rows for the new definition. Waits for the end. */
-static int follow_copies(struct rf_cli *cli, const char *table, struct rf_slice definition,
-                         json_t *begun)
-{
-    json_decref(begun);
-    if (!cli->json) {
-        printf(
-            "table %s: rows are copied for its new definition. This goes on without the command; "
-            "`ringfort cluster status` shows how far it is\n",
-            table);
-        fflush(stdout);
-    }
-    int code = rf_cli_follow(cli);
-    code = code == RF_EXIT_OK ? check_outcome(cli, table, definition) : code;
-    if (code == RF_EXIT_OK && !cli->json) {
-        printf("done\n");
-    }
-    return code;
-}
-
-int rf_cmd_table_apply(struct rf_cli *cli)
-{
-    struct rf_table_config config = {0};
-    struct rf_document     document = {0};
-    json_t                *root = NULL;
-    int                    code = RF_EXIT_INVALID;
-    if (load(cli->words[0], &config, &document)) {
-        struct rf_slice definition = rf_buf_slice(&document.source);
-        code = ask(cli, "PUT", config.table, definition, &root);
-        bool moves = code == RF_EXIT_OK && strcmp(rf_cli_text(root, "state"), "moving") == 0;
-        code = moves ? follow_copies(cli, config.table, definition, root)
-                     : finish(cli, code, root, "is defined");
-    }
-    rf_document_free(&document);
     return code;
 }
 
@@ -160,50 +85,5 @@ int rf_cmd_table_show(struct rf_cli *cli)
                text == NULL ? "" : text);
     }
     json_decref(root);
-    return code;
-}
-
-static void print_setting(const struct rf_setting *setting, void *user)
-{
-    *(bool *)user = true;
-    printf("  %s\n", setting->path);
-}
-
-/* Prints the settings with other values in the definition and in the file. Returns whether there are some. */
-static bool compare(const char *definition, const struct rf_table_config *file)
-{
-    struct rf_problems     problems = {0};
-    struct rf_document     document = {0};
-    struct rf_table_config config = {0};
-    bool                   differs = false;
-    if (rf_ok(rf_table_config_parse("definition", rf_slice_str(definition), &config, &document,
-                                    &problems))) {
-        rf_schema_diff(rf_table_settings, rf_n_table_settings, &config, file, print_setting,
-                       &differs);
-        if (rf_table_options_digest(&config) != rf_table_options_digest(file)) {
-            printf("  options of its plugins\n");
-            differs = true;
-        }
-    }
-    rf_document_free(&document);
-    rf_problems_fini(&problems);
-    return differs;
-}
-
-int rf_cmd_table_diff(struct rf_cli *cli)
-{
-    struct rf_table_config config = {0};
-    struct rf_document     document = {0};
-    json_t                *root = NULL;
-    int                    code = RF_EXIT_INVALID;
-    if (load(cli->words[0], &config, &document)) {
-        code = ask(cli, "GET", config.table, rf_slice(NULL, 0), &root);
-    }
-    const char *text = json_string_value(json_object_get(root, "definition"));
-    if (code == RF_EXIT_OK && !compare(text == NULL ? "" : text, &config)) {
-        printf("table %s has the same definition\n", config.table);
-    }
-    json_decref(root);
-    rf_document_free(&document);
     return code;
 }

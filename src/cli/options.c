@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "config/spelling.h"
 #include "config/tree.h"
 
 #define FIRST_LONG 256 /* getopt returns this plus the row for an option without a letter */
@@ -49,6 +50,17 @@ static bool take_count(struct rf_cli *cli, const struct rf_cli_option *option, c
         return false;
     }
     *(long *)field_of(cli, option) = count;
+    return true;
+}
+
+static bool take_seconds(struct rf_cli *cli, const struct rf_cli_option *option, const char *value)
+{
+    uint64_t seconds = 0;
+    if (!rf_spelling_seconds(rf_slice_str(value), &seconds) || seconds < 1 ||
+        seconds > (uint64_t)option->max) {
+        return take_count(cli, option, value); /* which also takes +60 */
+    }
+    *(long *)field_of(cli, option) = (long)seconds;
     return true;
 }
 
@@ -115,6 +127,7 @@ static bool take_output(struct rf_cli *cli, const struct rf_cli_option *option, 
 #define TEXT(field) take_text, offsetof(struct rf_cli, field), 0
 #define VISIBLE(field) take_visible, offsetof(struct rf_cli, field), 0
 #define COUNT(field, max) take_count, offsetof(struct rf_cli, field), max
+#define SECONDS(field, max) take_seconds, offsetof(struct rf_cli, field), max
 #define CALL(function) function, 0, 0
 #define VARIANT NULL, 0, 0
 
@@ -138,7 +151,8 @@ const struct rf_cli_option rf_cli_options[] = {
     {"yes", NULL, "do not ask before data is destroyed", FLAG(yes)},
     {"table", "NAME", "table; default 'default'", TEXT(table)},
     {"strong", NULL, "ask a quorum of replicas, not only one", FLAG(strong)},
-    {"ttl", "SECONDS", "time to live of the item", COUNT(ttl_s, 315360000)},
+    {"ttl", "SECONDS", "time to live of the item, also with a unit, as 1h or 30d",
+     SECONDS(ttl_s, 315360000)},
     {"w", "N", "replicas that must acknowledge the write; default the table's write_quorum",
      COUNT(w, 8)},
     {"raw", NULL, "print exactly the stored bytes, without a newline at the end", FLAG(raw)},
@@ -174,7 +188,8 @@ const struct rf_cli_option rf_cli_options[] = {
      COUNT(rate, 10000000)},
     {"role", "ROLE", "role of the token: admin, monitor, or one that `role set` has made",
      TEXT(role)},
-    {"expires", "TIME", "when the token ends, as 2027-01-01T00:00:00Z; default never",
+    {"expires", "TIME",
+     "when the token ends, as 2027-01-01T00:00:00Z, or from now, as 30d; default never",
      TEXT(expires)},
     {"with", "NODE", "the node that takes its place", TEXT(with)},
     {"cursor", "TEXT", "go on where an earlier run has stopped", VISIBLE(cursor)},

@@ -106,13 +106,6 @@ static bool expand_value(struct rf_tree *node, const struct rf_document *documen
     return !node->refused && node->text[0] == 0 && expansion.has_default;
 }
 
-static void remove_entry(struct rf_tree *map, uint32_t i)
-{
-    rf_tree_fini(&map->children[i]);
-    memmove(&map->children[i], &map->children[i + 1],
-            (--map->n_children - i) * sizeof(map->children[0]));
-}
-
 /* An empty entry of a list stays: a role whose only prefix had vanished would have all keys. */
 bool rf_environment_expand(struct rf_document *document, struct rf_problems *problems)
 {
@@ -125,7 +118,7 @@ bool rf_environment_expand(struct rf_document *document, struct rf_problems *pro
             bool            found = has_variable(child);
             changed = changed || found;
             if (found && expand_value(child, document, problems) && parent->kind == RF_TREE_MAP) {
-                remove_entry(parent, i);
+                rf_tree_remove(parent, i);
             } else {
                 i++;
             }

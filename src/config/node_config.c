@@ -240,7 +240,8 @@ static void check_together(const struct rf_node_config *config, const struct rf_
         place(problems, document, "storage", "partitions", "must be a power of two");
     }
     const struct rf_tree *auth = rf_tree_get(&document->root, "auth");
-    if (auth == NULL || (auth->kind == RF_TREE_MAP && !gives(document, "auth", "tokens_file"))) {
+    if (auth == NULL || auth->kind == RF_TREE_EMPTY ||
+        (auth->kind == RF_TREE_MAP && !gives(document, "auth", "tokens_file"))) {
         rf_problem_at(problems, document, auth == NULL ? document->root.line : auth->key_line,
                       auth == NULL ? document->root.column : auth->key_column,
                       "the key 'auth.tokens_file' is missing; to run open, write `auth: none`");

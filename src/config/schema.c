@@ -5,10 +5,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <unistd.h>
 
 #include "base/assert.h"
 #include "base/name.h"
+#include "config/spelling.h"
 
 #define CANDIDATES_MAX 96u
 #define PEER_PORT ":7444"
@@ -21,6 +23,7 @@ struct unit {
     int64_t     factor;
 };
 
+/* The units in which values are printed. Release 0.1 reads no others. */
 static const struct unit size_units[] = {{"TiB", INT64_C(1) << 40},
                                          {"GiB", INT64_C(1) << 30},
                                          {"MiB", 1 << 20},
@@ -51,32 +54,34 @@ static bool parse_digits(const char *text, int64_t *ret_value, const char **ret_
     return true;
 }
 
-static struct rf_result parse_unit(const char *text, const struct unit *units, const char *example,
-                                   int64_t *ret_value, char why[160])
+static const struct unit *units_of(enum rf_setting_type type)
 {
-    const char *rest = NULL;
-    int64_t     value = 0;
-    if (!parse_digits(text, &value, &rest)) {
-        snprintf(why, 160, "expected a number with a unit, such as %s", example);
-        return rf_result(RF_CONFIG_INVALID);
-    }
-    while (*rest == ' ') {
-        rest++;
-    }
-    if (value == 0 && *rest == 0) {
-        *ret_value = 0;
+    return type == RF_SET_TIME ? time_units : type == RF_SET_RATE ? rate_units : size_units;
+}
+
+static struct rf_result parse_unit(enum rf_setting_type type, const char *text, int64_t *ret_value,
+                                   char why[160])
+{
+    static const char *const reasons[] = {
+        [RF_SPELLING_NO_NUMBER] = "expected a number with a unit, such as",
+        [RF_SPELLING_NO_UNIT] = "the unit is missing; write for example",
+        [RF_SPELLING_UNKNOWN_UNIT] = "unknown unit; write for example",
+        [RF_SPELLING_COMMA] =
+            "a number has no comma, and a point before its decimals; write for example",
+        [RF_SPELLING_TOO_LARGE] = "the number is too large; write for example",
+        [RF_SPELLING_TOO_FINE] = "times count in whole milliseconds; write for example",
+    };
+    enum rf_spelling found =
+        (type == RF_SET_SIZE   ? rf_spelling_size
+         : type == RF_SET_TIME ? rf_spelling_duration
+                               : rf_spelling_rate)(rf_slice_str(text), ret_value);
+    if (found == RF_SPELLING_OK) {
         return rf_result(RF_OK);
     }
-    for (const struct unit *unit = units; unit->name != NULL; unit++) {
-        if (strcmp(rest, unit->name) == 0) {
-            bool over = __builtin_mul_overflow(value, unit->factor, ret_value);
-            return over ? refuse(why, "the number is too large") : rf_result(RF_OK);
-        }
-    }
-    snprintf(why, 160,
-             *rest == 0 ? "the unit is missing; write for example %s"
-                        : "unknown unit; write for example %s",
-             example);
+    snprintf(why, 160, "%s %s", reasons[found],
+             type == RF_SET_SIZE   ? "64MiB"
+             : type == RF_SET_TIME ? "10s"
+                                   : "50MiB/s");
     return rf_result(RF_CONFIG_INVALID);
 }
 
@@ -97,32 +102,77 @@ static struct rf_result parse_percent(const char *text, int64_t *ret_value, char
             return refuse(why, "expected a percentage with at most two decimals, such as 2.5%");
         }
     }
+    rest += strspn(rest, " ");
     if (strcmp(rest, "%") != 0) {
-        return refuse(why, "the unit is missing; write for example 5%");
+        return refuse(why, *rest == 0 ? "the unit is missing; write for example 5%"
+                                      : "only a percentage is allowed, such as 5% or 2.5%");
     }
     *ret_value = whole * 100 + hundredths;
     return rf_result(RF_OK);
 }
 
+/* A program that loads and saves a YAML file turns `off` into `false`, so the words of a switch stand for each other. */
+static bool means_word(const char *text, struct rf_slice word)
+{
+    bool given = false, meant = false;
+    return rf_spelling_is(word, text) || (rf_spelling_bool(rf_slice_str(text), &given) &&
+                                          rf_spelling_bool(word, &meant) && given == meant);
+}
+
+/* The index of the text in "a|b|c"; -1: it is not there. */
+static int64_t find_choice(const char *choices, const char *text, bool exactly)
+{
+    for (int64_t index = 0;; index++) {
+        struct rf_slice word = rf_slice(choices, strcspn(choices, "|"));
+        if (exactly ? rf_slice_is(word, text) : means_word(text, word)) {
+            return index;
+        }
+        if (choices[word.size] == 0) {
+            return -1;
+        }
+        choices += word.size + 1;
+    }
+}
+
 static struct rf_result parse_choice(const char *choices, const char *text, int64_t *ret_value,
                                      char why[160])
 {
-    int64_t     index = 0;
-    const char *at = choices;
-    for (;;) {
-        size_t n = strcspn(at, "|");
-        if (strlen(text) == n && memcmp(at, text, n) == 0) {
-            *ret_value = index;
-            return rf_result(RF_OK);
-        }
-        if (at[n] == 0) {
-            break;
-        }
-        at += n + 1;
-        index++;
+    int64_t index = find_choice(choices, text, true);
+    index = index >= 0 ? index : find_choice(choices, text, false);
+    if (index < 0) {
+        snprintf(why, 160, "expected one of %s", choices);
+        return rf_result(RF_CONFIG_INVALID);
     }
-    snprintf(why, 160, "expected one of %s", choices);
-    return rf_result(RF_CONFIG_INVALID);
+    *ret_value = index;
+    return rf_result(RF_OK);
+}
+
+/* Is it the word with which a number is turned off? Not 0, which for an interval could also mean "all the time". */
+static bool means_nothing(const struct rf_setting *row, const char *text)
+{
+    return row->type != RF_SET_CHOICE && row->choices != NULL && text[0] != '0' &&
+           (strcasecmp(text, "none") == 0 || means_word(text, rf_slice_str("off")));
+}
+
+bool rf_setting_is_new_form(const struct rf_setting *row, const char *text)
+{
+    int64_t     number = 0;
+    const char *rest = NULL;
+    if (row->type == RF_SET_BOOL || row->type == RF_SET_CHOICE || means_nothing(row, text)) {
+        return find_choice(row->type == RF_SET_BOOL ? "true|false" : row->choices, text, true) < 0;
+    }
+    if (row->type != RF_SET_SIZE && row->type != RF_SET_TIME && row->type != RF_SET_RATE) {
+        return false;
+    }
+    if (!parse_digits(text, &number, &rest)) {
+        return true;
+    }
+    rest += strspn(rest, " ");
+    const struct unit *unit = units_of(row->type);
+    while (unit->name != NULL && strcmp(rest, unit->name) != 0) {
+        unit++;
+    }
+    return unit->name == NULL && *rest != 0;
 }
 
 /* Is the text host:port, with a port of 1 to 65535? The host may be a name, an IPv4 address, or [IPv6]. */
@@ -165,7 +215,9 @@ static struct rf_result parse_text(const struct rf_setting *row, const char *tex
         return refuse(why, "expected a name of letters, digits, '.', '_' and '-'");
     }
     if (row->type == RF_SET_ADDRESS && !is_address(text)) {
-        return refuse(why, "expected an address host:port, such as \"10.0.0.1:7444\"");
+        snprintf(why, 160, "expected an address host:port, such as \"10.0.0.1:7444\"%s",
+                 strchr(text, ':') == NULL ? "; the port is missing" : "");
+        return rf_result(RF_CONFIG_INVALID);
     }
     if (text[0] == 0) {
         return refuse(why, "must not be empty");
@@ -193,28 +245,19 @@ static struct rf_result parse_text(const struct rf_setting *row, const char *tex
     return rf_result(RF_OK);
 }
 
-static const char *unit_example(enum rf_setting_type type)
-{
-    return type == RF_SET_SIZE ? "64MiB" : type == RF_SET_TIME ? "10s" : "50MiB/s";
-}
-
 static struct rf_result parse_number(const struct rf_setting *row, const char *text,
                                      int64_t *ret_value, char why[160])
 {
     const char *rest = NULL;
-    if (row->type != RF_SET_CHOICE && row->choices != NULL && strcmp(text, row->choices) == 0) {
+    if (means_nothing(row, text)) {
         *ret_value = 0;
         return rf_result(RF_OK);
     }
     switch (row->type) {
     case RF_SET_SIZE:
-        RF_TRY(parse_unit(text, size_units, unit_example(row->type), ret_value, why));
-        break;
     case RF_SET_TIME:
-        RF_TRY(parse_unit(text, time_units, unit_example(row->type), ret_value, why));
-        break;
     case RF_SET_RATE:
-        RF_TRY(parse_unit(text, rate_units, unit_example(row->type), ret_value, why));
+        RF_TRY(parse_unit(row->type, text, ret_value, why));
         break;
     case RF_SET_PERCENT:
         RF_TRY(parse_percent(text, ret_value, why));
@@ -263,8 +306,8 @@ struct rf_result rf_setting_parse(const struct rf_setting *row, const char *text
         return parse_text(row, text, base_dir, (char *)target, ret_why);
     }
     if (row->type == RF_SET_BOOL) {
-        bool yes = strcmp(text, "true") == 0;
-        if (!yes && strcmp(text, "false") != 0) {
+        bool yes = false;
+        if (!rf_spelling_bool(rf_slice_str(text), &yes)) {
             return refuse(ret_why, "expected true or false");
         }
         memcpy(target, &yes, sizeof(yes));
@@ -429,7 +472,13 @@ static void take_leaf(struct checker *checker, const struct rf_setting *row,
 {
     char why[160];
     checker->seen[row - checker->rows] = true;
-    if (entry->refused) {
+    if (entry->refused || (entry->kind == RF_TREE_EMPTY &&
+                           (row->type == RF_SET_SUBTREE || row->type == RF_SET_ORIGINS))) {
+        return;
+    }
+    if (entry->kind == RF_TREE_EMPTY) {
+        rf_problem_at(checker->problems, checker->document, entry->line, entry->column,
+                      "%s: no value is given; write one, or remove the key", row->path);
         return;
     }
     if (row->type == RF_SET_SUBTREE) {
@@ -448,8 +497,13 @@ static void take_leaf(struct checker *checker, const struct rf_setting *row,
     if (!rf_ok(rf_setting_parse(row, entry->text, checker->base_dir, checker->target, why))) {
         rf_problem_at(checker->problems, checker->document, entry->line, entry->column, "%s: %s",
                       row->path, why);
-    } else if (row->effect == RF_EFFECT_NONE &&
-               !(row->type == RF_SET_BOOL && strcmp(entry->text, "false") == 0)) {
+        return;
+    }
+    if (rf_setting_is_new_form(row, entry->text)) {
+        rf_problems_new_form(checker->problems, entry->line);
+    }
+    if (row->effect == RF_EFFECT_NONE &&
+        !(row->type == RF_SET_BOOL && means_word(entry->text, rf_slice_str("false")))) {
         rf_warning_at(checker->problems, checker->document, entry->key_line, entry->key_column,
                       "%s has no effect: %s", row->path, row->doc);
     }
@@ -490,6 +544,9 @@ static void check_map(struct checker *checker)
         snprintf(path, sizeof(path), "%s%.63s", frame->prefix, entry->key);
         const struct rf_setting *row = find_row(checker, path);
         bool inner = has_children(checker, path) && strlen(path) < sizeof(frame->prefix) - 1;
+        if (inner && entry->kind == RF_TREE_EMPTY) {
+            continue; /* all keys of the section are commented out */
+        }
         if (row != NULL && !(inner && entry->kind == RF_TREE_MAP)) {
             take_leaf(checker, row, entry);
         } else if (!inner) {
@@ -637,9 +694,7 @@ bool rf_setting_format(const struct rf_setting *row, int64_t value, char ret_tex
         return false;
     }
     const struct unit *best = NULL;
-    const struct unit *unit = row->type == RF_SET_TIME   ? time_units
-                              : row->type == RF_SET_RATE ? rate_units
-                                                         : size_units;
+    const struct unit *unit = units_of(row->type);
     for (; value != 0 && unit->name != NULL; unit++) {
         best = value % unit->factor == 0 && (best == NULL || unit->factor > best->factor) ? unit
                                                                                           : best;

@@ -11,8 +11,8 @@ enum rf_setting_type {
     RF_SET_PATH, /* char[max + 1]; relative ones are taken from the file's directory, ~/ from $HOME */
     RF_SET_ADDRESS,     /* char[max + 1]: host:port */
     RF_SET_INT,         /* int64_t */
-    RF_SET_SIZE,        /* int64_t bytes: 64MiB; B KiB MiB GiB TiB, or 0 */
-    RF_SET_TIME,        /* int64_t milliseconds: 10s; ms s m h d, or 0 */
+    RF_SET_SIZE,        /* int64_t bytes: 64MiB (config/spelling.h) */
+    RF_SET_TIME,        /* int64_t milliseconds: 10s */
     RF_SET_RATE,        /* int64_t bytes per second: 50MiB/s */
     RF_SET_PERCENT,     /* int64_t hundredths of a percent: 5%, 2.5% */
     RF_SET_BOOL,        /* bool */
@@ -76,6 +76,9 @@ void rf_schema_diff(const struct rf_setting *rows, uint32_t n_rows, const void *
 RF_CHECKED struct rf_result rf_setting_parse(const struct rf_setting *row, const char *text,
                                              const char *base_dir, void *ret_struct,
                                              char ret_why[160]);
+
+/* Would release 0.1 refuse this text, which rf_setting_parse accepts? For the types that table files have. */
+bool rf_setting_is_new_form(const struct rf_setting *row, const char *text);
 
 /* Writes a value of the type SIZE, TIME, RATE, PERCENT or CHOICE as a file would have it, with the largest unit that fits.
  * False: the setting is unset. */

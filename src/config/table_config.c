@@ -25,9 +25,9 @@ const struct rf_setting rf_table_settings[] = {
     {"replication.n", RF_SET_INT, AT(n), 1, 8, "3", NULL, START,
      "number of copies of each item (N)"},
     {"replication.write_quorum", RF_SET_INT, AT(write_quorum), 1, 8, "2", NULL, START,
-     "acknowledgements that a write needs (W)"},
+     "acknowledgements that a write needs (W). Unless set, a majority of n where 2 does not fit n"},
     {"replication.read_quorum", RF_SET_INT, AT(read_quorum), 1, 8, "2", NULL, START,
-     "answers that a strong read needs (R)"},
+     "answers that a strong read needs (R). Unless set, a majority of n where 2 does not fit n"},
     {"replication.sloppy", RF_SET_BOOL, AT(sloppy), 0, 0, "false", NULL, NO_EFFECT,
      "hints never count as acknowledgements; a write with w=1 needs only one live replica"},
     {"replication.weak", RF_SET_BOOL, AT(weak), 0, 0, "false", NULL, START,
@@ -72,6 +72,26 @@ const struct rf_setting rf_table_settings[] = {
 };
 const uint32_t rf_n_table_settings = sizeof(rf_table_settings) / sizeof(rf_table_settings[0]);
 
+/* Quorums that the file does not name are 2 wherever that is valid, as they always were. Elsewhere they are a majority. */
+static void fit_quorums(struct rf_table_config *config, const struct rf_document *document,
+                        struct rf_problems *problems)
+{
+    const struct rf_tree *n = rf_tree_find(document, "replication.n");
+    if (n == NULL || config->n == 0 ||
+        (config->n >= 2 &&
+         (config->weak || config->read_quorum + config->write_quorum > config->n))) {
+        return;
+    }
+    if (rf_tree_find(document, "replication.write_quorum") == NULL) {
+        config->write_quorum = config->n / 2 + 1;
+        rf_problems_new_form(problems, n->line);
+    }
+    if (rf_tree_find(document, "replication.read_quorum") == NULL) {
+        config->read_quorum = config->n / 2 + 1;
+        rf_problems_new_form(problems, n->line);
+    }
+}
+
 /* Checks values that depend on each other. */
 static void check_together(const struct rf_table_config *config, const struct rf_document *document,
                            struct rf_problems *problems)
@@ -107,6 +127,7 @@ static struct rf_result take_document(struct rf_document     *ret_document,
         .rc;
     rf_hooks_config_take(&config, ret_document, problems);
     if (ret_document->whole && ret_document->root.kind == RF_TREE_MAP) {
+        fit_quorums(&config, ret_document, problems);
         check_together(&config, ret_document, problems);
     }
     if (problems->count != before) {
@@ -114,16 +135,6 @@ static struct rf_result take_document(struct rf_document     *ret_document,
     }
     *ret_config = config;
     return rf_result(RF_OK);
-}
-
-struct rf_result rf_table_config_load(const char *path, struct rf_table_config *ret_config,
-                                      struct rf_document *ret_document,
-                                      struct rf_problems *problems)
-{
-    uint32_t before = problems->count;
-    (void)rf_tree_load(path, ret_document, problems).rc;
-    rf_environment_warn(ret_document, problems);
-    return take_document(ret_document, ret_config, problems, before);
 }
 
 struct rf_result rf_table_config_parse(const char *path, struct rf_slice source,
@@ -192,6 +203,14 @@ struct found {
     char     names[RF_TABLES_MAX][64];
 };
 
+struct loading {
+    const struct rf_node_config *node; /* whose files they are; NULL: they are for `table apply` */
+    void (*take)(void *user, const struct rf_table_file *file);
+    void               *user;
+    struct rf_problems *problems;
+    struct found        found;
+};
+
 static bool is_new(struct found *found, const struct rf_table_file *file,
                    struct rf_problems *problems)
 {
@@ -219,6 +238,36 @@ static bool is_new(struct found *found, const struct rf_table_file *file,
     return true;
 }
 
+static void take_table(void *user, struct rf_document *document, uint32_t before)
+{
+    struct loading        *loading = user;
+    struct rf_problems    *problems = loading->problems;
+    struct rf_table_config table;
+    struct rf_table_file   file = {document->path, &table, document};
+    if (loading->node != NULL) {
+        resolve_variables(document, problems);
+    } else {
+        rf_environment_warn(document, problems);
+    }
+    if (rf_ok(take_document(document, &table, problems, before)) &&
+        is_new(&loading->found, &file, problems) &&
+        (loading->node == NULL || rf_hooks_config_allowed(loading->node, &file, problems))) {
+        loading->take(loading->user, &file);
+    }
+}
+
+struct rf_result rf_table_files_load(char *const *paths, int n,
+                                     void (*take)(void *user, const struct rf_table_file *file),
+                                     void *user, struct rf_problems *problems)
+{
+    uint32_t       before = problems->count;
+    struct loading loading = {.take = take, .user = user, .problems = problems};
+    for (int i = 0; i < n; i++) {
+        rf_tree_load_each(paths[i], take_table, &loading, problems);
+    }
+    return rf_result(problems->count == before ? RF_OK : RF_CONFIG_INVALID);
+}
+
 struct rf_result rf_table_dir_load(const struct rf_node_config *config,
                                    void (*take)(void *user, const struct rf_table_file *file),
                                    void *user, struct rf_problems *problems)
@@ -226,31 +275,25 @@ struct rf_result rf_table_dir_load(const struct rf_node_config *config,
     struct dirent **names = NULL;
     const char     *dir = config->tables_dir;
     uint32_t        before = problems->count;
-    struct found   *found = RF_NEW(struct found);
-    int             n = found == NULL ? 0 : scandir(dir, &names, is_table_file, alphasort);
+    struct loading *loading = RF_NEW(struct loading);
+    if (loading == NULL) {
+        return rf_result(RF_NO_MEMORY);
+    }
+    loading->node = config;
+    loading->take = take;
+    loading->user = user;
+    loading->problems = problems;
+    int n = scandir(dir, &names, is_table_file, alphasort);
     if (n < 0) {
         rf_problem_of(problems, config->path, "tables_dir", "cannot read %s: %m", dir);
     }
     for (int i = 0; i < n; i++) {
-        char                   path[RF_PATH_MAX + 300];
-        struct rf_document     document = {0};
-        struct rf_table_config table;
+        char path[RF_PATH_MAX + 300];
         snprintf(path, sizeof(path), "%s/%s", dir, names[i]->d_name);
-        struct rf_table_file file = {path, &table, &document};
-        uint32_t             known = problems->count;
-        (void)rf_tree_load(path, &document, problems).rc;
-        resolve_variables(&document, problems);
-        if (rf_ok(take_document(&document, &table, problems, known)) &&
-            is_new(found, &file, problems) && rf_hooks_config_allowed(config, &file, problems)) {
-            take(user, &file);
-        }
-        rf_document_free(&document);
+        rf_tree_load_each(path, take_table, loading, problems);
         free(names[i]);
     }
     free(names);
-    bool memory = found != NULL;
-    rf_mem_free(found);
-    return rf_result(!memory                     ? RF_NO_MEMORY
-                     : problems->count == before ? RF_OK
-                                                 : RF_CONFIG_INVALID);
+    rf_mem_free(loading);
+    return rf_result(problems->count == before ? RF_OK : RF_CONFIG_INVALID);
 }

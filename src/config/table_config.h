@@ -45,14 +45,8 @@ struct rf_table_config {
 extern const struct rf_setting rf_table_settings[];
 extern const uint32_t          rf_n_table_settings;
 
-/* Loads and checks a file for `table apply`, whose variables are not replaced. The document owns the option trees: free it after the last use of the config, also
- * after a failure. RF_OK, RF_CONFIG_INVALID. Blocks. */
-RF_CHECKED struct rf_result rf_table_config_load(const char             *path,
-                                                 struct rf_table_config *ret_config,
-                                                 struct rf_document     *ret_document,
-                                                 struct rf_problems     *problems);
-
-/* As rf_table_config_load, for a definition in memory. @param path for messages */
+/* Checks one definition in memory; its variables are not replaced. The document owns the option trees: free it after the last use of the
+ * config, also after a failure. RF_OK, RF_CONFIG_INVALID. @param path for messages */
 RF_CHECKED struct rf_result rf_table_config_parse(const char *path, struct rf_slice source,
                                                   struct rf_table_config *ret_config,
                                                   struct rf_document     *ret_document,
@@ -66,18 +60,24 @@ uint64_t rf_tree_digest(const struct rf_tree *tree, uint64_t seed);
 
 #define RF_TABLES_MAX 1024u
 
-/* One file of the tables' directory. Its pointers are valid only during the call. */
+/* One table of a file. Its pointers are valid only during the call. */
 struct rf_table_file {
     const char                   *path;
     const struct rf_table_config *config;
     const struct rf_document     *document;
 };
 
-/* Loads all files of the tables_dir in the order of their names and calls `take` for each that is
+/* Loads all files of the tables_dir in the order of their names and calls `take` for each table that is
  * valid. Two definitions of one table are a problem. RF_OK, RF_CONFIG_INVALID, RF_NO_MEMORY. Blocks. */
 RF_CHECKED struct rf_result rf_table_dir_load(const struct rf_node_config *config,
                                               void (*take)(void                       *user,
                                                            const struct rf_table_file *file),
                                               void *user, struct rf_problems *problems);
+
+/* The same for the files of `table apply`, whose variables are not replaced. RF_OK, RF_CONFIG_INVALID. Blocks. */
+RF_CHECKED struct rf_result rf_table_files_load(char *const *paths, int n,
+                                                void (*take)(void                       *user,
+                                                             const struct rf_table_file *file),
+                                                void *user, struct rf_problems *problems);
 
 #endif

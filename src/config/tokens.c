@@ -1,10 +1,9 @@
-#define _GNU_SOURCE /* strptime, timegm */
 #include "config/tokens.h"
 
+#include <ctype.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
 #include "base/assert.h"
 #include "base/file.h"
@@ -13,6 +12,7 @@
 #include "base/name.h"
 #include "config/environment.h"
 #include "config/schema.h"
+#include "config/spelling.h"
 
 #define SECRET_MIN 12u /* bytes of a word that may be a token */
 
@@ -32,7 +32,7 @@ struct token_config {
     char id[64];
     char sha256[65];
     char role[64];
-    char expires[33];
+    char expires[64];
 };
 
 /* A role, without its name. */
@@ -71,29 +71,12 @@ static const struct rf_setting role_settings[] = {
 static const struct rf_setting token_settings[] = {
     {"id", RF_SET_TEXT, AT(id), 1, 63, NULL, NULL, RF_EFFECT_LIVE, "names the token in the log"},
     {"sha256", RF_SET_TEXT, AT(sha256), 1, 64, NULL, NULL, RF_EFFECT_LIVE,
-     "the SHA-256 of the whole token, 64 lower-case hex digits"},
+     "the SHA-256 of the whole token, 64 hex digits"},
     {"role", RF_SET_NAME, AT(role), 1, 63, NULL, NULL, RF_EFFECT_LIVE,
      "admin, monitor or one of `roles`"},
-    {"expires", RF_SET_TEXT, AT(expires), 1, 32, "", NULL, RF_EFFECT_LIVE,
+    {"expires", RF_SET_TEXT, AT(expires), 1, 63, "", NULL, RF_EFFECT_LIVE,
      "as 2027-01-01T00:00:00Z"},
 };
-
-/* Written back it must be the same text: strptime also takes years of two digits, and the 31st of February. */
-bool rf_tokens_time(const char *text, uint64_t *ret_ms)
-{
-    struct tm parts = {0};
-    char      back[33];
-    if (strptime(text, "%Y-%m-%dT%H:%M:%SZ", &parts) == NULL) {
-        return false;
-    }
-    time_t seconds = timegm(&parts);
-    strftime(back, sizeof(back), "%Y-%m-%dT%H:%M:%SZ", &parts);
-    if (strcmp(text, back) != 0 || strlen(text) != strlen("2027-01-01T00:00:00Z")) {
-        return false;
-    }
-    *ret_ms = seconds <= 0 ? 0 : (uint64_t)seconds * 1000; /* before 1970: it has expired as well */
-    return true;
-}
 
 /* Reports a value that the schema accepts and that is wrong all the same. */
 static void refuse(const struct rf_tree *entry, const char *key, const char *text,
@@ -198,7 +181,8 @@ static void take_role(const struct rf_tree *entry, const struct rf_document *doc
         .rc;
     snprintf(role.name, sizeof(role.name), "%s", entry->key);
     take_texts(config.tables, true, document, role.tables, problems);
-    take_texts(config.prefixes, false, document, role.prefixes, problems);
+    /* With all prefixes commented out, the role must not get all keys. */
+    take_texts(rf_tree_get(entry, "prefixes"), false, document, role.prefixes, problems);
     role.may = take_allowed(config.allow, document, problems);
     role.requests_per_second = config.requests_per_second;
     if (problems->count == before && tokens->n_roles == RF_ROLES_MAX) {
@@ -222,16 +206,24 @@ static void take_token(const struct rf_tree *entry, const struct rf_document *do
     (void)rf_schema_apply(token_settings, sizeof(token_settings) / sizeof(token_settings[0]),
                           document, entry, &config, problems)
         .rc;
+    for (char *digit = config.sha256; *digit != 0; digit++) {
+        *digit = (char)tolower((unsigned char)*digit);
+    }
     if (config.sha256[0] != 0 && !rf_hex_read(config.sha256, sizeof(token.sha256), token.sha256)) {
-        refuse(entry, "sha256", "must be the SHA-256 of the whole token, 64 lower-case hex digits",
-               document, problems);
+        refuse(entry, "sha256", "must be the SHA-256 of the whole token, 64 hex digits", document,
+               problems);
     }
     if (config.role[0] != 0 && rf_tokens_role(tokens, config.role) == NULL) {
         refuse(entry, "role", "unknown role; known are 'admin', 'monitor' and those in `roles`",
                document, problems);
     }
-    if (config.expires[0] != 0 && !rf_tokens_time(config.expires, &token.expires_ms)) {
-        refuse(entry, "expires", "must look like 2027-01-01T00:00:00Z", document, problems);
+    int64_t expires_ms = 0;
+    if (rf_spelling_instant(rf_slice_str(config.expires), &expires_ms)) {
+        token.expires_ms =
+            expires_ms < 0 ? 0 : (uint64_t)expires_ms; /* before 1970: it has expired as well */
+    } else if (config.expires[0] != 0) {
+        refuse(entry, "expires", "must look like 2027-01-01T00:00:00Z or 2027-01-01T01:00:00+01:00",
+               document, problems);
     }
     if (problems->count != before) {
         return;

@@ -67,8 +67,6 @@ RF_CHECKED struct rf_result rf_tokens_parse(const char *path, struct rf_slice te
 /* Adds tokens and roles of a tokens file to those of the cluster. A role that is there already stays as it is. False: there is no room
  * for all. */
 bool rf_tokens_add(struct rf_tokens *tokens, const struct rf_tokens *more);
-/* Reads a time such as "2027-01-01T00:00:00Z". False: it is none. */
-bool rf_tokens_time(const char *text, uint64_t *ret_ms);
 /* The role of this name, built-in ones included; NULL: there is none. */
 const struct rf_role *rf_tokens_role(const struct rf_tokens *tokens, const char *name);
 

@@ -3,10 +3,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
-#include <yaml.h>
 
 #include "base/assert.h"
-#include "base/file.h"
 #include "base/mem.h"
 #include "base/text.h"
 
@@ -40,21 +38,55 @@ static void append_clean(struct rf_buf *to, const char *text)
     }
 }
 
-static void append_line(struct rf_buf *to, const struct rf_document *document, uint32_t line,
-                        uint32_t column)
+struct rf_slice rf_document_line(const struct rf_document *document, uint32_t line)
 {
     const char *at = document->source.size == 0 ? "" : (const char *)document->source.data;
     const char *end = at + document->source.size;
-    for (uint32_t l = 1; l < line && at < end; l++) {
+    for (uint32_t l = 1 + document->lines_before; l < line && at < end; l++) {
         const char *newline = memchr(at, '\n', (size_t)(end - at));
         at = newline == NULL ? end : newline + 1;
     }
-    if (at >= end) {
+    const char *newline = memchr(at, '\n', (size_t)(end - at));
+    return rf_slice(at, (size_t)((newline == NULL ? end : newline) - at));
+}
+
+const char *rf_document_lookalike(const struct rf_document *document, uint32_t line,
+                                  uint32_t *ret_column)
+{
+    static const char *const known[][2] = {{"\xc2\xa0", "a no-break space (U+00A0)"},
+                                           {"\xe2\x80\xaf", "a no-break space (U+202F)"},
+                                           {"\xe2\x80\x8b", "a zero-width space (U+200B)"},
+                                           {"\xe2\x80\x9c", "a curly quote (U+201C)"},
+                                           {"\xe2\x80\x98", "a curly quote (U+2018)"},
+                                           {"\xe2\x80\x93", "a dash (U+2013)"}};
+    struct rf_slice          text = rf_document_line(document, line);
+    uint32_t                 column = 0;
+    for (size_t at = 0, quotes = 0; at < text.size && (quotes % 2 != 0 || text.data[at] != '#');
+         at++) {
+        quotes += text.data[at] == '"' || text.data[at] == '\'';
+        column += (text.data[at] & 0xc0) != 0x80;
+        for (size_t i = 0;
+             text.data[at] >= 0xc0 && quotes % 2 == 0 && i < sizeof(known) / sizeof(known[0]);
+             i++) {
+            size_t n = strlen(known[i][0]);
+            if (n <= text.size - at && memcmp(text.data + at, known[i][0], n) == 0) {
+                *ret_column = column;
+                return known[i][1];
+            }
+        }
+    }
+    return NULL;
+}
+
+static void append_line(struct rf_buf *to, const struct rf_document *document, uint32_t line,
+                        uint32_t column)
+{
+    struct rf_slice text = rf_document_line(document, line);
+    const char     *at = (const char *)text.data;
+    size_t          n = text.size > 160 ? 160 : text.size;
+    if (n == 0) {
         return;
     }
-    const char *newline = memchr(at, '\n', (size_t)(end - at));
-    size_t      n = newline == NULL ? (size_t)(end - at) : (size_t)(newline - at);
-    n = n > 160 ? 160 : n;
     rf_buf_append_str(to, "    ");
     for (size_t i = 0; i < n; i++) {
         unsigned char c = (unsigned char)at[i];
@@ -119,7 +151,17 @@ void rf_problem_at(struct rf_problems *problems, const struct rf_document *docum
     va_start(args, format);
     vsnprintf(text, sizeof(text), format, args);
     va_end(args);
+    const char *lookalike = rf_document_lookalike(document, line, &column);
+    if (lookalike != NULL) {
+        snprintf(text + strlen(text), sizeof(text) - strlen(text),
+                 "; the line has %s here, so type it again", lookalike);
+    }
     append_at(problems, false, document, line, column, text);
+}
+
+void rf_problems_new_form(struct rf_problems *problems, uint32_t line)
+{
+    problems->new_form_line = problems->new_form_line == 0 ? line : problems->new_form_line;
 }
 
 void rf_warning_at(struct rf_problems *problems, const struct rf_document *document, uint32_t line,
@@ -250,9 +292,9 @@ const char *rf_did_you_mean(const char *word, const char *const *candidates, uin
     return best;
 }
 
-/* ---- Building the tree -------------------------------------------------------------------- */
+/* ---- The tree ----------------------------------------------------------------------------- */
 
-static struct rf_tree *add_child(struct rf_tree *parent)
+struct rf_tree *rf_tree_add(struct rf_tree *parent)
 {
     struct rf_tree *grown =
         rf_mem_realloc(parent->children, sizeof(*grown) * (parent->n_children + 1));
@@ -265,269 +307,11 @@ static struct rf_tree *add_child(struct rf_tree *parent)
     return child;
 }
 
-struct builder {
-    yaml_parser_t       parser;
-    struct rf_document *document;
-    struct rf_problems *problems;
-    struct rf_tree     *stack[RF_TREE_DEPTH_MAX + 1]; /* maps and lists that have not ended yet */
-    uint32_t            depth;
-    char               *key; /* key of the map entry whose value comes next */
-    uint32_t            key_line, key_column;
-    bool                root_done;
-    bool                refused; /* the next node has a form that is refused */
-    bool                stop;
-};
-
-static void report(struct builder *builder, yaml_mark_t mark, const char *text)
+void rf_tree_remove(struct rf_tree *parent, uint32_t i)
 {
-    rf_problem_at(builder->problems, builder->document, (uint32_t)mark.line + 1,
-                  (uint32_t)mark.column + 1, "%s", text);
-}
-
-/* Adds the node for the next value: the root, a list entry, or the value of `key`. */
-static struct rf_tree *next_node(struct builder *builder, yaml_mark_t mark)
-{
-    struct rf_tree *node = NULL;
-    if (builder->depth == 0) {
-        if (builder->root_done) {
-            report(builder, mark, "only one document is allowed");
-            builder->stop = true;
-            return NULL;
-        }
-        builder->root_done = true;
-        node = &builder->document->root;
-    } else if (builder->stack[builder->depth - 1]->n_children == RF_TREE_ENTRIES_MAX) {
-        report(builder, mark, "too many entries (at most 4096 in one map or list)");
-    } else {
-        node = add_child(builder->stack[builder->depth - 1]);
-    }
-    if (node == NULL) {
-        builder->stop = true;
-        return NULL;
-    }
-    node->line = (uint32_t)mark.line + 1;
-    node->column = (uint32_t)mark.column + 1;
-    node->key = builder->key;
-    node->key_line = builder->key_line;
-    node->key_column = builder->key_column;
-    node->refused = builder->refused;
-    builder->refused = false;
-    builder->key = NULL;
-    return node;
-}
-
-static void open_node(struct builder *builder, yaml_mark_t mark, enum rf_tree_kind kind)
-{
-    bool in_map = builder->depth > 0 && builder->stack[builder->depth - 1]->kind == RF_TREE_MAP;
-    if (in_map && builder->key == NULL) {
-        report(builder, mark, "a key must be plain text");
-        builder->stop = true;
-        return;
-    }
-    if (builder->depth == RF_TREE_DEPTH_MAX) {
-        report(builder, mark, "nested too deeply (at most 16 levels)");
-        builder->stop = true;
-        return;
-    }
-    struct rf_tree *node = next_node(builder, mark);
-    if (node != NULL) {
-        node->kind = kind;
-        builder->stack[builder->depth++] = node;
-    }
-}
-
-bool rf_tree_reads_null(const char *text)
-{
-    static const char *const words[] = {"", "~", "null", "Null", "NULL"};
-    bool                     found = false;
-    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
-        found = found || strcmp(text, words[i]) == 0;
-    }
-    return found;
-}
-
-static void add_scalar(struct builder *builder, yaml_mark_t mark, const char *text, size_t n,
-                       bool plain)
-{
-    char           *copy = copy_text(text, n);
-    struct rf_tree *node = copy == NULL ? NULL : next_node(builder, mark);
-    if (node == NULL) {
-        rf_mem_free(copy);
-        builder->stop = true;
-        return;
-    }
-    node->kind = RF_TREE_SCALAR;
-    node->text = copy;
-    node->plain = plain;
-}
-
-static void on_scalar(struct builder *builder, const yaml_event_t *event)
-{
-    const char *text = (const char *)event->data.scalar.value;
-    size_t      n = event->data.scalar.length;
-    if (memchr(text, 0, n) != NULL) {
-        report(builder, event->start_mark, "NUL is not allowed");
-        builder->stop = true;
-        return;
-    }
-    struct rf_tree *parent = builder->depth == 0 ? NULL : builder->stack[builder->depth - 1];
-    if (parent != NULL && parent->kind == RF_TREE_MAP && builder->key == NULL) {
-        const struct rf_tree *before = NULL;
-        builder->key = copy_text(text, n);
-        builder->key_line = (uint32_t)event->start_mark.line + 1;
-        builder->key_column = (uint32_t)event->start_mark.column + 1;
-        builder->stop = builder->key == NULL;
-        before = builder->stop ? NULL : rf_tree_get(parent, builder->key);
-        if (before != NULL) {
-            rf_problem_at(builder->problems, builder->document, builder->key_line,
-                          builder->key_column, "duplicate key '%s' (first on line %u)",
-                          builder->key, before->key_line);
-        }
-        return;
-    }
-    if (event->data.scalar.style == YAML_PLAIN_SCALAR_STYLE && rf_tree_reads_null(text)) {
-        report(
-            builder, event->start_mark,
-            "no value is given; write one, or remove the key (text that reads null needs quotes)");
-        builder->refused = true;
-    }
-    add_scalar(builder, event->start_mark, text, n,
-               event->data.scalar.style == YAML_PLAIN_SCALAR_STYLE);
-}
-
-/* Does the event have an anchor or a tag, or is it an alias? */
-static bool has_extras(const yaml_event_t *event)
-{
-    const yaml_char_t *anchor = NULL;
-    const yaml_char_t *tag = NULL;
-    if (event->type == YAML_SCALAR_EVENT) {
-        anchor = event->data.scalar.anchor;
-        tag = event->data.scalar.tag;
-    } else if (event->type == YAML_MAPPING_START_EVENT) {
-        anchor = event->data.mapping_start.anchor;
-        tag = event->data.mapping_start.tag;
-    } else if (event->type == YAML_SEQUENCE_START_EVENT) {
-        anchor = event->data.sequence_start.anchor;
-        tag = event->data.sequence_start.tag;
-    }
-    return anchor != NULL || tag != NULL || event->type == YAML_ALIAS_EVENT;
-}
-
-static void on_event(struct builder *builder, const yaml_event_t *event)
-{
-    if (has_extras(event)) {
-        /* Such a value is skipped, so that the rest of the file is checked as well. */
-        bool value = builder->depth == 0 || builder->key != NULL ||
-                     builder->stack[builder->depth - 1]->kind == RF_TREE_LIST;
-        report(builder, event->start_mark, "anchors, aliases and tags are not allowed");
-        builder->refused = value;
-        builder->stop = !value;
-    }
-    switch ((int)event->type) {
-    case YAML_ALIAS_EVENT:
-        if (!builder->stop) {
-            add_scalar(builder, event->start_mark, "", 0, false);
-        }
-        break;
-    case YAML_SCALAR_EVENT:
-        on_scalar(builder, event);
-        break;
-    case YAML_MAPPING_START_EVENT:
-        open_node(builder, event->start_mark, RF_TREE_MAP);
-        break;
-    case YAML_SEQUENCE_START_EVENT:
-        open_node(builder, event->start_mark, RF_TREE_LIST);
-        break;
-    case YAML_MAPPING_END_EVENT:
-    case YAML_SEQUENCE_END_EVENT:
-        rf_assert(builder->depth > 0);
-        builder->depth--;
-        break;
-    default:
-        break;
-    }
-}
-
-static void run_parser(struct builder *builder)
-{
-    yaml_event_t event;
-    bool         end = false;
-    while (!end && !builder->stop) {
-        if (yaml_parser_parse(&builder->parser, &event) == 0) {
-            if (builder->parser.error == YAML_MEMORY_ERROR) {
-                return;
-            }
-            yaml_mark_t mark = builder->parser.problem_mark;
-            const char *text =
-                builder->parser.problem != NULL ? builder->parser.problem : "this is not YAML";
-            report(builder, mark, text);
-            return;
-        }
-        end = event.type == YAML_STREAM_END_EVENT;
-        builder->document->whole = end;
-        on_event(builder, &event);
-        yaml_event_delete(&event);
-    }
-}
-
-struct rf_result rf_tree_parse(const char *path, struct rf_slice source,
-                               struct rf_document *ret_document, struct rf_problems *problems)
-{
-    uint32_t before = problems->count;
-    *ret_document = (struct rf_document){.path = copy_text(path, strlen(path))};
-    rf_buf_append_slice(&ret_document->source, source);
-    if (ret_document->path == NULL || ret_document->source.failed) {
-        rf_problem(problems, "out of memory");
-        return rf_result(RF_NO_MEMORY);
-    }
-    if (source.size > RF_TREE_SIZE_MAX) {
-        rf_problem_in(problems, path, "the file is larger than 1 MiB");
-        return rf_result(RF_CONFIG_INVALID);
-    }
-    struct builder builder = {.document = ret_document, .problems = problems};
-    if (yaml_parser_initialize(&builder.parser) != 0) {
-        yaml_parser_set_input_string(&builder.parser, source.data, source.size);
-        run_parser(&builder);
-        yaml_parser_delete(&builder.parser);
-        rf_mem_free(builder.key);
-    }
-    /* A part must not pass for the whole. */
-    if (problems->count == before && !ret_document->whole) {
-        rf_problem(problems, "out of memory");
-        return rf_result(RF_NO_MEMORY);
-    }
-    if (problems->count == before && ret_document->root.kind != RF_TREE_MAP) {
-        rf_problem_at(problems, ret_document, 1, 1, "the file must be a map of keys and values");
-    }
-    return rf_result(problems->count == before ? RF_OK : RF_CONFIG_INVALID);
-}
-
-struct rf_result rf_tree_load(const char *path, struct rf_document *ret_document,
-                              struct rf_problems *problems)
-{
-    struct rf_buf source = {0};
-    char          why[RF_FILE_WHY];
-    *ret_document = (struct rf_document){0};
-    FILE *file = rf_file_open(path, RF_FILE_PUBLIC, why);
-    if (file == NULL) {
-        rf_problem_in(problems, path, "cannot open the file: %s", why);
-        return rf_result(RF_CONFIG_INVALID);
-    }
-    size_t got = 1;
-    while (got != 0 && source.size <= RF_TREE_SIZE_MAX && rf_buf_reserve(&source, 4096) != NULL) {
-        got = fread(source.data + source.size, 1, 4096, file);
-        source.size += got;
-    }
-    bool failed = ferror(file) != 0 || source.failed;
-    fclose(file);
-    struct rf_result result = rf_result(RF_CONFIG_INVALID);
-    if (failed) {
-        rf_problem_in(problems, path, "cannot read the file");
-    } else {
-        result = rf_tree_parse(path, rf_buf_slice(&source), ret_document, problems);
-    }
-    rf_buf_fini(&source);
-    return result;
+    rf_tree_fini(&parent->children[i]);
+    memmove(&parent->children[i], &parent->children[i + 1],
+            (--parent->n_children - i) * sizeof(parent->children[0]));
 }
 
 /* Walks the tree with a stack of its own: its depth is at most RF_TREE_DEPTH_MAX. */

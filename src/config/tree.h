@@ -1,6 +1,6 @@
 /* A YAML file as a tree in which every node has its line and column, and the list of problems found in it. libyaml
- * parses. Duplicate keys, anchors, aliases, tags, several documents, null and deep nesting, all of which libyaml
- * accepts, are refused here. Thread: owner. Blocks: rf_tree_load reads a file. */
+ * parses. Duplicate keys, tags and deep nesting, all of which libyaml accepts, are refused here. Aliases and merge keys are
+ * resolved, and a key whose value is null is left out. Thread: owner. Blocks: rf_tree_load reads a file. */
 #ifndef RF_CONFIG_TREE_H
 #define RF_CONFIG_TREE_H
 
@@ -11,7 +11,13 @@
 #define RF_TREE_ENTRIES_MAX                                                                        \
     4096u /* entries of one map or list: the search for duplicates is quadratic */
 
-enum rf_tree_kind { RF_TREE_SCALAR, RF_TREE_MAP, RF_TREE_LIST };
+/* Digests of trees are stored, and contain these numbers. */
+enum rf_tree_kind {
+    RF_TREE_SCALAR,
+    RF_TREE_MAP,
+    RF_TREE_LIST,
+    RF_TREE_EMPTY, /* nothing stands behind the key */
+};
 
 struct rf_tree {
     enum rf_tree_kind kind;
@@ -44,13 +50,15 @@ struct rf_problems {
     uint32_t           n_warnings;
     struct rf_problem *list;
     uint32_t           n_list;
+    uint32_t new_form_line; /* the first line that release 0.1 would refuse; 0: there is none */
 };
 
-/* One loaded file. */
+/* One document of a file. */
 struct rf_document {
     char          *path; /* as in messages */
     struct rf_buf  source;
-    struct rf_buf  resolved; /* of a table file with variables: the text for other nodes */
+    struct rf_buf  resolved;     /* of a table file with variables: the text for other nodes */
+    uint32_t       lines_before; /* in the file, before `source` */
     struct rf_tree root;
     bool whole; /* the file was read to its end, so a key that is not in the tree is missing */
 };
@@ -60,17 +68,34 @@ struct rf_document {
  * same run. The document must be freed in both cases. */
 RF_CHECKED struct rf_result rf_tree_load(const char *path, struct rf_document *ret_document,
                                          struct rf_problems *problems);
+/* The same for a file with several documents. Calls `take` for each one that is not empty, also for a wrong one, and frees it then.
+ * @param before number of problems before the document was parsed */
+void rf_tree_load_each(const char *path,
+                       void (*take)(void *user, struct rf_document *document, uint32_t before),
+                       void *user, struct rf_problems *problems);
 /* Parses a text in memory, which is copied. */
 RF_CHECKED struct rf_result rf_tree_parse(const char *path, struct rf_slice source,
                                           struct rf_document *ret_document,
                                           struct rf_problems *problems);
 void                        rf_document_free(struct rf_document *document);
 
+/* Appends an empty child, which may move the others. NULL without memory. */
+struct rf_tree *rf_tree_add(struct rf_tree *parent);
+/* Frees child i, and closes the gap. */
+void rf_tree_remove(struct rf_tree *parent, uint32_t i);
 /* Frees what a node owns. */
 void rf_tree_fini(struct rf_tree *tree);
 
 /* The text of a document that other nodes and operators get. It borrows the document. */
 struct rf_slice rf_document_text(const struct rf_document *document);
+
+/* A line of the file, without its end. It borrows the document. */
+struct rf_slice rf_document_line(const struct rf_document *document, uint32_t line);
+
+/* Names the first character of a line, outside quotes and comments, that a word processor has put for a blank, quote or hyphen. NULL:
+ * there is none. */
+const char *rf_document_lookalike(const struct rf_document *document, uint32_t line,
+                                  uint32_t *ret_column);
 
 /* A walk through a tree, parents first. It starts as {.next = root}. */
 struct rf_tree_walk {
@@ -109,6 +134,8 @@ void rf_problem_of(struct rf_problems *problems, const char *path, const char *s
 /* Adds a problem without a file. */
 void rf_problem(struct rf_problems *problems, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+/* Notes that a line has a form which release 0.1 refuses. */
+void rf_problems_new_form(struct rf_problems *problems, uint32_t line);
 void rf_problems_fini(struct rf_problems *problems);
 
 /* The candidate that is most similar to a mistyped word. NULL: the edit distance is above a third of the length

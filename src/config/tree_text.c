@@ -40,7 +40,7 @@ static void write_start(const struct rf_tree *node, struct rf_buf *text)
 {
     if (node->kind == RF_TREE_SCALAR) {
         write_text(node->verbatim && node->written != NULL ? node->written : node->text, text);
-    } else {
+    } else if (node->kind != RF_TREE_EMPTY) {
         rf_buf_append_str(text, node->kind == RF_TREE_MAP ? "{" : "[");
     }
 }

@@ -158,3 +158,38 @@ struct rf_result rf_base64_decode(struct rf_slice text, uint8_t *to, size_t *ret
     *ret_size = text.size / 4 * 3 - padding;
     return rf_result(RF_OK);
 }
+
+struct rf_result rf_base64_read(struct rf_slice text, uint8_t *to, size_t *ret_size)
+{
+    uint32_t bits = 0, n_bits = 0;
+    size_t   size = 0, padding = 0;
+    bool     standard = false, url = false;
+    if (rf_ok(rf_base64_decode(text, to, ret_size))) {
+        return rf_result(RF_OK);
+    }
+    for (size_t i = 0; i < text.size; i++) {
+        uint8_t c = text.data[i];
+        if (c == '\r' || c == '\n' || c == '=') {
+            padding += c == '=';
+            continue;
+        }
+        standard = standard || c == '+' || c == '/';
+        url = url || c == '-' || c == '_';
+        uint8_t value = values[c == '-' ? '+' : c == '_' ? '/' : c];
+        if (value == 0 || padding != 0 || (standard && url)) {
+            return rf_result(RF_INVALID_VALUE);
+        }
+        bits = bits << 6 | (value & ~VALID);
+        n_bits += 6;
+        if (n_bits >= 8) {
+            n_bits -= 8;
+            to[size++] = (uint8_t)(bits >> n_bits);
+            bits &= (1u << n_bits) - 1;
+        }
+    }
+    if (n_bits == 6 || bits != 0 || (padding != 0 && padding != n_bits / 2)) {
+        return rf_result(RF_INVALID_VALUE);
+    }
+    *ret_size = size;
+    return rf_result(RF_OK);
+}

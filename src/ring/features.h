@@ -5,7 +5,8 @@
 
 #include <stdint.h>
 
-/* Maps of format 6: they have the tables of files and the check of the hash secret, and their voters are spread over the racks. */
+/* Maps of format 6: they have the tables of files and the check of the hash secret, and their voters are spread over the racks.
+ * Their definitions of tables may have all spellings of config/spelling.h, anchors, and empty values. */
 #define RF_FEATURE_FULL_MAP 1u
 /* A node does not take the empty replicas of a member that has accepted a loss for proof of a delete. */
 #define RF_FEATURE_ACCEPTED_LOSS 2u

@@ -548,7 +548,7 @@ def test_explain_and_replicas(shared):
     assert missing.status_code == 404 and "Ringfort-Replicas" in missing.headers
     assert missing.json()["explain"]["required"] == 2
     assert not {"acknowledged", "required"} & set(missing.json()), "a read acknowledges nothing"
-    assert node.get("why", explain="yes").status_code == 422
+    assert node.get("why", explain="perhaps").status_code == 422
     assert node.request("GET", "/admin/v1/ring/locate").status_code == 400
     assert node.request("GET", "/admin/v1/ring/locate?key=a&table=none").status_code == 404
     for wrong in (node.request("GET", "/admin/v1/ring/locate?key=a&table=defualt"),

@@ -200,7 +200,7 @@ def test_commands(shared, tmp_path):
     assert "defined on all nodes" in shared.ask(first, "table", "apply", str(path))
     assert "same definition" in shared.ask(last, "table", "diff", str(path))
     path.write_text(path.read_text() + "ttl: 1h\n")
-    assert "  ttl\n" in shared.ask(last, "table", "diff", str(path))
+    assert "  ttl: none -> 1h\n" in shared.ask(last, "table", "diff", str(path))
     assert "books" in shared.ask(last, "table", "ls")
     assert "table: books" in shared.ask(last, "table", "show", "books")
     assert "table: default" in shared.ask(last, "table", "show", "default")  # from a table file

@@ -76,7 +76,7 @@ def test_the_end_of_the_wait(shared):
     assert node.request("GET", ITEMS + "nothing", params={"wait": "100ms", "after": "none"}).status_code == 304
     assert node.request("GET", ITEMS + "end", params={"wait": "60s"}).content == b"1"
     assert node.request("GET", ITEMS + "nothing", params={"wait": "60s"}).status_code == 404
-    for wait in ("30", "", "0s", "1m", "-1s", "s", "1000s"):
+    for wait in ("30", "", "0s", "17m", "-1s", "s", "1000s"):
         answer = node.request("GET", ITEMS + "end", params={"wait": wait, "after": version})
         assert answer.status_code == 422 and answer.json()["errors"][0]["pointer"] == "/wait", wait
 

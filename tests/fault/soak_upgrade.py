@@ -135,11 +135,16 @@ def check_feature(cluster, node):
 
     def accept_loss():
         return node.request("POST", "/admin/v1/repairs?wait=true", json={"accept_loss": True}, timeout=120)
+
+    def define(ttl):
+        return node.request("PUT", "/admin/v1/tables/spelled", data=f"version: 1\ntable: spelled\nttl: {ttl}\n")
     if old:
-        answer = accept_loss()
-        assert answer.status_code == 409 and answer.json()["detail"].split()[0] in old, answer.text
+        for answer in (accept_loss(), define("1h30m")):
+            assert answer.status_code == 409 and answer.json()["detail"].split()[0] in old, answer.text
+        until(lambda: define("90m").ok, "the old spelling is taken")
     else:
         until(lambda: accept_loss().ok, "the features of the new release are in use")
+        until(lambda: define("1h30m").ok, "the new spelling is taken")
     assert f'ringfort_build_info{{version="{release_of(BIN)}"}} 1' in node.request("GET", "/metrics").text
 
 

@@ -16,9 +16,9 @@ static const struct rf_field fields[] = {
     {"table", "{\"type\":\"string\",\"minLength\":1,\"maxLength\":63}",
      "Name of the table. Default: `default`."},
     {"value", "{\"type\":\"string\",\"contentEncoding\":\"base64\"}",
-     "The value, as base64 with padding; `\"\"` for an empty one."},
+     "The value, as base64; `\"\"` for an empty one. Line breaks, missing padding and the alphabet for URLs are accepted."},
     {"ttl", "{\"type\":\"integer\",\"minimum\":1,\"maximum\":315360000}",
-     "Seconds until the item expires. Default: the table's `ttl`."},
+     "Seconds until the item expires; a text such as `1h30m` is accepted, too. Default: the table's `ttl`."},
     {"consistency", "{\"enum\":[\"eventual\",\"strong\"]}",
      "`strong` sees every write that was acknowledged before; `eventual` asks one replica. Default: "
      "the table's `default_consistency`."},
@@ -77,7 +77,7 @@ static const struct rf_field fields[] = {
     {"role", "{\"type\":\"string\",\"minLength\":1,\"maxLength\":63}",
      "`admin`, `monitor` or a role of the cluster."},
     {"expires", "{\"type\":\"string\",\"format\":\"date-time\"}",
-     "When the token ends, as `2027-01-01T00:00:00Z`. Default: never."},
+     "When the token ends, as in RFC 3339: `2027-01-01T00:00:00Z`. Default: never."},
     {"join", NAMES, "Nodes that get a share of the data."},
     {"survivors", NAMES, "Nodes that are left. All others leave the cluster."},
     {"leave", NAMES, "Nodes that give up their data and leave."},
@@ -89,7 +89,7 @@ static const struct rf_field fields[] = {
 /* Requests for items wait for a change, and those about long jobs for their end. Lists of routes name the first one so. */
 #define WAIT_FOR_CHANGE "wait_for_change"
 static const struct rf_field wait_for_change = {
-    "wait", "{\"type\":\"string\",\"pattern\":\"^[1-9][0-9]{0,2}m?s$\"}",
+    "wait", "{\"type\":\"string\",\"pattern\":\"^[0-9.]+ *[A-Za-z]\"}",
     "A time from `1ms` to `999s`: while the item or listing is as `after` says, the answer waits for a change. 304: "
     "it has not changed. Such a read is always `strong`."};
 

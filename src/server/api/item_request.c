@@ -4,10 +4,14 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "config/spelling.h"
 #include "config/tree.h"
 #include "http/base64.h"
 #include "http/request.h"
 #include "http/json.h"
+
+#define WAIT_MAX_MS 999000
+#define KEY_TEXT_MAX (RF_KEY_MAX * 3 / 2) /* characters of a key as base64, with line breaks */
 
 /* A value as it was written: JSON keeps "1" and 1 apart, a query cannot. */
 struct written {
@@ -89,11 +93,11 @@ static void take_key(struct rf_item_request *item, const struct written *value)
 
 static void take_key_b64(struct rf_item_request *item, const struct written *value)
 {
-    uint8_t bytes[(RF_KEY_MAX + 2) / 3 * 3 + 3];
+    uint8_t bytes[KEY_TEXT_MAX * 3 / 4];
     size_t  size = 0;
-    if (!value->is_text || value->text.size > (RF_KEY_MAX + 2) / 3 * 4 ||
-        !rf_ok(rf_base64_decode(value->text, bytes, &size))) {
-        rf_item_error(item, "key_b64", "must be the standard base64 of 1 to 2048 bytes");
+    if (!value->is_text || value->text.size > KEY_TEXT_MAX ||
+        !rf_ok(rf_base64_read(value->text, bytes, &size))) {
+        rf_item_error(item, "key_b64", "must be the base64 of 1 to 2048 bytes");
         return;
     }
     take_key_bytes(item, "key_b64", rf_slice(bytes, size));
@@ -129,13 +133,13 @@ static void take_value(struct rf_item_request *item, const struct written *value
     }
     size_t size = 0;
     size_t key_size = item->key.size; /* its bytes come later */
-    item->blob = rf_blob_new(key_size + value->text.size / 4 * 3);
+    item->blob = rf_blob_new(key_size + value->text.size * 3 / 4);
     if (item->blob == NULL) {
         fail(item, RF_NO_MEMORY, "");
         return;
     }
-    if (!rf_ok(rf_base64_decode(value->text, item->blob->data + key_size, &size))) {
-        rf_item_error(item, "value", "must be standard base64 with padding");
+    if (!rf_ok(rf_base64_read(value->text, item->blob->data + key_size, &size))) {
+        rf_item_error(item, "value", "must be base64");
     }
     rf_assert(size <= item->blob->size - key_size);
     item->value_size = size;
@@ -158,13 +162,18 @@ void rf_item_take_raw(struct rf_item_request *item, struct rf_slice value)
     check_size(item);
 }
 
+/* In JSON a number in quotes is a mistake, so a text needs a unit. */
 static void take_ttl(struct rf_item_request *item, const struct written *value)
 {
-    if (!value->is_number || value->number < 1 || value->number > RF_TTL_MAX_S) {
-        rf_item_error(item, "ttl", "must be a number of seconds from 1 to 315360000");
+    uint64_t seconds = value->number;
+    bool     good = value->is_number || (!rf_slice_number(value->text, &seconds) &&
+                                     rf_spelling_seconds(value->text, &seconds));
+    if (!good || seconds < 1 || seconds > RF_TTL_MAX_S) {
+        rf_item_error(item, "ttl",
+                      "must be a number of seconds from 1 to 315360000, or a time such as 1h");
         return;
     }
-    item->ttl_s = value->number;
+    item->ttl_s = seconds;
 }
 
 static void take_quorum(struct rf_item_request *item, const char *field,
@@ -206,28 +215,19 @@ static void take_timestamp(struct rf_item_request *item, const struct written *v
 
 static void take_explain(struct rf_item_request *item, const struct written *value)
 {
-    item->explain = rf_slice_is(value->text, "true");
-    if (!item->explain && !rf_slice_is(value->text, "false")) {
+    if (!rf_spelling_bool(value->text, &item->explain)) {
         rf_item_error(item, "explain", "must be true or false");
     }
 }
 
-/* From 1ms to 999s. */
 static void take_wait(struct rf_item_request *item, const struct written *value)
 {
-    struct rf_slice text = value->text;
-    uint64_t        number = 0;
-    size_t          n = 0;
-    while (n < text.size && n < 3 && text.data[n] >= '0' && text.data[n] <= '9') {
-        number = number * 10 + (uint64_t)(text.data[n++] - '0');
-    }
-    struct rf_slice unit = rf_slice(text.data + n, text.size - n);
-    bool            ms = rf_slice_is(unit, "ms");
-    if (n == 0 || text.data[0] == '0' || !(ms || rf_slice_is(unit, "s"))) {
+    int64_t ms = 0;
+    if (rf_spelling_duration(value->text, &ms) != RF_SPELLING_OK || ms < 1 || ms > WAIT_MAX_MS) {
         rf_item_error(item, "wait", "must be a time from 1ms to 999s, such as 30s");
         return;
     }
-    item->wait_ms = ms ? number : number * 1000;
+    item->wait_ms = (uint64_t)ms;
 }
 
 static void take_after(struct rf_item_request *item, const struct written *value)
@@ -273,7 +273,7 @@ static const struct field fields[] = {
     [RF_FIELD_KEY_B64] = {NAME("key_b64"), GET | DELETE, PUT | DELETE, take_key_b64},
     [RF_FIELD_TABLE] = {NAME("table"), GET | PUT | DELETE, PUT | DELETE, take_table},
     [RF_FIELD_VALUE] = {NAME("value"), 0, PUT, take_value},
-    [RF_FIELD_TTL] = {NAME("ttl"), 0, PUT, take_ttl},
+    [RF_FIELD_TTL] = {NAME("ttl"), PUT, PUT, take_ttl},
     [RF_FIELD_W] = {NAME("w"), PUT | DELETE, PUT | DELETE, take_w},
     [RF_FIELD_R] = {NAME("r"), GET, 0, take_r},
     [RF_FIELD_CONSISTENCY] = {NAME("consistency"), GET, 0, take_consistency},
@@ -367,6 +367,8 @@ static void take_again(struct rf_item_request *item, const struct field *field,
         fail(item, RF_BAD_REQUEST, "the key in the body is another than in the query");
     } else if (strcmp(other.table, item->table) != 0 && other.table[0] != 0) {
         fail(item, RF_BAD_REQUEST, "the table in the body is another than in the query");
+    } else if (other.ttl_s != item->ttl_s && other.ttl_s != 0) {
+        fail(item, RF_BAD_REQUEST, "the request has two different times to live");
     } else if (other.quorum != item->quorum && other.quorum != 0) {
         fail(item, RF_BAD_REQUEST, "w in the body is another than in the query");
     } else if (!rf_slice_eq(rf_buf_slice(&other.context), rf_buf_slice(&item->context)) &&
@@ -502,6 +504,9 @@ static void take_member(struct rf_item_request *item, const char *name, const js
         describe_unknown(item, name, false, text);
         rf_item_error(item, name, text);
         return;
+    }
+    if (json_is_null(json) && field->take != take_value) {
+        return; /* the same as absent */
     }
     if (value.is_text) {
         value.text = rf_slice(json_string_value(json), json_string_length(json));

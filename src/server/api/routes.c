@@ -135,7 +135,7 @@ static const struct rf_route list[] = {
      .query = "consistency r wait_for_change after", .headers = "If-None-Match If-Match",
      .answer = "Hello", .errors = read_errors},
     {RF_HTTP_PUT, RAW_PATH, RF_RIGHT_ITEMS, RF_CLASS_ITEM, JSON, rf_api_raw_put,
-     .summary = "Write an item: the body is the value", .query = "w explain",
+     .summary = "Write an item: the body is the value", .query = "w ttl explain",
      .headers = WRITE_HEADERS " Ringfort-TTL", .body = RAW, .example = "Hello", .answer = WRITTEN,
      .status = 201, .errors = write_errors},
     {RF_HTTP_DELETE, RAW_PATH, RF_RIGHT_ITEMS, RF_CLASS_ITEM, JSON, rf_api_raw_delete,

@@ -203,6 +203,17 @@ static void check_hooks(const struct rf_catalog *catalog, const struct rf_server
     forget(&parsed);
 }
 
+uint32_t rf_defined_new_form(const struct rf_catalog *catalog, struct rf_slice text)
+{
+    struct parsed parsed;
+    if (parse(text, &parsed)) { /* only its plugin knows whether an option is a size or a text */
+        rf_plugins_check(catalog->config->plugins.dir, &parsed.file, NULL, &parsed.problems);
+    }
+    uint32_t line = parsed.problems.new_form_line;
+    forget(&parsed);
+    return line;
+}
+
 /* The entry for RF_TOPOLOGY_RESHAPE, which also has the definition in use. All zero without memory. */
 static struct rf_map_entry with_previous(const struct rf_map_entry    *table,
                                          const struct rf_server_table *before)

@@ -39,4 +39,7 @@ enum rf_rc rf_defined_check(struct rf_catalog *catalog, const struct rf_map_entr
                             uint32_t n_owners, struct rf_map_command *ret_command,
                             char ret_why[320]);
 
+/* The first line of a valid definition that release 0.1 cannot read; 0: it reads all. Blocks: reads the files of plugins. */
+uint32_t rf_defined_new_form(const struct rf_catalog *catalog, struct rf_slice text);
+
 #endif

@@ -284,6 +284,26 @@ static bool may_begin(struct rf_control_host *host, struct rf_topology_ask *ask)
     return ask->rc == RF_OK;
 }
 
+/* Every member reads the definition itself, and the one in use, too, when rows move. */
+static enum rf_rc check_readable(struct rf_control_host *host, const struct rf_map_entry *entry,
+                                 char ret_why[320])
+{
+    const struct rf_catalog *catalog = &host->base.server->catalog;
+    const char              *earlier = rf_control_lacks(host->control, RF_FEATURE_FULL_MAP, false);
+    uint32_t line = earlier == NULL ? 0 : rf_defined_new_form(catalog, entry->definition);
+    bool     is_previous = line == 0 && earlier != NULL && entry->previous.size != 0;
+    line = is_previous ? rf_defined_new_form(catalog, entry->previous) : line;
+    if (line == 0) {
+        return RF_OK;
+    }
+    snprintf(
+        ret_why, 320,
+        "%.63s runs an earlier release, or has not named its release yet, and could not read line %u of %s: upgrade it first, or "
+        "write true, false, 64MiB or 90m, both quorums, and no anchors or empty values",
+        earlier, line, is_previous ? "the table's present file" : "the definition");
+    return RF_CONFLICT;
+}
+
 /* Checks the definition of a table, a role or a token, and completes the command with it. False: the ask is refused. */
 static bool take_definition(struct rf_control_host *host, struct rf_topology_ask *ask,
                             const struct rf_topology_change *change, struct rf_map_command *command)
@@ -293,6 +313,11 @@ static bool take_definition(struct rf_control_host *host, struct rf_topology_ask
     if (change->command == RF_TOPOLOGY_DEFINE) {
         ask->rc = rf_defined_check(&host->base.server->catalog, &change->entry,
                                    count_owners_after(map), command, ask->why);
+        if (ask->rc == RF_OK &&
+            (ask->rc = check_readable(host, &command->entry, ask->why)) != RF_OK) {
+            rf_blob_drop(command->entry.blob);
+            command->entry = (struct rf_map_entry){0};
+        }
         command->before = rf_map_table_digest(map, name);
         ask->checked = command->before;
         ask->moves = ask->moves || command->command == RF_TOPOLOGY_RESHAPE;

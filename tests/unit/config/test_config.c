@@ -243,27 +243,27 @@ static uint32_t occurrences(const char *text)
     return n;
 }
 
-/* A syntax error (duplicate key, anchor, alias) is reported once, and does not hide wrong values before and
+/* A syntax error (duplicate key, tag) is reported once, and does not hide wrong values before and
  * after it. */
 static void forms_hide_no_values(void **state)
 {
     (void)state;
     assert_int_equal(RF_CONFIG_INVALID, load("version: 2\n"
-                                             "node: &a {name: n1, data_dir: /d}\n"
-                                             "cluster: *a\n"
+                                             "node: !a {name: n1, data_dir: /d}\n"
+                                             "cluster: !a x\n"
                                              "listen: {peer: nonsense}\n"
                                              "listen: {client: nonsense}\n"
-                                             "tls: {ca: *a, cert: !!str x}\n"
+                                             "tls: {ca: !a x, cert: !!str x}\n"
                                              "storage: {partitions: 12}\n"
                                              "auth: none\n"));
     assert_problem(":1:10: error: version: 2 is above");
-    assert_problem(":2:7: error: anchors, aliases and tags");
-    assert_problem(":3:10: error: anchors, aliases and tags");
+    assert_problem(":2:7: error: tags are not allowed");
+    assert_problem(":3:10: error: tags are not allowed");
     assert_problem(":4:16: error: listen.peer: expected an address");
     assert_problem(":5:1: error: duplicate key 'listen'");
     assert_problem(":5:18: error: listen.client: expected an address");
-    assert_problem(":6:11: error: anchors, aliases and tags");
-    assert_problem(":6:21: error: anchors, aliases and tags");
+    assert_problem(":6:11: error: tags are not allowed");
+    assert_problem(":6:23: error: tags are not allowed");
     assert_problem(":6:1: error: the key 'tls.key' is missing");
     assert_problem(":7:23: error: storage.partitions: must be a power of two");
     assert_int_equal(10, problems.count);
@@ -428,7 +428,7 @@ static void times_of_tokens(void **state)
     static const char      *refused[] = {"27-01-01T00:00:00Z",    "2027-02-30T00:00:00Z",
                                          "2027-1-1T00:00:00Z",    "2027-01-01T00:00:00",
                                          "2027-01-01T00:00:00Z0", "0027-1-01T00:00:00Z",
-                                         "2027-01-01 00:00:00Z"};
+                                         "2027-01-01T00:00:00+1"};
     static const char      *past[] = {"1970-01-01T00:00:00Z", "1969-12-31T23:59:59Z",
                                       "1901-01-01T00:00:00Z"};
     char                    text[300];
@@ -501,13 +501,8 @@ static void tokens(void **state)
 static enum rf_rc load_table(const char *text, struct rf_table_config *ret_config)
 {
     struct rf_document document;
-    snprintf(path, sizeof(path), "/tmp/rf-table-XXXXXX");
-    int fd = mkstemp(path);
-    assert_true(fd >= 0);
-    assert_int_equal((ssize_t)strlen(text), write(fd, text, strlen(text)));
-    close(fd);
-    enum rf_rc rc = rf_table_config_load(path, ret_config, &document, &problems).rc;
-    unlink(path);
+    enum rf_rc         rc =
+        rf_table_config_parse("t.yaml", rf_slice_str(text), ret_config, &document, &problems).rc;
     rf_document_free(&document);
     return rc;
 }
@@ -558,7 +553,8 @@ static void tables(void **state)
     table_refused("version: 1\ntable: t\ndurability: {interval: 0}\n", "below the allowed 1 ms");
     table_refused("version: 1\ntable: t\ndurability: {intervall: 10ms}\n", "did you mean");
     table_refused("version: 1\ntable: ../t\n", "table: expected a name");
-    table_refused("version: 1\ntable: t\nreplication: {sloppy: yes}\n", "expected true or false");
+    table_refused("version: 1\ntable: t\nreplication: {sloppy: perhaps}\n",
+                  "expected true or false");
     table_refused("version: 1\n", "the key 'table' is missing");
     table_refused("version: 1\ntable: t\ntombstone_grace: 10\n", "the unit is missing");
     table_refused("version: 1\ntable: t\ntombstone_grace: 10ms\n", "below the allowed 1000 ms");
@@ -715,24 +711,76 @@ static void files_are_guarded(void **state)
     rf_mem_free(tokens);
 }
 
-/* YAML's forms of "nothing" are not text, unless they are quoted. */
+/* YAML's forms of "nothing" are not text, unless they are quoted. Null is an absent key; a key without anything may be a forgotten value. */
 static void null_is_no_value(void **state)
 {
-    static const char *const words[] = {"null", "Null", "NULL", "~", ""};
+    static const char *const words[] = {"null", "Null", "NULL", "~"};
+    static struct rf_tokens  list;
     (void)state;
     for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
         char more[100];
         snprintf(more, sizeof(more), "tables_dir: %s\n", words[i]);
-        assert_int_equal(RF_CONFIG_INVALID, load_with(more));
-        assert_problem("no value is given");
-        assert_int_equal(1, problems.count);
-        again();
+        accepted(more);
+        assert_string_equal("/tmp/tables.d", node->tables_dir);
     }
+    refused("tables_dir:\n", "no value is given");
+    assert_int_equal(1, problems.count);
+    assert_int_equal(
+        RF_CONFIG_INVALID,
+        load_tokens("tokens:\nroles: {a: {tables: [t], allow: [read], prefixes: }}\n", &list));
+    assert_int_equal(1, problems.count);
+    assert_problem("expected a list of texts");
+    again();
     assert_int_equal(RF_OK, load_with("tables_dir: \"null\"\n"));
     assert_string_equal("/tmp/null", node->tables_dir);
-    again();
-    assert_int_equal(RF_CONFIG_INVALID, load_with("limits:\n  # max_value: 1MiB\n"));
-    assert_problem("no value is given");
+    accepted("limits:\n  # max_value: 1MiB\n");
+    assert_int_equal(8 << 20, node->limits.max_value_bytes);
+}
+
+/* A program that loads and saves YAML turns off into false. */
+static void switches(void **state)
+{
+    (void)state;
+    accepted(
+        "storage: {compaction: false, scrub_interval: false}\nrepair: {yield: true, interval: Off}\nhttp: {http2: NO}\n");
+    assert_true(node->storage.compaction == 1 && node->repair.yield == 0 && !node->http.http2);
+    assert_true(node->storage.scrub_interval_ms == 0 && node->repair.interval_ms == 0);
+    refused("repair: {interval: 0}\n", "below the allowed");
+}
+
+/* Definitions that release 0.1 reads keep their meaning, and all others are known by their line. */
+static void new_forms(void **state)
+{
+    static const struct {
+        const char *text;
+        uint32_t    line;
+        int64_t     write_quorum;
+    } samples[] = {
+        {"ttl: 90 m\nrow_cache: off\nmax_ttl: none\nreplication: {n: 2, weak: false}", 0, 2},
+        {"replication: {n: 5, weak: true}", 0, 2},
+        {"replication: {n: 4, read_quorum: 3}", 0, 2},
+        {"replication: {n: 5}", 3, 3},
+        {"replication: {n: 1, weak: true}", 3, 1},
+        {"ttl: 1h30m", 3, 2},
+        {"row_cache: 0.0", 3, 2},
+        {"row_cache: none", 3, 2},
+        {"compression: LZ4", 3, 2},
+        {"replication: {weak: no}", 3, 2},
+        {"ttl: &a 1h", 3, 2},
+        {"ttl: null", 3, 2},
+        {"hooks:", 3, 2},
+        {"<<: {ttl: 1h}", 3, 2}};
+    (void)state;
+    for (size_t i = 0; i < sizeof(samples) / sizeof(samples[0]); i++) {
+        struct rf_table_config config = {0};
+        char                   text[200];
+        snprintf(text, sizeof(text), "version: 1\ntable: t\n%s\n", samples[i].text);
+        again();
+        if (load_table(text, &config) != RF_OK || problems.new_form_line != samples[i].line ||
+            config.write_quorum != samples[i].write_quorum) {
+            fail_msg("%s", samples[i].text);
+        }
+    }
 }
 
 int main(void)
@@ -743,6 +791,8 @@ int main(void)
         TEST(null_is_no_value),
         TEST(defaults),
         TEST(variables),
+        TEST(switches),
+        TEST(new_forms),
         TEST(derived_values),
         TEST(rows_are_sound),
         TEST(all_problems_at_once),

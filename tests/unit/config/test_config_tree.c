@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "config/tree.h"
+#include "config/tree_text.h"
 
 static struct rf_problems problems;
 static struct rf_document document;
@@ -86,11 +87,17 @@ static void excerpt_and_caret(void **state)
 static void refused_forms(void **state)
 {
     (void)state;
-    refused("a: &x 1\n", "t.yaml:1:4: error: anchors, aliases and tags are not allowed");
-    refused("a: 1\nb: *a\n", "anchors, aliases and tags are not allowed");
-    refused("a: !!str 1\n", "anchors, aliases and tags are not allowed");
-    refused("a: &x {b: 1}\n", "anchors, aliases and tags");
-    refused("a: &x [1]\n", "anchors, aliases and tags");
+    refused("a: 1\nb: *a\n", "t.yaml:2:4: error: no anchor of this name");
+    refused("a: &a [*a]\n", "no anchor of this name");
+    refused("a: !!str 1\n", "t.yaml:1:4: error: tags are not allowed");
+    refused("```yaml\na: 1\n", "Markdown");
+    refused("a: {<<: 1}\n", "the merge key << takes a map");
+    refused("a: [null]\n", "no value is given");
+    refused("a: {b: ${C}}\n", "needs quotes");
+    refused(
+        "a:\xc2\xa0\n  b: 1\n",
+        "t.yaml:1:3: error: mapping values are not allowed in this context; the line has a no-break space");
+    refused("a: 1\nb: J\xfcrgen\n", "t.yaml:2:5: ");
     refused("a: 1\n---\nb: 2\n", "only one document is allowed");
     refused("- a\n- b\n", "the file must be a map of keys and values");
     refused("just text\n", "the file must be a map");
@@ -102,6 +109,45 @@ static void refused_forms(void **state)
     refused("\ta: 1\n", "t.yaml:1:");
     refused("a: \x01\n", "t.yaml:");
     refused("a: \xff\xfe\n", "t.yaml:");
+}
+
+static void means(const char *text, const char *expected)
+{
+    struct rf_buf written = {0};
+    again();
+    assert_int_equal(RF_OK, parse(text, strlen(text)));
+    rf_tree_write(&document.root, false, &written);
+    rf_buf_append(&written, "", 1);
+    assert_string_equal(expected, (const char *)written.data);
+    rf_buf_fini(&written);
+}
+
+/* A map's own keys go before merged ones, and earlier maps before later ones. */
+static void anchors(void **state)
+{
+    (void)state;
+    means("a: &x 1\nb: &x [2, {c: *x}]\nd: *x\n", "{a: 1, b: [2, {c: 1}], d: [2, {c: 1}]}");
+    means("x-a: &a {p: 1, q: 1, r: 1}\nx-b: &b {q: 2, s: 2}\nm: {<<: [*a, *b], p: 3, r: null}\n",
+          "{m: {p: 3, q: 1, s: 2}}");
+    means("---\n---\na: \"null\"\nb: \"x\\\"\\n\\L\"\n---\n",
+          "{a: \"null\", b: \"x\\\"\\x0a\\L\"}");
+}
+
+/* A few lines that stand for 10^12 values, or for a deep tree, are refused where they pass the limit. */
+static void aliases_are_limited(void **state)
+{
+    char   text[2048] = "a: &a [1, 1, 1, 1, 1, 1, 1, 1, 1, 1]\n";
+    size_t at = strlen(text);
+    (void)state;
+    for (int name = 'b'; name <= 'l'; name++) {
+        at += (size_t)snprintf(text + at, 16, "%c: &%c [", name, name);
+        for (int i = 0; i < 10; i++) {
+            at += (size_t)snprintf(text + at, 16, "*%c%s", name - 1, i < 9 ? ", " : "]\n");
+        }
+    }
+    refused(text, "error: anchors and aliases stand for too much");
+    assert_int_equal(4, problems.list[0].line);
+    refused("a: &a [[[[[[[[1]]]]]]]]\nb: [[[[[[[[*a]]]]]]]]\n", "nested too deeply");
 }
 
 /* Depth, size and number of entries are limited. */
@@ -178,6 +224,8 @@ int main(void)
         TEST(excerpt_and_caret),
         TEST(refused_forms),
         TEST(limits),
+        TEST(anchors),
+        TEST(aliases_are_limited),
         TEST(no_control_characters_in_problems),
         TEST(missing_file),
         TEST(did_you_mean),

@@ -113,7 +113,7 @@ static void wrong_values(void **state)
     (void)state;
     put("{\"value\":\"*\",\"ttl\":0,\"zzzzzzzzz\":1}");
     assert_error("/key", "is missing");
-    assert_error("/value", "must be standard base64");
+    assert_error("/value", "must be base64");
     assert_error("/ttl", "must be a number of seconds from 1 to 315360000");
     assert_error(
         "/zzzzzzzzz",
@@ -122,10 +122,10 @@ static void wrong_values(void **state)
     put_refused("{\"key\":1,\"value\":\"\"}", "/key", "must be a string");
     put_refused("{\"key\":\"a\",\"key_b64\":\"YQ==\",\"value\":\"\"}", "/key_b64",
                 "key and key_b64");
-    put_refused("{\"key_b64\":\"a\",\"value\":\"\"}", "/key_b64", "must be the standard base64");
+    put_refused("{\"key_b64\":\"a\",\"value\":\"\"}", "/key_b64", "must be the base64");
     put_refused("{\"key\":\"a\"}", "/value", "is missing");
     put_refused("{\"key\":\"a\",\"value\":null}", "/value", "must be a string");
-    put_refused("{\"key\":\"a\",\"value\":\"QQ=\"}", "/value", "must be standard base64");
+    put_refused("{\"key\":\"a\",\"value\":\"QQ=\"}", "/value", "must be base64");
     put_refused("{\"key\":\"a\",\"value\":\"\",\"ttl\":\"60\"}", "/ttl", "must be a number");
     put("{\"key\":\"a\",\"value\":\"\",\"ttl\":60.0}");
     assert_int_equal(60, item.ttl_s);
@@ -250,9 +250,9 @@ static void get_refused(const char *query, enum rf_rc rc, const char *pointer, c
 static void parameters_of_the_body(void **state)
 {
     (void)state;
-    parse(RF_CLIENT_PUT, "ttl=5", "{\"key\":\"k\",\"value\":\"\"}", 22);
+    parse(RF_CLIENT_PUT, "value=5", "{\"key\":\"k\",\"value\":\"\"}", 22);
     assert_int_equal(RF_BAD_QUERY, item.rc);
-    assert_string_equal("unknown parameter 'ttl'; it belongs into the body", item.detail);
+    assert_string_equal("unknown parameter 'value'; it belongs into the body", item.detail);
     rf_item_fini(&item);
 }
 
@@ -275,7 +275,7 @@ static void queries(void **state)
                 "must be 'eventual' or 'strong'");
     get_refused("key=a&r=x", RF_OK, "/r", "must be a number");
     get_refused("key=a&r=17", RF_OK, "/r", "must be a number");
-    get_refused("key=a&explain=1", RF_OK, "/explain", "must be true or false");
+    get_refused("key=a&explain=2", RF_OK, "/explain", "must be true or false");
     get_refused("key=%zz", RF_BAD_QUERY, "", "");
     get_refused("key", RF_BAD_QUERY, "", "");
     get_refused("key=a&consistancy=strong", RF_BAD_QUERY, "", "did you mean 'consistency'?");

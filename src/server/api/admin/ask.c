@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "config/spelling.h"
 #include "http/json.h"
 #include "io/clock.h"
 
@@ -70,9 +71,7 @@ bool rf_api_take_wait(struct rf_exchange *exchange, bool *ret_wait)
     while (valid && query.size != 0) {
         valid = rf_ok(rf_http_query_next(&query, &name, &value)) &&
                 rf_slice_is(rf_buf_slice(&name), "wait") &&
-                (rf_slice_is(rf_buf_slice(&value), "true") ||
-                 rf_slice_is(rf_buf_slice(&value), "false"));
-        *ret_wait = valid && rf_slice_is(rf_buf_slice(&value), "true");
+                rf_spelling_bool(rf_buf_slice(&value), ret_wait);
     }
     rf_buf_fini(&name);
     rf_buf_fini(&value);

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "http/json.h"
 #include "server/api/admin/admin.h"
+#include "server/api/admin/body.h"
 #include "server/api/admin/topology_json.h"
 #include "server/api/table_lookup.h"
 #include "server/host/control_host.h"
@@ -316,10 +317,7 @@ static const char *take_body(struct rf_exchange *exchange, struct repair_ask *as
     if (exchange->body.size == 0) {
         return NULL;
     }
-    json_t *root = exchange->body.size > BODY_MAX
-                       ? NULL
-                       : json_loadb((const char *)exchange->body.data, exchange->body.size,
-                                    JSON_REJECT_DUPLICATES, NULL);
+    json_t *root = rf_api_body_parse(exchange->body, BODY_MAX);
     if (!json_is_object(root)) {
         json_decref(root);
         return "the body is not a JSON object";

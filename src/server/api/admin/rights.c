@@ -7,9 +7,11 @@
 
 #include "base/hex.h"
 #include "base/name.h"
+#include "config/spelling.h"
 #include "http/json.h"
 #include "ring/map_rights.h"
 #include "server/api/admin/admin.h"
+#include "server/api/admin/body.h"
 #include "server/catalog/rights.h"
 #include "server/http/access.h"
 
@@ -151,7 +153,8 @@ void rf_api_role_set(struct rf_exchange *exchange)
     if (!take_name(exchange, name)) {
         return;
     }
-    enum rf_rc rc = rf_rights_parse(name, exchange->body, &role, why);
+    enum rf_rc rc = rf_rights_parse(name, rf_api_body_as_yaml(exchange->body, &text), &role, why);
+    rf_buf_fini(&text);
     if (rc != RF_OK) {
         rf_exchange_problem(exchange, rc, why, NULL);
         return;
@@ -213,13 +216,15 @@ void rf_api_token_create(struct rf_exchange *exchange)
 {
     struct rf_buf   text = {0}, members = {0};
     struct rf_slice body = exchange->body;
-    json_t         *root = body.size > BODY_MAX ? NULL
-                                                : json_loadb((const char *)body.data, body.size,
-                                                             JSON_REJECT_DUPLICATES, NULL);
+    json_t         *root = rf_api_body_parse(body, BODY_MAX);
     const char     *id = json_string_value(json_object_get(root, "id"));
     const char     *role = json_string_value(json_object_get(root, "role"));
     const char     *expires = json_string_value(json_object_get(root, "expires"));
-    uint64_t        expires_ms = 0;
+    int64_t         expires_ms = 0;
+    char            utc[32] = ""; /* the one form that nodes of all releases read in the map */
+    if (expires != NULL && rf_spelling_instant(rf_slice_str(expires), &expires_ms)) {
+        rf_spelling_write_instant(expires_ms, utc);
+    }
     if (!json_is_object(root)) {
         rf_exchange_problem(exchange, RF_BAD_JSON, "the body is not a JSON object", NULL);
     } else if (!is_name(id) || !is_name(role) ||
@@ -228,10 +233,11 @@ void rf_api_token_create(struct rf_exchange *exchange)
                             "the body names token and role, and perhaps an end: {\"id\":\"ci\","
                             "\"role\":\"app\",\"expires\":\"2027-01-01T00:00:00Z\"}",
                             NULL);
-    } else if (expires != NULL && !rf_tokens_time(expires, &expires_ms)) {
-        rf_exchange_problem(exchange, RF_INVALID_VALUE,
-                            "expires must look like 2027-01-01T00:00:00Z", NULL);
-    } else if (make_token(id, role, expires, &text, &members)) {
+    } else if (expires != NULL && utc[0] == 0) {
+        rf_exchange_problem(
+            exchange, RF_INVALID_VALUE,
+            "expires must look like 2027-01-01T00:00:00Z or 2027-01-01T01:00:00+01:00", NULL);
+    } else if (make_token(id, role, expires == NULL ? NULL : utc, &text, &members)) {
         change(exchange, RF_RIGHTS_TOKEN, id, &text, 201, &members);
     } else {
         rf_exchange_problem(exchange, RF_NO_MEMORY, NULL, NULL);

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "server/api/admin/admin.h"
+#include "server/api/admin/body.h"
 #include "server/api/admin/snapshot_list.h"
 #include "server/api/table_lookup.h"
 
@@ -30,13 +31,11 @@ static bool take_text(json_t *root, const char *member, char ret_text[RF_SNAPSHO
 static const char *take_body(struct rf_exchange *exchange, struct rf_snapshot_ask *ask,
                              enum rf_rc *ret_rc)
 {
-    json_error_t error;
     *ret_rc = RF_BAD_JSON;
     if (exchange->body.size == 0 || exchange->body.size > BODY_MAX) {
         return "send {\"table\": NAME} and, if it is to have a name of its own, \"name\"";
     }
-    json_t *root = json_loadb((const char *)exchange->body.data, exchange->body.size,
-                              JSON_REJECT_DUPLICATES, &error);
+    json_t *root = rf_api_body_parse(exchange->body, BODY_MAX);
     if (!json_is_object(root)) {
         json_decref(root);
         return "the body is not a JSON object";

@@ -6,6 +6,7 @@
 #include "base/name.h"
 #include "http/json.h"
 #include "server/api/admin/admin.h"
+#include "server/api/admin/body.h"
 #include "server/api/table_lookup.h"
 
 /* ---- Reading ------------------------------------------------------------------------------ */
@@ -180,7 +181,9 @@ void rf_api_table_put(struct rf_exchange *exchange)
                             NULL);
         return;
     }
-    change_table(exchange, RF_TOPOLOGY_DEFINE, name, exchange->body);
+    struct rf_buf space = {0};
+    change_table(exchange, RF_TOPOLOGY_DEFINE, name, rf_api_body_as_yaml(exchange->body, &space));
+    rf_buf_fini(&space);
 }
 
 void rf_api_table_drop(struct rf_exchange *exchange)

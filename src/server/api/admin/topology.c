@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "http/json.h"
 #include "server/api/admin/admin.h"
+#include "server/api/admin/body.h"
 #include "server/api/admin/topology_json.h"
 #include "server/host/control_host.h"
 
@@ -200,10 +201,7 @@ static void send_body(struct rf_exchange *exchange, take_body *take, const char 
     if (ask == NULL) {
         return;
     }
-    json_t *root = exchange->body.size > BODY_MAX
-                       ? NULL
-                       : json_loadb((const char *)exchange->body.data, exchange->body.size,
-                                    JSON_REJECT_DUPLICATES, NULL);
+    json_t *root = rf_api_body_parse(exchange->body, BODY_MAX);
     bool    object = json_is_object(root);
     bool    valid = object && take(root, ask);
     json_decref(root);

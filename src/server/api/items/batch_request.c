@@ -49,6 +49,11 @@ static struct rf_result take_member(struct rf_scan *cursor, struct rf_batch_requ
                  "a batch has the members table, consistency and operations, each at most once");
         return rf_result(RF_INVALID_VALUE);
     }
+    rf_scan_blanks(cursor);
+    if (cursor->end - cursor->at >= 4 && memcmp(cursor->at, "null", 4) == 0) {
+        cursor->at += 4; /* the same as absent */
+        return rf_result(RF_OK);
+    }
     if (!rf_scan_string(cursor, text)) {
         return rf_result(RF_BAD_JSON);
     }

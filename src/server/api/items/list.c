@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "base/hex.h"
 #include "base/mem.h"
+#include "config/spelling.h"
 #include "format/codec.h"
 #include "http/json.h"
 #include "server/api/item_request.h"
@@ -137,8 +138,7 @@ static const char *take_parameter(struct list *list, struct rf_item_request *ite
         return take_prefix(list, value) ? NULL : "prefix has at most 2048 bytes";
     }
     if (rf_slice_is(name, "values")) {
-        list->values = rf_slice_is(value, "true");
-        return list->values || rf_slice_is(value, "false") ? NULL : "values is true or false";
+        return rf_spelling_bool(value, &list->values) ? NULL : "values is true or false";
     }
     return "the parameters of a listing are limit, cursor, prefix, values, wait and after";
 }
