@@ -1,6 +1,6 @@
-/* The command import: writes the lines of an export in batches. Keys and values go from the lines into the
- * batches as they are written: the node checks them. */
+/* The command import: writes the records of its input in batches. */
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,6 +8,8 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "cli/import_item.h"
+#include "cli/records.h"
 #include "cli/transfer.h"
 #include "http/base64.h"
 #include "http/json.h"
@@ -24,32 +26,37 @@
 
 /* Where a batch begins and ends. The same cursor and input give the same operations, and the cursor is their idempotency key. */
 struct cursor {
-    unsigned long long line;   /* from 1 on */
+    unsigned long long line;   /* the `number` of a record (records.h), from 1 on */
     unsigned long long random; /* of the import */
     long long time_s; /* from which the times to live are counted; 0: the batch has no line yet */
     unsigned long long n_lines; /* 0: the batch is open, and no node has got it */
 };
 
 struct op {
-    size_t   start, size; /* in import.text */
-    uint64_t line;
-    bool     done; /* stored, or refused for good */
-    bool     sent; /* in the last request */
+    size_t   start, size;  /* in import.text */
+    uint64_t number, line; /* of its record */
+    bool     done;         /* stored, or refused for good */
+    bool     sent;         /* in the last request */
 };
 
 struct import {
     struct rf_transfer transfer;
     struct cursor      cursor;
     uint64_t           opened_us; /* when the batch got its first line, by the monotonic clock */
-    uint64_t           n_read;    /* lines */
+    int                input;
+    struct rf_records  records;
+    bool               names_tables; /* a record has named its own table */
+    bool               has_wrong_record;
     struct op          ops[BATCH_OPS];
     uint64_t           keys[KEY_PLACES]; /* a hash table: hashes of the keys of the ops; 0: free */
     uint32_t           n;
     struct rf_buf      text, body;
     size_t request_bytes; /* of operations in one request; it shrinks when a node refuses so many */
     bool   latest_wins;   /* in the table, as the last answer has shown */
-    bool   knows_plugin,
-        is_crdt; /* the table's conflict plugin; asked for when a value may be a set */
+    char   asked_table
+        [64]; /* the last one whose conflict plugin was asked for, because a value may be a set */
+    bool     is_crdt; /* that table has conflict-crdt */
+    uint64_t expired;
     uint64_t failed;
 };
 
@@ -113,14 +120,28 @@ static uint32_t make_request(struct import *import)
     return n;
 }
 
-static void print_failure(const struct op *op, struct rf_slice problem)
+/* One line may hold a whole array, so there the number of the item is named, too. */
+static void name_place(const struct import *import, uint64_t number, uint64_t line,
+                       char ret_place[64])
 {
-    json_t *root = json_loadb((const char *)problem.data, problem.size, 0, NULL);
-    fprintf(stderr, "ringfort: the item of line %llu was not stored: %s (%s)\n",
-            (unsigned long long)op->line, rf_cli_text(root, "detail"), rf_cli_text(root, "code"));
-    json_t *error = json_array_get(json_object_get(root, "errors"), 0);
-    if (error != NULL) {
-        fprintf(stderr, "  %s: %s\n", rf_cli_text(error, "pointer"), rf_cli_text(error, "detail"));
+    int size = snprintf(ret_place, 64, "line %llu", (unsigned long long)line);
+    if (import->records.format == RF_RECORDS_ARRAY) {
+        snprintf(ret_place + size, 64 - (size_t)size, " (item %llu)", (unsigned long long)number);
+    }
+}
+
+static void print_failure(const struct import *import, const struct op *op, struct rf_slice problem)
+{
+    json_t *root = json_loadb((const char *)problem.data, problem.size, 0, NULL), *error = NULL;
+    size_t  i = 0;
+    char    place[64];
+    name_place(import, op->number, op->line, place);
+    fprintf(stderr, "ringfort: the item of %s was not stored: %s (%s)\n", place,
+            rf_cli_text(root, "detail"), rf_cli_text(root, "code"));
+    json_array_foreach (json_object_get(root, "errors"), i, error) {
+        const char *field = rf_cli_text(error, "pointer"), *detail = rf_cli_text(error, "detail");
+        fprintf(stderr, "  %s%s %s\n", field + (field[0] == '/'),
+                strncmp(detail, "must ", 5) == 0 ? "" : ":", detail);
     }
     json_decref(root);
 }
@@ -129,7 +150,7 @@ static void refuse(struct import *import, struct op *op, struct rf_slice problem
 {
     op->done = true;
     if (import->failed++ < FAILURES_SHOWN) {
-        print_failure(op, problem);
+        print_failure(import, op, problem);
     }
 }
 
@@ -174,7 +195,7 @@ static int take_results(struct import *import)
         }
     }
     if (again != NULL && !rf_transfer_pause(transfer, limited)) {
-        print_failure(again, problem);
+        print_failure(import, again, problem);
         return RF_EXIT_FAILED;
     }
     return RF_EXIT_OK;
@@ -206,7 +227,7 @@ static int send_batch(struct import *import, uint64_t line)
         import->cursor.n_lines = line - import->cursor.line;
     }
     write_cursor(&import->cursor, key);
-    transfer->client.idempotency_key = import->latest_wins ? NULL : key;
+    transfer->client.idempotency_key = import->latest_wins && !import->names_tables ? NULL : key;
     while (code == RF_EXIT_OK && !import->text.failed && (n = make_request(import)) != 0 &&
            !import->body.failed) {
         code = rf_transfer_send(transfer, "POST", "/api/v1/batch", rf_buf_slice(&import->body));
@@ -234,41 +255,24 @@ static int send_batch(struct import *import, uint64_t line)
     return code;
 }
 
-/* ---- Lines ---------------------------------------------------------------------------------- */
+/* ---- Records -------------------------------------------------------------------------------- */
 
-enum { KEY, KEY_B64, VALUE, EXPIRES_AT, SIBLINGS, N_MEMBERS };
-static const char *const members[N_MEMBERS] = {"key", "key_b64", "value", "expires_at", "siblings"};
-
-struct item {
-    struct rf_slice members[N_MEMBERS]; /* as they are written */
-    int             key;                /* KEY or KEY_B64 */
-    uint32_t        n_values;
-    uint64_t        line, hash; /* hash: of the key, never 0 */
-};
-
-static bool is_string(struct rf_slice value)
+/* Of the key; never 0. */
+static uint64_t hash_of(const struct rf_import_item *item)
 {
-    return value.size != 0 && value.data[0] == '"';
+    return rf_hash64(item->key, 0) | UINT64_C(1) << 63;
 }
 
-/* False: the line is no item. */
-static bool parse_item(struct rf_slice line, struct item *item)
+static void name_table(const struct import *import, const struct rf_import_item *item,
+                       char ret_table[64])
 {
-    struct rf_slice sibling;
-    if (!rf_scan_members(line, members, N_MEMBERS, item->members)) {
-        return false;
+    const char *given = import->transfer.cli->table;
+    if (item->table.size != 0) {
+        snprintf(ret_table, 64, "%.*s", (int)item->table.size - 2,
+                 (const char *)item->table.data + 1);
+    } else {
+        snprintf(ret_table, 64, "%s", given == NULL ? "default" : given);
     }
-    bool           several = item->members[SIBLINGS].size != 0;
-    bool           good = several || is_string(item->members[VALUE]);
-    struct rf_scan siblings = rf_scan_of(item->members[SIBLINGS]);
-    item->key = item->members[KEY].size != 0 ? KEY : KEY_B64;
-    item->hash = rf_hash64(item->members[item->key], 0) | UINT64_C(1) << 63;
-    item->n_values = several ? 0 : 1;
-    for (; rf_scan_element(&siblings, &sibling); item->n_values++) {
-        good = good && is_string(member_of(sibling, "value"));
-    }
-    return good && is_string(item->members[item->key]) && item->n_values >= 1 &&
-           item->n_values <= BATCH_OPS;
 }
 
 /* Returns the place in import.keys that has the hash, or the free one where it belongs. */
@@ -291,19 +295,18 @@ static bool may_be_set(struct rf_slice value)
 }
 
 /* Returns the exit code. A refusal is no error here: if it concerns the import, the batch gets it, too. */
-static int ask_for_plugin(struct import *import)
+static int ask_for_plugin(struct import *import, const char table[64])
 {
     struct rf_transfer *transfer = &import->transfer;
     struct rf_buf       target = {0};
     rf_buf_append_str(&target, "/api/v1/ring?table=");
-    rf_http_encode(&target,
-                   rf_slice_str(transfer->cli->table == NULL ? "default" : transfer->cli->table));
+    rf_http_encode(&target, rf_slice_str(table));
     rf_buf_append(&target, "", 1);
     int code = target.failed ? RF_EXIT_FAILED
                              : rf_transfer_send(transfer, "GET", (const char *)target.data,
                                                 rf_slice(NULL, 0));
     rf_buf_fini(&target);
-    import->knows_plugin = true;
+    memcpy(import->asked_table, table, sizeof(import->asked_table));
     import->is_crdt =
         code == RF_EXIT_OK &&
         rf_slice_is(member_of(rf_buf_slice(&transfer->result.body), "conflict_plugin"),
@@ -319,7 +322,7 @@ static void put_set(struct rf_buf *text, struct rf_slice value)
     rf_buf_append_str(&change, "{\"add\":");
     uint8_t *list = rf_buf_reserve(&change, value.size);
     if (list != NULL &&
-        rf_ok(rf_base64_decode(rf_slice(value.data + 1, value.size - 2), list, &size))) {
+        rf_ok(rf_base64_read(rf_slice(value.data + 1, value.size - 2), list, &size))) {
         change.size += size;
         rf_buf_append_str(&change, "}");
         rf_buf_append_str(text, "\"");
@@ -332,68 +335,104 @@ static void put_set(struct rf_buf *text, struct rf_slice value)
     rf_buf_fini(&change);
 }
 
-/* Adds one value of an item, unless it has expired. @param one the members of the item, or of one of its siblings */
-static void add_value(struct import *import, const struct item *item, const struct rf_slice *one)
+/* Adds one value of an item, unless it has expired. */
+static void add_value(struct import *import, const struct rf_import_item *item,
+                      struct rf_import_value one)
 {
     struct rf_buf *text = &import->text;
     size_t         start = text->size;
-    /* A bracket or a comma ends the number. */
-    long long expires_ms =
-        one[EXPIRES_AT].size == 0 ? 0 : strtoll((const char *)one[EXPIRES_AT].data, NULL, 10);
-    long long ttl_s = expires_ms / 1000 - import->cursor.time_s;
-    if (expires_ms != 0 && ttl_s < 1) {
+    long long      ttl_s = one.expires_ms / 1000 - import->cursor.time_s;
+    if (one.expires_ms != 0 && ttl_s < 1) {
+        import->expired++;
         return;
     }
     rf_buf_append_str(text, "{\"op\":\"put\"");
-    rf_json_name(text, members[item->key]);
-    rf_buf_append_slice(text, item->members[item->key]);
+    rf_json_name(text, item->key_name);
+    rf_buf_append_slice(text, item->key);
     rf_json_name(text, "value");
-    (import->is_crdt && may_be_set(one[VALUE]) ? put_set : rf_buf_append_slice)(text, one[VALUE]);
-    if (expires_ms != 0) {
+    (import->is_crdt && item->siblings.size == 0 && may_be_set(one.value)
+         ? put_set
+         : rf_buf_append_slice)(text, one.value);
+    if (one.expires_ms != 0) {
         rf_json_u64(text, "ttl", (uint64_t)ttl_s);
+    } else if (one.ttl.size != 0) {
+        rf_json_name(text, "ttl");
+        rf_buf_append_slice(text, one.ttl);
+    }
+    if (item->table.size != 0) {
+        rf_json_name(text, "table");
+        rf_buf_append_slice(text, item->table);
+        import->names_tables = true;
     }
     rf_json_close(text, "}");
-    import->keys[place_of(import, item->hash)] = item->hash;
-    import->ops[import->n++] =
-        (struct op){.start = start, .size = text->size - start, .line = item->line};
+    import->ops[import->n++] = (struct op){.start = start,
+                                           .size = text->size - start,
+                                           .number = import->records.number,
+                                           .line = import->records.line};
 }
 
-static void add_item(struct import *import, const struct item *item)
+static void add_item(struct import *import, const struct rf_import_item *item)
 {
-    struct rf_scan  siblings = rf_scan_of(item->members[SIBLINGS]);
+    struct rf_scan  siblings = rf_scan_of(item->siblings);
     struct rf_slice sibling;
-    if (item->members[SIBLINGS].size == 0) {
-        add_value(import, item, item->members);
+    uint32_t        before = import->n;
+    if (item->siblings.size == 0) {
+        add_value(import, item, item->one);
     }
     while (rf_scan_element(&siblings, &sibling)) {
-        struct rf_slice one[N_MEMBERS] = {0};
-        (void)rf_scan_members(sibling, members, N_MEMBERS, one); /* parse_item has checked it */
-        add_value(import, item, one);
+        add_value(import, item, rf_import_item_sibling(sibling));
+    }
+    if (import->n != before) {
+        uint64_t hash = hash_of(item);
+        import->keys[place_of(import, hash)] = hash;
     }
 }
 
-/* Two lines with one key are never in one batch: a repeated first one would replace the second. */
-static bool has_room(const struct import *import, const struct item *item)
+/* Two records with one key are never in one batch: a repeated first one would replace the second. A batch that an earlier run has cut
+ * keeps its end. */
+static bool has_room(const struct import *import, const struct rf_import_item *item)
 {
-    return import->keys[place_of(import, item->hash)] == 0 &&
-           import->n + item->n_values <= BATCH_OPS;
+    const struct cursor *cursor = &import->cursor;
+    return import->keys[place_of(import, hash_of(item))] == 0 &&
+           import->n + item->n_values <= BATCH_OPS &&
+           (cursor->n_lines == 0 || import->records.number < cursor->line + cursor->n_lines);
+}
+
+/* Stores what came before the record, so that the cursor points to it. Returns the exit code. */
+static int refuse_record(struct import *import, const char *why)
+{
+    const struct rf_records *records = &import->records;
+    char                     place[64];
+    int                      code =
+        records->number < import->cursor.line ? RF_EXIT_OK : send_batch(import, records->number);
+    name_place(import, records->number, records->line, place);
+    fprintf(stderr, "ringfort: %s is no item: %s\n", place, why);
+    import->has_wrong_record = code == RF_EXIT_OK;
+    return code == RF_EXIT_OK ? RF_EXIT_FAILED : code;
 }
 
 /* Returns the exit code. */
-static int take_line(struct import *import, struct rf_slice line, uint64_t number)
+static int take_record(struct import *import, struct rf_slice record)
 {
-    struct item item = {.line = number};
-    bool        good = parse_item(line, &item);
-    int         code = good && has_room(import, &item) ? RF_EXIT_OK : send_batch(import, number);
-    if (code == RF_EXIT_OK && good && !import->knows_plugin && may_be_set(item.members[VALUE])) {
-        code = ask_for_plugin(import);
+    struct rf_import_item item;
+    uint64_t              number = import->records.number;
+    const char           *given = import->transfer.cli->table;
+    char                  why[RF_IMPORT_WHY], table[64];
+    if (!rf_import_item_parse(record, &item, why)) {
+        return refuse_record(import, why);
+    }
+    if (given != NULL && item.table.size != 0 &&
+        !rf_slice_is(rf_slice(item.table.data + 1, item.table.size - 2), given)) {
+        return refuse_record(
+            import, "its member 'table' names another table than --table; leave one of them out");
+    }
+    int code = has_room(import, &item) ? RF_EXIT_OK : send_batch(import, number);
+    if (code == RF_EXIT_OK && may_be_set(item.one.value)) {
+        name_table(import, &item, table);
+        code = strcmp(table, import->asked_table) == 0 ? RF_EXIT_OK : ask_for_plugin(import, table);
     }
     if (code != RF_EXIT_OK) {
         return code;
-    }
-    if (!good) {
-        fprintf(stderr, "ringfort: line %llu is no item\n", (unsigned long long)number);
-        return RF_EXIT_FAILED;
     }
     if (import->cursor.time_s == 0) {
         import->cursor.time_s = (long long)time(NULL);
@@ -410,48 +449,45 @@ static int take_line(struct import *import, struct rf_slice line, uint64_t numbe
  * would grow with its age. */
 static bool wait_for_input(const struct import *import)
 {
-    struct pollfd input = {.fd = STDIN_FILENO, .events = POLLIN};
+    struct pollfd input = {.fd = import->input, .events = POLLIN};
     uint64_t      age_ms = (rf_clock_now().mono_us - import->opened_us) / 1000;
     return import->cursor.time_s != 0 && import->cursor.n_lines == 0 &&
            (age_ms >= OPEN_MS || poll(&input, 1, (int)(OPEN_MS - age_ms)) == 0);
 }
 
-/* Appends input. The last line gets a line end if it has none. Returns the exit code. */
-static int read_input(struct rf_buf *in, bool *ret_ended)
+/* Returns the exit code. */
+static int read_input(struct import *import)
 {
-    uint8_t *to = rf_buf_reserve(in, READ_BYTES);
-    ssize_t  got = to == NULL ? -1 : read(STDIN_FILENO, to, READ_BYTES);
+    struct rf_buf *in = &import->records.in;
+    uint8_t       *to = rf_buf_reserve(in, READ_BYTES);
+    ssize_t        got = to == NULL ? -1 : read(import->input, to, READ_BYTES);
     if (got < 0) {
         if (!rf_transfer_interrupted()) {
-            fprintf(stderr, "ringfort: cannot read standard input: %s\n",
+            fprintf(stderr, "ringfort: cannot read %s: %s\n",
+                    import->input == STDIN_FILENO ? "standard input"
+                                                  : import->transfer.cli->words[0],
                     strerror(to == NULL ? ENOMEM : errno));
         }
         return RF_EXIT_FAILED;
     }
     in->size += (size_t)got;
-    *ret_ended = got == 0;
-    if (got == 0 && in->size != 0) {
-        rf_buf_append_str(in, "\n");
-    }
+    import->records.ended = got == 0;
     return RF_EXIT_OK;
 }
 
-/* Takes all whole lines out of `in`. Returns the exit code. @param from no line ends before this offset */
-static int take_lines(struct import *import, struct rf_buf *in, size_t from)
+/* Takes all whole records that have arrived. Returns the exit code. */
+static int take_records(struct import *import)
 {
-    const uint8_t *end = NULL;
-    size_t         start = 0;
-    int            code = RF_EXIT_OK;
-    while (code == RF_EXIT_OK && !rf_transfer_interrupted() &&
-           (end = memchr(in->data + from, '\n', in->size - from)) != NULL) {
-        from = (size_t)(end - in->data) + 1;
-        if (++import->n_read >= import->cursor.line) {
-            code = take_line(import, rf_slice(in->data + start, from - start), import->n_read);
+    int code = RF_EXIT_OK;
+    while (code == RF_EXIT_OK && !rf_transfer_interrupted()) {
+        struct rf_slice        record;
+        enum rf_records_result result = rf_records_next(&import->records, &record);
+        if (result != RF_RECORDS_ONE) {
+            return result == RF_RECORDS_NONE ? RF_EXIT_OK
+                                             : refuse_record(import, import->records.why);
         }
-        start = from;
-    }
-    if (start != 0) {
-        rf_buf_consume(in, start);
+        code =
+            import->records.number < import->cursor.line ? RF_EXIT_OK : take_record(import, record);
     }
     return code;
 }
@@ -459,34 +495,65 @@ static int take_lines(struct import *import, struct rf_buf *in, size_t from)
 /* Returns the exit code. */
 static int take_input(struct import *import)
 {
-    struct rf_buf in = {0};
-    bool          ended = false;
-    int           code = RF_EXIT_OK;
-    while (code == RF_EXIT_OK && !ended && !rf_transfer_interrupted()) {
-        size_t known = in.size;
+    int code = RF_EXIT_OK;
+    while (code == RF_EXIT_OK && !import->records.ended && !rf_transfer_interrupted()) {
         if (wait_for_input(import)) {
-            code = send_batch(import, import->n_read + 1);
+            code = send_batch(import, import->records.number + 1);
         } else if (!rf_transfer_interrupted()) {
-            code = read_input(&in, &ended);
-            code = code != RF_EXIT_OK ? code : take_lines(import, &in, known);
+            code = read_input(import);
+            code = code != RF_EXIT_OK ? code : take_records(import);
         }
     }
-    rf_buf_fini(&in);
     if (code != RF_EXIT_OK || rf_transfer_interrupted()) {
         return code != RF_EXIT_OK ? code : RF_EXIT_FAILED;
     }
-    if (import->n_read + 1 < import->cursor.line) {
+    if (import->records.number + 1 < import->cursor.line) {
         fputs("ringfort: the input ends before the line of the cursor\n", stderr);
         return RF_EXIT_FAILED;
     }
-    return send_batch(import, import->n_read + 1);
+    return send_batch(import, import->records.number + 1);
+}
+
+/* Returns the exit code. */
+static int open_input(const struct rf_cli *cli, struct import *import)
+{
+    bool named = cli->n_words == 1 && strcmp(cli->words[0], "-") != 0;
+    import->input = named ? open(cli->words[0], O_RDONLY | O_CLOEXEC) : STDIN_FILENO;
+    if (import->input < 0) {
+        fprintf(stderr, "ringfort: cannot open %s: %s\n", cli->words[0], strerror(errno));
+    }
+    return import->input < 0 ? RF_EXIT_FAILED : RF_EXIT_OK;
+}
+
+/* Says what became of the input that was not stored. */
+static void print_rest(const struct import *import, int code)
+{
+    char cursor[64];
+    if (import->expired != 0) {
+        fprintf(stderr, "ringfort: %llu items had expired, and were left out\n",
+                (unsigned long long)import->expired);
+    }
+    if (import->failed != 0) {
+        fprintf(stderr, "ringfort: %llu items were refused\n", (unsigned long long)import->failed);
+    }
+    write_cursor(&import->cursor, cursor);
+    if (import->has_wrong_record && import->transfer.items + import->failed == 0 &&
+        import->transfer.cli->cursor == NULL) {
+        fputs("ringfort: nothing was imported\n", stderr);
+    } else if (code != RF_EXIT_OK) {
+        fprintf(
+            stderr,
+            "ringfort: stopped at %s %llu%s; to go on, with the same input and with the same credential: import --cursor %s\n",
+            import->records.format <= RF_RECORDS_LINES ? "line" : "item", import->cursor.line,
+            import->has_wrong_record ? ", and all before it is done. Mend it" : "", cursor);
+    }
 }
 
 int rf_cmd_import(struct rf_cli *cli)
 {
     struct import *import = RF_NEW(struct import);
-    char           cursor[64];
     int code = import == NULL ? RF_EXIT_FAILED : take_cursor(cli->cursor, &import->cursor);
+    code = code != RF_EXIT_OK ? code : open_input(cli, import);
     code = code != RF_EXIT_OK ? code : rf_transfer_init(&import->transfer, cli, false);
     if (code != RF_EXIT_OK) {
         rf_mem_free(import);
@@ -495,16 +562,11 @@ int rf_cmd_import(struct rf_cli *cli)
     import->request_bytes = SIZE_MAX;
     code = take_input(import);
     rf_transfer_fini(&import->transfer);
-    if (import->failed != 0) {
-        fprintf(stderr, "ringfort: %llu items were refused\n", (unsigned long long)import->failed);
+    print_rest(import, code);
+    if (import->input != STDIN_FILENO) {
+        close(import->input);
     }
-    if (code != RF_EXIT_OK) {
-        write_cursor(&import->cursor, cursor);
-        fprintf(
-            stderr,
-            "ringfort: stopped at line %llu; to go on, with the same input and with the same credential: import --cursor %s\n",
-            import->cursor.line, cursor);
-    }
+    rf_records_fini(&import->records);
     code = code == RF_EXIT_OK && import->failed != 0 ? RF_EXIT_FAILED : code;
     rf_buf_fini(&import->text);
     rf_buf_fini(&import->body);
