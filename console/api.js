@@ -13,12 +13,12 @@ export function send(path, {headers = {}, ...options} = {}) {
   return fetch(path, {headers, cache: "no-store", ...options});
 }
 
-// Returns {status, body}, whatever the status is. The body is parsed if it is JSON. Throws when no answer comes.
-export async function ask(path, method = "GET", json = undefined) {
+// Returns {status, headers, body}, whatever the status is. The body is parsed if it is JSON. Throws when no answer comes.
+export async function ask(path, method = "GET", json = undefined, headers = {}) {
   const answer = await send(path, {
-    method, body: JSON.stringify(json), headers: json && {"Content-Type": "application/json"}, signal: AbortSignal.timeout(TIMEOUT_MS),
+    method, body: JSON.stringify(json), headers: {...headers, ...json && {"Content-Type": "application/json"}}, signal: AbortSignal.timeout(TIMEOUT_MS),
   });
-  return {status: answer.status, body: await (answer.headers.get("Content-Type")?.includes("json") ? answer.json() : answer.text())};
+  return {status: answer.status, headers: answer.headers, body: await (answer.headers.get("Content-Type")?.includes("json") ? answer.json() : answer.text())};
 }
 
 // Returns the body of a 200. Otherwise it throws an error with the `status` and the node's sentence.

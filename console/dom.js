@@ -37,6 +37,7 @@ export function show(id, ...children) {
 // ---- Numbers ----
 
 export const number = n => n.toLocaleString("en", {maximumFractionDigits: n < 10 ? 1 : 0});
+export const percent = share => `${number(100 * share)}%`;
 export const count = (n, noun) => `${number(n)} ${noun}${n === 1 ? "" : "s"}`;
 export const date = ms => new Date(ms).toLocaleString("sv"); // 2026-01-31 23:59:59, in local time
 

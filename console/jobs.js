@@ -43,7 +43,7 @@ export function showJobs({status, metrics, plan, repairs, compactions}) {
     ...recent(repairs?.repairs).map(job => row(`Repair ${job.id} of ${job.table ?? "all tables"}`, job)),
     ...recent(compactions?.compactions).map(job => row(`Compaction ${job.id}`, job)),
   ];
-  show("jobs", describeChanges(status.topology), describeReplicas(status, repairs),
+  show("jobs", describeChanges(status.topology), plan?.problem && html("p", {class: "warn"}, withCode(plan.problem)), describeReplicas(status, repairs),
     rows.length > 0 && table(["Job", "State", "Progress", "Rate", "Time left", "Errors"], rows),
     !plan && note("Repairs and compactions are shown to the role admin only."));
 }

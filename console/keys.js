@@ -1,34 +1,39 @@
-// Reads, writes and deletes one key, and shows what its replicas did (docs/explain.md).
+// Reads, edits and deletes one key, and shows what its replicas did (docs/explain.md).
 import {ask} from "./api.js";
+import {fromBase64, fromHex, fromText, toBase64, toEditableText, toHex, toText} from "./bytes.js";
 import {byId, bytes, count, date, duration, html, note, show, table, toned} from "./dom.js";
 
 const SHOWN_MAX = 16384; // bytes or characters of a value
+const EDITED_MAX = 262144; // bytes
 const GOOD = ["found", "stored", "updated"];
 const NEUTRAL = ["absent", "not_needed", "pending"];
 
-let seen = {}; // table, key and context of the last answer: in a table with siblings, a write replaces the values that were shown
+let tables = [];
+let listed = {}; // label and bytes of a key from the list: the field cannot hold every key
+let seen = {}; // what the last answer said of an item; a change from here applies only to that state of it
 let newest = 0; // the number of the last request; an earlier one may be answered later
 
-export function offerTables(tables) {
+export function offerTables(offered) {
   const chosen = byId("table").value || "default";
+  tables = offered;
   show("table", tables.map(({name}) => html("option", {}, name)));
   if (tables.some(({name}) => name === chosen)) byId("table").value = chosen;
 }
 
-const toBase64 = text => btoa(Array.from(new TextEncoder().encode(text), byte => String.fromCharCode(byte)).join(""));
+// The item that the form names, with what is known of it. `writes` is what its table does with concurrent writes.
+function chosenItem() {
+  const table = byId("table").value, label = byId("key").value;
+  const key_b64 = listed.label === label ? listed.key_b64 : toBase64(fromText(label));
+  const known = seen.table === table && seen.key_b64 === key_b64 ? seen : {};
+  return {...known, table, label, key_b64, writes: tables.find(({name}) => name === table)?.concurrent_writes};
+}
 
 // A value as text if it is UTF-8, else in hexadecimal.
 function showValue({value, timestamp, expires_at}) {
-  const data = Uint8Array.from(atob(value), char => char.charCodeAt(0));
-  let text, form = "text";
-  try {
-    text = new TextDecoder("utf-8", {fatal: true}).decode(data);
-  } catch {
-    text = Array.from(data.subarray(0, SHOWN_MAX), byte => byte.toString(16).padStart(2, "0")).join(" ");
-    form = "binary data";
-  }
+  const data = fromBase64(value), decoded = toText(data);
+  const text = decoded ?? toHex(data.subarray(0, SHOWN_MAX));
   return html("div", {}, html("pre", {tabindex: 0}, text.slice(0, SHOWN_MAX)),
-    note(`${bytes(data.length)} of ${form}`, text.length > SHOWN_MAX && " (only the beginning is shown)",
+    note(`${bytes(data.length)} of ${decoded === undefined ? "binary data" : "text"}`, text.length > SHOWN_MAX && " (only the beginning is shown)",
       timestamp && `, written ${date(timestamp)}`, expires_at && `, expires ${date(expires_at)}`));
 }
 
@@ -47,8 +52,10 @@ function showReplicas({replicas, required, answered, coordinator, token, latency
 }
 
 // Returns the tone, the headline and further elements.
-function describe(method, {status, body}) {
+function describe(method, {status, body}, item) {
   if (body.code === "RF-ITEM-NOT-FOUND") return ["quiet", `Not found (${body.explain?.state ?? "absent"})`];
+  if (status === 412 && method === "DELETE" && !body.version) return ["good", "Deleted", note("It was gone already.")];
+  if (status === 412) return ["bad", "Not changed", html("p", {}, "Somebody has changed the item since you looked it up, or it has expired. Look it up again.")];
   if (status >= 400) {
     const details = [body.detail, ...(body.errors ?? []).map(error => `${error.pointer}: ${error.detail}`)];
     return ["bad", body.write_outcome === "unknown" ? "Outcome unknown" : "Refused", details.map(text => html("p", {}, text)), note(`${status} ${body.code}`)];
@@ -56,30 +63,79 @@ function describe(method, {status, body}) {
   if (method === "DELETE") return ["good", "Deleted"];
   if (method === "POST") return ["good", "Written", body.siblings && note(`The key has ${body.siblings} values now. Look it up to see them.`)];
   if (status === 300) return ["warn", `${body.siblings.length} concurrent values`, body.siblings.map(showValue), note("A write from here replaces them all.")];
-  return ["good", "Found", showValue(body)];
+  // Where a plugin merges the values, a write is an operation: writing a counter's value back would add it.
+  const editable = item.writes !== "merged" && body.value.length <= EDITED_MAX * 4 / 3;
+  return ["good", "Found", showValue(body), editable && html("button", {id: "edit"}, "Edit")];
+}
+
+// Only tables in which the latest write wins take conditions. In the others the context says what a write replaces.
+function conditionOf({writes, tag, absent}, method) {
+  if (method === "GET" || writes !== "latest") return {};
+  return tag ? {"If-Match": tag} : absent && method === "POST" ? {"If-None-Match": "*"} : {};
+}
+
+// The expiry is kept as a time of the browser's steady clock, because its wall clock may differ from the node's.
+function remember({table, key_b64, context}, method, {status, headers, body}) {
+  const absent = body.code === "RF-ITEM-NOT-FOUND" || (method === "DELETE" && status === 200);
+  if (status >= 400 && !absent) return;
+  const now = method === "POST" ? body.timestamp : Date.parse(headers.get("Date")) + 500 || Date.now();
+  seen = {
+    table, key_b64, absent, value: body.value, tag: !absent && headers.get("ETag"),
+    context: body.context ?? context, expires: body.expires_at && performance.now() + body.expires_at - now,
+  };
+  byId("keep-expiry").checked = true;
+  offerExpiry();
+}
+
+function offerExpiry() {
+  byId("keeps").hidden = !chosenItem().expires;
+  byId("ttl").disabled = !byId("keeps").hidden && byId("keep-expiry").checked;
 }
 
 async function perform(method, query, members) {
-  const table = byId("table").value, key = byId("key").value, request = ++newest;
-  const context = seen.table === table && seen.key === key ? seen.context : undefined;
-  const path = `/api/v1/item?${new URLSearchParams({table, explain: true, ...(members ? {} : {key}), ...query})}`;
-  const card = (tone, headline, ...more) => html("section", {class: "card"}, html("h2", {}, toned(tone, headline), ": ", key), ...more);
+  const item = chosenItem(), {table, key_b64, context} = item, request = ++newest;
+  const path = `/api/v1/item?${new URLSearchParams({table, explain: true, ...(members ? {} : {key_b64}), ...query})}`;
+  const card = (tone, headline, ...more) => html("section", {class: "card"}, html("h2", {}, toned(tone, headline), ": ", item.label), ...more);
   show("answer", card("quiet", "Waiting"));
-  const answer = await ask(path, method, members && {key, context, ...members}).catch(() => undefined);
+  const answer = await ask(path, method, members && {key_b64, context, ...members}, conditionOf(item, method)).catch(() => undefined);
   if (request !== newest) return;
   if (!answer) return show("answer", card("bad", "No answer", method !== "GET" && html("p", {}, "The change may have been made. Look the key up.")));
-  if (answer.body.context) seen = {table, key, context: answer.body.context};
-  show("answer", card(...describe(method, answer)), answer.body.explain?.replicas && showReplicas(answer.body.explain));
+  remember(item, method, answer);
+  show("answer", card(...describe(method, answer, item)), answer.body.explain?.replicas && showReplicas(answer.body.explain));
 }
+
+export function openKey(table, label, key_b64) {
+  listed = {label, key_b64};
+  byId("table").value = table;
+  byId("key").value = label;
+  byId("read").requestSubmit();
+}
+
+byId("key").addEventListener("input", () => listed = {});
+for (const id of ["table", "key", "keep-expiry"]) byId(id).addEventListener("input", offerExpiry);
 
 byId("read").addEventListener("submit", event => {
   event.preventDefault();
   perform("GET", {consistency: byId("consistency").value});
 });
 
+byId("answer").addEventListener("click", ({target}) => {
+  if (target.id !== "edit") return;
+  const data = fromBase64(seen.value), text = toEditableText(data);
+  byId("form").value = text === undefined ? "hex" : "text";
+  byId("value").value = text ?? toHex(data);
+  byId("value").setCustomValidity("");
+  byId("value").focus();
+});
+
+byId("write").addEventListener("input", () => byId("value").setCustomValidity(""));
 byId("write").addEventListener("submit", event => {
   event.preventDefault();
-  if (byId("read").reportValidity()) perform("POST", {}, {value: toBase64(byId("value").value), ttl: byId("ttl").valueAsNumber || undefined});
+  const data = (byId("form").value === "hex" ? fromHex : fromText)(byId("value").value), {expires} = chosenItem();
+  byId("value").setCustomValidity(data ? "" : "Write each byte as two hexadecimal digits.");
+  if (!byId("read").reportValidity() || !byId("write").reportValidity()) return;
+  const ttl = expires && byId("keep-expiry").checked ? Math.max(1, Math.round((expires - performance.now()) / 1000)) : byId("ttl").valueAsNumber;
+  perform("POST", {}, {value: toBase64(data), ttl: ttl || undefined});
 });
 
 byId("delete").addEventListener("click", () => {

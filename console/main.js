@@ -1,6 +1,7 @@
 // Signs in, switches between the pages, and asks the node for its state every two seconds.
 import {showHealth, showUnreachable} from "./alarms.js";
 import {Metrics, ask, forgetToken, get, hasToken, keepToken} from "./api.js";
+import "./browse.js";
 import {byId, show} from "./dom.js";
 import {followEvents} from "./events.js";
 import {showJobs} from "./jobs.js";
@@ -58,18 +59,15 @@ function showPage() {
 async function refresh() {
   status = await get("/admin/v1/status");
   if (admin === undefined) await enter();
-  const [metrics, ready, read, strong, write, plan, repairs, compactions] = await Promise.all([
-    get("/metrics").then(text => new Metrics(text)),
-    ...["ready", "cluster?for=read", "cluster?for=strong", "cluster?for=write"].map(path => ask(`/health/${path}`)),
+  show("who", `cluster ${status.cluster}, seen by ${status.node}`, !admin && " (read-only)");
+  showHealth(status.health);
+  offerTables(status.tables);
+  const [metrics, plan, repairs, compactions] = await Promise.all([
+    !admin && status.topology.state === "moving" ? get("/metrics") : "",
     ...(admin ? ["plan", "repairs", "compactions"] : []).map(path => get(`/admin/v1/${path}`)),
   ]);
-  const state = {status, metrics, ready, serves: {read, strong, write}, plan, repairs, compactions};
-  show("who", `cluster ${status.cluster}, seen by ${status.node}`, !admin && " (read-only)");
-  showHealth(state);
-  showTraffic(state);
-  showJobs(state);
-  offerTables(status.tables);
-  await Promise.all([showNodes(status), !byId("tables").hidden && showTables(status)]);
+  showJobs({status, metrics: new Metrics(metrics), plan, repairs, compactions});
+  await Promise.all([showNodes(status), !byId("overview").hidden && showTraffic(status), !byId("tables").hidden && showTables(status)]);
 }
 
 async function poll() {

@@ -1,6 +1,6 @@
 // The members of the cluster, and the drawing of the ring.
 import {ask} from "./api.js";
-import {bytes, duration, html, note, show, svg, table, toned} from "./dom.js";
+import {bytes, duration, html, note, number, percent, show, svg, table, toned} from "./dom.js";
 
 const COLORS = 8; // in style.css
 const SLICES = 720; // of the outer ring; a large cluster has far more ranges than the drawing has pixels
@@ -25,7 +25,7 @@ function arc(radius, from, to) {
   return `M${point(from)}` + [(from + to) / 2, to].map(at => `A${radius} ${radius} 0 0 1 ${point(at)}`).join("");
 }
 
-const percent = node => `${(100 * (ring.shares.get(node.name) ?? 0)).toFixed(ring.shares.size > 100 ? 3 : 1)} %`;
+const share = node => `${(100 * (ring.shares.get(node.name) ?? 0)).toFixed(ring.shares.size > 100 ? 3 : 1)}%`;
 const color = (node, i) => node.alive ? `color${i % COLORS}` : "down";
 
 function drawRing(nodes) {
@@ -33,11 +33,26 @@ function drawRing(nodes) {
   const owners = nodes.map((node, i) => {
     const from = at, slices = ring.slices.map((name, s) => name === node.name ? arc(96, s / SLICES, (s + 1) / SLICES) : "");
     at += ring.shares.get(node.name) ?? 0;
-    return at > from && svg("g", {class: color(node, i)}, svg("title", {}, `${node.name}: ${percent(node)}`),
+    return at > from && svg("g", {class: color(node, i)}, svg("title", {}, `${node.name}: ${share(node)}`),
       svg("path", {d: slices.join(""), "stroke-width": 22}), svg("path", {d: arc(73, from, at), "stroke-width": 12}));
   });
   return svg("svg", {viewBox: "-110 -110 220 220", role: "img", "aria-label": "The ring; the table of nodes has the shares"}, owners,
     svg("text", {y: 4, "font-size": 30}, ring.shares.size), svg("text", {y: 24}, ring.shares.size === 1 ? "owner" : "owners"));
+}
+
+const FIGURES = ["Reads/s", "Writes/s", "Failed/s", "p99", "CPU", "Disk"];
+
+function describeDisk({disk_free_bytes: free, disk_total_bytes: total}) {
+  return total ? [html("meter", {value: total - free, max: total, high: 0.85 * total, optimum: 0}), `${bytes(free)} free`] : toned("quiet", "no size");
+}
+
+// A node that is down or runs release 0.1 has no figures.
+function describeLoad({figures}) {
+  const unknown = () => toned("quiet", "–");
+  if (!figures) return FIGURES.map(unknown);
+  const {reads_per_second, writes_per_second, failures_per_second, p99_us, cpu} = figures;
+  return [number(reads_per_second), number(writes_per_second), toned(failures_per_second ? "bad" : "", number(failures_per_second)),
+    p99_us ? duration(p99_us / 1e6) : unknown(), percent(cpu), describeDisk(figures)];
 }
 
 function row(node, i) {
@@ -45,20 +60,18 @@ function row(node, i) {
     : !node.alive ? toned("bad", "down")
     : node.circuit_open ? toned("warn", "not answering") : toned("good", "up");
   return [
-    html("strong", {class: `dot ${color(node, i)}`}, node.name), health, node.state,
-    node.alive && toned(node.storage === "ok" ? "" : "warn", node.storage), node.rack, percent(node),
+    html("strong", {class: `dot ${color(node, i)}`}, node.name), health, toned(node.alive ? "" : "quiet", node.alive || node.state !== "normal" ? node.state : "–"),
+    node.alive ? toned(node.storage === "ok" ? "" : "warn", node.storage) : toned("quiet", "–"), node.rack, toned("share", share(node)), ...describeLoad(node),
     html("a", {href: `https://${node.client}/console`, title: "The console of this node"}, node.client),
     node.release,
   ];
 }
 
-export async function showNodes({node, nodes, ring_digest, disk, uptime_ms}) {
+export async function showNodes({nodes, ring_digest}) {
   if (ring.digest !== ring_digest) {
     const answer = await ask("/admin/v1/ring"); // 503 while the node starts
     if (answer.status === 200) ring = measure(answer.body);
   }
   show("ring", drawRing(nodes), note("Outside: who owns the tokens. Inside: the shares."));
-  show("nodes", table(["Node", "Health", "State", "Storage", "Rack", "Share", "Address", "Release"], nodes.map(row)),
-    note(`${node} has run for ${duration(Math.ceil(uptime_ms / 1000))}` +
-         (disk.total_bytes ? `, and has ${bytes(disk.free_bytes)} of ${bytes(disk.total_bytes)} free.` : ". Its file system reports no size.")));
+  show("nodes", table(["Node", "Health", "State", "Storage", "Rack", "Share", ...FIGURES, "Address", "Release"], nodes.map(row)));
 }

@@ -1,26 +1,44 @@
-// The tables with their sizes on this node, and the plugins.
+// The tables: what an outage does to each, its plugins, and its size on this node.
 import {get} from "./api.js";
-import {bytes, count, duration, html, note, number, show, table, toned} from "./dom.js";
+import {bytes, count, duration, html, note, percent, show, table, toned} from "./dom.js";
 
-function tableRow(one, stats) {
+const FAILING = {write: "Writes", strong: "Strong reads", read: "Eventual reads"};
+
+const keys = share => share >= 1 ? "all keys" : share < 0.01 ? "less than 1% of keys" : `${percent(Math.min(share, 0.99))} of keys`;
+
+function describeState({name, problem}, {affected_tables}) {
+  const affected = affected_tables.find(one => one.name === name);
+  if (!affected) return problem ? toned("bad", problem) : toned("good", "ok");
   return [
-    html("strong", {}, one.name), one.problem ? toned("bad", one.problem) : toned("good", "ok"),
-    [one.n, note(`write ${one.write_quorum}, read ${one.read_quorum}`)], one.durability, one.conflict, one.placement, one.compaction,
+    toned(affected.verdict === "degraded" ? "warn" : "bad", affected.verdict),
+    ...Object.entries(FAILING).map(([kind, words]) => affected.failing[kind] > 0 && html("p", {class: "bad"}, `${words} fail for ${keys(affected.failing[kind])}`)),
+    affected.missing_a_replica > 0 && note(`A replica is missing for ${keys(affected.missing_a_replica)}`),
+    problem && html("p", {class: "bad"}, problem),
+  ];
+}
+
+// `use` has the plugin and its state in one table; undefined: this node has not loaded it.
+function describePlugin(name, use) {
+  if (!use) return html("div", {}, name, html("p", {class: "bad"}, "not loaded"));
+  return html("div", {}, name, note(use.version, use.failures > 0 && `, ${count(use.failures, "failure")}`),
+    use.why && html("p", {class: "bad"}, `switched off: ${use.operation} failed (${use.why})`),
+    use.lag_seconds > 0 && html("p", {class: "warn"}, `${duration(use.lag_seconds)} behind`));
+}
+
+function tableRow(one, stats, {health, plugins}) {
+  const uses = plugins.flatMap(({name, version, tables}) => tables.filter(use => use.table === one.name).map(use => ({name, version, ...use})));
+  const hooks = uses.filter(use => "lag_seconds" in use);
+  return [
+    html("strong", {}, one.name), describeState(one, health), [one.n, note(`write ${one.write_quorum}, read ${one.read_quorum}`)], one.durability,
+    ...[one.conflict, one.placement, one.compaction].map(name => describePlugin(name, uses.find(use => use.name === name))),
+    hooks.length ? hooks.map(hook => describePlugin(hook.name, hook)) : toned("quiet", "none"),
     stats && [bytes(stats.file_bytes + stats.memtable_bytes), note(`${count(stats.file_rows + stats.memtable_rows, "row")}, ${count(stats.files, "file")}`)],
   ];
 }
 
-function pluginRow(plugin, use) {
-  const state = use.why ? toned("bad", `switched off: ${use.operation} failed (${use.why})`)
-    : use.lag_seconds ? toned("warn", `${duration(use.lag_seconds)} behind`) : toned("good", "ok");
-  return [html("strong", {}, plugin.name), plugin.version, use.table, state, number(use.failures)];
-}
-
-export async function showTables({node, tables, plugins}) {
+export async function showTables(status) {
   // A table may have been dropped since the status was read.
-  const stats = await Promise.all(tables.map(one => get(`/admin/v1/tables/${encodeURIComponent(one.name)}/stats`).catch(() => undefined)));
-  show("table-list", table(["Table", "State", "Copies", "Durability", "Conflict", "Placement", "Compaction", `On ${node}`],
-    tables.map((one, i) => tableRow(one, stats[i]))));
-  show("plugin-list", table(["Plugin", "Version", "Table", "State", "Failures"],
-    plugins.flatMap(plugin => plugin.tables.map(use => pluginRow(plugin, use)))));
+  const stats = await Promise.all(status.tables.map(one => get(`/admin/v1/tables/${encodeURIComponent(one.name)}/stats`).catch(() => undefined)));
+  show("table-list", table(["Table", "State", "Copies", "Durability", "Conflict", "Placement", "Compaction", "Hooks", `On ${status.node}`],
+    status.tables.map((one, i) => tableRow(one, stats[i], status))), note(`The versions and states of the plugins are those on ${status.node}.`));
 }

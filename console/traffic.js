@@ -1,47 +1,33 @@
-// Rates and latencies of the requests that this node coordinates, from the differences between readings of its metrics.
-import {duration, html, note, number, show, svg, toned} from "./dom.js";
+// The last hour of the whole cluster or of one node, from the history that the server keeps.
+import {get} from "./api.js";
+import {drawChart} from "./chart.js";
+import {byId, duration, html, number, percent, show} from "./dom.js";
 
-const KEPT = 60; // readings
-const OPERATIONS = {get: "Reads", put: "Writes", delete: "Deletes"};
-const FAILURES = ["quorum_failures_total", "request_timeouts_total", "requests_refused_total", "full_refusals_total"];
+const WHOLE = ""; // no node has this name
 
-let readings = [];
-
-// Per operation: a map from the upper bounds of the histogram, in rising order, to the number of requests below each.
-function read({status, metrics}) {
-  const reading = {generation: status.generation, seconds: performance.now() / 1000, failed: FAILURES.reduce((sum, name) => sum + metrics.sum(name), 0)};
-  for (const op in OPERATIONS) {
-    reading[op] = new Map();
-    for (const {le, value} of metrics.samples("operation_duration_seconds_bucket", {op})) reading[op].set(le, (reading[op].get(le) ?? 0) + value);
-  }
-  return reading;
+function charts(history, whole) {
+  const line = (name, color, series) => ({name, color, values: history[series]});
+  return [
+    {title: "Requests per second", format: number, least: 4, lines: [
+      line("reads", "color0", "reads_per_second"), line("writes", "color1", "writes_per_second"), line("failed", "failed", "failures_per_second")]},
+    {title: whole ? "Latency of the slowest node" : "Latency", format: us => duration(us / 1e6), least: 1000, lines: [
+      line("p50", "color0", "p50_us"), line("p99", "color2", "p99_us")]},
+    {title: whole ? "CPU of the busiest node" : "CPU", format: percent, least: 0.2, lines: [line("of one core", "color3", "cpu")]},
+    {title: whole ? "Disk of the fullest node" : "Disk", format: percent, least: 1, lines: [line("used", "color7", "disk_used")]},
+  ];
 }
 
-// The bound below which this part of the requests since the oldest reading has ended.
-function latency(op, part) {
-  const below = le => readings.at(-1)[op].get(le) - (readings[0][op].get(le) ?? 0);
-  const bounds = [...readings.at(-1)[op].keys()];
-  const bound = bounds.slice(0, -1).find(le => below(le) >= part * below("+Inf"));
-  return bound ? `≤\u00a0${duration(Number(bound))}` : `>\u00a0${duration(Number(bounds.at(-2)))}`;
+async function draw() {
+  const name = byId("traffic-of").value;
+  const history = await get(name === WHOLE ? "/admin/v1/history" : `/admin/v1/nodes/${encodeURIComponent(name)}/history`);
+  if (name === byId("traffic-of").value) show("traffic", charts(history, name === WHOLE).map(chart => drawChart(chart, history)));
 }
 
-function tile(title, total, describe) {
-  // A total falls when a table is dropped.
-  const rates = readings.slice(1).map((reading, i) => Math.max(0, total(reading) - total(readings[i])) / (reading.seconds - readings[i].seconds));
-  const top = Math.max(1, ...rates);
-  const points = rates.map((rate, i) => `${i},${(30 - 30 * rate / top).toFixed(1)}`);
-  return html("section", {class: "card"}, html("h2", {}, title),
-    html("strong", {}, rates.length ? number(rates.at(-1)) : "…"), toned("quiet", " per second"),
-    svg("svg", {viewBox: `0 0 ${Math.max(1, rates.length - 1)} 30`, preserveAspectRatio: "none", "aria-hidden": true}, svg("polyline", {points: points.join(" ")})),
-    note(describe(total(readings.at(-1)) - total(readings[0]))));
+export function showTraffic({nodes}) {
+  const chosen = byId("traffic-of").value;
+  show("traffic-of", html("option", {value: WHOLE}, "the whole cluster"), nodes.map(({name}) => html("option", {}, name)));
+  byId("traffic-of").value = nodes.some(({name}) => name === chosen) ? chosen : WHOLE;
+  return draw();
 }
 
-export function showTraffic(state) {
-  const node = state.status.node;
-  readings = [...readings.filter(old => old.generation === state.status.generation), read(state)].slice(-KEPT);
-  const span = readings.length > 1 ? `in the last ${duration(Math.ceil(readings.at(-1).seconds - readings[0].seconds))}` : "yet";
-  show("traffic",
-    Object.entries(OPERATIONS).map(([op, title]) => tile(`${title} through ${node}`, reading => reading[op].get("+Inf") ?? 0,
-      n => n > 0 ? `p50 ${latency(op, 0.5)}, p99 ${latency(op, 0.99)}` : `none ${span}`)),
-    tile("Refused or timed out", reading => reading.failed, n => n > 0 ? toned("bad", `${number(n)} ${span}`) : `none ${span}`));
-}
+byId("traffic-of").addEventListener("change", () => draw().catch(() => {})); // main.js reports a node that does not answer

@@ -1,5 +1,6 @@
 """The web console, in a real browser. Every test with the browser also fails when a script throws, the Content-Security-Policy is
 violated, or a request goes to another origin."""
+import base64
 import contextlib
 import gzip
 import json
@@ -15,12 +16,15 @@ from selenium.webdriver.chrome.service import Service
 from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 from selenium.webdriver.support.expected_conditions import alert_is_present
+from selenium.webdriver.support.select import Select
 from selenium.webdriver.support.wait import WebDriverWait
 from test_tables import apply
 
 SOURCES = pathlib.Path(__file__).parents[2] / "console"
 MEDIA = {".html": "text/html", ".css": "text/css", ".js": "text/javascript", ".svg": "image/svg+xml"}
 HOSTILE = """<img src=x onerror="alert(1)"><script>alert(2)</script> &amp; '+%41?#ü"""
+LATENCY_LINES = "return [...document.querySelectorAll('#traffic figure:nth-child(2) path')].map(line => line.getAttribute('d'))"
+LATENCY_LABELS = "return [...document.querySelectorAll('#traffic figure:nth-child(2) text')].map(label => label.textContent).join(' ')"
 PATIENCE = 120  # seconds; it only ends a test that would never end
 
 
@@ -155,7 +159,7 @@ def test_dev_up_prints_the_url(shared):
 
 
 def test_signing_in_and_out(browser, shared):
-    """A wrong token is refused, and the right one shows the cluster with its traffic, jobs, tables and events."""
+    """A wrong token is refused, and the right one shows the cluster with its jobs, tables and events."""
     node = shared.nodes[0]
     with console(browser, node, "rft_wrong") as page:
         page.shows("#refusal", "the token is not known")
@@ -165,13 +169,12 @@ def test_signing_in_and_out(browser, shared):
         page.shows("#nodes", "n1 up normal ok r1 .* n2 up normal ok r2 .* n3 up normal ok r3 ")
         release = shared.cli("--version").stdout.split()[-1]
         page.shows("#nodes", "Release " + " ".join(f"{one.name} up .*:{one.port} {re.escape(release)}" for one in shared.nodes))
-        assert sum(map(float, re.findall(r"(\S+) %", page.text("#nodes")))) == pytest.approx(100, abs=0.2)
+        assert sum(map(float, re.findall(r"(\S+)%", page.text("#nodes .share")))) == pytest.approx(100, abs=0.2)
         assert node.put("counted", "v").status_code == 201
         assert node.request("POST", "/admin/v1/compactions?wait=true").status_code == 200
-        page.shows("#traffic", "Writes through n1 [^A-Z]* p50 .* p99 ")
         page.shows("#jobs", r"Compaction 1 .* done (\d+) of \1 partitions")
         page.go("Tables")
-        page.shows("#table-list", "default ok 3 write 2, read 2 group conflict-lww")
+        page.shows("#table-list", "default ok 3 write 2, read 2 group conflict-lww [0-9.]+ placement-rack [0-9.]+ compaction-stl [0-9.]+ none")
         page.go("Events")
         page.shows("#event-list", "compaction_ended id=1 state=done")
         assert browser.execute_script("return [sessionStorage.length, localStorage.length, document.cookie]") == [1, 0, ""]
@@ -190,6 +193,66 @@ def test_a_monitor_only_looks(browser, shared):
         assert node.request("DELETE", "/admin/v1/tokens/looks").ok
         page.shows("#refusal", "the token is not known")
         assert page.text("nav, #nodes") == ""
+
+
+def test_load_of_another_node(browser, shared):
+    """A monitor sees on n1 what n2 serves. The history has what happened before the page was opened, on labelled axes."""
+    first, second, _ = shared.nodes
+    token = first.request("POST", "/admin/v1/tokens", json={"id": "watches", "role": "monitor"}).json()["token"]
+    until(lambda: second.put("load", "v") and any(first.request("GET", "/admin/v1/nodes/n2/history").json()["p99_us"]), "n1 has a history of n2")
+    with console(browser, first, token) as page:
+        page.shows("#traffic", "Latency of the slowest node")
+        Select(page.find("traffic-of")).select_by_visible_text("n2")
+        page.shows("#traffic", "Latency p50")
+        assert [line[:1] for line in browser.execute_script(LATENCY_LINES)] == ["M", "M"]
+        assert re.fullmatch(r"0( [\d.]+ [µm]?s)+( \d\d:\d\d){5,}", " ".join(browser.execute_script(LATENCY_LABELS).split()))
+        row = r"n2 up normal ok r2 \S+% 0 (?!0 )[\d.,]+ 0 [\d.]+ [µm]?s \S+% [\d.,]+ .iB free"
+        until(lambda: second.put("load", "v") and re.search(row, page.text("#nodes")), lambda: page.text("#nodes"), PATIENCE)
+
+
+def test_browsing(browser, shared):
+    """The list has all keys with the prefix, over several pages. It opens keys that no text field can hold."""
+    node = shared.nodes[0]
+    plain = [f"list/{i}" for i in range(120)]
+    odd = {"6c 69 73 74 2f ff": b"list/\xff", '"list/a\\nb"': b"list/a\nb", f"list/{HOSTILE}": f"list/{HOSTILE}".encode()}
+    keys = [key.encode() for key in (*plain, "other")] + list(odd.values())
+    operations = [{"op": "put", "key_b64": base64.b64encode(key).decode(), "value": base64.b64encode(key.hex().encode()).decode()} for key in keys]
+    assert {one["status"] for one in node.request("POST", "/api/v1/batch", json={"operations": operations}).json()["results"]} == {201}
+    with console(browser, node, shared.token) as page:
+        page.choose_key("default", "")
+        page.type("prefix", "list/", Keys.ENTER)
+        page.shows("#list-state", " so far")
+        while "so far" in page.text("#list-state"):
+            page.find("more").click()
+            page.shows("#list-state", "no particular order")
+        assert page.text("#list-state").startswith("123 keys, ")
+        buttons = dict(browser.execute_script("return [...document.querySelectorAll('#key-list button')].map(one => [one.textContent, one])"))
+        assert buttons.keys() == {*plain, *odd} and browser.find_elements(By.CSS_SELECTOR, "main img, main script") == []
+        for label, key in odd.items():
+            buttons[label].send_keys(Keys.ENTER)
+            page.shows("#answer pre", f"^{key.hex()}$")
+
+
+@pytest.mark.parametrize(("value", "typed", "added"), [(b"\xef\xbb\xbftext\n", "more", b"more"), (b"a\r\nb", " 21", b"!"), (b"\xff\x00", "0a", b"\n")])
+def test_editing(browser, shared, value, typed, added):
+    """An edit keeps the expiry and every byte that it does not touch, and does not replace what somebody else has written meanwhile."""
+    node = shared.nodes[0]
+    expires_at = node.put("edited", value, ttl=5000).json()["expires_at"]
+    with console(browser, node, shared.token) as page:
+        page.choose_key("default", "edited")
+        page.press("get", "Found")
+        page.find("edit").click()
+        page.find("value").send_keys(typed)
+        page.press("put", "Written")
+        assert node.value("edited", consistency="strong") == value + added
+        assert node.get("edited", consistency="strong").json()["expires_at"] == pytest.approx(expires_at, abs=PATIENCE * 1000)
+        page.find("keep-expiry").click()
+        page.press("put", "Written")
+        until(lambda: "expires_at" not in node.get("edited", consistency="strong").json(), "the item lasts")
+        assert node.put("edited", "theirs").status_code == 201
+        page.press("put", "Not changed")
+        page.press("delete", "Not changed")
+        assert node.value("edited", consistency="strong") == b"theirs"
 
 
 def test_one_key(browser, shared):
@@ -231,10 +294,13 @@ def test_nodes_die(browser, cluster):
     with console(browser, first) as page:
         page.shows("#verdict", "^Healthy")
         third.kill()
-        page.shows("#verdict", "^Serving, but needs attention 2 of 3 nodes up")
+        page.shows("#verdict", "^Degraded: serving, but needs attention 2 of 3 nodes up")
         page.shows("#alarms", "n3 is down .* ringfort cluster replace n3")
         page.shows("#nodes", "n3 down")
+        page.go("Tables")
+        page.shows("#table-list", "default degraded A replica is missing for all keys 3 ")
         second.kill()
-        page.shows("#verdict", "^Requests may fail 1 of 3 nodes up ✓ Eventual reads ✗ Strong reads ✗ Writes")
+        page.shows("#verdict", "^Unavailable: requests fail 1 of 3 nodes up ✓ Eventual reads ✗ Strong reads ✗ Writes")
+        page.shows("#table-list", "default unavailable Writes fail for all keys Strong reads fail for all keys A replica")
         first.kill()
         page.shows("#verdict", "^No status from this node")
