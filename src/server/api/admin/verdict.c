@@ -117,12 +117,12 @@ static struct rf_not_ready find_cut_off(struct rf_shard_host *host)
 
 static void judge_members(struct verdict *verdict, struct rf_shard_host *host, uint8_t *abilities)
 {
-    for (uint16_t m = 0; m < verdict->n_members; m++) {
+    for (uint32_t m = 0; m < verdict->n_members; m++) {
         const struct rf_member *member = &verdict->view->ring->members[m];
         if (member->state == RF_MEMBER_LEFT) {
             continue;
         }
-        uint64_t found = verdict->troubles[m] = find_troubles(host, member, m);
+        uint64_t found = verdict->troubles[m] = find_troubles(host, member, (uint16_t)m);
         verdict->n_nodes++;
         verdict->n_up += (found & DOWN) == 0;
         abilities[m] = (found & (DOWN | SILENT)) != 0      ? 0
