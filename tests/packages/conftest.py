@@ -15,7 +15,7 @@ def base():
 
 def folder():
     """Systems are large, so they are not kept as pytest's folders are. /tmp may be in memory, or forbid devices."""
-    path = pathlib.Path(tempfile.mkdtemp(prefix="ringfort-packages-", dir="/var/tmp"))
+    path = pathlib.Path(tempfile.mkdtemp(prefix="ringfort-packages-", dir=os.environ.get("TMPDIR", "/var/tmp")))
     yield path
     shutil.rmtree(path)
 

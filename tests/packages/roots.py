@@ -63,6 +63,7 @@ class Root:
             shutil.rmtree(root.path, ignore_errors=True)
             root.path.mkdir(parents=True)
             run("unshare", "--mount", "debootstrap", "--variant=minbase", suite, root.path)
+            (root.path / "etc/hosts").write_text("127.0.0.1 localhost\n")  # as the installer does
             (root.path / "etc/dpkg/dpkg.cfg.d/no-sync").write_text("force-unsafe-io\n")
             root.run("apt-get clean; useradd --create-home alice")
         return root

@@ -92,7 +92,7 @@ def test_tarball(base, scratch):
     (rehearse,) = [text for text in blocks("docs/operating.md", "sh") if "init trial" in text]
     said = root.run(f"""{unpack}{rehearse}
         ringfort profile use trial/profile.yaml
-        timeout 100 sh -c 'until ringfort put k unpacked; do sleep 0.2; done'
+        timeout 100 sh -c 'until ringfort put k unpacked 2>/dev/null; do sleep 0.2; done' || cat trial/*/log
         ringfort get k --strong""", "alice")
     assert "unpacked" in said.splitlines()
     said = root.run("""mv ringfort-*/ 'another place'; PATH="$PWD/another place/bin:$PATH"

@@ -10,6 +10,8 @@ from roots import ROOT, Network, blocks, child_of, package, run, shell, until
 
 MANUAL = "docs/operating.md"
 KEYS = "ospke" in pathlib.Path("/proc/cpuinfo").read_text()
+CGROUPS = pathlib.Path("/sys/fs/cgroup")
+HIERARCHIES = [path for path in (CGROUPS, CGROUPS / "systemd", CGROUPS / "unified") if (path / "cgroup.procs").exists()]
 CRASHING = """#include <ringfort/plugin.h>
 static int32_t merge(const struct rf_conflict_in *in, struct rf_conflict_out *out) { (void)in; (void)out; __builtin_trap(); }
 RF_CONFLICT_PLUGIN("crashing", "1", .merge = merge);
@@ -21,10 +23,15 @@ class Machine:
 
     def __init__(self, root, network):
         self.root, self.log = root, root.path.with_suffix(".log")
+        # Machines in one control group would take each other's services for their own.
+        self.groups = [path / network for path in HIERARCHIES]
+        prepare = "".join(f"mkdir {group}; echo $$ > {group}/cgroup.procs; " for group in self.groups)
+        prepare += "mount -t tmpfs -o X-mount.mkdir tmpfs /run/systemd"
         with self.log.open("w") as log:  # nspawn's own filter of system calls would forbid protection keys
-            self.process = subprocess.Popen(["unshare", "--mount", "systemd-nspawn", "--boot", "--register=no", "--keep-unit", "--console=pipe",
-                                             "--link-journal=no", "--system-call-filter=@pkey", f"--network-namespace-path=/run/netns/{network}",
-                                             f"--directory={root.path}"], stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+            self.process = subprocess.Popen(["unshare", "--mount", "sh", "-ec", f'{prepare}; exec "$@"', "sh", "systemd-nspawn", "--boot", "--register=no",
+                                             "--keep-unit", "--console=pipe", "--link-journal=no", "--system-call-filter=@pkey",
+                                             f"--network-namespace-path=/run/netns/{network}", f"--directory={root.path}"],
+                                            stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 
     def run(self, script, user="root", code=0):
         init = until(lambda: child_of(self.process), f"the machine boots ({self.log})")
@@ -43,6 +50,7 @@ class Machine:
     def close(self):
         self.process.send_signal(signal.SIGTERM)
         self.process.wait(120)
+        run("find", *self.groups, "-type", "d", "-delete")
 
 
 def block(words):
