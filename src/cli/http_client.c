@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #include "base/text.h"
@@ -72,31 +71,6 @@ void rf_http_client_fini(struct rf_http_client *client)
 }
 
 /* ---- Callbacks ---------------------------------------------------------------------------- */
-
-/* The path of a socket may be longer than libcurl allows. */
-static curl_socket_t open_local(void *user, curlsocktype purpose, struct curl_sockaddr *address)
-{
-    struct exchange *exchange = user;
-    (void)purpose;
-    (void)address;
-    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (fd >= 0 && rf_local_connect(fd, exchange->client->socket_path) == 0) {
-        return fd;
-    }
-    exchange->socket_errno = errno;
-    if (fd >= 0) {
-        close(fd);
-    }
-    return CURL_SOCKET_BAD;
-}
-
-static int is_connected(void *user, curl_socket_t fd, curlsocktype purpose)
-{
-    (void)user;
-    (void)fd;
-    (void)purpose;
-    return CURL_SOCKOPT_ALREADY_CONNECTED;
-}
 
 /* libcurl sends a request again by itself when a kept connection breaks. The first one may have taken effect, so only the caller can decide that. */
 static int before_sending(void *user, char *peer, char *local, int peer_port, int local_port)
@@ -204,12 +178,6 @@ static bool is_loopback(const char *address)
 static void set_connection(CURL *curl, struct exchange *exchange)
 {
     const struct rf_http_client *client = exchange->client;
-    if (client->socket_path != NULL) {
-        curl_easy_setopt(curl, CURLOPT_UNIX_SOCKET_PATH, "opened by open_local");
-        curl_easy_setopt(curl, CURLOPT_OPENSOCKETFUNCTION, open_local);
-        curl_easy_setopt(curl, CURLOPT_OPENSOCKETDATA, exchange);
-        curl_easy_setopt(curl, CURLOPT_SOCKOPTFUNCTION, is_connected);
-    }
     if (is_loopback(client->address)) { /* a proxy would reach its own machine */
         curl_easy_setopt(curl, CURLOPT_PROXY, "");
     }
@@ -261,9 +229,10 @@ static void explain(const struct exchange *exchange, CURLcode code, char why[256
                strstr(detail, "alert") != NULL;
     bool proxied = !is_loopback(client->address) && is_proxy_set();
     curl_easy_getinfo(client->curl, CURLINFO_OS_ERRNO, &os_errno);
-    if (exchange->socket_errno != 0) {
+    os_errno = exchange->socket_errno != 0 ? exchange->socket_errno : os_errno;
+    if (client->socket_path != NULL && code == CURLE_COULDNT_CONNECT && !exchange->result->sent) {
         snprintf(why, 256, "cannot connect to %.180s: %s", client->socket_path,
-                 strerror(exchange->socket_errno));
+                 strerror((int)os_errno));
     } else if (tls) {
         snprintf(why, 256, "TLS with %.80s failed: %.150s", client->address, detail);
     } else if (exchange->has_head) {
@@ -290,10 +259,16 @@ static void explain(const struct exchange *exchange, CURLcode code, char why[256
 static CURLcode perform(struct exchange *exchange, const char *method, const char *target,
                         struct rf_slice body)
 {
-    CURL              *curl = exchange->client->curl;
-    struct curl_slist *headers = NULL;
-    struct rf_buf      url = {0};
-    CURLcode           code = CURLE_OUT_OF_MEMORY;
+    CURL                   *curl = exchange->client->curl;
+    struct curl_slist      *headers = NULL;
+    struct rf_buf           url = {0};
+    CURLcode                code = CURLE_OUT_OF_MEMORY;
+    const char             *path = exchange->client->socket_path;
+    struct rf_local_address local = {.dir = -1};
+    if (path != NULL && rf_local_address_open(path, &local) != 0) {
+        exchange->socket_errno = errno;
+        return CURLE_COULDNT_CONNECT;
+    }
     rf_buf_append_str(&url, exchange->client->socket_path != NULL ? "http://" : "https://");
     rf_buf_append_str(&url, exchange->client->address);
     rf_buf_append(&url, target, strlen(target) + 1);
@@ -301,6 +276,7 @@ static CURLcode perform(struct exchange *exchange, const char *method, const cha
     if (!url.failed && make_headers(exchange->client, body.data != NULL, &headers)) {
         set_connection(curl, exchange);
         set_callbacks(curl, exchange);
+        curl_easy_setopt(curl, CURLOPT_UNIX_SOCKET_PATH, path == NULL ? NULL : local.path);
         curl_easy_setopt(curl, CURLOPT_URL, (const char *)url.data);
         curl_easy_setopt(curl, CURLOPT_PATH_AS_IS, 1L); /* a name may be ".." */
         curl_easy_setopt(curl, CURLOPT_USERAGENT, "ringfort/" RF_VERSION);
@@ -317,6 +293,7 @@ static CURLcode perform(struct exchange *exchange, const char *method, const cha
     }
     curl_slist_free_all(headers);
     rf_buf_fini(&url);
+    rf_local_address_close(&local);
     return code;
 }
 

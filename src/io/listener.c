@@ -198,39 +198,50 @@ struct rf_result rf_listen_probe(const char *address, char ret_why[256])
 
 /* ---- Unix sockets ------------------------------------------------------------------------- */
 
-/* Binds the socket to the path, or connects it. An address has room for 107 bytes: a longer path is reached through a descriptor of
- * its directory. Returns 0, or -1 with errno. */
-static int use_path(int fd, const char *path, bool binds)
+int rf_local_address_open(const char *path, struct rf_local_address *ret_address)
 {
-    struct sockaddr_un address = {.sun_family = AF_UNIX};
-    const char        *name = strrchr(path, '/');
-    int                dir = -1;
-    size_t size = (size_t)snprintf(address.sun_path, sizeof(address.sun_path), "%s", path);
-    if (size >= sizeof(address.sun_path) && name != NULL) {
+    struct rf_local_address address = {.dir = -1};
+    const char             *name = strrchr(path, '/');
+    size_t                  size = (size_t)snprintf(address.path, sizeof(address.path), "%s", path);
+    if (size >= sizeof(address.path) && name != NULL) {
         char parent[PATH_MAX];
         snprintf(parent, sizeof(parent), "%.*s", (int)(name - path), path);
-        dir = open(parent, O_PATH | O_DIRECTORY | O_CLOEXEC);
-        if (dir < 0) {
+        address.dir = open(parent, O_PATH | O_DIRECTORY | O_CLOEXEC);
+        if (address.dir < 0) {
             return -1;
         }
-        size = (size_t)snprintf(address.sun_path, sizeof(address.sun_path), "/proc/self/fd/%d%s",
-                                dir, name);
+        size = (size_t)snprintf(address.path, sizeof(address.path), "/proc/self/fd/%d%s",
+                                address.dir, name);
     }
-    int rc = -1;
-    errno = ENAMETOOLONG;
-    if (size < sizeof(address.sun_path)) {
-        const struct sockaddr *any = (const struct sockaddr *)&address;
-        rc = binds ? bind(fd, any, sizeof(address)) : connect(fd, any, sizeof(address));
+    if (size >= sizeof(address.path)) {
+        rf_local_address_close(&address);
+        errno = ENAMETOOLONG;
+        return -1;
     }
-    if (dir >= 0) {
-        close(dir); /* succeeds, and leaves errno as it is */
-    }
-    return rc;
+    *ret_address = address;
+    return 0;
 }
 
-int rf_local_connect(int fd, const char *path)
+void rf_local_address_close(struct rf_local_address *address)
 {
-    return use_path(fd, path, false);
+    if (address->dir >= 0) {
+        close(address->dir); /* succeeds, and leaves errno as it is */
+    }
+    address->dir = -1;
+}
+
+/* Returns 0, or -1 with errno. */
+static int bind_path(int fd, const char *path)
+{
+    struct sockaddr_un      address = {.sun_family = AF_UNIX};
+    struct rf_local_address local;
+    if (rf_local_address_open(path, &local) != 0) {
+        return -1;
+    }
+    memcpy(address.sun_path, local.path, sizeof(address.sun_path));
+    int rc = bind(fd, (const struct sockaddr *)&address, sizeof(address));
+    rf_local_address_close(&local);
+    return rc;
 }
 
 bool rf_local_user(int fd, uint32_t *ret_uid)
@@ -252,7 +263,7 @@ static struct rf_result open_local(const char *path, int *ret_fd, char why[256])
     }
     /* The file gets the mode of the socket, so it is never open to others. */
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (fd < 0 || fchmod(fd, 0600) != 0 || use_path(fd, path, true) != 0) {
+    if (fd < 0 || fchmod(fd, 0600) != 0 || bind_path(fd, path) != 0) {
         snprintf(why, 256, "cannot listen on %.120s: %m", path);
         if (fd >= 0) {
             close(fd);

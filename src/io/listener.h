@@ -39,8 +39,16 @@ RF_CHECKED struct rf_result rf_listen(struct rf_listener *listener, uv_loop_t *l
 RF_CHECKED struct rf_result rf_listen_local(struct rf_listener *listener, uv_loop_t *loop,
                                             const char *path, rf_listener_cb on_client, void *user,
                                             char ret_why[256]);
-/* Connects a unix socket to such a path. Returns 0, or -1 with errno. Thread: any. Blocks. */
-int rf_local_connect(int fd, const char *path);
+
+/* The address of a unix socket has room for 107 bytes. A longer path is reached through a descriptor of its directory. */
+struct rf_local_address {
+    char path[108];
+    int  dir; /* -1: none */
+};
+
+/* Finds an address for the path, which holds until rf_local_address_close. Returns 0, or -1 with errno. Thread: any. Blocks. */
+int  rf_local_address_open(const char *path, struct rf_local_address *ret_address);
+void rf_local_address_close(struct rf_local_address *address);
 /* The user of the process at the other end of a unix socket. False: the kernel does not know it. */
 bool rf_local_user(int fd, uint32_t *ret_uid);
 /* Stops accepting; a second call does nothing, nor does one after a failed rf_listen. */
