@@ -138,7 +138,8 @@ static const char *put_field(struct rf_csv *csv, enum column column)
         return "it is not UTF-8; save the file as CSV UTF-8, or put other bytes into a column value_base64";
     }
     /* pandas writes whole numbers as 60.0 when their column has gaps. */
-    size_t point = text.size > 2 && memcmp(text.data + text.size - 2, ".0", 2) == 0 ? 2 : 0;
+    size_t point =
+        text.size > 2 && rf_spelling_is(rf_slice(text.data + text.size - 2, 2), ".0") ? 2 : 0;
     if ((column == TTL || column == EXPIRES_AT) &&
         rf_slice_number(rf_slice(text.data, text.size - point), &number)) {
         rf_json_u64(object, columns[column].member, number);

@@ -49,7 +49,7 @@ json_t *rf_table_diff(struct rf_slice in_cluster, struct rf_slice in_file)
         struct rf_buf before = {0}, after = {0};
         write_value(&rf_table_settings[i], &configs[0], &before);
         write_value(&rf_table_settings[i], &configs[1], &after);
-        if (!before.failed && !after.failed &&
+        if (!before.failed && !after.failed && before.data != NULL && after.data != NULL &&
             !rf_slice_eq(rf_buf_slice(&before), rf_buf_slice(&after))) {
             add_difference(list, rf_table_settings[i].path, (const char *)before.data,
                            (const char *)after.data);

@@ -107,21 +107,30 @@ static bool expand_value(struct rf_tree *node, const struct rf_document *documen
 }
 
 /* An empty entry of a list stays: a role whose only prefix had vanished would have all keys. */
+static bool expand_children(struct rf_tree *parent, const struct rf_document *document,
+                            struct rf_problems *problems)
+{
+    bool changed = false;
+    for (uint32_t i = 0; i < parent->n_children;) {
+        bool found = has_variable(&parent->children[i]);
+        changed = changed || found;
+        if (found && expand_value(&parent->children[i], document, problems) &&
+            parent->kind == RF_TREE_MAP) {
+            rf_tree_remove(parent, i);
+        } else {
+            i++;
+        }
+    }
+    return changed;
+}
+
 bool rf_environment_expand(struct rf_document *document, struct rf_problems *problems)
 {
     struct rf_tree_walk walk = {.next = &document->root};
-    bool                changed = false;
-    for (const struct rf_tree *seen = NULL; (seen = rf_tree_next(&walk)) != NULL;) {
-        struct rf_tree *parent = (struct rf_tree *)(uintptr_t)seen; /* of our own document */
-        for (uint32_t i = 0; i < parent->n_children;) {
-            struct rf_tree *child = &parent->children[i];
-            bool            found = has_variable(child);
-            changed = changed || found;
-            if (found && expand_value(child, document, problems) && parent->kind == RF_TREE_MAP) {
-                rf_tree_remove(parent, i);
-            } else {
-                i++;
-            }
+    bool                changed = expand_children(&document->root, document, problems);
+    for (const struct rf_tree *node = NULL; (node = rf_tree_next(&walk)) != NULL;) {
+        for (uint32_t i = 0; i < node->n_children; i++) {
+            changed = expand_children(&node->children[i], document, problems) || changed;
         }
     }
     return changed;
