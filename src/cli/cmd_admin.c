@@ -130,10 +130,10 @@ int rf_cmd_status(struct rf_cli *cli)
             "compaction: off  ! the number of files grows; set storage.compaction to on, and reload\n\n");
     }
     rf_cli_print_nodes(json_object_get(root, "nodes"));
-    printf("\n%-16s %-3s %-3s %-3s %-16s %-18s %s\n", "TABLE", "N", "W", "R", "CONFLICT",
+    printf("\n%-16s %-3s %-3s %-3s %-18s %-18s %s\n", "TABLE", "N", "W", "R", "CONFLICT",
            "PLACEMENT", "COMPACTION");
     json_array_foreach (json_object_get(root, "tables"), i, item) {
-        printf("%-16s %-3lld %-3lld %-3lld %-16s %-18s %s\n", rf_cli_text(item, "name"),
+        printf("%-16s %-3lld %-3lld %-3lld %-18s %-18s %s\n", rf_cli_text(item, "name"),
                json_integer_value(json_object_get(item, "n")),
                json_integer_value(json_object_get(item, "write_quorum")),
                json_integer_value(json_object_get(item, "read_quorum")),
