@@ -47,7 +47,7 @@ def command_line_page() -> list[str]:
             asks = f" Asks {command.asks}." if command.asks else ""
             parts += [entry(f"ringfort {command.name} {command.words}".strip(), prose(reference.sentence(command.help) + asks)),
                       ".RS", *option_entries(command.options)]
-            parts += [".PP", "Example: " + roff(command.example)] if command.example else []
+            parts += [".PP", "Example: " + roff(f"ringfort {command.example}")] if command.example else []
             parts.append(".RE")
     return [*parts, ".SH EXIT STATUS", *(entry(code, prose(meaning)) for code, meaning in reference.EXIT_CODES.items())]
 
