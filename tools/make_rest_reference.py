@@ -10,7 +10,7 @@ root = pathlib.Path(__file__).resolve().parent.parent
 reference = root / "docs/rest.md"
 INTRO = """# REST reference
 Made by `tools/make_rest_reference.py` of [routes.c](../src/server/api/routes.c): change that file. `GET /openapi.json` has the same
-for programs.
+for programs, with the schemas of all answers; openapi-python-client and openapi-typescript generate working clients from it.
 
 Clients use HTTPS, with HTTP/1.1 or HTTP/2. Except for health, the console and this reference, a request needs the header `Authorization: Bearer TOKEN`,
 or a [certificate with a role](operating.md#roles-and-tokens). `HEAD` works wherever `GET` does. Unknown parameters and members are refused.
@@ -40,9 +40,14 @@ def field_row(name, where, needed, field):
     return f"`{name}`", where + (", required" if needed else ""), field["description"]
 
 
+def body_of(route):
+    """A list with the first form of the request's body, if it has one."""
+    return list(route.get("requestBody", {"content": {}})["content"].values())[:1]
+
+
 def fields_of(route):
     rows = [field_row(p["name"], p["in"], p.get("required"), p) for p in route["parameters"]]
-    for content in route.get("requestBody", {"content": {}})["content"].values():
+    for content in body_of(route):
         schema = content["schema"]
         rows += [field_row(name, "body", name in schema["required"], field)
                  for name, field in schema.get("properties", {}).items()]
@@ -54,19 +59,19 @@ def example(value):
 
 
 def route_lines(method, path, route):
-    bodies = route.get("requestBody", {"content": {}})["content"].values()
-    if not route["summary"] or any("example" not in content for content in bodies):
-        sys.exit(f"{method.upper()} {path}: its row in src/server/api/routes.c needs a summary, and an example of its body")
+    bodies = body_of(route)
+    if not route["summary"] or not route["operationId"] or any("example" not in content for content in bodies):
+        sys.exit(f"{method.upper()} {path}: its row in src/server/api/routes.c needs an id, a summary, and an example of its body")
     yield from ["", f"### {method.upper()} {path}", f"{route['summary']}" + ("" if route["summary"][-1] == "?" else ".")
                 + (" " + route["description"] if "description" in route else "")]
     rows = fields_of(route)
     if rows:
         yield from ["", *table(("field", "in", "meaning"), rows)]
     yield from ["", "```"]
-    for content in route.get("requestBody", {"content": {}})["content"].values():
+    for content in body_of(route):
         yield from [example(content["example"]), ""]
     status, success = next(iter(route["responses"].items()))
-    answer = [example(content["example"]) for content in success.get("content", {}).values()]
+    answer = [example(content["example"]) for content in success["content"].values() if "example" in content]
     yield from [" ".join([status, *answer]), "```"]
 
 

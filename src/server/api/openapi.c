@@ -5,8 +5,10 @@
 #include "http/json.h"
 #include "server/api/api.h"
 #include "server/api/fields.h"
+#include "server/api/shapes.h"
 
 #define PROBLEM "application/problem+json"
+#define JSON "application/json"
 
 /* Codes of requests that never reach a handler. */
 static const uint8_t of_all[] = {
@@ -92,10 +94,6 @@ static void put_members(struct rf_buf *body, const char *members)
     }
     rf_json_close(body, "}");
     rf_json_bool(body, "additionalProperties", false);
-    if (strncmp(members, "key! key_b64", 12) == 0) {
-        rf_json_name(body, "anyOf");
-        rf_buf_append_str(body, "[{\"required\":[\"key\"]},{\"required\":[\"key_b64\"]}]");
-    }
     rf_json_open(body, "required", "[");
     for (list = members; rf_field_next(&list, &field, &needed);) {
         if (needed && strcmp(field->name, "key") != 0) {
@@ -121,44 +119,82 @@ static void put_example(struct rf_buf *body, const char *media, const char *exam
     }
 }
 
+static void put_schema(struct rf_buf *body, const char *type)
+{
+    rf_json_open(body, "schema", "{");
+    rf_shape_type_json(body, rf_slice_str(type));
+    rf_json_close(body, "}");
+}
+
+/* The schema of a body that is not JSON. */
+static void put_plain_schema(struct rf_buf *body, const char *media)
+{
+    rf_json_open(body, "schema", "{");
+    rf_json_text(body, "type", "string");
+    if (strcmp(media, "application/octet-stream") == 0) {
+        rf_json_text(body, "format", "binary");
+    }
+    rf_json_close(body, "}");
+}
+
 static void put_request_body(struct rf_buf *body, const struct rf_route *route)
 {
     bool        json = strchr(route->body, '/') == NULL;
-    const char *media = json ? "application/json" : route->body;
+    const char *media = json ? JSON : route->body;
     rf_json_open(body, "requestBody", "{");
     if (!json || strchr(route->body, '!') != NULL) {
         rf_json_bool(body, "required", true);
     }
     rf_json_open(body, "content", "{");
     rf_json_open(body, media, "{");
-    rf_json_open(body, "schema", "{");
     if (json) {
+        rf_json_open(body, "schema", "{");
         put_members(body, route->body);
+        rf_json_close(body, "}");
+    } else {
+        put_plain_schema(body, media);
     }
-    rf_json_close(body, "}");
     put_example(body, media, route->example);
     rf_json_close(body, "}");
+    if (strcmp(media, "application/yaml") ==
+        0) { /* JSON is YAML too, and generated clients can send only that */
+        rf_json_open(body, JSON, "{");
+        put_schema(body, "object");
+        rf_json_close(body, "}");
+    }
     rf_json_close(body, "}");
     rf_json_close(body, "}");
 }
 
 /* ---- Answers -------------------------------------------------------------------------------- */
 
-static void put_success(struct rf_buf *body, const struct rf_route *route, uint16_t code)
+/* @param shape NULL: the body is not JSON */
+static void put_answer(struct rf_buf *body, uint16_t code, const char *text, const char *media,
+                       const char *shape, const char *example)
 {
-    const char *media = route->media == NULL ? "application/json" : route->media;
-    char        status[8];
+    char status[8];
     snprintf(status, sizeof(status), "%u", code);
     rf_json_open(body, status, "{");
-    rf_json_text(body, "description", "Success");
-    if (route->answer != NULL) {
-        rf_json_open(body, "content", "{");
-        rf_json_open(body, media, "{");
-        put_example(body, media, route->answer);
-        rf_json_close(body, "}");
-        rf_json_close(body, "}");
+    rf_json_text(body, "description", text);
+    rf_json_open(body, "content", "{");
+    rf_json_open(body, media, "{");
+    if (shape == NULL) {
+        put_plain_schema(body, media);
+    } else {
+        put_schema(body, shape);
     }
+    put_example(body, media, example);
     rf_json_close(body, "}");
+    rf_json_close(body, "}");
+    rf_json_close(body, "}");
+}
+
+static void put_success(struct rf_buf *body, const struct rf_route *route, uint16_t code)
+{
+    const char *console = strchr(route->path, '{') == NULL ? "text/html" : "text/*";
+    const char *media = route->shape != NULL ? JSON : route->media != NULL ? route->media : console;
+    put_answer(body, code, code == 202 ? "Accepted; the work goes on" : "Success", media,
+               route->shape, route->answer);
 }
 
 static bool has(const char *list, const char *name)
@@ -172,12 +208,11 @@ static void put_successes(struct rf_buf *body, const struct rf_route *route)
     bool jobs =
         has(route->query, "wait") && (route->status == 202 || route->method == RF_HTTP_DELETE);
     put_success(body, route, route->status == 0 ? 200 : route->status);
-    if (jobs) { /* 202 while the work goes on */
+    if (jobs || route->spreads) { /* 202 while the work goes on */
         put_success(body, route, route->status == 202 ? 200 : 202);
     }
     if (reads && has(route->headers, "If-None-Match")) {
-        rf_json_name(body, "300");
-        rf_buf_append_str(body, "{\"description\":\"Several values live at the same time\"}");
+        put_answer(body, 300, "Several values live at the same time", JSON, "Item", NULL);
     }
     if (reads && (has(route->headers, "If-None-Match") || has(route->query, "after"))) {
         rf_json_name(body, "304");
@@ -199,9 +234,13 @@ static void put_problems(struct rf_buf *body, const struct rf_route *route, uint
             rf_json_open(body, text, "{");
             rf_json_text(body, "description", rf_http_status_text(status));
             rf_json_open(body, "content", "{");
+            if (status == 503 && strncmp(route->path, "/health/", 8) == 0) { /* their own "no" */
+                rf_json_open(body, JSON, "{");
+                put_schema(body, "Probe");
+                rf_json_close(body, "}");
+            }
             rf_json_open(body, PROBLEM, "{");
-            rf_json_name(body, "schema");
-            rf_buf_append_str(body, "{\"$ref\":\"#/components/schemas/Problem\"}");
+            put_schema(body, "Problem");
             rf_json_open(body, "examples", "{");
             any = true;
         }
@@ -230,6 +269,7 @@ static void put_route(struct rf_buf *body, const struct rf_route *route)
     static const char *const names[] = {"get", "head", "post", "put", "delete"};
     rf_assert(route->method < sizeof(names) / sizeof(names[0]));
     rf_json_open(body, names[route->method], "{");
+    rf_json_text(body, "operationId", route->id == NULL ? "" : route->id);
     rf_json_open(body, "tags", "[");
     rf_json_string(body, rf_slice_str(tag_of(route)));
     rf_json_close(body, "]");
@@ -296,15 +336,9 @@ static void put_components(struct rf_buf *body)
     rf_json_open(body, "components", "{");
     rf_json_name(body, "securitySchemes");
     rf_buf_append_str(body, "{\"token\":{\"type\":\"http\",\"scheme\":\"bearer\"}}");
-    rf_json_name(body, "schemas");
-    rf_buf_append_str(
-        body,
-        "{\"Problem\":{\"type\":\"object\",\"required\":[\"title\",\"status\",\"code\","
-        "\"request_id\",\"retryable\"],\"properties\":{\"type\":{\"type\":\"string\"},"
-        "\"title\":{\"type\":\"string\"},\"status\":{\"type\":\"integer\"},\"detail\":{\"type\":"
-        "\"string\"},\"code\":{\"type\":\"string\"},\"request_id\":{\"type\":\"string\"},"
-        "\"retryable\":{\"type\":\"boolean\"},\"write_outcome\":{\"enum\":[\"not_applied\","
-        "\"unknown\"]}}}}");
+    rf_json_open(body, "schemas", "{");
+    rf_shapes_json(body);
+    rf_json_close(body, "}");
     rf_json_open(body, "examples", "{");
     for (uint32_t rc = 1; rc < RF_RC_COUNT; rc++) {
         if (is_answered(rc)) {

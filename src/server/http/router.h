@@ -33,6 +33,10 @@ struct rf_route {
 
     /* What GET /openapi.json and docs/rest.md contain about it. Fields are names out of the table in
      * server/api/fields.c, with a space between them, and with '!' behind those that a request must have. */
+    const char
+        *id; /* operationId. Generated clients name their functions after it, so it never changes */
+    const char
+        *shape; /* type of a successful JSON answer (server/api/shapes.c); NULL: it is no JSON */
     const char *summary;
     const char *text;    /* more sentences; NULL: none */
     const char *query;   /* fields; NULL: none */
@@ -43,6 +47,7 @@ struct rf_route {
     uint16_t    status;  /* of a successful answer; 0: 200 */
     const uint8_t
         *errors; /* enum rf_rc, the last one is 0: without those that every route has; NULL: none */
+    bool spreads; /* it answers 202 while some members lack the change */
     bool audited; /* a GET that is logged like the calls that change something */
     /* For If-Match: * and If-None-Match: * on a route that can create its resource. NULL: it always exists. */
     bool (*exists)(const struct rf_exchange *exchange);

@@ -1,0 +1,288 @@
+#include "server/api/shapes.h"
+
+#include <stdio.h>
+
+#include "base/assert.h"
+#include "http/json.h"
+
+#define KEY "key key_b64 "
+#define STAMP "timestamp:int version expires_at:int "
+#define OF_REPLY "context guarantee explain:object "
+#define JOB "progress:Progress rate:number eta_seconds:int|null errors:[text] "
+#define RIGHTS "tables!:[text] prefixes!:[text] allow!:[text] requests_per_second!:int "
+#define OF_PLUGINS "plugins_fenced!:bool plugins!:[Plugin] "
+#define OF_PROBLEM                                                                                 \
+    "detail write_outcome required:int alive:int answering:int with_space:int acknowledged:int errors:[FieldError] reloaded:[text] restart_needed:[text] problems warnings "
+
+/* Members are written NAME:TYPE, with ! behind the name of one that is always there. Without a type it is text. The types are text, base64,
+ * int, number, bool, object (any), null, the name of a shape, [TYPE] for a list, and TYPE|TYPE for either.
+ *
+ * Words such as states are text and not enumerations, because a generated client would fail on a word that a later release adds. */
+static const struct shape {
+    const char *name;
+    const char *members;
+    const char *text;
+} shapes[] = {
+    /* Items */
+    {"Item", KEY "value:base64 " STAMP "siblings:[Sibling] " OF_REPLY,
+     "An item. A key that is not UTF-8 is in `key_b64`. With several values it has `siblings` in place of `value` and its times."},
+    {"Sibling", "value!:base64 " STAMP, "One of several concurrent values."},
+    {"Written", KEY "deleted:bool " STAMP "superseded:bool siblings:int " OF_REPLY,
+     "The outcome of a write or delete. `siblings` counts the values if the writer has not seen all of them."},
+    {"ListedItem", KEY "value:base64 " STAMP "siblings:[Sibling]|int",
+     "An item of a listing. Without values, `siblings` is their number."},
+    {"ItemPage", "items!:[ListedItem] cursor version",
+     "A page of a listing. The last one has no `cursor`."},
+    {"Operation",
+     "op! " KEY "value:base64 table ttl:int consistency r:int w:int timestamp:int context",
+     "An operation of a batch: `op` is `put`, `get` or `delete`, and the other members are those of that request."},
+    {"BatchAnswer", "results!:[BatchResult] siblings!:bool",
+     "The results of a batch, in the order of its operations."},
+    {"BatchResult", "status!:int body!:Outcome", "Status and body of one operation."},
+    {"Outcome",
+     KEY "value:base64 deleted:bool " STAMP
+         "superseded:bool siblings:[Sibling]|int " OF_REPLY OF_PROBLEM
+         "type title status:int code request_id retryable:bool",
+     "An item, the outcome of a write, or from status 400 on a problem."},
+    {"Problem",
+     "type title! status!:int code! request_id! retryable!:bool " OF_PROBLEM
+     "version explain:object",
+     "An error (RFC 9457). `write_outcome` is `not_applied` or `unknown`."},
+    {"FieldError", "pointer! detail!", "Why one member or parameter is not valid."},
+    {"Ring",
+     "digest! hash_seed! hash! nodes!:[Node] tokens!:[[text|int]] conflict_plugin table n:int write_quorum:int replicas:[[int]]",
+     "Each token is a pair of its value and the index of its node. `replicas` has the indexes of each token's nodes."},
+    {"Location", "table! token! replicas!:[Replica]", "Where a key lies."},
+    {"Replica", "node! rack! client! alive!:bool", "A node that has a key."},
+
+    /* Health and status */
+    {"Probe", "status! reason detail degraded_tables:int certificate_days_left:int",
+     "The answer to a health check."},
+    {"Health",
+     "verdict! cluster! seen_by! nodes_up!:int nodes_total!:int serves!:Serves problems!:[HealthProblem] affected_tables!:[AffectedTable]",
+     "The verdict about the whole cluster: `healthy`, `degraded` or `unavailable`."},
+    {"Serves", "read!:bool strong!:bool write!:bool",
+     "Whether such requests succeed for all keys."},
+    {"HealthProblem", "code! severity! text! advice! nodes!:[text] tables!:[text]",
+     "Something that is wrong, and what to do."},
+    {"AffectedTable", "name! verdict! missing_a_replica!:number failing!:Failing",
+     "What an outage means for a table, as shares of its keys."},
+    {"Failing", "read!:number strong!:number write!:number",
+     "The shares of keys for which such requests fail."},
+    {"History",
+     "step_ms!:int at_ms!:[int] reads_per_second!:[number|null] writes_per_second!:[number|null] failures_per_second!:[number|null] "
+     "p50_us!:[number|null] p99_us!:[number|null] cpu!:[number|null] disk_used!:[number|null]",
+     "The load over time."},
+    {"Status",
+     "node! release! upgrade_waits_for cluster! cluster_id! ring_digest! state! generation!:int uptime_ms!:int compaction! health:Health "
+     "disk:Disk scrub:Scrub clock:Clock certificate:Certificate nodes:[Node] tables:[TableStatus] repair:RepairStatus rebuild:Rebuild "
+     "topology:TopologyStatus " OF_PLUGINS,
+     "What a node knows of itself and the cluster."},
+    {"Disk", "storage! free_bytes!:int total_bytes!:int needed_bytes!:int low!:bool full!:bool",
+     "The disk of a node."},
+    {"Scrub", "ended_ms!:int", "When all table files were last read; 0: never."},
+    {"Clock", "state! ahead_ms!:int|null versions_ahead!:int",
+     "The clock of a node, compared with the others."},
+    {"ClockAnswer", "clock!:Clock", "The clock after it was accepted."},
+    {"Certificate", "ends_first! seconds_left!:int renew!:bool",
+     "The file under `tls` that expires first."},
+    {"TableStatus",
+     "name! n!:int write_quorum!:int read_quorum!:int conflict! concurrent_writes placement! compaction! durability sync_interval_ms:int file_ignored:bool problem",
+     "A table as one node serves it."},
+    {"RepairStatus", "state! ranges_behind!:int tombstones_blocked_by!:[BlockingNode]",
+     "How equal a node is with the other replicas."},
+    {"BlockingNode", "node! tables!:int",
+     "An absent node that keeps tombstones of so many tables on disk."},
+    {"TopologyStatus", "epoch!:int state! changes!:[Change] missing!:[text]",
+     "Whether owners change, and which members are missing."},
+    {"Node",
+     "name! id! state! tokens_of alive!:bool circuit_open!:bool storage! rack! client! peer! release figures:Figures",
+     "A member of the cluster."},
+    {"Figures",
+     "reads_per_second!:number writes_per_second!:number failures_per_second!:number p50_us:int|null p99_us:int|null cpu!:number memory_bytes!:int "
+     "data_bytes!:int disk_free_bytes!:int disk_total_bytes!:int uptime_seconds!:int",
+     "The load and disk of a member."},
+    {"NodeList", "nodes!:[Node]", "The members of the cluster."},
+    {"Plugin", "name! version! content_hash tables!:[PluginUse]",
+     "A plugin that a node has loaded."},
+    {"PluginUse", "table! failures!:int off_since_ms:int operation why lag_seconds:int",
+     "A plugin in one table."},
+    {"PluginList", OF_PLUGINS,
+     "The plugins of a node. `plugins_fenced`: a fault in one does not end the node."},
+    {"PluginsEnabled", "enabled!:int", "In how many tables the plugin was switched on."},
+    {"Hints",
+     "window_ms!:int bytes!:int sent!:int stored!:int dropped!:int replayed!:int expired!:int failed!:int damaged!:int",
+     "Hinted handoff on a node."},
+
+    /* Administration */
+    {"State", "state!", "What has come of a request."},
+    {"LogLevel", "level! before!", "The level of a node's log."},
+    {"Configuration", "file! settings!:object", "The settings in force, by their dotted names."},
+    {"Reload", "reloaded!:[text] restart_needed!:[text] problems warnings",
+     "The settings that have changed."},
+    {"Progress", "done!:int total!:int unit!", "How far a job is."},
+    {"Compaction", "id! state! began_at_ms!:int " JOB,
+     "A compaction that an operator has started."},
+    {"CompactionList", "compactions!:[Compaction]", "Compactions, the newest first."},
+    {"Repair", "id! state! table full!:bool began_at_ms!:int ended_at_ms:int " JOB,
+     "A repair that an operator has started."},
+    {"RepairList",
+     "state! bandwidth!:Bandwidth comparisons!:[Comparison] questions:object rebuild:Rebuild repairs!:[Repair] " JOB,
+     "Anti-entropy on a node."},
+    {"Bandwidth", "configured!:int allowed!:int", "Bytes per second; 0: no limit."},
+    {"Comparison",
+     "table! node! ranges!:int ranges_behind!:int equal_until_ms!:int comparisons!:int differences!:int rows_sent!:int rows_received!:int "
+     "bytes_sent!:int bytes_received!:int error",
+     "How equal a table is with another node."},
+    {"Rebuild", "losses!:int rebuilt!:int copying:Copying why waits_for",
+     "Ranges that a node has lost."},
+    {"Copying", "percent!:int bytes!:int eta_seconds:int", "How far the rebuild of a range is."},
+    {"Plan",
+     "epoch!:int state! left:bool problem no_majority nodes!:[PlanNode] changes!:[Change] moves!:[Move] former_bytes!:int tables:[TablePlan] seconds:int",
+     "Changes of the owners: `state` is `idle`, `planned` or `moving`."},
+    {"PlanNode", "name! state! alive!:bool rack! votes:bool", "A member in the cluster's map."},
+    {"Change", "change! node table replaces",
+     "A node that joins, leaves or replaces another, or a table that gets a new definition."},
+    {"Replacement", "node! by!", "A node that leaves, and the one that takes its place."},
+    {"Move", "node! state! " JOB, "A node that gets data."},
+    {"TablePlan", "table! sizes_known!:bool racks_now!:int racks_then!:int nodes!:[Share]",
+     "What a plan means for a table."},
+    {"Share",
+     "node! permille_now!:int permille_then!:int gets_bytes!:int gives_bytes!:int sources!:int from!:[Source]",
+     "A node's share of a table, before and after."},
+    {"Source", "node! bytes!:int", "A node from which another gets data."},
+    {"Table", "name! source! own_file!:bool incarnation!:int definition file_ignored!:bool problem",
+     "A table, with its definition as YAML."},
+    {"TableList", "tables!:[Table]", "All tables."},
+    {"TableStats",
+     "name! files!:int file_bytes!:int file_rows!:int file_tombstones!:int memtable_bytes!:int memtable_rows!:int",
+     "What a table has on one node."},
+    {"Changed", "name id state!",
+     "A change of a table, role or token: `done`, `spreading` while some members lack it, or `moving` while rows are copied."},
+    {"Role", "name! " RIGHTS "source state", "A role. `source` is `cluster` or `file`."},
+    {"RoleList", "roles!:[Role]", "All roles but the built-in ones."},
+    {"Token", "id! role! expires source!", "A token, without its text."},
+    {"NewToken", "id! role! token! expires state!", "A token that has just been made."},
+    {"TokenList", "tokens!:[Token]", "All tokens."},
+    {"Snapshot",
+     "id! state! table " JOB "taken_at_ms:int files:int bytes:int rows:int complete:bool directory",
+     "A snapshot of one table on one node."},
+    {"SnapshotList", "snapshots!:[Snapshot]", "The snapshots of a node."},
+};
+
+static const struct {
+    const char *name;
+    const char *schema;
+} plain_types[] = {
+    {"text", "\"type\":\"string\""},
+    {"base64", "\"type\":\"string\",\"contentEncoding\":\"base64\""},
+    {"int", "\"type\":\"integer\",\"format\":\"int64\""},
+    {"number", "\"type\":\"number\""},
+    {"bool", "\"type\":\"boolean\""},
+    {"object", "\"type\":\"object\",\"additionalProperties\":true"},
+    {"null", "\"type\":\"null\""},
+};
+
+static void put_named_type(struct rf_buf *body, struct rf_slice name)
+{
+    for (size_t i = 0; i < sizeof(plain_types) / sizeof(plain_types[0]); i++) {
+        if (rf_slice_is(name, plain_types[i].name)) {
+            rf_json_item(body, plain_types[i].schema);
+            return;
+        }
+    }
+    for (size_t i = 0; i < sizeof(shapes) / sizeof(shapes[0]); i++) {
+        if (rf_slice_is(name, shapes[i].name)) {
+            char reference[64];
+            snprintf(reference, sizeof(reference), "#/components/schemas/%s", shapes[i].name);
+            rf_json_text(body, "$ref", reference);
+            return;
+        }
+    }
+    rf_unreachable();
+}
+
+/* Where a bar stands outside of brackets; the size of the type if there is none. */
+static size_t find_bar(struct rf_slice type)
+{
+    int    depth = 0;
+    size_t at = 0;
+    for (; at < type.size && (depth != 0 || type.data[at] != '|'); at++) {
+        depth += (type.data[at] == '[') - (type.data[at] == ']');
+    }
+    return at;
+}
+
+/* NOLINTBEGIN(misc-no-recursion): types nest only as deep as the table above writes them. */
+static void put_schema(struct rf_buf *body, const char *name, struct rf_slice type)
+{
+    rf_json_open(body, name, "{");
+    rf_shape_type_json(body, type);
+    rf_json_close(body, "}");
+}
+
+void rf_shape_type_json(struct rf_buf *body, struct rf_slice type)
+{
+    size_t bar = find_bar(type);
+    if (bar != type.size) {
+        rf_json_open(body, "anyOf", "[");
+        put_schema(body, NULL, rf_slice(type.data, bar));
+        put_schema(body, NULL, rf_slice(type.data + bar + 1, type.size - bar - 1));
+        rf_json_close(body, "]");
+    } else if (type.data[0] == '[') {
+        rf_json_text(body, "type", "array");
+        put_schema(body, "items", rf_slice(type.data + 1, type.size - 2));
+    } else {
+        put_named_type(body, type);
+    }
+}
+/* NOLINTEND(misc-no-recursion) */
+
+struct member {
+    char            name[32];
+    bool            required;
+    struct rf_slice type;
+};
+
+static bool next_member(const char **list, struct member *ret_member)
+{
+    const char *at = *list + strspn(*list, " ");
+    size_t      name_size = strcspn(at, " !:");
+    size_t      size = strcspn(at, " ");
+    size_t      colon = strcspn(at, " :");
+    snprintf(ret_member->name, sizeof(ret_member->name), "%.*s", (int)name_size, at);
+    ret_member->required = at[name_size] == '!';
+    ret_member->type =
+        colon == size ? rf_slice_str("text") : rf_slice(at + colon + 1, size - colon - 1);
+    *list = at + size;
+    return size != 0;
+}
+
+static void put_shape(struct rf_buf *body, const struct shape *shape)
+{
+    struct member member;
+    rf_json_open(body, shape->name, "{");
+    rf_json_text(body, "type", "object");
+    rf_json_text(body, "description", shape->text);
+    rf_json_open(body, "properties", "{");
+    for (const char *list = shape->members; next_member(&list, &member);) {
+        put_schema(body, member.name, member.type);
+    }
+    rf_json_close(body, "}");
+    rf_json_open(body, "required", "[");
+    for (const char *list = shape->members; next_member(&list, &member);) {
+        if (member.required) {
+            rf_json_item(body, "");
+            rf_json_string(body, rf_slice_str(member.name));
+        }
+    }
+    rf_json_close(body, "]");
+    rf_json_close(body, "}");
+}
+
+void rf_shapes_json(struct rf_buf *body)
+{
+    for (size_t i = 0; i < sizeof(shapes) / sizeof(shapes[0]); i++) {
+        put_shape(body, &shapes[i]);
+    }
+}
