@@ -307,6 +307,7 @@ static void print_help(FILE *to)
         "  --burst N            with --rate: N requests fall due together, default 1, at most 64\n"
         "  --path PATH          get this path instead of items\n"
         "  --pids PID,PID       also print the CPU time of these processes per operation\n"
+        "  -o, --output json    print the row as JSON\n"
         "  --json FILE          append the row as a line of JSON\n"
         "  --bench, --workload, --system NAME   what the row is called\n",
         to);
@@ -360,6 +361,7 @@ static const struct option options[] = {
     {"path", required_argument, NULL, OPT_PATH},
     {"pids", required_argument, NULL, OPT_PIDS},
     {"json", required_argument, NULL, OPT_JSON},
+    {"output", required_argument, NULL, 'o'},
     {"bench", required_argument, NULL, OPT_BENCH},
     {"workload", required_argument, NULL, OPT_WORKLOAD},
     {"system", required_argument, NULL, OPT_SYSTEM},
@@ -472,6 +474,9 @@ static bool take_word(struct bench *bench, int option)
     case OPT_PIDS:
         bench->row.has_cpu = true;
         return rf_ok(rf_bench_pids_parse(optarg, &bench->pids));
+    case 'o':
+        bench->cli->json = true;
+        return strcmp(optarg, "json") == 0;
     case OPT_JSON:
         bench->json = optarg;
         return true;
@@ -513,7 +518,7 @@ static int take_options(struct bench *bench)
 {
     int option = 0;
     optind = 1;
-    while ((option = getopt_long(bench->cli->n_words, bench->cli->words, "h", options, NULL)) !=
+    while ((option = getopt_long(bench->cli->n_words, bench->cli->words, "ho:", options, NULL)) !=
            -1) {
         if (option == 'h') {
             print_help(stdout);
@@ -609,7 +614,11 @@ static int run(struct bench *bench, struct rf_load_result *result)
     }
     bench->row.cpu_us = rf_bench_cpu_us(&bench->pids) - bench->row.cpu_us;
     result->ops *= bench->items.batch == 0 ? 1 : bench->items.batch;
-    rf_bench_print(&bench->row, result, true);
+    if (bench->cli->json) {
+        rf_bench_print_json(stdout, &bench->row, result);
+    } else {
+        rf_bench_print(&bench->row, result, true);
+    }
     if (result->errors != 0) {
         bool missing = strstr(result->why, "RF-ITEM-NOT-FOUND") != NULL;
         fprintf(stderr, "ringfort: %llu requests failed; the first one: %s%s\n",

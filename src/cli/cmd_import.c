@@ -238,6 +238,7 @@ static int send_batch(struct import *import, uint64_t line)
                        ? take_results(import)
                        : rf_cli_problem(transfer->cli, &transfer->result);
         }
+        transfer->input = import->input;
         rf_transfer_show(transfer);
     }
     transfer->client.idempotency_key = NULL;

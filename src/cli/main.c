@@ -180,7 +180,7 @@ static int run(int argc, char **argv)
     if (own != NULL) {
         cli.words = argv + 1;
         cli.n_words = argc - 1;
-        return start(&cli, own);
+        return finish_json(&cli, start(&cli, own));
     }
     int code = rf_options_take(&cli, argc, argv);
     if (code >= 0) {

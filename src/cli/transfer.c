@@ -1,7 +1,11 @@
 #include "cli/transfer.h"
 
 #include <signal.h>
+#include <sys/stat.h>
 #include <unistd.h>
+
+#include "cli/output.h"
+#include "cli/progress.h"
 
 #define TIMEOUT_MS 30000u
 #define TRIES 8u
@@ -35,7 +39,7 @@ static void catch_signal(int number, bool finish_io)
 int rf_transfer_init(struct rf_transfer *transfer, struct rf_cli *cli, bool finish_io)
 {
     char why[256];
-    *transfer = (struct rf_transfer){.cli = cli};
+    *transfer = (struct rf_transfer){.cli = cli, .input = -1};
     if (!rf_cli_random(&transfer->rng.state)) {
         return RF_EXIT_FAILED;
     }
@@ -49,18 +53,11 @@ int rf_transfer_init(struct rf_transfer *transfer, struct rf_cli *cli, bool fini
     return RF_EXIT_OK;
 }
 
-/* Not through stderr, which would escape the CR. */
-static void print_count(const struct rf_transfer *transfer, const char *end)
-{
-    dprintf(STDERR_FILENO, "%s%llu items, %llu MB%s", isatty(STDERR_FILENO) ? "\r" : "",
-            (unsigned long long)transfer->items, (unsigned long long)transfer->bytes / 1000000,
-            end);
-}
-
 void rf_transfer_fini(struct rf_transfer *transfer)
 {
     if (!transfer->interactive) {
-        print_count(transfer, "\n");
+        fprintf(stderr, "%llu items, %llu MB\n", (unsigned long long)transfer->items,
+                (unsigned long long)transfer->bytes / 1000000);
     }
     rf_http_client_fini(&transfer->client);
     rf_buf_fini(&transfer->result.body);
@@ -68,11 +65,21 @@ void rf_transfer_fini(struct rf_transfer *transfer)
 
 void rf_transfer_show(struct rf_transfer *transfer)
 {
-    time_t now = time(NULL);
-    if (now != transfer->shown && isatty(STDERR_FILENO)) {
-        print_count(transfer, "");
+    struct stat input;
+    char        count[64];
+    time_t      now = time(NULL);
+    if (now == transfer->shown) {
+        return;
     }
     transfer->shown = now;
+    snprintf(count, sizeof(count), "%llu items, %llu MB", (unsigned long long)transfer->items,
+             (unsigned long long)transfer->bytes / 1000000);
+    if (transfer->input >= 0 && fstat(transfer->input, &input) == 0 && S_ISREG(input.st_mode)) {
+        (void)rf_progress_draw((uint64_t)lseek(transfer->input, 0, SEEK_CUR),
+                               (uint64_t)input.st_size, "%s", count);
+    } else { /* nobody knows the total */
+        (void)rf_output_status(count);
+    }
 }
 
 bool rf_transfer_pause(struct rf_transfer *transfer, bool limited)

@@ -12,6 +12,7 @@ struct rf_transfer {
     struct rf_cli        *cli;
     struct rf_http_client client;
     struct rf_http_result result; /* of the last request */
+    int                   input;  /* the file that is read, for the progress bar; -1: none */
     struct rf_rng         rng;
     uint64_t              items, bytes; /* counted by the command */
     uint32_t              failures; /* in a row; the command sets it to 0 when it gets further */

@@ -39,7 +39,7 @@ def test_every_command_prints_one_json_value(site, env, tmp_path):
         snapshot ls; storage verify {data}/snapshots/s; storage restore {data}/snapshots/s --data-dir restored; storage dump restored/identity; snapshot rm s
         del k --table t; table drop t; plugin ls; plugin new conflict mine; plugin info {PLUGINS}/compaction-stl.so
         plugin check {PLUGINS}/conflict-siblings.so --cases 5; dev env; dev cert role app; dev add; cluster status; cluster leave n4; cluster plan
-        cluster cancel; dev remove n4; dev stop n3; dev start n3; dev kill n3; dev start n3"""
+        cluster cancel; bench --fill --keys 10 --connections 2; dev remove n4; dev stop n3; dev start n3; dev kill n3; dev start n3"""
     bad = """init c n1=a; cert ls; get none; get; table apply none.yaml; table show none; config check none.yaml; storage verify none; plugin info none.so
         plugin check none.so; plugin enable none; compaction cancel 99; cluster join n9; cluster remove n9; cluster replace n9; cluster commit
         cluster recover n9; snapshot rm a/b; dev up; dev; dev replace n9; dev down --dir none; drain --url https://127.0.0.1:1; events --url https://127.0.0.1:1"""
@@ -56,7 +56,7 @@ def test_every_command_prints_one_json_value(site, env, tmp_path):
             assert succeeds or value.get("detail") or value.get("problems") or value.get("complete") is False, (line, value)
             tried.append(line)
     commands = re.findall(r'^    \{"([a-z ]+)", "', (ROOT / "src/cli/commands.c").read_text(), re.M)
-    assert [name for name in commands if not any(f"{line} ".startswith(f"{name} ") for line in tried)] == ["bench", "sim", "completion"]
+    assert [name for name in commands if not any(f"{line} ".startswith(f"{name} ") for line in tried)] == ["sim", "completion"]
 
 
 def on_terminal(env, *words):
@@ -73,13 +73,14 @@ def on_terminal(env, *words):
     return shown.decode()
 
 
-def test_progress_bars(site, env):
+def test_progress_bars(site, env, tmp_path):
     """A bar is erased before other output, and only a terminal gets one."""
     bar = r"\r\x1b\[K\[[= ]{30}\] +\d+ % [^\r\n]*\r\x1b\[K"
     assert site.nodes[0].put("k", "v").ok
     on_terminal(env, "snapshot", "create", "default", "--name", "bars")
     snapshot = site.nodes[0].dir / "data/snapshots/bars"
-    for words in (("repair", "start", "--full"), ("compaction", "start"), ("storage", "verify", snapshot), ("dev", "add")):
+    (tmp_path / "items").write_text('{"key":"k","value":"dg=="}\n')
+    for words in (("import", tmp_path / "items"), ("repair", "start", "--full"), ("compaction", "start"), ("storage", "verify", snapshot), ("dev", "add")):
         shown = on_terminal(env, *words)
         assert re.search(bar, shown), (words, shown)
     assert "\x1b" not in on_terminal({**env, "TERM": "dumb"}, "storage", "verify", snapshot)

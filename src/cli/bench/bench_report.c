@@ -83,14 +83,10 @@ void rf_bench_print(const struct rf_bench_row *row, const struct rf_load_result 
     fflush(stdout);
 }
 
-struct rf_result rf_bench_json(const char *path, const struct rf_bench_row *row,
-                               const struct rf_load_result *result)
+void rf_bench_print_json(FILE *file, const struct rf_bench_row *row,
+                         const struct rf_load_result *result)
 {
-    char  cpu[32] = "null";
-    FILE *file = fopen(path, "ae");
-    if (file == NULL) {
-        return rf_result(RF_IO_ERROR);
-    }
+    char cpu[32] = "null";
     if (row->has_cpu) {
         snprintf(cpu, sizeof(cpu), "%.2f", share(row->cpu_us, result->ops));
     }
@@ -105,5 +101,15 @@ struct rf_result rf_bench_json(const char *path, const struct rf_bench_row *row,
         (unsigned long long)result->errors, (unsigned long long)result->refused,
         share(result->prompt * 1000000,
               result->run_us > result->due_us ? result->run_us : result->due_us));
+}
+
+struct rf_result rf_bench_json(const char *path, const struct rf_bench_row *row,
+                               const struct rf_load_result *result)
+{
+    FILE *file = fopen(path, "ae");
+    if (file == NULL) {
+        return rf_result(RF_IO_ERROR);
+    }
+    rf_bench_print_json(file, row, result);
     return rf_result(fclose(file) == 0 ? RF_OK : RF_IO_ERROR);
 }

@@ -2,6 +2,8 @@
 #ifndef RF_CLI_BENCH_BENCH_REPORT_H
 #define RF_CLI_BENCH_BENCH_REPORT_H
 
+#include <stdio.h>
+
 #include "cli/bench/load.h"
 
 #define RF_BENCH_PIDS_MAX 64u
@@ -31,5 +33,8 @@ void rf_bench_print(const struct rf_bench_row *row, const struct rf_load_result 
 /* Appends the row to a file of JSON lines. RF_OK, RF_IO_ERROR. */
 RF_CHECKED struct rf_result rf_bench_json(const char *path, const struct rf_bench_row *row,
                                           const struct rf_load_result *result);
+/* Prints that line. */
+void rf_bench_print_json(FILE *file, const struct rf_bench_row *row,
+                         const struct rf_load_result *result);
 
 #endif
