@@ -142,12 +142,15 @@ def surface(programs, source, release=None):
 
 
 def missing(recorded, today):
-    """The recorded lines that are not true today. A range may have grown."""
+    """The recorded lines that are not true today. A range may have grown, and a function may need fewer arguments."""
     ranges = {words[1]: (int(words[2]), int(words[3])) for words in map(str.split, today) if words[0] == "range"}
 
     def has_grown(words):
         return words[0] == "range" and words[1] in ranges and ranges[words[1]][0] <= int(words[2]) and ranges[words[1]][1] >= int(words[3])
-    return sorted(line for line in recorded - today if not has_grown(line.split()))
+
+    def needs_less(words):
+        return words[2:3] == ["needs"] and any(now[:3] == words[:3] and set(now[3:]) <= set(words[3:]) for now in map(str.split, today))
+    return sorted(line for line in recorded - today if not has_grown(line.split()) and not needs_less(line.split()))
 
 
 if __name__ == "__main__":

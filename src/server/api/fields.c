@@ -51,8 +51,8 @@ static const struct rf_field fields[] = {
     {"prefix", TEXT, "Only keys that begin with this. All keys are read all the same."},
     {"values", YES_NO, "`true`: with the values."},
     {"operations",
-     "{\"type\":\"array\",\"minItems\":1,\"maxItems\":1000,\"items\":{\"$ref\":\"#/components/schemas/Operation\"}}",
-     "The operations. `table` and `consistency` beside them are for those that have none."},
+     "{\"type\":\"array\",\"minItems\":1,\"maxItems\":1000,\"items\":{\"anyOf\":[{\"$ref\":\"#/components/schemas/Operation\"},{\"type\":\"object\"}]}}",
+     "The operations. `table` and `consistency` beside them are for those that have none. One that is not valid fails alone."},
     /* Administration */
     {"for", "{\"type\":\"string\",\"enum\":[\"read\",\"strong\",\"write\"]}",
      "The kind of request."},

@@ -77,6 +77,26 @@ static void put_parameters(struct rf_buf *body, const struct rf_route *route)
     rf_json_close(body, "]");
 }
 
+/* The schema of a field without its last bracket. @param nullable null is allowed too, and stands for an absent member */
+static void put_open_schema(struct rf_buf *body, const char *schema, bool nullable)
+{
+    static const char start[] = "{\"type\":";
+    size_t            size = strlen(schema) - 1;
+    if (!nullable) {
+        rf_buf_append(body, schema, size);
+        return;
+    }
+    rf_assert(strncmp(schema, start, strlen(start)) == 0);
+    const char *type = schema + strlen(start);
+    const char *rest = strchr(type + 1, '"') + 1;
+    bool        has_words = schema[size - 1] == ']'; /* it ends with its `enum` */
+    rf_buf_append_str(body, "{\"type\":[");
+    rf_buf_append(body, type, (size_t)(rest - type));
+    rf_buf_append_str(body, ",\"null\"]");
+    rf_buf_append(body, rest, (size_t)(schema + size - rest) - has_words);
+    rf_buf_append_str(body, has_words ? ",null]" : "");
+}
+
 /* A JSON object with the route's members. */
 static void put_members(struct rf_buf *body, const char *members)
 {
@@ -87,8 +107,7 @@ static void put_members(struct rf_buf *body, const char *members)
     rf_json_open(body, "properties", "{");
     while (rf_field_next(&list, &field, &needed)) {
         rf_json_name(body, field->name);
-        /* The schema without its last bracket, and the description. */
-        rf_buf_append(body, field->schema, strlen(field->schema) - 1);
+        put_open_schema(body, field->schema, !needed || strcmp(field->name, "key") == 0);
         rf_json_text(body, "description", field->text);
         rf_json_close(body, "}");
     }
