@@ -135,7 +135,8 @@ struct rf_result rf_cli_send(struct rf_cli *cli, struct rf_http_client *client,
         }
         bool served = rf_ok(done) && result->status != 503;
         message->lost = message->lost || (rf_ok(done) ? is_unknown(result) : result->sent);
-        if (served || asked == cli->n_urls || (result->sent && !message->repeatable)) {
+        bool cancelled = client->is_cancelled != NULL && client->is_cancelled();
+        if (served || cancelled || asked == cli->n_urls || (result->sent && !message->repeatable)) {
             return done;
         }
         if (rf_ok(done)) {

@@ -9,6 +9,7 @@ import signal
 import socket
 import subprocess
 import threading
+import time
 
 import pytest
 from conftest import BIN, Cluster, until
@@ -55,8 +56,8 @@ def test_ls(site, env, tmp_path):
 
 
 class Watch:
-    def __init__(self, env, *words):
-        self.process = subprocess.Popen([BIN / "ringfort", "watch", *words], env=env, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, bufsize=0,
+    def __init__(self, env, *words, stderr=subprocess.DEVNULL):
+        self.process = subprocess.Popen([BIN / "ringfort", "watch", *words], env=env, stdout=subprocess.PIPE, stderr=stderr, bufsize=0,
                                         preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL))
 
     def __enter__(self):
@@ -84,6 +85,15 @@ def test_watch_of_a_key_outlasts_its_node(site, env):
         assert watch.line() == "put\tlamp\ton\n"
         watch.process.send_signal(signal.SIGINT)
         assert watch.process.wait(60) == 0
+
+
+def test_the_end_of_a_watch_is_no_failure_of_a_node(env):
+    run(env, "put", "bell", "on")
+    with Watch(env, "bell", stderr=subprocess.PIPE) as watch:
+        assert watch.line() == "put\tbell\ton\n"
+        time.sleep(0.5)  # until it waits for the next answer
+        watch.process.send_signal(signal.SIGINT)
+        assert watch.process.wait(60) == 0 and watch.process.stderr.read() == b""
 
 
 def test_watch_of_a_prefix(env, tmp_path):
