@@ -93,7 +93,8 @@ confirm: true
 ```
 
 Options come first, then the variables, and then the profile of `RINGFORT_PROFILE` or the default one. That profile is left out if an option or a variable
-names another authority, so that its token never reaches another cluster. With `--profile` the variables are ignored. `ringfort profile show` prints the result.
+names another file for the authority, so that its token never reaches another cluster. A profile without `ca` is also left out for a URL that it does not list.
+With `--profile` the variables are ignored. `ringfort profile show` prints the result.
 
 With `confirm: true`, the commands that take `--yes` ask before they destroy data, if standard input is a terminal. An answer other than yes ends them with exit code 1.
 """

@@ -1,5 +1,6 @@
 #include "cli/profile.h"
 
+#include <errno.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
@@ -74,6 +75,23 @@ static void take_urls(struct rf_profile *profile, const struct rf_document *docu
     profile->url_tree = NULL;
 }
 
+static void report_missing(const char *path)
+{
+    char    target[PATH_MAX];
+    int     why = errno;
+    ssize_t size = readlink(path, target, sizeof(target));
+    if (size > 0) {
+        fprintf(
+            stderr,
+            "ringfort: the profile %s leads to %.*s: %s. Choose another one with `ringfort profile use`, or delete the link\n",
+            path, (int)size, target, strerror(why));
+    } else {
+        fprintf(stderr,
+                "ringfort: there is no profile %s; `ringfort profile ls` lists the saved ones\n",
+                path);
+    }
+}
+
 bool rf_profile_load(struct rf_path path, struct rf_profile *ret_profile)
 {
     struct rf_problems problems = {0};
@@ -82,9 +100,7 @@ bool rf_profile_load(struct rf_path path, struct rf_profile *ret_profile)
     char               why[RF_FILE_WHY];
     /* The default is a link, and paths in a profile start at the file behind it. */
     if (realpath(path.text, profile.path.text) == NULL) {
-        fprintf(stderr,
-                "ringfort: there is no profile %s; `ringfort profile ls` lists the saved ones\n",
-                path.text);
+        report_missing(path.text);
         return false;
     }
     if (rf_ok(rf_tree_load(profile.path.text, &document, &problems)) &&
@@ -156,14 +172,43 @@ static bool is_same_file(const char *a, const char *b)
            one.st_ino == other.st_ino;
 }
 
-/* Another authority means another cluster, which must not get the profile's token. */
+static bool lists_url(const struct rf_profile *profile, const char *url)
+{
+    size_t size = strlen(url);
+    size -= size != 0 && url[size - 1] == '/';
+    for (const char *at = profile->urls; *at != 0; at += *at == ',') {
+        size_t n = strcspn(at, ",");
+        if (n - (n != 0 && at[n - 1] == '/') == size && strncmp(at, url, size) == 0) {
+            return true;
+        }
+        at += n;
+    }
+    return false;
+}
+
+/* Another authority means another cluster. The authorities of the system vouch for any host, so without one of its own a profile
+ * knows its cluster only by its URLs. */
+static bool is_for_other_cluster(const struct rf_cli *cli, const struct rf_profile *profile)
+{
+    if (cli->ca != NULL) {
+        return !is_same_file(cli->ca, profile->ca);
+    }
+    for (uint32_t i = 0; profile->ca[0] == 0 && profile->urls[0] != 0 && i < cli->n_urls; i++) {
+        if (strncmp(cli->urls[i], "unix:", 5) != 0 && !lists_url(profile, cli->urls[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Another cluster must not get the profile's token. */
 static bool fill_from_profile(struct rf_cli *cli, struct rf_path path)
 {
     static struct rf_profile profile; /* cli points into it */
     if (!rf_profile_load(path, &profile)) {
         return false;
     }
-    if (cli->profile == NULL && cli->ca != NULL && !is_same_file(cli->ca, profile.ca)) {
+    if (cli->profile == NULL && is_for_other_cluster(cli, &profile)) {
         return true;
     }
     cli->profile = profile.path.text;
@@ -196,10 +241,14 @@ bool rf_profile_apply(struct rf_cli *cli)
     }
     const char    *name = variable("RINGFORT_PROFILE");
     struct rf_path path = rf_profile_path(name == NULL ? RF_PROFILE_DEFAULT : name);
-    struct stat    link;
-    return fill_from_environment(cli) &&
-           ((name == NULL && lstat(path.text, &link) != 0) || fill_from_profile(cli, path)) &&
-           finish(cli);
+    struct stat    found;
+    if (!fill_from_environment(cli)) {
+        return false;
+    }
+    /* The default outlives the directory of a trial cluster. That must not stop a command which names its own node. */
+    bool absent = name == NULL &&
+                  (cli->n_urls != 0 ? stat(path.text, &found) : lstat(path.text, &found)) != 0;
+    return (absent || fill_from_profile(cli, path)) && finish(cli);
 }
 
 bool rf_cli_confirm(const struct rf_cli *cli, const char *format, ...)

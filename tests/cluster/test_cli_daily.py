@@ -138,6 +138,22 @@ def test_profiles(site, env, tmp_path):
     assert "did you mean 'token'" in mistyped and site.token not in mistyped
 
 
+def test_a_default_profile_that_is_gone(env, tmp_path):
+    home = {"HOME": env["HOME"]}
+    (tmp_path / "trial.yaml").write_text(f"url: {env['RINGFORT_URL']}\n")
+    run(home, "profile", "use", tmp_path / "trial.yaml")
+    (tmp_path / "trial.yaml").unlink()
+    run(env, "table", "ls")
+    assert "trial.yaml: No such file" in run(home, "profile", "show", code=64).stderr
+
+
+def test_a_profile_without_an_authority_keeps_its_token_to_its_urls(tmp_path):
+    home = {"HOME": str(tmp_path)}
+    run({**home, "RINGFORT_TOKEN": "secret"}, "profile", "save", "default", "--url", "https://a.invalid:7443,https://b.invalid:7443")
+    for url, sent in (("https://b.invalid:7443/", True), ("https://b.invalid:744", False), ("https://a.invalid:7443,https://c.invalid:7443", False)):
+        assert json.loads(run(home, "profile", "show", "--url", url, "-o", "json").stdout)["has_token"] == sent
+
+
 def on_terminal(env, answer, *words, code):
     ours, theirs = pty.openpty()
     os.write(ours, answer)
