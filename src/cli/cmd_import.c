@@ -569,6 +569,11 @@ int rf_cmd_import(struct rf_cli *cli)
     }
     rf_records_fini(&import->records);
     code = code == RF_EXIT_OK && import->failed != 0 ? RF_EXIT_FAILED : code;
+    if (code == RF_EXIT_OK && cli->json) {
+        code = rf_cli_print_json(json_pack("{ss,sI,sI}", "title", "Done", "items",
+                                           (json_int_t)import->transfer.items, "expired",
+                                           (json_int_t)import->expired));
+    }
     rf_buf_fini(&import->text);
     rf_buf_fini(&import->body);
     rf_mem_free(import);

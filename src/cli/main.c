@@ -125,7 +125,9 @@ static int run_command(struct rf_cli *cli)
     int n = cli->n_words + (cli->key_file != NULL) +
             (cli->value_file != NULL); /* files stand for words */
     if (n < command->min || n > command->max) {
-        fprintf(stderr, "usage: ringfort %s %s\n", command->name, command->words);
+        fprintf(stderr,
+                "usage: ringfort %s%s%s\n`ringfort %s --help` shows its options and an example\n",
+                command->name, command->words[0] == 0 ? "" : " ", command->words, command->name);
         return RF_EXIT_USAGE;
     }
     return start(cli, command);

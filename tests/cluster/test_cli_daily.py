@@ -154,6 +154,11 @@ def test_a_profile_without_an_authority_keeps_its_token_to_its_urls(tmp_path):
         assert json.loads(run(home, "profile", "show", "--url", url, "-o", "json").stdout)["has_token"] == sent
 
 
+def test_import_counts_in_json(env):
+    said = run(env, "import", "-o", "json", input="key,value,expires_at\nnew,1,\nold,2,2001-01-01T00:00:00Z\n").stdout
+    assert json.loads(said) == {"title": "Done", "items": 1, "expired": 1}
+
+
 def on_terminal(env, answer, *words, code):
     ours, theirs = pty.openpty()
     os.write(ours, answer)
