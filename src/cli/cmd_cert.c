@@ -1,6 +1,7 @@
 /* The commands cert …: the certificates of a cluster, after `init`. */
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <unistd.h>
 
 #include "cli/cli.h"
@@ -134,6 +135,38 @@ static bool has_host(const struct rf_issued_certificate *one, const char *host)
     return first;
 }
 
+/* The seeds tell the ports that `init` was given. */
+static bool meets_seed(const struct rf_site *site, const struct rf_site_node *node)
+{
+    const struct rf_addresses *seeds = &site->settings.seeds;
+    for (long offset = 0; offset <= 2; offset++) {
+        char address[RF_ADDRESS_MAX + 1];
+        rf_site_node_address(node, offset, address);
+        for (uint32_t i = 0; i < seeds->n; i++) {
+            if (strcasecmp(seeds->list[i], address) == 0) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* Each of the other nodes on the host has a seed's ports, or the first ones that were free. */
+static void choose_port(const struct rf_site *site, struct rf_site_node *node, long neighbours)
+{
+    const struct rf_addresses *seeds = &site->settings.seeds;
+    char                       address[RF_ADDRESS_MAX + 1];
+    node->port = site->settings.port;
+    rf_site_node_address(node, 0, address);
+    size_t host_size = (size_t)(strrchr(address, ':') + 1 - address);
+    for (uint32_t i = 0; i < seeds->n; i++) {
+        neighbours -= strncasecmp(seeds->list[i], address, host_size) == 0;
+    }
+    while (node->port < UINT16_MAX - 2 && (meets_seed(site, node) || neighbours-- > 0)) {
+        node->port += 2;
+    }
+}
+
 static int add_node(const struct rf_cli *cli, struct rf_site *site, struct rf_site_node *node)
 {
     long neighbours = 0;
@@ -142,7 +175,9 @@ static int add_node(const struct rf_cli *cli, struct rf_site *site, struct rf_si
         neighbours += site->issued.list[i].newest && has_host(&site->issued.list[i], node->host);
     }
     node->shares_host = neighbours != 0;
-    node->port = node->port != 0 ? node->port : site->settings.port + 2 * neighbours;
+    if (node->port == 0) {
+        choose_port(site, node, neighbours);
+    }
     if (access(rf_path("%s/%s/node.key", site->dir, node->name).text, F_OK) == 0) {
         fprintf(
             stderr,

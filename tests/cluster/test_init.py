@@ -82,6 +82,7 @@ def test_nodes_on_one_host(run, tmp_path, nodes, replication):
     (["c", "n1=" + "a" * 100], "at most 87"),
     (["c", "../n1=a"], "cannot be the name of a node"),
     (["c", "token=a"], "needs the name"),
+    (["c", "n1=root@10.0.0.1"], "NAME=HOST"),
     (["c", "n1=a@"], "cannot be the name of a rack"),
     (["my cluster", "n1=a"], "cannot be the name of a cluster"),
     (["c", "n1=a", "--san", "a,,b"], "not a DNS name"),
@@ -89,6 +90,13 @@ def test_nodes_on_one_host(run, tmp_path, nodes, replication):
 def test_mistakes_write_nothing(run, tmp_path, words, said):
     assert said in run("init", *words, code=64).stderr
     assert list(tmp_path.iterdir()) == []
+
+
+def test_new_nodes_avoid_the_ports_of_the_first(run, tmp_path):
+    run("init", "c", "n1=10.0.0.1:7445", "n2=10.0.0.2")
+    for name in ("n3", "n4", "n5"):
+        run("cert", "node", f"{name}=10.0.0.1", "--dir", "c")
+    assert [config(tmp_path / "c" / name)["listen"]["client"] for name in ("n3", "n4", "n5")] == [f"10.0.0.1:{port}" for port in (7443, 7447, 7449)]
 
 
 def test_a_second_init_changes_nothing(run, tmp_path):

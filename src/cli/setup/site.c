@@ -132,7 +132,7 @@ bool rf_site_node_parse(const char *word, struct rf_site_node *ret_node)
         *rack++ = 0;
     }
     const char *host = address == NULL ? NULL : split_port(address, &node.port);
-    if (host == NULL) {
+    if (host == NULL || (rack != NULL && is_numeric(rack))) { /* root@10.0.0.1, as for ssh */
         fprintf(
             stderr,
             "ringfort: '%s' is not a node; write NAME=HOST, as in n1=10.0.0.1, n2=db2.example.com:7443 or n3=10.0.0.3@zone-b\n",
