@@ -502,6 +502,11 @@ static void take_leaf(struct checker *checker, const struct rf_setting *row,
     if (rf_setting_is_new_form(row, entry->text)) {
         rf_problems_new_form(checker->problems, entry->line);
     }
+    if (row->type == RF_SET_PATH && entry->text[0] == '$' && entry->text[1] != '{') {
+        rf_warning_at(checker->problems, checker->document, entry->line, entry->column,
+                      "%s: $ is a part of the name here. A variable needs braces: ${NAME}",
+                      row->path);
+    }
     if (row->effect == RF_EFFECT_NONE &&
         !(row->type == RF_SET_BOOL && means_word(entry->text, rf_slice_str("false")))) {
         rf_warning_at(checker->problems, checker->document, entry->key_line, entry->key_column,

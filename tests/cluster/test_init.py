@@ -99,6 +99,11 @@ def test_new_nodes_avoid_the_ports_of_the_first(run, tmp_path):
     assert [config(tmp_path / "c" / name)["listen"]["client"] for name in ("n3", "n4", "n5")] == [f"10.0.0.1:{port}" for port in (7443, 7447, 7449)]
 
 
+def test_a_variable_without_braces_gets_a_warning(run, tmp_path):
+    run("init", "c", "n1=a", "--data-dir", "$DATA/ringfort")
+    assert "needs braces" in "".join(json.dumps(one) for one in json.loads(run("config", "check", "c/n1/ringfort.yaml", "-o", "json").stdout)["warnings"])
+
+
 def test_a_second_init_changes_nothing(run, tmp_path):
     run("init", "c", "n1=a")
     before = files(tmp_path)
