@@ -324,6 +324,7 @@ export class Client {
   }
 
   async *items({ table, prefix, values = false, ...others } = {}) {
+    if (0 in others) throw new TypeError("items takes its prefix as { prefix }"); // a string in place of the options would list all keys
     warnOfOthers("items", others);
     const path = `/api/v1/tables/${encodeURIComponent(table ?? this.table)}/items`;
     for (let cursor; ; ) {

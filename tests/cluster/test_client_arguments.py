@@ -72,6 +72,17 @@ def test_python_arguments(site, monkeypatch):
         ringfort.Client("localhost:7443")
 
 
+def test_python_takes_bytes_as_a_prefix(site):
+    with ringfort.Client(**options(site)) as store:
+        for key in (b"raw:a", b"raw:\xff1", b"raw:\xfe1"):
+            store.put(key, "v")
+        assert len(list(store.items(b"raw:"))) == 3 and [item.key for item in store.items(b"raw:\xff")] == [b"raw:\xff1"]
+
+
+def test_js_does_not_list_all_keys_for_a_misplaced_prefix(site):
+    assert run_js(site, """show(await store.items("user:").next().catch((error) => error.name));""") == ["TypeError"]
+
+
 def test_python_has_docstrings():
     for kind in (getattr(ringfort, name) for name in ringfort.__all__):
         methods = [method for name, method in inspect.getmembers(kind, inspect.isfunction) if not name.startswith("_")]

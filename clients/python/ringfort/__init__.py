@@ -362,11 +362,13 @@ class _Methods:
         return [_item({**operation, **one["body"]}) if one["status"] < 400 else _error(response, one["status"], one["body"])
                 for operation, one in zip(body["operations"], results)]
 
-    def _page(self, table: Optional[str], prefix: str, values: bool, cursor: Optional[str]) -> Steps[tuple[list[Item], Optional[str]]]:
-        params = {"limit": 1000, "prefix": prefix, "values": str(bool(values)).lower(), **_some(cursor=cursor)}
+    def _page(self, table: Optional[str], prefix: Key, values: bool, cursor: Optional[str]) -> Steps[tuple[list[Item], Optional[str]]]:
+        start = _bytes("" if prefix is None else prefix)
+        text = start.decode(errors="replace").partition("\ufffd")[0]  # httpx sends only text, so the rest is compared here
+        params = {"limit": 1000, "prefix": text, "values": str(bool(values)).lower(), **_some(cursor=cursor)}
         path = f"/api/v1/tables/{urllib.parse.quote(self._table_or_default(table), safe='')}/items"
         body = _checked((yield Request("GET", path, params)))
-        return [_item(item) for item in body["items"]], body.get("cursor")
+        return [item for item in map(_item, body["items"]) if _bytes(item.key).startswith(start)], body.get("cursor")
 
 
 class Client(_Methods):
@@ -461,7 +463,7 @@ class Client(_Methods):
         """Up to 1,000 of Put, Get and Delete. Each has a result: an item, or an error that is returned, not raised."""
         return self._run(self._batch(table, operations, consistency))
 
-    def items(self, prefix: str = "", values: bool = False, *, table: Optional[str] = None) -> Iterator[Item]:
+    def items(self, prefix: Key = "", values: bool = False, *, table: Optional[str] = None) -> Iterator[Item]:
         """All items whose keys begin with `prefix`, in no particular order. They have their values only with `values`."""
         cursor: Optional[str] = None
         while True:
@@ -546,7 +548,7 @@ class AsyncClient(_Methods):
         """Up to 1,000 of Put, Get and Delete. Each has a result: an item, or an error that is returned, not raised."""
         return await self._run(self._batch(table, operations, consistency))
 
-    async def items(self, prefix: str = "", values: bool = False, *, table: Optional[str] = None) -> AsyncIterator[Item]:
+    async def items(self, prefix: Key = "", values: bool = False, *, table: Optional[str] = None) -> AsyncIterator[Item]:
         """All items whose keys begin with `prefix`, in no particular order. They have their values only with `values`."""
         cursor: Optional[str] = None
         while True:
