@@ -213,6 +213,10 @@ static bool fill_from_profile(struct rf_cli *cli, struct rf_path path)
     }
     cli->profile = profile.path.text;
     cli->confirm = cli->confirm || profile.confirm;
+    /* The socket needs no credential, and is the way in when the token is lost. */
+    if (cli->n_urls == 1 && strncmp(cli->urls[0], "unix:", 5) == 0) {
+        return true;
+    }
     return fill_from(cli,
                      (struct source){"the profile", profile.urls, profile.ca, profile.token,
                                      profile.token_file, profile.client_cert, profile.client_key});

@@ -147,6 +147,14 @@ def test_a_default_profile_that_is_gone(env, tmp_path):
     assert "trial.yaml: No such file" in run(home, "profile", "show", code=64).stderr
 
 
+def test_the_socket_needs_no_file_of_the_profile(tmp_path):
+    home = {"HOME": str(tmp_path)}
+    (tmp_path / "prod.yaml").write_text("url: https://a.invalid:7443\ntoken_file: lost\nconfirm: true\n")
+    run(home, "profile", "use", tmp_path / "prod.yaml")
+    shown = json.loads(run(home, "profile", "show", "--url", f"unix:{tmp_path}/admin.sock", "-o", "json").stdout)
+    assert shown["confirm"] and not shown["has_token"]
+
+
 def test_a_profile_without_an_authority_keeps_its_token_to_its_urls(tmp_path):
     home = {"HOME": str(tmp_path)}
     run({**home, "RINGFORT_TOKEN": "secret"}, "profile", "save", "default", "--url", "https://a.invalid:7443,https://b.invalid:7443")
