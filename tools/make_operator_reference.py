@@ -34,7 +34,8 @@ explains one setting. Settings marked *reload* take effect with `ringfort config
 | path | absolute, relative to the directory of the file, or in the home directory with `~/` |
 | address | `host:port`. A list of addresses may also be one text with commas |
 
-Options of plugins, flags such as `--ttl` and parameters of requests take the same spellings. A key with `null` counts as absent, and so does a
+Options of plugins, flags such as `--ttl` and parameters of requests take the same spellings. A key with `null` counts as absent (but for the
+`prefixes` of a role), and so does a
 section without keys. Anchors, aliases and merge keys (`<<`) work within one document, up to a [limit](limits.md#clusters-and-nodes); a key
 `x-NAME` at the top may hold an anchor. A table file may have several tables, separated by `---`.
 
@@ -74,7 +75,8 @@ and an example with `--help`. The server is a separate program, `ringfortd --con
 
 ## Reaching a node
 The column "asks" in the tables below says whether a command talks to a node. A command for *one node* concerns the node that it asks, and takes
-exactly one URL. A command for *any node* takes several, as repeated `--url` or as `RINGFORT_URL=https://a:7443,https://b:7443`. It tries the next
+exactly one URL, or `--node NAME`. A command for *any node* takes several, as repeated `--url` or as `RINGFORT_URL=https://a:7443,https://b:7443`. It
+tries the next
 one when it cannot connect. Reads and writes with an idempotency key also move on after a 503 or a lost answer. With several URLs, `put` and `del`
 create such a key themselves unless they have a condition, so they need a majority of the replicas. A `unix:` URL must be the only one.
 
@@ -93,10 +95,11 @@ confirm: true
 ```
 
 Options come first, then the variables, and then the profile of `RINGFORT_PROFILE` or the default one. That profile is left out if an option or a variable
-names another file for the authority, so that its token never reaches another cluster. A profile without `ca` is also left out for a URL that it does not list.
+names another authority, so that its token never reaches another cluster. A profile without `ca` is also left out for a URL that it does not list.
 With `--profile` the variables are ignored. `ringfort profile show` prints the result.
 
-With `confirm: true`, the commands that take `--yes` ask before they destroy data, if standard input is a terminal. An answer other than yes ends them with exit code 1.
+With `confirm: true`, the commands that take `--yes` ask before they destroy data, if standard input is a terminal. An answer other than yes ends
+them with exit code 1.
 """
 EXIT_CODES = {
     "0": "The command succeeded.",

@@ -33,7 +33,7 @@ struct rf_cli {
     const char *ca, *token, *table, *dir, *idempotency_key, *context, *cursor;
     const char *token_file, *client_cert, *client_key;
     const char *profile; /* its name as given; after rf_profile_apply the file in force, or NULL */
-    const char *san;
+    const char *san, *node;
     const char *name, *data_dir, *racks, *rack; /* NULL: not given */
     const char *placement, *replay, *plugin, *with;
     const char *role, *allow, *expires;
@@ -79,7 +79,7 @@ struct rf_command {
 };
 
 /* Every command that asks a node takes these, too. */
-#define RF_SERVER_OPTIONS "url ca token-file token client-cert client-key profile output"
+#define RF_SERVER_OPTIONS "url ca token-file token client-cert client-key profile node output"
 
 /* A request, for rf_cli_send. All of it is borrowed. */
 struct rf_cli_message {
@@ -240,6 +240,8 @@ bool rf_cli_take_token_file(struct rf_cli *cli, const char *path);
 RF_CHECKED struct rf_result rf_cli_send(struct rf_cli *cli, struct rf_http_client *client,
                                         struct rf_cli_message *message,
                                         struct rf_http_result *result, char ret_why[256]);
+/* Asks any node for the address of cli->node, which then is the only URL. Returns the exit code. */
+int rf_cli_find_node(struct rf_cli *cli);
 /* Points the client to the next of the URLs, in a circle. */
 void rf_cli_next_node(struct rf_cli *cli, struct rf_http_client *client);
 /* Makes a client for cli->url_at, after a check of all URLs. Results as of rf_http_client_init. */

@@ -271,6 +271,14 @@ static bool renew_authority(const struct rf_cli *cli, struct rf_site *site)
     if (renewed == NULL) {
         return false;
     }
+    if (ASN1_TIME_compare(X509_get0_notAfter(renewed),
+                          X509_get0_notAfter(site->authority.certificate)) < 0) {
+        fputs(
+            "ringfort: the authority would end earlier than it does, and all its certificates with it; give more --days\n",
+            stderr);
+        X509_free(renewed);
+        return false;
+    }
     X509_free(site->authority.certificate);
     site->authority.certificate = renewed;
     return replace_list(site, NULL, 0);

@@ -52,9 +52,9 @@ const struct rf_command rf_commands[] = {
     {"config defaults", "", 0, 0, SETUP, RF_NO_NODE, "output", rf_cmd_config_defaults,
      "print all settings with their defaults", "config defaults"},
     {"config show", "", 0, 0, SETUP, RF_ONE_NODE, "", rf_cmd_config_show,
-     "print the settings that are in force on a node", "config show --url https://10.0.0.1:7443"},
+     "print the settings that are in force on a node", "config show --node n1"},
     {"config reload", "", 0, 0, SETUP, RF_ONE_NODE, "", rf_cmd_config_reload,
-     "make a node read its configuration again", "config reload --url https://10.0.0.1:7443"},
+     "make a node read its configuration again", "config reload --node n1"},
 
     {"put", "KEY VALUE", 2, 2, ITEMS, RF_ANY_NODE,
      "table ttl w explain idempotency-key context if-match if-none-match key-file value-file",
@@ -77,7 +77,7 @@ const struct rf_command rf_commands[] = {
      "import --table carts carts.ndjson"},
 
     {"table apply", "FILE...", 1, 1024, TABLES, RF_ANY_NODE, "", rf_cmd_table_apply,
-     "make tables, or change them, on all nodes", "table apply carts.yaml"},
+     "make tables, or change them, on all nodes; '-' is standard input", "table apply carts.yaml"},
     {"table diff", "FILE...", 1, 1024, TABLES, RF_ANY_NODE, "", rf_cmd_table_diff,
      "compare table files with what the cluster uses", "table diff carts.yaml"},
     {"table ls", "", 0, 0, TABLES, RF_ANY_NODE, "", rf_cmd_table_ls, "list the tables", "table ls"},
@@ -140,10 +140,9 @@ const struct rf_command rf_commands[] = {
      "half of the nodes are lost for ever: go on with these, which are all that are left",
      "cluster recover n1 n3"},
     {"drain", "", 0, 0, NODES, RF_ONE_NODE, "", rf_cmd_drain,
-     "stop a node without a failed request, as SIGTERM does", "drain --url https://10.0.0.2:7443"},
+     "stop a node without a failed request, as SIGTERM does", "drain --node n2"},
     {"clock accept", "", 0, 0, NODES, RF_ONE_NODE, "", rf_cmd_clock_accept,
-     "declare a node's clock right, whatever the others show",
-     "clock accept --url https://10.0.0.2:7443"},
+     "declare a node's clock right, whatever the others show", "clock accept --node n2"},
 
     {"repair status", "", 0, 0, STORAGE, RF_ONE_NODE, "", rf_cmd_repair_status,
      "show how equal a node is with the other replicas", "repair status"},

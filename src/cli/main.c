@@ -73,10 +73,10 @@ static const struct rf_command *command_with_own_options(int argc, char **argv)
 /* Do the URLs suit the command? If not, a message was printed. */
 static bool urls_fit(const struct rf_cli *cli, const struct rf_command *command)
 {
-    if (cli->n_urls > 1 && command->asks == RF_ONE_NODE) {
+    if (cli->n_urls > 1 && cli->node == NULL && command->asks == RF_ONE_NODE) {
         fprintf(
             stderr,
-            "ringfort: '%s' concerns one node, and there are %u URLs; name the node with one --url\n",
+            "ringfort: '%s' concerns one node, and there are %u URLs; name the node with one --url, or with --node NAME\n",
             command->name, cli->n_urls);
         return false;
     }
@@ -98,7 +98,8 @@ static int start(struct rf_cli *cli, const struct rf_command *command)
     if (command->asks != RF_NO_NODE && !(rf_profile_apply(cli) && urls_fit(cli, command))) {
         return RF_EXIT_USAGE;
     }
-    return command->run(cli);
+    int code = cli->node == NULL ? RF_EXIT_OK : rf_cli_find_node(cli);
+    return code == RF_EXIT_OK ? command->run(cli) : code;
 }
 
 static int run_command(struct rf_cli *cli)

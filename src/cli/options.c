@@ -147,6 +147,7 @@ const struct rf_cli_option rf_cli_options[] = {
     {"profile", "NAME",
      "take all of these from a saved profile, or from a profile's file; default $RINGFORT_PROFILE",
      TEXT(profile)},
+    {"node", "NAME", "ask this member, at the address that the cluster has for it", TEXT(node)},
     {"confirm", NULL, "on a terminal, ask before a command destroys data", FLAG(confirm)},
     {"yes", NULL, "do not ask before data is destroyed", FLAG(yes)},
     {"table", "NAME", "table; default 'default'", TEXT(table)},
@@ -309,6 +310,21 @@ static int refuse_option(int code, const char *word)
     return RF_EXIT_USAGE;
 }
 
+static int refuse_value(const struct rf_cli_option *option, const char *name, const char *value)
+{
+    char expected[96] = "see ringfort --help";
+    if (option->take == take_count) {
+        snprintf(expected, sizeof(expected), "it takes a number from 1 to %ld", option->max);
+    } else if (option->take == take_seconds) {
+        snprintf(expected, sizeof(expected), "it takes 1 to %ld whole seconds, as 90 or 1h30m",
+                 option->max);
+    } else if (option->take == take_visible) {
+        snprintf(expected, sizeof(expected), "it takes printable ASCII without blanks");
+    }
+    fprintf(stderr, "ringfort: '%s' is not a value for %s; %s\n", value, name, expected);
+    return RF_EXIT_USAGE;
+}
+
 /* The row for what getopt has returned; NULL: there is none. */
 static const struct rf_cli_option *option_of(int code)
 {
@@ -346,9 +362,7 @@ int rf_options_take(struct rf_cli *cli, int argc, char **argv)
         }
         cli->given[option - rf_cli_options] = true;
         if (!option->take(cli, option, optarg)) {
-            fprintf(stderr, "ringfort: '%s' is not a value for %s; see ringfort --help\n", optarg,
-                    name);
-            return RF_EXIT_USAGE;
+            return refuse_value(option, name, optarg);
         }
     }
     return -1;

@@ -164,12 +164,24 @@ static bool fill_from_environment(struct rf_cli *cli)
                                           variable("RINGFORT_CLIENT_KEY")});
 }
 
-static bool is_same_file(const char *a, const char *b)
+/* Every node's folder has a copy of the authority's certificate. */
+static bool has_same_content(const char *a, const char *b)
 {
-    struct stat one;
-    struct stat other;
-    return stat(a, &one) == 0 && stat(b, &other) == 0 && one.st_dev == other.st_dev &&
-           one.st_ino == other.st_ino;
+    char  why[RF_FILE_WHY];
+    FILE *one = rf_file_open(a, RF_FILE_PUBLIC, why);
+    FILE *other = rf_file_open(b, RF_FILE_PUBLIC, why);
+    bool  same = one != NULL && other != NULL;
+    for (int c = 0; same && c != EOF;) {
+        c = getc(one);
+        same = c == getc(other);
+    }
+    if (one != NULL) {
+        fclose(one);
+    }
+    if (other != NULL) {
+        fclose(other);
+    }
+    return same;
 }
 
 static bool lists_url(const struct rf_profile *profile, const char *url)
@@ -191,7 +203,7 @@ static bool lists_url(const struct rf_profile *profile, const char *url)
 static bool is_for_other_cluster(const struct rf_cli *cli, const struct rf_profile *profile)
 {
     if (cli->ca != NULL) {
-        return !is_same_file(cli->ca, profile->ca);
+        return !has_same_content(cli->ca, profile->ca);
     }
     for (uint32_t i = 0; profile->ca[0] == 0 && profile->urls[0] != 0 && i < cli->n_urls; i++) {
         if (strncmp(cli->urls[i], "unix:", 5) != 0 && !lists_url(profile, cli->urls[i])) {

@@ -285,6 +285,29 @@ int rf_cli_ask_to_print(struct rf_cli *cli, const char *method, const char *targ
     return code;
 }
 
+int rf_cli_find_node(struct rf_cli *cli)
+{
+    /* The command's conditions and output are not meant for this request. */
+    struct rf_cli asking = *cli;
+    struct rf_buf target = {0};
+    json_t       *node = NULL;
+    asking.json = false;
+    asking.if_match = asking.if_none_match = asking.idempotency_key = NULL;
+    rf_buf_append_str(&target, "/admin/v1/nodes/");
+    rf_http_encode(&target, rf_slice_str(cli->node));
+    rf_buf_append(&target, "", 1);
+    int code = target.failed ? RF_EXIT_FAILED
+                             : rf_cli_ask(&asking, "GET", (const char *)target.data,
+                                          rf_slice(NULL, 0), &node);
+    if (code == RF_EXIT_OK) {
+        snprintf(cli->urls[0], RF_URL_SIZE, "https://%s", rf_cli_text(node, "client"));
+        cli->n_urls = 1;
+    }
+    json_decref(node);
+    rf_buf_fini(&target);
+    return code;
+}
+
 int rf_cli_print_json(json_t *value)
 {
     bool printed = json_dumpf(value, stdout, JSON_COMPACT) == 0;

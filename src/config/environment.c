@@ -114,12 +114,9 @@ static bool expand_children(struct rf_tree *parent, const struct rf_document *do
     for (uint32_t i = 0; i < parent->n_children;) {
         bool found = has_variable(&parent->children[i]);
         changed = changed || found;
-        if (found && expand_value(&parent->children[i], document, problems) &&
-            parent->kind == RF_TREE_MAP) {
-            rf_tree_remove(parent, i);
-        } else {
-            i++;
-        }
+        bool vanishes = found && expand_value(&parent->children[i], document, problems) &&
+                        parent->kind == RF_TREE_MAP;
+        i += !(vanishes && rf_tree_leave_out(parent, i));
     }
     return changed;
 }

@@ -315,6 +315,17 @@ void rf_tree_remove(struct rf_tree *parent, uint32_t i)
 }
 
 /* Walks the tree with a stack of its own: its depth is at most RF_TREE_DEPTH_MAX. */
+bool rf_tree_leave_out(struct rf_tree *map, uint32_t i)
+{
+    struct rf_tree *entry = &map->children[i];
+    if (entry->key != NULL && strcmp(entry->key, "prefixes") == 0) {
+        entry->kind = RF_TREE_EMPTY;
+        return false;
+    }
+    rf_tree_remove(map, i);
+    return true;
+}
+
 void rf_tree_fini(struct rf_tree *tree)
 {
     struct rf_tree *stack[RF_TREE_DEPTH_MAX + 2];

@@ -83,6 +83,9 @@ void                        rf_document_free(struct rf_document *document);
 struct rf_tree *rf_tree_add(struct rf_tree *parent);
 /* Frees child i, and closes the gap. */
 void rf_tree_remove(struct rf_tree *parent, uint32_t i);
+/* Entry i of a map counts as absent: it is removed. Only `prefixes` stays, as an empty entry that will be refused, because a role without
+ * that key has all keys. Returns whether it was removed. */
+bool rf_tree_leave_out(struct rf_tree *map, uint32_t i);
 /* Frees what a node owns. */
 void rf_tree_fini(struct rf_tree *tree);
 

@@ -1,6 +1,8 @@
 /* From a file to trees: its documents, and the events of libyaml. */
 #include <iconv.h>
 #include <stdio.h>
+#include <errno.h>
+#include <unistd.h>
 #include <yaml.h>
 
 #include "base/assert.h"
@@ -151,7 +153,7 @@ static void finish_map(struct builder *builder, struct rf_tree *map)
         if (entry->kind == RF_TREE_SCALAR && entry->plain && !entry->refused &&
             rf_tree_reads_null(entry->text)) {
             rf_problems_new_form(builder->problems, entry->line);
-            rf_tree_remove(map, i - 1);
+            (void)rf_tree_leave_out(map, i - 1);
         }
     }
 }
@@ -426,10 +428,23 @@ static void convert_utf16(struct rf_buf *source)
 }
 
 /* False: a problem was added. */
-static bool read_file(const char *path, struct rf_buf *source, struct rf_problems *problems)
+/* Standard input, and the pipes that a shell makes of <(…). Any other pipe is refused, since a node would wait for it for ever. */
+static FILE *open_source(const char *path, bool streams, char why[RF_FILE_WHY])
+{
+    bool standard = strcmp(path, "-") == 0 || strcmp(path, "/dev/stdin") == 0;
+    if (!streams || !(standard || strncmp(path, "/dev/fd/", 8) == 0)) {
+        return rf_file_open(path, RF_FILE_PUBLIC, why);
+    }
+    FILE *file = standard ? fdopen(dup(STDIN_FILENO), "r") : fopen(path, "re");
+    snprintf(why, RF_FILE_WHY, "%s", strerror(errno));
+    return file;
+}
+
+static bool read_file(const char *path, bool streams, struct rf_buf *source,
+                      struct rf_problems *problems)
 {
     char  why[RF_FILE_WHY];
-    FILE *file = rf_file_open(path, RF_FILE_PUBLIC, why);
+    FILE *file = open_source(path, streams, why);
     if (file == NULL) {
         rf_problem_in(problems, path, "cannot open the file: %s", why);
         return false;
@@ -456,7 +471,7 @@ struct rf_result rf_tree_load(const char *path, struct rf_document *ret_document
     struct rf_buf    source = {0};
     struct rf_result result = rf_result(RF_CONFIG_INVALID);
     *ret_document = (struct rf_document){0};
-    if (read_file(path, &source, problems)) {
+    if (read_file(path, false, &source, problems)) {
         result = rf_tree_parse(path, rf_buf_slice(&source), ret_document, problems);
     }
     rf_buf_fini(&source);
@@ -512,7 +527,7 @@ void rf_tree_load_each(const char *path,
                        void *user, struct rf_problems *problems)
 {
     struct rf_buf   source = {0};
-    bool            more = read_file(path, &source, problems);
+    bool            more = read_file(path, true, &source, problems);
     struct rf_slice rest = rf_buf_slice(&source), piece;
     for (uint32_t n_lines = 0; more; more = rest.size != 0) {
         uint32_t lines_before = n_lines, before = problems->count;

@@ -39,6 +39,17 @@ def apply(env, tmp_path, name, more=""):
     run(env, "table", "apply", tmp_path / "table.yaml")
 
 
+def test_table_files_from_pipes(env):
+    assert "made" in run(env, "table", "apply", "-", input="version: 1\ntable: piped\n").stdout
+    script = f"{BIN}/ringfort table apply <(printf 'version: 1\\ntable: piped\\n')"
+    assert "unchanged" in subprocess.check_output(["/bin/bash", "-c", script], env=env, text=True)
+
+
+def test_a_wrong_value_names_what_is_expected(env):
+    assert "a number from 1 to 8" in run(env, "put", "k", "v", "--w", "9", code=64).stderr
+    assert "whole seconds" in run(env, "put", "k", "v", "--ttl", "1.5s", code=64).stderr
+
+
 def test_ls(site, env, tmp_path):
     apply(env, tmp_path, "many")
     keys = {f"user:{i}" for i in range(1100)}
@@ -123,11 +134,15 @@ def test_profiles(site, env, tmp_path):
     assert json.loads(run(home, "profile", "show", "-o", "json").stdout)["profile"] is None
     run(home, "profile", "use", "prod")
     run(home, "hints", "--url", site.nodes[1].url)
+    assert json.loads(run(home, "config", "show", "--node", "n3", "-o", "json").stdout)["settings"]["node.name"] == "n3"
+    assert "RF-NODE-NOT-FOUND" in run(home, "hints", "--node", "n9", code=2).stderr
     assert "name the node" in run(home, "hints", code=64).stderr
     assert "RF-UNAUTHENTICATED" in run({**home, "RINGFORT_TOKEN": "wrong"}, "table", "ls", code=1).stderr
     assert site.token not in run(home, "profile", "show").stdout
     assert [one["name"] for one in json.loads(run(home, "profile", "ls", "-o", "json").stdout)["profiles"]] == ["default", "prod"]
     (tmp_path / "other.crt").write_bytes((site.dir / "ca.crt").read_bytes())
+    run(home, "table", "ls", "--ca", tmp_path / "other.crt")
+    (tmp_path / "other.crt").write_bytes((site.dir / "n1/node.crt").read_bytes())
     assert not json.loads(run(home, "profile", "show", "--ca", tmp_path / "other.crt", "-o", "json").stdout)["has_token"]
     assert "no profile" in run(home, "status", "--profile", "prdo", code=64).stderr
     saved.chmod(0o644)

@@ -33,7 +33,7 @@ def variables(site):
 @pytest.mark.parametrize("route", [False, True])
 def test_python_takes_a_table_for_each_call(site, route):
     key = f"py-{route}"
-    with ringfort.Client(**options(site, route=route)) as store:
+    with ringfort.Client(**options(site, route=route, timeout=60)) as store:
         store.put(key, "ä", table="other")
         assert store.get(key, "strong") is None and store.get(key, table="other").value == "ä".encode()
         assert store.update(key, lambda old: old.decode() + "!", table="other").value == "ä!".encode()
@@ -45,7 +45,7 @@ def test_python_takes_a_table_for_each_call(site, route):
         assert store.get(key, table="other") is None
 
     async def later():
-        async with ringfort.AsyncClient(**options(site, route=route)) as store:
+        async with ringfort.AsyncClient(**options(site, route=route, timeout=60)) as store:
             await store.batch([store.Put(key, "async", table="other")])
             return [item.value async for item in store.items(key, values=True, table="other")], await store.get(key, "strong")
     assert asyncio.run(later()) == ([b"async"], None)
@@ -99,7 +99,7 @@ def test_js_takes_a_table_for_each_call(site, route):
         for await (const item of store.items({ ...other, prefix: key, values: true })) show(text(item));
         const [found, absent] = await store.batch([{ op: "get", key }, { op: "get", key, table: "default" }], other);
         await store.delete(key, other);
-        show(text(found), absent.status, await store.get(key, other));""", route=route) == [None, "a", "ab", "ab", "ab", "ab", 404, None]
+        show(text(found), absent.status, await store.get(key, other));""", route=route, timeout=60000) == [None, "a", "ab", "ab", "ab", "ab", 404, None]
 
 
 def test_js_arguments(site):

@@ -730,6 +730,15 @@ static void null_is_no_value(void **state)
         load_tokens("tokens:\nroles: {a: {tables: [t], allow: [read], prefixes: }}\n", &list));
     assert_int_equal(1, problems.count);
     assert_problem("expected a list of texts");
+    static const char *const all_keys[] = {"null", "~", "\"${RF_NEVER_SET:-}\""};
+    for (size_t i = 0; i < sizeof(all_keys) / sizeof(all_keys[0]); i++) {
+        char text[128];
+        snprintf(text, sizeof(text),
+                 "tokens:\nroles: {a: {tables: [t], allow: [read], prefixes: %s}}\n", all_keys[i]);
+        again();
+        assert_int_equal(RF_CONFIG_INVALID, load_tokens(text, &list));
+        assert_problem("expected a list of texts");
+    }
     again();
     assert_int_equal(RF_OK, load_with("tables_dir: \"null\"\n"));
     assert_string_equal("/tmp/null", node->tables_dir);

@@ -21,10 +21,13 @@ json_t *rf_api_body_parse(struct rf_slice body, size_t max)
     return root;
 }
 
-static bool may_have_surrogate(struct rf_slice body)
+static bool may_have_surrogate_or_null(struct rf_slice body)
 {
     for (size_t i = 0; i + 3 <= body.size; i++) {
         if (body.data[i] == '\\' && strncasecmp((const char *)body.data + i + 1, "ud", 2) == 0) {
+            return true;
+        }
+        if (i + 4 <= body.size && memcmp(body.data + i, "null", 4) == 0) {
             return true;
         }
     }
@@ -39,7 +42,7 @@ static int append(const char *text, size_t size, void *space)
 
 struct rf_slice rf_api_body_as_yaml(struct rf_slice body, struct rf_buf *space)
 {
-    json_t *root = may_have_surrogate(body) ? rf_api_body_parse(body, YAML_BODY_MAX) : NULL;
+    json_t *root = may_have_surrogate_or_null(body) ? rf_api_body_parse(body, YAML_BODY_MAX) : NULL;
     bool    written = root != NULL && json_dump_callback(root, append, space, JSON_COMPACT) == 0 &&
                    !space->failed;
     json_decref(root);

@@ -11,7 +11,7 @@
 json_t *rf_api_body_parse(struct rf_slice body, size_t max);
 
 /* For bodies that are read as YAML. JSON writes a character above U+FFFF as two escapes, which libyaml refuses, so such a body is written
- * again without them. Returns the body, or the contents of `space`. */
+ * again without them, and without members that are null. Returns the body, or the contents of `space`. */
 struct rf_slice rf_api_body_as_yaml(struct rf_slice body, struct rf_buf *space);
 
 #endif
