@@ -59,7 +59,7 @@ static void use_view(struct door *door)
 static void connect_client(struct door *door)
 {
     socklen_t size = sizeof(door->address);
-    assert_int_equal(0, getsockname(door->host->clients.listener.fds[0],
+    assert_int_equal(0, getsockname(door->host->clients->listener.fds[0],
                                     (struct sockaddr *)&door->address, &size));
     door->client = socket(AF_INET, SOCK_STREAM, 0);
     assert_int_equal(0, connect(door->client, (struct sockaddr *)&door->address, size));
@@ -119,7 +119,7 @@ static int tear_down(void **state)
     rf_thread_fini(&host->base);
     rf_queue_consume(&host->queue, host->queue.n);
     rf_mem_free(host->queue.list);
-    rf_buf_fini(&host->clients.body);
+    rf_http_ops.release(host);
     rf_shard_free(host->shard);
     rf_view_drop(door->view);
     uv_mutex_destroy(&host->published_lock);
