@@ -106,6 +106,9 @@ static void erase_status(void)
 static void keep_message(struct rf_slice text)
 {
     static const char start[] = "ringfort: ";
+    if (text.data == NULL) {
+        return;
+    }
     size_t skipped = text.size >= strlen(start) && memcmp(text.data, start, strlen(start)) == 0
                          ? strlen(start)
                          : 0;

@@ -82,7 +82,7 @@ def test_references_match_the_program():
         row = rf"^\| `{re.escape(one['key'])}` \|[^|]*\| {re.escape(default)} \| {effect} \|"
         assert re.search(row, table if one["file"] == "table file" else node, re.M), one
     page, usage = (ROOT / "docs/cli.md").read_text(), output("help")
-    commands = re.findall(r"^  ([a-z]+(?: [a-z]+)?) ", usage.split("commands:\n")[1].split("\n\n")[0], re.M)
+    commands = re.findall(r"^  ([a-z]+(?: [a-z]+)?) ", usage.split("Setting up:\n")[1].split("\noptions")[0], re.M)
     assert len(commands) > 60 and not [name for name in commands if not re.search(rf"^\| `{name}[ `]", page, re.M)]
     assert re.findall(r"\d+", usage.split("exit codes:")[1]) == re.findall(r"^\| (\d+) \|", page, re.M)
 
