@@ -238,7 +238,6 @@ static int send_batch(struct import *import, uint64_t line)
                        ? take_results(import)
                        : rf_cli_problem(transfer->cli, &transfer->result);
         }
-        transfer->input = import->input;
         rf_transfer_show(transfer);
     }
     transfer->client.idempotency_key = NULL;
@@ -560,6 +559,7 @@ int rf_cmd_import(struct rf_cli *cli)
         rf_mem_free(import);
         return code;
     }
+    import->transfer.input = import->input;
     import->request_bytes = SIZE_MAX;
     code = take_input(import);
     rf_transfer_fini(&import->transfer);

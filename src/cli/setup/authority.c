@@ -176,19 +176,22 @@ void rf_authority_fini(struct rf_authority *authority)
     *authority = (struct rf_authority){0};
 }
 
+bool rf_is_ip_address(const char *host)
+{
+    struct in6_addr address;
+    return inet_pton(AF_INET, host, &address) == 1 || inet_pton(AF_INET6, host, &address) == 1;
+}
+
 static bool add_names(X509 *certificate, X509 *issuer, const struct rf_subject *subject)
 {
     struct rf_buf names = {0};
     rf_append(&names, "URI:ringfort://%s/%s/%s", subject->cluster, subject->kind,
               subject->identity);
     for (const char *at = subject->hosts; *at != 0; at += *at == ',') {
-        char            host[256];
-        struct in6_addr address;
-        size_t          size = strcspn(at, ",");
+        char   host[256];
+        size_t size = strcspn(at, ",");
         snprintf(host, sizeof(host), "%.*s", (int)size, at);
-        bool numeric =
-            inet_pton(AF_INET, host, &address) == 1 || inet_pton(AF_INET6, host, &address) == 1;
-        rf_append(&names, ",%s:%s", numeric ? "IP" : "DNS", host);
+        rf_append(&names, ",%s:%s", rf_is_ip_address(host) ? "IP" : "DNS", host);
         at += size;
     }
     rf_buf_append(&names, "", 1);

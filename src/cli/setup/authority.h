@@ -22,6 +22,9 @@ struct rf_subject {
     const char *hosts;    /* DNS names and IP addresses, separated by commas; may be empty */
 };
 
+/* Is the host an IP address, and not a DNS name? */
+bool rf_is_ip_address(const char *host);
+
 /* Makes a key and a certificate, and writes them to ca.key and ca.crt in the directory. Call rf_authority_fini whatever the result. */
 RF_CHECKED bool rf_authority_create(struct rf_authority *authority, const char *dir,
                                     const char *common_name);

@@ -1,6 +1,5 @@
 #include "cli/setup/site.h"
 
-#include <arpa/inet.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -11,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/hex.h"
 #include "base/name.h"
 #include "io/listener.h"
 
@@ -49,17 +49,11 @@ bool rf_site_check_name(const char *what, const char *name)
     return good;
 }
 
-static bool is_numeric(const char *host)
-{
-    struct in6_addr address;
-    return inet_pton(AF_INET, host, &address) == 1 || inet_pton(AF_INET6, host, &address) == 1;
-}
-
 /* Digits and dots alone are a mistyped address, not a name. */
 static bool is_host(const char *host)
 {
     size_t size = strlen(host);
-    return is_numeric(host) ||
+    return rf_is_ip_address(host) ||
            (size < 254 && rf_name_check(host) && strspn(host, "0123456789.") != size &&
             strstr(host, "..") == NULL && host[size - 1] != '.');
 }
@@ -132,7 +126,7 @@ bool rf_site_node_parse(const char *word, struct rf_site_node *ret_node)
         *rack++ = 0;
     }
     const char *host = address == NULL ? NULL : split_port(address, &node.port);
-    if (host == NULL || (rack != NULL && is_numeric(rack))) { /* root@10.0.0.1, as for ssh */
+    if (host == NULL || (rack != NULL && rf_is_ip_address(rack))) { /* root@10.0.0.1, as for ssh */
         fprintf(
             stderr,
             "ringfort: '%s' is not a node; write NAME=HOST, as in n1=10.0.0.1, n2=db2.example.com:7443 or n3=10.0.0.3@zone-b\n",
@@ -238,35 +232,29 @@ static bool save_settings(const struct rf_site *site)
     return rf_save_text(rf_path("%s/cluster.yaml", site->dir), &text, RF_MODE_PUBLIC);
 }
 
-static void append_hex(struct rf_buf *text, const uint8_t *bytes, size_t size)
-{
-    for (size_t i = 0; i < size; i++) {
-        rf_append(text, "%02x", bytes[i]);
-    }
-}
-
 static bool save_token(const char *dir)
 {
     uint8_t       secret[TOKEN_BYTES];
     uint8_t       hash[SHA256_DIGEST_LENGTH];
+    char          digits[2 * sizeof(hash) + 1];
     struct rf_buf token = {0};
     struct rf_buf tokens = {0};
     if (RAND_priv_bytes(secret, sizeof(secret)) != 1) {
         fputs("ringfort: the system gives no random numbers\n", stderr);
         return false;
     }
-    rf_append(&token, "rft_");
-    append_hex(&token, secret, sizeof(secret));
+    rf_hex_write(secret, sizeof(secret), digits);
+    rf_append(&token, "rft_%s", digits);
     SHA256(token.data, token.size, hash);
     rf_append(&token, "\n");
     if (!rf_save_text(rf_path("%s/token", dir), &token, RF_MODE_SECRET)) {
         return false;
     }
-    rf_append(
-        &tokens,
-        "# The hash of the operator's token. `ringfort token create` makes all others.\nversion: 1\ntokens:\n  - {id: operator, role: admin, sha256: \"");
-    append_hex(&tokens, hash, sizeof(hash));
-    rf_append(&tokens, "\"}\n");
+    rf_hex_write(hash, sizeof(hash), digits);
+    rf_append(&tokens,
+              "# The hash of the operator's token. `ringfort token create` makes all others.\n"
+              "version: 1\ntokens:\n  - {id: operator, role: admin, sha256: \"%s\"}\n",
+              digits);
     return rf_save_text(rf_path("%s/tokens.yaml", dir), &tokens, RF_MODE_SECRET);
 }
 
@@ -387,7 +375,7 @@ static void append_listen(struct rf_buf *text, const struct rf_site_node *node)
     char peer[RF_ADDRESS_MAX + 1];
     rf_site_node_address(node, 0, client);
     rf_site_node_address(node, 1, peer);
-    if (!is_numeric(node->host) && !rf_is_loopback(node->host)) {
+    if (!rf_is_ip_address(node->host) && !rf_is_loopback(node->host)) {
         rf_append(text, "listen:\n  client: \"0.0.0.0:%ld\"\n  peer: \"0.0.0.0:%ld\"\nadvertise:\n",
                   node->port, node->port + 1);
     } else {
