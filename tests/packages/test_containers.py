@@ -58,6 +58,10 @@ class Container:
         assert self.process.wait(60) == 0, self.log.read_text()
 
     def close(self):
+        """--kill-child is not enough: the kernel forgets that signal when the child changes its user."""
+        if self.process.poll() is None and (child := child_of(self.process)):
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(int(child), signal.SIGKILL)
         self.process.kill()
         self.process.wait()
 
