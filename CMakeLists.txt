@@ -177,7 +177,7 @@ file(CREATE_LINK ${CMAKE_SOURCE_DIR}/plugins/template ${CMAKE_BINARY_DIR}/share/
 
 install(TARGETS ringfortd ringfort ringfort-plugin-host ringfort-sim RUNTIME DESTINATION bin)
 install(DIRECTORY ${CMAKE_BINARY_DIR}/lib/ringfort/plugins DESTINATION lib/ringfort FILES_MATCHING PATTERN "*.so")
-install(FILES include/ringfort/plugin.h include/ringfort/io_plugin.h DESTINATION include/ringfort)
+install(FILES include/ringfort/plugin.h include/ringfort/io_plugin.h include/ringfort/storage_plugin.h DESTINATION include/ringfort)
 install(DIRECTORY ${package_dir} DESTINATION lib/cmake)
 install(FILES ${CMAKE_BINARY_DIR}/lib/pkgconfig/ringfort.pc DESTINATION lib/pkgconfig)
 install(DIRECTORY plugins/template DESTINATION share/ringfort)

@@ -51,7 +51,8 @@ enum rf_kind {
     RF_KIND_COMPACTION = 1,
     RF_KIND_CONFLICT = 2,
     RF_KIND_PLACEMENT = 3,
-    RF_KIND_HOOK = 4 /* no policy: ringfort/io_plugin.h */
+    RF_KIND_HOOK = 4,   /* no policy: ringfort/io_plugin.h */
+    RF_KIND_STORAGE = 5 /* no policy: ringfort/storage_plugin.h */
 };
 
 /* What functions return. */

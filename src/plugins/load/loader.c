@@ -16,6 +16,7 @@
 #include "base/mem.h"
 #include "plugins/load/abi1.h"
 #include "plugins/load/elf_imports.h"
+#include "plugins/call/engine.h"
 #include "plugins/call/quarantine.h"
 
 #define PLUGINS_MAX 64u
@@ -27,7 +28,8 @@ struct rf_registry {
     uint32_t          n;
 };
 
-static const char *const kind_names[] = {"?", "compaction", "conflict", "placement", "hook"};
+static const char *const kind_names[] = {"?",         "compaction", "conflict",
+                                         "placement", "hook",       "storage"};
 
 static struct rf_result refuse(char why[512], const char *format, ...)
     __attribute__((format(printf, 2, 3)));
@@ -138,7 +140,30 @@ static size_t ops_size_of(uint16_t kind)
     return kind == RF_KIND_COMPACTION ? sizeof(struct rf_compaction_ops)
            : kind == RF_KIND_CONFLICT ? sizeof(struct rf_conflict_ops)
            : kind == RF_KIND_HOOK     ? sizeof(struct rf_hook_ops)
+           : kind == RF_KIND_STORAGE  ? sizeof(struct rf_storage_ops)
                                       : sizeof(struct rf_placement_ops);
+}
+
+static struct rf_result check_engine(const struct rf_storage_ops *ops, char why[512])
+{
+    const char *missing = ops->open == NULL    ? "open"
+                          : ops->close == NULL ? "close"
+                          : ops->write == NULL ? "write"
+                          : ops->scan == NULL  ? "scan"
+                                               : NULL;
+    if (missing != NULL) {
+        return refuse(why,
+                      "its operation `%s` is missing; an engine has open, close, write and scan",
+                      missing);
+    }
+    if (ops->max_key < 64) {
+        return refuse(why, "its .max_key is %u; an engine takes keys of at least 64 bytes",
+                      ops->max_key);
+    }
+    if ((ops->capabilities & RF_GETS_AT_ONCE) != 0 && ops->get == NULL) {
+        return refuse(why, "it has the capability RF_GETS_AT_ONCE, but no operation `get`");
+    }
+    return rf_result(RF_OK);
 }
 
 /* Copies the table of operations: what a newer plugin has at its end is left out, what an older one lacks is NULL. */
@@ -162,6 +187,9 @@ static struct rf_result take_ops(void *handle, struct rf_plugin *plugin, char wh
                       plugin->notes.note.ops_size);
     }
     memcpy(&plugin->ops, ops, size < mine ? size : mine);
+    if (kind == RF_KIND_STORAGE) {
+        return check_engine(&plugin->ops.storage, why);
+    }
     bool complete = kind == RF_KIND_CONFLICT    ? plugin->ops.conflict.merge != NULL
                     : kind == RF_KIND_HOOK      ? plugin->ops.hook.changes != NULL
                     : kind == RF_KIND_PLACEMENT ? plugin->ops.placement.place != NULL
@@ -189,7 +217,7 @@ static struct rf_result check_note(const struct rf_plugin *plugin, enum rf_kind 
         return refuse(why, "%s calls itself '%s'; a plugin's file is named after it", plugin->path,
                       note->name);
     }
-    if (note->kind < RF_KIND_COMPACTION || note->kind > RF_KIND_HOOK) {
+    if (note->kind < RF_KIND_COMPACTION || note->kind > RF_KIND_STORAGE) {
         return refuse(why, "'%s' is of a kind that this server does not know", name);
     }
     if (note->kind == RF_KIND_HOOK && note->io_version != RF_IO_VERSION) {
@@ -220,7 +248,7 @@ static struct rf_result inspect_file(struct rf_plugin *plugin, const char *dir, 
         return refuse(why, "%s: %s", plugin->path, reason);
     }
     RF_TRY(check_note(plugin, kind, name, why));
-    bool policy = plugin->notes.note.kind != RF_KIND_HOOK; /* hooks may use anything */
+    bool policy = plugin->notes.note.kind < RF_KIND_HOOK; /* hooks and engines may use anything */
     bool old = plugin->notes.note.major == 1;
     if (policy && !rf_ok(rf_plugin_imports_check(rf_buf_slice(bytes), NULL, reason))) {
         if (!old || !rf_ok(rf_plugin_imports_check(rf_buf_slice(bytes), rf_abi1_symbols, reason))) {
@@ -405,8 +433,13 @@ static void ask_check(const struct rf_plugin *plugin, struct rf_plugin_use *use,
     if (error == NULL) {
         return;
     }
-    enum rf_call call =
-        rf_guard_call(use, RF_OP_CHECK, (const void *)(uintptr_t)check, use->options, error, &rc);
+    enum rf_call call = RF_CALL_OK;
+    if (plugin->notes.note.kind == RF_KIND_STORAGE) {
+        rc = rf_engine_call_check(use, error);
+    } else {
+        call = rf_guard_call(use, RF_OP_CHECK, (const void *)(uintptr_t)check, use->options, error,
+                             &rc);
+    }
     error->text[sizeof(error->text) - 1] = 0;
     if (call == RF_CALL_OK && rc != RF_OK) {
         rf_problem_in(problems, document == NULL ? "" : document->path,

@@ -15,6 +15,7 @@ struct rf_plugin {
         struct rf_compaction_ops compaction;
         struct rf_conflict_ops   conflict;
         struct rf_placement_ops  placement;
+        struct rf_storage_ops    storage;
         struct rf_hook_ops       hook; /* only in a process of its own: src/hooks */
     } ops; /* copy of the plugin's table; functions that an older plugin does not have are NULL */
     const void *symbol; /* `ringfort_plugin`: an address inside the loaded file */
