@@ -46,8 +46,8 @@ enum rf_storage_rc {
 #define RF_NO_WAIT 2u /* get: answer RF_WOULD_WAIT rather than wait for a disk or a lock */
 
 #define RF_ENTRY_MAX (65u << 20) /* bytes of a value */
-#define RF_BATCH_MAX                                                                               \
-    (16u << 20) /* bytes of the keys and values of a `write`, without its largest entry */
+/* Bytes of the keys and values of a `write`, without its largest entry. */
+#define RF_WRITE_BYTES_MAX (16u << 20)
 
 /* An element of an array, so this struct never grows. */
 struct rf_entry {
