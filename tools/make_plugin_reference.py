@@ -26,14 +26,15 @@ def declaration_of(item):
         return item[:item.index(")") + 1].removeprefix("#define ")
     if item.startswith("static inline"):
         return item[:item.index("\n{")].removeprefix("static inline ") + ";"
-    return item
+    return re.sub(r"\n#(if|endif).*", "", item).removeprefix('__attribute__((visibility("default"))) ')
 
 
 def name_of(declaration):
     """The heading: `struct rf_dot`, `rf_keep()` or `RF_MERGES`."""
     kind = re.match(r"(?:struct|enum) \w+(?= \{)", declaration)
     function = re.match(r"[^\n(]*?(\w+)\(", declaration)
-    return kind[0] if kind else f"{function[1]}()" if function else declaration.split()[1]
+    variable = re.match(r"extern .*?(\w+);", declaration)
+    return kind[0] if kind else variable[1] if variable else f"{function[1]}()" if function else declaration.split()[1]
 
 
 def split(source):

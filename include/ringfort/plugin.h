@@ -1,4 +1,4 @@
-/* Ringfort plugin ABI 2.0: policies. C11 and C++17; the only header that a policy plugin needs.
+/* Ringfort plugin ABI 2.1: policies. C11 and C++17; the only header that a policy plugin needs.
  *
  * A policy answers one question for one table: which files to merge (compaction), what becomes of
  * concurrent values (conflict), which nodes hold copies (placement). The core acts on the answer after
@@ -23,6 +23,7 @@
  *  - A function depends on its arguments only: no files, clocks, threads, randomness, heap or globals.
  *    The loader refuses a plugin that imports more than a few functions like memcpy, strlen and floor;
  *    plugin-symbols.txt, beside the documentation, lists them. There is no printf, qsort or strtol.
+ *    Memory comes from rf_alloc(), and ends with the call.
  *  - The same function runs on several threads at once.
  *  - `in` is read only and ends with the call. Answers go into `out`, whose fields start as 0.
  *  - Return RF_OK, or rf_fail(&out->error, RF_..., "what went wrong"). The log names plugin and table.
@@ -44,7 +45,7 @@ extern "C" {
 
 #define RF_MAJOR 2u
 #ifndef RF_MINOR
-#define RF_MINOR 0u /* the newest minor version that this plugin uses */
+#define RF_MINOR 1u /* the newest minor version that this plugin uses */
 #endif
 
 enum rf_kind {
@@ -96,6 +97,44 @@ static inline int rf_compare(struct rf_bytes a, struct rf_bytes b)
 #define RF_AT(type, array, stride, i)                                                              \
     ((const type *)(const void *)((const char *)(array) + (size_t)(i) * (stride)))
 
+#if RF_MINOR >= 1
+
+/* ---- Memory ---------------------------------------------------------------------------------------
+ * Since 2.1. Each call has an arena, `in->arena`. What the plugin takes from it is gone when the call ends, so
+ * nothing has to be freed, and nothing can be kept for the next call. */
+
+/* Bytes that a call may hold. A block counts as the next power of two, and 16 bytes more. */
+#define RF_ARENA_MAX (32u << 20)
+
+/* Its functions work during a call only. */
+struct rf_call_arena {
+    uint32_t size;
+    uint32_t reserved;
+    void *(*alloc)(uint64_t size); /* by rf_alloc() */
+    void (*release)(void *block);  /* by rf_release() */
+    /* Does not return: the call ends as a failure of the plugin, with this text. For code that has no way to
+     * return an error, such as a panic. */
+    void (*fail)(const char *text, uint64_t size);
+};
+
+/* Zeroed memory for n elements, at a multiple of 16. NULL: the arena has not so much left. */
+static inline void *rf_alloc(const struct rf_call_arena *arena, uint64_t n, uint64_t size)
+{
+    return size != 0 && n > RF_ARENA_MAX / size ? NULL : arena->alloc(n * size);
+}
+
+/* Lets a later rf_alloc() of about the same size have the block again. NULL is allowed. */
+static inline void rf_release(const struct rf_call_arena *arena, void *block)
+{
+    arena->release(block);
+}
+
+/* For allocators that get no `in`, as those of C++ and Rust: if a policy defines this variable, the loader
+ * points it to the arena. It serves all calls on all threads, also those of `check`. */
+__attribute__((visibility("default"))) extern const struct rf_call_arena *ringfort_arena;
+
+#endif
+
 /* ---- Conflict ------------------------------------------------------------------------------------
  * The core keeps the causal history. It shows only values that are concurrent: no writer had seen
  * another's. Every store that holds the same writes holds the same values, whatever a plugin answers. */
@@ -128,6 +167,9 @@ struct rf_conflict_in {
     struct rf_bytes        sent;    /* change: what the client sent */
     struct rf_dot          dot;     /* change: of this write */
     void                  *scratch; /* zeroed, 64 bytes for each value */
+#if RF_MINOR >= 1
+    const struct rf_call_arena *arena; /* for rf_alloc(); since 2.1 */
+#endif
 };
 
 struct rf_conflict_out {
@@ -229,6 +271,9 @@ struct rf_compaction_in {
     uint64_t             now_ms;
     uint64_t             free_bytes; /* the inputs of a plan must not be larger together */
     void                *scratch;    /* zeroed, 64 bytes for each run */
+#if RF_MINOR >= 1
+    const struct rf_call_arena *arena; /* for rf_alloc(); since 2.1 */
+#endif
 };
 
 struct rf_compaction_out {
@@ -279,6 +324,10 @@ struct rf_placement_in {
     uint32_t              n_positions;
     uint32_t              copies;  /* 1 ... n_nodes */
     void                 *scratch; /* zeroed, 64 bytes for each node */
+#if RF_MINOR >= 1
+    const struct rf_call_arena *arena; /* for rf_alloc(); since 2.1 */
+    const char *const          *racks; /* n_racks names, by their numbers; since 2.1 */
+#endif
 };
 
 struct rf_placement_out {

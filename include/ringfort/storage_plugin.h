@@ -25,6 +25,10 @@
 
 #include <ringfort/plugin.h>
 
+#if RF_MINOR < 1
+#error "storage engines need ABI 2.1: do not define RF_MINOR as 0"
+#endif
+
 #ifdef __cplusplus
 extern "C" {
 #endif

@@ -47,7 +47,7 @@ struct rf_cli {
     const char *profile; /* its name as given; after rf_profile_apply the file in force, or NULL */
     const char *san, *node;
     const char *name, *data_dir, *racks, *rack; /* NULL: not given */
-    const char *placement, *replay, *plugin, *with;
+    const char *placement, *replay, *plugin, *with, *language;
     const char *role, *allow, *expires;
     const char *prefixes[RF_PREFIXES_MAX];
     int         n_prefixes;

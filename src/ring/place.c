@@ -1,4 +1,4 @@
-/* The ring as placement plugins see it: only members that own tokens, racks as numbers. */
+/* The ring as placement plugins see it: only members that own tokens, and their racks. */
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/mem.h"
@@ -75,15 +75,15 @@ static struct rf_result place(const struct rf_ring *ring, struct rf_plugin_use *
         return rf_result(RF_NO_MEMORY);
     }
     fill_nodes(ring, placing);
-    struct rf_placement_in   in = {.nodes = placing->nodes,
-                                   .n_nodes = ring->n_owners,
-                                   .n_racks = placing->n_racks,
-                                   .tokens = ring->tokens,
-                                   .owners = placing->owners,
-                                   .n_positions = ring->n_tokens,
-                                   .copies = n};
-    struct rf_placement_call call = {in, placing->racks};
-    RF_TRY(rf_placement_place(plugin, &call, ret_replicas));
+    struct rf_placement_in in = {.nodes = placing->nodes,
+                                 .n_nodes = ring->n_owners,
+                                 .n_racks = placing->n_racks,
+                                 .tokens = ring->tokens,
+                                 .owners = placing->owners,
+                                 .n_positions = ring->n_tokens,
+                                 .copies = n,
+                                 .racks = placing->racks};
+    RF_TRY(rf_placement_place(plugin, &in, ret_replicas));
     for (size_t i = 0; i < (size_t)ring->n_tokens * n; i++) {
         ret_replicas[i] = placing->members[ret_replicas[i]];
     }

@@ -1,5 +1,5 @@
 /* A plugin whose table of operations ends earlier or later than that of the present header (LATER), as after a change
- * of the ABI. With RF_MINOR above 0 it has code that runs when it is loaded, and ends the process. */
+ * of the ABI. With RF_MINOR above 1 it has code that runs when it is loaded, and ends the process. */
 #include <ringfort/plugin.h>
 
 struct table {
@@ -15,7 +15,7 @@ struct table {
 #endif
 };
 
-#if RF_MINOR > 0
+#if RF_MINOR > 1
 __attribute__((constructor)) static void run_when_loaded(void)
 {
     __builtin_trap();

@@ -10,7 +10,7 @@
 #define AT(type, field, offset) PIN(offsetof(struct type, field) == offset)
 #define SIZE(type, size) PIN(sizeof(struct type) == size)
 
-PIN(RF_MAJOR == 2 && RF_MINOR == 0);
+PIN(RF_MAJOR == 2 && RF_MINOR <= 1);
 PIN(RF_KIND_COMPACTION == 1 && RF_KIND_CONFLICT == 2 && RF_KIND_PLACEMENT == 3);
 PIN(RF_OK == 0 && RF_FAILED == 1 && RF_BAD_VALUE == 2 && RF_TOO_MANY == 3);
 PIN(RF_NEEDS_ALL == 4 && RF_BAD_OPTIONS == 5);
@@ -36,7 +36,7 @@ AT(rf_value, bytes, 0);
 AT(rf_value, dot, 16);
 AT(rf_value, expiry_ms, 32);
 
-SIZE(rf_conflict_in, 88);
+SIZE(rf_conflict_in, (RF_MINOR == 0 ? 88 : 96));
 AT(rf_conflict_in, size, 0);
 AT(rf_conflict_in, value_size, 4);
 AT(rf_conflict_in, options, 8);
@@ -81,7 +81,7 @@ AT(rf_run, purgeable_rows, 72);
 AT(rf_run, level, 80);
 AT(rf_run, busy, 84);
 
-SIZE(rf_compaction_in, 56);
+SIZE(rf_compaction_in, (RF_MINOR == 0 ? 56 : 64));
 AT(rf_compaction_in, size, 0);
 AT(rf_compaction_in, run_size, 4);
 AT(rf_compaction_in, options, 8);
@@ -114,7 +114,7 @@ AT(rf_node, name, 8);
 AT(rf_node, rack, 16);
 AT(rf_node, weight, 20);
 
-SIZE(rf_placement_in, 64);
+SIZE(rf_placement_in, (RF_MINOR == 0 ? 64 : 80));
 AT(rf_placement_in, size, 0);
 AT(rf_placement_in, node_size, 4);
 AT(rf_placement_in, options, 8);
@@ -162,3 +162,55 @@ AT(rf_plugin_note, ops_size, 8);
 AT(rf_plugin_note, reserved2, 12);
 AT(rf_plugin_note, name, 16);
 AT(rf_plugin_note, version, 80);
+
+#if RF_MINOR >= 1
+#include "ringfort/storage_plugin.h"
+
+AT(rf_conflict_in, arena, 88);
+AT(rf_compaction_in, arena, 56);
+AT(rf_placement_in, arena, 64);
+AT(rf_placement_in, racks, 72);
+
+PIN(RF_ARENA_MAX >= 33554432);
+SIZE(rf_call_arena, 32);
+AT(rf_call_arena, size, 0);
+AT(rf_call_arena, reserved, 4);
+AT(rf_call_arena, alloc, 8);
+AT(rf_call_arena, release, 16);
+AT(rf_call_arena, fail, 24);
+
+PIN(RF_KIND_STORAGE == 5 && RF_DAMAGED == 16 && RF_NO_SPACE == 17 && RF_WOULD_WAIT == 18);
+PIN(RF_VOLATILE == 1 && RF_GETS_AT_ONCE == 2 && RF_REVERSE == 1 && RF_NO_WAIT == 2);
+PIN(RF_ENTRY_MAX == 68157440 && RF_WRITE_BYTES_MAX == 16777216);
+
+SIZE(rf_entry, 32);
+AT(rf_entry, key, 0);
+AT(rf_entry, value, 16);
+
+SIZE(rf_sink, 8);
+AT(rf_sink, take, 0);
+
+SIZE(rf_storage_in, 32);
+AT(rf_storage_in, size, 0);
+AT(rf_storage_in, n_partitions, 4);
+AT(rf_storage_in, options, 8);
+AT(rf_storage_in, table, 16);
+AT(rf_storage_in, dir, 24);
+
+SIZE(rf_storage_stats, 16);
+AT(rf_storage_stats, size, 0);
+AT(rf_storage_stats, full, 4);
+AT(rf_storage_stats, memory_bytes, 8);
+
+SIZE(rf_storage_ops, 72);
+AT(rf_storage_ops, size, 0);
+AT(rf_storage_ops, max_key, 4);
+AT(rf_storage_ops, capabilities, 8);
+AT(rf_storage_ops, check, 16);
+AT(rf_storage_ops, open, 24);
+AT(rf_storage_ops, close, 32);
+AT(rf_storage_ops, write, 40);
+AT(rf_storage_ops, scan, 48);
+AT(rf_storage_ops, get, 56);
+AT(rf_storage_ops, stats, 64);
+#endif

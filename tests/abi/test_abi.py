@@ -23,6 +23,20 @@ def test_header_alone(compiler, source, tmp_path):
     subprocess.run([program, *STRICT, *flags, "-fPIC", "-c", ROOT / "tests/abi" / source, "-o", tmp_path / "x.o"], check=True)
 
 
+def compile_for_2_0(text):
+    return subprocess.run(["gcc", "-std=c11", *STRICT, "-DRF_MINOR=0", "-fsyntax-only", "-x", "c", "-"], input=text, capture_output=True,
+                          text=True)
+
+
+def test_minor_0_hides_what_is_new():
+    """C4: with RF_MINOR 0 the structs are those of 2.0, and nothing compiles that a 2.0 server lacks."""
+    done = compile_for_2_0((ROOT / "tests/abi/layout.c").read_text())
+    assert done.returncode == 0, done.stderr
+    for name in ("rf_alloc", "ringfort_arena", "RF_ARENA_MAX"):
+        assert "undeclared" in compile_for_2_0(f"#include <ringfort/plugin.h>\nsize_t size = sizeof(&{name});").stderr
+    assert "storage engines need ABI 2.1" in compile_for_2_0("#include <ringfort/storage_plugin.h>").stderr
+
+
 def test_header_includes_only_the_standard_library():
     """C4: the plugin header includes only headers of the C standard library."""
     text = (ROOT / "include/ringfort/plugin.h").read_text()
@@ -134,12 +148,13 @@ def build(folder, *flags):
 
 def test_a_newer_plugin(tmp_path):
     """C4: a plugin for a later minor version is refused before any of its code runs: it would end the process. Built from
-    the same source for 2.0, it is loaded."""
-    code, text = check(build(tmp_path, "-DRF_MINOR=1"))
+    the same source for 2.0 or 2.1, it is loaded."""
+    code, text = check(build(tmp_path, "-DRF_MINOR=2"))
     assert code == 2, text
-    assert "was built for ABI 2.1, this server has 2.0: update the server, or build it with an older RF_MINOR" in text
-    code, text = check(build(tmp_path, "-DRF_MINOR=0"))
-    assert code == 0 and "FAILED" not in text, text
+    assert "was built for ABI 2.2, this server has 2.1: update the server, or build it with an older RF_MINOR" in text
+    for minor in (0, 1):
+        code, text = check(build(tmp_path, f"-DRF_MINOR={minor}"))
+        assert code == 0 and "FAILED" not in text, text
 
 
 @pytest.mark.parametrize("flags", [[], ["-DLATER"]], ids=["smaller", "larger"])

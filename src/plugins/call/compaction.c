@@ -1,6 +1,7 @@
 #include "plugins/call/compaction.h"
 
 #include "plugins/call/answer.h"
+#include "plugins/call/arena.h"
 
 /* Which rule does the plan break? NULL: none. `taken`: a zeroed byte for each run. */
 static const char *find_fault(const struct rf_compaction_in  *in,
@@ -47,6 +48,7 @@ bool rf_compaction_pick(struct rf_plugin_use *use, struct rf_compaction_call *ca
     in->run_size = sizeof(*in->runs);
     in->options = use->options;
     in->scratch = scratch;
+    in->arena = &rf_plugin_arena;
     out->size = sizeof(*out);
     out->inputs = inputs;
     if (!rf_policy_ask(use, RF_OP_PICK, (const void *)(uintptr_t)ops->pick, in, out, &out->error)) {

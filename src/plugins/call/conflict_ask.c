@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "plugins/call/arena.h"
 
 #define ROOM_MIN 256u /* bytes for an answer, besides the size of what the plugin gets */
 
@@ -89,6 +90,7 @@ static enum rf_store_status ask_once(struct question *question, uint64_t *capaci
     uint8_t  *buffer = (uint8_t *)(kept + n);
     int32_t   rc = RF_FAILED;
     question->in->scratch = scratch;
+    question->in->arena = &rf_plugin_arena;
     *out = (struct rf_conflict_out){
         .size = sizeof(*out), .kept = kept, .buffer = buffer, .capacity = *capacity};
     enum rf_call call = rf_guard_call(question->use, question->operation, function_of(question),

@@ -14,7 +14,7 @@ struct rf_conflict_reply {
 };
 
 /* Calls `merge`, `change` or `show`; again with more room when the answer needs it. A wrong answer counts as a failure of
- * the plugin (rf_guard_blame). @param in `scratch` is set by this function.
+ * the plugin (rf_guard_blame). @param in `scratch` and `arena` are set by this function.
  * FOUND: the reply counts. Others: BAD_VALUE (with a text), TOO_MANY, NEEDS_ALL, PLUGIN_FAILED, PLUGIN_OFF, FAILED (no
  * memory). ret_reply is to be freed with rf_conflict_reply_fini in any case. */
 enum rf_store_status rf_conflict_ask(struct rf_plugin_use *use, enum rf_operation operation,

@@ -19,6 +19,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "plugins/call/arena.h"
 #include "plugins/call/quarantine.h"
 #include "plugins/call/switch.h"
 
@@ -77,6 +78,7 @@ struct guard_thread {
     stack_t                     former_signal_stack;
     uint8_t                    *memory; /* of rf_guard_memory */
     size_t                      memory_size;
+    struct rf_thread_arena      arena;
     /* The timer counts the thread's processor time, and looks at the thread every RF_SLOW_MS. A call starts it, and it stops
      * when there was no other call since the last look, so that most calls need no system call. */
     timer_t           timer;
@@ -293,6 +295,8 @@ static void unmap_memory(void *memory, size_t size)
 static void free_memory(struct guard_thread *thread)
 {
     unmap_memory(thread->memory, thread->memory_size);
+    unmap_memory(thread->arena.memory, RF_ARENA_MAX);
+    unmap_memory(thread->arena.books, RF_ARENA_BOOKS_SIZE);
     unmap_memory(thread->signal_stack, STACK);
     unmap_memory(thread->stack, STACK);
     rf_mem_free(thread);
@@ -340,8 +344,10 @@ static struct guard_thread *make_thread(void)
     thread->main = gettid() == getpid();
     thread->stack = map_memory(STACK);
     thread->signal_stack = map_memory(STACK);
-    if (thread->stack == NULL || thread->signal_stack == NULL || (key > 0 && !leave_rseq()) ||
-        !make_timer(thread)) {
+    thread->arena.books = map_memory(RF_ARENA_BOOKS_SIZE);
+    thread->arena.memory = map_memory(RF_ARENA_MAX); /* only addresses, until a plugin uses it */
+    if (thread->stack == NULL || thread->signal_stack == NULL || thread->arena.books == NULL ||
+        thread->arena.memory == NULL || (key > 0 && !leave_rseq()) || !make_timer(thread)) {
         free_memory(thread);
         return NULL;
     }
@@ -486,12 +492,18 @@ enum rf_call rf_guard_call(struct rf_plugin_use *use, enum rf_operation operatio
     if (!thread->ticks) {
         set_timer(thread, RF_SLOW_MS);
     }
+    rf_thread_arena_begin(&thread->arena);
     int32_t rc = rf_switch_enter(&thread->base, function, in, out);
     if (thread->main) {
         (void)pthread_sigmask(SIG_SETMASK, &former_mask, NULL);
     }
+    const char *given_up = rf_thread_arena_end(&thread->arena);
     if (thread->signal != 0) {
         return end_badly(thread, use, operation);
+    }
+    if (given_up != NULL) {
+        rf_guard_blame(use, operation, given_up);
+        return RF_CALL_TRAPPED;
     }
     if (thread->looks != 0 && delays_requests(operation)) {
         charge(use, operation, thread->looks);

@@ -1,5 +1,5 @@
 /* Calls into plugins that cannot hurt the server. A call runs on a stack of its own and may write
- * only there and to the memory for its answer. When it traps or takes too long, it ends with an error.
+ * only there, to its arena and to the memory for its answer. When it traps or takes too long, it ends with an error.
  * Thread: any; nothing has to be prepared. Blocks: for the processor time of the operation at most. */
 #ifndef RF_PLUGINS_CALL_GUARD_H
 #define RF_PLUGINS_CALL_GUARD_H
@@ -21,6 +21,7 @@ enum rf_operation {
 };
 
 #define RF_OPTIONS_SIZE 4096u /* bytes that a plugin's struct options may have */
+#define RF_TEXTS_MAX 8u       /* text options that are tried as names of racks */
 /* Calls that take so much processor time are slow: they delay the other requests of their thread. A plugin that has many of
  * them fails, though each call stays within its own time. `place` delays no requests. */
 #define RF_SLOW_MS 5u
@@ -32,7 +33,9 @@ struct rf_plugin_use {
     char             plugin[64], table[128];
     uint64_t         table_id, content_hash;
     bool             unfenced; /* its calls may write to all memory, as without protection keys */
-    _Atomic uint32_t off;      /* 1: quarantined; nothing is called any more */
+    uint16_t         n_texts;  /* text options of a plugin that is shown the names of racks */
+    uint16_t         texts[RF_TEXTS_MAX];          /* their offsets in `options` */
+    _Atomic uint32_t off;                          /* 1: quarantined; nothing is called any more */
     _Atomic uint64_t failures[RF_OPERATIONS];      /* traps, time-outs, RF_FAILED, wrong answers */
     _Atomic uint64_t slow_until_ms;                /* monotonic; 0: no call was slow */
     _Atomic uint64_t rests_until_ms;               /* monotonic; 0: it does not rest */
@@ -60,13 +63,13 @@ static inline void rf_plugin_use_drop(struct rf_plugin_use *use)
 
 enum rf_call {
     RF_CALL_OK,      /* the plugin returned; its result code is in *ret_rc */
-    RF_CALL_TRAPPED, /* it was ended by a fault of its own */
+    RF_CALL_TRAPPED, /* it was ended by a fault of its own, or gave up */
     RF_CALL_TIMEOUT, /* it used up its processor time */
     RF_CALL_OFF      /* it was not called: quarantined, at rest, or no memory for its stack */
 };
 
 /* Calls int32_t function(const void *in, void *out) of a plugin. `in` and everything that it points to may lie
- * anywhere; the plugin can only read it. `out` and everything else that the plugin writes lies in one block of
+ * anywhere; the plugin can only read it. `out` and the rest of its answer lie in one block of
  * rf_guard_memory. Traps and time-outs are logged and counted as failures of `use`. */
 enum rf_call rf_guard_call(struct rf_plugin_use *use, enum rf_operation operation,
                            const void *function, const void *in, void *out, int32_t *ret_rc);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "plugins/call/answer.h"
+#include "plugins/call/arena.h"
 
 /* Which rule does the table break? NULL: none. */
 static const char *find_fault(const struct rf_placement_in *in, const uint16_t *replicas)
@@ -23,10 +24,9 @@ static const char *find_fault(const struct rf_placement_in *in, const uint16_t *
     return NULL;
 }
 
-struct rf_result rf_placement_place(struct rf_plugin_use *use, struct rf_placement_call *call,
+struct rf_result rf_placement_place(struct rf_plugin_use *use, struct rf_placement_in *in,
                                     uint16_t *ret_replicas)
 {
-    struct rf_placement_in        *in = &call->in;
     const struct rf_placement_ops *ops = use->ops;
     size_t                         scratch_size = (size_t)in->n_nodes * 64;
     size_t                   table_size = (size_t)in->n_positions * in->copies * sizeof(uint16_t);
@@ -40,6 +40,7 @@ struct rf_result rf_placement_place(struct rf_plugin_use *use, struct rf_placeme
     in->node_size = sizeof(*in->nodes);
     in->options = use->options;
     in->scratch = scratch;
+    in->arena = &rf_plugin_arena;
     out->size = sizeof(*out);
     out->replicas = replicas;
     if (!rf_policy_ask(use, RF_OP_PLACE, (const void *)(uintptr_t)ops->place, in, out,

@@ -1,6 +1,7 @@
 #define _GNU_SOURCE /* REG_RIP */
 #include "plugins/call/switch.h"
 
+#include <setjmp.h>
 #include <ucontext.h>
 
 __thread struct rf_switch *rf_switch_mine;
@@ -64,7 +65,6 @@ __asm__(
     "  mov %r8, %rdx\n"
     "3: jmp rf_switch_signal\n"
     ".size rf_switch_handler, .-rf_switch_handler\n");
-void rf_switch_back(void);
 
 bool rf_switch_leave(void *context)
 {
@@ -84,16 +84,27 @@ uintptr_t rf_switch_instruction(const void *context)
 
 #else
 
+static __thread jmp_buf entered;
+
 int32_t rf_switch_enter(struct rf_switch *mine, const void *function, const void *in, void *out)
 {
     union {
         const void *address;
         int32_t (*call)(const void *, void *);
     } of = {function};
+    if (_setjmp(entered) != 0) {
+        return 0;
+    }
     mine->inside = 1;
     int32_t rc = of.call(in, out);
     mine->inside = 0;
     return rc;
+}
+
+void rf_switch_back(void)
+{
+    rf_switch_mine->inside = 0;
+    _longjmp(entered, 1);
 }
 
 bool rf_switch_leave(void *context)

@@ -8,6 +8,11 @@
 #include <stddef.h>
 #include <stdint.h>
 
+/* For functions of the server that run during a call, with the plugin's rights. They may write only where the plugin may, so
+ * not to the shadow memory of a sanitizer or to coverage counters. */
+#define RF_GUARDED                                                                                 \
+    __attribute__((no_sanitize("address", "undefined", "thread"), no_profile_instrument_function))
+
 /* Of one thread. The assembler knows the offsets. */
 struct rf_switch {
     uint64_t          caller; /* stack pointer of the caller during a call */
@@ -29,6 +34,8 @@ int32_t rf_switch_enter(struct rf_switch *mine, const void *function, const void
 /* For a signal handler that has interrupted a call: when the handler returns, rf_switch_enter returns, too.
  * False: this is not possible on this processor. */
 bool rf_switch_leave(void *context);
+/* For the running function: rf_switch_enter returns at once, and its result means nothing. */
+_Noreturn void rf_switch_back(void);
 /* The address of the instruction that the signal has interrupted; 0: not known. */
 uintptr_t rf_switch_instruction(const void *context);
 /* The handler to install for signals that may come during a call. It makes all memory accessible, since the signal

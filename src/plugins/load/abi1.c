@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "plugins/call/compaction.h"
-#include "plugins/call/placement.h"
+#include "plugins/call/switch.h"
 
 /* ---- The structs of ABI 1.0, as in tests/abi/1.0/ringfort/plugin.h --------------------------- */
 
@@ -76,17 +76,14 @@ const char *const rf_abi1_symbols[] = {
 
 /* ---- Calls -------------------------------------------------------------------------------- */
 
-/* These functions run under the guard in the plugin's place. They may write only to their stack and to the answer, so
- * not to the shadow memory of a sanitizer or to coverage counters. */
-#define GUARDED                                                                                    \
-    __attribute__((no_sanitize("address", "undefined", "thread"), no_profile_instrument_function))
+/* These functions run under the guard in the plugin's place. */
 
 #define RUNS_MAX 512u /* as many as a strategy is shown; they take 48 KiB of the guard's stack */
 /* Candidates that a placement sees first. Its choice may depend on that, and stored rows lie where it chose. */
 #define FIRST_VIEW 8u
 
 /* Every call gets the options, which lie in the use of the plugin. */
-GUARDED static const struct rf_abi1_ops *ops_of(const void *options)
+RF_GUARDED static const struct rf_abi1_ops *ops_of(const void *options)
 {
     const struct rf_plugin_use *use =
         (const void *)((const char *)options - offsetof(struct rf_plugin_use, options));
@@ -95,7 +92,7 @@ GUARDED static const struct rf_abi1_ops *ops_of(const void *options)
     return plugin->abi1;
 }
 
-GUARDED static void take_error(const struct host *host, const char *text)
+RF_GUARDED static void take_error(const struct host *host, const char *text)
 {
     size_t n = 0;
     for (; text[n] != 0 && n + 1 < sizeof(host->to->text); n++) {
@@ -104,18 +101,18 @@ GUARDED static void take_error(const struct host *host, const char *text)
     host->to->text[n] = 0;
 }
 
-GUARDED static struct host host_for(struct rf_error *error)
+RF_GUARDED static struct host host_for(struct rf_error *error)
 {
     return (struct host){offsetof(struct host, to), 1, 0, take_error, error};
 }
 
-GUARDED static int32_t check(const void *options, struct rf_error *error)
+RF_GUARDED static int32_t check(const void *options, struct rf_error *error)
 {
     struct host host = host_for(error);
     return ops_of(options)->check(&host, options) == 0 ? (int32_t)RF_OK : RF_BAD_OPTIONS;
 }
 
-GUARDED static int32_t merge(const struct rf_conflict_in *in, struct rf_conflict_out *out)
+RF_GUARDED static int32_t merge(const struct rf_conflict_in *in, struct rf_conflict_out *out)
 {
     struct host  host = host_for(&out->error);
     struct item *items = in->scratch;
@@ -134,7 +131,8 @@ GUARDED static int32_t merge(const struct rf_conflict_in *in, struct rf_conflict
 }
 
 /* ABI 1.0 did not show the free space, so a plan that exceeds it is no fault: the merge waits. */
-GUARDED static bool has_room(const struct rf_compaction_in *in, const uint32_t *inputs, uint32_t n)
+RF_GUARDED static bool has_room(const struct rf_compaction_in *in, const uint32_t *inputs,
+                                uint32_t n)
 {
     uint64_t bytes = 0;
     for (uint32_t i = 0; i < n && i < in->n_runs; i++) {
@@ -143,7 +141,7 @@ GUARDED static bool has_room(const struct rf_compaction_in *in, const uint32_t *
     return bytes <= in->free_bytes;
 }
 
-GUARDED static int32_t pick(const struct rf_compaction_in *in, struct rf_compaction_out *out)
+RF_GUARDED static int32_t pick(const struct rf_compaction_in *in, struct rf_compaction_out *out)
 {
     const struct rf_abi1_ops *ops = ops_of(in->options);
     const uint64_t           *tombstones = ((const struct rf_compaction_call *)in)->tombstones;
@@ -192,11 +190,10 @@ struct walk {
 };
 
 /* Shows the plugin the distinct nodes from a position on, twice as many whenever it asks for more. */
-GUARDED static int32_t place_one(const struct rf_placement_in *in, const struct walk *walk,
-                                 uint32_t position, struct rf_placement_out *out)
+RF_GUARDED static int32_t place_one(const struct rf_placement_in *in, const struct walk *walk,
+                                    uint32_t position, struct rf_placement_out *out)
 {
     const struct rf_abi1_ops *ops = ops_of(in->options);
-    const char *const        *racks = ((const struct rf_placement_call *)in)->racks;
     struct host               host = host_for(&out->error);
     uint32_t                  n = 0, at = position;
     int32_t                   rc = NEED_MORE;
@@ -207,7 +204,8 @@ GUARDED static int32_t place_one(const struct rf_placement_in *in, const struct 
             if (walk->met_by[number] != position + 1) {
                 walk->met_by[number] = position + 1;
                 walk->nodes[n] = number;
-                walk->candidates[n++] = (struct candidate){node->id, node->name, racks[node->rack]};
+                walk->candidates[n++] =
+                    (struct candidate){node->id, node->name, in->racks[node->rack]};
             }
         }
         rc = ops->choose(&host, in->options, walk->candidates, sizeof(struct candidate), n,
@@ -220,7 +218,7 @@ GUARDED static int32_t place_one(const struct rf_placement_in *in, const struct 
     return rc == 0 ? (int32_t)RF_OK : RF_FAILED;
 }
 
-GUARDED static int32_t place(const struct rf_placement_in *in, struct rf_placement_out *out)
+RF_GUARDED static int32_t place(const struct rf_placement_in *in, struct rf_placement_out *out)
 {
     struct walk walk = {.candidates = in->scratch};
     int32_t     rc = RF_OK;

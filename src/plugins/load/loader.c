@@ -16,6 +16,7 @@
 #include "base/mem.h"
 #include "plugins/load/abi1.h"
 #include "plugins/load/elf_imports.h"
+#include "plugins/call/arena.h"
 #include "plugins/call/engine.h"
 #include "plugins/call/quarantine.h"
 
@@ -189,6 +190,10 @@ static struct rf_result take_ops(void *handle, struct rf_plugin *plugin, char wh
     memcpy(&plugin->ops, ops, size < mine ? size : mine);
     if (kind == RF_KIND_STORAGE) {
         return check_engine(&plugin->ops.storage, why);
+    }
+    const struct rf_call_arena **arena = dlsym(handle, "ringfort_arena");
+    if (arena != NULL && kind != RF_KIND_HOOK) {
+        *arena = &rf_plugin_arena;
     }
     bool complete = kind == RF_KIND_CONFLICT    ? plugin->ops.conflict.merge != NULL
                     : kind == RF_KIND_HOOK      ? plugin->ops.hook.changes != NULL

@@ -1,0 +1,111 @@
+/* Blocks have a power of two as their size, and released ones wait in a list for each size. Without the lists, a loop that makes
+ * a small container for each position of a large ring would use up the arena.
+ *
+ * A plugin can overwrite the books. That hurts only its own call: the server follows no pointer in them, and each call starts
+ * them anew. */
+#include "plugins/call/arena.h"
+
+#include <string.h>
+#include <sys/mman.h>
+
+#include "plugins/call/switch.h"
+
+#define SMALLEST 16u /* bytes of a block; also its alignment */
+#define N_SIZES 22u  /* SMALLEST << 0 ... RF_ARENA_MAX */
+/* Pages above so many bytes are given back after a call. Those below stay, because a page fault takes longer than most calls. */
+#define KEPT (4u << 20)
+
+/* Lies before each block. */
+struct header {
+    struct header *next;  /* in the list of released blocks */
+    uint64_t       order; /* the block has SMALLEST << order bytes */
+};
+
+struct rf_arena_books {
+    uint64_t        used;    /* bytes; 0: `released` has not been cleared yet */
+    uint64_t        gave_up; /* no bool, since a plugin may write any bits */
+    struct header  *released[N_SIZES];
+    struct rf_error reason;
+};
+
+_Static_assert(sizeof(struct header) == SMALLEST, "a header keeps the alignment");
+_Static_assert(SMALLEST << (N_SIZES - 1) == RF_ARENA_MAX, "a list for each size");
+_Static_assert(sizeof(struct rf_arena_books) <= RF_ARENA_BOOKS_SIZE, "the books fit");
+
+static __thread const struct rf_thread_arena *mine __attribute__((tls_model("initial-exec")));
+
+/* ---- During a call ------------------------------------------------------------------------ */
+
+RF_GUARDED static void *alloc_block(uint64_t size)
+{
+    struct rf_arena_books *books = mine->books;
+    uint32_t               order = 0;
+    if (size > RF_ARENA_MAX) {
+        return NULL;
+    }
+    while ((SMALLEST << order) < size) {
+        order++;
+    }
+    if (books->used == 0) {
+        memset((void *)books->released, 0, sizeof(books->released));
+    }
+    struct header *header = books->released[order];
+    uint64_t       whole = sizeof(*header) + (SMALLEST << order);
+    if (header != NULL) {
+        books->released[order] = header->next;
+    } else if (books->used + whole <= RF_ARENA_MAX) {
+        header = (struct header *)(void *)(mine->memory + books->used);
+        header->order = order;
+        books->used += whole;
+    } else {
+        return NULL;
+    }
+    /* Here and not after the call, where nobody knows how far a faulty plugin has written. */
+    return memset(header + 1, 0, size);
+}
+
+RF_GUARDED static void release_block(void *block)
+{
+    if (block != NULL) {
+        struct header *header = (struct header *)block - 1;
+        header->next = mine->books->released[header->order];
+        mine->books->released[header->order] = header;
+    }
+}
+
+RF_GUARDED static void fail_call(const char *text, uint64_t size)
+{
+    struct rf_arena_books *books = mine->books;
+    size = size < sizeof(books->reason.text) ? size : sizeof(books->reason.text) - 1;
+    memcpy(books->reason.text, text, size);
+    books->reason.text[size] = 0;
+    books->gave_up = 1;
+    rf_switch_back();
+}
+
+const struct rf_call_arena rf_plugin_arena = {.size = sizeof(rf_plugin_arena),
+                                              .alloc = alloc_block,
+                                              .release = release_block,
+                                              .fail = fail_call};
+
+/* ---- Around a call ------------------------------------------------------------------------ */
+
+void rf_thread_arena_begin(const struct rf_thread_arena *arena)
+{
+    mine = arena;
+    arena->books->used = 0;
+    arena->books->gave_up = 0;
+}
+
+const char *rf_thread_arena_end(const struct rf_thread_arena *arena)
+{
+    struct rf_arena_books *books = arena->books;
+    if (books->used > KEPT) {
+        (void)madvise(arena->memory + KEPT, RF_ARENA_MAX - KEPT, MADV_DONTNEED);
+    }
+    if (books->gave_up == 0) {
+        return NULL;
+    }
+    books->reason.text[sizeof(books->reason.text) - 1] = 0;
+    return books->reason.text[0] != 0 ? books->reason.text : "it failed without giving a reason";
+}
