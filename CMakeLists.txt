@@ -34,6 +34,7 @@ pkg_check_modules(ISAL REQUIRED IMPORTED_TARGET libisal)
 pkg_check_modules(CURL REQUIRED IMPORTED_TARGET libcurl>=7.80)
 pkg_check_modules(NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2)
 pkg_check_modules(EXPAT REQUIRED IMPORTED_TARGET expat)
+pkg_check_modules(LMDB REQUIRED IMPORTED_TARGET lmdb)
 
 # Compiler flags for all sources. Assertions stay on in every build. Only the presets make warnings errors, since each new compiler has new ones.
 # Users build the preset `release` too, so that one does it only where the variable CI is set.
@@ -155,6 +156,10 @@ rf_plugin(conflict-siblings)
 rf_plugin(hook-changelog)
 rf_plugin(placement-rack)
 rf_plugin(placement-simple)
+rf_plugin(storage-lmdb)
+target_link_libraries(storage-lmdb PRIVATE PkgConfig::LMDB Threads::Threads)
+rf_plugin(storage-memory)
+target_link_libraries(storage-memory PRIVATE Threads::Threads)
 
 rf_room(cli rf_base rf_format rf_config rf_ring rf_storage rf_plugins_load rf_hooks rf_io rf_http
     PkgConfig::OPENSSL PkgConfig::JANSSON PkgConfig::CURL PkgConfig::EXPAT PkgConfig::ZSTD Threads::Threads m)

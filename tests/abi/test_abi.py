@@ -57,12 +57,12 @@ def symbols(path, which):
 
 def test_symbols_of_plugins_and_server():
     """C5: the server exports no symbols to plugins and contains no strategy. A shipped plugin imports only symbols of
-    the list and exports one function. Hooks, which the server never loads, may import anything."""
+    the list and exports one function. Hooks, which the server never loads, and storage engines may import anything."""
     allowed = set((ROOT / "docs/plugin-symbols.txt").read_text().split("\n"))
     plugins = sorted((BIN.parent / "lib/ringfort/plugins").glob("*.so"))
     assert {path.stem for path in plugins} >= {"compaction-stl", "compaction-leveled", "conflict-lww", "placement-simple"}
     for path in plugins:
-        assert path.stem.startswith("hook-") or symbols(path, "--undefined-only") <= allowed, path
+        assert path.stem.startswith(("hook-", "storage-")) or symbols(path, "--undefined-only") <= allowed, path
         assert symbols(path, "--defined-only") == {"ringfort_plugin"}, path
     assert not [name for name in symbols(BIN / "ringfortd", "--defined-only") if name.startswith("rf_")]
     all_names = subprocess.run(["nm", BIN / "ringfortd"], check=True, capture_output=True, text=True).stdout.split()

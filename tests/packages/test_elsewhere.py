@@ -9,7 +9,7 @@ import subprocess
 import pytest
 from roots import ROOT, Root, run, until
 
-POLICIES = sorted(path.name for path in ROOT.glob("plugins/*-*") if not path.name.startswith("hook-"))
+POLICIES = sorted(path.name for path in ROOT.glob("plugins/*-*") if not path.name.startswith(("hook-", "storage-")))
 
 
 @pytest.fixture(scope="module")

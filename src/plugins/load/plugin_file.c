@@ -23,7 +23,8 @@ static bool split_path(const char *path, struct rf_plugin_file *file)
 struct rf_result rf_plugin_file_read(const char *path, struct rf_plugin_file *ret_file,
                                      char ret_why[512])
 {
-    static const char *const kinds[] = {"?", "compaction", "conflict", "placement", "hook"};
+    static const char *const kinds[] = {"?",         "compaction", "conflict",
+                                        "placement", "hook",       "storage"};
     if (!split_path(path, ret_file)) {
         snprintf(ret_why, 512, "it is not the path of a plugin, such as build/my-merge.so");
         return rf_result(RF_PLUGIN_REFUSED);

@@ -1,0 +1,330 @@
+/* storage-lmdb: a table in LMDB, a copy-on-write B+ tree in a mapped file. An instance is one
+ * environment, and a batch is one transaction.
+ *
+ * The static functions return what LMDB's do: 0, an errno or an MDB_ code. */
+#define _GNU_SOURCE /* for locks that prefer the writer */
+#include <ringfort/storage_plugin.h>
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <lmdb.h>
+#include <pthread.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define KEY_MAX 511u                  /* LMDB's limit */
+#define FIRST_MAP_BYTES (64ul << 20u) /* address space only; it doubles as the file grows */
+#define LOCK_FILE_BYTES 8192          /* for LMDB's default of 126 readers at a time */
+
+struct options {
+    int64_t max_size;
+};
+
+struct instance {
+    MDB_env         *env;
+    MDB_dbi          dbi;
+    uint64_t         max_bytes;
+    pthread_rwlock_t map_lock;  /* readers share it, since the map moves when it grows */
+    int              map_error; /* not 0: it could not grow, and is gone */
+};
+
+static MDB_val to_val(struct rf_bytes bytes)
+{
+    return (MDB_val){.mv_size = bytes.size, .mv_data = (void *)bytes.data};
+}
+
+static struct rf_bytes to_bytes(MDB_val val)
+{
+    return (struct rf_bytes){.data = val.mv_data, .size = val.mv_size};
+}
+
+static int32_t report(int rc, struct rf_error *error)
+{
+    switch (rc) {
+    case 0:
+        return RF_OK;
+    case MDB_CORRUPTED:
+    case MDB_INVALID:
+    case MDB_PAGE_NOTFOUND:
+        return rf_fail(error, RF_DAMAGED, mdb_strerror(rc));
+    case EDQUOT:
+    case ENOSPC:
+        return rf_fail(error, RF_NO_SPACE, mdb_strerror(rc));
+    default:
+        return rf_fail(error, RF_FAILED, mdb_strerror(rc));
+    }
+}
+
+/* ---- Opening ---- */
+
+static int join_path(const char *dir, const char *name, char ret_path[PATH_MAX])
+{
+    return snprintf(ret_path, PATH_MAX, "%s/%s", dir, name) < PATH_MAX ? 0 : ENAMETOOLONG;
+}
+
+/* Makes an empty database under another name first. One that a crash or a full disk had cut short
+ * would look damaged for ever. */
+static int create_data_file(const char *dir)
+{
+    char path[PATH_MAX];
+    char draft[PATH_MAX];
+    int  rc = join_path(dir, "data.mdb", path);
+    rc = rc != 0 ? rc : join_path(dir, "data.new", draft);
+    if (rc != 0 || access(path, F_OK) == 0) {
+        return rc;
+    }
+    if (errno != ENOENT || (unlink(draft) != 0 && errno != ENOENT)) {
+        return errno;
+    }
+    MDB_env *env = NULL;
+    rc = mdb_env_create(&env);
+    rc = rc != 0 ? rc : mdb_env_open(env, draft, MDB_NOSUBDIR | MDB_NOLOCK, 0600);
+    rc = rc != 0 ? rc : mdb_env_sync(env, 1);
+    mdb_env_close(env);
+    return rc != 0 || rename(draft, path) == 0 ? rc : errno;
+}
+
+/* LMDB writes its lock file through a map, which raises SIGBUS if the disk has no block for it. */
+static int allocate_lock_file(const char *dir)
+{
+    char path[PATH_MAX];
+    int  rc = join_path(dir, "lock.mdb", path);
+    int  fd = rc != 0 ? -1 : open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    if (fd < 0) {
+        return rc != 0 ? rc : errno;
+    }
+    rc = posix_fallocate(fd, 0, LOCK_FILE_BYTES);
+    close(fd);
+    return rc;
+}
+
+/* LMDB syncs its file, but not the file's name. */
+static int sync_dir(const char *dir)
+{
+    int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0) {
+        return errno;
+    }
+    int rc = fsync(fd) == 0 ? 0 : errno;
+    close(fd);
+    return rc;
+}
+
+static int open_env(struct instance *self, const char *dir)
+{
+    int      fd = -1;
+    MDB_txn *txn = NULL;
+    int      rc = mdb_env_create(&self->env);
+    /* LMDB raises this to the size of the data. */
+    rc = rc != 0 ? rc : mdb_env_set_mapsize(self->env, FIRST_MAP_BYTES);
+    /* Without MDB_NOTLS, each instance would take one of the process's 1,024 thread-local keys,
+     * and each thread that has ever read would keep a reader's slot. */
+    rc = rc != 0 ? rc : mdb_env_open(self->env, dir, MDB_NOTLS, 0600);
+    /* LMDB leaves this descriptor to child processes, and the server starts some. */
+    rc = rc != 0 ? rc : mdb_env_get_fd(self->env, &fd);
+    rc = rc != 0 || fcntl(fd, F_SETFD, FD_CLOEXEC) == 0 ? rc : errno;
+    /* A process that was killed may have left its last commit in the page cache only. */
+    rc = rc != 0 ? rc : mdb_env_sync(self->env, 1);
+    rc = rc != 0 ? rc : mdb_txn_begin(self->env, NULL, MDB_RDONLY, &txn);
+    rc = rc != 0 ? rc : mdb_dbi_open(txn, NULL, 0, &self->dbi);
+    mdb_txn_abort(txn); /* the handle of the unnamed database stays valid */
+    return rc;
+}
+
+static void lmdb_close(void *instance)
+{
+    struct instance *self = instance;
+    mdb_env_close(self->env);
+    pthread_rwlock_destroy(&self->map_lock);
+    free(self);
+}
+
+static int32_t lmdb_open(const struct rf_storage_in *in, void **ret_instance,
+                         struct rf_error *error)
+{
+    const struct options *options = in->options;
+    struct instance      *self = malloc(sizeof(*self));
+    if (self == NULL) {
+        return report(ENOMEM, error);
+    }
+    /* With the default kind of lock, readers that overlap would keep the writer out for ever. */
+    *self = (struct instance){.max_bytes = (uint64_t)options->max_size / in->n_partitions,
+                              .map_lock = PTHREAD_RWLOCK_WRITER_NONRECURSIVE_INITIALIZER_NP};
+    int rc = create_data_file(in->dir);
+    rc = rc != 0 ? rc : allocate_lock_file(in->dir);
+    rc = rc != 0 ? rc : sync_dir(in->dir);
+    rc = rc != 0 ? rc : open_env(self, in->dir);
+    if (rc != 0) {
+        lmdb_close(self);
+        return report(rc, error);
+    }
+    *ret_instance = self;
+    return RF_OK;
+}
+
+/* ---- Writing ---- */
+
+static int commit(struct instance *self, const struct rf_entry *entries, uint32_t n)
+{
+    MDB_txn *txn = NULL;
+    int      rc = mdb_txn_begin(self->env, NULL, 0, &txn);
+    for (uint32_t i = 0; rc == 0 && i < n; i++) {
+        MDB_val key = to_val(entries[i].key);
+        MDB_val value = to_val(entries[i].value);
+        if (value.mv_size != 0) {
+            rc = mdb_put(txn, self->dbi, &key, &value, 0);
+        } else {
+            rc = mdb_del(txn, self->dbi, &key, NULL);
+            rc = rc == MDB_NOTFOUND ? 0 : rc;
+        }
+    }
+    if (rc != 0) {
+        mdb_txn_abort(txn);
+        return rc;
+    }
+    return mdb_txn_commit(txn);
+}
+
+/* The map grows with the data, because maps of max_size for many tables would not fit into the
+ * address space. So max_size never fails a write, and may be changed at will. */
+static int double_map(struct instance *self)
+{
+    MDB_envinfo info;
+    int         rc = mdb_env_info(self->env, &info);
+    if (rc == 0) {
+        pthread_rwlock_wrlock(&self->map_lock);
+        rc = self->map_error = mdb_env_set_mapsize(self->env, 2 * info.me_mapsize);
+        pthread_rwlock_unlock(&self->map_lock);
+    }
+    return rc;
+}
+
+/* LMDB calls a short write EIO, though the usual cause is a full disk. A write behind the end of
+ * the file, where no data is, tells the two apart. */
+static bool cannot_extend_file(struct instance *self)
+{
+    static const uint8_t zeros[4096];
+    int                  fd = -1;
+    off_t                end = mdb_env_get_fd(self->env, &fd) == 0 ? lseek(fd, 0, SEEK_END) : -1;
+    if (end < 0) {
+        return false;
+    }
+    ssize_t written = pwrite(fd, zeros, sizeof(zeros), end);
+    return written < 0 ? errno == ENOSPC || errno == EDQUOT : written < (ssize_t)sizeof(zeros);
+}
+
+/* A commit that fails changes nothing, unless it fails in its last step, the write of the meta page.
+ * LMDB then refuses all transactions. */
+static bool is_unchanged(struct instance *self)
+{
+    MDB_txn *txn = NULL;
+    int      rc = mdb_txn_begin(self->env, NULL, MDB_RDONLY, &txn);
+    mdb_txn_abort(txn);
+    return rc == 0;
+}
+
+static int32_t lmdb_write(void *instance, const struct rf_entry *entries, uint32_t n,
+                          struct rf_error *error)
+{
+    struct instance *self = instance;
+    int              rc = self->map_error != 0 ? self->map_error : commit(self, entries, n);
+    while (rc == MDB_MAP_FULL) {
+        rc = double_map(self);
+        rc = rc != 0 ? rc : commit(self, entries, n);
+    }
+    int32_t result = report(rc == EIO && cannot_extend_file(self) ? ENOSPC : rc, error);
+    return result == RF_NO_SPACE && !is_unchanged(self) ? RF_FAILED : result;
+}
+
+/* Counts the pages in use rather than the file, which never shrinks: deletes must end `full`. */
+static void lmdb_stats(void *instance, struct rf_storage_stats *out)
+{
+    struct instance *self = instance;
+    MDB_stat         stat;
+    if (self->map_error == 0 && mdb_env_stat(self->env, &stat) == 0) {
+        uint64_t pages = stat.ms_branch_pages + stat.ms_leaf_pages + stat.ms_overflow_pages;
+        out->full = pages * stat.ms_psize >= self->max_bytes;
+    }
+}
+
+/* ---- Reading ---- */
+
+/* Call end_read() afterwards, even if this fails. */
+static int begin_read(struct instance *self, MDB_txn **ret_txn)
+{
+    pthread_rwlock_rdlock(&self->map_lock);
+    return self->map_error != 0 ? self->map_error
+                                : mdb_txn_begin(self->env, NULL, MDB_RDONLY, ret_txn);
+}
+
+static int32_t end_read(struct instance *self, MDB_txn *txn, int rc, struct rf_error *error)
+{
+    mdb_txn_abort(txn);
+    pthread_rwlock_unlock(&self->map_lock);
+    return report(rc == MDB_NOTFOUND ? 0 : rc, error);
+}
+
+/* Goes to the entry of `from`, or else to the next one in the direction of the scan. */
+static int seek(MDB_cursor *cursor, struct rf_bytes from, bool reverse, MDB_val *key,
+                MDB_val *value)
+{
+    *key = to_val(from);
+    int rc = mdb_cursor_get(cursor, key, value, MDB_SET_RANGE);
+    if (reverse && rc == MDB_NOTFOUND) {
+        return mdb_cursor_get(cursor, key, value, MDB_LAST);
+    }
+    if (reverse && rc == 0 && rf_compare(to_bytes(*key), from) > 0) {
+        return mdb_cursor_get(cursor, key, value, MDB_PREV);
+    }
+    return rc;
+}
+
+static int32_t lmdb_scan(void *instance, struct rf_bytes first, struct rf_bytes last,
+                         uint32_t flags, struct rf_sink *sink, struct rf_error *error)
+{
+    struct instance *self = instance;
+    bool             reverse = (flags & RF_REVERSE) != 0;
+    MDB_txn         *txn = NULL;
+    MDB_cursor      *cursor = NULL;
+    MDB_val          key = {0};
+    MDB_val          value = {0};
+    int              rc = begin_read(self, &txn);
+    rc = rc != 0 ? rc : mdb_cursor_open(txn, self->dbi, &cursor);
+    rc = rc != 0 ? rc : seek(cursor, reverse ? last : first, reverse, &key, &value);
+    while (rc == 0) {
+        struct rf_bytes at = to_bytes(key);
+        bool            beyond = reverse ? rf_compare(at, first) < 0 : rf_compare(at, last) > 0;
+        if (beyond || !sink->take(sink, at, to_bytes(value))) {
+            break;
+        }
+        rc = mdb_cursor_get(cursor, &key, &value, reverse ? MDB_PREV : MDB_NEXT);
+    }
+    mdb_cursor_close(cursor);
+    return end_read(self, txn, rc, error);
+}
+
+static int32_t lmdb_get(void *instance, struct rf_bytes key, uint32_t flags, struct rf_sink *sink,
+                        struct rf_error *error)
+{
+    (void)flags;
+    struct instance *self = instance;
+    MDB_txn         *txn = NULL;
+    MDB_val          wanted = to_val(key);
+    MDB_val          value = {0};
+    int              rc = begin_read(self, &txn);
+    rc = rc != 0 ? rc : mdb_get(txn, self->dbi, &wanted, &value);
+    if (rc == 0) {
+        sink->take(sink, key, to_bytes(value));
+    }
+    return end_read(self, txn, rc, error);
+}
+
+/* Not RF_GETS_AT_ONCE: any access to the map may wait for the disk. */
+RF_STORAGE_PLUGIN("storage-lmdb", "1.0.0", .max_key = KEY_MAX, .open = lmdb_open,
+                  .close = lmdb_close, .write = lmdb_write, .scan = lmdb_scan, .get = lmdb_get,
+                  .stats = lmdb_stats);
+RF_SIZE(max_size, INT64_C(1) << 40, INT64_C(1) << 20, INT64_C(1) << 46,
+        "disk space for the table on one node; above it, new values are refused");
