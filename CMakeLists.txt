@@ -179,6 +179,7 @@ configure_file(cmake/ringfort.pc.in ${CMAKE_BINARY_DIR}/lib/pkgconfig/ringfort.p
 file(MAKE_DIRECTORY ${CMAKE_BINARY_DIR}/share/ringfort)
 file(CREATE_LINK ${CMAKE_SOURCE_DIR}/include ${CMAKE_BINARY_DIR}/include SYMBOLIC)
 file(CREATE_LINK ${CMAKE_SOURCE_DIR}/plugins/template ${CMAKE_BINARY_DIR}/share/ringfort/template SYMBOLIC)
+file(CREATE_LINK ${CMAKE_SOURCE_DIR}/sdk ${CMAKE_BINARY_DIR}/share/ringfort/sdk SYMBOLIC)
 
 install(TARGETS ringfortd ringfort ringfort-plugin-host ringfort-sim RUNTIME DESTINATION bin)
 install(DIRECTORY ${CMAKE_BINARY_DIR}/lib/ringfort/plugins DESTINATION lib/ringfort FILES_MATCHING PATTERN "*.so")
@@ -186,6 +187,7 @@ install(FILES include/ringfort/plugin.h include/ringfort/io_plugin.h include/rin
 install(DIRECTORY ${package_dir} DESTINATION lib/cmake)
 install(FILES ${CMAKE_BINARY_DIR}/lib/pkgconfig/ringfort.pc DESTINATION lib/pkgconfig)
 install(DIRECTORY plugins/template DESTINATION share/ringfort)
+install(DIRECTORY sdk DESTINATION share/ringfort PATTERN target EXCLUDE)
 # Documents refer to each other and to examples as in the sources.
 install(FILES README.md ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md SECURITY.md LICENSE DESTINATION share/doc/ringfort)
 install(DIRECTORY docs etc include plugins clients packaging DESTINATION share/doc/ringfort

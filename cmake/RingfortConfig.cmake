@@ -9,3 +9,14 @@ function(ringfort_plugin name)
     target_compile_options(${name} PRIVATE -O2 -Wall -Wextra -fvisibility=hidden)
     set_target_properties(${name} PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}")
 endfunction()
+
+# A conflict, compaction or placement plugin in C++. It may need no libstdc++ when it is loaded, so the parts that it uses are linked
+# into it, with a runtime that takes memory from the call's arena.
+function(ringfort_cxx_policy name)
+    set(sdk "${RINGFORT_PREFIX}/share/ringfort/sdk/cxx")
+    ringfort_plugin(${name} ${ARGN} "${sdk}/policy_runtime.cpp")
+    target_compile_features(${name} PRIVATE cxx_std_17)
+    target_compile_options(${name} PRIVATE "$<$<COMPILE_LANGUAGE:CXX>:-fno-exceptions;-fno-rtti;-fno-threadsafe-statics>")
+    target_link_options(${name} PRIVATE -static-libstdc++ -static-libgcc LINKER:--gc-sections,--as-needed
+        "LINKER:--version-script=${sdk}/policy.map")
+endfunction()

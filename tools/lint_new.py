@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs clang-tidy, ruff, shellcheck and ESLint on all sources that tools/lint/exempt.txt does not list, and mypy or tsc on those of them
+"""Runs clang-tidy, ruff, shellcheck, ESLint and clippy on all sources that tools/lint/exempt.txt does not list, and mypy or tsc on those of them
 that are no tests. Usage: lint_new.py [FILE...]; without files it takes all."""
 import hashlib
 import os
@@ -43,6 +43,7 @@ def plan(paths: list[str]) -> list[Run]:
     runs = [Run([RUFF, "check", "--quiet", "--output-format", "concise"], written_in(".py")),
             Run(MYPY, written_in(".py", tests=False)),
             Run(["shellcheck", "--external-sources", "--format", "gcc"], written_in(".sh")),
+            Run(["tools/lint_rust.sh"], written_in(".rs")),
             Run(ESLINT, written_in(".js", ".mjs")),
             Run(TSC, written_in(".js", ".mjs", ".ts", tests=False)),
             *(Run(TIDY, [path]) for path in written_in(".c", ".h"))]

@@ -2,42 +2,131 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "base/buf.h"
 #include "base/name.h"
 #include "cli/cli.h"
 #include "cli/output.h"
 
-/* Replaces my-plugin by the name, my_plugin by the name with underscores, and @prefix@ by the directory of this
- * installation. */
-static void fill_template(const char *text, const char *name, struct rf_buf *to)
+#define FILES_MAX 4u
+
+struct kind {
+    const char *name;
+    bool        is_policy;
+};
+
+struct file {
+    const char *from, *to; /* both may have the placeholders of fill_text */
+    bool        only_policies;
+};
+
+struct language {
+    const char *name;
+    bool        has_hooks;
+    const char *build; /* the commands that make build/my-plugin.so */
+    struct file files[FILES_MAX];
+};
+
+static const struct kind kinds[] = {
+    {"compaction", true}, {"conflict", true}, {"placement", true},
+    {"storage", false},   {"hook", false},
+};
+
+static const struct language languages[] = {
+    {"c",
+     true,
+     "cmake -B build && cmake --build build",
+     {{"@kind@.c", "my_plugin.c", false},
+      {"CMakeLists.txt", "CMakeLists.txt", false},
+      {"README.md", "README.md", false}}},
+    {"c++",
+     true,
+     "cmake -B build && cmake --build build",
+     {{"cxx/@kind@.cpp", "my_plugin.cpp", false},
+      {"cxx/CMakeLists.txt", "CMakeLists.txt", false},
+      {"cxx/README.md", "README.md", false}}},
+    /* The interface of hooks may still change with each release, so the crate does not offer it. */
+    {"rust",
+     false,
+     "cargo build --release && install -D target/release/libplugin.so build/my-plugin.so",
+     {{"rust/@kind@.rs", "src/lib.rs", false},
+      {"rust/manifest.toml", "Cargo.toml", false},
+      {"rust/config.toml", ".cargo/config.toml", true},
+      {"rust/README.md", "README.md", false}}},
+};
+
+/* What is to be made. */
+struct order {
+    const struct kind     *kind;
+    const struct language *language;
+    const char            *name;
+    char                   plain[64];    /* the name with underscores */
+    char                   prefix[1024]; /* the directory of this installation */
+};
+
+/* ---- Templates ---------------------------------------------------------------------------- */
+
+static bool begins_with(const char *text, const char *word)
 {
-    char prefix[1024], plain[64];
-    rf_cli_beside("..", prefix);
-    char *path = realpath(prefix, NULL);
-    snprintf(prefix, sizeof(prefix), "%s", path != NULL ? path : "");
-    free(path);
-    snprintf(plain, sizeof(plain), "%s", name);
-    for (char *c = plain; *c != 0; c++) {
-        if (*c == '-' || *c == '.') {
-            *c = '_';
+    return strncmp(text, word, strlen(word)) == 0;
+}
+
+/* A line that begins with @policy@, @io@ (storage and hook), @storage@ or @hook@ is only for such plugins. Returns the text
+ * behind the mark, or behind the line if that is for others. */
+static const char *pass_mark(const char *line, const struct kind *kind)
+{
+    const struct {
+        const char *mark;
+        bool        applies;
+    } marks[] = {{"@policy@", kind->is_policy},
+                 {"@io@", !kind->is_policy},
+                 {"@storage@", strcmp(kind->name, "storage") == 0},
+                 {"@hook@", strcmp(kind->name, "hook") == 0}};
+    for (size_t i = 0; i < sizeof(marks) / sizeof(marks[0]); i++) {
+        if (begins_with(line, marks[i].mark)) {
+            size_t size = strcspn(line, "\n");
+            return line + (marks[i].applies ? strlen(marks[i].mark) : size + (line[size] != 0));
         }
     }
-    const char *const words[3][2] = {
-        {"my-plugin", name}, {"my_plugin", plain}, {"@prefix@", prefix}};
+    return line;
+}
+
+/* Appends the text with its placeholders replaced, and a NUL. */
+static void fill_text(const char *text, const struct order *order, struct rf_buf *to)
+{
+    const char *const words[][2] = {{"my-plugin", order->name},
+                                    {"my_plugin", order->plain},
+                                    {"@kind@", order->kind->name},
+                                    {"@prefix@", order->prefix}};
+    const size_t      n_words = sizeof(words) / sizeof(words[0]);
     while (*text != 0) {
-        int i = 0;
-        while (i < 3 && strncmp(text, words[i][0], strlen(words[i][0])) != 0) {
+        size_t i = 0;
+        while (i < n_words && !begins_with(text, words[i][0])) {
             i++;
         }
-        if (i == 3) {
+        const char *behind = pass_mark(text, order->kind);
+        if (behind != text) {
+            text = behind;
+        } else if (i == n_words) {
             rf_buf_append(to, text++, 1);
         } else {
             rf_buf_append_str(to, words[i][1]);
             text += strlen(words[i][0]);
         }
     }
+    rf_buf_append(to, "", 1);
 }
+
+static void fill_short(const char *text, const struct order *order, char ret_text[256])
+{
+    struct rf_buf filled = {0};
+    fill_text(text, order, &filled);
+    snprintf(ret_text, 256, "%s", filled.failed ? "" : (const char *)filled.data);
+    rf_buf_fini(&filled);
+}
+
+/* ---- Files -------------------------------------------------------------------------------- */
 
 static bool read_text(const char *path, struct rf_buf *to)
 {
@@ -55,60 +144,119 @@ static bool read_text(const char *path, struct rf_buf *to)
     return !to->failed;
 }
 
-/* Makes a file of the working directory from a template, and adds its name to `files`. */
-static bool make_file(const char *template, const char *file, const char *name, json_t *files)
+/* Makes the file, and the folder that it lies in. It overwrites nothing. */
+static bool write_text(const char *path, const char *text)
 {
-    char          share[80], from[1024];
-    struct rf_buf text = {0}, path = {0}, filled = {0};
+    char folder[256];
+    snprintf(folder, sizeof(folder), "%.*s", (int)strcspn(path, "/"), path);
+    if (strcmp(folder, path) != 0) {
+        (void)mkdir(folder, 0777); /* if that fails, so does fopen */
+    }
+    FILE *file = fopen(path, "wxe");
+    bool  written = file != NULL && fputs(text, file) >= 0;
+    if (file == NULL || fclose(file) != 0 || !written) {
+        fprintf(stderr, "ringfort: cannot make %s: %s\n", path, strerror(errno));
+        return false;
+    }
+    return true;
+}
+
+/* Makes a file of the working directory from a template, and adds its name to `files`. */
+static bool make_file(const struct file *file, const struct order *order, json_t *files)
+{
+    char template[256], share[320], from[1024], to[256];
+    struct rf_buf text = {0}, filled = {0};
+    fill_short(file->from, order, template);
+    fill_short(file->to, order, to);
     snprintf(share, sizeof(share), "../share/ringfort/template/%s", template);
     rf_cli_beside(share, from);
-    fill_template(file, name, &path);
-    rf_buf_append(&path, "", 1);
-    bool made = read_text(from, &text) && !path.failed;
+    bool made = read_text(from, &text);
     if (made) {
-        fill_template((const char *)text.data, name, &filled);
-        FILE *to = fopen((const char *)path.data, "wxe");
-        made = to != NULL && fwrite(filled.data, 1, filled.size, to) == filled.size;
-        made = to != NULL && fclose(to) == 0 && made;
-        if (made) {
-            json_array_append_new(files, json_string((const char *)path.data));
-        } else {
-            fprintf(stderr, "ringfort: cannot make %s: %s\n", (const char *)path.data,
-                    strerror(errno));
-        }
+        fill_text((const char *)text.data, order, &filled);
+        made = !filled.failed && write_text(to, (const char *)filled.data);
+    }
+    if (made) {
+        json_array_append_new(files, json_string(to));
     }
     rf_buf_fini(&text);
-    rf_buf_fini(&path);
     rf_buf_fini(&filled);
     return made;
 }
 
-int rf_cmd_plugin_new(struct rf_cli *cli)
+/* ---- The command -------------------------------------------------------------------------- */
+
+/* False: it prints what is wrong. */
+static bool choose_templates(const char *kind, const char *language, struct order *order)
 {
-    const char *kind = cli->words[0], *name = cli->words[1];
-    char        source[32];
-    if (strcmp(kind, "compaction") != 0 && strcmp(kind, "conflict") != 0 &&
-        strcmp(kind, "placement") != 0 && strcmp(kind, "storage") != 0 &&
-        strcmp(kind, "hook") != 0) {
-        fprintf(
-            stderr,
-            "ringfort: a plugin is of the kind compaction, conflict, placement, storage or hook, not "
-            "'%s'\n",
-            kind);
-        return RF_EXIT_USAGE;
+    for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
+        order->kind = strcmp(kinds[i].name, kind) == 0 ? &kinds[i] : order->kind;
     }
+    for (size_t i = 0; i < sizeof(languages) / sizeof(languages[0]); i++) {
+        order->language =
+            strcmp(languages[i].name, language) == 0 ? &languages[i] : order->language;
+    }
+    if (order->kind == NULL) {
+        fprintf(stderr,
+                "ringfort: a plugin is of the kind compaction, conflict, placement, storage or "
+                "hook, not '%s'\n",
+                kind);
+        return false;
+    }
+    if (order->language == NULL) {
+        fprintf(stderr, "ringfort: --language is c, c++ or rust, not '%s'\n", language);
+        return false;
+    }
+    if (strcmp(kind, "hook") == 0 && !order->language->has_hooks) {
+        fprintf(stderr, "ringfort: there is no template for a hook in %s; take c or c++\n",
+                language);
+        return false;
+    }
+    return true;
+}
+
+/* False: it prints what is wrong. */
+static bool take_name(const char *name, struct order *order)
+{
     if (!rf_name_check(name) || strlen(name) > 50) {
         fprintf(stderr,
                 "ringfort: '%s' is no name for a plugin: letters, digits, '.', '_' and '-', "
                 "at most 50\n",
                 name);
+        return false;
+    }
+    order->name = name;
+    snprintf(order->plain, sizeof(order->plain), "%s", name);
+    for (char *c = strpbrk(order->plain, "-."); c != NULL; c = strpbrk(c, "-.")) {
+        *c = '_';
+    }
+    return true;
+}
+
+static void find_prefix(struct order *order)
+{
+    rf_cli_beside("..", order->prefix);
+    char *path = realpath(order->prefix, NULL);
+    snprintf(order->prefix, sizeof(order->prefix), "%s", path != NULL ? path : "");
+    free(path);
+}
+
+int rf_cmd_plugin_new(struct rf_cli *cli)
+{
+    struct order order = {0};
+    char         build[256];
+    if (!choose_templates(cli->words[0], cli->language != NULL ? cli->language : "c", &order) ||
+        !take_name(cli->words[1], &order)) {
         return RF_EXIT_USAGE;
     }
-    snprintf(source, sizeof(source), "%s.c", kind);
+    find_prefix(&order);
     json_t *files = json_array();
-    bool    made = make_file(source, "my_plugin.c", name, files) &&
-                make_file("CMakeLists.txt", "CMakeLists.txt", name, files) &&
-                make_file("README.md", "README.md", name, files);
+    bool    made = true;
+    for (uint32_t i = 0; made && i < FILES_MAX; i++) {
+        const struct file *file = &order.language->files[i];
+        if (file->from != NULL && (order.kind->is_policy || !file->only_policies)) {
+            made = make_file(file, &order, files);
+        }
+    }
     if (made && cli->json) {
         return rf_cli_print_json(json_pack("{so}", "files", files));
     }
@@ -119,9 +267,8 @@ int rf_cmd_plugin_new(struct rf_cli *cli)
     if (!made) {
         return RF_EXIT_FAILED;
     }
-    printf("\nBuild it, and check it:\n"
-           "  cmake -B build && cmake --build build\n"
-           "  ringfort plugin check build/%s.so\n",
-           name);
+    fill_short(order.language->build, &order, build);
+    printf("\nBuild it, and check it:\n  %s\n  ringfort plugin check build/%s.so\n", build,
+           order.name);
     return RF_EXIT_OK;
 }

@@ -247,6 +247,7 @@ const struct rf_cli_option rf_cli_options[] = {
     {"plugin", "FILE", "also make a table that uses this plugin", TEXT(plugin)},
     {"plugin/dump", "FILE",
      "with --items: the table's conflict plugin, if it is not installed here", VARIANT},
+    {"language", "NAME", "c, c++ or rust; default c", TEXT(language)},
     {"seed", "N", "seed of the random cases; default 1", COUNT(seed, LONG_MAX)},
     {"cases", "N", "number of cases for each rule", COUNT(cases, 1000000000)},
     {"replay", "FILE", "run only the case in this file", TEXT(replay)},

@@ -1,0 +1,76 @@
+//! What `core` and `alloc` need from their surroundings, for a policy: memory comes from the arena
+//! of the call, and a panic ends the call as a failure.
+use crate::abi::{rf_call_arena, rf_error};
+use crate::error::Reason;
+use core::alloc::{GlobalAlloc, Layout};
+use core::ptr::null_mut;
+use core::sync::atomic::{AtomicPtr, Ordering};
+
+/// The loader sets it before the first call.
+#[export_name = "ringfort_arena"]
+static ARENA: AtomicPtr<rf_call_arena> = AtomicPtr::new(null_mut());
+
+/// Of all blocks of the arena.
+const ALIGNMENT: usize = 16;
+
+#[link(name = "c")] // for memcpy and the like
+extern "C" {}
+
+fn arena() -> &'static rf_call_arena {
+    unsafe { &*ARENA.load(Ordering::Relaxed) }
+}
+
+struct Allocator;
+
+#[global_allocator]
+static ALLOCATOR: Allocator = Allocator;
+
+// For a larger alignment, the address of the arena's block lies just before the aligned one.
+unsafe impl GlobalAlloc for Allocator {
+    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        if layout.align() <= ALIGNMENT {
+            return (arena().alloc)(layout.size() as u64);
+        }
+        let block = (arena().alloc)(layout.size().saturating_add(layout.align()) as u64);
+        if block.is_null() {
+            return block;
+        }
+        let aligned = block.add(layout.align() - block as usize % layout.align());
+        *aligned.cast::<*mut u8>().sub(1) = block;
+        aligned
+    }
+
+    unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
+        let is_moved = layout.align() > ALIGNMENT;
+        (arena().release)(if is_moved { *block.cast::<*mut u8>().sub(1) } else { block });
+    }
+}
+
+#[panic_handler]
+fn fail(panic: &core::panic::PanicInfo) -> ! {
+    let mut error = rf_error { text: [0; 240] };
+    let size = Reason::new(&mut error, format_args!("{panic}")).size;
+    for byte in error.text.iter_mut().filter(|byte| **byte == b'\n') {
+        *byte = b' ';
+    }
+    unsafe { (arena().fail)(error.text.as_ptr(), size as u64) }
+}
+
+/// Later compilers do the same by themselves.
+#[cfg(before_1_68)]
+#[alloc_error_handler]
+fn fail_to_allocate(layout: Layout) -> ! {
+    panic!("memory allocation of {} bytes failed", layout.size())
+}
+
+// `core` and `alloc` were compiled for unwinding, so they refer to these. Nothing unwinds.
+
+#[no_mangle]
+extern "C" fn rust_eh_personality() -> ! {
+    unreachable!()
+}
+
+#[export_name = "_Unwind_Resume"]
+extern "C" fn unwind_resume() -> ! {
+    unreachable!()
+}
