@@ -6,6 +6,8 @@
 
 #define RECORD_MAGIC 0x524d4652u /* "RFMR" */
 #define RECORD_FORMAT 4u         /* 3 has no edits of the kinds FLUSHED and SCRUB */
+#define ENGINE_FORMAT                                                                              \
+    5u /* only of records with an INSTANCE, so that earlier releases read the others */
 #define FLAG_SNAPSHOT 1u
 
 /* Edits of all kinds share the fields of one layout. */
@@ -38,6 +40,16 @@ static void put_edit(struct rf_buf *buf, const struct rf_edit *edit)
     rf_put_u64(buf, edit->loss);
 }
 
+static uint16_t format_of(const struct rf_edit *edits, uint32_t n_edits)
+{
+    for (uint32_t i = 0; i < n_edits; i++) {
+        if (edits[i].kind == RF_EDIT_INSTANCE) {
+            return ENGINE_FORMAT;
+        }
+    }
+    return RECORD_FORMAT;
+}
+
 void rf_manifest_record_encode(struct rf_buf *buf, const struct rf_manifest_record *record,
                                const struct rf_edit *edits, uint32_t n_edits)
 {
@@ -48,7 +60,7 @@ void rf_manifest_record_encode(struct rf_buf *buf, const struct rf_manifest_reco
     rf_put_u32(buf, 0);
     rf_put_u32(buf, size);
     rf_put_u32(buf, n_edits);
-    rf_put_u16(buf, RECORD_FORMAT);
+    rf_put_u16(buf, format_of(edits, n_edits));
     rf_put_u16(buf, record->snapshot ? FLAG_SNAPSHOT : 0);
     rf_put_u32(buf, record->partition);
     rf_put_u64(buf, record->generation);
@@ -85,7 +97,7 @@ struct rf_result rf_manifest_record_decode(struct rf_slice           *bytes,
         return rf_result(RF_CORRUPT);
     }
     uint16_t format = (uint16_t)rf_load_le(at + 16, 2);
-    if (format > RECORD_FORMAT || format < RF_MANIFEST_FORMAT_EARLY) {
+    if (format > ENGINE_FORMAT || format < RF_MANIFEST_FORMAT_EARLY) {
         return rf_result(RF_WRONG_VERSION);
     }
     *ret_record = (struct rf_manifest_record){
@@ -109,8 +121,10 @@ struct rf_result rf_manifest_edit(const struct rf_manifest_record *record, uint3
     rf_assert(index < record->n_edits);
     const uint8_t *at = record->edits.data + (size_t)index * RF_MANIFEST_EDIT_SIZE;
     uint64_t       kind = rf_load_le(at, 4);
-    if (kind < RF_EDIT_ADD ||
-        kind > (record->format < RECORD_FORMAT ? RF_EDIT_WHOLE : RF_EDIT_SCRUB)) {
+    uint64_t       last = record->format < RECORD_FORMAT   ? RF_EDIT_WHOLE
+                          : record->format < ENGINE_FORMAT ? RF_EDIT_SCRUB
+                                                           : RF_EDIT_INSTANCE;
+    if (kind < RF_EDIT_ADD || kind > last) {
         return rf_result(RF_CORRUPT);
     }
     if (kind == RF_EDIT_SCRUB) {

@@ -19,7 +19,12 @@ enum rf_edit_kind {
     RF_EDIT_WHOLE = 4,   /* the loss is over: other nodes have given these rows */
     RF_EDIT_FLUSHED = 5, /* the table's records before a position of the log are in files */
     RF_EDIT_SCRUB = 6,   /* how far the scrub has come */
+    /* The table has rows in the instance `file` of a storage engine; 0: in none. `level` is the instance's longest key, `size`
+     * its last batch, and `max_hlc` its bound. */
+    RF_EDIT_INSTANCE = 7,
 };
+
+#define RF_LOSS_OF_VOLATILE 1u /* `level` of a loss: the rows were in a volatile engine */
 
 struct rf_scrub_place {
     uint64_t began_ms;    /* of the last pass; 0: there was none */

@@ -22,6 +22,7 @@ void rf_manifest_fini(struct rf_manifest *manifest)
     rf_mem_free(manifest->files);
     rf_mem_free(manifest->losses);
     rf_mem_free(manifest->flushed);
+    rf_mem_free(manifest->instances);
     *manifest = (struct rf_manifest){0};
 }
 
@@ -56,18 +57,24 @@ bool rf_manifest_holds(const struct rf_manifest *manifest, uint64_t file)
     return find_file(manifest, file) < manifest->n_files;
 }
 
-static uint32_t find_flushed(const struct rf_manifest *manifest, uint64_t table)
+static uint32_t find_table(const struct rf_edit *list, uint32_t n, uint64_t table)
 {
     uint32_t at = 0;
-    while (at < manifest->n_flushed && manifest->flushed[at].table != table) {
+    while (at < n && list[at].table != table) {
         at++;
     }
     return at;
 }
 
+uint64_t rf_manifest_instance(const struct rf_manifest *manifest, uint64_t table)
+{
+    uint32_t at = find_table(manifest->instances, manifest->n_instances, table);
+    return at < manifest->n_instances ? manifest->instances[at].file : 0;
+}
+
 struct rf_log_point rf_manifest_flushed(const struct rf_manifest *manifest, uint64_t table)
 {
-    uint32_t at = find_flushed(manifest, table);
+    uint32_t at = find_table(manifest->flushed, manifest->n_flushed, table);
     return at < manifest->n_flushed ? manifest->flushed[at].flushed : (struct rf_log_point){0};
 }
 
@@ -93,6 +100,7 @@ static struct rf_result reserve(struct rf_manifest *manifest, uint32_t more)
 {
     RF_TRY(grow_list(&manifest->losses, &manifest->cap_losses, manifest->n_losses + more));
     RF_TRY(grow_list(&manifest->flushed, &manifest->cap_flushed, manifest->n_flushed + more));
+    RF_TRY(grow_list(&manifest->instances, &manifest->cap_instances, manifest->n_instances + more));
     return grow_list(&manifest->files, &manifest->cap_files, manifest->n_files + more);
 }
 
@@ -117,15 +125,15 @@ static void take_loss(struct rf_manifest *manifest, const struct rf_edit *edit)
     }
 }
 
-/* An edit without a position removes the table's entry. */
-static void take_flushed(struct rf_manifest *manifest, const struct rf_edit *edit)
+/* Replaces the table's entry in a list that has at most one for each table. @param stays false: only removes it */
+static void take_of_table(struct rf_edit *list, uint32_t *n, const struct rf_edit *edit, bool stays)
 {
-    uint32_t at = find_flushed(manifest, edit->table);
-    if (at < manifest->n_flushed) {
-        manifest->flushed[at] = manifest->flushed[--manifest->n_flushed];
+    uint32_t at = find_table(list, *n, edit->table);
+    if (at < *n) {
+        list[at] = list[--*n];
     }
-    if (edit->flushed.seq != 0) {
-        manifest->flushed[manifest->n_flushed++] = *edit;
+    if (stays) {
+        list[(*n)++] = *edit;
     }
 }
 
@@ -137,7 +145,9 @@ static void take_edit(struct rf_manifest *manifest, const struct rf_edit *edit)
     if (edit->kind == RF_EDIT_LOSS || edit->kind == RF_EDIT_WHOLE) {
         take_loss(manifest, edit);
     } else if (edit->kind == RF_EDIT_FLUSHED) {
-        take_flushed(manifest, edit);
+        take_of_table(manifest->flushed, &manifest->n_flushed, edit, edit->flushed.seq != 0);
+    } else if (edit->kind == RF_EDIT_INSTANCE) {
+        take_of_table(manifest->instances, &manifest->n_instances, edit, edit->file != 0);
     } else if (edit->kind == RF_EDIT_SCRUB) {
         manifest->scrub = edit->scrub;
     } else if (edit->kind == RF_EDIT_ADD && at == manifest->n_files) {
@@ -268,7 +278,8 @@ static struct rf_result write_snapshot(struct rf_fs fs, struct rf_manifest *mani
                                        const struct rf_edit *edits, uint32_t n_edits,
                                        struct rf_buf *buf)
 {
-    uint32_t n = manifest->n_files + manifest->n_losses + manifest->n_flushed + 1 + n_edits;
+    uint32_t n = manifest->n_files + manifest->n_losses + manifest->n_flushed +
+                 manifest->n_instances + 1 + n_edits;
     rf_assert(n <= RF_MANIFEST_EDITS_MAX);
     rf_assert(manifest->next_file >> 48 == manifest->partition);
     struct rf_edit *all = RF_NEW_ARRAY(struct rf_edit, n + 1);
@@ -284,6 +295,9 @@ static struct rf_result write_snapshot(struct rf_fs fs, struct rf_manifest *mani
     }
     for (uint32_t i = 0; i < manifest->n_flushed; i++) {
         all[n++] = manifest->flushed[i];
+    }
+    for (uint32_t i = 0; i < manifest->n_instances; i++) {
+        all[n++] = manifest->instances[i];
     }
     if (manifest->scrub.began_ms != 0) {
         all[n++] = (struct rf_edit){.kind = RF_EDIT_SCRUB, .scrub = manifest->scrub};

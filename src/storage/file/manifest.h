@@ -22,6 +22,8 @@ struct rf_manifest {
     uint32_t n_losses, cap_losses;
     struct rf_edit       *flushed; /* kind FLUSHED: at most one for each table */
     uint32_t              n_flushed, cap_flushed;
+    struct rf_edit       *instances; /* kind INSTANCE: at most one for each table */
+    uint32_t              n_instances, cap_instances;
     struct rf_scrub_place scrub;
     uint64_t next_file; /* next free number; unique in the node: partition in the top bits */
     uint64_t generation;
@@ -59,6 +61,8 @@ void rf_manifest_sst_path(const struct rf_manifest *manifest, uint64_t file,
 struct rf_edit rf_edit_of(const struct rf_sst_info *info);
 /* The table's records before this position of the log are in files. */
 struct rf_log_point rf_manifest_flushed(const struct rf_manifest *manifest, uint64_t table);
+/* The number of the table's instance of a storage engine; 0: it has none. */
+uint64_t rf_manifest_instance(const struct rf_manifest *manifest, uint64_t table);
 /* Does the manifest name the file? */
 bool rf_manifest_holds(const struct rf_manifest *manifest, uint64_t file);
 
