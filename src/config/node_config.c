@@ -144,7 +144,7 @@ const struct rf_setting rf_node_settings[] = {
     {"plugins.dir", RF_SET_PATH, AT(plugins.dir), 1, RF_PATH_MAX, "/usr/lib/ringfort/plugins", NULL,
      START, "directory of plugin files"},
     {"plugins.allow_io", RF_SET_BOOL, AT(plugins.allow_io), 0, 0, "false", NULL, START,
-     "tables may have hooks: plugins that use files and sockets, in processes of their own"},
+     "tables may have hooks, and storage engines other than the shipped ones: plugins that use files and sockets"},
     {"tables_dir", RF_SET_PATH, AT(tables_dir), 1, RF_PATH_MAX, "tables.d", NULL, START,
      "directory of table files"},
 };

@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "config/environment.h"
+#include "config/storage_config.h"
 #include "config/tree_text.h"
 
 #define AT(field) (uint32_t) offsetof(struct rf_table_config, field)
@@ -45,6 +46,10 @@ const struct rf_setting rf_table_settings[] = {
     {"compaction.plugin", RF_SET_NAME, AT(compaction.plugin), 1, 63, "compaction-stl", NULL, START,
      "decides which files are merged"},
     {"compaction.options", RF_SET_SUBTREE, AT(compaction.options), 0, 0, "", NULL, START,
+     "options of the plugin"},
+    {"storage.plugin", RF_SET_NAME, AT(storage.plugin), 1, 63, "storage-lsm", NULL, START,
+     "the engine that keeps the rows: storage-lsm, storage-lmdb, storage-memory, or another plugin"},
+    {"storage.options", RF_SET_SUBTREE, AT(storage.options), 0, 0, "", NULL, START,
      "options of the plugin"},
     {"durability", RF_SET_CHOICE, AT(durability), 0, 0, "node", "node|group|interval|none", LIVE,
      "node: the value of storage.durability. group: acknowledged writes are on disk (fdatasync). interval (10ms) or {interval: TIME}: a power cut loses at most the writes of that time. none: the system decides when to write"},
@@ -128,6 +133,7 @@ static struct rf_result take_document(struct rf_document     *ret_document,
                           &config, problems)
         .rc;
     rf_hooks_config_take(&config, ret_document, problems);
+    rf_storage_config_check(&config, ret_document, problems);
     rf_restoring_take(config.restoring_tree, ret_document, &config.restoring, problems);
     if (ret_document->whole && ret_document->root.kind == RF_TREE_MAP) {
         fit_quorums(&config, ret_document, problems);
@@ -168,7 +174,8 @@ uint64_t rf_table_options_digest(const struct rf_table_config *config)
 {
     return rf_tree_digest(config->placement.options, 1) ^
            rf_tree_digest(config->conflict.options, 2) ^
-           rf_tree_digest(config->compaction.options, 3) ^ rf_tree_digest(config->hooks, 4);
+           rf_tree_digest(config->compaction.options, 3) ^ rf_tree_digest(config->hooks, 4) ^
+           rf_tree_digest(config->storage.options, 0);
 }
 
 /* ---- A directory of them ------------------------------------------------------------------ */
@@ -202,7 +209,7 @@ static void resolve_variables(struct rf_document *document, struct rf_problems *
 
 /* Names of the tables that were found so far. */
 struct found {
-    uint32_t n, n_hooks;
+    uint32_t n, n_hooks, n_engines;
     char     names[RF_TABLES_MAX][64];
 };
 
@@ -260,7 +267,10 @@ static void take_table(void *user, struct rf_document *document, uint32_t before
     }
     if (rf_ok(take_document(document, &table, problems, before)) &&
         is_new(&loading->found, &file, problems) &&
-        (loading->node == NULL || rf_hooks_config_allowed(loading->node, &file, problems))) {
+        (loading->node == NULL ||
+         (rf_hooks_config_allowed(loading->node, &file, problems) &&
+          rf_storage_config_allowed(loading->node, &file, loading->found.n_engines, problems)))) {
+        loading->found.n_engines += !rf_storage_is_built_in(&table);
         loading->take(loading->user, &file);
     }
 }

@@ -28,7 +28,7 @@ struct rf_table_config {
     bool                    sloppy;
     bool                    weak;        /* allows read_quorum + write_quorum <= n */
     int64_t                 read_repair; /* 0 confirm, 1 background */
-    struct rf_policy_config placement, conflict, compaction;
+    struct rf_policy_config placement, conflict, compaction, storage;
     int64_t durability;  /* 0: storage.durability of the node, else 1 + enum rf_durability */
     int64_t interval_ms; /* from `durability: {interval: TIME}`; 0: `durability` has the mode */
     int64_t compression; /* 0 none, 1 lz4, 2 zstd: as enum rf_sst_codec */

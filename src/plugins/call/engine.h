@@ -1,10 +1,70 @@
-/* Calls into storage engines. The guard cannot contain code that has locks, heap and threads, so they run unguarded. */
+/* Calls into storage engines. The guard cannot contain code that has locks, heap and threads, so they run unguarded; a crash
+ * is only blamed on them (blame.h). Thread: any, under the rules of storage_plugin.h. Blocks: as long as the engine likes. */
 #ifndef RF_PLUGINS_CALL_ENGINE_H
 #define RF_PLUGINS_CALL_ENGINE_H
 
+#include "base/slice.h"
 #include "plugins/call/guard.h"
 
+enum rf_engine_call { RF_ENGINE_GET, RF_ENGINE_SCAN, RF_ENGINE_WRITE, RF_ENGINE_CALLS };
+
+/* One engine in one table, shared by reference count. Only the counters and `use->off` change. */
+struct rf_backend {
+    _Atomic uint32_t      refs;
+    char                  plugin[64], table[64];
+    struct rf_plugin_use *use;      /* one reference; NULL: this node cannot load the plugin */
+    char                  why[400]; /* it cannot */
+    _Atomic uint64_t      calls[RF_ENGINE_CALLS], call_ns[RF_ENGINE_CALLS];
+    _Atomic uint64_t      failures;      /* calls that ended with an error */
+    _Atomic uint64_t      written_bytes; /* of keys and values */
+    struct rf_slice       options;       /* as YAML */
+};
+
+/* What has gone wrong with an engine. */
+struct rf_trouble {
+    /* RF_OK: nothing. RF_IO_ERROR: it has failed. RF_CORRUPT: entries are lost. RF_DISK_RESERVE: it has no space. */
+    enum rf_rc rc;
+    char       why[240];
+};
+
+/* Copies the texts, and takes over the reference to `use`, which may be NULL. NULL without memory. */
+struct rf_backend *rf_backend_new(const char *plugin, const char *table, struct rf_slice options,
+                                  struct rf_plugin_use *use);
+/* Both allow NULL. */
+struct rf_backend *rf_backend_take(struct rf_backend *backend);
+void               rf_backend_drop(struct rf_backend *backend);
+/* Is the plugin loaded, and not switched off? */
+bool rf_backend_is_usable(const struct rf_backend *backend);
+/* Do both have the same loaded plugin and the same values of its options? */
+bool rf_backend_equal(const struct rf_backend *a, const struct rf_backend *b);
+/* Of a plugin that is loaded. */
+static inline const struct rf_storage_ops *rf_backend_ops(const struct rf_backend *backend)
+{
+    return backend->use->ops;
+}
+
+/* Notes the trouble, and returns its code. */
+struct rf_result rf_trouble_set(struct rf_trouble *trouble, enum rf_rc rc, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+
+/* ---- The functions of storage_plugin.h. They return RF_OK, or the code of the trouble. */
+
 /* Asks the engine, which has `check`, whether its options fit together. Returns its answer. */
-int32_t rf_engine_call_check(struct rf_plugin_use *use, struct rf_error *error);
+int32_t                     rf_engine_call_check(struct rf_plugin_use *use, struct rf_error *error);
+RF_CHECKED struct rf_result rf_backend_open(struct rf_backend *backend, const char *dir,
+                                            uint32_t n_partitions, void **ret_handle,
+                                            struct rf_trouble *trouble);
+void                        rf_backend_close(struct rf_backend *backend, void *handle);
+RF_CHECKED struct rf_result rf_backend_write(struct rf_backend *backend, void *handle,
+                                             const struct rf_entry *entries, uint32_t n,
+                                             struct rf_trouble *trouble);
+RF_CHECKED struct rf_result rf_backend_scan(struct rf_backend *backend, void *handle,
+                                            struct rf_slice first, struct rf_slice last,
+                                            struct rf_sink *sink, struct rf_trouble *trouble);
+/* @param at_once the engine has RF_GETS_AT_ONCE, and must not wait: RF_PENDING, without trouble, if it would. */
+RF_CHECKED struct rf_result rf_backend_get(struct rf_backend *backend, void *handle,
+                                           struct rf_slice key, bool at_once, struct rf_sink *sink,
+                                           struct rf_trouble *trouble);
+struct rf_storage_stats     rf_backend_stats(struct rf_backend *backend, void *handle);
 
 #endif

@@ -20,6 +20,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "plugins/call/arena.h"
+#include "plugins/call/blame.h"
 #include "plugins/call/quarantine.h"
 #include "plugins/call/switch.h"
 
@@ -62,8 +63,10 @@ static const struct {
     const char *name;
     uint32_t    budget_ms; /* processor time; a call is ended at one of the next two looks */
 } operations[RF_OPERATIONS] = {
-    [RF_OP_CHECK] = {"check", 20}, [RF_OP_MERGE] = {"merge", 20}, [RF_OP_CHANGE] = {"change", 20},
-    [RF_OP_SHOW] = {"show", 20},   [RF_OP_PICK] = {"pick", 20},   [RF_OP_PLACE] = {"place", 1000},
+    [RF_OP_CHECK] = {"check", 20},    [RF_OP_MERGE] = {"merge", 20},
+    [RF_OP_CHANGE] = {"change", 20},  [RF_OP_SHOW] = {"show", 20},
+    [RF_OP_PICK] = {"pick", 20},      [RF_OP_PLACE] = {"place", 1000},
+    [RF_OP_STORAGE] = {"storage", 0},
 };
 
 /* What a thread needs for calls into plugins. Made by its first call, freed when it ends. */
@@ -206,6 +209,9 @@ void rf_switch_signal(int number, siginfo_t *info, void *context)
         raise(late ? SIGABRT : number);
         return;
     }
+    if (!late && (info->si_code > 0 || info->si_pid == getpid())) { /* else a process has sent it */
+        rf_blame_crash(describe(number));
+    }
     pass_on(late ? SIGABRT : number, info, context);
 }
 
@@ -216,6 +222,8 @@ static void blame_reported(void)
     const struct guard_thread *thread = my_thread();
     if (thread != NULL && thread->base.inside != 0) {
         rf_quarantine_blame_death(thread->use, thread->operation, "a sanitizer's report");
+    } else {
+        rf_blame_crash("a sanitizer's report");
     }
 }
 #endif
@@ -320,6 +328,11 @@ static void prepare_process(void)
     }
     rf_assert(pthread_key_create(&at_exit, free_thread) == 0);
     take_signals();
+}
+
+void rf_guard_watch_crashes(void)
+{
+    (void)pthread_once(&once, prepare_process);
 }
 
 static bool make_timer(struct guard_thread *thread)

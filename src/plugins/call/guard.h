@@ -17,6 +17,7 @@ enum rf_operation {
     RF_OP_SHOW,
     RF_OP_PICK,
     RF_OP_PLACE,
+    RF_OP_STORAGE, /* any function of a storage engine, which the guard never calls */
     RF_OPERATIONS
 };
 
@@ -78,6 +79,8 @@ enum rf_call rf_guard_call(struct rf_plugin_use *use, enum rf_operation operatio
 void *rf_guard_memory(size_t size);
 /* Call it in a child after fork(): timers are not inherited, and without one a loop would have no end. */
 void rf_guard_forked(void);
+/* Installs the signal handlers, which the first call of a policy does too. They also blame storage engines (blame.h). */
+void rf_guard_watch_crashes(void);
 /* Counts and logs a failure that the caller has found: RF_FAILED, or an answer that breaks a rule. */
 void rf_guard_blame(struct rf_plugin_use *use, enum rf_operation operation, const char *why);
 

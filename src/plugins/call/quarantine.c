@@ -252,12 +252,42 @@ void rf_quarantine_count(struct rf_plugin_use *use, enum rf_operation operation,
     pthread_mutex_unlock(&lock);
 }
 
+void rf_quarantine_blame_deaths(const struct rf_plugin_use *const *uses, uint32_t n,
+                                enum rf_operation operation, const char *why)
+{
+    /* Not on the stack, which may be a small one for signals. Of two threads that crash, the second one waits for the end. */
+    static struct state       copy;
+    static atomic_flag        taken = ATOMIC_FLAG_INIT;
+    static _Thread_local bool is_mine;
+    while (!is_mine && atomic_flag_test_and_set(&taken)) {
+        pause();
+    }
+    if (!is_mine) { /* else a sanitizer reports the signal that is blamed already */
+        is_mine = true;
+        copy = state; /* a signal handler may not wait for the lock */
+        for (uint32_t i = 0; i < n; i++) {
+            switch_off(&copy, uses[i], operation, why);
+        }
+        (void)write_file(&copy);
+    }
+}
+
 void rf_quarantine_blame_death(const struct rf_plugin_use *use, enum rf_operation operation,
                                const char *why)
 {
-    struct state copy = state; /* a signal handler may not wait for the lock */
-    switch_off(&copy, use, operation, why);
-    (void)write_file(&copy);
+    rf_quarantine_blame_deaths(&use, 1, operation, why);
+}
+
+void rf_quarantine_switch_off(struct rf_plugin_use *use, enum rf_operation operation,
+                              const char *why)
+{
+    pthread_mutex_lock(&lock);
+    if (atomic_exchange(&use->off, 1) == 0) {
+        switch_off(&state, use, operation, why);
+        changed = true;
+        log_off(use, find_fault(&state, use));
+    }
+    pthread_mutex_unlock(&lock);
 }
 
 /* ---- Quarantine --------------------------------------------------------------------------- */

@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "config/fixed.h"
+#include "config/storage_config.h"
 #include "plugins/load/loader.h"
 
 /* The value of an option as one line. */
@@ -55,7 +56,8 @@ static void check_policy(const char *dir, enum rf_kind kind, const struct rf_pol
     static const char *const sections[] = {[RF_KIND_COMPACTION] = "compaction",
                                            [RF_KIND_CONFLICT] = "conflict",
                                            [RF_KIND_PLACEMENT] = "placement",
-                                           [RF_KIND_HOOK] = "hooks"};
+                                           [RF_KIND_HOOK] = "hooks",
+                                           [RF_KIND_STORAGE] = "storage"};
     char                     why[512];
     const struct rf_tree    *place = rf_tree_get(&file->document->root, sections[kind]);
     struct inspected        *found = RF_NEW(struct inspected);
@@ -89,6 +91,9 @@ void rf_plugins_check(const char *dir, const struct rf_table_file *file, struct 
     check_policy(dir, RF_KIND_PLACEMENT, &table->placement, file, NULL, problems);
     check_policy(dir, RF_KIND_CONFLICT, &table->conflict, file, fixed, problems);
     check_policy(dir, RF_KIND_COMPACTION, &table->compaction, file, NULL, problems);
+    if (!rf_storage_is_built_in(table)) {
+        check_policy(dir, RF_KIND_STORAGE, &table->storage, file, NULL, problems);
+    }
     for (uint32_t i = 0; i < table->n_hooks; i++) {
         check_hook(dir, &table->hook_list[i], file, problems);
     }

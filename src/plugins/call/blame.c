@@ -1,0 +1,152 @@
+#include "plugins/call/blame.h"
+
+#include <fcntl.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/log.h"
+#include "plugins/call/quarantine.h"
+
+#define DEATHS_MAX 3u
+#define YOUNG_S 600
+#define OPEN_MAX 256u /* 64 tables may have engines, and one that changes its engine has several */
+
+static _Thread_local const struct rf_plugin_use *called;
+static _Thread_local bool                        is_own;
+
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static const struct rf_plugin_use
+    *_Atomic    open_uses[OPEN_MAX]; /* the handler reads it without the lock */
+static uint32_t n_instances[OPEN_MAX];
+
+static char           path[4200]; /* "": nothing is counted */
+static uint32_t       deaths;     /* of the runs before this one */
+static bool           has_opened; /* this run has opened an engine, at opened_s */
+static _Atomic time_t opened_s;   /* 0: the file does not count this run */
+
+static time_t now_s(void)
+{
+    struct timespec now = {0, 0};
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return now.tv_sec + 1;
+}
+
+/* ---- Deaths without a culprit ------------------------------------------------------------- */
+
+void rf_blame_open(const char *data_dir)
+{
+    char digit = '0';
+    if (path[0] != 0) {
+        return; /* the server starts again in its process */
+    }
+    snprintf(path, sizeof(path), "%.4096s/" RF_BLAME_FILE, data_dir);
+    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+    if (fd >= 0) {
+        bool valid = read(fd, &digit, 1) == 1 && digit >= '0' && digit <= '9';
+        deaths = valid ? (uint32_t)(digit - '0') : 0;
+        close(fd);
+    }
+}
+
+bool rf_blame_suspects_all(void)
+{
+    return deaths >= DEATHS_MAX && !has_opened; /* the server may start again in its process */
+}
+
+/* Counts this run as one that has died. It needs no sync, since a power cut is no fault of an engine. */
+static void count_this_run(void)
+{
+    const char text[2] = {(char)('1' + deaths % DEATHS_MAX), '\n'};
+    int        fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+    if (fd < 0 || write(fd, text, sizeof(text)) != (ssize_t)sizeof(text)) {
+        rf_log(RF_LOG_WARN, "plugins_state_not_written",
+               "text=\"%s cannot be written; a restart forgets that engines were open\"", path);
+    }
+    if (fd >= 0) {
+        close(fd);
+    }
+    has_opened = true;
+    atomic_store(&opened_s, now_s());
+}
+
+void rf_blame_tick(void)
+{
+    time_t since_s = atomic_load(&opened_s);
+    if (since_s != 0 && now_s() - since_s >= YOUNG_S) {
+        rf_blame_close();
+    }
+}
+
+void rf_blame_close(void)
+{
+    atomic_store(&opened_s, 0);
+    if (path[0] != 0) {
+        (void)unlink(path);
+    }
+}
+
+/* ---- Crashes ------------------------------------------------------------------------------ */
+
+void rf_blame_enter(const struct rf_plugin_use *use)
+{
+    called = use;
+}
+
+void rf_blame_leave(void)
+{
+    called = NULL;
+}
+
+void rf_blame_own_thread(void)
+{
+    is_own = true;
+}
+
+static uint32_t find_open(const struct rf_plugin_use *use)
+{
+    uint32_t at = 0;
+    while (at < OPEN_MAX && atomic_load(&open_uses[at]) != use) {
+        at++;
+    }
+    return at;
+}
+
+void rf_blame_note_open(const struct rf_plugin_use *use)
+{
+    pthread_mutex_lock(&lock);
+    uint32_t at = find_open(use);
+    at = at < OPEN_MAX ? at : find_open(NULL);
+    if (at < OPEN_MAX) {
+        atomic_store(&open_uses[at], use);
+        n_instances[at]++;
+    }
+    if (!has_opened && path[0] != 0) {
+        count_this_run();
+    }
+    pthread_mutex_unlock(&lock);
+}
+
+void rf_blame_note_closed(const struct rf_plugin_use *use)
+{
+    pthread_mutex_lock(&lock);
+    uint32_t at = find_open(use);
+    if (at < OPEN_MAX && --n_instances[at] == 0) {
+        atomic_store(&open_uses[at], NULL);
+    }
+    pthread_mutex_unlock(&lock);
+}
+
+void rf_blame_crash(const char *why)
+{
+    const struct rf_plugin_use *blamed[OPEN_MAX] = {called};
+    uint32_t                    n = called != NULL;
+    for (uint32_t i = 0; i < OPEN_MAX && called == NULL && !is_own; i++) {
+        blamed[n] = atomic_load(&open_uses[i]);
+        n += blamed[n] != NULL;
+    }
+    if (n != 0) {
+        rf_quarantine_blame_deaths(blamed, n, RF_OP_STORAGE, why);
+    }
+}
