@@ -56,7 +56,7 @@ struct rf_result rf_trace_decode(struct rf_slice bytes, struct rf_trace *ret_tra
     trace.sequence = rf_get_u64(&reader);
     trace.equal_until_ms = rf_get_u64(&reader);
     if (reader.bad || reader.rest.size != 0 || flags > QUEUED || reserved != 0 ||
-        trace.from > RF_TRACE_FILE || trace.cache > RF_TRACE_CACHE_HIT ||
+        trace.from > RF_TRACE_ENGINE || trace.cache > RF_TRACE_CACHE_HIT ||
         trace.log > RF_TRACE_LOG_SYNC) {
         return rf_result(RF_CORRUPT);
     }

@@ -16,12 +16,14 @@
 #define RF_FEATURE_KEYED_BUNDLES 8u
 /* Definitions of tables may have `compression: zstd`. */
 #define RF_FEATURE_ZSTD 16u
+/* Definitions of tables may have `storage`, and traces may name an engine. */
+#define RF_FEATURE_ENGINES 32u
 
 /* A release as one number; later ones have higher ones. */
 #define RF_RELEASE(major, minor, patch) ((uint32_t)((major) << 16 | (minor) << 8 | (patch)))
 
 #define RF_FEATURES                                                                                \
     (RF_FEATURE_FULL_MAP | RF_FEATURE_ACCEPTED_LOSS | RF_FEATURE_BACKUP |                          \
-     RF_FEATURE_KEYED_BUNDLES | RF_FEATURE_ZSTD) /* of this release */
+     RF_FEATURE_KEYED_BUNDLES | RF_FEATURE_ZSTD | RF_FEATURE_ENGINES) /* of this release */
 
 #endif

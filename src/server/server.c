@@ -16,10 +16,12 @@
 #include "io/fs_posix.h"
 #include "io/parallel.h"
 #include "io/processors.h"
+#include "plugins/call/blame.h"
 #include "plugins/call/quarantine.h"
 #include "server/api/api.h"
 #include "server/host/control_host.h"
 #include "server/host/reload.h"
+#include "server/catalog/engines.h"
 #include "server/catalog/rights.h"
 #include "server/catalog/tables.h"
 #include "server/host/shard_host.h"
@@ -49,9 +51,11 @@ static bool load_config(struct rf_server *server, const char *path, bool *ret_un
     server->hash_secret = rf_hash_secret_load(config, &problems);
     if (config->node.data_dir[0] != 0) {
         rf_quarantine_open(config->node.data_dir);
+        rf_blame_open(config->node.data_dir);
     }
-    if (!rf_catalog_init(&server->catalog, config, server->hash_secret) ||
-        rf_tables_load(&server->catalog, &problems).rc == RF_NO_MEMORY) {
+    bool has_catalog = rf_catalog_init(&server->catalog, config, server->hash_secret);
+    server->catalog.suspects_engines = rf_blame_suspects_all();
+    if (!has_catalog || rf_tables_load(&server->catalog, &problems).rc == RF_NO_MEMORY) {
         rf_problem(&problems, "out of memory");
     }
     rf_server_watch_begin(server);
@@ -166,7 +170,14 @@ static struct rf_result add_tables(struct rf_server *server)
     for (uint32_t at = 0; (table = rf_table_slots_next(&server->catalog.tables, &at)) != NULL;) {
         RF_TRY(rf_engine_add_table(server->engine, &table->policy));
     }
-    return drop_tables(server);
+    RF_TRY(drop_tables(server));
+    rf_engine_load_former(server->engine, rf_engines_load_former, &server->catalog);
+    if (server->catalog.suspects_engines) { /* the quarantine remembers it from here on */
+        server->catalog.suspects_engines = false;
+        rf_quarantine_save();
+        rf_blame_close();
+    }
+    return rf_result(RF_OK);
 }
 
 /* Connections may take three quarters of the process's descriptors. Logs, manifests and peers need some of the rest. */
@@ -301,6 +312,7 @@ static void end_early(int number)
 {
     (void)number;
     rf_quarantine_close();
+    rf_blame_close();
     _exit(0); /* nothing is served yet, and what is on disk survives any end */
 }
 
@@ -318,6 +330,23 @@ static void take_signals(void)
     signal(SIGXFSZ, SIG_IGN); /* a write beyond a limit of files is an answer, not the end */
 }
 
+/* The thread of an engine that hangs may wake up at any time and use the store, so nothing can be freed. All is on the disk. */
+static void end_if_engines_hang(struct rf_server *server)
+{
+    uint32_t n_calls = 0;
+    for (uint32_t s = 0; s < server->n_shards; s++) {
+        n_calls += server->shard_hosts[s].background.engines.n_out;
+    }
+    if (n_calls != 0) {
+        rf_hooks_stop(server->catalog.hooks);
+        rf_log(RF_LOG_WARN, "stopped",
+               "text=\"bye; %u calls of storage engines have not returned\"", n_calls);
+        rf_quarantine_close();
+        rf_blame_close();
+        _exit(server->end == RF_END_STOPPED ? 0 : 1);
+    }
+}
+
 static void stop(struct rf_server *server)
 {
     for (uint32_t s = 0; s < server->n_shards; s++) {
@@ -326,6 +355,7 @@ static void stop(struct rf_server *server)
     for (uint32_t i = 0; i < server->n_log_threads; i++) {
         rf_log_thread_stop(&server->log_threads[i]);
     }
+    end_if_engines_hang(server);
     server->ended = true;
     for (uint32_t s = 0; s < server->n_shards; s++) {
         rf_shard_host_fini(&server->shard_hosts[s]);
@@ -427,6 +457,7 @@ int rf_server_run(const char *config_path)
                                  .began_wall_ms = rf_clock_now().wall_ms};
     enum rf_end       end = RF_END_AGAIN;
     int               code = 0;
+    rf_blame_own_thread();
     if (!get_random(&process.number, sizeof(process.number))) {
         return 1;
     }
@@ -435,5 +466,6 @@ int rf_server_run(const char *config_path)
         code = run_once(config_path, &process, &end);
     }
     rf_quarantine_close();
+    rf_blame_close();
     return code;
 }

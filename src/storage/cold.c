@@ -2,34 +2,7 @@
  * disk, and later operations on the same key wait for it, so that each key's operations keep their
  * order. The files that a look-up reads stay open until its end. */
 #include "base/mem.h"
-#include "storage/engine_private.h"
-
-/* One look-up. The row that memtables and cached files had is copied: memtables may be flushed
- * meanwhile. New rows of the key cannot come in, for its writes wait. */
-struct cold_lookup {
-    struct rf_lookup      lookup;
-    struct rf_row         before; /* the best row before the disk was asked */
-    struct rf_find_room   room;
-    struct rf_data_file **files;
-    struct rf_sst_lead   *leads; /* for each of them */
-    uint32_t              n_files;
-};
-
-struct rf_cold_read {
-    struct rf_cold_read
-        *next; /* the next one in the queue, or the next one that waits for the same key */
-    struct rf_cold_read
-        *same_bucket; /* the next key in the same bucket of keys that are being read */
-    struct rf_store_op op;
-    struct cold_lookup row;
-    struct cold_lookup record; /* of the operation's idempotency key. It belongs to one key, whose
-                                    operations wait, so that it does not change */
-    struct rf_scan    *scan;   /* NULL: an operation on a key */
-    uint64_t
-         losses_over; /* tables.losses.over at the start; if it changes, the look-up is repeated */
-    bool late;        /* nobody waits for it any more, so the disk was not asked */
-    struct rf_cold_read *waiters, **waiters_end;
-};
+#include "storage/cold_private.h"
 
 static bool is_same_key(const struct rf_store_op *a, const struct rf_store_op *b)
 {
@@ -82,7 +55,10 @@ static bool retain(struct rf_store_op *op)
 static struct rf_result new_read(struct rf_store *store, const struct rf_store_op *op,
                                  struct rf_cold_read **ret_read)
 {
-    if (store->cold.n == RF_COLD_MAX) {
+    struct rf_store_table *table = rf_tables_find(&store->tables, op->table);
+    bool                   has_engine = table->engine.n_instances != 0;
+    if (has_engine ? table->engine.n_waiting == RF_ENGINE_WAITS_MAX
+                   : store->cold.n - store->cold.n_of_engines == RF_COLD_MAX) {
         return rf_result(RF_LIMIT);
     }
     struct rf_cold_read *read = RF_NEW(struct rf_cold_read);
@@ -96,7 +72,9 @@ static struct rf_result new_read(struct rf_store *store, const struct rf_store_o
         return rf_result(RF_NO_MEMORY);
     }
     read->waiters_end = &read->waiters;
-    rf_assert(store->cold.n < RF_COLD_MAX);
+    read->limited_by = has_engine ? table : NULL;
+    table->engine.n_waiting += has_engine;
+    store->cold.n_of_engines += has_engine;
     store->cold.n++;
     *ret_read = read;
     return rf_result(RF_OK);
@@ -113,12 +91,17 @@ static void fini_lookup(struct cold_lookup *one)
     rf_mem_free(one->leads);
 }
 
-static void free_read(struct rf_store *store, struct rf_cold_read *read)
+void rf_cold_free(struct rf_store *store, struct rf_cold_read *read)
 {
     fini_lookup(&read->row);
     fini_lookup(&read->record);
     rf_scan_free(read->scan);
     rf_blob_drop(rf_store_op_blob(&read->op));
+    rf_instance_read_end(&read->engine.held);
+    if (read->limited_by != NULL) {
+        read->limited_by->engine.n_waiting--;
+        store->cold.n_of_engines--;
+    }
     rf_assert(store->cold.n != 0);
     store->cold.n--;
     rf_mem_free(read);
@@ -152,7 +135,10 @@ struct rf_result rf_cold_wait(struct rf_store *store, const struct rf_store_op *
 /* Takes a reference to all files of the part, also to those already searched: their faults are noted at the end. */
 static bool take_files(struct cold_lookup *one, const struct rf_part *part)
 {
-    rf_assert(one->lookup.from < part->n_files);
+    rf_assert(one->lookup.from <= part->n_files);
+    if (part->n_files == 0) {
+        return true;
+    }
     one->files = RF_NEW_ARRAY(struct rf_data_file *, part->n_files);
     for (uint32_t i = 0; i < part->n_files && one->files != NULL; i++) {
         part->files[i]->refs++;
@@ -165,6 +151,9 @@ static bool take_files(struct cold_lookup *one, const struct rf_part *part)
 static bool take_leads(struct cold_lookup *one, struct rf_sst_block *block)
 {
     const struct rf_search *search = &one->lookup.search;
+    if (one->lookup.from == one->n_files) {
+        return true;
+    }
     one->leads = RF_NEW_ARRAY(struct rf_sst_lead, one->n_files);
     for (uint32_t i = one->lookup.from; i < one->n_files && one->leads != NULL; i++) {
         one->leads[i] = rf_sst_lead(one->files[i]->sst, block, search->token, search->key_hash);
@@ -208,7 +197,7 @@ struct rf_result rf_cold_start(struct rf_store *store, const struct rf_store_op 
     if (!take_lookup(store, &read->row, row, op->table, rf_store_op_key(&read->op)) ||
         (record != NULL && !take_lookup(store, &read->record, record, RF_TABLE_IDEMPOTENCY,
                                         rf_slice(idem->hash, RF_IDEM_HASH)))) {
-        free_read(store, read);
+        rf_cold_free(store, read);
         return rf_result(RF_NO_MEMORY);
     }
     struct rf_cold_read **bucket = bucket_of(&store->cold, op->token);
@@ -216,6 +205,17 @@ struct rf_result rf_cold_start(struct rf_store *store, const struct rf_store_op 
               NULL); /* later operations on a key wait for the first one */
     read->same_bucket = *bucket;
     *bucket = read;
+    const struct rf_part *part =
+        rf_table_part(&store->tables, rf_tables_find(&store->tables, op->table), op->token);
+    if (row->found == RF_FIND_COLD && part->instance != NULL &&
+        rf_search_needs_instance(&row->search, part->instance,
+                                 part->instance->ledger.state.bound)) {
+        if (rf_part_engine_answers(part)) {
+            rf_cold_engine_enqueue(store, read, part->instance);
+            return rf_result(RF_PENDING);
+        }
+        rf_search_miss_instance(&read->row.lookup.search, part->instance->ledger.state.bound);
+    }
     enqueue(store, read);
     return rf_result(RF_PENDING);
 }
@@ -226,7 +226,12 @@ struct rf_result rf_cold_start_scan(struct rf_store *store, const struct rf_stor
     struct rf_cold_read *read = NULL;
     RF_TRY(new_read(store, op, &read));
     read->scan = scan;
-    enqueue(store, read);
+    if (rf_scan_needs_instance(scan)) {
+        const struct rf_store_table *table = rf_tables_find(&store->tables, op->table);
+        rf_cold_engine_enqueue(store, read, table->parts[op->partition].instance);
+    } else {
+        enqueue(store, read);
+    }
     return rf_result(RF_PENDING);
 }
 
@@ -254,6 +259,11 @@ static void ask_files(struct cold_lookup *one)
 
 void rf_cold_read_run(struct rf_cold_read *read, uint64_t now_us)
 {
+    bool of_engine = read->engine.held.instance != NULL;
+    if (read->scan != NULL && of_engine) {
+        rf_cold_engine_run(read);
+        return;
+    }
     if (read->scan != NULL) {
         rf_scan_run(read->scan);
         return;
@@ -265,6 +275,9 @@ void rf_cold_read_run(struct rf_cold_read *read, uint64_t now_us)
     }
     ask_files(&read->row);
     ask_files(&read->record);
+    if (of_engine) {
+        rf_cold_engine_run(read);
+    }
 }
 
 /* ---- Ending ------------------------------------------------------------------------------- */
@@ -289,7 +302,7 @@ static void run_waiters(struct rf_store *store, struct rf_cold_read *waiter)
         if (rf_ok(rf_store_start(store, &waiter->op, &done))) {
             rf_log_queue_complete(&store->log, &done);
         }
-        free_read(store, waiter);
+        rf_cold_free(store, waiter);
         waiter = next;
     }
 }
@@ -324,8 +337,28 @@ static struct rf_result finish(struct rf_store *store, struct rf_cold_read *read
     return rf_store_finish(store, &read->op, &read->row.lookup, &read->record.lookup, done);
 }
 
+void rf_cold_end_without(struct rf_store *store, struct rf_cold_read *read)
+{
+    struct rf_store_done done = rf_store_failed(&read->op);
+    struct rf_cold_read *waiters = read->waiters;
+    read->waiters = NULL;
+    if (read->scan != NULL) {
+        done.status = RF_STORE_CANNOT_SAY;
+        store->cannot_say++;
+    } else {
+        remove_key(store, read);
+    }
+    if (read->scan != NULL || rf_ok(rf_store_start(store, &read->op, &done))) {
+        rf_log_queue_complete(&store->log, &done);
+    }
+    run_waiters(store, waiters);
+}
+
 void rf_store_cold_end(struct rf_store *store, struct rf_cold_read *read)
 {
+    if (read->engine.held.instance != NULL && !rf_cold_engine_return(store, read)) {
+        return;
+    }
     struct rf_store_done done;
     struct rf_cold_read *waiters = read->waiters;
     rf_assert(read->next == NULL && (read->scan == NULL || waiters == NULL));
@@ -336,20 +369,21 @@ void rf_store_cold_end(struct rf_store *store, struct rf_cold_read *read)
         rf_sst_block_offer(&read->row.room.blocks[i], store->tables.block_cache);
         rf_sst_block_offer(&read->record.room.blocks[i], store->tables.block_cache);
     }
-    free_read(store, read);
+    rf_cold_free(store, read);
     run_waiters(store, waiters);
 }
 
 void rf_cold_fini(struct rf_store *store)
 {
     struct rf_cold_read *read = NULL;
+    *store->cold.end = store->cold.engine_first;
     while ((read = rf_store_cold_begin(store)) != NULL) {
         while (read->waiters != NULL) {
             struct rf_cold_read *waiter = read->waiters;
             read->waiters = waiter->next;
-            free_read(store, waiter);
+            rf_cold_free(store, waiter);
         }
-        free_read(store, read);
+        rf_cold_free(store, read);
     }
     rf_assert(store->cold.n == 0); /* none may be under way */
 }

@@ -195,6 +195,61 @@ struct rf_job *rf_store_job_begin(struct rf_store *store);
  * failed. Thread: owner. Blocks: no. */
 struct rf_result rf_store_job_end(struct rf_store *store, struct rf_job *job);
 
+/* ---- Storage engines ---------------------------------------------------------------------- */
+
+/* An engine may hang, so reads and jobs that call one come out of functions of their own, for threads that serve only its table.
+ * They hold no partition. Thread of all functions, unless stated otherwise: owner. Blocks: no. */
+
+/* Does a table of the store have an engine, or had it one? Else none of the following has work. */
+bool rf_store_has_engines(const struct rf_store *store);
+/* As rf_store_cold_begin. The read is run and ended like the others. @param ret_table whose engine it calls */
+struct rf_cold_read *rf_store_engine_read_begin(struct rf_store *store, uint64_t *ret_table);
+/* Is it a scan, which takes far longer than a look-up? Thread: any. */
+bool rf_cold_read_is_scan(const struct rf_cold_read *read);
+/* Call it about twice a second, after rf_store_set_time. It ends the operations whose reads have taken so long, as if the engine
+ * were closed; completions come out of `poll`. The table's engine counts as closed until those reads have been ended, too. */
+void rf_store_expire_reads(struct rf_store *store, uint64_t timeout_ms);
+/* As rf_store_job_begin and _end; a table has one such job at a time. The store deals with its failure.
+ * @param may_sweep the bandwidth for merges allows more */
+struct rf_job *rf_store_engine_job_begin(struct rf_store *store, bool may_sweep);
+void           rf_store_engine_job_end(struct rf_store *store, struct rf_job *job);
+/* The node stops. From now on memtables go to files, and so do the rows of volatile engines; then all instances are closed. That
+ * takes jobs of both kinds. */
+void rf_store_stop_engines(struct rf_store *store);
+/* Is that done, but for engines that hang? */
+bool rf_store_engines_stopped(const struct rf_store *store);
+/* Gives up the table's closed instances: their rows become losses, which other replicas refill. Returns their number. */
+uint32_t rf_store_discard_engine(struct rf_store *store, uint64_t table);
+/* Gives the instances whose table names another engine now their own one, so that their rows can move out. `load` gets a
+ * description without a plugin, and returns a backend that it keeps, or NULL. Call it before the stores are used, after the tables
+ * were added. */
+void rf_engine_load_former(struct rf_engine *engine,
+                           struct rf_backend *(*load)(void *context, uint64_t table,
+                                                      const struct rf_backend *described),
+                           void *context);
+
+/* A table's engine, over the parts of some stores. */
+struct rf_engine_status {
+    uint32_t parts;
+    uint32_t open, opening; /* parts whose instance is; the others have none, or it counts below */
+    uint32_t closed;        /* it has failed or hangs, or its plugin is missing or switched off */
+    uint32_t damaged;       /* it has lost entries, and is being replaced */
+    uint32_t full;          /* of the open ones */
+    uint32_t leaving;       /* of all of them: their rows are to move out */
+    uint32_t converting;    /* parts whose rows are not yet where the table's definition says */
+    bool     hangs;
+    uint64_t rows, dead_rows, bytes; /* of open instances; bytes as the engine got them */
+    uint64_t memory_bytes;           /* as the engine says */
+    uint64_t waiting_bytes;          /* of table files whose rows are to move into the engine */
+    char     former[64];             /* the plugin of the leaving instances */
+    char     why[400];               /* the first trouble; "": none */
+};
+/* Adds the parts of this store to `sum`, which begins as zeros. */
+void rf_store_add_engine_status(const struct rf_store *store, uint64_t table,
+                                struct rf_engine_status *sum);
+
+/* ---- Requests ----------------------------------------------------------------------------- */
+
 /* Asks for a flush of all memtables, or for a merge of all files of each table and partition. The
  * work comes out of job_begin. Thread: owner. */
 void rf_store_request_flush(struct rf_store *store);
@@ -262,10 +317,11 @@ struct rf_table_size {
     uint64_t files, file_bytes, file_rows;
     uint64_t file_tombstones; /* those of file_rows that are deleted, or markers of expired items */
     uint64_t memtable_bytes, memtable_rows;
+    uint64_t engine_bytes, engine_rows, engine_tombstones; /* in instances that are or were open */
 };
 /* Adds what the table has in this store to `sum`. Thread: owner. Blocks: no. */
 void rf_store_add_size(const struct rf_store *store, uint64_t table, struct rf_table_size *sum);
-/* Bytes of a table's rows in this store: files and memtables. Thread: owner. Blocks: no. */
+/* Bytes of a table's rows in this store: files, memtables and instances. Thread: owner. Blocks: no. */
 uint64_t rf_store_table_bytes(const struct rf_store *store, uint64_t table);
 
 #endif

@@ -16,12 +16,18 @@
 /* Operations that wait for the disk (cold.c). */
 #define RF_COLD_BUCKETS 256u
 #define RF_COLD_MAX 1024u /* operations at a time, per store */
+/* Those of a table with a storage engine count apart, so that an engine that hangs takes no room from other tables. All of its reads
+ * may wait, so it gets more. */
+#define RF_ENGINE_WAITS_MAX 8192u
 
 struct rf_cold_queue {
     struct rf_cold_read *buckets[RF_COLD_BUCKETS]; /* by token: the keys that are being read */
     struct rf_cold_read *first, **end;             /* not begun */
     uint32_t             n;                        /* operations, with those that wait for a key */
-    uint64_t             reads, waits;             /* since the start */
+    uint32_t             n_of_engines;             /* those of them whose tables have an engine */
+    struct rf_cold_read *engine_first, **engine_end; /* not begun, and they call an engine */
+    struct rf_cold_read *engine_begun;
+    uint64_t             reads, waits; /* since the start */
 };
 
 /* What a partition promised to coordinators of writes with an idempotency key (keyed.c): hybrid clock values. */
@@ -112,7 +118,25 @@ void                        rf_partitions_close(struct rf_engine *engine);
 /* Acknowledged rows of the partition may be missing, in any table that has copies elsewhere: records that. Blocks. */
 RF_CHECKED struct rf_result rf_partition_lose(struct rf_engine *engine, uint32_t partition);
 
+/* ---- instances.c: instances of storage engines at the start */
+/* The directories of instances that lie in a partition's directory. */
+struct rf_seen_instances {
+    const uint64_t *numbers;
+    uint32_t        n;
+};
+/* A part of the manifest is lost. Appends the edits that name what it may have named: the instances from `adopt_from` on, and
+ * bounds that are not known. `edits` has room for one for each directory and each instance of the manifest. Blocks. */
+RF_CHECKED struct rf_result rf_instances_mend(struct rf_engine *engine, uint32_t partition,
+                                              struct rf_seen_instances seen, uint64_t adopt_from,
+                                              struct rf_edit *edits, uint32_t *n_edits);
+/* Puts the instances that the manifest names into their parts, closed, and has the other directories deleted. Blocks. */
+RF_CHECKED struct rf_result rf_instances_load(struct rf_engine *engine, uint32_t partition,
+                                              struct rf_seen_instances seen);
+
 /* ---- store.c */
+/* Is the row refused because the disk or the table's engine is full? */
+bool rf_store_is_full(const struct rf_store *store, const struct rf_store_op *op,
+                      const struct rf_row *row, enum rf_apply_mode mode);
 RF_CHECKED struct rf_result rf_store_init(struct rf_store *store, struct rf_engine *engine,
                                           uint32_t shard);
 void                        rf_store_fini(struct rf_store *store);

@@ -262,8 +262,7 @@ struct rf_result rf_store_accept(struct rf_store *store, const struct rf_store_o
         return rf_result(RF_OK);
     }
     done->status =
-        paxos->idem.whole &&
-                rf_space_refuses(store->disk.space, op->table, &paxos->row, RF_APPLY_MERGE)
+        paxos->idem.whole && rf_store_is_full(store, op, &paxos->row, RF_APPLY_MERGE)
             ? RF_STORE_FULL
             : put_record(store, &paxos->idem, &paxos->row, RF_APPLY_MERGE, &record->search, &seq);
     return done->status == RF_STORE_STORED

@@ -22,7 +22,8 @@ static void put_losses(const struct rf_losses *losses, struct rf_buf *found)
         struct rf_loss          loss = {.table = losses->table,
                                         .id = one->id,
                                         .span = {one->first_token, one->last_token},
-                                        .max_hlc = one->max_hlc};
+                                        .max_hlc = one->max_hlc,
+                                        .of_volatile = one->of_volatile};
         if (!one->whole && !one->closed) { /* a closed file may open again */
             rf_loss_encode(found, &loss);
         }

@@ -63,9 +63,10 @@ struct rf_result rf_partition_lose(struct rf_engine *engine, uint32_t partition)
 
 /* The SSTables that lie in a partition's directory. */
 struct seen_files {
-    uint64_t *numbers;
-    uint32_t  n, cap;
-    bool      failed;
+    struct rf_buf instances; /* u64 each: the directories of storage engines beside them */
+    uint64_t     *numbers;
+    uint32_t      n, cap;
+    bool          failed;
 };
 
 static void see_file(void *argument, const char *name)
@@ -73,6 +74,11 @@ static void see_file(void *argument, const char *name)
     struct seen_files *seen = argument;
     char              *end = NULL;
     uint64_t           number = strtoull(name, &end, 16);
+    if (rf_instance_parse_name(name, &number)) {
+        rf_buf_append(&seen->instances, &number, sizeof(number));
+        seen->failed = seen->failed || seen->instances.failed;
+        return;
+    }
     if (end == name || strcmp(end, ".sst") != 0) {
         return;
     }
@@ -88,6 +94,18 @@ static void see_file(void *argument, const char *name)
         seen->cap = cap;
     }
     seen->numbers[seen->n++] = number;
+}
+
+static struct rf_seen_instances instances_of(const struct seen_files *seen)
+{
+    return (struct rf_seen_instances){(const void *)seen->instances.data,
+                                      (uint32_t)(seen->instances.size / sizeof(uint64_t))};
+}
+
+static void forget_seen(struct seen_files *seen)
+{
+    rf_mem_free(seen->numbers);
+    rf_buf_fini(&seen->instances);
 }
 
 /* The losses that the manifest has recorded. */
@@ -106,7 +124,8 @@ static struct rf_result load_losses(struct rf_engine *engine, uint32_t partition
                                          .last_token = edit->last_token,
                                          .max_hlc = edit->max_hlc,
                                          .recorded = true,
-                                         .whole = edit->kind == RF_EDIT_WHOLE};
+                                         .whole = edit->kind == RF_EDIT_WHOLE,
+                                         .of_volatile = edit->level == RF_LOSS_OF_VOLATILE};
         if (table == NULL || !rf_losses_add(&table->parts[partition].losses, &damage)) {
             return rf_result(RF_NO_MEMORY);
         }
@@ -217,7 +236,9 @@ static struct rf_result mend_manifest(struct rf_engine *engine, uint32_t partiti
                                       const struct seen_files *seen, uint64_t adopt_from, bool lose)
 {
     rf_assert(lose || adopt_from >> 48 == partition);
-    struct rf_edit  *edits = new_edits(engine, partition, seen->n);
+    struct rf_edit  *edits = new_edits(engine, partition,
+                                       seen->n + instances_of(seen).n +
+                                           engine->partitions[partition].manifest.n_instances);
     uint32_t         n = 0;
     struct rf_result result = rf_result(edits == NULL ? RF_NO_MEMORY : RF_OK);
     for (uint32_t i = 0; rf_ok(result) && i < seen->n; i++) {
@@ -226,6 +247,9 @@ static struct rf_result mend_manifest(struct rf_engine *engine, uint32_t partiti
             !rf_manifest_holds(&engine->partitions[partition].manifest, number)) {
             result = adopt_file(engine, partition, number, edits, &n);
         }
+    }
+    if (rf_ok(result)) {
+        result = rf_instances_mend(engine, partition, instances_of(seen), adopt_from, edits, &n);
     }
     if (rf_ok(result)) {
         result = commit(engine, partition, edits, n, lose);
@@ -243,6 +267,16 @@ static struct rf_result list_files(struct rf_engine *engine, const char *dir,
     RF_TRY(fs.ops->sync_dir(fs.context, dir));
     RF_TRY(fs.ops->list(fs.context, dir, see_file, seen));
     return rf_result(seen->failed ? RF_NO_MEMORY : RF_OK);
+}
+
+/* The manifest gives none of these numbers again. */
+static void pass_numbers(struct rf_manifest *manifest, const uint64_t *numbers, uint32_t n)
+{
+    for (uint32_t i = 0; i < n; i++) {
+        if (numbers[i] >= manifest->next_file && numbers[i] >> 48 == manifest->partition) {
+            manifest->next_file = numbers[i] + 1;
+        }
+    }
 }
 
 /* Reads the manifest, repairs it if need be, and deletes the table files that it does not name. */
@@ -268,11 +302,8 @@ static struct rf_result load_manifest(struct rf_engine *engine, uint32_t partiti
     /* Unnamed files below the last good record's `next_file` were merged away. Adopting them could bring back rows
      * that the merge left out. */
     uint64_t adopt_from = lost ? 0 : manifest->next_file;
-    for (uint32_t i = 0; i < seen->n; i++) {
-        if (seen->numbers[i] >= manifest->next_file && seen->numbers[i] >> 48 == partition) {
-            manifest->next_file = seen->numbers[i] + 1;
-        }
-    }
+    pass_numbers(manifest, seen->numbers, seen->n);
+    pass_numbers(manifest, instances_of(seen).numbers, instances_of(seen).n);
     RF_TRY(load_losses(engine, partition));
     if (lost || state.bad_tail) {
         RF_TRY(mend_manifest(engine, partition, seen, adopt_from, lost || state.gap));
@@ -318,7 +349,10 @@ static struct rf_result open_partition(struct rf_engine *engine, uint32_t partit
     if (rf_ok(result)) {
         result = load_manifest(engine, partition, &seen);
     }
-    rf_mem_free(seen.numbers);
+    if (rf_ok(result)) {
+        result = rf_instances_load(engine, partition, instances_of(&seen));
+    }
+    forget_seen(&seen);
     engine->partitions[partition].scrub = manifest->scrub;
     for (uint32_t i = 0; rf_ok(result) && i < manifest->n_files; i++) {
         struct rf_edit edit = manifest->files[i];
@@ -355,9 +389,10 @@ struct rf_result rf_partitions_create(struct rf_engine *engine)
         struct seen_files seen = {0};
         struct rf_result  listed =
             fs.ops->list(fs.context, engine->partitions[p].manifest.dir, see_file, &seen);
-        rf_mem_free(seen.numbers);
+        bool is_used = seen.n != 0 || seen.instances.size != 0 || seen.failed;
+        forget_seen(&seen);
         RF_TRY(listed.rc == RF_NOT_FOUND ? rf_result(RF_OK) : listed);
-        RF_TRY(rf_result(seen.n != 0 || seen.failed ? RF_CONFLICT : RF_OK));
+        RF_TRY(rf_result(is_used ? RF_CONFLICT : RF_OK));
     }
     for (uint32_t p = 0; p < engine->home.identity.n_partitions; p++) {
         /* A copy, because recovery reads the file into the partition's own manifest. */

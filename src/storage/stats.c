@@ -57,6 +57,10 @@ static void add_tables(struct rf_store_stats *stats, const struct rf_tables *tab
         stats->memtable_rows += count_memtable_rows(part);
         stats->memtable_bytes += rf_part_memory(part);
         stats->damages += rf_losses_n_open(&part->losses);
+        if (part->instance != NULL &&
+            rf_sweep_cleans_up(part)) { /* an instance has no samples to estimate the share */
+            stats->former_bytes += part->instance->ledger.state.census.bytes;
+        }
         stats->files += part->n_files;
         for (uint32_t i = 0; i < part->n_files; i++) {
             uint64_t size = rf_sst_info(part->files[i]->sst)->file_size;
@@ -142,6 +146,12 @@ void rf_store_add_size(const struct rf_store *store, uint64_t table, struct rf_t
         const struct rf_part *part = &store->tables.list[t]->parts[p];
         sum->memtable_bytes += rf_part_memory(part);
         sum->memtable_rows += count_memtable_rows(part);
+        if (part->instance != NULL) {
+            const struct rf_census *census = &part->instance->ledger.state.census;
+            sum->engine_bytes += census->bytes;
+            sum->engine_rows += census->rows;
+            sum->engine_tombstones += census->dead;
+        }
         sum->files += part->n_files;
         for (uint32_t i = 0; i < part->n_files; i++) {
             const struct rf_sst_info *info = rf_sst_info(part->files[i]->sst);
@@ -156,5 +166,5 @@ uint64_t rf_store_table_bytes(const struct rf_store *store, uint64_t table)
 {
     struct rf_table_size size = {0};
     rf_store_add_size(store, table, &size);
-    return size.memtable_bytes + size.file_bytes;
+    return size.memtable_bytes + size.file_bytes + size.engine_bytes;
 }

@@ -19,6 +19,7 @@ struct rf_result rf_store_init(struct rf_store *store, struct rf_engine *engine,
                                .promised = engine->promised};
     rf_dots_init(&store->dots, engine->home.config.random, engine->home.identity.generation, shard);
     store->cold.end = &store->cold.first;
+    store->cold.engine_end = &store->cold.engine_first;
     rf_log_queue_init(&store->log, &store->place, &store->disk);
     rf_jobs_init(&store->jobs, &store->place, &store->tables, &store->log, &engine->old_log,
                  &store->disk, &engine->snapshots);
@@ -42,7 +43,8 @@ void rf_store_check(const struct rf_store *store)
     rf_log_queue_check(&store->log);
     rf_tables_check(&store->tables);
     rf_jobs_check(&store->jobs);
-    rf_assert(store->cold.n <= RF_COLD_MAX && (store->cold.n != 0 || store->cold.first == NULL));
+    rf_assert(store->cold.n - store->cold.n_of_engines <= RF_COLD_MAX &&
+              (store->cold.n != 0 || store->cold.first == NULL));
 }
 
 const struct rf_table_policy *rf_store_policy(const struct rf_store *store, uint64_t table)
@@ -77,7 +79,10 @@ struct rf_result rf_store_set_policy(struct rf_store *store, const struct rf_tab
         return rf_result(RF_CONFLICT); /* an older definition has come back; rows may be gone */
     }
     uint64_t cache_bytes = table->policy.row_cache_bytes;
+    rf_backend_take(policy->storage);
+    rf_backend_drop(table->policy.storage);
     table->policy = *policy;
+    rf_jobs_engine_changed(&store->jobs, table);
     table->policy.row_cache_bytes = cache_bytes; /* of the cache that the table has */
     if (policy->dropped) {
         rf_jobs_drop_table(&store->jobs, table);
@@ -122,12 +127,27 @@ void rf_store_set_time(struct rf_store *store, struct rf_time now)
 
 /* ---- Apply -------------------------------------------------------------------------------- */
 
+bool rf_store_is_full(const struct rf_store *store, const struct rf_store_op *op,
+                      const struct rf_row *row, enum rf_apply_mode mode)
+{
+    if (store->jobs.engines.used && (row->flags & RF_ROW_TOMBSTONE) == 0 &&
+        mode != RF_APPLY_REPAIR) {
+        const struct rf_store_table *table = rf_tables_find(&store->tables, op->table);
+        const struct rf_part        *part = rf_table_part(&store->tables, table, op->token);
+        /* An instance that is being left takes no more rows, and they go to files. */
+        if (part->instance != NULL && rf_instance_is_full(part->instance) &&
+            !rf_jobs_is_leaving(&store->jobs, part)) {
+            return true;
+        }
+    }
+    return rf_space_refuses(store->disk.space, op->table, row, mode);
+}
+
 static enum rf_store_status check_room(const struct rf_store *store, const struct rf_store_op *op)
 {
-    return rf_space_refuses(store->disk.space, op->table, &op->as.apply.row, op->as.apply.mode)
-               ? RF_STORE_FULL
-           : !rf_jobs_have_room(&store->jobs) ? RF_STORE_FAILED
-                                              : RF_STORE_STORED;
+    return rf_store_is_full(store, op, &op->as.apply.row, op->as.apply.mode) ? RF_STORE_FULL
+           : !rf_jobs_have_room(&store->jobs)                                ? RF_STORE_FAILED
+                                                                             : RF_STORE_STORED;
 }
 
 /* Does the steps that may fail before the row goes into the log: a refused row must not appear after a restart. */

@@ -118,13 +118,14 @@ struct rf_result rf_store_update(struct rf_store *store, struct rf_store_table *
     rf_assert(row->search.token == op->token && table->id == op->table);
     rf_assert(record != NULL || !rf_idem_is_set(&op->as.update.idem));
     rf_assert(op->as.update.context.size == 0 || op->as.update.row.blob != NULL);
-    if (record != NULL && record->found == RF_FIND_CANNOT_SAY) {
+    /* Without the engine's row, each write would need a new id, and the set would grow for as long as the engine is closed. */
+    if ((record != NULL && record->found == RF_FIND_CANNOT_SAY) || row->search.engine_closed) {
         store->cannot_say++;
         done->status = RF_STORE_CANNOT_SAY;
     } else if (is_repeated(op, record, done)) {
         return_present(row, done);
         seq = record->search.seq;
-    } else if (rf_space_refuses(store->disk.space, op->table, &op->as.update.row, RF_APPLY_MERGE)) {
+    } else if (rf_store_is_full(store, op, &op->as.update.row, RF_APPLY_MERGE)) {
         done->status = RF_STORE_FULL;
     } else {
         perform(store, table, op, row, record, done, &seq);

@@ -49,7 +49,7 @@ enum rf_store_status {
     RF_STORE_ABSENT = 3,
     /* The store may have lost data that the answer depends on. */
     RF_STORE_CANNOT_SAY = 4,
-    /* The disk's reserve is reached. Reads and deletes still work. */
+    /* The disk's reserve is reached, or the table's storage engine is full. Reads and deletes still work. */
     RF_STORE_FULL = 5,
     /* A sync has failed, a limit is reached, or there is no memory. */
     RF_STORE_FAILED = 6,
@@ -363,17 +363,19 @@ struct rf_forget_marks_op {
 /* ---- LIST_LOSSES -------------------------------------------------------------------------- */
 
 /* Rows with tokens from first to last and versions up to max_hlc may be missing: the replica does not answer for them.
- * Encoded: u64 table, u64 id, u64 first, u64 last, u64 max_hlc. */
+ * Encoded: u64 table, u64 id, u64 first, u64 last, u64 max_hlc, u8 of_volatile. */
 struct rf_loss {
     uint64_t       table;
     uint64_t       id; /* never given again in the partition */
     struct rf_span span;
     uint64_t       max_hlc; /* UINT64_MAX: not known */
+    /* The rows were in a volatile storage engine. When too few partners are whole, the loss is accepted without a command. */
+    bool of_volatile;
 };
 /* max_hlc of the loss with which a restored table begins. It lies below every version, so the replica answers with the rows that it
  * has, and cannot say of other keys until it has asked all members (core/control/streaming/gather.h). */
 #define RF_LOSS_RESTORED 1u
-#define RF_LOSS_SIZE 40u
+#define RF_LOSS_SIZE 41u
 void           rf_loss_encode(struct rf_buf *buf, const struct rf_loss *loss);
 struct rf_loss rf_loss_at(struct rf_slice losses, uint32_t i); /* i < size / RF_LOSS_SIZE */
 

@@ -16,7 +16,7 @@ static void decode(struct rf_slice frame)
     struct rf_trace trace;
     if (message.trace.size != 0) {
         require(message.trace.size == RF_TRACE_SIZE);
-        require(!rf_ok(rf_trace_decode(message.trace, &trace)) || trace.from <= RF_TRACE_FILE);
+        require(!rf_ok(rf_trace_decode(message.trace, &trace)) || trace.from <= RF_TRACE_ENGINE);
     }
     if (message.kind == RF_MSG_HELLO && rf_ok(rf_hello_decode(message.body, &hello))) {
         require(hello.name.size != 0 && hello.node != 0);

@@ -84,6 +84,11 @@ static bool is_hook(const struct rf_devcluster *dev)
     return dev->plugin != NULL && strcmp(dev->plugin_kind, "hook") == 0;
 }
 
+static bool is_engine(const struct rf_devcluster *dev)
+{
+    return dev->plugin != NULL && strcmp(dev->plugin_kind, "storage") == 0;
+}
+
 /* The node's directory with its certificate. */
 static struct rf_result make_folder(const struct rf_devcluster *dev, uint32_t node, char why[256])
 {
@@ -140,7 +145,7 @@ static struct rf_result write_node(const struct rf_devcluster *dev, uint32_t nod
              "plugins: {dir: \"%s\"%s}\n"
              "tables_dir: ../tables.d\n",
              node_line, seeds, listen_line, dev->plugin == NULL ? dev->plugins : "../plugins",
-             is_hook(dev) ? ", allow_io: true" : "");
+             is_hook(dev) || is_engine(dev) ? ", allow_io: true" : "");
     path_in(dev, path, "n%u/ringfort.yaml", node + 1);
     return write_file(path, 0640, text, why);
 }

@@ -1,6 +1,7 @@
 #include "server/catalog/catalog.h"
 
 #include "config/fixed.h"
+#include "server/catalog/engines.h"
 
 bool rf_catalog_init(struct rf_catalog *catalog, const struct rf_node_config *config,
                      uint64_t hash_secret)
@@ -19,6 +20,7 @@ bool rf_catalog_init(struct rf_catalog *catalog, const struct rf_node_config *co
 void rf_catalog_fini(struct rf_catalog *catalog)
 {
     rf_table_slots_fini(&catalog->tables);
+    rf_engines_fini(catalog);
     rf_map_fini(&catalog->defined);
     rf_plugin_use_drop(catalog->compaction_default);
     rf_hooks_free(catalog->hooks);

@@ -24,9 +24,12 @@ struct rf_catalog {
     struct rf_registry          *registry;           /* NULL: no plugin directory is configured */
     struct rf_plugin_use        *compaction_default; /* for tables whose own plugin has failed */
     struct rf_hooks             *hooks;              /* of all tables */
-    struct rf_table_slots        tables;
-    struct rf_map    defined; /* the last applied map; only its tables are set. Control's */
-    struct rf_rights rights;
+    struct rf_buf
+         former_engines;   /* a pointer to each backend that a slot has had as its former one */
+    bool suspects_engines; /* while it loads the tables of a start that is to open none */
+    struct rf_table_slots tables;
+    struct rf_map         defined; /* the last applied map; only its tables are set. Control's */
+    struct rf_rights      rights;
     /* The settings that stored data depends on (config/fixed.h), and whether the data directory has other ones. Control's */
     struct rf_buf fixed;
     bool          fixed_changed;

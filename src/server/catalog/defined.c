@@ -13,6 +13,7 @@
 #include "io/fs_posix.h"
 #include "plugins/load/check.h"
 #include "ring/features.h"
+#include "server/catalog/engines.h"
 #include "server/catalog/tables.h"
 #include "storage/file/whole_file.h"
 
@@ -227,6 +228,7 @@ uint32_t rf_defined_features(struct rf_slice text)
     uint32_t      features = 0;
     if (parse(text, &parsed)) {
         features |= parsed.config.compression == RF_SST_ZSTD ? RF_FEATURE_ZSTD : 0;
+        features |= rf_tree_get(&parsed.document.root, "storage") != NULL ? RF_FEATURE_ENGINES : 0;
         features |= rf_is_restoring(&parsed.config.restoring) ? RF_FEATURE_BACKUP : 0;
     }
     forget(&parsed);
@@ -265,6 +267,9 @@ enum rf_rc rf_defined_check(struct rf_catalog *catalog, const struct rf_map_entr
         snprintf(ret_why, 320, "the definition is that of a table '%s'", made->view.name);
     } else {
         rc = check_table(before, made, ret_why);
+    }
+    if (rc == RF_OK && rf_engines_refuse(catalog, before, made, ret_why)) {
+        rc = RF_INVALID_VALUE;
     }
     if (rc == RF_OK && before == NULL && rf_catalog_count(catalog) >= RF_TABLES_MAX) {
         snprintf(ret_why, 320, "a cluster has at most %u tables at a time: drop one first",
@@ -398,6 +403,7 @@ static void replace(struct rf_catalog *catalog, struct rf_table_slot *slot,
         atomic_store(&after->other_file, ignores && !after->is_applied);
     }
     atomic_store(&slot->table, after);
+    rf_engines_note_replaced(catalog, slot, before, after);
     replaced(user, before, after);
     follow_hooks(catalog, before, after);
     rf_server_table_drop(before);

@@ -14,7 +14,7 @@
 
 #define RF_TABLE_SLOTS (RF_MAP_TABLES_MAX + RF_TABLES_MAX) /* the map's names, and those of files */
 
-/* One definition of a table. It holds a reference to each of its three plugins. */
+/* One definition of a table. It holds a reference to each of its plugins. */
 struct rf_server_table {
     _Atomic uint32_t       refs;
     struct rf_table_config config;
@@ -38,10 +38,11 @@ struct rf_table_slot {
     char                              name[RF_NAME_MAX + 1];
     _Atomic(struct rf_server_table *) table; /* one reference; NULL: it was dropped */
     struct rf_server_table           *next; /* holds after the step under way, or NULL. Control's */
-    uint64_t                          followed; /* rf_map_table_digest that both fit. Control's */
-    bool             has_other_file;            /* at the start: a file of the table is ignored */
-    struct rf_rate   rate;                      /* host/rates.h */
-    _Atomic uint64_t bytes; /* of its rows on this node, renewed once a second */
+    uint64_t                          followed;  /* rf_map_table_digest that both fit. Control's */
+    _Atomic(struct rf_backend *) former_engine;  /* that rows may still have to leave; or NULL */
+    bool                         has_other_file; /* at the start: a file of the table is ignored */
+    struct rf_rate               rate;           /* host/rates.h */
+    _Atomic uint64_t             bytes; /* of its rows on this node, renewed once a second */
 };
 
 struct rf_table_slots {

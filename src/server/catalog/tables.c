@@ -13,6 +13,7 @@
 #include "plugins/call/quarantine.h"
 #include "ring/ring.h"
 #include "server/catalog/defined.h"
+#include "server/catalog/engines.h"
 #include "server/catalog/table_offer.h"
 
 /* Plugins of this repository. After starts that failed, no others are loaded. */
@@ -275,6 +276,7 @@ void rf_tables_fill(struct rf_catalog *catalog, struct rf_server_table *ret_tabl
     if (catalog->registry != NULL) {
         join_plugins(catalog, ret_table, file->document, fixed, problems);
     }
+    rf_engines_fill(catalog, ret_table, file, problems);
     ret_table->view.layout = rf_fixed_layout(config, catalog->hash_secret) ^ ret_table->places;
     fill_live(&ret_table->policy, &ret_table->config, catalog->config); /* completes the policy */
 }

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "io/clock.h"
+#include "plugins/call/blame.h"
 #include "server/host/shard_host.h"
 #include "storage/job/snapshot.h"
 
@@ -80,7 +81,7 @@ static void adjust_rests(struct rf_shard_host *host)
 }
 
 /* The pool has a thread for each job, so no read waits for one that sleeps. */
-static void rest_after(struct rf_background *background, uint64_t bytes)
+void rf_background_rest(struct rf_background *background, uint64_t bytes)
 {
     uint64_t rest_us = atomic_load(&background->rest_us_per_mib) * bytes >> 20;
     if (rest_us >= REST_MIN_US) {
@@ -97,11 +98,12 @@ static void on_work(uv_work_t *request)
 {
     struct rf_work_slot *slot = request->data;
     rf_assert(slot->job != NULL);
+    rf_blame_own_thread();
     while (!atomic_load(&slot->host->background.stop)) {
         uint64_t before = rf_job_bytes(slot->job);
         slot->finished = rf_job_step(slot->job);
         uint64_t bytes = rf_job_bytes(slot->job) - before;
-        rest_after(&slot->host->background, bytes);
+        rf_background_rest(&slot->host->background, bytes);
         slot->merged_bytes += rf_job_is_merge(slot->job) ? bytes : 0;
         if (slot->finished || slot->merged_bytes >= slot->turn_bytes) {
             return;
@@ -210,7 +212,7 @@ bool rf_background_work(struct rf_task *task, struct rf_thread *thread)
 
 /* ---- The end of a job --------------------------------------------------------------------- */
 
-static void set_time(struct rf_shard_host *host)
+void rf_background_set_time(struct rf_shard_host *host)
 {
     rf_store_set_time(host->store, rf_shard_confirmed_time(host->shard, rf_clock_now()));
 }
@@ -221,7 +223,7 @@ static void end_job(struct rf_work_slot *slot)
     struct rf_job        *job = slot->job;
     rf_assert(job != NULL);
     slot->job = NULL;
-    set_time(host);
+    rf_background_set_time(host);
     struct rf_result ended = rf_store_job_end(host->store, job);
     if (!atomic_load(&host->background.stop)) {
         /* RF_CONFLICT: the store has given the job up, which is no failure. */
@@ -242,6 +244,7 @@ void rf_background_init(uint32_t n_shards)
 static void on_read(uv_work_t *request)
 {
     struct rf_read_slot *slot = request->data;
+    rf_blame_own_thread();
     rf_cold_read_run(slot->read, rf_clock_now().mono_us);
 }
 
@@ -313,8 +316,7 @@ static void continue_job(struct rf_work_slot *slot)
     }
 }
 
-/* Postpones the next turn of merges by the time that these bytes are worth. */
-static void charge(struct rf_shard_host *host, uint64_t merged_bytes)
+void rf_background_charge(struct rf_shard_host *host, uint64_t merged_bytes)
 {
     uint64_t now_us = uv_hrtime() / 1000;
     uint64_t rate = host->background.merge_rate;
@@ -329,7 +331,7 @@ static void on_worked(uv_work_t *request, int status)
 {
     struct rf_work_slot *slot = request->data;
     (void)status;
-    charge(slot->host, slot->merged_bytes);
+    rf_background_charge(slot->host, slot->merged_bytes);
     if (slot->finished || atomic_load(&slot->host->background.stop)) {
         end_job(slot);
     } else {
@@ -344,7 +346,7 @@ static void begin_jobs(struct rf_shard_host *host)
         if (slot->job != NULL) {
             continue;
         }
-        set_time(host);
+        rf_background_set_time(host);
         slot->job = rf_store_job_begin(host->store);
         if (slot->job == NULL) {
             return;
@@ -377,6 +379,7 @@ void rf_background_kick(struct rf_shard_host *host)
     kick_reads(host);
     adjust_rests(host);
     begin_jobs(host);
+    rf_engine_calls_kick(host);
     end_waits(host, RF_OK); /* a snapshot may be over without a job of this store */
     if (rf_snapshot_wakes_first(host->store) && host->base.number != 0) {
         rf_background_wake(&host->base, 0); /* the first store completes the snapshot */
@@ -392,19 +395,8 @@ static bool is_busy(const struct rf_shard_host *host)
     return busy;
 }
 
-void rf_background_finish(struct rf_shard_host *host)
+static void flush_all(struct rf_shard_host *host)
 {
-    atomic_store(&host->background.stop, true);
-    for (uint32_t i = 0; i < RF_WORK_SLOTS; i++) {
-        if (uv_is_active((uv_handle_t *)&host->background.slots[i].pause)) {
-            uv_timer_stop(&host->background.slots[i].pause);
-            end_job(&host->background.slots[i]);
-        }
-    }
-    while (is_busy(host)) {
-        uv_run(&host->base.loop.uv, UV_RUN_ONCE);
-    }
-    set_time(host);
     rf_store_request_flush(host->store);
     while (rf_store_flush_wanted(host->store)) {
         struct rf_job *job = rf_store_job_begin(host->store);
@@ -423,12 +415,52 @@ void rf_background_finish(struct rf_shard_host *host)
     }
 }
 
+/* A volatile engine's rows go into files first, which takes ordinary jobs, too. The tick of the engines ends each wait. */
+static void close_engines(struct rf_shard_host *host)
+{
+    rf_store_set_compaction(host->store, false);
+    rf_store_cancel_compaction(host->store);
+    rf_store_set_scrub(host->store, 0);
+    while (rf_store_has_engines(host->store)) {
+        rf_background_set_time(host);
+        for (struct rf_job *job; (job = rf_store_job_begin(host->store)) != NULL;) {
+            while (!rf_job_step(job)) {
+            }
+            (void)rf_store_job_end(host->store, job).rc; /* a failure is logged */
+        }
+        rf_engine_calls_kick(host);
+        if (rf_store_engines_stopped(host->store)) {
+            return;
+        }
+        uv_run(&host->base.loop.uv, UV_RUN_ONCE);
+    }
+}
+
+void rf_background_finish(struct rf_shard_host *host)
+{
+    atomic_store(&host->background.stop, true);
+    for (uint32_t i = 0; i < RF_WORK_SLOTS; i++) {
+        if (uv_is_active((uv_handle_t *)&host->background.slots[i].pause)) {
+            uv_timer_stop(&host->background.slots[i].pause);
+            end_job(&host->background.slots[i]);
+        }
+    }
+    while (is_busy(host)) {
+        uv_run(&host->base.loop.uv, UV_RUN_ONCE);
+    }
+    rf_background_set_time(host);
+    rf_store_stop_engines(host->store);
+    flush_all(host);
+    close_engines(host);
+}
+
 void rf_background_open(struct rf_shard_host *host)
 {
     const struct rf_node_config *config = &host->base.server->config;
     bool on = config->storage.compaction == 0; /* the index of its choice in "on|off" */
     tune_merges(host, on, config->storage.compaction_bandwidth);
     rf_store_set_scrub(host->store, (uint64_t)config->storage.scrub_interval_ms);
+    rf_engine_calls_open(host);
     for (uint32_t i = 0; i < RF_WORK_SLOTS; i++) {
         host->background.slots[i].host = host;
         uv_timer_init(&host->base.loop.uv, &host->background.slots[i].pause);
@@ -438,6 +470,7 @@ void rf_background_open(struct rf_shard_host *host)
 
 void rf_background_close(struct rf_shard_host *host)
 {
+    rf_engine_calls_close(host);
     for (uint32_t i = 0; i < RF_WORK_SLOTS; i++) {
         rf_assert(host->background.slots[i].job == NULL);
         uv_close((uv_handle_t *)&host->background.slots[i].pause, NULL);

@@ -3,6 +3,7 @@
 #ifndef RF_SERVER_HOST_BACKGROUND_H
 #define RF_SERVER_HOST_BACKGROUND_H
 
+#include "server/host/engine_calls.h"
 #include "server/host/thread.h"
 #include "storage/engine.h"
 
@@ -73,16 +74,17 @@ struct rf_read_slot {
 };
 
 struct rf_background {
-    struct rf_work_slot   slots[RF_WORK_SLOTS];
-    struct rf_read_slot   reads[RF_READ_SLOTS];
-    uint32_t              n_reads; /* under way */
-    _Atomic bool          stop;    /* the thread ends: jobs give up */
-    struct rf_store_wait *waits;
-    uint32_t              n_waits[RF_WAIT_KINDS];
-    uint64_t              used_until_us;   /* clients count as users of the store until then */
-    _Atomic uint32_t      rest_us_per_mib; /* of rows that a flush or merge has written */
-    _Atomic uint64_t      rests;           /* how often a job has rested */
-    bool                  merges_off;      /* except those that are asked for */
+    struct rf_work_slot    slots[RF_WORK_SLOTS];
+    struct rf_read_slot    reads[RF_READ_SLOTS];
+    struct rf_engine_calls engines;
+    uint32_t               n_reads; /* under way */
+    _Atomic bool           stop;    /* the thread ends: jobs give up */
+    struct rf_store_wait  *waits;
+    uint32_t               n_waits[RF_WAIT_KINDS];
+    uint64_t               used_until_us;   /* clients count as users of the store until then */
+    _Atomic uint32_t       rest_us_per_mib; /* of rows that a flush or merge has written */
+    _Atomic uint64_t       rests;           /* how often a job has rested */
+    bool                   merges_off;      /* except those that are asked for */
     uint64_t merge_rate;  /* bytes per second, the store's share of the node's; 0: no limit */
     uint64_t merge_at_us; /* when that rate allows the next turn of a merge */
     /* Of the first shard only: the newest ones, at id % RF_COMPACTIONS_KEPT. At most the last one runs. */
@@ -112,6 +114,12 @@ struct rf_tuning {
 bool rf_background_tune(struct rf_task *task, struct rf_thread *thread);
 /* Starts the store's jobs and reads that are due. Cheap when none is. */
 void rf_background_kick(struct rf_shard_host *host);
+/* Tells the store the time. */
+void rf_background_set_time(struct rf_shard_host *host);
+/* A job has handled so many bytes of rows: it rests while clients use the store. Thread: the job's. Blocks: yes. */
+void rf_background_rest(struct rf_background *background, uint64_t bytes);
+/* Postpones the next turn of merges by the time that these bytes are worth. */
+void rf_background_charge(struct rf_shard_host *host, uint64_t merged_bytes);
 /* Flushes or compacts the store of the thread that runs it: see struct rf_store_work. */
 bool rf_background_work(struct rf_task *task, struct rf_thread *thread);
 /* Wakes another shard's thread, so that it begins jobs of its store that are due. */
@@ -120,7 +128,8 @@ void rf_background_wake(struct rf_thread *from, uint32_t to);
 bool rf_background_wait(struct rf_shard_host *host, struct rf_store_wait *wait);
 /* The node stops: ends all that wait, with RF_DRAINING. */
 void rf_background_drain(struct rf_shard_host *host);
-/* The thread ends: jobs under way give up, what is in memory is flushed. Blocks. */
+/* The thread ends: jobs under way give up, what is in memory is flushed, and engines are closed. The calls of an engine that hangs are
+ * left out (engines.n_out), and then neither host nor store may be freed. Blocks. */
 void rf_background_finish(struct rf_shard_host *host);
 
 #endif

@@ -11,6 +11,7 @@
 #include "core/own_rows.h"
 #include "io/clock.h"
 #include "io/fs_posix.h"
+#include "plugins/call/blame.h"
 #include "plugins/call/quarantine.h"
 #include "server/host/apply_map.h"
 #include "server/host/shard_host.h"
@@ -626,6 +627,7 @@ static void on_watch(uv_timer_t *timer)
     rf_server_watch(host->base.server, &host->base);
     rf_quarantine_ready();
     rf_quarantine_save();
+    rf_blame_tick();
     rf_hooks_pause(host->base.server->catalog.hooks, rf_engine_disk(host->base.server->engine).low);
     struct rf_histogram latencies = {0};
     rf_shard_host_take_latencies(host->base.server, &latencies);

@@ -4,6 +4,7 @@
 #include <sched.h>
 #include <stdio.h>
 
+#include "plugins/call/blame.h"
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/log.h"
@@ -696,6 +697,7 @@ static void thread_main(void *argument)
     struct rf_shard_host *host = argument;
     struct rf_event       tick = {.kind = RF_EV_TICK};
     prefer_batches();
+    rf_blame_own_thread();
     rf_shard_host_event(host, &tick);
     uv_run(&host->base.loop.uv, UV_RUN_DEFAULT);
     /* The machine has run for the last time. What the store has taken in goes to disk before the

@@ -1,5 +1,6 @@
 #include "server/host/shard_log.h"
 
+#include "plugins/call/blame.h"
 #include "base/assert.h"
 
 #define SLOW_US 2000u /* a write into the page cache that takes longer has waited for the disk */
@@ -10,6 +11,7 @@
 static void log_main(void *argument)
 {
     struct rf_log_thread *thread = argument;
+    rf_blame_own_thread();
     for (;;) {
         uv_sem_wait(&thread->work);
         if (atomic_load(&thread->stop)) {

@@ -307,7 +307,8 @@ static enum rf_rc check_readable(struct rf_control_host *host, const struct rf_m
     uint32_t                 needs = rf_defined_features(entry->definition) |
                      (entry->previous.size == 0 ? 0 : rf_defined_features(entry->previous));
     if (is_lacking(host, needs & RF_FEATURE_BACKUP, "restores from backups", ret_why) ||
-        is_lacking(host, needs & RF_FEATURE_ZSTD, "`compression: zstd`", ret_why)) {
+        is_lacking(host, needs & RF_FEATURE_ZSTD, "`compression: zstd`", ret_why) ||
+        is_lacking(host, needs & RF_FEATURE_ENGINES, "`storage`", ret_why)) {
         return RF_CONFLICT;
     }
     const char *earlier = rf_control_lacks(host->control, RF_FEATURE_FULL_MAP, false);

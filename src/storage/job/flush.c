@@ -41,16 +41,23 @@ static struct rf_job *begin_of(struct rf_jobs *jobs, struct rf_part *part)
     if (job == NULL) {
         return NULL;
     }
+    if (rf_moved_is_done(part->engine.frozen)) {
+        rf_rewrite_leave_moved(job, part->engine.frozen);
+    }
     jobs->flush.running++;
     return job;
 }
 
+bool rf_flush_wanted(const struct rf_part *part)
+{
+    return part->work.hold != RF_HOLD_LINK &&
+           (part->frozen != NULL || (part->work.flush && part->work.hold != RF_HOLD_FREEZE));
+}
+
 bool rf_flush_possible(const struct rf_part *part)
 {
-    if (part->partition->busy || part->work.hold == RF_HOLD_LINK) {
-        return false;
-    }
-    return part->frozen != NULL || (part->work.flush && part->work.hold != RF_HOLD_FREEZE);
+    return rf_flush_wanted(part) && !part->partition->busy &&
+           (!part->engine.takes_memtables || rf_moved_is_done(part->engine.frozen));
 }
 
 /* May the memtable be flushed? Its rows must be durable in the log first. Rows that belong together share a group of the
@@ -70,6 +77,18 @@ static void prepare(struct rf_jobs *jobs, struct rf_part *part)
         rf_part_freeze(part);
     }
     rf_log_queue_sync(jobs->log);
+}
+
+bool rf_flush_prepare(struct rf_jobs *jobs, struct rf_part *part)
+{
+    if (!is_logged(jobs, part)) {
+        prepare(jobs, part);
+        return false;
+    }
+    if (part->frozen == NULL) {
+        rf_part_freeze(part);
+    }
+    return true;
 }
 
 /* One part is prepared at a time, and the others go on filling their memtables. If all were frozen at once, the new memtables would grow
@@ -115,8 +134,8 @@ struct rf_job *rf_jobs_flush_largest(struct rf_jobs *jobs, const struct rf_parti
     }
     struct rf_job *job = largest == NULL ? NULL : begin_of(jobs, largest);
     if (job != NULL && !largest->table->traits->own) {
-        job->as.rewrite.policy.bloom_bits_per_key = RECOVERY_BLOOM_BITS;
-        job->as.rewrite.policy.codec = RF_SST_LZ4;
+        job->as.rewrite.sieve.policy.bloom_bits_per_key = RECOVERY_BLOOM_BITS;
+        job->as.rewrite.sieve.policy.codec = RF_SST_LZ4;
     }
     return job;
 }

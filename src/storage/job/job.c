@@ -1,7 +1,7 @@
 /* Which job is next, and what the beginning and the end of all kinds have in common. */
 #include "base/log.h"
 #include "base/mem.h"
-#include "storage/job/job.h"
+#include "storage/job/engine_job.h"
 
 void rf_jobs_init(struct rf_jobs *jobs, const struct rf_place *place, struct rf_tables *tables,
                   struct rf_log_queue *log, struct rf_old_log *old_log, struct rf_space_user *disk,
@@ -25,6 +25,10 @@ void rf_jobs_fini(struct rf_jobs *jobs)
         rf_data_file_drop(file); /* the next start deletes it */
     }
     rf_mem_free(jobs->trim.garbage);
+    for (struct rf_instance *instance; (instance = jobs->engines.retired) != NULL;) {
+        jobs->engines.retired = instance->next_retired;
+        rf_instance_drop(instance); /* the next start deletes its directory */
+    }
 }
 
 void rf_jobs_check(const struct rf_jobs *jobs)
@@ -86,18 +90,23 @@ bool rf_job_step(struct rf_job *job)
     rf_assert(rf_ok(job->result));
     job->result = job->ops->step(job);
     job->done = job->done || !rf_ok(job->result);
+    if (job->engine != NULL) {
+        atomic_fetch_add_explicit(&job->engine->steps, 1, memory_order_relaxed);
+    }
     rf_space_measure(job->space); /* it may have written or deleted much */
     return job->done;
 }
 
 bool rf_job_is_merge(const struct rf_job *job)
 {
-    return job->ops == &rf_merge_ops && !job->as.rewrite.drop;
+    return job->ops == &rf_sweep_ops || (job->ops == &rf_merge_ops && !job->as.rewrite.drop);
 }
 
 uint64_t rf_job_bytes(const struct rf_job *job)
 {
-    return job->ops->step == rf_rewrite_step ? job->as.rewrite.bytes : 0;
+    return job->engine != NULL                 ? job->engine->bytes
+           : job->ops->step == rf_rewrite_step ? job->as.rewrite.bytes
+                                               : 0;
 }
 
 /* ---- Begin and end ------------------------------------------------------------------------ */
@@ -118,8 +127,8 @@ struct rf_job *rf_jobs_begin(struct rf_jobs *jobs)
 {
     /* By priority: the first kind that has work gets the job. */
     static struct rf_job *(*const kinds[])(struct rf_jobs * jobs) = {
-        rf_record_begin, rf_retry_begin, rf_flush_begin, rf_snapshot_begin,
-        rf_trim_begin,   rf_merge_begin, rf_scrub_begin,
+        rf_record_begin,   rf_retry_begin, rf_instance_record_begin, rf_flush_begin,
+        rf_snapshot_begin, rf_trim_begin,  rf_merge_begin,           rf_scrub_begin,
     };
     struct rf_job *job = NULL;
     rf_assert(jobs->tables->place == jobs->place);
@@ -129,6 +138,7 @@ struct rf_job *rf_jobs_begin(struct rf_jobs *jobs)
     }
     flush_when_full(jobs);
     rf_snapshot_advance(jobs);
+    rf_engines_advance(jobs);
     for (uint32_t i = 0; job == NULL && i < sizeof(kinds) / sizeof(kinds[0]); i++) {
         job = kinds[i](jobs);
     }
@@ -159,6 +169,7 @@ struct rf_result rf_jobs_end(struct rf_jobs *jobs, struct rf_job *job)
                rf_rc_text(result.rc));
     }
     free_partition(jobs, job);
+    jobs->engines.due = true;
     job->ops->end(jobs, job, result);
     if (job->ops->fini != NULL) {
         job->ops->fini(job);

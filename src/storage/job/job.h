@@ -4,7 +4,7 @@
 
 #include "base/assert.h"
 #include "storage/file/sst_writer.h"
-#include "storage/job/jobs.h"
+#include "storage/job/sieve.h"
 #include "storage/part/merge_rows.h"
 
 #define RF_RECORD_MAX 16u /* damages recorded by one job */
@@ -24,28 +24,16 @@ struct rf_job_ops {
 /* Flush and merge: rows are written into new files, which take the place of a memtable or of other files. */
 struct rf_rewrite {
     enum { RF_REWRITE_START, RF_REWRITE_ROWS, RF_REWRITE_COMMIT } phase;
-    struct rf_table_policy policy; /* a copy: the owner may change the table's meanwhile */
-    struct rf_marks       *marks;  /* a copy, too; NULL: nothing has settled */
-    struct rf_data_file  **inputs; /* none: a flush */
-    uint32_t               n_inputs;
-    struct rf_data_file  **outputs;
-    uint32_t               n_outputs, max_outputs;
-    uint32_t               output_level;
-    uint64_t               output_max_bytes; /* 0: one file */
-    struct rf_damage
-            *lost; /* a copy of the part's. Dead rows of their tokens stay: they may shadow rows
-                                    that can be read again one day */
-    uint32_t n_lost;
-    uint64_t
-        memory_min_hlc; /* dead rows from this version on stay: they may hide a memtable's value */
+    struct rf_sieve       sieve;
+    struct rf_data_file **inputs; /* none: a flush */
+    uint32_t              n_inputs;
+    struct rf_data_file **outputs;
+    uint32_t              n_outputs, max_outputs;
+    uint32_t              output_level;
+    uint64_t              output_max_bytes; /* 0: one file */
+    struct rf_edit instance; /* with sieve.drops_moved: the state in which it has those rows */
     struct rf_log_point
-         flushed;      /* the part's records before it are in files once the job has committed */
-    bool keeps_all;    /* more is lost than is known: all dead rows stay */
-    bool forgets_seen; /* records of replaced siblings may go: no memtable holds such a sibling */
-    bool drops_dead;   /* dead rows go when no other file has an older one, settled or not */
-    bool drops_former; /* rows of ranges that the node has given up go (part/former.h) */
-    struct rf_span
-         kept;     /* the range of the last row that stayed: the next rows are mostly in it, too */
+         flushed;  /* the part's records before it are in files once the job has committed */
     bool drop;     /* the inputs are not needed any more: there is no output */
     bool major;    /* it is the merge that an operator has asked for */
     bool planned;  /* the table's plugin planned the merge */
@@ -54,13 +42,10 @@ struct rf_rewrite {
     bool                  commit_tried;
     struct rf_merge_rows  merge;
     struct rf_sst_writer *writer;
-    struct rf_sst_block  *filters; /* for each file of the part: the filter that was asked last */
-    uint32_t              n_filters;
     uint64_t              writing;  /* number of its file */
     uint64_t              reserved; /* bytes of the disk */
     uint64_t              bytes;    /* of rows handled so far */
-    uint64_t              former;   /* rows of ranges that the node has given up */
-    uint64_t              rows, dropped, expired, expired_hints, in_bytes, out_bytes;
+    uint64_t              rows, in_bytes, out_bytes;
     uint64_t              room; /* bytes that the outputs may take */
 };
 
@@ -114,6 +99,15 @@ struct rf_snapshot_job {
     uint32_t                      n_files, n_linked;
 };
 
+/* What the manifest says of a part's instance is changed. */
+struct rf_instance_job {
+    struct rf_instance *instance; /* one reference */
+    struct rf_edit      edits[3];
+    uint32_t            n_edits;
+    uint64_t            spare_file;
+    struct rf_damage    loss; /* id 0: none */
+};
+
 struct rf_job {
     const struct rf_job_ops *ops;
     bool                     done;
@@ -124,6 +118,7 @@ struct rf_job {
     uint32_t                 shard;
     uint64_t                 wall_ms; /* when it began */
     struct rf_part          *part;    /* whose partition it holds; NULL: none */
+    struct rf_engine_job    *engine;  /* NULL: it calls no storage engine (engine_job.h) */
     union {
         struct rf_rewrite      rewrite;
         struct rf_trim         trim;
@@ -131,6 +126,7 @@ struct rf_job {
         struct rf_retry        retry;
         struct rf_scrub        scrub;
         struct rf_snapshot_job snapshot;
+        struct rf_instance_job instance;
     } as;
 };
 
@@ -147,10 +143,15 @@ struct rf_job *rf_record_begin(struct rf_jobs *jobs);
 struct rf_job *rf_retry_begin(struct rf_jobs *jobs);
 struct rf_job *rf_scrub_begin(struct rf_jobs *jobs);
 struct rf_job *rf_snapshot_begin(struct rf_jobs *jobs);
+struct rf_job *rf_instance_record_begin(struct rf_jobs *jobs);
 
 /* ---- flush.c */
 /* Does the part want a flush that nothing holds up? */
 bool rf_flush_possible(const struct rf_part *part);
+/* Freezes the memtable that is to be flushed next. False: it waits for a sync of the log, which this asks for. */
+bool rf_flush_prepare(struct rf_jobs *jobs, struct rf_part *part);
+/* Does the part want its next memtable out of memory, and does no snapshot forbid that? */
+bool rf_flush_wanted(const struct rf_part *part);
 
 /* ---- merge.c */
 extern const struct rf_job_ops rf_merge_ops;
@@ -168,6 +169,24 @@ void rf_trim_retire(struct rf_jobs *jobs, struct rf_data_file *file);
 struct rf_job   *rf_rewrite_new(struct rf_jobs *jobs, const struct rf_job_ops *ops,
                                 struct rf_part *part, uint32_t n_inputs, uint32_t max_outputs);
 struct rf_result rf_rewrite_step(struct rf_job *job);
+/* The part's instance has got rows of the job's sources, so the job leaves them out. Before the first step. */
+void rf_rewrite_leave_moved(struct rf_job *job, enum rf_moved moved);
+/* Makes a table file of the partition. Of the options, only file, level and uncached are given. */
+RF_CHECKED struct rf_result rf_output_open(const struct rf_job          *job,
+                                           const struct rf_partition    *partition,
+                                           const struct rf_table_policy *policy,
+                                           struct rf_sst_options         options,
+                                           struct rf_sst_writer        **ret_writer);
+/* Finishes that file and opens it for reading. That checks its footer and top index, but not its sections. */
+RF_CHECKED struct rf_result rf_output_close(const struct rf_job       *job,
+                                            const struct rf_partition *partition,
+                                            struct rf_sst_writer      *writer,
+                                            struct rf_data_file      **ret_file);
+/* Notes the block at which a merge of these files has failed. A later one skips a damaged block. After EIO, rf_pick_may_merge leaves
+ * the file out for a while, so that the other files can be merged. retry.c ends that wait when it can read the block. Owner. */
+void rf_note_unreadable(struct rf_jobs *jobs, struct rf_part *part,
+                        const struct rf_merge_rows *merge, struct rf_data_file *const *inputs,
+                        uint32_t n_inputs, enum rf_rc why);
 /* Puts the new files into the part. The caller removes the inputs or the frozen memtable that they replace. Owner. */
 void rf_rewrite_take_outputs(struct rf_jobs *jobs, struct rf_job *job);
 /* Takes back what a failed job has made. Owner. */
@@ -178,22 +197,28 @@ void rf_rewrite_fini(struct rf_job *job);
 #define RF_FILES_MAX 512u /* a strategy sees the newest so many files of a part */
 
 struct rf_pick {
-    uint32_t inputs[RF_FILES_MAX]; /* indices into the part's files */
-    uint32_t n;
-    uint32_t score; /* as rf_pick_score; set also when there is nothing to merge */
-    uint32_t output_level;
-    uint64_t output_max_bytes; /* 0: one file */
-    bool     drop;             /* nothing in the inputs is needed any more: there is no output */
-    bool     bad;              /* the only input is a bad file */
-    bool     planned;          /* the table's plugin planned the merge */
+    uint32_t      inputs[RF_FILES_MAX]; /* indices into the part's files */
+    uint32_t      n;
+    uint32_t      score; /* as rf_pick_score; set also when there is nothing to merge */
+    uint32_t      output_level;
+    uint64_t      output_max_bytes; /* 0: one file */
+    bool          drop;    /* nothing in the inputs is needed any more: there is no output */
+    bool          bad;     /* the only input is a bad file */
+    bool          planned; /* the table's plugin planned the merge */
+    enum rf_moved moved;   /* which rows of the inputs the part's instance has got */
 };
-/* Chooses the next merge of the part. Files without a needed row come first, then a bad file, which is rewritten alone.
+/* May a job take the file as an input? */
+bool rf_pick_may_merge(const struct rf_data_file *file, const struct rf_place *place);
+/* Chooses the next merge of the part. Files whose rows the instance has got come first, then those without a needed row, then a bad file, which is rewritten alone.
  * It takes all files, up to RF_FILES_MAX, for a major merge, or when one of the node's own tables has too many files or mostly
  * dead rows. Otherwise it takes the plan of the table's strategy, or else one file with many former rows.
  * False: there is nothing to merge.
  * @param free_bytes of the disk, for merges. Only a major merge may need more: it fails, and the operator gets the reason. */
 bool rf_pick(const struct rf_part *part, const struct rf_place *place, uint64_t free_bytes,
              struct rf_pick *ret_pick);
+/* Picks files whose rows the part's instance has got. False: there are none. */
+bool rf_pick_moved(const struct rf_part *part, const struct rf_place *place,
+                   struct rf_pick *ret_pick);
 /* How far behind the part's merges are, in thousandths, by its strategy. */
 uint32_t rf_pick_score(const struct rf_part *part, const struct rf_place *place,
                        uint64_t free_bytes);
@@ -211,6 +236,9 @@ struct rf_result rf_snapshot_step_unmake(struct rf_job *job);
 void rf_snapshot_advance(struct rf_jobs *jobs);
 /* The store does no more jobs: its log has failed. */
 void rf_snapshot_give_up(struct rf_jobs *jobs);
+/* The copy of a part's instance has failed. */
+void rf_snapshot_copy_failed(struct rf_jobs *jobs, const struct rf_part *part,
+                             struct rf_result why);
 /* A flush of the part is over. */
 void rf_snapshot_flushed(struct rf_jobs *jobs, struct rf_part *part, struct rf_result result);
 

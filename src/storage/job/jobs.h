@@ -71,6 +71,17 @@ struct rf_jobs {
     } scrub;
     struct rf_snapshot_part snapshot;
     struct {
+        bool     used;       /* a table of the store has, or had, a storage engine */
+        bool     due;        /* something has happened that concerns instances */
+        uint64_t look_at_ms; /* they are looked at now and then anyway */
+        bool     calls_due,
+            records_due; /* a job may be due that calls an engine, or one that does not */
+        bool                stopping;     /* the node stops */
+        bool                removing;     /* a job deletes the directory of a retired instance */
+        uint64_t            remove_at_ms; /* after a failed one */
+        struct rf_instance *retired;      /* they have left their parts */
+    } engines;
+    struct {
         uint64_t flushes, flushed_rows, flushed_bytes;
         uint64_t merges, merged_in_bytes, merged_out_bytes;
         uint64_t former_rows, dropped_rows, expired_hints, expired_values, dropped_files;
@@ -108,6 +119,21 @@ void rf_jobs_keep_old_log(struct rf_jobs *jobs);
  * yet, so the file gets the usual filter and compression.
  * NULL: there is none that is worth it, or no memory. */
 struct rf_job *rf_jobs_flush_largest(struct rf_jobs *jobs, const struct rf_partition *partition);
+
+/* ---- engines.c: storage engines */
+/* The table has a new policy, or its parts have got instances at the start. */
+void rf_jobs_engine_changed(struct rf_jobs *jobs, const struct rf_store_table *table);
+/* Are the rows of the part's instance to move out of it? */
+bool rf_jobs_is_leaving(const struct rf_jobs *jobs, const struct rf_part *part);
+/* Takes over a reference to an instance that no manifest names, to close it and delete its directory. */
+void rf_jobs_retire(struct rf_jobs *jobs, struct rf_instance *instance);
+/* As rf_store_engine_job_begin, _engine_job_end, _stop_engines and _engines_stopped in engine.h. */
+struct rf_job *rf_jobs_engine_begin(struct rf_jobs *jobs, bool may_sweep);
+void           rf_jobs_engine_end(struct rf_jobs *jobs, struct rf_job *job);
+void           rf_jobs_stop_engines(struct rf_jobs *jobs);
+bool           rf_jobs_engines_stopped(const struct rf_jobs *jobs);
+/* May the instance have rows of ranges that the node has given up? */
+bool rf_sweep_cleans_up(const struct rf_part *part);
 
 /* ---- limits.c: memory and log. The node's limits are shared evenly by its stores. */
 /* After a row went into a memtable of the table: are limits reached? Marks what must be flushed. */

@@ -17,7 +17,7 @@ static void want_flush(struct rf_jobs *jobs, const struct rf_store_table *table)
     const struct rf_home *home = jobs->place->home;
     for (uint32_t p = jobs->place->shard; p < home->identity.n_partitions;
          p += home->config.n_shards) {
-        (void)rf_part_want_flush(&table->parts[p]);
+        jobs->engines.due = rf_part_want_flush(&table->parts[p]) || jobs->engines.due;
     }
     jobs->flush.due = true;
 }
@@ -90,7 +90,7 @@ static void want_oldest(struct rf_jobs *jobs)
     for (struct rf_part *part = NULL; (part = rf_tables_next(jobs->tables, part)) != NULL;) {
         if (part->active != NULL && rf_memtable_first_seq(part->active) <= seq &&
             rf_part_want_flush(part)) {
-            jobs->flush.due = true;
+            jobs->flush.due = jobs->engines.due = true;
         }
     }
 }
@@ -160,19 +160,22 @@ void rf_jobs_request_merge(struct rf_jobs *jobs)
     for (struct rf_part *part = NULL; (part = rf_tables_next(jobs->tables, part)) != NULL;) {
         part->work.major = part->n_files != 0;
         jobs->merge.due = jobs->merge.due || part->work.major;
+        part->engine.sweep = part->instance != NULL ? RF_SWEEP_WANTED : RF_SWEEP_NONE;
     }
+    jobs->engines.due = true;
 }
 
 void rf_jobs_cancel_merge(struct rf_jobs *jobs)
 {
     for (struct rf_part *part = NULL; (part = rf_tables_next(jobs->tables, part)) != NULL;) {
         part->work.major = false;
+        part->engine.sweep = RF_SWEEP_NONE;
     }
 }
 
 static bool is_merged(const struct rf_part *part)
 {
-    bool merged = !part->work.major;
+    bool merged = !part->work.major && part->engine.sweep == RF_SWEEP_NONE;
     for (uint32_t i = 0; merged && i < part->n_files; i++) {
         merged = !part->files[i]->busy;
     }
@@ -204,7 +207,7 @@ void rf_jobs_set_merging(struct rf_jobs *jobs, bool on)
 bool rf_jobs_merge_wanted(const struct rf_jobs *jobs)
 {
     for (const struct rf_part *part = NULL; (part = rf_tables_next(jobs->tables, part)) != NULL;) {
-        if (part->work.major) {
+        if (part->work.major || part->engine.sweep != RF_SWEEP_NONE) {
             return true;
         }
     }

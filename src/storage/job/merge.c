@@ -91,7 +91,7 @@ static void end_merge(struct rf_jobs *jobs, struct rf_job *job, struct rf_result
     struct rf_rewrite *self = &job->as.rewrite;
     rf_assert(jobs->merge.running != 0 && self->n_inputs != 0);
     jobs->merge.running--;
-    if (self->drops_former) {
+    if (self->sieve.drops_former) {
         rf_former_end(job->part);
     }
     if (self->major && result.rc != RF_CONFLICT) {
@@ -143,6 +143,10 @@ static struct rf_job *begin_of(struct rf_jobs *jobs, struct rf_part *part)
 {
     struct rf_pick pick;
     rf_assert(jobs->merge.running < RF_MERGES_MAX);
+    part->engine.drained = part->engine.drained && rf_pick_moved(part, jobs->place, &pick);
+    if (!part->engine.drained && jobs->merge.off && !part->work.major) {
+        return NULL;
+    }
     part->work.look = false;
     bool found = rf_pick(part, jobs->place, rf_space_for_merges(jobs->disk->space), &pick);
     set_score(jobs, part, pick.score);
@@ -160,9 +164,13 @@ static struct rf_job *begin_of(struct rf_jobs *jobs, struct rf_part *part)
     bool               former = false;
     /* work.major stays set for a later job after a drop, the merge of a bad file, or a merge that could not take all files. */
     bool cut = pick.n >= 2 && part->n_files > RF_FILES_MAX;
-    self->major = part->work.major && !pick.drop && !pick.bad && !cut;
+    self->major =
+        part->work.major && !pick.drop && !pick.bad && !cut && pick.moved == RF_MOVED_NONE;
     self->planned = pick.planned;
     self->drop = pick.drop;
+    if (pick.moved != RF_MOVED_NONE) {
+        rf_rewrite_leave_moved(job, pick.moved);
+    }
     rf_assert(!self->planned || (!self->major && !self->drop));
     self->uncached = was_copied(jobs, part, COPIED_MS);
     self->output_level = pick.output_level;
@@ -174,8 +182,9 @@ static struct rf_job *begin_of(struct rf_jobs *jobs, struct rf_part *part)
         former = former || rf_former_possible(part, self->inputs[i]);
     }
     /* Without memory for a copy of the marks, only whole files can go. */
-    self->drops_former = rf_former_known(part) && (self->drop || (former && self->marks != NULL));
-    if (self->drops_former) {
+    self->sieve.drops_former =
+        rf_former_known(part) && (self->drop || (former && self->sieve.marks != NULL));
+    if (self->sieve.drops_former) {
         rf_former_begin(part);
     }
     jobs->merge.running++;
@@ -190,6 +199,9 @@ static void flush_late_values(struct rf_jobs *jobs, struct rf_part *part)
     for (uint32_t i = 0; i < part->n_files; i++) {
         const struct rf_sst_info *info = rf_sst_info(part->files[i]->sst);
         newest = info->max_hlc > newest ? info->max_hlc : newest;
+    }
+    if (part->instance != NULL && part->instance->ledger.state.bound > newest) {
+        newest = part->instance->ledger.state.bound;
     }
     uint64_t oldest = rf_part_memory_min_hlc(part, false);
     if (oldest <= newest && rf_hlc_ms(oldest) + part->table->policy.tombstone_grace_ms <=
@@ -281,9 +293,10 @@ static bool is_wanted(const struct rf_jobs *jobs, const struct rf_part *part)
 {
     const struct rf_partition *kept = jobs->flush.running == 0 ? NULL : jobs->flush.next;
     const struct rf_part_work *work = &part->work;
-    bool wanted = work->major || (work->look && !jobs->merge.off && !waits_for_copy(jobs, part));
-    return wanted && work->hold == RF_HOLD_NONE && !part->partition->busy &&
-           part->partition != kept;
+    bool                       wanted = work->major || part->engine.drained ||
+                  (work->look && !jobs->merge.off && !waits_for_copy(jobs, part));
+    return wanted && (work->hold == RF_HOLD_NONE || work->hold == RF_HOLD_COPY) &&
+           !part->partition->busy && part->partition != kept;
 }
 
 /* The part that needs a merge most; the first of equal ones. NULL: none that could begin. */
@@ -325,7 +338,7 @@ struct rf_job *rf_merge_begin(struct rf_jobs *jobs)
         bool           major = part->work.major;
         uint32_t       score = part->work.score;
         struct rf_job *job = begin_of(jobs, part);
-        if (job != NULL || part->work.look) {
+        if (job != NULL || (part->work.look && is_wanted(jobs, part))) {
             return job; /* without memory there is none, and the part is looked at again */
         }
         part = major ? most_wanted(jobs) : next_wanted(jobs, part, score);

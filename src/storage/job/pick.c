@@ -18,7 +18,12 @@ static bool may_merge(const struct rf_data_file *file, const struct rf_place *pl
 {
     bool unread = file->unread_ms != 0 && place->mono_ms - file->unread_ms < UNREAD_MS;
     rf_assert(place->mono_ms >= file->unread_ms);
-    return !file->busy && !file->damaged && !unread;
+    return !file->busy && !file->damaged && !unread && file->moved != RF_MOVED_UNDER_WAY;
+}
+
+bool rf_pick_may_merge(const struct rf_data_file *file, const struct rf_place *place)
+{
+    return may_merge(file, place);
 }
 
 static uint64_t room_for(const struct rf_part *part, const struct rf_data_file *file)
@@ -32,7 +37,7 @@ static bool has_losses(const struct rf_part *part, const struct rf_sst_info *inf
     return rf_losses_in_range(&part->losses, info->first_token, info->last_token);
 }
 
-/* May a memtable or another file have a row that one of this file hides? @param below the newest version of these rows
+/* May a memtable, another file or the instance have a row that one of this file hides? @param below the newest version of these rows
  * @param immortal only files with values that never expire count. */
 static bool hides_older(const struct rf_part *part, const struct rf_sst_info *info, uint64_t below,
                         bool immortal)
@@ -42,6 +47,9 @@ static bool hides_older(const struct rf_part *part, const struct rf_sst_info *in
     }
     for (uint32_t i = 0; i < part->n_files; i++) {
         const struct rf_sst_info *other = rf_sst_info(part->files[i]->sst);
+        if (other == info && part->instance != NULL && part->files[i]->moved != RF_MOVED_NEVER) {
+            return true;
+        }
         if (other != info && (!immortal || rf_purge_immortal_rows(other) != 0) &&
             other->min_hlc <= below && other->first_token <= info->last_token &&
             other->last_token >= info->first_token) {
@@ -104,6 +112,22 @@ static bool pick_dropped(const struct rf_part *part, const struct rf_place *plac
         }
     }
     return pick->n != 0;
+}
+
+bool rf_pick_moved(const struct rf_part *part, const struct rf_place *place,
+                   struct rf_pick *ret_pick)
+{
+    *ret_pick = (struct rf_pick){0};
+    for (uint32_t i = 0; part->instance != NULL && i < part->n_files && ret_pick->n < RF_FILES_MAX;
+         i++) {
+        const struct rf_data_file *file = part->files[i];
+        if (rf_moved_is_done(file->moved) && may_merge(file, place) &&
+            (ret_pick->n == 0 || ret_pick->moved == file->moved)) {
+            ret_pick->inputs[ret_pick->n++] = i;
+            ret_pick->moved = file->moved;
+        }
+    }
+    return ret_pick->n != 0;
 }
 
 /* Picks the file with the largest share of former rows, to rewrite it alone. The strategy might not merge that file for a
@@ -307,8 +331,10 @@ bool rf_pick(const struct rf_part *part, const struct rf_place *place, uint64_t 
     /* Files that can be deleted unread come first, and then a bad file. A major merge, and one of the node's own tables, take all
      * files. Otherwise the strategy decides; when it plans nothing, a file with former rows is rewritten. */
     bool own = part->table->traits->own;
-    rf_assert(!part->partition->busy && part->work.hold == RF_HOLD_NONE);
-    bool found = pick_dropped(part, place, ret_pick) || pick_bad(part, place, free_bytes, ret_pick);
+    rf_assert(!part->partition->busy &&
+              (part->work.hold == RF_HOLD_NONE || part->work.hold == RF_HOLD_COPY));
+    bool found = rf_pick_moved(part, place, ret_pick) || pick_dropped(part, place, ret_pick) ||
+                 pick_bad(part, place, free_bytes, ret_pick);
     if (!found && !part->work.major && !own) {
         return pick_by_strategy(part, place, free_bytes, ret_pick) ||
                pick_former(part, place, free_bytes, ret_pick);

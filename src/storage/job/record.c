@@ -22,13 +22,7 @@ static struct rf_result step_record(struct rf_job *job)
     rf_assert(self->n >= 1 && self->n <= RF_RECORD_MAX);
     for (uint32_t i = 0; i < self->n; i++) {
         const struct rf_damage *damage = &self->damages[i];
-        edits[n++] = (struct rf_edit){.kind = damage->whole ? RF_EDIT_WHOLE : RF_EDIT_LOSS,
-                                      .file = damage->file,
-                                      .table = job->part->table->id,
-                                      .first_token = damage->first_token,
-                                      .last_token = damage->last_token,
-                                      .max_hlc = damage->max_hlc,
-                                      .loss = damage->id};
+        edits[n++] = rf_edit_of_damage(damage, job->part->table->id);
         if (drops_file(job->part, damage)) {
             edits[n++] = (struct rf_edit){.kind = RF_EDIT_REMOVE, .file = damage->file};
         }

@@ -35,6 +35,7 @@ static void leave(struct rf_jobs *jobs)
     self->run = NULL;
     self->left = true;
     jobs->flush.due = true; /* flushes and merges may have waited */
+    jobs->engines.due = true;
     jobs->merge.due = true;
 }
 
@@ -89,6 +90,7 @@ static void freeze(struct rf_jobs *jobs)
     }
     self->run->shares[jobs->place->shard].lsn = rf_wal_next_seq(jobs->log->wal) - 1;
     self->frozen = true;
+    jobs->engines.due = true;
 }
 
 void rf_snapshot_advance(struct rf_jobs *jobs)
@@ -127,10 +129,23 @@ void rf_snapshot_flushed(struct rf_jobs *jobs, struct rf_part *part, struct rf_r
 
 /* ---- Linking ------------------------------------------------------------------------------ */
 
+/* The files that are to be linked next: those of the part, and then the copy of its instance. */
+static uint32_t files_of(const struct rf_part *part, struct rf_data_file *const **ret_files)
+{
+    if (part->work.hold == RF_HOLD_COPY) {
+        *ret_files = &part->engine.export;
+        return part->engine.export != NULL;
+    }
+    *ret_files = part->files;
+    return part->n_files;
+}
+
 static struct rf_result note_files(struct rf_jobs *jobs, const struct rf_part *part)
 {
-    struct rf_snapshot_share *share = &jobs->snapshot.run->shares[jobs->place->shard];
-    uint32_t                  needed = share->n_files + part->n_files;
+    struct rf_snapshot_share   *share = &jobs->snapshot.run->shares[jobs->place->shard];
+    struct rf_data_file *const *files = NULL;
+    uint32_t                    n_files = files_of(part, &files);
+    uint32_t                    needed = share->n_files + n_files;
     if (needed > share->cap_files) {
         uint32_t            cap = needed + needed / 2;
         struct rf_sst_info *grown = rf_mem_realloc(share->files, sizeof(*grown) * cap);
@@ -140,8 +155,8 @@ static struct rf_result note_files(struct rf_jobs *jobs, const struct rf_part *p
         share->files = grown;
         share->cap_files = cap;
     }
-    for (uint32_t i = 0; i < part->n_files; i++) {
-        share->files[share->n_files++] = *rf_sst_info(part->files[i]->sst);
+    for (uint32_t i = 0; i < n_files; i++) {
+        share->files[share->n_files++] = *rf_sst_info(files[i]->sst);
     }
     return rf_result(RF_OK);
 }
@@ -153,7 +168,10 @@ static void end_part(struct rf_jobs *jobs, struct rf_part *part)
     const struct rf_losses *losses = &part->losses;
     uint32_t                p = part->partition->number;
     bool                    lost = losses->all || rf_losses_n_open(losses) != 0;
-    rf_assert(part->work.hold == RF_HOLD_LINK);
+    bool                    copies = part->work.hold == RF_HOLD_COPY;
+    rf_assert(part->work.hold == RF_HOLD_LINK || copies);
+    lost = lost ||
+           (copies && (!part->engine.has_export || part->instance->status == RF_INSTANCE_DAMAGED));
     run->incomplete[p] = run->incomplete[p] || lost;
     struct rf_result noted = note_files(jobs, part);
     if (!rf_ok(noted)) {
@@ -161,7 +179,11 @@ static void end_part(struct rf_jobs *jobs, struct rf_part *part)
     }
     part->work.hold = RF_HOLD_NONE;
     part->work.look = true; /* merges and flushes had to wait */
-    jobs->flush.due = true;
+    jobs->flush.due = jobs->engines.due = true;
+    if (!copies && part->instance != NULL && part->instance->ledger.state.bound != 0) {
+        part->work.hold = RF_HOLD_COPY;
+        return;
+    }
     rf_assert(jobs->snapshot.n_left != 0);
     jobs->snapshot.n_left--;
     if (part->table->id == run->table) {
@@ -196,8 +218,10 @@ static const struct rf_job_ops link_ops = {
 
 static struct rf_job *begin_link_of(struct rf_jobs *jobs, struct rf_part *part)
 {
-    struct rf_job *job = rf_job_new(jobs, &link_ops, part);
-    uint64_t      *files = RF_NEW_ARRAY(uint64_t, part->n_files);
+    struct rf_data_file *const *linked = NULL;
+    uint32_t                    n_files = files_of(part, &linked);
+    struct rf_job              *job = rf_job_new(jobs, &link_ops, part);
+    uint64_t                   *files = RF_NEW_ARRAY(uint64_t, n_files);
     if (job == NULL || files == NULL) {
         if (job != NULL) {
             rf_job_cancel(job);
@@ -209,12 +233,29 @@ static struct rf_job *begin_link_of(struct rf_jobs *jobs, struct rf_part *part)
     struct rf_snapshot_job *self = &job->as.snapshot;
     self->run = jobs->snapshot.run;
     self->files = files;
-    for (; self->n_files < part->n_files; self->n_files++) {
-        files[self->n_files] = part->files[self->n_files]->number;
+    for (; self->n_files < n_files; self->n_files++) {
+        files[self->n_files] = linked[self->n_files]->number;
     }
     memcpy(self->name, self->run->name, sizeof(self->name));
     jobs->snapshot.linking = true;
     return job;
+}
+
+/* Can the part's next files be linked? An instance that cannot be read leaves its partition incomplete, as a loss does. */
+static bool is_ready(const struct rf_part *part)
+{
+    if (part->work.hold == RF_HOLD_COPY) {
+        return part->engine.has_export || !rf_part_engine_answers(part) ||
+               part->table->policy.dropped;
+    }
+    return part->work.hold == RF_HOLD_LINK;
+}
+
+void rf_snapshot_copy_failed(struct rf_jobs *jobs, const struct rf_part *part, struct rf_result why)
+{
+    if (part->work.hold == RF_HOLD_COPY) {
+        fail(jobs->snapshot.run, why);
+    }
 }
 
 /* Links the files of a part that is ready; parts without files need no job. */
@@ -225,10 +266,11 @@ static struct rf_job *begin_link(struct rf_jobs *jobs)
         return NULL;
     }
     for (struct rf_part *part = NULL; (part = next_part(jobs, part)) != NULL;) {
-        if (part->work.hold != RF_HOLD_LINK || part->partition->busy) {
+        struct rf_data_file *const *files = NULL;
+        if (!is_ready(part) || part->partition->busy) {
             continue;
         }
-        if (part->n_files != 0) {
+        if (files_of(part, &files) != 0) {
             return begin_link_of(jobs, part);
         }
         end_part(jobs, part);

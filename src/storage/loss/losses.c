@@ -182,6 +182,18 @@ struct rf_result rf_losses_note_file(struct rf_losses *losses, struct rf_manifes
     return rf_result(rf_losses_add(losses, &damage) ? RF_OK : RF_NO_MEMORY);
 }
 
+struct rf_edit rf_edit_of_damage(const struct rf_damage *damage, uint64_t table)
+{
+    return (struct rf_edit){.kind = damage->whole ? RF_EDIT_WHOLE : RF_EDIT_LOSS,
+                            .level = damage->of_volatile ? RF_LOSS_OF_VOLATILE : 0,
+                            .file = damage->file,
+                            .table = table,
+                            .first_token = damage->first_token,
+                            .last_token = damage->last_token,
+                            .max_hlc = damage->max_hlc,
+                            .loss = damage->id};
+}
+
 void rf_losses_recorded(struct rf_losses *losses, const struct rf_damage *damage)
 {
     for (uint32_t i = 0; i < losses->n_damages; i++) {
@@ -322,7 +334,8 @@ bool rf_losses_has_all(const struct rf_losses *losses)
     for (uint32_t i = 0; i < losses->n_damages; i++) {
         const struct rf_damage *one = &losses->damages[i];
         found = found || (!one->whole && one->file == 0 && one->last_token == UINT64_MAX &&
-                          one->max_hlc != RF_LOSS_RESTORED);
+                          one->max_hlc != RF_LOSS_RESTORED &&
+                          (one->max_hlc == UINT64_MAX || losses->traits->forgets));
     }
     return found;
 }

@@ -33,7 +33,8 @@ struct rf_damage {
     bool whole;   /* other nodes have given the rows. The file may still have the damaged block */
     bool
                     closed; /* its file gave EIO at the start. The manifest lacks this damage; job/retry.c tries the file again */
-    struct rf_tries tries;  /* to open a closed file */
+    bool            of_volatile; /* the rows were in a volatile storage engine */
+    struct rf_tries tries;       /* to open a closed file */
 };
 
 /* A block that the disk did not give. */
@@ -103,6 +104,8 @@ bool rf_losses_note_block(struct rf_losses *losses, const struct rf_sst *sst,
 RF_CHECKED struct rf_result rf_losses_note_file(struct rf_losses     *losses,
                                                 struct rf_manifest   *manifest,
                                                 const struct rf_edit *edit, bool lasting);
+/* The edit that records the damage as it is. Thread: any. */
+struct rf_edit rf_edit_of_damage(const struct rf_damage *damage, uint64_t table);
 /* The damage is in the manifest now, as it was when the job began. */
 void rf_losses_recorded(struct rf_losses *losses, const struct rf_damage *damage);
 /* Other nodes have given the rows of the loss, which hides nothing any more. Unknown numbers are ignored. */

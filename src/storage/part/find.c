@@ -4,6 +4,8 @@
 #include "base/mem.h"
 #include "format/set.h"
 
+#define ENTRY_KEPT (256u * 1024) /* bytes of a room for entries that the next look-up uses again */
+
 /* ---- Room --------------------------------------------------------------------------------- */
 
 void rf_find_room_fini(struct rf_find_room *room)
@@ -12,6 +14,7 @@ void rf_find_room_fini(struct rf_find_room *room)
     rf_sst_block_fini(&room->blocks[1]);
     rf_mem_free(room->faults);
     rf_blob_drop(room->joined);
+    rf_buf_fini(&room->entry);
     *room = (struct rf_find_room){0};
 }
 
@@ -228,6 +231,68 @@ static bool search_files(struct rf_search *search, const struct rf_part *part, u
     return true;
 }
 
+bool rf_search_needs_instance(const struct rf_search *search, const struct rf_instance *instance,
+                              uint64_t bound)
+{
+    return bound != 0 && bound >= search->floor_hlc && rf_instance_fits(instance, search->key);
+}
+
+void rf_search_miss_instance(struct rf_search *search, uint64_t bound)
+{
+    search->engine_closed = true;
+    hide(search, bound);
+}
+
+bool rf_search_instance(struct rf_search *search, const struct rf_instance *instance,
+                        uint64_t bound, bool at_once, struct rf_trouble *trouble)
+{
+    uint8_t             key[RF_ENTRY_KEY_MAX];
+    struct rf_row_entry entry;
+    if (search->room->entry.cap > ENTRY_KEPT) {
+        rf_buf_fini(&search->room->entry);
+    }
+    struct rf_result got = rf_instance_get(instance, rf_entry_key(search->token, search->key, key),
+                                           at_once, &search->room->entry, &entry, trouble);
+    if (got.rc == RF_PENDING) {
+        return false;
+    }
+    if (!rf_ok(got)) {
+        rf_search_miss_instance(search, bound);
+    } else if (rf_row_exists(&entry.row) && is_best(search, &entry.row)) {
+        search->best = entry.row;
+        search->seq = 0;
+        search->from = RF_TRACE_ENGINE;
+    }
+    return true;
+}
+
+/* Asks the part's instance if it matters. False: another thread must do that. */
+static bool search_instance(const struct rf_tables *tables, struct rf_search *search,
+                            const struct rf_part *part, bool cached_only)
+{
+    struct rf_instance *instance = part->instance;
+    uint64_t            bound = instance->ledger.state.bound;
+    struct rf_trouble   trouble;
+    if (!rf_search_needs_instance(search, instance, bound)) {
+        return true;
+    }
+    bool open = instance->status == RF_INSTANCE_OPEN;
+    if (!rf_part_engine_answers(part) || (!open && !cached_only)) {
+        rf_search_miss_instance(search, bound);
+        return true;
+    }
+    if (!open ||
+        (cached_only && (rf_backend_ops(instance->backend)->capabilities & RF_GETS_AT_ONCE) == 0)) {
+        return false;
+    }
+    trouble.rc = RF_OK;
+    bool asked = rf_search_instance(search, instance, bound, cached_only, &trouble);
+    if (trouble.rc != RF_OK) {
+        rf_instance_note(instance, &trouble, tables->place->mono_ms);
+    }
+    return asked;
+}
+
 /* Files whose block failed with an I/O error a moment ago count as faults, and are not read again. */
 static void leave_out_resting(struct rf_search *search, const struct rf_part *part)
 {
@@ -282,6 +347,11 @@ enum rf_find rf_tables_search(struct rf_tables *tables, const struct rf_store_ta
     search_memtable(search, part->active, RF_TRACE_MEMTABLE);
     search_memtable(search, part->frozen, RF_TRACE_FROZEN);
     bool all_asked = search_files(search, part, ret_file);
+    if (all_asked && part->instance != NULL &&
+        !search_instance(tables, search, part, cached_only)) {
+        all_asked = false;
+        *ret_file = part->n_files;
+    }
     if (search->traced) {
         rf_trace_end(search);
     }

@@ -31,6 +31,7 @@ struct rf_search {
     uint64_t      seq;   /* of best, in the log; 0: durable */
     uint32_t      asked, skipped, negatives; /* files: read, too old, refused by the filter */
     bool          unreadable;                /* a block of a file could not be read */
+    bool          engine_closed;  /* or the instance, which may have a row that matters */
     uint64_t      unreadable_hlc; /* highest version that may be in it; UINT64_MAX: not known */
     /* For the trace. */
     bool     traced;
@@ -62,9 +63,19 @@ void rf_search_init(struct rf_search *search, struct rf_find_room *room, uint64_
 bool rf_search_file(struct rf_search *search, struct rf_data_file *file,
                     const struct rf_sst_lead *lead);
 
-/* The key's newest row in memtables and files, as search->best, which borrows the tables until the room is used
+/* May an instance with this bound have a row that matters to the look-up? Thread: any. */
+bool rf_search_needs_instance(const struct rf_search *search, const struct rf_instance *instance,
+                              uint64_t bound);
+/* Asks the instance. If it gives no answer, its rows up to the bound count as unreadable. False: it would wait, which it must not
+ * with `at_once`. Thread: any. Blocks: calls the engine. */
+bool rf_search_instance(struct rf_search *search, const struct rf_instance *instance,
+                        uint64_t bound, bool at_once, struct rf_trouble *trouble);
+/* The instance cannot be asked, or its answer does not count. Thread: any. */
+void rf_search_miss_instance(struct rf_search *search, uint64_t bound);
+
+/* The key's newest row in memtables, files and instance, as search->best, which borrows the tables until the room is used
  * again. CANNOT_SAY may come with a row: the newest that can be read. @param cached_only never waits for the
- * disk: COLD, with the first file that was not asked in *ret_file. Thread: owner. */
+ * disk: COLD, with the first file that was not asked in *ret_file, which is n_files if only the instance is left. Thread: owner. */
 enum rf_find rf_tables_search(struct rf_tables *tables, const struct rf_store_table *table,
                               struct rf_search *search, bool cached_only, uint32_t *ret_file);
 /* Asks only the memtable that takes new rows. Thread: owner. */

@@ -10,7 +10,8 @@ void rf_former_set_layout(struct rf_part *part, uint64_t layout)
 
 bool rf_former_known(const struct rf_part *part)
 {
-    return part->former.layout != 0 && part->former.layout == part->table->layout;
+    return part->former.layout != 0 && part->former.layout == part->table->layout &&
+           !rf_former_blocks(part);
 }
 
 bool rf_former_whole(const struct rf_part *part, const struct rf_data_file *file)
@@ -58,15 +59,20 @@ uint32_t rf_former_share(const struct rf_part *part, struct rf_data_file *file)
 
 void rf_former_begin(struct rf_part *part)
 {
-    rf_assert(rf_former_known(part) && part->former.merging == 0);
+    rf_assert(rf_former_known(part));
+    part->former.n_merging++;
+    if (part->former.merging == 0) {
+        atomic_store(&part->former.stop, false);
+    }
     part->former.merging = part->table->layout;
-    atomic_store(&part->former.stop, false);
 }
 
 void rf_former_end(struct rf_part *part)
 {
     rf_assert(part->former.merging != 0);
-    part->former.merging = 0;
+    if (--part->former.n_merging == 0) {
+        part->former.merging = 0;
+    }
 }
 
 void rf_former_stop(struct rf_part *part)

@@ -58,6 +58,7 @@ struct expected {
 
 struct rf_memtable {
     uint32_t        magic;
+    uint32_t        extra_refs;
     struct rf_arena cells;
     struct rf_arena nodes; /* apart from the cells, so that searches touch fewer pages */
     struct node    *root;  /* NULL while empty */
@@ -80,12 +81,22 @@ struct rf_memtable *rf_memtable_new(void)
     return table;
 }
 
+struct rf_memtable *rf_memtable_take(struct rf_memtable *table)
+{
+    table->extra_refs++;
+    return table;
+}
+
 void rf_memtable_free(struct rf_memtable *table)
 {
     if (table == NULL) {
         return;
     }
     rf_assert(table->magic == MEMTABLE_MAGIC);
+    if (table->extra_refs != 0) {
+        table->extra_refs--;
+        return;
+    }
     rf_arena_fini(&table->cells);
     rf_arena_fini(&table->nodes);
     table->magic = 0;

@@ -12,6 +12,8 @@ struct rf_memtable;
 /* NULL without memory. Starts below 4 KiB. */
 struct rf_memtable *rf_memtable_new(void);
 void                rf_memtable_free(struct rf_memtable *table);
+/* The table stays until one more rf_memtable_free. Thread: owner. */
+struct rf_memtable *rf_memtable_take(struct rf_memtable *table);
 
 /* Stores the row (copied) in place of what the key had; rows with siblings are joined instead (format/set.h).
  * @param seq WAL sequence that holds it. RF_OK; RF_NO_MEMORY, RF_CORRUPT, RF_TOO_LARGE (unchanged then). Thread: owner. */

@@ -41,6 +41,10 @@ static void load_row(struct rf_merge_rows_source *source)
         source->end = source->sst.end;
         source->token = source->sst.token;
         source->row = &source->sst.row;
+    } else if (source->cursor != NULL) {
+        source->end = source->cursor->end;
+        source->token = source->cursor->entry.token;
+        source->row = &source->cursor->entry.row;
     } else {
         source->end =
             !rf_memtable_iter_row(&source->memtable, &source->token, &source->memtable_row);
@@ -101,6 +105,17 @@ void rf_merge_rows_add_memtable(struct rf_merge_rows *merge, const struct rf_mem
     *source = (struct rf_merge_rows_source){.table = memtable};
     rf_memtable_seek(memtable, token, key, &source->memtable);
     load_row(source);
+}
+
+struct rf_result rf_merge_rows_add_cursor(struct rf_merge_rows *merge, struct rf_cursor *cursor,
+                                          uint64_t token, struct rf_slice key)
+{
+    rf_assert(merge->n < merge->cap);
+    RF_TRY(rf_cursor_seek(cursor, token, key));
+    struct rf_merge_rows_source *source = &merge->sources[merge->n++];
+    *source = (struct rf_merge_rows_source){.cursor = cursor};
+    load_row(source);
+    return rf_result(RF_OK);
 }
 
 static int compare_places(const struct rf_merge_rows_source *a,
@@ -197,6 +212,8 @@ static struct rf_result advance(struct rf_merge_rows *merge, struct rf_merge_row
     if (source->is_sst) {
         struct rf_result read = rf_sst_next(&source->sst);
         RF_TRY(rf_ok(read) ? read : pass_damage(merge, (uint32_t)(source - merge->sources), read));
+    } else if (source->cursor != NULL) {
+        RF_TRY(rf_cursor_next(source->cursor));
     } else {
         rf_memtable_iter_next(&source->memtable);
     }
@@ -230,6 +247,8 @@ struct rf_result rf_merge_rows_seek(struct rf_merge_rows *merge, uint64_t token)
         }
         if (source->is_sst) {
             RF_TRY(pass_damage(merge, i, rf_sst_seek_on(&source->sst, token, no_key)));
+        } else if (source->cursor != NULL) {
+            RF_TRY(rf_cursor_seek(source->cursor, token, no_key));
         } else {
             rf_memtable_seek(source->table, token, no_key, &source->memtable);
         }

@@ -1,8 +1,9 @@
-/* Merges memtables and SSTables into one sequence of rows in (token, key) order, one row per key: the newest, or, when
+/* Merges memtables, SSTables and an instance into one sequence of rows in (token, key) order, one row per key: the newest, or, when
  * the key has siblings, all of them joined. Thread: one at a time. Blocks: reads blocks. */
 #ifndef RF_STORAGE_PART_MERGE_ROWS_H
 #define RF_STORAGE_PART_MERGE_ROWS_H
 
+#include "storage/backend/cursor.h"
 #include "storage/part/memtable.h"
 #include "storage/file/sst_reader.h"
 
@@ -13,6 +14,7 @@ struct rf_merge_rows_source {
     const struct rf_memtable *table; /* that `memtable` walks */
     struct rf_memtable_iter   memtable;
     struct rf_sst_iter        sst;
+    struct rf_cursor         *cursor; /* of an instance; borrowed */
     struct rf_row             memtable_row;
     uint64_t                  token; /* UINT64_MAX at the end */
     const struct rf_row      *row;   /* memtable_row, or that of `sst` */
@@ -50,6 +52,10 @@ RF_CHECKED struct rf_result rf_merge_rows_add_whole_sst(struct rf_merge_rows *me
                                                         const struct rf_sst  *sst);
 void rf_merge_rows_add_memtable(struct rf_merge_rows *merge, const struct rf_memtable *memtable,
                                 uint64_t token, struct rf_slice key);
+/* Adds an instance, as the last source. As rf_cursor_seek. */
+RF_CHECKED struct rf_result rf_merge_rows_add_cursor(struct rf_merge_rows *merge,
+                                                     struct rf_cursor *cursor, uint64_t token,
+                                                     struct rf_slice key);
 /* Moves to the first row; after all sources were added. As rf_row_join. */
 RF_CHECKED struct rf_result rf_merge_rows_start(struct rf_merge_rows *merge);
 /* Moves to the next key. Results as of rf_sst_next and rf_row_join. */

@@ -113,6 +113,8 @@ bool rf_part_drop_frozen(struct rf_tables *tables, struct rf_part *part, bool re
     rf_memtable_free(part->frozen);
     part->frozen = NULL;
     part->frozen_pins = false;
+    part->engine.frozen = RF_MOVED_NONE;
+    rf_instance_note_drop(part->instance);
     part->flushed_early = part->flushed_early || !recorded;
     return pinned && rf_old_log_unpin(tables->old_log);
 }
@@ -220,6 +222,7 @@ void rf_part_remove(struct rf_part *part, const struct rf_data_file *file)
         at++;
     }
     rf_assert(at < part->n_files);
+    rf_instance_note_drop(part->instance);
     part->n_files--;
     memmove(&part->files[at], &part->files[at + 1],
             sizeof(struct rf_data_file *) * (part->n_files - at));

@@ -6,6 +6,7 @@
 #define RF_STORAGE_PART_PART_H
 
 #include "store_api/marks.h"
+#include "storage/backend/instance.h"
 #include "storage/wal/log_queue.h"
 #include "storage/wal/old_log.h"
 #include "storage/loss/losses.h"
@@ -15,6 +16,21 @@
 #include "storage/part/recent.h"
 #include "storage/part/row_cache.h"
 
+/* Which rows of a frozen memtable or of a file the part's instance has got. */
+enum rf_moved {
+    RF_MOVED_NONE,
+    RF_MOVED_UNDER_WAY, /* a transfer reads it */
+    RF_MOVED_SOME,      /* the engine was full, and took only what made room */
+    RF_MOVED_ALL,
+    RF_MOVED_SHORT_KEYS, /* all but the rows whose keys are too long for the instance */
+    RF_MOVED_NEVER,      /* the file has only such rows */
+};
+
+static inline bool rf_moved_is_done(enum rf_moved moved)
+{
+    return moved == RF_MOVED_ALL || moved == RF_MOVED_SHORT_KEYS;
+}
+
 /* One SSTable of a part. */
 struct rf_data_file {
     struct rf_sst *sst;
@@ -23,9 +39,10 @@ struct rf_data_file {
     uint32_t       refs; /* the part's, and those of reads of the disk under way */
     bool damaged;        /* not merged: what it has lost is not recorded, or no other node has it */
     /* Written by background jobs only: */
-    bool     busy;      /* input of a merge */
-    bool     unsound;   /* the scrub could not open it again, so a start would lose it */
-    uint64_t unread_ms; /* when a merge did not get a block of it; 0: never */
+    bool          busy;      /* input of a merge */
+    bool          unsound;   /* the scrub could not open it again, so a start would lose it */
+    uint64_t      unread_ms; /* when a merge did not get a block of it; 0: never */
+    enum rf_moved moved;
     /* Written by former.c only: the part of the file that the node has given up, in thousandths, under this layout. */
     uint32_t             former_share;
     uint64_t             former_layout;
@@ -51,6 +68,7 @@ enum rf_hold {
     RF_HOLD_FREEZE, /* its memtable is to be frozen, together with those of the other parts */
     RF_HOLD_FLUSH,  /* its memtable is frozen and must be flushed */
     RF_HOLD_LINK,   /* its files are complete: none may come or go until they are linked */
+    RF_HOLD_COPY,   /* they are linked, and its instance takes no batch until its rows are, too */
 };
 
 /* What jobs are to do with a part. Only they write it. */
@@ -70,9 +88,38 @@ struct rf_part_former {
         layout; /* the marks name all ranges that the node keeps under this one; 0: not known */
     uint64_t
         merging; /* a merge leaves out the rows of other ranges, by this layout; 0: none does */
+    uint32_t n_merging; /* that merge, and a sweep of the instance */
     uint64_t
         purged_ms; /* when a merge of this run deleted such rows last; 0: never. Written by merges */
     atomic_bool stop; /* that merge must stop */
+};
+
+/* What jobs are to do with a part's instance. Only they write it. */
+struct rf_part_engine {
+    bool          takes_memtables; /* they wait for a transfer instead of a flush */
+    enum rf_moved frozen;
+    bool          drained;   /* files can go, because the instance has their rows */
+    bool          recording; /* a job changes what the manifest says of the instance */
+    bool          note_due;  /* the manifest is to be written, even if nothing else needs that */
+    bool          discards;  /* an operator has given the instance up */
+    enum { RF_SWEEP_NONE, RF_SWEEP_WANTED, RF_SWEEP_RUNNING } sweep; /* that of an operator */
+    bool has_export;             /* the instance was copied, and has taken no batch since */
+    struct rf_data_file *export; /* that copy, which no manifest names; NULL: there are no rows */
+    uint64_t spare_file;         /* a number for it that the manifest has given; 0: none */
+    uint64_t retry_at_ms;        /* of a copy or a change of the manifest */
+    uint64_t sweep_at_ms;        /* no sweep begins by itself before */
+    uint64_t flush_at_ms;        /* while the engine is full */
+    uint32_t idle_sweeps;        /* in a row that removed little */
+    uint32_t lost;               /* instances of this run that have lost rows */
+};
+
+/* The calls of a table's engine that a store has under way. */
+struct rf_table_engine {
+    struct rf_job *job; /* at most one at a time */
+    uint32_t
+        overdue; /* calls that take too long. While there is one, all instances count as closed */
+    uint32_t n_waiting; /* operations that wait for the engine */
+    uint32_t n_instances;
 };
 
 /* One table in one partition. */
@@ -90,6 +137,9 @@ struct rf_part {
     struct rf_recent      recent; /* of a table that other nodes have, too */
     struct rf_part_work   work;
     struct rf_part_former former;
+    struct rf_instance
+        *instance; /* of a storage engine; NULL: all rows are in memtables and files */
+    struct rf_part_engine engine;
 };
 
 /* A table's data in one store. Stays where it is. */
@@ -101,7 +151,8 @@ struct rf_store_table {
     struct rf_part        *parts; /* by partition; only those of the store's shard are used */
     struct rf_row_cache   *cache; /* NULL: none */
     size_t                 growing_bytes; /* of the active memtables for which no flush was asked */
-    struct rf_store_table *next;          /* in the order of ids */
+    struct rf_table_engine engine;
+    struct rf_store_table *next; /* in the order of ids */
 };
 
 /* Memory that look-ups use again and again; one look-up at a time. */
@@ -110,6 +161,7 @@ struct rf_find_room {
     struct rf_blob     *joined;    /* the best row so far, when it is joined of several */
     struct rf_fault    *faults;    /* blocks that the look-up could not read */
     uint32_t            n_faults, cap_faults;
+    struct rf_buf       entry; /* what the instance has of the key */
 };
 
 struct rf_tables {
@@ -184,6 +236,12 @@ uint64_t rf_part_memory_min_hlc(const struct rf_part *part, bool frozen);
 /* Returns the sequence number of the first record of the log that the active memtable holds; UINT64_MAX: none.
  * @param frozen include the frozen memtable */
 uint64_t rf_part_first_seq(const struct rf_part *part, bool frozen);
+
+/* Can the part's instance be read now, or as soon as it is open? */
+static inline bool rf_part_engine_answers(const struct rf_part *part)
+{
+    return part->instance->status <= RF_INSTANCE_OPEN && part->table->engine.overdue == 0;
+}
 
 /* ---- part.c: files */
 /* An entry for an open table file; NULL without memory. */

@@ -4,7 +4,7 @@
 
 #include "format/row.h"
 #include "format/sst.h"
-#include "plugins/call/guard.h"
+#include "plugins/call/engine.h"
 #include "storage/file/home.h"
 
 /* The plugins are borrowed until the store gets its next policy for the table. Jobs and scans copy the policy and can outlive that,
@@ -14,8 +14,10 @@ struct rf_table_policy {
     struct rf_plugin_use *conflict;
     struct rf_plugin_use *compaction; /* NULL: only compaction_default is asked */
     struct rf_plugin_use
-                     *compaction_default; /* asked when `compaction` gives no plan; may be NULL */
-    uint32_t          bloom_bits_per_key; /* 0: no filter */
+        *compaction_default; /* asked when `compaction` gives no plan; may be NULL */
+    struct rf_backend
+            *storage; /* NULL: memtables are flushed to files. The store takes a reference */
+    uint32_t bloom_bits_per_key;          /* 0: no filter */
     enum rf_sst_codec codec;              /* of data blocks */
     uint64_t          row_cache_bytes;    /* of the node; 0: no row cache */
     uint64_t          max_ttl_ms;         /* every item expires within it; 0: it need not */

@@ -45,6 +45,7 @@ struct rf_scan {
         span; /* `span`: the first one that does not end before the row under the merge */
     struct rf_data_file **files; /* those that may have rows which count */
     uint32_t              n_files;
+    struct rf_cursor     *cursor;               /* NULL: no instance has rows that count */
     struct rf_memtable   *copies;               /* NULL: none */
     size_t                copied, copied_heads; /* bytes, with and without the values */
     bool                  is_cut;               /* the memtables may have more rows behind `cut` */
@@ -74,6 +75,12 @@ static size_t found_size(const struct rf_scan *scan)
 {
     size_t head = sizeof(struct rf_blob);
     return scan->found.size < head ? 0 : scan->found.size - head;
+}
+
+/* May rows come from elsewhere than the memtables? */
+static bool reads_disk(const struct rf_scan *scan)
+{
+    return scan->n_files != 0 || scan->cursor != NULL;
 }
 
 static void set_place(struct place *place, uint64_t token, struct rf_slice key)
@@ -109,7 +116,7 @@ static bool take_item(struct rf_scan *scan, const struct rf_merge_rows *merge)
 {
     uint8_t       room[RF_SUMMARY_ROOM];
     struct rf_row row = *merge->row;
-    scan->read_bytes += scan->n_files == 0 ? 0 : rf_row_size(&row);
+    scan->read_bytes += reads_disk(scan) ? rf_row_size(&row) : 0;
     if (!rf_slice_starts_with(row.key, scan->op.prefix)) {
         return true;
     }
@@ -144,7 +151,7 @@ static bool take_row(struct rf_scan *scan, const struct rf_merge_rows *merge)
     }
     uint64_t check = rf_row_check(merge->token, merge->row, scan->op.window);
     rf_assert(scan->span < scan->n_spans && !merge->end);
-    scan->read_bytes += scan->n_files == 0 ? 0 : rf_row_size(merge->row);
+    scan->read_bytes += reads_disk(scan) ? rf_row_size(merge->row) : 0;
     /* Also of a row above the window: after a power cut, what it replaced could count again. */
     scan->max_seq = merge->seq > scan->max_seq ? merge->seq : scan->max_seq;
     if (check == 0 || is_over(scan, merge->row) ||
@@ -273,7 +280,7 @@ static struct rf_result merge_rows(struct rf_scan                 *scan,
 {
     const struct rf_scan_op *op = &scan->op;
     struct rf_merge_rows     merge;
-    struct rf_result         result = rf_merge_rows_init(&merge, n_files + 2);
+    struct rf_result         result = rf_merge_rows_init(&merge, n_files + 3);
     scan->n_memtables = 0;
     merge.may_skip = leave_out;
     merge.skip_argument = scan;
@@ -287,6 +294,14 @@ static struct rf_result merge_rows(struct rf_scan                 *scan,
     for (uint32_t i = 0; rf_ok(result) && i < n_files; i++) {
         result = rf_merge_rows_add_sst(&merge, scan->files[i]->sst, op->tokens.first, op->after_key,
                                        cached_only);
+    }
+    if (rf_ok(result) && scan->cursor != NULL && !cached_only) {
+        /* A scan of spans would else read the rows before the first one. */
+        uint64_t first = scan->n_spans == 0 ? 0 : rf_span_at(scan->spans, 0).first;
+        result =
+            first > op->tokens.first
+                ? rf_merge_rows_add_cursor(&merge, scan->cursor, first, rf_slice(NULL, 0))
+                : rf_merge_rows_add_cursor(&merge, scan->cursor, op->tokens.first, op->after_key);
     }
     if (rf_ok(result)) {
         result = rf_merge_rows_start(&merge);
@@ -326,7 +341,7 @@ static bool prefers_rows(const struct rf_scan *scan, const struct rf_part *part)
     uint64_t versions = part->recent.end - part->recent.first;
     uint64_t rows = (part->active == NULL ? 0 : rf_memtable_rows(part->active)) +
                     (part->frozen == NULL ? 0 : rf_memtable_rows(part->frozen));
-    return scan->op.gather == RF_GATHER_IDS && scan->n_files == 0 && versions > VISITS_OWNER &&
+    return scan->op.gather == RF_GATHER_IDS && !reads_disk(scan) && versions > VISITS_OWNER &&
            versions > rows;
 }
 
@@ -409,6 +424,12 @@ static struct rf_result init(struct rf_scan *scan, const struct rf_part *part,
             scan->files[scan->n_files++] = part->files[i];
         }
     }
+    if (part->instance != NULL && part->instance->ledger.state.bound > scan->op.window.from &&
+        scan->n_spans != 0) {
+        scan->cursor = RF_NEW(struct rf_cursor);
+        RF_TRY(rf_result(scan->cursor == NULL ? RF_NO_MEMORY : RF_OK));
+        rf_cursor_init(scan->cursor, part->instance, op->tokens.last, scan->op.window.from);
+    }
     return rf_result(RF_OK);
 }
 
@@ -466,14 +487,21 @@ struct rf_result rf_scan_begin(struct rf_tables *tables, const struct rf_store_o
     scan->policy = table->policy;
     scan->wall_ms = tables->place->wall_ms;
     scan->losses_over = tables->losses.over;
-    if (rf_ok(begun) && (prefers_rows(scan, part) || !count_recent(scan, &part->recent))) {
+    /* Until an instance with an unknown bound is open, nobody knows which versions the list of recent ones lacks. */
+    bool unsure = part->instance != NULL && part->instance->ledger.state.bound == UINT64_MAX;
+    if (rf_ok(begun) &&
+        (unsure || prefers_rows(scan, part) || !count_recent(scan, &part->recent))) {
         /* No client waits for a scan of spans or of the node's own tables. If files have some of its rows, it runs outside the owner
          * thread. */
         bool background =
             scan->op.gather == RF_GATHER_SUMS || scan->op.spans.size != 0 || table->traits->own;
-        scan->result = background && scan->n_files != 0 ? rf_result(RF_PENDING)
-                                                        : merge_rows(scan, memtables, scan->n_files,
-                                                                     true, VISITS_OWNER, take_row);
+        scan->result =
+            (background && scan->n_files != 0) || scan->cursor != NULL
+                ? rf_result(RF_PENDING)
+                : merge_rows(scan, memtables, scan->n_files, true, VISITS_OWNER, take_row);
+        if (scan->cursor != NULL && !rf_part_engine_answers(part)) {
+            rf_scan_miss_instance(scan);
+        }
         begun = scan->result.rc == RF_PENDING ? leave_to_run(scan, part) : rf_result(RF_OK);
     }
     if (begun.rc != RF_PENDING && !rf_ok(begun)) {
@@ -494,6 +522,10 @@ void rf_scan_free(struct rf_scan *scan)
     for (uint32_t i = 0; i < scan->n_files; i++) {
         rf_data_file_drop(scan->files[i]);
     }
+    if (scan->cursor != NULL) {
+        rf_cursor_fini(scan->cursor);
+    }
+    rf_mem_free(scan->cursor);
     rf_mem_free(scan->files);
     rf_mem_free(scan->sums);
     rf_memtable_free(scan->copies);
@@ -504,6 +536,21 @@ void rf_scan_free(struct rf_scan *scan)
     rf_buf_fini(&scan->last.key);
     rf_buf_fini(&scan->cut.key);
     rf_mem_free(scan);
+}
+
+bool rf_scan_needs_instance(const struct rf_scan *scan)
+{
+    return scan->cursor != NULL;
+}
+
+void rf_scan_miss_instance(struct rf_scan *scan)
+{
+    scan->result = rf_result(RF_IO_ERROR);
+}
+
+const struct rf_trouble *rf_scan_trouble(const struct rf_scan *scan)
+{
+    return &scan->cursor->trouble;
 }
 
 bool rf_scan_is_lookup(const struct rf_scan *scan)

@@ -1,4 +1,4 @@
-/* Scans: the rows of one partition's token range in (token, key) order, from memtables and files. */
+/* Scans: the rows of one partition's token range in (token, key) order, from memtables, files and instance. */
 #ifndef RF_STORAGE_PART_SCAN_H
 #define RF_STORAGE_PART_SCAN_H
 
@@ -12,6 +12,11 @@ RF_CHECKED struct rf_result rf_scan_begin(struct rf_tables *tables, const struct
                                           struct rf_scan **ret_scan);
 /* Thread: any one. Blocks: reads blocks. */
 void rf_scan_run(struct rf_scan *scan);
+/* Does `run` call the part's instance? The caller then keeps that alive, and instead of `run` calls `miss` if it cannot be read. */
+bool rf_scan_needs_instance(const struct rf_scan *scan);
+void rf_scan_miss_instance(struct rf_scan *scan);
+/* What went wrong with the instance in `run`. */
+const struct rf_trouble *rf_scan_trouble(const struct rf_scan *scan);
 /* Does it only look up the keys that an index of its prefix names? */
 bool rf_scan_is_lookup(const struct rf_scan *scan);
 /* The table's policy when the scan began. */

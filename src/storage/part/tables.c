@@ -140,6 +140,10 @@ static void fini_part(struct rf_part *part)
         rf_data_file_drop(part->files[i]);
     }
     rf_mem_free(part->files);
+    if (part->engine.export != NULL) {
+        rf_data_file_drop(part->engine.export); /* the next start deletes it */
+    }
+    rf_instance_drop(part->instance);
     rf_losses_fini(&part->losses);
     rf_marks_free(part->marks);
     rf_recent_fini(&part->recent);
@@ -153,6 +157,7 @@ void rf_tables_fini(struct rf_tables *tables)
             fini_part(&table->parts[p]);
         }
         rf_row_cache_free(table->cache);
+        rf_backend_drop(table->policy.storage);
         rf_mem_free(table->parts);
         rf_mem_free(table);
     }
@@ -232,9 +237,13 @@ static void check_part(const struct rf_part *part)
     rf_assert(part->active != NULL || (!part->active_pins && !part->work.flush));
     rf_assert(part->frozen != NULL || !part->frozen_pins);
     rf_assert(part->n_files <= part->cap_files);
+    rf_assert(part->frozen != NULL || part->engine.frozen == RF_MOVED_NONE);
+    rf_assert(partition->busy || rf_manifest_instance(&partition->manifest, part->table->id) ==
+                                     (part->instance == NULL ? 0 : part->instance->number));
     for (uint32_t i = 0; i < part->n_files; i++) {
         const struct rf_data_file *file = part->files[i];
         const struct rf_sst_info  *info = rf_sst_info(file->sst);
+        rf_assert(part->instance != NULL || file->moved == RF_MOVED_NONE);
         rf_assert(file->refs != 0 && (partition->busy || !file->busy));
         rf_assert(info->table == part->table->id && info->partition == partition->number);
         rf_assert(info->file == file->number && info->first_token <= info->last_token);

@@ -420,7 +420,7 @@ static void traces(void **state)
     }
     assert_rc(RF_CORRUPT, rf_trace_decode(rf_slice(bytes, sizeof(bytes)), &back));
     static const uint8_t bad[6] = {
-        2, RF_TRACE_FILE + 1, RF_TRACE_CACHE_HIT + 1, RF_TRACE_LOG_SYNC + 1, 0, 1};
+        2, RF_TRACE_ENGINE + 1, RF_TRACE_CACHE_HIT + 1, RF_TRACE_LOG_SYNC + 1, 0, 1};
     for (size_t i = 0; i < 6; i++) {
         rf_trace_encode(&trace, bytes);
         bytes[i] = bad[i];

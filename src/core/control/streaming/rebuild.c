@@ -132,9 +132,27 @@ static bool must_gather(const struct rf_control *control)
            (control->config.restored || control->maps.map.features != 0);
 }
 
+/* Have too many replicas lost a volatile engine's rows, as after a restart of the cluster? Waiting would block the table for good.
+ * A partner that is down may still have them, so it is waited for. */
+static bool is_gone_for_good(struct rf_control *control, const struct rf_copy *copy)
+{
+    const struct rf_rebuild *rebuild = &control->rebuild;
+    bool gone = rebuild->now.loss.of_volatile && !rebuild->now.accepted && copy->waits_for != 0 &&
+                !copy->again;
+    for (uint32_t i = 0; gone && i < rebuild->partners.size / 8; i++) {
+        gone = rf_members_can_answer(&control->members, partner_at(rebuild, i));
+    }
+    return gone;
+}
+
 static void copied(struct rf_control *control, struct rf_copy *copy, const char *why)
 {
-    if (why != NULL) {
+    if (why != NULL && is_gone_for_good(control, copy)) {
+        rf_witness_accept(control);
+        control->rebuild.losses[control->rebuild.turn].accepted = true;
+        give_up(control, copy->waits_for, why);
+        control->rebuild.next_us = 0;
+    } else if (why != NULL) {
         give_up(control, copy->waits_for, why);
     } else if (must_gather(control)) {
         rf_gather_begin(control, gathered);

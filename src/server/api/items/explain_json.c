@@ -82,8 +82,8 @@ static void put_placement(struct rf_buf *to, const struct rf_explain *explain, c
 
 static void put_trace(struct rf_buf *to, const struct rf_trace *trace, bool read)
 {
-    static const char *const from[] = {"nothing", "row_cache", "memtable", "frozen_memtable",
-                                       "file"};
+    static const char *const from[] = {"nothing",         "row_cache", "memtable",
+                                       "frozen_memtable", "file",      "engine"};
     static const char *const cache[] = {"not_asked", "miss", "hit"};
     static const char *const log[] = {"nothing", "log_write", "log_sync"};
     rf_json_open(to, "touched", "{");

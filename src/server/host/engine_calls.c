@@ -1,0 +1,195 @@
+#include "server/host/engine_calls.h"
+
+#include "base/mem.h"
+#include "io/clock.h"
+#include "server/host/shard_host.h"
+
+#define TICK_MS 500u
+
+/* One read or one job. */
+struct rf_engine_errand {
+    struct rf_engine_work work; /* first */
+    struct rf_shard_host *host;
+    uint64_t              table;
+    struct rf_cold_read  *read;
+    struct rf_job        *job;
+};
+
+static struct rf_engine_errand *errand_of(struct rf_engine_work *work)
+{
+    return (struct rf_engine_errand *)work;
+}
+
+static void run_read(struct rf_engine_work *work)
+{
+    rf_cold_read_run(errand_of(work)->read, rf_clock_now().mono_us);
+}
+
+static void run_job(struct rf_engine_work *work)
+{
+    struct rf_engine_errand *self = errand_of(work);
+    for (bool done = false; !done;) {
+        uint64_t before = rf_job_bytes(self->job);
+        done = rf_job_step(self->job);
+        rf_background_rest(&self->host->background, rf_job_bytes(self->job) - before);
+    }
+}
+
+/* ---- Out ---------------------------------------------------------------------------------- */
+
+/* Sends errands of one table and one kind. The jobs of each shard have a thread of their own, so that none waits for reads. */
+static void send_list(struct rf_shard_host *host, struct rf_engine_errand *first)
+{
+    struct rf_engine_calls *self = &host->background.engines;
+    bool                    reads = first->read != NULL;
+    if (rf_engine_threads_run(first->table, reads ? 0 : host->base.number + 1,
+                              reads ? RF_ENGINE_READERS : 1, &first->work)) {
+        return;
+    }
+    while (first != NULL) {
+        struct rf_engine_errand *next = errand_of(first->work.next);
+        first->work.next = self->unsent == NULL ? NULL : &self->unsent->work;
+        self->unsent = first;
+        first = next;
+    }
+}
+
+static bool has_spare(struct rf_engine_calls *self)
+{
+    self->spare = self->spare != NULL ? self->spare : RF_NEW(struct rf_engine_errand);
+    return self->spare != NULL;
+}
+
+static struct rf_engine_errand *new_errand(struct rf_shard_host *host, struct rf_engine_errand what)
+{
+    struct rf_engine_calls  *self = &host->background.engines;
+    struct rf_engine_errand *errand = self->spare;
+    *errand = what;
+    errand->host = host;
+    errand->work.inbox = &self->inbox;
+    self->spare = NULL;
+    self->n_out++;
+    return errand;
+}
+
+static void begin_reads(struct rf_shard_host *host)
+{
+    struct rf_engine_errand *first = NULL, *last = NULL;
+    struct rf_cold_read     *read = NULL;
+    uint64_t                 table = 0;
+    while (has_spare(&host->background.engines) &&
+           (read = rf_store_engine_read_begin(host->store, &table)) != NULL) {
+        struct rf_engine_errand *errand =
+            new_errand(host, (struct rf_engine_errand){
+                                 .work = {.run = run_read, .is_long = rf_cold_read_is_scan(read)},
+                                 .table = table,
+                                 .read = read});
+        if (first != NULL && first->table == table) {
+            last->work.next = &errand->work;
+        } else {
+            if (first != NULL) {
+                send_list(host, first);
+            }
+            first = errand;
+        }
+        last = errand;
+    }
+    if (first != NULL) {
+        send_list(host, first);
+    }
+}
+
+static void begin_jobs(struct rf_shard_host *host)
+{
+    struct rf_job *job = NULL;
+    bool           may_sweep = uv_hrtime() / 1000 >= host->background.merge_at_us;
+    while (has_spare(&host->background.engines) &&
+           (job = rf_store_engine_job_begin(host->store, may_sweep)) != NULL) {
+        send_list(host,
+                  new_errand(host, (struct rf_engine_errand){.work.run = run_job,
+                                                             .table = rf_job_engine_table(job),
+                                                             .job = job}));
+    }
+}
+
+/* ---- Back --------------------------------------------------------------------------------- */
+
+/* While the thread ends, rf_background_finish starts what is due. */
+static void go_on(struct rf_shard_host *host)
+{
+    if (!atomic_load(&host->background.stop)) {
+        rf_shard_host_take_done(host);
+    }
+}
+
+static void on_back(uv_async_t *wake)
+{
+    struct rf_shard_host   *host = wake->data;
+    struct rf_engine_calls *self = &host->background.engines;
+    rf_background_set_time(host);
+    for (struct rf_engine_work *work = rf_engine_inbox_take(&self->inbox), *next; work != NULL;
+         work = next) {
+        struct rf_engine_errand *errand = errand_of(work);
+        next = work->next;
+        if (errand->read != NULL) {
+            rf_store_cold_end(host->store, errand->read);
+        } else {
+            rf_background_charge(host,
+                                 rf_job_is_merge(errand->job) ? rf_job_bytes(errand->job) : 0);
+            rf_store_engine_job_end(host->store, errand->job);
+        }
+        self->n_out--;
+        rf_mem_free(errand);
+    }
+    go_on(host);
+}
+
+static void on_tick(uv_timer_t *timer)
+{
+    struct rf_shard_host    *host = timer->data;
+    struct rf_engine_errand *unsent = host->background.engines.unsent;
+    host->background.engines.unsent = NULL;
+    while (unsent != NULL) {
+        struct rf_engine_errand *next = errand_of(unsent->work.next);
+        unsent->work.next = NULL;
+        send_list(host, unsent);
+        unsent = next;
+    }
+    rf_engine_threads_retry();
+    rf_background_set_time(host);
+    rf_store_expire_reads(host->store,
+                          (uint64_t)host->base.server->config.limits.request_timeout_ms);
+    go_on(host);
+}
+
+/* ---- Life --------------------------------------------------------------------------------- */
+
+void rf_engine_calls_kick(struct rf_shard_host *host)
+{
+    struct rf_engine_calls *self = &host->background.engines;
+    if (!rf_store_has_engines(host->store)) {
+        return;
+    }
+    if (!uv_is_active((uv_handle_t *)&self->tick)) {
+        uv_timer_start(&self->tick, on_tick, TICK_MS, TICK_MS);
+    }
+    begin_jobs(host);
+    begin_reads(host);
+}
+
+void rf_engine_calls_open(struct rf_shard_host *host)
+{
+    struct rf_engine_calls *self = &host->background.engines;
+    uv_async_init(&host->base.loop.uv, &self->inbox.wake, on_back);
+    uv_timer_init(&host->base.loop.uv, &self->tick);
+    self->inbox.wake.data = self->tick.data = host;
+}
+
+void rf_engine_calls_close(struct rf_shard_host *host)
+{
+    struct rf_engine_calls *self = &host->background.engines;
+    rf_assert(self->n_out == 0);
+    uv_close((uv_handle_t *)&self->inbox.wake, NULL);
+    uv_close((uv_handle_t *)&self->tick, NULL);
+    rf_mem_free(self->spare);
+}

@@ -1,0 +1,136 @@
+#include "storage/backend/batch.h"
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "format/codec.h"
+#include "storage/backend/journal.h"
+
+/* Of rows. Their names in the journal take less than that again, so a write stays within RF_WRITE_BYTES_MAX. */
+#define BATCH_BYTES (7u << 20)
+
+void rf_engine_batch_init(struct rf_engine_batch *batch, struct rf_instance *instance)
+{
+    *batch = (struct rf_engine_batch){
+        .instance = instance, .written = instance->ledger, .next = instance->ledger};
+}
+
+void rf_engine_batch_fini(struct rf_engine_batch *batch)
+{
+    rf_buf_fini(&batch->rows);
+}
+
+bool rf_engine_batch_is_full(const struct rf_engine_batch *batch)
+{
+    return batch->rows.size >= BATCH_BYTES;
+}
+
+static void count(struct rf_census *census, const struct rf_row_entry *present,
+                  const struct rf_row_entry *entry)
+{
+    if (rf_row_exists(&present->row)) {
+        rf_census_remove(census, present);
+    }
+    if (rf_row_exists(&entry->row)) {
+        rf_census_add(census, entry);
+    }
+}
+
+struct rf_result rf_engine_batch_replace(struct rf_engine_batch    *batch,
+                                         const struct rf_row_entry *present,
+                                         struct rf_row_entry       *entry)
+{
+    uint8_t              room[RF_ENTRY_KEY_MAX];
+    const struct rf_row *row = &entry->row;
+    bool                 stays = rf_row_exists(row);
+    struct rf_slice key = rf_entry_key(entry->token, stays ? row->key : present->row.key, room);
+    uint8_t        *to = rf_entries_add(&batch->rows, key, stays ? rf_entry_size(row) : 0);
+    struct rf_pass *pass = &batch->next.pass;
+    rf_assert(key.size > RF_ENTRY_KEY_HEAD && key.size <= batch->instance->max_key);
+    if (to == NULL) {
+        return rf_result(RF_NO_MEMORY);
+    }
+    if (stays) {
+        entry->crc = rf_entry_encode(to, batch->instance->table, key, row);
+        batch->max_hlc = row->version.hlc > batch->max_hlc ? row->version.hlc : batch->max_hlc;
+    }
+    count(&batch->next.state.census, present, entry);
+    if (pass->began_ms != 0 &&
+        rf_slice_cmp(key, rf_slice(pass->through, pass->through_size)) <= 0) {
+        count(&pass->census, present, entry);
+    }
+    return rf_result(RF_OK);
+}
+
+/* Appends the entries of the buffer to an array of struct rf_entry, which borrows them. */
+static void list_entries(struct rf_slice entries, struct rf_buf *array)
+{
+    struct rf_slice key, value;
+    while (rf_entries_next(&entries, &key, &value)) {
+        const struct rf_entry entry = {{key.data, key.size}, {value.data, value.size}};
+        rf_buf_append(array, &entry, sizeof(entry));
+    }
+}
+
+/* The keys ascend: first the state, then the journal, then the rows. */
+static struct rf_result write_entries(struct rf_engine_batch *batch, struct rf_slice journal)
+{
+    const struct rf_instance *instance = batch->instance;
+    struct rf_buf             state = {0}, array = {0};
+    rf_engine_state_encode(&state, &batch->next.state);
+    const struct rf_entry first = {{rf_engine_state_key().data, rf_engine_state_key().size},
+                                   {state.data, state.size}};
+    rf_buf_append(&array, &first, sizeof(first));
+    list_entries(journal, &array);
+    list_entries(rf_buf_slice(&batch->rows), &array);
+    struct rf_result result =
+        state.failed || array.failed
+            ? rf_result(RF_NO_MEMORY)
+            : rf_backend_write(instance->backend, instance->handle, (const void *)array.data,
+                               (uint32_t)(array.size / sizeof(first)), &batch->trouble);
+    rf_buf_fini(&state);
+    rf_buf_fini(&array);
+    return result;
+}
+
+static struct rf_result read_back(struct rf_engine_batch *batch)
+{
+    struct rf_buf    buf = {0};
+    struct rf_slice  rest = rf_buf_slice(&batch->rows), key, value;
+    struct rf_result result = rf_result(RF_OK);
+    while (rf_ok(result) && rf_entries_next(&rest, &key, &value)) {
+        struct rf_row_entry found;
+        result = rf_instance_get(batch->instance, key, false, &buf, &found, &batch->trouble);
+        if (rf_ok(result) &&
+            (!rf_row_exists(&found.row) || found.crc != rf_load_le(value.data, 4))) {
+            result = rf_trouble_set(&batch->trouble, RF_CORRUPT,
+                                    "the engine does not give back what it was just given");
+        }
+    }
+    rf_buf_fini(&buf);
+    return result;
+}
+
+struct rf_result rf_engine_batch_write(struct rf_engine_batch *batch, enum rf_batch_purpose purpose)
+{
+    struct rf_engine_state *state = &batch->next.state;
+    struct rf_buf           journal = {0};
+    bool                    listed = purpose != RF_BATCH_OF_SWEEP;
+    state->batch++;
+    state->bound = batch->max_hlc > state->bound ? batch->max_hlc : state->bound;
+    struct rf_result result = rf_journal_extend(
+        batch->instance, state, listed ? rf_buf_slice(&batch->rows) : rf_slice(NULL, 0),
+        listed ? batch->max_hlc : 0, &journal, &batch->trouble);
+    if (rf_ok(result)) {
+        result = write_entries(batch, rf_buf_slice(&journal));
+    }
+    rf_buf_fini(&journal);
+    RF_TRY(result);
+    batch->next.stats = rf_backend_stats(batch->instance->backend, batch->instance->handle);
+    batch->written = batch->next;
+    if (purpose == RF_BATCH_OF_FILES) {
+        RF_TRY(read_back(batch));
+    }
+    rf_buf_clear(&batch->rows);
+    batch->max_hlc = 0;
+    return rf_result(RF_OK);
+}

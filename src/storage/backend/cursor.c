@@ -1,0 +1,153 @@
+#include "storage/backend/cursor.h"
+
+#include "base/assert.h"
+
+/* Chunks begin small after a seek, which may want a single row, and double. */
+#define CHUNK_MIN 4u
+#define CHUNK_MAX 1024u
+#define LEAP_MIN (UINT64_C(1) << 40) /* doubles, so that 24 failures in a row end a salvage */
+
+void rf_cursor_init(struct rf_cursor *cursor, const struct rf_instance *instance,
+                    uint64_t last_token, uint64_t above)
+{
+    *cursor = (struct rf_cursor){.instance = instance, .last_token = last_token, .leap = LEAP_MIN};
+    rf_journal_init(&cursor->journal, &instance->ledger.state, above);
+}
+
+void rf_cursor_fini(struct rf_cursor *cursor)
+{
+    rf_buf_fini(&cursor->chunk);
+    rf_journal_fini(&cursor->journal);
+}
+
+/* ---- The position ------------------------------------------------------------------------- */
+
+static struct rf_slice from_of(const struct rf_cursor *cursor)
+{
+    return rf_slice(cursor->from, cursor->from_size);
+}
+
+/* Sets the position to the first key that the engine can have at or behind this one; or only behind it. */
+static void set_from(struct rf_cursor *cursor, struct rf_slice key, bool behind)
+{
+    size_t size = key.size + behind;
+    memcpy(cursor->from, key.data, key.size);
+    cursor->from[key.size] = 0;
+    if (size > cursor->instance->max_key) {
+        size = cursor->instance->max_key;
+        while (cursor->from[size - 1] == UINT8_MAX) { /* the first byte is lower */
+            size--;
+        }
+        cursor->from[size - 1]++;
+    }
+    for (; size < RF_ENTRY_KEY_HEAD; size++) {
+        cursor->from[size] = 0;
+    }
+    cursor->from_size = size;
+}
+
+static bool is_past(const struct rf_cursor *cursor, struct rf_slice key)
+{
+    uint8_t room[RF_ENTRY_KEY_HEAD];
+    return rf_slice_cmp(key, rf_entry_key_after(cursor->last_token, room)) >= 0;
+}
+
+/* ---- All rows ----------------------------------------------------------------------------- */
+
+/* A salvage takes single entries until it is right before the damage, and goes on some tokens behind that. */
+static void pass_damage(struct rf_cursor *cursor)
+{
+    uint64_t token = rf_entry_token(from_of(cursor));
+    if (cursor->chunk_entries == 1) {
+        cursor->exhausted = cursor->leap == 0 || cursor->last_token - token < cursor->leap;
+        cursor->from_size =
+            rf_entry_key(token + cursor->leap, rf_slice(NULL, 0), cursor->from).size;
+        cursor->leap <<= 1;
+    }
+    cursor->chunk_entries = 1;
+    cursor->trouble.rc = RF_OK;
+}
+
+static struct rf_result load_chunk(struct rf_cursor *cursor)
+{
+    uint8_t                     last[RF_ENTRY_KEY_HEAD];
+    bool                        more = false;
+    const struct rf_entry_range range = {.first = from_of(cursor),
+                                         .last = rf_entry_key_after(cursor->last_token, last),
+                                         .max_entries = cursor->chunk_entries};
+    cursor->rest = rf_slice(NULL, 0);
+    struct rf_result read =
+        rf_instance_scan(cursor->instance, &range, &cursor->chunk, &more, &cursor->trouble);
+    if (read.rc == RF_CORRUPT && cursor->salvages) {
+        pass_damage(cursor);
+        return rf_result(RF_OK);
+    }
+    RF_TRY(read);
+    cursor->rest = rf_buf_slice(&cursor->chunk);
+    cursor->exhausted = !more;
+    cursor->chunk_entries *= cursor->chunk_entries < CHUNK_MAX ? 2 : 1;
+    return rf_result(RF_OK);
+}
+
+static struct rf_result next_stored(struct rf_cursor *cursor)
+{
+    struct rf_slice key, value;
+    while (cursor->rest.size != 0 || !(cursor->exhausted || is_past(cursor, from_of(cursor)))) {
+        if (!rf_entries_next(&cursor->rest, &key, &value)) {
+            RF_TRY(load_chunk(cursor));
+        } else if (rf_slice_cmp(key, from_of(cursor)) >= 0) { /* else a seek has passed it */
+            set_from(cursor, key, true);
+            struct rf_result valid =
+                rf_instance_decode(cursor->instance, key, value, &cursor->entry, &cursor->trouble);
+            if (rf_ok(valid) || !cursor->salvages) {
+                cursor->leap = LEAP_MIN;
+                return valid;
+            }
+            cursor->trouble.rc = RF_OK;
+        }
+    }
+    cursor->end = true;
+    return rf_result(RF_OK);
+}
+
+/* ---- The rows that the journal names ------------------------------------------------------ */
+
+static struct rf_result next_listed(struct rf_cursor *cursor)
+{
+    do {
+        struct rf_slice name = {0};
+        cursor->end = is_past(cursor, from_of(cursor));
+        if (!cursor->end) {
+            RF_TRY(rf_journal_find(&cursor->journal, cursor->instance, from_of(cursor), &name,
+                                   &cursor->trouble));
+        }
+        if (cursor->journal.lists == NULL) {
+            return next_stored(cursor);
+        }
+        cursor->end = name.size == 0 || is_past(cursor, name);
+        if (cursor->end) {
+            return rf_result(RF_OK);
+        }
+        if (name.size > cursor->instance->max_key) {
+            return rf_trouble_set(&cursor->trouble, RF_CORRUPT, "its journal failed its check");
+        }
+        set_from(cursor, name, true);
+        RF_TRY(rf_instance_get(cursor->instance, name, false, &cursor->chunk, &cursor->entry,
+                               &cursor->trouble));
+    } while (!rf_row_exists(&cursor->entry.row)); /* a sweep has erased it */
+    return rf_result(RF_OK);
+}
+
+struct rf_result rf_cursor_next(struct rf_cursor *cursor)
+{
+    rf_assert(!cursor->end && cursor->from_size != 0);
+    return cursor->journal.lists != NULL ? next_listed(cursor) : next_stored(cursor);
+}
+
+struct rf_result rf_cursor_seek(struct rf_cursor *cursor, uint64_t token, struct rf_slice key)
+{
+    uint8_t room[RF_ENTRY_KEY_MAX];
+    set_from(cursor, rf_entry_key(token, key, room), false);
+    cursor->chunk_entries = CHUNK_MIN;
+    return rf_cursor_next(cursor);
+}

@@ -1,0 +1,116 @@
+/* Opening and closing an instance, which may take long or hang like any other call of an engine. */
+#include "base/log.h"
+#include "storage/job/engine_job.h"
+
+/* ---- Opening ------------------------------------------------------------------------------ */
+
+struct opening {
+    struct rf_engine_job job;
+    struct rf_ledger     ledger;
+    struct rf_trouble    trouble;
+    bool                 opened;
+};
+
+static struct rf_result step_open(struct rf_job *job)
+{
+    struct opening *self = (struct opening *)job->engine;
+    job->done = true;
+    return rf_instance_open(self->job.instance, &self->ledger, &self->opened, &self->trouble);
+}
+
+static void end_open(struct rf_jobs *jobs, struct rf_job *job, struct rf_result result)
+{
+    struct opening     *self = (struct opening *)job->engine;
+    struct rf_instance *instance = self->job.instance;
+    instance->has_handle = self->opened;
+    if (!rf_ok(result)) {
+        if (self->trouble.rc == RF_OK) {
+            (void)rf_trouble_set(&self->trouble, RF_IO_ERROR, "%s", rf_rc_text(result.rc)).rc;
+        }
+        rf_engine_job_failed(jobs, job, &self->trouble, result);
+        return;
+    }
+    if (instance->trouble.rc != RF_OK) {
+        rf_log(RF_LOG_INFO, "engine_opened", "table=%s plugin=%s partition=%u",
+               instance->backend->table, instance->backend->plugin, instance->partition);
+    }
+    if (self->ledger.state.bound != instance->ledger.state.bound) {
+        rf_recent_miss(&self->job.part->recent, self->ledger.state.bound);
+    }
+    instance->ledger = self->ledger;
+    instance->status = RF_INSTANCE_OPEN;
+    instance->trouble.rc = RF_OK;
+}
+
+struct rf_job *rf_engine_open_begin(struct rf_jobs *jobs, struct rf_part *part)
+{
+    static const struct rf_job_ops ops = {.name = "open", .step = step_open, .end = end_open};
+    struct rf_instance            *instance = part->instance;
+    if (instance == NULL || instance->has_handle || instance->status == RF_INSTANCE_DAMAGED ||
+        !rf_backend_is_usable(instance->backend) || jobs->engines.stopping ||
+        part->table->policy.dropped || part->engine.discards ||
+        (instance->status == RF_INSTANCE_CLOSED && jobs->place->mono_ms < instance->retry_at_ms)) {
+        return NULL;
+    }
+    struct rf_job *job = rf_engine_job_new(jobs, &ops, part, instance, sizeof(struct opening));
+    if (job != NULL) {
+        ((struct opening *)job->engine)->ledger = instance->ledger;
+    }
+    return job;
+}
+
+/* ---- Closing ------------------------------------------------------------------------------ */
+
+static struct rf_result step_close(struct rf_job *job)
+{
+    const struct rf_instance *instance = job->engine->instance;
+    job->done = true;
+    rf_backend_close(instance->backend, instance->handle);
+    return rf_result(RF_OK);
+}
+
+static void end_close(struct rf_jobs *jobs, struct rf_job *job, struct rf_result result)
+{
+    (void)jobs;
+    job->engine->instance->has_handle = !rf_ok(result);
+}
+
+static bool must_close(const struct rf_jobs *jobs, const struct rf_part *part)
+{
+    const struct rf_instance *instance = part->instance;
+    if (instance == NULL || !instance->has_handle || instance->calls != 0) {
+        return false;
+    }
+    if (instance->status == RF_INSTANCE_OPENING || instance->status == RF_INSTANCE_CLOSED) {
+        return true;
+    }
+    /* A node that stops does not wait for a second try to save a volatile instance, or for a salvage. */
+    return jobs->engines.stopping &&
+           (!rf_instance_is_volatile(instance) || instance->status == RF_INSTANCE_DAMAGED ||
+            jobs->place->mono_ms < part->engine.retry_at_ms);
+}
+
+/* An open instance that has left the part, and that nobody reads any more; or NULL. */
+static struct rf_instance *find_retired(const struct rf_jobs *jobs, const struct rf_part *part)
+{
+    struct rf_instance *instance = jobs->engines.retired;
+    while (instance != NULL &&
+           (instance->table != part->table->id || !instance->has_handle || instance->refs != 1)) {
+        instance = instance->next_retired;
+    }
+    return instance;
+}
+
+struct rf_job *rf_engine_close_begin(struct rf_jobs *jobs, struct rf_part *part)
+{
+    static const struct rf_job_ops ops = {.name = "close", .step = step_close, .end = end_close};
+    struct rf_instance            *instance =
+        must_close(jobs, part) ? part->instance : find_retired(jobs, part);
+    if (instance == NULL) {
+        return NULL;
+    }
+    if (instance->status == RF_INSTANCE_OPEN) {
+        instance->status = RF_INSTANCE_CLOSED;
+    }
+    return rf_engine_job_new(jobs, &ops, part, instance, sizeof(struct rf_engine_job));
+}

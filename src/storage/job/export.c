@@ -1,0 +1,162 @@
+/* Export: the rows of an instance are copied into one table file. A snapshot links that file; a part that leaves its engine, or
+ * whose instance has lost rows, takes it in place of the instance (instance_record.c). */
+#include "storage/backend/cursor.h"
+#include "storage/job/engine_job.h"
+
+#define RETRY_MS 10000u /* after a failure, which is mostly a lack of space */
+
+struct export
+{
+    struct rf_engine_job   job;
+    struct rf_table_policy policy;
+    struct rf_cursor       cursor;
+    bool                   started;
+    struct rf_census       expected, found;
+    uint64_t               number, reserved;
+    struct rf_sst_writer  *writer;
+    struct rf_data_file   *file;
+};
+
+static struct rf_result start(struct rf_job *job, struct export *self)
+{
+    self->started = true;
+    self->reserved = self->expected.bytes;
+    RF_TRY(rf_space_reserve(job->space, self->reserved));
+    return rf_cursor_seek(&self->cursor, 0, rf_slice(NULL, 0));
+}
+
+static struct rf_result copy_row(struct rf_job *job, struct export *self)
+{
+    const struct rf_row_entry *entry = &self->cursor.entry;
+    if (self->writer == NULL) {
+        const struct rf_sst_options options = {.file = self->number, .uncached = true};
+        RF_TRY(
+            rf_output_open(job, self->job.part->partition, &self->policy, options, &self->writer));
+    }
+    uint64_t size = rf_entry_size(&entry->row);
+    uint64_t used = size < self->reserved ? size : self->reserved;
+    rf_space_release(job->space, used);
+    self->reserved -= used;
+    self->job.bytes += size;
+    rf_census_add(&self->found, entry);
+    return rf_sst_writer_add(self->writer, entry->token, &entry->row);
+}
+
+static struct rf_result finish(struct rf_job *job, struct export *self)
+{
+    job->done = true;
+    if (!self->cursor.salvages && (self->found.rows != self->expected.rows ||
+                                   self->found.crc_sum != self->expected.crc_sum)) {
+        return rf_trouble_set(
+            &self->cursor.trouble, RF_CORRUPT, "its %llu rows are not the %llu that were written",
+            (unsigned long long)self->found.rows, (unsigned long long)self->expected.rows);
+    }
+    return self->writer == NULL
+               ? rf_result(RF_OK)
+               : rf_output_close(job, self->job.part->partition, self->writer, &self->file);
+}
+
+static struct rf_result step(struct rf_job *job)
+{
+    struct export *self = (struct export *)job->engine;
+    uint64_t       until = self->job.bytes + RF_ENGINE_STEP_BYTES;
+    RF_TRY(rf_engine_job_go_on(&self->job));
+    if (!self->started) {
+        return start(job, self);
+    }
+    if (self->cursor.end) {
+        return finish(job, self);
+    }
+    while (!self->cursor.end && self->job.bytes < until) {
+        RF_TRY(copy_row(job, self));
+        RF_TRY(rf_cursor_next(&self->cursor));
+    }
+    return rf_result(RF_OK);
+}
+
+static void end(struct rf_jobs *jobs, struct rf_job *job, struct rf_result result)
+{
+    struct export  *self = (struct export *)job->engine;
+    struct rf_part *part = self->job.part;
+    if (rf_ok(result) && part->instance == self->job.instance && !part->engine.recording) {
+        part->engine.has_export = true;
+        part->engine.export = self->file;
+        self->file = NULL;
+        return;
+    }
+    rf_trim_add(jobs, part->partition, self->number);
+    if (rf_ok(result) || result.rc == RF_CONFLICT || part->instance != self->job.instance) {
+        return;
+    }
+    rf_engine_job_failed(jobs, job, &self->cursor.trouble, result);
+    if (self->cursor.trouble.rc == RF_OK) {
+        rf_snapshot_copy_failed(jobs, part, result);
+    }
+    if (self->cursor.trouble.rc == RF_OK || self->cursor.salvages) {
+        part->engine.retry_at_ms = jobs->place->mono_ms + RETRY_MS;
+    }
+}
+
+static void fini(struct rf_job *job)
+{
+    struct export *self = (struct export *)job->engine;
+    rf_space_release(job->space, self->reserved);
+    rf_cursor_fini(&self->cursor);
+    rf_sst_writer_free(self->writer);
+    if (self->file != NULL) {
+        rf_data_file_drop(self->file);
+    }
+}
+
+void rf_export_discard(struct rf_jobs *jobs, struct rf_part *part)
+{
+    if (part->engine.export != NULL) {
+        rf_trim_add(jobs, part->partition, part->engine.export->number);
+        rf_data_file_drop(part->engine.export);
+    }
+    part->engine.export = NULL;
+    part->engine.has_export = false;
+}
+
+/* Parts leave an engine one at a time, so that the disk needs room for one only. */
+static bool is_another_leaving(const struct rf_jobs *jobs, const struct rf_part *part)
+{
+    const struct rf_home *home = jobs->place->home;
+    bool                  found = false;
+    for (uint32_t p = jobs->place->shard; p < home->identity.n_partitions;
+         p += home->config.n_shards) {
+        found = found || part->table->parts[p].engine.has_export;
+    }
+    for (const struct rf_instance *at = jobs->engines.retired; at != NULL; at = at->next_retired) {
+        found = found || (at->table == part->table->id && !at->outlasts_losses &&
+                          jobs->place->mono_ms >= jobs->engines.remove_at_ms);
+    }
+    return found;
+}
+
+struct rf_job *rf_export_begin(struct rf_jobs *jobs, struct rf_part *part)
+{
+    static const struct rf_job_ops ops = {.name = "export", .step = step, .end = end, .fini = fini};
+    struct rf_instance            *instance = part->instance;
+    if (instance == NULL || part->engine.has_export || part->engine.spare_file == 0 ||
+        jobs->place->mono_ms < part->engine.retry_at_ms || !rf_engine_needs_export(jobs, part)) {
+        return NULL;
+    }
+    bool salvages = instance->status == RF_INSTANCE_DAMAGED && instance->has_handle;
+    bool may_wait = !salvages && part->work.hold != RF_HOLD_COPY && !jobs->engines.stopping;
+    if ((instance->status != RF_INSTANCE_OPEN && !salvages) ||
+        (may_wait && is_another_leaving(jobs, part))) {
+        return NULL;
+    }
+    struct rf_job *job = rf_engine_job_new(jobs, &ops, part, instance, sizeof(struct export));
+    if (job != NULL) {
+        struct export *self = (struct export *)job->engine;
+        self->policy = part->table->policy;
+        self->expected = instance->ledger.state.census;
+        self->number = part->engine.spare_file;
+        part->engine.spare_file = 0;
+        rf_cursor_init(&self->cursor, instance, UINT64_MAX, 0);
+        self->cursor.salvages = salvages;
+    }
+    return job;
+}

@@ -1,0 +1,218 @@
+#include "storage/job/sieve.h"
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "format/set.h"
+#include "storage/part/purge.h"
+
+/* Were all rows of the memtable logged after the marks last settled for hints (RF_SETTLING_HINTS, store_api/marks.h)? An
+ * earlier row may hold a replaced sibling, which would come back if the merge dropped the record of that replacement. */
+static bool is_young(const struct rf_jobs *jobs, const struct rf_memtable *memtable)
+{
+    return memtable == NULL || rf_memtable_first_seq(memtable) >= jobs->tables->hints_seq;
+}
+
+bool rf_sieve_init(struct rf_sieve *sieve, const struct rf_jobs *jobs, const struct rf_part *part,
+                   struct rf_data_file *const *files, bool with_frozen)
+{
+    *sieve = (struct rf_sieve){
+        .policy = part->table->policy,
+        .marks = rf_marks_copy(part->marks), /* without memory nothing has settled */
+        .wall_ms = jobs->place->wall_ms,
+        .memory_min_hlc = rf_part_memory_min_hlc(part, with_frozen),
+        .keeps_all = part->losses.all,
+        .files = files,
+        .kept = {1, 0}}; /* none */
+    /* A restart must not replay a value from the log without the tombstone that this job leaves out. So the segments of earlier
+     * runs must be gone, and everything logged in this run must be durable. */
+    sieve->drops_dead = part->table->traits->drops_dead && atomic_load(&jobs->old_log->gone) &&
+                        rf_wal_durable_seq(jobs->log->wal) + 1 == rf_wal_next_seq(jobs->log->wal);
+    sieve->forgets_seen = sieve->memory_min_hlc != 0 && is_young(jobs, part->active) &&
+                          (!with_frozen || is_young(jobs, part->frozen));
+    sieve->lost = RF_NEW_ARRAY(struct rf_damage, part->losses.n_damages + 1);
+    sieve->filters = RF_NEW_ARRAY(struct rf_sst_block, part->n_files + 1);
+    if (sieve->lost == NULL || sieve->filters == NULL) {
+        return false;
+    }
+    sieve->n_files = part->n_files;
+    for (; sieve->n_lost < part->losses.n_damages; sieve->n_lost++) {
+        sieve->lost[sieve->n_lost] = part->losses.damages[sieve->n_lost];
+    }
+    return true;
+}
+
+void rf_sieve_fini(struct rf_sieve *sieve)
+{
+    for (uint32_t i = 0; i < sieve->n_files; i++) {
+        rf_sst_block_fini(&sieve->filters[i]);
+    }
+    rf_mem_free(sieve->filters);
+    rf_mem_free(sieve->lost);
+    rf_marks_free(sieve->marks);
+    rf_blob_drop(sieve->row.blob);
+}
+
+void rf_sieve_count(const struct rf_sieve *sieve, struct rf_jobs *jobs, struct rf_part *part)
+{
+    jobs->counters.dropped_rows += sieve->dropped;
+    jobs->counters.former_rows += sieve->former;
+    jobs->counters.expired_hints += sieve->expired_hints;
+    jobs->counters.expired_values += sieve->expired;
+    if (sieve->former != 0) {
+        part->former.purged_ms = jobs->place->wall_ms;
+    }
+}
+
+static bool is_input(const struct rf_sieve *self, const struct rf_data_file *file)
+{
+    for (uint32_t i = 0; i < self->n_inputs; i++) {
+        if (self->inputs[i] == file) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* May the instance, or a file that is not among the inputs, hold an older version of the row? @param immortal only files with
+ * values that never expire count. */
+static bool has_older(const struct rf_sieve *self, uint64_t token, const struct rf_row *row,
+                      bool immortal)
+{
+    if (self->instance != NULL && rf_instance_fits(self->instance, row->key)) {
+        return true;
+    }
+    for (uint32_t i = 0; i < self->n_files; i++) {
+        const struct rf_data_file *file = self->files[i];
+        const struct rf_sst_info  *info = rf_sst_info(file->sst);
+        bool                       counts =
+            info->min_hlc <= row->version.hlc && (!immortal || rf_purge_immortal_rows(info) != 0);
+        if (counts && !is_input(self, file) &&
+            rf_sst_probe(file->sst, &self->filters[i], token, rf_sst_key_hash(token, row->key)) !=
+                RF_SST_ABSENT) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_lost(const struct rf_sieve *self, uint64_t token)
+{
+    bool lost = self->keeps_all;
+    for (uint32_t i = 0; i < self->n_lost; i++) {
+        lost = lost || (self->lost[i].first_token <= token && self->lost[i].last_token >= token);
+    }
+    return lost;
+}
+
+/* Have all owners had the row for so long that nobody can bring an older one any more? forget_seen decides it for sets. */
+static bool is_settled(const struct rf_sieve *self, uint64_t token, const struct rf_row *row)
+{
+    struct rf_span span = {token, token};
+    uint64_t       settled = rf_marks_settled(self->marks, RF_SETTLING_READS, span);
+    return (row->flags & RF_ROW_SET) == 0 &&
+           row->version.hlc <= rf_purge_floor(&self->policy, settled);
+}
+
+static bool may_leave_out(const struct rf_sieve *self, uint64_t token, const struct rf_row *row)
+{
+    if (self->policy.dropped) {
+        return true;
+    }
+    if (!rf_row_is_dead(row, self->wall_ms) || is_lost(self, token) ||
+        self->memory_min_hlc <= row->version.hlc) {
+        return false;
+    }
+    if (rf_purge_row(&self->policy, row, self->wall_ms)) {
+        return !has_older(self, token, row, true);
+    }
+    return (self->drops_dead || is_settled(self, token, row)) &&
+           !has_older(self, token, row, false);
+}
+
+/* Has the node given up the token's range? */
+static bool is_former(struct rf_sieve *self, uint64_t token)
+{
+    bool kept = token >= self->kept.first && token <= self->kept.last;
+    return !kept && !rf_marks_find(self->marks, token, &self->kept);
+}
+
+/* Can the whole row be left out? Counts it then. */
+static bool leave_out(struct rf_sieve *self, uint64_t token, const struct rf_row *row)
+{
+    if (self->drops_former && is_former(self, token)) {
+        self->former++;
+        return true;
+    }
+    if (may_leave_out(self, token, row)) {
+        self->dropped++;
+        /* A hint that was delivered is a tombstone; others have expired. */
+        self->expired_hints +=
+            self->policy.id == RF_TABLE_HINTS && (row->flags & RF_ROW_TOMBSTONE) == 0;
+        return true;
+    }
+    return false;
+}
+
+/* Removes the settled records of seen writes from a row with siblings. The records stay if another file, a memtable or a lost block
+ * may hold a replaced value of the key, because that value would return. *row gets version 0 when nothing is left. */
+static struct rf_result forget_seen(const struct rf_sieve *self, uint64_t token, struct rf_row *row)
+{
+    struct rf_span span = {token, token};
+    uint64_t       settled = rf_marks_settled(self->marks, RF_SETTLING_HINTS, span);
+    struct rf_row  any = *row;
+    struct rf_row  rest;
+    rf_assert((row->flags & RF_ROW_SET) != 0 && rf_row_exists(row));
+    RF_TRY(rf_set_drop_settled(row, rf_purge_floor(&self->policy, settled), &rest));
+    any.version.hlc = UINT64_MAX;
+    bool changed = rest.value.data != row->value.data;
+    bool keeps = !self->forgets_seen || is_lost(self, token);
+    if (changed && (keeps || has_older(self, token, &any, false))) {
+        rf_blob_drop(rest.blob);
+        return rf_result(RF_OK);
+    }
+    rf_blob_drop(row->blob);
+    *row = rest;
+    return rf_result(RF_OK);
+}
+
+/* Removes expired siblings and settled records of seen writes. */
+static struct rf_result thin_set(struct rf_sieve *self, uint64_t token, const struct rf_row **row)
+{
+    const uint8_t *before = (*row)->value.data;
+    RF_TRY(rf_set_drop_expired(*row, self->wall_ms, &self->row));
+    self->expired += self->row.value.data != before;
+    RF_TRY(forget_seen(self, token, &self->row));
+    if (!rf_row_exists(&self->row)) {
+        self->dropped++;
+        *row = NULL;
+    } else if (self->row.value.data != before) {
+        *row = &self->row;
+    }
+    return rf_result(RF_OK);
+}
+
+struct rf_result rf_sieve_row(struct rf_sieve *sieve, uint64_t token, const struct rf_row **row)
+{
+    if (sieve->row.blob != NULL) {
+        rf_blob_drop(sieve->row.blob);
+        sieve->row.blob = NULL;
+    }
+    if (sieve->drops_moved && rf_instance_fits(sieve->instance, (*row)->key)) {
+        *row = NULL;
+    } else if (((*row)->flags & RF_ROW_SET) != 0) {
+        RF_TRY(thin_set(sieve, token, row));
+    }
+    if (*row == NULL || leave_out(sieve, token, *row)) {
+        *row = NULL;
+    } else if ((*row)->flags == 0 && rf_row_is_dead(*row, sieve->wall_ms)) {
+        /* An expired value goes, and its marker stays to hide older versions. */
+        struct rf_blob *own = sieve->row.blob;
+        sieve->row = **row;
+        sieve->row.flags = RF_ROW_MARKER;
+        sieve->row.value = rf_slice(NULL, 0);
+        sieve->row.blob = own;
+        sieve->expired++;
+        *row = &sieve->row;
+    }
+    return rf_result(RF_OK);
+}

@@ -1,0 +1,50 @@
+/* What remains of a row that a flush, a merge or a sweep passes: expired values, settled deletes and unowned rows go.
+ * It decides by a copy of what the part knew when the job began. Thread: the job's, unless stated otherwise. */
+#ifndef RF_STORAGE_JOB_SIEVE_H
+#define RF_STORAGE_JOB_SIEVE_H
+
+#include "storage/job/jobs.h"
+
+struct rf_sieve {
+    struct rf_table_policy policy;
+    struct rf_marks       *marks; /* NULL: nothing has settled */
+    uint64_t               wall_ms;
+    /* Dead rows of lost tokens stay: they may shadow rows that can be read again one day. */
+    struct rf_damage *lost;
+    uint32_t          n_lost;
+    /* Dead rows from this version on stay: they may hide a memtable's value. */
+    uint64_t memory_min_hlc;
+    bool     keeps_all; /* more is lost than is known: all dead rows stay */
+    bool forgets_seen;  /* records of replaced siblings may go: no memtable holds such a sibling */
+    bool drops_dead;    /* dead rows go when no other file has an older one, settled or not */
+    /* The part's files, borrowed; for each, the filter that was asked last. */
+    struct rf_data_file *const *files;
+    struct rf_sst_block        *filters;
+    uint32_t                    n_files;
+
+    /* The job may set these after `init`: */
+    struct rf_data_file *const *inputs; /* the files that the rows come from */
+    uint32_t                    n_inputs;
+    /* It may have an older row of any key that fits, whatever its bound says: after a crash it is ahead of the manifest. */
+    const struct rf_instance *instance;
+    bool                      drops_moved; /* it has got all rows that fit */
+    bool drops_former; /* rows of ranges that the node has given up go (part/former.h) */
+
+    struct rf_span
+        kept; /* the range of the last row that stayed: the next rows are mostly in it, too */
+    struct rf_row row; /* the last result, if that was a changed row; owns its blob */
+    uint64_t      former, dropped, expired, expired_hints;
+};
+
+/* False without memory; call `fini` in both cases. Thread: owner.
+ * @param files the part's n_files files, until `fini`. @param with_frozen the frozen memtable stays beside the job */
+bool rf_sieve_init(struct rf_sieve *sieve, const struct rf_jobs *jobs, const struct rf_part *part,
+                   struct rf_data_file *const *files, bool with_frozen);
+void rf_sieve_fini(struct rf_sieve *sieve);
+/* Leaves *row as it is, or points it to what remains, until the next call; to NULL if nothing does. As rf_row_join. Blocks: may read filters. */
+RF_CHECKED struct rf_result rf_sieve_row(struct rf_sieve *sieve, uint64_t token,
+                                         const struct rf_row **row);
+/* The job has succeeded: counts what it has removed. Thread: owner. */
+void rf_sieve_count(const struct rf_sieve *sieve, struct rf_jobs *jobs, struct rf_part *part);
+
+#endif

@@ -1,0 +1,266 @@
+/* Sweep: removes from an instance what a merge removes from files, and checks that no entry has vanished. One job takes one slice
+ * of the rows, so that transfers need not wait for a whole pass. */
+#include "plugins/call/conflict.h"
+#include "storage/backend/cursor.h"
+#include "storage/job/engine_job.h"
+#include "storage/part/former.h"
+#include "storage/part/purge.h"
+
+#define SLICE_BYTES (8u << 20)
+#define SHARE 5u      /* a sweep is worth it when one row in so many is expected to go */
+#define REST_MS 5000u /* after a sweep; it doubles with each one that removes little */
+#define IDLE_SWEEPS_MAX 9u
+
+struct sweep {
+    struct rf_engine_job   job; /* its files are all of the part's */
+    struct rf_cursor       cursor;
+    struct rf_sieve        sieve;
+    struct rf_engine_batch batch;
+    bool                   started, cleans_up, ended_pass;
+};
+
+/* ---- Steps -------------------------------------------------------------------------------- */
+
+static struct rf_result start(struct sweep *self)
+{
+    const struct rf_pass *pass = &self->batch.next.pass;
+    self->started = true;
+    if (pass->through_size == 0) {
+        return rf_cursor_seek(&self->cursor, 0, rf_slice(NULL, 0));
+    }
+    struct rf_slice through = rf_slice(pass->through, pass->through_size);
+    struct rf_slice key =
+        rf_slice(through.data + RF_ENTRY_KEY_HEAD, through.size - RF_ENTRY_KEY_HEAD);
+    RF_TRY(rf_cursor_seek(&self->cursor, rf_entry_token(through), key));
+    bool visited = !self->cursor.end && self->cursor.entry.token == rf_entry_token(through) &&
+                   rf_slice_eq(self->cursor.entry.row.key, key);
+    return visited ? rf_cursor_next(&self->cursor) : rf_result(RF_OK);
+}
+
+static struct rf_result sweep_row(struct sweep *self)
+{
+    const struct rf_row_entry *present = &self->cursor.entry;
+    const struct rf_row       *row = &present->row;
+    struct rf_row_entry        left = *present;
+    struct rf_pass            *pass = &self->batch.next.pass;
+    RF_TRY(rf_sieve_row(&self->sieve, present->token, &row));
+    if (row != &present->row) {
+        left.row = row == NULL ? (struct rf_row){0} : *row;
+        RF_TRY(rf_engine_batch_replace(&self->batch, present, &left));
+    }
+    if (row != NULL) {
+        rf_census_add(&pass->census, &left);
+    }
+    pass->through_size =
+        (uint32_t)rf_entry_key(present->token, present->row.key, pass->through).size;
+    return rf_result(RF_OK);
+}
+
+/* The pass has counted the rows anew, with bounds that are tight again. */
+static struct rf_result end_pass(struct sweep *self)
+{
+    struct rf_engine_state *state = &self->batch.next.state;
+    struct rf_pass         *pass = &self->batch.next.pass;
+    if (pass->census.rows != state->census.rows || pass->census.crc_sum != state->census.crc_sum) {
+        return rf_trouble_set(
+            &self->batch.trouble, RF_CORRUPT, "its %llu rows are not the %llu that were written",
+            (unsigned long long)pass->census.rows, (unsigned long long)state->census.rows);
+    }
+    state->census = pass->census;
+    state->swept_ms = pass->began_ms;
+    state->swept_layout = pass->layout;
+    pass->began_ms = 0;
+    self->ended_pass = true;
+    return rf_result(RF_OK);
+}
+
+static bool is_slice_over(const struct sweep *self)
+{
+    return self->cursor.end || self->job.bytes >= SLICE_BYTES ||
+           rf_engine_batch_is_full(&self->batch);
+}
+
+static struct rf_result step(struct rf_job *job)
+{
+    struct sweep *self = (struct sweep *)job->engine;
+    uint64_t      until = self->job.bytes + RF_ENGINE_STEP_BYTES;
+    RF_TRY(rf_engine_job_go_on(&self->job));
+    if (self->cleans_up && atomic_load(&self->job.part->former.stop)) {
+        return rf_result(RF_CONFLICT);
+    }
+    if (!self->started) {
+        return start(self);
+    }
+    if (is_slice_over(self)) {
+        job->done = true;
+        RF_TRY(self->cursor.end ? end_pass(self) : rf_result(RF_OK));
+        if (self->ended_pass || self->batch.rows.size != 0) {
+            return rf_engine_batch_write(&self->batch, RF_BATCH_OF_SWEEP);
+        }
+        self->batch.written = self->batch.next;
+    }
+    while (!is_slice_over(self) && self->job.bytes < until) {
+        self->job.bytes += rf_row_size(&self->cursor.entry.row);
+        RF_TRY(sweep_row(self));
+        RF_TRY(rf_cursor_next(&self->cursor));
+    }
+    return rf_result(RF_OK);
+}
+
+/* ---- When it is due ----------------------------------------------------------------------- */
+
+/* Estimates how many rows a sweep would remove or turn into markers, as for a file with the same counts. */
+static uint64_t count_removable(const struct rf_part *part, uint64_t wall_ms)
+{
+    const struct rf_table_policy *policy = &part->table->policy;
+    const struct rf_census       *census = &part->instance->ledger.state.census;
+    const struct rf_sst_info      info = {.rows =
+                                         census->rows > census->dead ? census->rows : census->dead,
+                                          .tombstones = census->dead,
+                                          .expiring = census->expiring,
+                                          .min_dead_hlc = census->min_dead_hlc,
+                                          .max_dead_hlc = census->max_dead_hlc,
+                                          .min_expiry_ms = census->min_expiry_ms,
+                                          .max_expiry_ms = census->max_expiry_ms};
+    uint64_t                      dead = 0;
+    if (census->dead != 0 && !rf_losses_in_range(&part->losses, 0, UINT64_MAX)) {
+        enum rf_settling what =
+            rf_conflict_keeps_siblings(policy->conflict) ? RF_SETTLING_HINTS : RF_SETTLING_READS;
+        uint64_t settled = rf_marks_settled(part->marks, what, (struct rf_span){0, UINT64_MAX});
+        uint64_t by_marks = rf_purge_settled_rows(&info, rf_purge_floor(policy, settled));
+        uint64_t by_age = rf_purge_purgeable_rows(policy, &info, wall_ms);
+        dead = by_marks > by_age ? by_marks : by_age;
+    }
+    return dead + rf_purge_expired_rows(&info, wall_ms);
+}
+
+static bool is_worth_it(const struct rf_part *part, uint64_t wall_ms)
+{
+    uint64_t removable = count_removable(part, wall_ms);
+    return removable != 0 && (removable * SHARE >= part->instance->ledger.state.census.rows ||
+                              rf_instance_is_full(part->instance));
+}
+
+bool rf_sweep_cleans_up(const struct rf_part *part)
+{
+    const struct rf_engine_state *state = &part->instance->ledger.state;
+    return rf_former_known(part) && state->swept_layout != part->former.layout &&
+           state->census.rows != 0 && !rf_marks_cover(part->marks, (struct rf_span){0, UINT64_MAX});
+}
+
+static bool is_due(const struct rf_jobs *jobs, struct rf_part *part)
+{
+    const struct rf_ledger *ledger = &part->instance->ledger;
+    uint64_t                now_ms = jobs->place->mono_ms, wall_ms = jobs->place->wall_ms;
+    if (ledger->state.census.rows == 0) {
+        part->engine.sweep = RF_SWEEP_NONE;
+        return false;
+    }
+    if (part->engine.sweep != RF_SWEEP_NONE) {
+        return true;
+    }
+    if (jobs->merge.off || now_ms < part->engine.sweep_at_ms) {
+        return false;
+    }
+    if (ledger->pass.began_ms != 0 || rf_sweep_cleans_up(part) ||
+        (jobs->scrub.interval_ms != 0 &&
+         wall_ms >= ledger->state.swept_ms + jobs->scrub.interval_ms)) {
+        return true;
+    }
+    if (wall_ms < ledger->state.swept_ms + ((uint64_t)REST_MS << part->engine.idle_sweeps)) {
+        return false;
+    }
+    part->engine.sweep_at_ms = now_ms + RF_ENGINE_RETRY_MS; /* the estimate passes all ranges */
+    return is_worth_it(part, wall_ms);
+}
+
+/* ---- Begin and end ------------------------------------------------------------------------ */
+
+static void end(struct rf_jobs *jobs, struct rf_job *job, struct rf_result result)
+{
+    struct sweep          *self = (struct sweep *)job->engine;
+    struct rf_part        *part = self->job.part;
+    struct rf_part_engine *engine = &part->engine;
+    self->job.instance->ledger = self->batch.written;
+    if (self->cleans_up) {
+        rf_former_end(part);
+    }
+    if (part->instance != self->job.instance) {
+        return;
+    }
+    if (!rf_ok(result)) {
+        bool of_reading = self->cursor.trouble.rc != RF_OK;
+        rf_engine_job_failed(jobs, job, of_reading ? &self->cursor.trouble : &self->batch.trouble,
+                             result);
+        engine->sweep_at_ms = jobs->place->mono_ms + REST_MS;
+        engine->sweep = result.rc == RF_CONFLICT ? engine->sweep : RF_SWEEP_NONE;
+        return;
+    }
+    rf_sieve_count(&self->sieve, jobs, part);
+    engine->sweep_at_ms = 0;
+    if (self->ended_pass) {
+        engine->note_due = true;
+        engine->sweep = engine->sweep == RF_SWEEP_RUNNING ? RF_SWEEP_NONE : engine->sweep;
+        engine->idle_sweeps = !is_worth_it(part, job->wall_ms)        ? 0
+                              : engine->idle_sweeps < IDLE_SWEEPS_MAX ? engine->idle_sweeps + 1
+                                                                      : IDLE_SWEEPS_MAX;
+    }
+}
+
+static void fini(struct rf_job *job)
+{
+    struct sweep *self = (struct sweep *)job->engine;
+    rf_cursor_fini(&self->cursor);
+    rf_sieve_fini(&self->sieve);
+    rf_engine_batch_fini(&self->batch);
+}
+
+const struct rf_job_ops rf_sweep_ops = {.name = "sweep", .step = step, .end = end, .fini = fini};
+
+/* May a slice decide now what can go? A read that has an old value from a memtable or a file that is gone would find no delete in
+ * the instance. And the sources of the last transfer are about to go: until then they keep every delete alive. */
+static bool can_decide(const struct rf_part *part)
+{
+    return part->instance->stale_reads == 0 && !part->engine.drained &&
+           !rf_moved_is_done(part->engine.frozen);
+}
+
+struct rf_job *rf_sweep_begin(struct rf_jobs *jobs, struct rf_part *part)
+{
+    if (!rf_engine_takes_batches(jobs, part) || !can_decide(part) || !is_due(jobs, part)) {
+        return NULL;
+    }
+    struct rf_job *job =
+        rf_engine_job_new(jobs, &rf_sweep_ops, part, part->instance, sizeof(struct sweep));
+    if (job == NULL) {
+        return NULL;
+    }
+    struct sweep   *self = (struct sweep *)job->engine;
+    struct rf_pass *pass = &self->batch.next.pass;
+    for (uint32_t i = 0; i < part->n_files; i++) {
+        rf_engine_job_hold(&self->job, part->files[i]);
+    }
+    rf_cursor_init(&self->cursor, part->instance, UINT64_MAX, 0);
+    rf_engine_batch_init(&self->batch, part->instance);
+    if (!rf_sieve_init(&self->sieve, jobs, part, self->job.files, true)) {
+        rf_engine_job_cancel(job);
+        return NULL;
+    }
+    self->cleans_up = self->sieve.drops_former = rf_former_known(part) && self->sieve.marks != NULL;
+    uint64_t layout = self->cleans_up ? part->former.layout : 0;
+    if (pass->began_ms == 0 || part->engine.sweep == RF_SWEEP_WANTED) {
+        *pass = (struct rf_pass){.began_ms = job->wall_ms == 0 ? 1 : job->wall_ms,
+                                 .layout = layout,
+                                 .census = RF_CENSUS_EMPTY};
+    }
+    pass->layout = pass->layout == layout ? layout : 0;
+    if (part->engine.sweep == RF_SWEEP_WANTED) {
+        part->engine.sweep = RF_SWEEP_RUNNING;
+        self->batch.written.pass.began_ms =
+            0; /* if this slice is given up, the former pass does not count for the operator */
+    }
+    if (self->cleans_up) {
+        rf_former_begin(part);
+    }
+    return job;
+}

@@ -1,0 +1,239 @@
+/* Transfer: the rows of a frozen memtable, or of files, are copied into the part's instance. A flush or a merge then lets go of
+ * their source. A transfer erases no row: it cannot know whether an older one is still in use elsewhere. */
+#include "format/set.h"
+#include "storage/job/engine_job.h"
+#include "storage/part/former.h"
+
+#define FILES_MAX 64u /* of one drain */
+
+struct transfer {
+    struct rf_engine_job   job;      /* its files are the sources of a drain */
+    struct rf_memtable    *memtable; /* one reference; NULL: it is a drain */
+    struct rf_merge_rows   merge;
+    bool                   started;
+    struct rf_engine_batch batch;
+    struct rf_buf          present;
+    bool                   only_shrinks; /* the engine is full, and gets only rows that make room */
+    struct rf_marks       *marks;        /* NULL: the node's ranges are not known */
+    struct rf_span         owned;        /* the range of the last row */
+    uint64_t               n_moved, n_long, n_left;
+};
+
+/* ---- Steps -------------------------------------------------------------------------------- */
+
+/* A file is dropped only when its losses are in the manifest. */
+static bool is_given_up(void *argument, uint32_t source, const struct rf_sst_extent *block,
+                        enum rf_rc why)
+{
+    const struct transfer *self = argument;
+    (void)why;
+    return rf_sst_given_up(self->job.files[source]->sst, block->first_token, block->last_token);
+}
+
+static struct rf_result start(struct transfer *self)
+{
+    self->started = true;
+    RF_TRY(rf_merge_rows_init(&self->merge, self->job.n_files + 1));
+    self->merge.may_skip = is_given_up;
+    self->merge.skip_argument = self;
+    if (self->memtable != NULL) {
+        rf_merge_rows_add_memtable(&self->merge, self->memtable, 0, rf_slice(NULL, 0));
+    }
+    for (uint32_t i = 0; i < self->job.n_files; i++) {
+        RF_TRY(rf_merge_rows_add_whole_sst(&self->merge, self->job.files[i]->sst));
+    }
+    return rf_merge_rows_start(&self->merge);
+}
+
+/* A row that the node does not own calls for another sweep. */
+static void note_owner(struct transfer *self, uint64_t token)
+{
+    if (self->marks != NULL && (token < self->owned.first || token > self->owned.last) &&
+        !rf_marks_find(self->marks, token, &self->owned)) {
+        self->batch.next.state.swept_layout = self->batch.next.pass.layout = 0;
+    }
+}
+
+/* Joins the row with the present entry, which may be newer: it may have come while this row waited in a file. */
+static struct rf_result move_row(struct transfer *self, uint64_t token, const struct rf_row *row)
+{
+    uint8_t             key[RF_ENTRY_KEY_MAX];
+    struct rf_row_entry present, joined = {.token = token};
+    RF_TRY(rf_instance_get(self->job.instance, rf_entry_key(token, row->key, key), false,
+                           &self->present, &present, &self->batch.trouble));
+    RF_TRY(rf_row_join(&present.row, row, &joined.row));
+    struct rf_result result = rf_result(RF_OK);
+    bool             is_new = joined.row.key.data != present.row.key.data;
+    if (is_new && self->only_shrinks &&
+        (!rf_row_exists(&present.row) || rf_row_size(&joined.row) > rf_row_size(&present.row))) {
+        self->n_left++;
+    } else if (is_new) {
+        note_owner(self, token);
+        result = rf_engine_batch_replace(&self->batch, &present, &joined);
+    }
+    self->n_moved++;
+    rf_blob_drop(joined.row.blob);
+    return result;
+}
+
+static struct rf_result write_batch(struct transfer *self)
+{
+    RF_TRY(rf_engine_batch_write(&self->batch, self->memtable != NULL ? RF_BATCH_OF_MEMTABLE
+                                                                      : RF_BATCH_OF_FILES));
+    /* Files may have far more than the engine can hold. A memtable has little, and only what was acknowledged. */
+    self->only_shrinks =
+        self->only_shrinks || (self->memtable == NULL && self->batch.written.stats.full != 0);
+    return rf_result(RF_OK);
+}
+
+static struct rf_result step(struct rf_job *job)
+{
+    struct transfer *self = (struct transfer *)job->engine;
+    uint64_t         until = self->job.bytes + RF_ENGINE_STEP_BYTES;
+    RF_TRY(rf_engine_job_go_on(&self->job));
+    if (!self->started) {
+        return start(self);
+    }
+    if (self->batch.rows.size != 0 && (self->merge.end || rf_engine_batch_is_full(&self->batch))) {
+        return write_batch(self);
+    }
+    job->done = self->merge.end;
+    while (!self->merge.end && self->job.bytes < until && !rf_engine_batch_is_full(&self->batch)) {
+        self->job.bytes += rf_row_size(self->merge.row);
+        if (rf_instance_fits(self->job.instance, self->merge.row->key)) {
+            RF_TRY(move_row(self, self->merge.token, self->merge.row));
+        } else {
+            self->n_long++;
+        }
+        RF_TRY(rf_merge_rows_next(&self->merge));
+    }
+    return rf_result(RF_OK);
+}
+
+/* ---- End ---------------------------------------------------------------------------------- */
+
+static enum rf_moved outcome_of(const struct transfer *self, struct rf_result result)
+{
+    if (!rf_ok(result)) {
+        bool lacks_space = self->batch.trouble.rc == RF_DISK_RESERVE;
+        return lacks_space && self->only_shrinks ? RF_MOVED_SOME : RF_MOVED_NONE;
+    }
+    return self->n_left != 0                              ? RF_MOVED_SOME
+           : self->n_long == 0                            ? RF_MOVED_ALL
+           : self->n_moved == 0 && self->memtable == NULL ? RF_MOVED_NEVER
+                                                          : RF_MOVED_SHORT_KEYS;
+}
+
+static void end(struct rf_jobs *jobs, struct rf_job *job, struct rf_result result)
+{
+    struct transfer    *self = (struct transfer *)job->engine;
+    struct rf_instance *instance = self->job.instance;
+    struct rf_part     *part = self->job.part;
+    bool                wrote = self->batch.written.state.batch != instance->ledger.state.batch;
+    instance->ledger = self->batch.written;
+    if (part->instance != instance) {
+        return;
+    }
+    if (!rf_ok(result)) {
+        rf_note_unreadable(jobs, part, &self->merge, self->job.files, self->job.n_files, result.rc);
+        rf_engine_job_failed(jobs, job, &self->batch.trouble, result);
+        if (self->batch.trouble.rc == RF_OK && result.rc != RF_CONFLICT) {
+            rf_instance_back_off(instance, jobs->place->mono_ms);
+        }
+    } else if (wrote && !self->only_shrinks && instance->status == RF_INSTANCE_OPEN) {
+        instance->trouble.rc = RF_OK;
+        instance->failures = 0;
+    }
+    /* An instance that has lost rows may have lost these, too. */
+    enum rf_moved moved =
+        instance->status == RF_INSTANCE_DAMAGED ? RF_MOVED_NONE : outcome_of(self, result);
+    if (self->memtable != NULL && self->memtable == part->frozen) {
+        part->engine.frozen = rf_moved_is_done(moved) ? moved : RF_MOVED_NONE;
+        jobs->flush.due = true;
+        jobs->counters.flushed_rows += rf_moved_is_done(moved) ? self->n_moved : 0;
+    }
+    for (uint32_t i = 0; i < self->job.n_files; i++) {
+        self->job.files[i]->moved = moved;
+        part->engine.drained = part->engine.drained || rf_moved_is_done(moved);
+        rf_jobs_files_changed(jobs, part);
+    }
+}
+
+static void fini(struct rf_job *job)
+{
+    struct transfer *self = (struct transfer *)job->engine;
+    rf_merge_rows_fini(&self->merge);
+    rf_memtable_free(self->memtable);
+    rf_engine_batch_fini(&self->batch);
+    rf_buf_fini(&self->present);
+    rf_marks_free(self->marks);
+}
+
+/* ---- Begin -------------------------------------------------------------------------------- */
+
+static struct rf_job *new_transfer(struct rf_jobs *jobs, struct rf_part *part)
+{
+    static const struct rf_job_ops ops = {
+        .name = "transfer", .step = step, .end = end, .fini = fini};
+    struct rf_job *job =
+        rf_engine_job_new(jobs, &ops, part, part->instance, sizeof(struct transfer));
+    if (job == NULL) {
+        return NULL;
+    }
+    struct transfer        *self = (struct transfer *)job->engine;
+    struct rf_engine_state *state = &self->batch.next.state;
+    rf_engine_batch_init(&self->batch, part->instance);
+    self->marks = rf_former_known(part) ? rf_marks_copy(part->marks) : NULL;
+    self->owned = (struct rf_span){1, 0}; /* none */
+    if (state->census.rows == 0) {        /* as if it was swept just now */
+        state->swept_ms = jobs->place->wall_ms;
+        state->swept_layout = self->marks == NULL ? 0 : part->former.layout;
+    }
+    return job;
+}
+
+struct rf_job *rf_transfer_memtable_begin(struct rf_jobs *jobs, struct rf_part *part)
+{
+    if (!part->engine.takes_memtables || !rf_engine_takes_batches(jobs, part) ||
+        part->engine.frozen != RF_MOVED_NONE || !rf_flush_wanted(part) ||
+        !rf_flush_prepare(jobs, part)) {
+        return NULL;
+    }
+    struct rf_job *job = new_transfer(jobs, part);
+    if (job != NULL) {
+        ((struct transfer *)job->engine)->memtable = rf_memtable_take(part->frozen);
+        part->engine.frozen = RF_MOVED_UNDER_WAY;
+    }
+    return job;
+}
+
+struct rf_job *rf_transfer_files_begin(struct rf_jobs *jobs, struct rf_part *part)
+{
+    const struct rf_instance *instance = part->instance;
+    struct rf_job            *job = NULL;
+    if (part->n_files == 0 || !rf_engine_takes_batches(jobs, part)) {
+        return NULL;
+    }
+    bool waits = jobs->place->mono_ms < instance->retry_at_ms;
+    bool only_shrinks =
+        instance->ledger.stats.full != 0 || (waits && rf_instance_is_full(instance));
+    if (waits && instance->trouble.rc != RF_DISK_RESERVE) {
+        return NULL;
+    }
+    for (uint32_t i = part->n_files;
+         i-- > 0 && (job == NULL || job->engine->n_files < FILES_MAX);) {
+        struct rf_data_file *file = part->files[i];
+        bool                 is_due =
+            file->moved == RF_MOVED_NONE || (file->moved == RF_MOVED_SOME && !only_shrinks);
+        if (!is_due || !rf_pick_may_merge(file, jobs->place)) {
+            continue;
+        }
+        if (job == NULL && (job = new_transfer(jobs, part)) == NULL) {
+            return NULL;
+        }
+        ((struct transfer *)job->engine)->only_shrinks = only_shrinks;
+        file->moved = RF_MOVED_UNDER_WAY;
+        rf_engine_job_hold(job->engine, file);
+    }
+    return job;
+}
