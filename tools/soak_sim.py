@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """`./dev soak sim [SEEDS]`: runs so many fresh seeds of the simulator, in all scenarios of faults, with the model store, the
-real engine, tables with siblings or counters, and conditional writes. All take backups, and a third begin with a restore.
-`./dev soak sim SEEDS FIRST STORE` takes only this store, such as
+real engine, storage engines with faults, tables with siblings or counters, and conditional writes. All take backups, and a third begin with a restore.
+`./dev soak sim SEEDS FIRST STORE...` takes only these stores, such as
 "--siblings --engine". Short runs with different sizes find more than a few long ones. Prints the command
 of each run that breaks a promise, and goes on. The exit code is 0 when there was none."""
 import collections
@@ -17,7 +17,7 @@ import time
 BIN = pathlib.Path(os.environ["RINGFORT_BIN"])
 SCENARIOS = ["chaos", "topology", "rot", "operated", "repair", "hints", "topology", "calm", "purge"]
 STORES = [[], ["--engine"], ["--siblings"], ["--siblings", "--engine"], ["--conditional"], ["--conditional", "--engine"],
-          ["--counters"]]
+          ["--counters"], ["--storage"], ["--siblings", "--storage"], ["--conditional", "--storage"]]
 SECONDS = [8, 15, 20, 25, 32]
 LONGEST_S = 900  # of one run
 
@@ -27,7 +27,7 @@ def options_of(seed, stores):
     dice = random.Random(seed)
     scenario = SCENARIOS[seed % len(SCENARIOS)]
     store = stores[seed // len(SCENARIOS) % len(stores)]
-    if scenario == "rot" and "--engine" not in store:
+    if scenario == "rot" and not {"--engine", "--storage"} & set(store):
         store = [*store, "--engine"]
     options = ["--seed", str(seed), "--nodes", str(dice.choice([3, 3, 4, 5, 7])), "--shards", str(dice.choice([1, 3])),
                "--seconds", str(dice.choice(SECONDS)), "--scenario", scenario, *store]
@@ -51,7 +51,7 @@ def run(options):
 def main():
     n = int(sys.argv[1])
     first = int(sys.argv[2]) if len(sys.argv) > 2 else random.randrange(10**6, 10**9)
-    stores = [sys.argv[3].split()] if len(sys.argv) > 3 else STORES
+    stores = [store.split() for store in sys.argv[3:]] if len(sys.argv) > 3 else STORES
     runs = [options_of(seed, stores) for seed in range(first, first + n)]
     sums = collections.Counter()
     kinds = collections.Counter()

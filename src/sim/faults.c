@@ -150,6 +150,22 @@ static void hints(struct rf_sim *sim)
     rf_sim_schedule(sim, RF_SIM_FAULT, 500000 + rf_sim_random(sim, 25000000));
 }
 
+/* Only the first node loses rows, and only where its files rot, too: the others must have what was acknowledged. */
+static void disturb_engines(struct rf_sim *sim)
+{
+    enum rf_sim_scenario scenario = sim->options.scenario;
+    bool faulty = scenario == RF_SIM_CHAOS || scenario == RF_SIM_PURGE || scenario == RF_SIM_ROT ||
+                  scenario == RF_SIM_TOPOLOGY;
+    struct rf_sim_node *node =
+        scenario == RF_SIM_ROT && rf_sim_chance(sim, 500000) ? sim->nodes : random_node(sim);
+    struct rf_sim_engines *engines = rf_sim_store_engines(node->store);
+    if (engines != NULL) {
+        rf_sim_engines_disturb(engines, scenario == RF_SIM_ROT && node->index == 0 ? RF_SIM_LOSING
+                                        : faulty                                   ? RF_SIM_MOODY
+                                                                                   : RF_SIM_STEADY);
+    }
+}
+
 void rf_sim_fault(struct rf_sim *sim)
 {
     if (!sim->load) {
@@ -162,6 +178,9 @@ void rf_sim_fault(struct rf_sim *sim)
     if (sim->restore.stops_faults) {
         rf_sim_schedule(sim, RF_SIM_FAULT, 500000);
         return;
+    }
+    if (sim->options.storage) {
+        disturb_engines(sim);
     }
     switch (sim->options.scenario) {
     case RF_SIM_CHAOS:
@@ -179,6 +198,9 @@ void rf_sim_fault(struct rf_sim *sim)
         hints(sim);
         break;
     case RF_SIM_CALM:
+        if (sim->options.storage) {
+            rf_sim_schedule(sim, RF_SIM_FAULT, 500000);
+        }
         break;
     case RF_SIM_OPERATED:
         rf_sim_operate(sim);
@@ -214,6 +236,9 @@ void rf_sim_heal(struct rf_sim *sim)
         node->sync_us = 0;
         node->skew_ms = 0;
         rf_sim_node_set_full(sim, node, false);
+        if (rf_sim_store_engines(node->store) != NULL) {
+            rf_sim_engines_heal(rf_sim_store_engines(node->store));
+        }
         if (!node->up && !node->idle) {
             rf_sim_node_start(sim, node);
         }

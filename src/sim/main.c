@@ -18,11 +18,12 @@ static const char usage[] =
     "usage: ringfort-sim [--seed K] [--seeds N] [--nodes N] [--shards S] [--seconds T]\n"
     "                    [--scenario chaos|calm|hints|rot|repair|topology|operated|rack|purge] [--gossip-only] [--loss PPM]\n"
     "                    [--json FILE] [--plugins DIR] [--engine] [--siblings] [--conditional] [--twice]\n"
-    "                    [--plugin FILE] [--vnodes V] [--copies N] [--counters] [--restore] [--no-backups]\n"
+    "                    [--plugin FILE] [--vnodes V] [--copies N] [--counters] [--restore] [--no-backups] [--storage]\n"
     "       ringfort-sim --schedule RULE [--seed K] [--seeds N]\n"
     "       ringfort-sim --history FILE\n"
     "  --seeds N   run N seeds from --seed on; nodes and shards vary by seed unless given\n"
     "  --engine    the real storage engine on a simulated disk, with power cuts\n"
+    "  --storage   as --engine, and the table has storage engines that change, fail, stall and roll back\n"
     "  --siblings  a table that keeps concurrent values\n"
     "  --counters  a table of counters, which a plugin merges\n"
     "  --schedule  a fixed order of faults for a rule of siblings: 1, or 7 to 14\n"
@@ -39,7 +40,7 @@ struct arguments {
     uint32_t             nodes, shards, seconds, vnodes, copies, loss_ppm, schedule;
     enum rf_sim_scenario scenario;
     bool        scenario_given, gossip_only, twice, engine, siblings, conditional, counters;
-    bool        restore, no_backups;
+    bool        restore, no_backups, storage;
     const char *json, *plugin;
     char        plugins[4096];
 };
@@ -68,7 +69,10 @@ static void note_running(const struct rf_sim_options *options)
              "\nfailed: --seed %" PRIu64
              " --nodes %u --shards %u --seconds %u --copies %u --scenario %s%s%s%s%s%s\n",
              options->seed, options->n_nodes, options->n_shards, options->seconds, options->copies,
-             scenarios[options->scenario], options->engine ? " --engine" : "",
+             scenarios[options->scenario],
+             options->storage  ? " --storage"
+             : options->engine ? " --engine"
+                               : "",
              options->counters   ? " --counters"
              : options->siblings ? " --siblings"
                                  : "",
@@ -165,6 +169,9 @@ static bool parse(struct arguments *arguments, int argc, char **argv)
             arguments->gossip_only = true;
         } else if (strcmp(argv[i], "--engine") == 0) {
             arguments->engine = true;
+        } else if (strcmp(argv[i], "--storage") == 0) {
+            arguments->engine = true;
+            arguments->storage = true;
         } else if (strcmp(argv[i], "--siblings") == 0) {
             arguments->siblings = true;
         } else if (strcmp(argv[i], "--counters") == 0) {
@@ -207,6 +214,12 @@ static bool prepare_plugin(struct arguments *arguments)
     }
     if (file.notes.note.kind == RF_KIND_HOOK) {
         fprintf(stderr, "ringfort-sim: hooks do not run in simulated clusters\n");
+        return false;
+    }
+    if (file.notes.note.kind == RF_KIND_STORAGE) {
+        fprintf(
+            stderr,
+            "ringfort-sim: an engine needs a real disk; test it with `ringfort plugin check`\n");
         return false;
     }
     arguments->engine = arguments->engine || file.notes.note.kind == RF_KIND_COMPACTION;
@@ -253,6 +266,7 @@ static struct rf_sim_options options_for(const struct arguments *arguments, uint
         .copies = arguments->copies != 0 ? arguments->copies : 3,
         .scenario = arguments->scenario_given ? arguments->scenario : mixed,
         .engine = arguments->engine,
+        .storage = arguments->storage,
         .siblings = arguments->siblings,
         .counters = arguments->counters,
         .conditional = arguments->conditional,
@@ -292,6 +306,8 @@ static void add_up(struct rf_sim_result *sum, const struct rf_sim_result *one)
     sum->hedges += one->hedges;
     sum->flushes += one->flushes;
     sum->cold_reads += one->cold_reads;
+    sum->batches += one->batches;
+    sum->rollbacks += one->rollbacks;
     sum->damages += one->damages;
     sum->rebuilt_losses += one->rebuilt_losses;
     sum->fetches += one->fetches;
@@ -335,23 +351,24 @@ static void print_sum(const struct arguments *arguments, const struct rf_sim_res
            " failed=%" PRIu64 " unknown=%" PRIu64 " strong_reads=%" PRIu64 " crashes=%" PRIu64
            " partitions=%" PRIu64 " layouts=%" PRIu64 " commands=%" PRIu64 " disks_lost=%" PRIu64
            " renewed=%" PRIu64 " late=%" PRIu64 " flushes=%" PRIu64 " cold_reads=%" PRIu64
-           " damages=%" PRIu64 " rebuilt_losses=%" PRIu64 " hedges=%" PRIu64 " fetches=%" PRIu64
-           " restamps=%" PRIu64 " keyed=%" PRIu64 " keyed_retries=%" PRIu64 " replays=%" PRIu64
-           " conflicts=%" PRIu64 " unsure=%" PRIu64 " too_hard=%" PRIu64 " read_repairs=%" PRIu64
-           " hints_stored=%" PRIu64 " hints_replayed=%" PRIu64 " hints_expired=%" PRIu64
-           " compared=%" PRIu64 " repaired=%" PRIu64 " purged=%" PRIu64 " given_up=%" PRIu64
-           " backups=%" PRIu64 " restores=%" PRIu64 " explained=%" PRIu64 " events=%" PRIu64
-           " messages=%" PRIu64 " digest=%016" PRIx64
-           " simulated=%.0fs time=%.1fs real_time_factor=%.1f\n",
+           " damages=%" PRIu64 " rebuilt_losses=%" PRIu64 " batches=%" PRIu64 " rollbacks=%" PRIu64
+           " hedges=%" PRIu64 " fetches=%" PRIu64 " restamps=%" PRIu64 " keyed=%" PRIu64
+           " keyed_retries=%" PRIu64 " replays=%" PRIu64 " conflicts=%" PRIu64 " unsure=%" PRIu64
+           " too_hard=%" PRIu64 " read_repairs=%" PRIu64 " hints_stored=%" PRIu64
+           " hints_replayed=%" PRIu64 " hints_expired=%" PRIu64 " compared=%" PRIu64
+           " repaired=%" PRIu64 " purged=%" PRIu64 " given_up=%" PRIu64 " backups=%" PRIu64
+           " restores=%" PRIu64 " explained=%" PRIu64 " events=%" PRIu64 " messages=%" PRIu64
+           " digest=%016" PRIx64 " simulated=%.0fs time=%.1fs real_time_factor=%.1f\n",
            seeds, arguments->seed, sum->requests, sum->acked, sum->failed, sum->unknown,
            sum->reads_checked, sum->crashes, sum->partitions, sum->layouts, sum->commands,
            sum->disks_lost, sum->renewed, sum->late_requests, sum->flushes, sum->cold_reads,
-           sum->damages, sum->rebuilt_losses, sum->hedges, sum->fetches, sum->restamps, sum->keyed,
-           sum->keyed_retries, sum->replays, sum->conflicts, sum->unsure, sum->too_hard,
-           sum->read_repairs, sum->hints_stored, sum->hints_replayed, sum->hints_expired,
-           sum->compared, sum->repaired, sum->purged, sum->given_up, sum->backups, sum->restores,
-           sum->explained, sum->events, sum->messages, sum->digest, (double)sum->simulated_us / 1e6,
-           seconds, (double)sum->simulated_us / 1e6 / seconds);
+           sum->damages, sum->rebuilt_losses, sum->batches, sum->rollbacks, sum->hedges,
+           sum->fetches, sum->restamps, sum->keyed, sum->keyed_retries, sum->replays,
+           sum->conflicts, sum->unsure, sum->too_hard, sum->read_repairs, sum->hints_stored,
+           sum->hints_replayed, sum->hints_expired, sum->compared, sum->repaired, sum->purged,
+           sum->given_up, sum->backups, sum->restores, sum->explained, sum->events, sum->messages,
+           sum->digest, (double)sum->simulated_us / 1e6, seconds,
+           (double)sum->simulated_us / 1e6 / seconds);
     FILE *file = arguments->json == NULL ? NULL : fopen(arguments->json, "w");
     if (file != NULL) {
         fprintf(file,

@@ -571,6 +571,7 @@ static void make_store(struct rf_sim *sim, struct rf_sim_node *node)
 {
     node->store = rf_sim_store_new(&(struct rf_sim_store_config){
         .engine = sim->options.engine,
+        .storage = sim->options.storage,
         .node = node->id,
         .seed = rf_rng_next(&sim->rng),
         .n_shards = sim->options.n_shards,
@@ -677,6 +678,9 @@ void rf_sim_work(struct rf_sim *sim, struct rf_sim_node *node, uint32_t shard)
 {
     struct rf_time now = rf_shard_confirmed_time(node->shards[shard], clock_of(sim, node));
     rf_sim_store_work(node->store, shard, now);
+    if (sim->options.storage) {
+        take_done(sim, node, shard);
+    }
     kick_sync(sim, node, shard);
     plan_work(sim, node, shard);
 }
@@ -803,6 +807,10 @@ static void drop_store(struct rf_sim *sim, struct rf_sim_node *node)
         sim->result.flushes += rf_sim_store_flushes(node->store);
         rf_sim_store_sum(node->store, &sim->result.cold_reads, &sim->result.damages,
                          &sim->result.rebuilt_losses);
+    }
+    if (rf_sim_store_engines(node->store) != NULL) {
+        sim->result.batches += rf_sim_engines_batches(rf_sim_store_engines(node->store));
+        sim->result.rollbacks += rf_sim_engines_rollbacks(rf_sim_store_engines(node->store));
     }
     rf_sim_store_free(node->store);
     node->store = NULL;

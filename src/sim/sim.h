@@ -37,6 +37,7 @@ struct rf_sim_options {
     bool        backups;     /* a client takes them; some runs then have a max_ttl or weak reads */
     bool        restores;    /* the run begins with a restore */
     bool        engine;      /* the real storage engine on a simulated disk */
+    bool        storage;     /* with `engine`: the table has storage engines with faults */
     const char *plugin_dir;  /* where the shipped plugins are */
     const char *plugin;      /* path of one that takes the place of a shipped one; NULL: none */
 };
@@ -57,6 +58,7 @@ struct rf_sim_result {
     uint64_t late_requests; /* of peers, dropped because nobody waited any more */
     uint64_t hedges, fetches, explained;
     uint64_t flushes, cold_reads, damages, rebuilt_losses; /* of the real engine */
+    uint64_t batches, rollbacks;                           /* of storage engines */
     uint64_t compared, repaired; /* comparisons of replicas, and rows that these sent */
     uint64_t given_up;           /* rows that former owners have deleted */
     uint64_t purged;             /* dead rows that all replicas had (model store) */

@@ -30,8 +30,9 @@ struct rf_sim_store {
     uint64_t                   lives;
     struct rf_model_store     *models[SHARDS_MAX]; /* without engine */
     struct rf_disk            *disk;
-    struct rf_fs_ops           fs_ops; /* of the disk, for the engine: see rf_sim_store_get */
-    struct rf_engine          *engine; /* NULL while the node is down */
+    struct rf_fs_ops           fs_ops;  /* of the disk, for the engine: see rf_sim_store_get */
+    struct rf_engine          *engine;  /* NULL while the node is down */
+    struct rf_sim_engines     *engines; /* NULL: the table has no storage engine */
     bool                       syncing[SHARDS_MAX];
     struct rf_job             *jobs[SHARDS_MAX];
     struct rf_cold_read       *reads[SHARDS_MAX][READS_MAX];
@@ -52,6 +53,7 @@ struct rf_sim_store *rf_sim_store_new(const struct rf_sim_store_config *config)
         store->disk = rf_disk_new(config->seed);
         rf_assert(store->disk != NULL);
         rf_disk_cold_one_in(store->disk, COLD_ONE_IN);
+        store->engines = config->storage ? rf_sim_engines_new(config->seed, config->table) : NULL;
         return store;
     }
     for (uint32_t s = 0; s < config->n_shards; s++) {
@@ -86,6 +88,9 @@ static void end_reads(struct rf_sim_store *store, uint32_t shard)
 static void close_engine(struct rf_sim_store *store)
 {
     struct rf_store_done done[16];
+    if (store->engines != NULL) {
+        rf_sim_engines_stop(store->engines);
+    }
     for (uint32_t s = 0; s < store->config.n_shards && store->engine != NULL; s++) {
         struct rf_store *one = rf_engine_store(store->engine, s);
         uint32_t         n = 0;
@@ -119,6 +124,7 @@ void rf_sim_store_free(struct rf_sim_store *store)
         return;
     }
     close_engine(store);
+    rf_sim_engines_free(store->engines);
     rf_disk_free(store->disk);
     for (uint32_t s = 0; s < store->config.n_shards; s++) {
         rf_model_free(store->models[s]);
@@ -152,7 +158,7 @@ static bool snapshots_are_whole(const struct rf_sim_store *store)
     return whole;
 }
 
-bool rf_sim_store_open(struct rf_sim_store *store, char why[512])
+static bool open_store(struct rf_sim_store *store, char why[512])
 {
     struct rf_engine_error error = {{0}};
     store->lives++;
@@ -214,6 +220,20 @@ bool rf_sim_store_open(struct rf_sim_store *store, char why[512])
         return false;
     }
     return true;
+}
+
+bool rf_sim_store_open(struct rf_sim_store *store, char why[512])
+{
+    bool opened = open_store(store, why);
+    if (opened && store->engines != NULL) {
+        rf_sim_engines_start(store->engines, store->engine, store->config.n_shards);
+    }
+    return opened;
+}
+
+struct rf_sim_engines *rf_sim_store_engines(const struct rf_sim_store *store)
+{
+    return store == NULL ? NULL : store->engines;
 }
 
 void rf_sim_store_crash(struct rf_sim_store *store, struct rf_rng *rng, bool power_cut)
@@ -299,6 +319,9 @@ bool rf_sim_store_read_begin(struct rf_sim_store *store, uint32_t shard)
         return false;
     }
     struct rf_cold_read *read = rf_store_cold_begin(rf_engine_store(store->engine, shard));
+    if (read == NULL && store->engines != NULL) {
+        read = rf_sim_engines_read(store->engines, shard);
+    }
     if (read != NULL) {
         store->reads[shard][store->n_reads[shard]++] = read;
     }
@@ -328,6 +351,9 @@ void rf_sim_store_work(struct rf_sim_store *store, uint32_t shard, struct rf_tim
         (void)rf_store_job_end(one, store->jobs[shard]).rc; /* a failed one is tried again */
         store->jobs[shard] = NULL;
         rf_store_check(one);
+    }
+    if (store->engines != NULL) {
+        rf_sim_engines_work(store->engines, shard, now.mono_us);
     }
 }
 
@@ -450,6 +476,9 @@ enum rf_store_status rf_sim_store_get(struct rf_sim_store *store, uint64_t table
     struct rf_store_op   op = {
           .kind = RF_STORE_READ, .table = table, .token = token, .as.read.key = key};
     struct rf_store *one = rf_engine_store(store->engine, shard_of(store, token));
+    if (store->engines != NULL && table == store->config.table) {
+        return rf_store_peek(one, table, token, key, ret_row);
+    }
     /* Called between steps, when no operation is under way. Without pread_cached the engine waits for the disk, also to open a
      * file again, and so answers at once. */
     store->fs_ops.pread_cached = NULL;

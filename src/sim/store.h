@@ -6,6 +6,7 @@
 #include "base/time.h"
 #include "store_api/store_op.h"
 #include "plugins/load/loader.h"
+#include "sim/engines.h"
 
 #define RF_SIM_TIMEOUT_US 2000000u     /* of requests */
 #define RF_SIM_IDEM_WINDOW_MS 3600000u /* longer than a run */
@@ -14,8 +15,9 @@
 struct rf_sim_store;
 
 struct rf_sim_store_config {
-    bool     engine; /* the real one */
-    uint64_t node;   /* the node's id */
+    bool     engine;  /* the real one */
+    bool     storage; /* its table has a storage engine, too (engines.h) */
+    uint64_t node;    /* the node's id */
     uint64_t seed;
     uint32_t n_shards, n_partitions;
     uint64_t table; /* of users */
@@ -61,6 +63,9 @@ void rf_sim_store_merge(struct rf_sim_store *store);
 
 /* Despite `waits_for_orders`, the real engine merges as its plugin decides, until the node stops. */
 void rf_sim_store_merge_freely(struct rf_sim_store *store);
+
+/* NULL: the table has no storage engine. */
+struct rf_sim_engines *rf_sim_store_engines(const struct rf_sim_store *store);
 
 /* As rf_store_set_layout, for the table of users. */
 void rf_sim_store_set_layout(struct rf_sim_store *store, uint32_t shard, uint64_t layout);

@@ -271,6 +271,10 @@ bool rf_store_compaction_wanted(const struct rf_store *store);
 /* After job_begin and job_end: is the store done with its part of a snapshot? Then the thread of the first store must
  * be woken, which may have the rest to do. True once for each snapshot. Thread: owner. */
 bool rf_snapshot_wakes_first(struct rf_store *store);
+/* Reads a key's row at once, waiting for disk and engine, but not for the log: FOUND with a row whose blob the caller drops, ABSENT,
+ * CANNOT_SAY or FAILED. For the simulator's checks. Thread: owner. Blocks: yes. */
+enum rf_store_status rf_store_peek(struct rf_store *store, uint64_t table, uint64_t token,
+                                   struct rf_slice key, struct rf_row *ret_row);
 /* Checks every invariant of the store's parts. For tests and the simulator. Thread: owner. Blocks: no. */
 void rf_store_check(const struct rf_store *store);
 

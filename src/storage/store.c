@@ -515,6 +515,19 @@ static void find_row(struct rf_store *store, struct rf_store_table *table,
     }
 }
 
+enum rf_store_status rf_store_peek(struct rf_store *store, uint64_t table, uint64_t token,
+                                   struct rf_slice key, struct rf_row *ret_row)
+{
+    struct rf_search search;
+    rf_search_init(&search, &store->tables.room, token, key, NULL);
+    enum rf_find found = rf_tables_search(&store->tables, rf_tables_find(&store->tables, table),
+                                          &search, false, NULL);
+    if (found != RF_FIND_FOUND) {
+        return found == RF_FIND_ABSENT ? RF_STORE_ABSENT : RF_STORE_CANNOT_SAY;
+    }
+    return rf_ok(rf_row_copy(&search.best, ret_row)) ? RF_STORE_FOUND : RF_STORE_FAILED;
+}
+
 /* ---- Ingest ------------------------------------------------------------------------------- */
 
 /* Stores the rows of a peer. Rows whose look-up would wait for the disk go back to the caller. */
