@@ -8,25 +8,43 @@
 #include "plugins/call/quarantine.h"
 #include "server/host/control_host.h"
 
-#define KINDS 3u
-#define CONFLICT 1u
+enum { COMPACTION, CONFLICT, PLACEMENT, STORAGE, FORMER_STORAGE, KINDS, POLICIES = STORAGE };
 
-/* A table's plugin of each kind. NULL: it was refused, or the table was dropped. */
+/* A table's policy of each kind. NULL: it was refused, or the table was dropped. */
 static struct rf_plugin_use *use_of(const struct rf_server_table *table, uint32_t kind)
 {
-    rf_assert(kind < KINDS);
+    rf_assert(kind < POLICIES);
     if (table == NULL) {
         return NULL;
     }
-    return kind == 0          ? table->policy.compaction
+    return kind == COMPACTION ? table->policy.compaction
            : kind == CONFLICT ? table->policy.conflict
                               : table->view.placement;
 }
 
-/* The same for all slots of tables in turn. @param index below KINDS times their number */
+/* The policies and engines of all slots of tables in turn, or NULL. @param index below KINDS times their number */
 static struct rf_plugin_use *use_at(const struct rf_server *server, uint32_t index)
 {
-    return use_of(atomic_load(&server->catalog.tables.list[index / KINDS].table), index % KINDS);
+    const struct rf_table_slot   *slot = &server->catalog.tables.list[index / KINDS];
+    const struct rf_server_table *table = atomic_load(&slot->table);
+    if (table == NULL || index % KINDS < POLICIES) {
+        return table == NULL ? NULL : use_of(table, index % KINDS);
+    }
+    const struct rf_backend *engine =
+        index % KINDS == STORAGE ? table->policy.storage : atomic_load(&slot->former_engine);
+    return engine == NULL ? NULL : engine->use;
+}
+
+/* The same for lists, which name a plugin once for a table, and a former engine only while it is off and so holds rows back. */
+static const struct rf_plugin_use *listed_at(const struct rf_server *server, uint32_t index)
+{
+    const struct rf_plugin_use *use = use_at(server, index);
+    if (use == NULL || index % KINDS != FORMER_STORAGE) {
+        return use;
+    }
+    const struct rf_plugin_use *present = use_at(server, index - 1);
+    bool listed = present != NULL && strcmp(present->plugin, use->plugin) == 0;
+    return listed || atomic_load(&use->off) == 0 ? NULL : use;
 }
 
 /* ---- Status ------------------------------------------------------------------------------- */
@@ -34,7 +52,7 @@ static struct rf_plugin_use *use_at(const struct rf_server *server, uint32_t ind
 /* What becomes of a table without its plugin (docs/plugins/safety.md). */
 static const char *describe_loss(uint32_t kind)
 {
-    return kind == 0          ? "the table is compacted by compaction-stl"
+    return kind == COMPACTION ? "the table is compacted by compaction-stl"
            : kind == CONFLICT ? "concurrent values are kept as they are"
                               : "the table keeps the replicas that it has";
 }
@@ -43,7 +61,7 @@ bool rf_api_plugin_problem(const struct rf_server_table *table, char ret_text[51
 {
     struct rf_quarantined found;
     snprintf(ret_text, 512, "%s", table->lacks);
-    for (uint32_t k = 0; k < KINDS; k++) {
+    for (uint32_t k = 0; k < POLICIES; k++) {
         const struct rf_plugin_use *use = use_of(table, k);
         if (use != NULL && atomic_load(&use->off) != 0 && rf_quarantine_find(use, &found)) {
             snprintf(ret_text, 512,
@@ -101,7 +119,7 @@ void rf_api_put_plugins(struct rf_buf *body, const struct rf_server *server)
         rf_json_hex(body, "content_hash", plugin->notes.content_hash);
         rf_json_open(body, "tables", "[");
         for (uint32_t u = 0; u < server->catalog.tables.n * KINDS; u++) {
-            const struct rf_plugin_use *use = use_at(server, u);
+            const struct rf_plugin_use *use = listed_at(server, u);
             if (use != NULL && strcmp(use->plugin, plugin->notes.note.name) == 0) {
                 put_use(body, use);
             }
@@ -130,7 +148,8 @@ void rf_api_plugin_list(struct rf_exchange *exchange)
 /* ---- Metrics ------------------------------------------------------------------------------ */
 
 /* The operation of each kind whose failures are shown also when there are none, so that an alert sees the first one. */
-static const enum rf_operation main_operations[KINDS] = {RF_OP_PICK, RF_OP_MERGE, RF_OP_PLACE};
+static const enum rf_operation main_operations[KINDS] = {RF_OP_PICK, RF_OP_MERGE, RF_OP_PLACE,
+                                                         RF_OP_STORAGE, RF_OP_STORAGE};
 
 /* Names of plugins and tables need no escapes: the loader and the table files allow only letters, digits and -_. */
 void rf_api_put_plugin_metrics(struct rf_buf *body, const struct rf_server *server)
@@ -142,7 +161,7 @@ void rf_api_put_plugin_metrics(struct rf_buf *body, const struct rf_server *serv
     for (uint32_t i = 0; i < server->catalog.tables.n * KINDS * RF_OPERATIONS; i++) {
         uint32_t                    u = i / RF_OPERATIONS;
         enum rf_operation           operation = (enum rf_operation)(i % RF_OPERATIONS);
-        const struct rf_plugin_use *use = use_at(server, u);
+        const struct rf_plugin_use *use = listed_at(server, u);
         uint64_t failures = use == NULL ? 0 : atomic_load(&use->failures[operation]);
         bool     shown = use != NULL && (failures != 0 || operation == main_operations[u % KINDS]);
         if (shown) {
@@ -158,7 +177,7 @@ void rf_api_put_plugin_metrics(struct rf_buf *body, const struct rf_server *serv
                       "# HELP ringfort_plugin_off 1 when a plugin is switched off for a table "
                       "because it has failed.\n# TYPE ringfort_plugin_off gauge\n");
     for (uint32_t u = 0; u < server->catalog.tables.n * KINDS; u++) {
-        const struct rf_plugin_use *use = use_at(server, u);
+        const struct rf_plugin_use *use = listed_at(server, u);
         if (use != NULL) {
             snprintf(line, sizeof(line), "ringfort_plugin_off{plugin=\"%s\",table=\"%s\"} %u\n",
                      use->plugin, use->table, atomic_load(&use->off));
