@@ -260,7 +260,8 @@ static void put_positions(struct output *output, const struct rf_edit *edit)
 static void print_edit(struct output *output, const struct rf_manifest_record *record,
                        const struct rf_edit *edit)
 {
-    static const char *const kinds[] = {"?", "add", "remove", "loss", "whole", "flushed", "scrub"};
+    static const char *const kinds[] = {"?",     "add",     "remove", "loss",
+                                        "whole", "flushed", "scrub",  "instance"};
     put(output,
         output->json
             ? "{\"record\":%llu,\"edit\":\"%s\",\"file\":\"%016llx\",\"table\":\"%016llx\","

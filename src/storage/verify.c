@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "storage/backend/instance.h"
 #include "storage/file/manifest.h"
 #include "storage/formats.h"
 #include "storage/job/snapshot.h"
@@ -307,6 +308,22 @@ static bool has_table_files(const struct walk *walk, const char *dir)
     return found;
 }
 
+/* Its rows can only be read with its plugin. */
+static void verify_instance(struct walk *walk, const char *dir, uint64_t number)
+{
+    char                   path[RF_MANIFEST_PATH];
+    struct rf_buf          buf = {0};
+    struct rf_engine_about about;
+    struct rf_result       read = rf_instance_read_about(walk->fs, dir, number, &buf, &about);
+    bool                   damaged = is_damage(walk, read);
+    snprintf(path, sizeof(path), "%.4100s/%016llx.engine", dir, (unsigned long long)number);
+    report(walk, path, 0, damaged,
+           damaged ? "the directory of a storage engine is missing, or its file `about` is damaged"
+                   : "not checked: the rows of a storage engine; a running node checks them with "
+                     "`ringfort compaction start`");
+    rf_buf_fini(&buf);
+}
+
 static void verify_manifest(struct walk *walk, const char *dir, uint32_t partition)
 {
     char                     path[RF_MANIFEST_PATH];
@@ -339,6 +356,9 @@ static void verify_manifest(struct walk *walk, const char *dir, uint32_t partiti
                : whole
                    ? "on record: a token range of the file was lost, and copied from other nodes"
                    : "on record: a token range of the file is lost");
+    }
+    for (uint32_t i = 0; i < manifest.n_instances; i++) {
+        verify_instance(walk, dir, manifest.instances[i].file);
     }
     for (uint32_t i = 0; i < manifest.n_files; i++) {
         char                 name[RF_MANIFEST_PATH];

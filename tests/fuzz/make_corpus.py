@@ -22,6 +22,10 @@ seeds("http",
       "GET / HTTP/1.1\r\nHost: a\r\nX: 1\r\n folded\r\n\r\n",
       "DELETE /api/v1/item?key=a HTTP/1.1\r\nHost: a\r\nIdempotency-Key: \"8e03978e-40d5\"\r\n\r\n",
       "GET /a?key=1 HTTP/1.1\r\nHost: a\r\n\r\nGET /a?key=23 HTTP/1.1\r\nHost: a\r\n\r\n")
+entry_key = b"\1" + bytes(8) + b"k"
+seeds("entry", b"\0" + struct.pack("<IHH17Q3Q", 0, 1, 1, *[7] * 17, 7, 5, 1), b"\0" + struct.pack("<IHIQ", 0, 1, 511, 16) + b"\4lmdb{}",
+      b"\x15" + bytes(21) + struct.pack("<IH", 0, len(entry_key)) + entry_key,
+      b"\x0a" + entry_key + bytes(4) + (here / "row/seed0").read_bytes())
 seeds("s3_xml", "<Error><Code>PermanentRedirect</Code><Message>a &amp; b</Message><Region>eu-west-1</Region></Error>",
       "<?xml version='1.0'?><ListBucketResult><IsTruncated>true</IsTruncated><Contents><Key>a/b</Key><Size>7</Size></Contents>"
       "<Contents><Size>0</Size><Key/></Contents><NextContinuationToken>t</NextContinuationToken></ListBucketResult>")

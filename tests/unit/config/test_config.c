@@ -107,6 +107,7 @@ static const char full_table[] =
     "conflict: {plugin: conflict-lww}\n"
     "compaction: {plugin: compaction-stl}\n"
     "durability: node\n"
+    "storage: {plugin: storage-lsm}\n"
     "compression: lz4\n"
     "ttl: none\n"
     "max_ttl: none\n"
