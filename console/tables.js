@@ -27,6 +27,17 @@ function describePlugin(name, use) {
     use.lag_seconds > 0 && html("p", {class: "warn"}, `${duration(use.lag_seconds)} behind`));
 }
 
+function describeStorage({storage, engine}) {
+  if (!engine) return storage;
+  const tone = engine.state === "open" ? "good" : ["opening", "converting"].includes(engine.state) ? "warn" : "bad";
+  return html("div", {}, storage, html("p", {class: tone}, engine.state), engine.leaving && note(`leaving ${engine.leaving}`),
+    engine.waiting_bytes > 0 && note(`${bytes(engine.waiting_bytes)} wait in files`));
+}
+
+function describeSize({files, file_bytes, file_rows, memtable_bytes, memtable_rows, engine = {bytes: 0, rows: 0}}) {
+  return [bytes(file_bytes + memtable_bytes + engine.bytes), note(`${count(file_rows + memtable_rows + engine.rows, "row")}, ${count(files, "file")}`)];
+}
+
 function tableRow(one, stats, {health, plugins}) {
   const uses = plugins.flatMap(({name, version, tables}) => tables.filter(use => use.table === one.name).map(use => ({name, version, ...use})));
   const hooks = uses.filter(use => "lag_seconds" in use);
@@ -34,13 +45,13 @@ function tableRow(one, stats, {health, plugins}) {
     html("strong", {}, one.name), describeState(one, health), [one.n, note(`write ${one.write_quorum}, read ${one.read_quorum}`)], one.durability,
     ...[one.conflict, one.placement, one.compaction].map(name => describePlugin(name, uses.find(use => use.name === name))),
     hooks.length ? hooks.map(hook => describePlugin(hook.name, hook)) : toned("quiet", "none"),
-    stats && [bytes(stats.file_bytes + stats.memtable_bytes), note(`${count(stats.file_rows + stats.memtable_rows, "row")}, ${count(stats.files, "file")}`)],
+    describeStorage(one), stats && describeSize(stats),
   ];
 }
 
 export async function showTables(status) {
   // A table may have been dropped since the status was read.
   const stats = await Promise.all(status.tables.map(one => get(`/admin/v1/tables/${encodeURIComponent(one.name)}/stats`).catch(() => undefined)));
-  show("table-list", table(["Table", "State", "Copies", "Durability", "Conflict", "Placement", "Compaction", "Hooks", `On ${status.node}`],
+  show("table-list", table(["Table", "State", "Copies", "Durability", "Conflict", "Placement", "Compaction", "Hooks", "Storage", `On ${status.node}`],
     status.tables.map((one, i) => tableRow(one, stats[i], status))), note(`The versions and states of the plugins are those on ${status.node}.`));
 }

@@ -187,6 +187,32 @@ tests:
               action: "See `ringfort plugin ls` there."
   - interval: 1m
     input_series:
+      - {series: 'ringfort_engine_closed{job="ringfort", instance="a", plugin="mine", table="carts"}', values: 0 0 1x3}
+      - {series: 'ringfort_engine_closed{job="ringfort", instance="b", plugin="mine", table="carts"}', values: 0x5}
+    alert_rule_test:
+      - {alertname: RingfortEngineClosed, eval_time: 2m}
+      - alertname: RingfortEngineClosed
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ringfort, instance: a, plugin: mine, table: carts}
+            exp_annotations:
+              summary: "The storage engine of carts is closed on a."
+              action: "See `ringfort status` there."
+  - interval: 1m
+    input_series:
+      - {series: 'ringfort_engine_full{job="ringfort", instance="a", plugin="mine", table="carts"}', values: 0 0 1x3}
+      - {series: 'ringfort_engine_full{job="ringfort", instance="b", plugin="mine", table="carts"}', values: 0x5}
+    alert_rule_test:
+      - {alertname: RingfortEngineFull, eval_time: 2m}
+      - alertname: RingfortEngineFull
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ringfort, instance: a, plugin: mine, table: carts}
+            exp_annotations:
+              summary: "The storage engine of carts is full on a."
+              action: "Delete items, or give the engine more room."
+  - interval: 1m
+    input_series:
       - {series: 'ringfort_hook_lag_seconds{job="ringfort", instance="a", plugin="mine", table="carts"}', values: 60 60 61x8}
       - {series: 'ringfort_hook_lag_seconds{job="ringfort", instance="b", plugin="mine", table="carts"}', values: 60x10}
     alert_rule_test:

@@ -103,6 +103,20 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has switched off {{ $labels.plugin }} for {{ $labels.table }}."
           action: "See `ringfort plugin ls` there."
+      - alert: RingfortEngineClosed
+        expr: ringfort_engine_closed == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The storage engine of {{ $labels.table }} is closed on {{ $labels.instance }}."
+          action: "See `ringfort status` there."
+      - alert: RingfortEngineFull
+        expr: ringfort_engine_full == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The storage engine of {{ $labels.table }} is full on {{ $labels.instance }}."
+          action: "Delete items, or give the engine more room."
       - alert: RingfortHookBehind
         expr: ringfort_hook_lag_seconds > 60
         for: 5m

@@ -56,7 +56,7 @@ struct rf_cli {
     bool        help, strong, explain, json, keep, raw;
     bool        version, confirm, yes, values;
     long        limit, days;
-    bool        whole_cluster, full, accept_loss, spare, items;
+    bool        whole_cluster, full, accept_loss, discard_engine, spare, items;
     long        ttl_s, nodes, port, threads, copies, seed, cases, w;
     bool
                              prints_lines; /* set by a command whose JSON is one object for each item or event, so perhaps none */

@@ -99,11 +99,33 @@ static void print_topology(json_t *topology)
     }
 }
 
+static void print_tables(json_t *tables)
+{
+    size_t  i = 0;
+    json_t *item = NULL;
+    printf("\n%-16s %-3s %-3s %-3s %-18s %-18s %-22s %s\n", "TABLE", "N", "W", "R", "CONFLICT",
+           "PLACEMENT", "COMPACTION", "STORAGE");
+    json_array_foreach (tables, i, item) {
+        json_t *engine = json_object_get(item, "engine");
+        printf("%-16s %-3lld %-3lld %-3lld %-18s %-18s %-22s %s", rf_cli_text(item, "name"),
+               json_integer_value(json_object_get(item, "n")),
+               json_integer_value(json_object_get(item, "write_quorum")),
+               json_integer_value(json_object_get(item, "read_quorum")),
+               rf_cli_text(item, "conflict"), rf_cli_text(item, "placement"),
+               rf_cli_text(item, "compaction"), rf_cli_text(item, "storage"));
+        if (engine != NULL && strcmp(rf_cli_text(engine, "state"), "open") != 0) {
+            printf(" (%s)", rf_cli_text(engine, "state"));
+        }
+        printf("\n");
+        if (json_object_get(item, "problem") != NULL) {
+            printf("  ! %s\n", rf_cli_text(item, "problem"));
+        }
+    }
+}
+
 int rf_cmd_status(struct rf_cli *cli)
 {
     json_t *root = NULL;
-    size_t  i = 0;
-    json_t *item = NULL;
     int     code = rf_cli_ask_to_print(cli, "GET", "/admin/v1/status", &root);
     if (root == NULL) {
         return code;
@@ -130,19 +152,7 @@ int rf_cmd_status(struct rf_cli *cli)
             "compaction: off  ! the number of files grows; set storage.compaction to on, and reload\n\n");
     }
     rf_cli_print_nodes(json_object_get(root, "nodes"));
-    printf("\n%-16s %-3s %-3s %-3s %-18s %-18s %s\n", "TABLE", "N", "W", "R", "CONFLICT",
-           "PLACEMENT", "COMPACTION");
-    json_array_foreach (json_object_get(root, "tables"), i, item) {
-        printf("%-16s %-3lld %-3lld %-3lld %-18s %-18s %s\n", rf_cli_text(item, "name"),
-               json_integer_value(json_object_get(item, "n")),
-               json_integer_value(json_object_get(item, "write_quorum")),
-               json_integer_value(json_object_get(item, "read_quorum")),
-               rf_cli_text(item, "conflict"), rf_cli_text(item, "placement"),
-               rf_cli_text(item, "compaction"));
-        if (json_object_get(item, "problem") != NULL) {
-            printf("  ! %s\n", rf_cli_text(item, "problem"));
-        }
-    }
+    print_tables(json_object_get(root, "tables"));
     json_decref(root);
     return RF_EXIT_OK;
 }

@@ -12,6 +12,16 @@
 #define SILENCE_MS 30000u /* of a stream of events, in which the node sends something every 5 s */
 #define FLUSH_MS 600000u
 
+static void print_member(const char *indent, const char *name, json_t *value)
+{
+    char *text = json_dumps(value, JSON_ENCODE_ANY);
+    printf("%s%s: %s\n", indent, name,
+           json_is_string(value) ? json_string_value(value)
+           : text == NULL        ? "?"
+                                 : text);
+    free(text);
+}
+
 /* Sends one request, and prints each member of the answer, or of its member `part`, in a line. */
 static int print_members(struct rf_cli *cli, const char *method, const char *target,
                          struct rf_slice body, const char *part)
@@ -22,12 +32,7 @@ static int print_members(struct rf_cli *cli, const char *method, const char *tar
     int         code = rf_cli_ask(cli, method, target, body, &root);
     json_t     *members = cli->json ? NULL : part == NULL ? root : json_object_get(root, part);
     json_object_foreach (members, name, value) {
-        char *text = json_dumps(value, JSON_ENCODE_ANY);
-        printf("%s: %s\n", name,
-               json_is_string(value) ? json_string_value(value)
-               : text == NULL        ? "?"
-                                     : text);
-        free(text);
+        print_member("", name, value);
     }
     json_decref(root);
     return code;
@@ -48,12 +53,31 @@ int rf_cmd_config_show(struct rf_cli *cli)
     return print_members(cli, "GET", "/admin/v1/config", rf_slice(NULL, 0), "settings");
 }
 
+static void print_section(const char *title, json_t *members)
+{
+    const char *name = NULL;
+    json_t     *value = NULL;
+    printf("%s:\n", title);
+    json_object_foreach (members, name, value) {
+        print_member("  ", name, value);
+    }
+}
+
 int rf_cmd_table_stats(struct rf_cli *cli)
 {
     struct rf_buf path = {0};
-    int           code =
-        print_members(cli, "GET", make_path(&path, "/admin/v1/tables/", cli->words[0], "/stats"),
-                      rf_slice(NULL, 0), NULL);
+    json_t       *root = NULL, *value = NULL;
+    const char   *name = NULL;
+    int           code = rf_cli_ask_to_print(
+                  cli, "GET", make_path(&path, "/admin/v1/tables/", cli->words[0], "/stats"), &root);
+    json_object_foreach (root, name, value) {
+        if (json_is_object(value)) {
+            print_section(name, value);
+        } else {
+            print_member("", name, value);
+        }
+    }
+    json_decref(root);
     rf_buf_fini(&path);
     return code;
 }

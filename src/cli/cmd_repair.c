@@ -238,12 +238,19 @@ int rf_cmd_repair_start(struct rf_cli *cli)
         !rf_cli_confirm(cli, "Give up the rows that no replica can give back")) {
         return RF_EXIT_FAILED;
     }
+    if (cli->discard_engine &&
+        !rf_cli_confirm(cli, "Give up this node's rows in the closed storage engine")) {
+        return RF_EXIT_FAILED;
+    }
     rf_json_open(&body, NULL, "{");
     if (cli->table != NULL) {
         rf_json_text(&body, "table", cli->table);
     }
     rf_json_bool(&body, "full", cli->full);
     rf_json_bool(&body, "accept_loss", cli->accept_loss);
+    if (cli->discard_engine) { /* earlier releases refuse the member */
+        rf_json_bool(&body, "discard_engine", true);
+    }
     rf_json_close(&body, "}");
     int code = rf_cli_request(cli, "POST", PATH, rf_buf_slice(&body), &result);
     rf_buf_fini(&body);

@@ -89,7 +89,7 @@ const struct rf_command rf_commands[] = {
     {"table show", "TABLE", 1, 1, TABLES, RF_ANY_NODE, "", rf_cmd_table_show,
      "print the definition of a table", "table show carts"},
     {"table stats", "TABLE", 1, 1, TABLES, RF_ONE_NODE, "", rf_cmd_table_stats,
-     "show the files and rows that a table has on one node", "table stats carts"},
+     "show the files, rows and storage engine that a table has on one node", "table stats carts"},
     {"table drop", "TABLE", 1, 1, TABLES, RF_ANY_NODE, "yes", rf_cmd_table_drop,
      "drop a table and delete its data, on all nodes", "table drop carts"},
 
@@ -170,7 +170,7 @@ const struct rf_command rf_commands[] = {
 
     {"repair status", "", 0, 0, STORAGE, RF_ONE_NODE, "", rf_cmd_repair_status,
      "show how equal a node is with the other replicas", "repair status"},
-    {"repair start", "", 0, 0, STORAGE, RF_ONE_NODE, "table full accept-loss yes",
+    {"repair start", "", 0, 0, STORAGE, RF_ONE_NODE, "table full accept-loss discard-engine yes",
      rf_cmd_repair_start, "make the replicas equal now, and wait for that; default: all tables",
      "repair start --table carts"},
     {"repair pause", "", 0, 0, STORAGE, RF_ONE_NODE, "", rf_cmd_repair_pause,

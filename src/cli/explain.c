@@ -40,10 +40,14 @@ static void print_head(FILE *to, json_t *explain)
     }
     fprintf(to, "%s\n", is_true(explain, "waited_for_clock") ? "; waited for its clock" : "");
     if (placement != NULL) {
-        fprintf(to, "  token %s, table %s: %lld copies by %s from vnode %s\n",
+        fprintf(to, "  token %s, table %s: %lld copies by %s from vnode %s",
                 rf_cli_text(explain, "token"), rf_cli_text(explain, "table"),
                 number_of(placement, "n"), rf_cli_text(placement, "plugin"),
                 rf_cli_text(placement, "vnode"));
+        if (json_object_get(explain, "storage") != NULL) {
+            fprintf(to, ", in %s", rf_cli_text(explain, "storage"));
+        }
+        fputc('\n', to);
     }
 }
 

@@ -8,10 +8,19 @@ bool rf_storage_is_built_in(const struct rf_table_config *config)
            strcmp(config->storage.plugin, RF_BUILT_IN_ENGINE) == 0;
 }
 
+const char *rf_storage_name(const struct rf_table_config *config)
+{
+    return rf_storage_is_built_in(config) ? RF_BUILT_IN_ENGINE : config->storage.plugin;
+}
+
+bool rf_storage_is_shipped(const char *plugin)
+{
+    return strcmp(plugin, "storage-lmdb") == 0 || strcmp(plugin, "storage-memory") == 0;
+}
+
 bool rf_storage_is_allowed(const struct rf_node_config *node, const char *plugin)
 {
-    return node->plugins.allow_io || strcmp(plugin, "storage-lmdb") == 0 ||
-           strcmp(plugin, "storage-memory") == 0;
+    return node->plugins.allow_io || rf_storage_is_shipped(plugin);
 }
 
 void rf_storage_config_check(const struct rf_table_config *config,
@@ -35,8 +44,8 @@ bool rf_storage_config_allowed(const struct rf_node_config *node, const struct r
     }
     if (!rf_storage_is_allowed(node, file->config->storage.plugin)) {
         rf_problem_at(problems, file->document, place->line, place->column,
-                      "storage.plugin: '%s' is not storage-lsm, storage-lmdb or storage-memory: %s",
-                      file->config->storage.plugin, RF_STORAGE_NOT_ALLOWED);
+                      "storage.plugin: '%s' is refused: %s", file->config->storage.plugin,
+                      RF_STORAGE_NOT_ALLOWED);
         return false;
     }
     if (n_before >= RF_ENGINE_TABLES_MAX) {

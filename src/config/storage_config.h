@@ -6,11 +6,14 @@
 
 #define RF_BUILT_IN_ENGINE "storage-lsm" /* no plugin: memtables are flushed to table files */
 #define RF_ENGINE_TABLES_MAX 64u         /* tables that have another engine */
-#define RF_STORAGE_NOT_ALLOWED                                                                      \
-    "an engine runs inside the server, and can do all that the server can; allow it in the node's " \
-    "file with plugins.allow_io: true"
+#define RF_STORAGE_NOT_ALLOWED                                                                     \
+    "it is not storage-lsm, storage-lmdb or storage-memory. Another engine needs "                 \
+    "plugins.allow_io: true in the node's file, since it can do all that the server can"
 
 bool rf_storage_is_built_in(const struct rf_table_config *config);
+/* The table's engine; the built-in one also for a table whose definition cannot be read. */
+const char *rf_storage_name(const struct rf_table_config *config);
+bool        rf_storage_is_shipped(const char *plugin);
 /* The shipped engines need no setting; others need plugins.allow_io. */
 bool rf_storage_is_allowed(const struct rf_node_config *node, const char *plugin);
 /* Adds a problem if the built-in engine has options. */

@@ -7,6 +7,7 @@
 
 #include "base/time.h"
 #include "store_api/store_op.h"
+#include "storage/backend/status.h"
 #include "storage/file/home.h"
 #include "storage/job/steps.h"
 #include "storage/part/policy.h"
@@ -220,7 +221,7 @@ void rf_store_stop_engines(struct rf_store *store);
 bool rf_store_engines_stopped(const struct rf_store *store);
 /* Gives up the table's closed instances: their rows become losses, which other replicas refill. Returns their number. */
 uint32_t rf_store_discard_engine(struct rf_store *store, uint64_t table);
-/* Gives the instances whose table names another engine now their own one, so that their rows can move out. `load` gets a
+/* Gives each instance its engine. For those whose table names another one now, and whose rows must move out, `load` gets a
  * description without a plugin, and returns a backend that it keeps, or NULL. Call it before the stores are used, after the tables
  * were added. */
 void rf_engine_load_former(struct rf_engine *engine,
@@ -228,22 +229,6 @@ void rf_engine_load_former(struct rf_engine *engine,
                                                       const struct rf_backend *described),
                            void *context);
 
-/* A table's engine, over the parts of some stores. */
-struct rf_engine_status {
-    uint32_t parts;
-    uint32_t open, opening; /* parts whose instance is; the others have none, or it counts below */
-    uint32_t closed;        /* it has failed or hangs, or its plugin is missing or switched off */
-    uint32_t damaged;       /* it has lost entries, and is being replaced */
-    uint32_t full;          /* of the open ones */
-    uint32_t leaving;       /* of all of them: their rows are to move out */
-    uint32_t converting;    /* parts whose rows are not yet where the table's definition says */
-    bool     hangs;
-    uint64_t rows, dead_rows, bytes; /* of open instances; bytes as the engine got them */
-    uint64_t memory_bytes;           /* as the engine says */
-    uint64_t waiting_bytes;          /* of table files whose rows are to move into the engine */
-    char     former[64];             /* the plugin of the leaving instances */
-    char     why[400];               /* the first trouble; "": none */
-};
 /* Adds the parts of this store to `sum`, which begins as zeros. */
 void rf_store_add_engine_status(const struct rf_store *store, uint64_t table,
                                 struct rf_engine_status *sum);
@@ -306,6 +291,7 @@ struct rf_store_stats {
     uint64_t files, file_bytes, file_memory; /* gauges; memory that open files hold */
     uint64_t index_bytes; /* gauge: what all indexes and filters would take in the block cache */
     uint64_t reopened_files;
+    uint64_t engine_bytes;    /* gauge: of the rows in storage engines that use the disk */
     uint64_t former_bytes;    /* gauge: of files, of ranges that the node has given up; estimated */
     uint64_t wal_live_bytes;  /* gauge: segments that are still needed */
     uint64_t lost_partitions; /* gauge */
@@ -321,7 +307,7 @@ struct rf_table_size {
     uint64_t files, file_bytes, file_rows;
     uint64_t file_tombstones; /* those of file_rows that are deleted, or markers of expired items */
     uint64_t memtable_bytes, memtable_rows;
-    uint64_t engine_bytes, engine_rows, engine_tombstones; /* in instances that are or were open */
+    uint64_t engine_bytes; /* in instances that are or were open */
 };
 /* Adds what the table has in this store to `sum`. Thread: owner. Blocks: no. */
 void rf_store_add_size(const struct rf_store *store, uint64_t table, struct rf_table_size *sum);

@@ -108,14 +108,17 @@ void rf_engine_load_former(struct rf_engine *engine,
         struct rf_store *store = &engine->stores[s];
         for (struct rf_part *part = NULL; (part = rf_tables_next(&store->tables, part)) != NULL;) {
             struct rf_instance *instance = part->instance;
-            struct rf_backend  *former = instance == NULL || instance->backend->plugin[0] == 0 ||
-                                                part->table->policy.dropped ||
-                                                !rf_jobs_is_leaving(&store->jobs, part)
-                                             ? NULL
-                                             : load(context, part->table->id, instance->backend);
-            if (former != NULL) {
+            if (instance == NULL || part->table->policy.dropped) {
+                continue;
+            }
+            struct rf_backend *own = !rf_jobs_is_leaving(&store->jobs, part)
+                                         ? part->table->policy.storage
+                                     : instance->backend->plugin[0] == 0
+                                         ? NULL
+                                         : load(context, part->table->id, instance->backend);
+            if (own != NULL) {
                 rf_backend_drop(instance->backend);
-                instance->backend = rf_backend_take(former);
+                instance->backend = rf_backend_take(own);
             }
         }
     }
@@ -226,7 +229,8 @@ void rf_store_add_engine_status(const struct rf_store *store, uint64_t table,
         } else if (wanted != NULL) {
             sum->converting++;
         }
-        if (wanted != NULL && !rf_backend_is_usable(wanted) && sum->why[0] == 0) {
+        if (wanted != NULL && !rf_backend_is_usable(wanted)) {
+            sum->lacks_plugin = true;
             snprintf(sum->why, sizeof(sum->why), "%s",
                      wanted->use == NULL ? wanted->why : "the plugin is switched off");
         }

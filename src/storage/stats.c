@@ -42,6 +42,11 @@ static uint64_t count_memtable_rows(const struct rf_part *part)
            (part->frozen == NULL ? 0 : rf_memtable_rows(part->frozen));
 }
 
+static uint64_t count_engine_bytes(const struct rf_part *part)
+{
+    return part->instance == NULL ? 0 : part->instance->ledger.state.census.bytes;
+}
+
 static void add_tables(struct rf_store_stats *stats, const struct rf_tables *tables)
 {
     const struct rf_home *home = tables->place->home;
@@ -57,9 +62,11 @@ static void add_tables(struct rf_store_stats *stats, const struct rf_tables *tab
         stats->memtable_rows += count_memtable_rows(part);
         stats->memtable_bytes += rf_part_memory(part);
         stats->damages += rf_losses_n_open(&part->losses);
-        if (part->instance != NULL &&
-            rf_sweep_cleans_up(part)) { /* an instance has no samples to estimate the share */
-            stats->former_bytes += part->instance->ledger.state.census.bytes;
+        if (part->instance != NULL) {
+            stats->engine_bytes +=
+                rf_instance_is_volatile(part->instance) ? 0 : count_engine_bytes(part);
+            /* An instance has no samples to estimate the share. */
+            stats->former_bytes += rf_sweep_cleans_up(part) ? count_engine_bytes(part) : 0;
         }
         stats->files += part->n_files;
         for (uint32_t i = 0; i < part->n_files; i++) {
@@ -146,12 +153,7 @@ void rf_store_add_size(const struct rf_store *store, uint64_t table, struct rf_t
         const struct rf_part *part = &store->tables.list[t]->parts[p];
         sum->memtable_bytes += rf_part_memory(part);
         sum->memtable_rows += count_memtable_rows(part);
-        if (part->instance != NULL) {
-            const struct rf_census *census = &part->instance->ledger.state.census;
-            sum->engine_bytes += census->bytes;
-            sum->engine_rows += census->rows;
-            sum->engine_tombstones += census->dead;
-        }
+        sum->engine_bytes += count_engine_bytes(part);
         sum->files += part->n_files;
         for (uint32_t i = 0; i < part->n_files; i++) {
             const struct rf_sst_info *info = rf_sst_info(part->files[i]->sst);

@@ -299,6 +299,19 @@ def test_table_that_is_being_restored(browser, shared):
         assert node.request("DELETE", "/admin/v1/tables/closed").ok
 
 
+def test_a_storage_engine(browser, shared):
+    """The table's size counts the rows in the engine."""
+    node = shared.nodes[0]
+    assert node.request("PUT", "/admin/v1/tables/kept", data="version: 1\ntable: kept\nstorage: {plugin: storage-lmdb}\n").ok
+    try:
+        assert node.put("k", "v", table="kept", w=3).ok and node.request("POST", "/admin/v1/flush").ok
+        with console(browser, node, shared.token) as page:
+            page.go("Tables")
+            page.shows("#table-list", r"default .* storage-lsm .* kept .* storage-lmdb open \d+ B 1 row, 0 files")
+    finally:
+        assert node.request("DELETE", "/admin/v1/tables/kept").ok
+
+
 def test_nodes_die(browser, cluster):
     """With `auth: none` the console asks for no token. It shows the loss of a node, of the quorum, and of its own node."""
     first, second, third = cluster.nodes

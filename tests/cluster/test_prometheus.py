@@ -50,10 +50,10 @@ def text_files(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def prometheus(tmp_path_factory, text_files):
-    """It runs with etc/prometheus.yml and a token of the role monitor. The cluster has a table with a hook, and a backup."""
+    """It runs with etc/prometheus.yml and a token of the role monitor. The cluster has a table with a hook and an engine, and a backup."""
     home, port = tmp_path_factory.mktemp("prometheus"), free_ports(1)
     with Cluster(edit=lambda text: text if "allow_io" in text else text.replace("plugins: {", "plugins: {allow_io: true, ")) as cluster:
-        made = apply(cluster.nodes[0], "version: 1\ntable: carts\nhooks: [{plugin: hook-changelog}]\n")
+        made = apply(cluster.nodes[0], "version: 1\ntable: carts\nhooks: [{plugin: hook-changelog}]\nstorage: {plugin: storage-memory}\n")
         assert made.ok, made.text
         (home / "ringfort.token").write_text(cluster.ask(cluster.nodes[0], "token", "create", "prometheus", "--role", "monitor"))
         shutil.copy(cluster.dir / "ca.crt", home / "ringfort-ca.crt")

@@ -119,7 +119,8 @@ static inline bool rig_engine_job(struct rig *rig)
 
 static inline void rig_settle(struct rig *rig)
 {
-    for (uint32_t n = 0; rig_jobs(rig) || rig_engine_job(rig); n++) {
+    for (uint32_t n = 0;
+         rig_jobs(rig) || rig_engine_job(rig) || rf_snapshot_wakes_first(rig->store); n++) {
         assert_true(n < 1000);
     }
 }

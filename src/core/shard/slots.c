@@ -357,6 +357,17 @@ bool rf_slot_join(struct rf_slot *slot, const struct rf_row *row)
     return true;
 }
 
+bool rf_slot_found_no_room(const struct rf_slot *slot)
+{
+    uint32_t n_full = 0, n_down = 0;
+    for (uint32_t r = 0; r < slot->n; r++) {
+        const struct rf_replica *replica = &slot->replicas[r];
+        n_full += replica->state == RF_REPLICA_FAILED && replica->status == RF_STORE_FULL;
+        n_down += replica->state == RF_REPLICA_DOWN;
+    }
+    return n_full != 0 && n_full + n_down == slot->n;
+}
+
 bool rf_slot_has(const struct rf_slot *slot, enum rf_replica_state state)
 {
     for (uint32_t r = 0; r < slot->n; r++) {

@@ -311,5 +311,7 @@ void rf_slot_pass_over_left(struct rf_slot *slot);
 bool rf_slot_join(struct rf_slot *slot, const struct rf_row *row);
 /* Is any replica in this state? */
 bool rf_slot_has(const struct rf_slot *slot, enum rf_replica_state state);
+/* Has every replica that is not down refused for lack of room? Gossip tells of full disks in advance, but not of full storage engines. */
+bool rf_slot_found_no_room(const struct rf_slot *slot);
 
 #endif

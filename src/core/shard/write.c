@@ -375,9 +375,11 @@ static void fail(struct rf_shard *shard, struct rf_slot *slot)
     shard->stats.quorum_failures += few;
     shard->stats.restamps_unsure += slot->storing && has_refusals(slot);
     slot->may_apply = slot->op.keyed || (slot->may_apply && may_be_stored(slot));
+    bool no_room = rf_slot_found_no_room(slot) && !may_be_stored(slot) && !slot->op.conditional;
     rf_slot_reply(shard, slot,
                   no_clock || is_ahead(slot) ? RF_CLOCK_OFFSET
                   : too_old                  ? RF_TIMESTAMP_TOO_OLD
+                  : no_room                  ? RF_DISK_RESERVE
                   : busy                     ? RF_OVERLOADED
                   : few                      ? RF_QUORUM_UNAVAILABLE
                                              : RF_REPLICA_TIMEOUT,

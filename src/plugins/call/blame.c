@@ -67,6 +67,9 @@ static void count_this_run(void)
     if (fd >= 0) {
         close(fd);
     }
+    /* A death from here on must not count as a failed start, too: that would cost the plugins of all tables. */
+    rf_quarantine_ready();
+    rf_quarantine_save();
     has_opened = true;
     atomic_store(&opened_s, now_s());
 }

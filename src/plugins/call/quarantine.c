@@ -140,7 +140,10 @@ bool rf_quarantine_is_open(void)
 
 void rf_quarantine_save(void)
 {
+    static pthread_mutex_t saving =
+        PTHREAD_MUTEX_INITIALIZER; /* so that the newest copy is written last */
     struct state copy;
+    pthread_mutex_lock(&saving);
     pthread_mutex_lock(&lock);
     bool wanted = changed && path[0] != 0;
     if (wanted) {
@@ -152,6 +155,7 @@ void rf_quarantine_save(void)
         rf_log(RF_LOG_WARN, "plugins_state_not_written",
                "text=\"%s cannot be written; a restart forgets which plugins have failed\"", path);
     }
+    pthread_mutex_unlock(&saving);
 }
 
 bool rf_quarantine_starts_failed(void)

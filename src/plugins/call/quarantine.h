@@ -25,7 +25,7 @@ void rf_quarantine_admit(struct rf_plugin_use *use);
 bool rf_quarantine_end(struct rf_plugin_use *use);
 /* The server runs, so its plugins do not prevent that. */
 void rf_quarantine_ready(void);
-/* Writes the file if something has changed. Thread: one. Blocks. */
+/* Writes the file if something has changed. Thread: any. Blocks. */
 void rf_quarantine_save(void);
 /* The process ends in order. May be called by a signal handler. Blocks. */
 void rf_quarantine_close(void);

@@ -67,6 +67,8 @@ static const struct rf_field fields[] = {
     {"full", YES_NO, "Compare all rows, also those that were equal before."},
     {"accept_loss", YES_NO,
      "Go on without rows that all replicas have lost, or that only missing nodes have."},
+    {"discard_engine", YES_NO,
+     "Give up the table's closed storage engine on this node, and copy its rows from the other replicas."},
     {"name", TEXT, "Name of the snapshot. Default: table and time."},
     {"tables", NAMES, "Names of tables. `user_*` stands for all that begin with `user_`."},
     {"prefixes", NAMES,

@@ -15,10 +15,10 @@ static struct rf_result load_plugin(struct rf_catalog *catalog, const char *name
         snprintf(why, 512, "%s", RF_STORAGE_NOT_ALLOWED);
     } else if (catalog->registry == NULL) {
         snprintf(why, 512, "this node has no plugins.dir");
-    } else if (rf_quarantine_starts_failed()) {
+    } else if (rf_quarantine_starts_failed() && !rf_storage_is_shipped(name)) {
         snprintf(why, 512,
-                 "the server ended early in its last two starts, so this time it loads no "
-                 "engine; see the log, then restart the node");
+                 "the server ended early in its last two starts, so this time it loads only "
+                 "the shipped engines; see the log, then restart the node");
     } else {
         rf_quarantine_note_start();
         rf_guard_watch_crashes();

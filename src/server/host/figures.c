@@ -8,6 +8,7 @@
 #include "io/clock.h"
 #include "server/catalog/degraded.h"
 #include "server/host/control_host.h"
+#include "server/host/engine_states.h"
 #include "server/host/reload.h"
 #include "server/host/shard_host.h"
 
@@ -56,6 +57,31 @@ static uint64_t find_alarms(const struct rf_control_host     *host,
            (has_late_hook(server) ? RF_ALARM_HOOK_BEHIND : 0) |
            (rf_catalog_count_degraded(&server->catalog, &merging) != 0 ? RF_ALARM_PLUGIN : 0) |
            (host->stopping ? RF_ALARM_STOPPING : 0) | (stuck ? RF_ALARM_CHANGE_STUCK : 0);
+}
+
+static uint32_t engine_alarms(bool closed, bool full)
+{
+    return (closed ? RF_ALARM_ENGINE_CLOSED : 0) | (full ? RF_ALARM_ENGINE_FULL : 0);
+}
+
+static void add_table_alarms(struct rf_figures *figures, struct rf_server *server)
+{
+    const struct rf_server_table *table = NULL;
+    struct rf_engine_status       status;
+    figures->n_tables = 0;
+    for (uint32_t at = 0; (table = rf_table_slots_next(&server->catalog.tables, &at)) != NULL;) {
+        (void)rf_engine_states_find(server, table->policy.id, &status);
+        struct rf_table_alarm alarm = {
+            .table = table->policy.id,
+            .alarms = engine_alarms(rf_engine_status_is_closed(&status) || status.damaged != 0,
+                                    status.full != 0),
+            .severe =
+                engine_alarms(2 * status.closed > status.parts, 2 * status.full > status.parts)};
+        figures->of[RF_FIGURE_ALARMS] |= alarm.alarms;
+        if (alarm.alarms != 0 && figures->n_tables < RF_TABLE_ALARMS_MAX) {
+            figures->tables[figures->n_tables++] = alarm;
+        }
+    }
 }
 
 /* ---- Load --------------------------------------------------------------------------------- */
@@ -112,7 +138,8 @@ void rf_meter_gauge(struct rf_meter *meter, struct rf_server *server)
     size_t                     resident = 0;
     (void)uv_resident_set_memory(&resident);
     of[RF_FIGURE_MEMORY_BYTES] = resident;
-    of[RF_FIGURE_DATA_BYTES] = stats.store.file_bytes + stats.store.wal_live_bytes;
+    of[RF_FIGURE_DATA_BYTES] =
+        stats.store.file_bytes + stats.store.engine_bytes + stats.store.wal_live_bytes;
     of[RF_FIGURE_DISK_FREE_BYTES] = disk.free_bytes;
     of[RF_FIGURE_DISK_TOTAL_BYTES] = disk.total_bytes;
     of[RF_FIGURE_UPTIME_S] = (rf_clock_now().mono_us / 1000 - server->started_ms) / 1000;
@@ -125,6 +152,7 @@ bool rf_meter_tick(struct rf_meter *meter, const struct rf_control_host *host,
     struct rf_shard_host_stats stats = rf_shard_host_sum_stats(server);
     rf_meter_gauge(meter, server);
     meter->figures.of[RF_FIGURE_ALARMS] = find_alarms(host, &stats);
+    add_table_alarms(&meter->figures, server);
     rf_histogram_merge(&meter->latencies, latencies);
     if (meter->ticks == 0) { /* the first window begins with the node, when all counters were 0 */
         meter->began.counted_us = meter->began.mono_us = server->started_ms * 1000;
@@ -143,16 +171,30 @@ void rf_figures_encode(struct rf_buf *body, const struct rf_figures *figures)
     for (uint32_t f = 0; f < RF_FIGURES; f++) {
         rf_put_varint(body, figures->of[f]);
     }
+    rf_put_varint(body, figures->n_tables);
+    for (uint32_t t = 0; t < figures->n_tables; t++) {
+        rf_put_varint(body, figures->tables[t].table);
+        rf_put_varint(body, figures->tables[t].alarms);
+        rf_put_varint(body, figures->tables[t].severe);
+    }
 }
 
 bool rf_figures_decode(struct rf_slice body, struct rf_figures *ret_figures)
 {
     struct rf_reader  reader = rf_reader(body);
-    struct rf_figures figures;
+    struct rf_figures figures = {0};
     for (uint32_t f = 0; f < RF_FIGURES; f++) {
         figures.of[f] = rf_get_varint(&reader);
         /* Readers of JSON refuse larger numbers. */
         reader.bad = reader.bad || figures.of[f] > (uint64_t)INT64_MAX;
+    }
+    uint64_t n_tables = rf_get_varint(&reader);
+    reader.bad = reader.bad || n_tables > RF_TABLE_ALARMS_MAX;
+    while (!reader.bad && figures.n_tables < n_tables) {
+        struct rf_table_alarm *alarm = &figures.tables[figures.n_tables++];
+        alarm->table = rf_get_varint(&reader);
+        alarm->alarms = (uint32_t)rf_get_varint(&reader);
+        alarm->severe = (uint32_t)rf_get_varint(&reader);
     }
     if (!reader.bad) {
         *ret_figures = figures;

@@ -36,9 +36,22 @@ enum rf_figure {
 #define RF_ALARM_PLUGIN 0x100u
 #define RF_ALARM_STOPPING 0x200u
 #define RF_ALARM_CHANGE_STUCK 0x400u
+#define RF_ALARM_ENGINE_CLOSED 0x800u
+#define RF_ALARM_ENGINE_FULL 0x1000u
+
+#define RF_TABLE_ALARMS_MAX 64u
+
+/* The alarms that concern one table. */
+struct rf_table_alarm {
+    uint64_t table;
+    uint32_t alarms; /* RF_ALARM_ENGINE_… */
+    uint32_t severe; /* those of them that hold in most of its partitions */
+};
 
 struct rf_figures {
-    uint64_t of[RF_FIGURES];
+    uint64_t              of[RF_FIGURES];
+    uint32_t              n_tables;
+    struct rf_table_alarm tables[RF_TABLE_ALARMS_MAX];
 };
 
 /* Counters at the beginning of a window. */

@@ -150,6 +150,28 @@ void rf_repairs_accept_loss(struct rf_control_host *host, uint64_t table)
     command(host, RF_REPAIR_ACCEPT_LOSS, table);
 }
 
+struct discard {
+    struct rf_task task;
+    uint64_t       table;
+};
+
+static bool discard_engine(struct rf_task *task, struct rf_thread *thread)
+{
+    (void)rf_store_discard_engine(rf_shard_host_of(thread)->store, ((struct discard *)task)->table);
+    return true;
+}
+
+void rf_repairs_discard_engine(struct rf_control_host *host, uint64_t table)
+{
+    for (uint32_t s = 0; s < host->base.server->n_shards; s++) {
+        struct discard *discard = RF_NEW(struct discard);
+        if (discard != NULL) { /* else the alarm stays, and the operator tries again */
+            *discard = (struct discard){.task.run = discard_engine, .table = table};
+            rf_task_send(&host->base, s, &discard->task);
+        }
+    }
+}
+
 /* ---- Settings ----------------------------------------------------------------------------- */
 
 void rf_repairs_pause(struct rf_control_host *host, bool pause)

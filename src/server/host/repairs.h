@@ -54,6 +54,8 @@ struct rf_node_config;
 
 /* An operator declares that what all partners have lost is gone: losses end with what is left. Logged. @param table 0: all */
 void rf_repairs_accept_loss(struct rf_control_host *host, uint64_t table);
+/* An operator gives up the table's closed instances of a storage engine: their rows become losses, which other replicas refill. */
+void rf_repairs_discard_engine(struct rf_control_host *host, uint64_t table);
 /* Begins a job and a comparison. NULL: another one runs, or comparisons are paused. */
 const struct rf_repair_job *rf_repairs_start(struct rf_control_host *host, uint64_t table,
                                              bool full);

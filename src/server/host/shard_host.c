@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "core/own_rows.h"
 #include "io/clock.h"
+#include "server/host/engine_states.h"
 #include "ring/features.h"
 #include "server/catalog/tables.h"
 #include "server/host/control_host.h"
@@ -565,6 +566,7 @@ void rf_shard_host_take_latencies(struct rf_server *server, struct rf_histogram 
 void rf_shard_host_publish_stats(struct rf_shard_host *host)
 {
     publish_sizes(host);
+    rf_engine_states_publish(host);
     struct rf_shard_host_stats stats = {
         .shard = rf_shard_stats(host->shard),
         .store = rf_store_stats(host->store),
@@ -736,6 +738,7 @@ void rf_shard_host_fini(struct rf_shard_host *host)
     rf_shard_free(host->shard);
     rf_mem_free(host->effects);
     rf_mem_free(host->table_bytes);
+    rf_buf_fini(&host->published_engines);
     rf_blob_drop(host->releases);
     SSL_CTX_free(host->https);
     SSL_CTX_free(host->peers.server_tls);

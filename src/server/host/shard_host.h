@@ -67,6 +67,7 @@ struct rf_shard_host {
     uv_mutex_t                 published_lock;
     struct rf_shard_host_stats published;
     struct rf_histogram        published_latencies; /* until rf_shard_host_take_latencies */
+    struct rf_buf              published_engines;   /* host/engine_states.h */
     uint64_t                  *table_bytes; /* by table: this thread's share of its `bytes` */
     struct rf_blob            *releases;    /* host/releases.h */
 };

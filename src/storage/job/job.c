@@ -138,10 +138,12 @@ struct rf_job *rf_jobs_begin(struct rf_jobs *jobs)
     }
     flush_when_full(jobs);
     rf_snapshot_advance(jobs);
-    rf_engines_advance(jobs);
-    for (uint32_t i = 0; job == NULL && i < sizeof(kinds) / sizeof(kinds[0]); i++) {
-        job = kinds[i](jobs);
-    }
+    do { /* a snapshot may ask for the copy of an instance without a job of its own */
+        rf_engines_advance(jobs);
+        for (uint32_t i = 0; job == NULL && i < sizeof(kinds) / sizeof(kinds[0]); i++) {
+            job = kinds[i](jobs);
+        }
+    } while (job == NULL && jobs->engines.used && jobs->engines.due);
     return job;
 }
 

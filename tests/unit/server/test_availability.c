@@ -52,8 +52,10 @@ static void a_change_needs_both_quorums(void **state)
 static void reports_are_checked(void **state)
 {
     (void)state;
-    struct rf_figures sent = {{RF_ALARM_CLOCK, 300, [RF_FIGURES - 1] = 86400}};
-    struct rf_figures got = {{0}};
+    struct rf_figures sent = {.of = {RF_ALARM_CLOCK, 300, [RF_FIGURES - 1] = 86400},
+                              .n_tables = 1,
+                              .tables = {{UINT64_MAX, RF_ALARM_ENGINE_FULL, RF_ALARM_ENGINE_FULL}}};
+    struct rf_figures got = {0};
     struct rf_buf     body = {0};
     rf_figures_encode(&body, &sent);
     for (size_t size = 0; size < body.size; size++) {

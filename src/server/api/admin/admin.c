@@ -2,10 +2,12 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "config/storage_config.h"
 #include "http/json.h"
 #include "io/clock.h"
 #include "plugins/call/conflict.h"
 #include "server/api/admin/admin.h"
+#include "server/api/admin/engines.h"
 #include "server/api/admin/plugins.h"
 #include "server/api/admin/verdict.h"
 #include "server/api/item_request.h"
@@ -138,6 +140,9 @@ static void put_tables(struct rf_buf *body, struct rf_shard_host *host)
         rf_json_text(body, "concurrent_writes", concurrent_writes_of(table));
         rf_json_text(body, "placement", table->config.placement.plugin);
         rf_json_text(body, "compaction", table->config.compaction.plugin);
+        struct rf_engine_status engine;
+        (void)rf_engine_states_find(server, table->policy.id, &engine);
+        rf_api_put_engine(body, rf_storage_name(&table->config), &engine);
         put_durability(body, policy);
         if (atomic_load(&table->other_file)) {
             rf_json_bool(body, "file_ignored", true);
@@ -146,7 +151,8 @@ static void put_tables(struct rf_buf *body, struct rf_shard_host *host)
             rf_json_text(body, "problem", table->problem);
         } else if (is_misplaced(host, table->config.table)) {
             rf_json_text(body, "problem", RF_MISPLACED);
-        } else if (rf_api_plugin_problem(table, problem)) {
+        } else if (rf_api_plugin_problem(table, problem) ||
+                   rf_api_engine_problem(rf_storage_name(&table->config), &engine, problem)) {
             rf_json_text(body, "problem", problem);
         }
         rf_json_close(body, "}");

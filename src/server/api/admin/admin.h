@@ -123,6 +123,8 @@ void rf_api_with_counters(struct rf_exchange *exchange,
                           void (*answer)(struct rf_exchange *exchange));
 /* Appends a metric without labels. A name that ends in _total is a counter, the others are gauges. */
 void rf_api_metric(struct rf_buf *body, const char *name, const char *help, uint64_t value);
+/* Only its lines HELP and TYPE. */
+void rf_api_metric_family(struct rf_buf *body, const char *name, const char *help);
 void rf_api_metrics(struct rf_exchange *exchange);
 
 #endif

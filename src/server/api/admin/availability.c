@@ -25,7 +25,7 @@ static void add_range(struct rf_availability *sum, const struct rf_table *table,
         lost[RF_OUTAGE_READ] |= group == 0 && readers == 0;
         lost[RF_OUTAGE_STRONG] |= readers < rf_read_quorum(table, group);
         lost[RF_OUTAGE_WRITE] |= writers < rf_write_quorum(table, group);
-        lost[RF_OUTAGE_COPY] |= writers < n;
+        lost[RF_OUTAGE_COPY] |= writers < n || readers < n;
     }
     for (uint32_t l = 0; l < RF_OUTAGES; l++) {
         sum->lost[l] += lost[l] ? share : 0;

@@ -8,6 +8,7 @@
 #include "io/clock.h"
 #include "server/host/control_host.h"
 #include "server/host/reload.h"
+#include "server/api/admin/engines.h"
 #include "server/api/admin/plugins.h"
 #include "server/api/admin/verdict.h"
 
@@ -33,11 +34,16 @@ static void sample(struct rf_buf *body, const char *name, const char *labels, ui
     rf_buf_append_str(body, "\n");
 }
 
-void rf_api_metric(struct rf_buf *body, const char *name, const char *help, uint64_t value)
+void rf_api_metric_family(struct rf_buf *body, const char *name, const char *help)
 {
     size_t size = strlen(name);
     bool   counts = size > 6 && strcmp(name + size - 6, "_total") == 0;
     family(body, name, counts ? "counter" : "gauge", help);
+}
+
+void rf_api_metric(struct rf_buf *body, const char *name, const char *help, uint64_t value)
+{
+    rf_api_metric_family(body, name, help);
     sample(body, name, "", value);
 }
 
@@ -579,6 +585,7 @@ static void answer_metrics(struct rf_exchange *exchange)
                   stats.merges_off == 0);
     put_disk(&body, exchange->host->base.server->engine);
     rf_api_put_plugin_metrics(&body, exchange->host->base.server);
+    rf_api_put_engine_metrics(&body, exchange->host->base.server);
     rf_api_put_hook_metrics(&body, exchange->host->base.server);
     rf_api_add_repairs(exchange, &body, true, finish_metrics);
 }

@@ -11,6 +11,7 @@
 #include "server/api/admin/topology_json.h"
 #include "server/api/table_lookup.h"
 #include "server/host/control_host.h"
+#include "server/host/engine_states.h"
 
 #define PATH "/admin/v1/repairs"
 #define BODY_MAX 4096u
@@ -23,7 +24,7 @@ struct repair_ask {
     /* Sends the answer. Thread: that of the exchange. */
     void (*finish)(struct rf_exchange *exchange, struct rf_buf *body);
     bool          waits; /* the answer comes when the job has ended */
-    bool          full, accept_loss;
+    bool          full, accept_loss, discard_engine;
     uint64_t      table; /* 0: all */
     enum rf_rc    rc;
     const char   *detail; /* static, `text`, or NULL */
@@ -195,6 +196,20 @@ static enum rf_rc write_job(struct rf_control_host *host, struct repair_ask *ask
     return RF_OK;
 }
 
+static bool refuses_discard(struct rf_control_host *host, struct repair_ask *ask)
+{
+    const struct rf_server_table *table = rf_catalog_by_id(&host->base.server->catalog, ask->table);
+    struct rf_engine_status       status;
+    (void)rf_engine_states_find(host->base.server, ask->table, &status);
+    ask->detail =
+        table == NULL || status.closed == 0
+            ? "the table has no closed storage engine on this node; `ringfort health` names the nodes that have one"
+        : table->config.n == 1 && !ask->accept_loss
+            ? "the table has one copy, so no other node can give its rows back; add --accept-loss to give them up"
+            : NULL;
+    return ask->detail != NULL;
+}
+
 static enum rf_rc write_start(struct rf_control_host *host, struct repair_ask *ask)
 {
     const char *earlier =
@@ -205,6 +220,9 @@ static enum rf_rc write_start(struct rf_control_host *host, struct repair_ask *a
                  "accepted loss for deletes, and remove its own rows: upgrade it first",
                  earlier);
         ask->detail = ask->text;
+        return RF_CONFLICT;
+    }
+    if (ask->discard_engine && refuses_discard(host, ask)) {
         return RF_CONFLICT;
     }
     const struct rf_repair_job *job = rf_repairs_start(host, ask->table, ask->full);
@@ -218,6 +236,9 @@ static enum rf_rc write_start(struct rf_control_host *host, struct repair_ask *a
     }
     if (ask->accept_loss) { /* not before: what is refused changes nothing */
         rf_repairs_accept_loss(host, ask->table);
+    }
+    if (ask->discard_engine) {
+        rf_repairs_discard_engine(host, ask->table);
     }
     ask->wait.job = job->id;
     return write_job(host, ask);
@@ -309,7 +330,7 @@ static void finish_json(struct rf_exchange *exchange, struct rf_buf *body)
 
 /* ---- Requests ----------------------------------------------------------------------------- */
 
-/* Parses {"table": T, "full": true, "accept_loss": true}, all optional. Returns NULL or the problem. */
+/* Parses {"table": T, "full": true, "accept_loss": true, "discard_engine": true}, all optional. Returns NULL or the problem. */
 static const char *take_body(struct rf_exchange *exchange, struct repair_ask *ask,
                              enum rf_rc *ret_rc, char ret_detail[256])
 {
@@ -326,14 +347,19 @@ static const char *take_body(struct rf_exchange *exchange, struct repair_ask *as
     json_t     *table = json_object_get(root, "table");
     json_t     *full = json_object_get(root, "full");
     json_t     *accept_loss = json_object_get(root, "accept_loss");
+    json_t     *discard = json_object_get(root, "discard_engine");
     *ret_rc = RF_INVALID_VALUE;
     if (json_object_size(root) !=
-        (size_t)(table != NULL) + (full != NULL) + (accept_loss != NULL)) {
-        problem = "the body has the members \"table\", \"full\" and \"accept_loss\", no others";
+        (size_t)(table != NULL) + (full != NULL) + (accept_loss != NULL) + (discard != NULL)) {
+        problem =
+            "the body has the members \"table\", \"full\", \"accept_loss\" and \"discard_engine\", no others";
     } else if ((table != NULL && !json_is_string(table)) ||
                (full != NULL && !json_is_boolean(full)) ||
-               (accept_loss != NULL && !json_is_boolean(accept_loss))) {
+               (accept_loss != NULL && !json_is_boolean(accept_loss)) ||
+               (discard != NULL && !json_is_boolean(discard))) {
         problem = "\"table\" is the name of a table, the others are true or false";
+    } else if (table == NULL && json_is_true(discard)) {
+        problem = "name the table whose engine is to be discarded";
     } else if (table != NULL) {
         const struct rf_server       *server = exchange->host->base.server;
         const struct rf_server_table *found =
@@ -349,6 +375,7 @@ static const char *take_body(struct rf_exchange *exchange, struct repair_ask *as
     }
     ask->full = json_is_true(full);
     ask->accept_loss = json_is_true(accept_loss);
+    ask->discard_engine = json_is_true(discard);
     json_decref(root);
     return problem;
 }

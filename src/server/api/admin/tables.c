@@ -4,9 +4,11 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/name.h"
+#include "config/storage_config.h"
 #include "http/json.h"
 #include "server/api/admin/admin.h"
 #include "server/api/admin/body.h"
+#include "server/api/admin/engines.h"
 #include "server/api/table_lookup.h"
 
 /* ---- Reading ------------------------------------------------------------------------------ */
@@ -93,18 +95,20 @@ void rf_api_table_get(struct rf_exchange *exchange)
 
 /* The stores add their part one after another. */
 struct size_ask {
-    struct rf_task       task;
-    struct rf_exchange  *exchange;
-    char                 name[RF_NAME_MAX + 1];
-    uint64_t             table;
-    uint32_t             n_asked; /* stores */
-    struct rf_table_size sum;
+    struct rf_task          task;
+    struct rf_exchange     *exchange;
+    char                    name[RF_NAME_MAX + 1], storage[RF_NAME_MAX + 1];
+    uint64_t                table;
+    uint32_t                n_asked; /* stores */
+    struct rf_table_size    sum;
+    struct rf_engine_status engine;
 };
 
 static bool add_size(struct rf_task *task, struct rf_thread *thread)
 {
     struct size_ask *ask = (struct size_ask *)task;
     rf_store_add_size(rf_shard_host_of(thread)->store, ask->table, &ask->sum);
+    rf_store_add_engine_status(rf_shard_host_of(thread)->store, ask->table, &ask->engine);
     return true;
 }
 
@@ -119,6 +123,7 @@ static void answer_size(const struct size_ask *ask)
     rf_json_u64(&body, "file_tombstones", ask->sum.file_tombstones);
     rf_json_u64(&body, "memtable_bytes", ask->sum.memtable_bytes);
     rf_json_u64(&body, "memtable_rows", ask->sum.memtable_rows);
+    rf_api_put_engine(&body, ask->storage, &ask->engine);
     rf_json_close(&body, "}");
     rf_exchange_json(ask->exchange, 200, &body);
 }
@@ -149,6 +154,7 @@ void rf_api_table_stats(struct rf_exchange *exchange)
     if (table != NULL) {
         struct size_ask first = {.exchange = exchange, .table = table->policy.id};
         memcpy(first.name, table->config.table, sizeof(first.name));
+        snprintf(first.storage, sizeof(first.storage), "%s", rf_storage_name(&table->config));
         ask_next_store(&first.task, &exchange->host->base);
     }
 }

@@ -36,6 +36,11 @@ static const struct trouble {
      "@ refuses writes until its clock agrees with those of the others."},
     {RF_ALARM_DAMAGED, "data_damaged", "has lost data", "have lost data",
      "@ copies the rows from the other replicas. If this lasts, see `ringfort repair status` there."},
+    {RF_ALARM_ENGINE_CLOSED, "engine_closed", "cannot use the storage engine",
+     "cannot use the storage engine", "`ringfort status` on @ names the cause."},
+    {RF_ALARM_ENGINE_FULL, "engine_full", "has no room in the storage engine",
+     "have no room in the storage engine",
+     "@ refuses new values for it. Delete items, or give the engine more room."},
     {RF_ALARM_PLUGIN, "plugin_problem", "has a table whose plugin is missing or switched off",
      "have tables whose plugins are missing or switched off",
      "`ringfort status` on @ names the table and the cause."},
@@ -74,11 +79,17 @@ static const struct request_kind {
 
 enum level { HEALTHY, DEGRADED, UNAVAILABLE };
 
+struct member_alarm {
+    uint32_t              member;
+    struct rf_table_alarm of;
+};
+
 struct verdict {
     const struct rf_view   *view; /* NULL: the node has none yet */
     uint32_t                n_members, n_tables;
     uint64_t               *troubles;          /* by member */
     struct rf_availability *tables;            /* by table */
+    struct rf_buf           table_alarms;      /* struct member_alarm */
     struct rf_not_ready     cut_off;           /* why this node cannot speak for the cluster */
     uint64_t                any;               /* trouble of any member */
     bool                    fails[RF_OUTAGES]; /* for some key */
@@ -89,15 +100,19 @@ struct verdict {
 
 /* ---- Judging ------------------------------------------------------------------------------ */
 
-static uint64_t find_troubles(struct rf_shard_host *host, const struct rf_member *member,
-                              uint16_t m)
+static uint64_t find_troubles(struct verdict *verdict, struct rf_shard_host *host,
+                              const struct rf_member *member, uint16_t m)
 {
     enum rf_storage_state storage = rf_shard_storage(host->shard, m);
-    struct rf_figures     figures = {{0}};
+    struct rf_figures     figures = {0};
     if (!rf_shard_alive(host->shard, m)) {
         return DOWN;
     }
     (void)rf_reports_find(&host->base.server->control->reports, member, &figures);
+    for (uint32_t t = 0; t < figures.n_tables; t++) {
+        const struct member_alarm alarm = {m, figures.tables[t]};
+        rf_buf_append(&verdict->table_alarms, &alarm, sizeof(alarm));
+    }
     return (figures.of[RF_FIGURE_ALARMS] & UINT32_MAX) |
            (rf_shard_circuit_open(host->shard, m) ? SILENT : 0) |
            (storage == RF_STORAGE_FULL ? FULL : 0) |
@@ -123,7 +138,7 @@ static void judge_members(struct verdict *verdict, struct rf_shard_host *host, u
         if (member->state == RF_MEMBER_LEFT) {
             continue;
         }
-        uint64_t found = verdict->troubles[m] = find_troubles(host, member, (uint16_t)m);
+        uint64_t found = verdict->troubles[m] = find_troubles(verdict, host, member, (uint16_t)m);
         verdict->n_nodes++;
         verdict->n_up += (found & DOWN) == 0;
         abilities[m] = (found & (DOWN | SILENT)) != 0      ? 0
@@ -135,8 +150,36 @@ static void judge_members(struct verdict *verdict, struct rf_shard_host *host, u
     }
 }
 
+/* The next alarm of a member about this table; NULL: there is none. @param at 0 at first */
+static const struct member_alarm *next_alarm(const struct verdict *verdict, uint64_t table,
+                                             size_t *at)
+{
+    const struct member_alarm *alarms = (const void *)verdict->table_alarms.data;
+    while (*at < verdict->table_alarms.size / sizeof(*alarms)) {
+        if (alarms[(*at)++].of.table == table) {
+            return &alarms[*at - 1];
+        }
+    }
+    return NULL;
+}
+
+/* @param abilities of the members, followed by room for as many */
+static struct rf_availability judge_table(const struct verdict  *verdict,
+                                          const struct rf_table *table, uint8_t *abilities)
+{
+    const struct member_alarm *alarm = NULL;
+    uint8_t *own = memcpy(abilities + verdict->n_members, abilities, verdict->n_members);
+    for (size_t at = 0; (alarm = next_alarm(verdict, table->id, &at)) != NULL;) {
+        own[alarm->member] &=
+            (uint8_t)(((alarm->of.severe & RF_ALARM_ENGINE_CLOSED) != 0 ? 0 : RF_ANSWERS_READS) |
+                      ((alarm->of.severe & RF_ALARM_ENGINE_FULL) != 0 ? 0 : RF_TAKES_WRITES));
+    }
+    return rf_availability_of(verdict->view, table, own);
+}
+
 static void fini_verdict(struct verdict *verdict)
 {
+    rf_buf_fini(&verdict->table_alarms);
     rf_mem_free(verdict->troubles);
     rf_mem_free(verdict->tables);
 }
@@ -149,7 +192,7 @@ static bool init_verdict(struct verdict *verdict, struct rf_shard_host *host)
                                 .n_members = view == NULL ? 0 : view->ring->n_members,
                                 .n_tables = view == NULL ? 0 : view->n_tables,
                                 .cut_off = find_cut_off(host)};
-    uint8_t *abilities = RF_NEW_ARRAY(uint8_t, verdict->n_members + 1);
+    uint8_t *abilities = RF_NEW_ARRAY(uint8_t, 2 * verdict->n_members + 1);
     verdict->troubles = RF_NEW_ARRAY(uint64_t, verdict->n_members + 1);
     verdict->tables = RF_NEW_ARRAY(struct rf_availability, verdict->n_tables + 1);
     if (abilities == NULL || verdict->troubles == NULL || verdict->tables == NULL) {
@@ -163,7 +206,7 @@ static bool init_verdict(struct verdict *verdict, struct rf_shard_host *host)
             verdict->restoring = true;
             continue;
         }
-        verdict->tables[t] = rf_availability_of(view, &view->tables[t], abilities);
+        verdict->tables[t] = judge_table(verdict, &view->tables[t], abilities);
         for (uint32_t l = 0; l < RF_OUTAGES; l++) {
             verdict->fails[l] |= verdict->tables[t].lost[l] > 0;
         }
@@ -272,6 +315,26 @@ static void put_failing(struct rf_buf *body, const struct verdict *verdict, uint
     put_problem(body, &problem);
 }
 
+static void put_alarmed_tables(struct problem *problem, const struct verdict *verdict, uint64_t bit)
+{
+    for (uint32_t t = 0; t < verdict->n_tables; t++) {
+        const struct rf_table     *table = &verdict->view->tables[t];
+        const struct member_alarm *alarm = NULL;
+        uint64_t                   alarms = 0;
+        for (size_t at = 0; (alarm = next_alarm(verdict, table->id, &at)) != NULL;) {
+            alarms |= alarm->of.alarms;
+        }
+        if ((alarms & bit) != 0) {
+            add_name(&problem->tables, table->name);
+        }
+    }
+    if (problem->tables.n != 0) {
+        rf_buf_append_str(&problem->text,
+                          problem->tables.n == 1 ? " of the table " : " of the tables ");
+        put_names(&problem->text, &problem->tables);
+    }
+}
+
 static void put_trouble(struct rf_buf *body, const struct verdict *verdict,
                         const struct trouble *trouble)
 {
@@ -284,6 +347,7 @@ static void put_trouble(struct rf_buf *body, const struct verdict *verdict,
     put_names(&problem.text, &problem.nodes);
     rf_buf_append_str(&problem.text, " ");
     rf_buf_append_str(&problem.text, problem.nodes.n == 1 ? trouble->of_one : trouble->of_many);
+    put_alarmed_tables(&problem, verdict, trouble->bit);
     for (const char *at = trouble->advice; *at != 0; at++) {
         if (*at == '@') {
             rf_buf_append_str(&problem.advice, problem.nodes.first[0]);

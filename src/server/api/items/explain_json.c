@@ -275,6 +275,9 @@ static void put_record(struct rf_buf *to, const struct rf_explain_request *reque
         rf_json_bool(to, "explored", true);
     }
     put_placement(to, explain, request->placement);
+    if (request->storage != NULL) {
+        rf_json_text(to, "storage", request->storage);
+    }
     rf_json_open(to, "replicas", "[");
     for (uint32_t r = 0; r < explain->n; r++) {
         put_replica(to, request, explain, r);

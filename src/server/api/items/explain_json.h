@@ -14,6 +14,7 @@ struct rf_explain_request {
     uint64_t            token;
     const char         *coordinator; /* this node's name */
     const char         *placement;   /* the table's plugin; NULL: not known */
+    const char         *storage;     /* likewise */
     uint64_t            latency_us;
     uint64_t            now_ms; /* since the epoch: what has expired */
     /* The stored version of the answer's item, and how the answer has it. They differ for a client's timestamp. NULL: there is no item. */

@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "format/codec.h"
 #include "format/summary.h"
+#include "config/storage_config.h"
 #include "http/base64.h"
 #include "http/json.h"
 #include "io/clock.h"
@@ -106,6 +107,7 @@ static void put_explain(struct rf_buf *body, const struct rf_item_op *op,
         .token = op->token,
         .coordinator = server->config.node.name,
         .placement = table == NULL ? NULL : table->config.placement.plugin,
+        .storage = table == NULL ? NULL : rf_storage_name(&table->config),
         .latency_us = now.mono_us - op->started_us,
         .now_ms = now.wall_ms,
     };
@@ -160,6 +162,23 @@ const char *rf_api_extra(struct rf_buf *extra, const char *otherwise)
     return extra->failed ? otherwise : (const char *)extra->data;
 }
 
+/* A replica answers for a closed engine as for lost rows, and for a full one as for a full disk. NULL: no engine is suspected. */
+static const char *blame_engine(const struct rf_item_op *op, enum rf_rc rc)
+{
+    const char *why =
+        rc == RF_DISK_RESERVE
+            ? "too few replicas have room, in the table's storage engine or on their disks"
+        : rc == RF_DATA_CORRUPT || rc == RF_REPLICAS_REBUILDING
+            ? "too few replicas can say: the table's storage engine is closed there, or has lost rows"
+        : rc == RF_REPLICA_TIMEOUT
+            ? "replicas did not answer in time, or the table's storage engine is closed or full there"
+            : NULL;
+    const struct rf_server_table *table =
+        why == NULL ? NULL
+                    : rf_catalog_by_id(&op->exchange->host->base.server->catalog, op->client.table);
+    return table != NULL && table->policy.storage != NULL ? why : NULL;
+}
+
 static void answer_problem(struct rf_item_op *op, const struct rf_reply *reply, enum rf_rc rc)
 {
     struct rf_buf extra = {0};
@@ -168,8 +187,11 @@ static void answer_problem(struct rf_item_op *op, const struct rf_reply *reply, 
     const char   *outcome = op->client.kind == RF_CLIENT_GET ? ""
                             : reply->outcome_unknown         ? RF_OUTCOME_UNKNOWN
                                                              : RF_NOT_APPLIED;
+    const char   *of_engine = blame_engine(op, rc);
     put_quorum(&extra, reply);
-    if (rc == RF_TOO_MANY_SIBLINGS) {
+    if (of_engine != NULL) {
+        snprintf(why, sizeof(why), "%s; see `ringfort status`", of_engine);
+    } else if (rc == RF_TOO_MANY_SIBLINGS) {
         put_context(&extra, op, &reply->row, &context);
     } else if (rc == RF_QUORUM_UNAVAILABLE && op->weak && op->client.keyed) {
         snprintf(why, sizeof(why),
