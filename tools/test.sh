@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs tests. The exit code is 0 only if all of them passed. Each argument is one of these:
-#   a group      lint unit abi sim fuzz cluster fault (together the default), check, large, s3, tsan, clang, packages
+#   a group      lint unit abi sim fuzz cluster fault (together the default), check, large, engines, s3, tsan, clang, packages
 #   a file       tests/unit/storage/test_wal.c, tests/cluster/test_items.py, tests/cluster/test_items.py::test_ttl
 #   a name       test_wal, test_ttl: all unit programs, cases of them, Python files and Python functions of that name
 set -uo pipefail
@@ -49,7 +49,15 @@ waiting_group() { # cluster|fault
     [ "$1" = fault ] || workers=$((workers * 3 / 2)) # the longer suite; both would otherwise not end together
     if wants "$1"; then check "$1" suite "tests/$1"
     elif wants check; then check "$1 (smoke)" suite -m smoke "tests/$1"; fi
+    if [ "$1" = fault ] && wants cluster; then check "engines (sample)" on_engines sample; fi # here, since `fault` ends first
     if wants large; then check "$1 (large)" suite -m large "tests/$1"; fi
+}
+on_engines() { # all|sample: cluster tests whose tables keep their rows in each shipped storage engine
+    local engine rc=0
+    for engine in storage-lmdb storage-memory; do
+        PYTHONPATH=tests/cluster suite -p on_engine --engine $engine --choose "$1" tests/cluster || rc=1
+    done
+    return $rc
 }
 tsan() {
     # Threads of libuv's pool end with the process. A plugin's trap ends the process under this sanitizer. Its own memory
@@ -86,7 +94,7 @@ groups=() tests=()
 (($#)) || set -- lint unit abi sim fuzz cluster fault
 for word in "$@"; do
     case $word in
-    lint | unit | abi | sim | fuzz | cluster | fault | check | large | s3 | tsan | clang | packages) groups+=("$word") ;;
+    lint | unit | abi | sim | fuzz | cluster | fault | check | large | engines | s3 | tsan | clang | packages) groups+=("$word") ;;
     *)
         mapfile -t found < <(find_tests "$word")
         ((${#found[@]})) || { echo "there is no group, file or test '$word'; see the top of tools/test.sh" >&2; exit 64; }
@@ -96,10 +104,11 @@ done
 wants() { [[ " ${groups[*]} " == *" $1 "* ]]; }
 
 if wants unit || wants check; then build dev
-elif wants lint || wants abi || wants sim || wants cluster || wants fault || wants large || wants s3; then build dev programs; fi
+elif wants lint || wants abi || wants sim || wants cluster || wants fault || wants large || wants engines || wants s3; then build dev programs; fi
 if wants sim || wants fault || wants large; then build release; fi # for large clusters, simulated and real
 # The parts of a pipeline run side by side, and Ctrl-C reaches all of them. Nothing flows through this one.
 { busy_groups >&3 | waiting_group cluster >&3 | waiting_group fault; } 3>&1
+if wants engines; then check engines on_engines all; fi
 if wants s3; then check s3 run_pytest -m s3 tests/cluster/test_backup_s3.py; fi
 if wants tsan; then build tsan programs; check tsan tsan; fi
 if wants packages; then ./dev package || exit 1; check packages run_pytest tests/packages; fi

@@ -14,6 +14,7 @@ if [ "$mode" = quick ]; then
     exec tools/side_by_side.sh <<END
 $sim --seed $first --seeds 12 --seconds 15
 $sim --seed $first --seeds 3 --seconds 10 --engine
+$sim --seed $first --seeds 2 --seconds 10 --storage
 $sim --seed $first --seeds 3 --seconds 10 --siblings
 $sim --seed $first --seeds 3 --seconds 10 --conditional
 $sim --seed $first --seeds 2 --seconds 15 --scenario topology
@@ -40,6 +41,10 @@ runs() {
     sweep "$seeds" --seconds 25
     sweep 24 --seconds 20 --engine
     sweep 12 --seconds 20 --engine --scenario rot
+    sweep 12 --seconds 15 --storage
+    sweep 8 --seconds 15 --storage --scenario rot
+    sweep 4 --seconds 10 --storage --siblings --scenario purge
+    sweep 4 --seconds 10 --storage --conditional --scenario topology
     sweep 60 --seconds 20 --siblings
     sweep 12 --seconds 10 --siblings --engine
     sweep 24 --seconds 15 --conditional
@@ -131,8 +136,9 @@ END
 
 output=$(runs | tools/side_by_side.sh) || { printf '%s\n' "$output"; exit 1; }
 printf '%s\n' "$output"
-# The runs must reach what they are for: expired hints (S44), rows that comparisons brought, purged rows, rebuilt losses, backups and restores.
-for counter in hints_expired repaired purged rebuilt_losses backups restores; do
+# The runs must reach what they are for: expired hints (S44), rows that comparisons brought, purged rows, rebuilt losses, backups, restores,
+# and storage engines that roll back.
+for counter in hints_expired repaired purged rebuilt_losses backups restores rollbacks; do
     if [ "$seeds" -ge 30 ] && ! grep -q " $counter=[1-9]" <<<"$output"; then
         echo "$counter is 0 in all runs: the scenarios do not reach what they are for" >&2
         exit 1

@@ -14,6 +14,9 @@ clusters = importlib.util.module_from_spec(_spec)
 sys.modules["cluster_conftest"] = clusters
 _spec.loader.exec_module(clusters)
 cluster = clusters.cluster
+# For the helpers in tests/cluster, which import these from whichever conftest is loaded.
+attempt, until = clusters.attempt, clusters.until
+sys.path.append(str(_path.parent))
 
 SECONDS = float(os.environ.get("RINGFORT_FAULT_SECONDS", "3"))
 

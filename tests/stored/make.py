@@ -30,6 +30,7 @@ FILES = {
 }
 LATER_FILES = {"windows": "ttl: 3650d\ncompaction: {plugin: compaction-time-window}\nplacement: {plugin: placement-rack}\n"}
 SECTIONED_FILES = {"sections": "compression: none\n", "zstd": "compression: zstd\n"}
+ENGINE_FILES = {"lmdb": "storage: {plugin: storage-lmdb, options: {max_size: 1GiB}}\n"}
 ONLINE = {
     "carts": "conflict: {plugin: conflict-siblings}\n",
     "orders": "hooks: [{plugin: hook-changelog}]\n",
@@ -53,6 +54,7 @@ class Maker:
         self.keys, self.keyed = {}, []
         self.sectioned = self.scrubs and release != "0.2.0"
         self.files = FILES | ({} if self.early else LATER_FILES) | (SECTIONED_FILES if self.sectioned else {})
+        self.files |= ENGINE_FILES if self.sectioned and release != "0.2.0-sst7" else {}
         self.session = requests.Session()
         self.session.trust_env = False
 

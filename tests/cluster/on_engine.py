@@ -1,0 +1,80 @@
+"""A plugin of pytest that runs the tests of other features on a storage engine: `./dev test engines`.
+
+Every table that a test defines gets the engine. Few tests write enough to fill a memtable, so the nodes are also flushed between requests."""
+import pathlib
+import re
+import time
+
+import pytest
+
+FILES = ["items", "raw", "batch", "reads", "list", "watch", "transfer", "siblings", "crdt", "preconditions", "locks", "idempotency", "hints", "repair",
+         "accepted_loss", "topology", "tables", "snapshots", "snapshot_items", "restore", "backup", "backup_clusters"]
+SAMPLE = set()
+# These look into table files, or count them.
+OF_THE_LSM = set()
+# These kill all replicas of an item at once.
+NEED_A_DISK = set()
+
+
+def pytest_addoption(parser):
+    parser.addoption("--engine", required=True)
+    parser.addoption("--choose", choices=["all", "sample"], default="all")
+
+
+def pytest_ignore_collect(collection_path):
+    return collection_path.is_file() and collection_path.stem.removeprefix("test_") not in FILES
+
+
+def pytest_collection_modifyitems(config, items):
+    unfit = OF_THE_LSM | (NEED_A_DISK if config.option.engine == "storage-memory" else set())
+    items[:] = [one for one in items if one.originalname not in unfit and (config.option.choose == "all" or one.originalname in SAMPLE)]
+
+
+def with_engine(text, engine):
+    return text if "storage:" in text else re.sub(r"(?m)^table: .*\n", rf"\g<0>storage: {{plugin: {engine}}}\n", text)
+
+
+def give_engine(paths, engine):
+    for path in paths:
+        if path.is_file() and (text := with_engine(path.read_text(), engine)) != path.read_text():
+            path.write_text(text)
+
+
+@pytest.fixture(scope="session", autouse=True)
+def on_engine(pytestconfig):
+    from conftest import Cluster, Node, attempt, has_ended, thread_states  # pytest loads this file first
+    engine, plain_init, plain_cli, plain_request = pytestconfig.option.engine, Cluster.__init__, Cluster.cli, Node.request
+
+    def flush(cluster):
+        """It takes at most a third of the time."""
+        began = time.monotonic()
+        if began < getattr(cluster, "flush_at", 0):
+            return
+        cluster.flush_at = began + 60  # for other threads
+        for node in getattr(cluster, "nodes", [])[:]:
+            if not has_ended(node) and "T" not in thread_states(node.pid):
+                attempt(plain_request, node, "POST", "/admin/v1/flush?wait=true", timeout=5)
+        cluster.flush_at = time.monotonic() + 2 * (time.monotonic() - began)
+
+    def init(cluster, *args, edit=None, **kwargs):
+        plain_init(cluster, *args, edit=edit or (lambda text: text), **kwargs)  # the restart gives the table `default` its engine
+
+    def cli(cluster, *words, **kwargs):
+        if words[0] != "dev":
+            flush(cluster)
+        files = [pathlib.Path(word) for word in words if str(word).endswith(".yaml")] if words[0] == "table" else []
+        give_engine([*files, *cluster.dir.glob("tables.d/*.yaml")], engine)
+        return plain_cli(cluster, *words, **kwargs)
+
+    def request(node, method, path, **kwargs):
+        if path.startswith("/admin/v1/tables/") and isinstance(kwargs.get("data"), str):
+            kwargs["data"] = with_engine(kwargs["data"], engine)
+        elif path.startswith("/api/"):
+            flush(node.cluster)
+        return plain_request(node, method, path, **kwargs)
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(Cluster, "__init__", init)
+        patch.setattr(Cluster, "cli", cli)
+        patch.setattr(Node, "request", request)
+        yield

@@ -1,0 +1,32 @@
+"""A table changes its storage engine while clients use it and nodes are killed."""
+import itertools
+
+import pytest
+from cluster_conftest import until
+from engines import define, fill, flush, listed, wait_healthy, wait_state
+from faultlib import ConfiguredCluster, Load, check_history
+
+
+@pytest.mark.parametrize(("rows", "rounds"), [(3000, 1), pytest.param(100_000, 3, marks=pytest.mark.large)])
+def test_from_engine_to_engine(rows, rounds):
+    """Each change meets a kill while the rows move, and one afterwards. The history is linearizable, and no item is lost."""
+    items = {f"item{i}": b"%d" % i * 20 for i in range(rows)}
+    with ConfiguredCluster(nodes=4) as cluster:
+        first, victims = cluster.nodes[0], itertools.cycle(cluster.nodes)
+        fill(first, items, "default")
+        flush(*cluster.nodes)
+        with Load(cluster, clients=3, keys=40) as load:
+            for engine in ["storage-lmdb", "storage-memory", "storage-lsm"] * rounds:
+                until(lambda engine=engine: define(first, engine, table="default").status_code == 200, f"the table has {engine}")
+                for victim in itertools.islice(victims, 2):
+                    victim.kill()
+                    load.progress()
+                    victim.start()
+                    for node in cluster.nodes:
+                        flush(node)
+                        assert wait_state(node, None if engine == "storage-lsm" else "open", "default")["storage"] == engine
+                    wait_healthy(cluster)
+                    load.progress()
+        check_history(load.history)
+        until(lambda: not list(cluster.dir.glob("n*/data/p*/*.engine")), "the engines' directories are deleted")
+        assert {key: value for key, value in listed(first, "default").items() if key.startswith("item")} == items
