@@ -320,8 +320,21 @@ static void free_thread(void *user)
     free_memory(thread);
 }
 
+/* gcc's address sanitizer has the dynamic linker bind a hook at the first use of each of these functions. That writes to memory, so
+ * a plugin must not be the first. */
+static void bind_sanitizer(void)
+{
+#ifdef __SANITIZE_ADDRESS__
+    const char *volatile text = "a";
+    volatile size_t size = 1;
+    size = memcmp(text, text, size) == 0 && strncmp(text, text, size) == 0 &&
+           strcmp(text, text) == 0 && strstr(text, text) != NULL;
+#endif
+}
+
 static void prepare_process(void)
 {
+    bind_sanitizer();
     if (WITH_KEYS && leave_rseq()) {
         key = pkey_alloc(0, 0);
         rf_switch_keys = key > 0;
