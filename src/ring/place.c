@@ -1,7 +1,10 @@
 /* The ring as placement plugins see it: only members that own tokens, and their racks. */
+#include <stdio.h>
+
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/name.h"
 #include "plugins/call/placement.h"
 #include "ring/ring.h"
 
@@ -114,18 +117,57 @@ struct rf_result rf_ring_place(const struct rf_ring *ring, struct rf_plugin_use 
 
 #define NODES 12u
 #define COPIES 3u
+#define RACKS 4u
+
+/* Adds a name to n ascending ones, of which the first RACKS stay. Returns their new number. */
+static uint32_t insert_name(char names[RACKS][RF_NAME_MAX + 1], uint32_t n, const char *name)
+{
+    uint32_t at = 0;
+    while (at < n && strcmp(names[at], name) < 0) {
+        at++;
+    }
+    if (at == RACKS || (at < n && strcmp(names[at], name) == 0)) {
+        return n;
+    }
+    n += n < RACKS;
+    memmove(names + at + 1, names + at, sizeof(*names) * (n - 1 - at));
+    snprintf(names[at], sizeof(*names), "%s", name);
+    return n;
+}
+
+/* A plugin that looks for the racks of its options must find them here, or its answer would say nothing about the real ring. So
+ * the words of its text options become the names of the largest racks. Names ascend as a to d do, which leaves the numbers of the
+ * racks, and so the fingerprint of a plugin that ignores their names, the same. */
+static void make_up_racks(const struct rf_plugin_use *plugin, char names[RACKS][RF_NAME_MAX + 1])
+{
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < plugin->n_texts; i++) {
+        for (const char *text = (const char *)plugin->options + plugin->texts[i]; *text != 0;) {
+            char   word[RF_NAME_MAX + 1];
+            size_t size = strcspn(text, " ,;|");
+            snprintf(word, sizeof(word), "%.*s", (int)size, text);
+            n = size != 0 && rf_name_check(word) ? insert_name(names, n, word) : n;
+            text += size + (text[size] != 0);
+        }
+    }
+    for (uint32_t i = n; i < RACKS; i++) { /* '~' comes after all characters of names */
+        snprintf(names[i], sizeof(*names), "%s%c", n == 0 ? "" : "~", (char)('a' + i));
+    }
+}
 
 /* Racks and nodes of different sizes, so that plugins that care for either give other answers than those that do not. */
-static void make_up_members(struct rf_member members[NODES])
+static void make_up_members(const struct rf_plugin_use *plugin, struct rf_member members[NODES])
 {
     static const char racks[] = "aaaaabbbbccd";
     _Static_assert(sizeof(racks) == NODES + 1, "a rack for each node");
+    char names[RACKS][RF_NAME_MAX + 1] = {""};
+    make_up_racks(plugin, names);
     for (uint32_t i = 0; i < NODES; i++) {
         members[i] = (struct rf_member){.node = (uint64_t)(i + 1) << 8,
                                         .state = RF_MEMBER_NORMAL,
                                         .vnodes = (uint16_t)(8 + i % 3 * 4),
-                                        .name = {(char)('a' + i)},
-                                        .rack = {racks[i]}};
+                                        .name = {(char)('a' + i)}};
+        memcpy(members[i].rack, names[racks[i] - 'a'], sizeof(*names));
     }
 }
 
@@ -134,7 +176,7 @@ uint64_t rf_ring_fingerprint(struct rf_plugin_use *plugin)
     struct rf_member members[NODES];
     struct rf_ring  *ring = NULL;
     uint64_t         fingerprint = 0;
-    make_up_members(members);
+    make_up_members(plugin, members);
     if (!rf_ok(rf_ring_build(members, NODES, 1, &ring))) {
         return 0;
     }

@@ -6,7 +6,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from conftest import Cluster, until
+from conftest import BIN, Cluster, until
+from test_transfer import make_table
 
 
 @pytest.fixture
@@ -37,6 +38,27 @@ def test_the_loss_of_a_rack_loses_no_quorum(racks):
     for key in keys:
         until(lambda: n1.value(key, consistency="strong") == b"before", f"{key} is read")
         until(lambda: n1.put(key, "after").status_code == 201, f"{key} is written again")
+
+
+def test_racks_by_name(cluster):
+    """A placement sees the names of racks. The table's only copy lies in the rack of its option, and moves when that changes."""
+    plugins = shutil.copytree(BIN.parent / "lib/ringfort/plugins", cluster.dir / "own-plugins")
+    shutil.copy(BIN.parent / "lib/ringfort/test-plugins/placement-region.so", plugins)
+    cluster.restart(lambda text: re.sub(r"(?m)^plugins:.*", f'plugins: {{dir: "{plugins}"}}', text))
+    n1, keys = cluster.nodes[0], [f"k{i}" for i in range(20)]
+
+    def racks_in_use():
+        located = [n1.request("GET", "/admin/v1/ring/locate", params={"key": key, "table": "local"}).json() for key in keys]
+        return {replica["rack"] for one in located for replica in one["replicas"]}
+    _, first, second = sorted({node["rack"] for node in n1.status()["nodes"]})
+    for rack in (first, second):
+        make_table(cluster, "local", "replication: {n: 1, write_quorum: 1, read_quorum: 1}",
+                   f"placement: {{plugin: placement-region, options: {{region: {rack}}}}}")
+        until(lambda: racks_in_use() == {rack}, f"all copies are in {rack}")
+        for key in keys if rack == first else ():
+            until(lambda: n1.put(key, "v", table="local").ok, f"{key} is written")
+    until(lambda: all(n1.get(key, table="local").ok for key in keys), "all items are read")
+    assert not any("event=plugin_failed" in node.log() for node in cluster.nodes)
 
 
 def test_a_plan_compares_placements(racks):

@@ -453,6 +453,16 @@ static void ask_check(const struct rf_plugin *plugin, struct rf_plugin_use *use,
     }
 }
 
+/* For rf_ring_fingerprint. Plugins of ABI 1.0 see the names of racks too, but their fingerprints are stored and must not change. */
+static void list_texts(const struct rf_plugin_notes *notes, struct rf_plugin_use *use)
+{
+    for (uint32_t i = 0; notes->note.major != 1 && i < notes->n_options; i++) {
+        if (notes->options[i].type == RF_OPTION_TEXT && use->n_texts < RF_TEXTS_MAX) {
+            use->texts[use->n_texts++] = (uint16_t)notes->options[i].offset;
+        }
+    }
+}
+
 struct rf_result rf_plugin_use_new(const struct rf_plugin *plugin, const char *table,
                                    uint64_t table_id, const struct rf_tree *tree,
                                    const struct rf_document *document,
@@ -470,6 +480,7 @@ struct rf_result rf_plugin_use_new(const struct rf_plugin *plugin, const char *t
     snprintf(use->plugin, sizeof(use->plugin), "%s", plugin->notes.note.name);
     snprintf(use->table, sizeof(use->table), "%s", table);
     rf_plugin_options_take(&plugin->notes, tree, document, (uint8_t *)use->options, problems);
+    list_texts(&plugin->notes, use);
     rf_quarantine_admit(use);
     if (problems->count == before) {
         ask_check(plugin, use, document, problems);
