@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
-"""Makes docs/plugins/reference.md of the plugin header: its comments as text, its declarations without function bodies.
-With --check, fails when the file is not current."""
+"""Makes docs/plugins/reference.md and json.md of their headers: the comments as text, the declarations without function bodies.
+With --check, fails when a file is not current."""
 import pathlib
 import re
 import sys
 
 root = pathlib.Path(__file__).resolve().parent.parent
-header = root / "include/ringfort/plugin.h"
-reference = root / "docs/plugins/reference.md"
+# header, page, its title, and the heading of what comes before the first section
+PAGES = [("plugin.h", "reference.md", "Reference", "## Versions and results"), ("json.h", "json.md", "JSON in plugins", "")]
 
 
 def text_of(comment):
@@ -20,12 +20,13 @@ def text_of(comment):
 def declaration_of(item):
     """An item as authors need it: functions without body, macros without expansion. None: not for authors."""
     name = re.match(r"#define (\w+)", item)
-    if item.startswith("#") and (name is None or name[1].endswith("_") or name[1] == "RINGFORT_PLUGIN_H"):
+    if item.startswith("#") and (name is None or name[1].endswith("_") or name[1].startswith("RINGFORT_")):
         return None
     if name is not None and item[name.end():].startswith("("):
         return item[:item.index(")") + 1].removeprefix("#define ")
     if item.startswith("static inline"):
-        return item[:item.index("\n{")].removeprefix("static inline ") + ";"
+        head = item[:item.index("\n{")].removeprefix("static inline ").replace("\n" + " " * len("static inline "), "\n")
+        return None if "_(" in head else head + ";"
     return re.sub(r"\n#(if|endif).*", "", item).removeprefix('__attribute__((visibility("default"))) ')
 
 
@@ -44,10 +45,10 @@ def split(source):
         yield match[0].strip()
 
 
-def make():
-    intro, source = header.read_text().split("*/", 1)
-    out = ["# Reference", "Made by `tools/make_plugin_reference.py` of [plugin.h](../../include/ringfort/plugin.h): change that file.", "",
-           text_of(intro + "*/"), "", "## Versions and results"]
+def make(header, title, first):
+    intro, source = (root / "include/ringfort" / header).read_text().split("*/", 1)
+    out = [f"# {title}", f"Made by `tools/make_plugin_reference.py` of [{header}](../../include/ringfort/{header}): change that file.", "",
+           text_of(intro + "*/"), "", first]
     group, comment = [], ""
     for item in [*split(source), ""]:
         section = re.match(r"/\* ---- (.*?) -{4,}", item)
@@ -63,9 +64,12 @@ def make():
     return re.sub(r"\n{3,}", "\n\n", "\n".join(out)).strip() + "\n"
 
 
-if sys.argv[1:] != ["--check"]:
-    reference.write_text(make())
-elif not reference.exists() or reference.read_text() != make():
-    sys.exit("docs/plugins/reference.md is not current: run tools/make_plugin_reference.py")
-else:
+checks = sys.argv[1:] == ["--check"]
+for header, name, title, first in PAGES:
+    page = root / "docs/plugins" / name
+    if not checks:
+        page.write_text(make(header, title, first))
+    elif not page.exists() or page.read_text() != make(header, title, first):
+        sys.exit(f"docs/plugins/{name} is not current: run tools/make_plugin_reference.py")
+if checks:
     print("reference of plugins: is current")

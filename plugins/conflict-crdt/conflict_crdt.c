@@ -1,8 +1,9 @@
 /* conflict-crdt: counters, sets, maps and largest numbers that any number of clients may change at once. Clients send
  * changes and get the result, both as JSON. No change is lost, and all nodes come to the same result whatever the order
  * in which changes arrive (Shapiro et al., Conflict-free Replicated Data Types, 2011). */
+#include <ringfort/json.h>
+
 #include "elements.h"
-#include "json.h"
 
 struct options {
     int64_t type;
@@ -49,9 +50,10 @@ static uint64_t stamp_of(int64_t number)
 static int32_t change_number(const struct state *state, const struct rf_conflict_in *in,
                              struct rf_conflict_out *out)
 {
-    struct json json = {in->sent.data, in->sent.data + in->sent.size};
-    int64_t     number = 0;
-    if (!json_read_integer(&json, &number) || !json_at_end(&json)) {
+    struct rf_json json = rf_json_begin(in->sent);
+    int64_t        number = 0;
+    if (!rf_json_read_integer(&json, &number) || !rf_json_end(&json) || number > TOTAL_MAX ||
+        number < -TOTAL_MAX) {
         return rf_fail(&out->error, RF_BAD_VALUE,
                        "send a whole number of at most 9007199254740991, such as 3 or -1");
     }

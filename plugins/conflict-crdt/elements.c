@@ -6,9 +6,10 @@
  * not dropped before the next write of the name: else the result would depend on the order of merges. */
 #include "elements.h"
 
-#include "json.h"
+#include <ringfort/json.h>
 
 #define CHANGES_MAX 64u
+#define NESTING_MAX 16u /* inside a value of a map */
 #define NAMES_BYTES (16u << 10)
 #define ESCAPED_MAX 6u /* bytes that JSON may use for one: \u0061 */
 
@@ -139,11 +140,13 @@ static void put_changed(struct changes *changes, int rest)
     }
 }
 
-static int read_name(struct json *json, struct changes *changes, struct rf_bytes *ret_name)
+static int take_name(struct rf_json_quoted name, struct changes *changes, struct rf_bytes *ret_name)
 {
-    uint8_t         *at = changes->names + changes->n_name_bytes;
-    struct json_room room = {at, at + NAMES_BYTES};
-    return json_read_string(json, &room, ret_name);
+    if (name.size >= NAMES_BYTES) {
+        return 0;
+    }
+    *ret_name = rf_json_decode(name, changes->names + changes->n_name_bytes);
+    return 1;
 }
 
 /* Of several changes of one name the last one counts. @param change its name is the one that was read last */
@@ -180,40 +183,32 @@ static int add_change(struct changes *changes, struct element change)
 }
 
 /* ["a", "b"], the names that are added (value "") or removed (value NULL). */
-static int read_names(struct json *json, struct element change, struct changes *changes)
+static int read_names(struct rf_json *json, struct element change, struct changes *changes)
 {
-    if (!json_take(json, '[')) {
-        return 0;
-    }
-    if (json_take(json, ']')) {
-        return 1;
-    }
-    do {
-        if (!read_name(json, changes, &change.name) || !add_change(changes, change)) {
+    struct rf_json_quoted name;
+    rf_json_read_array(json);
+    while (rf_json_next_element(json) && rf_json_read_string(json, &name)) {
+        if (!take_name(name, changes, &change.name) || !add_change(changes, change)) {
             return 0;
         }
-    } while (json_take(json, ','));
-    return json_take(json, ']');
+    }
+    return json->error == NULL;
 }
 
 /* A member of the object that a client sent. Set: "add": [...] or "remove": [...]. Map: "name": value, or null. */
-static int read_member(struct json *json, struct rf_dot dot, enum type type,
-                       struct changes *changes)
+static int read_member(struct rf_json *json, struct rf_json_quoted name, struct rf_dot dot,
+                       enum type type, struct changes *changes)
 {
     struct element change = {dot, {NULL, 0}, {(const uint8_t *)"", 0}};
-    if (!read_name(json, changes, &change.name) || !json_take(json, ':')) {
-        return 0;
-    }
     if (type == SET) {
-        struct rf_bytes add = {(const uint8_t *)"add", 3}, remove = {(const uint8_t *)"remove", 6};
-        if (rf_compare(change.name, remove) == 0) {
+        if (rf_json_equals(name, "remove")) {
             change.value.data = NULL;
-        } else if (rf_compare(change.name, add) != 0) {
+        } else if (!rf_json_equals(name, "add")) {
             return 0;
         }
         return read_names(json, change, changes);
     }
-    if (!json_read_value(json, &change.value)) {
+    if (!take_name(name, changes, &change.name) || !rf_json_read_value(json, &change.value)) {
         return 0;
     }
     if (change.value.data[0] == 'n') {
@@ -224,21 +219,16 @@ static int read_member(struct json *json, struct rf_dot dot, enum type type,
 
 static int read_changes(const struct rf_conflict_in *in, enum type type, struct changes *changes)
 {
-    struct json json = {in->sent.data, in->sent.data + in->sent.size};
-    if (!json_take(&json, '{')) {
-        return 0;
-    }
-    if (!json_take(&json, '}')) {
-        do {
-            if (!read_member(&json, in->dot, type, changes)) {
-                return 0;
-            }
-        } while (json_take(&json, ','));
-        if (!json_take(&json, '}')) {
+    struct rf_json        json = rf_json_begin(in->sent);
+    struct rf_json_quoted name;
+    json.max_nesting = 1 + NESTING_MAX;
+    rf_json_read_object(&json);
+    while (rf_json_next_member(&json, &name)) {
+        if (!read_member(&json, name, in->dot, type, changes)) {
             return 0;
         }
     }
-    return json_at_end(&json);
+    return rf_json_end(&json);
 }
 
 static int32_t refuse_size(struct rf_conflict_out *out)
@@ -278,23 +268,20 @@ int32_t elements_change(struct state *state, const struct rf_conflict_in *in, en
 
 void elements_show(struct state *state, enum type type, struct rf_conflict_out *out)
 {
-    const char *separator = type == SET ? "[" : "{";
+    struct rf_json_writer writer = rf_json_write_to(out);
+    rf_json_put_open(&writer, type == SET ? '[' : '{');
     for (struct element element = present(state); element.name.data != NULL;) {
         step(state, &element);
         struct element next = present(state);
         if (next.name.data == NULL || rf_compare(next.name, element.name) != 0) {
-            rf_put(out, separator, 1);
-            json_put_string(out, element.name);
             if (type == MAP) {
-                rf_put(out, ":", 1);
-                rf_put(out, element.value.data, element.value.size);
+                rf_json_put_name(&writer, element.name);
+                rf_json_put_value(&writer, element.value);
+            } else {
+                rf_json_put_string(&writer, element.name);
             }
-            separator = ",";
         }
         element = next;
     }
-    if (*separator != ',') {
-        rf_put(out, separator, 1);
-    }
-    rf_put(out, type == SET ? "]" : "}", 1);
+    rf_json_put_close(&writer, type == SET ? ']' : '}');
 }

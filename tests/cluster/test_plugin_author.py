@@ -72,7 +72,8 @@ def test_check_explains_global_variables(tmp_path):
 
 @pytest.mark.parametrize("plugin", ["plugins/conflict-lww", "plugins/compaction-stl", "plugins/compaction-leveled",
                                     "plugins/conflict-siblings", "plugins/compaction-time-window", "plugins/placement-rack",
-                                    "plugins/placement-simple", "test-plugins/conflict-largest"])
+                                    "plugins/placement-simple", "test-plugins/conflict-largest", "plugins/conflict-json-merge",
+                                    "plugins/conflict-crdt", "test-plugins/conflict-score"])
 def test_check_accepts(plugin, tmp_path):
     """Plugins without a fault pass, and the check prints what a call costs."""
     report = run(BIN / "ringfort", "plugin", "check", LIB / f"{plugin}.so", "--cases", 300, cwd=tmp_path)
@@ -145,7 +146,7 @@ def test_new_plugin_is_right(kind, installed, tmp_path):
     run("ringfort", "plugin", "check", "build/my-own.so", "--cases", 300, cwd=tmp_path, env=env)
     run("ringfort", "plugin", "new", kind, "my-own", cwd=tmp_path, env=env, code=1)  # nothing is overwritten
     flags = run("pkg-config", "--cflags", "ringfort", cwd=tmp_path, env={**env, "PKG_CONFIG_PATH": f"{prefix}/lib/pkgconfig"})
-    assert "include" in flags
+    assert "include" in flags and (prefix / "include/ringfort/json.h").exists()
 
 
 @pytest.mark.parametrize("kind", ["conflict", "compaction", "placement", "hook"])

@@ -8,7 +8,6 @@
 
 #include "../../plugins/conflict-crdt/conflict_crdt.c"
 #include "../../plugins/conflict-crdt/elements.c"
-#include "../../plugins/conflict-crdt/json.c"
 #include "../../plugins/conflict-crdt/state.c"
 
 static struct options options = {.max_size = 1 << 20};

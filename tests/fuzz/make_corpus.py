@@ -54,6 +54,8 @@ row_cache: off
 seeds("yaml", "\0" + node, "\1" + table, "\0a: &x 1\nb: *x\n", "\1a: [[[[1]]]]\n? k\n: v\n", "\0\"\\x1b\": |\n  x\n")
 seeds("crdt", b"\0003\0-5\0002", b"\1{\"add\":[\"a\",\"\\u00e9\\ud83d\\ude00\"]}\0{\"remove\":[\"a\"],\"add\":[\"\xc3\xa9\"]}",
       b"\2{\"a\":[1.5e3,{\"x\":true}],\"b\":\"\\n\"}\0{\"a\":null,\"b\":false}", b"\0037\0-7")
+seeds("json", r'{"a": [1, -2.5e-3, true, false, null, {}], "\u00e9\n": "\ud83d\ude00 é€😀", "a": null, "b": -9223372036854775808}',
+      "[" * 64 + "0" + "]" * 64, '{"c":1,"b":2,"a":3,"":0.1234567890123456789012E+300}')
 def row(key, value):
     return struct.pack("<BBHI", 1, 0, len(key), len(value)) + struct.pack("<QQQ", 1 << 40, 9, 0) + key + value
 seeds("row", row(b"k", b"value"), row(b"k\0", b""), b"\1" + bytes(31))

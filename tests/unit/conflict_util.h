@@ -1,4 +1,4 @@
-/* Calls the operations of a conflict plugin as the server does: with room for the answer that grows, and with scratch
+/* Calls the operations of a conflict plugin as the server does: with room for the answer that grows, an arena, and scratch
  * memory of the documented size. A test includes the plugin's source, so that the sanitizers check it, too. */
 #ifndef RF_CONFLICT_UTIL_H
 #define RF_CONFLICT_UTIL_H
@@ -18,12 +18,29 @@ struct answer {
     char            error[240];
 };
 
+/* The blocks of the present call. They come from the heap, where the sanitizers know their ends. */
+static struct {
+    void    *list[16];
+    uint32_t n, n_allowed;
+} arena_blocks = {.n_allowed = 16};
+
+static inline void *alloc_arena_block(uint64_t size)
+{
+    if (arena_blocks.n == arena_blocks.n_allowed) {
+        return NULL;
+    }
+    return arena_blocks.list[arena_blocks.n++] = calloc(1, size);
+}
+
 static inline struct answer call_conflict(int32_t (*operation)(const struct rf_conflict_in *in,
                                                                struct rf_conflict_out      *out),
                                           struct rf_conflict_in in)
 {
+    static const struct rf_call_arena arena = {.size = sizeof(arena), .alloc = alloc_arena_block};
+
     struct answer answer = {0};
     uint64_t      room = 8; /* too small, so that most answers take a second call */
+    in.arena = &arena;
     in.size = sizeof(in);
     in.value_size = sizeof(struct rf_value);
     for (;;) {
@@ -32,6 +49,9 @@ static inline struct answer call_conflict(int32_t (*operation)(const struct rf_c
         in.scratch = calloc(in.n_values, 64);
         answer.rc = operation(&in, &out);
         free(in.scratch);
+        while (arena_blocks.n != 0) {
+            free(arena_blocks.list[--arena_blocks.n]);
+        }
         answer.n_kept = out.n_kept;
         answer.has_value = out.has_value != 0;
         answer.bytes = (struct rf_bytes){out.buffer, out.put};
