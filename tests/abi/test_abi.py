@@ -23,6 +23,13 @@ def test_header_alone(compiler, source, tmp_path):
     subprocess.run([program, *STRICT, *flags, "-fPIC", "-c", ROOT / "tests/abi" / source, "-o", tmp_path / "x.o"], check=True)
 
 
+@pytest.mark.parametrize("compiler", COMPILERS)
+def test_json_header_alone(compiler):
+    """json.h compiles without a warning, and needs nothing of 2.1."""
+    subprocess.run([*COMPILERS[compiler][:1], "-x", "c", *STRICT, *COMPILERS[compiler][1:], "-DRF_MINOR=0", "-fsyntax-only", "-"],
+                   input="#include <ringfort/json.h>", text=True, check=True)
+
+
 def compile_for_2_0(text):
     return subprocess.run(["gcc", "-std=c11", *STRICT, "-DRF_MINOR=0", "-fsyntax-only", "-x", "c", "-"], input=text, capture_output=True,
                           text=True)
@@ -94,6 +101,15 @@ def test_a_kept_plugin_of_abi_2_0(tmp_path):
     assert code == 2 and "longest: 13 is refused" in text, text
     code, text = check(plugin, "failing=pear")  # one of its examples
     assert code == 1 and "this text makes the plugin fail" in text, text
+
+
+@pytest.mark.parametrize("name", ["compaction-stl", "conflict-crdt", "placement-rack"])
+def test_shipped_policies_of_abi_2_0(name, tmp_path):
+    """C4: a binary of each kind from before the arena keeps all rules on this server."""
+    plugin = kept(f"2.0/{name}.so", tmp_path)
+    assert "ABI 2.0" in subprocess.run([BIN / "ringfort", "plugin", "info", plugin], capture_output=True, text=True).stdout
+    code, text = check(plugin)
+    assert code == 0 and "ok " in text and "FAILED" not in text, text
 
 
 def test_a_kept_hook(tmp_path):
