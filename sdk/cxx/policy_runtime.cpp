@@ -86,35 +86,44 @@ void operator delete[](void *block, size_t, align_val_t) noexcept { release_alig
 
 /* ---- Exceptions --------------------------------------------------------------------------- */
 
-namespace std {
-const nothrow_t nothrow{};
+/* Weak, so that a plugin still links if it takes the real ones from the library, as streams do. The loader then says what is
+ * wrong with it, where the linker would list duplicate symbols. */
+#define WEAK __attribute__((weak))
 
-void __throw_bad_alloc() { require(nullptr); __builtin_trap(); }
-void __throw_bad_array_new_length() { fail("std::bad_array_new_length"); }
-void __throw_bad_function_call() { fail("std::bad_function_call"); }
-void __throw_invalid_argument(const char *text) { fail("std::invalid_argument in ", text); }
-void __throw_length_error(const char *text) { fail("std::length_error in ", text); }
-void __throw_logic_error(const char *text) { fail("std::logic_error in ", text); }
-void __throw_out_of_range(const char *text) { fail("std::out_of_range in ", text); }
-void __throw_out_of_range_fmt(const char *text, ...) { fail("std::out_of_range in ", text); }
-void __throw_overflow_error(const char *text) { fail("std::overflow_error in ", text); }
-void __glibcxx_assert_fail(const char *, int, const char *, const char *condition) noexcept { fail("assertion of the C++ library: ", condition); }
-void terminate() noexcept { fail("std::terminate"); }
+namespace std {
+WEAK extern const nothrow_t nothrow{};
+
+WEAK void __throw_bad_alloc() { require(nullptr); __builtin_trap(); }
+WEAK void __throw_bad_array_new_length() { fail("std::bad_array_new_length"); }
+WEAK void __throw_bad_function_call() { fail("std::bad_function_call"); }
+WEAK void __throw_invalid_argument(const char *text) { fail("std::invalid_argument in ", text); }
+WEAK void __throw_length_error(const char *text) { fail("std::length_error in ", text); }
+WEAK void __throw_logic_error(const char *text) { fail("std::logic_error in ", text); }
+WEAK void __throw_out_of_range(const char *text) { fail("std::out_of_range in ", text); }
+WEAK void __throw_out_of_range_fmt(const char *text, ...) { fail("std::out_of_range in ", text); }
+WEAK void __throw_overflow_error(const char *text) { fail("std::overflow_error in ", text); }
+WEAK void __glibcxx_assert_fail(const char *, int, const char *, const char *condition) noexcept { fail("assertion of the C++ library: ", condition); }
+WEAK void terminate() noexcept { fail("std::terminate"); }
 }
 
 extern "C" {
 /* What std::optional and std::variant call in place of throwing, and assert(). */
-void abort() noexcept { fail("abort(), as after value() of an empty std::optional"); }
-void __assert_fail(const char *condition, const char *, unsigned, const char *) noexcept { fail("assertion: ", condition); }
-void __cxa_pure_virtual() { fail("a pure virtual function was called"); }
-void __cxa_throw_bad_array_new_length() { fail("std::bad_array_new_length"); }
+WEAK void abort() noexcept { fail("abort(), as after value() of an empty std::optional"); }
+WEAK void __assert_fail(const char *condition, const char *, unsigned, const char *) noexcept { fail("assertion: ", condition); }
+WEAK void __cxa_pure_virtual() { fail("a pure virtual function was called"); }
+WEAK void __cxa_throw_bad_array_new_length() { fail("std::bad_array_new_length"); }
+WEAK void *__cxa_allocate_exception(size_t) noexcept { fail("an exception of the C++ library"); }
 
 /* libstdc++.a was compiled with exceptions, so it refers to these. Nothing throws, so nothing calls them. */
-void __cxa_begin_catch() { __builtin_trap(); }
-void __cxa_end_catch() { __builtin_trap(); }
-void __cxa_rethrow() { __builtin_trap(); }
-void __gxx_personality_v0() { __builtin_trap(); }
-void _Unwind_Resume() { __builtin_trap(); }
+WEAK void __cxa_begin_catch() { __builtin_trap(); }
+WEAK void __cxa_end_catch() { __builtin_trap(); }
+WEAK void __cxa_call_unexpected() { __builtin_trap(); }
+WEAK void __cxa_call_terminate() { __builtin_trap(); }
+WEAK void __cxa_free_exception(void *) noexcept { __builtin_trap(); }
+WEAK void __cxa_throw(void *, void *, void (*)(void *)) { __builtin_trap(); }
+WEAK void __cxa_rethrow() { __builtin_trap(); }
+WEAK void __gxx_personality_v0() { __builtin_trap(); }
+WEAK void _Unwind_Resume() { __builtin_trap(); }
 
 /* std::shared_ptr asks this. No object outlives its call, so no other thread sees one. */
 char __libc_single_threaded = 1;

@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/stat.h>
 
 #include "base/buf.h"
@@ -22,7 +23,7 @@ struct file {
 };
 
 struct language {
-    const char *name;
+    const char *name, *suffix; /* --language takes both */
     bool        has_hooks;
     const char *build; /* the commands that make build/my-plugin.so */
     struct file files[FILES_MAX];
@@ -35,12 +36,14 @@ static const struct kind kinds[] = {
 
 static const struct language languages[] = {
     {"c",
+     "c",
      true,
      "cmake -B build && cmake --build build",
      {{"@kind@.c", "my_plugin.c", false},
       {"CMakeLists.txt", "CMakeLists.txt", false},
       {"README.md", "README.md", false}}},
     {"c++",
+     "cpp",
      true,
      "cmake -B build && cmake --build build",
      {{"cxx/@kind@.cpp", "my_plugin.cpp", false},
@@ -48,6 +51,7 @@ static const struct language languages[] = {
       {"cxx/README.md", "README.md", false}}},
     /* The interface of hooks may still change with each release, so the crate does not offer it. */
     {"rust",
+     "rs",
      false,
      "cargo build --release && install -D target/release/libplugin.so build/my-plugin.so",
      {{"rust/@kind@.rs", "src/lib.rs", false},
@@ -161,6 +165,32 @@ static bool write_text(const char *path, const char *text)
     return true;
 }
 
+static bool is_wanted(const struct file *file, const struct order *order)
+{
+    return file->from != NULL && (order->kind->is_policy || !file->only_policies);
+}
+
+/* Looks before the first file is made, so that no half of a plugin is left. False: it prints which file is in the way. */
+static bool has_room(const struct order *order)
+{
+    for (uint32_t i = 0; i < FILES_MAX; i++) {
+        const struct file *file = &order->language->files[i];
+        struct stat        found;
+        char               to[256];
+        if (!is_wanted(file, order)) {
+            continue;
+        }
+        fill_short(file->to, order, to);
+        if (lstat(to, &found) == 0) {
+            fprintf(stderr,
+                    "ringfort: cannot make %s: it exists; make the plugin in an empty directory\n",
+                    to);
+            return false;
+        }
+    }
+    return true;
+}
+
 /* Makes a file of the working directory from a template, and adds its name to `files`. */
 static bool make_file(const struct file *file, const struct order *order, json_t *files)
 {
@@ -192,8 +222,10 @@ static bool choose_templates(const char *kind, const char *language, struct orde
         order->kind = strcmp(kinds[i].name, kind) == 0 ? &kinds[i] : order->kind;
     }
     for (size_t i = 0; i < sizeof(languages) / sizeof(languages[0]); i++) {
-        order->language =
-            strcmp(languages[i].name, language) == 0 ? &languages[i] : order->language;
+        if (strcasecmp(languages[i].name, language) == 0 ||
+            strcasecmp(languages[i].suffix, language) == 0) {
+            order->language = &languages[i];
+        }
     }
     if (order->kind == NULL) {
         fprintf(stderr,
@@ -217,7 +249,7 @@ static bool choose_templates(const char *kind, const char *language, struct orde
 /* False: it prints what is wrong. */
 static bool take_name(const char *name, struct order *order)
 {
-    if (!rf_name_check(name) || strlen(name) > 50) {
+    if (name[0] == 0 || !rf_name_check(name) || strlen(name) > 50) {
         fprintf(stderr,
                 "ringfort: '%s' is no name for a plugin: letters, digits, '.', '_' and '-', "
                 "at most 50\n",
@@ -250,10 +282,10 @@ int rf_cmd_plugin_new(struct rf_cli *cli)
     }
     find_prefix(&order);
     json_t *files = json_array();
-    bool    made = true;
+    bool    made = has_room(&order);
     for (uint32_t i = 0; made && i < FILES_MAX; i++) {
         const struct file *file = &order.language->files[i];
-        if (file->from != NULL && (order.kind->is_policy || !file->only_policies)) {
+        if (is_wanted(file, &order)) {
             made = make_file(file, &order, files);
         }
     }

@@ -1,3 +1,4 @@
+#define _GNU_SOURCE /* memmem */
 #include "plugins/load/elf_imports.h"
 
 #include <elf.h>
@@ -161,6 +162,35 @@ static bool is_allowed(const char *name, const char *const *more)
     return is_of_sanitizer(name);
 }
 
+static bool has_text(struct rf_slice file, const char *text)
+{
+    return memmem(file.data, file.size, text, strlen(text)) != NULL;
+}
+
+/* How to build the plugin so that it loads, in at most 130 bytes. The language is a guess from texts that its standard library
+ * leaves in the file. @param name the symbol or library that was refused */
+static const char *advice_for(struct rf_slice file, const char *name)
+{
+    static const char *const heap[] = {"malloc",       "calloc",        "realloc",
+                                       "reallocarray", "free",          "strdup",
+                                       "strndup",      "aligned_alloc", "posix_memalign"};
+    if (has_text(file, "library/std/src")) {
+        return "Build Rust with no_std, as `ringfort plugin new KIND NAME --language rust` does: "
+               "see docs/plugins/languages.md";
+    }
+    for (size_t i = 0; i < sizeof(heap) / sizeof(heap[0]); i++) {
+        if (strcmp(heap[i], name) == 0) {
+            return "Take memory with rf_alloc(in->arena, n, size): see docs/plugins/languages.md";
+        }
+    }
+    if (strncmp(name, "_Z", 2) == 0 || strstr(name, "c++") != NULL || has_text(file, "_ZSt") ||
+        has_text(file, "basic_string")) {
+        return "Build C++ with ringfort_cxx_policy() in CMake, without streams, stoi or static "
+               "objects: see docs/plugins/languages.md";
+    }
+    return "It has no files, threads, clocks, heap or printf: see docs/plugins/languages.md";
+}
+
 static bool symbol_at(const struct dynamic *dynamic, uint32_t index, Elf64_Sym *ret_symbol)
 {
     return load(dynamic, dynamic->symbols + (uint64_t)index * sizeof(*ret_symbol), ret_symbol,
@@ -187,11 +217,10 @@ static struct rf_result check_symbols(const struct dynamic *dynamic, const char 
             return refuse(why, "its symbol names lie outside the file");
         }
         if (!is_allowed(name, more)) {
-            snprintf(why, 256,
-                     "it imports '%.80s'; a policy plugin may import only the names in "
-                     "plugin-symbols.txt, beside the documentation (no files, threads, clocks, "
-                     "heap, printf)",
-                     name);
+            snprintf(
+                why, 256,
+                "it imports '%.40s'; a policy plugin may import only the names in plugin-symbols.txt. %s",
+                name, advice_for(dynamic->file, name));
             return rf_result(RF_PLUGIN_REFUSED);
         }
     }
@@ -212,10 +241,10 @@ static struct rf_result check_libraries(const struct dynamic *dynamic, char why[
         /* On aarch64, the dynamic linker has the canary of the stack protector. */
         if (strcmp(name, "libc.so.6") != 0 && strcmp(name, "libm.so.6") != 0 &&
             strcmp(name, "ld-linux-aarch64.so.1") != 0 && !is_of_sanitizer(name)) {
-            snprintf(why, 256,
-                     "it needs the library '%.80s'; a policy plugin may need only libc "
-                     "and libm",
-                     name);
+            snprintf(
+                why, 256,
+                "it needs the library '%.40s'; a policy plugin may need only libc and libm. %s",
+                name, advice_for(dynamic->file, name));
             return rf_result(RF_PLUGIN_REFUSED);
         }
     }
@@ -235,9 +264,10 @@ static struct rf_result check_constructors(const struct dynamic *dynamic, char w
     for (uint64_t i = 0; entry_at(dynamic, i, &entry); i++) {
         if (entry.d_tag == DT_PREINIT_ARRAYSZ ||
             (entry.d_tag == DT_INIT_ARRAYSZ && entry.d_un.d_val > allowed)) {
-            return refuse(why,
-                          "it has constructors or C++ objects that are made when it is loaded; "
-                          "a policy plugin consists of functions and constant data");
+            return refuse(
+                why,
+                "it has constructors or C++ objects that are made when it is loaded; "
+                "a policy plugin consists of functions and constant data. Make them constexpr or local, and do not include <iostream>: see docs/plugins/languages.md");
         }
     }
     return rf_result(RF_OK);

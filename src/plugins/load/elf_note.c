@@ -240,8 +240,10 @@ struct rf_result rf_plugin_notes_read(struct rf_slice file, struct rf_plugin_not
     RF_TRY(walk_segments(file, &header, take_identity, ret_notes, ret_why));
     const struct rf_plugin_note *note = &ret_notes->note;
     if (note->major == 0) {
-        return refuse(ret_why, "it has no Ringfort note; a plugin declares itself with "
-                               "RF_CONFLICT_PLUGIN or another macro of the header");
+        return refuse(
+            ret_why,
+            "it has no Ringfort note; a plugin declares itself with "
+            "RF_CONFLICT_PLUGIN or another macro of the header, or of the Rust crate. `ringfort plugin new KIND NAME --language c|c++|rust` makes one that loads");
     }
     if (ret_notes->abi1_option_size != 0) {
         return walk_segments(file, &header, take_abi1_details, ret_notes, ret_why);
