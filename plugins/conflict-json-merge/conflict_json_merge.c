@@ -176,7 +176,7 @@ static int32_t add_sent(const struct rf_conflict_in *in, uint64_t n_room, struct
                         struct rf_conflict_out *out)
 {
     struct rf_json        json = rf_json_begin(in->sent);
-    struct rf_json_quoted name;
+    struct rf_json_quoted name = {0};
     struct rf_bytes       value;
     uint8_t              *names = rf_alloc(in->arena, in->sent.size, 1);
     if (names == NULL) {

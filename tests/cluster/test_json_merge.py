@@ -61,7 +61,7 @@ def test_writes_that_have_not_seen_each_other(cluster):
     make_table(cluster, "people", MERGE)
     for node in cluster.nodes:
         node.stop()
-    for node, fields in zip(cluster.nodes, ({"a": 1, "b": 1, "gone": 1}, {"b": 2, "c": 2, "gone": None}, {"c": 3})):
+    for node, fields in zip(cluster.nodes, ({"a": 1, "b": 1, "gone": 1}, {"b": 2, "c": 2, "gone": None}, {"c": 3}), strict=True):
         node.start()
         until(lambda node=node, fields=fields: node.put("k", json.dumps(fields), table="people", w=1).ok, f"{node.name} takes the write")
         node.stop()
