@@ -27,7 +27,7 @@ def test_header_alone(compiler, source, tmp_path):
 def test_json_header_alone(compiler):
     """json.h compiles without a warning, and needs nothing of 2.1."""
     subprocess.run([*COMPILERS[compiler][:1], "-x", "c", *STRICT, *COMPILERS[compiler][1:], "-DRF_MINOR=0", "-fsyntax-only", "-"],
-                   input="#include <ringfort/json.h>", text=True, check=True)
+                   input="#include <ringfort/json.h>\n", text=True, check=True)
 
 
 def compile_for_2_0(text):
