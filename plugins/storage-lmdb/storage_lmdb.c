@@ -47,6 +47,7 @@ static int32_t report(int rc, struct rf_error *error)
     case 0:
         return RF_OK;
     case MDB_CORRUPTED:
+    case MDB_CURSOR_FULL: /* a tree of 32 levels has a cycle */
     case MDB_INVALID:
     case MDB_PAGE_NOTFOUND:
         return rf_fail(error, RF_DAMAGED, mdb_strerror(rc));

@@ -93,8 +93,9 @@ static int run(sqlite3_stmt *statement, struct rf_bytes one, struct rf_bytes two
             columns[i].data = (const uint8_t *)sqlite3_column_blob(statement, i);
             columns[i].size = (uint64_t)sqlite3_column_bytes(statement, i);
         }
-        if (columns[0].data == NULL || columns[1].data == NULL) {
-            rc = SQLITE_NOMEM; /* neither is ever empty */
+        if (columns[0].data == NULL || columns[1].data == NULL) { /* neither was written empty */
+            rc = sqlite3_errcode(sqlite3_db_handle(statement));
+            rc = rc == SQLITE_NOMEM ? rc : SQLITE_CORRUPT;
         } else {
             rc = sink == NULL || sink->take(sink, columns[0], columns[1]) ? SQLITE_OK : SQLITE_DONE;
         }

@@ -242,6 +242,12 @@ static void print_plugin_lines(const struct rf_devcluster *dev)
     if (strcmp(dev->plugin_kind, "hook") == 0) {
         fprintf(stderr, "Files of the hook on n1: %s/n1/data/hooks/%s/%s/files\n", dev->dir,
                 dev->plugin_name, dev->plugin_name);
+    } else if (strcmp(dev->plugin_kind, "storage") == 0) {
+        fprintf(
+            stderr,
+            "New rows stay in a memtable at first; `ringfort flush` hands those of n1 to the engine.\n"
+            "Files of the engine on n1: %s/n1/data/p*/*.engine/data\n",
+            dev->dir);
     }
 }
 

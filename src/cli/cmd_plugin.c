@@ -165,6 +165,37 @@ static int check_hook(const struct rf_cli *cli, const struct rf_plugin_file *fil
     return rf_cli_end_output(code);
 }
 
+static struct rf_check_options options_of(const struct rf_cli *cli)
+{
+    return (struct rf_check_options){
+        .seed = (uint64_t)cli->seed, .cases = (uint32_t)cli->cases, .replay = cli->replay};
+}
+
+struct engine_source {
+    struct rf_registry          *registry;
+    const struct rf_cli         *cli;
+    const struct rf_plugin_file *file;
+};
+
+static struct rf_plugin_use *load_engine(const void *context)
+{
+    const struct engine_source *source = context;
+    const struct rf_plugin     *plugin = NULL;
+    return load(source->registry, source->cli, source->file, &plugin);
+}
+
+static int check_engine(struct rf_registry *registry, const struct rf_cli *cli,
+                        const struct rf_plugin_file *file)
+{
+    struct engine_source    source = {registry, cli, file};
+    struct rf_check_options options = options_of(cli);
+    enum rf_check_verdict   verdict =
+        rf_check_storage(file->name, (struct rf_check_loader){load_engine, &source}, &options);
+    return verdict == RF_CHECK_PASSED    ? RF_EXIT_OK
+           : verdict == RF_CHECK_REFUSED ? RF_EXIT_INVALID
+                                         : RF_EXIT_FAILED;
+}
+
 static int check_file(const struct rf_cli *cli)
 {
     static struct rf_plugin_file file;
@@ -180,11 +211,11 @@ static int check_file(const struct rf_cli *cli)
         fprintf(stderr, "ringfort: out of memory\n");
         return RF_EXIT_FAILED;
     }
-    struct rf_plugin_use *use = load(registry, cli, &file, &plugin);
-    int                   code = RF_EXIT_INVALID;
+    bool                  is_engine = file.notes.note.kind == RF_KIND_STORAGE;
+    struct rf_plugin_use *use = is_engine ? NULL : load(registry, cli, &file, &plugin);
+    int                   code = is_engine ? check_engine(registry, cli, &file) : RF_EXIT_INVALID;
     if (use != NULL) {
-        struct rf_check_options options = {
-            .seed = (uint64_t)cli->seed, .cases = (uint32_t)cli->cases, .replay = cli->replay};
+        struct rf_check_options options = options_of(cli);
         code = rf_check_plugin(plugin, use, &options) ? RF_EXIT_OK : RF_EXIT_FAILED;
     }
     rf_mem_free(use);

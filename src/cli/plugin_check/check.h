@@ -20,4 +20,16 @@ RF_CHECKED bool rf_check_plugin(const struct rf_plugin *plugin, struct rf_plugin
 RF_CHECKED bool rf_check_hook(const char *dir, const struct rf_plugin_notes *notes,
                               const void *options);
 
+/* Loads a plugin with its options, until the process ends. NULL: it is refused, and a message was printed. */
+struct rf_check_loader {
+    struct rf_plugin_use *(*load)(const void *context);
+    const void *context;
+};
+
+enum rf_check_verdict { RF_CHECK_PASSED, RF_CHECK_FAILED, RF_CHECK_REFUSED };
+
+/* As rf_check_plugin, for a storage engine, which only child processes load. Its cases begin small, and are not made smaller. */
+RF_CHECKED enum rf_check_verdict rf_check_storage(const char *name, struct rf_check_loader loader,
+                                                  const struct rf_check_options *options);
+
 #endif

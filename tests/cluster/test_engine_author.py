@@ -1,0 +1,59 @@
+"""The way of an engine's author, from an installed tree in another folder: new, build, check, dev, curl."""
+import contextlib
+import json
+import os
+import pathlib
+import re
+import sqlite3
+import subprocess
+
+import pytest
+from conftest import BIN, free_ports
+
+ROOT = pathlib.Path(__file__).parents[2]
+LIB = BIN.parent / "lib/ringfort"
+
+
+def shell(script, cwd, env=None, code=0):
+    done = subprocess.run(["bash", "-euc", script], cwd=cwd, env=env, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                          timeout=900, check=False)
+    assert done.returncode == code, done.stdout
+    return done.stdout
+
+
+@pytest.fixture(scope="module")
+def env(tmp_path_factory):
+    """An environment whose ringfort is that of an installed tree."""
+    prefix = tmp_path_factory.mktemp("installed tree")
+    shell(f"cmake --install '{BIN.parent}' --prefix '{prefix}'", "/")
+    return {**os.environ, "PATH": f"{prefix}/bin:{os.environ['PATH']}", "CFLAGS": "-Werror -Wconversion"}
+
+
+def test_manual(env, tmp_path):
+    """The page's commands print what it shows, and the row is in a database of SQLite, where `dev` says that it is."""
+    blocks = re.findall(r"^```(\w*)\n(.*?)^```", (ROOT / "docs/plugins/storage.md").read_text(), re.S | re.M)
+    env = {**env, "RINGFORT_DEV_DIR": str(tmp_path / "cluster")}
+    # Other clusters of this machine may use the usual ports.
+    script = f"""ringfort() {{
+        if [ "${{2-}}" = up ]; then set -- "$@" --port {free_ports(8)}; fi
+        if [ "${{2-}}" = down ]; then cp -r --parents "$RINGFORT_DEV_DIR"/n1/data/p*/*.engine/data .; fi
+        command ringfort "$@"
+    }}\n"""
+    try:
+        said = shell(script + "".join(text for kind, text in blocks if kind == "sh"), tmp_path, env)
+    finally:
+        subprocess.run(["ringfort", "dev", "down"], env=env, capture_output=True, check=False)
+    for line in "".join(text for kind, text in blocks if kind == "text").splitlines():
+        assert line in said, said
+    assert re.search(r"^my-store +0\.1\.0 +my-store +0 +on\b", said, re.M), said
+    values = []
+    for folder in (tmp_path / "my-store").glob(re.search(r"Files of the engine on n1: /(.*)", said)[1]):
+        with contextlib.closing(sqlite3.connect(folder / "entries.db")) as database:
+            values += [value for key, value in database.execute("SELECT key, value FROM entries") if key[9:] == b"greeting"]
+    assert len(values) == 1 and b"hello" in values[0]
+
+
+def test_info(env):
+    assert "storage-lmdb 1.0.0: a storage plugin for ABI 2.1" in shell("ringfort plugin info storage-lmdb.so", LIB / "plugins", env)
+    info = json.loads(shell("ringfort plugin info storage-memory.so -o json", LIB / "plugins", env))
+    assert info["kind"] == "storage" and [option["name"] for option in info["options"]] == ["max_size"]
