@@ -57,3 +57,26 @@ def test_info(env):
     assert "storage-lmdb 1.0.0: a storage plugin for ABI 2.1" in shell("ringfort plugin info storage-lmdb.so", LIB / "plugins", env)
     info = json.loads(shell("ringfort plugin info storage-memory.so -o json", LIB / "plugins", env))
     assert info["kind"] == "storage" and [option["name"] for option in info["options"]] == ["max_size"]
+
+
+def test_config_check(env, tmp_path):
+    """Shipped engines need no setting. Others need plugins.allow_io, and mistakes are named with their line."""
+    shell(f"""ringfort init trial n1=localhost n2=localhost n3=localhost --data-dir data
+        install -D -m 644 -t plugins '{LIB}'/plugins/*.so '{LIB}/test-plugins/storage-log.so'""", tmp_path, env)
+    node = tmp_path / "trial/n1"
+
+    def check(storage, code):
+        (node / "tables.d/mine.yaml").write_text(f"version: 1\ntable: mine\nstorage: {{plugin: {storage}}}\n")
+        said = shell("ringfort config check ringfort.yaml", node, env, code)
+        assert code == 0 or "mine.yaml:3:" in said, said
+        return said
+
+    for storage in ("storage-lsm", "storage-memory", "storage-lmdb, options: {max_size: 500GiB}"):
+        check(storage, 0)
+    assert "did you mean 'max_size'" in check("storage-lmdb, options: {maxsize: 1GiB}", 2)
+    assert "allow_io" in check("storage-log", 2)
+    settings = (node / "ringfort.yaml").read_text().partition("\nplugins:")[0]
+    (node / "ringfort.yaml").write_text(f"{settings}\nplugins: {{allow_io: true, dir: '{tmp_path}/plugins'}}\n")
+    check("storage-log, options: {style: mmap}", 0)
+    assert "a storage plugin is needed" in check("conflict-lww", 2)
+    assert "missing.so" in check("missing", 2)

@@ -14,6 +14,21 @@ LIB = BIN.parent / "lib/ringfort"
 LOG = LIB / "test-plugins/storage-log.so"
 STYLES = ["fdatasync", "dsync", "stdio", "mmap", "rename", "thread", "syncfs"]
 POWER_CUTS = 4  # the number of that property in the file of a case
+WITHOUT_SECCOMP = """#include <errno.h>
+#include <linux/filter.h>
+#include <linux/seccomp.h>
+#include <sys/prctl.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+int main(int argc, char **argv)
+{
+    struct sock_filter code[] = {BPF_STMT(BPF_LD | BPF_W | BPF_ABS, 0), BPF_JUMP(BPF_JMP | BPF_JEQ, SYS_seccomp, 0, 1),
+                                 BPF_STMT(BPF_RET, SECCOMP_RET_ERRNO | ENOSYS), BPF_STMT(BPF_RET, SECCOMP_RET_ALLOW)};
+    prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0);
+    prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &(struct sock_fprog){4, code});
+    return execv(argv[1], argv + 1);
+}
+"""
 
 # The options of a faulty engine, enough cases to find it, the property that fails, the rule, and a part of the report.
 FAULTY = [
@@ -121,10 +136,9 @@ def test_memory_passes_when_full(check):
 
 def test_without_interception(check, tmp_path_factory):
     """Where seccomp is missing, the other parts run, and the engine does not pass."""
-    trace = tmp_path_factory.mktemp("strace") / "out"
-    before = ["env", "ASAN_OPTIONS=detect_leaks=0", "strace", "-f", "--seccomp-bpf", "-o", trace, "-e", "trace=seccomp",
-              "-e", "inject=seccomp:error=ENOSYS"]
-    report = check(LOG, "--cases", 1, code=1, before=before)
+    program = tmp_path_factory.mktemp("launcher") / "without-seccomp"
+    subprocess.run(["gcc", "-xc", "-", "-o", program], input=WITHOUT_SECCOMP, text=True, check=True)
+    report = check(LOG, "--cases", 1, code=1, before=[program])
     assert report.count("(not possible on this system)") == 3 and report.count("ok  ") == 7 and "the check is incomplete" in report, report
 
 

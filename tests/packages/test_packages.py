@@ -13,7 +13,8 @@ from roots import PACKAGES, ROOT, blocks, package, run
 def workplace(installed, module_scratch):
     """A system on which alice writes plugins."""
     root = installed.copy(module_scratch / "root")
-    root.install(package("ringfort-dev_*.deb"), "gcc", "cmake", "make", "pkgconf", "curl", "man-db", "bash-completion", "zsh", "fish")
+    root.install(package("ringfort-dev_*.deb"), "gcc", "cmake", "make", "pkgconf", "libsqlite3-dev", "curl",
+                 "man-db", "bash-completion", "zsh", "fish")
     return root
 
 
@@ -34,6 +35,29 @@ def test_dependencies_are_enough(installed):
     """An ordinary user runs a cluster with nothing but what the package depends on."""
     said = installed.run('eval "$(ringfort dev up)"; ringfort put k bare; ringfort get k --strong; ringfort dev down', "alice")
     assert "bare" in said.splitlines()
+
+
+@pytest.mark.parametrize("engine", ["storage-lmdb", "storage-memory"])
+def test_shipped_engine(engine, installed):
+    """It needs no further package and no setting."""
+    said = installed.run(f"""eval "$(ringfort dev up)"
+        echo '{{version: 1, table: kept, storage: {{plugin: {engine}}}}}' > kept.yaml; ringfort table apply kept.yaml; rm kept.yaml
+        ringfort put --table kept k inside --w 3; ringfort flush
+        for _ in $(seq 100); do
+            found=$(ringfort get --table kept k --strong --explain -o json)
+            if [[ $found =~ found_in.:.{{1,2}}engine ]]; then echo 'from the engine'; break; fi
+            sleep 0.2
+        done
+        ringfort get --table kept k --strong; ringfort dev down""", "alice")
+    assert {"inside", "from the engine"} <= set(said.splitlines()), said
+
+
+def test_own_engine(workplace):
+    """An ordinary user follows the page for authors of engines: new, build, check, dev, curl. The whole check passes, too."""
+    page = "docs/plugins/storage.md"
+    said = workplace.run("".join(blocks(page, "sh")) + "ringfort plugin check build/my-store.so", "alice")
+    assert not [line for line in "".join(blocks(page, "text")).splitlines() if line not in said], said
+    assert not list(workplace.path.glob("tmp/ringfort-check-*"))
 
 
 def test_readme(workplace):

@@ -133,6 +133,24 @@ def test_reload(machines):
     until(lambda: n1.run("journalctl -u ringfort").count("reloaded") > before, "the node has read its files")
 
 
+@pytest.mark.parametrize("engine", ["lmdb", "memory"])
+def test_shipped_engine(engine, machines):
+    """It works under the unit's restrictions, before any node has plugins.allow_io, and has its rows after a restart."""
+    operator, n1, *_ = machines
+    apply_table(operator, engine, f"storage: {{plugin: storage-{engine}}}")
+    operator.run(f"ringfort put --table {engine} k inside --w 3", "alice")
+    local = "--url unix:/var/lib/ringfort/admin.sock"
+
+    def is_in_engine():
+        return re.search(r'"found_in": ?"engine"', n1.run(f"ringfort get --table {engine} k --strong --explain -o json {local}", code=None))
+
+    n1.run(f"ringfort flush {local}")
+    until(is_in_engine, "the engine has the row")
+    n1.run("systemctl restart ringfort")
+    n1.wait_until_ready()
+    until(is_in_engine, "the engine has the row again")
+
+
 def test_hook(machines):
     """A hook writes into a directory that is allowed as the manual says, has its lower priority, and is started again after a kill."""
     operator, *nodes = machines

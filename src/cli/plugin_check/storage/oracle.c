@@ -74,7 +74,7 @@ uint32_t rf_oracle_find(const struct rf_oracle *oracle, struct rf_bytes key)
 
 static struct rf_rng rng_of(const struct rf_oracle *oracle, uint32_t batch, uint32_t key)
 {
-    struct rf_rng rng = {oracle->seed + ((uint64_t)batch << 32 | key)};
+    struct rf_rng rng = {oracle->seed + batch * (UINT64_C(1) << 32) + key};
     return (struct rf_rng){rf_rng_next(&rng)};
 }
 
