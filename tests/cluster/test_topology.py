@@ -139,6 +139,10 @@ def write_all(node, items, **members):
         assert all(answer.ok for answer in pool.map(lambda item: node.put(*item, **members), items.items()))
 
 
+def stored_bytes(node):
+    return node.metric("ringfort_sstable_bytes") + node.metric("ringfort_engine_bytes")
+
+
 def test_former_owners_delete_rows(cluster):
     """Rows of ranges that a node has given up leave its disk by themselves, and all items are still there."""
     first = cluster.nodes[0]
@@ -146,12 +150,12 @@ def test_former_owners_delete_rows(cluster):
     write_all(first, items)
     for node in cluster.nodes:
         assert node.request("POST", "/admin/v1/flush?wait=true").ok
-    before = first.metric("ringfort_sstable_bytes")
+    before = stored_bytes(first)
     assert before > 16384 * len(items)
     cluster.add()
-    until(lambda: first.metric("ringfort_sstable_bytes") < 0.9 * before, "n1 has deleted what n4 has got")
+    until(lambda: stored_bytes(first) < 0.9 * before, "n1 has deleted what n4 has got")
     # Files of which a node has given up less than 5 % are not rewritten for that alone.
-    until(lambda: all(node.request("GET", PLAN).json()["former_bytes"] <= 0.05 * node.metric("ringfort_sstable_bytes")
+    until(lambda: all(node.request("GET", PLAN).json()["former_bytes"] <= 0.05 * stored_bytes(node)
                       for node in cluster.nodes), "nothing is left that is worth a merge")
     assert all(cluster.nodes[1].value(key, consistency="strong") == value for key, value in items.items())
 
