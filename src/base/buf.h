@@ -50,4 +50,11 @@ static inline struct rf_slice rf_buf_slice(const struct rf_buf *buf)
     return rf_slice(buf->data, buf->size);
 }
 
+/* Replaces the content by bytes from elsewhere. */
+static inline void rf_buf_set(struct rf_buf *buf, struct rf_slice bytes)
+{
+    rf_buf_clear(buf);
+    rf_buf_append_slice(buf, bytes);
+}
+
 #endif

@@ -18,12 +18,15 @@
 #define RF_FEATURE_ZSTD 16u
 /* Definitions of tables may have `storage`, and traces may name an engine. */
 #define RF_FEATURE_ENGINES 32u
+/* Definitions of tables may have `key_groups`, and comparisons and copies may go on behind a key. */
+#define RF_FEATURE_KEY_GROUPS 128u
 
 /* A release as one number; later ones have higher ones. */
 #define RF_RELEASE(major, minor, patch) ((uint32_t)((major) << 16 | (minor) << 8 | (patch)))
 
 #define RF_FEATURES                                                                                \
     (RF_FEATURE_FULL_MAP | RF_FEATURE_ACCEPTED_LOSS | RF_FEATURE_BACKUP |                          \
-     RF_FEATURE_KEYED_BUNDLES | RF_FEATURE_ZSTD | RF_FEATURE_ENGINES) /* of this release */
+     RF_FEATURE_KEYED_BUNDLES | RF_FEATURE_ZSTD | RF_FEATURE_ENGINES |                             \
+     RF_FEATURE_KEY_GROUPS) /* of this release */
 
 #endif

@@ -4,6 +4,7 @@
 #ifndef RF_RING_VIEW_H
 #define RF_RING_VIEW_H
 
+#include "base/key_groups.h"
 #include "ring/ring.h"
 
 struct rf_rate;
@@ -14,14 +15,15 @@ struct rf_table {
     uint64_t id; /* hash of name and incarnation */
     /* Requests carry it: equal on nodes with the same owners for all tokens, under the same map; 0: not compared.
      * Given to rf_view_build: how the table is configured to be placed. */
-    uint64_t layout;
-    char     name[RF_NAME_MAX + 1];
-    uint8_t  n;
-    uint8_t  write_quorum;
-    uint8_t  read_quorum;
-    bool     default_strong;
-    bool     read_repair_confirm;
-    bool     keeps_siblings; /* rows are sets of concurrent values (format/set.h) */
+    uint64_t             layout;
+    char                 name[RF_NAME_MAX + 1];
+    struct rf_key_groups groups;
+    uint8_t              n;
+    uint8_t              write_quorum;
+    uint8_t              read_quorum;
+    bool                 default_strong;
+    bool                 read_repair_confirm;
+    bool                 keeps_siblings; /* rows are sets of concurrent values (format/set.h) */
     bool
         performs_once; /* with that: a write with an idempotency key may never be performed twice */
     bool     restoring;          /* it takes rows of any age from a backup, and serves no client */
@@ -71,6 +73,12 @@ void                        rf_view_drop(struct rf_view *view);
 /* A table by name or id; NULL when there is none. */
 const struct rf_table *rf_view_table(const struct rf_view *view, struct rf_slice name);
 const struct rf_table *rf_view_table_by_id(const struct rf_view *view, uint64_t id);
+
+static inline uint64_t rf_view_token(const struct rf_view *view, const struct rf_table *table,
+                                     struct rf_slice key)
+{
+    return rf_key_token(&table->groups, view->ring->seed, key);
+}
 
 #define RF_OWNER_BEFORE 1u
 #define RF_OWNER_AFTER 2u

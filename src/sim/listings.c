@@ -94,7 +94,7 @@ static void check_complete(struct rf_sim *sim)
     for (uint32_t key = 0; key < sim->n_keys && has_floors(sim); key++) {
         char space[16];
         if (!listing->listed[key] &&
-            rf_slice_starts_with(rf_sim_key(key, space), listing->prefix) &&
+            rf_slice_starts_with(rf_sim_key(sim, key, space), listing->prefix) &&
             !rf_sim_may_be_gone(sim, key, &listing->floors[key], UINT64_MAX)) {
             rf_sim_violation(sim, "key %u: a listing through node %u lacks it", key, listing->node);
         }

@@ -28,12 +28,12 @@ uint64_t rf_sim_hold_up(struct rf_sim *sim, const struct rf_message *message)
 static uint64_t holders_of(struct rf_sim *sim, uint32_t k, uint64_t seed)
 {
     char            space[16];
-    struct rf_slice key = rf_sim_key(k, space);
+    struct rf_slice key = rf_sim_key(sim, k, space);
     uint64_t        holders = 0;
     for (uint32_t i = 0; i < sim->n_nodes; i++) {
         struct rf_row row = {0};
-        (void)rf_sim_store_get(sim->nodes[i].store, RF_SIM_TABLE, key, rf_ring_token(seed, key),
-                               &row);
+        (void)rf_sim_store_get(sim->nodes[i].store, RF_SIM_TABLE, key,
+                               rf_key_token(&sim->table.groups, seed, key), &row);
         bool expired = row.expiry_ms != 0 && row.expiry_ms <= RF_SIM_EPOCH_MS + sim->now_us / 1000;
         bool live = rf_row_exists(&row) && (row.flags & (RF_ROW_TOMBSTONE | RF_ROW_MARKER)) == 0 &&
                     !expired;

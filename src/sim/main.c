@@ -18,12 +18,13 @@ static const char usage[] =
     "usage: ringfort-sim [--seed K] [--seeds N] [--nodes N] [--shards S] [--seconds T]\n"
     "                    [--scenario chaos|calm|hints|rot|repair|topology|operated|rack|purge] [--gossip-only] [--loss PPM]\n"
     "                    [--json FILE] [--plugins DIR] [--engine] [--siblings] [--conditional] [--twice]\n"
-    "                    [--plugin FILE] [--vnodes V] [--copies N] [--counters] [--restore] [--no-backups] [--storage]\n"
+    "                    [--plugin FILE] [--vnodes V] [--copies N] [--counters] [--restore] [--no-backups] [--storage] [--groups]\n"
     "       ringfort-sim --schedule RULE [--seed K] [--seeds N]\n"
     "       ringfort-sim --history FILE\n"
     "  --seeds N   run N seeds from --seed on; nodes and shards vary by seed unless given\n"
     "  --engine    the real storage engine on a simulated disk, with power cuts\n"
     "  --storage   as --engine, and the table has storage engines that change, fail, stall and roll back\n"
+    "  --groups    a table with a few large key groups, which replicas compare and copy in tiny messages\n"
     "  --siblings  a table that keeps concurrent values\n"
     "  --counters  a table of counters, which a plugin merges\n"
     "  --schedule  a fixed order of faults for a rule of siblings: 1, or 7 to 14\n"
@@ -40,7 +41,7 @@ struct arguments {
     uint32_t             nodes, shards, seconds, vnodes, copies, loss_ppm, schedule;
     enum rf_sim_scenario scenario;
     bool        scenario_given, gossip_only, twice, engine, siblings, conditional, counters;
-    bool        restore, no_backups, storage;
+    bool        restore, no_backups, storage, groups;
     const char *json, *plugin;
     char        plugins[4096];
 };
@@ -67,9 +68,9 @@ static void note_running(const struct rf_sim_options *options)
     }
     snprintf(running, sizeof(running),
              "\nfailed: --seed %" PRIu64
-             " --nodes %u --shards %u --seconds %u --copies %u --scenario %s%s%s%s%s%s\n",
+             " --nodes %u --shards %u --seconds %u --copies %u --scenario %s%s%s%s%s%s%s\n",
              options->seed, options->n_nodes, options->n_shards, options->seconds, options->copies,
-             scenarios[options->scenario],
+             scenarios[options->scenario], options->groups ? " --groups" : "",
              options->storage  ? " --storage"
              : options->engine ? " --engine"
                                : "",
@@ -172,6 +173,8 @@ static bool parse(struct arguments *arguments, int argc, char **argv)
         } else if (strcmp(argv[i], "--storage") == 0) {
             arguments->engine = true;
             arguments->storage = true;
+        } else if (strcmp(argv[i], "--groups") == 0) {
+            arguments->groups = true;
         } else if (strcmp(argv[i], "--siblings") == 0) {
             arguments->siblings = true;
         } else if (strcmp(argv[i], "--counters") == 0) {
@@ -267,6 +270,7 @@ static struct rf_sim_options options_for(const struct arguments *arguments, uint
         .scenario = arguments->scenario_given ? arguments->scenario : mixed,
         .engine = arguments->engine,
         .storage = arguments->storage,
+        .groups = arguments->groups,
         .siblings = arguments->siblings,
         .counters = arguments->counters,
         .conditional = arguments->conditional,

@@ -12,7 +12,7 @@ static uint64_t keys_of(const struct rf_sim *sim, const struct rf_view *view, co
     uint64_t keys = 0;
     for (uint32_t k = 0; k < sim->n_keys; k++) {
         char            space[16];
-        uint64_t        token = rf_ring_token(view->ring->seed, rf_sim_key(k, space));
+        uint64_t        token = rf_view_token(view, &sim->table, rf_sim_key(sim, k, space));
         const uint16_t *replicas = rf_view_replicas(view, &view->tables[0], token);
         for (uint32_t r = 0; r < view->tables[0].n_placed; r++) {
             keys |= (uint64_t)nodes[rf_sim_index_of(view->ring->members[replicas[r]].node)] << k;
@@ -34,10 +34,10 @@ static uint64_t keys_on_spares(const struct rf_sim *sim, const struct rf_view *v
     for (uint32_t i = 0; i < sim->n_nodes; i++) {
         for (uint32_t k = 0; k < sim->n_keys && sim->nodes[i].up && !is_owner(sim, i); k++) {
             char            space[16];
-            struct rf_slice key = rf_sim_key(k, space);
+            struct rf_slice key = rf_sim_key(sim, k, space);
             struct rf_row   row = {0};
             (void)rf_sim_store_get(sim->nodes[i].store, RF_SIM_TABLE, key,
-                                   rf_ring_token(view->ring->seed, key), &row);
+                                   rf_view_token(view, &sim->table, key), &row);
             keys |= (uint64_t)rf_row_exists(&row) << k;
             rf_blob_drop(row.blob);
         }

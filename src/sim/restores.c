@@ -61,7 +61,7 @@ static uint64_t make_backup(struct rf_sim *sim)
     uint64_t      keys = 0;
     for (uint32_t k = 0; k < sim->n_keys; k++) {
         char            space[16];
-        struct rf_slice key = rf_sim_key(k, space);
+        struct rf_slice key = rf_sim_key(sim, k, space);
         if (k % 5 == 4) {
             continue;
         }

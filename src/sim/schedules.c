@@ -281,7 +281,7 @@ static struct cast cast_of(struct rf_sim *sim)
 {
     char                  space[16];
     const struct rf_view *view = rf_sim_view_of(sim, sim->nodes[0].control);
-    uint64_t              token = rf_ring_token(view->ring->seed, rf_sim_key(KEY, space));
+    uint64_t              token = rf_view_token(view, &sim->table, rf_sim_key(sim, KEY, space));
     const uint16_t       *replicas = rf_view_replicas(view, &view->tables[0], token);
     uint32_t              at[3];
     for (uint32_t r = 0; r < 3; r++) {

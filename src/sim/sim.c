@@ -235,6 +235,8 @@ static bool load_policies(struct rf_sim *sim)
         .id = RF_SIM_TABLE,
         .name = "t",
         .layout = 1,
+        .groups =
+            sim->options.groups ? (struct rf_key_groups){1, 1, "/"} : (struct rf_key_groups){0},
         .n = (uint8_t)sim->options.copies,
         .write_quorum = write_quorum(&sim->options),
         .read_quorum = read_quorum(&sim->options),
@@ -428,8 +430,8 @@ static struct copies copies_of(struct rf_sim *sim, const struct rf_view *view, u
 {
     char            space[16];
     struct copies   copies = {0};
-    struct rf_slice key = rf_sim_key(k, space);
-    uint64_t        token = rf_ring_token(view->ring->seed, key);
+    struct rf_slice key = rf_sim_key(sim, k, space);
+    uint64_t        token = rf_view_token(view, &sim->table, key);
     const uint16_t *replicas = rf_view_replicas(view, &view->tables[0], token);
     for (uint32_t r = 0; r < view->tables[0].n_placed; r++) {
         uint32_t      n = rf_sim_node_by_id(sim, view->ring->members[replicas[r]].node);
@@ -582,8 +584,8 @@ static void check_former(struct rf_sim *sim)
     const struct rf_view *view = rf_sim_view_of(sim, any_control(sim));
     for (uint32_t k = 0; k < sim->n_keys; k++) {
         char             space[16];
-        struct rf_slice  key = rf_sim_key(k, space);
-        uint64_t         token = rf_ring_token(view->ring->seed, key);
+        struct rf_slice  key = rf_sim_key(sim, k, space);
+        uint64_t         token = rf_view_token(view, &sim->table, key);
         struct rf_owners owners;
         rf_view_owners(&view->tables[0], rf_ring_find(view->ring, token), &owners);
         for (uint32_t i = 0; i < sim->n_nodes; i++) {
@@ -795,7 +797,9 @@ struct rf_sim_result rf_sim_run(const struct rf_sim_options *options)
             rf_sim_make_state(sim);
         }
         sim->n_clients = 4 + (uint32_t)rf_sim_random(sim, RF_SIM_CLIENTS_MAX - 3);
-        sim->n_keys = rf_sim_is_scheduled(sim) ? 1 : 1 + (uint32_t)rf_sim_random(sim, 24);
+        sim->n_keys = rf_sim_is_scheduled(sim) ? 1
+                                               : (sim->options.groups ? RF_SIM_KEYS_MAX - 24 : 1) +
+                                                     (uint32_t)rf_sim_random(sim, 24);
         sim->renews = options->scenario == RF_SIM_TOPOLOGY && options->seed % 4 == 3;
         sim->spared = options->scenario == RF_SIM_HINTS || options->scenario == RF_SIM_REPAIR
                           ? 0

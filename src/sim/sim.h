@@ -32,14 +32,15 @@ struct rf_sim_options {
     enum rf_sim_scenario scenario;
     bool                 siblings; /* the table keeps concurrent values */
     uint32_t             schedule; /* RF_SIM_SCHEDULE: number of the rule */
-    bool        counters;    /* with `siblings`: the values are counters, which a plugin merges */
-    bool        conditional; /* clients write only on a condition */
-    bool        backups;     /* a client takes them; some runs then have a max_ttl or weak reads */
-    bool        restores;    /* the run begins with a restore */
-    bool        engine;      /* the real storage engine on a simulated disk */
-    bool        storage;     /* with `engine`: the table has storage engines with faults */
-    const char *plugin_dir;  /* where the shipped plugins are */
-    const char *plugin;      /* path of one that takes the place of a shipped one; NULL: none */
+    bool counters;    /* with `siblings`: the values are counters, which a plugin merges */
+    bool conditional; /* clients write only on a condition */
+    bool backups;     /* a client takes them; some runs then have a max_ttl or weak reads */
+    bool restores;    /* the run begins with a restore */
+    bool engine;      /* the real storage engine on a simulated disk */
+    bool storage;     /* with `engine`: the table has storage engines with faults */
+    bool groups;      /* the table has key groups, and comparisons and copies have tiny messages */
+    const char *plugin_dir; /* where the shipped plugins are */
+    const char *plugin;     /* path of one that takes the place of a shipped one; NULL: none */
 };
 
 struct rf_sim_result {

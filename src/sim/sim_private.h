@@ -389,7 +389,7 @@ void rf_sim_add_past_write(struct rf_sim *sim, uint32_t key, uint64_t ttl_s, str
 void            rf_sim_saw_row(struct rf_sim *sim, const struct rf_row *row);
 uint64_t        rf_sim_start_op(struct rf_sim *sim, uint32_t client, uint32_t node,
                                 enum rf_client_kind kind, uint32_t key, bool strong);
-struct rf_slice rf_sim_key(uint32_t key, char space[16]);
+struct rf_slice rf_sim_key(const struct rf_sim *sim, uint32_t key, char space[16]);
 uint32_t        rf_sim_key_number(struct rf_slice key);
 void            rf_sim_workload_fini(struct rf_sim *sim);
 

@@ -60,6 +60,7 @@ struct rf_sim_store *rf_sim_store_new(const struct rf_sim_store_config *config)
         store->models[s] =
             rf_model_new(&(struct rf_model_config){.partition_mask = config->n_partitions - 1,
                                                    .table = config->table,
+                                                   .groups = config->groups,
                                                    .grace_ms = config->grace_ms,
                                                    .mark_interval_ms = MARK_INTERVAL_MS,
                                                    .checking = config->checking,
@@ -195,6 +196,7 @@ static bool open_store(struct rf_sim_store *store, char why[512])
     };
     struct rf_table_policy policy = {
         .id = store->config.table,
+        .groups = store->config.groups,
         .bloom_bits_per_key = 10,
         .codec = RF_SST_LZ4,
         .row_cache_bytes = store->config.seed % 2 == 0 ? 0 : ROW_CACHE_BYTES,

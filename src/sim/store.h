@@ -15,16 +15,17 @@
 struct rf_sim_store;
 
 struct rf_sim_store_config {
-    bool     engine;  /* the real one */
-    bool     storage; /* its table has a storage engine, too (engines.h) */
-    uint64_t node;    /* the node's id */
-    uint64_t seed;
-    uint32_t n_shards, n_partitions;
-    uint64_t table; /* of users */
-    uint64_t hint_window_ms;
-    uint64_t grace_ms;     /* its tombstone_grace */
-    uint64_t max_ttl_ms;   /* 0: none. Models do not purge by it */
-    bool     checking;     /* models check their marks after each change */
+    bool                 engine;  /* the real one */
+    bool                 storage; /* its table has a storage engine, too (engines.h) */
+    uint64_t             node;    /* the node's id */
+    struct rf_key_groups groups;  /* of its table */
+    uint64_t             seed;
+    uint32_t             n_shards, n_partitions;
+    uint64_t             table; /* of users */
+    uint64_t             hint_window_ms;
+    uint64_t             grace_ms;   /* its tombstone_grace */
+    uint64_t             max_ttl_ms; /* 0: none. Models do not purge by it */
+    bool                 checking;   /* models check their marks after each change */
     bool short_segments;   /* a few rows fill a segment of the log, so that neighbours are parted */
     bool waits_for_orders; /* the engine takes no snapshots, and merges only when it is asked to */
     struct rf_plugin_use *conflict;   /* of a table with siblings; NULL: the latest write wins */

@@ -20,9 +20,15 @@
 #define VALUE_MAX 160u
 #define VALUE_MIN 16u /* number of the operation, key */
 
-struct rf_slice rf_sim_key(uint32_t key, char space[16])
+struct rf_slice rf_sim_key(const struct rf_sim *sim, uint32_t key, char space[16])
 {
-    snprintf(space, 16, "key-%02u", key);
+    if (sim->options
+            .groups) { /* one to three large ones, and some keys that are groups by themselves */
+        snprintf(space, 16, "g%u%c-%02u", key % (uint32_t)(1 + sim->options.seed / 2 % 3),
+                 key % 11 == 5 ? '.' : '/', key);
+    } else {
+        snprintf(space, 16, "key-%02u", key);
+    }
     return rf_slice(space, 6);
 }
 
@@ -30,6 +36,17 @@ uint32_t rf_sim_key_number(struct rf_slice key)
 {
     rf_assert(key.size == 6);
     return (uint32_t)(key.data[4] - '0') * 10 + (uint32_t)(key.data[5] - '0');
+}
+
+/* With key groups, writes move down through the keys. A fault of a copy would be hidden if its rows were soon written again, or if
+ * the keys that it lacks were the newest of their group. */
+static uint32_t choose_key(struct rf_sim *sim, enum rf_client_kind kind)
+{
+    if (!sim->options.groups || kind == RF_CLIENT_GET) {
+        return (uint32_t)rf_sim_random(sim, sim->n_keys);
+    }
+    return sim->n_keys - 1 -
+           (uint32_t)((sim->now_us / 300000 + rf_sim_random(sim, 4)) % sim->n_keys);
 }
 
 /* ---- History ------------------------------------------------------------------------------ */
@@ -338,7 +355,7 @@ static void submit_op(struct rf_sim *sim, uint64_t number)
     struct rf_sim_op *op = &sim->ops[number];
     uint64_t          source = op->source != 0 ? op->source - 1 : number;
     char              space[16];
-    struct rf_slice   name = rf_sim_key(op->key, space);
+    struct rf_slice   name = rf_sim_key(sim, op->key, space);
     size_t size = op->kind != RF_CLIENT_PUT ? 0 : sim->options.counters ? 1 : value_size(source);
     struct rf_blob *blob = rf_blob_new(name.size + size + op->saw.size);
     rf_assert(blob != NULL);
@@ -499,7 +516,7 @@ void rf_sim_client_run(struct rf_sim *sim, uint32_t client)
     bool strong = dice < 85 && sim->options.scenario != RF_SIM_HINTS &&
                   sim->options.scenario != RF_SIM_REPAIR;
     sim->clients[client].op =
-        rf_sim_start_op(sim, client, node, kind, (uint32_t)rf_sim_random(sim, sim->n_keys), strong);
+        rf_sim_start_op(sim, client, node, kind, choose_key(sim, kind), strong);
 }
 
 static void client_done(struct rf_sim *sim, const struct rf_sim_op *op)

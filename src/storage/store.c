@@ -547,7 +547,8 @@ static struct rf_result ingest(struct rf_store *store, struct rf_store_table *ta
         uint64_t             seq = 0;
         struct rf_result     decoded = rf_row_decode(&rest, &one.as.apply.row);
         rf_assert(rf_ok(decoded)); /* the core has checked them */
-        one.token = rf_table_token(op->table, &one.as.apply.row, op->as.ingest.seed);
+        one.token =
+            rf_table_token(op->table, &op->as.ingest.groups, &one.as.apply.row, op->as.ingest.seed);
         rf_assert(rf_partition_of(store->place.home, one.token) == op->partition);
         if (!rf_jobs_have_room_for_copy(&store->jobs)) {
             done->status = RF_STORE_FAILED;

@@ -154,3 +154,31 @@ struct rf_slice rf_store_done_trace(const struct rf_store_done *done)
     return blob == NULL ? rf_slice(NULL, 0)
                         : rf_slice(blob->data + blob->size - RF_TRACE_SIZE, RF_TRACE_SIZE);
 }
+
+/* ---- Scans -------------------------------------------------------------------------------- */
+
+uint64_t rf_scan_check(const struct rf_scan_op *op, uint64_t item, const struct rf_row *row)
+{
+    bool is_wanted = op->items.size == 0 || rf_row_ids_have(op->items, item);
+    return is_wanted ? rf_row_check(item, row, op->window.to == 0 ? RF_WINDOW_ALL : op->window) : 0;
+}
+
+void rf_gather_row(struct rf_buf *found, enum rf_gather gather, const struct rf_row *row,
+                   uint64_t item, uint64_t check)
+{
+    const struct rf_row_id id = {item, row->version.hlc, (uint32_t)check};
+    if (gather == RF_GATHER_IDS) {
+        rf_row_id_encode(found, id);
+    } else if (gather == RF_GATHER_KEYS) {
+        rf_keyed_id_encode(found, id, row->key);
+    } else {
+        rf_row_encode(found, row);
+    }
+}
+
+size_t rf_gathered_size(enum rf_gather gather, const struct rf_row *row)
+{
+    return gather == RF_GATHER_IDS    ? RF_ROW_ID_SIZE
+           : gather == RF_GATHER_KEYS ? RF_ROW_ID_SIZE + 2 + row->key.size
+                                      : rf_row_size(row);
+}

@@ -232,7 +232,8 @@ struct rf_update_done {
 enum rf_gather {
     RF_GATHER_ROWS, /* encoded rows, one after another (rf_row_decode), deletes and expired ones too */
     RF_GATHER_SUMS, /* a struct rf_sum for each span; the sums of all answers must be added up (rf_sum_add) */
-    RF_GATHER_IDS, /* a struct rf_row_id for each row */
+    RF_GATHER_IDS,  /* a struct rf_row_id for each row */
+    RF_GATHER_KEYS, /* the same with its key (rf_keyed_id_next) */
     /* For listings: as ROWS, of the keys with `prefix`. Many nodes answer at once, so a row above `max_bytes` comes only when it has
      * the first token; otherwise the scan ends before its token, with an empty `last_key`. */
     RF_GATHER_ITEMS,
@@ -246,6 +247,14 @@ struct rf_scan_op {
     struct rf_span tokens;
     /* If not empty, the scan resumes behind this key at tokens.first. */
     struct rf_slice after_key;
+    /* If not empty, the scan ends before this key at tokens.last. It needs `blob`. */
+    struct rf_slice end_key;
+    /* Listings: the row of `after_key` itself counts, too. */
+    bool with_key;
+    /* Listings of one token: the same rows, from the last to the first. With `more`, `last_key` is the next scan's `end_key`. */
+    bool reverse;
+    /* If not empty, only the keys of these sorted ids count (rf_row_ids_have). They need `blob`. */
+    struct rf_slice items;
     /* If not empty, only these parts of `tokens` count: encoded (rf_span_at), ascending, without
      * overlap. They need `blob`. */
     struct rf_slice spans;
@@ -253,7 +262,7 @@ struct rf_scan_op {
     /* The versions that count; zero: all. */
     struct rf_window window;
     enum rf_gather   gather;
-    /* ROWS, IDS: gathers at most so many bytes, but at least one row. SUMS: reads about so many
+    /* ROWS, IDS, KEYS: gathers at most so many bytes, but at least one row. SUMS: reads about so many
      * bytes from files; 0: any number. */
     uint32_t max_bytes;
     /* Without it, SUMS and IDS may also count versions that were replaced lately. */
@@ -269,6 +278,13 @@ static inline bool rf_scan_is_listing(const struct rf_scan_op *op)
 {
     return op->gather == RF_GATHER_ITEMS || op->gather == RF_GATHER_SUMMARIES;
 }
+
+/* For stores. The row's check in the scan's window; 0: the row does not count. @param item rf_item_hash */
+uint64_t rf_scan_check(const struct rf_scan_op *op, uint64_t item, const struct rf_row *row);
+/* For stores: appends what a scan gathers of a row, unless that is a sum. */
+void   rf_gather_row(struct rf_buf *found, enum rf_gather gather, const struct rf_row *row,
+                     uint64_t item, uint64_t check);
+size_t rf_gathered_size(enum rf_gather gather, const struct rf_row *row);
 
 struct rf_scan_done {
     struct rf_slice gathered;
@@ -291,7 +307,8 @@ struct rf_ingest_op {
     struct rf_slice rows;
     struct rf_blob *blob;
     /* Of the hash that makes tokens of keys (rf_table_token). */
-    uint64_t seed;
+    uint64_t             seed;
+    struct rf_key_groups groups;
 };
 
 struct rf_ingest_done {

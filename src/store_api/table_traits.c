@@ -1,6 +1,5 @@
 #include "store_api/table_traits.h"
 
-#include "base/hash.h"
 #include "store_api/store_op.h"
 
 const struct rf_table_traits *rf_table_traits(uint64_t table)
@@ -18,11 +17,12 @@ const struct rf_table_traits *rf_table_traits(uint64_t table)
     return table < RF_TABLES_OWN ? &own[table] : &user;
 }
 
-uint64_t rf_table_token(uint64_t table, const struct rf_row *row, uint64_t seed)
+uint64_t rf_table_token(uint64_t table, const struct rf_key_groups *groups,
+                        const struct rf_row *row, uint64_t seed)
 {
     struct rf_idem_record record;
     if (table == RF_TABLE_IDEMPOTENCY) {
         return rf_ok(rf_idem_record_open(row, &record)) ? record.token : 0;
     }
-    return rf_hash64(row->key, seed);
+    return rf_key_token(groups, seed, row->key);
 }

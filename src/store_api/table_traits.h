@@ -2,6 +2,7 @@
 #ifndef RF_STORE_API_TABLE_TRAITS_H
 #define RF_STORE_API_TABLE_TRAITS_H
 
+#include "base/key_groups.h"
 #include "format/row.h"
 
 /* How much of the disk's reserve the rows of a table may take. Tombstones may always take all of it. */
@@ -29,6 +30,7 @@ const struct rf_table_traits *rf_table_traits(uint64_t table);
 
 /* The token of a row of a user's table, or of a record of an idempotency key, which has that of its item.
  * @param seed of the cluster's hash of keys */
-uint64_t rf_table_token(uint64_t table, const struct rf_row *row, uint64_t seed);
+uint64_t rf_table_token(uint64_t table, const struct rf_key_groups *groups,
+                        const struct rf_row *row, uint64_t seed);
 
 #endif

@@ -221,7 +221,8 @@ static inline void take(struct bench *bench, uint32_t node, const struct rf_stor
     struct rf_row   row;
     while (rest.size != 0) {
         assert_rc_ok(rf_row_decode(&rest, &row));
-        assert_true(rf_table_token(op->table, &row, op->as.ingest.seed) % CONTROL_PARTITIONS ==
+        assert_true(rf_table_token(op->table, &op->as.ingest.groups, &row, op->as.ingest.seed) %
+                        CONTROL_PARTITIONS ==
                     op->partition);
         if (op->table == TABLE) {
             store->n_taken++;

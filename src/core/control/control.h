@@ -36,6 +36,8 @@ struct rf_control_config {
     uint64_t    repair_interval_us; /* between two comparisons with a partner; 0: no comparisons */
     uint64_t
         repair_bandwidth; /* bytes of rows per second that comparisons and copies may move; 0: no limit */
+    /* The simulator lowers the bytes of rows and the number of ids in a message of these. 0: the usual ones. */
+    uint32_t message_bytes, message_ids;
     uint64_t rng_seed;
     uint64_t
         process; /* random number of this process: one that uses a copied directory has another */

@@ -40,7 +40,7 @@ static void refuse(struct rf_shard *shard, const struct rf_client_op *op,
     effect->as.reply.client = op->client;
     effect->as.reply.rc = rc;
     if (op->explain && table != NULL) {
-        uint64_t token = rf_ring_token(shard->view->ring->seed, op->row.key);
+        uint64_t token = rf_view_token(shard->view, table, op->row.key);
         effect->as.reply.explain = rf_explain_refusal(shard, table, token);
     }
 }
@@ -184,7 +184,7 @@ void rf_admit(struct rf_shard *shard, const struct rf_client_op *op)
     slot->view = rf_view_take(shard->view);
     slot->table = table;
     slot->token = op->page.n_partitions != 0 ? op->page.token
-                                             : rf_ring_token(shard->view->ring->seed, op->row.key);
+                                             : rf_view_token(shard->view, table, op->row.key);
     slot->explain = op->explain ? rf_explain_new(shard, table, slot->token, slot) : NULL;
     enum rf_rc filled = fill_replicas(shard, slot);
     if (filled == RF_OK && is_stamped_too_old(shard, slot)) {

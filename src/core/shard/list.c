@@ -142,7 +142,7 @@ static void next_row(const struct rf_slot *slot, struct source *source)
     if (slot->op.page.summaries && !source->replica->digest) {
         *row = rf_row_summary(row, source->room);
     }
-    source->at = (struct place){rf_ring_token(slot->view->ring->seed, row->key), row->key};
+    source->at = (struct place){rf_view_token(slot->view, slot->table, row->key), row->key};
 }
 
 static bool is_at(const struct source *source, struct place at)

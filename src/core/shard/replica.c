@@ -201,7 +201,8 @@ static bool is_misdirected(const struct rf_shard *shard, const struct rf_table *
     if (message->mode != RF_WRITE_HINTED || table->replicas == NULL) {
         return false;
     }
-    rf_view_owners(table, rf_ring_find(ring, rf_ring_token(ring->seed, message->row.key)), &owners);
+    rf_view_owners(table, rf_ring_find(ring, rf_view_token(shard->view, table, message->row.key)),
+                   &owners);
     for (uint32_t i = 0; i < owners.n; i++) {
         if (ring->members[owners.members[i]].node == shard->config.node) {
             return false;
@@ -309,7 +310,8 @@ static void set_payload(const struct rf_shard *shard, const struct rf_message *m
 }
 
 /* Adds the store operation for a request. NULL as for add_hint_op. */
-static struct rf_store_op *add_op(struct rf_shard *shard, const struct rf_message *message)
+static struct rf_store_op *add_op(struct rf_shard *shard, const struct rf_table *table,
+                                  const struct rf_message *message)
 {
     if (message->kind == RF_MSG_HINT) {
         return add_hint_op(shard, message);
@@ -321,7 +323,7 @@ static struct rf_store_op *add_op(struct rf_shard *shard, const struct rf_messag
     if (op->kind == RF_STORE_SCAN) {
         op->partition = message->partition;
     } else {
-        op->token = rf_ring_token(shard->view->ring->seed, message->row.key);
+        op->token = rf_view_token(shard->view, table, message->row.key);
     }
     set_payload(shard, message, op);
     rf_blob_take(message->row.blob);
@@ -427,7 +429,7 @@ void rf_replica_message(struct rf_shard *shard, const struct rf_message *message
         refuse_row(shard, message);
         return;
     }
-    struct rf_store_op *op = valid ? add_op(shard, message) : NULL;
+    struct rf_store_op *op = valid ? add_op(shard, table, message) : NULL;
     if (op != NULL) {
         serve(shard, message, age, op);
     } else {

@@ -390,7 +390,7 @@ static void check_slot(const struct rf_slot *slot)
     rf_assert(slot->acks.in[0] <= slot->size.in[0] && slot->acks.in[1] <= slot->size.in[1]);
     rf_assert(slot->size.in[0] <= slot->n && slot->size.in[1] <= slot->n);
     rf_assert(slot->op.page.n_partitions != 0 ||
-              slot->token == rf_ring_token(slot->view->ring->seed, slot->op.row.key));
+              slot->token == rf_view_token(slot->view, slot->table, slot->op.row.key));
     rf_assert(!slot->storing || slot->may_apply);
     rf_assert(slot->op.kind != RF_CLIENT_GET || !slot->may_apply);
 }

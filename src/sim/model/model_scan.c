@@ -5,7 +5,7 @@
 
 struct scan {
     const struct rf_scan_op *op;
-    struct rf_window         window;
+    struct rf_key_groups     groups;
     struct rf_slice          spans; /* empty: all tokens */
     uint32_t                 span;  /* the first one that does not end before the row */
     struct rf_sum            sum;   /* of this span */
@@ -29,11 +29,12 @@ static bool enter_span(struct scan *scan, uint64_t token)
 /* False: the row does not fit any more. */
 static bool take_row(struct scan *scan, const struct rf_model_row *row)
 {
-    uint64_t      check = rf_row_check(row->token, &row->row, scan->window);
+    uint64_t      item = rf_item_hash(&scan->groups, row->token, row->row.key);
+    uint64_t      check = rf_scan_check(scan->op, item, &row->row);
     uint8_t       room[RF_SUMMARY_ROOM];
     struct rf_row sent =
         scan->op->gather == RF_GATHER_SUMMARIES ? rf_row_summary(&row->row, room) : row->row;
-    size_t size = scan->op->gather == RF_GATHER_IDS ? RF_ROW_ID_SIZE : rf_row_size(&sent);
+    size_t size = rf_gathered_size(scan->op->gather, &sent);
     bool   waits = rf_scan_is_listing(scan->op) && row->token != scan->op->tokens.first;
     if (check == 0 || !rf_slice_starts_with(row->row.key, scan->op->prefix)) {
         return true;
@@ -46,12 +47,7 @@ static bool take_row(struct scan *scan, const struct rf_model_row *row)
     if ((scan->found.size != 0 || waits) && scan->found.size + size > scan->op->max_bytes) {
         return false;
     }
-    if (scan->op->gather == RF_GATHER_IDS) {
-        rf_row_id_encode(&scan->found,
-                         (struct rf_row_id){row->token, row->row.version.hlc, (uint32_t)check});
-    } else {
-        rf_row_encode(&scan->found, &sent);
-    }
+    rf_gather_row(&scan->found, scan->op->gather, &sent, item, check);
     return true;
 }
 
@@ -93,14 +89,16 @@ struct rf_result rf_model_scan(struct rf_model_store *store, const struct rf_sto
     uint64_t                   seq = 0;
     const struct rf_model_row *last = NULL;
     struct rf_model_row        before = {0}; /* the place before all keys of a token */
-    struct scan                scan = {.op = ask, .window = ask->window, .spans = ask->spans};
-    if (ask->window.to == 0) {
-        scan.window = RF_WINDOW_ALL;
+    struct scan                scan = {.op = ask, .spans = ask->spans};
+    if (op->table == store->config.table) {
+        scan.groups = store->config.groups;
     }
     for (uint32_t i = rf_model_seek(map, op->table, ask->tokens.first, ask->after_key); i < map->n;
          i++) {
         const struct rf_model_row *row = &map->rows[i];
-        if (row->table != op->table || row->token > ask->tokens.last) {
+        if (row->table != op->table || row->token > ask->tokens.last ||
+            (row->token == ask->tokens.last && ask->end_key.size != 0 &&
+             rf_slice_cmp(row->row.key, ask->end_key) >= 0)) {
             break;
         }
         bool resumed = ask->after_key.size != 0 && row->token == ask->tokens.first &&

@@ -331,7 +331,8 @@ static uint64_t ingest(struct rf_model_store *store, const struct rf_store_op *o
     while (rest.size != 0) {
         struct rf_result decoded = rf_row_decode(&rest, &one.as.apply.row);
         rf_assert(rf_ok(decoded));
-        one.token = rf_table_token(op->table, &one.as.apply.row, op->as.ingest.seed);
+        one.token =
+            rf_table_token(op->table, &op->as.ingest.groups, &one.as.apply.row, op->as.ingest.seed);
         rf_assert((one.token & store->config.partition_mask) == op->partition);
         struct rf_store_done stored = rf_store_failed(&one);
         uint64_t             seq = apply(store, &one, &stored);

@@ -21,6 +21,7 @@ struct rf_model_row {
 struct rf_model_config {
     uint64_t              partition_mask;   /* partitions - 1: a SCAN sees the tokens of one */
     uint64_t              table;            /* of users */
+    struct rf_key_groups  groups;           /* of that table */
     uint64_t              grace_ms;         /* its tombstone_grace */
     uint64_t              mark_interval_ms; /* between two saves of the marks */
     bool                  checking;         /* the marks after each change */

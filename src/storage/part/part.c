@@ -22,7 +22,8 @@ static void note_recent(struct rf_part *part, uint64_t token, const struct rf_ro
     if ((row->flags & RF_ROW_SET) != 0) {
         (void)rf_memtable_get(part->active, token, row->key, &before, &before_seq);
     }
-    rf_recent_add(&part->recent, token, row, &before, seq);
+    rf_recent_add(&part->recent, token, rf_item_hash(&part->table->policy.groups, token, row->key),
+                  row, &before, seq);
 }
 
 /* The part's memtable has grown since it took `before` bytes. */

@@ -2,6 +2,7 @@
 #ifndef RF_STORAGE_PART_POLICY_H
 #define RF_STORAGE_PART_POLICY_H
 
+#include "base/key_groups.h"
 #include "format/row.h"
 #include "format/sst.h"
 #include "plugins/call/engine.h"
@@ -11,6 +12,7 @@
  * so they must not call the plugins of their copy. */
 struct rf_table_policy {
     uint64_t              id;
+    struct rf_key_groups  groups; /* not known yet while the log is replayed */
     struct rf_plugin_use *conflict;
     struct rf_plugin_use *compaction; /* NULL: only compaction_default is asked */
     struct rf_plugin_use

@@ -48,8 +48,8 @@ static bool make_room(struct rf_recent *recent, uint64_t hlc)
 }
 
 /* Adds what the row has of this version. */
-static void add_version(struct rf_recent *recent, uint64_t token, const struct rf_row *row,
-                        uint64_t hlc)
+static void add_version(struct rf_recent *recent, uint64_t token, uint64_t item,
+                        const struct rf_row *row, uint64_t hlc)
 {
     rf_assert(recent->end - recent->first <= recent->cap);
     if (hlc <= recent->since) {
@@ -59,14 +59,14 @@ static void add_version(struct rf_recent *recent, uint64_t token, const struct r
         rf_recent_miss(recent, hlc);
         return;
     }
-    uint64_t check = rf_row_check(token, row, (struct rf_window){hlc - 1, hlc});
+    uint64_t check = rf_row_check(item, row, (struct rf_window){hlc - 1, hlc});
     recent->ring[recent->end++ & (recent->cap - 1)] = (struct rf_recent_version){token, hlc, check};
     __builtin_prefetch(
         &recent->ring[(recent->end + 4) & (recent->cap - 1)]); /* for later versions */
 }
 
-static void add_set(struct rf_recent *recent, uint64_t token, const struct rf_row *row,
-                    const struct rf_row *before)
+static void add_set(struct rf_recent *recent, uint64_t token, uint64_t item,
+                    const struct rf_row *row, const struct rf_row *before)
 {
     struct rf_set set, known;
     uint32_t      k = 0;
@@ -81,19 +81,19 @@ static void add_set(struct rf_recent *recent, uint64_t token, const struct rf_ro
         }
         bool has_store = k < known.n_seen && rf_set_seen_at(&known, k).store == seen.store;
         if (!has_store || rf_set_seen_at(&known, k).seen < seen.seen) {
-            add_version(recent, token, row, seen.seen);
+            add_version(recent, token, item, row, seen.seen);
         }
     }
 }
 
-void rf_recent_add(struct rf_recent *recent, uint64_t token, const struct rf_row *row,
-                   const struct rf_row *before, uint64_t seq)
+void rf_recent_add(struct rf_recent *recent, uint64_t token, uint64_t item,
+                   const struct rf_row *row, const struct rf_row *before, uint64_t seq)
 {
     rf_assert(rf_row_exists(row));
     recent->seq = seq > recent->seq ? seq : recent->seq;
     if ((row->flags & RF_ROW_SET) != 0) {
-        add_set(recent, token, row, before);
+        add_set(recent, token, item, row, before);
     } else {
-        add_version(recent, token, row, row->version.hlc);
+        add_version(recent, token, item, row, row->version.hlc);
     }
 }

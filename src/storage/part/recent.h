@@ -23,9 +23,9 @@ struct rf_recent {
 void rf_recent_fini(struct rf_recent *recent);
 /* The part has received a row. Of a set, each write counts that the part had not seen. Without memory, and when there are too
  * many, the oldest versions go.
- * @param before what the memtable had of the key; version 0: nothing. @param seq the row's sequence in the log. */
-void rf_recent_add(struct rf_recent *recent, uint64_t token, const struct rf_row *row,
-                   const struct rf_row *before, uint64_t seq);
+ * @param item rf_item_hash. @param before what the memtable had of the key; version 0: nothing. @param seq the row's sequence in the log. */
+void rf_recent_add(struct rf_recent *recent, uint64_t token, uint64_t item,
+                   const struct rf_row *row, const struct rf_row *before, uint64_t seq);
 /* The part has rows up to this version that are not in the ring. */
 static inline void rf_recent_miss(struct rf_recent *recent, uint64_t hlc)
 {

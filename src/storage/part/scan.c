@@ -104,6 +104,13 @@ static bool is_visited(const struct rf_scan_op *op, const struct rf_merge_rows *
            rf_slice_cmp(merge->row->key, op->after_key) <= 0;
 }
 
+static bool is_past_end(const struct rf_scan_op *op, const struct rf_merge_rows *merge)
+{
+    return merge->token > op->tokens.last ||
+           (merge->token == op->tokens.last && op->end_key.size != 0 &&
+            rf_slice_cmp(merge->row->key, op->end_key) >= 0);
+}
+
 /* Is the row an expired record of an idempotency key? Nobody needs a copy: a new owner follows no ballot below it
  * (RF_STORE_FENCE_BALLOTS). Its marker would not even name the item that it belongs to. */
 static bool is_over(const struct rf_scan *scan, const struct rf_row *row)
@@ -149,7 +156,8 @@ static bool take_row(struct rf_scan *scan, const struct rf_merge_rows *merge)
     if (rf_scan_is_listing(&scan->op)) {
         return take_item(scan, merge);
     }
-    uint64_t check = rf_row_check(merge->token, merge->row, scan->op.window);
+    uint64_t item = rf_item_hash(&scan->policy.groups, merge->token, merge->row->key);
+    uint64_t check = rf_scan_check(&scan->op, item, merge->row);
     rf_assert(scan->span < scan->n_spans && !merge->end);
     scan->read_bytes += reads_disk(scan) ? rf_row_size(merge->row) : 0;
     /* Also of a row above the window: after a power cut, what it replaced could count again. */
@@ -158,18 +166,14 @@ static bool take_row(struct rf_scan *scan, const struct rf_merge_rows *merge)
         rf_purge_row(&scan->policy, merge->row, scan->wall_ms)) {
         return true; /* another replica may have purged it already */
     }
-    bool   ids = scan->op.gather == RF_GATHER_IDS;
-    size_t size = ids ? RF_ROW_ID_SIZE : rf_row_size(merge->row);
     if (scan->sums != NULL) {
         rf_sum_add(&scan->sums[scan->span], (struct rf_sum){1, check});
-    } else if (found_size(scan) != 0 && found_size(scan) + size > scan->op.max_bytes) {
+    } else if (found_size(scan) != 0 &&
+               found_size(scan) + rf_gathered_size(scan->op.gather, merge->row) >
+                   scan->op.max_bytes) {
         return false;
-    } else if (ids) {
-        rf_row_id_encode(&scan->found, (struct rf_row_id){merge->token, merge->row->version.hlc,
-                                                          (uint32_t)check});
-        set_place(&scan->last, merge->token, merge->row->key);
     } else {
-        rf_row_encode(&scan->found, merge->row);
+        rf_gather_row(&scan->found, scan->op.gather, merge->row, item, check);
         set_place(&scan->last, merge->token, merge->row->key);
     }
     return true;
@@ -234,7 +238,7 @@ static struct rf_result visit_rows(struct rf_scan *scan, struct rf_merge_rows *m
     rf_assert(scan->span == 0 && !scan->more);
     rf_assert(max_visits > 1); /* the first row may be one that was visited before */
     RF_TRY(enter_span(scan, merge, &visits));
-    while (!merge->end && scan->span < scan->n_spans && merge->token <= scan->op.tokens.last &&
+    while (!merge->end && scan->span < scan->n_spans && !is_past_end(&scan->op, merge) &&
            !(scan->is_cut && is_behind(&scan->cut, merge))) {
         bool taken = is_visited(&scan->op, merge) || take(scan, merge);
         scan->more = !taken || ++visits >= max_visits || has_read_enough(scan, max_visits);
@@ -349,8 +353,11 @@ static bool prefers_rows(const struct rf_scan *scan, const struct rf_part *part)
 static bool count_recent(struct rf_scan *scan, const struct rf_recent *recent)
 {
     const struct rf_scan_op *op = &scan->op;
-    if (op->exact || op->gather == RF_GATHER_ROWS || rf_scan_is_listing(op) ||
-        op->after_key.size != 0 || scan->n_spans == 0 || !rf_recent_has(recent, op->window)) {
+    bool                     knows = op->gather == RF_GATHER_SUMS ||
+                 (op->gather == RF_GATHER_IDS &&
+                  !rf_has_groups(&scan->policy.groups)); /* it has tokens, and no keys */
+    if (op->exact || !knows || op->after_key.size + op->end_key.size != 0 || scan->n_spans == 0 ||
+        !rf_recent_has(recent, op->window)) {
         return false;
     }
     uint64_t lowest = rf_span_at(scan->spans, 0).first;
@@ -402,7 +409,8 @@ static struct rf_result init(struct rf_scan *scan, const struct rf_part *part,
     scan->op = *op;
     begin_found(scan);
     rf_blob_take(scan->op.blob);
-    rf_assert(op->spans.size + op->prefix.size == 0 || op->blob != NULL);
+    rf_assert(op->spans.size + op->prefix.size + op->end_key.size + op->items.size == 0 ||
+              op->blob != NULL);
     if (op->window.to == 0) {
         scan->op.window = RF_WINDOW_ALL;
     }

@@ -157,7 +157,7 @@ static void what_is_encoded_can_be_read(void **state)
     struct rf_row_id id = rf_row_id_at(rf_buf_slice(&ids), 1);
     assert_true(span.first == 6 && span.last == UINT64_MAX);
     assert_true(sum.rows == RF_SUM_LOST && sum.checks == 3);
-    assert_true(id.token == UINT64_MAX && id.hlc == UINT64_MAX - 1 && id.check == UINT32_MAX);
+    assert_true(id.item == UINT64_MAX && id.hlc == UINT64_MAX - 1 && id.check == UINT32_MAX);
     rf_buf_fini(&spans);
     rf_buf_fini(&sums);
     rf_buf_fini(&ids);

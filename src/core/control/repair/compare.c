@@ -39,12 +39,14 @@ void rf_compare_begin(struct rf_control *control, struct rf_compare *compare, ui
     compare->initiator.timeout_us = timeout_us;
     compare->initiator.end = end;
     compare->initiator.batch =
-        compare->initiator.batch == 0 ? RF_COMPARE_IDS_MAX : compare->initiator.batch;
+        compare->initiator.batch == 0 ? rf_compare_max_ids(control) : compare->initiator.batch;
     compare->due_us = control->now.mono_us + timeout_us;
     compare->initiator.answered = NULL;
     compare->initiator.next = NULL;
     compare->initiator.lost = false;
     rf_buf_clear(&compare->initiator.work);
+    rf_buf_clear(&compare->after_key);
+    rf_buf_clear(&compare->last_key);
 }
 
 void rf_compare_keep_rows(struct rf_compare *compare, const struct rf_message *message,
@@ -92,6 +94,8 @@ void rf_compare_fini(struct rf_compare *compare)
     rf_compare_drop_rows(compare);
     rf_buf_fini(&compare->places);
     rf_buf_fini(&compare->spans);
+    rf_buf_fini(&compare->after_key);
+    rf_buf_fini(&compare->last_key);
     rf_buf_fini(&compare->sums);
     rf_buf_fini(&compare->body);
     rf_buf_fini(&compare->initiator.work);
@@ -199,23 +203,42 @@ void rf_compare_add_up(struct rf_control *control, struct rf_compare *compare, e
         }
         op.as.scan.spans = joined.failed ? spans : rf_buf_slice(&joined);
     }
-    rf_survey_ask(control, &compare->survey, &op, end);
+    rf_survey_scan(control, &compare->survey, &op, (struct rf_key_range){0}, end);
     rf_buf_fini(&joined);
 }
 
-void rf_compare_list(struct rf_control *control, struct rf_compare *compare, enum rf_gather gather,
-                     struct rf_slice spans, rf_survey_end *end)
+uint32_t rf_compare_max_bytes(const struct rf_control *control, uint32_t usual)
 {
-    bool               ids = gather == RF_GATHER_IDS;
-    struct rf_store_op op = {
-        .kind = RF_STORE_SCAN,
-        .table = compare->table,
-        .as.scan = {.gather = gather,
-                    .window = compare->window,
-                    .max_bytes = ids ? RF_COMPARE_IDS_MAX * RF_ROW_ID_SIZE : RF_COMPARE_BYTES,
-                    .spans = spans}};
-    rf_assert(ids || gather == RF_GATHER_ROWS);
-    rf_survey_ask(control, &compare->survey, &op, end);
+    return control->config.message_bytes != 0 ? control->config.message_bytes : usual;
+}
+
+uint32_t rf_compare_max_ids(const struct rf_control *control)
+{
+    return control->config.message_ids != 0 ? control->config.message_ids : RF_COMPARE_IDS_MAX;
+}
+
+static void list(struct rf_control *control, struct rf_compare *compare, struct rf_scan_op scan,
+                 rf_survey_end *end)
+{
+    scan.window = compare->window;
+    scan.spans = rf_buf_slice(&compare->spans);
+    const struct rf_store_op op = {.kind = RF_STORE_SCAN, .table = compare->table, .as.scan = scan};
+    rf_survey_scan(control, &compare->survey, &op, rf_compare_keys(compare), end);
+}
+
+void rf_compare_list_ids(struct rf_control *control, struct rf_compare *compare, uint32_t max_ids,
+                         rf_survey_end *end)
+{
+    list(control, compare,
+         (struct rf_scan_op){.gather = RF_GATHER_IDS, .max_bytes = max_ids * RF_ROW_ID_SIZE}, end);
+}
+
+void rf_compare_list_rows(struct rf_control *control, struct rf_compare *compare,
+                          struct rf_slice ids, rf_survey_end *end)
+{
+    uint32_t max_bytes = rf_compare_max_bytes(control, RF_COMPARE_BYTES);
+    list(control, compare,
+         (struct rf_scan_op){.gather = RF_GATHER_ROWS, .max_bytes = max_bytes, .items = ids}, end);
 }
 
 /* A raised mark lets deletes go once it was saved twice, which takes longer than this (mark_interval_ms). */
@@ -385,6 +408,17 @@ void rf_compare_add_work(struct rf_compare *compare, struct rf_span span, uint64
 
 static void next_batch(struct rf_control *control, struct rf_compare *compare);
 
+static bool has_groups(const struct rf_control *control, const struct rf_compare *compare)
+{
+    return rf_has_groups(rf_survey_groups(control, compare->table));
+}
+
+/* Has one part of a span most of its rows? They are probably those of one group, which each further cut would read again. */
+static bool is_lopsided(struct rf_sum part, struct rf_slice all)
+{
+    return part.rows > rf_sums_total(all).rows / 2;
+}
+
 static void got_sums(struct rf_control *control, struct rf_compare *compare,
                      const struct rf_compare_body *answer)
 {
@@ -402,8 +436,12 @@ static void got_sums(struct rf_control *control, struct rf_compare *compare,
             return;
         }
         if (here.rows != there.rows || here.checks != there.checks) {
-            rf_compare_add_work(compare, rf_span_at(spans, i),
-                                here.rows > there.rows ? here.rows : there.rows);
+            uint64_t rows = here.rows > there.rows ? here.rows : there.rows;
+            if (rows > compare->initiator.batch && has_groups(control, compare) &&
+                (rows == here.rows ? is_lopsided(here, own) : is_lopsided(there, answer->sums))) {
+                rows = compare->initiator.batch; /* its ids are listed, and end in that group */
+            }
+            rf_compare_add_work(compare, rf_span_at(spans, i), rows);
         }
     }
     rf_compare_rest(control, compare, next_batch);
@@ -442,29 +480,60 @@ static void cut(struct rf_control *control, struct rf_compare *compare, struct r
 
 /* ---- Ids and rows ------------------------------------------------------------------------- */
 
-/* When the rows did not fit into one message, the spans are compared again in smaller batches. Else the next batch is as large
- * as promises to fill three quarters of a message, since comparing again costs more than a smaller message. */
+/* After a batch whose rows fitted into one message, the next is as large as promises to fill three quarters of one, since comparing
+ * again costs more than a smaller message. */
+static void adjust_batch(const struct rf_control *control, struct rf_initiator *self)
+{
+    uint64_t full = (uint64_t)rf_compare_max_bytes(control, RF_COMPARE_BYTES) / 4 * 3;
+    uint64_t next = self->more               ? self->batch / 4
+                    : self->moved * 2 > full ? self->batch * full / self->moved
+                                             : (uint64_t)self->batch * 2;
+    next = next == 0 ? 1 : next;
+    self->batch = next < rf_compare_max_ids(control) ? (uint32_t)next : rf_compare_max_ids(control);
+}
+
+/* The span has too many rows for a batch, so it is cut next. The group in which they ended is compared by itself. */
+static void divide_work(struct rf_compare *compare, struct rf_span span)
+{
+    uint64_t token = compare->initiator.crowded;
+    drop_work(compare, 1);
+    if (!compare->initiator.has_crowded || token < span.first || token > span.last) {
+        rf_compare_add_work(compare, span, compare->initiator.batch + 1);
+        return;
+    }
+    if (token != span.last) {
+        rf_compare_add_work(compare, (struct rf_span){token + 1, span.last}, UINT32_MAX);
+    }
+    rf_compare_add_work(compare, (struct rf_span){token, token}, UINT32_MAX);
+    if (token != span.first) {
+        rf_compare_add_work(compare, (struct rf_span){span.first, token - 1}, UINT32_MAX);
+    }
+}
+
+/* When the rows did not fit into one message, the spans are compared again in smaller batches. A slice has ended with them instead. */
 static void end_batch(struct rf_control *control, struct rf_compare *compare)
 {
-    uint64_t full = RF_COMPARE_BYTES / 4 * 3;
-    size_t   n = compare->spans.size / RF_SPAN_SIZE;
+    size_t n = compare->spans.size / RF_SPAN_SIZE;
     rf_assert(n != 0);
-    if (compare->initiator.more) {
-        if (n == 1) { /* it may have more rows than were counted, and is cut next */
-            drop_work(compare, 1);
-            rf_compare_add_work(compare, rf_span_at(rf_buf_slice(&compare->spans), 0),
-                                compare->initiator.batch + 1);
-        }
-        compare->initiator.batch = compare->initiator.batch < 4 ? 1 : compare->initiator.batch / 4;
-    } else {
-        uint64_t next = compare->initiator.moved * 2 > full
-                            ? compare->initiator.batch * full / compare->initiator.moved
-                            : (uint64_t)compare->initiator.batch * 2;
-        next = next == 0 ? 1 : next;
+    if (compare->initiator.is_slice) {
+        drop_work(compare, rf_compare_pass_slice(compare) ? 0 : 1);
+    } else if (!compare->initiator.more) {
         drop_work(compare, n);
-        compare->initiator.batch = next < RF_COMPARE_IDS_MAX ? (uint32_t)next : RF_COMPARE_IDS_MAX;
+    } else if (n == 1) {
+        divide_work(compare, rf_span_at(rf_buf_slice(&compare->spans), 0));
     }
+    adjust_batch(control, &compare->initiator);
     rf_compare_rest(control, compare, next_batch);
+}
+
+/* One side has more ids or rows than fit. @param key with the token, where they ended; empty: not known. False: the conversation has ended. */
+static bool note_more(struct rf_control *control, struct rf_compare *compare, uint64_t token,
+                      struct rf_slice key)
+{
+    compare->initiator.more = true;
+    compare->initiator.has_crowded = key.size != 0 && has_groups(control, compare);
+    compare->initiator.crowded = token;
+    return !compare->initiator.is_slice || rf_compare_end_slice_at(control, compare, key);
 }
 
 static void sent_rows(struct rf_control *control, struct rf_compare *compare,
@@ -483,7 +552,10 @@ static void got_wanted(struct rf_control *control, struct rf_survey *survey)
         rf_compare_stop(control, compare, "the store could not read its rows");
         return;
     }
-    compare->initiator.more = compare->initiator.more || survey->more;
+    if (survey->more &&
+        !note_more(control, compare, survey->next_token, rf_buf_slice(&survey->next_key))) {
+        return;
+    }
     compare->initiator.moved =
         body.rows.size > compare->initiator.moved ? body.rows.size : compare->initiator.moved;
     rf_repair_count(control, compare, body.rows, true);
@@ -492,12 +564,13 @@ static void got_wanted(struct rf_control *control, struct rf_survey *survey)
 
 static void send_wanted(struct rf_control *control, struct rf_compare *compare)
 {
-    rf_assert(compare->wanted.size % RF_SPAN_SIZE == 0);
-    if (compare->wanted.size == 0) {
+    if (compare->wanted.failed) {
+        rf_compare_stop(control, compare, "not enough memory");
+    } else if (compare->wanted.size == 0) {
         end_batch(control, compare);
-        return;
+    } else {
+        rf_compare_list_rows(control, compare, rf_buf_slice(&compare->wanted), got_wanted);
     }
-    rf_compare_list(control, compare, RF_GATHER_ROWS, rf_buf_slice(&compare->wanted), got_wanted);
 }
 
 static void applied(struct rf_control *control, struct rf_survey *survey)
@@ -510,18 +583,21 @@ static void applied(struct rf_control *control, struct rf_survey *survey)
     send_wanted(control, compare);
 }
 
-static void got_rows(struct rf_control *control, struct rf_compare *compare,
-                     const struct rf_compare_body *answer)
+void rf_compare_exchange(struct rf_control *control, struct rf_compare *compare,
+                         const struct rf_compare_body *answer)
 {
     struct rf_slice ids = rf_buf_slice(&compare->survey.found);
     rf_buf_clear(&compare->wanted);
     for (uint32_t i = 0; i < ids.size / RF_ROW_ID_SIZE; i++) {
         if (rf_bit_at(answer->wanted, i)) {
-            rf_add_token(&compare->wanted, rf_row_id_at(ids, i).token);
+            rf_row_id_encode(&compare->wanted, rf_row_id_at(ids, i));
         }
     }
     rf_repair_count(control, compare, answer->rows, false);
-    compare->initiator.more = answer->more;
+    compare->initiator.more = false;
+    if (answer->more && !note_more(control, compare, answer->through, answer->keys.last)) {
+        return;
+    }
     compare->initiator.moved = answer->rows.size;
     if (answer->rows.size == 0) {
         send_wanted(control, compare);
@@ -540,13 +616,13 @@ static void got_ids(struct rf_control *control, struct rf_survey *survey)
         return;
     }
     if (survey->more) { /* more than when they were counted */
-        compare->initiator.more = true;
+        (void)note_more(control, compare, survey->next_token, rf_buf_slice(&survey->next_key));
         end_batch(control, compare);
         return;
     }
     rf_row_ids_sort(&survey->found);
     body.ids = rf_buf_slice(&survey->found);
-    rf_compare_ask(control, compare, &body, got_rows);
+    rf_compare_ask(control, compare, &body, rf_compare_exchange);
 }
 
 /* Compares the ids of as many spans as have few rows together, or cuts one that has too many. */
@@ -571,18 +647,21 @@ static void next_batch(struct rf_control *control, struct rf_compare *compare)
     }
     uint64_t last = 0;
     size_t   n = 0;
+    compare->initiator.is_slice = work.span.first == work.span.last && has_groups(control, compare);
     rf_buf_clear(&compare->spans);
     do {
         rows += work.rows;
         last = work.span.last;
         rf_span_encode(&compare->spans, work.span);
-    } while (peek_work(compare, ++n, &work) && work.span.first > last &&
-             rows + work.rows <= compare->initiator.batch);
+    } while (!compare->initiator.is_slice && peek_work(compare, ++n, &work) &&
+             work.span.first > last && rows + work.rows <= compare->initiator.batch);
     if (compare->spans.failed) {
         rf_compare_stop(control, compare, "not enough memory");
-        return;
+    } else if (compare->initiator.is_slice) {
+        rf_compare_slice(control, compare);
+    } else {
+        rf_compare_list_ids(control, compare, rf_compare_max_ids(control), got_ids);
     }
-    rf_compare_list(control, compare, RF_GATHER_IDS, rf_buf_slice(&compare->spans), got_ids);
 }
 
 /* All partners of a node that was away find the same differences at the same time. Each conversation begins at another place

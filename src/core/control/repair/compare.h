@@ -36,6 +36,11 @@ struct rf_initiator {
     bool          lost;  /* the peer has answered that it has lost rows itself */
     /* The peer's last answer said that it may lack rows since a loss was accepted. */
     bool unmerged;
+    /* With key groups: */
+    bool     is_slice; /* the batch is a slice of one group */
+    bool     slice_differs;
+    bool     has_crowded; /* with `more`: the rows ended at the token `crowded` */
+    uint64_t crowded;
 };
 
 /* The side that answers. It serves one question at a time. */
@@ -43,6 +48,7 @@ struct rf_responder {
     uint64_t link;
     uint8_t  kind;         /* of the question */
     bool     lost_too;     /* the peer wants rows also where some are lost */
+    bool     has_sum;      /* the question has a sum in place of its ids */
     uint32_t summed_bytes; /* `bytes` of the question's body */
     /* The table and the upper version for which the survey holds tickets to raise the repair watermarks. */
     uint64_t ticket_table, ticket_to;
@@ -61,8 +67,9 @@ struct rf_compare {
     uint64_t         request_id; /* of the open question */
     struct rf_buf    places;     /* u32 each: places of the ranges in question (struct rf_shared) */
     struct rf_buf    spans;      /* their tokens, or those of the batch */
-    struct rf_buf    sums;       /* of the spans: own ones, or the initiator's */
-    /* The initiator's: spans of rows that the peer wants. The responder's: sums, or a bit for each row that it wants. */
+    struct rf_buf    after_key, last_key; /* that narrow them (struct rf_key_range) */
+    struct rf_buf    sums;                /* of the spans: own ones, or the initiator's */
+    /* The initiator's: ids of rows that the peer wants. The responder's: sums, or a bit for each row that it wants. */
     struct rf_buf wanted;
     struct rf_buf body; /* of the last message */
     /* Rows of the answer that waits, in survey.found; or those that the peer has sent, in `frame`. */
@@ -99,6 +106,18 @@ void rf_compare_add_work(struct rf_compare *compare, struct rf_span span, uint64
 void rf_compare_reconcile(struct rf_control *control, struct rf_compare *compare,
                           rf_compare_step *equal);
 
+/* Stores the rows in the answer to the batch's ids, sends the wanted ones, and goes on with the next batch. */
+void rf_compare_exchange(struct rf_control *control, struct rf_compare *compare,
+                         const struct rf_compare_body *answer);
+
+/* compare_slices.c. Compares the next rows of the one token in `spans`, as a batch. */
+void rf_compare_slice(struct rf_control *control, struct rf_compare *compare);
+/* Leaves the rows behind this key to the next slice. False: that has failed, and the conversation has ended. */
+bool rf_compare_end_slice_at(struct rf_control *control, struct rf_compare *compare,
+                             struct rf_slice key);
+/* The slice is equal now. False: it was the last one. */
+bool rf_compare_pass_slice(struct rf_compare *compare);
+
 /* Clients come first: the conversation rests as long as its last batch took, and until the node's bandwidth permits more. */
 void rf_compare_rest(struct rf_control *control, struct rf_compare *compare, rf_compare_step *next);
 
@@ -125,9 +144,19 @@ enum rf_summing {
 /* Adds up the rows of `spans`. Reads of files count against the bandwidth, unless the window is recent. */
 void rf_compare_add_up(struct rf_control *control, struct rf_compare *compare, enum rf_summing how,
                        rf_survey_end *end);
-/* Lists ids or rows of the conversation's table and window. */
-void rf_compare_list(struct rf_control *control, struct rf_compare *compare, enum rf_gather gather,
-                     struct rf_slice spans, rf_survey_end *end);
+static inline struct rf_key_range rf_compare_keys(const struct rf_compare *compare)
+{
+    return (struct rf_key_range){rf_buf_slice(&compare->after_key),
+                                 rf_buf_slice(&compare->last_key)};
+}
+/* The limits of one message. @param usual bytes of rows */
+uint32_t rf_compare_max_bytes(const struct rf_control *control, uint32_t usual);
+uint32_t rf_compare_max_ids(const struct rf_control *control);
+/* List ids, or the rows of sorted ids, in the conversation's spans, keys and window. */
+void rf_compare_list_ids(struct rf_control *control, struct rf_compare *compare, uint32_t max_ids,
+                         rf_survey_end *end);
+void rf_compare_list_rows(struct rf_control *control, struct rf_compare *compare,
+                          struct rf_slice ids, rf_survey_end *end);
 /* Raises this side's marks of ranges that are equal. @param places u32 each, ascending */
 void rf_compare_raise(struct rf_control *control, struct rf_compare *compare,
                       struct rf_slice places, rf_survey_end *end);

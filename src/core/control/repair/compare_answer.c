@@ -2,6 +2,7 @@
 #include "core/control/machine.h"
 #include "format/codec.h"
 #include "format/restored.h"
+#include "ring/features.h"
 
 #define ANSWER_US 60000000u /* a question that takes longer is given up */
 #define COPY_BYTES_MIN (32u * 1024)
@@ -198,12 +199,27 @@ static void summed_spans(struct rf_control *control, struct rf_survey *survey)
 
 /* ---- Which rows do you want, and which have you besides? ---------------------------------- */
 
+/* An answer that says whether the survey has left rows out, and with key groups where it has ended. */
+static struct rf_compare_body reach_of(const struct rf_control *control,
+                                       const struct rf_compare *compare)
+{
+    const struct rf_survey *survey = &compare->survey;
+    struct rf_compare_body  body = {.more = survey->more};
+    if (survey->more && rf_has_groups(rf_survey_groups(control, compare->table))) {
+        body.through = survey->next_token;
+        body.keys.last = rf_buf_slice(&survey->next_key);
+        body.more = body.keys.last.size == 0 ||
+                    !rf_slice_eq(body.keys.last, rf_buf_slice(&compare->last_key));
+    }
+    return body;
+}
+
 static void got_rows(struct rf_control *control, struct rf_survey *survey)
 {
     struct rf_compare     *compare = survey->context;
-    struct rf_compare_body body = {.more = survey->more,
-                                   .wanted = rf_buf_slice(&compare->wanted),
-                                   .rows = rf_buf_slice(&survey->found)};
+    struct rf_compare_body body = reach_of(control, compare);
+    body.wanted = rf_buf_slice(&compare->wanted);
+    body.rows = rf_buf_slice(&survey->found);
     if (survey->failed || survey->lost) {
         refuse(control, compare, survey->lost ? RF_COMPARE_NO_VOTE : RF_COMPARE_FAILED);
         return;
@@ -212,17 +228,17 @@ static void got_rows(struct rf_control *control, struct rf_survey *survey)
     answer(control, compare, &body);
 }
 
-/* Ids of one token, which is one key: two keys of a table have one token with a probability of 2^-64. */
+/* The ids of one key. */
 struct group {
     uint32_t first, end; /* places in the list */
     uint64_t newest;     /* clock; 0: there are none */
 };
 
-static struct group next_group(struct rf_slice ids, uint32_t at, uint64_t token)
+static struct group next_group(struct rf_slice ids, uint32_t at, uint64_t item)
 {
     struct group group = {at, at, 0};
     rf_assert(at <= ids.size / RF_ROW_ID_SIZE);
-    while (group.end < ids.size / RF_ROW_ID_SIZE && rf_row_id_at(ids, group.end).token == token) {
+    while (group.end < ids.size / RF_ROW_ID_SIZE && rf_row_id_at(ids, group.end).item == item) {
         group.newest = rf_row_id_at(ids, group.end++).hlc;
     }
     return group;
@@ -245,10 +261,10 @@ static bool is_missed(struct rf_slice ids, const struct group *group, struct rf_
     return (siblings || group->newest <= id.hlc) && !has_id(ids, group, id);
 }
 
-/* Goes through both lists: `wanted` gets a bit for each id that is missed here, `spans` the tokens of rows that are missed
+/* Goes through both lists: `wanted` gets a bit for each id that is missed here, ret_missed the ids of rows that are missed
  * there. */
 static void match(struct rf_compare *compare, struct rf_slice here, struct rf_slice there,
-                  bool siblings)
+                  bool siblings, struct rf_buf *ret_missed)
 {
     uint32_t     n_here = (uint32_t)(here.size / RF_ROW_ID_SIZE);
     uint32_t     n_there = (uint32_t)(there.size / RF_ROW_ID_SIZE);
@@ -256,20 +272,19 @@ static void match(struct rf_compare *compare, struct rf_slice here, struct rf_sl
     struct group other = {0};
     rf_assert(here.size % RF_ROW_ID_SIZE == 0 && there.size % RF_ROW_ID_SIZE == 0);
     rf_buf_clear(&compare->wanted);
-    rf_buf_clear(&compare->spans);
     for (uint32_t i = 0; i < n_there; i += 8) {
         rf_put_u8(&compare->wanted, 0);
     }
     while ((own.end < n_here || other.end < n_there) && !compare->wanted.failed) {
-        uint64_t token = own.end < n_here ? rf_row_id_at(here, own.end).token : UINT64_MAX;
-        uint64_t asked = other.end < n_there ? rf_row_id_at(there, other.end).token : UINT64_MAX;
-        token = asked < token ? asked : token;
-        own = next_group(here, own.end, token);
-        other = next_group(there, other.end, token);
+        uint64_t item = own.end < n_here ? rf_row_id_at(here, own.end).item : UINT64_MAX;
+        uint64_t asked = other.end < n_there ? rf_row_id_at(there, other.end).item : UINT64_MAX;
+        item = asked < item ? asked : item;
+        own = next_group(here, own.end, item);
+        other = next_group(there, other.end, item);
         rf_assert(own.end != own.first || other.end != other.first);
         for (uint32_t i = own.first; i < own.end; i++) {
             if (is_missed(there, &other, rf_row_id_at(here, i), siblings)) {
-                rf_add_token(&compare->spans, token);
+                rf_row_id_encode(ret_missed, rf_row_id_at(here, i));
             }
         }
         for (uint32_t i = other.first; i < other.end; i++) {
@@ -279,51 +294,79 @@ static void match(struct rf_compare *compare, struct rf_slice here, struct rf_sl
     }
 }
 
-static void got_ids(struct rf_control *control, struct rf_survey *survey)
+static void answer_ids(struct rf_control *control, struct rf_compare *compare)
 {
-    struct rf_compare *compare = survey->context;
-    if (survey->failed || survey->lost) {
-        refuse(control, compare, survey->lost ? RF_COMPARE_NO_VOTE : RF_COMPARE_FAILED);
-        return;
-    }
-    if (survey->more) {
-        struct rf_compare_body body = {.more = true};
-        answer(control, compare, &body);
-        return;
-    }
-    rf_row_ids_sort(&survey->found);
-    match(compare, rf_buf_slice(&survey->found), rf_buf_slice(&compare->sums),
-          rf_view_table_by_id(control->view, compare->table)->keeps_siblings);
-    if (compare->wanted.failed || compare->spans.failed) {
+    struct rf_buf missed = {0};
+    rf_row_ids_sort(&compare->survey.found);
+    match(compare, rf_buf_slice(&compare->survey.found), rf_buf_slice(&compare->sums),
+          rf_view_table_by_id(control->view, compare->table)->keeps_siblings, &missed);
+    if (compare->wanted.failed || missed.failed) {
         refuse(control, compare, RF_COMPARE_FAILED);
-        return;
-    }
-    if (compare->spans.size == 0) {
+    } else if (missed.size == 0) {
         struct rf_compare_body body = {.wanted = rf_buf_slice(&compare->wanted)};
         answer(control, compare, &body);
-        return;
+    } else {
+        rf_compare_list_rows(control, compare, rf_buf_slice(&missed), got_rows);
     }
-    rf_compare_list(control, compare, RF_GATHER_ROWS, rf_buf_slice(&compare->spans), got_rows);
+    rf_buf_fini(&missed);
+}
+
+static void got_ids(struct rf_control *control, struct rf_survey *survey)
+{
+    struct rf_compare     *compare = survey->context;
+    struct rf_compare_body body = reach_of(control, compare);
+    struct rf_slice        asked = rf_buf_slice(&compare->sums);
+    if (survey->failed || survey->lost) {
+        refuse(control, compare, survey->lost ? RF_COMPARE_NO_VOTE : RF_COMPARE_FAILED);
+    } else if (body.more) {
+        answer(control, compare, &body);
+    } else if (compare->responder.has_sum) {
+        bool is_equal =
+            rf_sum_equal(rf_row_ids_sum(rf_buf_slice(&survey->found)), rf_sum_at(asked, 0));
+        body.sums = is_equal ? rf_slice(NULL, 0) : asked;
+        answer(control, compare, &body);
+    } else {
+        answer_ids(control, compare);
+    }
+}
+
+/* Keeps the spans and keys of a question, and its ids or their sum. False: there is no memory, and it is refused. */
+static bool keep_question(struct rf_control *control, struct rf_compare *compare,
+                          const struct rf_compare_body *body)
+{
+    compare->responder.has_sum = body->sums.size != 0 && body->kind != RF_COMPARE_RECORDS;
+    rf_buf_set(&compare->sums, compare->responder.has_sum ? body->sums : body->ids);
+    rf_buf_set(&compare->spans, body->spans);
+    rf_buf_set(&compare->after_key, body->keys.after);
+    rf_buf_set(&compare->last_key, body->keys.last);
+    if (compare->sums.failed || compare->spans.failed || compare->after_key.failed ||
+        compare->last_key.failed) {
+        refuse(control, compare, RF_COMPARE_FAILED);
+        return false;
+    }
+    return true;
 }
 
 static void ask_ids(struct rf_control *control, struct rf_compare *compare,
                     const struct rf_compare_body *body)
 {
-    rf_buf_clear(&compare->sums);
-    rf_buf_append_slice(&compare->sums, body->ids);
-    rf_compare_list(control, compare, RF_GATHER_IDS, body->spans, got_ids);
+    uint32_t max_ids = body->bytes / RF_ROW_ID_SIZE;
+    if (keep_question(control, compare, body)) {
+        rf_compare_list_ids(control, compare, max_ids != 0 ? max_ids : rf_compare_max_ids(control),
+                            got_ids);
+    }
 }
 
 /* ---- Give me what I have not -------------------------------------------------------------- */
 
-/* The first id with this token or a higher one. */
-static uint32_t seek_id(struct rf_slice ids, uint64_t token)
+/* The first id with this item hash or a higher one. */
+static uint32_t seek_id(struct rf_slice ids, uint64_t item)
 {
     uint32_t low = 0;
     uint32_t high = (uint32_t)(ids.size / RF_ROW_ID_SIZE);
     while (low < high) {
         uint32_t middle = low + (high - low) / 2;
-        bool     below = rf_row_id_at(ids, middle).token < token;
+        bool     below = rf_row_id_at(ids, middle).item < item;
         low = below ? middle + 1 : low;
         high = below ? high : middle;
     }
@@ -336,9 +379,10 @@ static uint64_t copied_table(const struct rf_compare *compare)
     return compare->responder.kind == RF_COMPARE_RECORDS ? RF_TABLE_IDEMPOTENCY : compare->table;
 }
 
-/* Up to which token has `found` all rows, although there are more? Many records can have one token, that of their item;
- * 0: it has too many. */
-static uint64_t complete_through(const struct rf_control *control, const struct rf_compare *compare)
+/* Notes in the answer up to where `found` has all rows, although there are more. The rows of a key group share a token, and so do the
+ * records of an item or a group. Earlier releases can go on only behind a token. False: the records of the first one do not fit, or no memory. */
+static bool note_through(const struct rf_control *control, struct rf_compare *compare,
+                         struct rf_compare_body *body)
 {
     struct rf_row   row = {0};
     struct rf_slice rows = rf_buf_slice(&compare->survey.found);
@@ -347,20 +391,27 @@ static uint64_t complete_through(const struct rf_control *control, const struct 
     for (bool begun = false; rows.size != 0 && rf_ok(rf_row_decode(&rows, &row)); begun = true) {
         first = begun || !records ? first : rf_survey_token(control, RF_TABLE_IDEMPOTENCY, &row);
     }
-    uint64_t last = rf_survey_token(control, copied_table(compare), &row);
-    return !records ? last : last > first ? last - 1 : 0;
+    body->through = rf_survey_token(control, copied_table(compare), &row);
+    if (rf_has_groups(rf_survey_groups(control, compare->table)) ||
+        (records && (control->maps.map.features & RF_FEATURE_KEY_GROUPS) != 0)) {
+        rf_buf_set(&compare->last_key, row.key);
+        body->keys.last = rf_buf_slice(&compare->last_key);
+        return !compare->last_key.failed;
+    }
+    return !records || body->through-- > first;
 }
 
 /* Removes from `found` what who asks has already, or something newer, and rows of other shares. `wanted` gets a bit for each
- * of its ids up to the token `through` of whose key there is nothing here. */
+ * of its ids up to the token `through` of whose key there is nothing here. With key groups, only who asks knows which ids lie so far. */
 static void keep_missing(struct rf_control *control, struct rf_compare *compare, uint64_t through)
 {
-    struct rf_buf  *found = &compare->survey.found;
-    struct rf_slice ids = rf_buf_slice(&compare->sums);
-    struct rf_slice rows = rf_buf_slice(found);
-    struct rf_row   row;
-    struct rf_share share = compare->survey.share;
-    bool            siblings = rf_view_table_by_id(control->view, compare->table)->keeps_siblings;
+    struct rf_buf              *found = &compare->survey.found;
+    struct rf_slice             ids = rf_buf_slice(&compare->sums);
+    struct rf_slice             rows = rf_buf_slice(found);
+    struct rf_row               row;
+    struct rf_share             share = compare->survey.share;
+    const struct rf_key_groups *groups = rf_survey_groups(control, copied_table(compare));
+    bool siblings = rf_view_table_by_id(control->view, compare->table)->keeps_siblings;
     rf_buf_clear(&compare->wanted);
     for (uint32_t i = 0; i < ids.size / RF_ROW_ID_SIZE; i += 8) {
         rf_put_u8(&compare->wanted, 0);
@@ -369,7 +420,7 @@ static void keep_missing(struct rf_control *control, struct rf_compare *compare,
         return;
     }
     for (uint32_t i = 0; i < ids.size / RF_ROW_ID_SIZE; i++) {
-        bool judged = rf_row_id_at(ids, i).token <= through;
+        bool judged = rf_has_groups(groups) || rf_row_id_at(ids, i).item <= through;
         compare->wanted.data[i / 8] |= (uint8_t)((unsigned)judged << (i % 8));
     }
     if (ids.size == 0 && share.of <= control->config.n_partitions) {
@@ -381,15 +432,13 @@ static void keep_missing(struct rf_control *control, struct rf_compare *compare,
         if (!rf_ok(rf_row_decode(&rows, &row))) {
             break;
         }
-        uint64_t     token = rf_survey_token(control, copied_table(compare), &row);
-        struct group group = next_group(ids, seek_id(ids, token), token);
+        uint64_t         token = rf_survey_token(control, copied_table(compare), &row);
+        struct rf_row_id id = rf_row_id_of(groups, token, &row);
+        struct group     group = next_group(ids, seek_id(ids, id.item), id.item);
         for (uint32_t i = group.first; i < group.end; i++) {
             compare->wanted.data[i / 8] &= (uint8_t) ~(1u << (i % 8));
         }
-        struct rf_row_id id = {token, row.version.hlc,
-                               (uint32_t)rf_row_check(token, &row, RF_WINDOW_ALL)};
-        if ((share.of == 0 || token % share.of == share.number) &&
-            is_missed(ids, &group, id, siblings)) {
+        if (rf_share_has(share, token) && is_missed(ids, &group, id, siblings)) {
             memmove(found->data + found->size, from, (size_t)(rows.data - from));
             found->size += (size_t)(rows.data - from);
         }
@@ -425,17 +474,16 @@ static void got_copy(struct rf_control *control, struct rf_survey *survey)
         answer(control, compare, &body);
         return;
     }
-    uint64_t through = survey->more ? complete_through(control, compare) : UINT64_MAX;
-    keep_missing(control, compare, through);
-    if (compare->wanted.failed || through == 0) {
+    struct rf_compare_body body = {
+        .more = survey->more, .through = UINT64_MAX, .window = {0, compare->window.to}};
+    bool goes_on = !survey->more || note_through(control, compare, &body);
+    keep_missing(control, compare, body.through);
+    if (compare->wanted.failed || !goes_on) {
         refuse(control, compare, RF_COMPARE_FAILED);
         return;
     }
-    struct rf_compare_body body = {.more = survey->more,
-                                   .through = through,
-                                   .window = {0, compare->window.to},
-                                   .wanted = rf_buf_slice(&compare->wanted),
-                                   .rows = rf_buf_slice(&survey->found)};
+    body.wanted = rf_buf_slice(&compare->wanted);
+    body.rows = rf_buf_slice(&survey->found);
     compare->responder.send_us = body.rows.size == 0 ? 0 : next_turn_us(control);
     rf_repair_count(control, compare, body.rows, true);
     answer(control, compare, &body);
@@ -474,9 +522,9 @@ static uint32_t copy_bytes(const struct rf_control *control)
 
 /* The stores refuse this until they have the map of the layout, and then refuse all that was admitted with older maps (M7). The
  * records were preceded by PROMISES with the layout. */
-static void scan_copied(struct rf_control *control, struct rf_compare *compare,
-                        struct rf_slice spans, bool sums)
+static void scan_copied(struct rf_control *control, struct rf_compare *compare)
 {
+    bool               sums = compare->responder.has_sum;
     struct rf_store_op op = {.kind = RF_STORE_SCAN,
                              .table = copied_table(compare),
                              .layout = compare->responder.kind == RF_COMPARE_RECORDS
@@ -485,13 +533,14 @@ static void scan_copied(struct rf_control *control, struct rf_compare *compare,
                              .as.scan = {.gather = sums ? RF_GATHER_SUMS : RF_GATHER_ROWS,
                                          .window = RF_WINDOW_ALL,
                                          .ignore_losses = compare->responder.lost_too,
-                                         .spans = spans}};
+                                         .spans = rf_buf_slice(&compare->spans)}};
     if (!sums) { /* sums have no limit: summed_copy keeps their pace */
-        op.as.scan.max_bytes = compare->responder.kind == RF_COMPARE_RECORDS
-                                   ? RF_COMPARE_RECORD_BYTES
-                                   : copy_bytes(control);
+        bool records = compare->responder.kind == RF_COMPARE_RECORDS;
+        op.as.scan.max_bytes =
+            rf_compare_max_bytes(control, records ? RF_COMPARE_RECORD_BYTES : copy_bytes(control));
     }
-    rf_survey_ask(control, &compare->survey, &op, sums ? summed_copy : got_copy);
+    rf_survey_scan(control, &compare->survey, &op, rf_compare_keys(compare),
+                   sums ? summed_copy : got_copy);
 }
 
 static void got_promises(struct rf_control *control, struct rf_survey *survey)
@@ -502,7 +551,7 @@ static void got_promises(struct rf_control *control, struct rf_survey *survey)
         return;
     }
     compare->window.to = survey->promised;
-    scan_copied(control, compare, rf_buf_slice(&compare->spans), false);
+    scan_copied(control, compare);
 }
 
 static void copy_rows(struct rf_control *control, struct rf_compare *compare,
@@ -513,18 +562,17 @@ static void copy_rows(struct rf_control *control, struct rf_compare *compare,
         refuse(control, compare, RF_COMPARE_FAILED);
         return;
     }
-    rf_buf_clear(&compare->sums);
-    rf_buf_append_slice(&compare->sums, body->sums.size != 0 ? body->sums : body->ids);
+    if (!keep_question(control, compare, body)) {
+        return;
+    }
     if (body->kind == RF_COMPARE_COPY) {
         compare->responder.summed_bytes = body->bytes;
-        scan_copied(control, compare, body->spans, body->sums.size != 0);
+        scan_copied(control, compare);
         return;
     }
     struct rf_store_op op = {.kind = RF_STORE_FENCE_BALLOTS,
                              .table = compare->table,
                              .layout = rf_repair_layout(control, compare->table)};
-    rf_buf_clear(&compare->spans);
-    rf_buf_append_slice(&compare->spans, body->spans);
     rf_survey_ask(control, &compare->survey, &op, got_promises);
 }
 

@@ -4,6 +4,9 @@
 #include "format/codec.h"
 #include "store_api/store_op.h"
 
+#define MORE 1u
+#define WITH_KEYS 2u /* only once all members have RF_FEATURE_KEY_GROUPS */
+
 static void put_list(struct rf_buf *buf, struct rf_slice list)
 {
     rf_put_varint(buf, list.size);
@@ -16,7 +19,8 @@ void rf_compare_body_encode(struct rf_buf *buf, const struct rf_compare_body *bo
     rf_assert(body->sums.size % RF_SUM_SIZE == 0 && body->ids.size % RF_ROW_ID_SIZE == 0);
     rf_put_u8(buf, body->kind);
     rf_put_u8(buf, body->status);
-    rf_put_u8(buf, body->more);
+    bool with_keys = body->keys.after.size + body->keys.last.size != 0;
+    rf_put_u8(buf, (body->more ? MORE : 0) | (with_keys ? WITH_KEYS : 0));
     rf_put_u64(buf, body->table);
     rf_put_u64(buf, body->layout);
     rf_put_u64(buf, body->digest);
@@ -31,6 +35,10 @@ void rf_compare_body_encode(struct rf_buf *buf, const struct rf_compare_body *bo
     put_list(buf, body->sums);
     put_list(buf, body->ids);
     put_list(buf, body->wanted);
+    if (with_keys) {
+        put_list(buf, body->keys.after);
+        put_list(buf, body->keys.last);
+    }
     rf_put_varint(buf, body->rows.size);
 }
 
@@ -70,7 +78,7 @@ static bool spans_ascend(struct rf_slice spans)
 static bool ids_ascend(struct rf_slice ids)
 {
     for (uint32_t i = 1; i < ids.size / RF_ROW_ID_SIZE; i++) {
-        if (rf_row_id_at(ids, i).token < rf_row_id_at(ids, i - 1).token) {
+        if (rf_row_id_at(ids, i).item < rf_row_id_at(ids, i - 1).item) {
             return false;
         }
     }
@@ -90,7 +98,8 @@ struct rf_result rf_compare_body_decode(struct rf_slice bytes, struct rf_compare
     *ret_body = (struct rf_compare_body){0};
     ret_body->kind = rf_get_u8(&reader);
     ret_body->status = rf_get_u8(&reader);
-    ret_body->more = rf_get_u8(&reader) != 0;
+    uint8_t flags = rf_get_u8(&reader);
+    ret_body->more = (flags & MORE) != 0;
     ret_body->table = rf_get_u64(&reader);
     ret_body->layout = rf_get_u64(&reader);
     ret_body->digest = rf_get_u64(&reader);
@@ -105,6 +114,10 @@ struct rf_result rf_compare_body_decode(struct rf_slice bytes, struct rf_compare
     ret_body->sums = get_list(&reader, RF_SUM_SIZE, RF_COMPARE_LIST_MAX);
     ret_body->ids = get_list(&reader, RF_ROW_ID_SIZE, 2 * RF_COPY_IDS_MAX);
     ret_body->wanted = get_list(&reader, 1, 2 * RF_COPY_IDS_MAX / 8);
+    if ((flags & WITH_KEYS) != 0) {
+        ret_body->keys.after = get_list(&reader, 1, RF_ROW_KEY_MAX);
+        ret_body->keys.last = get_list(&reader, 1, RF_ROW_KEY_MAX);
+    }
     ret_body->rows = get_list(&reader, 1, SIZE_MAX);
     bool known = ret_body->kind >= RF_COMPARE_RANGES && ret_body->kind <= RF_COMPARE_RESTORED &&
                  ret_body->status <= RF_COMPARE_EARLY && ret_body->table >= RF_TABLE_FIRST_USER;
@@ -134,34 +147,13 @@ struct rf_sum rf_sums_total(struct rf_slice sums)
 
 int rf_row_id_compare(struct rf_row_id a, struct rf_row_id b)
 {
-    if (a.token != b.token) {
-        return a.token < b.token ? -1 : 1;
+    if (a.item != b.item) {
+        return a.item < b.item ? -1 : 1;
     }
     if (a.hlc != b.hlc) {
         return a.hlc < b.hlc ? -1 : 1;
     }
     return (a.check > b.check) - (a.check < b.check);
-}
-
-/* Shell sort: partitions answer in ascending order, one after another, and there are some thousand ids. */
-uint32_t rf_row_ids_through(struct rf_slice ids, uint64_t last)
-{
-    uint32_t low = 0;
-    uint32_t high = (uint32_t)(ids.size / RF_ROW_ID_SIZE);
-    rf_assert(ids.size % RF_ROW_ID_SIZE == 0);
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-        bool     counts = rf_row_id_at(ids, middle).token <= last;
-        low = counts ? middle + 1 : low;
-        high = counts ? high : middle;
-    }
-    return low;
-}
-
-bool rf_row_ids_have(struct rf_slice ids, uint64_t token)
-{
-    uint32_t end = rf_row_ids_through(ids, token);
-    return end != 0 && rf_row_id_at(ids, end - 1).token == token;
 }
 
 static bool are_sorted(struct rf_slice ids)
@@ -174,6 +166,7 @@ static bool are_sorted(struct rf_slice ids)
     return i >= n;
 }
 
+/* Shell sort: partitions answer in ascending order, one after another, and there are some thousand ids. */
 void rf_row_ids_sort(struct rf_buf *ids)
 {
     static const uint32_t gaps[] = {15966, 7983, 3548, 1577, 701, 301, 132, 57, 23, 10, 4, 1};
@@ -198,9 +191,11 @@ void rf_row_ids_sort(struct rf_buf *ids)
     }
 }
 
-void rf_add_token(struct rf_buf *spans, uint64_t token)
+struct rf_sum rf_row_ids_sum(struct rf_slice ids)
 {
-    if (spans->size == 0 || rf_load_le(spans->data + spans->size - 8, 8) != token) {
-        rf_span_encode(spans, (struct rf_span){token, token});
+    struct rf_sum sum = {0};
+    for (uint32_t i = 0; i < ids.size / RF_ROW_ID_SIZE; i++) {
+        rf_sum_add(&sum, (struct rf_sum){1, rf_row_id_at(ids, i).check});
     }
+    return sum;
 }

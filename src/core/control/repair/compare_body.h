@@ -9,7 +9,8 @@
 #define RF_COMPARE_LIST_MAX 65536u       /* ranges or spans in one request */
 #define RF_COMPARE_BYTES (1024u * 1024u) /* of rows in one message; one row may be larger */
 #define RF_COMPARE_RECORD_BYTES                                                                    \
-    (9u * 1024 * 1024) /* of records: those of one item must fit into one message */
+    (9u * 1024 *                                                                                   \
+     1024) /* of records: for earlier releases, those of one item must fit into one message */
 
 enum rf_compare_kind {
     RF_COMPARE_RANGES =
@@ -46,6 +47,11 @@ struct rf_share {
     uint32_t of, number;
 };
 
+static inline bool rf_share_has(struct rf_share share, uint64_t token)
+{
+    return share.of == 0 || token % share.of == share.number;
+}
+
 /* Every field has one meaning; a message carries those that its kind needs. Others are 0 or empty. */
 struct rf_compare_body {
     uint8_t kind;   /* enum rf_compare_kind; the same in the answer */
@@ -57,17 +63,20 @@ struct rf_compare_body {
     uint64_t         digest; /* RANGES, EQUAL: of all ranges that both nodes share */
     struct rf_window window; /* RECORDS, answer: no ballot above window.to was promised before */
     struct rf_share
-             share; /* COPY; else 0. Answer with `more`: of != 0: nothing was given; ask for shares as small as this */
-    uint64_t through; /* COPY, answer with `more`: rows up to this token were given */
+        share; /* COPY; else 0. Answer with `more`: of != 0: nothing was given; ask for shares as small as this */
+    uint64_t
+        through; /* COPY, answer with `more`: rows up to this token were given. With key groups also of IDS */
+    /* IDS, COPY, RECORDS: they narrow `spans`. Answer with `more`: `last` is the last key of `through` that it covers. */
+    struct rf_key_range keys;
     uint32_t
-        bytes; /* COPY with a sum: of the rows that other partners have just given of these spans */
+        bytes; /* COPY with a sum: of the rows that other partners have just given of these spans. IDS of a slice: of the ids that the partner may list */
     struct rf_slice
         places; /* RANGES, EQUAL: u32 each, ascending: places in the list of shared ranges; none: all */
     struct rf_slice spans; /* SPANS, IDS, COPY, LOST: rf_span_at, ascending */
     struct rf_slice
-                    sums; /* RANGES and answer: one for each range, or one in all; SPANS, answer: one for each span; COPY: one
+                    sums; /* RANGES and answer: one for each range, or one in all; SPANS, answer: one for each span; COPY, IDS: one
                  of all own rows, in place of their ids. Its low 32 bits count. Answer: the same, when the partner's differs */
-    struct rf_slice ids;    /* IDS, COPY: rf_row_id_at, ascending */
+    struct rf_slice ids;  /* IDS, COPY: rf_row_id_at, ascending */
     struct rf_slice wanted; /* IDS, COPY, answer: one bit for each id */
     struct rf_slice rows;   /* IDS, COPY, answer; ROWS: encoded rows */
 };
@@ -87,16 +96,12 @@ static inline bool rf_sum_equal(struct rf_sum a, struct rf_sum b)
     return a.rows != RF_SUM_LOST && a.rows == b.rows && a.checks == b.checks;
 }
 
-/* Sorts encoded row ids by token, clock and check. */
+/* Sorts encoded row ids by item hash, clock and check. */
 void rf_row_ids_sort(struct rf_buf *ids);
-/* How many ids have tokens up to `last`? Tokens ascend. */
-uint32_t rf_row_ids_through(struct rf_slice ids, uint64_t last);
-/* Is there an id with this token? Tokens ascend. */
-bool rf_row_ids_have(struct rf_slice ids, uint64_t token);
 /* < 0: a comes first; 0: they are equal. */
 int rf_row_id_compare(struct rf_row_id a, struct rf_row_id b);
-/* Adds a span of one token, unless it is the last one already. Tokens ascend. */
-void rf_add_token(struct rf_buf *spans, uint64_t token);
+/* Only the low 32 bits of its checks are those of a sum of the rows. */
+struct rf_sum rf_row_ids_sum(struct rf_slice ids);
 
 static inline bool rf_bit_at(struct rf_slice bits, uint32_t i)
 {

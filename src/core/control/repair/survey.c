@@ -133,23 +133,34 @@ static void ask_partition(struct rf_control *control, const struct rf_survey *su
     }
 }
 
+/* Copies the scan's lists and keys into one new blob, since an operation has only one. False: no memory. */
+static bool keep_scan(struct rf_scan_op *scan)
+{
+    struct rf_slice *const parts[] = {&scan->after_key, &scan->end_key, &scan->spans, &scan->items};
+    const size_t           n = sizeof(parts) / sizeof(parts[0]);
+    struct rf_buf          buf = {0};
+    rf_blob_begin(&buf);
+    for (size_t i = 0; i < n; i++) {
+        rf_buf_append_slice(&buf, *parts[i]);
+    }
+    scan->blob = rf_blob_end(&buf);
+    for (size_t i = 0, at = 0; scan->blob != NULL && i < n; at += parts[i++]->size) {
+        parts[i]->data = scan->blob->data + at;
+    }
+    return scan->blob != NULL;
+}
+
 /* Continues the scan of a partition behind this token and key. False: no memory. */
 static bool resume_scan(struct rf_control *control, const struct rf_survey *survey,
                         uint32_t partition, uint64_t token, struct rf_slice key)
 {
-    struct rf_buf buf = {0}; /* an operation has one blob for key and spans */
-    rf_blob_begin(&buf);
-    rf_buf_append_slice(&buf, key);
-    rf_buf_append_slice(&buf, survey->op.as.scan.spans);
-    struct rf_blob *blob = rf_blob_end(&buf);
-    if (blob == NULL) {
+    struct rf_scan_op scan = survey->op.as.scan;
+    scan.tokens.first = token;
+    scan.after_key = key;
+    if (!keep_scan(&scan)) {
         return false;
     }
-    struct rf_scan_op *scan = &add_op(control, survey, partition)->as.scan;
-    scan->tokens.first = token;
-    scan->after_key = rf_slice(blob->data, key.size);
-    scan->spans = rf_slice(blob->data + key.size, blob->size - key.size);
-    scan->blob = blob;
+    add_op(control, survey, partition)->as.scan = scan;
     return true;
 }
 
@@ -158,6 +169,11 @@ static bool has_share(const struct rf_control *control, const struct rf_survey *
 {
     uint32_t n = control->config.n_partitions;
     uint32_t of = survey->share.of < n ? survey->share.of : n;
+    if (survey->op.kind == RF_STORE_SCAN &&
+        survey->op.as.scan.tokens.first == survey->op.as.scan.tokens.last &&
+        survey->op.as.scan.tokens.first % n != survey->partition) {
+        return false;
+    }
     return of == 0 || survey->partition % of == survey->share.number % of;
 }
 
@@ -192,7 +208,7 @@ static bool keep_input(struct rf_store_op *op)
 {
     switch ((int)op->kind) {
     case RF_STORE_SCAN:
-        return keep_list(&op->as.scan.spans, &op->as.scan.blob);
+        return keep_scan(&op->as.scan);
     case RF_STORE_SET_RANGES:
         return keep_list(&op->as.set_ranges.ranges, &op->as.set_ranges.blob);
     case RF_STORE_GET_MARKS:
@@ -222,10 +238,6 @@ void rf_survey_ask(struct rf_control *control, struct rf_survey *survey,
         finish(control, survey, true);
         return;
     }
-    if (op->kind == RF_STORE_SCAN) {
-        survey->op.as.scan.tokens = (struct rf_span){0, UINT64_MAX};
-        survey->rests_end_us = control->now.mono_us + RESTS_US;
-    }
     if (op->kind == RF_STORE_SCAN && op->as.scan.gather == RF_GATHER_SUMS) {
         uint32_t n = (uint32_t)(op->as.scan.spans.size / RF_SPAN_SIZE);
         for (uint32_t i = 0; i < n; i++) {
@@ -237,6 +249,47 @@ void rf_survey_ask(struct rf_control *control, struct rf_survey *survey,
         return;
     }
     ask_next(control, survey);
+}
+
+/* Without key groups ids have tokens, so the store need not pass the rows between them. */
+static void make_spans(struct rf_slice ids, struct rf_buf *ret_spans)
+{
+    for (uint32_t i = 0; i < ids.size / RF_ROW_ID_SIZE; i++) {
+        uint64_t token = rf_row_id_at(ids, i).item;
+        if (i == 0 || token != rf_row_id_at(ids, i - 1).item) {
+            rf_span_encode(ret_spans, (struct rf_span){token, token});
+        }
+    }
+}
+
+void rf_survey_scan(struct rf_control *control, struct rf_survey *survey,
+                    const struct rf_store_op *op, struct rf_key_range keys, rf_survey_end *end)
+{
+    struct rf_store_op own = *op;
+    struct rf_scan_op *scan = &own.as.scan;
+    struct rf_buf      made = {0};
+    scan->tokens = (struct rf_span){0, UINT64_MAX};
+    if (rf_has_groups(rf_survey_groups(control, op->table)) ||
+        keys.after.size + keys.last.size != 0) {
+        scan->tokens.first = rf_span_at(scan->spans, 0).first;
+        scan->tokens.last =
+            rf_span_at(scan->spans, (uint32_t)(scan->spans.size / RF_SPAN_SIZE) - 1).last;
+        rf_buf_append_slice(&made, keys.last);
+        rf_buf_append(&made, "", keys.last.size != 0); /* no key lies between these two */
+        scan->after_key = keys.after;
+        scan->end_key = rf_buf_slice(&made);
+    } else if (scan->items.size != 0) {
+        make_spans(scan->items, &made);
+        scan->spans = rf_buf_slice(&made);
+        scan->items = rf_slice(NULL, 0);
+    }
+    survey->rests_end_us = control->now.mono_us + RESTS_US;
+    if (made.failed) {
+        rf_survey_fail(control, survey, end);
+    } else {
+        rf_survey_ask(control, survey, &own, end);
+    }
+    rf_buf_fini(&made);
 }
 
 void rf_survey_fail(struct rf_control *control, struct rf_survey *survey, rf_survey_end *end)
@@ -292,13 +345,12 @@ static void add_marks(struct rf_survey *survey, uint32_t partition,
     }
 }
 
-/* A partition may have tokens of other shares, too. */
+/* A partition may have tokens of other shares, too. With key groups, only surveys of KEYS have a share. */
 static void add_ids(struct rf_survey *survey, struct rf_slice ids)
 {
-    uint32_t of = survey->share.of;
     for (uint32_t i = 0; i < ids.size / RF_ROW_ID_SIZE; i++) {
         struct rf_row_id id = rf_row_id_at(ids, i);
-        if (of == 0 || id.token % of == survey->share.number) {
+        if (rf_share_has(survey->share, id.item)) {
             rf_row_id_encode(&survey->found, id);
         }
     }
@@ -389,15 +441,24 @@ static void scanned(struct rf_control *control, struct rf_survey *survey, uint32
     if (full &&
         (scan->more || survey->n_open != 0 || survey->partition != control->config.n_partitions)) {
         survey->more = true;
-        finish(control, survey, false);
+        survey->next_token = scan->last_token;
+        rf_buf_set(&survey->next_key, scan->more ? scan->last_key : rf_slice(NULL, 0));
+        finish(control, survey, survey->next_key.failed);
         return;
     }
     ask_next(control, survey);
 }
 
+const struct rf_key_groups *rf_survey_groups(const struct rf_control *control, uint64_t table)
+{
+    static const struct rf_key_groups none = {0};
+    const struct rf_table            *found = rf_view_table_by_id(control->view, table);
+    return found == NULL ? &none : &found->groups;
+}
+
 uint64_t rf_survey_token(const struct rf_control *control, uint64_t table, const struct rf_row *row)
 {
-    return rf_table_token(table, row, control->view->ring->seed);
+    return rf_table_token(table, rf_survey_groups(control, table), row, control->view->ring->seed);
 }
 
 /* ---- Rows of partners --------------------------------------------------------------------- */
@@ -418,14 +479,15 @@ static bool ingest_next(struct rf_control *control, struct rf_survey *survey)
     struct rf_store_op op = {.kind = RF_STORE_INGEST,
                              .tag = rf_survey_tag(survey, 0),
                              .table = survey->op.table,
-                             .as.ingest.seed = control->view->ring->seed};
+                             .as.ingest = {.seed = control->view->ring->seed,
+                                           .groups = *rf_survey_groups(control, survey->op.table)}};
     for (uint32_t n = 0; n < TAKE_ROWS && rest.size != 0 && op.as.ingest.rows.size < TAKE_BYTES;
          n++) {
         struct rf_row row;
         if (!next_row(&rest, &row)) {
             return false;
         }
-        uint64_t token = rf_survey_token(control, survey->op.table, &row);
+        uint64_t token = rf_table_token(op.table, &op.as.ingest.groups, &row, op.as.ingest.seed);
         uint32_t partition = (uint32_t)(token % control->config.n_partitions);
         if (n != 0 && partition != op.partition) {
             break;

@@ -40,7 +40,8 @@ struct rf_survey {
     uint64_t wake_us;      /* it rests until then; 0: it does not */
     uint64_t
         next_token; /* after the rest, the partition before `partition` goes on behind this token … */
-    struct rf_buf next_key; /* … and key; none: the next partition begins */
+    struct rf_buf
+        next_key; /* … and key; none: the next partition begins. With `more`: where the last partition stopped, if it has more */
 
     /* The result, valid until the next question. */
     bool failed;  /* a partition could not answer */
@@ -61,16 +62,21 @@ void rf_survey_init(struct rf_control *control, struct rf_survey *survey, void *
 /* The tag of an operation, or with partition 0 the id of a question to a peer. It names the survey and its present question. */
 uint64_t rf_survey_tag(const struct rf_survey *survey, uint32_t partition);
 uint8_t  rf_survey_handle(uint64_t tag);
+/* The table's rule. The node's own tables have no groups. */
+const struct rf_key_groups *rf_survey_groups(const struct rf_control *control, uint64_t table);
 /* The token of a row of the table; records of idempotency keys have that of their item. */
 uint64_t rf_survey_token(const struct rf_control *control, uint64_t table,
                          const struct rf_row *row);
 /* Do the stores usually have all versions of the window in memory? */
 bool rf_survey_is_recent(const struct rf_control *control, struct rf_window window);
-/* Asks all partitions of survey->share, except that a SCAN stops when it has found max_bytes.
- * @param op its spans or ranges are copied, unless they are all of its blob. Partition, tag, the tokens of a SCAN and the ticket
+/* Asks all partitions of survey->share.
+ * @param op its spans or ranges are copied, unless they are all of its blob. Partition, tag and the ticket
  * of a RAISE_MARKS are set here. */
 void rf_survey_ask(struct rf_control *control, struct rf_survey *survey,
                    const struct rf_store_op *op, rf_survey_end *end);
+/* As rf_survey_ask, for a SCAN of spans, whose tokens and keys are set here. It stops when it has found max_bytes, or up to twice as many. */
+void rf_survey_scan(struct rf_control *control, struct rf_survey *survey,
+                    const struct rf_store_op *op, struct rf_key_range keys, rf_survey_end *end);
 /* Ends as a survey that has failed, when there was no memory for its question. */
 void rf_survey_fail(struct rf_control *control, struct rf_survey *survey, rf_survey_end *end);
 /* Stores encoded rows of a table, which a partner has sent; `failed` when one of them could not be stored, or is none.

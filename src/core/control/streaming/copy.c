@@ -7,10 +7,12 @@
 #include "core/control/streaming/copy.h"
 
 #include "core/control/machine.h"
+#include "core/control/streaming/chunk.h"
 #include "format/codec.h"
 
 #define TIMEOUT_US (10u * RF_SECOND_US) /* doubled after a failed copy */
 #define TIMEOUT_MAX_US (160u * RF_SECOND_US)
+#define KEYED_ID_SIZE 48u /* with a usual key */
 
 static void next_chunk(struct rf_control *control, struct rf_copy *copy);
 static void end_chunk(struct rf_control *control, struct rf_copy *copy);
@@ -103,115 +105,39 @@ static void got_left(struct rf_control *control, struct rf_survey *survey)
 static void replace_left(struct rf_control *control, struct rf_copy *copy)
 {
     struct rf_slice left = rf_buf_slice(&copy->forgotten.left);
-    struct rf_buf   spans = {0};
-    for (uint32_t i = 0; i < left.size / RF_ROW_ID_SIZE; i++) {
-        rf_add_token(&spans, rf_row_id_at(left, i).token);
-    }
-    if (spans.failed || copy->forgotten.left.failed) {
+    if (copy->forgotten.left.failed) {
         finish(control, copy, 0, "not enough memory");
-    } else if (spans.size == 0) {
+    } else if (left.size == 0) {
         end_chunk(control, copy);
     } else {
-        struct rf_store_op op = {.kind = RF_STORE_SCAN,
-                                 .table = copy->work.table,
-                                 .as.scan = {.gather = RF_GATHER_ROWS,
-                                             .window = RF_WINDOW_ALL,
-                                             .ignore_losses = true,
-                                             .max_bytes = RF_COMPARE_BYTES,
-                                             .spans = rf_buf_slice(&spans)}};
+        struct rf_store_op op = {
+            .kind = RF_STORE_SCAN,
+            .table = copy->work.table,
+            .as.scan = {.gather = RF_GATHER_ROWS,
+                        .window = RF_WINDOW_ALL,
+                        .ignore_losses = true,
+                        .max_bytes = rf_compare_max_bytes(control, RF_COMPARE_BYTES),
+                        .items = left,
+                        .spans = rf_buf_slice(&copy->chunk)}};
         step_begins(control, copy);
-        rf_survey_ask(control, &copy->talk.survey, &op, got_left);
-    }
-    rf_buf_fini(&spans);
-}
-
-/* ---- Lists ---------------------------------------------------------------------------------- */
-
-/* Removes the tokens up to `last` from ascending spans. This must need no memory: a list that is empty counts as copied. */
-static void pass_spans(struct rf_buf *spans, uint64_t last)
-{
-    struct rf_slice list = rf_buf_slice(spans);
-    rf_assert(list.size % RF_SPAN_SIZE == 0);
-    spans->size = 0;
-    for (uint32_t i = 0; i < list.size / RF_SPAN_SIZE; i++) {
-        struct rf_span span = rf_span_at(list, i);
-        if (span.last > last) { /* it is written over one that was read */
-            rf_span_encode(spans,
-                           (struct rf_span){span.first > last ? span.first : last + 1, span.last});
-        }
-    }
-}
-
-/* Removes the ids up to the token. */
-static void pass_ids(struct rf_buf *ids, uint64_t last)
-{
-    size_t passed = (size_t)rf_row_ids_through(rf_buf_slice(ids), last) * RF_ROW_ID_SIZE;
-    if (passed != 0 && passed != ids->size) {
-        memmove(ids->data, ids->data + passed, ids->size - passed);
-    }
-    ids->size -= passed;
-}
-
-/* The chunk is the part of the rest up to the token. */
-static void cut_chunk(struct rf_copy *copy, uint64_t last)
-{
-    struct rf_slice spans = rf_buf_slice(&copy->rest);
-    rf_assert(spans.size != 0 && spans.size % RF_SPAN_SIZE == 0);
-    rf_buf_clear(&copy->chunk);
-    for (uint32_t i = 0; i < spans.size / RF_SPAN_SIZE; i++) {
-        struct rf_span span = rf_span_at(spans, i);
-        if (span.first <= last) {
-            rf_span_encode(&copy->chunk,
-                           (struct rf_span){span.first, span.last < last ? span.last : last});
-        }
-    }
-    copy->last = last;
-}
-
-/* Of each token, the newest id stays. */
-static void drop_replaced(struct rf_buf *ids)
-{
-    uint32_t n = (uint32_t)(ids->size / RF_ROW_ID_SIZE);
-    size_t   kept = 0;
-    for (uint32_t i = 0; i < n; i++) {
-        struct rf_slice list = rf_slice(ids->data, ids->size);
-        if (i + 1 == n || rf_row_id_at(list, i).token != rf_row_id_at(list, i + 1).token) {
-            memmove(ids->data + kept, ids->data + (size_t)i * RF_ROW_ID_SIZE, RF_ROW_ID_SIZE);
-            kept += RF_ROW_ID_SIZE;
-        }
-    }
-    ids->size = kept;
-}
-
-/* Rows that a partner gave are own rows now. But where this node had other siblings, the next partner must give what it has, too. */
-static void add_own(struct rf_control *control, struct rf_copy *copy)
-{
-    bool            siblings = copies_siblings(control, copy);
-    size_t          size = copy->own.size;
-    struct rf_slice rows = copy->talk.rows;
-    struct rf_row   row;
-    while (rows.size != 0 && rf_ok(rf_row_decode(&rows, &row))) {
-        uint64_t token = rf_survey_token(control, copy->work.table, &row);
-        uint32_t check = (uint32_t)rf_row_check(token, &row, RF_WINDOW_ALL);
-        if (!siblings || !rf_row_ids_have(rf_slice(copy->own.data, size), token)) {
-            rf_row_id_encode(&copy->own, (struct rf_row_id){token, row.version.hlc, check});
-        }
-    }
-    rf_row_ids_sort(&copy->own);
-    if (!siblings) {
-        drop_replaced(&copy->own);
+        rf_survey_scan(control, &copy->talk.survey, &op, rf_chunk_keys(copy), got_left);
     }
 }
 
 /* ---- One partner ---------------------------------------------------------------------------- */
+
+static void begin_rest(struct rf_copy *copy)
+{
+    rf_buf_set(&copy->rest, rf_buf_slice(&copy->group));
+    rf_buf_clear(&copy->after_key);
+}
 
 /* Goes on with smaller shares of the tokens, of which the group is copied one after another. */
 static void split(struct rf_control *control, struct rf_copy *copy, uint32_t of)
 {
     rf_assert(of > copy->share.of);
     copy->share.of = of;
-    rf_buf_clear(&copy->rest);
-    rf_buf_append_slice(&copy->rest, rf_buf_slice(&copy->group));
+    begin_rest(copy);
     next_chunk(control, copy);
 }
 
@@ -259,16 +185,12 @@ static void ask_when_due(struct rf_control *control, struct rf_copy *copy)
 static void go_on(struct rf_control *control, struct rf_copy *copy)
 {
     if (copy->more && copy->gave == 0) {
-        cut_chunk(copy, copy->through);
-        copy->own.size =
-            (size_t)rf_row_ids_through(rf_buf_slice(&copy->own), copy->last) * RF_ROW_ID_SIZE;
-        copy->more = false;
+        rf_chunk_end_at_answer(copy);
     }
     if (!copy->work.records && (copy->gave + 1 < copy->needed || copy->talk.initiator.unmerged)) {
-        add_own(control, copy);
+        rf_chunk_add_own(control, copy, copies_siblings(control, copy));
     }
-    pass_spans(&copy->asked, copy->more ? copy->through : UINT64_MAX);
-    pass_ids(&copy->ids, copy->more ? copy->through : UINT64_MAX);
+    rf_chunk_pass_answer(copy);
     if (copy->asked.failed) {
         rf_compare_stop(control, &copy->talk, "not enough memory");
     } else if (copy->asked.size == 0) {
@@ -334,12 +256,13 @@ static void got_rows(struct rf_control *control, struct rf_compare *talk,
         split(control, copy, answer->share.of);
         return;
     }
-    if (answer->more && answer->through < rf_span_at(rf_buf_slice(&copy->asked), 0).first) {
-        rf_compare_stop(control, talk, "the partner does not go on");
+    const char *why = rf_chunk_note_answer(control, copy, answer);
+    if (why != NULL) {
+        rf_compare_stop(control, talk, why);
         return;
     }
     for (uint32_t i = 0; i < ids.size / RF_ROW_ID_SIZE; i++) {
-        if (rf_bit_at(answer->wanted, i)) {
+        if (rf_bit_at(answer->wanted, i) && rf_chunk_is_answered(copy, rf_row_id_at(ids, i))) {
             rf_row_id_encode(&copy->forgotten.unknown, rf_row_id_at(ids, i));
         }
     }
@@ -347,8 +270,6 @@ static void got_rows(struct rf_control *control, struct rf_compare *talk,
         const struct rf_buf *own = copy->gave == 0 ? &copy->own : &copy->forgotten.left;
         rf_forgotten_note_given(&copy->forgotten, rf_buf_slice(own), answer->rows);
     }
-    copy->more = answer->more;
-    copy->through = answer->through;
     copy->bytes += answer->rows.size;
     rf_repair_count(control, talk, answer->rows, false);
     if (copy->work.records) {
@@ -363,26 +284,18 @@ static void got_rows(struct rf_control *control, struct rf_compare *talk,
     }
 }
 
-static struct rf_sum sum_of(struct rf_slice ids)
-{
-    struct rf_sum sum = {0};
-    for (uint32_t i = 0; i < ids.size / RF_ROW_ID_SIZE; i++) {
-        rf_sum_add(&sum, (struct rf_sum){1, rf_row_id_at(ids, i).check});
-    }
-    return sum;
-}
-
 static void ask_rows(struct rf_control *control, struct rf_compare *talk)
 {
     struct rf_copy        *copy = talk->initiator.context;
     struct rf_compare_body body = {.kind =
                                        copy->work.records ? RF_COMPARE_RECORDS : RF_COMPARE_COPY,
                                    .more = copy->work.lost_too || is_accepted(control, copy),
-                                   .spans = rf_buf_slice(&copy->asked)};
+                                   .spans = rf_buf_slice(&copy->asked),
+                                   .keys = rf_compare_keys(talk)};
     struct rf_buf          sum = {0};
     rf_assert(copy->busy && copy->asked.size != 0);
     if (copy->summed) {
-        rf_sum_encode(&sum, sum_of(rf_buf_slice(&copy->ids)));
+        rf_sum_encode(&sum, rf_row_ids_sum(rf_buf_slice(&copy->ids)));
         if (sum.failed) {
             rf_compare_stop(control, talk, "not enough memory");
             return;
@@ -442,9 +355,12 @@ static void begin_talk(struct rf_control *control, struct rf_copy *copy, uint64_
     rf_buf_append_slice(&copy->ids, rf_buf_slice(&copy->own));
     rf_compare_begin(control, &copy->talk, copy->work.table, partner, copy->timeout_us, talked);
     copy->talk.window = RF_WINDOW_ALL;
-    copy->summed =
-        !copy->work.records && copy->own.size != 0 && (copy->gave != 0 || copy->has_many);
-    if (copy->asked.failed || copy->ids.failed) {
+    rf_buf_set(&copy->talk.after_key, rf_buf_slice(&copy->after_key));
+    rf_buf_set(&copy->talk.last_key, rf_buf_slice(&copy->last_key));
+    copy->summed = !copy->work.records && copy->own.size != 0 &&
+                   (copy->gave != 0 || (copy->has_many && !copy->was_behind));
+    if (copy->asked.failed || copy->ids.failed || copy->talk.after_key.failed ||
+        copy->talk.last_key.failed) {
         rf_compare_stop(control, &copy->talk, "not enough memory");
         return;
     }
@@ -485,6 +401,10 @@ static void ask_partner(struct rf_control *control, struct rf_copy *copy)
     uint32_t n = (uint32_t)(copy->partners.size / 8);
     rf_assert(copy->busy && !copy->talk.used);
     rf_assert(copy->partner <= n);
+    if (!rf_chunk_is_whole(copy)) {
+        finish(control, copy, 0, "not enough memory");
+        return;
+    }
     if (copy->gave == copy->needed && !copy->asks_all) {
         judge_own(control, copy);
         return;
@@ -510,14 +430,9 @@ static void ask_partner(struct rf_control *control, struct rf_copy *copy)
 
 /* ---- What is copied next -------------------------------------------------------------------- */
 
-/* Copies the rest up to the token. `own` has the ids of the own rows there. */
-static void ask_chunk(struct rf_control *control, struct rf_copy *copy, uint64_t last)
+/* Copies the chunk. `own` has the ids of the own rows there. */
+static void ask_chunk(struct rf_control *control, struct rf_copy *copy)
 {
-    cut_chunk(copy, last);
-    if (copy->rest.failed || copy->chunk.failed || copy->own.failed) {
-        finish(control, copy, 0, "not enough memory");
-        return;
-    }
     choose_sender(control, copy);
     copy->partner = 0;
     copy->other = 0;
@@ -525,7 +440,8 @@ static void ask_chunk(struct rf_control *control, struct rf_copy *copy, uint64_t
     copy->asks_all = false;
     copy->gave = 0;
     copy->bytes_before = copy->bytes;
-    rf_forgotten_begin(&copy->forgotten, control->view->ring->seed, forgotten_up_to(control, copy));
+    rf_forgotten_begin(&copy->forgotten, &copy->groups, control->view->ring->seed,
+                       forgotten_up_to(control, copy));
     ask_partner(control, copy);
 }
 
@@ -533,7 +449,6 @@ static void ask_chunk(struct rf_control *control, struct rf_copy *copy, uint64_t
 static void got_own(struct rf_control *control, struct rf_survey *survey)
 {
     struct rf_copy *copy = copy_of(survey);
-    uint32_t        n = (uint32_t)(survey->found.size / RF_ROW_ID_SIZE);
     uint32_t        n_partitions = control->config.n_partitions;
     rf_assert(copy->busy && copy->rest.size != 0);
     if (survey->failed) {
@@ -544,13 +459,8 @@ static void got_own(struct rf_control *control, struct rf_survey *survey)
         split(control, copy, n_partitions);
         return;
     }
-    rf_row_ids_sort(&survey->found);
-    copy->has_many = survey->more && n != 0;
-    uint64_t last =
-        copy->has_many ? rf_row_id_at(rf_buf_slice(&survey->found), n - 1).token : copy->last;
-    rf_buf_clear(&copy->own);
-    rf_buf_append_slice(&copy->own, rf_buf_slice(&survey->found));
-    ask_chunk(control, copy, last);
+    rf_chunk_take_own(control, copy, survey);
+    ask_chunk(control, copy);
 }
 
 /* As rf_ranges_next, without partners that arrive themselves. */
@@ -657,8 +567,7 @@ static bool next_rest(struct rf_control *control, struct rf_copy *copy)
     } else if (!next_group(control, copy)) {
         return false;
     }
-    rf_buf_clear(&copy->rest);
-    rf_buf_append_slice(&copy->rest, rf_buf_slice(&copy->group));
+    begin_rest(copy);
     return true;
 }
 
@@ -677,6 +586,19 @@ static void adjust_reach(struct rf_copy *copy)
     copy->reach = twice > copy->reach / 2 ? twice : copy->reach / 2;
 }
 
+/* Within a key group tokens limit nothing. A partner's message may end long before the listed own rows do, and the next chunk lists
+ * those again; a sum of them would make the partner read just as far. */
+static void adjust_own(const struct rf_control *control, struct rf_copy *copy)
+{
+    size_t twice = 2 * (copy->own.size / RF_ROW_ID_SIZE) + 1;
+    size_t next = copy->has_many              ? 2 * (size_t)copy->max_own
+                  : twice > copy->max_own / 2 ? twice
+                                              : copy->max_own / 2;
+    copy->max_own =
+        next < rf_compare_max_ids(control) ? (uint32_t)next : rf_compare_max_ids(control);
+    copy->was_behind = copy->bytes != copy->bytes_before;
+}
+
 /* This node has all rows of the chunk. */
 static void end_chunk(struct rf_control *control, struct rf_copy *copy)
 {
@@ -687,11 +609,15 @@ static void end_chunk(struct rf_control *control, struct rf_copy *copy)
         width += (span.last - span.first) >> 20;
     }
     copy->copied += copy->share.of == 0 ? width : width / copy->share.of;
-    if (copy->last != UINT64_MAX && !copy->work.records) {
+    bool is_one_group = copy->last_key.size != 0 && copy->last == first_of_rest(copy);
+    if (copy->last != UINT64_MAX && !copy->work.records && !is_one_group) {
         adjust_reach(copy);
     }
+    if (rf_has_groups(&copy->groups) && copy->last_key.size != 0) {
+        adjust_own(control, copy);
+    }
     copy->n_chunks++;
-    pass_spans(&copy->rest, copy->last);
+    rf_chunk_pass(copy);
     next_chunk(control, copy);
 }
 
@@ -718,29 +644,34 @@ static void next_chunk(struct rf_control *control, struct rf_copy *copy)
         return;
     }
     copy->talk.survey.share = copy->share;
+    rf_buf_clear(&copy->own);
+    rf_buf_clear(&copy->own_keys);
     if (copy->work.records) { /* partners give all, for there are few */
-        rf_buf_clear(&copy->own);
-        ask_chunk(control, copy, UINT64_MAX);
+        rf_chunk_cut(copy, UINT64_MAX, rf_slice(NULL, 0));
+        ask_chunk(control, copy);
         return;
     }
     uint64_t first = first_of_rest(copy);
-    cut_chunk(copy, copy->reach > UINT64_MAX - first ? UINT64_MAX : first + copy->reach);
+    bool     keyed = rf_has_groups(&copy->groups);
+    rf_chunk_cut(copy, copy->reach > UINT64_MAX - first ? UINT64_MAX : first + copy->reach,
+                 rf_slice(NULL, 0));
     if (copy->chunk.failed) {
         finish(control, copy, 0, "not enough memory");
         return;
     }
     /* With the layout set, the store refuses this scan while a cleanup under an older map runs. Otherwise we would skip
      * rows that it is about to delete. */
-    struct rf_store_op op = {.kind = RF_STORE_SCAN,
-                             .table = copy->work.table,
-                             .layout = rf_repair_layout(control, copy->work.table),
-                             .as.scan = {.gather = RF_GATHER_IDS,
-                                         .window = RF_WINDOW_ALL,
-                                         .ignore_losses = true,
-                                         .max_bytes = RF_COMPARE_IDS_MAX * RF_ROW_ID_SIZE,
-                                         .spans = rf_buf_slice(&copy->chunk)}};
+    struct rf_store_op op = {
+        .kind = RF_STORE_SCAN,
+        .table = copy->work.table,
+        .layout = rf_repair_layout(control, copy->work.table),
+        .as.scan = {.gather = keyed ? RF_GATHER_KEYS : RF_GATHER_IDS,
+                    .window = RF_WINDOW_ALL,
+                    .ignore_losses = true,
+                    .max_bytes = copy->max_own * (keyed ? KEYED_ID_SIZE : RF_ROW_ID_SIZE),
+                    .spans = rf_buf_slice(&copy->chunk)}};
     step_begins(control, copy);
-    rf_survey_ask(control, &copy->talk.survey, &op, got_own);
+    rf_survey_scan(control, &copy->talk.survey, &op, rf_chunk_keys(copy), got_own);
 }
 
 /* ---- Life ------------------------------------------------------------------------------------ */
@@ -759,6 +690,9 @@ void rf_copy_begin(struct rf_control *control, struct rf_copy *copy,
     rf_assert(end != NULL && work->span.first <= work->span.last);
     copy->busy = true;
     copy->work = *work;
+    copy->groups = *rf_survey_groups(control, work->records ? RF_TABLE_IDEMPOTENCY : work->table);
+    copy->max_own = rf_compare_max_ids(control);
+    copy->was_behind = false;
     copy->end = end;
     copy->bytes = 0;
     rewind_copy(copy);
@@ -806,6 +740,11 @@ void rf_copy_fini(struct rf_copy *copy)
     rf_buf_fini(&copy->own);
     rf_buf_fini(&copy->asked);
     rf_buf_fini(&copy->ids);
+    rf_buf_fini(&copy->after_key);
+    rf_buf_fini(&copy->last_key);
+    rf_buf_fini(&copy->through_key);
+    rf_buf_fini(&copy->own_keys);
+    rf_buf_fini(&copy->answered);
     rf_forgotten_fini(&copy->forgotten);
 }
 

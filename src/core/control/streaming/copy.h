@@ -26,37 +26,46 @@ struct rf_copy_work {
 typedef void rf_copy_end(struct rf_control *control, struct rf_copy *copy, const char *why);
 
 struct rf_copy {
-    struct rf_compare   talk;    /* its context is this copy */
-    void               *context; /* its owner, for `end` */
-    bool                busy;
-    bool                accepted; /* an operator accepts that rows of missing partners are lost */
-    struct rf_copy_work work;
-    rf_copy_end        *end;
-    uint64_t            due_us;     /* the own store must have answered by then */
-    uint64_t            timeout_us; /* for one answer of a partner or of the store */
-    struct rf_share     share;      /* tokens that are copied now */
-    uint32_t            range;      /* behind the first one of the ranges that are copied now */
-    struct rf_buf       group;      /* their spans; all of them have the same partners */
-    struct rf_buf       partners;   /* u64 each */
-    uint32_t            n_chunks;   /* that are done */
-    uint32_t            sender;     /* place of the partner that is asked first for this chunk */
-    uint32_t            partner;    /* the next one to ask, counted from there */
-    uint32_t            other;      /* then the next other member, by its place in the view */
-    uint32_t            needed;     /* partners that must give their rows */
-    bool                again;    /* a partner could give its rows later: it is to be asked again */
-    bool                asks_all; /* one of those that gave may lack rows which a further one has */
-    uint32_t            gave;     /* partners that have given all that they have of the chunk */
-    uint64_t            bytes_before; /* `bytes` when the chunk began */
-    struct rf_buf       rest;         /* spans of the group that are still to be copied */
-    struct rf_buf       chunk;        /* the first of them, which are copied now … */
-    uint64_t            last;         /* … up to this token */
-    uint64_t            reach;        /* a chunk ends at most so many tokens behind its first one */
-    struct rf_buf       own;          /* ids of own rows there, ascending */
-    bool                has_many;     /* the chunk ends where their number reached its limit */
-    struct rf_buf       asked, ids;   /* the part of both that the partner has not answered yet */
-    bool                summed;       /* it was asked whether it has the same rows */
-    bool                more;         /* it has more rows behind `through` */
-    uint64_t            through;
+    struct rf_compare    talk;    /* its context is this copy */
+    void                *context; /* its owner, for `end` */
+    bool                 busy;
+    bool                 accepted; /* an operator accepts that rows of missing partners are lost */
+    struct rf_copy_work  work;
+    struct rf_key_groups groups; /* of the rows that are copied; records have none */
+    rf_copy_end         *end;
+    uint64_t             due_us;     /* the own store must have answered by then */
+    uint64_t             timeout_us; /* for one answer of a partner or of the store */
+    struct rf_share      share;      /* tokens that are copied now */
+    uint32_t             range;      /* behind the first one of the ranges that are copied now */
+    struct rf_buf        group;      /* their spans; all of them have the same partners */
+    struct rf_buf        partners;   /* u64 each */
+    uint32_t             n_chunks;   /* that are done */
+    uint32_t             sender;     /* place of the partner that is asked first for this chunk */
+    uint32_t             partner;    /* the next one to ask, counted from there */
+    uint32_t             other;      /* then the next other member, by its place in the view */
+    uint32_t             needed;     /* partners that must give their rows */
+    bool                 again; /* a partner could give its rows later: it is to be asked again */
+    bool          asks_all;     /* one of those that gave may lack rows which a further one has */
+    uint32_t      gave;         /* partners that have given all that they have of the chunk */
+    uint64_t      bytes_before; /* `bytes` when the chunk began */
+    struct rf_buf rest;         /* spans of the group that are still to be copied */
+    struct rf_buf chunk;        /* the first of them, which are copied now … */
+    uint64_t      last;         /* … up to this token */
+    uint64_t      reach;        /* a chunk ends at most so many tokens behind its first one */
+    struct rf_buf own;          /* ids of own rows there, ascending */
+    bool          has_many;     /* the chunk ends where their number reached its limit */
+    struct rf_buf asked, ids;   /* the part of both that the partner has not answered yet */
+    bool          summed;       /* it was asked whether it has the same rows */
+    bool          more;         /* it has more rows behind `through` */
+    uint64_t      through;
+    /* Where a token has many rows, the rest begins, the chunk ends and the answer ends behind these keys; else they are empty. */
+    struct rf_buf after_key, last_key, through_key;
+    /* With key groups: */
+    struct rf_buf
+                        own_keys; /* the keys of `own` and some more (rf_keyed_id_next), since ids do not say where rows lie */
+    struct rf_buf       answered;   /* with `more`: ids of those up to `through_key`, ascending */
+    uint32_t            max_own;    /* about so many own rows are listed for a chunk */
+    bool                was_behind; /* partners gave rows of the last chunk */
     struct rf_forgotten forgotten;
     uint64_t    waits_for; /* the partner without which the last try could not end; 0: none */
     const char *why;

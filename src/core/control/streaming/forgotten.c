@@ -2,12 +2,18 @@
 
 #include "base/assert.h"
 #include "format/set.h"
-#include "ring/ring.h"
+
+static uint64_t item_of(const struct rf_forgotten *self, struct rf_slice key)
+{
+    return rf_item_hash(&self->groups, rf_key_token(&self->groups, self->seed, key), key);
+}
 
 /* ---- What partners have --------------------------------------------------------------------- */
 
-void rf_forgotten_begin(struct rf_forgotten *self, uint64_t seed, uint64_t up_to)
+void rf_forgotten_begin(struct rf_forgotten *self, const struct rf_key_groups *groups,
+                        uint64_t seed, uint64_t up_to)
 {
+    self->groups = *groups;
     self->seed = seed;
     self->up_to = up_to;
     rf_buf_clear(&self->left);
@@ -23,14 +29,14 @@ void rf_forgotten_note_given(struct rf_forgotten *self, struct rf_slice own, str
         if (!rf_ok(rf_row_decode(&rows, &row))) {
             break;
         }
-        uint64_t token = rf_ring_token(self->seed, row.key);
-        uint32_t end = rf_row_ids_through(own, token);
-        if (!rf_row_ids_have(own, token)) {
+        uint64_t item = item_of(self, row.key);
+        uint32_t end = rf_row_ids_through(own, item);
+        if (!rf_row_ids_have(own, item)) {
             continue;
         }
-        rf_row_id_encode(&self->given_at, (struct rf_row_id){token, self->given.size, 0});
+        rf_row_id_encode(&self->given_at, (struct rf_row_id){item, self->given.size, 0});
         rf_buf_append(&self->given, from, (size_t)(rows.data - from));
-        while (end-- > 0 && rf_row_id_at(own, end).token == token) {
+        while (end-- > 0 && rf_row_id_at(own, end).item == item) {
             rf_row_id_encode(&self->unknown, rf_row_id_at(own, end));
         }
     }
@@ -91,17 +97,17 @@ void rf_forgotten_keep_old(struct rf_forgotten *self, bool siblings)
 /* ---- What replaces own rows ----------------------------------------------------------------- */
 
 /* Joins what partners have given of the key. False: no memory. */
-static bool join_given(const struct rf_forgotten *self, uint64_t token, struct rf_slice key,
+static bool join_given(const struct rf_forgotten *self, uint64_t item, struct rf_slice key,
                        struct rf_row *ret_row)
 {
     struct rf_slice places = rf_buf_slice(&self->given_at);
     struct rf_row   sum = {0};
     bool            ok = true;
-    for (uint32_t i = rf_row_ids_through(places, token); ok && i-- > 0;) {
+    for (uint32_t i = rf_row_ids_through(places, item); ok && i-- > 0;) {
         struct rf_row_id at = rf_row_id_at(places, i);
         struct rf_slice  rest = rf_slice(self->given.data + at.hlc, self->given.size - at.hlc);
         struct rf_row    row, joined;
-        if (at.token != token) {
+        if (at.item != item) {
             break;
         }
         ok = rf_ok(rf_row_decode(&rest, &row));
@@ -123,11 +129,11 @@ static bool drop_values(struct rf_forgotten *self, struct rf_slice rows, struct 
     bool          ok = true;
     rf_assert(self->up_to != 0);
     while (ok && rows.size != 0 && rf_ok(rf_row_decode(&rows, &row))) {
-        uint64_t token = rf_ring_token(self->seed, row.key);
-        if (!rf_row_ids_have(rf_buf_slice(&self->left), token)) {
+        uint64_t item = item_of(self, row.key);
+        if (!rf_row_ids_have(rf_buf_slice(&self->left), item)) {
             continue;
         }
-        struct rf_result result = join_given(self, token, row.key, &known)
+        struct rf_result result = join_given(self, item, row.key, &known)
                                       ? rf_set_drop_unknown(&row, &known, self->up_to, &less)
                                       : rf_result(RF_NO_MEMORY);
         if (rf_ok(result)) {
@@ -144,14 +150,14 @@ static bool drop_values(struct rf_forgotten *self, struct rf_slice rows, struct 
 }
 
 /* Is it one of the rows that no partner has? */
-static bool is_left(const struct rf_forgotten *self, uint64_t token, const struct rf_row *row)
+static bool is_left(const struct rf_forgotten *self, uint64_t item, const struct rf_row *row)
 {
     struct rf_slice left = rf_buf_slice(&self->left);
-    uint64_t        check = rf_row_check(token, row, RF_WINDOW_ALL);
+    uint64_t        check = rf_row_check(item, row, RF_WINDOW_ALL);
     bool            found = false;
     for (uint32_t i = 0; i < left.size / RF_ROW_ID_SIZE && !found; i++) {
         struct rf_row_id id = rf_row_id_at(left, i);
-        found = id.token == token && id.hlc == row->version.hlc && id.check == (uint32_t)check;
+        found = id.item == item && id.hlc == row->version.hlc && id.check == (uint32_t)check;
     }
     return found;
 }
@@ -161,8 +167,8 @@ static bool make_tombstones(struct rf_forgotten *self, struct rf_slice rows, str
 {
     struct rf_row row;
     while (rows.size != 0 && rf_ok(rf_row_decode(&rows, &row))) {
-        uint64_t token = rf_ring_token(self->seed, row.key);
-        if (is_left(self, token, &row) && (row.flags & RF_ROW_TOMBSTONE) == 0) {
+        uint64_t item = item_of(self, row.key);
+        if (is_left(self, item, &row) && (row.flags & RF_ROW_TOMBSTONE) == 0) {
             row.flags = RF_ROW_TOMBSTONE;
             row.value = rf_slice(NULL, 0);
             row.expiry_ms = 0;
@@ -173,18 +179,18 @@ static bool make_tombstones(struct rf_forgotten *self, struct rf_slice rows, str
     return !made->failed;
 }
 
-/* Removes the ids of the rows. They come partition by partition, so their tokens do not ascend. */
+/* Removes the ids of the rows. They come partition by partition, so their ids do not ascend. */
 static void pass_rows(struct rf_forgotten *self, struct rf_slice rows)
 {
     struct rf_buf *ids = &self->left;
     struct rf_row  row;
     while (rows.size != 0 && rf_ok(rf_row_decode(&rows, &row))) {
-        uint64_t token = rf_ring_token(self->seed, row.key);
-        size_t   end = (size_t)rf_row_ids_through(rf_buf_slice(ids), token) * RF_ROW_ID_SIZE;
+        uint64_t item = item_of(self, row.key);
+        size_t   end = (size_t)rf_row_ids_through(rf_buf_slice(ids), item) * RF_ROW_ID_SIZE;
         size_t   start = end;
         while (start != 0 &&
-               rf_row_id_at(rf_buf_slice(ids), (uint32_t)(start / RF_ROW_ID_SIZE) - 1).token ==
-                   token) {
+               rf_row_id_at(rf_buf_slice(ids), (uint32_t)(start / RF_ROW_ID_SIZE) - 1).item ==
+                   item) {
             start -= RF_ROW_ID_SIZE;
         }
         memmove(ids->data + start, ids->data + end, ids->size - end);

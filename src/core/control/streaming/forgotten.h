@@ -11,20 +11,22 @@
 #include "core/control/repair/compare_body.h"
 
 struct rf_forgotten {
-    uint64_t seed;  /* of tokens */
-    uint64_t up_to; /* deletes up to this version may be forgotten; 0: none */
+    struct rf_key_groups groups;
+    uint64_t             seed;  /* of tokens */
+    uint64_t             up_to; /* deletes up to this version may be forgotten; 0: none */
     /* Ids of own rows of whose keys the present partner has nothing, or other siblings. */
     struct rf_buf unknown;
     struct rf_buf left;  /* ids that were unknown to all partners so far */
     struct rf_buf given; /* with siblings: rows of partners whose keys have other own rows */
-    /* Where each given row begins: ids with its token, and with the place as their clock. */
+    /* Where each given row begins: ids with its item hash, and with the place as their clock. */
     struct rf_buf given_at;
     uint64_t      n_replaced; /* since the start */
 };
 
 /* Must be called before the first partner is asked for the chunk. A row that is younger than `up_to` then may still reach that
  * partner after its answer, and be acknowledged. */
-void rf_forgotten_begin(struct rf_forgotten *self, uint64_t seed, uint64_t up_to);
+void rf_forgotten_begin(struct rf_forgotten *self, const struct rf_key_groups *groups,
+                        uint64_t seed, uint64_t up_to);
 /* A partner has given rows of a table with siblings. @param own ids of own rows that are still in question */
 void rf_forgotten_note_given(struct rf_forgotten *self, struct rf_slice own, struct rf_slice rows);
 /* The present partner has given all its rows. @param first no other one has yet. False: no memory; `left` has not changed. */
@@ -32,7 +34,7 @@ bool rf_forgotten_end_partner(struct rf_forgotten *self, bool first);
 /* After the last partner: only rows that are old enough stay in `left`. */
 void rf_forgotten_keep_old(struct rf_forgotten *self, bool siblings);
 /* Appends the rows that replace own ones to ret_made, and removes their ids from `left`. False: no memory.
- * @param rows own rows with tokens of `left`. @param more there are further ones */
+ * @param rows own rows with keys of `left`. @param more there are further ones */
 bool rf_forgotten_replace(struct rf_forgotten *self, bool siblings, struct rf_slice rows, bool more,
                           struct rf_buf *ret_made);
 void rf_forgotten_fini(struct rf_forgotten *self);

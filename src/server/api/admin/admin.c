@@ -358,7 +358,7 @@ void rf_api_locate(struct rf_exchange *exchange)
     } else if (table->replicas == NULL) {
         rf_exchange_problem(exchange, RF_QUORUM_UNAVAILABLE, NULL, NULL);
     } else {
-        uint64_t        token = rf_ring_token(view->ring->seed, rf_buf_slice(&item.key));
+        uint64_t        token = rf_view_token(view, table, rf_buf_slice(&item.key));
         const uint16_t *members = rf_view_replicas(view, table, token);
         rf_json_open(&body, NULL, "{");
         rf_json_text(&body, "table", table->name);

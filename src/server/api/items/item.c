@@ -27,7 +27,7 @@ static void name_replicas(struct rf_exchange *exchange, const struct rf_table *t
     if (table->replicas == NULL) {
         return;
     }
-    const uint16_t *members = rf_view_replicas(view, table, rf_ring_token(view->ring->seed, key));
+    const uint16_t *members = rf_view_replicas(view, table, rf_view_token(view, table, key));
     for (uint32_t i = 0; i < table->n_placed && at < sizeof(exchange->replicas); i++) {
         rf_assert(members[i] < view->ring->n_members);
         const char *name = view->ring->members[members[i]].name;
@@ -276,7 +276,7 @@ static bool fill_op(struct rf_exchange *exchange, struct rf_item_op *op,
     *op = (struct rf_item_op){
         .exchange = exchange,
         .on_reply = rf_api_item_answer,
-        .token = rf_ring_token(rf_shard_view(exchange->host->shard)->ring->seed, row->key),
+        .token = rf_view_token(rf_shard_view(exchange->host->shard), table, row->key),
         .conflict = rf_plugin_use_take(table->conflict),
         .siblings = table->keeps_siblings,
         .weak = item->quorum != 0 && item->quorum < quorum,
