@@ -8,7 +8,6 @@
 #include "base/hash.h"
 
 #define RF_DELIMITER_MAX 8u
-#define RF_GROUP_PARTS_MAX 16u
 
 /* A table's rule. All zeros: it has no groups. */
 struct rf_key_groups {

@@ -7,12 +7,15 @@
 
 #include "base/file.h"
 #include "base/hash.h"
+#include "base/hex.h"
 #include "base/mem.h"
 
 #define FILE_MAX (4u << 20) /* bytes; a line of a table has some 100 */
 #define OPTION "conflict."  /* before the name of an option */
 #define MAX_TTL "max_ttl"
 #define PLACES "placement.answers"
+#define COPIES "replication.n" /* every table has this line */
+#define GROUPS "key_groups"
 
 /* "SUBJECT SETTING VALUE": the subject is `node` or a table's name after `table:`. None has a space. */
 static void put_line(struct rf_buf *text, const char *kind, const char *subject,
@@ -52,11 +55,17 @@ void rf_fixed_put_table(struct rf_buf *text, const struct rf_table_config *confi
 {
     char value[96];
     snprintf(value, sizeof(value), "%lld", (long long)config->n);
-    put_line(text, "table:", config->table, "replication.n", value);
+    put_line(text, "table:", config->table, COPIES, value);
     placement_of(config, value);
     put_line(text, "table:", config->table, "placement", value);
     snprintf(value, sizeof(value), "%lldms", (long long)config->max_ttl_ms);
     put_line(text, "table:", config->table, MAX_TTL, config->max_ttl_ms == 0 ? "none" : value);
+    if (rf_has_groups(&config->groups)) {
+        char delimiter[2 * RF_DELIMITER_MAX + 1] = "";
+        rf_hex_write(config->groups.delimiter, config->groups.delimiter_size, delimiter);
+        snprintf(value, sizeof(value), "%u/%s", config->groups.parts, delimiter);
+        put_line(text, "table:", config->table, GROUPS, value);
+    }
 }
 
 void rf_fixed_put_conflict(struct rf_buf *text, const struct rf_table_config *config, bool merges)
@@ -83,7 +92,10 @@ uint64_t rf_fixed_layout(const struct rf_table_config *config, uint64_t hash_sec
 {
     char placement[96];
     placement_of(config, placement);
-    return rf_hash64(rf_slice_str(placement), hash_secret ^ (uint64_t)config->n);
+    uint64_t layout = rf_hash64(rf_slice_str(placement), hash_secret ^ (uint64_t)config->n);
+    return rf_has_groups(&config->groups)
+               ? rf_hash64(rf_slice(&config->groups, sizeof(config->groups)), layout)
+               : layout;
 }
 
 /* ---- Comparing ------------------------------------------------------------------------------ */
@@ -184,6 +196,8 @@ static void report(const struct rf_node_config *config, const struct line *store
             "table %.*s: max_ttl was %.*s and is %.*s now. Items that were written before may live longer, and "
             "what replaced them would be forgotten too early: set it back. `ttl` can be lowered at any time",
             TEXT(table), TEXT(stored->value), TEXT(line->value));
+    } else if (rf_slice_is(stored->setting, GROUPS)) {
+        rf_problem(problems, "table %.*s: set key_groups back. " RF_GROUPS_STAY, TEXT(table));
     } else if (is_table) {
         rf_problem(
             problems,
@@ -205,11 +219,23 @@ static bool is_longer_life(const struct line *before, const struct line *after)
     return rf_slice_is(before->setting, MAX_TTL) && was != 0 && (is == 0 || is > was);
 }
 
+/* Does a table that both texts have gain or lose its line of key groups? Tables without them have none. @param old a line of `before` */
+static bool toggles_groups(struct rf_slice before, struct rf_slice after, const struct line *old)
+{
+    const struct line wanted = {.subject = old->subject, .setting = rf_slice_str(GROUPS)};
+    struct line       line;
+    return rf_slice_is(old->setting, COPIES) && find_line(after, old, &line) &&
+           find_line(before, &wanted, &line) != find_line(after, &wanted, &line);
+}
+
 bool rf_fixed_agree(struct rf_slice before, struct rf_slice after)
 {
-    while (before.size != 0) {
+    for (struct rf_slice rest = before; rest.size != 0;) {
         struct line line = {0};
-        struct line old = next_line(&before);
+        struct line old = next_line(&rest);
+        if (toggles_groups(before, after, &old)) {
+            return false;
+        }
         if (find_line(after, &old, &line) && !rf_slice_is(old.setting, PLACES) &&
             !is_longer_life(&old, &line) && !is_equal(old.value, line.value)) {
             return false;
@@ -273,6 +299,10 @@ bool rf_fixed_compare(const struct rf_node_config *config, struct rf_buf *text,
     while (rest.size != 0) {
         struct line line = {0};
         struct line old = next_line(&rest);
+        if (toggles_groups(rf_buf_slice(&stored), rf_buf_slice(text), &old)) {
+            report(config, &(struct line){.subject = old.subject, .setting = rf_slice_str(GROUPS)},
+                   &line, problems);
+        }
         if (!find_line(rf_buf_slice(text), &old, &line)) {
             struct rf_slice whole =
                 rf_slice(old.subject.data, (size_t)(rest.data - old.subject.data));

@@ -1,5 +1,5 @@
 /* Settings that decide where data lies: which node a data directory belongs to, its rack and vnodes, the secret of the
- * hash, and each table's number of copies and placement; and the plugin without which a table's values cannot be read,
+ * hash, and each table's number of copies, placement and key groups; and the plugin without which a table's values cannot be read,
  * with its options. They are stored in the data directory at the first start (docs/formats/fixed.md). With another
  * value the node would look for its data in the wrong places, or misread it, so it does not start. */
 #ifndef RF_CONFIG_FIXED_H
@@ -8,6 +8,9 @@
 #include "config/table_config.h"
 
 #define RF_FIXED_FILE "fixed" /* in node.data_dir */
+#define RF_GROUPS_STAY                                                                                          \
+    "key_groups decides where items lie, so it stays as it was when the table was made. To convert the table, " \
+    "restore a backup of it with `ringfort backup restore --table TABLE --as NEW --definition FILE`"
 
 /* The node's lines. @param hash_secret as rf_hash_secret_load returned it. */
 void rf_fixed_put_node(struct rf_buf *text, const struct rf_node_config *config,

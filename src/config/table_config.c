@@ -35,6 +35,10 @@ const struct rf_setting rf_table_settings[] = {
      "allow R + W <= N: strong reads may then miss writes"},
     {"read_repair", RF_SET_CHOICE, AT(read_repair), 0, 0, "confirm", "confirm|background", START,
      "confirm: a strong read that finds stale replicas answers after their repair. background: it answers at once"},
+    {"key_groups.delimiter", RF_SET_TEXT, AT(delimiter), 1, RF_DELIMITER_MAX, "", NULL, START,
+     "keys that are equal up to it lie together, and are listed in order. It cannot change"},
+    {"key_groups.parts", RF_SET_INT, AT(group_parts), 1, 16, "1", NULL, START,
+     "a key's group is what stands before its delimiter of this number. It cannot change"},
     {"placement.plugin", RF_SET_NAME, AT(placement.plugin), 1, 63, "placement-rack", NULL, START,
      "decides which nodes hold the copies"},
     {"placement.options", RF_SET_SUBTREE, AT(placement.options), 0, 0, "", NULL, START,
@@ -99,6 +103,21 @@ static void fit_quorums(struct rf_table_config *config, const struct rf_document
     }
 }
 
+static void take_groups(struct rf_table_config *config, const struct rf_document *document,
+                        struct rf_problems *problems)
+{
+    const struct rf_tree *parts = rf_tree_find(document, "key_groups.parts");
+    size_t                size = strlen(config->delimiter);
+    if (size != 0) {
+        config->groups.parts = (uint8_t)config->group_parts;
+        config->groups.delimiter_size = (uint8_t)size;
+        memcpy(config->groups.delimiter, config->delimiter, size);
+    } else if (parts != NULL && rf_tree_find(document, "key_groups.delimiter") == NULL) {
+        rf_problem_at(problems, document, parts->line, parts->column,
+                      "key_groups: name the delimiter too, in quotes: delimiter: \"/\"");
+    }
+}
+
 /* Checks values that depend on each other. */
 static void check_together(const struct rf_table_config *config, const struct rf_document *document,
                            struct rf_problems *problems)
@@ -137,6 +156,7 @@ static struct rf_result take_document(struct rf_document     *ret_document,
     rf_restoring_take(config.restoring_tree, ret_document, &config.restoring, problems);
     if (ret_document->whole && ret_document->root.kind == RF_TREE_MAP) {
         fit_quorums(&config, ret_document, problems);
+        take_groups(&config, ret_document, problems);
         check_together(&config, ret_document, problems);
     }
     if (problems->count != before) {

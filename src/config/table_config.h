@@ -3,6 +3,7 @@
 #ifndef RF_CONFIG_TABLE_CONFIG_H
 #define RF_CONFIG_TABLE_CONFIG_H
 
+#include "base/key_groups.h"
 #include "config/node_config.h"
 #include "config/restoring.h"
 
@@ -43,6 +44,9 @@ struct rf_table_config {
     uint32_t              n_hooks;
     const struct rf_tree *restoring_tree; /* borrowed from the document; NULL: the table is open */
     struct rf_restoring   restoring;
+    char    delimiter[RF_DELIMITER_MAX + 1]; /* of key groups, as written; "": there are none */
+    int64_t group_parts;
+    struct rf_key_groups groups; /* made of these two */
 };
 
 extern const struct rf_setting rf_table_settings[];

@@ -157,16 +157,17 @@ def check_feature(cluster, node):
     def define(ttl):
         return node.request("PUT", "/admin/v1/tables/spelled", data=f"version: 1\ntable: spelled\nttl: {ttl}\n")
 
-    def compress():
-        return node.request("PUT", "/admin/v1/tables/packed", data="version: 1\ntable: packed\ncompression: zstd\n")
+    def use(name):
+        return node.request("PUT", f"/admin/v1/tables/{name}", data=f"version: 1\ntable: {name}\n{settings[name]}\n")
+    settings = {"packed": "compression: zstd", "mapped": "storage: {plugin: storage-lmdb}", "grouped": "key_groups: {delimiter: /}"}
     if old:
-        for answer in (accept_loss(), define("1h30m"), compress()):
+        for answer in (accept_loss(), define("1h30m"), *map(use, settings)):
             assert answer.status_code == 409 and answer.json()["detail"].split()[0] in old, answer.text
         until(lambda: define("90m").ok, "the old spelling is taken")
     else:
         until(lambda: accept_loss().ok, "the features of the new release are in use")
         until(lambda: define("1h30m").ok, "the new spelling is taken")
-        until(lambda: compress().ok, "Zstandard is taken")
+        until(lambda: all(use(name).ok for name in settings), "the new settings are taken")
     assert f'ringfort_build_info{{version="{release_of(BIN)}"}} 1' in node.request("GET", "/metrics").text
 
 

@@ -23,18 +23,17 @@ static void encode_again(const struct rf_compare_body *body)
 
 static void use_ids(struct rf_slice list)
 {
-    struct rf_buf ids = {0}, tokens = {0};
+    struct rf_buf ids = {0};
     rf_buf_append_slice(&ids, list);
     rf_row_ids_sort(&ids);
     require(ids.size == list.size);
     for (uint32_t i = 0; i < ids.size / RF_ROW_ID_SIZE; i++) {
         struct rf_row_id id = rf_row_id_at(rf_buf_slice(&ids), i);
         require(i == 0 || rf_row_id_compare(rf_row_id_at(rf_buf_slice(&ids), i - 1), id) <= 0);
-        rf_add_token(&tokens, id.token);
+        require(rf_row_ids_have(rf_buf_slice(&ids), id.item));
     }
-    require(tokens.size / RF_SPAN_SIZE <= ids.size / RF_ROW_ID_SIZE);
+    require(rf_sum_equal(rf_row_ids_sum(rf_buf_slice(&ids)), rf_row_ids_sum(list)));
     rf_buf_fini(&ids);
-    rf_buf_fini(&tokens);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

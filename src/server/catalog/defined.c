@@ -175,6 +175,11 @@ static enum rf_rc check_table(const struct rf_server_table *before,
         return RF_CONFLICT;
     }
     if (before != NULL && before->config.n != 0 &&
+        memcmp(&before->config.groups, &table->config.groups, sizeof(table->config.groups)) != 0) {
+        snprintf(ret_why, 320, "%s", RF_GROUPS_STAY);
+        return RF_CONFLICT;
+    }
+    if (before != NULL && before->config.n != 0 &&
         shortens_lives(&before->config, &table->config)) {
         snprintf(
             ret_why, 320,
@@ -229,6 +234,8 @@ uint32_t rf_defined_features(struct rf_slice text)
     if (parse(text, &parsed)) {
         features |= parsed.config.compression == RF_SST_ZSTD ? RF_FEATURE_ZSTD : 0;
         features |= rf_tree_get(&parsed.document.root, "storage") != NULL ? RF_FEATURE_ENGINES : 0;
+        features |=
+            rf_tree_get(&parsed.document.root, "key_groups") != NULL ? RF_FEATURE_KEY_GROUPS : 0;
         features |= rf_is_restoring(&parsed.config.restoring) ? RF_FEATURE_BACKUP : 0;
     }
     forget(&parsed);

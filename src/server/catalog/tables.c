@@ -96,6 +96,7 @@ static void join_plugins(struct rf_catalog *catalog, struct rf_server_table *tab
     }
     table->policy = (struct rf_table_policy){
         .id = table->view.id,
+        .groups = config->groups,
         .conflict = take_plugin(catalog, table, RF_KIND_CONFLICT, &config->conflict, document,
                                 fixed, problems),
         .compaction = take_plugin(catalog, table, RF_KIND_COMPACTION, &config->compaction, document,
@@ -160,6 +161,7 @@ static void fill_view(const struct rf_catalog *catalog, struct rf_server_table *
     const struct rf_table_config *config = &table->config;
     table->view = (struct rf_table){
         .id = rf_table_id(config->table, incarnation),
+        .groups = config->groups,
         .n = (uint8_t)config->n,
         .write_quorum = (uint8_t)config->write_quorum,
         .read_quorum = (uint8_t)config->read_quorum,
@@ -306,7 +308,7 @@ void rf_tables_log_ignored(const struct rf_map_table *definition)
         : definition->file_ms == 0
             ? "the cluster has another definition of the table, which counts: `ringfort table diff` "
               "compares them"
-            : "the cluster has the table from a file with another n, placement, conflict plugin or "
+            : "the cluster has the table from a file with another n, placement, key_groups, conflict plugin or "
               "max_ttl, which counts: `ringfort table diff` compares them");
 }
 

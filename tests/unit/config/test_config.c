@@ -108,6 +108,7 @@ static const char full_table[] =
     "compaction: {plugin: compaction-stl}\n"
     "durability: node\n"
     "storage: {plugin: storage-lsm}\n"
+    "key_groups: {parts: 1}\n"
     "compression: lz4\n"
     "ttl: none\n"
     "max_ttl: none\n"
