@@ -80,3 +80,12 @@ def test_config_check(env, tmp_path):
     check("storage-log, options: {style: mmap}", 0)
     assert "a storage plugin is needed" in check("conflict-lww", 2)
     assert "missing.so" in check("missing", 2)
+
+
+@pytest.mark.parametrize("language", ["c++", "rust"])
+def test_other_languages(language, env, tmp_path):
+    """Their templates, built as their README says, pass the check as volatile engines."""
+    shell(f"ringfort plugin new storage my-store --language {language}", tmp_path, env)
+    build = re.search(r"^    (.*)", (tmp_path / "README.md").read_text(), re.M)[1]
+    said = shell(f"{build}\nringfort plugin check build/my-store.so --cases 7", tmp_path, env)
+    assert said.count("\nok  ") == said.count("(the engine is volatile)") == 5, said
