@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/blob.h"
+#include "format/entry.h"
 
 #define CHECKPOINT_ONE_IN                                                                          \
     3u /* writes before which an instance notes the state that it may go back to */
@@ -177,19 +178,32 @@ static int32_t fake_write(void *instance, const struct rf_entry *entries, uint32
     return fails ? rf_fail(error, RF_FAILED, "by chance, after the batch has arrived") : RF_OK;
 }
 
+static bool is_unreadable(const struct rf_fake_engine *engine, struct rf_bytes key)
+{
+    return engine->unreadable != NULL && key.size > RF_ENTRY_KEY_HEAD &&
+           rf_slice_eq(rf_slice(key.data + RF_ENTRY_KEY_HEAD, key.size - RF_ENTRY_KEY_HEAD),
+                       rf_slice_str(engine->unreadable));
+}
+
 static int32_t fake_scan(void *instance, struct rf_bytes first, struct rf_bytes last,
                          uint32_t flags, struct rf_sink *sink, struct rf_error *error)
 {
     struct rf_fake_map *map = instance;
-    rf_assert(map->is_open && (flags & RF_REVERSE) == 0 && rf_compare(first, last) <= 0);
+    rf_assert(map->is_open && rf_compare(first, last) <= 0);
     rf_assert(first.size <= RF_FAKE_MAX_KEY && last.size <= RF_FAKE_MAX_KEY);
     if (chance(map->engine, map->engine->fails_one_in)) {
         return rf_fail(error, RF_FAILED, "by chance");
     }
-    for (uint32_t at = find(&map->now, first); at < map->now.n; at++) {
-        struct item     item = map->now.items[at];
+    uint32_t begin = find(&map->now, first), end = find(&map->now, last);
+    end += end < map->now.n && rf_compare(key_of(map->now.items[end]), last) == 0;
+    while (begin < end) {
+        struct item     item = map->now.items[(flags & RF_REVERSE) != 0 ? --end : begin++];
         struct rf_bytes value = {item.blob->data + item.key_size, item.blob->size - item.key_size};
-        if (rf_compare(key_of(item), last) > 0 || !sink->take(sink, key_of(item), value)) {
+        if (is_unreadable(map->engine, key_of(item))) {
+            return rf_fail(error, RF_DAMAGED, "on demand");
+        }
+        map->engine->entries_read++;
+        if (!sink->take(sink, key_of(item), value)) {
             break;
         }
     }

@@ -12,12 +12,14 @@ struct rf_fake_map;
 
 /* All instances of one node. Set the faults at any time. */
 struct rf_fake_engine {
-    struct rf_rng       rng;
-    uint32_t            fails_one_in; /* calls; a write that fails may have arrived. 0: none */
-    uint32_t            waits_one_in; /* gets that must not wait. 0: none */
-    bool                lacks_space;  /* writes that add bytes get RF_NO_SPACE */
-    uint64_t            max_bytes; /* an instance with so many says that it is full; 0: none does */
-    uint64_t            writes, rollbacks;
+    struct rf_rng rng;
+    uint32_t      fails_one_in; /* calls; a write that fails may have arrived. 0: none */
+    uint32_t      waits_one_in; /* gets that must not wait. 0: none */
+    bool          lacks_space;  /* writes that add bytes get RF_NO_SPACE */
+    const char
+            *unreadable; /* a read that comes to the row of this key gets RF_DAMAGED; may be NULL */
+    uint64_t max_bytes;  /* an instance with so many says that it is full; 0: none does */
+    uint64_t writes, rollbacks, entries_read;
     struct rf_fake_map *maps;
 };
 

@@ -6,6 +6,7 @@
 #define RF_STORAGE_ENGINE_H
 
 #include "base/time.h"
+#include "format/largest.h"
 #include "store_api/store_op.h"
 #include "storage/backend/status.h"
 #include "storage/file/home.h"
@@ -308,6 +309,8 @@ struct rf_table_size {
     uint64_t file_tombstones; /* those of file_rows that are deleted, or markers of expired items */
     uint64_t memtable_bytes, memtable_rows;
     uint64_t engine_bytes; /* in instances that are or were open */
+    /* Of a table with key groups. An estimate: the sum of the largest ones of each file, memtable and instance. */
+    struct rf_largest_groups largest;
 };
 /* Adds what the table has in this store to `sum`. Thread: owner. Blocks: no. */
 void rf_store_add_size(const struct rf_store *store, uint64_t table, struct rf_table_size *sum);

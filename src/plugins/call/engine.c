@@ -180,13 +180,14 @@ static struct rf_bytes bytes_of(struct rf_slice slice)
 }
 
 struct rf_result rf_backend_scan(struct rf_backend *backend, void *handle, struct rf_slice first,
-                                 struct rf_slice last, struct rf_sink *sink,
+                                 struct rf_slice last, bool reverse, struct rf_sink *sink,
                                  struct rf_trouble *trouble)
 {
     struct call call;
     rf_assert(first.size != 0 && rf_slice_cmp(first, last) <= 0);
-    int32_t rc =
-        enter(&call, backend)->scan(handle, bytes_of(first), bytes_of(last), 0, sink, &call.error);
+    int32_t rc = enter(&call, backend)
+                     ->scan(handle, bytes_of(first), bytes_of(last), reverse ? RF_REVERSE : 0, sink,
+                            &call.error);
     count(&call, RF_ENGINE_SCAN);
     return leave(&call, "scan", rc, false, trouble);
 }

@@ -60,7 +60,8 @@ RF_CHECKED struct rf_result rf_backend_write(struct rf_backend *backend, void *h
                                              struct rf_trouble *trouble);
 RF_CHECKED struct rf_result rf_backend_scan(struct rf_backend *backend, void *handle,
                                             struct rf_slice first, struct rf_slice last,
-                                            struct rf_sink *sink, struct rf_trouble *trouble);
+                                            bool reverse, struct rf_sink *sink,
+                                            struct rf_trouble *trouble);
 /* @param at_once the engine has RF_GETS_AT_ONCE, and must not wait: RF_PENDING, without trouble, if it would. */
 RF_CHECKED struct rf_result rf_backend_get(struct rf_backend *backend, void *handle,
                                            struct rf_slice key, bool at_once, struct rf_sink *sink,

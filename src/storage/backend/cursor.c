@@ -68,25 +68,29 @@ static void pass_damage(struct rf_cursor *cursor)
     cursor->trouble.rc = RF_OK;
 }
 
-static struct rf_result load_chunk(struct rf_cursor *cursor)
+static struct rf_result read_chunk(struct rf_cursor *cursor, const struct rf_entry_range *range)
 {
-    uint8_t                     last[RF_ENTRY_KEY_HEAD];
-    bool                        more = false;
-    const struct rf_entry_range range = {.first = from_of(cursor),
-                                         .last = rf_entry_key_after(cursor->last_token, last),
-                                         .max_entries = cursor->chunk_entries};
+    bool more = false;
     cursor->rest = rf_slice(NULL, 0);
-    struct rf_result read =
-        rf_instance_scan(cursor->instance, &range, &cursor->chunk, &more, &cursor->trouble);
-    if (read.rc == RF_CORRUPT && cursor->salvages) {
-        pass_damage(cursor);
-        return rf_result(RF_OK);
-    }
-    RF_TRY(read);
+    RF_TRY(rf_instance_scan(cursor->instance, range, &cursor->chunk, &more, &cursor->trouble));
     cursor->rest = rf_buf_slice(&cursor->chunk);
     cursor->exhausted = !more;
     cursor->chunk_entries *= cursor->chunk_entries < CHUNK_MAX ? 2 : 1;
     return rf_result(RF_OK);
+}
+
+static struct rf_result load_chunk(struct rf_cursor *cursor)
+{
+    uint8_t                     last[RF_ENTRY_KEY_HEAD];
+    const struct rf_entry_range range = {.first = from_of(cursor),
+                                         .last = rf_entry_key_after(cursor->last_token, last),
+                                         .max_entries = cursor->chunk_entries};
+    struct rf_result            read = read_chunk(cursor, &range);
+    if (read.rc == RF_CORRUPT && cursor->salvages) {
+        pass_damage(cursor);
+        return rf_result(RF_OK);
+    }
+    return read;
 }
 
 static struct rf_result next_stored(struct rf_cursor *cursor)
@@ -108,6 +112,61 @@ static struct rf_result next_stored(struct rf_cursor *cursor)
     }
     cursor->end = true;
     return rf_result(RF_OK);
+}
+
+/* ---- Backward ----------------------------------------------------------------------------- */
+
+static struct rf_result load_chunk_before(struct rf_cursor *cursor)
+{
+    const struct rf_entry_range range = {.first = rf_slice(cursor->from, RF_ENTRY_KEY_HEAD),
+                                         .last = from_of(cursor),
+                                         .max_entries = cursor->chunk_entries,
+                                         .reverse = true};
+    return read_chunk(cursor, &range);
+}
+
+/* Sets the position to the highest key that the engine can have below this one. The bounds of its scans are included, so
+ * with the key itself a large entry would fill each chunk again. */
+static void set_before(struct rf_cursor *cursor, struct rf_slice key)
+{
+    size_t max_key = cursor->instance->max_key;
+    size_t size = key.size < max_key - RF_ENTRY_KEY_HEAD ? key.size : max_key - RF_ENTRY_KEY_HEAD;
+    rf_assert(key.size != 0);
+    size_t end = rf_entry_key(cursor->last_token, rf_slice(key.data, size), cursor->from).size;
+    if (size < key.size) {
+        cursor->from_size = end;
+    } else if (cursor->from[end - 1] == 0) {
+        cursor->from_size = end - 1;
+    } else {
+        cursor->from[end - 1]--;
+        memset(cursor->from + end, UINT8_MAX, max_key - end);
+        cursor->from_size = max_key;
+    }
+}
+
+static struct rf_result previous_stored(struct rf_cursor *cursor)
+{
+    struct rf_slice key, value;
+    if (cursor->rest.size == 0 && !cursor->exhausted) {
+        RF_TRY(load_chunk_before(cursor));
+    }
+    cursor->end = !rf_entries_next(&cursor->rest, &key, &value);
+    if (cursor->end) {
+        return rf_result(RF_OK);
+    }
+    RF_TRY(rf_instance_decode(cursor->instance, key, value, &cursor->entry, &cursor->trouble));
+    if (cursor->rest.size == 0) {
+        set_before(cursor, cursor->entry.row.key);
+    }
+    return rf_result(RF_OK);
+}
+
+struct rf_result rf_cursor_seek_back(struct rf_cursor *cursor, struct rf_slice key)
+{
+    cursor->reverse = true;
+    cursor->chunk_entries = CHUNK_MIN;
+    set_before(cursor, key);
+    return previous_stored(cursor);
 }
 
 /* ---- The rows that the journal names ------------------------------------------------------ */
@@ -141,6 +200,9 @@ static struct rf_result next_listed(struct rf_cursor *cursor)
 struct rf_result rf_cursor_next(struct rf_cursor *cursor)
 {
     rf_assert(!cursor->end && cursor->from_size != 0);
+    if (cursor->reverse) {
+        return previous_stored(cursor);
+    }
     return cursor->journal.lists != NULL ? next_listed(cursor) : next_stored(cursor);
 }
 

@@ -16,6 +16,7 @@ struct rf_cursor {
     /* Private: */
     uint8_t           from[RF_ENTRY_KEY_MAX + 1]; /* no row that is still to come lies before it */
     size_t            from_size;
+    bool              reverse; /* then none lies behind `from` */
     struct rf_buf     chunk;
     struct rf_slice   rest;      /* of the chunk */
     bool              exhausted; /* there is nothing behind the chunk */
@@ -31,6 +32,9 @@ void rf_cursor_fini(struct rf_cursor *cursor);
 /* Moves forward to the first row at or behind (token, key). */
 RF_CHECKED struct rf_result rf_cursor_seek(struct rf_cursor *cursor, uint64_t token,
                                            struct rf_slice key);
+/* Moves a new cursor to the last row of its last token that lies before the key, which may have any size. From there it walks
+ * backward, and ends with that token. */
+RF_CHECKED struct rf_result rf_cursor_seek_back(struct rf_cursor *cursor, struct rf_slice key);
 RF_CHECKED struct rf_result rf_cursor_next(struct rf_cursor *cursor);
 
 #endif

@@ -298,8 +298,11 @@ static const char *find_fault(const struct collector *self, struct rf_slice key,
     if (rf_slice_cmp(key, self->range->first) < 0 || rf_slice_cmp(key, self->range->last) > 0) {
         return "a read gave an entry that was not asked for";
     }
-    if (self->n != 0 &&
-        rf_slice_cmp(key, rf_slice(self->entries->data + self->last_at, self->last_size)) <= 0) {
+    if (self->n == 0) {
+        return NULL;
+    }
+    int order = rf_slice_cmp(key, rf_slice(self->entries->data + self->last_at, self->last_size));
+    if (self->range->reverse ? order >= 0 : order <= 0) {
         return "a read gave entries out of order";
     }
     return NULL;
@@ -347,8 +350,9 @@ struct rf_result rf_instance_scan(const struct rf_instance    *instance,
 {
     struct collector collector = new_collector(range, entries);
     rf_assert(range->first.size <= instance->max_key && range->last.size <= instance->max_key);
-    struct rf_result called = rf_backend_scan(instance->backend, instance->handle, range->first,
-                                              range->last, &collector.sink, trouble);
+    struct rf_result called =
+        rf_backend_scan(instance->backend, instance->handle, range->first, range->last,
+                        range->reverse, &collector.sink, trouble);
     *ret_more = collector.declined;
     return judge(&collector, called, trouble);
 }

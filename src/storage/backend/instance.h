@@ -131,6 +131,7 @@ struct rf_entry_range {
     struct rf_slice first, last; /* both included */
     uint32_t        max_entries;
     bool            keys_only;
+    bool            reverse; /* from `last` down to `first` */
 };
 /* Puts the first entries of the range into the emptied buffer, and checks their order. After trouble it has those that came before.
  * @param ret_more the range may have further ones */

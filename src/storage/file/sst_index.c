@@ -81,6 +81,7 @@ void rf_sst_block_offer(struct rf_sst_block *block, struct rf_block_cache *cache
         rf_buf_clear(&block->offers);
     }
     block->fresh.sst = NULL;
+    block->index.offered = false;
 }
 
 static bool holds(const struct rf_sst_piece *piece, const struct rf_sst *sst, uint32_t section)
@@ -94,7 +95,7 @@ static void reuse(struct rf_sst_piece *piece, const struct rf_sst *sst, uint32_t
     rf_buf_clear(&piece->bytes);
     piece->file = sst->info.file;
     piece->section = section;
-    piece->valid = false;
+    piece->valid = piece->offered = false;
 }
 
 /* ---- Indexes ------------------------------------------------------------------------------ */
@@ -191,7 +192,10 @@ struct rf_result rf_sst_load_index(const struct rf_sst *sst, uint32_t number,
                                            .is_index = true};
         return read;
     }
-    plan_offer(block, &section->index_place, rf_buf_slice(&block->index.bytes));
+    if (!block->index.offered) {
+        plan_offer(block, &section->index_place, rf_buf_slice(&block->index.bytes));
+        block->index.offered = true;
+    }
     *ret_index = (const void *)block->index.bytes.data;
     return read;
 }

@@ -56,7 +56,7 @@ static struct rf_result read_stored(const struct rf_sst *sst, struct rf_sst_bloc
                                     uint64_t size)
 {
     rf_buf_clear(&block->stored);
-    block->stored_at = block->at.offset;
+    block->stored_at = block->at.offset - (block->reverse ? size - block->at.size : 0);
     return rf_sst_read(sst, block->stored_at, size, block->cached_only, &block->stored);
 }
 
@@ -72,6 +72,7 @@ static struct rf_result find_bytes(const struct rf_sst *sst, struct rf_sst_block
                     size <= stored->size && offset - block->stored_at <= stored->size - size;
     if (!is_there) {
         uint64_t left = offset < sst->info.index_offset ? sst->info.index_offset - offset : 0;
+        left = block->reverse ? offset + size : left;
         uint64_t wanted = block->ahead < left ? block->ahead : left;
         if (wanted <= size || !rf_ok(read_stored(sst, block, wanted))) {
             RF_TRY(read_stored(sst, block, size));
@@ -317,7 +318,7 @@ struct rf_result rf_sst_check_block(const struct rf_sst *sst, uint64_t number,
 /* ---- Iterator ----------------------------------------------------------------------------- */
 
 /* Makes iter->block.at the first block behind the iterator's that may have a version above iter->above, or ends the walk. */
-static struct rf_result locate_next(struct rf_sst_iter *iter)
+static struct rf_result locate_next(struct rf_sst_iter *iter, uint64_t *ret_place)
 {
     const struct rf_sst *sst = iter->sst;
     uint64_t             number = iter->at_block + 1;
@@ -335,6 +336,7 @@ static struct rf_result locate_next(struct rf_sst_iter *iter)
         }
         if (slot < n) {
             iter->block.at = rf_sst_extent_of(sst, section, index, (uint32_t)slot);
+            *ret_place = iter->block.cache == NULL ? 0 : index->fences[slot].place;
             return rf_result(RF_OK);
         }
     }
@@ -342,19 +344,45 @@ static struct rf_result locate_next(struct rf_sst_iter *iter)
     return rf_result(RF_OK);
 }
 
+/* The further a walk has come since its last seek, the more it reads ahead. */
+static struct rf_result read_on(struct rf_sst_iter *iter, uint64_t place)
+{
+    uint32_t ahead = iter->block.ahead + AHEAD_STEP;
+    iter->block.ahead = ahead < AHEAD_MAX ? ahead : AHEAD_MAX;
+    return read_block(iter->sst, &iter->block, place);
+}
+
+/* Loads the row before iter->at_row, if that has the iterator's token. */
+static struct rf_result step_back(struct rf_sst_iter *iter)
+{
+    struct rf_sst_block *block = &iter->block;
+    uint64_t             place = 0, token = 0;
+    if (iter->at_row == 0) {
+        iter->end = block->at.number == 0 || block->at.first_token < iter->token;
+        if (iter->end) {
+            return rf_result(RF_OK);
+        }
+        RF_TRY(locate(iter->sst, block->at.number - 1, block, &place));
+        RF_TRY(read_on(iter, place));
+        iter->at_row = block->rows.n;
+    }
+    iter->at_row--;
+    RF_TRY(row_at(block, iter->at_row, &token, &iter->row));
+    iter->end = token != iter->token;
+    return rf_result(RF_OK);
+}
+
 /* Loads the row under the iterator, from the next block when this one is used up. */
 static struct rf_result settle(struct rf_sst_iter *iter)
 {
     if (iter->at_row == iter->block.rows.n) {
-        struct rf_result located = locate_next(iter);
+        uint64_t         place = 0;
+        struct rf_result located = locate_next(iter, &place);
         iter->at_block = (uint64_t)iter->block.at.end - 1;
         if (!rf_ok(located) || iter->end) {
             return located;
         }
-        /* The further a walk has come since its last seek, the more it reads ahead. */
-        uint32_t ahead = iter->block.ahead + AHEAD_STEP;
-        iter->block.ahead = ahead < AHEAD_MAX ? ahead : AHEAD_MAX;
-        RF_TRY(read_block(iter->sst, &iter->block, 0));
+        RF_TRY(read_on(iter, place));
         iter->at_row = 0;
     }
     rf_assert(iter->at_row < iter->block.rows.n);
@@ -397,10 +425,36 @@ struct rf_result rf_sst_seek(const struct rf_sst *sst, uint64_t token, struct rf
     return rf_sst_seek_on(ret_iter, token, key);
 }
 
+struct rf_result rf_sst_seek_group(const struct rf_sst *sst, const struct rf_sst_walk *walk,
+                                   struct rf_sst_iter *ret_iter)
+{
+    struct rf_sst_iter *iter = ret_iter;
+    bool                found = false;
+    rf_assert(sst->magic == RF_SST_MAGIC);
+    *iter = (struct rf_sst_iter){
+        .sst = sst,
+        .block = {.cached_only = walk->cached_only, .cache = walk->cache, .reverse = walk->reverse},
+        .at_block = UINT64_MAX};
+    iter->end = !rf_sst_covers(sst, walk->token);
+    if (iter->end) {
+        return rf_result(RF_OK);
+    }
+    if (!walk->reverse) {
+        return rf_sst_seek_on(iter, walk->token, walk->key);
+    }
+    iter->token = walk->token;
+    RF_TRY(load_place(sst, &iter->block, walk->token, walk->key));
+    RF_TRY(find_row(&iter->block, walk->token, walk->key, &iter->at_row, &iter->row, &found));
+    return step_back(iter);
+}
+
 struct rf_result rf_sst_next(struct rf_sst_iter *iter)
 {
     rf_assert(!iter->end);
     rf_assert(iter->at_row < iter->block.rows.n);
+    if (iter->block.reverse) {
+        return step_back(iter);
+    }
     iter->at_row++;
     return settle(iter);
 }
@@ -408,8 +462,8 @@ struct rf_result rf_sst_next(struct rf_sst_iter *iter)
 struct rf_result rf_sst_next_block(struct rf_sst_iter *iter)
 {
     rf_assert(!iter->end);
-    iter->at_row = iter->block.rows.n;
-    return settle(iter);
+    iter->at_row = iter->block.reverse ? 0 : iter->block.rows.n;
+    return iter->block.reverse ? step_back(iter) : settle(iter);
 }
 
 void rf_sst_iter_fini(struct rf_sst_iter *iter)

@@ -81,20 +81,22 @@ struct rf_sst_piece {
     uint64_t      file;
     uint32_t      section;
     bool          valid;
+    bool          offered; /* it is among the block's offers */
 };
 
 /* One data block in memory, with what was needed to find it. Starts as zeros; rf_sst_block_fini frees. */
 struct rf_sst_block {
     bool cached_only;             /* reads never wait for the disk: RF_PENDING instead */
     bool for_cache;               /* it has no cache, but what it reads will be offered to one */
-    struct rf_block_cache *cache; /* asked before the file; NULL: none. Not for iterators */
+    struct rf_block_cache *cache; /* asked before the file; NULL: none */
     struct rf_sst_extent   at;    /* what was read last, or could not be */
     /* Totals of data blocks read from files (not those that ended with RF_PENDING), and of hits of the cache. */
     uint32_t      reads, hits;
     struct rf_buf stored; /* bytes of the file: the block, and those that a walk has read ahead */
     uint64_t      stored_at; /* their offset */
     uint32_t      ahead;     /* bytes to read with one call; 0: `stored` serves one block only */
-    struct rf_buf raw;       /* the body, when it was compressed */
+    bool reverse; /* the walk goes backward, and so reads the bytes before the block with it */
+    struct rf_buf       raw; /* the body, when it was compressed */
     struct rf_sst_rows  rows;
     struct rf_slice     packed; /* the body as stored */
     struct rf_slice     body;   /* the raw body as far as it was needed */
@@ -169,6 +171,18 @@ struct rf_sst_iter {
 RF_CHECKED struct rf_result rf_sst_seek(const struct rf_sst *sst, uint64_t token,
                                         struct rf_slice key, bool cached_only,
                                         struct rf_sst_iter *ret_iter);
+/* A walk through the rows of one token. */
+struct rf_sst_walk {
+    uint64_t token;
+    struct rf_slice
+        key; /* it begins with the first row at or behind it; in reverse, with the last one before it */
+    bool                   reverse, cached_only;
+    struct rf_block_cache *cache; /* NULL: none. It must get no offer until the walk is over */
+};
+/* As rf_sst_seek. The iterator may end where the token does, and in reverse it does. */
+RF_CHECKED struct rf_result rf_sst_seek_group(const struct rf_sst      *sst,
+                                              const struct rf_sst_walk *walk,
+                                              struct rf_sst_iter       *ret_iter);
 /* Moves an iterator that is not at its end on to the first row with (token, key) >= the given, which is behind its own
  * row. As rf_sst_seek. */
 RF_CHECKED struct rf_result rf_sst_seek_on(struct rf_sst_iter *iter, uint64_t token,

@@ -700,3 +700,28 @@ void rf_memtable_iter_next(struct rf_memtable_iter *iter)
     }
     settle(iter);
 }
+
+void rf_memtable_seek_back(const struct rf_memtable *table, uint64_t token, struct rf_slice key,
+                           struct rf_memtable_iter *ret_iter)
+{
+    const struct node *node = table->root;
+    rf_assert(table->magic == MEMTABLE_MAGIC);
+    while (node != NULL && node->height != 0) {
+        node = node->children[find_entry(node, 1, token, key, false) - 1];
+    }
+    uint32_t before = node == NULL || node->n == 0 ? 0 : find_entry(node, 0, token, key, false);
+    *ret_iter =
+        before == 0 ? (struct rf_memtable_iter){0} : (struct rf_memtable_iter){node, before - 1};
+}
+
+/* A leaf has no room for a link to the one before, so that is searched from the root. */
+void rf_memtable_iter_previous(const struct rf_memtable *table, struct rf_memtable_iter *iter)
+{
+    const struct node *leaf = iter->leaf;
+    rf_assert(leaf != NULL);
+    if (iter->at != 0) {
+        iter->at--;
+    } else {
+        rf_memtable_seek_back(table, leaf->tokens[0], key_of(leaf->cells[0]), iter);
+    }
+}

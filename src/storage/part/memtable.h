@@ -69,5 +69,9 @@ bool rf_memtable_iter_row(const struct rf_memtable_iter *iter, uint64_t *ret_tok
 /* The WAL sequence of the row under the iterator, which is not at the end. */
 uint64_t rf_memtable_iter_seq(const struct rf_memtable_iter *iter);
 void     rf_memtable_iter_next(struct rf_memtable_iter *iter);
+/* At the last row with (token, key) < the given; at the end if there is none. */
+void rf_memtable_seek_back(const struct rf_memtable *table, uint64_t token, struct rf_slice key,
+                           struct rf_memtable_iter *ret_iter);
+void rf_memtable_iter_previous(const struct rf_memtable *table, struct rf_memtable_iter *iter);
 
 #endif

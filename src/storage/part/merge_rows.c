@@ -15,6 +15,7 @@ void rf_merge_rows_fini(struct rf_merge_rows *merge)
 {
     for (uint32_t i = 0; i < merge->n; i++) {
         if (merge->sources[i].is_sst) {
+            rf_sst_block_offer(&merge->sources[i].sst.block, merge->cache);
             rf_sst_iter_fini(&merge->sources[i].sst);
         }
     }
@@ -54,6 +55,16 @@ static void load_row(struct rf_merge_rows_source *source)
     source->token = source->end ? UINT64_MAX : source->token;
 }
 
+/* As load_row, for a memtable that is walked backward: it ends with the token. */
+static void load_row_of(struct rf_merge_rows_source *source, uint64_t token)
+{
+    load_row(source);
+    if (source->token != token) {
+        source->end = true;
+        source->token = UINT64_MAX;
+    }
+}
+
 /* Takes the result of reading a source. Skips damaged or unreadable blocks as long as `may_skip` allows it, and returns
  * the result of the last read. */
 static struct rf_result pass_damage(struct rf_merge_rows *merge, uint32_t number,
@@ -75,7 +86,10 @@ struct rf_result rf_merge_rows_add_sst(struct rf_merge_rows *merge, const struct
     uint32_t                     number = merge->n++;
     struct rf_merge_rows_source *source = &merge->sources[number];
     *source = (struct rf_merge_rows_source){.is_sst = true, .end = true, .token = UINT64_MAX};
-    struct rf_result sought = rf_sst_seek(sst, token, key, cached_only, &source->sst);
+    const struct rf_sst_walk walk = {token, key, merge->reverse, cached_only, merge->cache};
+    struct rf_result         sought = merge->one_token
+                                          ? rf_sst_seek_group(sst, &walk, &source->sst)
+                                          : rf_sst_seek(sst, token, key, cached_only, &source->sst);
     source->sst.above = merge->above;
     RF_TRY(pass_damage(merge, number, sought));
     load_row(source);
@@ -103,28 +117,34 @@ void rf_merge_rows_add_memtable(struct rf_merge_rows *merge, const struct rf_mem
     rf_assert(merge->end);
     struct rf_merge_rows_source *source = &merge->sources[merge->n++];
     *source = (struct rf_merge_rows_source){.table = memtable};
-    rf_memtable_seek(memtable, token, key, &source->memtable);
-    load_row(source);
+    if (merge->reverse) {
+        rf_memtable_seek_back(memtable, token, key, &source->memtable);
+        load_row_of(source, token);
+    } else {
+        rf_memtable_seek(memtable, token, key, &source->memtable);
+        load_row(source);
+    }
 }
 
 struct rf_result rf_merge_rows_add_cursor(struct rf_merge_rows *merge, struct rf_cursor *cursor,
                                           uint64_t token, struct rf_slice key)
 {
     rf_assert(merge->n < merge->cap);
-    RF_TRY(rf_cursor_seek(cursor, token, key));
+    RF_TRY(merge->reverse ? rf_cursor_seek_back(cursor, key) : rf_cursor_seek(cursor, token, key));
     struct rf_merge_rows_source *source = &merge->sources[merge->n++];
     *source = (struct rf_merge_rows_source){.cursor = cursor};
     load_row(source);
     return rf_result(RF_OK);
 }
 
-static int compare_places(const struct rf_merge_rows_source *a,
+static int compare_places(const struct rf_merge_rows *merge, const struct rf_merge_rows_source *a,
                           const struct rf_merge_rows_source *b)
 {
     if (a->token != b->token) {
         return a->token < b->token ? -1 : 1;
     }
-    return rf_slice_cmp(a->row->key, b->row->key);
+    return merge->reverse ? rf_slice_cmp(b->row->key, a->row->key)
+                          : rf_slice_cmp(a->row->key, b->row->key);
 }
 
 /* The key has siblings: joins its rows in all sources. */
@@ -153,7 +173,7 @@ static struct rf_result choose_by_key(struct rf_merge_rows *merge)
     uint8_t                      flags = 0; /* of all rows of the key, when there are several */
     for (uint32_t i = 0; i < merge->n; i++) {
         struct rf_merge_rows_source *source = &merge->sources[i];
-        int order = source->end ? 1 : best == NULL ? -1 : compare_places(source, best);
+        int order = source->end ? 1 : best == NULL ? -1 : compare_places(merge, source, best);
         source->current = order <= 0;
         if (order < 0) {
             for (uint32_t j = 0; j < i; j++) {
@@ -214,6 +234,10 @@ static struct rf_result advance(struct rf_merge_rows *merge, struct rf_merge_row
         RF_TRY(rf_ok(read) ? read : pass_damage(merge, (uint32_t)(source - merge->sources), read));
     } else if (source->cursor != NULL) {
         RF_TRY(rf_cursor_next(source->cursor));
+    } else if (merge->reverse) {
+        rf_memtable_iter_previous(source->table, &source->memtable);
+        load_row_of(source, merge->token);
+        return rf_result(RF_OK);
     } else {
         rf_memtable_iter_next(&source->memtable);
     }

@@ -32,6 +32,10 @@ struct rf_merge_rows {
                      enum rf_rc why);
     void    *skip_argument;
     uint64_t above; /* versions up to this one may be left out; set before sources are added */
+    /* These are set before sources are added, too. */
+    bool one_token; /* only the rows of the token at which the sources begin are wanted */
+    bool reverse;   /* with one_token: sources begin before their key, and go backward */
+    struct rf_block_cache *cache; /* with one_token; `fini` offers it what was read. May be NULL */
     struct rf_merge_rows_source *only; /* no other source has the current token; or NULL */
     struct rf_row joined; /* the current row if that was joined from several; owns its blob */
     /* The current row, unless `end` is set. It borrows its source until the next step. */

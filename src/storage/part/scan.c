@@ -43,16 +43,17 @@ struct rf_scan {
     struct rf_slice        spans;
     uint32_t               n_spans,
         span; /* `span`: the first one that does not end before the row under the merge */
-    struct rf_data_file **files; /* those that may have rows which count */
-    uint32_t              n_files;
-    struct rf_cursor     *cursor;               /* NULL: no instance has rows that count */
-    struct rf_memtable   *copies;               /* NULL: none */
-    size_t                copied, copied_heads; /* bytes, with and without the values */
-    bool                  is_cut;               /* the memtables may have more rows behind `cut` */
-    struct place          cut;
-    struct fault          faults[FAULTS_MAX];
-    uint32_t              n_faults;
-    uint32_t              n_memtables; /* of the merge, whose sources they are before the files */
+    struct rf_data_file  **files; /* those that may have rows which count */
+    uint32_t               n_files;
+    struct rf_cursor      *cursor; /* NULL: no instance has rows that count */
+    struct rf_block_cache *cache;  /* for the listing of a group, on the owner thread; else NULL */
+    struct rf_memtable    *copies; /* NULL: none */
+    size_t                 copied, copied_heads; /* bytes, with and without the values */
+    bool                   is_cut;               /* the memtables may have more rows behind `cut` */
+    struct place           cut;
+    struct fault           faults[FAULTS_MAX];
+    uint32_t               n_faults;
+    uint32_t               n_memtables; /* of the merge, whose sources they are before the files */
     /* What it gathered: */
     struct rf_sum   *sums;  /* one for each span; NULL: it gathers something else */
     struct rf_buf    found; /* behind the head of the blob that it becomes (begin_found) */
@@ -92,23 +93,40 @@ static void set_place(struct place *place, uint64_t token, struct rf_slice key)
 
 static bool is_behind(const struct place *place, const struct rf_merge_rows *merge)
 {
-    return merge->token != place->token
-               ? merge->token > place->token
-               : rf_slice_cmp(merge->row->key, rf_buf_slice(&place->key)) > 0;
+    if (merge->token != place->token) {
+        return merge->token > place->token;
+    }
+    int order = rf_slice_cmp(merge->row->key, rf_buf_slice(&place->key));
+    return merge->reverse ? order < 0 : order > 0;
+}
+
+static inline bool is_too_low(const struct rf_scan_op *op, const struct rf_merge_rows *merge)
+{
+    return op->after_key.size != 0 && merge->token == op->tokens.first &&
+           rf_slice_cmp(merge->row->key, op->after_key) < (op->with_key ? 0 : 1);
+}
+
+static inline bool is_too_high(const struct rf_scan_op *op, const struct rf_merge_rows *merge)
+{
+    return merge->token > op->tokens.last ||
+           (merge->token == op->tokens.last && op->end_key.size != 0 &&
+            rf_slice_cmp(merge->row->key, op->end_key) >= 0);
 }
 
 /* Is the row one that an earlier operation has visited? */
 static bool is_visited(const struct rf_scan_op *op, const struct rf_merge_rows *merge)
 {
-    return op->after_key.size != 0 && merge->token == op->tokens.first &&
-           rf_slice_cmp(merge->row->key, op->after_key) <= 0;
+    return op->reverse ? is_too_high(op, merge) : is_too_low(op, merge);
 }
 
 static bool is_past_end(const struct rf_scan_op *op, const struct rf_merge_rows *merge)
 {
-    return merge->token > op->tokens.last ||
-           (merge->token == op->tokens.last && op->end_key.size != 0 &&
-            rf_slice_cmp(merge->row->key, op->end_key) >= 0);
+    return op->reverse ? is_too_low(op, merge) : is_too_high(op, merge);
+}
+
+static bool lists_group(const struct rf_scan_op *op)
+{
+    return rf_scan_is_listing(op) && op->tokens.first == op->tokens.last;
 }
 
 /* Is the row an expired record of an idempotency key? Nobody needs a copy: a new owner follows no ballot below it
@@ -275,6 +293,16 @@ static bool leave_out(void *argument, uint32_t source, const struct rf_sst_exten
     return true;
 }
 
+/* The key at which the sources begin. A reverse scan without an end begins above all keys. */
+static struct rf_slice first_key(const struct rf_scan_op *op, uint8_t room[RF_ROW_KEY_MAX + 1])
+{
+    if (op->reverse && op->end_key.size == 0) {
+        memset(room, UINT8_MAX, RF_ROW_KEY_MAX + 1);
+        return rf_slice(room, RF_ROW_KEY_MAX + 1);
+    }
+    return op->reverse ? op->end_key : op->after_key;
+}
+
 /* @param memtables up to two, or NULL. @param n_files of the scan's files. @param cached_only the result is RF_PENDING
  * when blocks are not in memory. */
 static struct rf_result merge_rows(struct rf_scan                 *scan,
@@ -283,29 +311,33 @@ static struct rf_result merge_rows(struct rf_scan                 *scan,
                                    bool (*take)(struct rf_scan *, const struct rf_merge_rows *))
 {
     const struct rf_scan_op *op = &scan->op;
+    uint8_t                  room[RF_ROW_KEY_MAX + 1];
+    struct rf_slice          key = first_key(op, room);
     struct rf_merge_rows     merge;
     struct rf_result         result = rf_merge_rows_init(&merge, n_files + 3);
     scan->n_memtables = 0;
     merge.may_skip = leave_out;
     merge.skip_argument = scan;
     merge.above = op->window.from;
+    merge.one_token = op->tokens.first == op->tokens.last;
+    merge.reverse = op->reverse;
+    merge.cache = cached_only ? scan->cache : NULL;
     for (uint32_t i = 0; rf_ok(result) && i < 2; i++) {
         if (memtables[i] != NULL) {
-            rf_merge_rows_add_memtable(&merge, memtables[i], op->tokens.first, op->after_key);
+            rf_merge_rows_add_memtable(&merge, memtables[i], op->tokens.first, key);
             scan->n_memtables++;
         }
     }
     for (uint32_t i = 0; rf_ok(result) && i < n_files; i++) {
-        result = rf_merge_rows_add_sst(&merge, scan->files[i]->sst, op->tokens.first, op->after_key,
-                                       cached_only);
+        result =
+            rf_merge_rows_add_sst(&merge, scan->files[i]->sst, op->tokens.first, key, cached_only);
     }
     if (rf_ok(result) && scan->cursor != NULL && !cached_only) {
         /* A scan of spans would else read the rows before the first one. */
         uint64_t first = scan->n_spans == 0 ? 0 : rf_span_at(scan->spans, 0).first;
-        result =
-            first > op->tokens.first
-                ? rf_merge_rows_add_cursor(&merge, scan->cursor, first, rf_slice(NULL, 0))
-                : rf_merge_rows_add_cursor(&merge, scan->cursor, op->tokens.first, op->after_key);
+        result = first > op->tokens.first
+                     ? rf_merge_rows_add_cursor(&merge, scan->cursor, first, rf_slice(NULL, 0))
+                     : rf_merge_rows_add_cursor(&merge, scan->cursor, op->tokens.first, key);
     }
     if (rf_ok(result)) {
         result = rf_merge_rows_start(&merge);
@@ -481,10 +513,14 @@ struct rf_result rf_scan_begin(struct rf_tables *tables, const struct rf_store_o
     rf_assert(op->partition < tables->place->home->identity.n_partitions);
     rf_assert(rf_shard_of(tables->place->home, op->partition) == tables->place->shard);
     rf_assert(op->as.scan.tokens.first <= op->as.scan.tokens.last);
+    rf_assert(!op->as.scan.reverse || lists_group(&op->as.scan));
     if (scan == NULL) {
         return rf_result(RF_NO_MEMORY);
     }
-    if (rf_scan_is_listing(&op->as.scan)) { /* rows come back without a write when a loss ends */
+    if (lists_group(&op->as.scan)) {
+        scan->cache = tables->block_cache;
+    } else if (rf_scan_is_listing(&op->as.scan)) {
+        /* Rows come back without a write when a loss ends. */
         struct rf_prefix_name name = {op->table, op->partition, op->as.scan.prefix};
         rf_prefix_index_plan(&tables->prefixes, name, op->as.scan.tokens, op->as.scan.watch.wanted,
                              tables->losses.over, tables->place->mono_ms, &scan->plan);
@@ -563,7 +599,7 @@ const struct rf_trouble *rf_scan_trouble(const struct rf_scan *scan)
 
 bool rf_scan_is_lookup(const struct rf_scan *scan)
 {
-    return scan->plan.id != 0 && !scan->plan.unread;
+    return lists_group(&scan->op) || (scan->plan.id != 0 && !scan->plan.unread);
 }
 
 const struct rf_table_policy *rf_scan_policy(const struct rf_scan *scan)

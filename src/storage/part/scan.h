@@ -17,7 +17,7 @@ bool rf_scan_needs_instance(const struct rf_scan *scan);
 void rf_scan_miss_instance(struct rf_scan *scan);
 /* What went wrong with the instance in `run`. */
 const struct rf_trouble *rf_scan_trouble(const struct rf_scan *scan);
-/* Does it only look up the keys that an index of its prefix names? */
+/* Does it only read one group, or look up the keys that an index of its prefix names? */
 bool rf_scan_is_lookup(const struct rf_scan *scan);
 /* The table's policy when the scan began. */
 const struct rf_table_policy *rf_scan_policy(const struct rf_scan *scan);
