@@ -57,6 +57,7 @@ struct rf_cli {
     bool        version, confirm, yes, values;
     long        limit, days;
     bool        whole_cluster, full, accept_loss, discard_engine, spare, items;
+    bool        commit, this_node;
     long        ttl_s, nodes, port, threads, copies, seed, cases, w;
     bool
                              prints_lines; /* set by a command whose JSON is one object for each item or event, so perhaps none */
@@ -174,6 +175,10 @@ int rf_cmd_dev_cert(struct rf_cli *cli);
 /* cmd_plugin_state.c */
 int rf_cmd_plugin_ls(struct rf_cli *cli);
 int rf_cmd_plugin_enable(struct rf_cli *cli);
+/* Prints which plugins have several versions in the cluster, or a file that is not in use. Nothing when all is well. */
+void rf_cli_print_plugin_differences(json_t *status);
+/* cmd_plugin_reload.c */
+int rf_cmd_plugin_reload(struct rf_cli *cli);
 /* cmd_plugin.c */
 int rf_cmd_plugin_new(struct rf_cli *cli);
 int rf_cmd_plugin_check(struct rf_cli *cli);
@@ -211,6 +216,8 @@ int rf_cmd_cluster_replace(struct rf_cli *cli);
 int rf_cmd_cluster_commit(struct rf_cli *cli);
 int rf_cmd_cluster_cancel(struct rf_cli *cli);
 int rf_cmd_cluster_recover(struct rf_cli *cli);
+/* Prints what a plan means for its tables. */
+void rf_cli_print_report(json_t *plan);
 /* Prints the progress of the step under way to standard error until it is over. Returns the exit code. */
 int rf_cli_follow(struct rf_cli *cli);
 /* Fails, with a message, when changes are planned: rf_cli_change would carry them out, too, or drop them. Returns the exit code. */

@@ -145,6 +145,7 @@ int rf_cmd_status(struct rf_cli *cli)
         printf("release: new features wait for %s  ! upgrade it and start it, or remove it\n\n",
                rf_cli_text(root, "upgrade_waits_for"));
     }
+    rf_cli_print_plugin_differences(root);
     print_topology(json_object_get(root, "topology"));
     print_repair(json_object_get(root, "repair"));
     if (strcmp(rf_cli_text(root, "compaction"), "off") == 0) {

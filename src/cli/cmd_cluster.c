@@ -170,7 +170,7 @@ static void print_table(json_t *table)
     }
 }
 
-static void print_report(json_t *plan)
+void rf_cli_print_report(json_t *plan)
 {
     size_t  i = 0;
     json_t *table = NULL;
@@ -220,7 +220,7 @@ static void print_plan(const struct rf_cli *cli, json_t *plan)
         printf("  ! %s\n", rf_cli_text(plan, "problem"));
     }
     if (is_state(plan, "planned")) {
-        print_report(plan);
+        rf_cli_print_report(plan);
         printf(
             "nothing moves before `ringfort cluster commit`; `ringfort cluster cancel` drops the "
             "plan\n");

@@ -205,7 +205,9 @@ const struct rf_command rf_commands[] = {
      "storage restore backup/*-monday --data-dir data"},
 
     {"plugin ls", "", 0, 0, PLUGINS, RF_ONE_NODE, "", rf_cmd_plugin_ls,
-     "show the plugins of one node, and which are switched off", "plugin ls"},
+     "show the state of plugins on one node, and their versions on all", "plugin ls"},
+    {"plugin reload", "NAME", 1, 1, PLUGINS, RF_ANY_NODE, "commit this-node", rf_cmd_plugin_reload,
+     "use a new version of a policy on all nodes, without a restart", "plugin reload largest"},
     {"plugin enable", "NAME", 1, 1, PLUGINS, RF_ONE_NODE, "table", rf_cmd_plugin_enable,
      "use a plugin again that was switched off, in one or all tables of one node",
      "plugin enable largest --table bids"},

@@ -201,6 +201,8 @@ const struct rf_cli_option rf_cli_options[] = {
      TEXT(name)},
     {"name/cert", "NAME", "name of the client and its files; default the role", VARIANT},
     {"full", NULL, "compare all rows, also those that were equal before", FLAG(full)},
+    {"commit", NULL, "move the rows if the new version places them on other nodes", FLAG(commit)},
+    {"this-node", NULL, "only on the node that is asked", FLAG(this_node)},
     {"accept-loss", NULL, "give up rows that no replica can give back", FLAG(accept_loss)},
     {"discard-engine", NULL,
      "give up the table's closed storage engine, and copy its rows from other nodes",

@@ -161,6 +161,7 @@ static void put_fields(uint8_t **to, const struct rf_message *message)
     case RF_MSG_RELEASE:
     case RF_MSG_RELEASE_ACK:
     case RF_MSG_REPORT:
+    case RF_MSG_RELOAD:
         break;
     default:
         rf_unreachable();
@@ -489,6 +490,7 @@ static struct rf_result get_message(struct rf_reader *fields, struct rf_slice re
     case RF_MSG_RELEASE:
     case RF_MSG_RELEASE_ACK:
     case RF_MSG_REPORT:
+    case RF_MSG_RELOAD:
         break;
     default:
         return rf_result(fields->bad ? RF_CORRUPT : RF_WRONG_VERSION);

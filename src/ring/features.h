@@ -18,6 +18,8 @@
 #define RF_FEATURE_ZSTD 16u
 /* Definitions of tables may have `storage`, and traces may name an engine. */
 #define RF_FEATURE_ENGINES 32u
+/* Nodes reload plugins, and the map may name the file of a placement plugin (server/catalog/placements.h). */
+#define RF_FEATURE_RELOAD 64u
 /* Definitions of tables may have `key_groups`, and comparisons and copies may go on behind a key. */
 #define RF_FEATURE_KEY_GROUPS 128u
 
@@ -26,7 +28,7 @@
 
 #define RF_FEATURES                                                                                \
     (RF_FEATURE_FULL_MAP | RF_FEATURE_ACCEPTED_LOSS | RF_FEATURE_BACKUP |                          \
-     RF_FEATURE_KEYED_BUNDLES | RF_FEATURE_ZSTD | RF_FEATURE_ENGINES |                             \
+     RF_FEATURE_KEYED_BUNDLES | RF_FEATURE_ZSTD | RF_FEATURE_ENGINES | RF_FEATURE_RELOAD |         \
      RF_FEATURE_KEY_GROUPS) /* of this release */
 
 #endif

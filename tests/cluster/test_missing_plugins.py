@@ -276,7 +276,8 @@ TWO_COPIES = "version: 1\ntable: %s\nreplication: {n: 2, write_quorum: 2, read_q
 
 
 def test_another_placement():
-    """One node gets another version of a placement plugin, which chooses other nodes for the copies. It keeps the rows that it has,
+    """One node gets another version of a placement plugin, which chooses other nodes for the copies, and has no copy of the former one,
+    as after a restore. It keeps the rows that it has,
     lets other nodes perform its clients' requests, and names the reason in its status. With the former file it serves the tables itself
     again, and has every row. That holds for a table of a file, and for one that was made while the cluster ran."""
     with Cluster() as cluster:
@@ -301,6 +302,7 @@ def test_another_placement():
             until(lambda: first.put(key, "v", table=table).status_code == 201, "the key is written")
         third.stop()
         install(third, 1)
+        shutil.rmtree(third.dir / "data/placements")
         third.start()
         problems = {table["name"]: table.get("problem", "") for table in third.status()["tables"]}
         for table in ("old", "new"):

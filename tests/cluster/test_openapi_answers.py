@@ -68,6 +68,7 @@ def the_other_calls(probe):
     ask("GET /api/v1/tables/carts/items/c?r=3")
     ask(f"POST {ITEM}?w=1", {"key": "weak", "value": ""})
     ask(f"POST {ADMIN}/plugins/enable?plugin=conflict-lww")
+    ask(f"POST {ADMIN}/plugins/reload?plugin=conflict-lww")
     for kind, body in (("compactions", None), ("repairs", {})):
         job = ask(f"POST {ADMIN}/{kind}", body).json()["id"]
         ask(f"GET {ADMIN}/{kind}/{job}")

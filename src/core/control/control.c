@@ -238,6 +238,7 @@ static void on_message(struct rf_control *control, const struct rf_message *mess
         break;
     case RF_MSG_HELLO:
     case RF_MSG_REPORT:
+    case RF_MSG_RELOAD:
     case RF_MSG_WRITE:
     case RF_MSG_UPDATE:
     case RF_MSG_UPDATE_ACK:

@@ -233,7 +233,7 @@ static void log_off(const struct rf_plugin_use *use, const struct fault *fault)
 {
     rf_log(RF_LOG_ERROR, "plugin_off",
            "plugin=%s table=%s operation=%s why=\"%s\" text=\"the plugin is not called any more; "
-           "replace its file, or run: ringfort plugin enable %s --table %s\"",
+           "replace its file and reload it, or run: ringfort plugin enable %s --table %s\"",
            use->plugin, use->table, rf_operation_name((enum rf_operation)fault->operation),
            fault->why, use->plugin, use->table);
 }

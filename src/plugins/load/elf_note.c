@@ -231,12 +231,40 @@ static struct rf_result check_header(struct rf_slice file, Elf64_Ehdr *ret_heade
     return rf_result(RF_OK);
 }
 
+/* dlopen maps segments without looking at the size of the file, and dies of SIGBUS in one that is cut off. Linkers put the section
+ * headers last, so these show whether a copy has reached the end, also one that has set the file's size first. */
+static bool is_complete(struct rf_slice file, const Elf64_Ehdr *header)
+{
+    struct rf_slice part;
+    for (uint32_t i = 0; i < header->e_phnum; i++) {
+        Elf64_Phdr program;
+        if (!part_of(file, header->e_phoff + (uint64_t)i * sizeof(program), sizeof(program),
+                     &part)) {
+            return true; /* walk_segments refuses it */
+        }
+        memcpy(&program, part.data, sizeof(program));
+        if (program.p_type == PT_LOAD &&
+            !part_of(file, program.p_offset, program.p_filesz, &part)) {
+            return false;
+        }
+    }
+    Elf64_Shdr last;
+    return header->e_shnum < 2 ||
+           (part_of(file, header->e_shoff + (header->e_shnum - 1u) * sizeof(last), sizeof(last),
+                    &part) &&
+            take_struct(part, &last, sizeof(last)) && last.sh_type != SHT_NULL);
+}
+
 struct rf_result rf_plugin_notes_read(struct rf_slice file, struct rf_plugin_notes *ret_notes,
                                       char ret_why[256])
 {
     Elf64_Ehdr header;
     *ret_notes = (struct rf_plugin_notes){0};
     RF_TRY(check_header(file, &header, ret_why));
+    if (!is_complete(file, &header)) {
+        return refuse(ret_why,
+                      "the file is incomplete; wait until it is written, or copy it again");
+    }
     RF_TRY(walk_segments(file, &header, take_identity, ret_notes, ret_why));
     const struct rf_plugin_note *note = &ret_notes->note;
     if (note->major == 0) {

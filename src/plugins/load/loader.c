@@ -4,6 +4,7 @@
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <pthread.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <sys/mman.h>
@@ -20,11 +21,12 @@
 #include "plugins/call/engine.h"
 #include "plugins/call/quarantine.h"
 
-#define PLUGINS_MAX 64u
+#define PLUGINS_MAX 128u             /* with each version counted */
 #define FILE_MAX (64u * 1024 * 1024) /* bytes of a plugin file */
 
 struct rf_registry {
     const char       *dir;
+    pthread_mutex_t   lock; /* for changes of the list, and for other threads that read it */
     struct rf_plugin *plugins[PLUGINS_MAX];
     uint32_t          n;
 };
@@ -111,7 +113,7 @@ static struct rf_result read_plugin(const char *path, struct rf_buf *bytes, char
 
 /* Loads a sealed copy of the checked bytes, so that a file that is replaced on disk cannot change or crash the
  * running server. */
-static void *load_bytes(struct rf_slice bytes, const char *name, char why[512])
+static void *load_bytes(struct rf_slice bytes, const char *name, int *ret_fd, char why[512])
 {
     char path[64];
     int  fd = memfd_create(name, MFD_CLOEXEC | MFD_ALLOW_SEALING);
@@ -130,10 +132,31 @@ static void *load_bytes(struct rf_slice bytes, const char *name, char why[512])
     if (handle == NULL) {
         (void)refuse(why, "it cannot be loaded: %s", copied ? dlerror() : "no memory for a copy");
         close(fd);
+        return NULL;
     }
-    /* After a success the descriptor stays open for ever. dlopen identifies objects by their path: another plugin
-     * with the same descriptor number would not be loaded. */
+    *ret_fd = fd;
     return handle;
+}
+
+/* dlopen identifies objects by their path, so the descriptor stays open while its object is loaded: another plugin with the same number
+ * would be taken for it. dlclose leaves some objects loaded, such as those linked with -z nodelete. */
+static void unload(const struct rf_plugin *plugin)
+{
+    char path[64];
+    snprintf(path, sizeof(path), "/proc/self/fd/%d", plugin->fd);
+    dlclose(plugin->handle);
+    if (dlopen(path, RTLD_NOW | RTLD_LOCAL | RTLD_NOLOAD) == NULL) {
+        close(plugin->fd);
+    }
+}
+
+struct rf_result rf_plugin_bytes(const struct rf_plugin *plugin, struct rf_buf *bytes,
+                                 char ret_why[512])
+{
+    if (lseek(plugin->fd, 0, SEEK_SET) != 0) {
+        return refuse(ret_why, "cannot read %s: %s", plugin->path, strerror(errno));
+    }
+    return read_all(plugin->fd, plugin->path, bytes, ret_why);
 }
 
 static size_t ops_size_of(uint16_t kind)
@@ -238,7 +261,8 @@ static struct rf_result check_note(const struct rf_plugin *plugin, enum rf_kind 
     return rf_result(RF_OK);
 }
 
-/* Makes all checks that need no code of the plugin. `bytes` then holds the file. */
+/* Makes all checks that need no code of the plugin. `bytes` then holds the file.
+ * @param dir NULL: plugin->path is set already */
 static struct rf_result inspect_file(struct rf_plugin *plugin, const char *dir, enum rf_kind kind,
                                      const char *name, struct rf_buf *bytes, char why[512])
 {
@@ -246,8 +270,10 @@ static struct rf_result inspect_file(struct rf_plugin *plugin, const char *dir, 
     if (strchr(name, '/') != NULL || name[0] == '.') {
         return refuse(why, "'%s' is a path; plugins are named, not addressed", name);
     }
-    snprintf(plugin->path, sizeof(plugin->path), "%.900s/%.63s.so", dir, name);
-    RF_TRY(rf_plugin_dir_check(dir, why));
+    if (dir != NULL) {
+        snprintf(plugin->path, sizeof(plugin->path), "%.900s/%.63s.so", dir, name);
+        RF_TRY(rf_plugin_dir_check(dir, why));
+    }
     RF_TRY(read_plugin(plugin->path, bytes, why));
     if (!rf_ok(rf_plugin_notes_read(rf_buf_slice(bytes), &plugin->notes, reason))) {
         return refuse(why, "%s: %s", plugin->path, reason);
@@ -264,14 +290,6 @@ static struct rf_result inspect_file(struct rf_plugin *plugin, const char *dir, 
     plugin->notes.capabilities = old ? 0 : rf_plugin_capabilities(rf_buf_slice(bytes));
     plugin->notes.content_hash = rf_hash64(rf_buf_slice(bytes), 0);
     return rf_result(RF_OK);
-}
-
-static struct rf_result load_file(struct rf_plugin *plugin, const char *dir, enum rf_kind kind,
-                                  const char *name, struct rf_buf *bytes, char why[512])
-{
-    RF_TRY(inspect_file(plugin, dir, kind, name, bytes, why));
-    void *handle = load_bytes(rf_buf_slice(bytes), name, why);
-    return handle == NULL ? rf_result(RF_PLUGIN_REFUSED) : take_ops(handle, plugin, why);
 }
 
 struct rf_result rf_plugin_inspect(const char *dir, enum rf_kind kind, const char *name,
@@ -298,6 +316,7 @@ struct rf_registry *rf_registry_new(const char *dir)
     struct rf_registry *registry = RF_NEW(struct rf_registry);
     if (registry != NULL) {
         registry->dir = dir;
+        pthread_mutex_init(&registry->lock, NULL);
     }
     return registry;
 }
@@ -306,6 +325,9 @@ void rf_registry_free(struct rf_registry *registry)
 {
     for (uint32_t i = 0; registry != NULL && i < registry->n; i++) {
         rf_mem_free(registry->plugins[i]);
+    }
+    if (registry != NULL) {
+        pthread_mutex_destroy(&registry->lock);
     }
     rf_mem_free(registry);
 }
@@ -321,29 +343,118 @@ const struct rf_plugin *rf_registry_at(const struct rf_registry *registry, uint3
     return registry->plugins[index];
 }
 
-struct rf_result rf_registry_get(struct rf_registry *registry, enum rf_kind kind, const char *name,
-                                 const struct rf_plugin **ret_plugin, char ret_why[512])
+struct rf_plugin_version rf_plugin_version_of(const struct rf_plugin *plugin)
 {
-    struct rf_buf bytes = {0};
+    struct rf_plugin_version version = {.content_hash = plugin->notes.content_hash};
+    memcpy(version.name, plugin->notes.note.name, sizeof(version.name));
+    memcpy(version.version, plugin->notes.note.version, sizeof(version.version));
+    return version;
+}
+
+bool rf_registry_describe(struct rf_registry *registry, uint32_t index,
+                          struct rf_plugin_version *ret_version, bool *ret_current)
+{
+    pthread_mutex_lock(&registry->lock);
+    bool found = index < registry->n;
+    if (found) {
+        *ret_version = rf_plugin_version_of(registry->plugins[index]);
+        *ret_current = registry->plugins[index]->is_current;
+    }
+    pthread_mutex_unlock(&registry->lock);
+    return found;
+}
+
+/* Loads the checked bytes, unless they are loaded already. The registry owns `plugin` if that is what it returns. */
+static struct rf_result add_plugin(struct rf_registry *registry, struct rf_plugin *plugin,
+                                   struct rf_slice bytes, const struct rf_plugin **ret_plugin,
+                                   char why[512])
+{
     for (uint32_t i = 0; i < registry->n; i++) {
-        if (strcmp(registry->plugins[i]->notes.note.name, name) == 0) {
-            RF_TRY(check_note(registry->plugins[i], kind, name, ret_why));
+        if (registry->plugins[i]->notes.content_hash == plugin->notes.content_hash) {
             *ret_plugin = registry->plugins[i];
             return rf_result(RF_OK);
         }
     }
-    struct rf_plugin *plugin = registry->n == PLUGINS_MAX ? NULL : RF_NEW(struct rf_plugin);
-    if (plugin == NULL) {
-        return refuse(ret_why, "no room for another plugin (at most %u)", PLUGINS_MAX);
+    if (registry->n == PLUGINS_MAX) {
+        return refuse(why, "no room for another plugin (at most %u)", PLUGINS_MAX);
     }
-    struct rf_result result = load_file(plugin, registry->dir, kind, name, &bytes, ret_why);
-    rf_buf_fini(&bytes);
-    if (!rf_ok(result)) {
-        rf_mem_free(plugin);
-        return result;
+    plugin->handle = load_bytes(bytes, plugin->notes.note.name, &plugin->fd, why);
+    if (plugin->handle == NULL) {
+        return rf_result(RF_PLUGIN_REFUSED);
     }
+    if (!rf_ok(take_ops(plugin->handle, plugin, why))) {
+        if (plugin->notes.note.kind < RF_KIND_HOOK) { /* the others may have started threads */
+            unload(plugin);
+        }
+        return rf_result(RF_PLUGIN_REFUSED);
+    }
+    pthread_mutex_lock(&registry->lock);
     registry->plugins[registry->n++] = plugin;
+    pthread_mutex_unlock(&registry->lock);
     *ret_plugin = plugin;
+    return rf_result(RF_OK);
+}
+
+struct rf_result rf_registry_load(struct rf_registry *registry, enum rf_kind kind, const char *name,
+                                  const char *path, const struct rf_plugin **ret_plugin,
+                                  char ret_why[512])
+{
+    struct rf_buf     bytes = {0};
+    struct rf_plugin *plugin = RF_NEW(struct rf_plugin);
+    if (plugin == NULL) {
+        return refuse(ret_why, "out of memory");
+    }
+    snprintf(plugin->path, sizeof(plugin->path), "%s", path == NULL ? "" : path);
+    struct rf_result result =
+        inspect_file(plugin, path == NULL ? registry->dir : NULL, kind, name, &bytes, ret_why);
+    if (rf_ok(result)) {
+        result = add_plugin(registry, plugin, rf_buf_slice(&bytes), ret_plugin, ret_why);
+    }
+    rf_buf_fini(&bytes);
+    if (!rf_ok(result) || *ret_plugin != plugin) {
+        rf_mem_free(plugin);
+    }
+    return result;
+}
+
+void rf_registry_make_current(struct rf_registry *registry, const struct rf_plugin *plugin)
+{
+    pthread_mutex_lock(&registry->lock);
+    for (uint32_t i = 0; i < registry->n; i++) {
+        if (strcmp(registry->plugins[i]->notes.note.name, plugin->notes.note.name) == 0) {
+            registry->plugins[i]->is_current = registry->plugins[i] == plugin;
+        }
+    }
+    pthread_mutex_unlock(&registry->lock);
+}
+
+void rf_registry_unload(struct rf_registry *registry, uint32_t index)
+{
+    rf_assert(index < registry->n);
+    struct rf_plugin *plugin = registry->plugins[index];
+    pthread_mutex_lock(&registry->lock);
+    registry->n--;
+    for (uint32_t i = index; i < registry->n; i++) {
+        registry->plugins[i] = registry->plugins[i + 1];
+    }
+    pthread_mutex_unlock(&registry->lock);
+    unload(plugin);
+    rf_mem_free(plugin);
+}
+
+struct rf_result rf_registry_get(struct rf_registry *registry, enum rf_kind kind, const char *name,
+                                 const struct rf_plugin **ret_plugin, char ret_why[512])
+{
+    for (uint32_t i = 0; i < registry->n; i++) {
+        const struct rf_plugin *plugin = registry->plugins[i];
+        if (plugin->is_current && strcmp(plugin->notes.note.name, name) == 0) {
+            RF_TRY(check_note(plugin, kind, name, ret_why));
+            *ret_plugin = plugin;
+            return rf_result(RF_OK);
+        }
+    }
+    RF_TRY(rf_registry_load(registry, kind, name, NULL, ret_plugin, ret_why));
+    rf_registry_make_current(registry, *ret_plugin);
     return rf_result(RF_OK);
 }
 

@@ -1,5 +1,5 @@
-/* Finds, checks and loads plugins; the registry keeps the loaded ones until the process ends. Thread: one at a
- * time. Blocks: reads files. */
+/* Finds, checks and loads plugins. The registry may have several versions of one, of which at most one is current. Thread: one at a
+ * time, unless stated otherwise. Blocks: reads files. */
 #ifndef RF_PLUGINS_LOAD_LOADER_H
 #define RF_PLUGINS_LOAD_LOADER_H
 
@@ -20,7 +20,16 @@ struct rf_plugin {
     } ops; /* copy of the plugin's table; functions that an older plugin does not have are NULL */
     const void *symbol; /* `ringfort_plugin`: an address inside the loaded file */
     const struct rf_abi1_ops
-        *abi1; /* of a plugin of ABI 1.0; `ops` then has the adapter's functions */
+         *abi1;       /* of a plugin of ABI 1.0; `ops` then has the adapter's functions */
+    void *handle;     /* of dlopen */
+    int   fd;         /* the sealed copy of its file */
+    bool  is_current; /* rf_registry_get returns it */
+};
+
+/* Which file of a plugin is meant. The hash tells apart two files that name the same version. */
+struct rf_plugin_version {
+    char     name[64], version[32];
+    uint64_t content_hash;
 };
 
 struct rf_registry;
@@ -29,10 +38,27 @@ struct rf_registry;
 struct rf_registry *rf_registry_new(const char *dir);
 void                rf_registry_free(struct rf_registry *registry);
 
-/* Returns the plugin of that name; loads it if necessary. RF_OK, or RF_PLUGIN_REFUSED with a sentence. The plugin
- * lives as long as the registry. */
+/* Returns the current version of a plugin; loads it if necessary. RF_OK, or RF_PLUGIN_REFUSED with a sentence. The plugin
+ * lives as long as the registry, or until rf_registry_unload. */
 RF_CHECKED struct rf_result rf_registry_get(struct rf_registry *registry, enum rf_kind kind,
                                             const char *name, const struct rf_plugin **ret_plugin,
+                                            char ret_why[512]);
+
+/* The same for what a file contains now. The current version stays what it is.
+ * @param path of a copy in the server's own directory; NULL: the file in the registry's directory */
+RF_CHECKED struct rf_result rf_registry_load(struct rf_registry *registry, enum rf_kind kind,
+                                             const char *name, const char *path,
+                                             const struct rf_plugin **ret_plugin,
+                                             char                     ret_why[512]);
+void rf_registry_make_current(struct rf_registry *registry, const struct rf_plugin *plugin);
+/* Unloads a version that no thread can call any more. Those behind it get a lower index. */
+void rf_registry_unload(struct rf_registry *registry, uint32_t index);
+/* Copies what is known of a loaded version. False: the index is past the last one. Thread: any. Blocks: no. */
+bool                     rf_registry_describe(struct rf_registry *registry, uint32_t index,
+                                              struct rf_plugin_version *ret_version, bool *ret_current);
+struct rf_plugin_version rf_plugin_version_of(const struct rf_plugin *plugin);
+/* Appends the bytes that were loaded, whatever has become of the file. RF_OK, or RF_PLUGIN_REFUSED with a sentence. */
+RF_CHECKED struct rf_result rf_plugin_bytes(const struct rf_plugin *plugin, struct rf_buf *bytes,
                                             char ret_why[512]);
 
 /* May plugins be taken from the directory? RF_OK or RF_PLUGIN_REFUSED with a sentence. */

@@ -28,6 +28,13 @@ static const uint8_t batch_errors[] = {RF_BAD_QUERY, RF_BAD_JSON, RF_INVALID_VAL
 static const uint8_t of_table[] = {RF_BAD_QUERY, RF_STARTING, RF_TABLE_NOT_FOUND,
                                    RF_QUORUM_UNAVAILABLE, 0};
 static const uint8_t of_plugin[] = {RF_BAD_QUERY, RF_NOT_FOUND, 0};
+static const uint8_t of_version[] = {RF_BAD_QUERY,
+                                     RF_NOT_FOUND,
+                                     RF_INVALID_VALUE,
+                                     RF_CONFLICT,
+                                     RF_STARTING,
+                                     RF_QUORUM_UNAVAILABLE,
+                                     0};
 static const uint8_t of_file[] = {RF_NOT_FOUND, 0};
 static const uint8_t of_work[] = {RF_BAD_QUERY, RF_INTERNAL, 0};
 static const uint8_t of_query[] = {RF_BAD_QUERY, 0};
@@ -234,7 +241,7 @@ static const struct rf_route list[] = {
      .summary = "The load of one member in the last hour", .answer = HISTORY, .errors = of_node},
     {RF_HTTP_GET, "/admin/v1/plugins", RF_RIGHT_MONITOR, RF_CLASS_SMALL, JSON, rf_api_plugin_list,
      .id = "listPlugins", .shape = "PluginList",
-     .summary = "The plugins of this node, and their failures in each table",
+     .summary = "The plugins of this node with their failures, and the versions on all nodes",
      .answer =
          "{\"plugins_fenced\":true,\"plugins\":[{\"name\":\"conflict-lww\",\"version\":\"1.0.0\",\"tables\":[{\"table\":\"default\",\"failures\":0}]}]}"},
     {RF_HTTP_GET, "/admin/v1/hints", RF_RIGHT_MONITOR, RF_CLASS_SMALL, JSON, rf_api_hints,
@@ -301,6 +308,17 @@ static const struct rf_route list[] = {
      rf_api_plugin_enable, .id = "enablePlugin", .shape = "PluginsEnabled",
      .summary = "Ask a plugin again that was switched off after failures", .query = "plugin! table",
      .answer = "{\"enabled\":1}", .errors = of_plugin},
+    {RF_HTTP_POST, "/admin/v1/plugins/reload", RF_RIGHT_ADMIN, RF_CLASS_SMALL, JSON,
+     rf_api_plugin_reload, .id = "reloadPlugin", .shape = "PluginReload",
+     .summary = "Use a new version of a conflict, compaction or placement plugin on all nodes",
+     .text =
+         "Every live member checks the file in its `plugins.dir`, and none takes it unless all have the same one and accept it. "
+         "If a placement chooses other nodes, nothing changes, and the answer is a plan. With `commit`, the first table of the plan "
+         "begins to move. When `GET /admin/v1/plan` shows the end of that, send the request again, until `state` is `done`.",
+     .query = "plugin! commit this_node",
+     .answer =
+         "{\"plugin\":\"largest\",\"version\":\"1.1.0\",\"content_hash\":\"5c1d0e7a9b3f2a41\",\"state\":\"done\",\"nodes\":[{\"node\":\"n1\",\"result\":\"reloaded\"}]}",
+     .errors = of_version},
     {RF_HTTP_POST, "/admin/v1/flush", RF_RIGHT_ADMIN, RF_CLASS_SMALL, JSON, rf_api_flush,
      .id = "flush", .shape = "State", .summary = "Write the memtables of this node to table files",
      .text = "The answer always comes when that is done.", .query = "wait",

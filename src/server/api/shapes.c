@@ -10,7 +10,8 @@
 #define OF_REPLY "context guarantee explain:object "
 #define JOB "progress:Progress rate:number eta_seconds:int|null errors:[text] "
 #define RIGHTS "tables!:[text] prefixes!:[text] allow!:[text] requests_per_second!:int "
-#define OF_PLUGINS "plugins_fenced!:bool plugins!:[Plugin] "
+#define OF_PLUGINS                                                                                 \
+    "plugins_fenced!:bool plugins!:[Plugin] plugin_versions:[PluginVersion] plugin_versions_unknown:[text] "
 #define OF_PROBLEM                                                                                 \
     "detail write_outcome required:int alive:int answering:int with_space:int acknowledged:int errors:[FieldError] reloaded:[text] restart_needed:[text] problems warnings "
 
@@ -108,10 +109,17 @@ static const struct shape {
     {"NodeList", "nodes!:[Node]", "The members of the cluster."},
     {"Plugin", "name! version! content_hash tables!:[PluginUse]",
      "A plugin that a node has loaded."},
-    {"PluginUse", "table! failures!:int off_since_ms:int operation why lag_seconds:int",
-     "A plugin in one table."},
+    {"PluginUse",
+     "table! failures!:int off_since_ms:int operation why lag_seconds:int file_differs:bool",
+     "A plugin in one table. `file_differs`: the placement in `plugins.dir` is not the one in use."},
     {"PluginList", OF_PLUGINS,
      "The plugins of a node. `plugins_fenced`: a fault in one does not end the node."},
+    {"PluginVersion", "name! version! content_hash nodes!:[text] differs!:bool",
+     "A version of a plugin, and the live members whose tables use it. `differs`: another one is in use, too."},
+    {"PluginReload",
+     "plugin! version! content_hash! state! nodes!:[ReloadedNode] table tables:[TablePlan] seconds:int",
+     "`state` is `done`, `planned` with the `tables` that would move, or `moving` with the `table` that does."},
+    {"ReloadedNode", "node! result!", "`result` is `reloaded`, `unchanged` or `down`."},
     {"PluginsEnabled", "enabled!:int", "In how many tables the plugin was switched on."},
     {"Hints",
      "window_ms!:int bytes!:int sent!:int stored!:int dropped!:int replayed!:int expired!:int failed!:int damaged!:int",

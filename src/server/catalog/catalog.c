@@ -2,6 +2,7 @@
 
 #include "config/fixed.h"
 #include "server/catalog/engines.h"
+#include "server/catalog/versions.h"
 
 bool rf_catalog_init(struct rf_catalog *catalog, const struct rf_node_config *config,
                      uint64_t hash_secret)
@@ -23,6 +24,7 @@ void rf_catalog_fini(struct rf_catalog *catalog)
     rf_engines_fini(catalog);
     rf_map_fini(&catalog->defined);
     rf_plugin_use_drop(catalog->compaction_default);
+    rf_versions_fini(catalog);
     rf_hooks_free(catalog->hooks);
     rf_registry_free(catalog->registry);
     rf_auth_drop(catalog->rights.auth);

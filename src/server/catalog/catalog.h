@@ -27,6 +27,7 @@ struct rf_catalog {
     struct rf_buf
          former_engines;   /* a pointer to each backend that a slot has had as its former one */
     bool suspects_engines; /* while it loads the tables of a start that is to open none */
+    struct rf_buf         uses; /* a reference to each use of a policy: versions.h. Control's */
     struct rf_table_slots tables;
     struct rf_map         defined; /* the last applied map; only its tables are set. Control's */
     struct rf_rights      rights;

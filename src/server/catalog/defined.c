@@ -12,8 +12,10 @@
 #include "config/hook_config.h"
 #include "io/fs_posix.h"
 #include "plugins/load/check.h"
+#include "plugins/call/conflict.h"
 #include "ring/features.h"
 #include "server/catalog/engines.h"
+#include "server/catalog/placements.h"
 #include "server/catalog/tables.h"
 #include "storage/file/whole_file.h"
 
@@ -45,7 +47,8 @@ static void forget(struct parsed *parsed)
 
 /* Makes a table of a definition. One that this node cannot use gets a `problem`. NULL without memory. */
 static struct rf_server_table *make_table(struct rf_catalog *catalog, const char *name,
-                                          uint32_t incarnation, struct rf_slice text)
+                                          uint32_t incarnation, uint64_t places,
+                                          struct rf_slice text)
 {
     struct parsed           parsed;
     struct rf_server_table *table = rf_server_table_new();
@@ -54,7 +57,7 @@ static struct rf_server_table *make_table(struct rf_catalog *catalog, const char
     }
     table->incarnation = incarnation;
     if (parse(text, &parsed)) {
-        rf_tables_fill(catalog, table, &parsed.file, incarnation, &parsed.problems);
+        rf_tables_fill(catalog, table, &parsed.file, incarnation, places, &parsed.problems);
     }
     if (name[0] != 0) {
         snprintf(table->config.table, sizeof(table->config.table), "%s", name);
@@ -74,11 +77,17 @@ static struct rf_slice text_of(const struct rf_blob *text)
     return rf_slice(text->data, text->size);
 }
 
+struct rf_slice rf_defined_text(const struct rf_server_table *table)
+{
+    const struct rf_blob *text = table->definition != NULL ? table->definition : table->file;
+    return text == NULL ? rf_slice_str("") : text_of(text);
+}
+
 bool rf_defined_agrees(struct rf_catalog *catalog, const struct rf_map_table *definition,
                        struct rf_slice fixed)
 {
-    struct rf_server_table *defined =
-        make_table(catalog, definition->name, definition->incarnation, text_of(definition->text));
+    struct rf_server_table *defined = make_table(catalog, definition->name, definition->incarnation,
+                                                 definition->places, text_of(definition->text));
     bool agrees = defined != NULL && rf_fixed_agree(rf_buf_slice(&defined->fixed), fixed);
     rf_server_table_drop(defined);
     return agrees;
@@ -89,7 +98,7 @@ bool rf_defined_agrees(struct rf_catalog *catalog, const struct rf_map_table *de
 static void add_hooks(struct rf_catalog *catalog, const struct rf_server_table *table)
 {
     struct parsed   parsed;
-    struct rf_slice text = rf_slice(table->definition->data, table->definition->size);
+    struct rf_slice text = rf_defined_text(table);
     if (table->config.n_hooks == 0) {
         return;
     }
@@ -111,7 +120,7 @@ static struct rf_server_table *make_used(struct rf_catalog         *catalog,
                                          struct rf_blob *text, uint64_t places)
 {
     struct rf_server_table *table =
-        make_table(catalog, definition->name, definition->incarnation, text_of(text));
+        make_table(catalog, definition->name, definition->incarnation, places, text_of(text));
     if (table == NULL) {
         return NULL;
     }
@@ -260,8 +269,10 @@ enum rf_rc rf_defined_check(struct rf_catalog *catalog, const struct rf_map_entr
 {
     const char                   *name = table->name;
     const struct rf_server_table *before = rf_catalog_find(catalog, name);
-    struct rf_server_table       *made = make_table(catalog, "", 1, table->definition);
-    enum rf_rc                    rc = made == NULL ? RF_NO_MEMORY : RF_INVALID_VALUE;
+    struct rf_server_table       *made =
+        make_table(catalog, "", before == NULL ? 1 : before->incarnation,
+                   before == NULL ? 0 : before->places, table->definition);
+    enum rf_rc rc = made == NULL ? RF_NO_MEMORY : RF_INVALID_VALUE;
     snprintf(ret_why, 320, "out of memory");
     if (made == NULL) {
         return rc;
@@ -358,12 +369,20 @@ void rf_defined_add(struct rf_catalog *catalog)
 
 /* ---- A new map ---------------------------------------------------------------------------- */
 
+/* Hooks show values with the table's conflict plugin if that merges, and do not run without one. */
+static bool shows_alike(const struct rf_plugin_use *before, const struct rf_plugin_use *after)
+{
+    return after == NULL || (before != NULL && (!rf_conflict_merges(after) ||
+                                                before->content_hash == after->content_hash));
+}
+
 /* The hooks of a table run on until it has others, or another id. @param before, after NULL: the table is new, or dropped */
 static void follow_hooks(struct rf_catalog *catalog, const struct rf_server_table *before,
                          const struct rf_server_table *after)
 {
     if (before != NULL && after != NULL && before->hooks == after->hooks &&
-        before->view.id == after->view.id) {
+        before->view.id == after->view.id &&
+        shows_alike(before->policy.conflict, after->policy.conflict)) {
         return;
     }
     if (after != NULL) {
@@ -441,6 +460,9 @@ static bool follow(struct rf_catalog *catalog, struct rf_table_slot *slot,
     }
     rf_server_table_drop(slot->next);
     slot->next = next;
+    if (next != NULL || after == NULL) {
+        atomic_store(&slot->other_placement, false);
+    }
     replace(catalog, slot, definition, after, replaced, user);
     return true;
 }
@@ -468,5 +490,53 @@ struct rf_followed rf_defined_follow(struct rf_catalog *catalog, const struct rf
             save(catalog);
         }
     }
+    rf_placements_keep_all(catalog);
+    if (followed.changed && followed.complete) {
+        rf_placements_remove_unused(catalog);
+    }
     return followed;
+}
+
+/* ---- New versions of plugins -------------------------------------------------------------- */
+
+/* NULL without memory. */
+static struct rf_server_table *make_again(struct rf_catalog            *catalog,
+                                          const struct rf_table_slot   *slot,
+                                          const struct rf_server_table *before)
+{
+    struct rf_server_table *table = make_table(catalog, slot->name, before->incarnation,
+                                               before->places, rf_defined_text(before));
+    if (table == NULL) {
+        return NULL;
+    }
+    rf_table_slot_share_plugins(slot, table);
+    rf_tables_set_places(table, before->places);
+    table->definition = before->definition == NULL ? NULL : rf_blob_take(before->definition);
+    table->file = before->file == NULL ? NULL : rf_blob_take(before->file);
+    table->offer = before->offer;
+    table->offer.text = before->offer.text == NULL ? NULL : rf_blob_take(before->offer.text);
+    table->is_applied = before->is_applied;
+    atomic_store(&table->other_file, atomic_load(&before->other_file));
+    return table;
+}
+
+bool rf_defined_renew(struct rf_catalog *catalog, struct rf_table_slot *slot,
+                      rf_table_replaced_fn *replaced, void *user)
+{
+    struct rf_server_table *before = atomic_load(&slot->table);
+    struct rf_server_table *after = make_again(catalog, slot, before);
+    struct rf_server_table *next =
+        slot->next == NULL ? NULL : make_again(catalog, slot, slot->next);
+    if (after == NULL || (next == NULL) != (slot->next == NULL)) {
+        rf_server_table_drop(after);
+        rf_server_table_drop(next);
+        return false;
+    }
+    rf_server_table_drop(slot->next);
+    slot->next = next;
+    atomic_store(&slot->table, after);
+    replaced(user, before, after);
+    follow_hooks(catalog, before, after);
+    rf_server_table_drop(before);
+    return true;
 }

@@ -31,6 +31,12 @@ struct rf_followed {
 /* Applies the table definitions of a map. Blocks: loads plugins, writes a file. */
 struct rf_followed rf_defined_follow(struct rf_catalog *catalog, const struct rf_map *map,
                                      rf_table_replaced_fn *replaced, void *user);
+/* Makes the slot's definitions anew, with the versions of plugins that count now. False without memory: nothing has changed. Blocks:
+ * loads plugins. */
+bool rf_defined_renew(struct rf_catalog *catalog, struct rf_table_slot *slot,
+                      rf_table_replaced_fn *replaced, void *user);
+/* The text from which the table was made; borrowed. */
+struct rf_slice rf_defined_text(const struct rf_server_table *table);
 /* Can the table get this definition? RF_OK; RF_INVALID_VALUE, RF_CONFLICT or RF_NO_MEMORY with a sentence.
  * @param n_owners nodes with data
  * @param ret_command RF_TOPOLOGY_DEFINE, or RESHAPE when rows have to move for it; with RF_OK, the caller owns a reference to its entry

@@ -22,7 +22,9 @@ struct rf_server_table {
     struct rf_table_policy policy;
     uint64_t               options; /* rf_table_options_digest of what it was started with */
     uint64_t               placement_options, conflict_options, hooks; /* digests */
-    uint64_t               places; /* rf_ring_fingerprint when the table was made; 0: not known */
+    uint64_t               places;      /* as in the map: placements.h; 0: not known */
+    uint64_t               fingerprint; /* rf_ring_fingerprint of this node's placement plugin */
+    bool                   is_kept;     /* the data directory has a copy of it. Control's */
     uint32_t               incarnation; /* ring/map_tables.h */
     struct rf_buf          fixed;       /* its lines of config/fixed.h */
     struct rf_blob        *definition;  /* from the cluster's map; NULL: this node's file counts */
@@ -41,8 +43,10 @@ struct rf_table_slot {
     uint64_t                          followed;  /* rf_map_table_digest that both fit. Control's */
     _Atomic(struct rf_backend *) former_engine;  /* that rows may still have to leave; or NULL */
     bool                         has_other_file; /* at the start: a file of the table is ignored */
-    struct rf_rate               rate;           /* host/rates.h */
-    _Atomic uint64_t             bytes; /* of its rows on this node, renewed once a second */
+    _Atomic bool
+        other_placement;    /* the file in plugins.dir cannot take the place of the one in use */
+    struct rf_rate   rate;  /* host/rates.h */
+    _Atomic uint64_t bytes; /* of its rows on this node, renewed once a second */
 };
 
 struct rf_table_slots {

@@ -14,10 +14,12 @@
 #include "ring/ring.h"
 #include "server/catalog/defined.h"
 #include "server/catalog/engines.h"
+#include "server/catalog/placements.h"
 #include "server/catalog/table_offer.h"
+#include "server/catalog/versions.h"
 
 /* Plugins of this repository. After starts that failed, no others are loaded. */
-static bool belongs_to_server(const char *plugin)
+bool rf_tables_is_shipped(const char *plugin)
 {
     static const char *const names[] = {
         "compaction-leveled", "compaction-stl",      "compaction-time-window",
@@ -31,17 +33,29 @@ static bool belongs_to_server(const char *plugin)
     return false;
 }
 
-static struct rf_result load_plugin(struct rf_catalog *catalog, enum rf_kind kind, const char *name,
-                                    const struct rf_plugin **ret_plugin, char why[512])
+struct rf_result rf_tables_may_load(const char *plugin, char ret_why[512])
 {
-    if (rf_quarantine_starts_failed() && !belongs_to_server(name)) {
-        snprintf(why, 512,
+    if (rf_tables_is_shipped(plugin)) {
+        return rf_result(RF_OK);
+    }
+    if (rf_quarantine_starts_failed()) {
+        snprintf(ret_why, 512,
                  "the server ended early in its last two starts, so this time it loads only "
                  "its own plugins; see the log, then restart the node");
         return rf_result(RF_PLUGIN_REFUSED);
     }
-    if (!belongs_to_server(name)) {
-        rf_quarantine_note_start();
+    rf_quarantine_note_start();
+    return rf_result(RF_OK);
+}
+
+static struct rf_result load_plugin(struct rf_catalog *catalog, struct rf_server_table *table,
+                                    enum rf_kind kind, const char *name,
+                                    const struct rf_plugin **ret_plugin, char why[512])
+{
+    RF_TRY(rf_tables_may_load(name, why));
+    if (kind == RF_KIND_PLACEMENT && rf_placements_load(catalog, table, ret_plugin)) {
+        table->is_kept = true;
+        return rf_result(RF_OK);
     }
     return rf_registry_get(catalog->registry, kind, name, ret_plugin, why);
 }
@@ -58,7 +72,7 @@ static struct rf_plugin_use *take_plugin(struct rf_catalog *catalog, struct rf_s
     char                    why[512];
     bool  replaced = kind == RF_KIND_COMPACTION && catalog->compaction_default != NULL;
     char *problem = replaced ? table->lacks : table->problem;
-    if (!rf_ok(load_plugin(catalog, kind, policy->plugin, &plugin, why))) {
+    if (!rf_ok(load_plugin(catalog, table, kind, policy->plugin, &plugin, why))) {
         if (problem[0] == 0) { /* the first problem is kept; the log has all of them */
             snprintf(problem, sizeof(table->problem), "plugin '%s' was refused: %.390s%s",
                      policy->plugin, why, replaced ? "; compaction-stl compacts the table" : "");
@@ -71,6 +85,7 @@ static struct rf_plugin_use *take_plugin(struct rf_catalog *catalog, struct rf_s
                                  document, &use, problems))) {
         return NULL;
     }
+    rf_versions_track(catalog, use);
     if (kind == RF_KIND_CONFLICT) {
         size_t from = fixed->size;
         rf_plugins_fix(&table->config, &plugin->notes, use->options, fixed);
@@ -91,6 +106,7 @@ static void join_plugins(struct rf_catalog *catalog, struct rf_server_table *tab
     table->view.placement = take_plugin(catalog, table, RF_KIND_PLACEMENT, &config->placement,
                                         document, fixed, problems);
     table->places = table->view.placement == NULL ? 0 : rf_ring_fingerprint(table->view.placement);
+    table->fingerprint = table->places;
     if (table->places != 0) {
         rf_fixed_put_places(fixed, config, table->places);
     }
@@ -186,6 +202,7 @@ static struct rf_plugin_use *load_default(struct rf_catalog *catalog)
                                                            "compaction-stl", &plugin, why))) {
         (void)rf_plugin_use_new(plugin, "", 0, NULL, NULL, &use, &problems).rc;
     }
+    rf_versions_track(catalog, use);
     rf_problems_fini(&problems);
     return use;
 }
@@ -258,7 +275,7 @@ struct loading {
 };
 
 void rf_tables_fill(struct rf_catalog *catalog, struct rf_server_table *ret_table,
-                    const struct rf_table_file *file, uint32_t incarnation,
+                    const struct rf_table_file *file, uint32_t incarnation, uint64_t places,
                     struct rf_problems *problems)
 {
     struct rf_buf                *fixed = &ret_table->fixed;
@@ -271,6 +288,7 @@ void rf_tables_fill(struct rf_catalog *catalog, struct rf_server_table *ret_tabl
         .placement_options = rf_tree_digest(config->placement.options, 1),
         .conflict_options = rf_tree_digest(config->conflict.options, 2),
         .hooks = rf_tree_digest(config->hooks, 3),
+        .places = places,
         .incarnation = incarnation,
     };
     rf_assert(incarnation != 0);
@@ -286,13 +304,14 @@ void rf_tables_fill(struct rf_catalog *catalog, struct rf_server_table *ret_tabl
 
 void rf_tables_set_places(struct rf_server_table *table, uint64_t places)
 {
-    if (places != 0 && table->places != 0 && places != table->places && table->problem[0] == 0) {
+    if (table->view.placement != NULL &&
+        !rf_places_fit(places, table->fingerprint, table->view.placement->content_hash) &&
+        table->problem[0] == 0) {
         snprintf(
             table->problem, sizeof(table->problem),
-            "plugin '%s' chooses other nodes for the copies than when the table was made. Put the former "
-            "file back on this node, and restart it; or give the new plugin another name, and `ringfort "
-            "table apply` a definition that uses it",
-            table->config.placement.plugin);
+            "plugin '%s' chooses other nodes for the copies than the version that has placed the table. Install the "
+            "file that the other nodes use, and run `ringfort plugin reload %s`",
+            table->config.placement.plugin, table->config.placement.plugin);
     }
     if (places != 0) {
         table->view.layout ^= table->places ^ places;
@@ -364,7 +383,9 @@ static void take_table(void *user, const struct rf_table_file *file)
         rf_problem(loading->problems, "out of memory");
         return;
     }
-    rf_tables_fill(catalog, table, file, 1, loading->problems);
+    const struct rf_map_table *defined = rf_map_table(&catalog->defined, file->config->table);
+    rf_tables_fill(catalog, table, file, 1, defined == NULL ? 0 : defined->places,
+                   loading->problems);
     /* Also those of a file that is overruled: an edit of what decides where rows lie is refused. */
     rf_buf_append_slice(&catalog->fixed, rf_buf_slice(&table->fixed));
     if (is_overruled(catalog, file, rf_buf_slice(&table->fixed))) {

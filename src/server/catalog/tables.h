@@ -12,9 +12,10 @@ RF_CHECKED struct rf_result rf_tables_load(struct rf_catalog  *catalog,
 /* After catalog->fixed was compared with the data directory's: checks the placement plugins of files against the fingerprints that the
  * tables were made with, and removes the lines of files that do not count. */
 void rf_tables_settle_files(struct rf_catalog *catalog);
-/* Makes a table of a checked file. @param ret_table from rf_server_table_new */
+/* Makes a table of a checked file. @param ret_table from rf_server_table_new
+ * @param places of the map, by which the kept version of its placement plugin is found; 0: the table is new */
 void rf_tables_fill(struct rf_catalog *catalog, struct rf_server_table *ret_table,
-                    const struct rf_table_file *file, uint32_t incarnation,
+                    const struct rf_table_file *file, uint32_t incarnation, uint64_t places,
                     struct rf_problems *problems);
 /* Compares how this node's plugin places the table with how it was placed when it was made. One that differs gives the table a
  * `problem`: its rows would be looked for on other nodes. @param places then; 0: not known */
@@ -22,6 +23,10 @@ void rf_tables_set_places(struct rf_server_table *table, uint64_t places);
 /* Adds the hooks of a checked file to the catalog's; rf_hooks_start_added starts them. Blocks: reads the plugins' files. */
 void rf_tables_add_hooks(struct rf_catalog *catalog, const struct rf_server_table *table,
                          const struct rf_table_file *file, struct rf_problems *problems);
+/* Does the plugin come with the server? */
+bool rf_tables_is_shipped(const char *plugin);
+/* May this run load the policy? RF_OK, or RF_PLUGIN_REFUSED with a sentence. */
+RF_CHECKED struct rf_result rf_tables_may_load(const char *plugin, char ret_why[512]);
 /* Logs that this node's file of the table does not count, and why. */
 void rf_tables_log_ignored(const struct rf_map_table *definition);
 

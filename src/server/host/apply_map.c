@@ -9,6 +9,7 @@
 #include "ring/map_rights.h"
 #include "server/catalog/defined.h"
 #include "server/catalog/rights.h"
+#include "server/catalog/trial.h"
 #include "server/host/control_host.h"
 #include "server/host/shard_host.h"
 
@@ -34,6 +35,22 @@ static bool set_policy(struct rf_task *task, struct rf_thread *thread)
     return true;
 }
 
+/* Only the store knows what `config reload` has tuned since the table's file was loaded. */
+static bool set_plugins(struct rf_task *task, struct rf_thread *thread)
+{
+    struct rf_store              *store = rf_shard_host_of(thread)->store;
+    struct rf_table_policy       *policy = &((struct policy_task *)task)->policy;
+    const struct rf_table_policy *tuned = rf_store_policy(store, policy->id);
+    if (tuned != NULL) {
+        policy->sync = tuned->sync;
+        policy->sync_interval_ms = tuned->sync_interval_ms;
+        policy->codec = tuned->codec;
+        policy->bloom_bits_per_key = tuned->bloom_bits_per_key;
+        policy->row_cache_bytes = tuned->row_cache_bytes;
+    }
+    return set_policy(task, thread);
+}
+
 static void release_policy(struct rf_task *task)
 {
     rf_server_table_drop(((struct policy_task *)task)->before);
@@ -42,7 +59,8 @@ static void release_policy(struct rf_task *task)
 
 /* The stores get the policy before the next view: tasks of one thread keep their order. */
 static void send_policy(struct rf_control_host *host, const struct rf_table_policy *policy,
-                        struct rf_server_table *before)
+                        struct rf_server_table *before,
+                        bool (*run)(struct rf_task *task, struct rf_thread *thread))
 {
     rf_assert(host->base.number == host->base.server->n_shards);
     for (uint32_t s = 0; s < host->base.server->n_shards; s++) {
@@ -53,9 +71,8 @@ static void send_policy(struct rf_control_host *host, const struct rf_table_poli
             rf_log(RF_LOG_ERROR, "table_not_changed", "text=\"out of memory; restart the node\"");
             return;
         }
-        *task = (struct policy_task){.task = {.run = set_policy, .release = release_policy},
-                                     .policy = *policy,
-                                     .before = before};
+        *task = (struct policy_task){
+            .task = {.run = run, .release = release_policy}, .policy = *policy, .before = before};
         rf_backend_take(policy->storage);
         rf_task_send(&host->base, s, &task->task);
     }
@@ -66,11 +83,11 @@ static void on_replaced(void *user, struct rf_server_table *before,
 {
     struct rf_control_host *host = user;
     if (after != NULL) {
-        send_policy(host, &after->policy, before);
+        send_policy(host, &after->policy, before, set_policy);
     }
     if (before != NULL && (after == NULL || after->incarnation != before->incarnation)) {
         struct rf_table_policy dropped = {.id = before->policy.id, .dropped = true};
-        send_policy(host, &dropped, before);
+        send_policy(host, &dropped, before, set_policy);
     }
 }
 
@@ -91,6 +108,11 @@ static bool fill_next(const struct rf_server_table *next, struct rf_table *table
         table->next_read_quorum = next->view.read_quorum;
     }
     return next == NULL || next->problem[0] == 0;
+}
+
+static bool is_same_file(const struct rf_plugin_use *a, const struct rf_plugin_use *b)
+{
+    return a == NULL || b == NULL ? a == b : a->content_hash == b->content_hash;
 }
 
 void rf_list_tables(struct rf_control_host *host)
@@ -123,20 +145,42 @@ void rf_list_tables(struct rf_control_host *host)
     qsort(host->tables, host->n_tables, sizeof(*host->tables), by_name);
     for (uint32_t t = 0; host->view != NULL && t < host->n_tables && n_before != 0; t++) {
         const struct rf_table *last = rf_view_table_by_id(host->view, host->tables[t].id);
-        host->tables[t].misplaced = last != NULL && last->misplaced;
+        host->tables[t].misplaced =
+            last != NULL && last->misplaced &&
+            is_same_file(last->placement, host->tables[t].placement) &&
+            is_same_file(last->next_placement, host->tables[t].next_placement);
     }
+}
+
+/* The lists borrow from definitions that may be freed by now. */
+static void list_again(struct rf_control_host *host)
+{
+    rf_list_tables(host);
+    rf_control_set_tables(host->control, host->tables, host->n_tables, host->unusable);
+    rf_control_set_files(host->control, host->files, host->n_files);
 }
 
 bool rf_apply_tables(struct rf_control_host *host)
 {
     struct rf_followed followed = rf_defined_follow(
         &host->base.server->catalog, rf_control_map(host->control), on_replaced, host);
-    if (followed.changed) { /* the lists borrow from definitions that may be freed by now */
-        rf_list_tables(host);
-        rf_control_set_tables(host->control, host->tables, host->n_tables, host->unusable);
-        rf_control_set_files(host->control, host->files, host->n_files);
+    if (followed.changed) {
+        list_again(host);
     }
     return followed.complete;
+}
+
+static void on_renewed(void *user, struct rf_server_table *before,
+                       const struct rf_server_table *after)
+{
+    send_policy(user, &after->policy, before, set_plugins);
+}
+
+enum rf_rc rf_apply_plugin(struct rf_control_host *host, struct rf_trial *trial)
+{
+    enum rf_rc rc = rf_trial_take(trial, on_renewed, host);
+    list_again(host);
+    return rc;
 }
 
 /* ---- Roles and tokens --------------------------------------------------------------------- */

@@ -108,7 +108,7 @@ static void disable_placements(struct rf_control_host *host, const struct rf_vie
         rf_log(
             RF_LOG_ERROR, "plugin_disabled",
             "table=%s plugin=%s text=\"the placement plugin failed, or chose a node that it was not "
-            "shown, or one twice; it is not asked again before the node restarts. %s\"",
+            "shown, or one twice; it is not asked again before `ringfort plugin enable`, a new version or a restart. %s\"",
             table->name, placement_of(host->base.server, table->name),
             table->replicas != NULL ? "The table keeps the replicas agreed on last"
                                     : "The table has no replicas and is not served");
@@ -158,6 +158,7 @@ static void publish(struct rf_control_host *host)
     rf_assert(view->n_tables == host->n_tables);
     if (host->view == NULL) {
         rf_reports_begin(host);
+        rf_plugin_reload_begin(host);
     }
     disable_placements(host, view);
     rf_server_restored_view(&host->base, host->view, view);
@@ -256,6 +257,7 @@ static void begin_stop(struct rf_control_host *host, uint64_t delay_us)
     host->drain_at_us = rf_clock_now().mono_us + delay_us;
     atomic_store(&host->base.server->draining, true);
     rf_topology_watch(host); /* ends what waits for the members */
+    rf_plugin_reload_tick(host);
     uv_timer_start(&host->stop_timer, on_stop_timer, 0, 10);
 }
 
@@ -521,6 +523,10 @@ static void on_mail(struct rf_thread *thread, struct rf_mail *mail)
     } else if (!rf_event_from_frame(mail->as.frame.blob, mail->as.frame.node, mail->as.frame.name,
                                     mail->as.frame.link, &event)) {
         return;
+    } else if (event.as.message.kind == RF_MSG_RELOAD) {
+        rf_plugin_reload_take(host, &event.as.message);
+        rf_blob_drop(event.as.message.row.blob);
+        return;
     } else if (event.as.message.kind == RF_MSG_REPORT) {
         rf_reports_take(host, &event.as.message);
         rf_blob_drop(event.as.message.row.blob);
@@ -541,6 +547,12 @@ static void on_timer(struct rf_thread *thread)
     struct rf_control_host *host = (struct rf_control_host *)thread;
     struct rf_event         tick = {.kind = RF_EV_TICK};
     rf_control_host_event(host, &tick);
+}
+
+void rf_control_host_publish(struct rf_control_host *host)
+{
+    publish(host);
+    on_timer(&host->base); /* the machine takes the view */
 }
 
 static bool drain_shard(struct rf_task *task, struct rf_thread *thread)
@@ -632,6 +644,7 @@ static void on_watch(uv_timer_t *timer)
     struct rf_histogram latencies = {0};
     rf_shard_host_take_latencies(host->base.server, &latencies);
     rf_repairs_tick(host, &latencies);
+    rf_plugin_reload_tick(host);
     rf_reports_tick(host, &latencies);
     log_forgotten(host);
     rf_topology_watch(host);

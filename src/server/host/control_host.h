@@ -2,6 +2,7 @@
 #ifndef RF_SERVER_HOST_CONTROL_HOST_H
 #define RF_SERVER_HOST_CONTROL_HOST_H
 
+#include "server/host/plugin_reload.h"
 #include "server/host/repairs.h"
 #include "server/host/reports.h"
 #include "server/host/seed_names.h"
@@ -9,16 +10,17 @@
 #include "server/host/topology.h"
 
 struct rf_control_host {
-    struct rf_thread      base; /* first: the thread's callbacks cast back */
-    struct rf_control    *control;
-    struct rf_seed_names  seed_names;
-    struct rf_repairs     repairs;
-    struct rf_reports     reports;
-    struct rf_topology    topology;
-    struct rf_event_queue queue;
-    struct rf_effect     *effects;
-    struct rf_table      *tables; /* for building views; sorted by name */
-    uint32_t              n_tables;
+    struct rf_thread         base; /* first: the thread's callbacks cast back */
+    struct rf_control       *control;
+    struct rf_seed_names     seed_names;
+    struct rf_repairs        repairs;
+    struct rf_reports        reports;
+    struct rf_topology       topology;
+    struct rf_plugin_reloads reloads;
+    struct rf_event_queue    queue;
+    struct rf_effect        *effects;
+    struct rf_table         *tables; /* for building views; sorted by name */
+    uint32_t                 n_tables;
     struct rf_map_table
                    *files; /* RF_TABLES_MAX: this node's, for the map; their texts are borrowed */
     uint32_t        n_files;
@@ -45,6 +47,8 @@ RF_CHECKED struct rf_result rf_control_host_init(struct rf_control_host *host,
                                                  struct rf_server *server, char ret_why[256]);
 /* Hands the machine an event and carries out what it wants. Thread: control. */
 void rf_control_host_event(struct rf_control_host *host, struct rf_event *event);
+/* Builds a view of the tables as they are now, and hands it out. Not during a step of the machine. Thread: control. */
+void rf_control_host_publish(struct rf_control_host *host);
 /* Sends a message of the host, which is borrowed. It may be lost. Thread: control. */
 void rf_control_host_send(struct rf_control_host *host, uint64_t node,
                           const struct rf_message *message);

@@ -179,9 +179,9 @@ void rf_figures_encode(struct rf_buf *body, const struct rf_figures *figures)
     }
 }
 
-bool rf_figures_decode(struct rf_slice body, struct rf_figures *ret_figures)
+bool rf_figures_decode(struct rf_slice *body, struct rf_figures *ret_figures)
 {
-    struct rf_reader  reader = rf_reader(body);
+    struct rf_reader  reader = rf_reader(*body);
     struct rf_figures figures = {0};
     for (uint32_t f = 0; f < RF_FIGURES; f++) {
         figures.of[f] = rf_get_varint(&reader);
@@ -198,6 +198,7 @@ bool rf_figures_decode(struct rf_slice body, struct rf_figures *ret_figures)
     }
     if (!reader.bad) {
         *ret_figures = figures;
+        *body = reader.rest;
     }
     return !reader.bad;
 }

@@ -7,7 +7,7 @@
 
 #define RF_FIGURES_WINDOW_S 5u /* rates and latencies are those of the last full window */
 
-/* In the order of the wire (docs/formats/frame.md): a new one goes to the end. */
+/* In the order of the wire (docs/formats/frame.md): a new one goes to the end of the report. */
 enum rf_figure {
     RF_FIGURE_ALARMS,   /* RF_ALARM_… */
     RF_FIGURE_READS,    /* coordinated, in 1,000 s */
@@ -80,7 +80,7 @@ bool rf_meter_tick(struct rf_meter *meter, const struct rf_control_host *host,
 
 /* Appends the body of RF_MSG_REPORT. Thread: any. */
 void rf_figures_encode(struct rf_buf *body, const struct rf_figures *figures);
-/* Skips the figures of later releases. False: the body is damaged. Thread: any. */
-RF_CHECKED bool rf_figures_decode(struct rf_slice body, struct rf_figures *ret_figures);
+/* Leaves in `body` what follows the figures. False: the body is damaged. Thread: any. */
+RF_CHECKED bool rf_figures_decode(struct rf_slice *body, struct rf_figures *ret_figures);
 
 #endif

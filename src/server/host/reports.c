@@ -7,6 +7,7 @@
 #include "core/control/gossip/member_pool.h"
 #include "core/request_id.h"
 #include "io/clock.h"
+#include "server/catalog/versions.h"
 #include "server/host/control_host.h"
 
 #define TOLD_PER_S 12u /* members: all of 60 get the figures of each window */
@@ -14,6 +15,7 @@
 #define VALID_MIN_S 10u
 #define KEPT_US (3600 * SECOND_US)
 #define FIRST_REPORTING RF_RELEASE(0, 2, 0)
+#define PLUGINS_MAX 65536u /* bytes in a report */
 #define UNKNOWN (-1.0F)
 
 /* It belongs to a name, so the history goes on when a node comes back with an empty disk and a new id. */
@@ -22,6 +24,7 @@ struct rf_reporter {
     uint64_t          node;
     uint64_t          heard_us;
     struct rf_figures figures;
+    struct rf_buf     plugins; /* from rf_versions_encode */
     float             values[RF_HISTORY_POINTS][RF_SERIES];
 };
 
@@ -34,6 +37,7 @@ struct rf_result rf_reports_init(struct rf_reports *reports)
 void rf_reports_fini(struct rf_reports *reports)
 {
     for (uint32_t i = 0; i < reports->n_reporters; i++) {
+        rf_buf_fini(&reports->reporters[i]->plugins);
         rf_mem_free(reports->reporters[i]);
     }
     rf_mem_free((void *)reports->reporters);
@@ -103,7 +107,7 @@ static void fill_point(float values[RF_SERIES], const uint64_t of[RF_FIGURES])
 /* ---- The control thread ------------------------------------------------------------------- */
 
 static void keep_figures(struct rf_reports *reports, const struct rf_member *member,
-                         const struct rf_figures *figures)
+                         const struct rf_figures *figures, struct rf_slice plugins)
 {
     uv_mutex_lock(&reports->lock);
     struct rf_reporter *reporter = find_reporter(reports, member->name);
@@ -112,6 +116,8 @@ static void keep_figures(struct rf_reports *reports, const struct rf_member *mem
         reporter->node = member->node;
         reporter->heard_us = rf_clock_now().mono_us;
         reporter->figures = *figures;
+        rf_buf_clear(&reporter->plugins);
+        rf_buf_append_slice(&reporter->plugins, plugins);
     }
     uv_mutex_unlock(&reports->lock);
 }
@@ -132,11 +138,41 @@ void rf_reports_take(struct rf_control_host *host, const struct rf_message *mess
 {
     struct rf_figures figures;
     uint32_t          i = 0;
+    struct rf_slice   rest = message->body;
     if (find_member(host->control, message->from, &i) &&
         rf_member_name_hash(rf_control_member(host->control, i)->name) == message->from_name &&
-        rf_figures_decode(message->body, &figures)) {
-        keep_figures(&host->reports, rf_control_member(host->control, i), &figures);
+        rf_figures_decode(&rest, &figures) && rest.size <= PLUGINS_MAX) {
+        keep_figures(&host->reports, rf_control_member(host->control, i), &figures, rest);
     }
+}
+
+/* Writes this node's report into an empty buffer, and keeps it as those of the others. The message borrows the buffer. */
+static struct rf_message make_report(struct rf_control_host *host, uint32_t self,
+                                     struct rf_buf *body)
+{
+    rf_figures_encode(body, &host->reports.meter.figures);
+    size_t at = body->size;
+    rf_versions_encode(&host->base.server->catalog, body);
+    if (!body->failed) {
+        keep_figures(&host->reports, rf_control_member(host->control, self),
+                     &host->reports.meter.figures, rf_slice(body->data + at, body->size - at));
+    }
+    return (struct rf_message){
+        .kind = RF_MSG_REPORT, .request_id = RF_CONTROL_SHARD, .body = rf_buf_slice(body)};
+}
+
+void rf_reports_hurry(struct rf_control_host *host, uint64_t node)
+{
+    uint64_t      own = rf_engine_node(host->base.server->engine);
+    uint32_t      self = 0;
+    struct rf_buf body = {0};
+    if (find_member(host->control, own, &self)) {
+        struct rf_message message = make_report(host, self, &body);
+        if (node != own && !body.failed) {
+            rf_control_host_send(host, node, &message);
+        }
+    }
+    rf_buf_fini(&body);
 }
 
 static void tell_members(struct rf_control_host *host, uint32_t self)
@@ -144,9 +180,7 @@ static void tell_members(struct rf_control_host *host, uint32_t self)
     struct rf_reports *reports = &host->reports;
     uint32_t           n = rf_control_n_members(host->control);
     struct rf_buf      body = {0};
-    rf_figures_encode(&body, &reports->meter.figures);
-    struct rf_message message = {
-        .kind = RF_MSG_REPORT, .request_id = RF_CONTROL_SHARD, .body = rf_buf_slice(&body)};
+    struct rf_message  message = make_report(host, self, &body);
     for (uint32_t turn = 0; turn < n && turn < TOLD_PER_S && !body.failed; turn++) {
         uint32_t i = reports->told = (reports->told + 1) % n;
         if (i != self && rf_control_alive(host->control, i) &&
@@ -175,6 +209,7 @@ static void add_point(struct rf_reports *reports, const struct rf_control *contr
             fill_point(reporter->values[at], reporter->figures.of);
         }
         if (rf_clock_now().mono_us - reporter->heard_us > KEPT_US) {
+            rf_buf_fini(&reporter->plugins);
             rf_mem_free(reporter);
         } else {
             reports->reporters[kept++] = reporter;
@@ -186,12 +221,8 @@ static void add_point(struct rf_reports *reports, const struct rf_control *contr
 
 void rf_reports_begin(struct rf_control_host *host)
 {
-    struct rf_meter *meter = &host->reports.meter;
-    uint32_t         self = 0;
-    rf_meter_gauge(meter, host->base.server);
-    if (find_member(host->control, rf_engine_node(host->base.server->engine), &self)) {
-        keep_figures(&host->reports, rf_control_member(host->control, self), &meter->figures);
-    }
+    rf_meter_gauge(&host->reports.meter, host->base.server);
+    rf_reports_hurry(host, rf_engine_node(host->base.server->engine));
 }
 
 void rf_reports_tick(struct rf_control_host *host, const struct rf_histogram *latencies)
@@ -201,7 +232,6 @@ void rf_reports_tick(struct rf_control_host *host, const struct rf_histogram *la
     uint32_t           self = 0;
     if (host->view != NULL &&
         find_member(host->control, rf_engine_node(host->base.server->engine), &self)) {
-        keep_figures(reports, rf_control_member(host->control, self), &reports->meter.figures);
         tell_members(host, self);
     }
     if (window_ended) {
@@ -220,6 +250,18 @@ bool rf_reports_find(struct rf_reports *reports, const struct rf_member *member,
     if (found) {
         *ret_figures = reporter->figures;
     }
+    uv_mutex_unlock(&reports->lock);
+    return found;
+}
+
+bool rf_reports_plugins(struct rf_reports *reports, const struct rf_member *member,
+                        struct rf_buf *versions)
+{
+    uv_mutex_lock(&reports->lock);
+    const struct rf_reporter *reporter = find_reporter(reports, member->name);
+    bool                      found = reporter != NULL && reporter->node == member->node &&
+                 is_fresh(reports, reporter) &&
+                 rf_versions_decode(rf_buf_slice(&reporter->plugins), versions);
     uv_mutex_unlock(&reports->lock);
     return found;
 }

@@ -50,12 +50,17 @@ void rf_reports_begin(struct rf_control_host *host);
 /* Measures this node, tells some members, and extends the history. Call it once a second. Thread: control.
  * @param latencies of clients since the last call */
 void rf_reports_tick(struct rf_control_host *host, const struct rf_histogram *latencies);
+/* The plugins have changed: this node and that member, which may be the same, need not wait for the next tick. Thread: control. */
+void rf_reports_hurry(struct rf_control_host *host, uint64_t node);
 /* Takes a RF_MSG_REPORT, which is borrowed. Ignores one that is damaged or not from a member. Thread: control. */
 void rf_reports_take(struct rf_control_host *host, const struct rf_message *message);
 
 /* The last figures of a member. False: it has sent none of late. Thread: any. */
 bool rf_reports_find(struct rf_reports *reports, const struct rf_member *member,
                      struct rf_figures *ret_figures);
+/* Appends a struct rf_plugin_version for each plugin that the member's tables use. False: it has named none of late. Thread: any. */
+bool rf_reports_plugins(struct rf_reports *reports, const struct rf_member *member,
+                        struct rf_buf *versions);
 /* @param name of a node; NULL: the whole cluster. Thread: any. */
 void rf_reports_history(struct rf_reports *reports, const char *name,
                         struct rf_history *ret_history);

@@ -343,6 +343,10 @@ static bool take_definition(struct rf_control_host *host, struct rf_topology_ask
         command->before = rf_map_table_digest(map, name);
         ask->checked = command->before;
         ask->moves = ask->moves || command->command == RF_TOPOLOGY_RESHAPE;
+    } else if (change->command == RF_TOPOLOGY_RESHAPE) {
+        command->before = change->before;
+        command->places = change->places;
+        command->next_places = change->next_places;
     } else if (change->command == RF_TOPOLOGY_GRANT) {
         ask->rc =
             rf_rights_check(map, &host->base.server->catalog.rights.file, &change->entry, ask->why);
@@ -600,7 +604,7 @@ static bool is_finished(const struct rf_map *before, const struct rf_map *now)
         const struct rf_map_table *last = &before->tables[t];
         const struct rf_map_table *table = rf_map_table(now, last->name);
         if (last->next != NULL) {
-            return table != NULL && table->text != NULL &&
+            return table != NULL && table->text != NULL && table->places == last->next_places &&
                    rf_slice_eq(rf_slice(table->text->data, table->text->size),
                                rf_slice(last->next->data, last->next->size));
         }

@@ -15,7 +15,8 @@ struct rf_topology_change {
     enum rf_topology_command command;
     char                     node[RF_NAME_MAX + 1]; /* JOIN, LEAVE, REPLACE; RECOVER: see below */
     char                     instead_of[RF_NAME_MAX + 1]; /* REPLACE */
-    struct rf_map_entry      entry; /* DEFINE, DROP, GRANT; the sender owns its reference */
+    struct rf_map_entry entry; /* DEFINE, DROP, GRANT, RESHAPE; the sender owns its reference */
+    uint64_t            before, places, next_places; /* RESHAPE, as in struct rf_map_command */
 };
 
 /* RECOVER is one command with several changes, after a CONFIRM: each names a node that is left. It is refused unless these are all

@@ -59,15 +59,15 @@ static void reports_are_checked(void **state)
     struct rf_buf     body = {0};
     rf_figures_encode(&body, &sent);
     for (size_t size = 0; size < body.size; size++) {
-        assert_false(rf_figures_decode(rf_slice(body.data, size), &got));
+        assert_false(rf_figures_decode(&(struct rf_slice){body.data, size}, &got));
     }
     rf_buf_append_str(&body, "later");
-    assert_true(rf_figures_decode(rf_buf_slice(&body), &got));
+    assert_true(rf_figures_decode(&(struct rf_slice){body.data, body.size}, &got));
     assert_memory_equal(&sent, &got, sizeof(sent));
     rf_buf_clear(&body);
     sent.of[RF_FIGURE_DATA_BYTES] = UINT64_MAX;
     rf_figures_encode(&body, &sent);
-    assert_false(rf_figures_decode(rf_buf_slice(&body), &got));
+    assert_false(rf_figures_decode(&(struct rf_slice){body.data, body.size}, &got));
     rf_buf_fini(&body);
 }
 

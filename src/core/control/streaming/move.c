@@ -110,6 +110,7 @@ static bool list_reports(struct rf_control *control, const struct rf_view *view)
     /* A node that cannot use a table does not know who copies it. Its own report names the table. */
     if (self != RF_NO_MEMBER && control->config.unusable != NULL) {
         gets[self] = true;
+        move->unplaced = true; /* the view that brings the table must begin the step again */
     }
     for (uint32_t i = 0; i < n; i++) {
         n_gets += gets[i];

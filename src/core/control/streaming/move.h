@@ -44,9 +44,9 @@ struct rf_move {
     struct rf_move_copy    copies[RF_MOVE_SHARES];
     struct rf_move_report *reports; /* members that get ranges in this step */
     uint32_t               n_reports;
-    bool     unplaced;  /* of some table it is not known who gets ranges: the plugin is off */
-    uint64_t ended_us;  /* since then all of them have everything; 0: not yet */
-    uint64_t report_us; /* the next one */
+    bool unplaced; /* of some table it is not known who gets ranges: a plugin is off or missing */
+    uint64_t ended_us;            /* since then all of them have everything; 0: not yet */
+    uint64_t report_us;           /* the next one */
     uint64_t rate_bytes, rate_us; /* bytes that had come at that time */
     uint64_t rate;
 };

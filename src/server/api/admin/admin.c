@@ -238,6 +238,7 @@ static void answer_status(struct rf_exchange *exchange)
     put_nodes(&body, host, true);
     put_tables(&body, host);
     rf_api_put_plugins(&body, server);
+    rf_api_put_plugin_versions(&body, host);
     rf_api_add_repairs(exchange, &body, false, finish_status);
 }
 

@@ -115,6 +115,8 @@ void rf_api_snapshot_remove(struct rf_exchange *exchange);
 /* plugins.c */
 void rf_api_plugin_list(struct rf_exchange *exchange);
 void rf_api_plugin_enable(struct rf_exchange *exchange);
+/* plugin_reload.c */
+void rf_api_plugin_reload(struct rf_exchange *exchange);
 
 /* metrics.c */
 /* Calls `answer`, which finishes the exchange, when the counters of all shard threads (rf_shard_host_sum_stats) contain

@@ -226,14 +226,11 @@ static void find_alive(const struct rf_control *control, struct report *report)
     }
 }
 
-void rf_plan_report(struct rf_control_host *host, struct rf_buf *body)
+void rf_plan_report_view(struct rf_control_host *host, const struct rf_view *view,
+                         struct rf_buf *body)
 {
-    struct rf_view *view = view_of_plan(host);
-    uint64_t        rate = host->repairs.throttle.bandwidth;
-    double          most = 0;
-    if (view == NULL) {
-        return;
-    }
+    uint64_t      rate = host->repairs.throttle.bandwidth;
+    double        most = 0;
     struct report report = {.view = view,
                             .nodes = RF_NEW_ARRAY(struct share, view->ring->n_members + 1),
                             .alive = RF_NEW_ARRAY(bool, view->ring->n_members + 1)};
@@ -258,5 +255,13 @@ void rf_plan_report(struct rf_control_host *host, struct rf_buf *body)
     rf_mem_free(report.nodes);
     rf_mem_free(report.alive);
     rf_mem_free(gets);
+}
+
+void rf_plan_report(struct rf_control_host *host, struct rf_buf *body)
+{
+    struct rf_view *view = view_of_plan(host);
+    if (view != NULL) {
+        rf_plan_report_view(host, view, body);
+    }
     rf_view_drop(view);
 }

@@ -73,7 +73,7 @@ bool rf_api_plugin_problem(const struct rf_server_table *table, char ret_text[51
     return table->lacks[0] != 0;
 }
 
-static void put_use(struct rf_buf *body, const struct rf_plugin_use *use)
+static void put_use(struct rf_buf *body, const struct rf_plugin_use *use, bool file_differs)
 {
     struct rf_quarantined found;
     uint64_t              failures = 0;
@@ -83,6 +83,9 @@ static void put_use(struct rf_buf *body, const struct rf_plugin_use *use)
     rf_json_open(body, NULL, "{");
     rf_json_text(body, "table", use->table);
     rf_json_u64(body, "failures", failures);
+    if (file_differs) {
+        rf_json_bool(body, "file_differs", true);
+    }
     if (rf_quarantine_find(use, &found)) {
         rf_json_u64(body, "off_since_ms", found.since_ms);
         rf_json_text(body, "operation", rf_operation_name(found.operation));
@@ -107,25 +110,42 @@ static void put_hook(struct rf_buf *body, struct rf_hook_status hook)
     rf_json_close(body, "}");
 }
 
-void rf_api_put_plugins(struct rf_buf *body, const struct rf_server *server)
+/* Leaves out a former version that no table uses. */
+static void put_plugin(struct rf_buf *body, const struct rf_server *server,
+                       const struct rf_plugin_version *plugin, bool current)
 {
-    rf_json_bool(body, "plugins_fenced", rf_guard_protects());
-    rf_json_open(body, "plugins", "[");
-    for (uint32_t i = 0; i < rf_registry_count(server->catalog.registry); i++) {
-        const struct rf_plugin *plugin = rf_registry_at(server->catalog.registry, i);
-        rf_json_open(body, NULL, "{");
-        rf_json_text(body, "name", plugin->notes.note.name);
-        rf_json_text(body, "version", plugin->notes.note.version);
-        rf_json_hex(body, "content_hash", plugin->notes.content_hash);
-        rf_json_open(body, "tables", "[");
-        for (uint32_t u = 0; u < server->catalog.tables.n * KINDS; u++) {
-            const struct rf_plugin_use *use = listed_at(server, u);
-            if (use != NULL && strcmp(use->plugin, plugin->notes.note.name) == 0) {
-                put_use(body, use);
-            }
+    struct rf_buf uses = {0};
+    for (uint32_t u = 0; u < server->catalog.tables.n * KINDS; u++) {
+        const struct rf_plugin_use *use = listed_at(server, u);
+        if (use != NULL && use->content_hash == plugin->content_hash) {
+            put_use(&uses, use,
+                    u % KINDS == PLACEMENT &&
+                        atomic_load(&server->catalog.tables.list[u / KINDS].other_placement));
         }
+    }
+    if (current || uses.size != 0) {
+        rf_json_open(body, NULL, "{");
+        rf_json_text(body, "name", plugin->name);
+        rf_json_text(body, "version", plugin->version);
+        rf_json_hex(body, "content_hash", plugin->content_hash);
+        rf_json_open(body, "tables", "[");
+        rf_buf_append_slice(body, rf_buf_slice(&uses));
         rf_json_close(body, "]");
         rf_json_close(body, "}");
+    }
+    body->failed = body->failed || uses.failed;
+    rf_buf_fini(&uses);
+}
+
+void rf_api_put_plugins(struct rf_buf *body, const struct rf_server *server)
+{
+    struct rf_plugin_version plugin;
+    bool                     current = false;
+    rf_json_bool(body, "plugins_fenced", rf_guard_protects());
+    rf_json_open(body, "plugins", "[");
+    for (uint32_t i = 0; rf_registry_describe(server->catalog.registry, i, &plugin, &current);
+         i++) {
+        put_plugin(body, server, &plugin, current);
     }
     for (uint32_t i = 0; i < rf_hooks_count(server->catalog.hooks); i++) {
         struct rf_hook_status status = rf_hooks_status(server->catalog.hooks, i);
@@ -141,6 +161,7 @@ void rf_api_plugin_list(struct rf_exchange *exchange)
     struct rf_buf body = {0};
     rf_json_open(&body, NULL, "{");
     rf_api_put_plugins(&body, exchange->host->base.server);
+    rf_api_put_plugin_versions(&body, exchange->host);
     rf_json_close(&body, "}");
     rf_exchange_json(exchange, 200, &body);
 }

@@ -443,6 +443,8 @@ static void waits_for_usable_tables(void **state)
     assert_true(rf_control_move(control, 0, &status));
     assert_non_null(strstr(status.why, "lost: this table cannot be used"));
     rf_control_set_tables(control, control->config.tables, control->config.n_tables, NULL);
+    assert_false(pass(bench, 60)); /* only the next view has the table, and its ranges */
+    rf_move_view(control, control->view);
     assert_true(pass(bench, 60));
     stop(bench);
 }

@@ -1,0 +1,39 @@
+/* A table's rows can be found only with the version of the plugin that has placed them, and operators overwrite its file. So the data
+ * directory keeps a copy for each table, which goes before the file in plugins.dir.
+ *
+ * `places` of the map names that version. An odd number is its rf_ring_fingerprint, which a rebuilt plugin has, too. An even one stands
+ * for the bytes of its file, and is used when the fingerprint does not tell it from the version before.
+ * Thread: control's, or before there are threads. Blocks: on the disk. */
+#ifndef RF_SERVER_CATALOG_PLACEMENTS_H
+#define RF_SERVER_CATALOG_PLACEMENTS_H
+
+#include "server/catalog/catalog.h"
+
+#define RF_PLACEMENTS_DIR "placements" /* in node.data_dir */
+
+static inline uint64_t rf_places_of_file(uint64_t content_hash)
+{
+    return (content_hash | 2) & ~UINT64_C(1);
+}
+
+/* May a plugin be the version that `places` names? 0 stands for a value that is not known, which fits all. */
+static inline bool rf_places_fit(uint64_t places, uint64_t fingerprint, uint64_t content_hash)
+{
+    return places % 2 == 0 ? places == 0 || places == rf_places_of_file(content_hash)
+                           : fingerprint == 0 || places == fingerprint;
+}
+
+/* Has this node the placement plugin that the table needs? */
+bool rf_placements_has_right_one(const struct rf_server_table *table);
+/* Loads the table's copy. False: it has none, or one that is refused, which is logged. */
+bool rf_placements_load(struct rf_catalog *catalog, const struct rf_server_table *table,
+                        const struct rf_plugin **ret_plugin);
+/* Makes this version the table's copy, durably. False with a sentence. */
+RF_CHECKED bool rf_placements_keep(const struct rf_catalog      *catalog,
+                                   const struct rf_server_table *table,
+                                   const struct rf_plugin *plugin, char ret_why[512]);
+/* Writes the copies that are missing, and logs failures. Shipped plugins need none, because no release changes their answers. */
+void rf_placements_keep_all(struct rf_catalog *catalog);
+void rf_placements_remove_unused(const struct rf_catalog *catalog);
+
+#endif

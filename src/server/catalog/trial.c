@@ -1,0 +1,420 @@
+#include "server/catalog/trial.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "config/fixed.h"
+#include "config/storage_config.h"
+#include "plugins/call/quarantine.h"
+#include "plugins/load/check.h"
+#include "server/catalog/placements.h"
+#include "server/catalog/tables.h"
+#include "server/catalog/versions.h"
+
+/* The quarantine counts failures in a trial for this id, which no table of a user has. The record of the version in use stays. */
+#define TRIAL_TABLE 1u
+
+static enum rf_rc refuse(struct rf_trial *trial, enum rf_rc rc, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+
+static enum rf_rc refuse(struct rf_trial *trial, enum rf_rc rc, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    vsnprintf(trial->why, sizeof(trial->why), format, args);
+    va_end(args);
+    return rc;
+}
+
+static const struct rf_policy_config *config_of(const struct rf_table_config *config, uint32_t kind)
+{
+    return kind == RF_KIND_COMPACTION  ? &config->compaction
+           : kind == RF_KIND_CONFLICT  ? &config->conflict
+           : kind == RF_KIND_PLACEMENT ? &config->placement
+                                       : &config->storage;
+}
+
+/* ---- The file ----------------------------------------------------------------------------- */
+
+/* As what kind does the table name the plugin? 0: as none. @param table may be NULL */
+static uint32_t kind_in(const struct rf_server_table *table, const char *name)
+{
+    for (uint32_t kind = RF_KIND_COMPACTION; table != NULL && kind <= RF_KIND_STORAGE; kind++) {
+        if (kind != RF_KIND_HOOK && strcmp(config_of(&table->config, kind)->plugin, name) == 0) {
+            return kind;
+        }
+    }
+    return 0;
+}
+
+/* The kind that the tables need, or else that of the file. No code of a hook or an engine may run to find it. */
+static enum rf_rc find_kind(struct rf_trial *trial, const char *name, uint32_t *ret_kind)
+{
+    const struct rf_catalog *catalog = trial->catalog;
+    char                     path[RF_PATH_MAX + RF_NAME_MAX + 8];
+    uint32_t                 kind = strcmp(name, RF_BUILT_IN_ENGINE) == 0 ? RF_KIND_STORAGE : 0;
+    for (uint32_t t = 0; t < catalog->tables.n && kind == 0; t++) {
+        kind = kind_in(atomic_load(&catalog->tables.list[t].table), name);
+    }
+    if (kind != 0) {
+        *ret_kind = kind;
+        return RF_OK;
+    }
+    snprintf(path, sizeof(path), "%s/%s.so", catalog->config->plugins.dir, name);
+    if (access(path, F_OK) != 0) {
+        return refuse(
+            trial, RF_NOT_FOUND,
+            "no table uses a policy '%s', and there is no file %s; `ringfort plugin ls` shows the names",
+            name, path);
+    }
+    struct rf_plugin_notes *notes = RF_NEW(struct rf_plugin_notes);
+    if (notes == NULL) {
+        return refuse(trial, RF_NO_MEMORY, "out of memory");
+    }
+    bool valid = rf_ok(
+        rf_plugin_inspect(catalog->config->plugins.dir, (enum rf_kind)0, name, notes, trial->why));
+    if (valid) {
+        *ret_kind = notes->note.kind;
+    }
+    rf_mem_free(notes);
+    return valid ? RF_OK : RF_INVALID_VALUE;
+}
+
+static enum rf_rc load_file(struct rf_trial *trial, const char *name)
+{
+    uint32_t   kind = 0;
+    enum rf_rc rc = find_kind(trial, name, &kind);
+    if (rc != RF_OK) {
+        return rc;
+    }
+    if (kind == RF_KIND_STORAGE || kind == RF_KIND_HOOK) {
+        return refuse(
+            trial, RF_CONFLICT,
+            "'%s' is a %s, and a new version of that needs a restart: install the file, and restart one node after the other",
+            name, kind == RF_KIND_HOOK ? "hook" : "storage engine");
+    }
+    if (!rf_ok(rf_tables_may_load(name, trial->why))) {
+        return RF_CONFLICT;
+    }
+    rf_versions_sweep(trial->catalog);
+    return rf_ok(rf_registry_load(trial->catalog->registry, (enum rf_kind)kind, name, NULL,
+                                  &trial->plugin, trial->why))
+               ? RF_OK
+               : RF_INVALID_VALUE;
+}
+
+/* ---- One definition ----------------------------------------------------------------------- */
+
+static enum rf_rc add_swap(struct rf_trial *trial, const struct rf_server_table *table)
+{
+    rf_buf_append(&trial->swaps, (const void *)&table, sizeof(struct rf_server_table *));
+    return trial->swaps.failed ? refuse(trial, RF_NO_MEMORY, "out of memory") : RF_OK;
+}
+
+/* The new version with the table's options. NULL: `why` has the reason. */
+static struct rf_plugin_use *make_use(struct rf_trial *trial, const struct rf_server_table *table)
+{
+    struct rf_table_config config = {0};
+    struct rf_document     document = {0};
+    struct rf_problems     problems = {0};
+    struct rf_plugin_use  *use = NULL;
+    if (!rf_ok(rf_table_config_parse("definition", rf_defined_text(table), &config, &document,
+                                     &problems)) ||
+        !rf_ok(rf_plugin_use_new(trial->plugin, table->config.table, TRIAL_TABLE,
+                                 config_of(&config, trial->plugin->notes.note.kind)->options,
+                                 &document, &use, &problems))) {
+        (void)refuse(trial, RF_INVALID_VALUE, "the table '%s' does not fit the new version: %s",
+                     table->config.table,
+                     problems.n_list == 0 ? "out of memory" : problems.list[0].message);
+    }
+    rf_document_free(&document);
+    rf_problems_fini(&problems);
+    rf_versions_track(trial->catalog, use);
+    return use;
+}
+
+static enum rf_rc try_conflict(struct rf_trial *trial, const struct rf_server_table *table,
+                               const struct rf_plugin_use *use)
+{
+    const struct rf_conflict_ops *after = use->ops;
+    const struct rf_conflict_ops *before =
+        table->policy.conflict == NULL ? after : table->policy.conflict->ops;
+    struct rf_buf fixed = {0};
+    rf_plugins_fix(&table->config, &trial->plugin->notes, use->options, &fixed);
+    bool same_options =
+        !fixed.failed && rf_fixed_agree(rf_buf_slice(&fixed), rf_buf_slice(&table->fixed)) &&
+        (table->definition != NULL ||
+         rf_fixed_agree(rf_buf_slice(&fixed), rf_buf_slice(&trial->catalog->fixed)));
+    bool same_rows =
+        ((before->capabilities ^ after->capabilities) & (RF_LATEST_WINS | RF_MERGES)) == 0;
+    rf_buf_fini(&fixed);
+    if (!same_rows || !same_options) {
+        return refuse(
+            trial, RF_CONFLICT,
+            "the new version has %s, so it would misread the values of the table '%s': give it another name, and copy the items to a new table",
+            same_rows ? "another default for an option" : "other capabilities",
+            table->config.table);
+    }
+    return add_swap(trial, table);
+}
+
+static bool has_same_rows(const struct rf_view *view, const uint16_t *a, const uint16_t *b,
+                          uint32_t copies)
+{
+    return a == NULL || b == NULL || memcmp(a, b, sizeof(*a) * view->ring->n_tokens * copies) == 0;
+}
+
+/* Asks the new version about the real ring, since it may differ only for this cluster's racks or this number of copies.
+ * @param placed the table in the view in use, or NULL; without replicas there, any answer is alike */
+static enum rf_rc place_anew(struct rf_trial *trial, const struct rf_server_table *table,
+                             const struct rf_table *placed, struct rf_plugin_use *use,
+                             bool *ret_alike)
+{
+    struct rf_table wanted = table->view;
+    struct rf_view *view = NULL;
+    wanted.placement = use;
+    if (!rf_ok(rf_view_build(trial->view->ring, trial->view->epoch, &wanted, 1, NULL, &view))) {
+        return refuse(trial, RF_NO_MEMORY, "out of memory");
+    }
+    const struct rf_table *anew = &view->tables[0];
+    *ret_alike =
+        placed == NULL || (has_same_rows(view, placed->replicas, anew->replicas, anew->n_placed) &&
+                           has_same_rows(view, placed->next, anew->next, anew->n_next));
+    rf_view_drop(view);
+    return RF_OK;
+}
+
+static enum rf_rc add_move(struct rf_trial *trial, const struct rf_server_table *table,
+                           struct rf_plugin_use *use, uint64_t fingerprint)
+{
+    struct rf_trial_move move = {
+        table, use,
+        fingerprint != table->fingerprint ? fingerprint : rf_places_of_file(use->content_hash)};
+    rf_buf_append(&trial->moves, &move, sizeof(move));
+    if (trial->moves.failed) {
+        return refuse(trial, RF_NO_MEMORY, "out of memory");
+    }
+    rf_plugin_use_take(use);
+    return RF_OK;
+}
+
+static enum rf_rc try_placement(struct rf_trial *trial, const struct rf_table_slot *slot,
+                                const struct rf_server_table *table, struct rf_plugin_use *use)
+{
+    const struct rf_table *placed = rf_view_table_by_id(trial->view, table->view.id);
+    uint64_t               fingerprint = rf_ring_fingerprint(use);
+    bool fits = rf_places_fit(table->places, fingerprint, use->content_hash), alike = false;
+    bool lacks = !rf_placements_has_right_one(table);
+    if (slot->next != NULL) { /* the file may be meant for the table's other definition */
+        return lacks && fits ? add_swap(trial, table) : RF_OK;
+    }
+    enum rf_rc rc = place_anew(trial, table, placed, use, &alike);
+    if (rc != RF_OK) {
+        return rc;
+    }
+    if (lacks) {
+        return fits
+                   ? add_swap(trial, table)
+                   : refuse(
+                         trial, RF_CONFLICT,
+                         "this is not the version that has placed the table '%s': install that one here first, and reload it with --this-node",
+                         slot->name);
+    }
+    if (placed == NULL) {
+        return refuse(trial, RF_CONFLICT, "mend the table '%s' first: %s", slot->name,
+                      table->problem);
+    }
+    if (fits && alike) {
+        return add_swap(trial, table);
+    }
+    if (placed->misplaced || table->fingerprint == 0 || rf_guard_is_off(table->view.placement)) {
+        return refuse(
+            trial, RF_CONFLICT,
+            "the rows of the table '%s' would have to move, and the version that finds them has failed: "
+            "run `ringfort plugin enable`, or first reload a version that chooses the same nodes",
+            slot->name);
+    }
+    return add_move(trial, table, use, fingerprint);
+}
+
+static bool has_version(const struct rf_trial *trial, const struct rf_server_table *table)
+{
+    uint32_t                    kind = trial->plugin->notes.note.kind;
+    const struct rf_plugin_use *use = kind == RF_KIND_COMPACTION ? table->policy.compaction
+                                      : kind == RF_KIND_CONFLICT ? table->policy.conflict
+                                      : rf_placements_has_right_one(table) ? table->view.placement
+                                                                           : NULL;
+    return use != NULL && use->ops == &trial->plugin->ops;
+}
+
+static bool names_plugin(const struct rf_trial *trial, const struct rf_server_table *table)
+{
+    return kind_in(table, trial->plugin->notes.note.name) == trial->plugin->notes.note.kind;
+}
+
+static enum rf_rc try_table(struct rf_trial *trial, const struct rf_table_slot *slot,
+                            const struct rf_server_table *table)
+{
+    uint32_t kind = trial->plugin->notes.note.kind;
+    if (!names_plugin(trial, table) || has_version(trial, table)) {
+        return RF_OK;
+    }
+    struct rf_plugin_use *use = make_use(trial, table);
+    if (use == NULL) {
+        return RF_INVALID_VALUE;
+    }
+    if (atomic_load(&use->off) != 0) {
+        rf_plugin_use_drop(use);
+        return refuse(trial, RF_INVALID_VALUE,
+                      "this file has crashed the node in an earlier reload");
+    }
+    enum rf_rc rc = kind == RF_KIND_PLACEMENT  ? try_placement(trial, slot, table, use)
+                    : kind == RF_KIND_CONFLICT ? try_conflict(trial, table, use)
+                                               : add_swap(trial, table);
+    if (atomic_load(&use->failures[RF_OP_CHECK]) + atomic_load(&use->failures[RF_OP_PLACE]) != 0) {
+        rc = refuse(trial, RF_INVALID_VALUE, "the new version fails for the table '%s': %s",
+                    slot->name, rf_guard_reason());
+    }
+    (void)rf_quarantine_end(use);
+    rf_plugin_use_drop(use);
+    return rc;
+}
+
+/* ---- All tables --------------------------------------------------------------------------- */
+
+static enum rf_rc try_slot(struct rf_trial *trial, const struct rf_table_slot *slot)
+{
+    const struct rf_server_table *table = atomic_load(&slot->table);
+    size_t                        swaps = trial->swaps.size;
+    enum rf_rc                    rc = try_table(trial, slot, table);
+    if (rc != RF_OK || table == NULL || slot->next == NULL) {
+        return rc;
+    }
+    rc = try_table(trial, slot, slot->next);
+    if (rc != RF_OK || trial->swaps.size != swaps ||
+        (!names_plugin(trial, table) && !names_plugin(trial, slot->next))) {
+        return rc;
+    }
+    if (!has_version(trial, slot->next) && names_plugin(trial, slot->next)) {
+        return refuse(
+            trial, RF_CONFLICT,
+            "the table '%s' moves to other nodes at the moment; try again when that is done, or cancel it",
+            slot->name);
+    }
+    if (!has_version(trial, table) && trial->plugin->notes.note.kind == RF_KIND_PLACEMENT) {
+        trial->moving = slot->name;
+    }
+    return RF_OK;
+}
+
+static int by_table(const void *a, const void *b)
+{
+    return strcmp(((const struct rf_trial_move *)a)->table->view.name,
+                  ((const struct rf_trial_move *)b)->table->view.name);
+}
+
+/* For the status. It shows after a reload or a start which tables stay behind the file. */
+static void note_other_placement(const struct rf_trial *trial, const char *name)
+{
+    for (uint32_t t = 0; t < trial->catalog->tables.n; t++) {
+        struct rf_table_slot         *slot = &trial->catalog->tables.list[t];
+        const struct rf_server_table *table = atomic_load(&slot->table);
+        if (kind_in(table, name) == RF_KIND_PLACEMENT && slot->next == NULL) {
+            atomic_store(&slot->other_placement,
+                         rf_placements_has_right_one(table) &&
+                             (trial->plugin == NULL || !has_version(trial, table)));
+        }
+    }
+}
+
+enum rf_rc rf_trial_init(struct rf_trial *trial, struct rf_catalog *catalog,
+                         const struct rf_view *view, const char *name)
+{
+    *trial = (struct rf_trial){.catalog = catalog, .view = view};
+    enum rf_rc rc = load_file(trial, name);
+    for (uint32_t t = 0; t < catalog->tables.n && rc == RF_OK; t++) {
+        rc = try_slot(trial, &catalog->tables.list[t]);
+    }
+    if (rf_trial_n_moves(trial) != 0) {
+        qsort(trial->moves.data, rf_trial_n_moves(trial), sizeof(struct rf_trial_move), by_table);
+    }
+    note_other_placement(trial, name);
+    return rc;
+}
+
+void rf_trial_fini(struct rf_trial *trial)
+{
+    for (uint32_t i = 0; i < rf_trial_n_moves(trial); i++) {
+        rf_plugin_use_drop(rf_trial_moves(trial)[i].use);
+    }
+    rf_buf_fini(&trial->moves);
+    rf_buf_fini(&trial->swaps);
+}
+
+struct rf_view *rf_trial_plan(const struct rf_trial *trial)
+{
+    uint32_t         n = rf_trial_n_moves(trial);
+    struct rf_table *tables = RF_NEW_ARRAY(struct rf_table, n);
+    struct rf_view  *view = NULL;
+    if (tables == NULL) {
+        return NULL;
+    }
+    for (uint32_t i = 0; i < n; i++) {
+        tables[i] = rf_trial_moves(trial)[i].table->view;
+        tables[i].next_placement = rf_trial_moves(trial)[i].use;
+        tables[i].next_copies = tables[i].n;
+    }
+    (void)rf_view_build(trial->view->ring, trial->view->epoch, tables, n, NULL, &view).rc;
+    rf_mem_free(tables);
+    return view;
+}
+
+/* ---- Taking it ---------------------------------------------------------------------------- */
+
+static bool is_swapped(const struct rf_trial *trial, const struct rf_server_table *table)
+{
+    const struct rf_server_table *const *swaps = (const void *)trial->swaps.data;
+    bool                                 found = false;
+    for (size_t i = 0; i < trial->swaps.size / sizeof(struct rf_server_table *) && !found; i++) {
+        found = swaps[i] == table;
+    }
+    return found;
+}
+
+/* A table gets its placement from its copy if it has one, and else the current version. So those that must move need a copy of the
+ * former version, and the others one of the new version. */
+static bool write_copies(struct rf_trial *trial)
+{
+    const struct rf_server_table *const *swaps = (const void *)trial->swaps.data;
+    bool                                 written = true;
+    for (uint32_t i = 0; i < rf_trial_n_moves(trial) && written; i++) {
+        const struct rf_server_table *table = rf_trial_moves(trial)[i].table;
+        written =
+            rf_placements_keep(trial->catalog, table,
+                               rf_versions_find(trial->catalog, table->view.placement), trial->why);
+    }
+    for (size_t i = 0; i < trial->swaps.size / sizeof(struct rf_server_table *) && written; i++) {
+        written = rf_placements_keep(trial->catalog, swaps[i], trial->plugin, trial->why);
+    }
+    return written;
+}
+
+enum rf_rc rf_trial_take(struct rf_trial *trial, rf_table_replaced_fn *replaced, void *user)
+{
+    struct rf_catalog *catalog = trial->catalog;
+    if (trial->plugin->notes.note.kind == RF_KIND_PLACEMENT && !write_copies(trial)) {
+        return RF_CONFLICT;
+    }
+    rf_registry_make_current(catalog->registry, trial->plugin);
+    for (uint32_t t = 0; t < catalog->tables.n; t++) {
+        struct rf_table_slot *slot = &catalog->tables.list[t];
+        if ((is_swapped(trial, atomic_load(&slot->table)) || is_swapped(trial, slot->next)) &&
+            !rf_defined_renew(catalog, slot, replaced, user)) {
+            return refuse(trial, RF_NO_MEMORY, "out of memory");
+        }
+    }
+    note_other_placement(trial, trial->plugin->notes.note.name);
+    return RF_OK;
+}
