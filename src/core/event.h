@@ -29,12 +29,14 @@ struct rf_page {
     uint32_t max_bytes; /* from each node */
     uint32_t cells; /* width of the window. It goes at least as far as the owners stay the same */
     bool     summaries; /* in place of whole rows: format/summary.h */
+    /* A range goes from row.key to `context`, which is excluded, or included in reverse. An empty key is no bound. */
+    struct rf_list_order order;
 };
 
 /* Why a step of a listing has ended. */
 enum rf_page_end {
     RF_PAGE_WINDOW,    /* it has covered its window */
-    RF_PAGE_PARTITION, /* and that was the rest of the partition */
+    RF_PAGE_PARTITION, /* and that was the rest of the partition, or of the range of keys */
     RF_PAGE_CUT,       /* replicas have sent or read as much as they may */
     RF_PAGE_BLOCKED, /* the next range lacks answers: a step for it alone succeeds, or says why not */
     RF_PAGE_CLASH, /* the summaries of the next key cannot be joined: the next step needs whole rows */

@@ -20,6 +20,24 @@ static uint64_t extrapolate(uint64_t spent, uint64_t found, uint32_t wanted)
     return spent * ((uint64_t)wanted * 9 / 4 + 2) / (2 * found + 1);
 }
 
+static void end_partition(struct rf_page *step)
+{
+    if (step->order.ranged) {
+        step->partition = step->n_partitions;
+    } else {
+        step->partition++;
+        step->token = 0;
+    }
+}
+
+struct rf_page rf_listing_of_group(uint32_t n_partitions, uint64_t token, bool reverse)
+{
+    return (struct rf_page){.n_partitions = n_partitions,
+                            .partition = (uint32_t)token & (n_partitions - 1),
+                            .token = token,
+                            .order = {.ranged = true, .with_key = !reverse, .reverse = reverse}};
+}
+
 void rf_listing_begin(struct rf_listing *listing, struct rf_page from, bool values, uint32_t wanted)
 {
     uint64_t bytes = (uint64_t)wanted * (values ? ITEM_BYTES : KEY_BYTES);
@@ -28,6 +46,12 @@ void rf_listing_begin(struct rf_listing *listing, struct rf_page from, bool valu
     listing->step.max_bytes = (uint32_t)clamp(bytes, BYTES_MIN, BYTES_FIRST);
     listing->step.cells = 0;
     listing->step.summaries = !values;
+}
+
+void rf_listing_expect(struct rf_listing *listing, uint32_t row_bytes, uint32_t wanted)
+{
+    uint64_t rows = (uint64_t)wanted + wanted / 8 + 1;
+    listing->step.max_bytes = (uint32_t)clamp(rows * row_bytes, BYTES_MIN, BYTES_MAX);
 }
 
 void rf_listing_advance(struct rf_listing *listing, const struct rf_reply *reply, uint32_t found,
@@ -52,6 +76,21 @@ void rf_listing_advance(struct rf_listing *listing, const struct rf_reply *reply
     if (reply->end != RF_PAGE_BLOCKED) { /* else a clash may still lie ahead */
         step->summaries = !listing->values && reply->end != RF_PAGE_CLASH;
     }
-    step->partition += over;
-    step->token = over ? 0 : reply->next;
+    step->order.with_key = step->order.with_key && reply->end == RF_PAGE_CLASH;
+    if (over) {
+        end_partition(step);
+    } else {
+        step->token = reply->next;
+    }
+}
+
+void rf_listing_skip_token(struct rf_listing *listing)
+{
+    struct rf_page *step = &listing->step;
+    step->order.with_key = false;
+    if (step->order.ranged || step->token == UINT64_MAX) {
+        end_partition(step);
+    } else {
+        step->token++;
+    }
 }

@@ -77,8 +77,10 @@ static bool check_list(const struct rf_message *message)
 {
     uint32_t n = message->n_partitions;
     return n != 0 && n <= PARTITIONS_MAX && (n & (n - 1)) == 0 && message->partition < n &&
-           message->token <= message->token_last && message->row.key.size <= RF_KEY_MAX &&
-           message->context.size <= RF_KEY_MAX && message->row.value.size == 0;
+           message->token <= message->token_last &&
+           (!message->order.ranged || message->token == message->token_last) &&
+           message->row.key.size <= RF_KEY_MAX && message->context.size <= RF_KEY_MAX &&
+           message->row.value.size == 0;
 }
 
 bool rf_message_check(const struct rf_message *message)

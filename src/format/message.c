@@ -44,6 +44,18 @@ static void put_option(uint8_t **to, bool set)
     }
 }
 
+static void put_list_options(uint8_t **to, const struct rf_message *message)
+{
+    if (message->order.ranged || message->order.with_key) {
+        put(to, message->digest, 1);
+        put(to, message->order.ranged, 1);
+        put(to, message->order.with_key, 1);
+        put(to, message->order.reverse, 1);
+    } else {
+        put_option(to, message->digest);
+    }
+}
+
 static void put_idem(uint8_t **to, const struct rf_idem *idem)
 {
     put_bytes(to, rf_slice(idem->hash, sizeof(idem->hash)));
@@ -74,7 +86,7 @@ static void put_request(uint8_t **to, const struct rf_message *message)
         put(to, message->token_last, 8);
         put(to, message->watched, 1);
         put_slice16(to, message->context);
-        put_option(to, message->digest);
+        put_list_options(to, message);
     } else {
         if (message->kind == RF_MSG_UPDATE) {
             put(to, message->sees_all, 1);
@@ -394,6 +406,11 @@ static void get_request(struct rf_reader *reader, struct rf_message *message)
         message->watched = get_flag(reader);
         message->context = rf_get_slice16(reader);
         message->digest = reader->rest.size != 0 && get_flag(reader);
+        if (reader->rest.size >= 3) {
+            message->order.ranged = get_flag(reader);
+            message->order.with_key = get_flag(reader);
+            message->order.reverse = get_flag(reader) && message->order.ranged;
+        }
     } else {
         if (message->kind == RF_MSG_UPDATE) {
             message->sees_all = get_flag(reader);

@@ -72,6 +72,14 @@ static inline bool rf_message_is_answer(enum rf_message_kind kind)
            kind == RF_MSG_UNKNOWN_KIND;
 }
 
+/* What only listings of tables with key groups ask for. */
+struct rf_list_order {
+    bool
+         ranged; /* the keys of one token between two bounds; the second bound stands in place of the prefix */
+    bool with_key; /* the row of row.key counts, too */
+    bool reverse;  /* with `ranged`: from the last key to the first */
+};
+
 /* Every field has one meaning; the kinds that carry it are named. Others leave it 0. */
 struct rf_message {
     enum rf_message_kind kind;
@@ -103,6 +111,8 @@ struct rf_message {
     uint64_t
          token; /* LIST: the first one; LIST_ACK, with `more`: go on at this one, behind the key `context`; CHANGED: of the key */
     bool more;
+    struct rf_list_order
+        order; /* LIST. Of a range, row.key is the lower bound and `context` the upper one */
 
     /* WRITE_ACK, UPDATE_ACK, READ_ACK, HINT_ACK */
     uint8_t           status;     /* enum rf_store_status */

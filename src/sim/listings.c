@@ -1,5 +1,8 @@
 /* A client that lists the table beside the others, in steps of any width and size. A listing has each key at most once, and none
- * older than what was acknowledged or strongly read before it began. It lacks only keys that may have been deleted or have expired. */
+ * older than what was acknowledged or strongly read before it began. It lacks only keys that may have been deleted or have expired.
+ * With key groups, most listings are ranges of one group, which must also be in order. */
+#include <stdio.h>
+
 #include "base/assert.h"
 #include "sim/sim_private.h"
 
@@ -8,14 +11,18 @@
 #define STEP_BYTES 400u /* at most: a few rows */
 
 static const char *const prefixes[] = {"", "key-0", "key-1"};
+static const char *const group_prefixes[] = {"", "g0", "g0/-1"};
 
 void rf_sim_ask_page(struct rf_sim *sim, struct rf_sim_listing *listing, uint64_t client,
                      struct rf_slice after)
 {
     struct rf_page *step = &listing->at.step;
     struct rf_buf   bytes = {0};
+    struct rf_slice context =
+        !step->order.ranged ? listing->prefix
+                            : rf_slice_str(step->order.reverse ? listing->low : listing->high);
     rf_buf_append_slice(&bytes, after);
-    rf_buf_append_slice(&bytes, listing->prefix);
+    rf_buf_append_slice(&bytes, context);
     struct rf_blob *blob = rf_blob_copy(rf_buf_slice(&bytes));
     rf_assert(blob != NULL && !bytes.failed);
     rf_buf_fini(&bytes);
@@ -33,10 +40,29 @@ void rf_sim_ask_page(struct rf_sim *sim, struct rf_sim_listing *listing, uint64_
         .table = RF_SIM_TABLE,
         .page = *step,
         .row = {.key = rf_slice(blob->data, after.size), .blob = blob},
-        .context = rf_slice(blob->data + after.size, listing->prefix.size),
+        .context = rf_slice(blob->data + after.size, context.size),
     };
     rf_sim_push(sim, &sim->nodes[listing->node],
                 (uint32_t)rf_sim_random(sim, sim->options.n_shards), &event);
+}
+
+/* Makes the listing one of a random range. Its bounds are keys, lie between keys, or are those of the group. */
+static struct rf_page choose_range(struct rf_sim *sim, const struct rf_view *view,
+                                   struct rf_sim_listing *listing)
+{
+    char    space[16];
+    char    group = (char)rf_sim_key(sim, (uint32_t)rf_sim_random(sim, sim->n_keys), space).data[1];
+    uint8_t low = (uint8_t)rf_sim_random(sim, sim->n_keys);
+    uint8_t high = (uint8_t)(low + rf_sim_random(sim, sim->n_keys - low));
+    snprintf(listing->low, sizeof(listing->low), "g%c/-%02u", group, low);
+    snprintf(listing->high, sizeof(listing->high), "g%c/-%02u", group, high);
+    listing->low[3 + rf_sim_random(sim, 6)] = 0;
+    if (rf_sim_random(sim, 3) == 0) {
+        listing->high[0] = 0;
+    }
+    listing->prefix = rf_slice(listing->low, 3);
+    uint64_t token = rf_key_token(&sim->table.groups, view->ring->seed, listing->prefix);
+    return rf_listing_of_group(rf_sim_partitions(sim), token, rf_sim_random(sim, 2) == 0);
 }
 
 void rf_sim_maybe_list(struct rf_sim *sim, uint32_t node)
@@ -46,12 +72,18 @@ void rf_sim_maybe_list(struct rf_sim *sim, uint32_t node)
         return;
     }
     *listing = (struct rf_sim_listing){.runs = true, .node = node};
-    listing->prefix = rf_slice_str(prefixes[rf_sim_random(sim, 3)]);
+    listing->prefix =
+        rf_slice_str((sim->options.groups ? group_prefixes : prefixes)[rf_sim_random(sim, 3)]);
     listing->watched = rf_sim_random(sim, 2) == 0;
     memcpy(listing->floors, sim->floors, sizeof(listing->floors));
-    rf_listing_begin(&listing->at, (struct rf_page){.n_partitions = rf_sim_partitions(sim)},
-                     rf_sim_random(sim, 2) == 0, sim->n_keys);
-    rf_sim_ask_page(sim, listing, RF_SIM_LISTER, rf_slice(NULL, 0));
+    struct rf_page        from = {.n_partitions = rf_sim_partitions(sim)};
+    const struct rf_view *view = sim->nodes[node].view;
+    if (sim->options.groups && view != NULL && rf_sim_random(sim, 3) != 0) {
+        from = choose_range(sim, view, listing);
+    }
+    rf_listing_begin(&listing->at, from, rf_sim_random(sim, 2) == 0, sim->n_keys);
+    rf_sim_ask_page(sim, listing, RF_SIM_LISTER,
+                    rf_slice_str(from.order.reverse ? listing->high : listing->low));
 }
 
 /* The floors of tables with siblings are not versions of rows. Weak reads may miss a write. */
@@ -61,14 +93,27 @@ static bool has_floors(const struct rf_sim *sim)
            sim->table.read_quorum + sim->table.write_quorum > sim->table.n;
 }
 
+static bool is_asked_for(const struct rf_sim_listing *listing, struct rf_slice key)
+{
+    return rf_slice_starts_with(key, listing->prefix) &&
+           rf_slice_cmp(key, rf_slice_str(listing->low)) >= 0 &&
+           (listing->high[0] == 0 || rf_slice_cmp(key, rf_slice_str(listing->high)) < 0);
+}
+
 static void check_row(struct rf_sim *sim, const struct rf_row *row)
 {
     struct rf_sim_listing *listing = &sim->listing;
     uint32_t               key = rf_sim_key_number(row->key);
     struct rf_row          stamp = {.version = row->version};
-    if (listing->listed[key] || !rf_slice_starts_with(row->key, listing->prefix)) {
-        rf_sim_violation(sim, "key %u: a listing has it twice, or under another prefix", key);
+    if (listing->listed[key] || !is_asked_for(listing, row->key)) {
+        rf_sim_violation(sim, "key %u: a listing has it twice, or was not asked for it", key);
     }
+    if (listing->at.step.order.ranged && listing->last[0] != 0 &&
+        (rf_slice_cmp(row->key, rf_slice_str(listing->last)) < 0) !=
+            listing->at.step.order.reverse) {
+        rf_sim_violation(sim, "key %u: a listing has it out of order", key);
+    }
+    memcpy(listing->last, row->key.data, row->key.size);
     if (has_floors(sim) && rf_row_compare(&stamp, &listing->floors[key]) < 0 &&
         !rf_sim_is_outlived(sim, &listing->floors[key])) {
         rf_sim_violation(sim, "key %u: a listing has an older version than was known before", key);
@@ -93,8 +138,7 @@ static void check_complete(struct rf_sim *sim)
     const struct rf_sim_listing *listing = &sim->listing;
     for (uint32_t key = 0; key < sim->n_keys && has_floors(sim); key++) {
         char space[16];
-        if (!listing->listed[key] &&
-            rf_slice_starts_with(rf_sim_key(sim, key, space), listing->prefix) &&
+        if (!listing->listed[key] && is_asked_for(listing, rf_sim_key(sim, key, space)) &&
             !rf_sim_may_be_gone(sim, key, &listing->floors[key], UINT64_MAX)) {
             rf_sim_violation(sim, "key %u: a listing through node %u lacks it", key, listing->node);
         }

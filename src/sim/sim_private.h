@@ -130,8 +130,10 @@ struct rf_sim_listing {
     uint32_t          node;
     struct rf_slice   prefix;
     struct rf_listing at;
-    struct rf_row     floors[RF_SIM_KEYS_MAX]; /* when it began */
-    bool              listed[RF_SIM_KEYS_MAX];
+    /* Of an ordered one: its bounds, of which `high` may be empty, and the key that it has listed last. */
+    char          low[16], high[16], last[16];
+    struct rf_row floors[RF_SIM_KEYS_MAX]; /* when it began */
+    bool          listed[RF_SIM_KEYS_MAX];
 };
 
 /* The backup that is under way; backups.c. */

@@ -133,6 +133,7 @@ struct rf_store_done rf_store_failed(const struct rf_store_op *op)
     struct rf_store_done done = {.kind = op->kind, .tag = op->tag, .status = RF_STORE_FAILED};
     if (op->kind == RF_STORE_APPLY) {
         done.as.apply.token = op->token;
+        done.as.apply.item = op->as.apply.item;
         done.as.apply.other_prefixes = op->as.apply.other_prefixes;
     } else if (op->kind == RF_STORE_SCAN) {
         done.as.scan.last_token = op->as.scan.tokens.first;

@@ -133,6 +133,8 @@ struct rf_apply_op {
     bool late;
     /* Set by the host for prefix watches (server/host/watches.h), and returned to it. */
     uint64_t other_prefixes;
+    /* Likewise, for watches of the key: its rf_item_hash. */
+    uint64_t item;
 };
 
 struct rf_apply_done {
@@ -141,7 +143,7 @@ struct rf_apply_done {
     /* The encoded trace; NULL: there is none. */
     struct rf_blob *trace;
     /* As in the operation: with them the host finds the watchers of the key. */
-    uint64_t token, other_prefixes;
+    uint64_t token, item, other_prefixes;
 };
 
 /* ---- READ --------------------------------------------------------------------------------- */
@@ -269,6 +271,8 @@ struct rf_scan_op {
     bool exact;
     /* Gathers what can be read where rows may be lost, instead of CANNOT_SAY. */
     bool ignore_losses;
+    /* For the host: `watch` is about the key group of the token, and not about `prefix`. */
+    bool watches_group;
     /* ITEMS, SUMMARIES: the keys that are gathered and watched. It needs `blob`. */
     struct rf_slice       prefix;
     struct rf_store_watch watch;

@@ -198,10 +198,31 @@ void rf_ask_read(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica
     message->row = key;
 }
 
+void rf_scan_set_keys(struct rf_scan_op *scan, struct rf_list_order order, struct rf_slice key,
+                      struct rf_slice context)
+{
+    scan->after_key = key;
+    scan->with_key = order.with_key;
+    scan->reverse = order.reverse;
+    scan->watches_group = order.ranged;
+    if (order.ranged) {
+        scan->end_key = context;
+    } else {
+        scan->prefix = context;
+    }
+}
+
 void rf_ask_list(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica *replica)
 {
     const struct rf_page *page = &slot->op.page;
     struct rf_row         after = slot->op.row;
+    struct rf_slice       context = slot->op.context;
+    struct rf_list_order  order = page->order;
+    if (order.reverse) { /* replicas get the lower bound first */
+        after.key = slot->op.context;
+        context = slot->op.row.key;
+        order.with_key = true;
+    }
     rf_assert(page->partition < page->n_partitions && page->max_bytes != 0);
     rf_assert(page->n_partitions != 0 && slot->as.list.last >= slot->token);
     rf_blob_take(after.blob);
@@ -210,13 +231,12 @@ void rf_ask_list(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica
         op->partition = page->partition;
         op->as.scan = (struct rf_scan_op){
             .tokens = {slot->token, slot->as.list.last},
-            .after_key = after.key,
             .blob = after.blob,
             .max_bytes = page->max_bytes,
             .watch = {.wanted = slot->op.watched, .id = op->tag},
             .gather = page->summaries ? RF_GATHER_SUMMARIES : RF_GATHER_ITEMS,
-            .prefix = slot->op.context,
         };
+        rf_scan_set_keys(&op->as.scan, order, after.key, context);
         return;
     }
     rf_peer_asked(shard, replica);
@@ -228,7 +248,8 @@ void rf_ask_list(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica
     message->max_bytes = page->max_bytes;
     message->digest = page->summaries;
     message->watched = slot->op.watched;
-    message->context = slot->op.context;
+    message->order = order;
+    message->context = context;
     message->row = after;
 }
 

@@ -6,7 +6,9 @@
  * gave up, and arriving owners may lack some; of those only the answer counts.
  *
  * A window whose ranges all have the same owners is narrow: they are the slot's replicas, as for any request. A wide one has a
- * replica for each member. It never fails for lack of answers: it ends before that range, and a narrow step tries there. */
+ * replica for each member. It never fails for lack of answers: it ends before that range, and a narrow step tries there.
+ *
+ * The window of a range of keys is the one token of their group. In reverse, "before" and "behind" go by the order of the listing. */
 #include "base/mem.h"
 #include "core/message_check.h"
 #include "core/shard/ask.h"
@@ -22,9 +24,13 @@ struct place {
     struct rf_slice key;
 };
 
-static int compare_places(struct place a, struct place b)
+static int compare_places(const struct rf_slot *slot, struct place a, struct place b)
 {
-    return a.token != b.token ? (a.token < b.token ? -1 : 1) : rf_slice_cmp(a.key, b.key);
+    if (a.token != b.token) {
+        return a.token < b.token ? -1 : 1;
+    }
+    bool reverse = slot->op.page.order.reverse && a.key.size != 0 && b.key.size != 0;
+    return reverse ? rf_slice_cmp(b.key, a.key) : rf_slice_cmp(a.key, b.key);
 }
 
 /* ---- Ranges --------------------------------------------------------------------------------- */
@@ -64,6 +70,9 @@ static bool are_same(struct rf_slot *slot, const struct rf_owners *owners)
 static uint64_t narrow_end(struct rf_slot *slot)
 {
     struct rf_owners owners;
+    if (slot->op.page.order.ranged) {
+        return slot->token;
+    }
     if (slot->table->next == NULL && slot->n == slot->view->ring->n_owners) {
         return UINT64_MAX; /* every owner has every range */
     }
@@ -142,12 +151,15 @@ static void next_row(const struct rf_slot *slot, struct source *source)
     if (slot->op.page.summaries && !source->replica->digest) {
         *row = rf_row_summary(row, source->room);
     }
-    source->at = (struct place){rf_view_token(slot->view, slot->table, row->key), row->key};
+    source->at.key = row->key;
+    source->at.token =
+        slot->op.page.order.ranged ? slot->token : rf_view_token(slot->view, slot->table, row->key);
 }
 
 static bool is_at(const struct source *source, struct place at)
 {
-    return rf_row_exists(&source->row) && compare_places(source->at, at) == 0;
+    return rf_row_exists(&source->row) && source->at.token == at.token &&
+           rf_slice_eq(source->at.key, at.key);
 }
 
 /* False: no source has a row left. */
@@ -155,7 +167,8 @@ static bool find_lowest(const struct merge *merge, struct place *ret_at)
 {
     bool found = false;
     for (const struct source *one = merge->sources; one < merge->sources + merge->n; one++) {
-        if (rf_row_exists(&one->row) && (!found || compare_places(one->at, *ret_at) < 0)) {
+        if (rf_row_exists(&one->row) &&
+            (!found || compare_places(merge->slot, one->at, *ret_at) < 0)) {
             *ret_at = one->at;
             found = true;
         }
@@ -166,6 +179,9 @@ static bool find_lowest(const struct merge *merge, struct place *ret_at)
 static bool is_owner(struct rf_slot *slot, const struct rf_owners *owners,
                      const struct rf_replica *replica)
 {
+    if (!is_wide(slot)) {
+        return (replica->groups & RF_OWNER_BEFORE) != 0;
+    }
     bool found = false;
     for (uint32_t i = 0; i < owners->n_before && !found; i++) {
         found = replica_of(slot, owners->members[i]) == replica;
@@ -178,12 +194,14 @@ static enum rf_rc take_key(const struct rf_shard *shard, struct merge *merge, st
 {
     struct rf_slot  *slot = merge->slot;
     struct rf_row    joined = {0};
-    struct rf_owners owners;
+    struct rf_owners owners = {0};
     enum rf_rc       rc = RF_OK;
-    if (!rf_slice_starts_with(at.key, slot->op.context)) { /* earlier releases do not filter */
-        return RF_OK;
+    if (!slot->op.page.order.ranged && !rf_slice_starts_with(at.key, slot->op.context)) {
+        return RF_OK; /* earlier releases do not filter */
     }
-    (void)find_range(slot, at.token, &owners);
+    if (is_wide(slot)) {
+        (void)find_range(slot, at.token, &owners);
+    }
     for (uint32_t i = 0; i < merge->n && rc == RF_OK; i++) {
         const struct source *source = &merge->sources[i];
         struct rf_row        best = {0};
@@ -220,7 +238,7 @@ static enum rf_rc merge_up_to(const struct rf_shard *shard, struct merge *merge,
         }
     }
     while (find_lowest(merge, &at) &&
-           (whole_token ? at.token <= end->token : compare_places(at, *end) <= 0)) {
+           (whole_token ? at.token <= end->token : compare_places(slot, at, *end) <= 0)) {
         enum rf_rc rc = take_key(shard, merge, at);
         if (rc != RF_OK) {
             *end = passed;
@@ -260,6 +278,12 @@ static void answer_client(struct rf_shard *shard, struct rf_slot *slot, struct p
     (void)rf_buf_reserve(&merge.rows, largest_answer(slot)); /* growing would copy the rows again */
     enum rf_rc rc = merge.sources == NULL ? RF_NO_MEMORY
                                           : merge_up_to(shard, &merge, &end, why == RF_PAGE_WINDOW);
+    if (rc == RF_MORE && slot->op.page.order.with_key) {
+        /* A place cannot say whether the first key is still to come, so the whole step is repeated. */
+        rf_buf_clear(&merge.rows);
+        rf_blob_begin(&merge.rows);
+        end = (struct place){slot->token, slot->op.row.key};
+    }
     rf_buf_append_slice(&merge.rows, end.key);
     merge.rows.failed = merge.rows.failed || rc == RF_NO_MEMORY;
     struct rf_row page = {.blob = rf_blob_end(&merge.rows)};
@@ -269,7 +293,8 @@ static void answer_client(struct rf_shard *shard, struct rf_slot *slot, struct p
         page.key = rf_slice(page.blob->data + page.value.size, end.key.size);
     }
     why = rc == RF_MORE ? RF_PAGE_CLASH : why;
-    why = why == RF_PAGE_WINDOW && end.token == UINT64_MAX ? RF_PAGE_PARTITION : why;
+    bool is_last = end.token == UINT64_MAX || slot->op.page.order.ranged;
+    why = why == RF_PAGE_WINDOW && is_last ? RF_PAGE_PARTITION : why;
     slot->as.list.end = why;
     slot->as.list.next = end.token + (why == RF_PAGE_WINDOW);
     rf_slot_reply(shard, slot, page.blob == NULL ? RF_NO_MEMORY : RF_OK, &page);
@@ -293,7 +318,7 @@ static struct rf_counts count_owners(struct rf_slot *slot, const struct rf_owner
         const struct rf_replica *replica = replica_of(slot, owners->members[i]);
         bool                     reaches = !replica->more || owners->groups[i] == RF_OWNER_AFTER ||
                        (whole_token ? replica->end_token > place.token
-                                    : compare_places(end_of(replica), place) >= 0);
+                                    : compare_places(slot, end_of(replica), place) >= 0);
         bool is_open = replica->state == RF_REPLICA_ASKED || replica->state == RF_REPLICA_UNASKED;
         if ((replica->state == RF_REPLICA_OK && reaches) || (open && is_open)) {
             rf_count_groups(&counts, owners->groups[i]);
@@ -309,7 +334,7 @@ static struct place find_cut(struct rf_slot *slot, const struct rf_owners *owner
     struct place cut = first;
     for (uint32_t i = 0; i < owners->n; i++) {
         const struct rf_replica *replica = replica_of(slot, owners->members[i]);
-        if (replica->more && compare_places(end_of(replica), cut) > 0 &&
+        if (replica->more && compare_places(slot, end_of(replica), cut) > 0 &&
             rf_reach(count_owners(slot, owners, end_of(replica), false, false), slot->needed)) {
             cut = end_of(replica);
         }
@@ -390,7 +415,9 @@ static void start(struct rf_shard *shard, struct rf_slot *slot)
     uint64_t wide_last = width > UINT64_MAX - slot->token ? UINT64_MAX : slot->token + width;
     rf_assert(slot->op.page.n_partitions != 0 && !slot->may_apply && !is_wide(slot));
     slot->as.list = (struct rf_list){.last = narrow_end(slot), .covered = slot->token};
-    if (slot->op.page.cells != 0 && wide_last > slot->as.list.last &&
+    /* A wide step may end at its first place without a quorum, which would pass the key of that place. */
+    bool may_widen = !slot->op.page.order.ranged && !slot->op.page.order.with_key;
+    if (may_widen && slot->op.page.cells != 0 && wide_last > slot->as.list.last &&
         widen(shard, slot, wide_last)) {
         slot->as.list.last = wide_last;
     }

@@ -297,12 +297,11 @@ static void set_payload(const struct rf_shard *shard, const struct rf_message *m
     case RF_STORE_SCAN:
         op->as.scan = (struct rf_scan_op){
             .tokens = {message->token, message->token_last},
-            .after_key = message->row.key,
             .blob = message->row.blob,
             .max_bytes = message->max_bytes < LIST_MAX ? message->max_bytes : LIST_MAX,
             .watch = watch,
-            .gather = message->digest ? RF_GATHER_SUMMARIES : RF_GATHER_ITEMS,
-            .prefix = message->context};
+            .gather = message->digest ? RF_GATHER_SUMMARIES : RF_GATHER_ITEMS};
+        rf_scan_set_keys(&op->as.scan, message->order, message->row.key, message->context);
         break;
     default:
         rf_unreachable();

@@ -158,11 +158,14 @@ static const struct rf_route list[] = {
     {RF_HTTP_GET, "/api/v1/tables/{table}/items", RF_RIGHT_ITEMS, RF_CLASS_ITEM, NULL, rf_api_list,
      .id = "listItems", .shape = "ItemPage", .summary = "List the items of a table",
      .text =
-         "A page of items, in no order that means anything. While there are more, it has a `cursor` for the next page: valid for "
+         "A page of items. In a table with `key_groups`, a listing within one group is in the order of the keys' bytes, reads only "
+         "what it returns, and has `ordered`. Any other is in no order that means anything, and refuses `start`, `end` and `reverse`. "
+         "While there are more, it has a `cursor` for the next page: valid for "
          "ever, on all nodes. An item that is there all the time is listed once; one that is new meanwhile may be missing. A page "
          "may have fewer items than `limit`, also none. With `Accept: application/x-ndjson` each line is an item, and the "
-         "last one has the cursor. With `wait`, all items must fit on the page, which then has a `version`.",
-     .query = "limit cursor prefix values wait_for_change after",
+         "last one has the cursor. With `wait`, all items must fit on the page, which then has a `version`. "
+         "An ordered listing with a `limit` waits for a change of its first page instead.",
+     .query = "limit cursor prefix start end reverse values wait_for_change after",
      .answer = "{\"items\":[{\"key\":\"user:123\",\"timestamp\":1713400000000," VERSION
                "}],\"cursor\":\"0403a1b2c3d4e5f60718\"}",
      .errors = list_errors},

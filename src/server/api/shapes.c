@@ -32,7 +32,7 @@ static const struct shape {
      "The outcome of a write or delete. `siblings` counts the values if the writer has not seen all of them."},
     {"ListedItem", KEY "value:base64 " STAMP "siblings:[Sibling]|int",
      "An item of a listing. Without values, `siblings` is their number."},
-    {"ItemPage", "items!:[ListedItem] cursor version",
+    {"ItemPage", "items!:[ListedItem] ordered:bool cursor version",
      "A page of a listing. The last one has no `cursor`."},
     {"Operation",
      "op! " KEY "value:base64 table ttl:int consistency r:int w:int timestamp:int context",

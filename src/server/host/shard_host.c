@@ -84,6 +84,10 @@ static void route_stored(struct rf_shard_host *host, const struct rf_store_done 
 {
     if (done->kind == RF_STORE_APPLY && done->status == RF_STORE_STORED) {
         notify_watchers(host, done->as.apply.token);
+        if (done->as.apply.item !=
+            done->as.apply.token) { /* those were the watchers of its group */
+            notify_watchers(host, done->as.apply.item);
+        }
         uint64_t others = done->as.apply.other_prefixes;
         uint64_t token = 0;
         while (rf_watches_next_prefix(&host->watches, &others, &token)) {
@@ -108,6 +112,13 @@ static void route_stored(struct rf_shard_host *host, const struct rf_store_done 
     }
 }
 
+static uint64_t item_hash_of(const struct rf_shard_host *host, const struct rf_store_op *op)
+{
+    const struct rf_view  *view = rf_shard_view(host->shard);
+    const struct rf_table *table = view == NULL ? NULL : rf_view_table_by_id(view, op->table);
+    return table == NULL ? op->token : rf_item_hash(&table->groups, op->token, rf_store_op_key(op));
+}
+
 /* Registers the watcher before the store reads, so that it is notified of every change that the read misses. */
 static void note_watcher(struct rf_shard_host *host, const struct rf_store_op *op)
 {
@@ -118,10 +129,12 @@ static void note_watcher(struct rf_shard_host *host, const struct rf_store_op *o
     }
     struct rf_watcher watcher = {watch->link, watch->id};
     uint64_t          now_us = rf_loop_now(&host->base.loop).mono_us;
-    if (op->kind == RF_STORE_SCAN) {
+    if (op->kind == RF_STORE_SCAN && op->as.scan.watches_group) {
+        rf_watches_add(&host->watches, op->as.scan.tokens.first, watcher, now_us);
+    } else if (op->kind == RF_STORE_SCAN) {
         rf_watches_add_prefix(&host->watches, op->table, op->as.scan.prefix, watcher, now_us);
     } else {
-        rf_watches_add(&host->watches, op->token, watcher, now_us);
+        rf_watches_add(&host->watches, item_hash_of(host, op), watcher, now_us);
     }
 }
 
@@ -131,6 +144,9 @@ static void submit_now(struct rf_shard_host *host, struct rf_store_op *op)
     struct rf_store_done done;
     if (rf_id_unpack(op->tag).machine != RF_CONTROL_SHARD) {
         host->background.used_until_us = rf_loop_now(&host->base.loop).mono_us + RF_USED_US;
+    }
+    if (op->kind == RF_STORE_APPLY) {
+        op->as.apply.item = item_hash_of(host, op);
     }
     if (op->kind == RF_STORE_READ || op->kind == RF_STORE_SCAN) {
         note_watcher(host, op);

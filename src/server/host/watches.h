@@ -2,6 +2,8 @@
  * `watched`: so each replica that the answer depends on has an entry here before it reads its row. When the key is written, the
  * coordinator's machine gets one notice, and reads again for all clients that wait for the key.
  *
+ * The token of an entry is the item hash of a key, the token of a key group, or rf_watch_prefix_token.
+ *
  * Lives with the store of the key's partition, on the thread that owns it. A notice may be lost, and may come without need: it
  * says nothing about the row. */
 #ifndef RF_SERVER_HOST_WATCHES_H

@@ -6,6 +6,8 @@
 #include "io/listener.h"
 #include "server/http/usage.h"
 
+#define RF_LISTED_TABLES 61u
+
 #define RF_EVENT_READERS 32u /* per thread */
 
 struct rf_exchange;
@@ -78,6 +80,9 @@ struct rf_clients {
     uint64_t      by_class[6]; /* answers: 2xx, 3xx, … */
     uint64_t      date_s;      /* since the epoch: the time in `date` */
     char          date[32];    /* for the Date header */
+
+    /* Of api/items/list.c: the mean size of a row in the last ordered listing, without and with its value. */
+    uint32_t listed_row_bytes[RF_LISTED_TABLES][2];
 };
 
 #endif

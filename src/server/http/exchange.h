@@ -13,7 +13,7 @@
 #define RF_EXCHANGE_MAGIC 0x45584348u
 #define RF_ITEM_OP_MAGIC 0x49544f50u
 #define RF_PAGE_FIELDS 3u
-#define RF_LIST_BYTES (6u * 1024) /* that the state of a listing holds, at most */
+#define RF_LIST_BYTES (8u * 1024) /* that the state of a listing holds, at most */
 
 enum rf_op_state {
     RF_OP_WAITING, /* for earlier requests of the connection, or for room: see rf_exchange_run */
@@ -28,6 +28,7 @@ struct rf_item_op {
     struct rf_client_op   client; /* for the machine; the row holds a reference to its blob */
     enum rf_op_state      state;
     uint64_t              token;
+    uint64_t              item; /* rf_item_hash; of a listing, the token that it is watched by */
     uint64_t              started_us;
     uint64_t              entered_us; /* crowd.h */
     struct rf_plugin_use *conflict;   /* the table's plugin; one reference */

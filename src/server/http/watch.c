@@ -128,7 +128,7 @@ void rf_watch_begin(struct rf_item_op *op)
 {
     struct rf_http_watches *watches = op->exchange->host->clients->watches;
     struct rf_watch        *watch = op->watch;
-    struct bucket          *bucket = bucket_of(watches, op->token);
+    struct bucket          *bucket = bucket_of(watches, op->item);
     rf_assert(watch->at == NULL && op->client.watched);
     watch->op = op;
     watch->next = bucket->first;
@@ -143,7 +143,7 @@ void rf_watch_begin(struct rf_item_op *op)
 void rf_watch_rest(struct rf_item_op *op, uint64_t read_us)
 {
     struct rf_watch *watch = op->watch;
-    struct bucket   *bucket = bucket_of(op->exchange->host->clients->watches, op->token);
+    struct bucket   *bucket = bucket_of(op->exchange->host->clients->watches, op->item);
     rf_assert(watch->at != NULL);
     rf_assert(op->state == RF_OP_DONE && !watch->rests);
     watch->rests = true;
@@ -154,7 +154,7 @@ void rf_watch_rest(struct rf_item_op *op, uint64_t read_us)
 void rf_watch_look_soon(const struct rf_watch *watch)
 {
     struct rf_shard_host *host = watch->op->exchange->host;
-    expect(host, bucket_of(host->clients->watches, watch->op->token), 0);
+    expect(host, bucket_of(host->clients->watches, watch->op->item), 0);
 }
 
 /* ---- The end -------------------------------------------------------------------------------- */
@@ -188,7 +188,7 @@ static void all_changed(struct rf_shard_host *host, uint64_t now_us)
     for (uint32_t i = 0; i < BUCKETS; i++) {
         struct bucket *bucket = &watches->buckets[i];
         for (struct rf_watch *watch = bucket->first; watch != NULL; watch = watch->next) {
-            uint64_t read_us = now_us + (watch->op->token >> 8) % SPREAD_US;
+            uint64_t read_us = now_us + (watch->op->item >> 8) % SPREAD_US;
             watch->changed = true;
             watch->read_us = read_us < watch->read_us ? read_us : watch->read_us;
             expect(host, bucket, read_us);
@@ -209,7 +209,7 @@ void rf_watch_changed(struct rf_shard_host *host, uint64_t token, bool any)
         return;
     }
     for (struct rf_watch *watch = bucket->first; watch != NULL; watch = watch->next) {
-        if (watch->op->token == token) {
+        if (watch->op->item == token) {
             watch->changed = true;
             watch->read_us = 0;
         }

@@ -36,7 +36,7 @@ void rf_watch_share(struct rf_item_op *op,
     struct rf_watch       *watch = op->watch;
     const struct rf_watch *other = watch->next; /* it is the first of its bucket */
     while (other != NULL &&
-           (other->group == NULL || other->op->token != op->token || !same(other->op, op))) {
+           (other->group == NULL || other->op->item != op->item || !same(other->op, op))) {
         other = other->next;
     }
     struct rf_watch_group *group = other != NULL ? other->group : RF_NEW(struct rf_watch_group);

@@ -81,6 +81,14 @@ static void answer(struct scan *scan, const struct rf_model_row *last, struct rf
     rf_buf_fini(&scan->found);
 }
 
+static bool is_past_end(const struct rf_store_op *op, const struct rf_model_row *row)
+{
+    const struct rf_scan_op *ask = &op->as.scan;
+    return row->table != op->table || row->token > ask->tokens.last ||
+           (row->token == ask->tokens.last && ask->end_key.size != 0 &&
+            rf_slice_cmp(row->row.key, ask->end_key) >= 0);
+}
+
 struct rf_result rf_model_scan(struct rf_model_store *store, const struct rf_store_op *op,
                                struct rf_store_done *done)
 {
@@ -93,16 +101,15 @@ struct rf_result rf_model_scan(struct rf_model_store *store, const struct rf_sto
     if (op->table == store->config.table) {
         scan.groups = store->config.groups;
     }
-    for (uint32_t i = rf_model_seek(map, op->table, ask->tokens.first, ask->after_key); i < map->n;
-         i++) {
-        const struct rf_model_row *row = &map->rows[i];
-        if (row->table != op->table || row->token > ask->tokens.last ||
-            (row->token == ask->tokens.last && ask->end_key.size != 0 &&
-             rf_slice_cmp(row->row.key, ask->end_key) >= 0)) {
-            break;
-        }
-        bool resumed = ask->after_key.size != 0 && row->token == ask->tokens.first &&
-                       rf_slice_eq(row->row.key, ask->after_key);
+    uint32_t first = rf_model_seek(map, op->table, ask->tokens.first, ask->after_key);
+    uint32_t end = first;
+    while (end < map->n && !is_past_end(op, &map->rows[end])) {
+        end++;
+    }
+    for (uint32_t i = 0; i < end - first; i++) {
+        const struct rf_model_row *row = &map->rows[ask->reverse ? end - 1 - i : first + i];
+        bool                       resumed = !ask->with_key && ask->after_key.size != 0 &&
+                       row->token == ask->tokens.first && rf_slice_eq(row->row.key, ask->after_key);
         if (resumed || (row->token & store->config.partition_mask) != op->partition ||
             !enter_span(&scan, row->token)) {
             continue;

@@ -18,11 +18,12 @@
 #define NO_ROOM "limits.client_memory is reached"
 
 struct reading {
-    struct rf_listing at;
-    uint64_t          last;                         /* token */
-    uint64_t          table, cluster, n_partitions; /* as the client expects them */
-    size_t            n_key;
-    uint8_t           key[RF_KEY_MAX]; /* the next step begins behind it */
+    struct rf_listing    at;
+    struct rf_key_groups groups;
+    uint64_t             last;                         /* token */
+    uint64_t             table, cluster, n_partitions; /* as the client expects them */
+    size_t               n_key;
+    uint8_t              key[RF_KEY_MAX]; /* the next step begins behind it */
 };
 
 _Static_assert(sizeof(struct reading) <= RF_LIST_BYTES, "all of it counts in the budget");
@@ -109,7 +110,7 @@ static bool add_rows(struct rf_item_op *op, const struct rf_reply *reply)
     size_t          size = 0;
     uint32_t        found = 0;
     while (rest.size != 0 && rf_ok(rf_row_decode(&rest, &row)) &&
-           (more || rf_ring_token(seed, row.key) <= reading->last)) {
+           (more || rf_key_token(&reading->groups, seed, row.key) <= reading->last)) {
         size = reply->row.value.size - rest.size;
         found++;
     }
@@ -174,6 +175,7 @@ static enum rf_rc prepare(struct rf_exchange *exchange, const struct rf_table *t
     reading->at.step.n_partitions = rf_engine_n_partitions(exchange->host->base.server->engine);
     reading->last = UINT64_MAX;
     reading->table = table->id;
+    reading->groups = table->groups;
     uint64_t cluster = reading->cluster = atomic_load(&exchange->host->base.server->cluster);
     reading->n_partitions = reading->at.step.n_partitions;
     if (!take_query(reading, exchange->request->query)) {

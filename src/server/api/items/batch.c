@@ -128,8 +128,8 @@ static void chain(struct rf_item_op *ops, uint32_t n)
     uint16_t last[PLACES] = {0}; /* index + 1 */
     rf_assert(n < PLACES);
     for (uint32_t i = 0; i < n; i++) {
-        uint32_t at = (uint32_t)ops[i].token & (PLACES - 1);
-        while (last[at] != 0 && ops[last[at] - 1].token != ops[i].token) {
+        uint32_t at = (uint32_t)ops[i].item & (PLACES - 1);
+        while (last[at] != 0 && ops[last[at] - 1].item != ops[i].item) {
             at = (at + 1) & (PLACES - 1);
         }
         ops[i].after = last[at] == 0 ? NULL : &ops[last[at] - 1];

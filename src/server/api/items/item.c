@@ -291,6 +291,7 @@ static bool fill_op(struct rf_exchange *exchange, struct rf_item_op *op,
                    .row = *row,
                    .context = extras->context},
     };
+    op->item = rf_item_hash(&table->groups, op->token, row->key);
     if (extras->keyed.data != NULL) {
         add_key(exchange, &op->client, extras);
     }

@@ -1,7 +1,5 @@
 /* GET /api/v1/tables/{table}/items: pages of a table's items. A page consists of several steps (core/listing.h), one
- * partition after another. Whatever a client asks for, a page has at most PAGE_BYTES and one more item.
- *
- * The cursor is only a place: partition, token and key. Nodes keep no state for it, so it is valid for ever and on every node. */
+ * partition after another, or within one key group. Whatever a client asks for, a page has at most PAGE_BYTES and one more item. */
 #include <stdio.h>
 
 #include "base/assert.h"
@@ -10,11 +8,11 @@
 #include "base/mem.h"
 #include "config/spelling.h"
 #include "core/listing.h"
-#include "format/codec.h"
 #include "format/summary.h"
 #include "http/json.h"
 #include "server/api/item_request.h"
 #include "server/api/items/items.h"
+#include "server/api/items/list_place.h"
 #include "server/api/table_lookup.h"
 #include "server/host/watches.h"
 #include "server/http/access.h"
@@ -28,9 +26,7 @@
 #define LIMIT_DEFAULT 100u
 #define LIMIT_MAX 1000u
 #define PAGE_BYTES (1024u * 1024)
-#define PAGE_US 500000u  /* after that, a page ends with what it has */
-#define CURSOR_FIXED 10u /* bytes before the key: log2 of the partitions, partition, token (8) */
-#define CURSOR_MAX (CURSOR_FIXED + RF_KEY_MAX)
+#define PAGE_US 500000u /* after that, a page ends with what it has */
 #define NDJSON "application/x-ndjson"
 #define NO_ROOM "limits.client_memory is reached"
 
@@ -38,66 +34,15 @@ struct list {
     uint32_t limit, n;
     bool     values, lines;
     /* When the client waits for a change: of all rows that were read. */
-    bool           too_many; /* for a page */
-    uint64_t       tag;
-    uint64_t       expiry_ms; /* of the one that expires first; 0: none does */
-    size_t         n_prefix;
-    uint8_t        prefix[RF_KEY_MAX];
-    struct rf_role role; /* of the client: it gets no other keys */
-    /* Where the listing goes on: at the place of the next step, behind this key. */
-    struct rf_listing at;
-    size_t            n_key;
-    uint8_t           key[RF_KEY_MAX];
+    bool     too_many; /* for a page */
+    uint64_t tag;
+    uint64_t expiry_ms;  /* of the one that expires first; 0: none does */
+    bool     first_only; /* it waits for the first `limit` items of a range, however many follow */
+
+    struct rf_list_place place;
 };
 
 _Static_assert(sizeof(struct list) <= RF_LIST_BYTES, "all of it counts in the budget");
-
-/* ---- Cursors -------------------------------------------------------------------------------- */
-
-static void go_to(struct list *list, uint64_t token, struct rf_slice key)
-{
-    rf_assert(key.size <= RF_KEY_MAX);
-    list->at.step.token = token;
-    list->n_key = key.size;
-    if (key.size != 0) {
-        memcpy(list->key, key.data, key.size);
-    }
-}
-
-static void put_cursor(struct rf_buf *body, const struct list *list)
-{
-    uint8_t bytes[CURSOR_MAX] = {0};
-    char    digits[2 * CURSOR_MAX + 1];
-    bool    hidden = !rf_role_has_key(&list->role, rf_slice(list->key, list->n_key)) &&
-                  list->at.step.token != UINT64_MAX; /* the client must not learn of the key */
-    size_t   n_key = hidden ? 0 : list->n_key;
-    uint64_t token = list->at.step.token + (hidden && list->n_key != 0);
-    while (1u << bytes[0] < list->at.step.n_partitions) {
-        bytes[0]++;
-    }
-    bytes[1] = (uint8_t)list->at.step.partition;
-    rf_store_le(bytes + 2, token, 8);
-    memcpy(bytes + CURSOR_FIXED, list->key, n_key);
-    rf_json_name(body, "cursor");
-    rf_buf_append_str(body, "\"");
-    rf_hex_write(bytes, CURSOR_FIXED + n_key, digits);
-    rf_buf_append_str(body, digits);
-    rf_buf_append_str(body, "\"");
-}
-
-static bool take_cursor(struct list *list, struct rf_slice text)
-{
-    uint8_t bytes[CURSOR_MAX];
-    size_t  n = text.size / 2;
-    if (text.size % 2 != 0 || n < CURSOR_FIXED || n > CURSOR_MAX ||
-        !rf_hex_read((const char *)text.data, n, bytes)) {
-        return false;
-    }
-    list->at.step.partition = bytes[1];
-    go_to(list, rf_load_le(bytes + 2, 8), rf_slice(bytes + CURSOR_FIXED, n - CURSOR_FIXED));
-    return bytes[0] <= 8 && 1u << bytes[0] == list->at.step.n_partitions &&
-           bytes[1] < list->at.step.n_partitions;
-}
 
 /* ---- The request ---------------------------------------------------------------------------- */
 
@@ -109,21 +54,17 @@ static bool take_limit(struct list *list, struct rf_slice text)
     return good;
 }
 
-static bool take_prefix(struct list *list, struct rf_slice text)
+static bool take_cursor(struct rf_list_query *keys, struct rf_slice text)
 {
-    list->n_prefix = text.size;
-    if (text.size > RF_KEY_MAX) {
-        return false;
-    }
-    if (text.size != 0) {
-        memcpy(list->prefix, text.data, text.size);
-    }
-    return true;
+    keys->cursor_size = text.size / 2;
+    return text.size != 0 && text.size % 2 == 0 && keys->cursor_size <= sizeof(keys->cursor) &&
+           rf_hex_read((const char *)text.data, keys->cursor_size, keys->cursor);
 }
 
 /* NULL, or what is wrong with the parameter. */
-static const char *take_parameter(struct list *list, struct rf_item_request *item,
-                                  struct rf_slice name, struct rf_slice value)
+static const char *take_parameter(struct list *list, struct rf_list_query *keys,
+                                  struct rf_item_request *item, struct rf_slice name,
+                                  struct rf_slice value)
 {
     if (rf_slice_is(name, "wait") || rf_slice_is(name, "after")) {
         rf_item_take(item, rf_slice_is(name, "wait") ? RF_FIELD_WAIT : RF_FIELD_AFTER, value);
@@ -135,53 +76,56 @@ static const char *take_parameter(struct list *list, struct rf_item_request *ite
         return take_limit(list, value) ? NULL : "limit is a number from 1 to 1000";
     }
     if (rf_slice_is(name, "cursor")) {
-        return take_cursor(list, value) ? NULL : "cursor is the text that the page before had";
+        return take_cursor(keys, value) ? NULL : RF_LIST_BAD_CURSOR;
     }
     if (rf_slice_is(name, "prefix")) {
-        return take_prefix(list, value) ? NULL : "prefix has at most 2048 bytes";
+        return rf_list_key_set(&keys->prefix, value) ? NULL : "prefix has at most 2048 bytes";
+    }
+    if (rf_slice_is(name, "start")) {
+        return rf_list_key_set(&keys->start, value) ? NULL : "start has at most 2048 bytes";
+    }
+    if (rf_slice_is(name, "end")) {
+        return rf_list_key_set(&keys->end, value) ? NULL : "end has at most 2048 bytes";
+    }
+    if (rf_slice_is(name, "reverse")) {
+        return rf_spelling_bool(value, &keys->reverse) ? NULL : "reverse is true or false";
     }
     if (rf_slice_is(name, "values")) {
         return rf_spelling_bool(value, &list->values) ? NULL : "values is true or false";
     }
-    return "the parameters of a listing are limit, cursor, prefix, values, wait and after";
+    return "the parameters of a listing are limit, cursor, prefix, start, end, reverse, values, wait and after";
 }
 
-static const char *take_query(struct list *list, struct rf_item_request *item,
-                              struct rf_slice query)
+static const char *take_query(struct list *list, struct rf_list_query *keys,
+                              struct rf_item_request *item, struct rf_slice query)
 {
     struct rf_buf name = {0};
     struct rf_buf value = {0};
     const char   *why = NULL;
     enum rf_rc    rc = RF_OK;
     while (why == NULL && (rc = rf_http_query_next(&query, &name, &value).rc) == RF_OK) {
-        why = take_parameter(list, item, rf_buf_slice(&name), rf_buf_slice(&value));
+        why = take_parameter(list, keys, item, rf_buf_slice(&name), rf_buf_slice(&value));
     }
     rf_buf_fini(&name);
     rf_buf_fini(&value);
-    bool resumes = list->at.step.token != 0 || list->at.step.partition != 0 || list->n_key != 0;
-    if (why == NULL && item->wait_ms != 0 && resumes) {
-        why = "a listing that waits for changes has all items: it takes no cursor";
+    if (why == NULL && item->wait_ms != 0 && keys->cursor_size != 0) {
+        why = "a listing that waits for changes has one page: it takes no cursor";
     }
     return why != NULL || rc == RF_NOT_FOUND ? why : rf_rc_text(RF_BAD_QUERY);
 }
 
-/* Lengthens the prefix to what all keys with it share that the role may read, so that the replicas send no others. */
-static void narrow_prefix(struct list *list)
+/* The size of the rows that this thread has last listed in the table. Tables may share an entry, which costs only time. */
+static uint32_t *row_bytes_of(const struct rf_exchange *exchange, uint64_t table, bool values)
 {
-    struct rf_slice asked = rf_slice(list->prefix, list->n_prefix);
-    struct rf_slice shared = {0};
-    for (const char *at = list->role.prefixes; *at != 0; at += strlen(at) + 1) {
-        struct rf_slice allowed = rf_slice_str(at);
-        if (rf_slice_starts_with(asked, allowed)) {
-            return;
-        }
-        if (rf_slice_starts_with(allowed, asked)) {
-            allowed.size = shared.data == NULL ? allowed.size : rf_slice_shared(shared, allowed);
-            shared = allowed;
-        }
-    }
-    if (shared.data != NULL && shared.size <= RF_KEY_MAX) {
-        (void)take_prefix(list, shared);
+    return &exchange->host->clients->listed_row_bytes[table % RF_LISTED_TABLES][values];
+}
+
+static void begin_steps(const struct rf_exchange *exchange, uint64_t table, struct list *list)
+{
+    uint32_t row_bytes = *row_bytes_of(exchange, table, list->values);
+    rf_listing_begin(&list->place.at, list->place.at.step, list->values, list->limit);
+    if (list->place.at.step.order.ranged && row_bytes != 0) {
+        rf_listing_expect(&list->place.at, row_bytes, list->limit);
     }
 }
 
@@ -189,22 +133,26 @@ static void narrow_prefix(struct list *list)
 static bool next_question(const struct list *list, uint64_t table, bool watched,
                           struct rf_client_op *ret_op)
 {
-    rf_assert(list->at.step.partition < list->at.step.n_partitions);
+    struct rf_list_order order = list->place.at.step.order;
+    struct rf_slice      key = rf_list_key(&list->place.key);
+    struct rf_slice      context =
+        rf_list_key(order.ranged && !order.reverse ? &list->place.high : &list->place.low);
+    rf_assert(!rf_listing_is_over(&list->place.at));
     struct rf_blob *blob =
-        rf_blob_new(list->n_key + list->n_prefix + 1); /* also without a key there is one */
+        rf_blob_new(key.size + context.size + 1); /* also without a key there is one */
     if (blob == NULL) {
         return false;
     }
-    memcpy(blob->data, list->key, list->n_key);
-    memcpy(blob->data + list->n_key, list->prefix, list->n_prefix);
+    memcpy(blob->data, key.data, key.size);
+    memcpy(blob->data + key.size, context.data, context.size);
     *ret_op = (struct rf_client_op){
         .kind = RF_CLIENT_GET,
         .strong = true,
         .watched = watched,
         .table = table,
-        .page = list->at.step,
-        .row = {.key = rf_slice(blob->data, list->n_key), .blob = blob},
-        .context = rf_slice(blob->data + list->n_key, list->n_prefix),
+        .page = list->place.at.step,
+        .row = {.key = rf_slice(blob->data, key.size), .blob = blob},
+        .context = rf_slice(blob->data + key.size, context.size),
     };
     return true;
 }
@@ -244,6 +192,12 @@ static bool is_full(const struct rf_item_op *op)
     return list->n == list->limit || op->result.size >= PAGE_BYTES;
 }
 
+static bool needs_all(const struct rf_item_op *op)
+{
+    const struct list *list = op->list;
+    return op->watch != NULL && !list->first_only;
+}
+
 /* About how many more items the page takes. A watched listing must find out whether there are more than that. */
 static uint32_t count_wanted(const struct rf_item_op *op)
 {
@@ -252,7 +206,7 @@ static uint32_t count_wanted(const struct rf_item_op *op)
     uint64_t           fit = list->n == 0 || is_full(op)
                                  ? left
                                  : (PAGE_BYTES - op->result.size) * list->n / op->result.size + 1;
-    return op->watch != NULL ? LIMIT_MAX : (uint32_t)(fit < left ? fit : left);
+    return needs_all(op) ? LIMIT_MAX : (uint32_t)(fit < left ? fit : left);
 }
 
 /* Appends the rows until the page is full, and goes on behind the last one. Returns RF_OK, or why a row cannot be shown: a
@@ -265,26 +219,34 @@ static enum rf_rc add_rows(struct rf_item_op *op, const struct rf_reply *reply)
     struct rf_row   row;
     uint8_t         room[RF_SUMMARY_ROOM];
     const uint32_t  n_before = list->n;
+    uint32_t        n_rows = 0;
+    uint32_t       *row_bytes =
+        row_bytes_of(op->exchange, op->client.table, !list->place.at.step.summaries);
     while (rows.size != 0 && rf_ok(rf_row_decode(&rows, &row))) {
-        if (!rf_role_has_key(&list->role, row.key)) {
+        if (list->place.at.step.order.ranged) {
+            *row_bytes = (uint32_t)(reply->row.value.size - rows.size) / ++n_rows;
+        }
+        if (!rf_role_has_key(&list->place.role, row.key)) {
             continue;
         }
         if (is_full(op)) {
-            list->too_many = true;
+            list->too_many = needs_all(op) || list->n < list->limit;
             if (passed.size != 0) {
-                uint64_t seed = rf_shard_view(op->exchange->host->shard)->ring->seed;
-                go_to(list, rf_ring_token(seed, passed), passed);
+                rf_list_place_pass_row(&list->place, passed);
             }
             return RF_OK;
         }
-        struct rf_row summary = list->at.step.summaries ? row : rf_row_summary(&row, room);
+        bool summarizes = !list->place.at.step.summaries && (!list->values || op->watch != NULL);
+        struct rf_row summary = summarizes ? rf_row_summary(&row, room) : row;
         size_t        size = op->result.size;
         rf_buf_append_str(&op->result, list->n == 0 ? "" : list->lines ? "\n" : ",");
         enum rf_rc rc =
             rf_api_put_listed(&op->result, op, list->values ? &row : &summary, list->values);
         if (rc == RF_OK) {
             list->n++;
-            note_row(list, &summary);
+            if (op->watch != NULL) {
+                note_row(list, &summary);
+            }
         } else if (rc == RF_ITEM_NOT_FOUND) {
             op->result.size = size;
         } else {
@@ -292,8 +254,7 @@ static enum rf_rc add_rows(struct rf_item_op *op, const struct rf_reply *reply)
         }
         passed = row.key;
     }
-    rf_listing_advance(&list->at, reply, list->n - n_before, count_wanted(op));
-    go_to(list, list->at.step.token, reply->row.key);
+    rf_list_place_pass_step(&list->place, reply, list->n - n_before, count_wanted(op));
     return RF_OK;
 }
 
@@ -310,7 +271,7 @@ struct outcome {
 static void put_page(struct rf_buf *body, const struct rf_item_op *op)
 {
     const struct list *list = op->list;
-    bool               more = list->at.step.partition < list->at.step.n_partitions;
+    bool               more = !rf_listing_is_over(&list->place.at);
     rf_buf_append_str(body, list->lines ? "" : "{\"items\":[");
     rf_buf_append_slice(body, rf_buf_slice(&op->result));
     if (list->lines) {
@@ -319,9 +280,13 @@ static void put_page(struct rf_buf *body, const struct rf_item_op *op)
     } else {
         rf_json_close(body, "]");
     }
+    if (list->place.at.step.order.ranged && !list->lines) {
+        rf_json_bool(body, "ordered", true);
+    }
     if (more) {
-        put_cursor(body, list);
-    } else if (op->watch != NULL && !list->lines) {
+        rf_list_place_put_cursor(body, &list->place);
+    }
+    if (op->watch != NULL && !list->lines) {
         rf_json_hex(body, "version", list->tag);
     }
     if (!list->lines || more) {
@@ -355,9 +320,8 @@ static bool is_same_question(const struct rf_item_op *one, const struct rf_item_
     const struct list *b = other->list;
     return one->client.table == other->client.table &&
            one->exchange->method == other->exchange->method && a->limit == b->limit &&
-           a->values == b->values && a->lines == b->lines &&
-           rf_slice_eq(rf_slice(a->prefix, a->n_prefix), rf_slice(b->prefix, b->n_prefix)) &&
-           memcmp(a->role.prefixes, b->role.prefixes, sizeof(a->role.prefixes)) == 0;
+           a->values == b->values && a->lines == b->lines && a->first_only == b->first_only &&
+           rf_list_place_same_keys(&a->place, &b->place);
 }
 
 /* Makes the request ready to read from the beginning again. False: no memory. */
@@ -367,9 +331,9 @@ static bool rewind_list(struct rf_item_op *op)
     list->n = 0;
     list->tag = 0;
     list->expiry_ms = 0;
-    list->n_key = 0;
-    rf_listing_begin(&list->at, (struct rf_page){.n_partitions = list->at.step.n_partitions},
-                     list->values, list->limit);
+    list->too_many = false;
+    rf_list_place_rewind(&list->place);
+    begin_steps(op->exchange, op->client.table, list);
     rf_buf_fini(&op->result);
     rf_exchange_hold(op->exchange, RF_LIST_BYTES);
     return prepare_next(op);
@@ -416,7 +380,8 @@ static bool is_over(const struct rf_item_op *op)
 {
     const struct list *list = op->list;
     uint64_t           now_us = rf_loop_now(&op->exchange->host->base.loop).mono_us;
-    return list->at.step.partition == list->at.step.n_partitions || list->too_many ||
+    return rf_listing_is_over(&list->place.at) || list->too_many ||
+           (list->first_only && list->n == list->limit) ||
            (op->watch == NULL && (is_full(op) || now_us - op->started_us > PAGE_US));
 }
 
@@ -434,7 +399,9 @@ static void on_rows(struct rf_item_op *op, const struct rf_reply *reply)
     } else if (outcome.rc == RF_OK && op->watch != NULL && list->too_many) {
         outcome.rc = RF_INVALID_VALUE;
         outcome.why =
-            "too many items to wait for a change of them: they must fit on one page. Use a longer prefix";
+            list->place.at.step.order.ranged
+                ? "too many items to wait for a change of them: they must fit on one page. Use limit to wait for the first ones"
+                : "too many items to wait for a change of them: they must fit on one page. Use a longer prefix";
     }
     if (outcome.rc == RF_OK && !is_over(op)) {
         rf_exchange_hold(op->exchange, RF_LIST_BYTES + op->result.size);
@@ -450,29 +417,46 @@ static void on_rows(struct rf_item_op *op, const struct rf_reply *reply)
     finish(op, outcome);
 }
 
+/* Prepares the first step. False: the table cannot be listed like that, and the item has the reason. */
+static bool begin_list(const struct rf_exchange *exchange, const struct rf_table *table,
+                       const struct rf_list_query *keys, struct rf_item_request *item,
+                       struct list *list)
+{
+    struct rf_list_place *place = &list->place;
+    place->role = *exchange->role;
+    place->groups = table->groups;
+    place->seed = rf_shard_view(exchange->host->shard)->ring->seed;
+    place->at.step.n_partitions = rf_engine_n_partitions(exchange->host->base.server->engine);
+    const char *why = rf_list_place_init(place, keys);
+    if (why != NULL) {
+        snprintf(item->detail, sizeof(item->detail), "%s", why);
+        return false;
+    }
+    list->first_only = item->wait_ms != 0 && list->limit != 0 && place->at.step.order.ranged;
+    if (list->limit == 0) {
+        list->limit = item->wait_ms != 0 ? LIMIT_MAX : LIMIT_DEFAULT;
+    }
+    begin_steps(exchange, table->id, list);
+    return true;
+}
+
 /* RF_OK, or the problem with its detail in the item. */
 static enum rf_rc prepare(struct rf_exchange *exchange, struct rf_item_request *item,
                           struct list *list)
 {
     const struct rf_http_request *request = exchange->request;
     struct rf_item_op            *op = &exchange->one;
-    list->role = *exchange->role;
-    list->at.step.n_partitions = rf_engine_n_partitions(exchange->host->base.server->engine);
+    struct rf_list_query          keys = {0};
     list->lines = !rf_http_accepts(request, "application/json");
     if (list->lines && !rf_http_accepts(request, NDJSON)) {
         snprintf(item->detail, sizeof(item->detail), "use application/json or " NDJSON);
         return RF_NOT_ACCEPTABLE;
     }
-    const char *why = take_query(list, item, request->query);
+    const char *why = take_query(list, &keys, item, request->query);
     if (why != NULL) {
         snprintf(item->detail, sizeof(item->detail), "%s", why);
         return RF_BAD_QUERY;
     }
-    if (list->limit == 0) {
-        list->limit = item->wait_ms != 0 ? LIMIT_MAX : LIMIT_DEFAULT;
-    }
-    narrow_prefix(list);
-    rf_listing_begin(&list->at, list->at.step, list->values, list->limit);
     rf_item_take(item, RF_FIELD_TABLE, exchange->captured[0]);
     if (item->errors.size == 0) {
         item->rc = rf_access_item(exchange->role, RF_MAY_READ, item->table, rf_slice(NULL, 0),
@@ -486,6 +470,9 @@ static enum rf_rc prepare(struct rf_exchange *exchange, struct rf_item_request *
     if (table == NULL || item->rc != RF_OK) {
         return item->rc == RF_OK ? RF_TABLE_NOT_FOUND : item->rc;
     }
+    if (!begin_list(exchange, table, &keys, item, list)) {
+        return RF_BAD_QUERY;
+    }
     *op = (struct rf_item_op){
         .exchange = exchange,
         .on_reply = on_rows,
@@ -496,7 +483,9 @@ static enum rf_rc prepare(struct rf_exchange *exchange, struct rf_item_request *
     }
     op->conflict = rf_plugin_use_take(table->conflict);
     op->list = list;
-    op->token = rf_watch_prefix_token(table->id, rf_slice(list->prefix, list->n_prefix));
+    op->item = list->place.at.step.order.ranged
+                   ? list->place.at.step.token
+                   : rf_watch_prefix_token(table->id, rf_list_key(&list->place.low));
     exchange->ops = op;
     exchange->n_ops = 1;
     if (item->wait_ms != 0 && !rf_api_make_watch(op, item)) {
