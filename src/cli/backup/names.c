@@ -39,14 +39,14 @@ static size_t count(const struct rf_buf *names)
 /* ---- Changes -------------------------------------------------------------------------------- */
 
 /* A name that goes is given by its place in the set, which takes a byte or two. */
-void rf_names_write_change(const struct rf_names *names, struct rf_buf *came,
+void rf_names_write_change(const struct rf_names *names, uint8_t *came, size_t n_came,
                            struct rf_buf *ret_change)
 {
     size_t n_gone = 0;
     for (size_t i = 0; i < count(&names->sorted); i++) {
         n_gone += !names->found[i];
     }
-    if (n_gone == 0 && came->size == 0) {
+    if (n_gone == 0 && n_came == 0) {
         return;
     }
     rf_put_varint(ret_change, n_gone);
@@ -56,10 +56,10 @@ void rf_names_write_change(const struct rf_names *names, struct rf_buf *came,
         }
         stayed = names->found[i] ? stayed + 1 : 0;
     }
-    if (came->size != 0) {
-        qsort(came->data, count(came), RF_ROW_NAME, compare_names);
+    if (n_came != 0) {
+        qsort(came, n_came, RF_ROW_NAME, compare_names);
     }
-    rf_buf_append_slice(ret_change, rf_buf_slice(came));
+    rf_buf_append_slice(ret_change, rf_slice(came, n_came * RF_ROW_NAME));
 }
 
 static bool remove_gone(struct rf_buf *sorted, struct rf_reader *change)

@@ -25,7 +25,7 @@ bool          rf_names_load(struct rf_repository *repository, const struct rf_un
 enum rf_found rf_names_find(struct rf_names *names, const uint8_t name[RF_ROW_NAME]);
 /* Writes the change in which the names go that were not found, and those of `came` come. Sorts `came`. Writes nothing if that
  * changes nothing. */
-void rf_names_write_change(const struct rf_names *names, struct rf_buf *came,
+void rf_names_write_change(const struct rf_names *names, uint8_t *came, size_t n_came,
                            struct rf_buf *ret_change);
 void rf_names_fini(struct rf_names *names);
 

@@ -2,6 +2,7 @@
 
 #include "base/hex.h"
 #include "cli/backup/ask.h"
+#include "cli/backup/definition.h"
 #include "cli/backup/names.h"
 #include "format/row_page.h"
 #include "io/clock.h"
@@ -10,6 +11,7 @@
 #define UNIT_ROWS 250000u
 #define UNIT_BYTES (UINT64_C(256) << 20)
 #define CHANGES_MAX 30u /* of a unit; then it begins afresh, so that a restore reads few objects */
+#define CHANGE_NAMES (4u << 20) /* that come in one change; only a key group has more */
 #define PIECE_BYTES (4u << 20)
 #define SAVE_US 10000000u /* between two indexes of an unfinished slice */
 
@@ -134,18 +136,30 @@ static bool read_pages(struct reading *reading)
     return true;
 }
 
+/* Stores which names came and went, in several changes if they would not fit into one object. */
+static bool store_changes(struct reading *reading)
+{
+    struct rf_buf change = {.failed = reading->came.failed};
+    size_t        left = reading->came.size / RF_ROW_NAME;
+    bool          good = true;
+    do {
+        size_t n = left < CHANGE_NAMES ? left : CHANGE_NAMES;
+        left -= n;
+        uint8_t *came = n == 0 ? NULL : reading->came.data + left * RF_ROW_NAME;
+        rf_names_write_change(&reading->known, came, n, &change);
+        rf_names_fini(&reading->known); /* names go only in the first change */
+        good = store(reading->worker, &change, &reading->unit.changes);
+    } while (good && left != 0);
+    rf_buf_fini(&change);
+    return good;
+}
+
 /* Reads reading->unit, which may then end before the token at which it was to end. */
 static bool read_unit(struct reading *reading)
 {
-    struct rf_buf change = {0};
-    bool          good =
-        read_pages(reading) && store(reading->worker, &reading->piece, &reading->unit.pieces);
-    if (good) {
-        rf_names_write_change(&reading->known, &reading->came, &change);
-        change.failed = change.failed || reading->came.failed;
-        good = store(reading->worker, &change, &reading->unit.changes);
-    }
-    rf_buf_fini(&change);
+    bool good = read_pages(reading) &&
+                store(reading->worker, &reading->piece, &reading->unit.pieces) &&
+                store_changes(reading);
     rf_buf_fini(&reading->came);
     rf_buf_fini(&reading->piece);
     rf_names_fini(&reading->known);
@@ -160,13 +174,35 @@ struct walk {
     struct rf_index       old, new;
     size_t                at; /* the next unit of `old` */
     bool                  changed;
+    bool                  has_groups;
 };
+
+static bool has_groups(json_t *table)
+{
+    struct rf_definition definition;
+    char                 why[RF_WHY];
+    bool has = rf_definition_parse(rf_cli_text(table, "definition"), &definition, why) &&
+               rf_has_groups(&definition.config.groups);
+    rf_definition_fini(&definition);
+    return has;
+}
+
+/* A unit cannot end within a key group, so it may have been large from the start, and would be so again. Names do not compress: the
+ * size of the first change tells how many rows it began with. */
+static bool has_grown(const struct walk *walk, const struct rf_unit *unit)
+{
+    bool large = unit->tally.rows > UNIT_ROWS / 2 * 3 || unit->tally.bytes > UNIT_BYTES / 2 * 3;
+    if (!large || !walk->has_groups || rf_refs_count(&unit->changes) == 0) {
+        return large;
+    }
+    uint64_t first_rows = rf_load_le(rf_refs_at(&unit->changes, 0)->size, 4) / RF_ROW_NAME;
+    return first_rows < CHANGE_NAMES / 2 && unit->tally.rows > first_rows / 2 * 3;
+}
 
 static bool is_worn(const struct walk *walk, const struct rf_unit *unit)
 {
     return unit->tally.rows == 0 || rf_refs_count(&unit->changes) > CHANGES_MAX ||
-           unit->held > 2 * unit->tally.bytes || unit->tally.rows > UNIT_ROWS / 2 * 3 ||
-           unit->tally.bytes > UNIT_BYTES / 2 * 3 ||
+           unit->held > 2 * unit->tally.bytes || has_grown(walk, unit) ||
            rf_unit_missing(unit, walk->task->objects) != NULL;
 }
 
@@ -263,7 +299,7 @@ static bool resume(struct walk *walk)
 
 bool rf_slice_back_up(struct rf_worker *worker, struct rf_slice_task *task)
 {
-    struct walk walk = {.worker = worker, .task = task};
+    struct walk walk = {.worker = worker, .task = task, .has_groups = has_groups(task->table)};
     uint64_t    saved_us = rf_clock_now().mono_us;
     bool        good = resume(&walk);
     worker->result.status = 0;
