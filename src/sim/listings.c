@@ -47,8 +47,7 @@ void rf_sim_ask_page(struct rf_sim *sim, struct rf_sim_listing *listing, uint64_
 }
 
 /* Makes the listing one of a random range. Its bounds are keys, lie between keys, or are those of the group. */
-static struct rf_page choose_range(struct rf_sim *sim, const struct rf_view *view,
-                                   struct rf_sim_listing *listing)
+static struct rf_page choose_range(struct rf_sim *sim, struct rf_sim_listing *listing)
 {
     char    space[16];
     char    group = (char)rf_sim_key(sim, (uint32_t)rf_sim_random(sim, sim->n_keys), space).data[1];
@@ -61,7 +60,8 @@ static struct rf_page choose_range(struct rf_sim *sim, const struct rf_view *vie
         listing->high[0] = 0;
     }
     listing->prefix = rf_slice(listing->low, 3);
-    uint64_t token = rf_key_token(&sim->table.groups, view->ring->seed, listing->prefix);
+    uint64_t token = rf_key_token(&sim->table.groups, sim->views[sim->n_views - 1].view->ring->seed,
+                                  listing->prefix);
     return rf_listing_of_group(rf_sim_partitions(sim), token, rf_sim_random(sim, 2) == 0);
 }
 
@@ -76,10 +76,9 @@ void rf_sim_maybe_list(struct rf_sim *sim, uint32_t node)
         rf_slice_str((sim->options.groups ? group_prefixes : prefixes)[rf_sim_random(sim, 3)]);
     listing->watched = rf_sim_random(sim, 2) == 0;
     memcpy(listing->floors, sim->floors, sizeof(listing->floors));
-    struct rf_page        from = {.n_partitions = rf_sim_partitions(sim)};
-    const struct rf_view *view = sim->nodes[node].view;
-    if (sim->options.groups && view != NULL && rf_sim_random(sim, 3) != 0) {
-        from = choose_range(sim, view, listing);
+    struct rf_page from = {.n_partitions = rf_sim_partitions(sim)};
+    if (sim->options.groups && sim->n_views != 0 && rf_sim_random(sim, 3) != 0) {
+        from = choose_range(sim, listing);
     }
     rf_listing_begin(&listing->at, from, rf_sim_random(sim, 2) == 0, sim->n_keys);
     rf_sim_ask_page(sim, listing, RF_SIM_LISTER,

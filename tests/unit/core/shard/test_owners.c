@@ -1,6 +1,7 @@
 /* Requests while owners change (rules M1 to M5 of core/control/topology/README.md). Three copies, R = W = 2. Nodes 1, 2 and 3 own every
  * key, and node 4 takes the place of node 1. Node 0 coordinates. */
 #include "coordinator_util.h"
+#include "core/listing.h"
 #include "format/summary.h"
 
 #define BEFORE 7u /* epochs: node 1 still owns its tokens … */
@@ -244,6 +245,26 @@ static void listings_of_keys_need_values_for_a_tie(void **state)
         assert_int_equal(RF_OK, bench->reply.rc);
         assert_int_equal(differ ? RF_PAGE_CLASH : RF_PAGE_PARTITION, bench->reply.end);
     }
+}
+
+/* A range whose very first key has such a tie still includes that key in its next step, and not in the one after. */
+static void a_tie_does_not_pass_the_start_of_a_range(void **state)
+{
+    struct bench     *bench = *state;
+    struct rf_listing listing;
+    rf_listing_begin(&listing, rf_listing_of_group(1, 7, false), false, 10);
+    for (uint32_t round = 0; round < 2; round++) {
+        assert_true(listing.step.order.with_key && !rf_listing_is_over(&listing));
+        request(bench,
+                (struct rf_client_op){.kind = RF_CLIENT_GET, .strong = true, .page = listing.step},
+                "k", "");
+        lists(bench, 4, "arriving", false);
+        lists(bench, 2, "one", false);
+        lists(bench, 3, "two", false);
+        assert_int_equal(1, bench->n_replies);
+        rf_listing_advance(&listing, &bench->reply, 0, 10);
+    }
+    assert_true(!listing.step.order.with_key && rf_listing_is_over(&listing));
 }
 
 /* M5: an eventual read asks no arriving owner, not even when all others fail. */
@@ -616,6 +637,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(eventual_reads_ask_owners_before, set_up, tear_down),
         cmocka_unit_test_setup_teardown(listings_need_both_groups, set_up, tear_down),
         cmocka_unit_test_setup_teardown(listings_of_keys_need_values_for_a_tie, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_tie_does_not_pass_the_start_of_a_range, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(owners_before_perform_updates, set_up, tear_down),
         cmocka_unit_test_setup_teardown(replicas_serve_their_own_map, set_up, tear_down),
         cmocka_unit_test_setup_teardown(hints_for_former_owners_are_dropped, set_up, tear_down),
