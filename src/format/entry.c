@@ -189,6 +189,9 @@ void rf_engine_state_encode(struct rf_buf *buf, const struct rf_engine_state *st
         rf_put_u64(buf, state->lists[i].max_hlc);
         rf_put_u64(buf, state->lists[i].rows);
     }
+    if (state->census.largest.n != 0) {
+        rf_largest_encode(buf, &state->census.largest);
+    }
     seal(buf, start, 0);
 }
 
@@ -219,6 +222,9 @@ struct rf_result rf_engine_state_decode(struct rf_slice value, struct rf_engine_
         list->max_hlc = rf_get_u64(&reader);
         list->rows = rf_get_u64(&reader);
         valid = list->batch <= state.batch && (i == 0 || list[-1].batch < list->batch);
+    }
+    if (reader.rest.size != 0) {
+        rf_largest_decode(&reader, &state.census.largest);
     }
     if (!valid || reader.bad || reader.rest.size != 0) {
         return rf_result(RF_CORRUPT);

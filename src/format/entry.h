@@ -3,6 +3,7 @@
 #ifndef RF_FORMAT_ENTRY_H
 #define RF_FORMAT_ENTRY_H
 
+#include "format/largest.h"
 #include "format/row.h"
 
 #define RF_ENTRY_KEY_HEAD 9u /* bytes before the item's key */
@@ -44,6 +45,8 @@ struct rf_census {
     uint64_t expiring; /* other rows with an expiry */
     uint64_t min_dead_hlc, max_dead_hlc;
     uint64_t min_expiry_ms, max_expiry_ms;
+    /* Of a table with key groups. A group is counted from when it enters the list, until a sweep counts anew. */
+    struct rf_largest_groups largest;
 };
 
 #define RF_CENSUS_EMPTY                                                                            \

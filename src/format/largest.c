@@ -1,30 +1,20 @@
 #include "format/largest.h"
 
 /* A group should stay below a million rows and below 1 GiB, so a row counts as much as a KiB. */
-static uint64_t rank_of(uint64_t rows, uint64_t bytes)
+static uint64_t rank_of(const struct rf_group_size *group)
 {
-    return rows > bytes / 1024 ? rows : bytes / 1024;
-}
-
-static bool outranks(uint64_t rows, uint64_t bytes, const struct rf_group_size *other)
-{
-    return rank_of(rows, bytes) > rank_of(other->rows, other->bytes);
-}
-
-bool rf_largest_takes(const struct rf_largest_groups *largest, uint64_t rows, uint64_t bytes)
-{
-    return rows != 0 && (largest->n < RF_LARGEST_GROUPS ||
-                         outranks(rows, bytes, &largest->groups[RF_LARGEST_GROUPS - 1]));
+    return group->rows > group->bytes / 1024 ? group->rows : group->bytes / 1024;
 }
 
 static void insert(struct rf_largest_groups *largest, const struct rf_group_size *group)
 {
-    if (!rf_largest_takes(largest, group->rows, group->bytes)) {
+    bool full = largest->n == RF_LARGEST_GROUPS;
+    if (group->rows == 0 || (full && rank_of(group) <= rank_of(&largest->groups[largest->n - 1]))) {
         return;
     }
-    largest->n += largest->n < RF_LARGEST_GROUPS;
+    largest->n += !full;
     uint32_t at = largest->n - 1;
-    for (; at != 0 && outranks(group->rows, group->bytes, &largest->groups[at - 1]); at--) {
+    for (; at != 0 && rank_of(group) > rank_of(&largest->groups[at - 1]); at--) {
         largest->groups[at] = largest->groups[at - 1];
     }
     largest->groups[at] = *group;

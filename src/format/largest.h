@@ -24,8 +24,6 @@ struct rf_largest_groups {
 
 /* Adds rows to their group. One that is not listed yet takes the place of a smaller one, or is forgotten. */
 void rf_largest_add(struct rf_largest_groups *largest, const struct rf_group_size *group);
-/* Would a group of this size enter the list? */
-bool rf_largest_takes(const struct rf_largest_groups *largest, uint64_t rows, uint64_t bytes);
 /* Takes one row from its group, if that is listed. */
 void rf_largest_remove(struct rf_largest_groups *largest, uint64_t token, uint64_t bytes);
 

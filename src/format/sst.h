@@ -22,8 +22,10 @@
 enum rf_sst_kind { RF_SST_TOP_INDEX = 0, RF_SST_DATA = 1, RF_SST_INDEX = 2, RF_SST_BLOOM = 3 };
 enum rf_sst_codec { RF_SST_NONE = 0, RF_SST_LZ4 = 1, RF_SST_ZSTD = 2 };
 
-/* An optional part, in rf_sst_info.parts: the indexes end with keys, which a reader may ignore. */
-#define RF_SST_SEPARATORS 1u
+/* Optional parts, in rf_sst_info.parts. A reader may ignore them. */
+#define RF_SST_SEPARATORS 1u /* the indexes end with keys */
+#define RF_SST_TOKENS_IN_FILTER 2u
+#define RF_SST_LARGEST 4u /* the largest groups follow the keys of the top index */
 
 /* What stands before a block's payload. File id and offset are not stored but go into the checksum, so
  * that a block that comes from another place is not taken for this one. */

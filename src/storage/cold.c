@@ -10,15 +10,16 @@ static bool is_same_key(const struct rf_store_op *a, const struct rf_store_op *b
            rf_slice_eq(rf_store_op_key(a), rf_store_op_key(b));
 }
 
-static struct rf_cold_read **bucket_of(struct rf_cold_queue *queue, uint64_t token)
+static struct rf_cold_read **bucket_of(struct rf_cold_queue *queue, const struct rf_store_op *op)
 {
-    return &queue->buckets[(token >> 32) % RF_COLD_BUCKETS]; /* the low bits name the partition */
+    /* By the key, since all keys of a group have one token. */
+    return &queue->buckets[rf_hash64(rf_store_op_key(op), op->token) % RF_COLD_BUCKETS];
 }
 
 static struct rf_cold_read *find_key(const struct rf_store *store, const struct rf_store_op *op)
 {
     struct rf_cold_queue *queue = (struct rf_cold_queue *)&store->cold;
-    struct rf_cold_read  *at = *bucket_of(queue, op->token);
+    struct rf_cold_read  *at = *bucket_of(queue, op);
     while (at != NULL && !is_same_key(&at->op, op)) {
         at = at->same_bucket;
     }
@@ -156,7 +157,8 @@ static bool take_leads(struct cold_lookup *one, struct rf_sst_block *block)
     }
     one->leads = RF_NEW_ARRAY(struct rf_sst_lead, one->n_files);
     for (uint32_t i = one->lookup.from; i < one->n_files && one->leads != NULL; i++) {
-        one->leads[i] = rf_sst_lead(one->files[i]->sst, block, search->token, search->key_hash);
+        one->leads[i] =
+            rf_sst_lead(one->files[i]->sst, block, search->token, search->key, search->key_hash);
     }
     one->room.blocks[0].for_cache = one->room.blocks[1].for_cache = block->cache != NULL;
     return one->leads != NULL;
@@ -200,7 +202,7 @@ struct rf_result rf_cold_start(struct rf_store *store, const struct rf_store_op 
         rf_cold_free(store, read);
         return rf_result(RF_NO_MEMORY);
     }
-    struct rf_cold_read **bucket = bucket_of(&store->cold, op->token);
+    struct rf_cold_read **bucket = bucket_of(&store->cold, op);
     rf_assert(find_key(store, &read->op) ==
               NULL); /* later operations on a key wait for the first one */
     read->same_bucket = *bucket;
@@ -284,7 +286,7 @@ void rf_cold_read_run(struct rf_cold_read *read, uint64_t now_us)
 
 static void remove_key(struct rf_store *store, struct rf_cold_read *read)
 {
-    struct rf_cold_read **at = bucket_of(&store->cold, read->op.token);
+    struct rf_cold_read **at = bucket_of(&store->cold, &read->op);
     while (*at != read) {
         rf_assert(*at != NULL);
         at = &(*at)->same_bucket;

@@ -118,14 +118,7 @@ static struct rf_result load_losses(struct rf_engine *engine, uint32_t partition
     for (uint32_t i = 0; i < self->manifest.n_losses; i++) {
         const struct rf_edit  *edit = &self->manifest.losses[i];
         struct rf_store_table *table = rf_tables_get(tables, edit->table);
-        struct rf_damage       damage = {.id = edit->loss,
-                                         .file = edit->file,
-                                         .first_token = edit->first_token,
-                                         .last_token = edit->last_token,
-                                         .max_hlc = edit->max_hlc,
-                                         .recorded = true,
-                                         .whole = edit->kind == RF_EDIT_WHOLE,
-                                         .of_volatile = edit->level == RF_LOSS_OF_VOLATILE};
+        struct rf_damage       damage = rf_damage_of_edit(edit);
         if (table == NULL || !rf_losses_add(&table->parts[partition].losses, &damage)) {
             return rf_result(RF_NO_MEMORY);
         }

@@ -140,7 +140,7 @@ struct rf_store_stats rf_store_stats(const struct rf_store *store)
     return stats;
 }
 
-void rf_store_add_size(const struct rf_store *store, uint64_t table, struct rf_table_size *sum)
+static void add_counts(const struct rf_store *store, uint64_t table, struct rf_table_size *sum)
 {
     const struct rf_home *home = store->place.home;
     uint32_t              t = 0;
@@ -164,9 +164,56 @@ void rf_store_add_size(const struct rf_store *store, uint64_t table, struct rf_t
     }
 }
 
+/* @param some may be NULL */
+static void add_groups(struct rf_largest_groups *sum, const struct rf_largest_groups *some)
+{
+    for (uint32_t i = 0; some != NULL && i < some->n; i++) {
+        rf_largest_add(sum, &some->groups[i]);
+    }
+}
+
+/* The largest sources come first, so that their groups are listed when the smaller ones add to them. */
+static struct rf_largest_groups find_largest(const struct rf_part *part)
+{
+    struct rf_largest_groups largest = {0};
+    if (part->instance != NULL) {
+        largest = part->instance->ledger.state.census.largest;
+    }
+    for (uint32_t i = part->n_files; i-- > 0;) {
+        add_groups(&largest, rf_sst_largest(part->files[i]->sst));
+    }
+    if (part->frozen != NULL) {
+        rf_memtable_add_groups(part->frozen, &largest);
+    }
+    if (part->active != NULL) {
+        rf_memtable_add_groups(part->active, &largest);
+    }
+    for (uint32_t i = 0; i < largest.n; i++) {
+        struct rf_group_size *group = &largest.groups[i];
+        struct rf_slice       key = rf_slice(group->name, group->name_size);
+        group->name_size = (uint32_t)rf_key_group(&part->table->policy.groups, key).size;
+    }
+    return largest;
+}
+
+void rf_store_add_size(const struct rf_store *store, uint64_t table, struct rf_table_size *sum)
+{
+    const struct rf_home        *home = store->place.home;
+    const struct rf_store_table *found = rf_tables_find(&store->tables, table);
+    add_counts(store, table, sum);
+    if (found == NULL || !rf_has_groups(&found->policy.groups)) {
+        return;
+    }
+    for (uint32_t p = store->place.shard; p < home->identity.n_partitions;
+         p += home->config.n_shards) {
+        struct rf_largest_groups largest = find_largest(&found->parts[p]);
+        add_groups(&sum->largest, &largest);
+    }
+}
+
 uint64_t rf_store_table_bytes(const struct rf_store *store, uint64_t table)
 {
     struct rf_table_size size = {0};
-    rf_store_add_size(store, table, &size);
+    add_counts(store, table, &size);
     return size.memtable_bytes + size.file_bytes + size.engine_bytes;
 }

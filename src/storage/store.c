@@ -384,8 +384,9 @@ static bool read_cached(struct rf_store *store, struct rf_store_table *table,
 {
     uint64_t seq = 0;
     if (table->cache == NULL || op->kind != RF_STORE_READ ||
-        !rf_row_cache_get(table->cache, op->token, op->as.read.key, store->place.wall_ms,
-                          &done->as.read.row, &seq)) {
+        !rf_row_cache_get(table->cache,
+                          rf_item_hash(&table->policy.groups, op->token, op->as.read.key),
+                          op->as.read.key, store->place.wall_ms, &done->as.read.row, &seq)) {
         return false;
     }
     store->reads++;
@@ -423,8 +424,9 @@ static struct rf_result finish_read(struct rf_store *store, struct rf_store_tabl
         done->status = RF_STORE_FAILED;
         return rf_result(RF_OK);
     }
-    if (table->cache != NULL && !rf_row_cache_has(table->cache, search->token, search->key)) {
-        rf_row_cache_offer(table->cache, search->token, &done->as.read.row, search->seq);
+    uint64_t item = rf_item_hash(&table->policy.groups, search->token, search->key);
+    if (table->cache != NULL && !rf_row_cache_has(table->cache, item, search->key)) {
+        rf_row_cache_offer(table->cache, item, &done->as.read.row, search->seq);
     }
     done->status = RF_STORE_FOUND;
     if (op->as.read.trace != RF_TRACE_OFF) {

@@ -97,8 +97,8 @@ static void look_up(struct rf_sst *sst, struct rf_block_cache *cache, uint64_t t
 {
     struct rf_sst_block block = {.cache = cache};
     struct rf_row       row;
-    for (int i = 0;
-         i < 2 && rf_sst_probe(sst, &block, token, rf_sst_key_hash(token, key)) != RF_SST_ABSENT;
+    for (int i = 0; i < 2 && rf_sst_probe(sst, &block, token, key, rf_sst_key_hash(token, key)) !=
+                                 RF_SST_ABSENT;
          i++) {
         if (rf_ok(rf_sst_get(sst, &block, token, key, &row))) {
             require(rf_slice_eq(row.key, key));
@@ -106,6 +106,21 @@ static void look_up(struct rf_sst *sst, struct rf_block_cache *cache, uint64_t t
         rf_sst_block_offer(&block, cache);
     }
     rf_sst_block_fini(&block);
+}
+
+/* Lists the rows of a token before a key, also behind damaged blocks. */
+static void walk_back(struct rf_sst *sst, struct rf_block_cache *cache, uint64_t token,
+                      struct rf_slice key)
+{
+    const struct rf_sst_walk walk = {.token = token, .key = key, .reverse = true, .cache = cache};
+    struct rf_sst_iter       iter;
+    struct rf_result         result = rf_sst_seek_group(sst, &walk, &iter);
+    for (uint32_t n = 0; n < LOOKED_FOR && !iter.end; n++) {
+        require(!rf_ok(result) || (iter.token == token && rf_row_exists(&iter.row)));
+        result = rf_ok(result) ? rf_sst_next(&iter) : rf_sst_next_block(&iter);
+    }
+    rf_sst_block_offer(&iter.block, cache);
+    rf_sst_iter_fini(&iter);
 }
 
 /* Reads all rows, also behind damaged blocks, and searches some of them. */
@@ -122,6 +137,7 @@ static void walk(struct rf_sst *sst, struct rf_block_cache *cache)
             require(iter.row.value.size <= RF_VALUE_MAX);
             if (n < LOOKED_FOR) {
                 look_up(sst, cache, iter.token, iter.row.key);
+                walk_back(sst, cache, iter.token, iter.row.key);
             }
         }
         result = rf_ok(result) ? rf_sst_next(&iter) : rf_sst_next_block(&iter);

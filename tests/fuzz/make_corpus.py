@@ -22,10 +22,12 @@ seeds("http",
       "GET / HTTP/1.1\r\nHost: a\r\nX: 1\r\n folded\r\n\r\n",
       "DELETE /api/v1/item?key=a HTTP/1.1\r\nHost: a\r\nIdempotency-Key: \"8e03978e-40d5\"\r\n\r\n",
       "GET /a?key=1 HTTP/1.1\r\nHost: a\r\n\r\nGET /a?key=23 HTTP/1.1\r\nHost: a\r\n\r\n")
+LARGEST = struct.pack("<H3QH", 1, 5, 2, 18, 3) + b"key"  # a list of the largest key groups
 entry_key = b"\1" + bytes(8) + b"k"
 seeds("entry", b"\0" + struct.pack("<IHH17Q3Q", 0, 1, 1, *[7] * 17, 7, 5, 1), b"\0" + struct.pack("<IHIQ", 0, 1, 511, 16) + b"\4lmdb{}",
       b"\x15" + bytes(21) + struct.pack("<IH", 0, len(entry_key)) + entry_key,
-      b"\x0a" + entry_key + bytes(4) + (here / "row/seed0").read_bytes())
+      b"\x0a" + entry_key + bytes(4) + (here / "row/seed0").read_bytes(),
+      b"\0" + struct.pack("<IHH17Q", 0, 1, 0, *[7] * 17) + LARGEST)
 seeds("s3_xml", "<Error><Code>PermanentRedirect</Code><Message>a &amp; b</Message><Region>eu-west-1</Region></Error>",
       "<?xml version='1.0'?><ListBucketResult><IsTruncated>true</IsTruncated><Contents><Key>a/b</Key><Size>7</Size></Contents>"
       "<Contents><Size>0</Size><Key/></Contents><NextContinuationToken>t</NextContinuationToken></ListBucketResult>")
@@ -157,22 +159,25 @@ def sst(blocks, bloom=False, hashed=False):
     return body + footer.ljust(200, b"\0")
 
 
-def sst7(sections, bloom=False, compress=lz4):
+def sst7(sections, bloom=False, compress=lz4, grouped=False):
     """A table file of format 7, from the blocks of each section."""
-    body, top, last, newest = b"", b"", None, 1 << 60
+    body, top, top_keys, last, newest = b"", b"", b"", None, 1 << 60
     bits = (bytes(8) + b"\xff" * 64) * bloom
     for blocks in sections:
         data, index, continues = b"", bytes(8), blocks[0][0][0] == last
+        keys = []
         for rows, (first, block) in zip(blocks, data_blocks(blocks, compress=compress)):
             index += struct.pack("<QI", first, len(block) | (first == last) << 31)
+            keys.append((struct.pack("<H", len(rows[0][1])) + rows[0][1]) * (grouped and first == last))
             data, last = data + block, rows[-1][0]
-        index += struct.pack("<Q", newest)
+        index += struct.pack("<Q", newest) + b"".join(keys)
+        top_keys += keys[0]
         top += struct.pack("<QQIIIHH", blocks[0][0][0], newest, len(data), len(index), len(bits), len(blocks), continues)
         body += data + index + bits
     blocks = [rows for section in sections for rows in section]
     first = blocks[0][0][0]
-    top = bytes(8) + struct.pack("<II", len(sections), 1) + top + struct.pack("<Q", first)
-    fields = [sum(map(len, blocks)), 0, 0, 1, newest, 0, first, last, 100, len(body), len(top), 0,
+    top = bytes(8) + struct.pack("<II", len(sections), 1) + top + struct.pack("<Q", first) + top_keys + LARGEST * grouped
+    fields = [sum(map(len, blocks)), 0, 0, 1, newest, 0, first, last, 100, len(body), len(top), 7 * grouped,
               len(bits) * len(sections), 5, len(blocks), len(body + top) + 200]
     footer = struct.pack("<IIHHIQQII16Q", 0x53544652, 0, 7, 200, 0, 1, 100, 0, 2 if compress is zstd else 1, *fields)
     return body + top + footer.ljust(200, b"\0")
@@ -183,7 +188,9 @@ seeds("sst", sst([[(5, b"key00001", 5)]]),
       sst([[(5, b"key00001", 1)], [(5, b"key00002", 1), (9, b"k", 300)]], bloom=True),
       sst([[(5 + i, b"key%05d" % i, i * 20) for i in range(8)], [(99, b"key00001", 0), (2**64 - 1, b"l", 0)]]),
       sst([[(0, b"key00001", 3)] * 3, [(2**63, b"key00002", 100)]], hashed=True),
-      sst7([[[(5, b"key00001", 5)]]]), sst7(two_sections, bloom=True), sst7(two_sections, compress=zstd))
+      sst7([[[(5, b"key00001", 5)]]]), sst7(two_sections, bloom=True), sst7(two_sections, compress=zstd),
+      sst7(two_sections, bloom=True, grouped=True),
+      sst7([[[(5, b"key%05d" % (3 * i + j), 9)] for j in range(3)] for i in range(3)], grouped=True))
 footer = sst([[(5, b"key00001", 5)]])[-200:]
 snapshot = struct.pack("<4I6QIIQ", 0x4E534652, 0, 1, 4, 9, 256, 1, 100, 5, 1 << 40, 2, 1, 5) + b"\2" + bytes(31) + b"carts"
 seeds("snapshot", snapshot + struct.pack("<QQ", 7, 8) + footer,

@@ -31,6 +31,8 @@ FILES = {
 LATER_FILES = {"windows": "ttl: 3650d\ncompaction: {plugin: compaction-time-window}\nplacement: {plugin: placement-rack}\n"}
 SECTIONED_FILES = {"sections": "compression: none\n", "zstd": "compression: zstd\n"}
 ENGINE_FILES = {"lmdb": "storage: {plugin: storage-lmdb, options: {max_size: 1GiB}}\n"}
+GROUPS = 'key_groups: {delimiter: "-", parts: 1}\n'
+GROUPED_FILES = {"groups": GROUPS + "compression: none\n", "lmdb-groups": GROUPS + ENGINE_FILES["lmdb"]}
 ONLINE = {
     "carts": "conflict: {plugin: conflict-siblings}\n",
     "orders": "hooks: [{plugin: hook-changelog}]\n",
@@ -54,7 +56,7 @@ class Maker:
         self.keys, self.keyed = {}, []
         self.sectioned = self.scrubs and release != "0.2.0"
         self.files = FILES | ({} if self.early else LATER_FILES) | (SECTIONED_FILES if self.sectioned else {})
-        self.files |= ENGINE_FILES if self.sectioned and release != "0.2.0-sst7" else {}
+        self.files |= ENGINE_FILES | GROUPED_FILES if self.sectioned and release != "0.2.0-sst7" else {}
         self.session = requests.Session()
         self.session.trust_env = False
 
@@ -178,6 +180,10 @@ class Maker:
                 self.put("sections", f"bulk-{i}", f"{i} " + "x" * 2100)
             for i in range(60):  # files of several blocks
                 self.put("zstd", f"bulk-{i}", f"{i} " + "x" * 3000)
+        if "groups" in self.files:
+            for i in reversed(range(160)):  # a group in two sections
+                self.put("groups", f"bulk-{i}", f"{i} " + "x" * 2100)
+            self.put("lmdb-groups", "r0-" + "long" * 150, "its key does not fit the engine")
         self.put("default", "large", "0123456789" * 2000)
         self.write_round(0)
         self.on_all("flush")

@@ -14,7 +14,9 @@ bool rf_large_writes_wants(const struct rf_large_writes *writes, const struct rf
 {
     bool has_key = !rf_store_op_of_partition(op);
     for (uint32_t i = 0; has_key && i < writes->n; i++) {
-        if (writes->ops[(writes->first + i) % RF_LARGE_WRITES_MAX].token == op->token) {
+        const struct rf_store_op *waiting = &writes->ops[(writes->first + i) % RF_LARGE_WRITES_MAX];
+        if (waiting->token == op->token &&
+            rf_slice_eq(rf_store_op_key(waiting), rf_store_op_key(op))) {
             return true;
         }
     }

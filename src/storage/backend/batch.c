@@ -8,10 +8,12 @@
 /* Of rows. Their names in the journal take less than that again, so a write stays within RF_WRITE_BYTES_MAX. */
 #define BATCH_BYTES (7u << 20)
 
-void rf_engine_batch_init(struct rf_engine_batch *batch, struct rf_instance *instance)
+void rf_engine_batch_init(struct rf_engine_batch *batch, struct rf_instance *instance, bool grouped)
 {
-    *batch = (struct rf_engine_batch){
-        .instance = instance, .written = instance->ledger, .next = instance->ledger};
+    *batch = (struct rf_engine_batch){.instance = instance,
+                                      .written = instance->ledger,
+                                      .next = instance->ledger,
+                                      .grouped = grouped};
 }
 
 void rf_engine_batch_fini(struct rf_engine_batch *batch)
@@ -24,15 +26,38 @@ bool rf_engine_batch_is_full(const struct rf_engine_batch *batch)
     return batch->rows.size >= BATCH_BYTES;
 }
 
-static void count(struct rf_census *census, const struct rf_row_entry *present,
+static uint64_t bytes_of(const struct rf_row *row)
+{
+    return row->key.size + row->value.size;
+}
+
+static void count(const struct rf_engine_batch *batch, struct rf_census *census,
+                  struct rf_group_size *group, const struct rf_row_entry *present,
                   const struct rf_row_entry *entry)
 {
     if (rf_row_exists(&present->row)) {
         rf_census_remove(census, present);
+        rf_largest_remove(&census->largest, present->token, bytes_of(&present->row));
     }
     if (rf_row_exists(&entry->row)) {
         rf_census_add(census, entry);
+        if (batch->grouped) {
+            rf_largest_count(&census->largest, group, entry->token, entry->row.key,
+                             bytes_of(&entry->row));
+        }
     }
+}
+
+void rf_engine_batch_pass(struct rf_engine_batch *batch, const struct rf_row_entry *entry)
+{
+    static const struct rf_row_entry none;
+    count(batch, &batch->next.pass.census, &batch->passed_group, &none, entry);
+}
+
+void rf_engine_batch_end_groups(struct rf_engine_batch *batch)
+{
+    rf_largest_end_run(&batch->next.state.census.largest, &batch->group);
+    rf_largest_end_run(&batch->next.pass.census.largest, &batch->passed_group);
 }
 
 struct rf_result rf_engine_batch_replace(struct rf_engine_batch    *batch,
@@ -53,10 +78,10 @@ struct rf_result rf_engine_batch_replace(struct rf_engine_batch    *batch,
         entry->crc = rf_entry_encode(to, batch->instance->table, key, row);
         batch->max_hlc = row->version.hlc > batch->max_hlc ? row->version.hlc : batch->max_hlc;
     }
-    count(&batch->next.state.census, present, entry);
+    count(batch, &batch->next.state.census, &batch->group, present, entry);
     if (pass->began_ms != 0 &&
         rf_slice_cmp(key, rf_slice(pass->through, pass->through_size)) <= 0) {
-        count(&pass->census, present, entry);
+        count(batch, &pass->census, &batch->passed_group, present, entry);
     }
     return rf_result(RF_OK);
 }
@@ -115,6 +140,7 @@ struct rf_result rf_engine_batch_write(struct rf_engine_batch *batch, enum rf_ba
     struct rf_engine_state *state = &batch->next.state;
     struct rf_buf           journal = {0};
     bool                    listed = purpose != RF_BATCH_OF_SWEEP;
+    rf_engine_batch_end_groups(batch);
     state->batch++;
     state->bound = batch->max_hlc > state->bound ? batch->max_hlc : state->bound;
     struct rf_result result = rf_journal_extend(

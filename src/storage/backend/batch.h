@@ -12,16 +12,24 @@ struct rf_engine_batch {
     struct rf_ledger    next;    /* and what it will have after the next write */
     struct rf_buf       rows;    /* entries: see rf_entries_add */
     uint64_t            max_hlc; /* of those */
+    bool                grouped; /* the table has key groups */
+    /* The last group that was counted for the state, and for the pass (rf_largest_count). */
+    struct rf_group_size group, passed_group;
 };
 
 /* Thread: owner. Blocks: no. */
-void rf_engine_batch_init(struct rf_engine_batch *batch, struct rf_instance *instance);
+void rf_engine_batch_init(struct rf_engine_batch *batch, struct rf_instance *instance,
+                          bool grouped);
 void rf_engine_batch_fini(struct rf_engine_batch *batch);
 /* Replaces the row of a key that lies behind all others of the batch. RF_OK, RF_NO_MEMORY.
  * @param present what the engine has; version 0: nothing. @param entry token and row; version 0: erases the row. Gets its checksum. */
 RF_CHECKED struct rf_result rf_engine_batch_replace(struct rf_engine_batch    *batch,
                                                     const struct rf_row_entry *present,
                                                     struct rf_row_entry       *entry);
+/* Counts a row that a sweep leaves behind it. */
+void rf_engine_batch_pass(struct rf_engine_batch *batch, const struct rf_row_entry *entry);
+/* Brings the largest groups in `next` up to date. A write does that itself. */
+void rf_engine_batch_end_groups(struct rf_engine_batch *batch);
 /* Should it be written before it takes more? */
 bool rf_engine_batch_is_full(const struct rf_engine_batch *batch);
 

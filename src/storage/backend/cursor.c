@@ -54,15 +54,68 @@ static bool is_past(const struct rf_cursor *cursor, struct rf_slice key)
 
 /* ---- All rows ----------------------------------------------------------------------------- */
 
-/* A salvage takes single entries until it is right before the damage, and goes on some tokens behind that. */
-static void pass_damage(struct rf_cursor *cursor)
+static void leap_tokens(struct rf_cursor *cursor)
 {
     uint64_t token = rf_entry_token(from_of(cursor));
-    if (cursor->chunk_entries == 1) {
-        cursor->exhausted = cursor->leap == 0 || cursor->last_token - token < cursor->leap;
-        cursor->from_size =
-            rf_entry_key(token + cursor->leap, rf_slice(NULL, 0), cursor->from).size;
-        cursor->leap <<= 1;
+    bool     ends = cursor->leap == 0 || cursor->last_token - token < cursor->leap;
+    cursor->from_size =
+        ends ? rf_entry_key_after(cursor->last_token, cursor->from).size
+             : rf_entry_key(token + cursor->leap, rf_slice(NULL, 0), cursor->from).size;
+    cursor->leap <<= 1;
+}
+
+/* Passes the keys that begin like the position without its last byte, so each leap is wider. False: that is the whole token. */
+static bool leap_keys(struct rf_cursor *cursor)
+{
+    size_t size = cursor->from_size - 1;
+    while (size > RF_ENTRY_KEY_HEAD && cursor->from[size - 1] == UINT8_MAX) {
+        size--;
+    }
+    if (size <= RF_ENTRY_KEY_HEAD) {
+        return false;
+    }
+    cursor->from[size - 1]++;
+    cursor->from_size = size;
+    return true;
+}
+
+/* After a leap, which may have passed most of a group: moves the position back as far as entries can be read. */
+static void walk_back(struct rf_cursor *cursor, struct rf_slice failed)
+{
+    for (bool more = true; more;) {
+        const struct rf_entry_range range = {.first = failed,
+                                             .last = from_of(cursor),
+                                             .max_entries = CHUNK_MAX,
+                                             .keys_only = true,
+                                             .reverse = true};
+        struct rf_slice             key, value;
+        bool                        read = rf_ok(
+                                   rf_instance_scan(cursor->instance, &range, &cursor->chunk, &more, &cursor->trouble));
+        more = more && read;
+        for (struct rf_slice rest = rf_buf_slice(&cursor->chunk);
+             rf_entries_next(&rest, &key, &value);) {
+            if (rf_slice_eq(key, failed) || key.size <= RF_ENTRY_KEY_HEAD ||
+                key.size > cursor->instance->max_key) {
+                return;
+            }
+            set_from(cursor, key, false);
+        }
+    }
+}
+
+/* A salvage takes single entries until it is right before the damage, and goes on somewhat behind that. */
+static void pass_damage(struct rf_cursor *cursor)
+{
+    if (cursor->chunk_entries == 1 && cursor->grouped) {
+        uint8_t         room[sizeof(cursor->from)];
+        struct rf_slice failed =
+            rf_slice(memcpy(room, cursor->from, cursor->from_size), cursor->from_size);
+        if (!leap_keys(cursor)) {
+            leap_tokens(cursor);
+        }
+        walk_back(cursor, failed);
+    } else if (cursor->chunk_entries == 1) {
+        leap_tokens(cursor);
     }
     cursor->chunk_entries = 1;
     cursor->trouble.rc = RF_OK;

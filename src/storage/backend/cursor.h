@@ -10,6 +10,7 @@ struct rf_cursor {
     struct rf_trouble         trouble;
     uint64_t                  last_token;
     bool                      salvages; /* it passes what is damaged; set it after `init` */
+    bool                      grouped;  /* likewise: a salvage must not pass whole tokens */
     /* The present row, unless `end` is set. It stays until the next call. */
     bool                end;
     struct rf_row_entry entry;

@@ -4,8 +4,8 @@
  * There is no table of places: the owner of a block keeps its place, 8 bytes that the cache gives out. They
  * are enough to know whether the hand has been there since. A block that is asked for when
  * its end is near comes in anew, at the hand. When the ring has been full once, a block comes in only if it was
- * missed twice within the last misses, so that keys which are read once push nothing out; scans and merges
- * never come here.
+ * missed twice within the last misses, so that keys which are read once push nothing out; merges, and scans
+ * of more than one group, never come here.
  *
  * Thread: owner. Blocks: no. */
 #ifndef RF_STORAGE_FILE_BLOCK_CACHE_H

@@ -100,13 +100,18 @@ static void reuse(struct rf_sst_piece *piece, const struct rf_sst *sst, uint32_t
 
 /* ---- Indexes ------------------------------------------------------------------------------ */
 
+static size_t size_without_keys(uint32_t n_blocks)
+{
+    return (size_t)n_blocks * RF_SST_INDEX_ENTRY + rf_sst_n_groups(n_blocks) * 8;
+}
+
 /* False: it does not fit to the top index. */
 static bool decode_index(const struct rf_sst *sst, uint32_t number, struct rf_slice payload,
                          struct rf_sst_index *ret_index)
 {
     const struct rf_sst_section *section = &sst->sections[number];
     uint32_t                     n = rf_sst_section_blocks(sst, number);
-    size_t                       size = (size_t)n * RF_SST_INDEX_ENTRY + rf_sst_n_groups(n) * 8;
+    size_t                       size = size_without_keys(n);
     if (payload.size < size ||
         (payload.size > size && (sst->info.parts & RF_SST_SEPARATORS) == 0)) {
         return false;
@@ -137,14 +142,56 @@ static bool decode_index(const struct rf_sst *sst, uint32_t number, struct rf_sl
            token <= section[1].first_token && offset == section->index_offset;
 }
 
+/* Appends the separating keys to a decoded index of n blocks, which has room for their places. False: some are missing.
+ * @param payload lies in the same buffer, behind its end */
+static bool take_separators(struct rf_buf *bytes, uint32_t n, struct rf_slice payload)
+{
+    const struct rf_sst_index *index = (const void *)bytes->data;
+    size_t                     size = payload.size - size_without_keys(n);
+    struct rf_reader           keys = rf_reader(rf_slice(bytes->data + bytes->size, size));
+    memmove(bytes->data + bytes->size, payload.data + size_without_keys(n), size);
+    bytes->size += size;
+    for (size_t i = 0; i < n; i++) {
+        size_t at = 0;
+        if (index->fences[i].continues) {
+            at = bytes->size - keys.rest.size;
+            (void)rf_get_slice16(&keys);
+        }
+        rf_store_le(bytes->data + rf_sst_index_memory(n) + 4 * i, at, 4);
+    }
+    return !keys.bad;
+}
+
+static struct rf_slice separator_of(const struct rf_sst_index *index, uint32_t n, size_t slot)
+{
+    const uint8_t *bytes = (const uint8_t *)index;
+    size_t         at = rf_load_le(bytes + rf_sst_index_memory(n) + 4 * slot, 4);
+    return rf_slice(bytes + at + 2, at == 0 ? 0 : rf_load_le(bytes + at, 2));
+}
+
+static struct rf_sst_extent extent_of_section(const struct rf_sst *sst, uint32_t number)
+{
+    const struct rf_sst_section *section = &sst->sections[number];
+    return (struct rf_sst_extent){.first_token = section->first_token,
+                                  .last_token = section[1].first_token,
+                                  .offset = section->index_offset,
+                                  .size = section->index_size,
+                                  .section = number,
+                                  .number = section->first_block,
+                                  .end = section[1].first_block,
+                                  .is_index = true};
+}
+
 static struct rf_result read_index(const struct rf_sst *sst, uint32_t number,
                                    struct rf_sst_block *block)
 {
     const struct rf_sst_section *section = &sst->sections[number];
     struct rf_buf               *bytes = &block->index.bytes;
-    size_t                       memory = rf_sst_index_memory(rf_sst_section_blocks(sst, number));
-    struct rf_slice              payload;
-    if (rf_sst_given_up(sst, section->first_token, section[1].first_token)) {
+    const struct rf_sst_extent   extent = extent_of_section(sst, number);
+    uint32_t                     n = rf_sst_section_blocks(sst, number);
+    size_t          memory = rf_sst_index_memory(n) + (sst->separators != NULL ? 4 * n : 0);
+    struct rf_slice payload;
+    if (rf_sst_given_up(sst, &extent)) {
         return rf_result(
             RF_CORRUPT); /* all its blocks are, and the disk may take long to refuse it */
     }
@@ -157,6 +204,9 @@ static struct rf_result read_index(const struct rf_sst *sst, uint32_t number,
                              block->cached_only, bytes, &payload));
     block->index.valid = decode_index(sst, number, payload, (void *)bytes->data);
     bytes->size = memory;
+    if (block->index.valid && sst->separators != NULL) {
+        block->index.valid = take_separators(bytes, n, payload);
+    }
     return rf_result(block->index.valid ? RF_OK : RF_CORRUPT);
 }
 
@@ -182,14 +232,7 @@ struct rf_result rf_sst_load_index(const struct rf_sst *sst, uint32_t number,
         holds(&block->index, sst, number) ? rf_result(RF_OK) : read_index(sst, number, block);
     if (!rf_ok(read)) {
         block->rows.n = 0;
-        block->at = (struct rf_sst_extent){.first_token = section->first_token,
-                                           .last_token = section[1].first_token,
-                                           .offset = section->index_offset,
-                                           .size = section->index_size,
-                                           .section = number,
-                                           .number = section->first_block,
-                                           .end = section[1].first_block,
-                                           .is_index = true};
+        block->at = extent_of_section(sst, number);
         return read;
     }
     if (!block->index.offered) {
@@ -205,8 +248,8 @@ static bool begins_before(const struct rf_sst_fence *fence, uint64_t token)
     return fence->first_token < token || (fence->first_token == token && !fence->continues);
 }
 
-uint32_t rf_sst_find_slot(const struct rf_sst *sst, uint32_t number,
-                          const struct rf_sst_index *index, uint64_t token)
+static uint32_t find_first_slot(const struct rf_sst *sst, uint32_t number,
+                                const struct rf_sst_index *index, uint64_t token)
 {
     const struct rf_sst_section *section = &sst->sections[number];
     uint32_t                     low = 0,
@@ -233,6 +276,24 @@ uint32_t rf_sst_find_slot(const struct rf_sst *sst, uint32_t number,
     return low;
 }
 
+uint32_t rf_sst_find_slot(const struct rf_sst *sst, uint32_t section,
+                          const struct rf_sst_index *index, uint64_t token, struct rf_slice key)
+{
+    uint32_t low = find_first_slot(sst, section, index, token);
+    uint32_t n = rf_sst_section_blocks(sst, section);
+    if (index->fences[low + 1].first_token != token || sst->separators == NULL) {
+        return low;
+    }
+    for (uint32_t high = n; high - low > 1;) {
+        uint32_t middle = low + (high - low) / 2;
+        bool     before = index->fences[middle].first_token == token &&
+                      rf_slice_cmp(separator_of(index, n, middle), key) <= 0;
+        low = before ? middle : low;
+        high = before ? high : middle;
+    }
+    return low;
+}
+
 struct rf_sst_extent rf_sst_extent_of(const struct rf_sst *sst, uint32_t section,
                                       const struct rf_sst_index *index, uint32_t slot)
 {
@@ -251,7 +312,8 @@ struct rf_sst_extent rf_sst_extent_of(const struct rf_sst *sst, uint32_t section
 bool rf_sst_is_only_block(const struct rf_sst *sst, const struct rf_sst_extent *extent,
                           uint64_t token)
 {
-    return token < extent->last_token || extent->end == sst->info.n_blocks;
+    return token < extent->last_token || sst->separators != NULL ||
+           extent->end == sst->info.n_blocks;
 }
 
 /* ---- Filters ------------------------------------------------------------------------------ */
@@ -323,7 +385,7 @@ static bool load_filter(const struct rf_sst *sst, uint32_t number, struct rf_sst
 }
 
 static enum rf_sst_probe probe(const struct rf_sst *sst, struct rf_sst_block *block, uint64_t token,
-                               uint64_t key_hash, bool may_read)
+                               struct rf_slice key, uint64_t key_hash, bool may_read)
 {
     uint64_t hash = rf_sst_filter_hash(key_hash, sst->bloom_seed);
     rf_assert(sst->magic == RF_SST_MAGIC);
@@ -333,7 +395,7 @@ static enum rf_sst_probe probe(const struct rf_sst *sst, struct rf_sst_block *bl
     if (sst->old_indexes != NULL) {
         return rf_bloom_may_hold(sst->old_filter, hash) ? RF_SST_MAYBE : RF_SST_ABSENT;
     }
-    uint32_t first = rf_sst_find_section(sst, token);
+    uint32_t first = rf_sst_section_for(sst, token, key);
     for (uint32_t section = first; section - first < PROBES_MAX; section++) {
         struct rf_slice bits;
         if (!load_filter(sst, section, block, may_read, &bits)) {
@@ -342,7 +404,8 @@ static enum rf_sst_probe probe(const struct rf_sst *sst, struct rf_sst_block *bl
         if (rf_bloom_may_hold(bits, hash)) {
             return RF_SST_MAYBE;
         }
-        if (sst->sections[section + 1].first_token != token || section + 1 == sst->n_sections) {
+        if (sst->sections[section + 1].first_token != token || section + 1 == sst->n_sections ||
+            sst->separators != NULL) {
             return RF_SST_ABSENT;
         }
     }
@@ -350,24 +413,40 @@ static enum rf_sst_probe probe(const struct rf_sst *sst, struct rf_sst_block *bl
 }
 
 enum rf_sst_probe rf_sst_probe(const struct rf_sst *sst, struct rf_sst_block *block, uint64_t token,
-                               uint64_t key_hash)
+                               struct rf_slice key, uint64_t key_hash)
 {
-    return probe(sst, block, token, key_hash, true);
+    return probe(sst, block, token, key, key_hash, true);
+}
+
+/* A token is in the filter of the section where it begins, as its empty key would be. */
+enum rf_sst_probe rf_sst_probe_token(const struct rf_sst *sst, struct rf_sst_block *block,
+                                     uint64_t token)
+{
+    const struct rf_slice none = {0};
+    if (!rf_sst_filters_tokens(sst)) {
+        return rf_sst_covers(sst, token) ? RF_SST_MAYBE : RF_SST_ABSENT;
+    }
+    return probe(sst, block, token, none, rf_sst_key_hash(token, none), true);
 }
 
 struct rf_sst_lead rf_sst_lead(const struct rf_sst *sst, struct rf_sst_block *block, uint64_t token,
-                               uint64_t key_hash)
+                               struct rf_slice key, uint64_t key_hash)
 {
-    struct rf_sst_lead lead = {.probe = probe(sst, block, token, key_hash, false)};
+    struct rf_sst_lead lead = {.probe = probe(sst, block, token, key, key_hash, false)};
     if (lead.probe == RF_SST_ABSENT) {
         return lead;
     }
-    uint32_t                   section = rf_sst_find_section(sst, token);
+    uint32_t                   section = rf_sst_section_for(sst, token, key);
     const struct rf_sst_index *index = find_index(sst, section, block);
     if (index != NULL) {
-        lead.block =
-            rf_sst_extent_of(sst, section, index, rf_sst_find_slot(sst, section, index, token));
+        lead.block = rf_sst_extent_of(sst, section, index,
+                                      rf_sst_find_slot(sst, section, index, token, key));
         lead.has_block = rf_sst_is_only_block(sst, &lead.block, token);
+    }
+    if (!lead.has_block) {
+        lead.block.number = sst->sections[section].first_block;
+        lead.block.end =
+            sst->sections[sst->separators != NULL ? section + 1 : sst->n_sections].first_block;
     }
     return lead;
 }

@@ -59,6 +59,28 @@ static bool is_filter_size(uint64_t size)
     return size > RF_SST_BLOCK_HEADER && (size - RF_SST_BLOCK_HEADER) % RF_BLOOM_LINE == 0;
 }
 
+/* @param rest of the top index, behind the samples */
+static struct rf_result take_optional_parts(struct rf_sst *sst, struct rf_slice rest)
+{
+    struct rf_reader reader = rf_reader(rest);
+    bool             has_largest = (sst->info.parts & RF_SST_LARGEST) != 0;
+    sst->separators = keep(sst, sizeof(*sst->separators) * sst->n_sections + rest.size);
+    sst->largest = has_largest ? keep(sst, sizeof(*sst->largest)) : NULL;
+    if (sst->separators == NULL || (has_largest && sst->largest == NULL)) {
+        return rf_result(RF_NO_MEMORY);
+    }
+    reader.rest.data = memcpy(sst->separators + sst->n_sections, rest.data, rest.size);
+    for (uint32_t i = 0; i < sst->n_sections; i++) {
+        if (sst->sections[i].continues) {
+            sst->separators[i] = rf_get_slice16(&reader);
+        }
+    }
+    if (has_largest) {
+        rf_largest_decode(&reader, sst->largest);
+    }
+    return rf_result(reader.bad ? RF_CORRUPT : RF_OK);
+}
+
 static struct rf_result take_top_index(struct rf_sst *sst, struct rf_slice payload)
 {
     struct rf_reader reader = rf_reader(payload);
@@ -91,6 +113,9 @@ static struct rf_result take_top_index(struct rf_sst *sst, struct rf_slice paylo
     }
     for (uint32_t i = 0; i < n_samples; i++) {
         sst->samples[i] = rf_load_le(samples.data + (size_t)i * 8, 8);
+    }
+    if ((sst->info.parts & RF_SST_SEPARATORS) != 0) {
+        RF_TRY(take_optional_parts(sst, reader.rest));
     }
     bool fits = offset == sst->info.index_offset && n_blocks == sst->info.n_blocks;
     return rf_result(fits ? RF_OK : RF_CORRUPT);
@@ -240,6 +265,22 @@ uint32_t rf_sst_find_section(const struct rf_sst *sst, uint64_t token)
     return low == 0 ? 0 : low - 1;
 }
 
+uint32_t rf_sst_section_for(const struct rf_sst *sst, uint64_t token, struct rf_slice key)
+{
+    uint32_t low = rf_sst_find_section(sst, token);
+    if (sst->sections[low + 1].first_token != token || sst->separators == NULL) {
+        return low;
+    }
+    for (uint32_t high = sst->n_sections; high - low > 1;) {
+        uint32_t middle = low + (high - low) / 2;
+        bool     before = sst->sections[middle].first_token == token &&
+                      rf_slice_cmp(sst->separators[middle], key) <= 0;
+        low = before ? middle : low;
+        high = before ? high : middle;
+    }
+    return low;
+}
+
 uint32_t rf_sst_section_of(const struct rf_sst *sst, uint64_t number)
 {
     uint32_t low = 0, high = sst->n_sections;
@@ -345,6 +386,8 @@ void rf_sst_close(struct rf_sst *sst)
     rf_mem_free(sst->sections);
     rf_mem_free(sst->samples);
     rf_mem_free(sst->radix);
+    rf_mem_free(sst->separators);
+    rf_mem_free(sst->largest);
     rf_mem_free(sst->old_indexes);
     rf_buf_fini(&sst->old_filter_block);
     for (struct rf_sst_given_up *one = atomic_load(&sst->given_up), *next; one != NULL;
@@ -379,6 +422,11 @@ uint64_t rf_sst_index_bytes(const struct rf_sst *sst)
 {
     uint64_t indexes =
         sst->n_sections * rf_sst_index_memory(0) + sst->info.n_blocks * sizeof(struct rf_sst_fence);
+    for (uint32_t i = 0; sst->separators != NULL && i < sst->n_sections; i++) {
+        /* About: the keys, and 4 bytes for the place of each. */
+        indexes += sst->sections[i].index_size -
+                   (uint64_t)rf_sst_section_blocks(sst, i) * (RF_SST_INDEX_ENTRY - 4);
+    }
     return sst->old_indexes != NULL ? 0 : indexes + sst->info.bloom_size;
 }
 
@@ -386,6 +434,11 @@ const uint64_t *rf_sst_samples(const struct rf_sst *sst, uint32_t *ret_n)
 {
     *ret_n = sst->n_samples;
     return sst->samples;
+}
+
+const struct rf_largest_groups *rf_sst_largest(const struct rf_sst *sst)
+{
+    return sst->largest;
 }
 
 bool rf_sst_filter_damaged(const struct rf_sst *sst)
@@ -398,21 +451,46 @@ bool rf_sst_covers(const struct rf_sst *sst, uint64_t token)
     return token >= sst->first_token && token <= sst->last_token;
 }
 
-bool rf_sst_given_up(const struct rf_sst *sst, uint64_t first_token, uint64_t last_token)
+/* ---- Lost blocks -------------------------------------------------------------------------- */
+
+struct rf_sst_blocks rf_sst_blocks_of(const struct rf_sst *sst, const struct rf_sst_extent *extent)
 {
-    const struct rf_sst_given_up *one = atomic_load_explicit(&sst->given_up, memory_order_acquire);
-    while (one != NULL && (one->first_token > first_token || one->last_token < last_token)) {
+    struct rf_sst_blocks blocks = {.first_token = extent->first_token,
+                                   .last_token = extent->last_token};
+    if (sst->separators != NULL && extent->end - extent->number != sst->info.n_blocks) {
+        blocks.first = extent->number;
+        blocks.n = extent->end - extent->number;
+    }
+    return blocks;
+}
+
+bool rf_sst_blocks_contain(struct rf_sst_blocks all, struct rf_sst_blocks some)
+{
+    return all.first_token <= some.first_token && all.last_token >= some.last_token &&
+           (all.n == 0 ||
+            (some.n != 0 && all.first <= some.first && all.first + all.n >= some.first + some.n));
+}
+
+static bool is_listed(const struct rf_sst_given_up *one, struct rf_sst_blocks blocks)
+{
+    while (one != NULL && !rf_sst_blocks_contain(one->blocks, blocks)) {
         one = one->next;
     }
     return one != NULL;
 }
 
-void rf_sst_give_up(struct rf_sst *sst, uint64_t first_token, uint64_t last_token)
+bool rf_sst_given_up(const struct rf_sst *sst, const struct rf_sst_extent *extent)
 {
-    struct rf_sst_given_up *one =
-        rf_sst_given_up(sst, first_token, last_token) ? NULL : RF_NEW(struct rf_sst_given_up);
+    const struct rf_sst_given_up *list = atomic_load_explicit(&sst->given_up, memory_order_acquire);
+    return list != NULL && is_listed(list, rf_sst_blocks_of(sst, extent));
+}
+
+void rf_sst_give_up(struct rf_sst *sst, struct rf_sst_blocks blocks)
+{
+    struct rf_sst_given_up *list = atomic_load(&sst->given_up);
+    struct rf_sst_given_up *one = is_listed(list, blocks) ? NULL : RF_NEW(struct rf_sst_given_up);
     if (one != NULL) { /* without memory the blocks stay readable */
-        *one = (struct rf_sst_given_up){first_token, last_token, atomic_load(&sst->given_up)};
+        *one = (struct rf_sst_given_up){blocks, list};
         atomic_store(&sst->given_up, one);
     }
 }

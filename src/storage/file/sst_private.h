@@ -15,7 +15,9 @@ struct rf_sst_fence {
     uint64_t continues : 1; /* its first token is the last token of the block before */
 };
 
-/* The index of a section, as it lies in memory and in the block cache. The cache loses the section's data blocks with it. */
+/* The index of a section, as it lies in memory and in the block cache. The cache loses the section's data blocks with it.
+ * In a file with separating keys there follow, for each block, where its key lies from the index's start (u32; 0: it has none),
+ * and then the keys as they are stored. */
 struct rf_sst_index {
     uint64_t newest[RF_SST_SECTION_BLOCKS / RF_SST_GROUP]; /* highest clock value of each group */
     struct rf_sst_fence fences[];                          /* one more for the end */
@@ -39,9 +41,9 @@ struct rf_sst_section {
     _Atomic uint8_t filter_rests;
 };
 
-/* Tokens whose blocks are not to be read any more. */
+/* Blocks that are not to be read any more. */
 struct rf_sst_given_up {
-    uint64_t                first_token, last_token;
+    struct rf_sst_blocks    blocks;
     struct rf_sst_given_up *next;
 };
 
@@ -59,6 +61,9 @@ struct rf_sst {
     struct rf_slice old_filter;
     struct rf_buf   old_filter_block;
 
+    struct rf_slice *
+        separators; /* one for each section, empty unless it continues a token; NULL: the file has none */
+    struct rf_largest_groups         *largest; /* may be NULL */
     uint32_t                          n_sections, n_samples;
     uint64_t                         *samples;
     size_t                            memory;
@@ -80,6 +85,11 @@ static inline uint32_t rf_sst_section_blocks(const struct rf_sst *sst, uint32_t 
     return sst->sections[section + 1].first_block - sst->sections[section].first_block;
 }
 
+static inline bool rf_sst_filters_tokens(const struct rf_sst *sst)
+{
+    return sst->separators != NULL && (sst->info.parts & RF_SST_TOKENS_IN_FILTER) != 0;
+}
+
 /* ---- sst_open.c */
 /* Appends bytes of the file to `buf`, with RF_SST_ROWS_SLACK readable bytes behind them. RF_CORRUPT: the file does not have them. */
 RF_CHECKED struct rf_result rf_sst_read(const struct rf_sst *sst, uint64_t offset, uint64_t size,
@@ -90,6 +100,8 @@ RF_CHECKED struct rf_result rf_sst_read_plain(const struct rf_sst *sst, enum rf_
                                               struct rf_buf *buf, struct rf_slice *ret_payload);
 /* The first section in which a row of this token may be; the token is not above the file's last. */
 uint32_t rf_sst_find_section(const struct rf_sst *sst, uint64_t token);
+/* The same, or with separating keys the only one in which this key may be. */
+uint32_t rf_sst_section_for(const struct rf_sst *sst, uint64_t token, struct rf_slice key);
 /* The section of a data block. */
 uint32_t rf_sst_section_of(const struct rf_sst *sst, uint64_t number);
 
@@ -99,14 +111,18 @@ uint32_t rf_sst_section_of(const struct rf_sst *sst, uint64_t number);
 RF_CHECKED struct rf_result rf_sst_load_index(const struct rf_sst *sst, uint32_t section,
                                               struct rf_sst_block        *block,
                                               const struct rf_sst_index **ret_index);
-/* The first block of the section in which a row of this token may be, counted from the section's first. */
+/* The first block of the section in which a row of this token may be, counted from the section's first; with separating keys
+ * the only one in which this key may be. */
 uint32_t             rf_sst_find_slot(const struct rf_sst *sst, uint32_t section,
-                                      const struct rf_sst_index *index, uint64_t token);
+                                      const struct rf_sst_index *index, uint64_t token, struct rf_slice key);
 struct rf_sst_extent rf_sst_extent_of(const struct rf_sst *sst, uint32_t section,
                                       const struct rf_sst_index *index, uint32_t slot);
-/* Is this the only block that may have the token, given that it is the first? */
+/* Is this the only block that may have the key, given that rf_sst_find_slot has found it? */
 bool rf_sst_is_only_block(const struct rf_sst *sst, const struct rf_sst_extent *extent,
                           uint64_t token);
+/* Asks the filter whether the file has any row of the token. */
+enum rf_sst_probe rf_sst_probe_token(const struct rf_sst *sst, struct rf_sst_block *block,
+                                     uint64_t token);
 /* The section's filter, for a check of its blocks. One that cannot be read is empty, and noted in block->bad_filter. */
 struct rf_slice rf_sst_filter_to_check(const struct rf_sst *sst, uint32_t section,
                                        struct rf_sst_block *block);

@@ -100,7 +100,7 @@ static struct rf_result read_block(const struct rf_sst *sst, struct rf_sst_block
     size_t                   raw_size = 0;
     bool                     old = false;
     block->rows.n = 0;
-    if (rf_sst_given_up(sst, block->at.first_token, block->at.last_token)) {
+    if (rf_sst_given_up(sst, &block->at)) {
         return rf_result(RF_CORRUPT);
     }
     if (block->cache != NULL &&
@@ -211,7 +211,7 @@ static struct rf_result starts_after(const struct rf_sst *sst, struct rf_sst_blo
 }
 
 /* Loads the block of (token, key) when the token may go on behind block->at. Many blocks may share one token (all hints for a node
- * do): then the tokens in the indexes are equal, and the first keys of the blocks are compared. */
+ * do): then the tokens in the indexes are equal, and without separating keys the first keys of the blocks are compared. */
 static struct rf_result load_by_key(const struct rf_sst *sst, struct rf_sst_block *block,
                                     uint64_t token, struct rf_slice key)
 {
@@ -248,9 +248,9 @@ static struct rf_result load_place(const struct rf_sst *sst, struct rf_sst_block
                                    uint64_t token, struct rf_slice key)
 {
     const struct rf_sst_index *index = NULL;
-    uint32_t                   section = rf_sst_find_section(sst, token);
+    uint32_t                   section = rf_sst_section_for(sst, token, key);
     RF_TRY(rf_sst_load_index(sst, section, block, &index));
-    uint32_t slot = rf_sst_find_slot(sst, section, index, token);
+    uint32_t slot = rf_sst_find_slot(sst, section, index, token, key);
     block->at = rf_sst_extent_of(sst, section, index, slot);
     return rf_sst_is_only_block(sst, &block->at, token)
                ? read_block(sst, block, block->cache == NULL ? 0 : index->fences[slot].place)
@@ -289,6 +289,29 @@ struct rf_result rf_sst_get_from(const struct rf_sst *sst, struct rf_sst_block *
 
 /* ---- Checking ----------------------------------------------------------------------------- */
 
+static bool passes(const struct rf_sst *sst, struct rf_slice filter, uint64_t token,
+                   struct rf_slice key)
+{
+    return rf_bloom_may_hold(filter,
+                             rf_sst_filter_hash(rf_sst_key_hash(token, key), sst->bloom_seed));
+}
+
+/* Do the separating keys lead a look-up of this row to the block, and does the filter let a listing that begins with it pass? */
+static struct rf_result check_group(const struct rf_sst *sst, struct rf_sst_block *block,
+                                    struct rf_slice filter, uint64_t token, struct rf_slice key)
+{
+    const struct rf_sst_index *index = NULL;
+    uint32_t                   section = block->at.section;
+    uint32_t                   slot = block->at.number - sst->sections[section].first_block;
+    RF_TRY(rf_sst_load_index(sst, section, block, &index));
+    bool began_before = token == block->at.first_token && index->fences[slot].continues;
+    bool sound = rf_sst_section_for(sst, token, key) == section &&
+                 rf_sst_find_slot(sst, section, index, token, key) == slot &&
+                 (began_before || !rf_sst_filters_tokens(sst) ||
+                  passes(sst, filter, token, rf_slice(NULL, 0)));
+    return rf_result(sound ? RF_OK : RF_CORRUPT);
+}
+
 struct rf_result rf_sst_check_block(const struct rf_sst *sst, uint64_t number,
                                     struct rf_sst_block *block)
 {
@@ -303,11 +326,14 @@ struct rf_result rf_sst_check_block(const struct rf_sst *sst, uint64_t number,
     for (uint32_t i = 0; i < block->rows.n; i++) {
         uint64_t token = 0;
         RF_TRY(row_at(block, i, &token, &row));
-        uint64_t hash = rf_sst_filter_hash(rf_sst_key_hash(token, row.key), sst->bloom_seed);
-        bool     ordered = i == 0 ? token == block->at.first_token
-                                  : compare_places(token, row.key, before_token, before.key) > 0;
-        if (!ordered || token > block->at.last_token || !rf_bloom_may_hold(filter, hash)) {
+        bool ordered = i == 0 ? token == block->at.first_token
+                              : compare_places(token, row.key, before_token, before.key) > 0;
+        if (!ordered || token > block->at.last_token || !passes(sst, filter, token, row.key)) {
             return rf_result(RF_CORRUPT);
+        }
+        if (sst->separators != NULL &&
+            (i == 0 || token != before_token || i + 1 == block->rows.n)) {
+            RF_TRY(check_group(sst, block, filter, token, row.key));
         }
         before_token = token;
         before = row;
@@ -435,9 +461,10 @@ struct rf_result rf_sst_seek_group(const struct rf_sst *sst, const struct rf_sst
         .sst = sst,
         .block = {.cached_only = walk->cached_only, .cache = walk->cache, .reverse = walk->reverse},
         .at_block = UINT64_MAX};
-    iter->end = !rf_sst_covers(sst, walk->token);
+    enum rf_sst_probe probe = rf_sst_probe_token(sst, &iter->block, walk->token);
+    iter->end = probe != RF_SST_MAYBE;
     if (iter->end) {
-        return rf_result(RF_OK);
+        return rf_result(probe == RF_SST_ABSENT ? RF_OK : RF_PENDING);
     }
     if (!walk->reverse) {
         return rf_sst_seek_on(iter, walk->token, walk->key);

@@ -7,6 +7,7 @@
 #define RF_STORAGE_FILE_SST_READER_H
 
 #include "base/fs.h"
+#include "format/largest.h"
 #include "format/row.h"
 #include "format/sst.h"
 #include "storage/file/block_cache.h"
@@ -38,6 +39,8 @@ uint64_t rf_sst_index_bytes(const struct rf_sst *sst);
 void rf_sst_share_descriptor(struct rf_sst *sst, struct rf_open_files *cache);
 /* The first tokens of some data blocks, at least one, spread evenly over the file. */
 const uint64_t *rf_sst_samples(const struct rf_sst *sst, uint32_t *ret_n);
+/* NULL: the file does not list its largest groups. */
+const struct rf_largest_groups *rf_sst_largest(const struct rf_sst *sst);
 /* Has opening or a probe found a damaged filter? It is left out: the file is complete without it. */
 bool rf_sst_filter_damaged(const struct rf_sst *sst);
 
@@ -120,17 +123,18 @@ enum rf_sst_probe {
 };
 /* Asks the filter. Rows that borrow `block` stay valid. */
 enum rf_sst_probe rf_sst_probe(const struct rf_sst *sst, struct rf_sst_block *block, uint64_t token,
-                               uint64_t key_hash);
+                               struct rf_slice key, uint64_t key_hash);
 
 /* What the cache knows of a key. Other threads cannot ask the cache, and would read filter and index from the disk again. */
 struct rf_sst_lead {
-    enum rf_sst_probe    probe;
-    bool                 has_block;
-    struct rf_sst_extent block; /* the only one that may have the key */
+    enum rf_sst_probe probe;
+    bool              has_block;
+    /* The only one that may have the key. Without `has_block`, only `number` and `end` are set, and enclose all that may. */
+    struct rf_sst_extent block;
 };
 /* Reads nothing. Rows that borrow `block` stay valid. Thread: the cache's owner. */
 struct rf_sst_lead rf_sst_lead(const struct rf_sst *sst, struct rf_sst_block *block, uint64_t token,
-                               uint64_t key_hash);
+                               struct rf_slice key, uint64_t key_hash);
 
 /* The key's row. ret_row borrows `block`. RF_OK, RF_NOT_FOUND, RF_CORRUPT, RF_NO_MEMORY, RF_PENDING
  * (only when block->cached_only), RF_IO_ERROR, RF_LIMIT (no descriptor). After a failure block->at is what failed. */
@@ -141,14 +145,23 @@ RF_CHECKED struct rf_result rf_sst_get_from(const struct rf_sst *sst, struct rf_
                                             const struct rf_sst_extent *extent, uint64_t token,
                                             struct rf_slice key, struct rf_row *ret_row);
 
-/* The rows of all data blocks within these tokens count as lost: from now on each read of one is RF_CORRUPT, whatever the disk
- * gives or a cache has. Thread: owner, while others may read. */
-void rf_sst_give_up(struct rf_sst *sst, uint64_t first_token, uint64_t last_token);
-/* Do these tokens lie within some that were given up? Thread: any. */
-bool rf_sst_given_up(const struct rf_sst *sst, uint64_t first_token, uint64_t last_token);
+/* Data blocks that a loss names: those that lie within its tokens. In a file with separating keys, thousands may have the same
+ * token, so there it names their numbers, too. */
+struct rf_sst_blocks {
+    uint64_t first_token, last_token;
+    uint32_t first, n; /* n 0: whatever their numbers */
+};
+struct rf_sst_blocks rf_sst_blocks_of(const struct rf_sst *sst, const struct rf_sst_extent *extent);
+bool                 rf_sst_blocks_contain(struct rf_sst_blocks all, struct rf_sst_blocks some);
+/* The rows of these blocks count as lost: from now on each read of one is RF_CORRUPT, whatever the disk gives or a cache has.
+ * Thread: owner, while others may read. */
+void rf_sst_give_up(struct rf_sst *sst, struct rf_sst_blocks blocks);
+/* Does the extent lie within blocks that were given up? Thread: any. */
+bool rf_sst_given_up(const struct rf_sst *sst, const struct rf_sst_extent *extent);
 
 /* Reads data block `number` and checks all that can be checked: its index, checksum, structure, every row decodes, order, tokens
- * within the block's bounds, keys in the filter. block->at is then the block, or what failed, and block->rows.n its number of rows.
+ * within the block's bounds, keys in the filter
+ * and between the separating ones. block->at is then the block, or what failed, and block->rows.n its number of rows.
  * A filter that cannot be read is no failure: see block->bad_filter. Results as of rf_sst_get. @param block for one table only */
 RF_CHECKED struct rf_result rf_sst_check_block(const struct rf_sst *sst, uint64_t number,
                                                struct rf_sst_block *block);

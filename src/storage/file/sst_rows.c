@@ -84,6 +84,13 @@ struct rf_result rf_sst_rows_add(struct rf_sst_rows_builder *builder, uint64_t t
     return rf_result(body->failed ? RF_NO_MEMORY : RF_OK);
 }
 
+struct rf_slice rf_sst_rows_last_key(const struct rf_sst_rows_builder *builder)
+{
+    rf_assert(builder->n >= 1);
+    size_t start = builder->n == 1 ? 0 : builder->columns[ENDS][builder->n - 2];
+    return rf_slice(builder->body.data + start, builder->columns[KEY_SIZES][builder->n - 1]);
+}
+
 static uint32_t digits_of(uint64_t value)
 {
     return value == 0 ? 0 : 64 - (uint32_t)__builtin_clzll(value);

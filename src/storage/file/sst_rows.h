@@ -36,6 +36,8 @@ size_t rf_sst_rows_size(const struct rf_sst_rows_builder *builder);
  * RF_OK, RF_NO_MEMORY. */
 RF_CHECKED struct rf_result rf_sst_rows_add(struct rf_sst_rows_builder *builder, uint64_t token,
                                             const struct rf_row *row);
+/* The key of the last row, n >= 1. It borrows the builder. */
+struct rf_slice rf_sst_rows_last_key(const struct rf_sst_rows_builder *builder);
 /* Writes the directory, n >= 1, and returns its size. `to` has room for `directory_max` bytes. The builder keeps its body,
  * and must be cleared before it takes more rows. */
 size_t rf_sst_rows_directory(struct rf_sst_rows_builder *builder, uint8_t *to);

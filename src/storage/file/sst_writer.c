@@ -24,16 +24,20 @@
 #define WRITE_SIZE (256u * 1024) /* bytes per call; the disk begins to write them at once */
 
 struct rf_sst_writer {
-    struct rf_fs          fs;
-    struct rf_file        file;
-    struct rf_sst_options options;
-    struct rf_sst_info    info;
-    struct rf_buf         out;      /* blocks that are not written yet */
-    uint64_t              written;  /* file offset of out's first byte */
-    struct rf_buf         sections; /* entries of the top index: all that grows with the file */
-    uint64_t              samples[RF_SST_SAMPLES_MAX]; /* of every 2^sample_shift-th block */
-    uint32_t              n_samples, sample_shift;
+    struct rf_fs             fs;
+    struct rf_file           file;
+    struct rf_sst_options    options;
+    struct rf_sst_info       info;
+    struct rf_buf            out;                         /* blocks that are not written yet */
+    uint64_t                 written;                     /* file offset of out's first byte */
+    struct rf_buf            sections;                    /* entries of the top index */
+    uint64_t                 samples[RF_SST_SAMPLES_MAX]; /* of every 2^sample_shift-th block */
+    uint32_t                 n_samples, sample_shift;
+    struct rf_buf            section_keys; /* separating keys for the top index */
+    struct rf_largest_groups largest;
+    struct rf_group_size     group; /* of the last row */
     /* The open section. */
+    struct rf_buf               block_keys; /* separating keys for its index */
     struct rf_sst_section_entry section;
     uint64_t                    section_rows;
     struct rf_buf               index;
@@ -52,6 +56,7 @@ struct rf_result rf_sst_writer_new(struct rf_fs fs, const char *path,
                                    struct rf_sst_writer       **ret_writer)
 {
     rf_assert(options->bloom_bits_per_key <= 64);
+    rf_assert(options->separates || !options->grouped);
     struct rf_sst_writer *writer = RF_NEW(struct rf_sst_writer);
     if (writer == NULL) {
         return rf_result(RF_NO_MEMORY);
@@ -191,7 +196,7 @@ static struct rf_result put_bloom(struct rf_sst_writer *writer)
     if (bits == NULL) {
         return rf_result(RF_NO_MEMORY);
     }
-    rf_assert(n == writer->section_rows);
+    rf_assert(n == writer->section_rows || writer->options.grouped);
     for (uint64_t i = 0; i < n; i++) {
         rf_bloom_add(bits, size, rf_load_le(writer->hashes.data + 8 * i, 8));
     }
@@ -211,6 +216,8 @@ static struct rf_result end_section(struct rf_sst_writer *writer)
         section->newest = max_of(section->newest, writer->newest[i]);
         writer->newest[i] = 0;
     }
+    rf_buf_append_slice(&writer->index, rf_buf_slice(&writer->block_keys));
+    rf_buf_clear(&writer->block_keys);
     RF_TRY(rf_result(writer->index.failed ? RF_NO_MEMORY : RF_OK));
     RF_TRY(put_block(writer, RF_SST_INDEX, rf_buf_slice(&writer->index), &section->index_size));
     if (writer->options.bloom_bits_per_key != 0) {
@@ -307,6 +314,45 @@ static void count_row(struct rf_sst_info *info, uint64_t token, const struct rf_
     }
 }
 
+/* Ends the block within a token. The next one is found by the shortest beginning of its first key that lies above this one's last. */
+static struct rf_result end_block_before(struct rf_sst_writer *writer, struct rf_slice key)
+{
+    struct rf_slice last = rf_sst_rows_last_key(&writer->rows);
+    size_t          same = 0;
+    while (same < last.size && same + 1 < key.size && last.data[same] == key.data[same]) {
+        same++;
+    }
+    key.size = same + 1;
+    RF_TRY(end_block(writer));
+    rf_put_slice16(&writer->block_keys, key);
+    if (writer->section.n_blocks == 0) {
+        rf_put_slice16(&writer->section_keys, key);
+    }
+    return rf_result(writer->block_keys.failed || writer->section_keys.failed ? RF_NO_MEMORY
+                                                                              : RF_OK);
+}
+
+static inline void add_to_filter(struct rf_sst_writer *writer, uint64_t token, struct rf_slice key)
+{
+    if (writer->options.bloom_bits_per_key != 0) {
+        rf_put_u64(&writer->hashes,
+                   rf_sst_filter_hash(rf_sst_key_hash(token, key), writer->options.bloom_seed));
+    }
+}
+
+/* Recovery does not know that a table has groups. It notices each at its second row, which also stands for the first. */
+static void add_to_group(struct rf_sst_writer *writer, uint64_t token, const struct rf_row *row)
+{
+    struct rf_group_size *group = &writer->group;
+    rf_largest_count(&writer->largest, group, token, row->key, row->key.size + row->value.size);
+    if (group->rows == 1 && writer->options.grouped) {
+        add_to_filter(writer, token, rf_slice(NULL, 0));
+    } else if (group->rows == 1) {
+        group->rows *= 2;
+        group->bytes *= 2;
+    }
+}
+
 struct rf_result rf_sst_writer_add(struct rf_sst_writer *writer, uint64_t token,
                                    const struct rf_row *row)
 {
@@ -317,16 +363,18 @@ struct rf_result rf_sst_writer_add(struct rf_sst_writer *writer, uint64_t token,
     size_t target = writer->options.codec == RF_SST_ZSTD ? ZSTD_BLOCK_TARGET : BLOCK_TARGET;
     bool   full = size >= target || writer->rows.n == RF_SST_ROWS_MAX ||
                 (size != 0 && size + row->key.size + row->value.size > 2 * target);
+    bool shares =
+        token == writer->last_token && writer->info.rows != 0 && writer->options.separates;
     if (full) {
-        RF_TRY(end_block(writer));
+        RF_TRY(shares ? end_block_before(writer, row->key) : end_block(writer));
     }
     RF_TRY(rf_sst_rows_add(&writer->rows, token, row));
     if (writer->rows.n == 1) {
         writer->block_first = token;
     }
-    if (writer->options.bloom_bits_per_key != 0) {
-        rf_put_u64(&writer->hashes, rf_sst_filter_hash(rf_sst_key_hash(token, row->key),
-                                                       writer->options.bloom_seed));
+    add_to_filter(writer, token, row->key);
+    if (shares || writer->options.grouped) {
+        add_to_group(writer, token, row);
     }
     if (writer->hashes.failed) {
         return rf_result(RF_NO_MEMORY);
@@ -352,6 +400,13 @@ static struct rf_result put_top_index(struct rf_sst_writer *writer)
     rf_buf_append_slice(top, rf_buf_slice(&writer->sections));
     for (uint32_t i = 0; i < writer->n_samples; i++) {
         rf_put_u64(top, writer->samples[i]);
+    }
+    rf_largest_end_run(&writer->largest, &writer->group);
+    if (writer->largest.n != 0) {
+        writer->info.parts = RF_SST_SEPARATORS | RF_SST_LARGEST |
+                             (writer->options.grouped ? RF_SST_TOKENS_IN_FILTER : 0);
+        rf_buf_append_slice(top, rf_buf_slice(&writer->section_keys));
+        rf_largest_encode(top, &writer->largest);
     }
     RF_TRY(rf_result(top->failed ? RF_NO_MEMORY : RF_OK));
     writer->info.index_offset = offset_of_next(writer);
@@ -395,5 +450,7 @@ void rf_sst_writer_free(struct rf_sst_writer *writer)
     rf_buf_fini(&writer->index);
     rf_buf_fini(&writer->sections);
     rf_buf_fini(&writer->hashes);
+    rf_buf_fini(&writer->block_keys);
+    rf_buf_fini(&writer->section_keys);
     rf_mem_free(writer);
 }

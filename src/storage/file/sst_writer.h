@@ -17,7 +17,10 @@ struct rf_sst_options {
     uint32_t          bloom_bits_per_key; /* 0 … 64; 0: no filter */
     uint64_t          bloom_seed;
     uint64_t token_seed; /* tokens equal to rf_hash64(key, this) take less room; any seed works */
-    bool     uncached;   /* the file need not stay in the page cache */
+    bool
+        separates; /* if rows share a token, the file gets separating keys and lists its largest groups */
+    bool grouped;  /* with `separates`: it gets them in any case, and its filters hold the tokens */
+    bool uncached; /* the file need not stay in the page cache */
 };
 
 /* Makes the file, which must not exist. RF_OK, RF_NO_MEMORY, or as rf_fs. */

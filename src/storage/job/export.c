@@ -157,6 +157,7 @@ struct rf_job *rf_export_begin(struct rf_jobs *jobs, struct rf_part *part)
         part->engine.spare_file = 0;
         rf_cursor_init(&self->cursor, instance, UINT64_MAX, 0);
         self->cursor.salvages = salvages;
+        self->cursor.grouped = rf_has_groups(&self->policy.groups);
     }
     return job;
 }

@@ -42,9 +42,11 @@ struct rf_rewrite {
     bool                  commit_tried;
     struct rf_merge_rows  merge;
     struct rf_sst_writer *writer;
-    uint64_t              writing;  /* number of its file */
-    uint64_t              reserved; /* bytes of the disk */
-    uint64_t              bytes;    /* of rows handled so far */
+    uint64_t              last_token; /* that it has got */
+    bool                  separates;  /* a table of the node gets separating keys */
+    uint64_t              writing;    /* number of its file */
+    uint64_t              reserved;   /* bytes of the disk */
+    uint64_t              bytes;      /* of rows handled so far */
     uint64_t              rows, in_bytes, out_bytes;
     uint64_t              room; /* bytes that the outputs may take */
 };

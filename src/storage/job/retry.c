@@ -72,6 +72,8 @@ static void read_block(struct rf_job *job)
         self->last = true;
         self->failed.first_token = info->first_token;
         self->failed.last_token = info->last_token;
+        self->failed.number = 0;
+        self->failed.end = (uint32_t)info->n_blocks;
     }
 }
 

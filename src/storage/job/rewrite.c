@@ -26,6 +26,17 @@ static struct rf_log_point first_unflushed(const struct rf_jobs *jobs, const str
                                  first < next ? first : next};
 }
 
+/* The record of an idempotency key has the token of its item, so those of a busy group fill many blocks. */
+static bool has_records_of_groups(const struct rf_tables *tables, const struct rf_part *part)
+{
+    for (uint32_t i = 0; part->table->id == RF_TABLE_IDEMPOTENCY && i < tables->n; i++) {
+        if (rf_has_groups(&tables->list[i]->policy.groups)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 struct rf_job *rf_rewrite_new(struct rf_jobs *jobs, const struct rf_job_ops *ops,
                               struct rf_part *part, uint32_t n_inputs, uint32_t max_outputs)
 {
@@ -38,6 +49,7 @@ struct rf_job *rf_rewrite_new(struct rf_jobs *jobs, const struct rf_job_ops *ops
     self->flushed = first_unflushed(jobs, part, n_inputs != 0);
     self->n_inputs = n_inputs;
     self->max_outputs = max_outputs;
+    self->separates = has_records_of_groups(jobs->tables, part);
     self->inputs = RF_NEW_ARRAY(struct rf_data_file *, n_inputs + 1);
     self->outputs = RF_NEW_ARRAY(struct rf_data_file *, max_outputs);
     if (self->inputs == NULL || self->outputs == NULL ||
@@ -144,6 +156,9 @@ struct rf_result rf_output_open(const struct rf_job *job, const struct rf_partit
     options.table = policy->id;
     options.partition = partition->number;
     options.codec = policy->codec;
+    /* Also without groups, where it changes nothing: recovery does not know the policy. */
+    options.separates = options.separates || !rf_table_traits(policy->id)->own;
+    options.grouped = rf_has_groups(&policy->groups);
     options.bloom_bits_per_key = policy->bloom_bits_per_key;
     options.bloom_seed = job->home->identity.node ^ options.file;
     options.token_seed = atomic_load(&job->home->token_seed);
@@ -175,8 +190,10 @@ static struct rf_result open_output(struct rf_job *job)
     struct rf_rewrite *self = &job->as.rewrite;
     rf_assert(self->writer == NULL);
     self->writing = job->part->partition->manifest.next_file++;
-    struct rf_sst_options options = {
-        .file = self->writing, .level = self->output_level, .uncached = self->uncached};
+    struct rf_sst_options options = {.file = self->writing,
+                                     .level = self->output_level,
+                                     .separates = self->separates,
+                                     .uncached = self->uncached};
     return rf_output_open(job, job->part->partition, &self->sieve.policy, options, &self->writer);
 }
 
@@ -207,8 +224,9 @@ static struct rf_result write_row(struct rf_job *job)
     if (row == NULL) {
         return rf_result(RF_OK);
     }
-    bool full = self->writer != NULL && self->output_max_bytes != 0 &&
-                self->n_outputs + 1 < self->max_outputs &&
+    /* Strategies see only tokens, and would take files that share one for overlapping. */
+    bool full = self->writer != NULL && self->merge.token != self->last_token &&
+                self->output_max_bytes != 0 && self->n_outputs + 1 < self->max_outputs &&
                 rf_sst_writer_bytes(self->writer) >= self->output_max_bytes;
     if (full) {
         RF_TRY(close_output(job));
@@ -217,6 +235,7 @@ static struct rf_result write_row(struct rf_job *job)
         RF_TRY(open_output(job));
     }
     self->rows++;
+    self->last_token = self->merge.token;
     return rf_sst_writer_add(self->writer, self->merge.token, row);
 }
 

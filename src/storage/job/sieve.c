@@ -87,8 +87,8 @@ static bool has_older(const struct rf_sieve *self, uint64_t token, const struct 
         bool                       counts =
             info->min_hlc <= row->version.hlc && (!immortal || rf_purge_immortal_rows(info) != 0);
         if (counts && !is_input(self, file) &&
-            rf_sst_probe(file->sst, &self->filters[i], token, rf_sst_key_hash(token, row->key)) !=
-                RF_SST_ABSENT) {
+            rf_sst_probe(file->sst, &self->filters[i], token, row->key,
+                         rf_sst_key_hash(token, row->key)) != RF_SST_ABSENT) {
             return true;
         }
     }

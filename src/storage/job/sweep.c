@@ -49,7 +49,7 @@ static struct rf_result sweep_row(struct sweep *self)
         RF_TRY(rf_engine_batch_replace(&self->batch, present, &left));
     }
     if (row != NULL) {
-        rf_census_add(&pass->census, &left);
+        rf_engine_batch_pass(&self->batch, &left);
     }
     pass->through_size =
         (uint32_t)rf_entry_key(present->token, present->row.key, pass->through).size;
@@ -93,6 +93,7 @@ static struct rf_result step(struct rf_job *job)
     }
     if (is_slice_over(self)) {
         job->done = true;
+        rf_engine_batch_end_groups(&self->batch);
         RF_TRY(self->cursor.end ? end_pass(self) : rf_result(RF_OK));
         if (self->ended_pass || self->batch.rows.size != 0) {
             return rf_engine_batch_write(&self->batch, RF_BATCH_OF_SWEEP);
@@ -241,7 +242,7 @@ struct rf_job *rf_sweep_begin(struct rf_jobs *jobs, struct rf_part *part)
         rf_engine_job_hold(&self->job, part->files[i]);
     }
     rf_cursor_init(&self->cursor, part->instance, UINT64_MAX, 0);
-    rf_engine_batch_init(&self->batch, part->instance);
+    rf_engine_batch_init(&self->batch, part->instance, rf_has_groups(&part->table->policy.groups));
     if (!rf_sieve_init(&self->sieve, jobs, part, self->job.files, true)) {
         rf_engine_job_cancel(job);
         return NULL;

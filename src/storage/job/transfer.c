@@ -27,7 +27,7 @@ static bool is_given_up(void *argument, uint32_t source, const struct rf_sst_ext
 {
     const struct transfer *self = argument;
     (void)why;
-    return rf_sst_given_up(self->job.files[source]->sst, block->first_token, block->last_token);
+    return rf_sst_given_up(self->job.files[source]->sst, block);
 }
 
 static struct rf_result start(struct transfer *self)
@@ -182,7 +182,7 @@ static struct rf_job *new_transfer(struct rf_jobs *jobs, struct rf_part *part)
     }
     struct transfer        *self = (struct transfer *)job->engine;
     struct rf_engine_state *state = &self->batch.next.state;
-    rf_engine_batch_init(&self->batch, part->instance);
+    rf_engine_batch_init(&self->batch, part->instance, rf_has_groups(&part->table->policy.groups));
     self->marks = rf_former_known(part) ? rf_marks_copy(part->marks) : NULL;
     self->owned = (struct rf_span){1, 0}; /* none */
     if (state->census.rows == 0) {        /* as if it was swept just now */

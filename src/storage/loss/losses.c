@@ -6,6 +6,9 @@
 
 #define BLOCKS_MAX 256u /* damaged blocks of one file; with more the whole file counts as damaged */
 
+/* In `size` of a loss's edit, beside the number of blocks (from bit 32) and the first one. Without it, that is the file's size or 0. */
+#define NAMES_BLOCKS (UINT64_C(1) << 63)
+
 void rf_losses_fini(struct rf_losses *losses)
 {
     rf_mem_free(losses->damages);
@@ -87,16 +90,21 @@ void rf_losses_add_restored(struct rf_losses *losses)
     }
 }
 
-static bool covers(const struct rf_damage *one, uint64_t file, uint64_t first_token,
-                   uint64_t last_token)
+struct rf_sst_blocks rf_damage_blocks(const struct rf_damage *damage)
 {
-    return one->file == file && one->first_token <= first_token && one->last_token >= last_token;
+    return (struct rf_sst_blocks){damage->first_token, damage->last_token, damage->first_block,
+                                  damage->n_blocks};
+}
+
+static bool covers(const struct rf_damage *one, uint64_t file, struct rf_sst_blocks blocks)
+{
+    return one->file == file && rf_sst_blocks_contain(rf_damage_blocks(one), blocks);
 }
 
 bool rf_damage_covers(const struct rf_damage *damage, const struct rf_sst *sst,
                       const struct rf_sst_extent *block)
 {
-    return covers(damage, rf_sst_info(sst)->file, block->first_token, block->last_token);
+    return covers(damage, rf_sst_info(sst)->file, rf_sst_blocks_of(sst, block));
 }
 
 bool rf_losses_has_block(const struct rf_losses *losses, const struct rf_sst *sst,
@@ -119,8 +127,8 @@ static bool is_noted(const struct rf_losses *losses, const struct rf_damage *dam
     for (uint32_t i = 0; i < losses->n_damages; i++) {
         const struct rf_damage *one = &losses->damages[i];
         *ret_n += one->file == damage->file;
-        noted = noted || ((over || !one->whole) &&
-                          covers(one, damage->file, damage->first_token, damage->last_token));
+        noted =
+            noted || ((over || !one->whole) && covers(one, damage->file, rf_damage_blocks(damage)));
     }
     return noted;
 }
@@ -128,18 +136,22 @@ static bool is_noted(const struct rf_losses *losses, const struct rf_damage *dam
 bool rf_losses_note_block(struct rf_losses *losses, const struct rf_sst *sst,
                           const struct rf_sst_extent *block)
 {
-    const struct rf_sst_info *info = rf_sst_info(sst);
-    struct rf_damage          damage = {.file = info->file,
-                                        .first_token = block->first_token,
-                                        .last_token = block->last_token,
-                                        .max_hlc = info->max_hlc};
-    uint32_t                  n = 0;
+    const struct rf_sst_info  *info = rf_sst_info(sst);
+    const struct rf_sst_blocks blocks = rf_sst_blocks_of(sst, block);
+    struct rf_damage           damage = {.file = info->file,
+                                         .first_token = block->first_token,
+                                         .last_token = block->last_token,
+                                         .first_block = blocks.first,
+                                         .n_blocks = blocks.n,
+                                         .max_hlc = info->max_hlc};
+    uint32_t                   n = 0;
     if (is_noted(losses, &damage, true, &n)) {
         return false;
     }
     if (n >= BLOCKS_MAX) {
         damage.first_token = info->first_token;
         damage.last_token = info->last_token;
+        damage.first_block = damage.n_blocks = 0;
     }
     damage.id = ++(*losses->last_id);
     (void)rf_losses_add(losses, &damage);
@@ -184,14 +196,33 @@ struct rf_result rf_losses_note_file(struct rf_losses *losses, struct rf_manifes
 
 struct rf_edit rf_edit_of_damage(const struct rf_damage *damage, uint64_t table)
 {
+    uint64_t blocks = NAMES_BLOCKS | (uint64_t)damage->n_blocks << 32 | damage->first_block;
     return (struct rf_edit){.kind = damage->whole ? RF_EDIT_WHOLE : RF_EDIT_LOSS,
                             .level = damage->of_volatile ? RF_LOSS_OF_VOLATILE : 0,
                             .file = damage->file,
                             .table = table,
+                            .size = damage->n_blocks == 0 ? 0 : blocks,
                             .first_token = damage->first_token,
                             .last_token = damage->last_token,
                             .max_hlc = damage->max_hlc,
                             .loss = damage->id};
+}
+
+struct rf_damage rf_damage_of_edit(const struct rf_edit *edit)
+{
+    uint64_t blocks = (edit->size & NAMES_BLOCKS) != 0 ? edit->size - NAMES_BLOCKS : 0;
+    /* The loss of a whole file has that file's level. */
+    bool of_volatile = edit->file == 0 && edit->level == RF_LOSS_OF_VOLATILE;
+    return (struct rf_damage){.id = edit->loss,
+                              .file = edit->file,
+                              .first_token = edit->first_token,
+                              .last_token = edit->last_token,
+                              .first_block = (uint32_t)blocks,
+                              .n_blocks = (uint32_t)(blocks >> 32),
+                              .max_hlc = edit->max_hlc,
+                              .recorded = true,
+                              .whole = edit->kind == RF_EDIT_WHOLE,
+                              .of_volatile = of_volatile};
 }
 
 void rf_losses_recorded(struct rf_losses *losses, const struct rf_damage *damage)

@@ -27,7 +27,8 @@ struct rf_damage {
     uint64_t id;   /* its number, ascending in the partition */
     uint64_t file; /* 0: rows of the log; their tokens and versions are not known */
     uint64_t first_token, last_token;
-    uint64_t max_hlc; /* no lost row is newer */
+    uint32_t first_block, n_blocks; /* as in struct rf_sst_blocks */
+    uint64_t max_hlc;               /* no lost row is newer */
     bool
         recorded; /* the manifest has its present state, or it is `closed`: no job has to write it */
     bool whole;   /* other nodes have given the rows. The file may still have the damaged block */
@@ -90,7 +91,9 @@ bool rf_losses_add_all(struct rf_losses *losses);
 void rf_losses_add_restored(struct rf_losses *losses);
 /* That loss; NULL: there is none, or it is over. */
 const struct rf_damage *rf_losses_restored(const struct rf_losses *losses);
-/* Does the damage cover the tokens of the file's block? Thread: any. */
+/* The blocks of its file that are lost. Thread: any. */
+struct rf_sst_blocks rf_damage_blocks(const struct rf_damage *damage);
+/* Does the damage cover the file's block? Thread: any. */
 bool rf_damage_covers(const struct rf_damage *damage, const struct rf_sst *sst,
                       const struct rf_sst_extent *block);
 /* Is the block on record? Then the record decides what it hides. */
@@ -106,6 +109,8 @@ RF_CHECKED struct rf_result rf_losses_note_file(struct rf_losses     *losses,
                                                 const struct rf_edit *edit, bool lasting);
 /* The edit that records the damage as it is. Thread: any. */
 struct rf_edit rf_edit_of_damage(const struct rf_damage *damage, uint64_t table);
+/* The damage that an edit of the kind LOSS or WHOLE records. Thread: any. */
+struct rf_damage rf_damage_of_edit(const struct rf_edit *edit);
 /* The damage is in the manifest now, as it was when the job began. */
 void rf_losses_recorded(struct rf_losses *losses, const struct rf_damage *damage);
 /* Other nodes have given the rows of the loss, which hides nothing any more. Unknown numbers are ignored. */
@@ -139,9 +144,9 @@ bool rf_losses_in_range(const struct rf_losses *losses, uint64_t first_token, ui
 void rf_unread_note(struct rf_losses *losses, const struct rf_sst *sst,
                     const struct rf_sst_extent *block, bool asked);
 /* Was a block of the file that may hold the token not given a moment ago? Then a look-up does not wait for it
- * again. */
+ * again. @param among only blocks with its numbers count; NULL: all */
 bool rf_unread_rests(const struct rf_losses *losses, uint64_t file, uint64_t token,
-                     struct rf_sst_extent *ret_block);
+                     const struct rf_sst_extent *among, struct rf_sst_extent *ret_block);
 /* The disk gives the block again, or it is lost. */
 void rf_unread_remove(struct rf_losses *losses, uint64_t file, const struct rf_sst_extent *block);
 

@@ -98,12 +98,14 @@ void rf_unread_note(struct rf_losses *losses, const struct rf_sst *sst,
 }
 
 bool rf_unread_rests(const struct rf_losses *losses, uint64_t file, uint64_t token,
-                     struct rf_sst_extent *ret_block)
+                     const struct rf_sst_extent *among, struct rf_sst_extent *ret_block)
 {
     uint64_t now_ms = losses->log->place->mono_ms;
     for (uint32_t i = 0; is_within(losses->unread_ms, now_ms) && i < losses->n_unread; i++) {
         const struct rf_unread *one = &losses->unread[i];
-        if (one->file == file && covers(one, token) && is_within(one->tried_ms, now_ms)) {
+        bool                    counts =
+            among == NULL || (one->block.number < among->end && one->block.end > among->number);
+        if (one->file == file && counts && covers(one, token) && is_within(one->tried_ms, now_ms)) {
             *ret_block = one->block;
             return true;
         }

@@ -189,9 +189,10 @@ bool rf_search_file(struct rf_search *search, struct rf_data_file *file,
     if (search->room->n_faults != 0 && has_fault(search, file)) {
         return true;
     }
-    enum rf_sst_probe probe = lead != NULL && lead->probe != RF_SST_UNKNOWN
-                                  ? lead->probe
-                                  : rf_sst_probe(file->sst, block, search->token, search->key_hash);
+    enum rf_sst_probe probe =
+        lead != NULL && lead->probe != RF_SST_UNKNOWN
+            ? lead->probe
+            : rf_sst_probe(file->sst, block, search->token, search->key, search->key_hash);
     if (probe == RF_SST_UNKNOWN) {
         return false;
     }
@@ -299,9 +300,15 @@ static void leave_out_resting(struct rf_search *search, const struct rf_part *pa
     for (uint32_t i = 0; i < part->n_files; i++) {
         struct rf_data_file *file = part->files[i];
         struct rf_sst_extent block;
-        if (rf_unread_rests(&part->losses, file->number, search->token, &block) &&
-            rf_sst_lead(file->sst, &search->room->blocks[1], search->token, search->key_hash)
-                    .probe != RF_SST_ABSENT) {
+        if (!rf_unread_rests(&part->losses, file->number, search->token, NULL, &block)) {
+            continue;
+        }
+        struct rf_sst_lead lead = rf_sst_lead(file->sst, &search->room->blocks[1], search->token,
+                                              search->key, search->key_hash);
+        /* A block that was given up hides nothing once it is rebuilt, and the key may lie in another one. */
+        if (lead.probe != RF_SST_ABSENT &&
+            rf_unread_rests(&part->losses, file->number, search->token, &lead.block, &block) &&
+            !rf_sst_given_up(file->sst, &block)) {
             note_fault(search, file, &block, RF_FAULT_RESTS);
         }
     }

@@ -22,6 +22,7 @@
 #define EXPECTED 16u   /* leaves */
 #define MEMTABLE_MAGIC 0x4d454d54u
 #define FIRST_CHUNK 256u
+#define SAMPLES 1024u /* rows whose sizes stand for all */
 
 _Static_assert(FANOUT % GROUP == 0, "a node has whole groups");
 _Static_assert(AHEAD < HALF, "a walk looks no further than into the next leaf");
@@ -643,6 +644,48 @@ uint64_t rf_memtable_min_hlc(const struct rf_memtable *table)
 uint64_t rf_memtable_max_hlc(const struct rf_memtable *table)
 {
     return table->max_hlc;
+}
+
+/* The rows of one token. */
+struct run {
+    uint64_t           token, rows;
+    uint64_t           samples, sampled_bytes;
+    const struct cell *last; /* of the samples */
+};
+
+/* A group without a sample is too small to matter, and is left out. */
+static void add_run(struct rf_largest_groups *largest, const struct run *run)
+{
+    if (run->samples != 0) {
+        struct rf_group_size group = {.token = run->token,
+                                      .rows = run->rows,
+                                      .bytes = run->sampled_bytes * run->rows / run->samples};
+        rf_group_set_name(&group, key_of(run->last));
+        rf_largest_add(largest, &group);
+    }
+}
+
+void rf_memtable_add_groups(const struct rf_memtable *table, struct rf_largest_groups *largest)
+{
+    struct run run = {0};
+    uint64_t   until_sample = 0;
+    for (const struct node *leaf = find_leaf(table, 0, rf_slice(NULL, 0)); leaf != NULL;
+         leaf = leaf->next) {
+        for (uint32_t i = 0; i < leaf->n; i++) {
+            if (leaf->tokens[i] != run.token) {
+                add_run(largest, &run);
+                run = (struct run){.token = leaf->tokens[i]};
+            }
+            run.rows++;
+            if (until_sample-- == 0) {
+                until_sample = table->rows / SAMPLES;
+                run.last = leaf->cells[i];
+                run.samples++;
+                run.sampled_bytes += size_of(run.last) - sizeof(struct cell);
+            }
+        }
+    }
+    add_run(largest, &run);
 }
 
 /* Moves the iterator to the next leaf when it is at the end of one. */

@@ -5,6 +5,7 @@
 #ifndef RF_STORAGE_PART_MEMTABLE_H
 #define RF_STORAGE_PART_MEMTABLE_H
 
+#include "format/largest.h"
 #include "format/row.h"
 
 struct rf_memtable;
@@ -54,6 +55,9 @@ uint64_t rf_memtable_min_hlc(const struct rf_memtable *table);
 bool     rf_memtable_had_dead(const struct rf_memtable *table); /* a tombstone or marker was put */
 /* No row of the memtable is newer; 0: it has none. */
 uint64_t rf_memtable_max_hlc(const struct rf_memtable *table);
+
+/* Adds its groups to the list. It reads all tokens, but estimates the bytes from about a thousand rows. */
+void rf_memtable_add_groups(const struct rf_memtable *table, struct rf_largest_groups *largest);
 
 /* Walks the rows in (token, key) order. A put ends the life of all iterators of the table. */
 struct rf_memtable_iter {

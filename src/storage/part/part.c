@@ -51,7 +51,9 @@ struct rf_result rf_part_put(struct rf_tables *tables, struct rf_part *part, uin
     size_t                 before = part->active == NULL ? 0 : rf_memtable_bytes(part->active);
     rf_assert(rf_row_exists(row));
     if (table->cache != NULL) {
-        rf_row_cache_remove(table->cache, token, row->key); /* every write passes here (D18) */
+        /* Every write passes here, so the cache is never stale. */
+        rf_row_cache_remove(table->cache, rf_item_hash(&table->policy.groups, token, row->key),
+                            row->key);
     }
     if (tables->prefixes.n != 0) {
         struct rf_prefix_name key = {table->id, part->partition->number, row->key};
@@ -195,7 +197,7 @@ static void give_up_blocks(const struct rf_part *part, struct rf_data_file *file
     for (uint32_t i = 0; i < part->losses.n_damages; i++) {
         const struct rf_damage *damage = &part->losses.damages[i];
         if (damage->file == file->number) {
-            rf_sst_give_up(file->sst, damage->first_token, damage->last_token);
+            rf_sst_give_up(file->sst, rf_damage_blocks(damage));
         }
     }
 }

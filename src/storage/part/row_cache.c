@@ -13,7 +13,7 @@
 struct entry {
     struct entry *next;          /* in its bucket */
     struct entry *newer, *older; /* in the order in which rows were added */
-    uint64_t      token;
+    uint64_t      item;
     uint64_t      seq;
     struct rf_row row; /* holds a blob reference */
     bool          hit; /* the row was read after the hand had passed it */
@@ -36,34 +36,34 @@ struct rf_row_cache {
 /* ---- The sketch: how often was a key asked for lately? ------------------------------------- */
 
 /* Returns the word with the key's counter in one of the sketch's four rows, and the counter's shift in that word. */
-static uint64_t *counter_of(const struct rf_row_cache *cache, uint64_t token, unsigned row,
+static uint64_t *counter_of(const struct rf_row_cache *cache, uint64_t item, unsigned row,
                             unsigned *ret_shift)
 {
     static const uint64_t seeds[4] = {0x9e3779b97f4a7c15u, 0xc2b2ae3d27d4eb4fu, 0x165667b19e3779f9u,
                                       0xd6e8feb86659fd93u};
-    uint64_t              hash = (token ^ token >> 32) * seeds[row];
+    uint64_t              hash = (item ^ item >> 32) * seeds[row];
     *ret_shift =
         (unsigned)(row * 4 + (hash >> 62)) * 4; /* four of the word's counters are its row's */
     return &cache->sketch[(hash >> 20) & (cache->n_words - 1)];
 }
 
-static unsigned frequency_of(const struct rf_row_cache *cache, uint64_t token)
+static unsigned frequency_of(const struct rf_row_cache *cache, uint64_t item)
 {
     unsigned lowest = COUNTER_MAX;
     for (unsigned row = 0; row < 4; row++) {
         unsigned        shift = 0;
-        const uint64_t *word = counter_of(cache, token, row, &shift);
+        const uint64_t *word = counter_of(cache, item, row, &shift);
         unsigned        count = (unsigned)(*word >> shift) & COUNTER_MAX;
         lowest = count < lowest ? count : lowest;
     }
     return lowest;
 }
 
-static void count_key(struct rf_row_cache *cache, uint64_t token)
+static void count_key(struct rf_row_cache *cache, uint64_t item)
 {
     for (unsigned row = 0; row < 4; row++) {
         unsigned  shift = 0;
-        uint64_t *word = counter_of(cache, token, row, &shift);
+        uint64_t *word = counter_of(cache, item, row, &shift);
         if ((*word >> shift & COUNTER_MAX) != COUNTER_MAX) {
             *word += 1ull << shift;
         }
@@ -84,17 +84,17 @@ static size_t cost_of(const struct rf_row *row)
     return sizeof(struct entry) + sizeof(struct rf_blob) + row->blob->size + 48;
 }
 
-static struct entry **bucket_of(const struct rf_row_cache *cache, uint64_t token)
+static struct entry **bucket_of(const struct rf_row_cache *cache, uint64_t item)
 {
-    /* All tokens of a shard have some low bits in common, those of a node some high ones. */
-    return &cache->buckets[(token * 0x9e3779b97f4a7c15u >> 32) & (cache->n_buckets - 1)];
+    /* Without groups it is the token. All those of a shard have some low bits in common, those of a node some high ones. */
+    return &cache->buckets[(item * 0x9e3779b97f4a7c15u >> 32) & (cache->n_buckets - 1)];
 }
 
 /* The link that points to the key's entry, or the end of its bucket. */
-static struct entry **find(const struct rf_row_cache *cache, uint64_t token, struct rf_slice key)
+static struct entry **find(const struct rf_row_cache *cache, uint64_t item, struct rf_slice key)
 {
-    struct entry **at = bucket_of(cache, token);
-    while (*at != NULL && ((*at)->token != token || !rf_slice_eq((*at)->row.key, key))) {
+    struct entry **at = bucket_of(cache, item);
+    while (*at != NULL && ((*at)->item != item || !rf_slice_eq((*at)->row.key, key))) {
         at = &(*at)->next;
     }
     return at;
@@ -138,22 +138,22 @@ static void grow(struct rf_row_cache *cache)
     cache->buckets = buckets;
     cache->n_buckets = n;
     for (struct entry *entry = cache->oldest; entry != NULL; entry = entry->newer) {
-        struct entry **bucket = bucket_of(cache, entry->token);
+        struct entry **bucket = bucket_of(cache, entry->item);
         entry->next = *bucket;
         *bucket = entry;
     }
 }
 
-static void insert(struct rf_row_cache *cache, uint64_t token, const struct rf_row *row,
+static void insert(struct rf_row_cache *cache, uint64_t item, const struct rf_row *row,
                    uint64_t seq)
 {
     struct entry *entry = RF_NEW(struct entry);
     if (entry == NULL) {
         return;
     }
-    struct entry **bucket = bucket_of(cache, token);
+    struct entry **bucket = bucket_of(cache, item);
     *entry = (struct entry){
-        .next = *bucket, .older = cache->newest, .token = token, .seq = seq, .row = *row};
+        .next = *bucket, .older = cache->newest, .item = item, .seq = seq, .row = *row};
     rf_blob_take(row->blob);
     *bucket = entry;
     if (cache->newest != NULL) {
@@ -213,7 +213,7 @@ void rf_row_cache_clear(struct rf_row_cache *cache)
 {
     cache->stats.removed += cache->stats.rows;
     while (cache->oldest != NULL) {
-        remove_at(cache, find(cache, cache->oldest->token, cache->oldest->row.key));
+        remove_at(cache, find(cache, cache->oldest->item, cache->oldest->row.key));
     }
     rf_assert(cache->stats.rows == 0 && cache->newest == NULL && cache->hand == NULL);
 }
@@ -229,13 +229,13 @@ void rf_row_cache_free(struct rf_row_cache *cache)
     }
 }
 
-bool rf_row_cache_get(struct rf_row_cache *cache, uint64_t token, struct rf_slice key,
+bool rf_row_cache_get(struct rf_row_cache *cache, uint64_t item, struct rf_slice key,
                       uint64_t wall_ms, struct rf_row *ret_row, uint64_t *ret_seq)
 {
     rf_assert(cache->magic == CACHE_MAGIC);
-    struct entry **at = find(cache, token, key);
+    struct entry **at = find(cache, item, key);
     struct entry  *entry = *at;
-    count_key(cache, token);
+    count_key(cache, item);
     if (entry != NULL && entry->row.expiry_ms != 0 && entry->row.expiry_ms <= wall_ms) {
         remove_at(cache, at);
         cache->stats.removed++;
@@ -252,39 +252,39 @@ bool rf_row_cache_get(struct rf_row_cache *cache, uint64_t token, struct rf_slic
     return true;
 }
 
-void rf_row_cache_offer(struct rf_row_cache *cache, uint64_t token, const struct rf_row *row,
+void rf_row_cache_offer(struct rf_row_cache *cache, uint64_t item, const struct rf_row *row,
                         uint64_t seq)
 {
     rf_assert(cache->magic == CACHE_MAGIC);
     rf_assert(row->blob != NULL);
-    rf_slow_assert(*find(cache, token, row->key) == NULL);
+    rf_slow_assert(*find(cache, item, row->key) == NULL);
     size_t   cost = cost_of(row);
-    unsigned frequency = frequency_of(cache, token);
+    unsigned frequency = frequency_of(cache, item);
     bool     fits = cost <= cache->max_bytes / 8; /* one row must not drive out all others */
     while (fits && cache->stats.bytes + cost > cache->max_bytes) {
         struct entry *victim = choose_victim(cache);
-        fits = victim != NULL && frequency_of(cache, victim->token) < frequency;
+        fits = victim != NULL && frequency_of(cache, victim->item) < frequency;
         if (fits) {
-            remove_at(cache, find(cache, victim->token, victim->row.key));
+            remove_at(cache, find(cache, victim->item, victim->row.key));
             cache->stats.evicted++;
         }
     }
     if (fits) {
-        insert(cache, token, row, seq);
+        insert(cache, item, row, seq);
     } else {
         cache->stats.refused++;
     }
 }
 
-bool rf_row_cache_has(const struct rf_row_cache *cache, uint64_t token, struct rf_slice key)
+bool rf_row_cache_has(const struct rf_row_cache *cache, uint64_t item, struct rf_slice key)
 {
-    return *find(cache, token, key) != NULL;
+    return *find(cache, item, key) != NULL;
 }
 
-void rf_row_cache_remove(struct rf_row_cache *cache, uint64_t token, struct rf_slice key)
+void rf_row_cache_remove(struct rf_row_cache *cache, uint64_t item, struct rf_slice key)
 {
     rf_assert(cache->magic == CACHE_MAGIC);
-    struct entry **at = find(cache, token, key);
+    struct entry **at = find(cache, item, key);
     if (*at != NULL) {
         remove_at(cache, at);
         cache->stats.removed++;

@@ -283,7 +283,7 @@ static bool leave_out(void *argument, uint32_t source, const struct rf_sst_exten
     struct rf_scan *scan = argument;
     rf_assert(source >= scan->n_memtables && source - scan->n_memtables < scan->n_files);
     struct rf_data_file *file = scan->files[source - scan->n_memtables];
-    if (rf_sst_given_up(file->sst, block->first_token, block->last_token)) {
+    if (rf_sst_given_up(file->sst, block)) {
         return true; /* its loss is noted already */
     }
     if (scan->n_faults == FAULTS_MAX) {

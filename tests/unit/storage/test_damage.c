@@ -858,7 +858,7 @@ static void an_index_rests_beside_its_first_block(void **state)
     struct rf_sst_extent resting;
     rf_unread_note(losses, sst, &data, true);
     rf_unread_note(losses, sst, &index, true);
-    assert_true(rf_unread_rests(losses, 1, data.last_token + 1, &resting));
+    assert_true(rf_unread_rests(losses, 1, data.last_token + 1, NULL, &resting));
     assert_true(resting.is_index);
     drop(&damage);
 }

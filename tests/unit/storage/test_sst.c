@@ -97,7 +97,7 @@ static void rows_come_back(void **state)
         write_table(&table, variant & 1 ? RF_SST_LZ4 : RF_SST_NONE, variant & 2 ? 10 : 0);
         for (unsigned i = 0; i < N_ROWS; i++) {
             uint64_t token = make_row(i, key, value, &row);
-            assert_int_equal(RF_SST_MAYBE, rf_sst_probe(table.sst, &block, token,
+            assert_int_equal(RF_SST_MAYBE, rf_sst_probe(table.sst, &block, token, row.key,
                                                         rf_sst_key_hash(token, row.key)));
             assert_rc_ok(rf_sst_get(table.sst, &block, token, row.key, &back));
             assert_true(rf_slice_eq(row.value, back.value));
@@ -680,7 +680,7 @@ static void sections(void **state)
     for (unsigned j = 0; j < n; j++) {
         const struct hashed *one = &keys[j * 367 % n];
         struct rf_slice      key = rf_slice_str(one->key);
-        assert_int_equal(RF_SST_MAYBE, rf_sst_probe(table.sst, &block, one->token,
+        assert_int_equal(RF_SST_MAYBE, rf_sst_probe(table.sst, &block, one->token, key,
                                                     rf_sst_key_hash(one->token, key)));
         struct rf_result got = rf_sst_get(table.sst, &block, one->token, key, &back);
         assert_true(rf_ok(got) ? back.version.hlc == 1 + j * 367 % n
