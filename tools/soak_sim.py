@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """`./dev soak sim [SEEDS]`: runs so many fresh seeds of the simulator, in all scenarios of faults, with the model store, the
-real engine, storage engines with faults, tables with siblings or counters, and conditional writes. All take backups, and a third begin with a restore.
+real engine, storage engines with faults, tables with siblings, counters or key groups, and conditional writes. All take backups, and a third begin with a restore.
 `./dev soak sim SEEDS FIRST STORE...` takes only these stores, such as
 "--siblings --engine". Short runs with different sizes find more than a few long ones. Prints the command
 of each run that breaks a promise, and goes on. The exit code is 0 when there was none."""
@@ -17,7 +17,8 @@ import time
 BIN = pathlib.Path(os.environ["RINGFORT_BIN"])
 SCENARIOS = ["chaos", "topology", "rot", "operated", "repair", "hints", "topology", "calm", "purge"]
 STORES = [[], ["--engine"], ["--siblings"], ["--siblings", "--engine"], ["--conditional"], ["--conditional", "--engine"],
-          ["--counters"], ["--storage"], ["--siblings", "--storage"], ["--conditional", "--storage"]]
+          ["--counters"], ["--storage"], ["--siblings", "--storage"], ["--conditional", "--storage"],
+          ["--groups"], ["--groups", "--engine"], ["--groups", "--siblings", "--engine"], ["--groups", "--conditional"], ["--groups", "--storage"]]
 SECONDS = [8, 15, 20, 25, 32]
 LONGEST_S = 900  # of one run
 

@@ -16,6 +16,7 @@ $sim --seed $first --seeds 12 --seconds 15
 $sim --seed $first --seeds 3 --seconds 10 --engine
 $sim --seed $first --seeds 2 --seconds 10 --storage
 $sim --seed $first --seeds 3 --seconds 10 --siblings
+$sim --seed $first --seeds 2 --seconds 10 --groups
 $sim --seed $first --seeds 3 --seconds 10 --conditional
 $sim --seed $first --seeds 2 --seconds 15 --scenario topology
 $sim --seed $first --seeds 2 --seconds 5 --restore
@@ -45,6 +46,10 @@ runs() {
     sweep 8 --seconds 15 --storage --scenario rot
     sweep 4 --seconds 10 --storage --siblings --scenario purge
     sweep 4 --seconds 10 --storage --conditional --scenario topology
+    sweep 12 --seconds 15 --groups
+    sweep 8 --seconds 15 --groups --engine --scenario rot
+    sweep 4 --seconds 10 --groups --siblings --scenario topology
+    sweep 4 --seconds 10 --groups --storage --conditional
     sweep 60 --seconds 20 --siblings
     sweep 12 --seconds 10 --siblings --engine
     sweep 24 --seconds 15 --conditional

@@ -98,7 +98,7 @@ def accept_loss(node):
 def test_new_owners_took_their_snapshots_before_the_move():
     """Three nodes grow to six. Only the snapshots of the old ones have rows, also of ranges that have three new owners. The old
     nodes delete those rows only after the new ones have them."""
-    with Cluster() as cluster:
+    with Cluster(edit=merges_off) as cluster:
         old = list(cluster.nodes)
         fill(old[0])
         for node in spares(cluster, 3):

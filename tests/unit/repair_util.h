@@ -35,9 +35,11 @@ struct store {
     uint32_t         n_taken; /* rows that partners have sent */
     struct rf_loss   loss;    /* id 0: none */
     uint32_t         loss_partition;
-    bool             unreadable; /* scans of partition 0 fail, as with too many bad blocks */
-    struct rf_row    record;     /* of an idempotency key; without key: none */
-    uint64_t         promised;   /* the highest ballot */
+    bool             unreadable;    /* scans of partition 0 fail, as with too many bad blocks */
+    struct rf_row    record;        /* of an idempotency key; without key: none */
+    uint8_t          more_records;  /* like it, whose keys end with 1, 2 and so on */
+    uint64_t         records_taken; /* a bit for the last byte of each key */
+    uint64_t         promised;      /* the highest ballot */
     uint64_t
         layout; /* it refuses to give rows for another one, as the real store does; 0: it gives them */
 };
@@ -56,7 +58,9 @@ struct bench {
     bool                 writes_all; /* all owners must acknowledge a write; else a majority */
     bool                 siblings;   /* the table keeps them */
     bool                 restoring;
-    uint32_t             n_tables; /* all have the same rows and marks */
+    uint32_t
+        n_groups; /* of keys, whose order is the reverse of their numbers; 0: the table has none */
+    uint32_t n_tables;  /* all have the same rows and marks */
     uint32_t overwrite; /* a tenth of so many items is written again after each scan for sums */
     uint32_t row_bytes; /* that a scan reads from files for each row; 0: all rows are in memory */
     uint32_t lose;      /* after so many messages one is lost; 0: none */
@@ -72,7 +76,7 @@ struct bench {
 
 static inline uint64_t token_of(const struct bench *bench, struct rf_slice key)
 {
-    return rf_ring_token(bench->view->ring->seed, key);
+    return rf_view_token(bench->view, &bench->view->tables[0], key);
 }
 
 static inline uint32_t seek(const struct store *store, uint64_t token, struct rf_slice key)
@@ -175,7 +179,12 @@ static inline void scan(struct bench *bench, struct store *store, const struct r
         uint64_t             token = store->tokens[i];
         bool                 asked =
             token % CONTROL_PARTITIONS == op->partition && is_in(op->as.scan.spans, token, &span);
-        uint64_t check = asked ? rf_row_check(token, row, op->as.scan.window) : 0;
+        if (token == op->as.scan.tokens.last && op->as.scan.end_key.size != 0 &&
+            rf_slice_cmp(row->key, op->as.scan.end_key) >= 0) {
+            break;
+        }
+        uint64_t item = asked ? rf_item_hash(&bench->view->tables[0].groups, token, row->key) : 0;
+        uint64_t check = asked ? rf_scan_check(&op->as.scan, item, row) : 0;
         if (check == 0 ||
             (token == op->as.scan.tokens.first && rf_slice_eq(row->key, op->as.scan.after_key))) {
             continue;
@@ -192,10 +201,8 @@ static inline void scan(struct bench *bench, struct store *store, const struct r
         done->as.scan.last_key = row->key;
         sums[span].rows++;
         sums[span].checks += check;
-        if (op->as.scan.gather == RF_GATHER_ROWS) {
-            rf_row_encode(buf, row);
-        } else if (op->as.scan.gather == RF_GATHER_IDS) {
-            rf_row_id_encode(buf, (struct rf_row_id){token, row->version.hlc, (uint32_t)check});
+        if (op->as.scan.gather != RF_GATHER_SUMS) {
+            rf_gather_row(buf, op->as.scan.gather, row, item, check);
         }
     }
     bool any_lost = false;
@@ -212,6 +219,24 @@ static inline void scan(struct bench *bench, struct store *store, const struct r
 }
 
 static inline void write_item(struct bench *bench, uint32_t i, uint32_t nodes, uint32_t size);
+
+static inline void scan_records(const struct store *store, const struct rf_scan_op *op,
+                                struct rf_scan_done *done, struct rf_buf *buf)
+{
+    static uint8_t key[RF_IDEM_HASH];
+    struct rf_row  record = store->record;
+    record.key.data = memcpy(key, record.key.data, sizeof(key));
+    for (uint8_t i = 0; i <= store->more_records && !done->more; i++) {
+        key[RF_IDEM_HASH - 1] = i;
+        if (rf_slice_cmp(record.key, op->after_key) > 0 &&
+            (op->end_key.size == 0 || rf_slice_cmp(record.key, op->end_key) < 0)) {
+            rf_row_encode(buf, &record);
+            *done = (struct rf_scan_done){.more = buf->size >= op->max_bytes,
+                                          .last_token = RECORD_TOKEN,
+                                          .last_key = record.key};
+        }
+    }
+}
 
 /* Rows of a partner. */
 static inline void take(struct bench *bench, uint32_t node, const struct rf_store_op *op)
@@ -230,6 +255,7 @@ static inline void take(struct bench *bench, uint32_t node, const struct rf_stor
         } else if (op->table == RF_TABLE_IDEMPOTENCY) {
             rf_blob_drop(store->record.blob);
             assert_rc_ok(rf_row_copy(&row, &store->record));
+            store->records_taken |= UINT64_C(1) << row.key.data[RF_IDEM_HASH - 1];
         }
     }
 }
@@ -282,7 +308,7 @@ static inline void do_store(struct bench *bench, uint32_t node, const struct rf_
                      RECORD_TOKEN % CONTROL_PARTITIONS == op->partition;
         done.status = found ? RF_STORE_FOUND : RF_STORE_ABSENT;
         if (found) {
-            rf_row_encode(&buf, &store->record);
+            scan_records(store, &op->as.scan, &done.as.scan, &buf);
         }
     } else if (op->kind == RF_STORE_FENCE_BALLOTS) {
         store->promised =
@@ -363,6 +389,7 @@ static inline void build_view(struct bench *bench, const struct rf_control *cont
                              .restoring = bench->restoring,
                              .tombstone_grace_ms = GRACE_MS};
     table.placement = &bench->plugin;
+    table.groups = (struct rf_key_groups){bench->n_groups != 0, 1, "/"};
     take_shape(rf_control_map(control), &table);
     for (uint32_t t = 0; t < bench->n_tables; t++) {
         tables[t] = table;
@@ -512,8 +539,12 @@ static inline void stop(struct bench *bench)
  * the store `row.version.writer`, which replaces the earlier values of that store. */
 static inline void write_row(struct bench *bench, uint32_t i, uint32_t nodes, struct rf_row row)
 {
-    char key[16];
-    snprintf(key, sizeof(key), "k%u", i);
+    char key[24];
+    if (bench->n_groups != 0) {
+        snprintf(key, sizeof(key), "%u/%05u", i % bench->n_groups, 99999 - i);
+    } else {
+        snprintf(key, sizeof(key), "k%u", i);
+    }
     row.key = rf_slice_str(key);
     if (bench->siblings) {
         struct rf_set_write write = {.dot = row.version, .value = row.value};
@@ -554,6 +585,26 @@ static inline const struct rf_row *find(struct bench *bench, uint32_t node, cons
     uint32_t             at = seek(&bench->stores[node], token_of(bench, name), name);
     const struct rf_row *row = &bench->stores[node].rows[at];
     return at < bench->stores[node].n && rf_slice_eq(row->key, name) ? row : NULL;
+}
+
+/* A partition of the node has lost its newest rows, and the versions are not known. */
+static inline void lose_partition(struct bench *bench, uint32_t node, uint32_t partition)
+{
+    struct store *store = &bench->stores[node];
+    uint32_t      kept = 0;
+    for (uint32_t i = 0; i < store->n; i++) {
+        bool lost = store->tokens[i] % CONTROL_PARTITIONS == partition && i % 3 != 0;
+        if (lost) {
+            rf_blob_drop(store->rows[i].blob);
+        } else {
+            store->tokens[kept] = store->tokens[i];
+            store->rows[kept++] = store->rows[i];
+        }
+    }
+    store->n = kept;
+    store->loss =
+        (struct rf_loss){.table = TABLE, .id = 7, .span = {0, UINT64_MAX}, .max_hlc = UINT64_MAX};
+    store->loss_partition = partition;
 }
 
 /* Values of a row, with or without siblings. */

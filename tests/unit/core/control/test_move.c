@@ -579,6 +579,27 @@ static void records_come_along(void **state)
     }
 }
 
+/* The records of a key group share a token, and may take several messages. The copy of any table meets them. */
+static void many_records_of_one_token(void **state)
+{
+    (void)state;
+    struct bench  *bench = begin(3);
+    struct rf_idem idem = {.hash = {1}, .ballot = {rf_hlc_make(1000, 0), 0x100}, .until_ms = 1};
+    struct rf_row  record, row = aged_row(bench, 0, 0, 200000);
+    struct rf_buf  space = {0};
+    assert_rc_ok(rf_idem_record_make_whole(&idem, RECORD_TOKEN, &row, &space, &record));
+    for (uint32_t i = 0; i < NODES; i++) {
+        assert_rc_ok(rf_row_copy(&record, &bench->stores[i].record));
+        bench->stores[i].more_records = 63;
+    }
+    rf_buf_fini(&space);
+    leave(bench, 3);
+    assert_true(pass(bench, 60));
+    assert_int_equal(UINT64_MAX, bench->stores[0].records_taken | bench->stores[1].records_taken |
+                                     bench->stores[2].records_taken);
+    stop(bench);
+}
+
 /* Two owners before must give their rows (M6), but the second one has the same, so they do not travel again. */
 static void rows_travel_once(void **state)
 {
@@ -794,6 +815,7 @@ int main(void)
         cmocka_unit_test(others_end_the_step),
         cmocka_unit_test(broken_links_end_questions),
         cmocka_unit_test(records_come_along),
+        cmocka_unit_test(many_records_of_one_token),
         cmocka_unit_test(copies_wait_for_admitted_writes),
         cmocka_unit_test(changing_ranges_do_not_settle),
         cmocka_unit_test(rows_travel_once),

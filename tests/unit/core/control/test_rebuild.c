@@ -3,26 +3,6 @@
 
 #define ITEMS 6000u
 
-/* A partition of the node has lost its newest rows, and the versions are not known. */
-static void lose_partition(struct bench *bench, uint32_t node, uint32_t partition)
-{
-    struct store *store = &bench->stores[node];
-    uint32_t      kept = 0;
-    for (uint32_t i = 0; i < store->n; i++) {
-        bool lost = store->tokens[i] % CONTROL_PARTITIONS == partition && i % 3 != 0;
-        if (lost) {
-            rf_blob_drop(store->rows[i].blob);
-        } else {
-            store->tokens[kept] = store->tokens[i];
-            store->rows[kept++] = store->rows[i];
-        }
-    }
-    store->n = kept;
-    store->loss =
-        (struct rf_loss){.table = TABLE, .id = 7, .span = {0, UINT64_MAX}, .max_hlc = UINT64_MAX};
-    store->loss_partition = partition;
-}
-
 /* All rows are there again without a read, and other partitions are not touched. With two and three copies, with and without
  * siblings. */
 static void lost_partition(void **state)
