@@ -11,11 +11,26 @@ struct opening {
     bool                 opened;
 };
 
+/* A batch whose `write` did not return may be visible without being durable. A transfer would find its rows there, write nothing, and let
+ * the log go. One more batch makes it durable. Without space the instance opens all the same, so that rows can be read and deleted. */
+static struct rf_result confirm(struct opening *self)
+{
+    struct rf_engine_batch batch = {
+        .instance = self->job.instance, .written = self->ledger, .next = self->ledger};
+    struct rf_result result = rf_engine_batch_write(&batch, RF_BATCH_OF_SWEEP);
+    self->ledger = batch.written;
+    self->trouble = batch.trouble;
+    rf_engine_batch_fini(&batch);
+    return result.rc == RF_DISK_RESERVE ? rf_result(RF_OK) : result;
+}
+
 static struct rf_result step_open(struct rf_job *job)
 {
     struct opening *self = (struct opening *)job->engine;
+    uint64_t        known = self->ledger.state.batch;
     job->done = true;
-    return rf_instance_open(self->job.instance, &self->ledger, &self->opened, &self->trouble);
+    RF_TRY(rf_instance_open(self->job.instance, &self->ledger, &self->opened, &self->trouble));
+    return self->ledger.state.batch == known ? rf_result(RF_OK) : confirm(self);
 }
 
 static void end_open(struct rf_jobs *jobs, struct rf_job *job, struct rf_result result)

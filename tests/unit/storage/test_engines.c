@@ -306,6 +306,20 @@ static void the_bound_is_recorded_before_the_memtable_goes(void **state)
     assert_string_equal("(cannot say)", read_of(rig, "k"));
 }
 
+/* The process has ended between a batch and its record, so the engine may not have synced it. */
+static void an_unrecorded_batch_is_followed_by_a_durable_one(void **state)
+{
+    struct rig *rig = *state;
+    write_key(rig, "k", 1, "v1");
+    rf_store_request_flush(rig->store);
+    assert_true(rig_engine_job(rig));
+    assert_int_equal(1, rig->fake.writes);
+    rig_cut_power(rig);
+    rig_flush(rig);
+    assert_int_equal(2, rig->fake.writes);
+    assert_string_equal("v1", read_of(rig, "k"));
+}
+
 static void files_keep_deletes_while_there_is_an_instance(void **state)
 {
     struct rig *rig = *state;
@@ -775,6 +789,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(the_bound_is_recorded_before_the_memtable_goes, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(files_keep_deletes_while_there_is_an_instance, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(an_unrecorded_batch_is_followed_by_a_durable_one, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(only_a_sweep_erases, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_sweep_keeps_a_delete_that_hides_a_late_value, set_up,
