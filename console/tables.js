@@ -1,6 +1,6 @@
 // The tables: what an outage does to each, its plugins, and its size on this node.
 import {get} from "./api.js";
-import {bytes, count, duration, html, note, percent, show, table, toned} from "./dom.js";
+import {bytes, count, duration, html, note, number, percent, show, table, toned} from "./dom.js";
 
 const FAILING = {write: "Writes", strong: "Strong reads", read: "Eventual reads"};
 
@@ -49,9 +49,27 @@ function tableRow(one, stats, {health, plugins}) {
   ];
 }
 
+// A role that may not read a key gets only its token.
+function nameOf({key, key_b64, token, cut}) {
+  if (key === undefined && key_b64 === undefined) return toned("quiet", `token ${token}`);
+  return [key === undefined && toned("quiet", "base64 "), html("code", {}, key ?? key_b64), cut && "…"];
+}
+
+function showRankings(stats, node) {
+  const ranked = (list, by) => stats.flatMap(one => (list(one) ?? []).map(entry => ({...entry, table: one.name}))).sort((a, b) => by(b) - by(a)).slice(0, 10);
+  const hottest = ranked(one => one.hottest_groups ?? one.hottest_keys, one => one.requests);
+  const largest = ranked(one => one.largest_groups, one => Math.max(one.rows, one.bytes / 1024));
+  show("hottest", hottest.length > 0 && table(["Table", "Key or group", "Requests"], hottest.map(one => [one.table, nameOf(one), number(one.requests)])),
+    note(hottest.length ? `Estimated from a sample of the last minute on ${node}.` : `No key stood out in the last minute on ${node}.`));
+  show("largest", largest.length > 0 && table(["Table", "Group", "Rows", "Size"],
+    largest.map(one => [one.table, nameOf(one), number(one.rows), [bytes(one.bytes), one.too_large && html("p", {class: "warn"}, "too large")]])),
+    note(largest.length ? `Estimated on ${node}. A group should stay below a million rows and 1 GiB.` : `${node} has no key groups.`));
+}
+
 export async function showTables(status) {
   // A table may have been dropped since the status was read.
   const stats = await Promise.all(status.tables.map(one => get(`/admin/v1/tables/${encodeURIComponent(one.name)}/stats`).catch(() => undefined)));
   show("table-list", table(["Table", "State", "Copies", "Durability", "Conflict", "Placement", "Compaction", "Hooks", "Storage", `On ${status.node}`],
     status.tables.map((one, i) => tableRow(one, stats[i], status))), note(`The versions and states of the plugins are those on ${status.node}.`));
+  showRankings(stats.filter(Boolean), status.node);
 }

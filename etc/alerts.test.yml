@@ -213,6 +213,19 @@ tests:
               action: "Delete items, or give the engine more room."
   - interval: 1m
     input_series:
+      - {series: 'ringfort_large_groups{job="ringfort", instance="a"}', values: 0 0 1x18}
+      - {series: 'ringfort_large_groups{job="ringfort", instance="b"}', values: 0x20}
+    alert_rule_test:
+      - {alertname: RingfortLargeGroup, eval_time: 16m}
+      - alertname: RingfortLargeGroup
+        eval_time: 17m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ringfort, instance: a}
+            exp_annotations:
+              summary: "A key group on a has more than a million rows or 1 GiB."
+              action: "The log there names the table. See `ringfort table stats TABLE`."
+  - interval: 1m
+    input_series:
       - {series: 'ringfort_hook_lag_seconds{job="ringfort", instance="a", plugin="mine", table="carts"}', values: 60 60 61x8}
       - {series: 'ringfort_hook_lag_seconds{job="ringfort", instance="b", plugin="mine", table="carts"}', values: 60x10}
     alert_rule_test:

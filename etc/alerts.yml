@@ -117,6 +117,13 @@ groups:
         annotations:
           summary: "The storage engine of {{ $labels.table }} is full on {{ $labels.instance }}."
           action: "Delete items, or give the engine more room."
+      - alert: RingfortLargeGroup
+        expr: ringfort_large_groups > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "A key group on {{ $labels.instance }} has more than a million rows or 1 GiB."
+          action: "The log there names the table. See `ringfort table stats TABLE`."
       - alert: RingfortHookBehind
         expr: ringfort_hook_lag_seconds > 60
         for: 5m

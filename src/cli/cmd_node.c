@@ -63,6 +63,33 @@ static void print_section(const char *title, json_t *members)
     }
 }
 
+/* The largest groups, or the hottest keys. The name comes last, as JSON text, because it may have any characters. */
+static void print_ranking(const char *title, json_t *entries)
+{
+    size_t  i = 0;
+    json_t *entry = NULL;
+    printf("%s:%s\n", title, json_array_size(entries) == 0 ? " none" : "");
+    json_array_foreach (entries, i, entry) {
+        json_t *key = json_object_get(entry, "key"), *binary = json_object_get(entry, "key_b64");
+        json_t *requests = json_object_get(entry, "requests");
+        char   *name = json_dumps(key != NULL ? key : binary, JSON_ENCODE_ANY);
+        if (requests != NULL) {
+            printf("  %lld requests in the last minute", json_integer_value(requests));
+        } else {
+            printf("  %lld rows, %lld bytes%s", json_integer_value(json_object_get(entry, "rows")),
+                   json_integer_value(json_object_get(entry, "bytes")),
+                   json_is_true(json_object_get(entry, "too_large")) ? " (too large)" : "");
+        }
+        printf(", token %s", rf_cli_text(entry, "token"));
+        if (name != NULL) {
+            printf(": %s%s%s", binary != NULL ? "base64 " : "", name,
+                   json_is_true(json_object_get(entry, "cut")) ? "..." : "");
+        }
+        printf("\n");
+        free(name);
+    }
+}
+
 int rf_cmd_table_stats(struct rf_cli *cli)
 {
     struct rf_buf path = {0};
@@ -73,6 +100,8 @@ int rf_cmd_table_stats(struct rf_cli *cli)
     json_object_foreach (root, name, value) {
         if (json_is_object(value)) {
             print_section(name, value);
+        } else if (json_is_array(value)) {
+            print_ranking(name, value);
         } else {
             print_member("", name, value);
         }

@@ -89,7 +89,8 @@ const struct rf_command rf_commands[] = {
     {"table show", "TABLE", 1, 1, TABLES, RF_ANY_NODE, "", rf_cmd_table_show,
      "print the definition of a table", "table show carts"},
     {"table stats", "TABLE", 1, 1, TABLES, RF_ONE_NODE, "", rf_cmd_table_stats,
-     "show the files, rows and storage engine that a table has on one node", "table stats carts"},
+     "show a table's size, engine, hottest keys and largest groups on one node",
+     "table stats carts"},
     {"table drop", "TABLE", 1, 1, TABLES, RF_ANY_NODE, "yes", rf_cmd_table_drop,
      "drop a table and delete its data, on all nodes", "table drop carts"},
 
@@ -180,7 +181,7 @@ const struct rf_command rf_commands[] = {
     {"repair history", "", 0, 0, STORAGE, RF_ONE_NODE, "", rf_cmd_repair_history,
      "list the repairs that were started on one node", "repair history"},
     {"flush", "", 0, 0, STORAGE, RF_ONE_NODE, "", rf_cmd_flush,
-     "write the memtables of a node to table files", "flush"},
+     "write the memtables of a node to table files or storage engines", "flush"},
     {"compaction start", "", 0, 0, STORAGE, RF_ONE_NODE, "", rf_cmd_compaction_start,
      "merge all table files of a node, and wait for that", "compaction start"},
     {"compaction ls", "", 0, 0, STORAGE, RF_ONE_NODE, "", rf_cmd_compaction_ls,

@@ -312,6 +312,21 @@ def test_a_storage_engine(browser, shared):
         assert node.request("DELETE", "/admin/v1/tables/kept").ok
 
 
+def test_hot_and_large(browser, shared):
+    """A group's name stays text."""
+    node = shared.nodes[0]
+    assert node.request("PUT", "/admin/v1/tables/orders", data="version: 1\ntable: orders\nkey_groups: {delimiter: /}\n").ok
+    try:
+        with console(browser, node, shared.token) as page:
+            for i in range(100):
+                assert node.put(f"<b>ann/{i}", "v", table="orders", w=3).ok
+            page.go("Tables")
+            page.shows("#hottest", r"orders <b>ann \d+")
+            page.shows("#largest", r"orders <b>ann 100 ")
+    finally:
+        assert node.request("DELETE", "/admin/v1/tables/orders").ok
+
+
 def test_nodes_die(browser, cluster):
     """With `auth: none` the console asks for no token. It shows the loss of a node, of the quorum, and of its own node."""
     first, second, third = cluster.nodes

@@ -318,9 +318,15 @@ static uint32_t prefetch(struct rf_shard_host *host, const struct rf_effects *ef
 static void step_machine(struct rf_shard_host *host)
 {
     struct rf_effects effects = {.list = host->effects, .max = EFFECTS_MAX};
-    enum rf_rc        rc = rf_shard_step(host->shard, host->queue.list, host->queue.n, &effects).rc;
+    /* The step lets go of the keys, so they are sampled before it. It may leave events in the queue. */
+    for (; host->n_sampled < host->queue.n; host->n_sampled++) {
+        rf_hot_keys_note(&host->hot_keys, rf_shard_view(host->shard),
+                         &host->queue.list[host->n_sampled]);
+    }
+    enum rf_rc rc = rf_shard_step(host->shard, host->queue.list, host->queue.n, &effects).rc;
     rf_assert(rc == RF_OK || rc == RF_MORE);
     rf_queue_consume(&host->queue, effects.consumed);
+    host->n_sampled = host->queue.n;
     bool sent[EFFECTS_MAX] = {0};
     for (uint32_t i = 0, seen = 0; i < effects.n; i++) {
         enum rf_effect_kind kind = effects.list[i].kind;
@@ -583,6 +589,8 @@ void rf_shard_host_publish_stats(struct rf_shard_host *host)
 {
     publish_sizes(host);
     rf_engine_states_publish(host);
+    rf_large_groups_look(&host->large_groups, host->store, &host->base.server->catalog.tables,
+                         rf_clock_now().mono_us);
     struct rf_shard_host_stats stats = {
         .shard = rf_shard_stats(host->shard),
         .store = rf_store_stats(host->store),
@@ -590,6 +598,7 @@ void rf_shard_host_publish_stats(struct rf_shard_host *host)
         .job_rests = atomic_load(&host->background.rests),
         .merges_off = host->background.merges_off,
         .hint_bytes = rf_store_table_bytes(host->store, RF_TABLE_HINTS),
+        .large_groups = host->large_groups.n,
         .published_us = rf_clock_now().mono_us,
     };
     host->base.server->client_ops->count(host, &stats);
@@ -755,6 +764,7 @@ void rf_shard_host_fini(struct rf_shard_host *host)
     rf_mem_free(host->effects);
     rf_mem_free(host->table_bytes);
     rf_buf_fini(&host->published_engines);
+    rf_hot_keys_fini(&host->hot_keys);
     rf_blob_drop(host->releases);
     SSL_CTX_free(host->https);
     SSL_CTX_free(host->peers.server_tls);

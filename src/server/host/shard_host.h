@@ -8,6 +8,8 @@
 #include "server/host/watches.h"
 #include "io/listener.h"
 #include "server/host/background.h"
+#include "server/host/hot_keys.h"
+#include "server/host/large_groups.h"
 #include "server/host/large_writes.h"
 #include "server/host/shard_log.h"
 #include "server/host/server.h"
@@ -22,10 +24,11 @@ struct rf_shard_host_stats {
     struct rf_store_stats store;
     uint64_t              http_by_class[6];
     uint64_t              log_rests, job_rests;
-    uint64_t              refused;      /* requests that were turned away */
-    uint64_t              limited;      /* requests above the rate of their role or table */
-    uint64_t              merges_off;   /* 1 when merges are off */
-    uint64_t              hint_bytes;   /* of files and memtables with hints */
+    uint64_t              refused;    /* requests that were turned away */
+    uint64_t              limited;    /* requests above the rate of their role or table */
+    uint64_t              merges_off; /* 1 when merges are off */
+    uint64_t              hint_bytes; /* of files and memtables with hints */
+    uint64_t              large_groups;
     uint64_t              published_us; /* when this copy was made, by the monotonic clock */
 };
 
@@ -50,6 +53,9 @@ struct rf_shard_host {
     struct rf_effect      *effects;
     struct rf_shard_log    log;
     struct rf_large_writes large_writes;
+    struct rf_hot_keys     hot_keys;
+    uint32_t               n_sampled; /* events at the front of the queue that hot_keys has seen */
+    struct rf_large_groups large_groups;
     bool           log_has_more; /* operations may have joined its open group since the last kick */
     bool           read_only;    /* the store's log has failed, and that is logged */
     uint64_t       drops_logged; /* hints_dropped in the last line about them */

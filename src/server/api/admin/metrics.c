@@ -146,6 +146,8 @@ static const struct metric {
      AT(store.snapshot_bytes)},
     /* Files and merges */
     {"ringfort_sstable_files", "SSTables.", AT(store.files)},
+    {"ringfort_large_groups", "Key groups with more than a million rows or 1 GiB.",
+     AT(large_groups)},
     {"ringfort_sstable_bytes", "Bytes of all SSTables.", AT(store.file_bytes)},
     {"ringfort_former_bytes",
      "Estimate of the bytes that other nodes own now, and that merges are still to delete here.",

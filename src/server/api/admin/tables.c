@@ -1,14 +1,11 @@
 /* /admin/v1/tables: definitions that the whole cluster shares. The members agree on them (catalog/defined.h). */
 #include <stdio.h>
 
-#include "base/assert.h"
-#include "base/mem.h"
 #include "base/name.h"
-#include "config/storage_config.h"
 #include "http/json.h"
 #include "server/api/admin/admin.h"
 #include "server/api/admin/body.h"
-#include "server/api/admin/engines.h"
+#include "server/api/admin/table_stats.h"
 #include "server/api/table_lookup.h"
 
 /* ---- Reading ------------------------------------------------------------------------------ */
@@ -91,71 +88,11 @@ void rf_api_table_get(struct rf_exchange *exchange)
     }
 }
 
-/* ---- Sizes -------------------------------------------------------------------------------- */
-
-/* The stores add their part one after another. */
-struct size_ask {
-    struct rf_task          task;
-    struct rf_exchange     *exchange;
-    char                    name[RF_NAME_MAX + 1], storage[RF_NAME_MAX + 1];
-    uint64_t                table;
-    uint32_t                n_asked; /* stores */
-    struct rf_table_size    sum;
-    struct rf_engine_status engine;
-};
-
-static bool add_size(struct rf_task *task, struct rf_thread *thread)
-{
-    struct size_ask *ask = (struct size_ask *)task;
-    rf_store_add_size(rf_shard_host_of(thread)->store, ask->table, &ask->sum);
-    rf_store_add_engine_status(rf_shard_host_of(thread)->store, ask->table, &ask->engine);
-    return true;
-}
-
-static void answer_size(const struct size_ask *ask)
-{
-    struct rf_buf body = {0};
-    rf_json_open(&body, NULL, "{");
-    rf_json_text(&body, "name", ask->name);
-    rf_json_u64(&body, "files", ask->sum.files);
-    rf_json_u64(&body, "file_bytes", ask->sum.file_bytes);
-    rf_json_u64(&body, "file_rows", ask->sum.file_rows);
-    rf_json_u64(&body, "file_tombstones", ask->sum.file_tombstones);
-    rf_json_u64(&body, "memtable_bytes", ask->sum.memtable_bytes);
-    rf_json_u64(&body, "memtable_rows", ask->sum.memtable_rows);
-    rf_api_put_engine(&body, ask->storage, &ask->engine);
-    rf_json_close(&body, "}");
-    rf_exchange_json(ask->exchange, 200, &body);
-}
-
-/* Sends a copy of the task to the next store, or answers after the last one. */
-static void ask_next_store(struct rf_task *task, struct rf_thread *thread)
-{
-    const struct size_ask *before = (struct size_ask *)task;
-    rf_assert(thread == &before->exchange->host->base);
-    if (before->n_asked == thread->server->n_shards) {
-        answer_size(before);
-        return;
-    }
-    struct size_ask *ask = RF_NEW(struct size_ask);
-    if (ask == NULL) {
-        rf_exchange_problem(before->exchange, RF_NO_MEMORY, NULL, NULL);
-        return;
-    }
-    *ask = *before;
-    ask->task = (struct rf_task){.run = add_size, .done = ask_next_store};
-    ask->n_asked++;
-    rf_task_send(thread, before->n_asked, &ask->task);
-}
-
 void rf_api_table_stats(struct rf_exchange *exchange)
 {
     const struct rf_server_table *table = take_table(exchange);
     if (table != NULL) {
-        struct size_ask first = {.exchange = exchange, .table = table->policy.id};
-        memcpy(first.name, table->config.table, sizeof(first.name));
-        snprintf(first.storage, sizeof(first.storage), "%s", rf_storage_name(&table->config));
-        ask_next_store(&first.task, &exchange->host->base);
+        rf_table_stats_answer(exchange, table);
     }
 }
 
