@@ -188,7 +188,7 @@ static const struct rf_route list[] = {
     {RF_HTTP_GET, "/api/v1/ring", RF_RIGHT_ITEMS, RF_CLASS_SMALL, JSON, rf_api_ring,
      .id = "getRing", .shape = "Ring", .summary = "Nodes, tokens and replicas",
      .text =
-         "With it a client can send a request to a node that has the key. With `table` the answer names its `conflict_plugin`, too.",
+         "With it a client can send a request to a node that has the key. With `table` the answer names its `conflict_plugin`, too, and its `key_groups` if it has any: then only a key's group is hashed.",
      .query = "table",
      .answer = "{\"digest\":\"6ce5b2d6b0a0f1c3\",\"hash_seed\":\"0000000000000000\",\"hash\":"
                "\"xxh3-64\",\"nodes\":[],\"tokens\":[]}",

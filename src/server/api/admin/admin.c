@@ -313,6 +313,17 @@ static bool take_table(struct rf_exchange *exchange, const struct rf_table **ret
     return valid;
 }
 
+void rf_api_put_key_groups(struct rf_buf *body, const struct rf_key_groups *groups)
+{
+    if (rf_has_groups(groups)) {
+        rf_json_open(body, "key_groups", "{");
+        rf_json_name(body, "delimiter");
+        rf_json_string(body, rf_slice(groups->delimiter, groups->delimiter_size));
+        rf_json_u64(body, "parts", groups->parts);
+        rf_json_close(body, "}");
+    }
+}
+
 void rf_api_ring(struct rf_exchange *exchange)
 {
     const struct rf_view  *view = rf_shard_view(exchange->host->shard);
@@ -333,6 +344,7 @@ void rf_api_ring(struct rf_exchange *exchange)
     put_tokens(&body, view->ring);
     if (table != NULL) {
         put_replicas(&body, view->ring, table);
+        rf_api_put_key_groups(&body, &table->groups);
         rf_json_text(&body, "conflict_plugin",
                      table->conflict == NULL ? "" : table->conflict->plugin);
     }

@@ -96,6 +96,8 @@ void rf_api_table_drop(struct rf_exchange *exchange);
 /* Append the members "roles" and "tokens". */
 void rf_api_put_roles(struct rf_buf *body, const struct rf_tokens *tokens);
 void rf_api_put_tokens(struct rf_buf *body, const struct rf_tokens *tokens, bool with_hashes);
+/* The member `key_groups`, if the table has any. */
+void rf_api_put_key_groups(struct rf_buf *body, const struct rf_key_groups *groups);
 void rf_api_role_list(struct rf_exchange *exchange);
 bool rf_api_role_exists(const struct rf_exchange *exchange);
 void rf_api_role_set(struct rf_exchange *exchange);

@@ -22,6 +22,7 @@ static void put_table(struct rf_buf *body, const struct rf_server_table *table)
         rf_json_name(body, "definition");
         rf_json_string(body, rf_slice(text->data, text->size));
     }
+    rf_api_put_key_groups(body, &table->config.groups);
     rf_json_bool(body, "file_ignored", atomic_load(&table->other_file));
     if (rf_is_restoring(&table->config.restoring)) {
         rf_json_text(body, "restoring", table->config.restoring.backup);
