@@ -51,10 +51,11 @@ struct rf_cli {
     const char *role, *allow, *expires;
     const char *prefixes[RF_PREFIXES_MAX];
     int         n_prefixes;
+    const char *start, *end;
     long        rate;
     uint32_t    timeout_ms; /* for an answer; 0: the usual time */
     bool        help, strong, explain, json, keep, raw;
-    bool        version, confirm, yes, values;
+    bool        version, confirm, yes, values, reverse;
     long        limit, days;
     bool        whole_cluster, full, accept_loss, discard_engine, spare, items;
     bool        commit, this_node;

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/key_range.h"
 #include "cli/output.h"
 #include "cli/transfer.h"
 #include "http/scan.h"
@@ -36,13 +37,9 @@ static int print_page(struct rf_transfer *transfer, char **cursor)
 static void make_target(const struct rf_cli *cli, const char *cursor, struct rf_buf *target)
 {
     rf_buf_clear(target);
-    rf_buf_append_str(target, "/api/v1/tables/");
-    rf_http_encode(target, rf_slice_str(cli->table == NULL ? "default" : cli->table));
-    rf_buf_append_str(target, "/items?limit=1000&values=true");
-    if (cursor != NULL) {
-        rf_buf_append_str(target, "&cursor=");
-        rf_http_encode(target, rf_slice_str(cursor));
-    }
+    rf_key_range_target(cli, target);
+    rf_buf_append_str(target, "&limit=1000");
+    rf_target_add(target, "&cursor=", cursor);
     rf_buf_append(target, "", 1);
 }
 
@@ -50,12 +47,12 @@ int rf_cmd_export(struct rf_cli *cli)
 {
     struct rf_transfer transfer;
     struct rf_buf      target = {0};
-    int                code = rf_transfer_init(&transfer, cli, true);
+    int code = rf_key_range_check(cli) ? rf_transfer_init(&transfer, cli, true) : RF_EXIT_USAGE;
     if (code != RF_EXIT_OK) {
         return code;
     }
     char *cursor = cli->cursor == NULL ? NULL : strdup(cli->cursor);
-    cli->prints_lines = true;
+    cli->values = cli->prints_lines = true;
     rf_output_exact(false);
     do {
         make_target(cli, cursor, &target);
@@ -70,7 +67,8 @@ int rf_cmd_export(struct rf_cli *cli)
              ferror(stdout) == 0); /* main() prints an error of the output */
     rf_transfer_fini(&transfer);
     if (code != RF_EXIT_OK && cursor != NULL && fflush(stdout) == 0) {
-        fprintf(stderr, "ringfort: to go on: export --cursor %s\n", cursor);
+        fprintf(stderr, "ringfort: to go on%s: export --cursor %s\n",
+                rf_key_range_given(cli) ? ", with the same other options" : "", cursor);
     }
     free(cursor);
     rf_buf_fini(&target);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/key_range.h"
 #include "cli/transfer.h"
 #include "http/base64.h"
 
@@ -61,22 +62,6 @@ static void print_item(const json_t *item)
 
 /* ---- Requests ----------------------------------------------------------------------------- */
 
-static void add_parameter(struct rf_buf *target, const char *name, const char *value)
-{
-    if (value != NULL) {
-        rf_buf_append_str(target, name);
-        rf_http_encode(target, rf_slice_str(value));
-    }
-}
-
-static void begin_listing(const struct rf_cli *cli, struct rf_buf *target)
-{
-    add_parameter(target, "/api/v1/tables/", cli->table == NULL ? "default" : cli->table);
-    rf_buf_append_str(target, cli->values ? "/items?values=true" : "/items?values=false");
-    add_parameter(target, "&prefix=",
-                  cli->n_prefixes == 0 || cli->prefixes[0][0] == 0 ? NULL : cli->prefixes[0]);
-}
-
 /* Sends a GET, and takes the bytes from `from` on off the target again. Returns the exit code; with RF_EXIT_OK *ret_root is the body, or NULL
  * if there is none. */
 static int get(struct rf_transfer *transfer, struct rf_buf *target, size_t from, json_t **ret_root)
@@ -92,14 +77,6 @@ static int get(struct rf_transfer *transfer, struct rf_buf *target, size_t from,
                                JSON_ALLOW_NUL, NULL);
     }
     return code;
-}
-
-static bool has_one_prefix_at_most(const struct rf_cli *cli)
-{
-    if (cli->n_prefixes > 1) {
-        fputs("ringfort: this command takes one --prefix\n", stderr);
-    }
-    return cli->n_prefixes <= 1;
 }
 
 /* ---- ls ----------------------------------------------------------------------------------- */
@@ -130,7 +107,7 @@ static int list_pages(struct rf_transfer *transfer, struct rf_buf *target)
     do {
         rf_buf_append_str(target, "&limit=");
         rf_buf_append_u64(target, (uint64_t)(left < PAGE_MAX ? left : PAGE_MAX));
-        add_parameter(target, "&cursor=", cursor);
+        rf_target_add(target, "&cursor=", cursor);
         json_decref(page);
         page = NULL;
         code = get(transfer, target, fixed, &page);
@@ -157,12 +134,12 @@ int rf_cmd_ls(struct rf_cli *cli)
 {
     struct rf_transfer transfer;
     struct rf_buf      target = {0};
-    int code = has_one_prefix_at_most(cli) ? rf_transfer_init(&transfer, cli, true) : RF_EXIT_USAGE;
+    int code = rf_key_range_check(cli) ? rf_transfer_init(&transfer, cli, true) : RF_EXIT_USAGE;
     if (code != RF_EXIT_OK) {
         return code;
     }
     transfer.interactive = true;
-    begin_listing(cli, &target);
+    rf_key_range_target(cli, &target);
     code = list_pages(&transfer, &target);
     rf_transfer_fini(&transfer);
     rf_buf_fini(&target);
@@ -250,7 +227,7 @@ static int take_answer(struct watch *watch, json_t *root)
     if (result->status != 200 && result->status != 300 && !absent) {
         return rf_cli_problem(cli, result);
     }
-    if (cli->n_prefixes != 0) {
+    if (rf_key_range_given(cli)) {
         print_changes(watch, json_object_get(root, "items"));
         snprintf(watch->after, sizeof(watch->after), "%s", rf_cli_text(root, "version"));
         return RF_EXIT_OK;
@@ -271,7 +248,7 @@ static int follow(struct watch *watch, struct rf_buf *target)
     int    code = RF_EXIT_OK;
     while (code == RF_EXIT_OK && !is_done(watch)) {
         json_t *root = NULL;
-        add_parameter(target, "&after=", watch->after[0] == 0 ? NULL : watch->after);
+        rf_target_add(target, "&after=", watch->after[0] == 0 ? NULL : watch->after);
         code = get(&watch->transfer, target, fixed, &root);
         code = code == RF_EXIT_OK ? take_answer(watch, root) : code;
         json_decref(root);
@@ -285,20 +262,23 @@ int rf_cmd_watch(struct rf_cli *cli)
 {
     struct watch  watch = {0};
     struct rf_buf target = {0};
-    if (cli->n_words + (cli->key_file != NULL) + cli->n_prefixes != 1) {
-        fputs("ringfort: watch takes either a KEY or one --prefix\n", stderr);
+    if (cli->n_words + (cli->key_file != NULL) + rf_key_range_given(cli) != 1 ||
+        cli->n_prefixes > 1) {
+        fputs(
+            "ringfort: watch takes either a KEY or one --prefix; --start, --end and --reverse are not for a KEY\n",
+            stderr);
         return RF_EXIT_USAGE;
     }
     cli->values = cli->prints_lines = true;
-    if (cli->n_prefixes != 0) {
-        begin_listing(cli, &target);
+    if (rf_key_range_given(cli)) {
+        rf_key_range_target(cli, &target);
     } else {
         rf_buf_append_str(&target, "/api/v1/item?");
         if (!rf_cli_add_key(cli, &target)) {
             rf_buf_fini(&target);
             return RF_EXIT_FAILED;
         }
-        add_parameter(&target, "&table=", cli->table);
+        rf_target_add(&target, "&table=", cli->table);
     }
     rf_buf_append_str(&target, "&wait=" WAIT);
     int code = rf_transfer_init(&watch.transfer, cli, true);

@@ -46,6 +46,15 @@ int rf_cmd_table_drop(struct rf_cli *cli)
     return finish(cli, code, root, "is dropped");
 }
 
+static void print_key_groups(const json_t *groups)
+{
+    if (groups != NULL) {
+        fputs("  key_groups: ", stdout);
+        json_dumpf(groups, stdout, 0);
+        putchar('\n');
+    }
+}
+
 int rf_cmd_table_ls(struct rf_cli *cli)
 {
     json_t *root = NULL, *table = NULL;
@@ -57,6 +66,7 @@ int rf_cmd_table_ls(struct rf_cli *cli)
             bool file = strcmp(rf_cli_text(table, "source"), "file") == 0;
             printf("%-24s %s\n", rf_cli_text(table, "name"),
                    file ? "table files of the nodes" : "ringfort table apply");
+            print_key_groups(json_object_get(table, "key_groups"));
             if (json_is_true(json_object_get(table, "file_ignored"))) {
                 printf("  ! the table file of this node has another definition, and is ignored\n");
             }

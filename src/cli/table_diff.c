@@ -2,6 +2,7 @@
 
 #include "config/table_config.h"
 #include "config/tree_text.h"
+#include "http/json.h"
 
 /* Appends the value with a NUL. The option trees borrow the document. */
 static void write_value(const struct rf_setting *row, const struct rf_table_config *config,
@@ -13,6 +14,10 @@ static void write_value(const struct rf_setting *row, const struct rf_table_conf
         rf_tree_write(*(const struct rf_tree *const *)value, false, text);
     } else if (row->type == RF_SET_NAME) {
         rf_buf_append_str(text, value);
+    } else if (row->type == RF_SET_TEXT && *(const char *)value == 0) {
+        rf_buf_append_str(text, "none");
+    } else if (row->type == RF_SET_TEXT) {
+        rf_json_string(text, rf_slice_str(value));
     } else if (row->type == RF_SET_BOOL) {
         rf_buf_append_str(text, *(const bool *)value ? "true" : "false");
     } else if (row->type == RF_SET_INT || row->type == RF_SET_VERSION) {
