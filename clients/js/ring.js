@@ -70,6 +70,16 @@ export function token(data, seed) {
   return avalanche(cut(h + mix(data, n - 16, 119, seed)));
 }
 
+/** What stands before the key's delimiter number `parts`. A key with fewer is its own group. */
+export function group(key, delimiter, parts) {
+  for (let from = 0, left = parts; ; ) {
+    const at = key.indexOf(delimiter, from);
+    if (at < 0) return key;
+    if (--left === 0) return key.subarray(0, at);
+    from = at + Buffer.byteLength(delimiter);
+  }
+}
+
 export class Ring {
   /** @param body of `GET /api/v1/ring?table=NAME` */
   constructor(body) {
@@ -77,10 +87,12 @@ export class Ring {
     this.tokens = BigUint64Array.from(body.tokens, ([text]) => BigInt(`0x${text}`));
     this.replicas = body.replicas;
     this.members = body.nodes;
+    this.groups = body.key_groups;
   }
 
   /** The nodes that have the key: `name`, `client` (an address) and more. */
   nodes(key) {
+    if (this.groups) key = group(key, this.groups.delimiter, this.groups.parts);
     if (key.length > HASHED || this.tokens.length === 0) return [];
     const wanted = token(key, this.seed);
     let low = 0, high = this.tokens.length;

@@ -50,6 +50,23 @@ export interface WriteOptions {
   w?: number;
 }
 
+export interface ListOptions {
+  /** Default: the client's. */
+  table?: string;
+  /** Only keys that begin with this. */
+  prefix?: Key;
+  /** Only this key and those above it, also with `reverse`. */
+  start?: Key;
+  /** Only keys below this one. */
+  end?: Key;
+  /** From the last key to the first. */
+  reverse?: boolean;
+  /** At most so many items. Default: all. */
+  limit?: number;
+  /** Without it the items have empty values. */
+  values?: boolean;
+}
+
 export type Operation =
   | { op: "put"; key: Key; value: Value; ttl?: number; context?: string; w?: number; table?: string }
   | { op: "get"; key: Key; consistency?: "eventual" | "strong"; table?: string }
@@ -89,6 +106,8 @@ export class Client {
   watch(key: Key, options?: { table?: string }): AsyncGenerator<Item | null, void>;
   /** Up to 1,000 operations. Each has a result: an item, or an error that is returned, not thrown. */
   batch(operations: Operation[], options?: { table?: string; consistency?: "eventual" | "strong" }): Promise<(Item | RingfortError)[]>;
-  /** All items whose keys begin with `prefix`, in no particular order. They have their values only with `values`. */
-  items(options?: { table?: string; prefix?: string; values?: boolean }): AsyncGenerator<Item, void>;
+  /** Within one key group, items come in the order of their keys' bytes. Any other listing has no particular order, and fails with `start`, `end` or `reverse`. */
+  items(options?: ListOptions): AsyncGenerator<Item, void>;
+  /** What `items` finds, and then again whenever that has changed: at most 1,000 items and 1 MiB. With `limit`, which needs a key group, the group may have any size. */
+  watchItems(options?: ListOptions): AsyncGenerator<Item[], void>;
 }

@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import https from "node:https";
 import { Ring } from "./ring.js";
 
+const PAGE_MAX = 1000; // items
 const WAIT_S = 30; // for one request of `watch`
 const AVOID_MS = 5000; // for which a node that did not answer is asked last
 const RING_MS = 60000; // after which the ring is read again: it says which nodes are alive
@@ -12,6 +13,7 @@ const CONNECT_CHECKS = 6; // in that time
 
 const pause = (ms) => new Promise((done) => setTimeout(done, ms));
 const variable = (name) => process.env[`RINGFORT_${name}`] || undefined;
+const isGiven = (value) => value !== undefined && value !== null;
 const toBase64 = (value) => toBytes(value).toString("base64");
 const keyOf = (key) => (typeof key === "string" ? { key } : { key_b64: toBase64(key) });
 
@@ -25,7 +27,8 @@ function toBytes(given) {
 function optionsOf(method, given) {
   const options = given ?? {};
   if (typeof options !== "object" || Array.isArray(options) || ArrayBuffer.isView(options) || options instanceof Date) {
-    throw new TypeError(`${method} takes its options as an object, such as { ${{ put: "ttl", update: "ttl", items: "prefix" }[method] ?? "table"}: … }`);
+    const example = { put: "ttl", update: "ttl", items: "prefix", watchItems: "prefix" }[method] ?? "table";
+    throw new TypeError(`${method} takes its options as an object, such as { ${example}: … }`);
   }
   return options;
 }
@@ -129,6 +132,31 @@ function conditionOf(version) {
   return version === "" ? { "If-None-Match": "*" } : { "If-Match": `"${version}"` };
 }
 
+/** URLSearchParams would replace the bytes of a key that are not UTF-8. */
+function queryOf(params) {
+  const escape = (byte) => `%${byte.charCodeAt(0).toString(16).padStart(2, "0")}`;
+  const encode = (value) => (Buffer.isBuffer(value) ? value : Buffer.from(String(value))).toString("latin1").replace(/[^\w.~-]/g, escape);
+  return Object.entries(params).filter(([, value]) => isGiven(value)).map(([name, value]) => `${name}=${encode(value)}`).join("&");
+}
+
+function listingOf(method, options) {
+  const { table, prefix, start, end, reverse, limit, values = false, ...others } = optionsOf(method, options);
+  warnOfOthers(method, others);
+  const most = limit ?? Infinity;
+  if (most !== Infinity && !(Number.isInteger(most) && most >= 0)) throw new TypeError("limit is a whole number of items");
+  const bytes = (key) => (isGiven(key) ? toBytes(typeof key === "number" ? String(key) : key) : undefined);
+  const params = { prefix: bytes(prefix), start: bytes(start), end: bytes(end), reverse: reverse ? true : undefined, values };
+  return { table, limit: most, params, needsOrder: [start, end, params.reverse].some(isGiven) };
+}
+
+function itemsOf(page, needsOrder) {
+  if (needsOrder && !page.ordered) {
+    const detail = "the listing is not in order: that needs a table with key_groups, and keys of one group";
+    throw new RingfortError(400, { code: "RF-BAD-QUERY", detail });
+  }
+  return page.items.map((item) => itemOf(item));
+}
+
 export class Client {
   // Both hold the token. They are private, so that a printed client does not show it.
   #headers;
@@ -171,7 +199,7 @@ export class Client {
 
   /** One try. Rejects when no whole answer comes; error.unsent: the node has not got the request. */
   #once(url, { method, path, params = {}, json, headers = {}, waitMs = 0 }) {
-    const query = new URLSearchParams(Object.entries(params).filter(([, value]) => value !== undefined && value !== null));
+    const query = queryOf(params);
     const body = json && Buffer.from(JSON.stringify(json));
     const type = body && { "Content-Type": "application/json", "Content-Length": body.length };
     return new Promise((resolve, reject) => {
@@ -300,6 +328,12 @@ export class Client {
     return this.#checked(this.#ofKey(table, key, { method, path: "/api/v1/item", json, headers }));
   }
 
+  #list(table, params, waitMs) {
+    const request = { method: "GET", path: `/api/v1/tables/${encodeURIComponent(table)}/items`, params, waitMs };
+    const lowest = [params.prefix, params.start].filter(isGiven).sort(Buffer.compare).pop(); // lies in the group, if the listing has one
+    return lowest?.length ? this.#ofKey(table, lowest, request) : this.#send(request);
+  }
+
   // ---- Methods
 
   async put(key, value, options) {
@@ -362,14 +396,25 @@ export class Client {
   }
 
   async *items(options) {
-    const { table, prefix, values = false, ...others } = optionsOf("items", options);
-    warnOfOthers("items", others);
-    const path = `/api/v1/tables/${encodeURIComponent(table ?? this.table)}/items`;
-    for (let cursor; ; ) {
-      const page = await this.#checked(this.#send({ method: "GET", path, params: { limit: 1000, prefix, values, cursor } }));
-      for (const item of page.items) yield itemOf(item);
+    const { table, limit, params, needsOrder } = listingOf("items", options);
+    for (let cursor, left = limit; left > 0; ) {
+      const page = await this.#checked(this.#list(table ?? this.table, { ...params, limit: Math.min(left, PAGE_MAX), cursor }));
+      yield* itemsOf(page, needsOrder);
+      left -= page.items.length;
       cursor = page.cursor;
       if (cursor === undefined) return;
+    }
+  }
+
+  async *watchItems(options) {
+    const { table, limit, params, needsOrder } = listingOf("watchItems", options);
+    const first = limit === Infinity ? undefined : limit;
+    for (let after; ; ) {
+      const answer = await this.#list(table ?? this.table, { ...params, limit: first, wait: `${WAIT_S}s`, after }, WAIT_S * 1000);
+      if (answer.status === 304) continue;
+      const page = await this.#checked(answer);
+      after = page.version;
+      yield itemsOf(page, needsOrder || isGiven(first));
     }
   }
 }

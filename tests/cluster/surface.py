@@ -119,10 +119,12 @@ def clients(source):
     js = subprocess.check_output(["node", "--input-type=module", "-e", JS_CLIENT, source / "clients/js/ringfort.js"], text=True)
     yield from (f"js {line}" for line in js.splitlines())
     declared = re.sub(r"(?s)/\*.*?\*/", "", (source / "clients/js/ringfort.d.ts").read_text())
-    for name, body in re.findall(r"(?ms)^export (?:interface|class) (\w+)[^\n]*\{\n(.*?)^\}", declared):
+    bodies = dict(re.findall(r"(?ms)^export (?:interface|class) (\w+)[^\n]*\{\n(.*?)^\}", declared))
+    for name, body in bodies.items():
         for member, rest in re.findall(r"(?m)^  (?:readonly |get )?(\w+)(.*)", body):
             yield f"js declares {name}.{member}"
-            yield from (f"js declares {name}.{member} with {option}" for option in re.findall(r"(\w+)\?:", rest))
+            named = "".join(bodies.get(kind, "") for kind in re.findall(r"options\?: (\w+)", rest))
+            yield from (f"js declares {name}.{member} with {option}" for option in re.findall(r"(\w+)\?:", rest + named))
 
 
 def answers(programs, release):

@@ -35,6 +35,7 @@ T = TypeVar("T")
 Steps = Generator["Request", Response, T]
 Change = Callable[[Optional[bytes]], Value]
 
+PAGE_MAX = 1000  # items
 WAIT_S = 30  # for one request of `watch`
 AVOID_S = 5.0  # for which a node that did not answer is asked last
 RING_S = 60.0  # after which the ring is read again: it says which nodes are alive
@@ -198,6 +199,26 @@ def _checked(response: Response) -> dict[str, Any]:
     if response.status_code >= 400 or "retryable" in body:
         raise _error(response, response.status_code, body)
     return body
+
+
+class _Listing:
+    """What a listing asks for, and how far it has come."""
+
+    def __init__(self, table: str, prefix: Optional[Key], values: bool, start: Optional[Key], end: Optional[Key], reverse: bool,
+                 limit: Optional[int]) -> None:
+        if limit is not None and (not isinstance(limit, int) or limit < 0):
+            raise ValueError("limit is a whole number of items, or None for all")
+        keys = {name: _bytes(key) for name, key in _some(prefix=prefix, start=start, end=end).items()}
+        self.table, self.left = table, limit
+        self.params = {**keys, "values": str(bool(values)).lower(), **_some(reverse="true" if reverse else None)}
+        self.needs_order = start is not None or end is not None or reverse
+        self.lowest = max(keys.get("prefix", b""), keys.get("start", b""))  # lies in the group, if the listing has one
+
+    def items_of(self, page: dict[str, Any]) -> list[Item]:
+        if self.needs_order and not page.get("ordered"):
+            raise Error(400, {"code": "RF-BAD-QUERY", "detail": "the listing is not in order: that needs a table with key_groups, "
+                                                                "and keys of one group"})
+        return [_item(one) for one in page["items"]]
 
 
 class _Methods:
@@ -368,13 +389,31 @@ class _Methods:
         return [_item({**operation, **one["body"]}) if one["status"] < 400 else _error(response, one["status"], one["body"])
                 for operation, one in zip(body["operations"], results)]
 
-    def _page(self, table: Optional[str], prefix: Key, values: bool, cursor: Optional[str]) -> Steps[tuple[list[Item], Optional[str]]]:
-        start = _bytes("" if prefix is None else prefix)
-        text = start.decode(errors="replace").partition("\ufffd")[0]  # a prefix is sent as text, so the rest is compared here
-        params = {"limit": 1000, "prefix": text, "values": str(bool(values)).lower(), **_some(cursor=cursor)}
-        path = f"/api/v1/tables/{urllib.parse.quote(self._table_or_default(table), safe='')}/items"
-        body = _checked((yield Request("GET", path, params)))
-        return [item for item in map(_item, body["items"]) if _bytes(item.key).startswith(start)], body.get("cursor")
+    def _list(self, listing: _Listing, params: dict[str, Any], wait_s: int = 0) -> Steps[Response]:
+        path = f"/api/v1/tables/{urllib.parse.quote(listing.table, safe='')}/items"
+        request = Request("GET", path, {**listing.params, **params}, wait_s=wait_s)
+        if not listing.lowest:
+            return (yield request)
+        return (yield from self._of_key(listing.table, listing.lowest, request))
+
+    def _page(self, listing: _Listing) -> Steps[list[Item]]:
+        page = _checked((yield from self._list(listing, {"limit": min(listing.left or PAGE_MAX, PAGE_MAX)})))
+        listing.params["cursor"] = page.get("cursor")
+        if "cursor" not in page:
+            listing.left = 0
+        elif listing.left is not None:
+            listing.left -= len(page["items"])
+        return listing.items_of(page)
+
+    def _changed_page(self, listing: _Listing) -> Steps[list[Item]]:
+        """Waits until the listing differs from what the last call has returned."""
+        listing.needs_order = listing.needs_order or listing.left is not None
+        while True:
+            response = yield from self._list(listing, _some(wait=f"{WAIT_S}s", limit=listing.left), WAIT_S)
+            if response.status_code != 304:
+                page = _checked(response)
+                listing.params["after"] = page["version"]
+                return listing.items_of(page)
 
 
 class Client(_Methods):
@@ -469,14 +508,31 @@ class Client(_Methods):
         """Up to 1,000 of Put, Get and Delete. Each has a result: an item, or an error that is returned, not raised."""
         return self._run(self._batch(table, operations, consistency))
 
-    def items(self, prefix: Key = "", values: bool = False, *, table: Optional[str] = None) -> Iterator[Item]:
-        """All items whose keys begin with `prefix`, in no particular order. They have their values only with `values`."""
-        cursor: Optional[str] = None
+    def items(self, prefix: Key = "", values: bool = False, *, start: Optional[Key] = None, end: Optional[Key] = None,
+              reverse: bool = False, limit: Optional[int] = None, table: Optional[str] = None) -> Iterator[Item]:
+        """The items whose keys begin with `prefix`. They have their values only with `values`.
+
+        Within one key group they come in the order of their keys' bytes. Any other listing has no particular order, and raises
+        `Error` with `start`, `end` or `reverse`.
+
+        Args:
+            start: Only this key and those above it, also with `reverse`.
+            end: Only keys below this one.
+            reverse: From the last key to the first.
+            limit: At most so many items. Default: all.
+        """
+        listing = _Listing(self._table_or_default(table), prefix, values, start, end, reverse, limit)
+        while listing.left != 0:
+            yield from self._run(self._page(listing))
+
+    def watch_items(self, prefix: Key = "", values: bool = False, *, start: Optional[Key] = None, end: Optional[Key] = None,
+                    reverse: bool = False, limit: Optional[int] = None, table: Optional[str] = None) -> Iterator[list[Item]]:
+        """What `items` finds, as a list, and then again whenever that has changed. Of quick changes the last one is seen.
+
+        The list may have at most 1,000 items and 1 MiB. With `limit`, which needs a key group, the group may have any size."""
+        listing = _Listing(self._table_or_default(table), prefix, values, start, end, reverse, limit)
         while True:
-            page, cursor = self._run(self._page(table, prefix, values, cursor))
-            yield from page
-            if cursor is None:
-                return
+            yield self._run(self._changed_page(listing))
 
 
 def _is_in_trio() -> bool:
@@ -574,12 +630,17 @@ class AsyncClient(_Methods):
         """Up to 1,000 of Put, Get and Delete. Each has a result: an item, or an error that is returned, not raised."""
         return await self._run(self._batch(table, operations, consistency))
 
-    async def items(self, prefix: Key = "", values: bool = False, *, table: Optional[str] = None) -> AsyncIterator[Item]:
-        """All items whose keys begin with `prefix`, in no particular order. They have their values only with `values`."""
-        cursor: Optional[str] = None
-        while True:
-            page, cursor = await self._run(self._page(table, prefix, values, cursor))
-            for item in page:
+    async def items(self, prefix: Key = "", values: bool = False, *, start: Optional[Key] = None, end: Optional[Key] = None,
+                    reverse: bool = False, limit: Optional[int] = None, table: Optional[str] = None) -> AsyncIterator[Item]:
+        """The items whose keys begin with `prefix`. See `Client.items`."""
+        listing = _Listing(self._table_or_default(table), prefix, values, start, end, reverse, limit)
+        while listing.left != 0:
+            for item in await self._run(self._page(listing)):
                 yield item
-            if cursor is None:
-                return
+
+    async def watch_items(self, prefix: Key = "", values: bool = False, *, start: Optional[Key] = None, end: Optional[Key] = None,
+                          reverse: bool = False, limit: Optional[int] = None, table: Optional[str] = None) -> AsyncIterator[list[Item]]:
+        """What `items` finds, as a list, and then again whenever that has changed. See `Client.watch_items`."""
+        listing = _Listing(self._table_or_default(table), prefix, values, start, end, reverse, limit)
+        while True:
+            yield await self._run(self._changed_page(listing))

@@ -54,7 +54,8 @@ def encode(url: str, method: str, path: str, params: dict[str, Any], body: Any, 
     if body is not None:
         content = json.dumps(body).encode()
         headers.update({"Content-Type": "application/json", "Content-Length": str(len(content))})
-    query = "&".join([f"{name}={urllib.parse.quote(str(value), safe='')}" for name, value in params.items()])
+    query = "&".join([f"{name}={urllib.parse.quote(value if isinstance(value, bytes) else str(value).encode(), safe='')}"
+                      for name, value in params.items()])
     lines = "".join([f"{name}: {value}\r\n" for name, value in headers.items()])
     return f"{method} {node.path}{path}{'?' if query else ''}{query} HTTP/1.1\r\n{lines}\r\n".encode() + content
 

@@ -73,6 +73,11 @@ def token(data: bytes, seed: int) -> int:
     return _avalanche(h + _mix(data, n - 16, 119, seed) & _MASK)
 
 
+def group(key: bytes, delimiter: bytes, parts: int) -> bytes:
+    """What stands before the key's delimiter number `parts`. A key with fewer is its own group."""
+    return delimiter.join(key.split(delimiter, parts)[:parts])
+
+
 class Ring:
     """@param body of `GET /api/v1/ring?table=NAME`"""
 
@@ -81,9 +86,12 @@ class Ring:
         self._tokens = [int(one[0], 16) for one in body["tokens"]]
         self._replicas: list[list[int]] = body["replicas"]
         self._nodes: list[dict[str, Any]] = body["nodes"]
+        self._groups: dict[str, Any] = body.get("key_groups", {})
 
     def nodes(self, key: bytes) -> Sequence[dict[str, Any]]:
         """The nodes that have the key: `name`, `client` (an address) and more."""
+        if self._groups:
+            key = group(key, self._groups["delimiter"].encode(), self._groups["parts"])
         if len(key) > HASHED or not self._tokens:
             return ()
         at = bisect.bisect_right(self._tokens, token(key, self._seed)) % len(self._tokens)
