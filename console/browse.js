@@ -1,4 +1,4 @@
-// Lists the keys of a table that begin with a prefix.
+// Lists the keys of a table that begin with a prefix, or a range of a key group.
 import {get} from "./api.js";
 import {fromBase64, fromText, toBase64, toHex} from "./bytes.js";
 import {count, date, html, note, show, table, toned} from "./dom.js";
@@ -9,7 +9,7 @@ const REQUESTS_MAX = 64; // for one click: with a rare prefix, each makes the cl
 
 /**
  * @typedef {{key?: string, key_b64?: string, timestamp?: number, expires_at?: number, siblings?: number}} Item
- * @typedef {{table: string, prefix: string, items: Item[], cursor?: string, busy?: boolean, error?: string}} Listing
+ * @typedef {{table: string, range: Record<string, string>, items: Item[], ordered?: boolean, cursor?: string, busy?: boolean, error?: string}} Listing
  */
 
 /** @type {Listing | undefined} */
@@ -32,11 +32,12 @@ function row(tableName, {key, key_b64, timestamp, expires_at, siblings = 1}) {
 }
 
 /** @param {Listing} listing */
-function showListing({table: tableName, items, cursor, busy, error}) {
+function showListing({table: tableName, range, items, ordered, cursor, busy, error}) {
+  const order = !ordered ? "no particular" : range.reverse ? "descending" : "ascending";
   // Not `show`: it keeps elements that look the same, and with them the listeners for another table.
   field("key-list").replaceChildren(items.length ? table(["Key", "Written", "Expires"], items.map(item => row(tableName, item))) : "");
   show("list-state", error ? html("p", {class: "bad"}, error)
-    : note(busy ? "Listing…" : `${count(items.length, "key")}${cursor ? " so far" : ""}, in no particular order.`));
+    : note(busy ? "Listing…" : `${count(items.length, "key")}${cursor ? " so far" : ""}, in ${order} order.`));
   field("more").hidden = busy || !cursor;
 }
 
@@ -46,16 +47,17 @@ async function extend(listing) {
   showListing(Object.assign(listing, {busy: true, error: undefined}));
   try {
     for (let i = 0; i < REQUESTS_MAX && listing === shown && listing.items.length < wanted && (i === 0 || listing.cursor); i++) {
-      const query = new URLSearchParams({limit: String(wanted - listing.items.length)});
-      if (listing.prefix) query.set("prefix", listing.prefix);
+      const query = new URLSearchParams({...listing.range, limit: String(wanted - listing.items.length)});
       if (listing.cursor) query.set("cursor", listing.cursor);
       const page = await get(`/api/v1/tables/${encodeURIComponent(listing.table)}/items?${query}`);
       listing.items.push(...page.items);
       listing.cursor = page.cursor;
+      listing.ordered = page.ordered;
       if (listing === shown && page.items.length) showListing(listing);
     }
   } catch (error) {
-    listing.error = `The list is not complete: ${/** @type {Error} */ (error).message}.`;
+    const {status, message} = /** @type {Error & {status?: number}} */ (error);
+    listing.error = `${status === 400 ? "Refused" : "The list is not complete"}: ${message}.`;
   }
   listing.busy = false;
   if (listing === shown) showListing(listing);
@@ -63,7 +65,9 @@ async function extend(listing) {
 
 field("browse").addEventListener("submit", event => {
   event.preventDefault();
-  shown = {table: field("table").value, prefix: field("prefix").value, items: []};
+  const range = Object.fromEntries(["prefix", "start", "end"].map(name => [name, field(name).value]).filter(([, value]) => value));
+  if (field("reverse").checked) range.reverse = "true";
+  shown = {table: field("table").value, range, items: []};
   extend(shown);
 });
 

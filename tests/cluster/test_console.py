@@ -233,6 +233,28 @@ def test_browsing(browser, shared):
             page.shows("#answer pre", f"^{key.hex()}$")
 
 
+def test_browsing_a_key_group(browser, shared):
+    """A range comes in order over several pages, and one that has no order is refused with the reason."""
+    node = shared.nodes[0]
+    assert apply(node, 'version: 1\ntable: ranges\nkey_groups: {delimiter: "/"}\n', "ranges").ok
+    keys = [f"a+b/{i:03}" for i in range(120)]
+    batch = {"table": "ranges", "operations": [{"op": "put", "key": key, "value": "MQ=="} for key in keys]}
+    until(lambda: {one["status"] for one in node.request("POST", "/api/v1/batch", json=batch).json()["results"]} == {201}, "the items")
+    with console(browser, node, shared.token) as page:
+        page.choose_key("ranges", "")
+        page.type("start", keys[5], Keys.ENTER)
+        page.shows("#list-state", "^Refused: .*only within one key group")
+        page.type("end", keys[115], Keys.ENTER)
+        page.shows("#list-state", "^100 keys so far, in ascending order")
+        assert page.text("#key-list button").split() == keys[5:105]
+        page.find("reverse").click()
+        page.find("list").click()
+        page.shows("#list-state", "^100 keys so far, in descending order")
+        page.find("more").click()
+        page.shows("#list-state", "^110 keys, in descending order")
+        assert page.text("#key-list button").split() == keys[114:4:-1]
+
+
 @pytest.mark.parametrize(("value", "typed", "added"), [(b"\xef\xbb\xbftext\n", "more", b"more"), (b"a\r\nb", " 21", b"!"), (b"\xff\x00", "0a", b"\n")])
 def test_editing(browser, shared, value, typed, added):
     """An edit keeps the expiry and every byte that it does not touch, and does not replace what somebody else has written meanwhile."""
