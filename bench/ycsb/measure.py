@@ -8,7 +8,7 @@ import time
 from typing import NamedTuple
 
 RECORDS, THREADS, WARM_UP_SECONDS = 10_000, 16, 2
-# YCSB's files workloads/workload[abcf] are not in its Maven artifact. Ten fields of 100 bytes, all of them read, are its defaults.
+# YCSB's files workloads/workload[abcef] are not in its Maven artifact. Ten fields of 100 bytes, all of them read, are its defaults.
 COMMON = ["requestdistribution=zipfian", f"recordcount={RECORDS}", f"threadcount={THREADS}",
           "operationcount=2000000000", "hdrhistogram.percentiles=50,99"]
 MIXES = {"A": ["readproportion=0.5", "updateproportion=0.5"],
@@ -16,6 +16,8 @@ MIXES = {"A": ["readproportion=0.5", "updateproportion=0.5"],
          "C": ["readproportion=1", "updateproportion=0"],
          "F": ["readproportion=0.5", "updateproportion=0", "readmodifywriteproportion=0.5"]}
 WORKLOADS = {**MIXES, **{f"{name}, all fields": [*MIXES[name], "writeallfields=true"] for name in "ABF"}}
+SCANS = ["readproportion=0", "updateproportion=0", "scanproportion=0.95", "insertproportion=0.05", "maxscanlength=100"]
+GROUPS = ["table=grouped", "ringfort.groups=10"]
 # In runs this short, the optimizing compiler would take a core from the servers the whole time.
 JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
 
@@ -73,15 +75,23 @@ def ycsb(classpath: str, system: System, phase: str, properties: list[str]) -> R
     return Run(samples, report, sum(failures.values()))
 
 
-def measure(classpath: str, system: System, workload: str, seconds: int) -> Row:
-    run = ycsb(classpath, system, "-t", [*WORKLOADS[workload], "workload=ringfort.ycsb.TimedWorkload",
-                                         f"timed.warmup={WARM_UP_SECONDS}", f"timed.seconds={seconds}"])
+def load(classpath: str, system: System) -> None:
+    if ycsb(classpath, system, "-load", ["workload=site.ycsb.workloads.CoreWorkload"]).errors:
+        sys.exit(f"{system.name} could not be loaded")
+
+
+def run_timed(classpath: str, system: System, mix: list[str], seconds: int) -> Run:
+    return ycsb(classpath, system, "-t", [*mix, "workload=ringfort.ycsb.TimedWorkload",
+                                          f"timed.warmup={WARM_UP_SECONDS}", f"timed.seconds={seconds}"])
+
+
+def summarize(run: Run, kinds: tuple[str, str] = ("READ", "UPDATE")) -> Row:
     first, last = run.samples
     if first.operations == last.operations:
-        sys.exit(f"{system.name} finished no operation of workload {workload} after the warm-up: try more --seconds")
+        sys.exit("no operation finished after the warm-up: try more --seconds")
     operations = last.operations - first.operations
     read50, read99, update50, update99 = (run.report.get((operation, f"{percent}thPercentileLatency(us)"))
-                                          for operation in ("READ", "UPDATE") for percent in (50, 99))
+                                          for operation in kinds for percent in (50, 99))
     return Row(operations / (last.seconds - first.seconds), (last.cpu_seconds - first.cpu_seconds) * 1e6 / operations,
                read50, read99, update50, update99, run.errors)
 
@@ -94,29 +104,53 @@ def show(workload: str, system: str, row: Row) -> str:
             f"{latencies(row.update_p50_us, row.update_p99_us):>18} {row.cpu_us_per_op:10.1f} {row.errors:7}")
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--classpath", required=True)
-    parser.add_argument("--seconds", type=int, required=True)
-    parser.add_argument("--json", type=argparse.FileType("w"), required=True)
-    for name in ("--ringfort", "--redis"):
-        parser.add_argument(name, nargs="+", required=True, help="the servers' pids with commas, then the binding's properties")
-    options = parser.parse_args()
-    ringfort = System("ringfort", options.ringfort[0], ["db=ringfort.ycsb.RingfortClient", *options.ringfort[1:]])
-    redis = System("redis", options.redis[0], ["db=ringfort.ycsb.RedisClient", *options.redis[1:]])
+def heading(read: str, write: str) -> str:
+    return f"{'workload':14} {'system':9} {'ops/s':>7} {read + ' p50/p99 ms':>16} {write + ' p50/p99 ms':>18} {'CPU us/op':>10} {'errors':>7}"
+
+
+def compare(options: argparse.Namespace, ringfort: System, redis: System) -> int:
+    """Runs the workloads without scans on both systems. Returns the number of failed operations."""
     for system in (ringfort, redis):
-        if ycsb(options.classpath, system, "-load", ["workload=site.ycsb.workloads.CoreWorkload"]).errors:
-            sys.exit(f"{system.name} could not be loaded")
-    print(f"{'workload':14} {'system':9} {'ops/s':>7} {'read p50/p99 ms':>16} {'update p50/p99 ms':>18} {'CPU us/op':>10} {'errors':>7} "
-          f"{'CPU ratio':>10} {'ops ratio':>10}", flush=True)
+        load(options.classpath, system)
+    print(f"{heading('read', 'update')} {'CPU ratio':>10} {'ops ratio':>10}", flush=True)
     errors = 0
-    for workload in WORKLOADS:
-        ours, theirs = (measure(options.classpath, system, workload, options.seconds) for system in (ringfort, redis))
+    for workload, mix in WORKLOADS.items():
+        ours, theirs = (summarize(run_timed(options.classpath, system, mix, options.seconds)) for system in (ringfort, redis))
         print(f"{show(workload, ringfort.name, ours)} {ours.cpu_us_per_op / theirs.cpu_us_per_op:10.2f} {ours.ops_per_s / theirs.ops_per_s:10.2f}")
         print(show(workload, redis.name, theirs), flush=True)
         for system, row in ((ringfort, ours), (redis, theirs)):
             print(json.dumps({"bench": "ycsb", "workload": workload, "system": system.name, **row._asdict()}), file=options.json, flush=True)
             errors += row.errors
+    return errors
+
+
+def scan(options: argparse.Namespace, ringfort: System) -> int:
+    """Runs workload E. Returns the number of failed operations."""
+    system = ringfort._replace(properties=ringfort.properties + GROUPS)
+    load(options.classpath, system)
+    run = run_timed(options.classpath, system, SCANS, options.seconds)
+    if ("SCAN", "Records") not in run.report:
+        sys.exit("no scan returned a record")
+    row, records = summarize(run, ("SCAN", "INSERT")), run.report["SCAN", "Records"] / run.report["SCAN", "Operations"]
+    print(f"{heading('scan', 'insert')} {'records/scan':>13}\n{show('E', system.name, row)} {records:13.1f}")
+    print(json.dumps({"bench": "ycsb", "workload": "E", "system": system.name, **row._asdict(), "records_per_scan": records}),
+          file=options.json, flush=True)
+    return row.errors
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--classpath", required=True)
+    parser.add_argument("--seconds", type=int, required=True)
+    parser.add_argument("--json", type=argparse.FileType("w"), required=True)
+    parser.add_argument("--ringfort", nargs="+", required=True, help="the servers' pids with commas, then the binding's properties")
+    parser.add_argument("--redis", nargs="+", help="the same for Redis; without it only workload E runs")
+    options = parser.parse_args()
+    ringfort = System("ringfort", options.ringfort[0], ["db=ringfort.ycsb.RingfortClient", *options.ringfort[1:]])
+    errors = 0
+    if options.redis:
+        errors += compare(options, ringfort, System("redis", options.redis[0], ["db=ringfort.ycsb.RedisClient", *options.redis[1:]]))
+    errors += scan(options, ringfort)
     if errors:
         sys.exit(f"{errors} operations failed")
 

@@ -4,12 +4,14 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import java.io.IOException;
 import java.net.URLEncoder;
+import java.util.Base64;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.Set;
 import java.util.Vector;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.LongAdder;
 import org.apache.hc.client5.http.config.ConnectionConfig;
 import org.apache.hc.client5.http.impl.classic.CloseableHttpClient;
 import org.apache.hc.client5.http.impl.classic.HttpClients;
@@ -21,6 +23,8 @@ import org.apache.hc.core5.http.HttpStatus;
 import org.apache.hc.core5.http.io.entity.EntityUtils;
 import org.apache.hc.core5.http.io.support.ClassicRequestBuilder;
 import org.apache.hc.core5.io.CloseMode;
+import org.codehaus.jackson.JsonNode;
+import org.codehaus.jackson.map.ObjectMapper;
 import site.ycsb.ByteArrayByteIterator;
 import site.ycsb.ByteIterator;
 import site.ycsb.DB;
@@ -35,6 +39,9 @@ import site.ycsb.workloads.CoreWorkload;
 public final class RingfortClient extends DB {
     private static final int TIMEOUT_SECONDS = 30;
     private static final int REPORTED_FAILURES = 10;
+    private static final int PAGE_MAX = 1000;
+    private static final ObjectMapper JSON = new ObjectMapper();
+    private static final LongAdder SCANNED = new LongAdder();
     private static final AtomicInteger INSTANCES = new AtomicInteger();
     private static final AtomicInteger FAILURES = new AtomicInteger();
 
@@ -43,6 +50,7 @@ public final class RingfortClient extends DB {
     private String token;
     private String readQuery;
     private boolean writesAllFields;
+    private int groups;
 
     private record Answer(int code, String etag, byte[] body) {}
 
@@ -60,6 +68,11 @@ public final class RingfortClient extends DB {
         if (consistency != null && !consistency.matches("strong|eventual")) {
             throw new DBException("ringfort.consistency must be strong or eventual");
         }
+        String groupCount = getProperties().getProperty("ringfort.groups", "0");
+        if (!groupCount.matches("\\d{1,9}")) {
+            throw new DBException("ringfort.groups must be a number");
+        }
+        groups = Integer.parseInt(groupCount);
         String[] nodes = urls.split("/?,\\s*|/$");
         url = nodes[INSTANCES.getAndIncrement() % nodes.length];
         token = setting("ringfort.token", "RINGFORT_TOKEN");
@@ -82,6 +95,9 @@ public final class RingfortClient extends DB {
     @Override
     public void cleanup() {
         http.close(CloseMode.GRACEFUL);
+        if (INSTANCES.decrementAndGet() == 0 && SCANNED.sum() != 0) { // YCSB does not look at what a scan returns
+            System.out.println("[SCAN], Records, " + SCANNED.sum());
+        }
     }
 
     @Override
@@ -89,11 +105,7 @@ public final class RingfortClient extends DB {
         return perform(() -> {
             Answer answer = send(ClassicRequestBuilder.get(item(table, key) + readQuery));
             if (answer.code() == HttpStatus.SC_OK) {
-                Records.decode(answer.body()).forEach((name, bytes) -> {
-                    if (fields == null || fields.contains(name)) {
-                        result.put(name, new ByteArrayByteIterator(bytes));
-                    }
-                });
+                result.putAll(select(answer.body(), fields));
             }
             return status(answer);
         });
@@ -116,7 +128,37 @@ public final class RingfortClient extends DB {
 
     @Override
     public Status scan(String table, String start, int count, Set<String> fields, Vector<HashMap<String, ByteIterator>> result) {
-        return Status.NOT_IMPLEMENTED;
+        if (groups == 0) {
+            report("scans need ringfort.groups, and a table with key_groups");
+            return Status.NOT_IMPLEMENTED;
+        }
+        String range = items(table) + "?values=true&prefix=" + escape(prefixOf(start)) + "&start=" + escape(prefixOf(start) + start);
+        return perform(() -> {
+            String cursor = "";
+            while (cursor != null && result.size() < count) {
+                Answer answer = send(ClassicRequestBuilder.get(range + "&limit=" + Math.min(count - result.size(), PAGE_MAX) + cursor));
+                if (answer.code() != HttpStatus.SC_OK) {
+                    return status(answer);
+                }
+                JsonNode page = JSON.readTree(answer.body());
+                for (JsonNode item : page.path("items")) {
+                    result.add(select(Base64.getDecoder().decode(item.path("value").asText()), fields));
+                }
+                cursor = page.has("cursor") ? "&cursor=" + escape(page.get("cursor").asText()) : null;
+            }
+            SCANNED.add(result.size());
+            return Status.OK;
+        });
+    }
+
+    private static HashMap<String, ByteIterator> select(byte[] value, Set<String> fields) throws IOException {
+        HashMap<String, ByteIterator> selected = new HashMap<>();
+        Records.decode(value).forEach((name, bytes) -> {
+            if (fields == null || fields.contains(name)) {
+                selected.put(name, new ByteArrayByteIterator(bytes));
+            }
+        });
+        return selected;
     }
 
     /** Replaces some fields. The condition keeps what other clients write to the other fields meanwhile. */
@@ -141,7 +183,16 @@ public final class RingfortClient extends DB {
     }
 
     private String item(String table, String key) {
-        return url + "/api/v1/tables/" + escape(table) + "/items/" + escape(key);
+        return items(table) + "/" + escape(prefixOf(key) + key);
+    }
+
+    private String items(String table) {
+        return url + "/api/v1/tables/" + escape(table) + "/items";
+    }
+
+    /** The key's group and the delimiter. */
+    private String prefixOf(String key) {
+        return groups == 0 ? "" : Math.floorMod(key.hashCode(), groups) + "/";
     }
 
     private static String escape(String segment) {

@@ -16,6 +16,17 @@ public final class TimedWorkload extends CoreWorkload {
     private final AtomicBoolean started = new AtomicBoolean();
     private final LongAdder operations = new LongAdder();
 
+    /**
+     * YCSB draws keys among all that operationcount operations might insert, again until it hits one that exists. With the huge count of a
+     * timed run that takes thousands of draws, so the keys are planned for as many operations as there are records.
+     */
+    @Override
+    public void init(Properties properties) throws WorkloadException {
+        Properties planned = (Properties) properties.clone();
+        planned.setProperty("operationcount", properties.getProperty("recordcount"));
+        super.init(planned);
+    }
+
     @Override
     public Object initThread(Properties properties, int thread, int threads) throws WorkloadException {
         long[] phases = {Long.parseLong(properties.getProperty("timed.warmup")), Long.parseLong(properties.getProperty("timed.seconds"))};
