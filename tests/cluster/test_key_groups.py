@@ -138,7 +138,8 @@ def test_items_of_a_group_stay_apart(four):
 
     def put(key, headers):
         return node.request("PUT", f"/api/v1/tables/apart/items/ann%2F{key}", data=b"x", headers=headers).status_code
-    known = {"If-Match": '"%s"' % items(page(node, "apart", prefix="ann/b"))[0]["version"]}
+    version = items(page(node, "apart", prefix="ann/b"))[0]["version"]
+    known = {"If-Match": f'"{version}"'}
     assert [put(key, {"If-None-Match": "*"}) for key in "dcc"] == [201, 201, 412]
     assert [put(key, known) for key in "abb"] == [412, 201, 412]
     assert [put(key, {"Idempotency-Key": key * 20}) for key in "fef"] == [201] * 3
