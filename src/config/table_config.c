@@ -106,15 +106,17 @@ static void fit_quorums(struct rf_table_config *config, const struct rf_document
 static void take_groups(struct rf_table_config *config, const struct rf_document *document,
                         struct rf_problems *problems)
 {
-    const struct rf_tree *parts = rf_tree_find(document, "key_groups.parts");
+    const struct rf_tree *rule = rf_tree_find(document, "key_groups");
     size_t                size = strlen(config->delimiter);
     if (size != 0) {
         config->groups.parts = (uint8_t)config->group_parts;
         config->groups.delimiter_size = (uint8_t)size;
         memcpy(config->groups.delimiter, config->delimiter, size);
-    } else if (parts != NULL && rf_tree_find(document, "key_groups.delimiter") == NULL) {
-        rf_problem_at(problems, document, parts->line, parts->column,
-                      "key_groups: name the delimiter too, in quotes: delimiter: \"/\"");
+    } else if (rule != NULL && rule->kind == RF_TREE_MAP &&
+               rf_tree_find(document, "key_groups.delimiter") == NULL) {
+        /* A bare ~ is null. Taking that for "no groups" would be a mistake that cannot be undone. */
+        rf_problem_at(problems, document, rule->line, rule->column,
+                      "key_groups: name the delimiter, in quotes: delimiter: \"/\"");
     }
 }
 

@@ -30,7 +30,7 @@ def test_apply_cannot_change_it(shared):
     assert token(node, "t1", "a:1") == token(node, "t1", "a:2") != token(node, "t1", "a/1")
 
 
-@pytest.mark.parametrize(("written", "delimiter"), [('"#"', "#"), ("'::'", "::"), ('" "', " "), ('"\\t"', "\t"), ("→", "→"), ("~", "~"), ("0", "0")])
+@pytest.mark.parametrize(("written", "delimiter"), [('"#"', "#"), ("'::'", "::"), ('" "', " "), ('"\\t"', "\t"), ("→", "→"), ('"~"', "~"), ("0", "0")])
 def test_delimiters(shared, written, delimiter):
     node, name = shared.nodes[0], f"d{delimiter.encode().hex()}"
     assert (answer := apply(node, name, f"key_groups:\n  delimiter: {written}")).ok, answer.text
@@ -38,7 +38,7 @@ def test_delimiters(shared, written, delimiter):
 
 
 @pytest.mark.parametrize("rule", ["{parts: 1}", "{delimiter: ''}", "\n  delimiter: #", "\n  delimiter: |", "{delimiter: /, parts: 0}",
-                                  "{delimiter: /, parts: 17}", "{delimiter: ---------}", "true", "/", "{delimeter: /}"])
+                                  "{delimiter: /, parts: 17}", "{delimiter: ---------}", "{delimiter: ~}", "{}", "true", "/", "{delimeter: /}"])
 def test_a_mistake_makes_no_table_without_groups(shared, rule):
     answer = apply(shared.nodes[0], "wrong", f"key_groups: {rule}")
     assert answer.status_code == 422
