@@ -55,7 +55,9 @@ def test_hottest_groups(shared):
     node = shared.nodes[0]
     with table(node):
         assert heat(node, b"ann/1", part="hottest_groups")["key"] == "ann"
-        until(lambda: node.request("GET", "/api/v1/tables/t/items?prefix=bob/2").ok and ranking(node, "hottest_groups") == ["bob", "ann"], "listings count")
+        for group, way in (("bob", ""), ("eve", "&reverse=true")):
+            until(lambda group=group, way=way: node.request("GET", f"/api/v1/tables/t/items?prefix={group}/{way}").ok and
+                  sum(group in ranking(one, "hottest_groups") for one in shared.nodes) >= 2, "listings count, also on a replica")
         token = shared.ask(node, "token", "create", "looks", "--role", "monitor").strip()
         seen = node.request("GET", "/admin/v1/tables/t/stats", headers={"Authorization": f"Bearer {token}"})
         assert [one["token"] for one in seen.json()["hottest_groups"]] == ranking(node, "hottest_groups", "token")

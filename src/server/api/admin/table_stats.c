@@ -23,7 +23,7 @@ struct size_ask {
     struct rf_table_size    sum;
     struct rf_engine_status engine;
     struct rf_buf           hottest; /* of struct rf_hot_key; each task hands it to the next */
-    bool                    has_groups;
+    struct rf_key_groups    groups;
     struct rf_role          role;
 };
 
@@ -37,15 +37,27 @@ static bool add_size(struct rf_task *task, struct rf_thread *thread)
     return true;
 }
 
+/* A role with the prefix `ann/` sees the group `ann`. */
+static bool may_see(const struct size_ask *ask, struct rf_slice name)
+{
+    char          why[256];
+    struct rf_buf key = {0};
+    rf_buf_append_slice(&key, name);
+    rf_buf_append(&key, ask->groups.delimiter, ask->groups.delimiter_size);
+    bool may = !key.failed &&
+               rf_access_item(&ask->role, RF_MAY_READ, ask->name, rf_buf_slice(&key), why) == RF_OK;
+    rf_buf_fini(&key);
+    return may;
+}
+
 /* Opens the entry of a key or group. Keys are data, so a role that only monitors gets the token alone.
  * @param cut the name is only the beginning */
 static void open_entry(struct rf_buf *body, const struct size_ask *ask, uint64_t token,
                        struct rf_slice name, bool cut)
 {
-    char why[256];
     rf_json_open(body, NULL, "{");
     rf_json_hex(body, "token", token);
-    if (rf_access_item(&ask->role, RF_MAY_READ, ask->name, name, why) != RF_OK) {
+    if (!may_see(ask, name)) {
         return;
     }
     struct rf_slice text = name;
@@ -85,7 +97,7 @@ static void put_largest(struct rf_buf *body, const struct size_ask *ask)
 static void put_hottest(struct rf_buf *body, const struct size_ask *ask)
 {
     const struct rf_hot_key *list = (const void *)ask->hottest.data;
-    rf_json_open(body, ask->has_groups ? "hottest_groups" : "hottest_keys", "[");
+    rf_json_open(body, rf_has_groups(&ask->groups) ? "hottest_groups" : "hottest_keys", "[");
     for (size_t i = 0; i < ask->hottest.size / sizeof(*list); i++) {
         bool cut = list[i].size > RF_HOT_NAME_MAX;
         open_entry(body, ask, list[i].token,
@@ -108,7 +120,7 @@ static void answer_size(const struct size_ask *ask)
     rf_json_u64(&body, "memtable_bytes", ask->sum.memtable_bytes);
     rf_json_u64(&body, "memtable_rows", ask->sum.memtable_rows);
     rf_api_put_engine(&body, ask->storage, &ask->engine);
-    if (ask->has_groups) {
+    if (rf_has_groups(&ask->groups)) {
         put_largest(&body, ask);
     }
     put_hottest(&body, ask);
@@ -143,7 +155,7 @@ void rf_table_stats_answer(struct rf_exchange *exchange, const struct rf_server_
 {
     struct size_ask first = {.exchange = exchange,
                              .table = table->policy.id,
-                             .has_groups = rf_has_groups(&table->policy.groups),
+                             .groups = table->policy.groups,
                              .role = *exchange->role};
     memcpy(first.name, table->config.table, sizeof(first.name));
     snprintf(first.storage, sizeof(first.storage), "%s", rf_storage_name(&table->config));
