@@ -16,10 +16,10 @@
 /* The quarantine counts failures in a trial for this id, which no table of a user has. The record of the version in use stays. */
 #define TRIAL_TABLE 1u
 
-static enum rf_rc refuse(struct rf_trial *trial, enum rf_rc rc, const char *format, ...)
+static enum rf_rc refuse(struct rf_plugin_trial *trial, enum rf_rc rc, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
-static enum rf_rc refuse(struct rf_trial *trial, enum rf_rc rc, const char *format, ...)
+static enum rf_rc refuse(struct rf_plugin_trial *trial, enum rf_rc rc, const char *format, ...)
 {
     va_list args;
     va_start(args, format);
@@ -50,7 +50,7 @@ static uint32_t kind_in(const struct rf_server_table *table, const char *name)
 }
 
 /* The kind that the tables need, or else that of the file. No code of a hook or an engine may run to find it. */
-static enum rf_rc find_kind(struct rf_trial *trial, const char *name, uint32_t *ret_kind)
+static enum rf_rc find_kind(struct rf_plugin_trial *trial, const char *name, uint32_t *ret_kind)
 {
     const struct rf_catalog *catalog = trial->catalog;
     char                     path[RF_PATH_MAX + RF_NAME_MAX + 8];
@@ -82,7 +82,7 @@ static enum rf_rc find_kind(struct rf_trial *trial, const char *name, uint32_t *
     return valid ? RF_OK : RF_INVALID_VALUE;
 }
 
-static enum rf_rc load_file(struct rf_trial *trial, const char *name)
+static enum rf_rc load_file(struct rf_plugin_trial *trial, const char *name)
 {
     uint32_t   kind = 0;
     enum rf_rc rc = find_kind(trial, name, &kind);
@@ -107,14 +107,15 @@ static enum rf_rc load_file(struct rf_trial *trial, const char *name)
 
 /* ---- One definition ----------------------------------------------------------------------- */
 
-static enum rf_rc add_swap(struct rf_trial *trial, const struct rf_server_table *table)
+static enum rf_rc add_swap(struct rf_plugin_trial *trial, const struct rf_server_table *table)
 {
     rf_buf_append(&trial->swaps, (const void *)&table, sizeof(struct rf_server_table *));
     return trial->swaps.failed ? refuse(trial, RF_NO_MEMORY, "out of memory") : RF_OK;
 }
 
 /* The new version with the table's options. NULL: `why` has the reason. */
-static struct rf_plugin_use *make_use(struct rf_trial *trial, const struct rf_server_table *table)
+static struct rf_plugin_use *make_use(struct rf_plugin_trial       *trial,
+                                      const struct rf_server_table *table)
 {
     struct rf_table_config config = {0};
     struct rf_document     document = {0};
@@ -135,7 +136,7 @@ static struct rf_plugin_use *make_use(struct rf_trial *trial, const struct rf_se
     return use;
 }
 
-static enum rf_rc try_conflict(struct rf_trial *trial, const struct rf_server_table *table,
+static enum rf_rc try_conflict(struct rf_plugin_trial *trial, const struct rf_server_table *table,
                                const struct rf_plugin_use *use)
 {
     const struct rf_conflict_ops *after = use->ops;
@@ -168,7 +169,7 @@ static bool has_same_rows(const struct rf_view *view, const uint16_t *a, const u
 
 /* Asks the new version about the real ring, since it may differ only for this cluster's racks or this number of copies.
  * @param placed the table in the view in use, or NULL; without replicas there, any answer is alike */
-static enum rf_rc place_anew(struct rf_trial *trial, const struct rf_server_table *table,
+static enum rf_rc place_anew(struct rf_plugin_trial *trial, const struct rf_server_table *table,
                              const struct rf_table *placed, struct rf_plugin_use *use,
                              bool *ret_alike)
 {
@@ -186,10 +187,10 @@ static enum rf_rc place_anew(struct rf_trial *trial, const struct rf_server_tabl
     return RF_OK;
 }
 
-static enum rf_rc add_move(struct rf_trial *trial, const struct rf_server_table *table,
+static enum rf_rc add_move(struct rf_plugin_trial *trial, const struct rf_server_table *table,
                            struct rf_plugin_use *use, uint64_t fingerprint)
 {
-    struct rf_trial_move move = {
+    struct rf_plugin_trial_move move = {
         table, use,
         fingerprint != table->fingerprint ? fingerprint : rf_places_of_file(use->content_hash)};
     rf_buf_append(&trial->moves, &move, sizeof(move));
@@ -200,7 +201,7 @@ static enum rf_rc add_move(struct rf_trial *trial, const struct rf_server_table 
     return RF_OK;
 }
 
-static enum rf_rc try_placement(struct rf_trial *trial, const struct rf_table_slot *slot,
+static enum rf_rc try_placement(struct rf_plugin_trial *trial, const struct rf_table_slot *slot,
                                 const struct rf_server_table *table, struct rf_plugin_use *use)
 {
     const struct rf_table *placed = rf_view_table_by_id(trial->view, table->view.id);
@@ -239,7 +240,7 @@ static enum rf_rc try_placement(struct rf_trial *trial, const struct rf_table_sl
     return add_move(trial, table, use, fingerprint);
 }
 
-static bool has_version(const struct rf_trial *trial, const struct rf_server_table *table)
+static bool has_version(const struct rf_plugin_trial *trial, const struct rf_server_table *table)
 {
     uint32_t                    kind = trial->plugin->notes.note.kind;
     const struct rf_plugin_use *use = kind == RF_KIND_COMPACTION ? table->policy.compaction
@@ -249,12 +250,12 @@ static bool has_version(const struct rf_trial *trial, const struct rf_server_tab
     return use != NULL && use->ops == &trial->plugin->ops;
 }
 
-static bool names_plugin(const struct rf_trial *trial, const struct rf_server_table *table)
+static bool names_plugin(const struct rf_plugin_trial *trial, const struct rf_server_table *table)
 {
     return kind_in(table, trial->plugin->notes.note.name) == trial->plugin->notes.note.kind;
 }
 
-static enum rf_rc try_table(struct rf_trial *trial, const struct rf_table_slot *slot,
+static enum rf_rc try_table(struct rf_plugin_trial *trial, const struct rf_table_slot *slot,
                             const struct rf_server_table *table)
 {
     uint32_t kind = trial->plugin->notes.note.kind;
@@ -284,7 +285,7 @@ static enum rf_rc try_table(struct rf_trial *trial, const struct rf_table_slot *
 
 /* ---- All tables --------------------------------------------------------------------------- */
 
-static enum rf_rc try_slot(struct rf_trial *trial, const struct rf_table_slot *slot)
+static enum rf_rc try_slot(struct rf_plugin_trial *trial, const struct rf_table_slot *slot)
 {
     const struct rf_server_table *table = atomic_load(&slot->table);
     size_t                        swaps = trial->swaps.size;
@@ -311,12 +312,12 @@ static enum rf_rc try_slot(struct rf_trial *trial, const struct rf_table_slot *s
 
 static int by_table(const void *a, const void *b)
 {
-    return strcmp(((const struct rf_trial_move *)a)->table->view.name,
-                  ((const struct rf_trial_move *)b)->table->view.name);
+    return strcmp(((const struct rf_plugin_trial_move *)a)->table->view.name,
+                  ((const struct rf_plugin_trial_move *)b)->table->view.name);
 }
 
 /* For the status. It shows after a reload or a start which tables stay behind the file. */
-static void note_other_placement(const struct rf_trial *trial, const char *name)
+static void note_other_placement(const struct rf_plugin_trial *trial, const char *name)
 {
     for (uint32_t t = 0; t < trial->catalog->tables.n; t++) {
         struct rf_table_slot         *slot = &trial->catalog->tables.list[t];
@@ -329,41 +330,42 @@ static void note_other_placement(const struct rf_trial *trial, const char *name)
     }
 }
 
-enum rf_rc rf_trial_init(struct rf_trial *trial, struct rf_catalog *catalog,
-                         const struct rf_view *view, const char *name)
+enum rf_rc rf_plugin_trial_init(struct rf_plugin_trial *trial, struct rf_catalog *catalog,
+                                const struct rf_view *view, const char *name)
 {
-    *trial = (struct rf_trial){.catalog = catalog, .view = view};
+    *trial = (struct rf_plugin_trial){.catalog = catalog, .view = view};
     enum rf_rc rc = load_file(trial, name);
     for (uint32_t t = 0; t < catalog->tables.n && rc == RF_OK; t++) {
         rc = try_slot(trial, &catalog->tables.list[t]);
     }
-    if (rf_trial_n_moves(trial) != 0) {
-        qsort(trial->moves.data, rf_trial_n_moves(trial), sizeof(struct rf_trial_move), by_table);
+    if (rf_plugin_trial_n_moves(trial) != 0) {
+        qsort(trial->moves.data, rf_plugin_trial_n_moves(trial),
+              sizeof(struct rf_plugin_trial_move), by_table);
     }
     note_other_placement(trial, name);
     return rc;
 }
 
-void rf_trial_fini(struct rf_trial *trial)
+void rf_plugin_trial_fini(struct rf_plugin_trial *trial)
 {
-    for (uint32_t i = 0; i < rf_trial_n_moves(trial); i++) {
-        rf_plugin_use_drop(rf_trial_moves(trial)[i].use);
+    for (uint32_t i = 0; i < rf_plugin_trial_n_moves(trial); i++) {
+        rf_plugin_use_drop(rf_plugin_trial_moves(trial)[i].use);
     }
     rf_buf_fini(&trial->moves);
     rf_buf_fini(&trial->swaps);
 }
 
-struct rf_view *rf_trial_plan(const struct rf_trial *trial)
+struct rf_view *rf_plugin_trial_plan(const struct rf_plugin_trial *trial)
 {
-    uint32_t         n = rf_trial_n_moves(trial);
+    uint32_t         n = rf_plugin_trial_n_moves(trial);
     struct rf_table *tables = RF_NEW_ARRAY(struct rf_table, n);
     struct rf_view  *view = NULL;
     if (tables == NULL) {
         return NULL;
     }
     for (uint32_t i = 0; i < n; i++) {
-        tables[i] = rf_trial_moves(trial)[i].table->view;
-        tables[i].next_placement = rf_trial_moves(trial)[i].use;
+        tables[i] = rf_plugin_trial_moves(trial)[i].table->view;
+        tables[i].next_placement = rf_plugin_trial_moves(trial)[i].use;
         tables[i].next_copies = tables[i].n;
     }
     (void)rf_view_build(trial->view->ring, trial->view->epoch, tables, n, NULL, &view).rc;
@@ -373,7 +375,7 @@ struct rf_view *rf_trial_plan(const struct rf_trial *trial)
 
 /* ---- Taking it ---------------------------------------------------------------------------- */
 
-static bool is_swapped(const struct rf_trial *trial, const struct rf_server_table *table)
+static bool is_swapped(const struct rf_plugin_trial *trial, const struct rf_server_table *table)
 {
     const struct rf_server_table *const *swaps = (const void *)trial->swaps.data;
     bool                                 found = false;
@@ -385,12 +387,12 @@ static bool is_swapped(const struct rf_trial *trial, const struct rf_server_tabl
 
 /* A table gets its placement from its copy if it has one, and else the current version. So those that must move need a copy of the
  * former version, and the others one of the new version. */
-static bool write_copies(struct rf_trial *trial)
+static bool write_copies(struct rf_plugin_trial *trial)
 {
     const struct rf_server_table *const *swaps = (const void *)trial->swaps.data;
     bool                                 written = true;
-    for (uint32_t i = 0; i < rf_trial_n_moves(trial) && written; i++) {
-        const struct rf_server_table *table = rf_trial_moves(trial)[i].table;
+    for (uint32_t i = 0; i < rf_plugin_trial_n_moves(trial) && written; i++) {
+        const struct rf_server_table *table = rf_plugin_trial_moves(trial)[i].table;
         written =
             rf_placements_keep(trial->catalog, table,
                                rf_versions_find(trial->catalog, table->view.placement), trial->why);
@@ -401,7 +403,8 @@ static bool write_copies(struct rf_trial *trial)
     return written;
 }
 
-enum rf_rc rf_trial_take(struct rf_trial *trial, rf_table_replaced_fn *replaced, void *user)
+enum rf_rc rf_plugin_trial_take(struct rf_plugin_trial *trial, rf_table_replaced_fn *replaced,
+                                void *user)
 {
     struct rf_catalog *catalog = trial->catalog;
     if (trial->plugin->notes.note.kind == RF_KIND_PLACEMENT && !write_copies(trial)) {

@@ -176,9 +176,9 @@ static void on_renewed(void *user, struct rf_server_table *before,
     send_policy(user, &after->policy, before, set_plugins);
 }
 
-enum rf_rc rf_apply_plugin(struct rf_control_host *host, struct rf_trial *trial)
+enum rf_rc rf_apply_plugin(struct rf_control_host *host, struct rf_plugin_trial *trial)
 {
-    enum rf_rc rc = rf_trial_take(trial, on_renewed, host);
+    enum rf_rc rc = rf_plugin_trial_take(trial, on_renewed, host);
     list_again(host);
     return rc;
 }

@@ -8,9 +8,9 @@
 /* Applies the table definitions of the control machine's map. Call it before each new view is built. Blocks: loads plugins, writes a
  * file. False: there was no memory for all of them. */
 bool rf_apply_tables(struct rf_control_host *host);
-/* Lets the tables use a version of a plugin that has passed its trial. A new view must follow. As rf_trial_take. */
-struct rf_trial;
-enum rf_rc rf_apply_plugin(struct rf_control_host *host, struct rf_trial *trial);
+/* Lets the tables use a version of a plugin that has passed its trial. A new view must follow. As rf_plugin_trial_take. */
+struct rf_plugin_trial;
+enum rf_rc rf_apply_plugin(struct rf_control_host *host, struct rf_plugin_trial *trial);
 /* Sets the tables that views are built from, and the table files that this node offers to the map. */
 void rf_list_tables(struct rf_control_host *host);
 

@@ -24,16 +24,16 @@ enum verb { CHECK = 1, TAKE, ANSWER };
 
 /* The caller ends the trial. */
 static struct rf_reload_answer try_file(struct rf_control_host *host, const char *name,
-                                        struct rf_trial *trial)
+                                        struct rf_plugin_trial *trial)
 {
     struct rf_reload_answer answer = {.rc = RF_STARTING,
                                       .why = "the node starts or stops; try again in a moment"};
-    *trial = (struct rf_trial){0};
+    *trial = (struct rf_plugin_trial){0};
     if (host->view == NULL || host->view_missing || host->stopping) {
         return answer;
     }
-    answer.rc = rf_trial_init(trial, &host->base.server->catalog, host->view, name);
-    if (answer.rc == RF_OK && rf_trial_n_moves(trial) != 0 && trial->swaps.size == 0 &&
+    answer.rc = rf_plugin_trial_init(trial, &host->base.server->catalog, host->view, name);
+    if (answer.rc == RF_OK && rf_plugin_trial_n_moves(trial) != 0 && trial->swaps.size == 0 &&
         host->unusable != NULL) {
         answer.rc = RF_CONFLICT; /* the step would wait for this node */
         snprintf(
@@ -47,7 +47,7 @@ static struct rf_reload_answer try_file(struct rf_control_host *host, const char
         return answer;
     }
     answer.content_hash = trial->plugin->notes.content_hash;
-    answer.n_moves = rf_trial_n_moves(trial);
+    answer.n_moves = rf_plugin_trial_n_moves(trial);
     answer.changes = trial->swaps.size != 0;
     memcpy(answer.version, trial->plugin->notes.note.version, sizeof(answer.version));
     return answer;
@@ -55,9 +55,9 @@ static struct rf_reload_answer try_file(struct rf_control_host *host, const char
 
 static struct rf_reload_answer check_file(struct rf_control_host *host, const char *name)
 {
-    struct rf_trial         trial;
+    struct rf_plugin_trial  trial;
     struct rf_reload_answer answer = try_file(host, name, &trial);
-    rf_trial_fini(&trial);
+    rf_plugin_trial_fini(&trial);
     return answer;
 }
 
@@ -65,14 +65,14 @@ static struct rf_reload_answer check_file(struct rf_control_host *host, const ch
 static struct rf_reload_answer take_file(struct rf_control_host *host, const char *name,
                                          uint64_t content_hash)
 {
-    struct rf_trial         trial;
+    struct rf_plugin_trial  trial;
     struct rf_reload_answer answer = try_file(host, name, &trial);
     bool                    takes = answer.rc == RF_OK && answer.content_hash == content_hash;
     if (takes) {
         answer.rc = rf_apply_plugin(host, &trial);
         memcpy(answer.why, trial.why, sizeof(answer.why));
     }
-    rf_trial_fini(&trial);
+    rf_plugin_trial_fini(&trial);
     if (takes && answer.rc != RF_OK) {
         rf_log(RF_LOG_ERROR, "plugin_not_reloaded", "plugin=%s text=\"%s\"", name, answer.why);
     } else if (takes && answer.changes) {
@@ -260,11 +260,11 @@ static bool list_nodes(struct rf_control_host *host, struct rf_plugin_reload *re
 
 /* Prepares the step for the first of the tables that must move; the map has one at a time. */
 static void plan_moves(struct rf_control_host *host, struct rf_plugin_reload *reload,
-                       const struct rf_trial *trial)
+                       const struct rf_plugin_trial *trial)
 {
-    const struct rf_map        *map = rf_control_map(host->control);
-    const struct rf_trial_move *move = rf_trial_moves(trial);
-    const char                 *name = move->table->view.name;
+    const struct rf_map               *map = rf_control_map(host->control);
+    const struct rf_plugin_trial_move *move = rf_plugin_trial_moves(trial);
+    const char                        *name = move->table->view.name;
     if (reload->this_node) {
         refuse(
             reload, RF_CONFLICT,
@@ -282,7 +282,7 @@ static void plan_moves(struct rf_control_host *host, struct rf_plugin_reload *re
     const struct rf_blob *offer = move->table->offer.text; /* a file without its comments */
     struct rf_slice       text =
         offer == NULL ? rf_defined_text(move->table) : rf_slice(offer->data, offer->size);
-    reload->plan = rf_trial_plan(trial);
+    reload->plan = rf_plugin_trial_plan(trial);
     reload->change =
         (struct rf_topology_change){.command = RF_TOPOLOGY_RESHAPE,
                                     .entry = rf_map_entry_make(name, text, text),
@@ -297,7 +297,7 @@ static void plan_moves(struct rf_control_host *host, struct rf_plugin_reload *re
 /* This node is the first to run the new code, so that a crash which cannot be contained ends no other one. */
 static void check_here(struct rf_control_host *host, struct rf_plugin_reload *reload)
 {
-    struct rf_trial        trial;
+    struct rf_plugin_trial trial;
     struct rf_reload_node *self = &reload->nodes[0];
     self->answer = try_file(host, reload->plugin, &trial);
     bool places = self->answer.rc == RF_OK && trial.plugin->notes.note.kind == RF_KIND_PLACEMENT;
@@ -329,7 +329,7 @@ static void check_here(struct rf_control_host *host, struct rf_plugin_reload *re
                    reload->nodes[i].name);
         }
     }
-    rf_trial_fini(&trial);
+    rf_plugin_trial_fini(&trial);
 }
 
 static void begin_round(struct rf_control_host *host, struct rf_plugin_reload *reload)

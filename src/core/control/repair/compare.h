@@ -96,6 +96,8 @@ void rf_compare_begin(struct rf_control *control, struct rf_compare *compare, ui
                       uint64_t partner, uint64_t timeout_us, rf_compare_end *end);
 /* Ends it. @param why see rf_compare_end. */
 void rf_compare_stop(struct rf_control *control, struct rf_compare *compare, const char *why);
+/* Why a conversation ends with this status of the partner. */
+const char *rf_compare_describe(uint8_t status);
 /* Sends a question; table and window are those of the conversation. Other statuses than DONE and LOWER end it. */
 void rf_compare_ask(struct rf_control *control, struct rf_compare *compare,
                     struct rf_compare_body *body, rf_compare_answer *answered);
@@ -105,18 +107,6 @@ void rf_compare_add_work(struct rf_compare *compare, struct rf_span span, uint64
  * `equal`. */
 void rf_compare_reconcile(struct rf_control *control, struct rf_compare *compare,
                           rf_compare_step *equal);
-
-/* Stores the rows in the answer to the batch's ids, sends the wanted ones, and goes on with the next batch. */
-void rf_compare_exchange(struct rf_control *control, struct rf_compare *compare,
-                         const struct rf_compare_body *answer);
-
-/* compare_slices.c. Compares the next rows of the one token in `spans`, as a batch. */
-void rf_compare_slice(struct rf_control *control, struct rf_compare *compare);
-/* Leaves the rows behind this key to the next slice. False: that has failed, and the conversation has ended. */
-bool rf_compare_end_slice_at(struct rf_control *control, struct rf_compare *compare,
-                             struct rf_slice key);
-/* The slice is equal now. False: it was the last one. */
-bool rf_compare_pass_slice(struct rf_compare *compare);
 
 /* Clients come first: the conversation rests as long as its last batch took, and until the node's bandwidth permits more. */
 void rf_compare_rest(struct rf_control *control, struct rf_compare *compare, rf_compare_step *next);

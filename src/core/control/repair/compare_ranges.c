@@ -1,5 +1,5 @@
 /* The comparison that this node asks a partner for: are the ranges equal that both own of a table? First one sum is compared,
- * then a sum for each range; compare.c makes equal what differs. In the end both sides raise their marks. */
+ * then a sum for each range; reconcile.c makes equal what differs. In the end both sides raise their marks. */
 #include "core/control/machine.h"
 #include "format/codec.h"
 #include "store_api/marks.h"

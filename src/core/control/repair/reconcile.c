@@ -1,0 +1,421 @@
+/* The side that asks. Spans that differ are cut until few rows are left, as in a hash tree that is made on demand; then
+ * row ids are compared, and the missing rows travel. */
+#include "core/control/machine.h"
+#include "format/codec.h"
+
+#define CUTS 16u /* parts of a span with too many rows */
+
+struct work {
+    struct rf_span span;
+    uint64_t       rows;
+};
+
+/* ---- Spans that differ -------------------------------------------------------------------- */
+
+/* @param n 0: the next work. False: there is not so much. */
+static bool peek_work(const struct rf_compare *compare, size_t n, struct work *ret_work)
+{
+    size_t from_end = (n + 1) * sizeof(*ret_work);
+    if (compare->initiator.work.size < from_end) {
+        return false;
+    }
+    memcpy(ret_work, compare->initiator.work.data + compare->initiator.work.size - from_end,
+           sizeof(*ret_work));
+    return true;
+}
+
+static void drop_work(struct rf_compare *compare, size_t n)
+{
+    rf_assert(n * sizeof(struct work) <= compare->initiator.work.size);
+    compare->initiator.work.size -= n * sizeof(struct work);
+}
+
+void rf_compare_add_work(struct rf_compare *compare, struct rf_span span, uint64_t rows)
+{
+    struct work work = {span, rows};
+    rf_assert(span.first <= span.last);
+    rf_buf_append(&compare->initiator.work, &work, sizeof(work));
+}
+
+static void next_batch(struct rf_control *control, struct rf_compare *compare);
+
+static bool has_groups(const struct rf_control *control, const struct rf_compare *compare)
+{
+    return rf_has_groups(rf_survey_groups(control, compare->table));
+}
+
+/* Has one part of a span most of its rows? They are probably those of one group, which each further cut would read again. */
+static bool is_lopsided(struct rf_sum part, struct rf_slice all)
+{
+    return part.rows > rf_sums_total(all).rows / 2;
+}
+
+static void got_sums(struct rf_control *control, struct rf_compare *compare,
+                     const struct rf_compare_body *answer)
+{
+    struct rf_slice spans = rf_buf_slice(&compare->spans);
+    struct rf_slice own = rf_buf_slice(&compare->sums);
+    if (answer->sums.size != own.size) {
+        rf_compare_stop(control, compare, rf_compare_describe(RF_COMPARE_FAILED));
+        return;
+    }
+    for (uint32_t i = (uint32_t)(own.size / RF_SUM_SIZE); i-- > 0;) {
+        struct rf_sum here = rf_sum_at(own, i);
+        struct rf_sum there = rf_sum_at(answer->sums, i);
+        if (there.rows == RF_SUM_LOST) {
+            rf_compare_stop(control, compare, rf_compare_describe(RF_COMPARE_NO_VOTE));
+            return;
+        }
+        if (here.rows != there.rows || here.checks != there.checks) {
+            uint64_t rows = here.rows > there.rows ? here.rows : there.rows;
+            if (rows > compare->initiator.batch && has_groups(control, compare) &&
+                (rows == here.rows ? is_lopsided(here, own) : is_lopsided(there, answer->sums))) {
+                rows = compare->initiator.batch; /* its ids are listed, and end in that group */
+            }
+            rf_compare_add_work(compare, rf_span_at(spans, i), rows);
+        }
+    }
+    rf_compare_rest(control, compare, next_batch);
+}
+
+static void summed(struct rf_control *control, struct rf_survey *survey)
+{
+    struct rf_compare     *compare = survey->context;
+    struct rf_compare_body body = {.kind = RF_COMPARE_SPANS};
+    if (survey->failed) {
+        rf_compare_stop(control, compare, "the store could not add up its rows");
+        return;
+    }
+    rf_buf_clear(&compare->sums);
+    rf_buf_append_slice(&compare->sums, rf_buf_slice(&survey->found));
+    body.spans = rf_buf_slice(&compare->spans);
+    rf_compare_ask(control, compare, &body, got_sums);
+}
+
+/* Asks for the sums of the parts of a span. */
+static void cut(struct rf_control *control, struct rf_compare *compare, struct rf_span span)
+{
+    uint64_t step = (span.last - span.first) / CUTS + 1;
+    rf_assert(span.first < span.last);
+    rf_buf_clear(&compare->spans);
+    for (uint64_t first = span.first;; first += step) {
+        bool last = span.last - first < step;
+        rf_span_encode(&compare->spans,
+                       (struct rf_span){first, last ? span.last : first + (step - 1)});
+        if (last) {
+            break;
+        }
+    }
+    rf_compare_add_up(control, compare, RF_SUM_PARTS, summed);
+}
+
+/* ---- Ids and rows ------------------------------------------------------------------------- */
+
+/* After a batch whose rows fitted into one message, the next is as large as promises to fill three quarters of one, since comparing
+ * again costs more than a smaller message. */
+static void adjust_batch(const struct rf_control *control, struct rf_initiator *self)
+{
+    uint64_t full = (uint64_t)rf_compare_max_bytes(control, RF_COMPARE_BYTES) / 4 * 3;
+    uint64_t next = self->more               ? self->batch / 4
+                    : self->moved * 2 > full ? self->batch * full / self->moved
+                                             : (uint64_t)self->batch * 2;
+    next = next == 0 ? 1 : next;
+    self->batch = next < rf_compare_max_ids(control) ? (uint32_t)next : rf_compare_max_ids(control);
+}
+
+/* The span has too many rows for a batch, so it is cut next. The group in which they ended is compared by itself. */
+static void divide_work(struct rf_compare *compare, struct rf_span span)
+{
+    uint64_t token = compare->initiator.crowded;
+    drop_work(compare, 1);
+    if (!compare->initiator.has_crowded || token < span.first || token > span.last) {
+        rf_compare_add_work(compare, span, compare->initiator.batch + 1);
+        return;
+    }
+    if (token != span.last) {
+        rf_compare_add_work(compare, (struct rf_span){token + 1, span.last}, UINT32_MAX);
+    }
+    rf_compare_add_work(compare, (struct rf_span){token, token}, UINT32_MAX);
+    if (token != span.first) {
+        rf_compare_add_work(compare, (struct rf_span){span.first, token - 1}, UINT32_MAX);
+    }
+}
+
+/* Leaves the rows behind this key to the next slice. False: that has failed, and the conversation has ended. */
+static bool end_slice_at(struct rf_control *control, struct rf_compare *compare,
+                         struct rf_slice key)
+{
+    if (!rf_key_range_has(rf_compare_keys(compare), key)) {
+        rf_compare_stop(control, compare, "the partner does not go on");
+        return false;
+    }
+    rf_buf_set(&compare->last_key, key);
+    if (compare->last_key.failed) {
+        rf_compare_stop(control, compare, "not enough memory");
+        return false;
+    }
+    return true;
+}
+
+/* The slice is equal now. False: it was the last one. */
+static bool pass_slice(struct rf_compare *compare)
+{
+    struct rf_buf spare = compare->after_key;
+    compare->after_key = compare->last_key;
+    compare->last_key = spare;
+    rf_buf_clear(&compare->last_key);
+    return compare->after_key.size != 0;
+}
+
+/* When the rows did not fit into one message, the spans are compared again in smaller batches. A slice has ended with them instead. */
+static void end_batch(struct rf_control *control, struct rf_compare *compare)
+{
+    size_t n = compare->spans.size / RF_SPAN_SIZE;
+    rf_assert(n != 0);
+    if (compare->initiator.is_slice) {
+        drop_work(compare, pass_slice(compare) ? 0 : 1);
+    } else if (!compare->initiator.more) {
+        drop_work(compare, n);
+    } else if (n == 1) {
+        divide_work(compare, rf_span_at(rf_buf_slice(&compare->spans), 0));
+    }
+    adjust_batch(control, &compare->initiator);
+    rf_compare_rest(control, compare, next_batch);
+}
+
+/* One side has more ids or rows than fit. @param key with the token, where they ended; empty: not known. False: the conversation has ended. */
+static bool note_more(struct rf_control *control, struct rf_compare *compare, uint64_t token,
+                      struct rf_slice key)
+{
+    compare->initiator.more = true;
+    compare->initiator.has_crowded = key.size != 0 && has_groups(control, compare);
+    compare->initiator.crowded = token;
+    return !compare->initiator.is_slice || end_slice_at(control, compare, key);
+}
+
+static void sent_rows(struct rf_control *control, struct rf_compare *compare,
+                      const struct rf_compare_body *answer)
+{
+    (void)answer;
+    end_batch(control, compare);
+}
+
+/* The rows that the partner wants, as far as they are still the newest. */
+static void got_wanted(struct rf_control *control, struct rf_survey *survey)
+{
+    struct rf_compare     *compare = survey->context;
+    struct rf_compare_body body = {.kind = RF_COMPARE_ROWS, .rows = rf_buf_slice(&survey->found)};
+    if (survey->failed || survey->lost) {
+        rf_compare_stop(control, compare, "the store could not read its rows");
+        return;
+    }
+    if (survey->more &&
+        !note_more(control, compare, survey->next_token, rf_buf_slice(&survey->next_key))) {
+        return;
+    }
+    compare->initiator.moved =
+        body.rows.size > compare->initiator.moved ? body.rows.size : compare->initiator.moved;
+    rf_repair_count(control, compare, body.rows, true);
+    rf_compare_ask(control, compare, &body, sent_rows);
+}
+
+static void send_wanted(struct rf_control *control, struct rf_compare *compare)
+{
+    if (compare->wanted.failed) {
+        rf_compare_stop(control, compare, "not enough memory");
+    } else if (compare->wanted.size == 0) {
+        end_batch(control, compare);
+    } else {
+        rf_compare_list_rows(control, compare, rf_buf_slice(&compare->wanted), got_wanted);
+    }
+}
+
+static void applied(struct rf_control *control, struct rf_survey *survey)
+{
+    struct rf_compare *compare = survey->context;
+    if (survey->failed) {
+        rf_compare_stop(control, compare, "the store could not take the partner's rows");
+        return;
+    }
+    send_wanted(control, compare);
+}
+
+/* Stores the rows in the answer to the batch's ids, sends the wanted ones, and goes on with the next batch. */
+static void got_rows(struct rf_control *control, struct rf_compare *compare,
+                     const struct rf_compare_body *answer)
+{
+    struct rf_slice ids = rf_buf_slice(&compare->survey.found);
+    rf_buf_clear(&compare->wanted);
+    for (uint32_t i = 0; i < ids.size / RF_ROW_ID_SIZE; i++) {
+        if (rf_bit_at(answer->wanted, i)) {
+            rf_row_id_encode(&compare->wanted, rf_row_id_at(ids, i));
+        }
+    }
+    rf_repair_count(control, compare, answer->rows, false);
+    compare->initiator.more = false;
+    if (answer->more && !note_more(control, compare, answer->through, answer->keys.last)) {
+        return;
+    }
+    compare->initiator.moved = answer->rows.size;
+    if (answer->rows.size == 0) {
+        send_wanted(control, compare);
+        return;
+    }
+    rf_survey_apply(control, &compare->survey, compare->table, compare->rows, compare->frame,
+                    applied);
+}
+
+static void got_ids(struct rf_control *control, struct rf_survey *survey)
+{
+    struct rf_compare     *compare = survey->context;
+    struct rf_compare_body body = {.kind = RF_COMPARE_IDS, .spans = rf_buf_slice(&compare->spans)};
+    if (survey->failed || survey->lost) {
+        rf_compare_stop(control, compare, "the store could not list its rows");
+        return;
+    }
+    if (survey->more) { /* more than when they were counted */
+        (void)note_more(control, compare, survey->next_token, rf_buf_slice(&survey->next_key));
+        end_batch(control, compare);
+        return;
+    }
+    rf_row_ids_sort(&survey->found);
+    body.ids = rf_buf_slice(&survey->found);
+    rf_compare_ask(control, compare, &body, got_rows);
+}
+
+/* ---- Slices ------------------------------------------------------------------------------- */
+
+/* The token of a key group cannot be cut, so its rows are compared in slices, in the order of their keys. A slice's sum goes first, and
+ * its ids follow only if the partner's sum differs. */
+
+/* So many times the batch the partner may list. A survey finds up to twice as many ids as it wants. */
+#define PARTNER_BATCHES 3u
+
+static void list_slice(struct rf_control *control, struct rf_compare *compare);
+static void ask_slice(struct rf_control *control, struct rf_compare *compare);
+
+static void slice_answered(struct rf_control *control, struct rf_compare *compare,
+                           const struct rf_compare_body *answer)
+{
+    if (answer->sums.size != 0 && !compare->initiator.slice_differs) {
+        compare->initiator.slice_differs = true;
+        ask_slice(control, compare);
+    } else if (answer->more && answer->rows.size == 0) { /* it has too many rows there */
+        compare->initiator.slice_differs = true;
+        if (end_slice_at(control, compare, answer->keys.last)) {
+            rf_compare_rest(control, compare, list_slice);
+        }
+    } else {
+        got_rows(control, compare, answer);
+    }
+}
+
+static void ask_slice(struct rf_control *control, struct rf_compare *compare)
+{
+    struct rf_slice        ids = rf_buf_slice(&compare->survey.found);
+    struct rf_compare_body body = {.kind = RF_COMPARE_IDS,
+                                   .spans = rf_buf_slice(&compare->spans),
+                                   .keys = rf_compare_keys(compare),
+                                   .bytes =
+                                       PARTNER_BATCHES * compare->initiator.batch * RF_ROW_ID_SIZE};
+    rf_buf_clear(&compare->sums);
+    if (!compare->initiator.slice_differs && ids.size != 0) {
+        rf_sum_encode(&compare->sums, rf_row_ids_sum(ids));
+    }
+    if (compare->sums.size != 0) {
+        body.sums = rf_buf_slice(&compare->sums);
+    } else {
+        rf_row_ids_sort(&compare->survey.found);
+        body.ids = ids;
+    }
+    rf_compare_ask(control, compare, &body, slice_answered);
+}
+
+static void slice_listed(struct rf_control *control, struct rf_survey *survey)
+{
+    struct rf_compare *compare = survey->context;
+    if (survey->failed || survey->lost) {
+        rf_compare_stop(control, compare, "the store could not list its rows");
+    } else if (!survey->more || end_slice_at(control, compare, rf_buf_slice(&survey->next_key))) {
+        ask_slice(control, compare);
+    }
+}
+
+static void list_slice(struct rf_control *control, struct rf_compare *compare)
+{
+    compare->initiator.began_us = control->now.mono_us;
+    rf_compare_list_ids(control, compare, compare->initiator.batch, slice_listed);
+}
+
+static void begin_slice(struct rf_control *control, struct rf_compare *compare)
+{
+    rf_assert(compare->spans.size == RF_SPAN_SIZE && compare->last_key.size == 0);
+    compare->initiator.slice_differs = false;
+    list_slice(control, compare);
+}
+
+/* ---- Batches ------------------------------------------------------------------------------ */
+
+/* Compares the ids of as many spans as have few rows together, or cuts one that has too many. */
+static void next_batch(struct rf_control *control, struct rf_compare *compare)
+{
+    struct work work;
+    uint64_t    rows = 0;
+    rf_assert(compare->initiator.batch >= 1 && compare->initiator.batch <= RF_COMPARE_IDS_MAX);
+    compare->initiator.began_us = control->now.mono_us;
+    if (compare->initiator.work.failed) {
+        rf_compare_stop(control, compare, "not enough memory");
+        return;
+    }
+    if (!peek_work(compare, 0, &work)) {
+        compare->initiator.equal(control, compare);
+        return;
+    }
+    if (work.rows > compare->initiator.batch && work.span.first != work.span.last) {
+        drop_work(compare, 1);
+        cut(control, compare, work.span);
+        return;
+    }
+    uint64_t last = 0;
+    size_t   n = 0;
+    compare->initiator.is_slice = work.span.first == work.span.last && has_groups(control, compare);
+    rf_buf_clear(&compare->spans);
+    do {
+        rows += work.rows;
+        last = work.span.last;
+        rf_span_encode(&compare->spans, work.span);
+    } while (!compare->initiator.is_slice && peek_work(compare, ++n, &work) &&
+             work.span.first > last && rows + work.rows <= compare->initiator.batch);
+    if (compare->spans.failed) {
+        rf_compare_stop(control, compare, "not enough memory");
+    } else if (compare->initiator.is_slice) {
+        begin_slice(control, compare);
+    } else {
+        rf_compare_list_ids(control, compare, rf_compare_max_ids(control), got_ids);
+    }
+}
+
+/* All partners of a node that was away find the same differences at the same time. Each conversation begins at another place
+ * of the ring, so that they do not send the same rows. */
+static void begin_anywhere(struct rf_control *control, struct rf_compare *compare)
+{
+    struct rf_slice all = rf_buf_slice(&compare->initiator.work);
+    struct rf_buf   turned = {0};
+    size_t          n = all.size / sizeof(struct work);
+    if (n < 2 || compare->initiator.work.failed) {
+        return;
+    }
+    size_t at = (size_t)rf_rng_below(&control->rng, n) * sizeof(struct work);
+    rf_buf_append(&turned, all.data + at, all.size - at);
+    rf_buf_append(&turned, all.data, at);
+    rf_buf_fini(&compare->initiator.work);
+    compare->initiator.work = turned;
+}
+
+void rf_compare_reconcile(struct rf_control *control, struct rf_compare *compare,
+                          rf_compare_step *equal)
+{
+    compare->initiator.equal = equal;
+    begin_anywhere(control, compare);
+    next_batch(control, compare);
+}
