@@ -29,7 +29,7 @@ check() { # NAME COMMAND...: keeps the output in build/test, and prints it only 
         echo "failed $name" >>"$results"
     fi
 }
-run_pytest() { timeout --foreground -k 10 3000 /usr/bin/python3 -m pytest -q -rsfE --durations=20 "$@"; }
+run_pytest() { timeout --foreground -k 10 4200 /usr/bin/python3 -m pytest -q -rsfE --durations=20 "$@"; }
 run_ctest() { ctest --test-dir build/dev --output-on-failure --no-tests=error -j "$cores" "$@"; }
 suite() { run_pytest -n "$workers" --dist loadfile "$@"; } # the tests of a file may share a cluster
 

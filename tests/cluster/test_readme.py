@@ -49,7 +49,8 @@ def test_contributing_names_every_command():
 def test_named_commands_exist(tmp_path):
     """Every `ringfort` command in the documents has a known name and known options."""
     def help_of(*words):
-        return subprocess.run([BIN / "ringfort", *words, "--help"], cwd=tmp_path, text=True, capture_output=True)
+        env = {**os.environ, "RINGFORT_URL": f"unix:{tmp_path}/none"}  # an option without its value takes "--help", and the command runs
+        return subprocess.run([BIN / "ringfort", *words, "--help"], cwd=tmp_path, env=env, text=True, capture_output=True)
     files = subprocess.run([ROOT / "tools/list_files.sh", r"\.md$"], text=True, capture_output=True, check=True).stdout.split()
     text = "\n".join((ROOT / path).read_text() for path in files)
     found = re.findall(r"(?:`|^ *|\()ringfort (?!sim)([^`#\n)]*)", text, re.M)
