@@ -50,7 +50,7 @@ struct rf_replica {
 
     /* Writes */
     bool
-         refused; /* it answered FULL, AHEAD, DIFFERS, TOO_OLD or NO_TABLE; NEWER counts in rf_write.refusals instead */
+         refused; /* it answered FULL, AHEAD, DIFFERS, TOO_OLD or NO_TABLE, or NEWER only because the stamp is too old */
     bool promised;   /* with an idempotency key: it follows our ballot */
     bool distrusted; /* with an idempotency key: it promises, but does not accept */
     bool more;       /* listings: the answer ends behind `end_token` and row.key */

@@ -73,8 +73,8 @@ static bool is_ordered(const struct rf_slot *slot)
 }
 
 /* Can a strong read have shown the first stamp? Only if rf_shown_by replicas may hold it, among the owners before a change or
- * among those after it. A replica that was not asked, or is full, did not get it from this node. But a strong read that
- * found the stamp elsewhere may have written it there. */
+ * among those after it. A replica that was not asked, is full or finds the stamp too old did not get it from this node. But a strong
+ * read that found the stamp elsewhere may have written it there. */
 static bool may_be_shown(const struct rf_slot *slot)
 {
     struct rf_counts may_hold = {{0, 0}};
@@ -481,6 +481,7 @@ static void note_answer(struct rf_slot *slot, struct rf_replica *replica,
     const struct rf_version *ours = &slot->op.row.version;
     bool                     comparing = write->mode == RF_APPLY_COMPARE;
     bool                     refusable = comparing || write->mode == RF_APPLY_REFUSE_IF_NEWER;
+    bool                     other = version.hlc != ours->hlc || version.writer != ours->writer;
     /* After the client's answer, a replica with something newer has what it needs. Nobody refuses a row that is to be merged:
      * a replica that does has failed. */
     bool newer = answer->status == RF_STORE_NEWER && slot->state == RF_SLOT_RUNNING && refusable;
@@ -488,10 +489,11 @@ static void note_answer(struct rf_slot *slot, struct rf_replica *replica,
               (answer->status == RF_STORE_NEWER && slot->state != RF_SLOT_RUNNING);
     replica->state = (uint8_t)(ok ? RF_REPLICA_OK : newer ? RF_REPLICA_NEWER : RF_REPLICA_FAILED);
     /* A replica with one of these answers gets the row by a later repair (core/control/repair/README.md), or by a hint after DIFFERS.
-     * A replica that is starting also answers DIFFERS. An overloaded one (BUSY) has not refused, and gets a hint. */
+     * A replica that is starting also answers DIFFERS. An overloaded one (BUSY) has not refused, and gets a hint.
+     * NEWER with our own stamp means that the stamp is too old (rule A4): no newer row keeps a repair out of that replica. */
     replica->refused = answer->status == RF_STORE_FULL || answer->status == RF_STORE_AHEAD ||
                        answer->status == RF_STORE_DIFFERS || answer->status == RF_STORE_TOO_OLD ||
-                       answer->status == RF_STORE_NO_TABLE;
+                       answer->status == RF_STORE_NO_TABLE || (newer && !other);
     replica->status = (uint8_t)answer->status;
     if (ok || newer) {
         rf_count(ok ? &slot->acks : &write->refusals, replica);
@@ -500,7 +502,6 @@ static void note_answer(struct rf_slot *slot, struct rf_replica *replica,
         write->newest_hlc = version.hlc;
     }
     /* Asked to merge, a replica names another version only when that one wins. */
-    bool other = version.hlc != ours->hlc || version.writer != ours->writer;
     bool names_winner =
         !slot->table->keeps_siblings && (slot->op.timestamp_ms != 0 || slot->op.keyed);
     slot->superseded = slot->superseded || (ok && other && names_winner);

@@ -274,6 +274,61 @@ static void clients_learn_the_reason(void **state)
     assert_int_equal(0, rf_shard_stats(bench->shard).hints_sent);
 }
 
+/* Writes a row that the other two replicas refuse: one has a newer row, and the other one finds the stamp too old. */
+static void refuse_first_stamp(struct bench *bench, enum rf_store_status own)
+{
+    struct rf_effect asked[3];
+    uint64_t         newer_by = 0;
+    for (uint32_t i = 1; i < 3; i++) {
+        step(bench, (struct rf_event){.kind = RF_EV_LINK,
+                                      .as.peer = {.node = test_node_id(i), .up = true}});
+    }
+    step(bench, (struct rf_event){.kind = RF_EV_CLIENT,
+                                  .as.client = {.kind = RF_CLIENT_DELETE,
+                                                .table = TABLE,
+                                                .row.key = rf_slice_str("key")}});
+    if (bench->effects.n == 1) { /* the ceiling of the clock comes first */
+        drop_rows(bench);
+        step(bench, (struct rf_event){.kind = RF_EV_STORED,
+                                      .as.stored = {.kind = RF_STORE_APPLY,
+                                                    .tag = bench->list[0].as.store.tag,
+                                                    .status = RF_STORE_STORED}});
+    }
+    assert_int_equal(3, bench->effects.n);
+    memcpy(asked, bench->list, sizeof(asked));
+    for (uint32_t i = 0; i < 3; i++) {
+        struct rf_event event = {.kind = RF_EV_MESSAGE};
+        if (asked[i].kind == RF_FX_STORE) {
+            assert_int_equal(RF_APPLY_REFUSE_IF_NEWER, asked[i].as.store.as.apply.mode);
+            event.kind = RF_EV_STORED;
+            event.as.stored = (struct rf_store_done){
+                .kind = RF_STORE_APPLY, .tag = asked[i].as.store.tag, .status = own};
+        } else {
+            event.as.message = (struct rf_message){.kind = RF_MSG_WRITE_ACK,
+                                                   .from = asked[i].node,
+                                                   .request_id = asked[i].as.message.request_id,
+                                                   .status = RF_STORE_NEWER,
+                                                   .row.version = asked[i].as.message.row.version};
+            event.as.message.row.version.hlc += newer_by++;
+        }
+        step(bench, event);
+    }
+}
+
+/* A replica that refuses a stamp for its age has no newer row, so a strong read may still store the row there and show it. Under a
+ * second stamp the write would take effect twice. That cannot happen when no replica has stored it. */
+static void an_old_stamp_may_have_been_shown(void **state)
+{
+    struct bench *bench = *state;
+    confirm_time(bench);
+    refuse_first_stamp(bench, RF_STORE_STORED);
+    assert_int_equal(0, rf_shard_stats(bench->shard).restamps);
+    assert_int_equal(RF_FX_REPLY, bench->list[0].kind);
+    assert_true(bench->list[0].as.reply.outcome_unknown);
+    refuse_first_stamp(bench, RF_STORE_NEWER);
+    assert_int_equal(1, rf_shard_stats(bench->shard).restamps);
+}
+
 /* A write whose timestamp is already too old is stored nowhere, also not on the owner that coordinates it: what it would bring
  * back was deleted, and perhaps forgotten since. */
 static void old_timestamps_are_refused_at_once(void **state)
@@ -298,6 +353,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(dead_rows_are_repaired, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_clock_that_is_ahead_makes_no_marker, set_up, tear_down),
         cmocka_unit_test_setup_teardown(old_stamps_are_made_again, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(an_old_stamp_may_have_been_shown, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_clock_does_not_go_back, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_clock_that_is_behind_does_not_count, set_up, tear_down),
         cmocka_unit_test_setup_teardown(clients_learn_the_reason, set_up, tear_down),
