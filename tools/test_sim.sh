@@ -116,6 +116,10 @@ END
     done
     # Here a replica refused a write that came after tombstone_grace without comparing it with its row.
     echo "$sim --seed 2091400021 --no-backups"
+    # Here it refused the stamp for its age, and then took the row in a strong read of its own.
+    echo "build/release/bin/ringfort-sim --seed 98220545 --nodes 3 --shards 1 --seconds 32 --scenario purge --groups --engine --restore"
+    # A rebuild replaces an unacknowledged row that has an expiry by a tombstone, which has none.
+    echo "build/release/bin/ringfort-sim --seed 98221411 --nodes 7 --shards 1 --seconds 8 --scenario topology --groups --storage"
     # Nodes join, leave, and lose their disks. In the first run a voter did not answer a repeated question, and the members
     # could agree on nothing any more.
     echo "$sim --seed 13 --scenario topology --no-backups"

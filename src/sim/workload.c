@@ -287,11 +287,13 @@ void rf_sim_saw_row(struct rf_sim *sim, const struct rf_row *row)
         sim->n_seen++;
         return;
     }
-    if (seen->expiry_ms != row->expiry_ms) {
-        rf_sim_violation(sim, "key %u: one version, two expiries", key);
-    }
     /* A rebuild puts a tombstone in the place of a forgotten row, under its version (rule L2 of core/control/streaming/README.md). */
     bool forgotten = (row->flags & RF_ROW_TOMBSTONE) != 0 && seen->op != 0;
+    /* That tombstone has no expiry, and only a row older than tombstone_grace is replaced. */
+    uint64_t expiry_ms = forgotten && rf_sim_is_forgotten(sim, row, 0) ? 0 : seen->expiry_ms;
+    if (expiry_ms != row->expiry_ms) {
+        rf_sim_violation(sim, "key %u: one version, two expiries", key);
+    }
     if (!marker && !forgotten && seen->content != 0 && seen->content != content) {
         rf_sim_violation(sim, "key %u: version %llx/%llx was issued twice", key,
                          (unsigned long long)row->version.hlc,
