@@ -32,8 +32,10 @@ struct store {
     uint32_t         n;
     struct rf_marks *marks[CONTROL_PARTITIONS];
     uint32_t         n_scans, n_rows_scanned;
-    uint32_t         n_taken; /* rows that partners have sent */
-    struct rf_loss   loss;    /* id 0: none */
+    uint32_t         n_taken;   /* rows that partners have sent */
+    struct rf_loss   loss;      /* id 0: none */
+    struct rf_loss   second;    /* another one in that partition; it hides nothing */
+    uint32_t         n_forgets; /* of marks */
     uint32_t         loss_partition;
     bool             unreadable;    /* scans of partition 0 fail, as with too many bad blocks */
     struct rf_row    record;        /* of an idempotency key; without key: none */
@@ -283,6 +285,25 @@ static inline void attach(struct rf_store_done *done, struct rf_buf *buf)
     }
 }
 
+static inline enum rf_store_status list_losses(const struct store *store, uint32_t partition,
+                                               struct rf_buf *buf)
+{
+    if (store->loss.id != 0 && store->loss_partition == partition) {
+        rf_loss_encode(buf, &store->loss);
+    }
+    if (store->second.id != 0 && store->loss_partition == partition) {
+        rf_loss_encode(buf, &store->second);
+    }
+    return buf->size != 0 ? RF_STORE_FOUND : RF_STORE_ABSENT;
+}
+
+static inline void end_loss(struct store *store, const struct rf_store_op *op)
+{
+    struct rf_loss *loss = op->as.end_loss.id == store->loss.id ? &store->loss : &store->second;
+    assert_true(op->partition == store->loss_partition && op->as.end_loss.id == loss->id);
+    loss->id = 0;
+}
+
 static inline void do_store(struct bench *bench, uint32_t node, const struct rf_store_op *op)
 {
     if (bench->loses_ranges && op->kind == RF_STORE_SET_RANGES) {
@@ -323,15 +344,11 @@ static inline void do_store(struct bench *bench, uint32_t node, const struct rf_
         const struct rf_raise_marks_op *raise = &op->as.raise_marks;
         rf_marks_raise(*marks, raise->peer, raise->up_to, raise->ticket, raise->spans);
     } else if (op->kind == RF_STORE_LIST_LOSSES) {
-        bool lost = store->loss.id != 0 && store->loss_partition == op->partition;
-        done.status = lost ? RF_STORE_FOUND : RF_STORE_ABSENT;
-        if (lost) {
-            rf_loss_encode(&buf, &store->loss);
-        }
+        done.status = list_losses(store, op->partition, &buf);
     } else if (op->kind == RF_STORE_END_LOSS) {
-        assert_true(op->partition == store->loss_partition && op->as.end_loss.id == store->loss.id);
-        store->loss.id = 0;
+        end_loss(store, op);
     } else if (op->kind == RF_STORE_FORGET_MARKS) {
+        store->n_forgets++;
         (void)rf_marks_forget(*marks, op->as.forget_marks.peer, op->as.forget_marks.tokens);
     }
     attach(&done, &buf);

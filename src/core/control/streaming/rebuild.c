@@ -82,6 +82,21 @@ static uint64_t partner_at(const struct rf_rebuild *rebuild, uint32_t index)
     return rf_load_le(rebuild->partners.data + (size_t)index * 8, 8);
 }
 
+/* Has the rebuild that has just succeeded done all that this other loss needs? Damaged blocks of one key group all have the same
+ * span. A loss that was not due at the start may lack writes that were under way then (rule L5). */
+static bool is_covered(const struct rf_rebuild *rebuild, const struct rf_lost_part *part)
+{
+    const struct rf_loss *done = &rebuild->now.loss;
+    const struct rf_loss *loss = &part->loss;
+    return part->partition == rebuild->now.partition && loss->table == done->table &&
+           loss->id != done->id && part->ready_us <= rebuild->started_us &&
+           loss->span.first >= done->span.first && loss->span.last <= done->span.last &&
+           loss->max_hlc <= done->max_hlc && loss->max_hlc != RF_LOSS_RESTORED &&
+           (part->accepted || !rebuild->now.accepted);
+}
+
+static void end_loss(struct rf_control *control, const struct rf_loss *loss);
+
 static void ended(struct rf_control *control, struct rf_survey *survey)
 {
     struct rf_rebuild *rebuild = &control->rebuild;
@@ -89,20 +104,26 @@ static void ended(struct rf_control *control, struct rf_survey *survey)
         give_up(control, 0, "the store could not note that the rows are there again");
         return;
     }
+    rebuild->n_done++;
+    while (rebuild->n_judged < rebuild->n_losses) {
+        const struct rf_lost_part *part = &rebuild->losses[rebuild->n_judged++];
+        if (is_covered(rebuild, part)) {
+            end_loss(control, &part->loss);
+            return;
+        }
+    }
     rebuild->busy = false;
     rebuild->why = NULL;
     rebuild->waits_for = 0;
-    rebuild->n_done++;
     rebuild->next_us = 0; /* the next loss */
 }
 
-static void make_whole(struct rf_control *control)
+static void end_loss(struct rf_control *control, const struct rf_loss *loss)
 {
     struct rf_rebuild *rebuild = &control->rebuild;
-    rf_assert(rebuild->busy && rebuild->now.loss.id != 0);
-    struct rf_store_op op = {.kind = RF_STORE_END_LOSS,
-                             .table = rebuild->now.loss.table,
-                             .as.end_loss.id = rebuild->now.loss.id};
+    rf_assert(rebuild->busy && loss->id != 0);
+    struct rf_store_op op = {
+        .kind = RF_STORE_END_LOSS, .table = loss->table, .as.end_loss.id = loss->id};
     step_begins(control);
     rf_survey_ask(control, &rebuild->copy.talk.survey, &op, ended);
 }
@@ -120,7 +141,7 @@ static void gathered(struct rf_control *control, uint64_t member, const char *wh
         give_up(control, 0, doubtful);
         rebuild->next_us = 0; /* the next loss */
     } else {
-        make_whole(control);
+        end_loss(control, &rebuild->now.loss);
     }
 }
 
@@ -157,7 +178,7 @@ static void copied(struct rf_control *control, struct rf_copy *copy, const char 
     } else if (must_gather(control)) {
         rf_gather_begin(control, gathered);
     } else {
-        make_whole(control);
+        end_loss(control, &control->rebuild.now.loss);
     }
 }
 
@@ -257,6 +278,8 @@ static void start(struct rf_control *control, const struct rf_lost_part *part)
     rf_assert(!rebuild->busy && !rebuild->copy.talk.used);
     rebuild->busy = true;
     rebuild->now = *part;
+    rebuild->started_us = control->now.mono_us;
+    rebuild->n_judged = 0;
     rebuild->partner = 0;
     rebuild->width = 0;
     rebuild->copy.talk.survey.share = share_of(control);

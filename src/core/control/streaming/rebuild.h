@@ -21,10 +21,12 @@ struct rf_rebuild {
     uint32_t             turn;    /* of the losses: the one that was tried last */
     bool                 busy;    /* with this one: */
     struct rf_lost_part  now;
-    uint64_t             width;    /* its tokens, in the unit of copy.copied */
-    uint64_t             began_us; /* of its copy */
-    struct rf_buf        partners; /* u64 each: owners of ranges in the loss */
-    uint32_t             partner;  /* the next one that is to forget its marks */
+    uint64_t             started_us; /* before any marks were forgotten */
+    uint32_t             n_judged;   /* of `losses`: whether they end with it */
+    uint64_t             width;      /* its tokens, in the unit of copy.copied */
+    uint64_t             began_us;   /* of its copy */
+    struct rf_buf        partners;   /* u64 each: owners of ranges in the loss */
+    uint32_t             partner;    /* the next one that is to forget its marks */
     uint64_t            waits_for; /* a partner without which the last try could not end; 0: none */
     const char         *why;       /* it could not; NULL: nothing waits */
     uint64_t            n_done;

@@ -449,6 +449,37 @@ static void crashes_amid_a_rebuild(void **state)
     }
 }
 
+/* Returns how many copies end two losses; each begins by forgetting marks. If both are due, `second` has its turn first.
+ * @param late `second` is found after the other one */
+static uint32_t copies_for(struct rf_span span, uint64_t max_hlc, bool late)
+{
+    struct bench *bench = start(3);
+    struct store *store = &bench->stores[1];
+    seconds(bench, 10);
+    store->n_forgets = 0;
+    store->loss = (struct rf_loss){.table = TABLE, .id = 7, .span = {100, 200}, .max_hlc = 50};
+    while (late && rf_control_rebuild(bench->cluster.controls[1]).losses == 0) {
+        seconds(bench, 1);
+    }
+    store->second = (struct rf_loss){.table = TABLE, .id = 8, .span = span, .max_hlc = max_hlc};
+    seconds(bench, 30);
+    assert_int_equal(0, store->loss.id + store->second.id);
+    assert_int_equal(2, rf_control_rebuild(bench->cluster.controls[1]).rebuilt);
+    uint32_t n = store->n_forgets;
+    stop(bench);
+    return n;
+}
+
+static void one_copy_ends_the_losses_that_it_covers(void **state)
+{
+    (void)state;
+    assert_int_equal(1, copies_for((struct rf_span){100, 200}, 50, false));
+    assert_int_equal(2, copies_for((struct rf_span){101, 200}, 50, false));
+    assert_int_equal(2, copies_for((struct rf_span){100, 199}, 50, false));
+    assert_int_equal(2, copies_for((struct rf_span){100, 200}, 49, false));
+    assert_int_equal(2, copies_for((struct rf_span){100, 200}, 50, true)); /* L5 */
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -464,6 +495,7 @@ int main(void)
         cmocka_unit_test(a_paced_copy_takes_small_steps),
         cmocka_unit_test(each_partner_sets_the_pace),
         cmocka_unit_test(partners_share_the_sending),
+        cmocka_unit_test(one_copy_ends_the_losses_that_it_covers),
         cmocka_unit_test(crashes_amid_a_rebuild),
     };
     return cmocka_run_group_tests_name("rebuild", tests, NULL, NULL);
