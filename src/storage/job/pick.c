@@ -191,14 +191,16 @@ static bool fits(const struct rf_part *part, const struct rf_pick *pick, uint64_
     return bytes <= free_bytes;
 }
 
-/* A file is bad when a repaired loss covers all of its tokens. While it exists, no merge drops a dead row of these tokens
- * (is_lost in rewrite.c). */
+/* A file is bad when a repaired loss covers all of its tokens, or the token of a key group. While it exists, no merge drops a dead
+ * row of these tokens (is_lost in sieve.c). */
 static bool is_bad(const struct rf_part *part, const struct rf_sst_info *info)
 {
     for (uint32_t i = 0; i < part->losses.n_damages; i++) {
         const struct rf_damage *damage = &part->losses.damages[i];
+        bool                    all =
+            damage->first_token == info->first_token && damage->last_token == info->last_token;
         if (damage->whole && damage->recorded && damage->file == info->file &&
-            damage->first_token == info->first_token && damage->last_token == info->last_token) {
+            (all || rf_has_groups(&part->table->policy.groups))) {
             return true;
         }
     }

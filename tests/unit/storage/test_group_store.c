@@ -298,6 +298,28 @@ static uint32_t rebuild(struct rig *rig)
     return n;
 }
 
+/* No merge takes a file that the disk has just failed to read. */
+static void hold_oldest_file(struct rig *rig, bool held)
+{
+    const struct rf_part *part = part_of(rig);
+    part->files[part->n_files - 1]->unread_ms = held ? rig->store->place.mono_ms : 0;
+}
+
+/* While the damage is on record, no tombstone of the whole group is purged. */
+static void a_file_with_a_rebuilt_block_is_rewritten(void **state)
+{
+    struct rig *rig = new_filled_rig(false);
+    (void)state;
+    rig_flush(rig);
+    spoil_block(rig, 500, true);
+    assert_int_equal(RF_STORE_CANNOT_SAY, read_number(rig, 500));
+    rig_settle(rig);
+    assert_in_range(rebuild(rig), 1, 20);
+    assert_int_equal(0, part_of(rig)->losses.n_damages);
+    check_listings(rig);
+    rig_free(rig);
+}
+
 /* Each is a loss of its own, and takes only its own rows: also after the others were rebuilt, after a restart, and in a merge. */
 static void damaged_blocks_of_a_group_are_told_apart(void **state)
 {
@@ -311,11 +333,14 @@ static void damaged_blocks_of_a_group_are_told_apart(void **state)
         }
         spoil_block(rig, 500 + 1000 * round, true);
         assert_int_equal(RF_STORE_CANNOT_SAY, read_number(rig, 500 + 1000 * round));
+        hold_oldest_file(rig, true);
         assert_in_range(rebuild(rig), 1, 20);
+        assert_int_equal(round + 1, part_of(rig)->losses.n_damages);
         check_listings(rig);
     }
     rig_flush(rig);
     spoil_block(rig, 1000, true);
+    hold_oldest_file(rig, false);
     rf_store_request_compaction(rig->store);
     assert_int_equal(1, run_store_jobs(rig->store, rig->now_ms));
     rig_pass(rig, 5000);
@@ -501,6 +526,7 @@ int main(void)
         cmocka_unit_test(lists_ranges_from_the_disk),
         cmocka_unit_test(a_page_costs_what_it_returns),
         cmocka_unit_test(a_memtable_holds_a_large_group),
+        cmocka_unit_test(a_file_with_a_rebuilt_block_is_rewritten),
         cmocka_unit_test(damaged_blocks_of_a_group_are_told_apart),
         cmocka_unit_test(a_bad_sector_hides_only_its_rows),
         cmocka_unit_test(a_rebuilt_bad_sector_hides_nothing),
