@@ -32,7 +32,8 @@ struct rf_cold_queue {
 
 /* What a partition promised to coordinators of writes with an idempotency key (keyed.c): hybrid clock values. */
 struct rf_promised {
-    uint64_t floor; /* earlier runs may have promised up to this */
+    uint64_t floor;   /* earlier runs may have promised up to this */
+    uint64_t highest; /* the floor, or the highest promise of this run above it */
     uint64_t
         doubt; /* after damage: anything up to this may have been promised; UINT64_MAX: set by the first
                          request, from its time */

@@ -27,8 +27,8 @@ void rf_promises_recover(struct rf_engine *engine)
             &rf_tables_find(tables, RF_TABLE_IDEMPOTENCY)->parts[p].losses;
         bool lost = found == RF_FIND_CANNOT_SAY ||
                     rf_losses_hide(&table->parts[p].losses, p, floor) || rf_losses_has_all(records);
-        engine->promised[p] =
-            (struct rf_promised){.floor = floor, .ceiling = floor, .doubt = lost ? UINT64_MAX : 0};
+        engine->promised[p] = (struct rf_promised){
+            .floor = floor, .highest = floor, .ceiling = floor, .doubt = lost ? UINT64_MAX : 0};
     }
 }
 
@@ -70,6 +70,7 @@ static bool announce(struct rf_store *store, uint32_t partition, uint64_t hlc, u
         }
         self->ceiling = hlc + ahead;
     }
+    self->highest = hlc > self->highest ? hlc : self->highest;
     *seq = self->seq > *seq ? self->seq : *seq;
     return true;
 }
@@ -91,7 +92,8 @@ struct rf_result rf_store_fence_ballots(struct rf_store *store, const struct rf_
         self->floor = fence->floor_hlc;
     }
     done->status = fence->floor_hlc <= self->floor ? RF_STORE_STORED : RF_STORE_FAILED;
-    done->as.fence.highest_hlc = self->ceiling > self->doubt ? self->ceiling : self->doubt;
+    /* Not the ceiling: each copy would put ballots further ahead, until writes have to wait for the clock. */
+    done->as.fence.highest_hlc = self->highest > self->doubt ? self->highest : self->doubt;
     return seq == 0 ? rf_result(RF_OK) : rf_log_queue_wait(&store->log, RF_SYNC_GROUP, seq, done);
 }
 

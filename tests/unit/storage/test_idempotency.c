@@ -254,13 +254,15 @@ static void promises_can_be_taken_over(void **state)
     assert_int_equal(RF_STORE_PROMISED, prepare(replica, 100));
     struct rf_store_done done = run_op(replica, ask);
     assert_int_equal(RF_STORE_STORED, done.status);
-    assert_true(done.as.fence.highest_hlc >= rf_hlc_make(100, 0));
+    assert_int_equal(rf_hlc_make(100, 0), done.as.fence.highest_hlc);
     ask.as.fence.floor_hlc = rf_hlc_make(5000, 0);
     done = run_op(replica, ask);
     assert_int_equal(RF_STORE_STORED, done.status);
     assert_int_equal(ask.as.fence.floor_hlc, done.as.fence.highest_hlc);
     assert_int_equal(RF_STORE_NEWER, prepare(replica, 5000));
     crash(replica);
+    ask.as.fence.floor_hlc = 0;
+    assert_int_equal(rf_hlc_make(5000, 0), run_op(replica, ask).as.fence.highest_hlc);
     assert_int_equal(RF_STORE_NEWER, prepare(replica, 5000));
     assert_int_equal(RF_STORE_PROMISED, prepare(replica, 5000 + AHEAD_MS));
 }
