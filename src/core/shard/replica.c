@@ -191,24 +191,38 @@ static bool is_too_old(const struct rf_shard *shard, const struct rf_table *tabl
            rf_shard_is_too_old(shard, table, message->row.version.hlc);
 }
 
+/* The groups of the key's owners (RF_OWNER_…) that this node is in; 0: it is no owner. */
+static uint8_t own_groups(const struct rf_shard *shard, const struct rf_table *table,
+                          struct rf_slice key)
+{
+    const struct rf_ring *ring = shard->view->ring;
+    struct rf_owners      owners;
+    rf_view_owners(table, rf_ring_find(ring, rf_view_token(shard->view, table, key)), &owners);
+    for (uint32_t i = 0; i < owners.n; i++) {
+        if (ring->members[owners.members[i]].node == shard->config.node) {
+            return owners.groups[i];
+        }
+    }
+    return 0;
+}
+
 /* Is it a hint for a key that this node does not own? The row is not needed: a node copies a range when it becomes an
  * owner. */
 static bool is_misdirected(const struct rf_shard *shard, const struct rf_table *table,
                            const struct rf_message *message)
 {
-    const struct rf_ring *ring = shard->view->ring;
-    struct rf_owners      owners;
-    if (message->mode != RF_WRITE_HINTED || table->replicas == NULL) {
-        return false;
-    }
-    rf_view_owners(table, rf_ring_find(ring, rf_view_token(shard->view, table, message->row.key)),
-                   &owners);
-    for (uint32_t i = 0; i < owners.n; i++) {
-        if (ring->members[owners.members[i]].node == shard->config.node) {
-            return false;
-        }
-    }
-    return true;
+    return message->mode == RF_WRITE_HINTED && table->replicas != NULL &&
+           own_groups(shard, table, message->row.key) == 0;
+}
+
+/* Does a strong read bring a row to this node as an arriving owner? It may have any age, like a copied one: by the layout, an owner
+ * before had it during this step, and no delete of the range is purged until the step is over. */
+static bool is_repair_of_arriving(const struct rf_shard *shard, const struct rf_table *table,
+                                  const struct rf_message *message)
+{
+    return message->kind == RF_MSG_WRITE && message->mode == RF_APPLY_REPAIR &&
+           table->replicas != NULL && message->layout == table->layout &&
+           own_groups(shard, table, message->row.key) == RF_OWNER_AFTER;
 }
 
 /* May a strong read store a row that is too old all the same? Nobody can see a dead one, so it brings nothing back. The
@@ -331,7 +345,7 @@ static struct rf_store_op *add_op(struct rf_shard *shard, const struct rf_table 
 
 /* Whether a row is too old (rule A4), and how the replica treats it then. */
 enum age {
-    AGE_FINE,     /* not too old */
+    AGE_FINE,     /* not too old, or its age does not matter */
     AGE_DEAD,     /* a strong read repairs a dead row, which brings nothing back: it is stored */
     AGE_SIBLINGS, /* a strong read repairs siblings: replicas forget expired ones, and what they have seen, at different
                      times, and the read must end all the same. The store refuses values that it does not have */
@@ -348,6 +362,9 @@ static enum age judge_age(struct rf_shard *shard, const struct rf_table *table,
     }
     if (is_dead_repair(shard, message)) {
         return AGE_DEAD;
+    }
+    if (is_repair_of_arriving(shard, table, message)) {
+        return AGE_FINE;
     }
     if (message->mode == RF_APPLY_REPAIR && (message->row.flags & RF_ROW_SET) != 0) {
         return AGE_SIBLINGS;

@@ -343,6 +343,43 @@ static void hints_for_former_owners_are_dropped(void **state)
     rf_blob_drop(event.as.message.row.blob);
 }
 
+/* A strong read may give a row that is older than tombstone_grace to an arriving owner, and only while that is arriving. */
+static void arriving_owners_take_old_rows_of_reads(void **state)
+{
+    static const struct {
+        uint32_t node, epoch, mode;
+        bool     has_layout, taken;
+    } cases[] = {{4, STEP, RF_APPLY_REPAIR, true, true},
+                 {4, STEP, RF_APPLY_REPAIR, false, false},
+                 {4, STEP, RF_APPLY_MERGE, true, false},
+                 {4, AFTER, RF_APPLY_REPAIR, true, false},
+                 {3, STEP, RF_APPLY_REPAIR, true, false}};
+    struct bench   *bench = *state;
+    struct rf_table table = test_table(TABLE);
+    struct rf_row   row = version_of("key", 5, 0, "value");
+    table.tombstone_grace_ms = 1000;
+    for (size_t c = 0; c < sizeof(cases) / sizeof(cases[0]); c++) {
+        struct rf_shard_config config = test_shard_config(test_node_id(cases[c].node), 16);
+        rf_shard_free(bench->shard);
+        assert_rc_ok(rf_shard_new(&config, &bench->shard));
+        take_map(bench, cases[c].epoch, &table);
+        struct rf_event event = {
+            .kind = RF_EV_MESSAGE,
+            .as.message = {.kind = RF_MSG_WRITE,
+                           .mode = (uint8_t)cases[c].mode,
+                           .from = test_node_id(2),
+                           .table = TABLE,
+                           .layout = cases[c].has_layout ? bench->view->tables[0].layout : 0}};
+        uint32_t before = bench->n_asked;
+        assert_rc_ok(rf_row_copy(&row, &event.as.message.row));
+        bench->answered = RF_STORE_FAILED;
+        step(bench, event);
+        rf_blob_drop(event.as.message.row.blob);
+        assert_int_equal(cases[c].taken, bench->n_asked - before);
+        assert_int_equal(!cases[c].taken, bench->answered == RF_STORE_TOO_OLD);
+    }
+}
+
 /* M1, M2: a read whose replicas have another map starts again after a short rest, until its deadline, and counts only new
  * answers. Method: node 1 has answered the first try. */
 static void reads_start_again(void **state)
@@ -642,6 +679,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(owners_before_perform_updates, set_up, tear_down),
         cmocka_unit_test_setup_teardown(replicas_serve_their_own_map, set_up, tear_down),
         cmocka_unit_test_setup_teardown(hints_for_former_owners_are_dropped, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(arriving_owners_take_old_rows_of_reads, set_up, tear_down),
         cmocka_unit_test_setup_teardown(reads_start_again, set_up, tear_down),
         cmocka_unit_test_setup_teardown(reads_take_the_new_map, set_up, tear_down),
         cmocka_unit_test_setup_teardown(writes_keep_their_stamp, set_up, tear_down),
