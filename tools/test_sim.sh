@@ -100,6 +100,8 @@ END
     # A strong read asked an owner again that had left. Copies filled the memtables of arriving owners.
     echo "$sim --seed 1225700499 --nodes 7 --shards 3 --seconds 26 --scenario operated --siblings --no-backups"
     echo "$sim --seed 1225101915 --nodes 4 --shards 1 --seconds 25 --scenario operated --siblings --engine --no-backups"
+    # Large sets filled the memtables before a storage engine had taken them.
+    echo "$sim --seed 98220481 --nodes 7 --shards 1 --seconds 8 --scenario calm --groups --siblings --storage"
     # Versions of each key stay in order without faults, in a longer run.
     echo "$sim --seed 300000 --seeds 8 --seconds 20 --scenario calm"
     echo "$sim --seed 400000 --seeds 2 --seconds 120"

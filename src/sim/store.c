@@ -174,6 +174,7 @@ static bool open_store(struct rf_sim_store *store, char why[512])
     struct rf_fs fs = rf_disk_fs(store->disk);
     store->fs_ops = *fs.ops;
     fs.ops = &store->fs_ops;
+    uint64_t memory = (uint64_t)MEMTABLE_BYTES * (store->config.ample_memory ? 4 : 2);
     struct rf_engine_config config = {
         .fs = fs,
         .dir = "/data",
@@ -184,8 +185,7 @@ static bool open_store(struct rf_sim_store *store, char why[512])
         .random = store->config.node,
         .secret = store->config.seed,
         .memtable_max = MEMTABLE_BYTES,
-        .memtable_total_max =
-            store->config.seed % 2 == 0 ? 0 : (uint64_t)MEMTABLE_BYTES * 2 * store->config.n_shards,
+        .memtable_total_max = store->config.seed % 2 == 0 ? 0 : memory * store->config.n_shards,
         .wal_max = WAL_BYTES,
         .disk_reserve = DISK_RESERVE,
         .block_cache = store->config.seed % 3 == 0 ? 0 : BLOCK_CACHE_BYTES * store->config.n_shards,
