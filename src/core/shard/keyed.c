@@ -378,6 +378,9 @@ static void yield(struct rf_shard *shard, struct rf_slot *slot)
         try_again(shard, slot);
     } else if (!keyed->proposed && before.hlc > slot->op.expects.hlc) {
         fail(shard, slot, RF_PRECONDITION_FAILED); /* a read has shown a newer row already */
+    } else if (rf_shard_is_too_old(shard, slot->table, keyed->seen.version.hlc)) {
+        /* Rivals have renewed its record during a long outage. Only this node's store would take the row now, and repair would not spread it. */
+        fail(shard, slot, RF_REPLICA_TIMEOUT);
     } else if (rf_ballot_compare(keyed->seen.version, slot->op.row.version) != 0 &&
                !take_row(slot)) {
         fail(shard, slot, keyed->proposed ? RF_REPLICA_TIMEOUT : RF_PRECONDITION_FAILED);

@@ -145,6 +145,33 @@ static void dies_before_the_rows(void **state)
     assert_value(bench, 2, "a");
 }
 
+/* A row that the other replicas would refuse as too old must not reach the coordinator's own store. Method: tombstone_grace is lowered
+ * while the record lasts. */
+static void an_overdue_row_is_not_completed(void **state)
+{
+    struct bench   *bench = *state;
+    struct rf_table table = test_table(TABLE);
+    bench->lost = is_commit;
+    start(bench, 0, "a", nothing);
+    run(bench);
+    bench->down[0] = true;
+    bench->lost = NULL;
+    table.tombstone_grace_ms = 1000;
+    struct rf_view *view = test_view(NODES, &table, 1);
+    for (uint32_t node = 1; node < NODES; node++) {
+        struct rf_event event = {.kind = RF_EV_VIEW, .as.view = view};
+        step(bench, node, &event);
+    }
+    rf_view_drop(view);
+    pass(bench, 1100);
+    start(bench, 1, "b", nothing);
+    run(bench);
+    assert_null(row_on(bench, 1));
+    assert_int_equal(1, count_replies(bench, 1, RF_REPLICA_TIMEOUT));
+    bench->now.wall_ms += WINDOW_MS;
+    assert_int_equal(RF_OK, write_now(bench, 1, "b", nothing).rc);
+}
+
 /* The next version of a lasting item has a record with a whole row. It ends soon after the requests that can ask for it, for there is one
  * for each version, and a new owner copies them all. Method: the coordinator dies before it sends the row. */
 static void a_lasting_item(struct bench *bench, uint64_t later_ms, enum rf_rc expected)
@@ -292,6 +319,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_chain, set_up, tear_down),
         cmocka_unit_test_setup_teardown(at_the_same_time, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_expired_lock, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(an_overdue_row_is_not_completed, set_up, tear_down),
         cmocka_unit_test_setup_teardown(dies_before_the_rows, set_up, tear_down),
         cmocka_unit_test_setup_teardown(requests_under_way_are_remembered, set_up, tear_down),
         cmocka_unit_test_setup_teardown(records_of_lasting_items_end, set_up, tear_down),
