@@ -12,7 +12,8 @@ ITEMS = "/api/v1/tables/orders/items"
 def cpu_us(cluster: Cluster, paths: list[str]) -> list[float]:
     """What a request for each path costs all nodes. The paths take turns."""
     def run(path: str) -> float:
-        return float(json.loads(cluster.cli("bench", "--path", path, "--seconds", "0.3", "--pids", ",".join(map(str, cluster.pids())), "-o", "json"))["cpu_us_per_op"])
+        pids = ",".join(map(str, cluster.pids()))
+        return float(json.loads(cluster.cli("bench", "--path", path, "--seconds", "0.3", "--pids", pids, "-o", "json"))["cpu_us_per_op"])
     return [statistics.median(costs) for costs in zip(*([run(path) for path in paths] for _ in range(5)), strict=True)]
 
 

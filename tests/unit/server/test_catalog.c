@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "server/catalog/defined.h"
 #include "server/catalog/tables.h"
+#include "server/catalog/versions.h"
 
 #define ROUNDS 20u
 
@@ -76,6 +77,7 @@ static void follow(struct fixture *fixture)
 {
     struct rf_followed followed = rf_defined_follow(&fixture->catalog, &fixture->map, ignore, NULL);
     assert_true(followed.changed && followed.complete);
+    rf_versions_sweep(&fixture->catalog); /* as the control thread does at each tick */
 }
 
 /* Returns the new definition of the table, borrowed. */
@@ -141,6 +143,7 @@ static void readers_keep_a_dropped_table_alive(void **state)
     assert_string_equal("conflict-siblings", view->tables[0].conflict->plugin);
     assert_string_equal("placement-rack", view->tables[0].placement->plugin);
     rf_view_drop(view);
+    rf_versions_sweep(&fixture->catalog);
     assert_int_equal(n_before, n_blocks);
 }
 
