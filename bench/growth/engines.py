@@ -1,7 +1,7 @@
 """The shipped storage engines through three nodes, each compared with the built-in one."""
 import json
+import os
 import pathlib
-import re
 import statistics
 import time
 from collections.abc import Iterator
@@ -16,9 +16,16 @@ Costs = dict[tuple[str, str], float]  # by name and unit
 
 
 def written_bytes(cluster: Cluster) -> int:
-    """What the nodes have sent towards the disk, by the kernel's count."""
-    texts = (pathlib.Path(f"/proc/{pid}/io").read_text() for pid in cluster.pids())
-    return sum(int(number) for text in texts for number in re.findall(r"(?m)^write_bytes: (\d+)", text))
+    """What the nodes' disk has written, for any process; 0 if their folder is on no block device. The kernel's count for a process
+    is of no use: it adds a whole folio, of up to 2 MiB, for each overwritten page."""
+    device = cluster.folder.stat().st_dev
+    counters = pathlib.Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat")
+    return int(counters.read_text().split()[6]) * 512 if counters.exists() else 0
+
+
+def handed_bytes(cluster: Cluster) -> float:
+    """What the nodes have given to their logs, table files and engines. It lacks an engine's own overhead."""
+    return sum(cluster.metric(f"ringfort_{name}_bytes_total") for name in ("wal", "flushed", "compaction_written", "engine_written"))
 
 
 def held_bytes(cluster: Cluster) -> float:
@@ -46,7 +53,7 @@ def load(cluster: Cluster, table: str, keys: int, *options: str) -> dict[str, fl
 
 
 def write_costs(cluster: Cluster, engine: str, keys: int, size: int) -> Costs:
-    held, batch = held_bytes(cluster), 100 if size < 1000 else 1
+    held, handed, batch = held_bytes(cluster), handed_bytes(cluster), 100 if size < 1000 else 1
     cluster.apply(engine, f"compression: none\nstorage: {{plugin: storage-{engine}}}\n")
     cluster.fill(engine, keys, size)
     settle(cluster)
@@ -56,6 +63,7 @@ def write_costs(cluster: Cluster, engine: str, keys: int, size: int) -> Costs:
     settle(cluster)
     return {("CPU of a write", "µs"): (cluster.cpu_seconds() - cpu) * 1e6 / (ROUNDS * keys),
             ("written, with the log", "bytes per byte"): (written_bytes(cluster) - written) / (3 * ROUNDS * keys * size),
+            ("handed over, with the log", "bytes per byte"): (handed_bytes(cluster) - handed) / (3 * (ROUNDS + 1) * keys * size),
             ("space", "bytes per byte"): (held_bytes(cluster) - held) / (3 * keys * size)}
 
 
