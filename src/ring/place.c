@@ -1,6 +1,4 @@
 /* The ring as placement plugins see it: only members that own tokens, and their racks. */
-#include <stdio.h>
-
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/mem.h"
@@ -131,7 +129,7 @@ static uint32_t insert_name(char names[RACKS][RF_NAME_MAX + 1], uint32_t n, cons
     }
     n += n < RACKS;
     memmove(names + at + 1, names + at, sizeof(*names) * (n - 1 - at));
-    snprintf(names[at], sizeof(*names), "%s", name);
+    memcpy(names[at], name, strlen(name) + 1);
     return n;
 }
 
@@ -143,15 +141,19 @@ static void make_up_racks(const struct rf_plugin_use *plugin, char names[RACKS][
     uint32_t n = 0;
     for (uint32_t i = 0; i < plugin->n_texts; i++) {
         for (const char *text = (const char *)plugin->options + plugin->texts[i]; *text != 0;) {
-            char   word[RF_NAME_MAX + 1];
-            size_t size = strcspn(text, " ,;|");
-            snprintf(word, sizeof(word), "%.*s", (int)size, text);
+            char   word[RF_NAME_MAX + 1] = "";
+            size_t size = 0;
+            while (text[size] != 0 && memchr(" ,;|", text[size], 4) == NULL) {
+                size++;
+            }
+            memcpy(word, text, size < RF_NAME_MAX ? size : RF_NAME_MAX);
             n = size != 0 && rf_name_check(word) ? insert_name(names, n, word) : n;
             text += size + (text[size] != 0);
         }
     }
     for (uint32_t i = n; i < RACKS; i++) { /* '~' comes after all characters of names */
-        snprintf(names[i], sizeof(*names), "%s%c", n == 0 ? "" : "~", (char)('a' + i));
+        const char name[4] = {'~', (char)('a' + i)};
+        memcpy(names[i], n == 0 ? name + 1 : name, 3);
     }
 }
 
