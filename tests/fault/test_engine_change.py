@@ -27,6 +27,10 @@ def test_from_engine_to_engine(rows, rounds):
                         assert wait_state(node, None if engine == "storage-lsm" else "open", "default")["storage"] == engine
                     wait_healthy(cluster)
                     load.progress()
+                if engine == "storage-lsm" and rounds > 1:
+                    for node in cluster.nodes:  # three deaths without an orderly stop would switch the engines off
+                        node.stop()
+                        node.start()
         check_history(load.history)
         until(lambda: not list(cluster.dir.glob("n*/data/p*/*.engine")), "the engines' directories are deleted")
         assert {key: value for key, value in listed(first, "default").items() if key.startswith("item")} == items
