@@ -20,7 +20,7 @@ upgrade | careless)
 sim | timing) ;;
 *) echo "usage: ./dev soak kill|freeze|plugins|grow|changes|upgrade|careless|sim|timing [ROUNDS, NODES, MINUTES of changes, SEQUENCES or SEEDS]" >&2; exit 64 ;;
 esac
-export RINGFORT_BIN="${RINGFORT_BIN:-$PWD/build/release/bin}"
+export PYTHONPATH=$PWD/tests RINGFORT_BIN="${RINGFORT_BIN:-$PWD/build/release/bin}"
 if [ "$1" = timing ]; then
     rc=0
     mapfile -t programs < <(grep -rl 'cmocka_unit_test(timing_' tests/unit | sed 's,.*/,,; s/\.c$//')

@@ -55,7 +55,7 @@ waiting_group() { # cluster|fault
 on_engines() { # all|sample: cluster tests whose tables keep their rows in each shipped storage engine
     local engine rc=0
     for engine in storage-lmdb storage-memory; do
-        PYTHONPATH=tests/cluster suite -p on_engine --engine $engine --choose "$1" tests/cluster || rc=1
+        PYTHONPATH=tests suite -p harness.on_engine --engine $engine --choose "$1" tests/cluster || rc=1
     done
     return $rc
 }

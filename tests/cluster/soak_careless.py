@@ -8,7 +8,7 @@ import sys
 import traceback
 from concurrent.futures import ProcessPoolExecutor, as_completed
 
-from careless import Operator
+from harness.careless import Operator
 
 STEPS = 3
 KEPT = pathlib.Path(__file__).parents[2] / "build/careless"

@@ -5,9 +5,9 @@ import shutil
 import subprocess
 
 import pytest
-from conftest import BIN, FENCED, attempt, has_ended, until
-from edge import start_fails
-from test_plugins import levels_of_tables, world  # noqa: F401 (a fixture)
+from harness.cluster import BIN, FENCED, attempt, has_ended, until
+from harness.data_files import levels_of_tables
+from harness.edge import start_fails
 
 OLD = pathlib.Path(__file__).parents[1] / "abi/1.0"
 SHIPPED = ("compaction-leveled", "compaction-stl", "conflict-lww", "placement-simple")

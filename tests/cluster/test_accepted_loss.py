@@ -2,8 +2,8 @@
 import shutil
 import time
 
-from conftest import Cluster, until, with_limits
-from mishaps import assert_served, each, fill, launch, wait_idle, wait_ready, wipe
+from harness.cluster import Cluster, until, with_limits
+from harness.mishaps import assert_served, each, fill, launch, wait_idle, wait_ready, wipe
 
 GRACE_S = 4
 

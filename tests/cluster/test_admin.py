@@ -9,8 +9,9 @@ import subprocess
 import time
 
 import pytest
-from conftest import BIN, has_ended, until
-from edge import Raw, one_node, reconfigure
+from harness.cluster import BIN, has_ended, until
+from harness.edge import Raw, one_node, reconfigure
+from harness.waiting import follow, read_until
 
 
 @pytest.fixture(scope="module")
@@ -175,16 +176,6 @@ def test_a_failed_compaction_stops(own):
 
 
 # ---- Events ---------------------------------------------------------------------------------
-
-def follow(cluster, token=None, headers="", before=""):
-    one = Raw(cluster.nodes[0].port, cluster.dir / "ca.crt")
-    return one.send(f"{before}GET /admin/v1/events HTTP/1.1\r\nHost: a\r\nAuthorization: Bearer {token or cluster.token}\r\n{headers}\r\n")
-
-
-def read_until(one, text):
-    until(lambda: text.encode() in one.kept or not one.more(), f"'{text}' comes")
-    assert text.encode() in one.kept, one.kept
-    return one.kept.decode()
 
 
 def test_events(lonely):

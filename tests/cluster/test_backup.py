@@ -8,10 +8,10 @@ import tarfile
 import time
 
 import pytest
-from backups import COUNTERS, SIBLINGS, backup, command, listed, make_table, objects, refusal, run, size_of, stored_rows, write
-from conftest import Cluster, patient, until
-from test_hooks import World
-from test_tables import apply
+from harness.backups import COUNTERS, SIBLINGS, backup, command, listed, make_table, objects, refusal, run, size_of, stored_rows, write
+from harness.cluster import Cluster, patient, until
+from harness.hooks import World
+from harness.tables import apply
 
 
 @pytest.fixture(scope="module")

@@ -9,8 +9,8 @@ import threading
 
 import pytest
 import requests
-from backups import COUNTERS, SIBLINGS, backup, command, listed, make_table, refusal, run, size_of, stored_rows, write
-from conftest import Cluster, Threads, patient, until
+from harness.backups import COUNTERS, SIBLINGS, backup, command, listed, make_table, refusal, run, size_of, stored_rows, write
+from harness.cluster import Cluster, Threads, patient, until
 
 TABLES = ("default", "carts", "counts")
 

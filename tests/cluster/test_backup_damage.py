@@ -6,9 +6,9 @@ import shutil
 import subprocess
 
 import pytest
-from backups import SIBLINGS, backup, command, make_table, objects, refusal, run, stored_rows, write
-from conftest import Cluster, patient
-from test_missing_plugins import take_plugins
+from harness.backups import SIBLINGS, backup, command, make_table, objects, refusal, run, stored_rows, write
+from harness.cluster import Cluster, patient
+from harness.plugins import take_plugins
 
 ZSTD = b"\x28\xb5\x2f\xfd"  # begins a frame
 SECRET = "0123456789abcdef0123456789abcdef"

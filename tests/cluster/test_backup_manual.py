@@ -7,8 +7,8 @@ import subprocess
 import time
 
 import pytest
-from backups import backup, listed
-from conftest import BIN, Cluster, patient, until
+from harness.backups import backup, listed
+from harness.cluster import BIN, Cluster, patient, until
 
 DOCS = pathlib.Path(__file__).parents[2] / "docs"
 

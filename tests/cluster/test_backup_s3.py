@@ -8,9 +8,9 @@ from contextlib import closing
 from itertools import repeat
 
 import pytest
-from backups import backup, command, make_table, refusal, run, stored_rows, write
-from conftest import Cluster, free_ports, patient, until
-from s3_servers import BUCKET, KEY_ID, SECRET, Moto, Proxy, Rclone, Request, error, settings
+from harness.backups import backup, command, make_table, refusal, run, stored_rows, write
+from harness.cluster import Cluster, free_ports, patient, until
+from harness.s3_servers import BUCKET, KEY_ID, SECRET, Moto, Proxy, Rclone, Request, error, settings
 
 TOKEN = "session/token+" + "0123456789" * 150
 SAVED = f"s3://{BUCKET}/saved"

@@ -6,7 +6,7 @@ import shutil
 import threading
 
 import pytest
-from conftest import BIN, FENCED, Cluster, Node, Supervisor, attempt, bad_plugins, until
+from harness.cluster import BIN, FENCED, Cluster, Node, Supervisor, attempt, bad_plugins, until
 
 LIB = BIN.parent / "lib/ringfort"
 WRITES = 150

@@ -3,9 +3,8 @@ import base64
 import json
 
 import pytest
-from conftest import until
-from edge import Raw
-from test_siblings import carts  # noqa: F401 (a fixture)
+from harness.cluster import until
+from harness.edge import Raw
 
 
 def b64(text):

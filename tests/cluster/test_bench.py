@@ -4,7 +4,7 @@ import signal
 import subprocess
 
 import pytest
-from conftest import BIN, free_ports, until
+from harness.cluster import BIN, free_ports, until
 
 
 def run(cluster, *options, check=True):

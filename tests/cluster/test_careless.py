@@ -1,6 +1,6 @@
 """A few sequences of the careless operator. `./dev soak careless` runs hundreds."""
 import pytest
-from careless import Operator
+from harness.careless import Operator
 
 
 @pytest.mark.parametrize("seed", [1, 2, 3])

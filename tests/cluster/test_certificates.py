@@ -5,8 +5,8 @@ import ssl
 import time
 
 import pytest
-from conftest import until
-from edge import Raw, hello, make_ca, one_node, run
+from harness.cluster import until
+from harness.edge import Raw, hello, make_ca, one_node, run
 
 VERSIONS = [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3]
 STATUS = "GET /admin/v1/tables HTTP/1.1\r\nHost: a\r\n\r\n"

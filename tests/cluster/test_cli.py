@@ -12,8 +12,8 @@ import subprocess
 import threading
 
 import pytest
-from conftest import BIN, free_ports, until
-from edge import Process, make_cert, one_node
+from harness.cluster import BIN, free_ports, until
+from harness.edge import Process, make_cert, one_node
 
 ROOT = pathlib.Path(__file__).parents[2]
 

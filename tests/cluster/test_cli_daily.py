@@ -12,7 +12,7 @@ import threading
 import time
 
 import pytest
-from conftest import BIN, Cluster, until
+from harness.cluster import BIN, Cluster, until
 
 
 @pytest.fixture(scope="module")

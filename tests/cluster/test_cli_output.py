@@ -7,7 +7,7 @@ import re
 import subprocess
 
 import pytest
-from conftest import BIN, Cluster
+from harness.cluster import BIN, Cluster
 
 ROOT = pathlib.Path(__file__).parents[2]
 PLUGINS = BIN.parent / "lib/ringfort/plugins"

@@ -9,10 +9,10 @@ import shutil
 import subprocess
 
 import pytest
-from conftest import Cluster, patient
-from edge import make_cert
-from test_js_client import run as run_js
-from test_python_client import options, ringfort
+import ringfort
+from harness.clients import options, run as run_js
+from harness.cluster import Cluster, patient
+from harness.edge import make_cert
 
 ROOT = pathlib.Path(__file__).parents[2]
 

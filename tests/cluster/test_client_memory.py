@@ -5,12 +5,11 @@ import os
 import socket
 import ssl
 import statistics
-import time
 
 import pytest
-from conftest import until
-from edge import Raw, one_node, reconfigure
-from test_metrics import scrape
+from harness.cluster import until
+from harness.edge import Raw, one_node, reconfigure
+from harness.metrics import scrape
 
 MB = 1_000_000
 BUDGET = 32 << 20

@@ -8,8 +8,9 @@ import pathlib
 import re
 
 import pytest
-from conftest import until
-from edge import reconfigure
+from harness.cluster import until
+from harness.edge import reconfigure
+from harness.tables import apply
 from selenium import webdriver
 from selenium.common.exceptions import TimeoutException, WebDriverException
 from selenium.webdriver.chrome.service import Service
@@ -18,7 +19,6 @@ from selenium.webdriver.common.keys import Keys
 from selenium.webdriver.support.expected_conditions import alert_is_present
 from selenium.webdriver.support.select import Select
 from selenium.webdriver.support.wait import WebDriverWait
-from test_tables import apply
 
 SOURCES = pathlib.Path(__file__).parents[2] / "console"
 MEDIA = {".html": "text/html", ".css": "text/css", ".js": "text/javascript", ".svg": "image/svg+xml"}

@@ -3,7 +3,7 @@ import contextlib
 import subprocess
 
 import pytest
-from conftest import BIN, Cluster, attempt, patient, until, user_files
+from harness.cluster import BIN, Cluster, attempt, patient, until, user_files
 
 pytestmark = pytest.mark.skipif(subprocess.run(["unshare", "-m", "true"], capture_output=True).returncode != 0, reason="mount namespaces need root")
 

@@ -1,7 +1,7 @@
 """Web pages may use the API when http.cors_origins names their origin."""
 import pytest
 import requests
-from edge import one_node, reconfigure, start_fails
+from harness.edge import one_node, reconfigure, start_fails
 
 APP = "https://app.example.com"
 

@@ -8,8 +8,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from conftest import Cluster, patient, until
-from test_transfer import exported, make_table, run
+from harness.cluster import Cluster, patient, until
+from harness.tables import make_table
+from harness.transfer import exported, run
 
 
 @pytest.fixture(scope="module")

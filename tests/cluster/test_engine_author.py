@@ -8,7 +8,7 @@ import sqlite3
 import subprocess
 
 import pytest
-from conftest import BIN, free_ports
+from harness.cluster import BIN, free_ports
 
 ROOT = pathlib.Path(__file__).parents[2]
 LIB = BIN.parent / "lib/ringfort"

@@ -7,7 +7,7 @@ import signal
 import subprocess
 
 import pytest
-from conftest import BIN
+from harness.cluster import BIN
 
 ROOT = pathlib.Path(__file__).parents[2]
 LIB = BIN.parent / "lib/ringfort"

@@ -3,8 +3,8 @@ import re
 import shutil
 
 import pytest
-from conftest import BIN, Cluster, Supervisor, attempt, until
-from engines import define, fill, flush, health, listed, stats, wait_healthy, wait_problem, wait_state
+from harness.cluster import BIN, Cluster, Supervisor, attempt, until
+from harness.engines import define, fill, flush, health, listed, stats, wait_healthy, wait_problem, wait_state
 
 LIB = BIN.parent / "lib/ringfort"
 

@@ -3,8 +3,8 @@ import json
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from conftest import Cluster, Node, patient, until
-from engines import SHIPPED, define, fill, flush, health, listed, stats, wait_healthy, wait_problem, wait_state
+from harness.cluster import Cluster, Node, patient, until
+from harness.engines import SHIPPED, define, fill, flush, health, listed, stats, wait_healthy, wait_problem, wait_state
 
 ITEMS = {f"key{i}": b"value %d" % i for i in range(300)}
 

@@ -3,8 +3,8 @@ repairs and hints."""
 import subprocess
 import time
 
-from conftest import BIN, until
-from edge import one_node, reconfigure
+from harness.cluster import BIN, until
+from harness.edge import one_node, reconfigure
 
 
 def explained(node, method, key, **params):

@@ -2,8 +2,8 @@
 import threading
 
 import pytest
-from conftest import Cluster, until
-from edge import reconfigure
+from harness.cluster import Cluster, until
+from harness.edge import reconfigure
 
 
 @pytest.mark.parametrize("victim", [0, 1, 2])

@@ -4,8 +4,8 @@ import re
 import shutil
 from concurrent.futures import ThreadPoolExecutor
 
-from conftest import until
-from edge import Process
+from harness.cluster import until
+from harness.edge import Process
 
 
 def refused(node, *words):

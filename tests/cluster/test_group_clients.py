@@ -6,11 +6,10 @@ import re
 import subprocess
 
 import pytest
-from conftest import BIN, Cluster, patient, until
-from test_js_client import answering
-from test_js_client import run as run_js
-from test_python_client import ROOT, options, ringfort
-from test_tables import apply
+import ringfort
+from harness.clients import answering, options, run as run_js
+from harness.cluster import BIN, ROOT, Cluster, patient, until
+from harness.tables import apply
 
 ANN = [f"ann/{i:04}" for i in range(1030)]  # more than a page
 BINARY = [b"\xff\0/" + rest for rest in (b"", b"\0", b" ", b"%41&", b"+", "ü".encode(), b"\xfe", b"\xff", b"\xff\xff")]

@@ -8,8 +8,8 @@ import threading
 
 import pytest
 import requests
-from conftest import Cluster, free_ports, until
-from edge import make_cert, reconfigure
+from harness.cluster import Cluster, free_ports, until
+from harness.edge import make_cert, reconfigure
 
 CONFIG = pathlib.Path(__file__).parents[2] / "etc/haproxy.cfg"
 pytestmark = pytest.mark.skipif(shutil.which("haproxy") is None, reason="haproxy is not installed")

@@ -3,10 +3,10 @@ import json
 import re
 
 import pytest
-from conftest import Cluster, until
-from test_admin import follow, read_until
-from test_metrics import scrape
-from test_tables import apply
+from harness.cluster import Cluster, until
+from harness.metrics import scrape
+from harness.tables import apply
+from harness.waiting import follow, read_until
 
 DEGRADED, UNAVAILABLE = 4, 5  # exit codes
 

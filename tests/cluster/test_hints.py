@@ -2,7 +2,7 @@
 import time
 
 import pytest
-from conftest import until
+from harness.cluster import until
 
 
 def compare_nothing(cluster):

@@ -3,16 +3,14 @@ refused request changes no data and leaves the connection in a defined state."""
 import base64
 import bisect
 import email.utils
-import json
 import socket
 import ssl
 import time
 
 import pytest
-import requests
-from conftest import until
-from edge import Raw, one_node
-from sst_file import xxh3
+from harness.cluster import until
+from harness.edge import Raw, one_node
+from harness.sst_file import xxh3
 
 
 @pytest.fixture

@@ -14,8 +14,8 @@ import h2.events
 import h2.settings
 import httpx
 import pytest
-from conftest import patient, until, with_limits
-from edge import one_node, reconfigure
+from harness.cluster import patient, until, with_limits
+from harness.edge import one_node, options, reconfigure
 from hyperframe.frame import ContinuationFrame, HeadersFrame, PingFrame
 
 MB = 1_000_000
@@ -27,11 +27,6 @@ def node():
     one = one_node(lambda text: with_limits(patient(text), "header_timeout: 10m"))
     yield one.nodes[0]
     one.close()
-
-
-def options(node, **more):
-    return {"http2": True, "base_url": node.url, "verify": str(node.cluster.dir / "ca.crt"), "timeout": 60, "trust_env": False,
-            "headers": {"Authorization": f"Bearer {node.cluster.token}"}, **more}
 
 
 @pytest.fixture

@@ -7,8 +7,8 @@ import os
 import subprocess
 
 import pytest
-from conftest import BIN, Cluster, until
-from edge import Raw, reconfigure
+from harness.cluster import BIN, Cluster, until
+from harness.edge import Raw, reconfigure
 
 
 def put(node, key, value, idem, headers=None, **members):

@@ -5,8 +5,8 @@ import shutil
 import time
 
 import pytest
-from conftest import free_ports, until
-from edge import Process
+from harness.cluster import free_ports, until
+from harness.edge import Process
 
 
 def copy_node(node, folder):

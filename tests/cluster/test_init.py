@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 import yaml
-from conftest import BIN
+from harness.cluster import BIN
 
 
 @pytest.fixture

@@ -8,7 +8,7 @@ import subprocess
 import time
 
 import pytest
-from conftest import BIN, Cluster, patient, until
+from harness.cluster import BIN, Cluster, patient, until
 
 INPUTS = pathlib.Path(__file__).parents[1] / "inputs"
 ORDERS = "version: 1\ntable: orders\n"

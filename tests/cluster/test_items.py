@@ -4,7 +4,7 @@ import subprocess
 
 import pytest
 import requests
-from conftest import until
+from harness.cluster import BIN, until
 
 VALUES = [b"", b"\0", b"hello", bytes(range(256)), b"x" * 100_000]
 
@@ -112,8 +112,7 @@ def test_cli(shared):
     env = {"RINGFORT_URL": shared.nodes[1].url, "RINGFORT_CA": str(shared.dir / "ca.crt"), "RINGFORT_TOKEN": shared.token}
 
     def run(*words):
-        import conftest
-        return subprocess.run([conftest.BIN / "ringfort", *words], env=env, text=True, capture_output=True)
+        return subprocess.run([BIN / "ringfort", *words], env=env, text=True, capture_output=True)
 
     assert run("put", "cli", "value").returncode == 0
     assert run("get", "cli", "--strong").stdout == "value\n"

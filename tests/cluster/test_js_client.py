@@ -1,113 +1,16 @@
 """The client in clients/js, against a real cluster."""
-import contextlib
-import http.server
 import json
 import os
 import pathlib
 import re
 import shutil
-import socket
-import ssl
 import subprocess
-import threading
-import time
 
 import pytest
-from conftest import Cluster, patient
-from edge import make_cert
-from test_siblings import carts  # noqa: F401 (a fixture)
+from harness.clients import ANSWERS, DOUBTS, OUTCOMES, answering, check_asked, install, run, silent
+from harness.cluster import Cluster, patient
 
 ROOT = pathlib.Path(__file__).parents[2]
-
-
-def run(cluster, code, **options):
-    """Runs the code in Node with a client named `store`. Returns what it gives to `show`."""
-    urls = json.dumps([node.url for node in cluster.nodes])
-    script = f"""import {{ Client, Conflict, RingfortError }} from {json.dumps(str(ROOT / "clients/js/ringfort.js"))};
-import {{ readFileSync }} from "node:fs";
-const options = {{ token: "{cluster.token}", ca: readFileSync("{cluster.dir}/ca.crt"), ...{json.dumps(options)} }};
-const store = new Client({urls}, options);
-const shown = [], show = (...values) => shown.push(...values);
-{code}
-store.close();
-console.log(JSON.stringify(shown));"""
-    done = subprocess.run(["node", "--input-type=module"], input=script, text=True, capture_output=True, timeout=120)
-    assert done.returncode == 0 and not done.stderr, done.stderr
-    return json.loads(done.stdout.splitlines()[-1])
-
-
-ITEM = {"key": "a", "value": "MQ==", "version": "1"}
-REFUSED = {"retryable": False, "write_outcome": "not_applied"}
-DOUBTS = [  # of three puts and a batch; None: the connection ends without an answer
-    (503, {}, {**REFUSED, "retryable": True}), (507, {}, REFUSED),
-    (504, {}, {"retryable": True, "write_outcome": "unknown"}), (507, {}, REFUSED),
-    None, (507, {}, REFUSED),
-    None, (200, {}, {"results": [{"status": 507, "body": REFUSED}]})]
-OUTCOMES = ["not_applied", "unknown", "unknown", "unknown"]  # of DOUBTS
-ANSWERS = [  # of nodes, and of proxies before them: status, header, body
-    (429, {"Retry-After": "1"}, {"retryable": True}), (408, {}, {"retryable": True}), (201, {}, ITEM),  # put
-    (200, {}, None),  # put: nobody knows whether a node has it
-    (502, {}, None), (200, {}, ITEM),  # get
-    (200, {"ETag": '"1"'}, ITEM), (304, {}, None), (200, {"ETag": '"2"'}, {**ITEM, "version": "2"})]  # watch, while a node stops
-
-
-@contextlib.contextmanager
-def answering(cluster, folder, answers):
-    """Two servers that give the answers, one after the other. Yields their URLs, and a list of requests: (port, time, Idempotency-Key)."""
-    asked = []
-
-    class Handler(http.server.BaseHTTPRequestHandler):
-        protocol_version = "HTTP/1.1"
-
-        def do_POST(self):
-            self.rfile.read(int(self.headers.get("Content-Length", 0)))
-            answer = answers[len(asked)]
-            asked.append((self.server.server_port, time.monotonic(), self.headers["Idempotency-Key"]))
-            if answer is None:
-                self.close_connection = True
-                return
-            status, headers, body = answer
-            text = json.dumps(body).encode() if body else b""
-            self.send_response(status)
-            for name, value in {**headers, "Content-Length": len(text)}.items():
-                self.send_header(name, str(value))
-            self.end_headers()
-            self.wfile.write(text)
-        do_GET = do_POST
-
-        def log_message(self, *_):
-            pass
-
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    context.load_cert_chain(*make_cert(cluster.dir, "ringfort://dev/role/site", folder / "site"))
-    servers = [http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) for _ in range(2)]
-    for server in servers:
-        server.socket = context.wrap_socket(server.socket, server_side=True)
-        threading.Thread(target=server.serve_forever).start()
-    try:
-        yield [f"https://127.0.0.1:{server.server_port}" for server in servers], asked
-    finally:
-        for server in servers:
-            server.shutdown()
-            server.server_close()
-
-
-def check_asked(asked):
-    """Whom the client has asked for ANSWERS, and when."""
-    assert len(asked) == len(ANSWERS)
-    ports, times, keys = zip(*asked)
-    assert keys[0] and keys[0] == keys[1] == keys[2], "D17: all tries are one write"
-    assert keys[3] and keys[3] != keys[0], "the next write is another one"
-    assert ports[1] == ports[0] and times[1] - times[0] >= 1, "429: the same node, after Retry-After"
-    assert ports[2] != ports[1] and ports[5] != ports[4], "another node"
-    assert ports[8] != ports[7], "a node that stops does not wait: another one"
-
-
-@contextlib.contextmanager
-def silent():
-    """The URL of a machine that does not answer."""
-    with socket.create_server(("127.0.0.1", 0)) as server:
-        yield f"https://127.0.0.1:{server.getsockname()[1]}"
 
 
 @pytest.mark.smoke
@@ -116,15 +19,6 @@ def test_readme(shared):
     code = re.search(r"```js\n(.*?)```", (ROOT / "clients/js/README.md").read_text(), re.S)[1]
     code = "\n".join(line for line in code.splitlines() if not line.startswith(("import", "const store", "store.close")))
     run(shared, code)
-
-
-def install(client, folder, **environment):
-    """Runs the command in a client's README, in a folder with a copy of the client."""
-    shutil.copytree(ROOT / "clients" / client, folder / "clients" / client)
-    command = re.search(r"```sh\n(.*?)```", (ROOT / "clients" / client / "README.md").read_text(), re.S)[1]
-    done = subprocess.run(["sh", "-ec", command], cwd=folder, env={"PATH": "/usr/bin:/bin", "HOME": folder, **environment},
-                          text=True, capture_output=True, timeout=300)
-    assert done.returncode == 0, done.stdout + done.stderr
 
 
 def test_install(tmp_path):

@@ -2,8 +2,9 @@
 import json
 
 import pytest
-from conftest import until
-from test_transfer import exported, make_table, run
+from harness.cluster import until
+from harness.tables import make_table
+from harness.transfer import exported, run
 
 MERGE = "conflict: {plugin: conflict-json-merge}"
 

@@ -5,10 +5,10 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from backups import COUNTERS, SIBLINGS, backup, make_table, run, size_of, stored_rows, write
-from conftest import Cluster, patient, until
-from engines import SHIPPED, flush
-from test_list_costs import steps
+from harness.backups import COUNTERS, SIBLINGS, backup, make_table, run, size_of, stored_rows, write
+from harness.cluster import Cluster, patient, until
+from harness.engines import SHIPPED, flush
+from harness.listings import steps
 
 GROUPS = 'key_groups: {delimiter: "/", parts: 1}\n'
 

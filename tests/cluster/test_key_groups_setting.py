@@ -2,7 +2,7 @@
 import itertools
 
 import pytest
-from conftest import Cluster, until
+from harness.cluster import Cluster, until
 
 RULES = ["", "key_groups: {delimiter: /}", "key_groups: {delimiter: /, parts: 2}", "key_groups: {delimiter: ':'}"]
 

@@ -4,7 +4,7 @@ import http.client
 import ssl
 import threading
 
-from conftest import Cluster, patient
+from harness.cluster import Cluster, patient
 
 
 def write_together(cluster, values):

@@ -11,8 +11,8 @@ import time
 
 import pytest
 import requests
-from conftest import BIN, has_ended, patient, until, user_files
-from edge import Process, Raw, make_cert, one_node, reconfigure, start_fails
+from harness.cluster import BIN, has_ended, patient, until, user_files
+from harness.edge import Process, Raw, make_cert, one_node, reconfigure, start_fails
 
 LIMITS = "limits: {header_timeout: 1s, body_timeout: 1s, idle_timeout: 2s}\n"
 

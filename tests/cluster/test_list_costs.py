@@ -7,9 +7,9 @@ import time
 from concurrent.futures import ThreadPoolExecutor, as_completed, wait
 
 import pytest
-from conftest import Cluster, patient, until
-from edge import Raw
-from test_list import fill, pages
+from harness.cluster import Cluster, patient, until
+from harness.edge import Raw
+from harness.listings import fill, pages, steps
 
 NODES, PARTITIONS = 5, 16
 link_bytes = runpy.run_path(pathlib.Path(__file__).parents[2] / "bench/growth/rig.py")["link_bytes"]
@@ -31,12 +31,6 @@ def make_table(cluster, name):
 def put(node, path, key, value=b"x"):
     answer = node.request("PUT", f"{path}/{key}", data=value, params={"w": 3})
     assert answer.status_code == 201, answer.text
-
-
-def steps(cluster):
-    """The rounds of listings that the nodes have coordinated. Each counts as a read, and asks a node at most once."""
-    return sum(float(line.split()[-1]) for node in cluster.nodes for line in node.request("GET", "/metrics").text.splitlines()
-               if line.startswith('ringfort_coordinated_requests_total{op="get"}'))
 
 
 def test_a_round_for_each_partition(five):

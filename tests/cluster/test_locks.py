@@ -3,9 +3,9 @@ import concurrent.futures
 import threading
 
 import pytest
-from conftest import Cluster, patient
-from test_js_client import run
-from test_python_client import options, ringfort
+import ringfort
+from harness.clients import options, run
+from harness.cluster import Cluster, patient
 
 
 @pytest.fixture(scope="module")

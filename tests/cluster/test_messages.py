@@ -6,12 +6,12 @@ import subprocess
 import traceback
 
 import pytest
-from conftest import BIN, patient
-from edge import one_node, start_fails
-from test_js_client import run as run_js
-from test_python_client import options, ringfort
-from test_rights import set_role
-from test_transfer import environment, run
+import ringfort
+from harness.clients import options, run as run_js
+from harness.cluster import BIN, patient
+from harness.edge import one_node, start_fails
+from harness.rights import set_role
+from harness.transfer import environment, run
 
 HOSTILE = "a\x1b[2J\x07\r\x9b\u202eü"
 

@@ -4,7 +4,6 @@ import base64
 import json
 import os
 import pathlib
-import re
 import shutil
 import signal
 import socket
@@ -13,26 +12,15 @@ import subprocess
 
 import httpx
 import pytest
-from conftest import BIN, Cluster, has_ended, patient, until, with_limits
-from edge import Raw, reconfigure
-from test_http2 import options
-from test_list import pages
-from test_tables import apply
-from test_watch import Waiting
+from harness.cluster import Cluster, has_ended, patient, until, with_limits
+from harness.edge import Raw, options, reconfigure
+from harness.listings import pages
+from harness.plugins import take_plugins
+from harness.tables import apply
+from harness.waiting import Waiting
 
 ROOT = pathlib.Path(__file__).parents[2]
 CARTS = "version: 1\ntable: carts\nconflict: {plugin: conflict-siblings}\n"
-
-
-def take_plugins(node, *missing):
-    """Starts the node again without these plugins."""
-    node.stop()
-    plugins = node.dir / f"plugins-{len(missing)}"
-    shutil.copytree(BIN.parent / "lib/ringfort/plugins", plugins, ignore=shutil.ignore_patterns(*(f"{name}*" for name in missing)))
-    plugins.chmod(0o755)
-    config = node.dir / "ringfort.yaml"
-    config.write_text(re.sub(r"(?m)^plugins:.*$", f'plugins: {{dir: "{plugins}"}}', config.read_text()))
-    node.start()
 
 
 @pytest.fixture(scope="module")

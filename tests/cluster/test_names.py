@@ -8,7 +8,7 @@ import socket
 import subprocess
 
 import pytest
-from conftest import BIN, Cluster, attempt, until
+from harness.cluster import BIN, Cluster, attempt, until
 
 NAME = "seeds.test"
 

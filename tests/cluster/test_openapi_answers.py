@@ -7,8 +7,8 @@ import subprocess
 
 import jsonschema
 import pytest
-from conftest import Cluster, patient, until
-from surface_calls import ADMIN, ITEM, RELEASES, Probe
+from harness.cluster import Cluster, patient, until
+from harness.surface_calls import ADMIN, ITEM, RELEASES, Probe
 
 BUILD = pathlib.Path(__file__).parents[2] / "build"
 

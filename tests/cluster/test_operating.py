@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 import requests
-from conftest import BIN, free_ports, until
+from harness.cluster import BIN, free_ports, until
 
 ROOT = pathlib.Path(__file__).parents[2]
 NAMES = ("n1", "n2", "n3")

@@ -1,7 +1,7 @@
 """A member loses its disk, and its seeds name only itself. It must not serve as a second cluster (docs/topology.md)."""
 import pytest
-from conftest import Cluster, until
-from mishaps import assert_served, each, fill, launch, readiness, wait_idle, wait_ready, wipe
+from harness.cluster import Cluster, until
+from harness.mishaps import assert_served, each, fill, launch, readiness, wait_idle, wait_ready, wipe
 
 
 @pytest.fixture

@@ -5,26 +5,8 @@ import socket
 import ssl
 
 import pytest
-from conftest import Cluster, until
-from edge import Process, Raw, frame, hello, make_ca, make_cert, reconfigure, run
-
-
-def refused(shared, cert, say, reason, version=None):
-    """Connects to a peer port, sends the HELLO, and expects a closed connection and the reason in the log."""
-    node = shared.nodes[0]
-    before = len(node.log())
-    try:
-        raw = Raw(node.peer_port, shared.dir / "ca.crt", cert, version)
-        raw.send(say)
-        while raw.more():
-            pass
-        raw.close()
-    except (ssl.SSLError, ConnectionError):
-        pass
-    until(lambda: reason in node.log()[before:], f"'{reason}' in the log")
-    line = next(one for one in node.log()[before:].splitlines() if reason in one)
-    assert "level=warn" in line and "remote=127.0.0.1:" in line
-    node.sees("n1", "n2", "n3")
+from harness.cluster import Cluster, until
+from harness.edge import Process, frame, hello, make_ca, make_cert, reconfigure, refused, run
 
 
 @pytest.mark.smoke
@@ -159,5 +141,5 @@ def test_two_nodes_of_one_name(shared, tmp_path):
 
 
 def free_pair():
-    from conftest import free_ports
+    from harness.cluster import free_ports
     return free_ports(2)

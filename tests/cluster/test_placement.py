@@ -6,8 +6,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from conftest import BIN, Cluster, until
-from test_transfer import make_table
+from harness.cluster import BIN, Cluster, until
+from harness.tables import make_table
 
 
 @pytest.fixture

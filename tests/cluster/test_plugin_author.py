@@ -7,17 +7,12 @@ import signal
 import subprocess
 
 import pytest
-from conftest import BIN, free_ports, until
+from harness.cluster import BIN, free_ports, until
+from harness.plugins import run
 
 ROOT = pathlib.Path(__file__).parents[2]
 LIB = BIN.parent / "lib/ringfort"
 BAD = sorted(path.stem.replace("_", "-") for path in (ROOT / "tests/plugins").glob("bad_*.c"))
-
-
-def run(*words, cwd, code=0, **more):
-    done = subprocess.run([str(word) for word in words], cwd=cwd, text=True, capture_output=True, timeout=300, **more)
-    assert done.returncode == code, (words, done.returncode, done.stdout[-3000:], done.stderr[-3000:])
-    return done.stdout
 
 
 def test_there_are_enough_bad_plugins():

@@ -5,10 +5,9 @@ import shutil
 import subprocess
 
 import pytest
-from conftest import BIN
-from test_plugin_author import ROOT, run
-from test_plugins import World
-from test_transfer import make_table
+from harness.cluster import BIN, ROOT
+from harness.plugins import World, run
+from harness.tables import make_table
 
 # Debian's Rust is the oldest that the crate supports. RINGFORT_RUST_BIN names the folder of another one.
 ENV = {**os.environ, "PATH": f"{BIN}:{os.environ.get('RINGFORT_RUST_BIN', '/usr/bin')}:{os.environ['PATH']}", "CARGO_NET_OFFLINE": "true",

@@ -10,7 +10,7 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from conftest import BIN, FENCED, Cluster, Node, Threads, patient, until, with_limits
+from harness.cluster import BIN, FENCED, Cluster, Node, Threads, patient, until, with_limits
 
 ROOT = pathlib.Path(__file__).parents[2]
 RELOAD = "/admin/v1/plugins/reload"

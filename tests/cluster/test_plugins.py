@@ -1,91 +1,15 @@
 """A bad plugin is refused before its code runs, with a message that names the difference, and does not affect other
 tables (C1, C3, C4, C6)."""
-import contextlib
 import os
 import pathlib
-import shutil
-import struct
 import subprocess
 
 import pytest
-from conftest import BIN, until
-from edge import Process, one_node, start_fails
-from sst_file import read_footer
+from harness.cluster import until
+from harness.data_files import levels_of_tables
+from harness.edge import Process, start_fails
 
 ROOT = pathlib.Path(__file__).parents[2]
-PLUGINS = BIN.parent / "lib/ringfort/plugins"
-CONFLICT = """
-#include <ringfort/plugin.h>
-%(more)s
-static int32_t merge(const struct rf_conflict_in *in, struct rf_conflict_out *out)
-{ return rf_keep(out, in->n_values - 1); }
-RF_CONFLICT_PLUGIN("%(name)s", "1", .capabilities = RF_LATEST_WINS, .merge = %(merge)s);
-"""
-
-
-class World:
-    """One node with its own plugin directory, and a table `bad` beside `default`."""
-
-    def __init__(self):
-        self.cluster = one_node()
-        self.node = self.cluster.nodes[0]
-        self.node.stop()
-        self.plugins = self.cluster.dir / "plugins"
-        self.plugins.mkdir(mode=0o755)
-        for shipped in PLUGINS.glob("*.so"):
-            shutil.copy(shipped, self.plugins)
-        config = self.node.dir / "ringfort.yaml"
-        text = config.read_text()
-        config.write_text("\n".join(f'plugins: {{dir: "{self.plugins}"}}' if line.startswith("plugins:") else line
-                                    for line in text.splitlines()) + "\n")
-
-    def build(self, file, header=None, **fields):
-        """Builds a plugin with one gcc command, as its author would."""
-        source = self.cluster.dir / f"{file}.c"
-        fields = {"more": "", "name": file, "merge": "merge", **fields}
-        source.write_text(CONFLICT % fields)
-        include = header or ROOT / "include"
-        subprocess.run(["gcc", "-std=c11", "-O1", "-shared", "-fPIC", f"-I{include}", "-o", self.plugins / f"{file}.so", source],
-                       check=True)
-
-    def start(self, table):
-        (self.cluster.dir / "tables.d/bad.yaml").write_text("version: 1\ntable: bad\nreplication: {n: 1, write_quorum: 1, read_quorum: 1}\n" + table)
-        self.node.start()
-
-    def problem(self):
-        return {t["name"]: t.get("problem") for t in self.node.status()["tables"]}["bad"]
-
-    def only_bad_suffers(self, *sentences):
-        """`status`, the log and answers contain the reason, and the other table works."""
-        for sentence in sentences:
-            assert sentence in self.problem(), self.problem()
-        assert sentences[-1] in self.node.log()
-        assert "event=plugin_refused" in self.node.log()
-        answer = self.node.put("k", "v", table="bad")
-        assert answer.status_code == 503 and sentences[0] in answer.json()["detail"]
-        assert answer.json()["write_outcome"] == "not_applied"
-        assert self.node.put("k", "v").status_code == 201 and self.node.value("k", consistency="strong") == b"v"
-        assert self.node.request("GET", "/health/ready").status_code == 200
-        for kind in ("write", "read", "strong"):
-            health = self.node.request("GET", f"/health/cluster?for={kind}")
-            assert health.status_code == 503 and health.json()["reason"] == "table"
-
-
-    def compacted_by_default(self, *sentences):
-        """The table works without its own strategy; `status` and the log have the reason."""
-        for sentence in (*sentences, "compaction-stl compacts the table"):
-            assert sentence in self.problem(), self.problem()
-        assert "event=plugin_refused" in self.node.log()
-        assert self.node.put("k", "v", table="bad").status_code == 201
-        ready = self.node.request("GET", "/health/ready")
-        assert ready.status_code == 200 and ready.json()["degraded_tables"] == 1
-
-
-@pytest.fixture
-def world():
-    one = World()
-    yield one
-    one.cluster.close()
 
 
 def test_missing(world):
@@ -253,17 +177,6 @@ def test_placement_answers_wrongly(world, node, code):
         assert answer.status_code == 503 and "placement plugin" in answer.json()["detail"]
     assert world.node.request("GET", "/health/cluster?for=write").status_code == 503
     assert world.node.put("k", "v").status_code == 201 and world.node.value("k", consistency="strong") == b"v"
-
-
-def levels_of_tables(data):
-    """Returns {table: levels of its files} for users' tables, without files that are just being written or deleted."""
-    levels = {}
-    for path in data.rglob("*.sst"):
-        with contextlib.suppress(OSError, struct.error, AssertionError):
-            footer = read_footer(path.read_bytes())
-            if footer["table"] >= 16:
-                levels.setdefault(footer["table"], set()).add(footer["level"])
-    return levels
 
 
 def test_leveled_table_beside_a_size_tiered_one(world):

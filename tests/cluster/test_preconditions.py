@@ -5,10 +5,9 @@ import time
 
 import httpx
 import pytest
-from conftest import Cluster, patient
-from edge import Raw
-from test_http2 import options
-from test_transfer import make_table
+from harness.cluster import Cluster, patient
+from harness.edge import Raw, options
+from harness.tables import make_table
 
 ITEMS = "/api/v1/tables/default/items/"
 APP = "https://app.example.com"

@@ -8,7 +8,7 @@ import signal
 import subprocess
 
 import pytest
-from conftest import BIN, Cluster, until
+from harness.cluster import BIN, Cluster, until
 
 SIGPIPE_IGNORED = 1 << (signal.SIGPIPE - 1)
 

@@ -10,9 +10,9 @@ import threading
 
 import pytest
 import requests
-from backups import backup
-from conftest import Cluster, attempt, free_ports, until
-from test_tables import apply
+from harness.backups import backup
+from harness.cluster import Cluster, attempt, free_ports, until
+from harness.tables import apply
 
 ETC = pathlib.Path(__file__).parents[2] / "etc"
 RULES = (ETC / "alerts.yml").read_text()

@@ -7,9 +7,9 @@ import subprocess
 import threading
 
 import pytest
-from conftest import BIN, Node, patient
-from edge import make_cert, one_node
-from test_transfer import environment, exported, lines, run
+from harness.cluster import BIN, Node, patient
+from harness.edge import make_cert, one_node
+from harness.transfer import environment, exported, lines, run
 
 VALUES = {f"k{i}": "v" * 700 for i in range(1500)}  # two pages
 

@@ -5,21 +5,14 @@ import inspect
 import pathlib
 import re
 import subprocess
-import sys
 import time
 
 import pytest
-from conftest import Cluster, patient, until
-from test_js_client import ANSWERS, DOUBTS, OUTCOMES, answering, check_asked, install, silent
-from test_siblings import carts  # noqa: F401 (a fixture)
+import ringfort
+from harness.clients import ANSWERS, DOUBTS, OUTCOMES, answering, check_asked, install, options, silent
+from harness.cluster import Cluster, patient, until
 
 ROOT = pathlib.Path(__file__).parents[2]
-sys.path.insert(0, str(ROOT / "clients/python"))
-ringfort = pytest.importorskip("ringfort", reason="python3-httptools is not installed")
-
-
-def options(cluster, **more):
-    return {"urls": [node.url for node in cluster.nodes], "token": cluster.token, "ca": str(cluster.dir / "ca.crt"), **more}
 
 
 @pytest.mark.smoke

@@ -10,10 +10,10 @@ import threading
 
 import pytest
 import trio
-from conftest import until
-from edge import make_cert
-from test_js_client import silent
-from test_python_client import options, ringfort
+import ringfort
+from harness.clients import options, silent
+from harness.cluster import until
+from harness.edge import make_cert
 
 BODY = b'{"value": "MQ==", "version": "1"}'
 OK = b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(BODY), BODY)

@@ -5,9 +5,8 @@ import subprocess
 
 import pytest
 import requests
-from conftest import FENCED, until
-from edge import Process
-from test_plugins import ROOT, world  # noqa: F401 (a fixture)
+from harness.cluster import FENCED, ROOT, until
+from harness.edge import Process
 
 PICK = """#include <ringfort/plugin.h>
 static int32_t pick(const struct rf_compaction_in *in, struct rf_compaction_out *out)

@@ -3,9 +3,9 @@ import re
 import threading
 import time
 
-from conftest import Threads, until
-from test_metrics import scrape
-from test_rights import Client, make_token, set_role
+from harness.cluster import Threads, until
+from harness.metrics import scrape
+from harness.rights import Client, make_token, set_role
 
 
 class Load(Threads):

@@ -7,8 +7,8 @@ import subprocess
 import time
 
 import pytest
-from conftest import until
-from test_siblings import carts, put as put_sibling  # noqa: F401 (a fixture)
+from harness.cluster import until
+from harness.siblings import put as put_sibling
 
 ITEMS = "/api/v1/tables/default/items/"
 

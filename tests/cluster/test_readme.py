@@ -6,7 +6,7 @@ import re
 import subprocess
 
 import pytest
-from conftest import BIN, free_ports
+from harness.cluster import BIN, free_ports
 
 ROOT = pathlib.Path(__file__).parents[2]
 

@@ -2,8 +2,8 @@
 import os
 import threading
 
-from conftest import until
-from edge import one_node
+from harness.cluster import until
+from harness.edge import one_node
 
 
 def drop_pages(node):

@@ -1,6 +1,4 @@
 """Comparisons of replicas on real nodes, and what operators see of them: S125, S127, S128, S131, S134, D13."""
-import pytest
-from conftest import until
 
 PATH = "/admin/v1/repairs"
 

@@ -6,9 +6,9 @@ import struct
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from conftest import Cluster, free_ports, until
-from edge import Process, crc32c, one_node, start_fails
-from mishaps import launch, readiness, wipe
+from harness.cluster import Cluster, free_ports, until
+from harness.edge import Process, crc32c, one_node, start_fails
+from harness.mishaps import launch, readiness, wipe
 
 KEYS = [f"k{i}" for i in range(300)]
 SINGLE = "version: 1\ntable: {}\nreplication: {{n: 1, write_quorum: 1, read_quorum: 1}}\n"

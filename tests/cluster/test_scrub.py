@@ -1,9 +1,9 @@
 """The scrub finds damage in data that nobody reads."""
 import os
 
-from conftest import Cluster, until, user_files
-from edge import one_node, reconfigure
-from mishaps import fill
+from harness.cluster import Cluster, until, user_files
+from harness.edge import one_node, reconfigure
+from harness.mishaps import fill
 
 
 def flush(node):

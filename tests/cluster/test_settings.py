@@ -7,8 +7,8 @@ import subprocess
 import time
 
 import pytest
-from conftest import BIN, Node, free_ports, until, user_files
-from edge import Process, make_cert, one_node
+from harness.cluster import BIN, Node, free_ports, until, user_files
+from harness.edge import Process, make_cert, one_node
 
 SETTINGS = """version: 1
 node: {name: n1, data_dir: data, threads: 3}

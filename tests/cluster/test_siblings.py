@@ -6,33 +6,10 @@ import re
 import subprocess
 
 import pytest
-from conftest import BIN, Cluster, patient, until, with_limits
+from harness.cluster import BIN, until, with_limits
+from harness.siblings import put, start
 
 ROOT = pathlib.Path(__file__).parents[2]
-TABLE = """version: 1
-table: {name}
-replication: {{n: 3, write_quorum: 2, read_quorum: 2}}
-default_consistency: strong
-conflict: {{plugin: conflict-siblings, options: {{max_siblings: {limit}}}}}
-"""
-
-
-def start(cluster):
-    """Adds the tables `carts` and `few` (at most three siblings), and restarts the nodes, which then know them."""
-    for name, limit in (("carts", 100), ("few", 3)):
-        (cluster.dir / "tables.d" / f"{name}.yaml").write_text(TABLE.format(name=name, limit=limit))
-    cluster.restart(patient)
-
-
-@pytest.fixture(scope="module")
-def carts():
-    with Cluster() as cluster:
-        start(cluster)
-        yield cluster
-
-
-def put(node, key, value, table="carts", **members):
-    return node.put(key, value, table=table, **members)
 
 
 def get(node, key, table="carts", **params):

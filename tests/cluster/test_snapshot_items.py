@@ -3,9 +3,9 @@ import json
 import shutil
 
 import pytest
-from backups import COUNTERS, SIBLINGS, listed, make_table, write
-from conftest import BIN, Cluster, patient, until, user_files
-from test_snapshots import cli, run, take
+from harness.backups import COUNTERS, SIBLINGS, listed, make_table, write
+from harness.cluster import BIN, Cluster, patient, until, user_files
+from harness.snapshots import cli, run, take
 
 TWO_COPIES = "replication: {n: 2, write_quorum: 2, read_quorum: 1}\n"
 

@@ -2,9 +2,9 @@
 import os
 
 import pytest
-import sst_file
-from conftest import user_files
-from edge import one_node
+from harness import sst_file
+from harness.cluster import user_files
+from harness.edge import one_node
 
 
 @pytest.fixture

@@ -1,9 +1,8 @@
 """Flushes, files and compaction of real nodes: S30, S51, S53, S56, S62, S74."""
 import time
 
-import pytest
-from conftest import patient, until
-from edge import one_node, reconfigure
+from harness.cluster import patient, until
+from harness.edge import one_node, reconfigure
 
 
 def fill(node, prefix, n, value="x" * 200):

@@ -5,9 +5,9 @@ import os
 import subprocess
 
 import pytest
-import sst_file
-from conftest import BIN, sst_field, user_files
-from edge import one_node
+from harness import sst_file
+from harness.cluster import BIN, sst_field, user_files
+from harness.edge import one_node
 
 
 @pytest.fixture(scope="module")

@@ -12,8 +12,8 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from conftest import Cluster, Node, until, user_files
-from edge import crc32c, one_node, start_fails
+from harness.cluster import Cluster, Node, until, user_files
+from harness.edge import crc32c, one_node, start_fails
 
 STORED = pathlib.Path(__file__).parents[1] / "stored"
 RELEASES = sorted(path.name.removesuffix(".tar.gz") for path in STORED.glob("*.tar.gz"))

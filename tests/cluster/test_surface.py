@@ -2,9 +2,9 @@
 import pathlib
 
 import pytest
-from conftest import BIN
-from surface import RECORDED, missing, surface
-from surface_calls import RELEASES
+from harness.cluster import BIN
+from harness.surface import RECORDED, missing, surface
+from harness.surface_calls import RELEASES
 
 
 @pytest.fixture(scope="module")

@@ -3,9 +3,9 @@ import shutil
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from conftest import Cluster, patient, until
-from edge import start_fails
-from mishaps import assert_served, fill, launch, readiness, restart_all, wait_idle, wait_ready, wipe
+from harness.cluster import Cluster, patient, until
+from harness.edge import start_fails
+from harness.mishaps import assert_served, fill, launch, readiness, restart_all, wait_idle, wait_ready, wipe
 
 ORDERS = "version: 1\ntable: orders\nreplication: {n: 3, write_quorum: 2, read_quorum: 2}\n"
 ONE_COPY = "version: 1\ntable: orders\nreplication: {n: 1, write_quorum: 1, read_quorum: 1}\n"

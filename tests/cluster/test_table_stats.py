@@ -3,8 +3,8 @@ import base64
 import contextlib
 
 import pytest
-from conftest import Cluster, until
-from engines import define, fill, flush, stats
+from harness.cluster import Cluster, until
+from harness.engines import define, fill, flush, stats
 
 GROUPS = "key_groups: {delimiter: /}\n"
 

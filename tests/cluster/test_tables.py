@@ -5,15 +5,10 @@ import shutil
 import threading
 
 import pytest
-from conftest import BIN, until
+from harness.cluster import BIN, until
+from harness.tables import CARTS, apply
 
 LIB = BIN.parent / "lib/ringfort"
-
-CARTS = "version: 1\ntable: carts\nreplication: {n: 3, write_quorum: 2, read_quorum: 2}\n"
-
-
-def apply(node, text=CARTS, name="carts"):
-    return node.request("PUT", f"/admin/v1/tables/{name}", data=text)
 
 
 def drop(node, name="carts"):

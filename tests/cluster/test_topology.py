@@ -6,7 +6,7 @@ import threading
 
 import pytest
 import requests
-from conftest import attempt, until
+from harness.cluster import attempt, until
 from pytest import approx
 
 PLAN = "/admin/v1/plan"

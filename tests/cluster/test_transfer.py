@@ -1,5 +1,4 @@
 """The command line with several nodes, and exports and imports that are refused or stopped."""
-import base64
 import contextlib
 import http.server
 import json
@@ -11,9 +10,11 @@ import threading
 import time
 
 import pytest
-from conftest import BIN, Cluster, Node, patient, until, with_limits
-from edge import make_cert
-from test_rights import make_token, set_role
+from harness.cluster import BIN, Cluster, Node, patient, until, with_limits
+from harness.edge import make_cert
+from harness.rights import make_token, set_role
+from harness.tables import make_table
+from harness.transfer import environment, exported, lines, run, values_in
 
 NOBODY = "https://127.0.0.1:1"
 COUNTER = "conflict: {plugin: conflict-crdt, options: {type: counter}}"
@@ -24,40 +25,6 @@ def site():
     with Cluster(edit=patient) as cluster:
         cluster.cert = make_cert(cluster.dir, "ringfort://dev/role/site", cluster.dir / "site")
         yield cluster
-
-
-def make_table(cluster, name, *lines):
-    text = "\n".join(("version: 1", f"table: {name}", *lines, ""))
-    assert cluster.nodes[0].request("PUT", f"/admin/v1/tables/{name}", data=text).ok
-    for node in cluster.nodes:
-        until(lambda: node.get("none", table=name).json()["code"] == "RF-ITEM-NOT-FOUND", f"{node.name} has the table")
-
-
-def environment(cluster, urls=None, token=None):
-    return {"RINGFORT_URL": ",".join(urls or [cluster.nodes[0].url]), "RINGFORT_CA": str(cluster.dir / "ca.crt"),
-            "RINGFORT_TOKEN": token or cluster.token}
-
-
-def run(cluster, *words, code=0, stdin="", **more):
-    done = subprocess.run([BIN / "ringfort", *words], env=environment(cluster, **more), input=stdin, text=True, capture_output=True,
-                          timeout=120)
-    assert done.returncode == code, done.stderr
-    return done
-
-
-def lines(values, **members):
-    return "".join(json.dumps({"key": key, "value": base64.b64encode(value.encode()).decode(), **members}) + "\n"
-                   for key, value in values.items())
-
-
-def values_in(export):
-    items = [json.loads(line) for line in export.splitlines()]
-    assert len({item["key"] for item in items}) == len(items), "each item once"
-    return {item["key"]: base64.b64decode(item["value"]).decode() for item in items}
-
-
-def exported(cluster, table, **more):
-    return values_in(run(cluster, "export", "--table", table, **more).stdout)
 
 
 def cursor_in(text):

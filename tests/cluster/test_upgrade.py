@@ -4,9 +4,9 @@ import signal
 import struct
 import subprocess
 
-from conftest import BIN, until
-from edge import Raw, frame, frames, hello, make_cert, reconfigure
-from test_list import ITEMS
+from harness.cluster import BIN, until
+from harness.edge import Raw, frame, frames, hello, make_cert, reconfigure
+from harness.listings import ITEMS
 
 
 def start_next(node):
@@ -89,6 +89,6 @@ def test_unknown_kind_is_answered(shared, tmp_path):
 
 def test_no_version_in_common(shared, tmp_path):
     """Two releases without a common wire version get no link."""
-    from test_peers import refused
+    from harness.edge import refused
     cert = make_cert(shared.dir, "ringfort://dev/node/n9", tmp_path / "leaf")
     refused(shared, cert, hello("n9", versions=(7, 9)), "no version of the protocol in common")

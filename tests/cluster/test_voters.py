@@ -1,8 +1,8 @@
 """The members agree on changes while a majority of them is up, and for many operators at once (docs/topology.md)."""
 from concurrent.futures import ThreadPoolExecutor
 
-from conftest import Cluster, until
-from mishaps import each
+from harness.cluster import Cluster, until
+from harness.mishaps import each
 
 
 def create_token(node, name):

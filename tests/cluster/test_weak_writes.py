@@ -1,9 +1,10 @@
 """A write with w=1 needs one live replica."""
 import pytest
-from conftest import Cluster, until, with_limits
-from test_js_client import run as run_js
-from test_python_client import options, ringfort
-from test_transfer import make_table, run
+import ringfort
+from harness.clients import options, run as run_js
+from harness.cluster import Cluster, until, with_limits
+from harness.tables import make_table
+from harness.transfer import run
 
 
 @pytest.fixture

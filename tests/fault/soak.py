@@ -1,16 +1,13 @@
 """The long campaign behind `./dev soak`: it injects one fault after the other and checks the history in portions.
 
 Each portion has its own keys. It ends when all nodes are alive and every key was read through every node."""
-import pathlib
 import random
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).parent))
-import conftest  # noqa: F401  (makes cluster_conftest importable)
-from cluster_conftest import Cluster
-import faultlib
-from faultlib import Load, check_history, final_reads, settled
+from harness.cluster import Cluster
+from harness.faultlib import Load, check_history, final_reads, settled
+from harness import faultlib
 
 PORTION = 20  # faults
 

@@ -3,15 +3,12 @@
 
 It fails when a promise is broken, or when p99 during changes is above twice the calm p99. Latency depends on the size of the cluster and on
 the machine's other work. So each operation is compared with calm operations directly before and after the changes of its own portion."""
-import pathlib
 import random
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).parent))
-import conftest  # noqa: F401  (makes cluster_conftest importable)
-from changes import NUMBERS, Changes, check_loads, for_many, kept_after_failure
-from faultlib import ConfiguredCluster, RetryingLoad, idle
+from harness.changes import NUMBERS, Changes, check_loads, for_many, kept_after_failure
+from harness.faultlib import ConfiguredCluster, RetryingLoad, idle
 
 MINUTES = float(sys.argv[1])
 SEED = int(sys.argv[2]) if len(sys.argv) > 2 else int(time.time())

@@ -2,15 +2,12 @@
 and read. A fault of changes.py follows each step, and all of them happen at the full size. It fails when the cluster does not reach one
 of its sizes, or breaks a promise. Above 24 nodes, or with RINGFORT_NAMESPACES=1, each node has a network namespace; that needs root."""
 import os
-import pathlib
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).parent))
-import conftest  # noqa: F401  (makes cluster_conftest importable)
-from changes import FAULTS, NUMBERS, Changes, check_loads, for_many, kept_after_failure
-from faultlib import ConfiguredCluster, RetryingLoad
-from netlib import NamespacedCluster, need_namespaces
+from harness.changes import FAULTS, NUMBERS, Changes, check_loads, for_many, kept_after_failure
+from harness.faultlib import ConfiguredCluster, RetryingLoad
+from harness.netlib import NamespacedCluster, need_namespaces
 
 NODES = int(sys.argv[1])
 SEED = int(sys.argv[2]) if len(sys.argv) > 2 else int(time.time())

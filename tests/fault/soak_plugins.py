@@ -19,9 +19,7 @@ import tempfile
 import threading
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).parent))
-import conftest  # noqa: F401  (makes cluster_conftest importable)
-from cluster_conftest import BIN, FENCED, Cluster, Node, Supervisor, attempt, bad_plugins, until
+from harness.cluster import BIN, FENCED, Cluster, Node, Supervisor, attempt, bad_plugins, until
 
 ROOT = pathlib.Path(__file__).parents[2]
 SECONDS = os.environ.get("RINGFORT_FAULT_SECONDS", "5")  # of each measurement

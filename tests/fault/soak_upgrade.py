@@ -16,11 +16,9 @@ import threading
 import time
 import uuid
 
-sys.path.insert(0, str(pathlib.Path(__file__).parent))
-import conftest  # noqa: F401  (makes cluster_conftest importable)
-from changes import kept_after_failure
-from cluster_conftest import BIN, Node, Threads, attempt, until
-from faultlib import ConditionalLoad, ConfiguredCluster, RetryingLoad, check_history, final_reads, settled
+from harness.changes import kept_after_failure
+from harness.cluster import BIN, Node, Threads, attempt, until
+from harness.faultlib import ConditionalLoad, ConfiguredCluster, RetryingLoad, check_history, final_reads, settled
 
 OLD = pathlib.Path(os.environ["RINGFORT_OLD_BIN"]).resolve()
 TABLES = {"carts": "conflict: {plugin: conflict-siblings}", "counts": "conflict: {plugin: conflict-crdt, options: {type: counter}}"}

@@ -1,13 +1,12 @@
 """Nodes that were away for longer than the hint window become equal by comparisons, without a client's read, and deletes
 leave all disks afterwards: S111, S113, S114, S125-S128, S131, S134, S170, S175, D13, D14."""
 import concurrent.futures
-import json
 import re
 import subprocess
 import time
 
-from cluster_conftest import BIN, until, user_files
-from faultlib import settled
+from harness.cluster import BIN, until, user_files
+from harness.data_files import stored
 
 REPAIRS = "/admin/v1/repairs"
 
@@ -50,32 +49,6 @@ def is_equal(node, until_ms):
 
 def now_ms():
     return int(time.time() * 1000)
-
-
-def dump(node):
-    """The rows in the files of a node; None when a merge has deleted one of the files meanwhile."""
-    rows = []
-    try:
-        for path in user_files(node.dir / "data"):
-            done = subprocess.run([BIN / "ringfort", "storage", "dump", path, "-o", "json"], capture_output=True)
-            if done.returncode != 0:
-                assert not path.exists(), done.stderr
-                return None
-            rows += json.loads(done.stdout)[1:]
-    except FileNotFoundError:
-        return None
-    return rows
-
-
-def stored(node):
-    """What the files of a node have of each key: its newest version."""
-    found = []
-    until(lambda: found.append(dump(node)) or found[-1] is not None, f"the files of {node.name} stay while they are read")
-    rows = {}
-    for row in found[-1]:
-        content = (row["version"], row["kind"], row["expires_at"], row["value_size"])
-        rows[row["key"]] = max(rows.get(row["key"], content), content)
-    return rows
 
 
 def merge(node):

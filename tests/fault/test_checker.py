@@ -1,6 +1,6 @@
 """Proves that the checker detects each kind of broken promise. The other fault tests depend on this."""
 import pytest
-from faultlib import Op, check_history
+from harness.faultlib import Op, check_history
 
 
 def op(kind, begin, end, value=None, version=None, outcome="ok", expects=None, status=0):

@@ -6,8 +6,8 @@ import time
 
 import pytest
 import requests
-from cluster_conftest import BIN, until
-from faultlib import Load, check_history, final_reads, rank, ready, replicas_equal, settled
+from harness.cluster import BIN, until
+from harness.faultlib import Load, check_history, final_reads, rank, ready, settled
 
 
 def offsets(**ms):

@@ -6,9 +6,9 @@ import subprocess
 
 import pytest
 
-from cluster_conftest import sst_field, until, user_files
-from faultlib import add_lines, ready, settled
-from test_absence import stored
+from harness.cluster import sst_field, until, user_files
+from harness.data_files import flip, stored
+from harness.faultlib import add_lines, ready, settled
 
 
 def written(cluster, count=60):
@@ -46,14 +46,6 @@ def check_all(cluster, count=60):
         for i in range(count):
             assert node.value(f"key/{i}", consistency="strong") == f"value {i}".encode()
             assert node.value(f"key/{i}", consistency="eventual") == f"value {i}".encode()
-
-
-def flip(path, at):
-    with open(path, "r+b") as file:
-        file.seek(at)
-        byte = file.read(1)
-        file.seek(at)
-        file.write(bytes([byte[0] ^ 0x40]))
 
 
 def recovered(node):

@@ -4,8 +4,8 @@ import resource
 
 import pytest
 
-from cluster_conftest import until
-from faultlib import Load, check_history, final_reads, ready, replicas_equal, settled
+from harness.cluster import until
+from harness.faultlib import Load, check_history, final_reads, ready, replicas_equal, settled
 
 
 def with_mode(mode):

@@ -2,9 +2,9 @@
 import itertools
 
 import pytest
-from cluster_conftest import until
-from engines import define, fill, flush, listed, wait_healthy, wait_state
-from faultlib import ConfiguredCluster, Load, check_history
+from harness.cluster import until
+from harness.engines import define, fill, flush, listed, wait_healthy, wait_state
+from harness.faultlib import ConfiguredCluster, Load, check_history
 
 
 @pytest.mark.parametrize(("rows", "rounds"), [(3000, 1), pytest.param(100_000, 3, marks=pytest.mark.large)])

@@ -2,9 +2,8 @@
 import time
 
 import pytest
-from cluster_conftest import until
-from conftest import SECONDS
-from faultlib import Load, add_lines, check_history, final_reads, replicas_equal, settled
+from harness.cluster import until
+from harness.faultlib import SECONDS, Load, add_lines, check_history, final_reads, replicas_equal, settled
 
 
 def only_unknown(load, freezes):

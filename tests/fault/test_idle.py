@@ -4,9 +4,8 @@ import os
 import time
 
 import pytest
-from cluster_conftest import thread_states, until
-from conftest import SECONDS
-from faultlib import settled
+from harness.cluster import thread_states, until
+from harness.faultlib import SECONDS, settled
 
 
 def cpu_seconds(node):

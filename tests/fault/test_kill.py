@@ -3,9 +3,8 @@ import random
 import time
 
 import pytest
-from conftest import SECONDS
-from faultlib import Load, check_history, final_reads, replicas_equal, settled
-from cluster_conftest import until
+from harness.cluster import until
+from harness.faultlib import SECONDS, Load, check_history, final_reads, replicas_equal, settled
 
 
 @pytest.mark.smoke

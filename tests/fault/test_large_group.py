@@ -3,10 +3,10 @@ import base64
 import json
 
 import pytest
-from cluster_conftest import BIN, until, user_files
-from engines import fill, flush
-from faultlib import ConfiguredCluster, Load, add_lines, check_history, idle
-from test_corruption import flip
+from harness.cluster import BIN, until, user_files
+from harness.data_files import flip
+from harness.engines import fill, flush
+from harness.faultlib import ConfiguredCluster, Load, add_lines, check_history, idle
 
 RELEASE = BIN.parents[1] / "release/bin"
 

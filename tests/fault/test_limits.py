@@ -16,8 +16,8 @@ import time
 
 import pytest
 import requests
-from cluster_conftest import BIN, attempt, has_ended, patient, until, with_limits
-from faultlib import ConfiguredCluster, add_lines, ready, settled
+from harness.cluster import BIN, attempt, has_ended, patient, until, with_limits
+from harness.faultlib import ConfiguredCluster, add_lines, ready, settled
 
 
 def bench(cluster, folder, *options, what="ops_per_s"):

@@ -2,10 +2,9 @@
 import time
 
 import pytest
-from cluster_conftest import until
-from conftest import SECONDS
-from faultlib import Client, ConditionalLoad, Load, check_history, replicas_equal, settled
-from netlib import PartitionedCluster, alive_is, need_namespaces
+from harness.cluster import until
+from harness.faultlib import SECONDS, Client, ConditionalLoad, Load, check_history, replicas_equal, settled
+from harness.netlib import PartitionedCluster, alive_is, need_namespaces
 
 
 @pytest.fixture

@@ -5,9 +5,8 @@ import threading
 import time
 
 import requests
-from cluster_conftest import until
-from conftest import SECONDS
-from faultlib import settled
+from harness.cluster import until
+from harness.faultlib import SECONDS, settled
 
 KEYS = [f"once/{i}" for i in range(4)]
 

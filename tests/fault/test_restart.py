@@ -1,11 +1,10 @@
 """Nodes that stop, return, change their address, or lose their directory: S13, S105, S133, S151-S153, S160."""
 import shutil
 import subprocess
-import threading
 import time
 
-from cluster_conftest import BIN, free_ports, until
-from faultlib import Client, Load, check_history, final_reads, ready, replicas_equal, settled
+from harness.cluster import BIN, free_ports, until
+from harness.faultlib import Load, check_history, final_reads, ready, replicas_equal, settled
 
 
 def start_unready(node):

@@ -13,8 +13,8 @@ import threading
 import time
 
 import pytest
-from cluster_conftest import BIN, until, with_limits
-from faultlib import ConfiguredCluster, settled
+from harness.cluster import BIN, until, with_limits
+from harness.faultlib import ConfiguredCluster, settled
 
 TURN_S = 0.05
 

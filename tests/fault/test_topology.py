@@ -3,9 +3,9 @@ read is stale, and every request is served by one of the nodes."""
 import re
 
 import pytest
-from changes import Changes, check_loads, for_many, plan
-from cluster_conftest import BIN, Cluster, until
-from faultlib import RetryingLoad, check_history, final_reads, join_together, leave_together, settled
+from harness.changes import Changes, check_loads, for_many, plan
+from harness.cluster import BIN, Cluster, until
+from harness.faultlib import RetryingLoad, check_history, final_reads, join_together, leave_together, settled
 
 
 def epochs(cluster):

@@ -4,7 +4,7 @@ import shutil
 import tempfile
 
 import pytest
-from roots import Root, package
+from harness.roots import Root, package
 
 
 @pytest.fixture(scope="session")

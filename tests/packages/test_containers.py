@@ -10,7 +10,7 @@ import subprocess
 
 import pytest
 import yaml
-from roots import ROOT, Network, blocks, child_of, run, until
+from harness.roots import ROOT, Network, blocks, child_of, run, until
 
 CHART = ROOT / "packaging/helm/ringfort"
 VALUES = ["--set", "cluster=prod", "--set", "image.repository=registry.invalid/ringfort"]

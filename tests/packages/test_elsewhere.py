@@ -7,7 +7,7 @@ import signal
 import subprocess
 
 import pytest
-from roots import ROOT, Root, run, until
+from harness.roots import ROOT, Root, run, until
 
 POLICIES = sorted(path.name for path in ROOT.glob("plugins/*-*") if not path.name.startswith(("hook-", "storage-")))
 

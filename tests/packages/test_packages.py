@@ -6,7 +6,7 @@ import zipfile
 
 import pytest
 import yaml
-from roots import PACKAGES, ROOT, blocks, package, run
+from harness.roots import PACKAGES, ROOT, blocks, package, run
 
 
 @pytest.fixture(scope="module")

@@ -6,7 +6,7 @@ import signal
 import subprocess
 
 import pytest
-from roots import ROOT, Network, blocks, child_of, package, run, shell, until
+from harness.roots import ROOT, Network, blocks, child_of, package, run, shell, until
 
 MANUAL = "docs/operating.md"
 KEYS = "ospke" in pathlib.Path("/proc/cpuinfo").read_text()

@@ -7,10 +7,10 @@ import tarfile
 import tempfile
 
 HERE = pathlib.Path(__file__).parent
-sys.path.insert(0, str(HERE.parent / "cluster"))
+sys.path.insert(0, str(HERE.parent))
 
-from backups import COUNTERS, SIBLINGS, listed, make_table, run, write  # noqa: E402
-from conftest import Cluster  # noqa: E402
+from harness.backups import COUNTERS, SIBLINGS, listed, make_table, run, write  # noqa: E402
+from harness.cluster import Cluster  # noqa: E402
 
 TABLES = ("default", "carts", "counts")
 

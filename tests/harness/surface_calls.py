@@ -4,7 +4,7 @@ import os
 import re
 import subprocess
 
-from conftest import until
+from harness.cluster import until
 
 ITEM, ADMIN = "/api/v1/item", "/admin/v1"
 KINDS = {str: "string", int: "number", float: "number", bool: "boolean", list: "array", dict: "object"}

@@ -1,7 +1,7 @@
 """What the tests of storage engines share."""
 import base64
 
-from conftest import attempt, until
+from harness.cluster import attempt, until
 
 SHIPPED = ["storage-lmdb", "storage-memory"]
 

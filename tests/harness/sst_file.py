@@ -3,7 +3,7 @@ both, so it fails when only the document or only the code changes."""
 import ctypes
 import struct
 
-from edge import crc32c
+from harness.edge import crc32c
 
 lz4, xxhash = ctypes.CDLL("liblz4.so.1"), ctypes.CDLL("libxxhash.so.0")
 zstd = ctypes.CDLL("libzstd.so.1")

@@ -6,8 +6,8 @@ import re
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from cluster_conftest import until
-from faultlib import check_history, final_reads, idle, leave_together, settled
+from harness.cluster import until
+from harness.faultlib import check_history, final_reads, idle, leave_together, settled
 
 RACKS = ("r1", "r2", "r3")
 NUMBERS = 128  # `ringfort dev` has so many for the nodes of a cluster's life

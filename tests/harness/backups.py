@@ -5,8 +5,8 @@ import os
 import struct
 import subprocess
 
-from conftest import BIN
-from test_tables import apply
+from harness.cluster import BIN
+from harness.tables import apply
 
 SIBLINGS = "conflict: {plugin: conflict-siblings}\n"
 COUNTERS = "conflict: {plugin: conflict-crdt, options: {type: counter}}\n"

@@ -2,7 +2,7 @@
 import re
 import time
 
-from mishaps import readiness
+from harness.mishaps import readiness
 
 PATIENCE_S = 5  # for so long an advice must stand before something is given up for it
 

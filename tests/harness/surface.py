@@ -3,7 +3,7 @@ settings, metrics and the clients' functions. test_surface.py demands that today
 
 To record a release, add its function to surface_calls.py, build its commit with the preset `release`, and run
 
-    /usr/bin/python3 tests/cluster/surface.py COMMIT SOURCE_TREE
+    PYTHONPATH=tests /usr/bin/python3 -m harness.surface COMMIT SOURCE_TREE
 """
 import json
 import pathlib
@@ -11,10 +11,10 @@ import re
 import subprocess
 import sys
 
-from conftest import BIN, Cluster, patient
-from surface_calls import RELEASES, Probe, fields
+from harness.cluster import BIN, ROOT, Cluster, patient
+from harness.surface_calls import RELEASES, Probe, fields
 
-RECORDED = pathlib.Path(__file__).with_name("surfaces")
+RECORDED = ROOT / "tests/cluster/surfaces"
 FLAG = r"(?<![\w-])--[a-z][a-z0-9-]*"
 
 PYTHON_CLIENT = """

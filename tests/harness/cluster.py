@@ -17,10 +17,10 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-import pytest
 import requests
 
-BIN = pathlib.Path(os.environ.get("RINGFORT_BIN", pathlib.Path(__file__).parents[2] / "build/dev/bin"))
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+BIN = pathlib.Path(os.environ.get("RINGFORT_BIN", ROOT / "build/quick/bin"))
 # Without protection keys a fault of a plugin ends the process. The thread sanitizer cannot use them.
 FENCED = "ospke" in pathlib.Path("/proc/cpuinfo").read_text() and "tsan" not in BIN.parts
 
@@ -322,23 +322,3 @@ class Cluster:
             for bad in ("ERROR: LeakSanitizer", "runtime error:", "panic:", "WARNING: ThreadSanitizer",
                         *(() if self.plugins_end_nodes else ("ERROR: AddressSanitizer",))):
                 assert bad not in log, f"{name}: {log[log.index(bad):][:4000]}"
-
-
-@pytest.fixture
-def cluster():
-    with Cluster() as one:
-        yield one
-
-
-@pytest.fixture
-def patient_cluster():
-    """For tests with large values or many requests at once, none of which may time out."""
-    with Cluster(edit=patient) as one:
-        yield one
-
-
-@pytest.fixture(scope="module")
-def shared():
-    """A cluster for all tests of a module that leave it unchanged."""
-    with Cluster(edit=patient) as one:
-        yield one

@@ -17,7 +17,7 @@ import urllib.parse
 import xml.etree.ElementTree as ET
 
 import pytest
-from conftest import free_ports, until
+from harness.cluster import free_ports, until
 
 MOTO = pathlib.Path(__file__).parents[2] / "build/moto/bin/python"  # ./dev deps test
 BUCKET, KEY_ID, SECRET = "my.backups", "AKIARINGFORTTEST", "s3cr3t/of+the:tests-0123456789"

@@ -9,8 +9,8 @@ import signal
 import subprocess
 import time
 
-from backups import backup, command, refusal, run
-from conftest import until
+from harness.backups import backup, command, refusal, run
+from harness.cluster import until
 
 
 class Backups:

@@ -3,7 +3,7 @@ import shutil
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
-from conftest import attempt, until
+from harness.cluster import attempt, until
 
 
 def launch(node, programs=None):

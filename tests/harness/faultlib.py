@@ -2,6 +2,7 @@
 and the checker of such a history."""
 import base64
 import itertools
+import os
 import random
 import subprocess
 import tempfile
@@ -9,8 +10,9 @@ import threading
 import time
 
 import requests
-from cluster_conftest import BIN, Cluster, Node, until
+from harness.cluster import BIN, Cluster, Node, until
 
+SECONDS = float(os.environ.get("RINGFORT_FAULT_SECONDS", "3"))  # for which each test keeps up its load and faults
 TIMEOUT = 20  # timeout of a client; far above the server's, so that only a request that hangs reaches it
 
 

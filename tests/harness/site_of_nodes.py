@@ -6,7 +6,7 @@ import signal
 import subprocess
 import time
 
-from conftest import BIN, Cluster, Node, attempt
+from harness.cluster import BIN, Cluster, Node, attempt
 
 FILES = {"default": "replication: {n: 3}", "single": "replication: {n: 1, write_quorum: 1, read_quorum: 1}",
          "carts": "replication: {n: 3}\nconflict: {plugin: conflict-siblings}"}

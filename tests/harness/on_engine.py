@@ -45,7 +45,7 @@ def give_engine(paths, engine):
 
 @pytest.fixture(scope="session", autouse=True)
 def on_engine(pytestconfig):
-    from conftest import Cluster, Node, attempt, has_ended, thread_states  # pytest loads this file first
+    from harness.cluster import Cluster, Node, attempt, has_ended, thread_states  # pytest loads this file first
     engine, plain_init, plain_cli, plain_request = pytestconfig.option.engine, Cluster.__init__, Cluster.cli, Node.request
 
     def flush(cluster):

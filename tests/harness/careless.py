@@ -9,11 +9,11 @@ import shutil
 import signal
 import time
 
-from careless_backups import Backups
-from conftest import BIN, attempt, until
-from mishaps import each, readiness
-from remedies import Remedies
-from site_of_nodes import FILES, Site, definition
+from harness.careless_backups import Backups
+from harness.cluster import BIN, attempt, until
+from harness.mishaps import each, readiness
+from harness.remedies import Remedies
+from harness.site_of_nodes import FILES, Site, definition
 
 TABLES = (*FILES, "pairs")
 SETTLE_S = 150

@@ -1,15 +1,13 @@
 """Helpers for tests of edge cases: raw TLS connections, certificates made with openssl, single server processes."""
 import json
 import os
-import pathlib
 import signal
 import socket
 import ssl
 import struct
 import subprocess
 
-import conftest
-from conftest import until
+from harness.cluster import BIN, Cluster, until
 
 
 def run(*words):
@@ -136,7 +134,7 @@ class Process:
 
     def __init__(self, config, log):
         self.log_path = log
-        self.process = subprocess.Popen([conftest.BIN / "ringfortd", "--config", config],
+        self.process = subprocess.Popen([BIN / "ringfortd", "--config", config],
                                         stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=open(log, "wb"))
 
     def __enter__(self):
@@ -156,7 +154,7 @@ class Process:
 
 def start_fails(config):
     """Runs ringfortd until it exits. Returns (exit code, output)."""
-    done = subprocess.run([conftest.BIN / "ringfortd", "--config", config], capture_output=True, text=True, timeout=60)
+    done = subprocess.run([BIN / "ringfortd", "--config", config], capture_output=True, text=True, timeout=60)
     return done.returncode, done.stderr
 
 
@@ -169,4 +167,27 @@ def reconfigure(node, change):
 
 
 def one_node(edit=None):
-    return conftest.Cluster(nodes=1, edit=edit)
+    return Cluster(nodes=1, edit=edit)
+
+
+def options(node, **more):
+    return {"http2": True, "base_url": node.url, "verify": str(node.cluster.dir / "ca.crt"), "timeout": 60, "trust_env": False,
+            "headers": {"Authorization": f"Bearer {node.cluster.token}"}, **more}
+
+
+def refused(shared, cert, say, reason, version=None):
+    """Connects to a peer port, sends the HELLO, and expects a closed connection and the reason in the log."""
+    node = shared.nodes[0]
+    before = len(node.log())
+    try:
+        raw = Raw(node.peer_port, shared.dir / "ca.crt", cert, version)
+        raw.send(say)
+        while raw.more():
+            pass
+        raw.close()
+    except (ssl.SSLError, ConnectionError):
+        pass
+    until(lambda: reason in node.log()[before:], f"'{reason}' in the log")
+    line = next(one for one in node.log()[before:].splitlines() if reason in one)
+    assert "level=warn" in line and "remote=127.0.0.1:" in line
+    node.sees("n1", "n2", "n3")

@@ -9,8 +9,8 @@ import shutil
 import subprocess
 
 import pytest
-from cluster_conftest import Node, until
-from faultlib import ConfiguredCluster, idle, ready
+from harness.cluster import Node, until
+from harness.faultlib import ConfiguredCluster, idle, ready
 
 _numbers = itertools.count(os.getpid() % 200)
 BRIDGE = 253  # the number of the bridge, as if it were a node

@@ -1,0 +1,100 @@
+"""Nodes with plugins that the test has built or taken away."""
+import re
+import shutil
+import subprocess
+
+import pytest
+
+from harness.cluster import BIN, ROOT
+from harness.edge import one_node
+
+PLUGINS = BIN.parent / "lib/ringfort/plugins"
+CONFLICT = """
+#include <ringfort/plugin.h>
+%(more)s
+static int32_t merge(const struct rf_conflict_in *in, struct rf_conflict_out *out)
+{ return rf_keep(out, in->n_values - 1); }
+RF_CONFLICT_PLUGIN("%(name)s", "1", .capabilities = RF_LATEST_WINS, .merge = %(merge)s);
+"""
+
+
+class World:
+    """One node with its own plugin directory, and a table `bad` beside `default`."""
+
+    def __init__(self):
+        self.cluster = one_node()
+        self.node = self.cluster.nodes[0]
+        self.node.stop()
+        self.plugins = self.cluster.dir / "plugins"
+        self.plugins.mkdir(mode=0o755)
+        for shipped in PLUGINS.glob("*.so"):
+            shutil.copy(shipped, self.plugins)
+        config = self.node.dir / "ringfort.yaml"
+        text = config.read_text()
+        config.write_text("\n".join(f'plugins: {{dir: "{self.plugins}"}}' if line.startswith("plugins:") else line
+                                    for line in text.splitlines()) + "\n")
+
+    def build(self, file, header=None, **fields):
+        """Builds a plugin with one gcc command, as its author would."""
+        source = self.cluster.dir / f"{file}.c"
+        fields = {"more": "", "name": file, "merge": "merge", **fields}
+        source.write_text(CONFLICT % fields)
+        include = header or ROOT / "include"
+        subprocess.run(["gcc", "-std=c11", "-O1", "-shared", "-fPIC", f"-I{include}", "-o", self.plugins / f"{file}.so", source],
+                       check=True)
+
+    def start(self, table):
+        (self.cluster.dir / "tables.d/bad.yaml").write_text("version: 1\ntable: bad\nreplication: {n: 1, write_quorum: 1, read_quorum: 1}\n" + table)
+        self.node.start()
+
+    def problem(self):
+        return {t["name"]: t.get("problem") for t in self.node.status()["tables"]}["bad"]
+
+    def only_bad_suffers(self, *sentences):
+        """`status`, the log and answers contain the reason, and the other table works."""
+        for sentence in sentences:
+            assert sentence in self.problem(), self.problem()
+        assert sentences[-1] in self.node.log()
+        assert "event=plugin_refused" in self.node.log()
+        answer = self.node.put("k", "v", table="bad")
+        assert answer.status_code == 503 and sentences[0] in answer.json()["detail"]
+        assert answer.json()["write_outcome"] == "not_applied"
+        assert self.node.put("k", "v").status_code == 201 and self.node.value("k", consistency="strong") == b"v"
+        assert self.node.request("GET", "/health/ready").status_code == 200
+        for kind in ("write", "read", "strong"):
+            health = self.node.request("GET", f"/health/cluster?for={kind}")
+            assert health.status_code == 503 and health.json()["reason"] == "table"
+
+
+    def compacted_by_default(self, *sentences):
+        """The table works without its own strategy; `status` and the log have the reason."""
+        for sentence in (*sentences, "compaction-stl compacts the table"):
+            assert sentence in self.problem(), self.problem()
+        assert "event=plugin_refused" in self.node.log()
+        assert self.node.put("k", "v", table="bad").status_code == 201
+        ready = self.node.request("GET", "/health/ready")
+        assert ready.status_code == 200 and ready.json()["degraded_tables"] == 1
+
+
+@pytest.fixture
+def world():
+    one = World()
+    yield one
+    one.cluster.close()
+
+
+def take_plugins(node, *missing):
+    """Starts the node again without these plugins."""
+    node.stop()
+    plugins = node.dir / f"plugins-{len(missing)}"
+    shutil.copytree(BIN.parent / "lib/ringfort/plugins", plugins, ignore=shutil.ignore_patterns(*(f"{name}*" for name in missing)))
+    plugins.chmod(0o755)
+    config = node.dir / "ringfort.yaml"
+    config.write_text(re.sub(r"(?m)^plugins:.*$", f'plugins: {{dir: "{plugins}"}}', config.read_text()))
+    node.start()
+
+
+def run(*words, cwd, code=0, **more):
+    done = subprocess.run([str(word) for word in words], cwd=cwd, text=True, capture_output=True, timeout=300, **more)
+    assert done.returncode == code, (words, done.returncode, done.stdout[-3000:], done.stderr[-3000:])
+    return done.stdout
