@@ -313,6 +313,47 @@ static void a_loser_far_behind(void **state)
     assert_value(bench, 1, "c");
 }
 
+static bool is_accept_or_from_node_1(const struct delivery *one)
+{
+    return one->from == 1 || (one->from == 0 && is_accept(one));
+}
+
+/* A coordinator that has given way to a rival's row may find its own one again, because a third coordinator has completed it. Its
+ * client learns that the write has succeeded. Method: nodes 0 and 1 have their rows accepted on their own disks only. Node 0 tries again,
+ * and the promise that names the rival's row reaches it after node 2 has completed node 0's write. */
+static void a_winner_that_gave_way(void **state)
+{
+    struct bench     *bench = *state;
+    struct rf_version before = write_now(bench, 0, "before", nothing).row.version;
+    bench->lost = is_accept;
+    start(bench, 0, "lucky", before);
+    run(bench);
+    pass(bench, 10);
+    bench->down[0] = true;
+    start(bench, 1, "loser", before);
+    run(bench);
+    pass(bench, 10);
+
+    bench->down[0] = false;
+    bench->down[2] = true;
+    bench->lost = is_accept_or_from_node_1;
+    link_breaks(bench, 0, 1);
+    link_breaks(bench, 0, 2);
+    run(bench);
+    pass(bench, 10);
+
+    bench->down[1] = true;
+    bench->down[2] = false;
+    assert_int_equal(RF_PRECONDITION_FAILED, write_now(bench, 2, "late", before).rc);
+    assert_value(bench, 2, "lucky");
+    deliver_kept(bench);
+    pass(bench, 100);
+    assert_int_equal(3, bench->n_replies);
+    assert_int_equal(RF_OK, bench->replies[2].rc);
+    assert_true(rf_ballot_compare(bench->replies[2].row.version, row_on(bench, 2)->version) == 0);
+    assert_value(bench, 2, "lucky");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -328,6 +369,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(replaced_once, set_up, tear_down),
         cmocka_unit_test_setup_teardown(replaced_twice, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_loser_far_behind, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_winner_that_gave_way, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

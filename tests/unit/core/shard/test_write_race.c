@@ -431,6 +431,33 @@ static void one_live_replica_is_enough(void **state)
     }
 }
 
+/* How often does a write through node 0 ask each other replica? */
+static uint32_t count_round_trips(struct bench *bench)
+{
+    uint32_t before = bench->requests.tail;
+    bench->n_replies = 0;
+    client_put(bench, 0);
+    run(bench, 100);
+    assert_int_equal(1, bench->n_replies);
+    assert_int_equal(RF_OK, bench->replies[0].rc);
+    return (bench->requests.tail - before - 1) / (NODES - 1); /* one request is the client's */
+}
+
+/* For two seconds after a new map was announced, replicas compare a stamp before they store it. Else one of them could store a
+ * write that the others refuse because of their map, and its outcome would be unknown although nothing has failed. */
+static void writes_compare_before_owners_change(void **state)
+{
+    struct bench   *bench = *state;
+    struct rf_event announced = {.kind = RF_EV_TOPOLOGY};
+    assert_int_equal(1, count_round_trips(bench));
+    step(bench, 0, &announced);
+    assert_int_equal(2, count_round_trips(bench));
+    bench->now.mono_us += 1999999;
+    assert_int_equal(2, count_round_trips(bench));
+    bench->now.mono_us += 1;
+    assert_int_equal(1, count_round_trips(bench));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -446,6 +473,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(first_contact_with_a_dead_replica, set_up_without_contact,
                                         tear_down),
         cmocka_unit_test_setup_teardown(one_live_replica_is_enough, set_up_ordered, tear_down),
+        cmocka_unit_test_setup_teardown(writes_compare_before_owners_change, set_up_ordered,
+                                        tear_down),
     };
     return cmocka_run_group_tests_name("write_race", tests, NULL, NULL);
 }
