@@ -29,6 +29,7 @@ struct cluster {
     } queue[QUEUE_MAX];
     uint32_t first, n;
     uint32_t published[MACHINES];
+    uint32_t n_announced[MACHINES]; /* messages to the shards that owners may change */
     uint64_t first_epoch
         [MACHINES];       /* of the first map that was published; a test may set it to 0 again */
     bool ended[MACHINES]; /* must end, because another process has this directory */
@@ -179,6 +180,8 @@ static inline void carry_out(struct cluster *cluster, uint32_t node, struct rf_e
         cluster->commands[node].why = effect->text;
         break;
     case RF_FX_CHANGES:
+        cluster->n_announced[node]++;
+        break;
     case RF_FX_DIFFERS:
         break;
     case RF_FX_MOVED:

@@ -483,6 +483,7 @@ static void announcements_survive_a_dead_member(void **state)
         bool                     sent = list[i].kind == RF_FX_SEND && message->kind == RF_MSG_MAP;
         if (sent && message->body.data[0] == RF_MAP_SOON) {
             const struct rf_node_entry *entry = rf_members_by_node(&control->members, list[i].node);
+            assert_int_equal(1, message->body.data[message->body.size - 1]); /* pass it on */
             asked[group_of_name(rf_entry_member(entry)->name)]++;
         } else if (list[i].kind == RF_FX_STORE) {
             rf_blob_drop(rf_store_op_blob(&list[i].as.store));
@@ -560,6 +561,159 @@ static void lost_completions_stop_no_map(void **state)
     cluster->holds_writes = false;
 }
 
+/* The shards of all members learn that owners may change, before any member has the new map. */
+static void announcements_precede_the_map(void **state)
+{
+    struct cluster *cluster = *state;
+    memset(cluster->n_announced, 0, sizeof(cluster->n_announced));
+    command(cluster, 0, RF_TOPOLOGY_LEAVE, node_id(2));
+    while (rf_maps_newest(cluster->controls[0])->epoch == 1) {
+        deliver_one(cluster);
+    }
+    for (uint32_t i = 0; i < NODES; i++) {
+        assert_int_equal(1, cluster->n_announced[i]);
+    }
+}
+
+/* The kind of the message that arrives next. */
+static enum rf_message_kind next_kind(const struct cluster *cluster)
+{
+    const struct rf_blob *frame = cluster->queue[cluster->first].frame;
+    struct rf_message     message = {0};
+    assert_true(cluster->n != 0);
+    assert_rc_ok(rf_message_decode(rf_slice(frame->data, frame->size), &message));
+    return message.kind;
+}
+
+/* A voter answers a repeated question, although it has nothing new to store. Method: one of three voters is down. The other one's
+ * promise is lost in the first change, and its vote in the second. */
+static void repeated_questions_are_answered(void **state)
+{
+    struct cluster *cluster = *state;
+    stop_machine(cluster, 2);
+    for (uint32_t lost = 0; lost < 2; lost++) {
+        command(cluster, 0, lost == 0 ? RF_TOPOLOGY_LEAVE : RF_TOPOLOGY_CANCEL, node_id(2));
+        for (uint32_t n_answers = 0; next_kind(cluster) != RF_MSG_MAP_ACK || n_answers++ != lost;) {
+            deliver_one(cluster);
+        }
+        lose_one(cluster);
+        deliver(cluster);
+        assert_one_map(cluster, 1 + lost);
+        pass(cluster, 1000);
+        assert_one_map(cluster, 2 + lost);
+    }
+}
+
+/* Tells only this node of a new member named "late", which never answers. */
+static void tell_of_late(struct cluster *cluster, uint32_t node, uint64_t id)
+{
+    struct rf_member member = config_of(TWIN, 1).self;
+    member.node = id;
+    snprintf(member.name, sizeof(member.name), "late");
+    tell(cluster, node, &member);
+    assert_non_null(rf_members_by_node(&cluster->controls[node]->members, id));
+}
+
+/* Node 0 changes the map. Gossip is lost meanwhile, so no node learns of members. */
+static void change_without_gossip(struct cluster *cluster, enum rf_topology_command what,
+                                  uint64_t about)
+{
+    uint64_t epoch = epoch_of(cluster, 0);
+    command(cluster, 0, what, about);
+    while (cluster->n != 0) {
+        if (next_kind(cluster) == RF_MSG_MAP || next_kind(cluster) == RF_MSG_MAP_ACK) {
+            deliver_one(cluster);
+        } else {
+            lose_one(cluster);
+        }
+    }
+    assert_one_map(cluster, epoch + 1);
+}
+
+/* When the map gives a name to one id, a member forgets the other id that it knew under that name. */
+static void the_map_decides_about_names(void **state)
+{
+    struct cluster *cluster = *state;
+    tell_of_late(cluster, 0, 77 << 12);
+    tell_of_late(cluster, 2, 78 << 12);
+    change_without_gossip(cluster, RF_TOPOLOGY_JOIN, 77 << 12);
+    assert_null(rf_members_by_node(&cluster->controls[2]->members, 78 << 12));
+}
+
+/* Members have met two ids of one name, and neither is in the map. When both are dead, all members keep the same one. */
+static void one_dead_id_keeps_a_name(void **state)
+{
+    struct cluster *cluster = *state;
+    tell_of_late(cluster, 0, 77 << 12);
+    tell_of_late(cluster, 2, 78 << 12);
+    pass(cluster, 40000);
+    for (uint32_t i = 0; i < NODES; i++) {
+        assert_int_equal(NODES + 1, rf_control_n_members(cluster->controls[i]));
+        assert_true(rf_control_set_hash(cluster->controls[i]) ==
+                    rf_control_set_hash(cluster->controls[0]));
+    }
+}
+
+/* An arriving member loses its disk, and the only node that has met it is down. The others know it from the map alone. They give
+ * its place to its next id, but only when it has had the time to introduce itself. */
+static void members_that_nobody_met_come_back(void **state)
+{
+    struct cluster *cluster = *state;
+    tell_of_late(cluster, 0, 77 << 12);
+    change_without_gossip(cluster, RF_TOPOLOGY_JOIN, 77 << 12);
+    change_without_gossip(cluster, RF_TOPOLOGY_COMMIT, 0);
+    stop_machine(cluster, 0);
+    start_empty(cluster, TWIN, "late", 78 << 12);
+    pass(cluster, 9000);
+    assert_null(rf_members_by_name(&cluster->controls[1]->members, "late"));
+    assert_int_equal(77 << 12, rf_map_by_name(rf_control_map(cluster->controls[1]), "late")->node);
+    pass(cluster, 11000);
+    for (uint32_t i = 1; i < MACHINES; i++) {
+        const struct rf_node_entry *entry =
+            rf_members_by_name(&cluster->controls[i]->members, "late");
+        assert_non_null(entry);
+        assert_int_equal(78 << 12, rf_entry_member(entry)->node);
+        assert_int_equal(RF_MEMBER_ARRIVING, rf_entry_member(entry)->state);
+    }
+}
+
+/* A new node is admitted by its only seed, node 0, which dies before any other member has heard of that. */
+static void admit_unnoticed(struct cluster *cluster, uint64_t id)
+{
+    struct rf_event tick = {.kind = RF_EV_TICK};
+    start_empty(cluster, TWIN, "late", id);
+    cluster->controls[TWIN]->forming.n_seeds = 1;
+    step(cluster, TWIN, &tick);
+    while (rf_control_cluster(cluster->controls[TWIN]) == 0) {
+        deliver_one(cluster);
+    }
+    lose_all(cluster);
+    stop_machine(cluster, 0);
+    assert_null(rf_members_by_node(&cluster->controls[1]->members, id));
+}
+
+/* Members ignore the gossip of a node that they do not know. So a node introduces itself to those that do not answer. */
+static void silent_members_get_an_introduction(void **state)
+{
+    struct cluster *cluster = *state;
+    admit_unnoticed(cluster, 77 << 12);
+    pass(cluster, 10000);
+    for (uint32_t i = 1; i < NODES; i++) {
+        assert_non_null(rf_members_by_node(&cluster->controls[i]->members, 77 << 12));
+    }
+}
+
+/* Members also refuse its requests. Clients wait for those, so the node introduces itself at once, without a round of gossip. */
+static void refusing_members_get_an_introduction(void **state)
+{
+    struct cluster *cluster = *state;
+    struct rf_event refused = {.kind = RF_EV_DIFFERS, .as.peer.node = node_id(1)};
+    admit_unnoticed(cluster, 77 << 12);
+    step(cluster, TWIN, &refused);
+    deliver(cluster);
+    assert_non_null(rf_members_by_node(&cluster->controls[1]->members, 77 << 12));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -580,6 +734,13 @@ int main(void)
         cmocka_unit_test_setup_teardown(announcements_survive_a_dead_member, set_up, tear_down),
         cmocka_unit_test_setup_teardown(fresh_announcements_are_not_repeated, set_up, tear_down),
         cmocka_unit_test_setup_teardown(lost_completions_stop_no_map, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(announcements_precede_the_map, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(repeated_questions_are_answered, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(the_map_decides_about_names, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(one_dead_id_keeps_a_name, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(members_that_nobody_met_come_back, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(silent_members_get_an_introduction, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(refusing_members_get_an_introduction, set_up, tear_down),
     };
     return cmocka_run_group_tests_name("maps", tests, NULL, NULL);
 }
