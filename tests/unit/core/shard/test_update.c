@@ -617,17 +617,12 @@ static void a_busy_owner_that_fails_is_not_asked(void **state)
     assert_false(bench->replies[1].outcome_unknown);
 }
 
-/* The busy owner, which lacks a value, leaves the cluster while the request rests. The request starts again with the other owners. */
-static void a_busy_owner_that_leaves_is_replaced(void **state)
+/* The other nodes get a map without the last one, which answers nothing from now on. */
+static void last_leaves(struct bench *bench)
 {
-    struct bench   *bench = *state;
     struct rf_view *before = bench->view;
     struct rf_table table = test_table(TABLE);
     table.keeps_siblings = true;
-    bench->down[NODES - 1] = true;
-    put(bench, 1, "a", &nothing);
-    bench->down[NODES - 1] = false;
-    wait_for_last(bench);
     bench->down[NODES - 1] = true;
     bench->view = test_view(NODES - 1, &table, 1);
     for (uint32_t node = 0; node < NODES - 1; node++) {
@@ -635,12 +630,73 @@ static void a_busy_owner_that_leaves_is_replaced(void **state)
         step(bench, node, &event);
     }
     rf_view_drop(before);
+}
+
+/* The busy owner, which lacks a value, leaves the cluster while the request rests. The request starts again with the other owners. */
+static void a_busy_owner_that_leaves_is_replaced(void **state)
+{
+    struct bench *bench = *state;
+    bench->down[NODES - 1] = true;
+    put(bench, 1, "a", &nothing);
+    bench->down[NODES - 1] = false;
+    wait_for_last(bench);
+    last_leaves(bench);
     storage_becomes(bench, 0, RF_STORAGE_OK);
     pass(bench, 100);
     assert_int_equal(2, bench->n_replies);
     assert_int_equal(RF_OK, bench->replies[1].rc);
     assert_string_equal("ab", letters(row_on(bench, 0)));
     assert_string_equal("ab", letters(row_on(bench, 1)));
+}
+
+/* An owner leaves the cluster while it is given the values that the plugin must see. Nothing is performed yet, so the request starts
+ * again with the other owners. */
+static void an_owner_that_leaves_before_it_performs_is_replaced(void **state)
+{
+    struct bench *bench = *state;
+    bench->down[NODES - 1] = true;
+    put(bench, 1, "a", &nothing);
+    bench->down[NODES - 1] = false;
+    storage_becomes(bench, 0, RF_STORAGE_FULL);
+    link_breaks(bench, 0, 1);
+    bench->verdict = RF_STORE_NEEDS_ALL;
+    bench->lost = is_write;
+    write_as(bench, 0, "b", &nothing, 0);
+    run(bench);
+    assert_int_equal(1, bench->n_kept);
+    assert_int_equal(NODES - 1, bench->kept[0].to);
+    bench->lost = NULL;
+    storage_becomes(bench, 0, RF_STORAGE_OK);
+    last_leaves(bench);
+    pass(bench, 100);
+    assert_int_equal(2, bench->n_replies);
+    assert_int_equal(RF_OK, bench->replies[1].rc);
+    assert_string_equal("ab", letters(row_on(bench, 0)));
+    assert_string_equal("ab", letters(row_on(bench, 1)));
+}
+
+/* An owner performs a write, and leaves the cluster before its answer arrives. Only it knows the outcome, so the request waits for
+ * that answer, and takes it although the sender is no member any more. */
+static void a_performer_that_leaves_is_still_heard(void **state)
+{
+    struct bench *bench = *state;
+    storage_becomes(bench, 0, RF_STORAGE_FULL);
+    link_breaks(bench, 0, 1);
+    bench->lost = is_update_ack;
+    write_as(bench, 0, "a", &nothing, 0);
+    run(bench);
+    assert_int_equal(1, bench->n_kept);
+    assert_int_equal(NODES - 1, bench->kept[0].from);
+    storage_becomes(bench, 0, RF_STORAGE_OK);
+    last_leaves(bench);
+    pass(bench, 100);
+    assert_int_equal(0, bench->n_replies);
+    deliver_kept(bench);
+    pass(bench, 100);
+    assert_int_equal(1, bench->n_replies);
+    assert_int_equal(RF_OK, bench->replies[0].rc);
+    assert_string_equal("a", letters(row_on(bench, 0)));
+    assert_string_equal("a", letters(row_on(bench, 1)));
 }
 
 /* ---- The plugin's verdict -------------------------------------------------------------------- */
@@ -699,6 +755,39 @@ static void strong_reads_join(void **state)
     assert_all_hold(bench, "abc");
 }
 
+/* Owners drop expired and deleted values at different times, so their sets may differ when these are too old to be stored. A strong
+ * read repairs such a set all the same, or it could never end. Method: node 2 has missed a delete, and the read needs that node. */
+static void strong_reads_of_old_sets_end(void **state)
+{
+    struct bench *bench = *state;
+    struct seen   first = seen_in(put(bench, 0, "a", &nothing));
+    put(bench, 0, "b", &nothing);
+    bench->down[2] = true;
+    put(bench, 0, NULL, &first);
+    pass(bench, 2100);
+    bench->down[2] = false;
+    bench->down[1] = true;
+    assert_string_equal("ab", letters(row_on(bench, 2)));
+    const struct rf_reply *reply = get(bench, 0);
+    assert_int_equal(RF_OK, reply->rc);
+    assert_string_equal("b", letters(&reply->row));
+    assert_all_hold(bench, "b");
+}
+
+/* Such a repair brings no value that the owner lacks: it may have deleted that value, and have forgotten the delete. */
+static void old_sets_bring_no_value(void **state)
+{
+    struct bench *bench = *state;
+    put(bench, 0, "a", &nothing);
+    bench->down[2] = true;
+    put(bench, 0, "b", &nothing);
+    pass(bench, 2100);
+    bench->down[2] = false;
+    assert_string_equal("ab", letters(&get(bench, 0)->row));
+    assert_int_not_equal(0, rf_shard_stats(bench->shards[0]).read_repairs);
+    assert_string_equal("a", letters(row_on(bench, 2)));
+}
+
 /* An owner that was away gets the whole set as a hint (S42). Method: the hint's row is applied to its store. */
 static void hints_carry_sets(void **state)
 {
@@ -740,6 +829,8 @@ int main(void)
         TEST(a_performed_write_is_never_reported_as_not_applied),
         TEST(a_busy_owner_that_fails_is_not_asked),
         TEST(a_busy_owner_that_leaves_is_replaced),
+        TEST(an_owner_that_leaves_before_it_performs_is_replaced),
+        TEST(a_performer_that_leaves_is_still_heard),
         cmocka_unit_test_setup_teardown(a_counter_waits_for_its_performer, set_up_counts,
                                         tear_down),
         cmocka_unit_test_setup_teardown(an_acknowledged_change_needs_no_performer, set_up_counts,
@@ -749,6 +840,8 @@ int main(void)
         TEST(verdicts_of_the_plugin),
         TEST(a_plugin_sees_all_values),
         TEST(strong_reads_join),
+        cmocka_unit_test_setup_teardown(strong_reads_of_old_sets_end, set_up_short, tear_down),
+        cmocka_unit_test_setup_teardown(old_sets_bring_no_value, set_up_short, tear_down),
         TEST(hints_carry_sets),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
