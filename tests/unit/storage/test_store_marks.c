@@ -885,6 +885,42 @@ static void test_late_value_in_the_log(void **state)
     }
 }
 
+/* A start with little memory flushes such values while newer rows of that log stay in memory. No manifest can count them as flushed
+ * then, so the next start replays them, and merges must keep their deletes. */
+static void test_late_value_flushed_by_a_start(void **state)
+{
+    struct world world;
+    char         key[16], value[2000] = {0};
+    (void)state;
+    open_world(&world);
+    uint64_t old = rf_hlc_make(world.now_ms - 1, 1);
+    write_file(&world, 0, 0);
+    pin_log_from_here(&world);
+    spoil_files(&world);
+    for (uint32_t i = 0; i < N_KEYS; i++) {
+        assert_true(store_row(&world, i, (struct item){old, UINT64_MAX}));
+    }
+    rf_disk_mend(world.disk);
+    wait_ms(&world, 2 * GRACE_MS);
+    memset(value, 'v', sizeof(value) - 1);
+    for (uint16_t i = 0; i < 200; i++) { /* in order: memory has nothing older than the files */
+        snprintf(key, sizeof(key), "new%u", i);
+        assert_int_equal(RF_STORE_STORED,
+                         put(world.store, key, rf_hlc_make(world.now_ms, i), value));
+    }
+    world.config.memtable_total_max = 500000;
+    crash_and_start(&world);
+    const struct rf_part *part = rf_tables_find(&world.store->tables, TEST_TABLE)->parts;
+    assert_true(part->flushed_early && part->active_pins);
+    compare_all(&world, 0);
+    compare_all(&world, 1);
+    wait_ms(&world, 9 * HINTS_MS);
+    (void)files_after_merge(&world);
+    crash_and_start(&world);
+    assert_no_value(&world);
+    close_world(&world);
+}
+
 /* A sibling is logged without a look at the files, so no fault is needed. */
 static void test_late_sibling_in_the_log(void **state)
 {
@@ -955,6 +991,7 @@ int main(void)
                                        cmocka_unit_test(test_old_sibling_in_memory),
                                        cmocka_unit_test(test_old_sibling_in_another_file),
                                        cmocka_unit_test(test_late_value_in_the_log),
+                                       cmocka_unit_test(test_late_value_flushed_by_a_start),
                                        cmocka_unit_test(test_late_sibling_in_the_log),
                                        cmocka_unit_test(test_crashes)};
     return cmocka_run_group_tests(tests, NULL, NULL);
