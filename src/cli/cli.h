@@ -22,6 +22,7 @@
 
 #define RF_OPTIONS_MAX 128
 #define RF_PREFIXES_MAX 64
+#define RF_SETTINGS_MAX 256
 #define RF_URLS_MAX 32
 #define RF_URL_SIZE 300
 
@@ -51,6 +52,8 @@ struct rf_cli {
     const char *role, *allow, *expires;
     const char *prefixes[RF_PREFIXES_MAX];
     int         n_prefixes;
+    const char *settings[RF_SETTINGS_MAX]; /* the words of --set */
+    int         n_settings;
     const char *start, *end;
     long        rate;
     uint32_t    timeout_ms; /* for an answer; 0: the usual time */
@@ -58,7 +61,7 @@ struct rf_cli {
     bool        version, confirm, yes, values, reverse;
     long        limit, days;
     bool        whole_cluster, full, accept_loss, discard_engine, spare, items;
-    bool        commit, this_node;
+    bool        commit, this_node, no_start;
     long        ttl_s, nodes, port, threads, copies, seed, cases, w;
     bool
                              prints_lines; /* set by a command whose JSON is one object for each item or event, so perhaps none */

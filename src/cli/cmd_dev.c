@@ -11,6 +11,7 @@
 #include "cli/output.h"
 #include "cli/dev/certs.h"
 #include "cli/dev/devcluster.h"
+#include "cli/setup/save.h"
 #include "http/base64.h"
 #include "io/clock.h"
 
@@ -22,7 +23,10 @@ static void fill_dev(const struct rf_cli *cli, struct rf_devcluster *dev)
     *dev = (struct rf_devcluster){.n_nodes = (uint32_t)cli->nodes,
                                   .base_port = (uint16_t)cli->port,
                                   .n_threads = (uint32_t)cli->threads,
+                                  .settings = cli->settings,
+                                  .n_settings = cli->n_settings,
                                   .rack = cli->rack};
+    rf_save_skip_syncs();
     snprintf(dev->dir, sizeof(dev->dir), "%s", cli->dir);
     rf_cli_beside("ringfortd", dev->server);
     rf_cli_beside("../lib/ringfort/plugins", dev->plugins);
@@ -64,28 +68,27 @@ static void read_reason(struct rf_slice body, char ret_why[256])
     json_decref(root);
 }
 
-/* Is the node ready? If not, ret_why is a sentence. */
-static bool is_ready(const struct rf_devcluster *dev, uint32_t node, char ret_why[256])
+/* Is the node ready? If not, ret_why is a sentence.
+ * @param client zeroed at first, and kept between calls, because a TLS context and a handshake cost more than all else here */
+static bool is_ready(const struct rf_devcluster *dev, uint32_t node, struct rf_http_client *client,
+                     char ret_why[256])
 {
-    struct rf_http_client client;
+    static char           ca[600];
     struct rf_http_result result = {0};
     char                  url[64];
-    char                  ca[600];
     snprintf(url, sizeof(url), "https://127.0.0.1:%u", dev->base_port + 2 * node);
     snprintf(ca, sizeof(ca), "%s/ca.crt", dev->dir);
-    bool ready = false;
-    if (rf_ok(
-            rf_http_client_init(&client, url, (struct rf_http_access){.ca = ca}, 1000, ret_why))) {
-        bool answered = rf_ok(rf_http_client_do(&client, "GET", "/health/ready", rf_slice(NULL, 0),
-                                                &result, ret_why));
-        ready = answered && result.status == 200;
-        if (answered && !ready) {
-            read_reason(rf_buf_slice(&result.body), ret_why);
-        }
-        rf_http_client_fini(&client);
+    bool answered = rf_ok(client->curl != NULL
+                              ? rf_http_client_point(client, url, ret_why)
+                              : rf_http_client_init(client, url, (struct rf_http_access){.ca = ca},
+                                                    1000, ret_why)) &&
+                    rf_ok(rf_http_client_do(client, "GET", "/health/ready", rf_slice(NULL, 0),
+                                            &result, ret_why));
+    if (answered && result.status != 200) {
+        read_reason(rf_buf_slice(&result.body), ret_why);
     }
     rf_buf_fini(&result.body);
-    return ready;
+    return answered && result.status == 200;
 }
 
 /* Prints the last line of the node's log, which has the reason of its end. */
@@ -117,9 +120,10 @@ static sigset_t end_signals(void)
     return signals;
 }
 
-/* Waits until `n` nodes are ready, or a blocked signal comes. Watches all of them at once: one may never get ready because another one has
+/* Waits until these nodes are ready, or a blocked signal comes. Watches all of them at once: one may never get ready because another one has
  * ended. */
-static bool wait_ready(const struct rf_devcluster *dev, uint32_t first, uint32_t n)
+static bool wait_ready(const struct rf_devcluster *dev, const uint32_t *nodes, uint32_t n,
+                       struct rf_http_client *client)
 {
     char     why[256] = "";
     char     said[256] = "";
@@ -127,26 +131,26 @@ static bool wait_ready(const struct rf_devcluster *dev, uint32_t first, uint32_t
     sigset_t signals = end_signals();
     uint32_t ready = 0; /* number of nodes that are ready, counted from the first */
     while (ready < n) {
-        for (uint32_t i = first; i < first + n; i++) {
-            if (rf_dev_pid(dev, i) == 0) {
-                fprintf(stderr, "ringfort: node n%u ended:\n", i + 1);
-                print_last_line(dev, i);
+        for (uint32_t i = 0; i < n; i++) {
+            if (rf_dev_pid(dev, nodes[i]) == 0) {
+                fprintf(stderr, "ringfort: node n%u ended:\n", nodes[i] + 1);
+                print_last_line(dev, nodes[i]);
                 return false;
             }
         }
-        if (is_ready(dev, first + ready, why)) {
+        if (is_ready(dev, nodes[ready], client, why)) {
             ready++;
             continue;
         }
         uint64_t waited_us = rf_clock_now().mono_us - start_us;
         if (waited_us > SAY_WHY_AFTER_US && strcmp(why, said) != 0) {
-            fprintf(stderr, "ringfort: node n%u is not ready yet: %s\n", first + ready + 1, why);
+            fprintf(stderr, "ringfort: node n%u is not ready yet: %s\n", nodes[ready] + 1, why);
             memcpy(said, why, sizeof(said));
         }
         if (waited_us > READY_WITHIN_US) {
-            fprintf(stderr, "ringfort: node n%u is not ready after %u s:\n", first + ready + 1,
+            fprintf(stderr, "ringfort: node n%u is not ready after %u s:\n", nodes[ready] + 1,
                     READY_WITHIN_US / 1000000u);
-            print_last_line(dev, first + ready);
+            print_last_line(dev, nodes[ready]);
             return false;
         }
         if (sigtimedwait(&signals, NULL, &(struct timespec){.tv_nsec = 10000000}) > 0) {
@@ -155,6 +159,32 @@ static bool wait_ready(const struct rf_devcluster *dev, uint32_t first, uint32_t
         }
     }
     return true;
+}
+
+/* Starts all of these nodes before it waits for any, since an empty node waits for its seeds. */
+static bool start_nodes(const struct rf_devcluster *dev, const uint32_t *nodes, uint32_t n)
+{
+    struct rf_http_client client = {0};
+    bool                  good = true;
+    for (uint32_t i = 0; good && i < n; i++) {
+        good = rf_dev_start(dev, nodes[i]);
+    }
+    good = good && wait_ready(dev, nodes, n, &client);
+    rf_http_client_fini(&client);
+    return good;
+}
+
+/* Starts the nodes that do not run. */
+static bool start_all(const struct rf_devcluster *dev)
+{
+    uint32_t nodes[RF_DEV_NODES_MAX];
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < dev->n_nodes; i++) {
+        if (rf_dev_exists(dev, i) && rf_dev_pid(dev, i) == 0) {
+            nodes[n++] = i;
+        }
+    }
+    return start_nodes(dev, nodes, n);
 }
 
 /* Prints an assignment for `eval`, with the value in quotes. */
@@ -171,24 +201,23 @@ static void print_variable(const char *name, const char *value, const char *end)
  * @param except number of a node that does not count; -1: all do  @param ret_runs does the node's process run? */
 static uint32_t choose_node(const struct rf_devcluster *dev, int except, bool *ret_runs)
 {
-    char     why[256];
-    uint32_t chosen = 0;
+    struct rf_http_client client = {0};
+    char                  why[256];
+    uint32_t              chosen = 0;
+    bool                  ready = false;
     *ret_runs = false;
-    for (uint32_t i = 0; i < dev->n_nodes; i++) {
+    for (uint32_t i = 0; !ready && i < dev->n_nodes; i++) {
         bool runs = (int)i != except && rf_dev_pid(dev, i) != 0;
-        if (runs && is_ready(dev, i, why)) {
-            *ret_runs = true;
-            return i;
-        }
-        chosen = runs && !*ret_runs ? i : chosen;
+        ready = runs && is_ready(dev, i, &client, why);
+        chosen = ready || (runs && !*ret_runs) ? i : chosen;
         *ret_runs = *ret_runs || runs;
     }
+    rf_http_client_fini(&client);
     return chosen;
 }
 
-static void print_env(const struct rf_cli *cli, const struct rf_devcluster *dev)
+static void print_env(const struct rf_cli *cli, const struct rf_devcluster *dev, uint32_t node)
 {
-    bool  runs = false;
     char  path[600];
     char  token[128] = "";
     char *dir = realpath(dev->dir, NULL); /* absolute: the shell may change its directory */
@@ -200,8 +229,7 @@ static void print_env(const struct rf_cli *cli, const struct rf_devcluster *dev)
     }
     char        url[64];
     const char *shown = dir == NULL ? dev->dir : dir;
-    snprintf(url, sizeof(url), "https://127.0.0.1:%u",
-             dev->base_port + 2 * choose_node(dev, -1, &runs));
+    snprintf(url, sizeof(url), "https://127.0.0.1:%u", dev->base_port + 2 * node);
     rf_output_exact(false);
     if (cli->json) {
         (void)rf_cli_print_json(json_pack("{ss,ss+,ss,ss}", "url", url, "ca", shown, "/ca.crt",
@@ -253,13 +281,6 @@ static void print_plugin_lines(const struct rf_devcluster *dev)
 
 /* ---- Commands ----------------------------------------------------------------------------- */
 
-static void stop_all(const struct rf_devcluster *dev)
-{
-    for (uint32_t i = 0; i < dev->n_nodes; i++) {
-        (void)rf_dev_signal(dev, i, SIGTERM).rc;
-    }
-}
-
 /* Not the first one: the compiler decides the order of the examples in the file. */
 static const char *shortest_example(const struct rf_plugin_notes *notes)
 {
@@ -275,7 +296,6 @@ static const char *shortest_example(const struct rf_plugin_notes *notes)
 static int bring_up(struct rf_cli *cli, struct rf_devcluster *dev)
 {
     static struct rf_plugin_file plugin;
-    char                         why[256];
     uint64_t                     start_us = rf_clock_now().mono_us;
     fill_dev(cli, dev);
     if (cli->plugin != NULL) {
@@ -286,6 +306,9 @@ static int bring_up(struct rf_cli *cli, struct rf_devcluster *dev)
         dev->plugin_name = plugin.name;
         dev->plugin_kind = plugin.kind;
         dev->plugin_example = shortest_example(&plugin.notes);
+    }
+    if (!rf_dev_check_settings(dev)) {
+        return RF_EXIT_USAGE;
     }
     struct rf_result opened = rf_dev_open(dev);
     if (opened.rc == RF_FORBIDDEN) {
@@ -302,28 +325,25 @@ static int bring_up(struct rf_cli *cli, struct rf_devcluster *dev)
     sigset_t signals = end_signals();
     bool     ours = access(dev->dir, F_OK) != 0;
     sigprocmask(SIG_BLOCK, &signals, NULL); /* no node is left running without its command */
-    struct rf_result made = rf_dev_create(dev, why);
-    for (uint32_t i = 0; rf_ok(made) && i < dev->n_nodes; i++) {
-        made = rf_dev_start(dev, i, why);
-    }
-    if (!rf_ok(made)) {
-        fprintf(stderr, "ringfort: %s\n", why);
-    }
-    if (!rf_ok(made) || !wait_ready(dev, 0, dev->n_nodes)) {
-        stop_all(dev);
+    if (!rf_dev_create(dev) || (!cli->no_start && !start_all(dev))) {
+        rf_dev_stop_all(dev);
         if (ours && !cli->keep) { /* the next try needs the name */
             rf_dev_remove(dev);
         }
         return RF_EXIT_FAILED;
     }
-    fprintf(stderr, "%u node%s ready after %llu ms\n", dev->n_nodes,
-            dev->n_nodes == 1 ? " is" : "s are",
-            (unsigned long long)((rf_clock_now().mono_us - start_us) / 1000));
+    if (cli->no_start) {
+        fprintf(stderr, "The files are in %s; `ringfort dev start` starts the nodes\n", dev->dir);
+    } else {
+        fprintf(stderr, "%u node%s ready after %llu ms\n", dev->n_nodes,
+                dev->n_nodes == 1 ? " is" : "s are",
+                (unsigned long long)((rf_clock_now().mono_us - start_us) / 1000));
+    }
     print_urls(dev);
     if (dev->plugin != NULL) {
         print_plugin_lines(dev);
     }
-    print_env(cli, dev);
+    print_env(cli, dev, 0);
     return RF_EXIT_OK;
 }
 
@@ -345,7 +365,7 @@ int rf_cmd_dev(struct rf_cli *cli)
     fputs("Ctrl-C stops the cluster\n", stderr);
     fflush(stdout);
     sigwait(&signals, &number);
-    stop_all(&dev);
+    rf_dev_stop_all(&dev);
     if (!cli->keep) {
         rf_dev_remove(&dev);
     }
@@ -358,7 +378,7 @@ int rf_cmd_dev_down(struct rf_cli *cli)
     if (!open_dev(cli, &dev)) {
         return RF_EXIT_NOT_FOUND;
     }
-    stop_all(&dev);
+    rf_dev_stop_all(&dev);
     if (!cli->keep) {
         rf_dev_remove(&dev);
     }
@@ -372,7 +392,7 @@ static int signal_node(struct rf_cli *cli, int number)
         return RF_EXIT_NOT_FOUND;
     }
     int node = rf_dev_node_number(&dev, cli->words[0]);
-    if (node < 0 || !rf_ok(rf_dev_signal(&dev, (uint32_t)node, number))) {
+    if (node < 0 || !rf_dev_signal(&dev, (uint32_t)node, number)) {
         fprintf(stderr, "ringfort: no node '%s' runs here\n", cli->words[0]);
         return RF_EXIT_NOT_FOUND;
     }
@@ -391,12 +411,7 @@ int rf_cmd_dev_stop(struct rf_cli *cli)
 
 static int start_and_wait(const struct rf_devcluster *dev, uint32_t node)
 {
-    char why[256];
-    if (!rf_ok(rf_dev_start(dev, node, why))) {
-        fprintf(stderr, "ringfort: %s\n", why);
-        return RF_EXIT_FAILED;
-    }
-    return wait_ready(dev, node, 1) ? RF_EXIT_OK : RF_EXIT_FAILED;
+    return start_nodes(dev, &node, 1) ? RF_EXIT_OK : RF_EXIT_FAILED;
 }
 
 int rf_cmd_dev_start(struct rf_cli *cli)
@@ -404,6 +419,9 @@ int rf_cmd_dev_start(struct rf_cli *cli)
     struct rf_devcluster dev;
     if (!open_dev(cli, &dev)) {
         return RF_EXIT_NOT_FOUND;
+    }
+    if (cli->n_words == 0) {
+        return start_all(&dev) ? RF_EXIT_OK : RF_EXIT_FAILED;
     }
     int node = rf_dev_node_number(&dev, cli->words[0]);
     if (node < 0) {
@@ -440,7 +458,6 @@ static bool ask_node(struct rf_cli *cli, const struct rf_devcluster *dev, int ex
 int rf_cmd_dev_add(struct rf_cli *cli)
 {
     struct rf_devcluster dev;
-    char                 why[256];
     char                 name[16];
     if (!open_dev(cli, &dev)) {
         return RF_EXIT_NOT_FOUND;
@@ -450,8 +467,7 @@ int rf_cmd_dev_add(struct rf_cli *cli)
     }
     uint32_t node = dev.n_nodes;
     snprintf(name, sizeof(name), "n%u", node + 1);
-    if (!rf_ok(rf_dev_add(&dev, why))) {
-        fprintf(stderr, "ringfort: %s\n", why);
+    if (!rf_dev_add(&dev)) {
         return RF_EXIT_FAILED;
     }
     int code = start_and_wait(&dev, node);
@@ -485,7 +501,7 @@ int rf_cmd_dev_remove(struct rf_cli *cli)
     code = code == RF_EXIT_OK ? rf_cli_check_no_plan(cli) : code;
     code = code == RF_EXIT_OK ? rf_cli_change(cli, "leave", cli->words[0]) : code;
     if (code == RF_EXIT_OK) {
-        (void)rf_dev_signal(&dev, node, SIGTERM).rc;
+        (void)rf_dev_signal(&dev, node, SIGTERM);
         rf_dev_forget(&dev, node);
     }
     return code;
@@ -494,15 +510,13 @@ int rf_cmd_dev_remove(struct rf_cli *cli)
 int rf_cmd_dev_replace(struct rf_cli *cli)
 {
     struct rf_devcluster dev;
-    char                 why[256];
     uint32_t             node = 0;
     int                  code = open_node(cli, &dev, &node);
     if (code != RF_EXIT_OK) {
         return code;
     }
-    (void)rf_dev_signal(&dev, node, SIGKILL).rc;
-    if (!rf_ok(rf_dev_wipe(&dev, node, why))) {
-        fprintf(stderr, "ringfort: %s\n", why);
+    (void)rf_dev_signal(&dev, node, SIGKILL);
+    if (!rf_dev_wipe(&dev, node)) {
         return RF_EXIT_FAILED;
     }
     fprintf(stderr, "%s is killed, and its disk is empty; it starts again\n", cli->words[0]);
@@ -520,7 +534,8 @@ int rf_cmd_dev_env(struct rf_cli *cli)
     if (!open_dev(cli, &dev)) {
         return RF_EXIT_NOT_FOUND;
     }
-    print_env(cli, &dev);
+    bool runs = false;
+    print_env(cli, &dev, choose_node(&dev, -1, &runs));
     return RF_EXIT_OK;
 }
 

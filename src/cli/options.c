@@ -114,6 +114,16 @@ static bool take_prefix(struct rf_cli *cli, const struct rf_cli_option *option, 
     return room;
 }
 
+static bool take_setting(struct rf_cli *cli, const struct rf_cli_option *option, const char *value)
+{
+    (void)option;
+    bool room = cli->n_settings < RF_SETTINGS_MAX;
+    if (room) {
+        cli->settings[cli->n_settings++] = value;
+    }
+    return room;
+}
+
 bool rf_options_add_urls(struct rf_cli *cli, const char *list)
 {
     static const char between[] = ", \t\n";
@@ -237,6 +247,12 @@ const struct rf_cli_option rf_cli_options[] = {
     {"nodes", "N", "number of nodes; default 3", COUNT(nodes, 32)},
     {"threads", "N", "request threads of each node; default one fewer than cores",
      COUNT(threads, 64)},
+    {"threads/add", "N", "request threads of the new node; default as many as the first node",
+     VARIANT},
+    {"set", "SETTING=VALUE",
+     "a setting of all nodes, as storage.memtable=1MiB; the value is YAML. May be repeated",
+     CALL(take_setting)},
+    {"no-start", NULL, "only write the files; `dev start` starts the nodes", FLAG(no_start)},
     {"port", "PORT", "first port; default 7443", COUNT(port, 65000)},
     {"port/init", "PORT",
      "port for clients where a node names none; that for other nodes is the next one. Default 7443",
@@ -409,6 +425,8 @@ static int refuse_value(const struct rf_cli_option *option, const char *name, co
     } else if (option->take == take_share) {
         snprintf(expected, sizeof(expected), "it takes 1/8 to 8/8 for eight machines, at most %ld",
                  option->max);
+    } else if (option->take == take_setting) {
+        snprintf(expected, sizeof(expected), "it may be given at most %d times", RF_SETTINGS_MAX);
     } else if (option->take == take_visible) {
         snprintf(expected, sizeof(expected), "it takes printable ASCII without blanks");
     }

@@ -278,31 +278,40 @@ static void keep_literal_paths(struct rf_document *document, struct rf_problems 
     }
 }
 
+struct rf_result rf_node_config_read(struct rf_document    *document,
+                                     struct rf_node_config *ret_config,
+                                     struct rf_problems    *problems)
+{
+    uint32_t              before = problems->count;
+    struct rf_node_config config = {0};
+    if (document->root.kind == RF_TREE_MAP) {
+        keep_literal_paths(document, problems);
+        (void)rf_environment_expand(document, problems);
+    }
+    (void)rf_schema_apply(rf_node_settings, rf_n_node_settings, document, &document->root, &config,
+                          problems)
+        .rc;
+    if (document->whole && document->root.kind == RF_TREE_MAP) {
+        check_together(&config, document, problems);
+        config.given.client_memory = gives(document, "limits", "client_memory");
+        config.given.memtable = gives(document, "storage", "memtable");
+        config.given.memtable_total = gives(document, "storage", "memtable_total");
+        config.given.block_cache = gives(document, "storage", "block_cache");
+    }
+    fill_advertise(&config);
+    *ret_config = config;
+    return rf_result(problems->count == before ? RF_OK : RF_CONFIG_INVALID);
+}
+
 struct rf_result rf_node_config_load(const char *path, struct rf_node_config *ret_config,
                                      struct rf_problems *problems)
 {
-    struct rf_document    document;
-    uint32_t              before = problems->count;
-    struct rf_node_config config = {0};
+    struct rf_document document;
+    uint32_t           before = problems->count;
     (void)rf_tree_load(path, &document, problems).rc;
-    if (document.root.kind == RF_TREE_MAP) {
-        keep_literal_paths(&document, problems);
-        (void)rf_environment_expand(&document, problems);
-    }
-    (void)rf_schema_apply(rf_node_settings, rf_n_node_settings, &document, &document.root, &config,
-                          problems)
-        .rc;
-    if (document.whole && document.root.kind == RF_TREE_MAP) {
-        check_together(&config, &document, problems);
-        config.given.client_memory = gives(&document, "limits", "client_memory");
-        config.given.memtable = gives(&document, "storage", "memtable");
-        config.given.memtable_total = gives(&document, "storage", "memtable_total");
-        config.given.block_cache = gives(&document, "storage", "block_cache");
-    }
+    (void)rf_node_config_read(&document, ret_config, problems).rc;
     rf_document_free(&document);
-    snprintf(config.path, sizeof(config.path), "%s", path);
-    fill_advertise(&config);
-    *ret_config = config;
+    snprintf(ret_config->path, sizeof(ret_config->path), "%s", path);
     return rf_result(problems->count == before ? RF_OK : RF_CONFIG_INVALID);
 }
 

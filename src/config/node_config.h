@@ -110,6 +110,10 @@ uint64_t rf_hash_secret_load(const struct rf_node_config *config, struct rf_prob
  * Blocks. */
 RF_CHECKED struct rf_result rf_node_config_load(const char *path, struct rf_node_config *ret_config,
                                                 struct rf_problems *problems);
+/* The same for a document, in which it replaces the variables. `path` stays empty. */
+RF_CHECKED struct rf_result rf_node_config_read(struct rf_document    *document,
+                                                struct rf_node_config *ret_config,
+                                                struct rf_problems    *problems);
 
 /* Lowers the memory budgets that the file does not set, so that together they take about half of the memory. From 1 GiB
  * on they keep their defaults. @param memory_bytes what the process may use: rf_memory_limit */

@@ -77,6 +77,10 @@ void rf_tree_load_each(const char *path,
 RF_CHECKED struct rf_result rf_tree_parse(const char *path, struct rf_slice source,
                                           struct rf_document *ret_document,
                                           struct rf_problems *problems);
+/* The same for a value of any kind, not only a map. Of a text without a value, the root is a scalar whose text is NULL. */
+RF_CHECKED struct rf_result rf_tree_parse_value(struct rf_slice     source,
+                                                struct rf_document *ret_document,
+                                                struct rf_problems *problems);
 void                        rf_document_free(struct rf_document *document);
 
 /* Appends an empty child, which may move the others. NULL without memory. */

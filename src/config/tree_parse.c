@@ -352,9 +352,8 @@ static void run_parser(struct builder *builder)
     }
 }
 
-static struct rf_result parse_document(const char *path, struct rf_slice source,
-                                       uint32_t lines_before, struct rf_document *ret_document,
-                                       struct rf_problems *problems)
+static struct rf_result parse_value(const char *path, struct rf_slice source, uint32_t lines_before,
+                                    struct rf_document *ret_document, struct rf_problems *problems)
 {
     uint32_t before = problems->count;
     *ret_document =
@@ -387,11 +386,26 @@ static struct rf_result parse_document(const char *path, struct rf_slice source,
         rf_problem(problems, "out of memory");
         return rf_result(RF_NO_MEMORY);
     }
-    if (problems->count == before && ret_document->root.kind != RF_TREE_MAP) {
+    return rf_result(problems->count == before ? RF_OK : RF_CONFIG_INVALID);
+}
+
+static struct rf_result parse_document(const char *path, struct rf_slice source,
+                                       uint32_t lines_before, struct rf_document *ret_document,
+                                       struct rf_problems *problems)
+{
+    RF_TRY(parse_value(path, source, lines_before, ret_document, problems));
+    if (ret_document->root.kind != RF_TREE_MAP) {
         rf_problem_at(problems, ret_document, lines_before + 1, 1,
                       "the file must be a map of keys and values");
+        return rf_result(RF_CONFIG_INVALID);
     }
-    return rf_result(problems->count == before ? RF_OK : RF_CONFIG_INVALID);
+    return rf_result(RF_OK);
+}
+
+struct rf_result rf_tree_parse_value(struct rf_slice source, struct rf_document *ret_document,
+                                     struct rf_problems *problems)
+{
+    return parse_value("", source, 0, ret_document, problems);
 }
 
 struct rf_result rf_tree_parse(const char *path, struct rf_slice source,

@@ -36,22 +36,24 @@ static void write_text(const char *value, struct rf_buf *text)
 }
 
 /* Writes a value, or the bracket that opens a map or list. */
-static void write_start(const struct rf_tree *node, struct rf_buf *text)
+static void write_start(const struct rf_tree *node, bool keep_quotes, struct rf_buf *text)
 {
-    if (node->kind == RF_TREE_SCALAR) {
+    if (node->kind == RF_TREE_SCALAR && keep_quotes && !node->plain) {
+        write_quoted(node->text, text);
+    } else if (node->kind == RF_TREE_SCALAR) {
         write_text(node->verbatim && node->written != NULL ? node->written : node->text, text);
     } else if (node->kind != RF_TREE_EMPTY) {
         rf_buf_append_str(text, node->kind == RF_TREE_MAP ? "{" : "[");
     }
 }
 
-static void write_line(const struct rf_tree *tree, struct rf_buf *text)
+static void write_line(const struct rf_tree *tree, bool keep_quotes, struct rf_buf *text)
 {
     struct frame {
         const struct rf_tree *node;
         uint32_t              at;
     } stack[RF_TREE_DEPTH_MAX + 1] = {{.node = tree}};
-    write_start(tree, text);
+    write_start(tree, keep_quotes, text);
     for (uint32_t depth = 1; depth > 0;) {
         struct frame     *frame = &stack[depth - 1];
         enum rf_tree_kind kind = frame->node->kind;
@@ -66,21 +68,50 @@ static void write_line(const struct rf_tree *tree, struct rf_buf *text)
             write_text(child->key, text);
             rf_buf_append_str(text, ": ");
         }
-        write_start(child, text);
+        write_start(child, keep_quotes, text);
         stack[depth++] = (struct frame){.node = child};
     }
+}
+
+/* Writes an entry of a map as one line. @param column where its value begins, from 1, if the key leaves room for that */
+static void write_entry(const struct rf_tree *entry, uint32_t column, bool keep_quotes,
+                        struct rf_buf *text)
+{
+    size_t start = text->size;
+    write_text(entry->key, text);
+    rf_buf_append_str(text, ": ");
+    for (size_t at = text->size - start + 1; at < column; at++) {
+        rf_buf_append_str(text, " ");
+    }
+    write_line(entry, keep_quotes, text);
+    rf_buf_append_str(text, "\n");
 }
 
 void rf_tree_write(const struct rf_tree *tree, bool lines, struct rf_buf *text)
 {
     if (!lines || tree->kind != RF_TREE_MAP) {
-        write_line(tree, text);
+        write_line(tree, false, text);
         return;
     }
     for (uint32_t i = 0; i < tree->n_children; i++) {
-        write_text(tree->children[i].key, text);
-        rf_buf_append_str(text, ": ");
-        write_line(&tree->children[i], text);
-        rf_buf_append_str(text, "\n");
+        write_entry(&tree->children[i], 0, false, text);
+    }
+}
+
+void rf_tree_write_file(const struct rf_tree *root, struct rf_buf *text)
+{
+    for (uint32_t i = 0; i < root->n_children; i++) {
+        const struct rf_tree *section = &root->children[i];
+        bool                  beside = section->line == section->key_line;
+        if (section->kind != RF_TREE_MAP || (beside && section->n_children != 0)) {
+            write_entry(section, beside ? section->column : 0, true, text);
+        } else if (section->n_children != 0) {
+            write_text(section->key, text);
+            rf_buf_append_str(text, ":\n");
+            for (uint32_t k = 0; k < section->n_children; k++) {
+                rf_buf_append_str(text, "  ");
+                write_entry(&section->children[k], 0, true, text);
+            }
+        }
     }
 }

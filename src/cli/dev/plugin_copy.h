@@ -5,8 +5,7 @@
 #include "cli/dev/devcluster.h"
 
 /* Makes the directory with copies of the shipped plugins and of dev->plugin, which replaces a shipped one of its name.
- * RF_OK, or RF_IO_ERROR with a sentence. */
-RF_CHECKED struct rf_result rf_dev_copy_plugins(const struct rf_devcluster *dev, const char *to,
-                                                char ret_why[256]);
+ * False: a message was printed. */
+RF_CHECKED bool rf_dev_copy_plugins(const struct rf_devcluster *dev, const char *to);
 
 #endif

@@ -9,6 +9,13 @@
 
 #include "http/json.h"
 
+static bool skips_syncs;
+
+void rf_save_skip_syncs(void)
+{
+    skips_syncs = true;
+}
+
 struct rf_path rf_path(const char *format, ...)
 {
     struct rf_path path;
@@ -36,7 +43,7 @@ static bool fill(int fd, const char *path, struct rf_slice content, unsigned mod
         }
         at += (size_t)n;
     }
-    return fchmod(fd, mode) == 0 && fsync(fd) == 0;
+    return fchmod(fd, mode) == 0 && (skips_syncs || fsync(fd) == 0);
 }
 
 bool rf_save(struct rf_path path, struct rf_slice content, unsigned mode)

@@ -22,6 +22,8 @@ RF_CHECKED bool rf_save(struct rf_path path, struct rf_slice content, unsigned m
 RF_CHECKED bool rf_save_text(struct rf_path path, struct rf_buf *text, unsigned mode);
 /* Makes a directory for its owner alone, and those above it. It may exist. */
 RF_CHECKED bool rf_save_directory(struct rf_path path);
+/* From now on this process does not wait for the disk. For scratch files, which a power cut may destroy. */
+void rf_save_skip_syncs(void);
 
 /* Appends as printf would write. */
 void rf_append(struct rf_buf *text, const char *format, ...) __attribute__((format(printf, 2, 3)));

@@ -198,14 +198,6 @@ static bool check_empty(const char *path)
     return empty;
 }
 
-static void append_seeds(struct rf_buf *text, const struct rf_addresses *seeds)
-{
-    for (uint32_t i = 0; i < seeds->n; i++) {
-        rf_append(text, "%s\"%s\"", i == 0 ? "[" : ", ", seeds->list[i]);
-    }
-    rf_append(text, "]\n");
-}
-
 static void append_text(struct rf_buf *text, const char *key, const char *value)
 {
     if (value[0] != 0) {
@@ -223,8 +215,10 @@ static bool save_settings(const struct rf_site *site)
         &text,
         "# What `ringfort cert node` writes into the folder of a new node. No node reads this file.\nversion: 1\nname: \"%s\"\nseeds: ",
         settings->name);
-    append_seeds(&text, &settings->seeds);
-    rf_append(&text, "port: %lld\nreplicas: %lld\n", (long long)settings->port,
+    for (uint32_t i = 0; i < settings->seeds.n; i++) {
+        rf_append(&text, "%s\"%s\"", i == 0 ? "[" : ", ", settings->seeds.list[i]);
+    }
+    rf_append(&text, "]\nport: %lld\nreplicas: %lld\n", (long long)settings->port,
               (long long)settings->replicas);
     append_text(&text, "data_dir", settings->data_dir);
     append_text(&text, "plugins_dir", settings->plugins_dir);
@@ -232,7 +226,7 @@ static bool save_settings(const struct rf_site *site)
     return rf_save_text(rf_path("%s/cluster.yaml", site->dir), &text, RF_MODE_PUBLIC);
 }
 
-static bool save_token(const char *dir)
+bool rf_site_save_token(const char *dir, const char *id, const char *end)
 {
     uint8_t       secret[TOKEN_BYTES];
     uint8_t       hash[SHA256_DIGEST_LENGTH];
@@ -246,15 +240,15 @@ static bool save_token(const char *dir)
     rf_hex_write(secret, sizeof(secret), digits);
     rf_append(&token, "rft_%s", digits);
     SHA256(token.data, token.size, hash);
-    rf_append(&token, "\n");
+    rf_append(&token, "%s", end);
     if (!rf_save_text(rf_path("%s/token", dir), &token, RF_MODE_SECRET)) {
         return false;
     }
     rf_hex_write(hash, sizeof(hash), digits);
     rf_append(&tokens,
               "# The hash of the operator's token. `ringfort token create` makes all others.\n"
-              "version: 1\ntokens:\n  - {id: operator, role: admin, sha256: \"%s\"}\n",
-              digits);
+              "version: 1\ntokens:\n  - {id: %s, role: admin, sha256: \"%s\"}\n",
+              id, digits);
     return rf_save_text(rf_path("%s/tokens.yaml", dir), &tokens, RF_MODE_SECRET);
 }
 
@@ -269,7 +263,8 @@ bool rf_site_create(struct rf_site *site, const char *dir, const struct rf_site_
     }
     site->issued.crl = rf_authority_revoke(&site->authority, NULL, NULL, 0);
     return site->issued.crl != NULL && rf_site_publish(site) &&
-           rf_save_directory(rf_path("%s/issued", dir)) && save_token(dir) && save_settings(site);
+           rf_save_directory(rf_path("%s/issued", dir)) &&
+           rf_site_save_token(dir, "operator", "\n") && save_settings(site);
 }
 
 static bool load_settings(struct rf_site *site)
@@ -369,55 +364,65 @@ bool rf_site_publish(const struct rf_site *site)
 
 /* On a machine, its own name often stands for a loopback address (Debian writes 127.0.1.1 into /etc/hosts). So a node with a DNS name
  * listens on all addresses, and tells the others its name. */
-static void append_listen(struct rf_buf *text, const struct rf_site_node *node)
+void rf_site_place_node(struct rf_node_file *file, const struct rf_site_node *node)
 {
-    char client[RF_ADDRESS_MAX + 1];
-    char peer[RF_ADDRESS_MAX + 1];
-    rf_site_node_address(node, 0, client);
-    rf_site_node_address(node, 1, peer);
-    if (!rf_is_ip_address(node->host) && !rf_is_loopback(node->host)) {
-        rf_append(text, "listen:\n  client: \"0.0.0.0:%ld\"\n  peer: \"0.0.0.0:%ld\"\nadvertise:\n",
-                  node->port, node->port + 1);
-    } else {
-        rf_append(text, "listen:\n");
+    static const char *const settings[2][2] = {{"listen.client", "advertise.client"},
+                                               {"listen.peer", "advertise.peer"}};
+    bool                     named = !rf_is_ip_address(node->host) && !rf_is_loopback(node->host);
+    rf_node_file_set(file, "node.name", node->name);
+    rf_node_file_set(file, "node.rack", node->rack);
+    for (long i = 0; i < 2; i++) {
+        char address[RF_ADDRESS_MAX + 1];
+        rf_site_node_address(node, i, address);
+        rf_node_file_set(file, settings[i][0],
+                         named ? rf_path("0.0.0.0:%ld", node->port + i).text : address);
+        rf_node_file_set(file, settings[i][1], named ? address : "");
     }
-    rf_append(text, "  client: \"%s\"\n  peer: \"%s\"\n", client, peer);
 }
 
 static bool save_node_config(const struct rf_site *site, const struct rf_site_node *node)
 {
+    static const char form[] =
+        "version: 1\n"
+        "node:\n  name:\n  rack:\n  data_dir:\n"
+        "cluster:\n  name:\n"
+        "listen:\n  client:\n"
+        "advertise:\n  client:\n"
+        "tls:\n  ca: ca.crt\n  cert: node.crt\n  key: node.key\n  crl: crl.pem\n"
+        "auth:\n  tokens_file: tokens.yaml\n"
+        "plugins:\n  dir:\n";
     const struct rf_site_settings *settings = &site->settings;
-    struct rf_buf                  text = {0};
+    struct rf_path                 path = rf_path("%s/%s/ringfort.yaml", site->dir, node->name);
+    struct rf_node_file            file;
     bool own_directory = node->shares_host && strchr("/~$", settings->data_dir[0]) != NULL;
-    rf_append(
-        &text,
-        "# `ringfort config check ringfort.yaml` checks this file; `ringfort config defaults` lists all settings.\nversion: 1\nnode:\n  name: \"%s\"\n",
-        node->name);
-    append_text(&text, "  rack", node->rack);
-    append_text(&text, "  data_dir",
-                own_directory ? rf_path("%s/%s", settings->data_dir, node->name).text
-                              : settings->data_dir);
-    rf_append(&text, "cluster:\n  name: \"%s\"\n  seeds: ", settings->name);
-    append_seeds(&text, &settings->seeds);
-    append_listen(&text, node);
-    rf_append(
-        &text,
-        "tls:\n  ca: ca.crt\n  cert: node.crt\n  key: node.key\n  crl: crl.pem\nauth:\n  tokens_file: tokens.yaml\n");
-    append_text(&text, "plugins:\n  dir", settings->plugins_dir);
-    return rf_save_text(rf_path("%s/%s/ringfort.yaml", site->dir, node->name), &text,
-                        RF_MODE_PUBLIC);
+    bool saved = rf_node_file_open(&file, path, form);
+    if (saved) {
+        rf_site_place_node(&file, node);
+        rf_node_file_set(&file, "node.data_dir",
+                         own_directory ? rf_path("%s/%s", settings->data_dir, node->name).text
+                                       : settings->data_dir);
+        rf_node_file_set(&file, "cluster.name", settings->name);
+        rf_node_file_set_seeds(&file, &settings->seeds);
+        rf_node_file_set(&file, "plugins.dir", settings->plugins_dir);
+        saved = rf_node_file_save(
+            &file, path,
+            "# `ringfort config check ringfort.yaml` checks this file; `ringfort config defaults` lists all settings.\n");
+    }
+    rf_document_free(&file.document);
+    return saved;
 }
 
-static bool save_default_table(const struct rf_site *site, const char *folder)
+bool rf_site_save_table(const char *dir, const char *table, uint32_t replicas, bool with_quorums,
+                        const char *policies)
 {
     struct rf_buf text = {0};
-    long long     n = site->settings.replicas;
-    rf_append(
-        &text,
-        "version: 1\ntable: default\nreplication: {n: %lld, write_quorum: %lld, read_quorum: %lld}\n",
-        n, n / 2 + 1, n / 2 + 1);
-    rf_append(&text, "placement: {plugin: placement-rack}\nconflict: {plugin: conflict-lww}\n");
-    return rf_save_text(rf_path("%s/tables.d/default.yaml", folder), &text, RF_MODE_PUBLIC);
+    uint32_t      quorum = replicas / 2 + 1;
+    rf_append(&text, "version: 1\ntable: %s\nreplication: {n: %u", table, replicas);
+    if (with_quorums) {
+        rf_append(&text, ", write_quorum: %u, read_quorum: %u", quorum, quorum);
+    }
+    rf_append(&text, "}\n%s", policies);
+    return rf_save_text(rf_path("%s/tables.d/%s.yaml", dir, table), &text, RF_MODE_PUBLIC);
 }
 
 static bool copy_tokens(const struct rf_site *site, const char *folder)
@@ -448,6 +453,8 @@ bool rf_site_add_node(struct rf_site *site, const struct rf_site_node *node, con
     /* The certificate comes last: a node counts as known once it has one, and its folder is not written again then. */
     return rf_save_directory(folder) && rf_save_directory(rf_path("%s/tables.d", folder.text)) &&
            publish_in(site, folder.text) && copy_tokens(site, folder.text) &&
-           save_default_table(site, folder.text) && save_node_config(site, node) &&
-           rf_site_issue(site, &subject, days);
+           rf_site_save_table(
+               folder.text, "default", (uint32_t)site->settings.replicas, true,
+               "placement: {plugin: placement-rack}\nconflict: {plugin: conflict-lww}\n") &&
+           save_node_config(site, node) && rf_site_issue(site, &subject, days);
 }

@@ -3,7 +3,7 @@
 #define RF_CLI_SETUP_SITE_H
 
 #include "cli/setup/issued.h"
-#include "config/schema.h"
+#include "cli/setup/node_file.h"
 
 #define RF_SITE_DAYS 825
 #define RF_SITE_DATA_DIR "/var/lib/ringfort"
@@ -51,6 +51,14 @@ RF_CHECKED bool rf_site_node_parse(const char *word, struct rf_site_node *ret_no
 /* "host:port" or "[host]:port". @param offset 0 for clients, 1 for peers */
 void rf_site_node_address(const struct rf_site_node *node, long offset,
                           char ret_address[RF_ADDRESS_MAX + 1]);
+
+/* Makes a token with the role admin, and writes `token` and `tokens.yaml`. @param end what follows the token in its file */
+RF_CHECKED bool rf_site_save_token(const char *dir, const char *id, const char *end);
+/* Writes tables.d/TABLE.yaml. @param with_quorums spell them out  @param policies more lines of the file */
+RF_CHECKED bool rf_site_save_table(const char *dir, const char *table, uint32_t replicas,
+                                   bool with_quorums, const char *policies);
+/* Sets the name, the rack and the addresses of a node. */
+void rf_site_place_node(struct rf_node_file *file, const struct rf_site_node *node);
 
 /* Writes the whole folder of a node. @param san further hosts, or NULL */
 RF_CHECKED bool rf_site_add_node(struct rf_site *site, const struct rf_site_node *node,
