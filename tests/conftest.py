@@ -1,45 +1,33 @@
 """The fixtures of all tests with real processes."""
+import contextlib
+
 import pytest
 
 pytest.register_assert_rewrite("harness")
 
 from harness import plugins, siblings  # noqa: E402
-from harness.cluster import Cluster, patient  # noqa: E402
-from harness.faultlib import ConfiguredCluster  # noqa: E402
+from harness.cluster import Cluster  # noqa: E402
 
+pytest_plugins = ["harness.costs", "harness.failures", "harness.on_engine", "harness.selection"]
 carts, world = siblings.carts, plugins.world
 
 
 @pytest.fixture
-def cluster():
-    with Cluster() as one:
-        yield one
-
-
-@pytest.fixture
-def patient_cluster():
-    """For tests with large values or many requests at once, none of which may time out."""
-    with Cluster(edit=patient) as one:
+def cluster(request):
+    """Three nodes for one test. `@pytest.mark.settings(...)` gives them settings."""
+    with Cluster(settings={name: value for mark in request.node.iter_markers("settings") for one in mark.args for name, value in one.items()}) as one:
         yield one
 
 
 @pytest.fixture(scope="module")
 def shared():
-    """A cluster for all tests of a module that leave it unchanged."""
-    with Cluster(edit=patient) as one:
+    """A cluster for all tests of a file that stop no node."""
+    with Cluster() as one:
         yield one
 
 
 @pytest.fixture
 def configured():
-    """configured(edit, nodes=3) creates a cluster. Before its first start, edit(text, name) changes each configuration
-    file."""
-    made = []
-
-    def make(edit=None, **kwargs):
-        made.append(ConfiguredCluster(edit, **kwargs))
-        return made[-1]
-
-    yield make
-    for one in made:
-        one.close()
+    """configured(settings, ...) makes a Cluster that ends with the test."""
+    with contextlib.ExitStack() as clusters:
+        yield lambda settings=None, **more: clusters.enter_context(Cluster(settings=settings, **more))

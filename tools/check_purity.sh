@@ -6,14 +6,10 @@ cd "$(dirname "$(readlink -f "$0")")/.."
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-# Compiled again without link-time optimization, so that the objects contain real symbols.
-shopt -s globstar
-for file in src/{base,format,store_api,ring,core}/**/*.c; do
-    case "$file" in src/base/host_*) continue ;; esac
-    gcc -std=c17 -O2 -fno-pie -fstack-protector-strong -Isrc -Iinclude -c "$file" -o "$work/$(echo "$file" | tr / _).o"
-done
-ld -r -o "$work/core.o" "$work"/*.c.o
-nm -u "$work/core.o" | awk '{print $2}' | sort >"$work/needed"
+# The build `quick` has no link-time optimization and no sanitizer, so its libraries contain the real symbols.
+./dev build quick rf_core
+ld -r -o "$work/core.o" --whole-archive build/quick/librf_{base,format,store_api,ring,core}.a
+nm -u "$work/core.o" | awk '$2 != "_GLOBAL_OFFSET_TABLE_" {print $2}' | sort >"$work/needed"
 grep -v '^#' docs/core-symbols.txt | sort >"$work/allowed"
 extra=$(comm -23 "$work/needed" "$work/allowed")
 if [ -n "$extra" ]; then

@@ -1,7 +1,9 @@
 #!/usr/bin/env python3
 """Runs clang-tidy, ruff, shellcheck, ESLint and clippy on all sources that tools/lint/exempt.txt does not list, and mypy or tsc on those of them
 that are no tests. Usage: lint_new.py [FILE...]; without files it takes all."""
+import functools
 import hashlib
+import json
 import os
 import pathlib
 import re
@@ -14,7 +16,8 @@ from typing import NamedTuple
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 EXEMPT = "tools/lint/exempt.txt"
 RUFF = "build/ruff/bin/ruff"
-TIDY = ["clang-tidy", "--quiet", "-p", "build/dev", "--extra-arg=-w"]  # the builds report the compiler's warnings
+TIDY = ["clang-tidy", "--quiet", "-p", "build/quick", "--extra-arg=-w"]  # the builds report the compiler's warnings
+INCLUDE_PATH = [pathlib.Path(folder) for folder in ("src", "include", "tests/unit", "tests/fuzz")]
 ESLINT = ["eslint", "--no-eslintrc", "--config", "tools/lint/eslintrc.json", "--format", "unix"]
 MYPY = ["mypy", "--strict", "--allow-untyped-calls", "--follow-imports=silent", "--ignore-missing-imports", "--cache-dir=build/mypy-cache"]
 TSC = ["tsc", "--noEmit", "--strict", "--allowJs", "--checkJs", "--pretty", "false", "--target", "es2022", "--moduleResolution", "node"]
@@ -57,7 +60,7 @@ def findings(run: Run, exempt: set[str]) -> str:
         if tool == RUFF and not os.environ.get("CI"):  # it comes from PyPI, which a machine with a Debian mirror may not reach
             print(f"WARNING: ruff is not installed, so it has not checked {len(run.files)} files")
             return ""
-        return f"{tool} is not installed: run ./dev deps test"
+        return f"{tool} is not installed: run ./dev deps clang rust linters ruff"
     done = subprocess.run(run.command + run.files, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False,
                           env={**os.environ, "NODE_PATH": DEBIAN_MODULES})
     if done.returncode == 0:
@@ -67,11 +70,37 @@ def findings(run: Run, exempt: set[str]) -> str:
     return done.stdout or f"{tool} ended with code {done.returncode}"
 
 
-def cached_findings(run: Run, exempt: set[str], headers: bytes) -> str:
-    """clang-tidy takes seconds for a file. It skips one that has passed with the same text, headers and checks."""
-    if run.command != TIDY:
+@functools.cache
+def included_by(path: pathlib.Path) -> list[pathlib.Path]:
+    """The project's files that this one includes itself, under any condition."""
+    names = re.findall(r'^\s*#\s*include\s*["<](.+?)[">]', path.read_text(), re.M)
+    return [pathlib.Path(os.path.normpath(folder / name)) for name in names for folder in (path.parent, *INCLUDE_PATH) if (folder / name).is_file()]
+
+
+@functools.cache
+def compile_commands() -> dict[str, str]:
+    return {os.path.relpath(one["file"]): one["command"] for one in json.loads(pathlib.Path("build/quick/compile_commands.json").read_text())}
+
+
+@functools.cache
+def tidy_version() -> bytes:
+    return subprocess.check_output([TIDY[0], "--version"])
+
+
+def inputs_of(path: pathlib.Path) -> bytes:
+    """All that decides what clang-tidy finds in a file."""
+    files = [path]
+    for file in files:
+        files += [one for one in dict.fromkeys(included_by(file)) if one not in files]
+    files += [folder / ".clang-tidy" for folder in path.parents if (folder / ".clang-tidy").exists()]
+    return tidy_version() + compile_commands().get(str(path), "").encode() + b"".join(file.read_bytes() for file in files)
+
+
+def cached_findings(run: Run, exempt: set[str]) -> str:
+    """clang-tidy takes seconds for a file. It skips one that has passed with the same inputs."""
+    if run.command != TIDY or shutil.which(TIDY[0]) is None:
         return findings(run, exempt)
-    digest = hashlib.sha256(headers + repr(run).encode() + pathlib.Path(run.files[0]).read_bytes()).hexdigest()
+    digest = hashlib.sha256(repr(run).encode() + inputs_of(pathlib.Path(run.files[0]))).hexdigest()
     passed = pathlib.Path("build/clang-tidy-passed", digest)
     text = "" if passed.exists() else findings(run, exempt)
     if not text:
@@ -85,16 +114,15 @@ def main(arguments: list[str]) -> int:
     os.chdir(ROOT)
     exempt = {line for line in pathlib.Path(EXEMPT).read_text().splitlines() if not line.startswith("#")}
     everything = subprocess.check_output(["tools/list_files.sh"], text=True).splitlines()
-    headers = b"".join(pathlib.Path(path).read_bytes() for path in everything if path.endswith((".h", ".def", ".clang-tidy")))
     paths = named or everything
     problems = [f"{path}: no such file" for path in named if not os.path.isfile(path)]
     if not named:
         problems += [f"{EXEMPT}: there is no {path}: write its new path there, or remove the line" for path in sorted(exempt - set(paths))]
     runs = plan([path for path in paths if path not in exempt and os.path.isfile(path)])
-    if any(run.command == TIDY for run in runs) and not os.path.exists("build/dev/compile_commands.json"):
-        subprocess.run(["cmake", "--preset", "dev"], stdout=subprocess.DEVNULL, check=True)
+    if any(run.command == TIDY for run in runs) and not os.path.exists("build/quick/compile_commands.json"):
+        subprocess.run(["cmake", "--preset", "quick"], stdout=subprocess.DEVNULL, check=True)
     with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
-        problems += [text.rstrip() for text in pool.map(lambda run: cached_findings(run, exempt, headers), runs) if text]
+        problems += [text.rstrip() for text in pool.map(lambda run: cached_findings(run, exempt), runs) if text]
     print("\n".join(problems) or f"linters: no findings in {len({path for run in runs for path in run.files})} files")
     return 1 if problems else 0
 

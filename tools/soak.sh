@@ -24,8 +24,8 @@ export PYTHONPATH=$PWD/tests RINGFORT_BIN="${RINGFORT_BIN:-$PWD/build/release/bi
 if [ "$1" = timing ]; then
     rc=0
     mapfile -t programs < <(grep -rl 'cmocka_unit_test(timing_' tests/unit | sed 's,.*/,,; s/\.c$//')
-    ./dev build dev "${programs[@]}"
-    for program in "${programs[@]}"; do RF_TEST='timing_*' "build/dev/bin/$program" || rc=1; done
+    ./dev build quick programs "${programs[@]}"
+    for program in "${programs[@]}"; do RF_TEST='timing_*' "build/quick/bin/$program" || rc=1; done
     for folder in cluster fault; do /usr/bin/python3 -m pytest -q -s -m timing "tests/$folder" || rc=1; done
     exit $rc
 fi

@@ -9,8 +9,8 @@ set -uo pipefail
 cd "$(dirname "$(readlink -f "$0")")/.."
 name=${1:-all} seconds=${2:-}
 if [ "$name" = peers ]; then
-    ./dev build dev || exit 1
-    RF_FUZZ_SECONDS=${seconds:-60} exec python3 -m pytest -q -s -p no:cacheprovider tests/cluster/test_hostile_peers.py -k lying
+    ./dev build dev programs || exit 1
+    RINGFORT_BIN=$PWD/build/dev/bin RF_FUZZ_SECONDS=${seconds:-60} exec /usr/bin/python3 -m pytest -q -s -p no:cacheprovider tests/cluster/test_hostile_peers.py -k lying
 fi
 ./dev build fuzz fuzzers || exit 1
 export ASAN_OPTIONS=detect_leaks=1 UBSAN_OPTIONS=print_stacktrace=1

@@ -1,21 +1,20 @@
 """The plugin header compiles alone as C11 and C++17, and its binary layout does not change: C4, C5, C10."""
-import os
 import pathlib
 import platform
 import shutil
 import subprocess
 
 import pytest
+from harness.cluster import BIN, ROOT
 
-ROOT = pathlib.Path(__file__).parents[2]
-BIN = pathlib.Path(os.environ.get("RINGFORT_BIN", ROOT / "build/dev/bin"))
 STRICT = ["-Wall", "-Wextra", "-Werror", "-Wconversion", "-Wshadow", f"-I{ROOT}/include"]
 COMPILERS = {"gcc C11": ["gcc", "-std=c11", "-pedantic"], "clang C11": ["clang", "-std=c11", "-pedantic"],
              "clang C17": ["clang", "-std=c17"], "clang C++17": ["clang++", "-x", "c++", "-std=c++17"],
              "g++ C++17": ["g++", "-x", "c++", "-std=c++17", "-Wno-shadow"]}
+EACH_COMPILER = [name if name.startswith("gcc") else pytest.param(name, marks=pytest.mark.needs("clang", "c++")) for name in COMPILERS]
 
 
-@pytest.mark.parametrize("compiler", COMPILERS)
+@pytest.mark.parametrize("compiler", EACH_COMPILER)
 @pytest.mark.parametrize("source", ["layout.c", "placement_reverse.c", "conflict_kept.c", "../../plugins/template/hook.c"])
 def test_header_alone(compiler, source, tmp_path):
     """C4, C10: the header and the layout compile with no other header of this project on the include path."""
@@ -23,7 +22,7 @@ def test_header_alone(compiler, source, tmp_path):
     subprocess.run([program, *STRICT, *flags, "-fPIC", "-c", ROOT / "tests/abi" / source, "-o", tmp_path / "x.o"], check=True)
 
 
-@pytest.mark.parametrize("compiler", COMPILERS)
+@pytest.mark.parametrize("compiler", EACH_COMPILER)
 def test_json_header_alone(compiler):
     """json.h compiles without a warning, and needs nothing of 2.1."""
     subprocess.run([*COMPILERS[compiler][:1], "-x", "c", *STRICT, *COMPILERS[compiler][1:], "-DRF_MINOR=0", "-fsyntax-only", "-"],
@@ -86,7 +85,7 @@ def check(plugin, *words):
 def kept(path, folder):
     """A copy of a binary of this folder, with the rights that the loader demands."""
     if platform.machine() != "x86_64":
-        pytest.skip("the binary is for x86-64")
+        pytest.skip("the binary is for x86-64 processors")
     plugin = pathlib.Path(shutil.copy(ROOT / "tests/abi" / path, folder))
     plugin.chmod(0o644)
     return plugin

@@ -1,9 +1,8 @@
 """The campaign behind `./dev soak careless [SEQUENCES [FIRST_SEED [AT_ONCE]]]`. RINGFORT_OLD_BIN is the folder with the programs of the
-last release. The logs of a sequence that fails are kept in build/careless."""
+last release. A sequence that fails keeps its files."""
 import os
 import pathlib
 import random
-import shutil
 import sys
 import traceback
 from concurrent.futures import ProcessPoolExecutor, as_completed
@@ -11,7 +10,6 @@ from concurrent.futures import ProcessPoolExecutor, as_completed
 from harness.careless import Operator
 
 STEPS = 3
-KEPT = pathlib.Path(__file__).parents[2] / "build/careless"
 
 
 def run(seed):
@@ -20,13 +18,7 @@ def run(seed):
     operator = Operator(seed, pathlib.Path(old) if old else None)
     try:
         with operator.site:
-            try:
-                operator.run(STEPS)
-            except Exception:
-                (KEPT / str(seed)).mkdir(parents=True, exist_ok=True)
-                for node in operator.site.nodes:
-                    shutil.copy(node.dir / "log", KEPT / f"{seed}/{node.name}.log")
-                raise
+            operator.run(STEPS)
     except Exception:  # noqa: BLE001  (the other sequences go on)
         return seed, 0, traceback.format_exc(limit=-3)
     return seed, sum("remedy" in line for line in operator.story), None

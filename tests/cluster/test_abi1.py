@@ -50,7 +50,7 @@ def build(folder, name, source):
 
 def install_shipped(folder):
     if platform.machine() != "x86_64":
-        pytest.skip("the binaries are for x86-64")
+        pytest.skip("the binaries are for x86-64 processors")
     for name in SHIPPED:
         (folder / f"{name}.so").unlink(missing_ok=True)
         shutil.copyfile(OLD / f"{name}.so", folder / f"{name}.so")
@@ -115,7 +115,7 @@ def test_a_strategy_sees_deletes(world):
     until(lambda: any(5 in levels for levels in levels_of_tables(world.node.dir / "data").values()), "the plugin's merge has run")
 
 
-@pytest.mark.skipif(not FENCED, reason="needs protection keys")
+@pytest.mark.skipif(not FENCED, reason="the processor has no protection keys")
 def test_a_crash_costs_only_the_plugin(world):
     build(world.plugins, "compaction-deletes", DELETES % ("", "*(volatile int *)8 = 1"))
     world.start("compaction: {plugin: compaction-deletes}\n")

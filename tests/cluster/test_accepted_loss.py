@@ -2,8 +2,9 @@
 import shutil
 import time
 
-from harness.cluster import Cluster, until, with_limits
-from harness.mishaps import assert_served, each, fill, launch, wait_idle, wait_ready, wipe
+from harness.cluster import Cluster, each, until
+from harness.mishaps import assert_served, fill, launch, wait_idle, wait_ready, wipe
+from harness.settings import SHORT_DEATH
 
 GRACE_S = 4
 
@@ -19,8 +20,7 @@ def old_rows(cluster, copies):
     return keys
 
 
-def quick(text):
-    return with_limits(text, "request_timeout: 1s") + "storage: {partitions: 2}\n"
+QUICK = {**SHORT_DEATH, "limits.request_timeout": "1s", "storage.partitions": 2}
 
 
 def accept_loss(node):
@@ -42,7 +42,7 @@ def assert_merged(cluster, keys):
 
 
 def test_one_snapshot_is_all_that_is_left(tmp_path):
-    with Cluster(edit=quick) as cluster:
+    with Cluster(settings=QUICK) as cluster:
         first, *others = cluster.nodes
         keys = old_rows(cluster, 3)
         cluster.ask(first, "snapshot", "create", "--name", "monday")
@@ -61,7 +61,7 @@ def test_one_snapshot_is_all_that_is_left(tmp_path):
 
 
 def test_one_disk_is_lost_and_the_log_of_the_other():
-    with Cluster(nodes=2, edit=quick) as cluster:
+    with Cluster(nodes=2, settings=QUICK) as cluster:
         first, second = cluster.nodes
         keys = old_rows(cluster, 2)
         cluster.ask(first, "flush")
@@ -79,7 +79,7 @@ def test_one_disk_is_lost_and_the_log_of_the_other():
 
 
 def test_a_former_owner_still_has_the_only_copy():
-    with Cluster(nodes=2, edit=lambda text: text + "storage: {partitions: 2, compaction: off}\n") as cluster:
+    with Cluster(nodes=2, settings={"storage.partitions": 2, "storage.compaction": "off"}) as cluster:
         first = cluster.nodes[0]
         text = "version: 1\ntable: single\nreplication: {n: 1, write_quorum: 1, read_quorum: 1}\n"
         assert first.request("PUT", "/admin/v1/tables/single", data=text).ok

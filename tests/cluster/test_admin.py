@@ -6,11 +6,11 @@ import socket
 import ssl
 import stat
 import subprocess
-import time
 
 import pytest
 from harness.cluster import BIN, has_ended, until
 from harness.edge import Raw, one_node, reconfigure
+from harness.tables import apply
 from harness.waiting import follow, read_until
 
 
@@ -65,8 +65,7 @@ def test_a_node_dies(cluster):
 def test_settings_in_force(own):
     """`config` has the settings that hold, not those of the file. A log level that was set holds until the next reload."""
     node = own.nodes[0]
-    config = node.dir / "ringfort.yaml"
-    config.write_text(config.read_text() + "limits: {max_value: 1536KiB, max_requests: 7, idle_timeout: 120s}\n")
+    node.configure({"limits.max_value": "1536KiB", "limits.max_requests": 7, "limits.idle_timeout": "120s"})
     assert get(node, "config")["settings"]["limits.max_value"] == "8MiB"
     own.ask(node, "config", "reload")
     settings = get(node, "config")["settings"]
@@ -87,12 +86,12 @@ def test_drain(own):
     """S15: a node that is drained is not ready and still serves during limits.drain_delay; a second drain does not shorten that.
     Then it ends."""
     node = own.nodes[0]
-    reconfigure(node, lambda text: text + "limits: {drain_delay: 10m}\n")
+    reconfigure(node, {"limits.drain_delay": "10m"})
     for _ in range(2):
         assert "draining" in own.ask(node, "drain")
     assert node.request("GET", "/health/ready").json()["reason"] == "draining"
     assert node.put("k", "v").status_code == 201
-    reconfigure(node, lambda text: text.replace("drain_delay: 10m", "drain_delay: 0"))
+    reconfigure(node, {"limits.drain_delay": 0})
     assert node.request("POST", "/admin/v1/drain").status_code == 202
     until(lambda: has_ended(node), "the node has ended")
     assert node.log().count("event=stopped") == 3
@@ -103,7 +102,7 @@ def test_drain(own):
 def prepare_slow_merges(own):
     """Each of 100 keys is in two files. Their merges take hours, unless speed_merges_up is called."""
     node = own.nodes[0]
-    reconfigure(node, lambda text: text + "storage: {compaction: off, compaction_bandwidth: 1KiB/s}\n")
+    reconfigure(node, {"storage.compaction": "off", "storage.compaction_bandwidth": "1KiB/s"})
     for _ in range(2):
         for i in range(100):
             assert node.put(f"k{i}", os.urandom(100_000)).status_code == 201
@@ -171,7 +170,12 @@ def test_a_failed_compaction_stops(own):
     assert not node.request("POST", "/admin/v1/snapshots?wait=true", json={"table": "default"}).ok
     speed_merges_up(own)
     assert get(node, "compactions/1?wait=true")["state"] == "failed"
-    time.sleep(4)  # further merges would be done after 2 s
+    until(lambda: node.metric("ringfort_compactions_total"), "a merge that had begun ends")
+    # The store begins merges and flushes in the same pass, so each flush is a turn in which a further merge would begin.
+    assert apply(node, "version: 1\ntable: other\nreplication: {n: 1}\n", "other").ok
+    for i in range(40):
+        assert node.put(f"k{i}", "v", table="other").status_code == 201
+        until(lambda: node.request("POST", "/admin/v1/flush").ok, "the pause after the failure is over")
     assert get(node, "tables/default/stats")["file_rows"] > 100
 
 
@@ -231,9 +235,7 @@ def test_the_socket_is_the_way_back_in(own):
     node.stop()
     data = node.dir / ("long" * 40)
     (node.dir / "data").rename(data)
-    config = node.dir / "ringfort.yaml"
-    config.write_text(re.sub(r"data_dir: [^,}\n]+", f"data_dir: {data}", config.read_text()) +
-                      "limits: {max_connections: 2, header_timeout: 10m}\n")  # silent clients keep their connections
+    node.configure({"node.data_dir": data, "limits.max_connections": 2, "limits.header_timeout": "10m"})  # silent clients keep their connections
     node.start()
     path = data / "admin.sock"
     node.kill()

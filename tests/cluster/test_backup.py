@@ -2,14 +2,13 @@
 import json
 import pathlib
 import random
-import shutil
 import subprocess
 import tarfile
 import time
 
 import pytest
 from harness.backups import COUNTERS, SIBLINGS, backup, command, listed, make_table, objects, refusal, run, size_of, stored_rows, write
-from harness.cluster import Cluster, patient, until
+from harness.cluster import Cluster, until
 from harness.hooks import World
 from harness.tables import apply
 
@@ -17,7 +16,7 @@ from harness.tables import apply
 @pytest.fixture(scope="module")
 def site():
     """More nodes than copies."""
-    with Cluster(4, edit=patient) as one:
+    with Cluster(4) as one:
         yield one
 
 
@@ -222,10 +221,10 @@ def test_roles_and_tokens(site, node, tmp_path):
 
 def test_a_new_cluster_does_not_hide_the_lost_one(site, node, tmp_path):
     """Its timer has made a backup without items before anybody restored it. A token that only a file can have stops nothing."""
-    with Cluster(1) as lost:
+    with Cluster(1, start=False) as lost:
         tokens = lost.dir / "tokens.yaml"
         tokens.write_text(tokens.read_text() + f"  - {{id: ann@example.com, role: monitor, sha256: {'ab' * 32}}}\n")
-        lost.restart(patient)
+        lost.start_all()
         write(lost.nodes[0], "default", some_items(10))
         run("create", "--to", tmp_path, "--name", "lost", cluster=lost)
         cluster_id = node.status()["cluster_id"]
@@ -255,13 +254,8 @@ def test_hooks_are_left_out(tmp_path):
 def test_a_table_of_many_units(tmp_path):
     """Units are cut as a partition grows, begin afresh after many changes, and stay right when it shrinks. A restore that is killed
     goes on behind the units that it has done."""
-    with Cluster(1) as one:
+    with Cluster(1, {"storage.partitions": 1}) as one:
         node = one.nodes[0]
-        node.stop()
-        shutil.rmtree(node.dir / "data")
-        config = node.dir / "ringfort.yaml"
-        config.write_text(patient(config.read_text()) + "storage: {partitions: 1}\n")
-        node.start()
 
         def check(n_items):
             assert backup("create", "--to", tmp_path, "--bandwidth", "0", cluster=one)["items"] == n_items

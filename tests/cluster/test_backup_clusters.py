@@ -10,7 +10,7 @@ import threading
 import pytest
 import requests
 from harness.backups import COUNTERS, SIBLINGS, backup, command, listed, make_table, refusal, run, size_of, stored_rows, write
-from harness.cluster import Cluster, Threads, patient, until
+from harness.cluster import Cluster, Threads, until
 
 TABLES = ("default", "carts", "counts")
 
@@ -46,7 +46,7 @@ class Load(Threads):
 @pytest.mark.parametrize(("before", "after"), [(5, 1), (3, 5)])
 def test_into_a_cluster_of_another_size(tmp_path, before, after):
     """The backup under load has all that was acknowledged when it began. The next one, with a node down, is equal row for row."""
-    with Cluster(before, edit=patient) as old:
+    with Cluster(before) as old:
         fill(old.nodes[0])
         with Load(old.nodes[1]) as load:
             until(lambda: load.steps > 10, "the load runs")
@@ -118,7 +118,7 @@ class Relay(socketserver.ThreadingUnixStreamServer):
 
 @pytest.fixture(scope="module")
 def site():
-    with Cluster(edit=patient) as one:
+    with Cluster() as one:
         fill(one.nodes[0])
         one.ask(one.nodes[0], "role", "set", "shop", "carts", "--allow", "read")
         one.ask(one.nodes[0], "token", "create", "shop", "--role", "shop")

@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 from harness.backups import SIBLINGS, backup, command, make_table, objects, refusal, run, stored_rows, write
-from harness.cluster import Cluster, patient
+from harness.cluster import Cluster
 from harness.plugins import take_plugins
 
 ZSTD = b"\x28\xb5\x2f\xfd"  # begins a frame
@@ -16,7 +16,7 @@ SECRET = "0123456789abcdef0123456789abcdef"
 
 @pytest.fixture(scope="module")
 def site():
-    with Cluster(edit=patient) as one:
+    with Cluster() as one:
         make_table(one.nodes[0], "secret_table", SIBLINGS)
         write(one.nodes[0], "secret_table", {f"secret-key-{i}": b"secret value" + random.Random(i).randbytes(1000) for i in range(200)})
         yield one
@@ -173,7 +173,7 @@ def test_places_that_are_no_repository(site, sound, tmp_path):
 
 def test_a_cluster_that_lacks_a_plugin_or_a_node(sound):
     """If the node that is asked lacks the plugin, nothing changes. If another one does, the table stays closed."""
-    with Cluster(edit=lambda text: patient(text).replace("dead_after: 20s", "dead_after: 6s")) as other:
+    with Cluster(settings={"cluster.dead_after": "6s"}) as other:
         first, _, third = other.nodes
         take_plugins(third, "conflict-siblings")
         for node in other.nodes:

@@ -8,7 +8,7 @@ import time
 
 import pytest
 from harness.backups import backup, listed
-from harness.cluster import BIN, Cluster, patient, until
+from harness.cluster import BIN, Cluster, until
 
 DOCS = pathlib.Path(__file__).parents[2] / "docs"
 
@@ -27,7 +27,7 @@ def shell(cluster, folder, script):
 
 @pytest.fixture(scope="module")
 def site():
-    with Cluster(edit=patient) as one:
+    with Cluster() as one:
         yield one
 
 
@@ -68,5 +68,5 @@ def test_backup_and_restore(site, tmp_path):
     until(lambda: all("backup-1" in site.ask(node, "token", "ls") for node in site.nodes), "all nodes know the token")
     said = shell(site, tmp_path, "".join(text for text in steps if text != into_new))
     assert "greeting" in said.splitlines() and "backup monday is finished" in said
-    with Cluster(nodes=1, edit=patient) as new:
+    with Cluster(nodes=1) as new:
         assert "backup-1" in shell(new, tmp_path, into_new) and new.nodes[0].value("greeting") == b"hello"

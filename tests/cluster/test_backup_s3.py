@@ -9,17 +9,19 @@ from itertools import repeat
 
 import pytest
 from harness.backups import backup, command, make_table, refusal, run, stored_rows, write
-from harness.cluster import Cluster, free_ports, patient, until
+from harness.cluster import Cluster, free_ports, until
 from harness.s3_servers import BUCKET, KEY_ID, SECRET, Moto, Proxy, Rclone, Request, error, settings
 
 TOKEN = "session/token+" + "0123456789" * 150
 SAVED = f"s3://{BUCKET}/saved"
 OBJECTS = r"/data/\w+/\w+$"
 
+pytestmark = pytest.mark.needs("moto")
+
 
 @pytest.fixture(scope="module")
 def site():
-    with Cluster(1, edit=patient) as one:
+    with Cluster(1) as one:
         make_table(one.nodes[0], "things", "replication: {n: 1}\n")
         source = random.Random(1)
         write(one.nodes[0], "things", {"large": source.randbytes(1_200_000), **{f"key-{i}": source.randbytes(100) for i in range(200)}})
@@ -32,7 +34,7 @@ def moto():
         yield one
 
 
-@pytest.fixture(params=["moto", pytest.param("rclone", marks=pytest.mark.s3)])
+@pytest.fixture(params=["moto", pytest.param("rclone", marks=[pytest.mark.s3, pytest.mark.needs("rclone")])])
 def server(request, tmp_path):
     if request.param == "moto":
         yield request.getfixturevalue("moto")
@@ -106,6 +108,7 @@ def test_a_missing_bucket_is_not_a_missing_repository(server):
 
 
 @pytest.mark.s3
+@pytest.mark.needs("rclone")
 def test_a_real_server_refuses_wrong_credentials(site, tmp_path):
     with closing(Rclone(tmp_path)) as server:
         said = refusal("create", "--to", SAVED, cluster=site, env=settings(server.url, AWS_SECRET_ACCESS_KEY=SECRET + "x"))
@@ -115,6 +118,7 @@ def test_a_real_server_refuses_wrong_credentials(site, tmp_path):
 
 
 @pytest.mark.s3
+@pytest.mark.needs("rclone")
 def test_a_real_server_that_is_full(site, tmp_path):
     create = ("create", "--to", f"s3://{BUCKET}", "--name", "one")
     with closing(Rclone(tmp_path, largest=500_000)) as server:
@@ -126,6 +130,7 @@ def test_a_real_server_that_is_full(site, tmp_path):
 
 
 @pytest.mark.s3
+@pytest.mark.needs("rclone")
 def test_prune_deletes_while_a_real_server_lists(site, tmp_path):
     """It deletes after 10,000 objects, and the listing goes on behind one that is gone."""
     with closing(Rclone(tmp_path)) as server:

@@ -59,7 +59,7 @@ class Authority:
 @pytest.fixture
 def node():
     """It has one thread, because each has its own key for session tickets."""
-    with one_node(lambda text: text.replace("threads: 2", "threads: 1")) as cluster:
+    with one_node({"node.threads": 1}) as cluster:
         yield cluster.nodes[0]
 
 

@@ -256,7 +256,7 @@ def complete(shell, line, folder):
                                  text=True, capture_output=True, check=False).stdout.split())
 
 
-@pytest.mark.parametrize("shell", ["bash", "zsh", "fish"])
+@pytest.mark.parametrize("shell", ["bash", *(pytest.param(shell, marks=pytest.mark.needs("shells")) for shell in ("zsh", "fish"))])
 def test_completion(shell, tmp_path):
     (tmp_path / "empty").mkdir()
     assert complete(shell, "ringfort tab", tmp_path) == ["table"]

@@ -11,7 +11,7 @@ import subprocess
 import pytest
 import ringfort
 from harness.clients import options, run as run_js
-from harness.cluster import Cluster, patient
+from harness.cluster import Cluster
 from harness.edge import make_cert
 
 ROOT = pathlib.Path(__file__).parents[2]
@@ -20,7 +20,7 @@ ROOT = pathlib.Path(__file__).parents[2]
 @pytest.fixture(scope="module")
 def site():
     """Four nodes, and a table with one copy: its keys lie elsewhere than those of `default`."""
-    with Cluster(nodes=4, edit=patient) as cluster:
+    with Cluster(nodes=4) as cluster:
         table = "version: 1\ntable: other\nreplication: {n: 1, write_quorum: 1, read_quorum: 1}\n"
         assert cluster.nodes[0].request("PUT", "/admin/v1/tables/other", data=table).ok
         cluster.cli("dev", "cert", "role", "admin")
@@ -200,6 +200,7 @@ def test_js_arguments(site):
     assert 'put has no option "tabel"' in done.stderr
 
 
+@pytest.mark.needs("npm", "pip")
 def test_installed_from_git(site, tmp_path):
     """Debian's packages stand in for the registry: pip, setuptools, wheel and httptools."""
     repository, project = tmp_path / "ringfort", tmp_path / "project"

@@ -8,12 +8,12 @@ import statistics
 
 import pytest
 from harness.cluster import until
-from harness.edge import Raw, one_node, reconfigure
+from harness.edge import Raw, one_node
 from harness.metrics import scrape
 
 MB = 1_000_000
 BUDGET = 32 << 20
-LIMITS = f"limits: {{client_memory: {BUDGET >> 20}MiB, request_timeout: 60s, header_timeout: 60s}}\n"  # long, for slow machines
+LIMITS = {"limits.client_memory": f"{BUDGET >> 20}MiB", "limits.request_timeout": "60s", "limits.header_timeout": "60s"}  # long, for slow machines
 
 
 @pytest.fixture(scope="module")
@@ -21,9 +21,8 @@ def node():
     """One node with a small budget. Its sanitizer frees memory at once instead of keeping it to find errors."""
     options = os.environ.get("ASAN_OPTIONS", "")
     os.environ["ASAN_OPTIONS"] = f"{options}:quarantine_size_mb=0:thread_local_quarantine_size_kb=0"
-    cluster = one_node()
+    cluster = one_node(LIMITS)
     try:
-        reconfigure(cluster.nodes[0], lambda text: text + LIMITS)
         yield cluster.nodes[0]
     finally:
         cluster.close()

@@ -2,9 +2,7 @@
 violated, or a request goes to another origin."""
 import base64
 import contextlib
-import gzip
 import json
-import pathlib
 import re
 
 import pytest
@@ -20,8 +18,7 @@ from selenium.webdriver.support.expected_conditions import alert_is_present
 from selenium.webdriver.support.select import Select
 from selenium.webdriver.support.wait import WebDriverWait
 
-SOURCES = pathlib.Path(__file__).parents[2] / "console"
-MEDIA = {".html": "text/html", ".css": "text/css", ".js": "text/javascript", ".svg": "image/svg+xml"}
+pytestmark = pytest.mark.needs("chromium")
 HOSTILE = """<img src=x onerror="alert(1)"><script>alert(2)</script> &amp; '+%41?#ü"""
 LATENCY_LINES = "return [...document.querySelectorAll('#traffic figure:nth-child(2) path')].map(line => line.getAttribute('d'))"
 LATENCY_LABELS = "return [...document.querySelectorAll('#traffic figure:nth-child(2) text')].map(label => label.textContent).join(' ')"
@@ -130,32 +127,6 @@ def console(browser, node, token=None):
     finally:
         browser.close()
         browser.switch_to.window(home)
-
-
-def test_files(shared):
-    """Each file is served as it is in console/, without a credential. Together they have at most 120 kB when gzipped."""
-    def get(path, **headers):
-        return shared.nodes[0].request("GET", path, headers={"Authorization": None, **headers})
-    files = {f"/console/{path.name}": path for path in SOURCES.iterdir() if path.name != "README.md"}
-    tags = set()
-    for url, path in {"/console": SOURCES / "index.html", **files}.items():
-        answer = get(url, **{"If-None-Match": '"older"'})
-        assert answer.status_code == 200 and answer.content == path.read_bytes()
-        assert answer.headers["Content-Type"].split(";")[0] == MEDIA[path.suffix] and answer.headers["X-Content-Type-Options"] == "nosniff"
-        policy = answer.headers["Content-Security-Policy"]
-        assert "default-src 'none'" in policy and "frame-ancestors 'none'" in policy and "unsafe" not in policy
-        assert "require-trusted-types-for 'script'" in policy
-        again = get(url, **{"If-None-Match": answer.headers["ETag"]})
-        assert again.status_code == 304 and again.content == b""
-        tags.add(answer.headers["ETag"])
-    assert len(tags) == len(files)
-    assert sum(len(gzip.compress(path.read_bytes())) for path in files.values()) <= 120_000
-    for missing in ("README.md", "..%2Fmain.js", "main.js%00"):
-        assert get(f"/console/{missing}").status_code == 404
-
-
-def test_dev_up_prints_the_url(shared):
-    assert f"{shared.nodes[0].url}/console" in shared.up.stderr and f"{shared.dir}/token" in shared.up.stderr
 
 
 def test_signing_in_and_out(browser, shared):
@@ -352,7 +323,7 @@ def test_hot_and_large(browser, shared):
 def test_nodes_die(browser, cluster):
     """With `auth: none` the console asks for no token. It shows the loss of a node, of the quorum, and of its own node."""
     first, second, third = cluster.nodes
-    reconfigure(first, lambda text: re.sub(r"(?m)^auth:.*$", "auth: none", text))
+    reconfigure(first, {"auth": "none"})
     with console(browser, first) as page:
         page.shows("#verdict", "^Healthy")
         third.kill()

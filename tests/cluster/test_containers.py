@@ -3,7 +3,7 @@ import contextlib
 import subprocess
 
 import pytest
-from harness.cluster import BIN, Cluster, attempt, patient, until, user_files
+from harness.cluster import BIN, Cluster, attempt, until, user_files
 
 pytestmark = pytest.mark.skipif(subprocess.run(["unshare", "-m", "true"], capture_output=True).returncode != 0, reason="mount namespaces need root")
 
@@ -64,15 +64,14 @@ def test_budgets_follow_the_limit(node, version):
 
 
 def test_set_budgets_stay_and_the_largest_value_fits(node):
-    with running(node, limited(node, "v2", 32 * MIB), "storage: {block_cache: 64MiB}\nlimits: {request_timeout: 20s}\n"):
+    with running(node, limited(node, "v2", 32 * MIB), "storage: {block_cache: 64MiB}\n"):
         assert budgets(node) == ["13MiB", "8MiB", "2MiB", "64MiB"]
         assert node.put("k", b"x" * 8 * MIB).status_code == 201 and len(node.value("k")) == 8 * MIB
 
 
 def test_merges_run_where_the_disk_reports_no_size(node):
     """A tmpfs without a limit reports 0 bytes, of which 0 are free."""
-    data, config = node.dir / "data", node.dir / "ringfort.yaml"
-    config.write_text(patient(config.read_text()))
+    data = node.dir / "data"
     subprocess.run(["mount", "-t", "tmpfs", "-o", "size=0,mode=700", "tmpfs", data], check=True)
     try:
         node.start()

@@ -1,15 +1,14 @@
 """Web pages may use the API when http.cors_origins names their origin."""
 import pytest
 import requests
-from harness.edge import one_node, reconfigure, start_fails
+from harness.edge import one_node, start_fails
 
 APP = "https://app.example.com"
 
 
 @pytest.fixture(scope="module")
 def node():
-    one = one_node()
-    reconfigure(one.nodes[0], lambda text: text + f'http: {{cors_origins: ["{APP}", "http://localhost:3000"]}}\n')
+    one = one_node({"http.cors_origins": f'["{APP}", "http://localhost:3000"]'})
     yield one.nodes[0]
     one.close()
 

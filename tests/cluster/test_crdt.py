@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from harness.cluster import Cluster, patient, until
+from harness.cluster import Cluster, until
 from harness.tables import make_table
 from harness.transfer import exported, run
 
@@ -16,11 +16,11 @@ from harness.transfer import exported, run
 @pytest.fixture(scope="module")
 def tables():
     """A table for each type."""
-    with Cluster() as cluster:
+    with Cluster(start=False) as cluster:
         for kind in ("counter", "set", "map", "max"):
             (cluster.dir / "tables.d" / f"{kind}.yaml").write_text(
                 f"version: 1\ntable: {kind}\nconflict: {{plugin: conflict-crdt, options: {{type: {kind}}}}}\n")
-        cluster.restart(patient)
+        cluster.start_all()
         yield cluster
 
 

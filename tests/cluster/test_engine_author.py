@@ -82,6 +82,7 @@ def test_config_check(env, tmp_path):
     assert "missing.so" in check("missing", 2)
 
 
+@pytest.mark.needs("c++", "rust")
 @pytest.mark.parametrize("language", ["c++", "rust"])
 def test_other_languages(language, env, tmp_path):
     """Their templates, built as their README says, pass the check as volatile engines."""

@@ -1,10 +1,10 @@
 """An engine that is missing, fails, hangs or has lost data costs one table on one node; one that crashes costs at most three restarts."""
-import re
 import shutil
 
 import pytest
 from harness.cluster import BIN, Cluster, Supervisor, attempt, until
 from harness.engines import define, fill, flush, health, listed, stats, wait_healthy, wait_problem, wait_state
+from harness.settings import SHORT_DEATH, SHORT_TIMEOUT
 
 LIB = BIN.parent / "lib/ringfort"
 
@@ -12,12 +12,12 @@ LIB = BIN.parent / "lib/ringfort"
 @pytest.fixture(scope="module")
 def four():
     """Four nodes, each with its own folder of plugins. `items` is what the table t has."""
-    with Cluster(4) as cluster:
+    with Cluster(4, {**SHORT_DEATH, **SHORT_TIMEOUT, "plugins.dir": "plugins", "plugins.allow_io": "true"}, start=False) as cluster:
         cluster.plugins_end_nodes = True
         for node in cluster.nodes:
             shutil.copytree(LIB / "plugins", node.dir / "plugins")
             shutil.copy(LIB / "test-plugins/storage-moody.so", node.dir / "plugins")
-        cluster.restart(lambda text: re.sub(r"plugins: .*", "plugins: {dir: plugins, allow_io: true}", text))
+        cluster.start_all()
         assert define(cluster.nodes[0], "storage-moody").ok and define(cluster.nodes[0], "storage-lmdb", table="other").ok
         cluster.items = {}
         write_more(cluster, 300)

@@ -3,7 +3,7 @@ import json
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from harness.cluster import Cluster, Node, patient, until
+from harness.cluster import Cluster, Node, until
 from harness.engines import SHIPPED, define, fill, flush, health, listed, stats, wait_healthy, wait_problem, wait_state
 
 ITEMS = {f"key{i}": b"value %d" % i for i in range(300)}
@@ -126,7 +126,7 @@ def test_memory_over_restarts():
         for node in cluster.nodes:
             node.stop()
             node.start()
-        cluster.restart(lambda text: text)
+        cluster.restart()
         assert until(lambda: listed(first), "a listing") == ITEMS
         settle(cluster)
         rows = stats(first)["engine"]["rows"]
@@ -143,12 +143,12 @@ def test_memory_over_restarts():
 
 
 def test_a_file_names_the_engine_and_tools_need_no_plugin():
-    with Cluster(1, edit=patient) as cluster:
+    with Cluster(1) as cluster:
         node, file = cluster.nodes[0], cluster.dir / "tables.d/default.yaml"
         assert node.put("k", "v").ok
         text = file.read_text()
         file.write_text(text + "storage:\n  plugin: storage-lmdb\n  options:\n    max_size: 1.5GB\n")
-        cluster.restart(lambda text: text)
+        cluster.restart()
         settle(cluster, "default")
         assert stats(node, "default")["engine"]["rows"] == 1
         assert node.request("POST", "/admin/v1/snapshots?wait=true", json={"table": "default", "name": "s"}).ok

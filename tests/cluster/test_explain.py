@@ -5,6 +5,7 @@ import time
 
 from harness.cluster import BIN, until
 from harness.edge import one_node, reconfigure
+from harness.settings import NO_DEATH, SHORT_TIMEOUT
 
 
 def explained(node, method, key, **params):
@@ -146,7 +147,7 @@ def test_a_killed_node_is_named_with_its_hint(cluster):
 def test_silent_replicas_are_named(cluster):
     """S36: the 504 of a write that times out names the replicas that stored it and those that did not answer."""
     for node in cluster.nodes:  # a slow machine must not turn a silent node into a dead one
-        reconfigure(node, lambda text: text.replace("dead_after: 2s", "dead_after: 10m"))
+        reconfigure(node, {**NO_DEATH, **SHORT_TIMEOUT})
     n1, n2, n3 = cluster.nodes
     until(lambda: n1.put("warm", "v", w=3).status_code == 201, "all replicas answer")  # with an answer open, a replica counts as silent, and is asked first
     for node in (n2, n3):

@@ -4,6 +4,7 @@ import threading
 import pytest
 from harness.cluster import Cluster, until
 from harness.edge import reconfigure
+from harness.settings import NO_DEATH, SHORT_TIMEOUT
 
 
 @pytest.mark.parametrize("victim", [0, 1, 2])
@@ -49,7 +50,7 @@ def test_a_restarted_node_is_noticed_at_once(cluster):
         return node.log().count(f"event=peer_link_up peer={peer} dialed=1")
 
     for node in cluster.nodes:
-        reconfigure(node, lambda text: text.replace("200ms, dead_after: 2s", "1m, dead_after: 10m") + "log: {level: debug}\n")
+        reconfigure(node, {**NO_DEATH, **SHORT_TIMEOUT, "cluster.gossip_interval": "1m", "log.level": "debug"})
     n1, n2, n3 = cluster.nodes
     for again in range(3):
         n2.kill()

@@ -8,7 +8,7 @@ import subprocess
 import pytest
 import ringfort
 from harness.clients import answering, options, run as run_js
-from harness.cluster import BIN, ROOT, Cluster, patient, until
+from harness.cluster import BIN, ROOT, Cluster, until
 from harness.tables import apply
 
 ANN = [f"ann/{i:04}" for i in range(1030)]  # more than a page
@@ -38,7 +38,7 @@ def definition(table, rule):
 
 @pytest.fixture(scope="module")
 def site():
-    with Cluster(4, edit=patient) as cluster:
+    with Cluster(4) as cluster:
         for table, rule in RULES.items():
             assert apply(cluster.nodes[0], definition(table, rule), table).ok
         until(lambda: all(node.request("GET", f"/api/v1/ring?table={table}").ok for node in cluster.nodes for table in RULES), "the tables")

@@ -1,7 +1,6 @@
 """etc/haproxy.cfg works with a real HAProxy (S15), which only needs /health/ready."""
 import os
 import pathlib
-import shutil
 import signal
 import subprocess
 import threading
@@ -12,7 +11,7 @@ from harness.cluster import Cluster, free_ports, until
 from harness.edge import make_cert, reconfigure
 
 CONFIG = pathlib.Path(__file__).parents[2] / "etc/haproxy.cfg"
-pytestmark = pytest.mark.skipif(shutil.which("haproxy") is None, reason="haproxy is not installed")
+pytestmark = pytest.mark.needs("haproxy")
 
 
 @pytest.fixture
@@ -57,7 +56,7 @@ def test_restarts_are_not_noticed(balanced):
     when the balancer sends it nothing any more; the second signal ends its drain_delay."""
     cluster, session, url = balanced
     for node in cluster.nodes:
-        reconfigure(node, lambda text: text + "limits: {drain_delay: 10m}\n")
+        reconfigure(node, {"limits.drain_delay": "10m"})
     until(lambda: answers(session, url), "the balancer finds the nodes")
     over, failed, done = threading.Event(), [], []
 

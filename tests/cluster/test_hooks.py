@@ -4,10 +4,9 @@ import os
 import re
 import signal
 import subprocess
-import time
 
 import pytest
-from harness.cluster import until
+from harness.cluster import is_gone, until
 from harness.hooks import TABLE, World
 
 
@@ -148,7 +147,7 @@ def test_ends_with_the_server(world):
     for end in (world.node.kill, world.node.stop):
         hook = until(world.hook_pid, "the hook runs")
         end()
-        until(lambda: not os.path.exists(f"/proc/{hook}"), "the hook has ended")
+        until(lambda: is_gone(hook), "the hook has ended")
         world.node.start()
 
 
@@ -172,7 +171,8 @@ def test_needs_permission(world):
 
 def test_refused_plugin(world):
     """A hook whose plugin was refused at the start does not run with other options than those of its table."""
-    world.start("{plugin: hook-changelog, options: {file_size: 64KiB}}")
+    world.build("witness", "")
+    world.start("{plugin: hook-changelog, options: {file_size: 64KiB}}, {plugin: witness}")
     plugin = world.plugins / "hook-changelog.so"
     for i in range(10):
         world.put(f"key{i}", b"x" * 50_000)
@@ -185,8 +185,13 @@ def test_refused_plugin(world):
     world.node.wait_log("its hook does not run until the node is restarted")
     plugin.chmod(0o644)
     world.put("later", "a")
-    time.sleep(1.5)  # a process that is refused would start again after a second
-    assert world.hook_pid() is None and files <= set(world.files.iterdir())
+    # A process that was refused would start again after the same pause as the witness, and earlier.
+    witness = until(world.hook_pid, "the witness runs")
+    os.kill(witness, signal.SIGKILL)
+    until(lambda: world.hook_pid() not in (None, witness), "the witness runs again")
+    until(lambda: world.node.metric("ringfort_hook_running") == 1, "only the witness runs")
+    assert world.node.metric("ringfort_hook_restarts_total") == 1
+    assert files <= set(world.files.iterdir())
     world.node.stop()
     world.node.start()
     until(lambda: "later" in [line["key"] for line in world.changes()], "the hook has what was written meanwhile")

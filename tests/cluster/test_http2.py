@@ -14,7 +14,7 @@ import h2.events
 import h2.settings
 import httpx
 import pytest
-from harness.cluster import patient, until, with_limits
+from harness.cluster import until
 from harness.edge import one_node, options, reconfigure
 from hyperframe.frame import ContinuationFrame, HeadersFrame, PingFrame
 
@@ -24,7 +24,7 @@ MB = 1_000_000
 @pytest.fixture(scope="module")
 def node():
     """No time limit ends a request or a connection here, unless a test sets one."""
-    one = one_node(lambda text: with_limits(patient(text), "header_timeout: 10m"))
+    one = one_node({"limits.header_timeout": "10m"})
     yield one.nodes[0]
     one.close()
 
@@ -209,11 +209,11 @@ def test_curl_and_the_setting(node):
                                *words, node.url + "/health/live"], capture_output=True, text=True, check=True).stdout
 
     assert version() == "2 200" and version("--http1.1") == "1.1 200"
-    reconfigure(node, lambda text: text + "http: {http2: false}\n")
+    reconfigure(node, {"http.http2": "false"})
     try:
         assert version() == "1.1 200"
     finally:
-        reconfigure(node, lambda text: text.replace("http: {http2: false}\n", ""))
+        reconfigure(node, {"http.http2": "true"})
 
 
 # ---- Hostile clients ------------------------------------------------------------------------
@@ -259,7 +259,7 @@ def test_rapid_reset(node):
 
 def test_watches_that_are_given_up():
     """A client may cancel any number of requests that wait, and have as many at a time as http.max_streams says."""
-    with one_node(patient) as own:
+    with one_node() as own:
         config = own.nodes[0].dir / "ringfort.yaml"
         config.write_text(config.read_text() + "http: {max_streams: 300}\n")
         own.ask(own.nodes[0], "config", "reload")
@@ -308,7 +308,7 @@ def test_a_client_without_a_window(node):
 
 def test_heads_count_in_the_budget():
     """A stranger opens streams with large heads, and sends no bodies. The node refuses them when limits.client_memory is used up."""
-    with one_node(lambda text: with_limits(text, "client_memory: 32MiB, header_timeout: 10m")) as own:
+    with one_node({"limits.client_memory": "32MiB", "limits.header_timeout": "10m"}) as own:
         node, many, refused = own.nodes[0], [], 0
         for _ in range(30):  # 40 MB
             one = Http2(node)
@@ -331,7 +331,7 @@ def test_heads_count_in_the_budget():
 
 def test_slow_body():
     """A body that does not come in time ends with 408, and other requests of the connection are served."""
-    with one_node(lambda text: with_limits(text, "header_timeout: 1s, body_timeout: 1s")) as own:
+    with one_node({"limits.header_timeout": "1s", "limits.body_timeout": "1s"}) as own:
         one = Http2(own.nodes[0])
         slow = one.ask("/api/v1/item", "POST", end=False)
         assert one.status(one.ask("/health/live")) == 200

@@ -8,7 +8,8 @@ import subprocess
 
 import pytest
 from harness.cluster import BIN, Cluster, until
-from harness.edge import Raw, reconfigure
+from harness.edge import Raw
+from harness.settings import NO_DEATH
 
 
 def put(node, key, value, idem, headers=None, **members):
@@ -184,12 +185,10 @@ def test_keys_survive_a_restart_of_all(cluster, flush):
     assert n1.value("r", consistency="strong") == b"two"
 
 
+@pytest.mark.settings(NO_DEATH, {"clock.max_ahead": "20ms"})
 def test_right_after_a_restart(cluster):
     """D17: a restarted replica follows only ballots above all promises of its earlier run, and these are ahead of the
     current time. Writes that need this replica still succeed, even with a small clock.max_ahead."""
-    for node in cluster.nodes:
-        reconfigure(node, lambda text: text.replace("dead_after: 2s", "dead_after: 10m") +
-                    "clock: {max_ahead: 20ms}\nlimits: {request_timeout: 20s}\n")
     n1, n2, n3 = cluster.nodes
     n3.kill()
     until(lambda: n1.put("plain", "v").status_code == 201, "n1 writes with n2 alone")
@@ -204,14 +203,7 @@ def test_right_after_a_restart(cluster):
 
 def test_the_window_ends():
     """D17: after limits.idempotency_window the same key makes a new write."""
-    with Cluster() as cluster:
-        for node in cluster.nodes:
-            node.stop()
-            config = node.dir / "ringfort.yaml"
-            config.write_text(config.read_text() + "limits: {idempotency_window: 1s}\n")
-        for node in cluster.nodes:
-            cluster.cli("dev", "start", node.name, check=False)
-        until(lambda: all(n.alive() == {"n1", "n2", "n3"} for n in cluster.nodes), "all are back")
+    with Cluster(settings={"limits.idempotency_window": "1s"}) as cluster:
         n1, n2, _ = cluster.nodes
         first = put(n1, "w", "v", "k")
         assert first.status_code == 201

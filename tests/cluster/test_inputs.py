@@ -8,7 +8,7 @@ import subprocess
 import time
 
 import pytest
-from harness.cluster import BIN, Cluster, patient, until
+from harness.cluster import BIN, Cluster, until
 
 INPUTS = pathlib.Path(__file__).parents[1] / "inputs"
 ORDERS = "version: 1\ntable: orders\n"
@@ -16,7 +16,7 @@ ORDERS = "version: 1\ntable: orders\n"
 
 @pytest.fixture(scope="module")
 def node():
-    with Cluster(nodes=1, edit=patient) as cluster:
+    with Cluster(nodes=1) as cluster:
         yield cluster.nodes[0]
 
 

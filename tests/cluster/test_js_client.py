@@ -8,7 +8,7 @@ import subprocess
 
 import pytest
 from harness.clients import ANSWERS, DOUBTS, OUTCOMES, answering, check_asked, install, run, silent
-from harness.cluster import Cluster, patient
+from harness.cluster import Cluster
 
 ROOT = pathlib.Path(__file__).parents[2]
 
@@ -21,6 +21,7 @@ def test_readme(shared):
     run(shared, code)
 
 
+@pytest.mark.needs("npm")
 def test_install(tmp_path):
     """The command in its README installs the client without a network. It is copied, so a file that package.json forgets is missing."""
     (tmp_path / "package.json").write_text("{}")
@@ -131,7 +132,7 @@ def test_routes():
     """D21: with `route`, eventual reads meet a node that has the key: no node asks another one. Keys of every length."""
     keys = ["k" * length for length in (*range(1, 20), 64, 65, 128, 129, 200, 240)]
     read = f"for (const key of {json.dumps(keys)}) show((await store.get(key)).value.toString());"
-    with Cluster(5, edit=patient) as big:
+    with Cluster(5) as big:
         def asked():
             return sum(node.metric("ringfort_replica_operations_total") for node in big.nodes)
         for key in keys:
@@ -153,10 +154,10 @@ def test_nodes_that_are_gone(shared):
     """, route=True) == ["1", True]
 
 
-def test_a_dead_node(patient_cluster):
+def test_a_dead_node(cluster):
     """Requests go on through the other nodes, and updates count once."""
-    patient_cluster.nodes[1].kill()
-    assert run(patient_cluster, """
+    cluster.nodes[1].kill()
+    assert run(cluster, """
         const add = async () => { for (let i = 0; i < 10; i++) await store.update("n", (old) => `${Number(old ?? 0) + 1}`); };
         await Promise.all([add(), add(), add(), add()]);
         show((await store.get("n", { consistency: "strong" })).value.toString());

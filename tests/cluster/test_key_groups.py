@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from harness.backups import COUNTERS, SIBLINGS, backup, make_table, run, size_of, stored_rows, write
-from harness.cluster import Cluster, patient, until
+from harness.cluster import Cluster, until
 from harness.engines import SHIPPED, flush
 from harness.listings import steps
 
@@ -15,7 +15,7 @@ GROUPS = 'key_groups: {delimiter: "/", parts: 1}\n'
 
 @pytest.fixture(scope="module")
 def four():
-    with Cluster(4, edit=patient) as cluster:
+    with Cluster(4) as cluster:
         yield cluster
 
 
@@ -234,7 +234,7 @@ def test_listings_while_owners_change(four):
 @pytest.mark.large
 def test_backups_of_a_million_rows(tmp_path):
     """A group above the size of a unit is stored once, and the next backup has only what changed."""
-    with Cluster(1, edit=patient) as cluster:
+    with Cluster(1) as cluster:
         node = cluster.nodes[0]
         make_table(node, "big", GROUPS + "replication: {n: 1, write_quorum: 1, read_quorum: 1}\n")
         store(node, "big", {b"ann/%07d" % i: b"v" for i in range(1_000_000)} | {b"g%d/1" % i: b"v" for i in range(500)})

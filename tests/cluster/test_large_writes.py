@@ -4,7 +4,7 @@ import http.client
 import ssl
 import threading
 
-from harness.cluster import Cluster, patient
+from harness.cluster import Cluster
 
 
 def write_together(cluster, values):
@@ -24,7 +24,7 @@ def write_together(cluster, values):
 
 def test_large_writes_take_turns():
     """Each value of 4 MiB has a group of the log to itself. More values than may wait are stored too, and survive a crash."""
-    with Cluster(nodes=1, edit=patient) as cluster:
+    with Cluster(nodes=1) as cluster:
         [node] = cluster.nodes
         large = {f"large-{i}": bytes([i]) * (4 << 20) for i in range(12)}
         before = node.metric("ringfort_wal_groups_total")

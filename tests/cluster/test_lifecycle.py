@@ -11,17 +11,17 @@ import time
 
 import pytest
 import requests
-from harness.cluster import BIN, has_ended, patient, until, user_files
+from harness.cluster import BIN, has_ended, until, user_files
 from harness.edge import Process, Raw, make_cert, one_node, reconfigure, start_fails
+from harness.settings import NO_DEATH, with_settings
 
-LIMITS = "limits: {header_timeout: 1s, body_timeout: 1s, idle_timeout: 2s}\n"
+LIMITS = {"limits.header_timeout": "1s", "limits.body_timeout": "1s", "limits.idle_timeout": "2s"}
 
 
 @pytest.fixture(scope="module")
 def lonely():
     """One node with short timeouts, for all tests of this module that leave it unchanged."""
-    one = one_node()
-    reconfigure(one.nodes[0], lambda text: text + LIMITS)
+    one = one_node(LIMITS)
     yield one
     one.close()
 
@@ -31,13 +31,6 @@ def own():
     one = one_node()
     yield one
     one.close()
-
-
-@pytest.fixture
-def busy():
-    """One node for tests that write many megabytes."""
-    with one_node(patient) as one:
-        yield one
 
 
 def raw(cluster):
@@ -89,7 +82,7 @@ def test_idle_connection(lonely):
 
 def test_too_many_connections(own):
     """Connections above limits.max_connections get 503. When others close, new ones are served."""
-    reconfigure(own.nodes[0], lambda text: text + "limits: {max_connections: 8}\n")
+    reconfigure(own.nodes[0], {"limits.max_connections": 8})
     many = []
 
     def full():
@@ -110,7 +103,7 @@ def test_too_many_connections_from_one_address(own):
     """An address gets limits.max_connections_per_address connections on all threads together, and other addresses are served
     meanwhile. A connection that ends makes room."""
     node = own.nodes[0]
-    reconfigure(node, lambda text: text + "limits: {max_connections_per_address: 6}\n")
+    reconfigure(node, {"limits.max_connections_per_address": 6})
 
     def ask(source):
         one = Raw(node.port, own.dir / "ca.crt", source=source)
@@ -134,12 +127,12 @@ def test_too_many_connections_from_one_address(own):
 
 # ---- Stop -----------------------------------------------------------------------------------
 
-def test_end_beside_a_client_that_does_not_read(busy):
+def test_end_beside_a_client_that_does_not_read(own):
     """A client that reads no answer, or does not send its body, does not delay the end of the node."""
-    node = busy.nodes[0]
+    node = own.nodes[0]
     assert node.put("large", b"x" * 5_000_000).status_code == 201
-    deaf, silent = raw(busy), raw(busy)
-    auth = f"Host: a\r\nAuthorization: Bearer {busy.token}\r\n"
+    deaf, silent = raw(own), raw(own)
+    auth = f"Host: a\r\nAuthorization: Bearer {own.token}\r\n"
     deaf.send(f"GET /api/v1/item?key=large HTTP/1.1\r\n{auth}\r\n" * 3)
     silent.send(f"POST /api/v1/item HTTP/1.1\r\n{auth}Content-Length: 100000\r\n\r\n{{")
     until(lambda: node.metric("ringfort_client_memory_bytes") > 1_000_000, "an answer waits")
@@ -153,7 +146,7 @@ def test_drain(own):
     """After SIGTERM, /health/ready returns 503 while the node still serves requests. A second SIGTERM ends the wait of
     limits.drain_delay."""
     node = own.nodes[0]
-    reconfigure(node, lambda text: text + "limits: {drain_delay: 10m}\n")
+    reconfigure(node, {"limits.drain_delay": "10m"})
     os.kill(node.pid, signal.SIGTERM)
     until(lambda: requests.get(node.url + "/health/ready", verify=node.session.verify, timeout=30).status_code == 503,
           "not ready")
@@ -173,7 +166,7 @@ def test_drain_without_a_quorum(cluster):
     """A node that stops and cannot reach the other replicas answers RF-DRAINING, because other nodes may serve the
     request."""
     n1, n2, n3 = cluster.nodes
-    reconfigure(n1, lambda text: text + "limits: {drain_delay: 10m}\n")
+    reconfigure(n1, {"limits.drain_delay": "10m"})
     assert n1.put("k", "v").status_code == 201
     for node in (n2, n3):
         node.kill()
@@ -191,7 +184,7 @@ def test_drain_without_a_quorum(cluster):
 def test_drain_answers_running_requests(cluster):
     """A write that waits for frozen replicas gets its answer while the node stops."""
     # The write must still wait when the signal comes, and must time out within the 10 s for which a stop waits.
-    cluster.restart(lambda text: text.replace("dead_after: 2s", "dead_after: 10m") + "limits: {request_timeout: 7s}\n")
+    cluster.restart({**NO_DEATH, "limits.request_timeout": "7s"})
     n1, n2, n3 = cluster.nodes
     one = Raw(n1.port, cluster.dir / "ca.crt")
     body = '{"key":"k","value":""}'
@@ -212,16 +205,16 @@ def test_drain_answers_running_requests(cluster):
             node.thaw()
 
 
-def test_stop_answers_clients_that_wait_for_a_merge(busy):
+def test_stop_answers_clients_that_wait_for_a_merge(own):
     """A client that waits for a merge while the node stops gets 503, or the result of the finished merge. The stop does
     not wait for the merge."""
-    node = busy.nodes[0]
+    node = own.nodes[0]
     for round in range(3):
         for i in range(40):
             assert node.put(f"big/{i}", os.urandom(500_000)).status_code == 201
         assert node.request("POST", "/admin/v1/flush").status_code == 200
-    one = raw(busy)
-    one.send(f"POST /admin/v1/compactions?wait=true HTTP/1.1\r\nHost: a\r\nAuthorization: Bearer {busy.token}\r\n\r\n")
+    one = raw(own)
+    one.send(f"POST /admin/v1/compactions?wait=true HTTP/1.1\r\nHost: a\r\nAuthorization: Bearer {own.token}\r\n\r\n")
     until(lambda: 'path="/admin/v1/compactions"' in node.log(), "the merge was asked for")
     os.kill(node.pid, signal.SIGTERM)
     status, headers, reply = one.response()
@@ -233,18 +226,18 @@ def test_stop_answers_clients_that_wait_for_a_merge(busy):
     assert len(node.value("big/0")) == 500_000
 
 
-def test_stop_after_clients_have_disconnected(busy):
+def test_stop_after_clients_have_disconnected(own):
     """Clients ask for flushes, merges and reloads and disconnect while the node stops. The node exits in time without a
     memory leak (the fixture checks the sanitizer's report)."""
-    node = busy.nodes[0]
+    node = own.nodes[0]
     for round in range(2):
         for i in range(40):
             assert node.put(f"big/{i}", os.urandom(500_000)).status_code == 201
         assert node.request("POST", "/admin/v1/flush").status_code == 200
     asked = node.log().count("event=admin_call")
     for job in ("compactions", "flush", "config/reload") * 4:
-        one = raw(busy)
-        one.send(f"POST /admin/v1/{job}?wait=true HTTP/1.1\r\nHost: a\r\nAuthorization: Bearer {busy.token}\r\n\r\n")
+        one = raw(own)
+        one.send(f"POST /admin/v1/{job}?wait=true HTTP/1.1\r\nHost: a\r\nAuthorization: Bearer {own.token}\r\n\r\n")
         asked += 1
         until(lambda: node.log().count("event=admin_call") == asked, f"{job} was asked for")
         one.close()
@@ -310,7 +303,7 @@ def test_open_access(own):
         return [node.request(method, path, json={"key": "k", "value": ""} if path.endswith("item") else None).status_code
                 for method, path, _ in requests_made]
     assert statuses() == [401] * len(requests_made)
-    reconfigure(node, lambda text: re.sub(r"(?m)^auth: .*$", "auth: none", text))
+    reconfigure(node, {"auth": "none"})
     assert statuses() == [status for _, _, status in requests_made]
 
 
@@ -360,8 +353,7 @@ def test_changed_files_are_noticed(own, tmp_path):
     without its key is logged once, and the old pair stays in use. Other settings do not change."""
     node = own.nodes[0]
     before = serial(node)
-    config = node.dir / "ringfort.yaml"
-    config.write_text(config.read_text() + "limits: {max_value: 10B}\n")
+    node.configure({"limits.max_value": "10B"})
     make_cert(own.dir, "ringfort://dev/node/n1", tmp_path / "node")
     replace(node.dir / "node.crt", (tmp_path / "node.crt").read_text())
     until(lambda: "event=reload_failed" in node.log(), "half of a pair is refused")
@@ -382,7 +374,7 @@ def test_certificates_behind_links(own):
         (node.dir / name).mkdir()
         make_cert(own.dir, "ringfort://dev/node/n1", node.dir / name / "node")
     (node.dir / "now").symlink_to("one")
-    reconfigure(node, lambda text: text.replace("node.crt", "now/node.crt").replace("node.key", "now/node.key"))
+    reconfigure(node, {"tls.cert": "now/node.crt", "tls.key": "now/node.key"})
     until(lambda: with_token(node, own.token) == 200, "it is back")
     assert serial(node) == (node.dir / "one/node.crt").read_text()
     (node.dir / "next").symlink_to("two")
@@ -398,7 +390,7 @@ def test_reload_settings(own):
     config = node.dir / "ringfort.yaml"
     text = config.read_text()
     assert node.put("k", b"x" * 100).status_code == 201
-    config.write_text(text + "limits: {max_value: 10B, max_requests: 7}\nlog: {level: debug}\n")
+    config.write_text(with_settings(text, {"limits.max_value": "10B", "limits.max_requests": 7, "log.level": "debug"}))
     answer = node.request("POST", "/admin/v1/config/reload")
     assert answer.status_code == 200, answer.text
     assert set(answer.json()["reloaded"]) == {"limits.max_value", "log.level"}
@@ -406,7 +398,7 @@ def test_reload_settings(own):
     until(lambda: node.put("k", b"x" * 100).status_code == 413, "the new limit")
     raw(own).close()
     until(lambda: "level=debug" in node.log(), "the new log level")
-    config.write_text(text + "limits: {max_valu: 10B}\n")
+    config.write_text(with_settings(text, {"limits.max_valu": "10B"}))
     answer = node.request("POST", "/admin/v1/config/reload")
     assert answer.status_code == 422 and "did you mean 'max_value'?" in answer.json()["problems"]
     assert answer.headers["Content-Type"] == "application/problem+json" and answer.json()["code"] == "RF-INVALID-VALUE"
@@ -510,7 +502,7 @@ def test_settings_of_a_table(own):
     (own.dir / "tables.d/short.yaml").write_text("version: 1\ntable: short\nttl: 1500ms\nmax_ttl: 3500ms\n"
                                                  "default_consistency: strong\n"
                                                  "replication: {n: 1, write_quorum: 1, read_quorum: 1}\n")
-    reconfigure(node, lambda text: text)
+    reconfigure(node, {})
     for ttl, lives_ms in (({}, 1500), ({"ttl": 3}, 3000), ({"ttl": 4}, 3500)):
         reply = node.put("k", "v", table="short", **ttl).json()
         assert reply["expires_at"] - reply["timestamp"] == lives_ms
@@ -666,8 +658,8 @@ def test_config_errors(own, tmp_path):
                      "e.yaml:2:8: error: table 'x' is defined twice", "node.crt holds no certificate (PEM)"):
         assert expected in text, text
     (tmp_path / "tokens.yaml").write_text("tokens: [{id: x, rolle: admin}]\n")
-    config.write_text(config.read_text().replace(f"{own.dir}/tokens.yaml", "tokens.yaml").replace("cluster: {", "cluster: {hash_secret_file: none, ")
-                      + "limits: {max_value: 8}\nlimits: {}\nlog: {level: [x]}\n")
+    config.write_text(with_settings(config.read_text(), {"auth.tokens_file": "tokens.yaml", "cluster.hash_secret_file": "none", "limits.max_value": 8})
+                      + "limits: {}\nlog: {level: [x]}\n")
     everything = ("duplicate key 'limits'", "limits.max_value: the unit is missing", "log.level: expected one value",
                   "a.yaml:3:1: error: unknown key 'replicaton'", "e.yaml:2:8: error: table 'x' is defined twice",
                   "node.crt holds no certificate (PEM)", "tokens.yaml:1:18: error: unknown key 'rolle'",

@@ -24,15 +24,15 @@ def lint(name, text):
         return subprocess.run([ROOT / "tools/lint_new.py", path], text=True, capture_output=True, check=False)
 
 
+@pytest.mark.needs("linters", "ruff")
 @pytest.mark.parametrize("tool", FAULTS)
 def test_a_fault_is_found(tool):
     name, text, finding = FAULTS[tool]
     done = lint(name, text)
-    if tool == "ruff" and "WARNING: ruff is not installed" in done.stdout:
-        pytest.skip("ruff is not installed: run ./dev deps test")
     assert done.returncode == 1 and finding in done.stdout, done.stdout + done.stderr
 
 
+@pytest.mark.needs("linters", "ruff")
 def test_a_new_module_may_import_an_older_one():
     """tsc also objects to the older module, which has no types."""
     done = lint("a.js", 'import {byId} from "../../console/dom.js";\n\nexport const page = () => byId("page") ?? null;\n')

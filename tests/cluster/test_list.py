@@ -15,10 +15,10 @@ def export(cluster, node, *words):
 
 
 @pytest.mark.smoke
-def test_every_item_once(patient_cluster):
+def test_every_item_once(cluster):
     """All nodes list the same items, each once, on pages of any size; deleted and expired ones are left out. A cursor works on
     another node, also after a restart and when the owners have changed."""
-    cluster = patient_cluster
+    cluster = cluster
     n1, n2, n3 = cluster.nodes
     fill(n1, 700)
     for i in range(100, 110):
@@ -75,9 +75,9 @@ def test_wrong_parameters(shared):
     assert node.request("GET", ITEMS, headers={"Accept": "text/html"}).status_code == 406
 
 
-def test_export_and_import(patient_cluster, tmp_path):
+def test_export_and_import(cluster, tmp_path):
     """An export, imported into an empty cluster's table, gives the same items."""
-    cluster = patient_cluster
+    cluster = cluster
     n1, n2, n3 = cluster.nodes
     fill(n1, 1500, ttl=1000)
     odd = base64.b64encode(b"\xff\0").decode()

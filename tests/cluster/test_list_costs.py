@@ -7,7 +7,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor, as_completed, wait
 
 import pytest
-from harness.cluster import Cluster, patient, until
+from harness.cluster import Cluster, until
 from harness.edge import Raw
 from harness.listings import fill, pages, steps
 
@@ -17,7 +17,7 @@ link_bytes = runpy.run_path(pathlib.Path(__file__).parents[2] / "bench/growth/ri
 
 @pytest.fixture(scope="module")
 def five():
-    with Cluster(NODES, edit=patient) as cluster:
+    with Cluster(NODES) as cluster:
         yield cluster
 
 

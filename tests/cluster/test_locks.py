@@ -5,12 +5,12 @@ import threading
 import pytest
 import ringfort
 from harness.clients import options, run
-from harness.cluster import Cluster, patient
+from harness.cluster import Cluster
 
 
 @pytest.fixture(scope="module")
 def four():
-    with Cluster(nodes=4, edit=patient) as cluster:
+    with Cluster(nodes=4) as cluster:
         yield cluster
 
 

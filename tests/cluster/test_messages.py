@@ -8,7 +8,7 @@ import traceback
 import pytest
 import ringfort
 from harness.clients import options, run as run_js
-from harness.cluster import BIN, patient
+from harness.cluster import BIN
 from harness.edge import one_node, start_fails
 from harness.rights import set_role
 from harness.transfer import environment, run
@@ -18,7 +18,7 @@ HOSTILE = "a\x1b[2J\x07\r\x9b\u202eü"
 
 @pytest.fixture(scope="module")
 def site():
-    with one_node(patient) as cluster:
+    with one_node() as cluster:
         yield cluster
 
 

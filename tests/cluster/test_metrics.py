@@ -1,5 +1,4 @@
 """Prometheus can read /metrics: a strict parser accepts it, and every family has a description."""
-import shutil
 import subprocess
 
 import pytest
@@ -104,7 +103,7 @@ def test_refusals(shared):
     assert count() == before + 1
 
 
-@pytest.mark.skipif(shutil.which("promtool") is None, reason="promtool is not installed")
+@pytest.mark.needs("prometheus")
 def test_promtool(shared):
     """Prometheus' own check has nothing to say."""
     text = shared.nodes[0].request("GET", "/metrics").text

@@ -12,7 +12,7 @@ import subprocess
 
 import httpx
 import pytest
-from harness.cluster import Cluster, has_ended, patient, until, with_limits
+from harness.cluster import Cluster, has_ended, until
 from harness.edge import Raw, options, reconfigure
 from harness.listings import pages
 from harness.plugins import take_plugins
@@ -26,7 +26,7 @@ CARTS = "version: 1\ntable: carts\nconflict: {plugin: conflict-siblings}\n"
 @pytest.fixture(scope="module")
 def cluster():
     """n3 has no conflict-siblings."""
-    with Cluster(edit=patient) as one:
+    with Cluster() as one:
         take_plugins(one.nodes[2], "conflict-siblings")
         assert apply(one.nodes[0], CARTS).status_code == 200
         yield one
@@ -240,7 +240,7 @@ def test_answers_count(cluster):
     """The answers of other nodes count for limits.client_memory, too."""
     third = cluster.nodes[2]
     assert third.request("PUT", "/api/v1/tables/carts/items/large", data=bytes(3 << 20)).status_code == 201
-    reconfigure(third, lambda text: with_limits(text, "client_memory: 2MiB, max_value: 1MiB"))
+    reconfigure(third, {"limits.client_memory": "2MiB", "limits.max_value": "1MiB"})
     third.sees("n1", "n2", "n3")
     answer = third.get("large", table="carts")
     assert answer.status_code == 503 and "limits.client_memory" in answer.json()["detail"]
@@ -298,7 +298,7 @@ def test_another_placement():
         assert third.request("GET", "/health/ready").json()["degraded_tables"] == 2
         third.sees("n1", "n2", "n3")
         assert third.request("GET", "/health/cluster?for=write").json() == {"status": "ok"}
-        assert third.request("POST", "/admin/v1/compactions?wait=true").status_code in (200, 202)
+        assert third.request("POST", "/admin/v1/compactions?wait=true").status_code == 200
         for key, table in keys:
             answer = third.get(key, table=table)
             assert answer.status_code == 200 and answer.headers["Ringfort-Coordinator"] in ("n1", "n2")

@@ -1,11 +1,10 @@
 """schemathesis sends requests that `GET /openapi.json` permits, and others, to a real cluster, and checks the answers against it (S4)."""
-import os
 import pathlib
 import subprocess
 
 import pytest
 
-PYTHON = pathlib.Path(__file__).parents[2] / "build/schemathesis/bin/python"  # ./dev deps test
+PYTHON = pathlib.Path(__file__).parents[2] / "build/schemathesis/bin/python"
 # They would change who owns the data, or stop the node; the answer with events has no end.
 NOT_TESTED = "/admin/v1/(plan|decommission|drain|events)"
 # The document cannot say that headers exclude each other, or that a timestamp must be new: some requests that it permits get a 4xx.
@@ -14,11 +13,9 @@ NOT_CHECKED = "positive_data_acceptance"
 SETTINGS = "[checks]\nnegative_data_rejection.expected-statuses = [400, 401, 403, 404, 405, 406, 408, 409, 413, 414, 415, 422, 431, 503]\n"
 
 
+@pytest.mark.needs("schemathesis")
 def test_answers_are_as_documented(shared, tmp_path):
     """No request gets a 500, an undocumented status, or a body of another shape; and no wrong one is accepted."""
-    if not PYTHON.exists():
-        (pytest.fail if os.environ.get("CI") else pytest.skip)(
-            "schemathesis is not installed: the package registry could not be reached. Run ./dev deps test")
     node = shared.nodes[0]
     (tmp_path / "schemathesis.toml").write_text(SETTINGS)
     done = subprocess.run(

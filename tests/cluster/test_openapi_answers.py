@@ -7,7 +7,7 @@ import subprocess
 
 import jsonschema
 import pytest
-from harness.cluster import Cluster, patient, until
+from harness.cluster import Cluster, until
 from harness.surface_calls import ADMIN, ITEM, RELEASES, Probe
 
 BUILD = pathlib.Path(__file__).parents[2] / "build"
@@ -103,7 +103,7 @@ def the_other_calls(probe):
 
 
 def test_real_answers_fit_their_schemas():
-    with Cluster(edit=lambda text: patient(text).replace("dead_after: 20s", "dead_after: 6s")) as cluster:
+    with Cluster(settings={"cluster.dead_after": "6s"}) as cluster:
         probe = Checked(cluster)
         (cluster.dir / "rows").touch()
         for calls in (*RELEASES.values(), the_other_calls):
@@ -115,12 +115,6 @@ def test_real_answers_fit_their_schemas():
     assert set(ids) - probe.succeeded == {"followEvents", "decommission"}  # one has no end, and the other answers as commitPlan
     for status, answer in ((status, answer) for route in operations for status, answer in route["responses"].items()):
         assert status == "304" or all(content["schema"] for content in answer["content"].values())
-
-
-def tool(path):
-    if not (BUILD / path).exists():
-        (pytest.fail if os.environ.get("CI") else pytest.skip)(f"build/{path} is missing: the package registry could not be reached. Run ./dev deps test")
-    return BUILD / path
 
 
 def run(*words, cwd, **env):
@@ -168,8 +162,9 @@ assert drop_table.sync("generated", client=client).name == "generated"
 """
 
 
+@pytest.mark.needs("openapi-python-client")
 def test_a_generated_python_client(described):
-    python = tool("openapi-python-client/bin/python")
+    python = BUILD / "openapi-python-client/bin/python"
     (described["cwd"] / "settings.yaml").write_text("post_hooks: []\n")
     said = run(python, "-m", "openapi_python_client", "generate", "--path", "openapi.json", "--config", "settings.yaml", "--meta", "none", **described)
     document = json.loads((described["cwd"] / "openapi.json").read_text())
@@ -196,8 +191,9 @@ console.log(atob(value ?? ""), wrong === written.data?.version, absent.error?.co
 """
 
 
+@pytest.mark.needs("openapi-typescript")
 def test_a_generated_typescript_client(described):
-    modules = tool("openapi-typescript/node_modules")
+    modules = BUILD / "openapi-typescript/node_modules"
     (described["cwd"] / "node_modules").symlink_to(modules)
     (described["cwd"] / "user.mts").write_text(TYPESCRIPT_USER)
     (described["cwd"] / "package.json").write_text('{"type": "module"}')

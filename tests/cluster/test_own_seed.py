@@ -1,7 +1,7 @@
 """A member loses its disk, and its seeds name only itself. It must not serve as a second cluster (docs/topology.md)."""
 import pytest
-from harness.cluster import Cluster, until
-from harness.mishaps import assert_served, each, fill, launch, readiness, wait_idle, wait_ready, wipe
+from harness.cluster import Cluster, each, until
+from harness.mishaps import assert_served, fill, launch, readiness, wait_idle, wait_ready, wipe
 
 
 @pytest.fixture
@@ -21,8 +21,7 @@ def test_it_rejoins(grown):
     first, second, _ = cluster.nodes
     first.kill()
     wipe(first)
-    config = first.dir / "ringfort.yaml"
-    config.write_text(config.read_text().replace("gossip_interval: 200ms, dead_after: 2s", "gossip_interval: 2s, dead_after: 10s"))
+    first.configure({"cluster.gossip_interval": "2s", "cluster.dead_after": "10s"})
     launch(first)
     wait_ready(first)
     assert first.status()["cluster_id"] == second.status()["cluster_id"]
@@ -38,8 +37,7 @@ def test_it_becomes_a_spare_after_it_has_left():
         cluster.ask(second, "cluster", "commit")
         first.kill()
         wipe(first)
-        config = first.dir / "ringfort.yaml"
-        config.write_text(config.read_text().replace("gossip_interval: 200ms, dead_after: 2s", "gossip_interval: 2s, dead_after: 10s"))
+        first.configure({"cluster.gossip_interval": "2s", "cluster.dead_after": "10s"})
         launch(first)
         wait_ready(first)
         assert first.status()["cluster_id"] == second.status()["cluster_id"]

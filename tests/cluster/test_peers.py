@@ -77,7 +77,7 @@ def test_revoked_certificate(tmp_path):
         cert = make_cert(own.dir, "ringfort://dev/node/n9", tmp_path / "leaf")
         crl = revoke(own.dir, None)
         for node in (n1, n2):
-            reconfigure(node, lambda text: text.replace("tls:     {", f"tls:     {{crl: {crl}, "))
+            reconfigure(node, {"tls.crl": crl})
         until(lambda: n1.alive() == {"n1", "n2", "n3"}, "good certificates are taken, by both sides")
         refused(own, cert, hello("n9", "prod"), "it belongs to a cluster of another name")  # the TLS handshake succeeds
         revoke(own.dir, cert[0])

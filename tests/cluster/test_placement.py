@@ -44,7 +44,7 @@ def test_racks_by_name(cluster):
     """A placement sees the names of racks. The table's only copy lies in the rack of its option, and moves when that changes."""
     plugins = shutil.copytree(BIN.parent / "lib/ringfort/plugins", cluster.dir / "own-plugins")
     shutil.copy(BIN.parent / "lib/ringfort/test-plugins/placement-region.so", plugins)
-    cluster.restart(lambda text: re.sub(r"(?m)^plugins:.*", f'plugins: {{dir: "{plugins}"}}', text))
+    cluster.restart({"plugins.dir": f'"{plugins}"'})
     n1, keys = cluster.nodes[0], [f"k{i}" for i in range(20)]
 
     def racks_in_use():

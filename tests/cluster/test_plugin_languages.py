@@ -61,6 +61,7 @@ def serve(world, kind, plugin, table):
     make_table(world.cluster, table, ONE_COPY, f"{kind}: {{plugin: {plugin.stem}}}")
 
 
+@pytest.mark.needs("c++", "rust")
 @pytest.mark.parametrize("language, merged", [("c", b"pear apple"), ("cpp", b"apple fig pear"), ("rust", b"apple fig pear")])
 def test_conflict_template_serves(language, merged, world, tmp_path):
     """The template passes the check, and merges in a node: in C++ with a std::vector, and in Rust with a Vec."""
@@ -71,6 +72,7 @@ def test_conflict_template_serves(language, merged, world, tmp_path):
     assert world.node.value("k", table=language) == merged
 
 
+@pytest.mark.needs("c++", "rust")
 @pytest.mark.parametrize("kind, language", [("placement", "rust"), large("placement", "cpp"), large("placement", "c"),
                                             ("compaction", "cpp"), large("compaction", "rust"), large("compaction", "c")])
 def test_other_templates(kind, language, world, tmp_path):
@@ -85,11 +87,13 @@ def test_other_templates(kind, language, world, tmp_path):
         assert "the fullest node holds 3." in run(BIN / "ringfort", "plugin", "check", plugin, "region=r01", "--cases", 1, cwd=tmp_path, code=1)
 
 
+@pytest.mark.needs("c++")
 @pytest.mark.large
 def test_hook_in_cxx(tmp_path):
     check(build(tmp_path, "hook", "my-hook", "C++"))
 
 
+@pytest.mark.needs("c++")
 @pytest.mark.large
 def test_cxx_without_cmake(tmp_path):
     """The command in the template's README works, also without optimization."""
@@ -100,6 +104,7 @@ def test_cxx_without_cmake(tmp_path):
         check(tmp_path / "plain.so")
 
 
+@pytest.mark.needs("rust")
 @pytest.mark.large
 def test_cargo_test_and_debug_build(tmp_path):
     """The template's own test runs, and a build without --release loads too."""
@@ -110,6 +115,7 @@ def test_cargo_test_and_debug_build(tmp_path):
     check(plugin)
 
 
+@pytest.mark.needs("c++", "clang", "rust")
 @pytest.mark.parametrize("suffix, compiler", [("cpp", "g++"), large("cpp", "clang++"), ("rs", "rustc")])
 def test_library(suffix, compiler, world, tmp_path):
     """Strings, maps, sorting and formatting work in a node. A panic, what would throw, and a full arena fail one request with their
@@ -130,6 +136,7 @@ def test_library(suffix, compiler, world, tmp_path):
         assert answer.status_code == 422 and "invalid utf-8" in answer.text
 
 
+@pytest.mark.needs("c++")
 @pytest.mark.parametrize("compiler, header, code, advice", [
     ("gcc", "stdlib.h", "rf_put(out, malloc(1), 1)", "rf_alloc(in->arena"),
     ("gcc", "stdio.h", 'puts("x")', "no files, threads, clocks, heap or printf"),
@@ -142,6 +149,7 @@ def test_ordinary_builds_get_advice(compiler, header, code, advice, tmp_path):
     assert advice in text and text.endswith("docs/plugins/languages.md\n"), text
 
 
+@pytest.mark.needs("c++")
 @pytest.mark.parametrize("header, code", [("sstream", "std::ostringstream text; text << in->flags"), large("iostream", "std::cerr << in->flags"),
                                           large("string", 'rf_put_number(out, std::stoi("1"))'), large("string", 'static std::string text("a")')])
 def test_what_cxx_may_not_use(header, code, tmp_path):
@@ -150,6 +158,7 @@ def test_what_cxx_may_not_use(header, code, tmp_path):
     assert re.search("without streams, stoi or static objects|do not include <iostream>", text), text
 
 
+@pytest.mark.needs("rust")
 def test_ordinary_rust_gets_advice(tmp_path):
     """A library without the crate, and a policy with `std`."""
     plugin, env = tmp_path / "my-plugin.so", {**ENV, "CARGO_PKG_VERSION": "1", "RUSTFLAGS": ""}

@@ -10,7 +10,7 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from harness.cluster import BIN, FENCED, Cluster, Node, Threads, patient, until, with_limits
+from harness.cluster import BIN, FENCED, Cluster, Node, Threads, until
 
 ROOT = pathlib.Path(__file__).parents[2]
 RELOAD = "/admin/v1/plugins/reload"
@@ -107,8 +107,7 @@ def give_plugins(node):
     """A plugins.dir of its own, from its next start on."""
     shutil.copytree(BIN.parent / "lib/ringfort/plugins", node.dir / "plugins")
     (node.dir / "plugins").chmod(0o755)
-    config = node.dir / "ringfort.yaml"
-    config.write_text(re.sub(r"(?m)^plugins:.*$", "plugins: {dir: plugins, allow_io: true}", config.read_text()))
+    node.configure({"plugins.dir": "plugins", "plugins.allow_io": "true"})
 
 
 def merging(name):
@@ -122,14 +121,14 @@ def placed(name):
 @pytest.fixture(scope="module")
 def world():
     """The tables `marked` and `filed` come from files."""
-    with World(4) as one:
+    with World(4, {"cluster.dead_after": "10s"}, start=False) as one:
         for node in one.nodes:
             give_plugins(node)
         one.install("marks", one.conflict("marks", "1"))
         one.install("skips", one.placement("skips", "1", 0))
         (one.dir / "tables.d/marked.yaml").write_text(f"version: 1\ntable: marked\n{merging('marks')}hooks: [{{plugin: hook-changelog}}]\n")
         (one.dir / "tables.d/filed.yaml").write_text(f"version: 1\ntable: filed\n{placed('skips')}")
-        one.restart(lambda text: with_limits(text, "request_timeout: 20s").replace("dead_after: 2s", "dead_after: 10s"))
+        one.start_all()
         one.meet()
         yield one
 
@@ -416,7 +415,7 @@ def test_a_join_that_waits_for_the_plugin():
         first, second = world.nodes[0], world.add("--spare")
         for node in world.nodes:
             give_plugins(node)
-        world.restart(patient)
+        world.restart()
         content = world.conflict("only", "1")
         world.install("only", content, [first])
         world.define("only", "replication: {n: 1, write_quorum: 1, read_quorum: 1}\nconflict: {plugin: only}")

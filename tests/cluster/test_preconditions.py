@@ -5,7 +5,7 @@ import time
 
 import httpx
 import pytest
-from harness.cluster import Cluster, patient
+from harness.cluster import Cluster
 from harness.edge import Raw, options
 from harness.tables import make_table
 
@@ -15,7 +15,7 @@ APP = "https://app.example.com"
 
 @pytest.fixture(scope="module")
 def site():
-    with Cluster(edit=lambda text: patient(text) + f'http: {{cors_origins: ["{APP}:443"]}}\n') as cluster:
+    with Cluster(settings={"http.cors_origins": f'["{APP}:443"]'}) as cluster:
         make_table(cluster, "carts", "conflict: {plugin: conflict-siblings}")
         yield cluster
 

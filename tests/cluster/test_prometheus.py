@@ -14,6 +14,7 @@ from harness.backups import backup
 from harness.cluster import Cluster, attempt, free_ports, until
 from harness.tables import apply
 
+pytestmark = pytest.mark.needs("prometheus")
 ETC = pathlib.Path(__file__).parents[2] / "etc"
 RULES = (ETC / "alerts.yml").read_text()
 ALERTS = set(re.findall(r"- alert: (\w+)", RULES))
@@ -52,7 +53,7 @@ def text_files(tmp_path_factory):
 def prometheus(tmp_path_factory, text_files):
     """It runs with etc/prometheus.yml and a token of the role monitor. The cluster has a table with a hook and an engine, and a backup."""
     home, port = tmp_path_factory.mktemp("prometheus"), free_ports(1)
-    with Cluster(edit=lambda text: text if "allow_io" in text else text.replace("plugins: {", "plugins: {allow_io: true, ")) as cluster:
+    with Cluster(settings={"plugins.allow_io": "true"}) as cluster:
         made = apply(cluster.nodes[0], "version: 1\ntable: carts\nhooks: [{plugin: hook-changelog}]\nstorage: {plugin: storage-memory}\n")
         assert made.ok, made.text
         (home / "ringfort.token").write_text(cluster.ask(cluster.nodes[0], "token", "create", "prometheus", "--role", "monitor"))

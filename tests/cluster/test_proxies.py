@@ -7,7 +7,7 @@ import subprocess
 import threading
 
 import pytest
-from harness.cluster import BIN, Node, patient
+from harness.cluster import BIN, Node
 from harness.edge import make_cert, one_node
 from harness.transfer import environment, exported, lines, run
 
@@ -16,7 +16,7 @@ VALUES = {f"k{i}": "v" * 700 for i in range(1500)}  # two pages
 
 @pytest.fixture(scope="module")
 def site():
-    with one_node(patient) as cluster:
+    with one_node() as cluster:
         cluster.cert = make_cert(cluster.dir, "ringfort://dev/role/site", cluster.dir / "site")
         run(cluster, "import", stdin=lines(VALUES))
         yield cluster

@@ -10,7 +10,7 @@ import time
 import pytest
 import ringfort
 from harness.clients import ANSWERS, DOUBTS, OUTCOMES, answering, check_asked, install, options, silent
-from harness.cluster import Cluster, patient, until
+from harness.cluster import Cluster, until
 
 ROOT = pathlib.Path(__file__).parents[2]
 
@@ -23,6 +23,7 @@ def test_readme(shared):
     exec(code, {"options": options(shared)})
 
 
+@pytest.mark.needs("pip")
 def test_install(tmp_path):
     """The command in its README installs the client. Debian's packages stand in for the registry: setuptools, wheel and httptools."""
     debian = "/usr/lib/python3/dist-packages"
@@ -170,7 +171,7 @@ def test_the_same_methods():
 
 def test_routes():
     """D21: with `route`, eventual reads meet a node that has the key: no node asks another one. Keys of every length."""
-    with Cluster(5, edit=patient) as big:
+    with Cluster(5) as big:
         keys = [("k" * length).encode() for length in (*range(1, 20), 64, 65, 128, 129, 200, 240)]
 
         def asked():
@@ -194,9 +195,9 @@ def test_nodes_that_are_gone(shared):
         assert store.get("gone", consistency="strong").value == b"1" and store._ring_due != {}
 
 
-def test_a_dead_node(patient_cluster):
+def test_a_dead_node(cluster):
     """Requests go on through the other nodes, and updates from several threads count once."""
-    cluster = patient_cluster
+    cluster = cluster
     cluster.nodes[1].kill()
 
     def add(_):

@@ -70,8 +70,7 @@ def test_refusals_say_when(cluster):
     limited = [answer for answer in answers if answer.status_code == 429]
     assert limited and limited[0].headers["RateLimit-Policy"] == '"table calm";q=1;w=1'
     assert first.get("k").status_code == 404
-    with (first.dir / "ringfort.yaml").open("a") as config:
-        config.write("limits: {requests_per_second: 2}\n")
+    first.configure({"limits.requests_per_second": 2})
     cluster.ask(first, "config", "reload")
     limited = until(lambda: [answer for answer in [first.get("k")] if answer.status_code == 429], "the setting limits the other roles")
     assert limited[0].headers["RateLimit-Policy"] == '"role admin";q=2;w=1'

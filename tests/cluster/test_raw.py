@@ -161,9 +161,9 @@ def count(cluster, key, threads, each, meanwhile=lambda: None):
     return int(value), len(done), len(results)
 
 
-def test_no_increment_is_lost(patient_cluster):
+def test_no_increment_is_lost(cluster):
     """D24: concurrent increments through several nodes count exactly once, also while a replica dies and comes back."""
-    cluster = patient_cluster
+    cluster = cluster
     value, done, asked = count(cluster, "n", 6, 15)
     assert value == done == asked == 90
 

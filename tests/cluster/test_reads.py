@@ -22,7 +22,7 @@ def test_cold_blocks_are_read_in_other_threads():
         node = one.nodes[0]
         for i in range(100):
             assert node.put(f"key/{i}", f"value {i}" + "x" * 2000).status_code == 201
-        assert node.request("POST", "/admin/v1/flush", json={}).status_code in (200, 202, 204)
+        assert node.request("POST", "/admin/v1/flush", json={}).status_code == 200
         problems = []
 
         def load(first):
@@ -69,7 +69,7 @@ def test_row_cache_is_opt_in_and_never_stale():
                 assert node.value("k", consistency="eventual") == str(i).encode()
         until(lambda: node.metric("ringfort_row_cache_hits_total") >= 50, "hits")
         until(lambda: node.metric("ringfort_row_cache_removed_total") >= 49, "every write removes")
-        assert node.delete("k").status_code in (200, 204)
+        assert node.delete("k").status_code == 200
         assert node.get("k", consistency="eventual").status_code == 404
         until(lambda: 0 < node.metric("ringfort_row_cache_bytes") <= 1 << 20, "bounded")
     finally:

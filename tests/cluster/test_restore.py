@@ -82,8 +82,7 @@ def spares(cluster, count):
     return new
 
 
-def merges_off(text):
-    return text + "storage: {compaction: off}\n"
+MERGES_OFF = {"storage.compaction": "off"}
 
 
 def rebuild(node):
@@ -98,7 +97,7 @@ def accept_loss(node):
 def test_new_owners_took_their_snapshots_before_the_move():
     """Three nodes grow to six. Only the snapshots of the old ones have rows, also of ranges that have three new owners. The old
     nodes delete those rows only after the new ones have them."""
-    with Cluster(edit=merges_off) as cluster:
+    with Cluster(settings=MERGES_OFF) as cluster:
         old = list(cluster.nodes)
         fill(old[0])
         for node in spares(cluster, 3):
@@ -117,7 +116,7 @@ def test_new_owners_took_their_snapshots_before_the_move():
 
 def test_former_owner_keeps_rows_for_a_member_that_starts_late():
     """n2 owns keys that only the snapshot of n1 has. n1 starts alone, and keeps them through a compaction."""
-    with Cluster(nodes=1, edit=merges_off) as cluster:
+    with Cluster(nodes=1, settings=MERGES_OFF) as cluster:
         n1 = cluster.nodes[0]
         define(n1, "once")
         fill(n1, "once")
@@ -230,7 +229,7 @@ def test_member_that_no_other_snapshot_knows():
 
 def test_later_owner_that_was_not_restored():
     """Two of three owners answer a strong read, so they must take what the third has."""
-    with Cluster(edit=lambda text: text + "repair: {interval: 1h}\n") as cluster:
+    with Cluster(settings={"repair.interval": "1h"}) as cluster:
         old = list(cluster.nodes)
         for node in old:
             back_up(node)
@@ -269,7 +268,7 @@ def test_snapshot_from_before_its_name_was_reused():
 
 def test_accepted_losses_gather_from_former_owners():
     """The operator forgets --whole-cluster, and accepts the loss that the nodes report. Each key has one copy."""
-    with Cluster(nodes=1, edit=merges_off) as cluster:
+    with Cluster(nodes=1, settings=MERGES_OFF) as cluster:
         n1 = cluster.nodes[0]
         define(n1, "once")
         fill(n1, "once")
@@ -343,7 +342,7 @@ def test_snapshot_of_a_dropped_table():
 
 def test_many_tables():
     """More than 64 tables, some with long names that begin alike. Names that the server makes differ within a second."""
-    with one_node(lambda text: text + "storage: {partitions: 1}\n") as cluster:
+    with one_node({"storage.partitions": 1}) as cluster:
         node = cluster.nodes[0]
         tables = [f"t{i}" for i in range(66)] + ["long" * 15 + end for end in "ab"]
         node.stop()

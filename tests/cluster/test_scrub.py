@@ -11,7 +11,7 @@ def flush(node):
 
 
 def scrub_every(interval):
-    return lambda text: text.partition("storage:")[0] + f"storage: {{scrub_interval: {interval}}}\n"
+    return {"storage.scrub_interval": interval}
 
 
 def test_damage_is_repaired_without_a_reader():

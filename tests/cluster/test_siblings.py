@@ -6,7 +6,7 @@ import re
 import subprocess
 
 import pytest
-from harness.cluster import BIN, until, with_limits
+from harness.cluster import BIN, until
 from harness.siblings import put, start
 
 ROOT = pathlib.Path(__file__).parents[2]
@@ -122,16 +122,13 @@ def test_too_many_siblings(carts):
     assert shown(get(node, "f", table="few")) == ["1234"]
 
 
-def test_values_above_the_limit_of_a_key(cluster):
+def test_values_above_the_limit_of_a_key(configured):
     """S3, D23: where limits.max_value is higher than all values of a key may have together, a larger value is too large. It
     is not one sibling too many, which a client would try to merge."""
-    start(cluster)
+    cluster = configured(start=False)
     node = cluster.nodes[0]
-    node.stop()
-    config = node.dir / "ringfort.yaml"
-    config.write_text(with_limits(config.read_text(), "max_value: 14MiB"))
-    node.start()
-    until(lambda: len(node.alive()) == 3, "the node is back")
+    node.configure({"limits.max_value": "14MiB"})
+    start(cluster)
     answer = put(node, "large", bytes(14 << 20))
     assert answer.status_code == 413 and "all values of a key" in answer.json()["detail"]
     assert answer.json()["write_outcome"] == "not_applied"
@@ -186,8 +183,9 @@ def test_head_and_explain(carts):
     assert [one["outcome"] for one in written.json()["explain"]["replicas"]].count("stored") >= 2
 
 
-def test_nodes_that_were_apart_keep_all_values(cluster):
+def test_nodes_that_were_apart_keep_all_values(configured):
     """S146, S159: what was written while a node was away, and what it had before, is there afterwards on every node."""
+    cluster = configured(start=False)
     start(cluster)
     n1, n2, n3 = cluster.nodes
     put(n3, "m", "before")

@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 from harness.backups import COUNTERS, SIBLINGS, listed, make_table, write
-from harness.cluster import BIN, Cluster, patient, until, user_files
+from harness.cluster import BIN, Cluster, until, user_files
 from harness.snapshots import cli, run, take
 
 TWO_COPIES = "replication: {n: 2, write_quorum: 2, read_quorum: 1}\n"
@@ -12,7 +12,7 @@ TWO_COPIES = "replication: {n: 2, write_quorum: 2, read_quorum: 1}\n"
 
 @pytest.fixture(scope="module")
 def site():
-    with Cluster(edit=patient) as one:
+    with Cluster() as one:
         yield one
 
 

@@ -9,7 +9,7 @@ from harness.edge import one_node
 
 @pytest.fixture
 def node():
-    with one_node(lambda text: text + "storage: {open_files: 2}\n") as cluster:
+    with one_node({"storage.open_files": 2}) as cluster:
         yield cluster.nodes[0]
 
 

@@ -1,7 +1,7 @@
 """Flushes, files and compaction of real nodes: S30, S51, S53, S56, S62, S74."""
 import time
 
-from harness.cluster import patient, until
+from harness.cluster import until
 from harness.edge import one_node, reconfigure
 
 
@@ -80,7 +80,7 @@ def test_flushes_rest_beside_clients():
     cluster = one_node()
     try:
         node = cluster.nodes[0]
-        reconfigure(node, lambda text: patient(text) + "storage: {memtable: 8MiB}\n")
+        reconfigure(node, {"storage.memtable": "8MiB"})
         fill(node, "big", 60, "x" * 100_000)
         work(node, "flush")
         assert node.metric("ringfort_background_rests_total") == 0
@@ -99,7 +99,7 @@ def test_paced_merge_leaves_room_for_flushes_and_a_stop():
     cluster = one_node()
     try:
         node = cluster.nodes[0]
-        reconfigure(node, lambda text: patient(text) + "storage: {compaction_bandwidth: 1MiB/s}\n")
+        reconfigure(node, {"storage.compaction_bandwidth": "1MiB/s"})
         for round in range(8):  # the eighth flush makes a merge due
             for i in range(40):
                 assert node.put(f"big/{i}", f"{round}" * 50_000).status_code == 201

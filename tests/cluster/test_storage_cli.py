@@ -19,8 +19,8 @@ def data():
         members = {"ttl": 3600 + i} if i % 4 == 1 else {}
         assert node.put(f"key/{i}", f"value {i}" * (i % 20), **members).status_code == 201
     for i in range(0, 240, 7):
-        assert node.delete(f"key/{i}").status_code in (200, 204)
-    assert node.request("POST", "/admin/v1/flush", json={}).status_code in (200, 202, 204)
+        assert node.delete(f"key/{i}").status_code == 200
+    assert node.request("POST", "/admin/v1/flush", json={}).status_code == 200
     for i in range(240, 260):
         assert node.put(f"key/{i}", f"value {i}").status_code == 201
     running = run("storage", "verify", node.dir / "data")

@@ -9,10 +9,9 @@ import socket
 import struct
 import tarfile
 import time
-from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from harness.cluster import Cluster, Node, until, user_files
+from harness.cluster import Cluster, until, user_files
 from harness.edge import crc32c, one_node, start_fails
 
 STORED = pathlib.Path(__file__).parents[1] / "stored"
@@ -25,12 +24,8 @@ class Kept(Cluster):
     """A stopped cluster with the kept files. Only certificates, tokens, ports and the folder of the plugins are today's."""
 
     def __init__(self, release):
-        super().__init__()
-        with ThreadPoolExecutor(3) as pool:
-            list(pool.map(Node.kill, self.nodes))
+        super().__init__(start=False)
         plugins = re.search(r'dir: "([^"]*)"', (self.nodes[0].dir / "ringfort.yaml").read_text())[1]
-        for node in self.nodes:
-            shutil.rmtree(node.dir / "data")
         with tarfile.open(STORED / f"{release}.tar.gz") as tar:
             tar.extractall(self.dir)
         self.expected = json.loads((self.dir / "expected.json").read_text())
@@ -41,12 +36,6 @@ class Kept(Cluster):
     def edit(self, change):
         for config in (node.dir / "ringfort.yaml" for node in self.nodes):
             config.write_text(change(config.read_text()))
-
-    def start_all(self):
-        with ThreadPoolExecutor(3) as pool:
-            list(pool.map(Node.start, self.nodes))
-        for node in self.nodes:
-            node.sees("n1", "n2", "n3")
 
     def verify(self, path):
         return self.cli("storage", "verify", path, check=False)
@@ -97,7 +86,7 @@ def test_directories(release):
             assert node.metric("ringfort_lost_partitions") == 0
             for work in ("flush", "compactions"):
                 assert node.request("POST", f"/admin/v1/{work}?wait=true").ok
-        cluster.restart(lambda text: text)
+        cluster.restart()
         assert_items(n2, items)
         assert n1.log().count("event=upgrading") == (release == EARLY)
 

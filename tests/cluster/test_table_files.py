@@ -3,9 +3,9 @@ import shutil
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from harness.cluster import Cluster, patient, until
+from harness.cluster import Cluster, until
 from harness.edge import start_fails
-from harness.mishaps import assert_served, fill, launch, readiness, restart_all, wait_idle, wait_ready, wipe
+from harness.mishaps import assert_served, fill, launch, readiness, wait_idle, wait_ready, wipe
 
 ORDERS = "version: 1\ntable: orders\nreplication: {n: 3, write_quorum: 2, read_quorum: 2}\n"
 ONE_COPY = "version: 1\ntable: orders\nreplication: {n: 1, write_quorum: 1, read_quorum: 1}\n"
@@ -14,7 +14,7 @@ ONE_COPY = "version: 1\ntable: orders\nreplication: {n: 1, write_quorum: 1, read
 def add_table(cluster, text):
     path = cluster.dir / "tables.d/orders.yaml"
     path.write_text(text)
-    restart_all(cluster)
+    cluster.restart()
     return path
 
 
@@ -71,7 +71,7 @@ def test_edits_of_a_file_reach_nodes_without_it(cluster):
     path = add_table(cluster, ORDERS + "ttl: 1h\nmax_ttl: 1d\n")
     give_own_files(second, path.read_text())
     give_own_files(third, None)
-    restart_all(cluster)
+    cluster.restart()
     path.write_text(ORDERS + "ttl: 3d\nmax_ttl: 9d\n")
     first.stop()
     first.start()
@@ -157,7 +157,7 @@ def test_the_map_knows_the_hash_secret():
 
 def test_tables_change_without_limit():
     """More changes than a node has room for tables, while another client reads their list. Then a new table works on all nodes."""
-    with Cluster(nodes=2, edit=patient) as cluster, ThreadPoolExecutor(8) as pool:
+    with Cluster(nodes=2) as cluster, ThreadPoolExecutor(8) as pool:
         first, second = cluster.nodes
 
         def change(number):

@@ -29,10 +29,10 @@ def code(answer):
 
 
 @pytest.mark.smoke
-def test_tables_of_one_node_are_there_on_all(patient_cluster):
+def test_tables_of_one_node_are_there_on_all(cluster):
     """A table that one node was asked for is there on all others when the answer comes, under load. Dropped and made
     again it is empty."""
-    first, second, third = patient_cluster.nodes
+    first, second, third = cluster.nodes
     stop = threading.Event()
 
     def load():

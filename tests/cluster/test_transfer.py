@@ -10,7 +10,7 @@ import threading
 import time
 
 import pytest
-from harness.cluster import BIN, Cluster, Node, patient, until, with_limits
+from harness.cluster import BIN, Cluster, Node, until
 from harness.edge import make_cert
 from harness.rights import make_token, set_role
 from harness.tables import make_table
@@ -22,7 +22,7 @@ COUNTER = "conflict: {plugin: conflict-crdt, options: {type: counter}}"
 
 @pytest.fixture(scope="module")
 def site():
-    with Cluster(edit=patient) as cluster:
+    with Cluster() as cluster:
         cluster.cert = make_cert(cluster.dir, "ringfort://dev/role/site", cluster.dir / "site")
         yield cluster
 
@@ -232,8 +232,7 @@ def test_small_bodies(site):
     The node closes the connection after each refusal, which costs the import none of its tries."""
     node = site.nodes[2]
     make_table(site, "small")
-    config = node.dir / "ringfort.yaml"
-    config.write_text(with_limits(config.read_text(), "max_value: 4KiB"))
+    node.configure({"limits.max_value": "4KiB"})
     site.ask(node, "config", "reload")
     until(lambda: node.put("large", "x" * 5000, table="none").status_code == 413, "the limit holds")
     values = {f"k{i}": "x" * 3000 for i in range(200)}

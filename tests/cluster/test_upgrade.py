@@ -48,7 +48,7 @@ def test_rolling_upgrade(cluster):
     """One node after the other moves to a release with a newer wire version. Every strong read and listing returns the acknowledged
     writes meanwhile. Links between two releases use the older version, and in the end all use the newer one."""
     for node in cluster.nodes:
-        reconfigure(node, lambda text: text + "log: {level: debug}\n")
+        reconfigure(node, {"log.level": "debug"})
     until(lambda: all(node.alive() == {"n1", "n2", "n3"} for node in cluster.nodes), "all alive")
     started, written = [], {}
     try:

@@ -1,17 +1,16 @@
 """The members agree on changes while a majority of them is up, and for many operators at once (docs/topology.md)."""
 from concurrent.futures import ThreadPoolExecutor
 
-from harness.cluster import Cluster, until
-from harness.mishaps import each
+from harness.cluster import Cluster, each, until
 
 
 def create_token(node, name):
     return node.request("POST", "/admin/v1/tokens", json={"id": name, "role": "monitor"})
 
 
-def test_tokens_are_created_at_once(patient_cluster):
+def test_tokens_are_created_at_once(cluster):
     """Ten through each node."""
-    nodes = patient_cluster.nodes
+    nodes = cluster.nodes
     with ThreadPoolExecutor(30) as pool:
         answers = list(pool.map(lambda i: create_token(nodes[i % 3], f"app-{i}"), range(30)))
     assert [answer.text for answer in answers if not answer.ok] == []

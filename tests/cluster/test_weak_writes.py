@@ -2,14 +2,15 @@
 import pytest
 import ringfort
 from harness.clients import options, run as run_js
-from harness.cluster import Cluster, until, with_limits
+from harness.cluster import Cluster, until
+from harness.settings import NO_DEATH, SHORT_DEATH
 from harness.tables import make_table
 from harness.transfer import run
 
 
 @pytest.fixture
 def site():
-    with Cluster(edit=lambda text: with_limits(text, "request_timeout: 8s")) as cluster:
+    with Cluster(settings={**SHORT_DEATH, "limits.request_timeout": "8s"}) as cluster:
         make_table(cluster, "carts", "conflict: {plugin: conflict-siblings}")
         make_table(cluster, "maps", "conflict: {plugin: conflict-crdt, options: {type: map}}")
         yield cluster
@@ -50,7 +51,7 @@ def test_one_live_replica(site):
 
 def test_frozen_replicas_are_not_waited_for():
     """They do not count as dead yet. One is dead, so the coordinator would like to ask the other one first."""
-    with Cluster(edit=lambda text: with_limits(text.replace("dead_after: 2s", "dead_after: 10m"), "request_timeout: 8s")) as site:
+    with Cluster(settings={**NO_DEATH, "limits.request_timeout": "8s"}) as site:
         make_table(site, "carts", "conflict: {plugin: conflict-siblings}")
         make_table(site, "maps", "conflict: {plugin: conflict-crdt, options: {type: map}}")
         n1, n2, n3 = site.nodes

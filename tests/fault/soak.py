@@ -7,6 +7,7 @@ import time
 
 from harness.cluster import Cluster
 from harness.faultlib import Load, check_history, final_reads, settled
+from harness.settings import SHORT_DEATH, SHORT_TIMEOUT
 from harness import faultlib
 
 PORTION = 20  # faults
@@ -44,20 +45,15 @@ def main():
     fault = {"kill": kill, "freeze": pause}[sys.argv[1]]
     rounds, seed = int(sys.argv[2]), int(time.time()) if len(sys.argv) < 4 else int(sys.argv[3])
     print(f"{sys.argv[1]}: {rounds} rounds, seed {seed}", flush=True)
-    cluster, rng = Cluster(), random.Random(seed)
+    rng = random.Random(seed)
     done = operations = writes = 0
-    try:
+    with Cluster(settings={**SHORT_DEATH, **SHORT_TIMEOUT}) as cluster:
         while done < rounds:
             faults = min(PORTION, rounds - done)
             count, acked = portion(cluster, rng, fault, faults, done)
             done, operations, writes = done + faults, operations + count, writes + acked
             print(f"{done} of {rounds} faults, {operations} operations, {writes} writes acknowledged, "
                   "no promise broken", flush=True)
-    except BaseException:
-        print(f"files are kept in {cluster.dir}", flush=True)
-        cluster.cli("dev", "down", "--keep", check=False)
-        raise
-    cluster.close()
 
 
 main()

@@ -7,8 +7,9 @@ import random
 import sys
 import time
 
-from harness.changes import NUMBERS, Changes, check_loads, for_many, kept_after_failure
-from harness.faultlib import ConfiguredCluster, RetryingLoad, idle
+from harness.changes import FOR_MANY, NUMBERS, Changes, check_loads
+from harness.cluster import Cluster
+from harness.faultlib import RetryingLoad, idle
 
 MINUTES = float(sys.argv[1])
 SEED = int(sys.argv[2]) if len(sys.argv) > 2 else int(time.time())
@@ -58,7 +59,7 @@ def main():
     rng, end, clusters, ratios = random.Random(SEED), time.monotonic() + 60 * MINUTES, 0, []
     while time.monotonic() < end:
         loads, clusters, shrinks = [], clusters + 1, False
-        with kept_after_failure(ConfiguredCluster(for_many, room=NUMBERS)) as cluster:
+        with Cluster(settings=FOR_MANY, room=NUMBERS) as cluster:
             while not loads or time.monotonic() < end and not (shrinks and len(cluster.nodes) == NODES_MIN):
                 load, more = portion(cluster, rng, len(loads), shrinks)
                 loads.append(load)

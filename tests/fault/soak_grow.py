@@ -5,8 +5,9 @@ import os
 import sys
 import time
 
-from harness.changes import FAULTS, NUMBERS, Changes, check_loads, for_many, kept_after_failure
-from harness.faultlib import ConfiguredCluster, RetryingLoad
+from harness.changes import FAULTS, FOR_MANY, NUMBERS, Changes, check_loads
+from harness.cluster import Cluster
+from harness.faultlib import RetryingLoad
 from harness.netlib import NamespacedCluster, need_namespaces
 
 NODES = int(sys.argv[1])
@@ -23,7 +24,7 @@ def main():
         need_namespaces()
     print(f"3 to {NODES} nodes {'in network namespaces' if NAMESPACES else 'on loopback'}, seed {SEED}", flush=True)
     began = time.monotonic()
-    with kept_after_failure((NamespacedCluster if NAMESPACES else ConfiguredCluster)(for_many, room=NUMBERS)) as cluster:
+    with (NamespacedCluster if NAMESPACES else Cluster)(settings=FOR_MANY, room=NUMBERS) as cluster:
         with RetryingLoad(cluster, clients=4, keys=200) as load:
             load.progress(400, seconds=120)
             Changes(cluster, load, SEED, most=NODES).grow_and_shrink(-(-(NODES - 3) // STEPS), FAULTS, between=FAULTS)

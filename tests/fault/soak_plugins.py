@@ -20,6 +20,7 @@ import threading
 import time
 
 from harness.cluster import BIN, FENCED, Cluster, Node, Supervisor, attempt, bad_plugins, until
+from harness.settings import SHORT_DEATH, SHORT_TIMEOUT
 
 ROOT = pathlib.Path(__file__).parents[2]
 SECONDS = os.environ.get("RINGFORT_FAULT_SECONDS", "5")  # of each measurement
@@ -169,7 +170,7 @@ def each(names):
     kinds = {name: kind for name, kind in bad_plugins().items() if not names or name in names}
     assert set(names) <= set(kinds), f"there is no such plugin: {set(names) - set(kinds)}"
     kept, good, found, too_slow = {}, [], {}, []
-    with Cluster() as cluster:
+    with Cluster(settings={**SHORT_DEATH, **SHORT_TIMEOUT}) as cluster:
         add_tables(cluster, {"conflict-siblings": "conflict", **kinds})
         with Supervisor(cluster) as supervisor:
             p99_us(cluster, "--fill")
@@ -207,7 +208,7 @@ def fail(node, name, done):
 def thousands(failures):
     """The nodes count the failures. A loop takes 20 to 30 ms of processor time, so 10,000 of them take minutes."""
     kept = {}
-    with Cluster() as cluster:
+    with Cluster(settings={**SHORT_DEATH, **SHORT_TIMEOUT}) as cluster:
         names = ("bad-trap", "bad-loop") if FENCED else ("bad-loop",)
         add_tables(cluster, dict.fromkeys(names, "conflict"))
         pids = [node.pid for node in cluster.nodes]

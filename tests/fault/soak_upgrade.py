@@ -16,9 +16,9 @@ import threading
 import time
 import uuid
 
-from harness.changes import kept_after_failure
-from harness.cluster import BIN, Node, Threads, attempt, until
-from harness.faultlib import ConditionalLoad, ConfiguredCluster, RetryingLoad, check_history, final_reads, settled
+from harness.cluster import BIN, Cluster, Node, Threads, attempt, until
+from harness.faultlib import ConditionalLoad, RetryingLoad, check_history, final_reads, settled
+from harness.settings import SHORT_DEATH, SHORT_TIMEOUT
 
 OLD = pathlib.Path(os.environ["RINGFORT_OLD_BIN"]).resolve()
 TABLES = {"carts": "conflict: {plugin: conflict-siblings}", "counts": "conflict: {plugin: conflict-crdt, options: {type: counter}}"}
@@ -33,12 +33,12 @@ def releases(node):
     return {one["name"]: one.get("release") for one in node.status()["nodes"]}
 
 
-class Upgrading(ConfiguredCluster):
+class Upgrading(Cluster):
     """Each node starts with the programs and plugins of its release."""
 
     def __init__(self, nodes):
         self.upgraded = set()
-        super().__init__(nodes=nodes, room=nodes + 1, programs=OLD)
+        super().__init__(nodes, {**SHORT_DEATH, **SHORT_TIMEOUT}, room=nodes + 1, programs=OLD)
 
     def start(self, node):
         self.programs = BIN if node.name in self.upgraded else OLD
@@ -205,7 +205,7 @@ def roll(cluster, rng, loads, token):
 def main():
     nodes, seed = int(sys.argv[1]), int(sys.argv[2]) if len(sys.argv) > 2 else int(time.time())
     print(f"upgrade of {nodes} nodes from {release_of(OLD)} to {release_of(BIN)}, seed {seed}", flush=True)
-    with kept_after_failure(Upgrading(nodes)) as cluster:
+    with Upgrading(nodes) as cluster:
         token = prepare(cluster)
         with contextlib.ExitStack() as running:
             plain = running.enter_context(RetryingLoad(cluster, clients=3, keys=30))

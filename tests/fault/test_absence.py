@@ -7,6 +7,7 @@ import time
 
 from harness.cluster import BIN, until, user_files
 from harness.data_files import stored
+from harness.settings import SHORT_DEATH
 
 REPAIRS = "/admin/v1/repairs"
 
@@ -15,8 +16,8 @@ def quick(configured, grace="10d", **settings):
     """A cluster with a short hint window. @param grace the table's tombstone_grace
     @param settings of `repair`; None is the default"""
     repair = {"hint_window": "300ms", "interval": "500ms", **settings}
-    text = "repair: {" + ", ".join(f"{name}: {value}" for name, value in repair.items() if value) + "}\nlimits: {idempotency_window: 1s}\n"
-    cluster = configured(lambda config, name: config + text, start=False)
+    cluster = configured({**SHORT_DEATH, "limits.idempotency_window": "1s", **{f"repair.{name}": value for name, value in repair.items() if value}},
+                         start=False)
     table = cluster.dir / "tables.d" / "default.yaml"
     table.write_text(table.read_text() + f"tombstone_grace: {grace}\n")
     cluster.start_all()
@@ -256,11 +257,12 @@ def test_bandwidth(configured):
         limit(node, "32KiB/s")
     for node in (writer, other):
         assert "repair.bandwidth" in node.request("POST", "/admin/v1/config/reload").json()["reloaded"]
+    began = time.monotonic()
     victim.start()
     received = lambda: victim.metric("ringfort_repair_received_bytes_total")
-    until(received, "the first rows")
-    time.sleep(10)  # each partner sends 1 MiB in 32 seconds; without a limit, all rows arrive in a few seconds
-    assert received() < 4_000_000
+    until(lambda: received() >= 800_000, "a fifth of the rows")
+    # Each of the two partners keeps to the bandwidth, and may be two rows ahead of it. Without a limit, all rows arrive in a few seconds.
+    assert received() <= 2 * (32 * 1024 * (time.monotonic() - began) + 2 * 101_000)
     until(lambda: victim.request("GET", REPAIRS).json()["rate"] > 0, "a rate")
     assert re.search(r"equal: \d+ of [1-9]\d* ranges, \d+\.\d MiB/s", cluster.ask(victim, "repair", "status"))
     for node in cluster.nodes:

@@ -1,6 +1,5 @@
 """Nodes with different clocks: D7, S168, S169."""
 import random
-import re
 import subprocess
 import time
 
@@ -10,11 +9,13 @@ from harness.cluster import BIN, until
 from harness.faultlib import Load, check_history, final_reads, rank, ready, settled
 
 
-def offsets(**ms):
-    """Returns an edit that shifts the clocks of the named nodes."""
-    def edit(text, name):
-        return text + (f"clock: {{test_offset: {ms[name]}ms}}\n" if name in ms else "")
-    return edit
+def shifted(configured, **ms):
+    """A cluster in which the clocks of the named nodes are shifted."""
+    cluster = configured(start=False)
+    for node in cluster.nodes:
+        node.configure({"clock.test_offset": f"{ms[node.name]}ms"} if node.name in ms else {})
+    cluster.start_all()
+    return cluster
 
 
 DAY = 86_400_000
@@ -23,9 +24,7 @@ HOUR = 3_600_000
 
 def set_clock(node, ms):
     """Moves the running node's wall clock `ms` ahead of the machine's."""
-    config = node.dir / "ringfort.yaml"
-    text = re.sub(r"clock: .*\n", "", config.read_text())
-    config.write_text(text + f"clock: {{test_offset: {ms}ms}}\n")
+    node.configure({"clock.test_offset": f"{ms}ms"})
     answer = node.request("POST", "/admin/v1/config/reload")
     assert answer.status_code == 200, answer.text
 
@@ -80,7 +79,7 @@ def test_a_clock_that_jumps_ahead_costs_its_node_only(configured, third_is_dead)
 def test_all_clocks_were_ahead_and_are_set_right(configured):
     """All clocks are an hour ahead and are then corrected. All nodes write again within seconds, also after restarts,
     with versions above those of that hour. No acknowledged write is lost to an older one."""
-    cluster = configured(offsets(n1=HOUR, n2=HOUR, n3=HOUR))
+    cluster = shifted(configured, n1=HOUR, n2=HOUR, n3=HOUR)
     keys = [f"hour/{i}" for i in range(10)]
     write_all(cluster.nodes[0], keys, "ahead")
     for node in cluster.nodes:
@@ -102,7 +101,7 @@ def test_all_clocks_were_ahead_and_are_set_right(configured):
 def test_versions_order_writes_that_follow_each_other(configured):
     """With n1 300 ms ahead and n3 300 ms behind, a write that is acknowledged later wins, whichever node coordinates
     it, and every read returns the last one."""
-    cluster = configured(offsets(n1=300, n3=-300))
+    cluster = shifted(configured, n1=300, n3=-300)
     rng, last = random.Random(7), ""
     for i in range(60):
         node = cluster.nodes[(0, 2, 1, 2)[i % 4]]
@@ -118,7 +117,7 @@ def test_versions_order_writes_that_follow_each_other(configured):
 def test_load_and_kill_with_wrong_clocks(configured):
     """The promises hold under load with clocks 600 ms apart, also after kill -9 of the node that is ahead and of the
     one that is behind. A node's clock never goes back."""
-    cluster = configured(offsets(n1=300, n3=-300))
+    cluster = shifted(configured, n1=300, n3=-300)
     with Load(cluster) as load:
         for victim in (0, 2, 0):
             load.progress(60)
@@ -135,7 +134,7 @@ def test_load_and_kill_with_wrong_clocks(configured):
 
 def test_clock_never_goes_back_over_a_restart(configured):
     """A node's wall clock is set back by 900 ms while it is down. Its versions still grow."""
-    cluster = configured(offsets(n1=450))
+    cluster = shifted(configured, n1=450)
     n1 = cluster.nodes[0]
     last = rank(n1.put("key", "0").json()["version"], False)
     for i in range(1, 4):

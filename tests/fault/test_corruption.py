@@ -8,7 +8,7 @@ import pytest
 
 from harness.cluster import sst_field, until, user_files
 from harness.data_files import flip, stored
-from harness.faultlib import add_lines, ready, settled
+from harness.faultlib import ready, settled
 
 
 def written(cluster, count=60):
@@ -104,7 +104,7 @@ def test_damage_in_the_middle(cluster):
 def test_damaged_log_is_rebuilt_without_a_read(configured):
     """S140: the log of a partition is damaged, and n3 copies what it has lost. Afterwards all nodes have the same rows on
     disk, though nobody has read anything. Comparisons are off, so that only the rebuild can bring rows."""
-    cluster = configured(add_lines("repair: {interval: off}"))
+    cluster = configured({"repair.interval": "off"})
     damage_the_middle(written(cluster), b"key/")
     n3 = cluster.nodes[2]
     n3.start()
@@ -181,7 +181,7 @@ def test_damaged_table_files(cluster, place):
 def test_table_files_are_deleted_under_a_running_node(configured):
     """n3 has closed most of its files to save descriptors, so it cannot read them any more. It names each in one line of its
     log, copies their rows from the others, and then answers alone."""
-    cluster = configured(add_lines("storage: {open_files: 1, partitions: 4}"))
+    cluster = configured({"storage.open_files": 1, "storage.partitions": 4})
     n1, n2, n3 = cluster.nodes
     written(cluster)
     n3.start()

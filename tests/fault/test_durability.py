@@ -8,19 +8,11 @@ from harness.cluster import until
 from harness.faultlib import Load, check_history, final_reads, ready, replicas_equal, settled
 
 
-def with_mode(mode):
-    """Returns an edit that sets the durability of every table."""
-    def edit(text, name):
-        assert "\nstorage:" not in text
-        return text + f"storage: {{durability: {mode}}}\n"
-    return edit
-
-
 @pytest.mark.parametrize("mode", ["{interval: 60s}", "none"])
 def test_kill_loses_nothing_unsynced(configured, mode):
     """All three nodes are killed with kill -9 one after the other, long before the next sync is due. Every acknowledged
     write is in the file and survives. The log reports that it did not end in order."""
-    cluster = configured(with_mode(mode))
+    cluster = configured({"storage.durability": mode})
     tables = cluster.nodes[0].request("GET", "/admin/v1/status").json()["tables"]
     assert all(table["durability"] == ("none" if mode == "none" else "interval") for table in tables)
     for round in range(2):
@@ -39,7 +31,7 @@ def test_kill_loses_nothing_unsynced(configured, mode):
 
 def test_clean_stop_is_logged(configured):
     """After an orderly stop the log ends with a closing mark, even without recent writes."""
-    cluster = configured(with_mode("{interval: 60s}"), nodes=1)
+    cluster = configured({"storage.durability": "{interval: 60s}"}, nodes=1)
     node = cluster.nodes[0]
     assert node.put("k", "v").status_code == 201
     for _ in range(2):
@@ -92,7 +84,7 @@ def test_failed_log_write(configured):
 
 def test_failed_log_ends_a_compaction(configured):
     """No job begins after the log has failed. So an operator's compaction that is under way fails, and does not run for ever."""
-    cluster = configured(lambda text, name: text + "storage: {compaction_bandwidth: 1KiB/s}\n", nodes=1)
+    cluster = configured({"storage.compaction_bandwidth": "1KiB/s"}, nodes=1)
     node = cluster.nodes[0]
     for _ in range(2):
         for i in range(200):

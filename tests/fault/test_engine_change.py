@@ -2,16 +2,16 @@
 import itertools
 
 import pytest
-from harness.cluster import until
+from harness.cluster import Cluster, until
 from harness.engines import define, fill, flush, listed, wait_healthy, wait_state
-from harness.faultlib import ConfiguredCluster, Load, check_history
+from harness.faultlib import Load, check_history
 
 
 @pytest.mark.parametrize(("rows", "rounds"), [(3000, 1), pytest.param(100_000, 3, marks=pytest.mark.large)])
 def test_from_engine_to_engine(rows, rounds):
     """Each change meets a kill while the rows move, and one afterwards. The history is linearizable, and no item is lost."""
     items = {f"item{i}": b"%d" % i * 20 for i in range(rows)}
-    with ConfiguredCluster(nodes=4) as cluster:
+    with Cluster(nodes=4) as cluster:
         first, victims = cluster.nodes[0], itertools.cycle(cluster.nodes)
         fill(first, items, "default")
         flush(*cluster.nodes)

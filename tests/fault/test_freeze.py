@@ -3,7 +3,8 @@ import time
 
 import pytest
 from harness.cluster import until
-from harness.faultlib import SECONDS, Load, add_lines, check_history, final_reads, replicas_equal, settled
+from harness.faultlib import SECONDS, Load, check_history, final_reads, replicas_equal, settled
+from harness.settings import NO_DEATH
 
 
 def only_unknown(load, freezes):
@@ -22,7 +23,7 @@ def test_frozen_node(configured, victim):
     """Writes and strong reads continue through the other two nodes, even before the frozen node counts as dead. None of
     them waits for it until the timeout (10 s here). Requests to it do not fill the request table either: 64 entries
     that become free after 10 s would allow only 6 requests a second."""
-    cluster = configured(add_lines("limits: {max_requests: 64, request_timeout: 10s}"))
+    cluster = configured({"limits.max_requests": 64, "limits.request_timeout": "10s"})
     others = [i for i in range(3) if i != victim]
     names = [cluster.nodes[i].name for i in others]
     with Load(cluster, clients=4, keys=20, nodes=others) as load:
@@ -66,7 +67,7 @@ def test_frozen_twice_quickly(cluster):
 
 def test_late_requests_are_dropped(configured):
     """A request waits in the socket of a frozen replica until its coordinator has given up. The replica then drops it."""
-    cluster = configured(lambda text, name: text.replace("dead_after: 2s", "dead_after: 10m") + "limits: {request_timeout: 500ms}\n")
+    cluster = configured({**NO_DEATH, "limits.request_timeout": "500ms"})
     n1, n3 = cluster.nodes[0], cluster.nodes[2]
     until(lambda: n1.put("before", "v", w=3).status_code == 201, "all replicas answer")
     late = n3.metric("ringfort_late_peer_requests_total")

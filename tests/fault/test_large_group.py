@@ -3,12 +3,10 @@ import base64
 import json
 
 import pytest
-from harness.cluster import BIN, until, user_files
+from harness.cluster import BIN, RELEASE, Cluster, until, user_files
 from harness.data_files import flip
 from harness.engines import fill, flush
-from harness.faultlib import ConfiguredCluster, Load, add_lines, check_history, idle
-
-RELEASE = BIN.parents[1] / "release/bin"
+from harness.faultlib import Load, check_history, idle
 
 
 def replicas(cluster):
@@ -25,11 +23,12 @@ def assert_has(node, items, name):
     assert sum(found.get(key) == value for key, value in items.items()) == len(items)
 
 
-@pytest.mark.parametrize(("rows", "programs"), [(20_000, BIN), pytest.param(1_000_000, RELEASE, marks=pytest.mark.large)], ids=["short", "million"])
+@pytest.mark.parametrize(("rows", "programs"), [(20_000, BIN), pytest.param(1_000_000, RELEASE, marks=[pytest.mark.large, pytest.mark.needs("release-build")])],
+                         ids=["short", "million"])
 def test_join_lost_disk_and_damage(rows, programs):
     """Keys are written in descending order, and replicas are not compared, since both would hide a copy that ends early."""
     items = {f"key/{i % 40}-{i:07}": b"%07d" % i * 10 for i in range(rows)}  # the keys of the load lie among them
-    with ConfiguredCluster(add_lines("repair: {interval: off}"), start=False, programs=programs) as cluster:
+    with Cluster(settings={"repair.interval": "off"}, start=False, programs=programs) as cluster:
         (cluster.dir / "tables.d/default.yaml").write_text("version: 1\ntable: default\nkey_groups: {delimiter: /}\n")
         cluster.start_all()
         fill(cluster.nodes[0], dict(sorted(items.items(), reverse=True)), "default")

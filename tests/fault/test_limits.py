@@ -16,8 +16,9 @@ import time
 
 import pytest
 import requests
-from harness.cluster import BIN, attempt, has_ended, patient, until, with_limits
-from harness.faultlib import ConfiguredCluster, add_lines, ready, settled
+from harness.cluster import BIN, RELEASE, Cluster, attempt, has_ended, until
+from harness.faultlib import ready, settled
+from harness.settings import NO_DEATH
 
 
 def bench(cluster, folder, *options, what="ops_per_s"):
@@ -35,7 +36,7 @@ def bench(cluster, folder, *options, what="ops_per_s"):
 
 def test_more_requests_than_the_table_holds(configured, tmp_path):
     """S157: with 512 writes under way, limits.max_requests refuses some. Others succeed, and the nodes recover."""
-    cluster = configured(lambda text, name: with_limits(patient(text), "max_requests: 32"))
+    cluster = configured({"limits.max_requests": 32})
     pids = [node.pid for node in cluster.nodes]
     goodput, failure = bench(cluster, tmp_path, "--connections", "64", "--pipeline", "8")
     assert goodput > 0 and "requests failed; the first one: HTTP 50" in failure, failure
@@ -47,7 +48,7 @@ def test_more_requests_than_the_table_holds(configured, tmp_path):
 def test_goodput_beyond_the_table(configured, tmp_path):
     """S157: at three times the rate that the cluster reaches, limits.max_requests refuses some writes, and at least 70 % as many as
     before succeed, in the median of five pairs of measurements."""
-    cluster, shares = configured(add_lines("limits: {max_requests: 32}")), []
+    cluster, shares = configured({"limits.max_requests": 32}), []
     for _ in range(5):
         peak, _ = bench(cluster, tmp_path, "--connections", "24")
         goodput, failure = bench(cluster, tmp_path, "--connections", "64", "--pipeline", "8", "--rate", str(int(3 * peak) + 1))
@@ -76,8 +77,7 @@ def put(connection, cluster, key):
 def full_node(configured):
     """The first node is full, because four writes wait for two frozen replicas. Yields the cluster, the connection of these
     writes, and another one."""
-    cluster = configured(lambda text, name: text.replace("dead_after: 2s", "dead_after: 10m").replace("threads: 2", "threads: 1") +
-                         "limits: {max_requests: 4, request_timeout: 2m}\n")
+    cluster = configured({**NO_DEATH, "node.threads": 1, "limits.max_requests": 4, "limits.request_timeout": "2m"})
     n1, *others = cluster.nodes
     assert " threads=1 " in n1.log(), "each thread has its own limit"
     context = ssl.create_default_context(cafile=str(cluster.dir / "ca.crt"))
@@ -151,7 +151,7 @@ def test_health_on_a_connection_that_has_rested(configured):
 
 def test_a_batch_leaves_room(configured):
     """A batch runs more than 256 writes at a time only while the node has room for them."""
-    n1 = configured(add_lines("limits: {max_requests: 600, request_timeout: 2m}")).nodes[0]
+    n1 = configured({"limits.max_requests": 600, "limits.request_timeout": "2m"}).nodes[0]
     operations = [{"op": "put", "key": f"k{i}", "value": "", "w": 3} for i in range(1000)]
     until(lambda: n1.put("first", "v", w=3).status_code == 201, "n1 reaches both others")
     results = n1.request("POST", "/api/v1/batch", json={"operations": operations}).json()["results"]
@@ -216,7 +216,7 @@ def test_goodput_in_an_overload(cluster, tmp_path):
 def test_more_requests_than_the_node_can_serve(configured, tmp_path):
     """S157: with 32,768 writes under way, those that are too many are refused, and not stored. Health, status and metrics are never
     refused."""
-    cluster = configured(lambda text, name: patient(text))
+    cluster = configured()
     n1 = cluster.nodes[0]
     on_one_core(cluster)
     with Writer(cluster.nodes[1]) as writer, Prober(cluster.nodes[2]) as prober:
@@ -324,7 +324,7 @@ def test_no_descriptor_at_all(cluster):
 def test_segment_without_descriptor(configured):
     """S145: the log of one node cannot open its next segment because no descriptor is left. Its writes wait, those of
     the cluster continue, and it does not become read-only. When descriptors are available again, it has all writes."""
-    cluster = configured(lambda text, name: patient(text))
+    cluster = configured()
     n1, n2, _ = cluster.nodes
     for node in cluster.nodes:
         assert node.put("k", "1", w=3).status_code == 201  # all links exist, and n1 keeps its client's connection
@@ -416,7 +416,7 @@ def small_disks(names, size):
     """Gives each node a tmpfs for its data directory."""
     if os.geteuid() != 0:
         pytest.skip("needs root to mount a small disk")
-    cluster = ConfiguredCluster(start=False)
+    cluster = Cluster(start=False)
     paths = [cluster.dir / name / "data" for name in names]
     mounted = []
     try:
@@ -672,14 +672,12 @@ def test_read_only_file_system():
 
 
 @pytest.mark.parametrize("clients", [4000, pytest.param(10000, marks=pytest.mark.large)])
+@pytest.mark.needs("release-build")
 def test_many_waiting_clients(configured, tmp_path, clients):
     """D25: each costs a node less than 20 KiB. The node is of the release build, because a sanitizer needs memory of its own."""
-    release = BIN.parents[1] / "release" / "bin"
-    if not (release / "ringfortd").exists():
-        pytest.skip("needs `./dev build release`")
     if resource.getrlimit(resource.RLIMIT_NOFILE)[1] < 1.6 * clients:
         pytest.skip(f"needs {1.6 * clients:.0f} descriptors")
-    cluster = configured(lambda text, name: with_limits(patient(text), "max_connections: 11000"), nodes=1, programs=release)
+    cluster = configured({"limits.max_connections": 11000}, nodes=1, programs=RELEASE)
     node, rows = cluster.nodes[0], tmp_path / "rows"
     names = {"RINGFORT_URL": node.url, "RINGFORT_CA": str(cluster.dir / "ca.crt"), "RINGFORT_TOKEN": cluster.token}
     subprocess.run([BIN.parents[2] / "tools/bench_api.py", "watchers", rows, str(node.pid), str(clients)], env={**os.environ, **names}, check=True)

@@ -4,7 +4,6 @@ import json
 import os
 import pathlib
 import queue
-import re
 import signal
 import socket
 import statistics
@@ -13,31 +12,27 @@ import threading
 import time
 
 import pytest
-from harness.cluster import BIN, until, with_limits
-from harness.faultlib import ConfiguredCluster, settled
+from harness.cluster import BIN, Cluster, until
+from harness.faultlib import settled
+from harness.settings import NO_DEATH, SHORT_DEATH, SHORT_TIMEOUT
 
 TURN_S = 0.05
-
-
-def endless_patience(text):
-    return with_limits(text.replace("dead_after: 2s", "dead_after: 10m"), "request_timeout: 2m")
 
 
 @pytest.fixture
 def five(request, monkeypatch, tmp_path):
     """Five nodes, so that many requests come to nodes without a copy. The disk and the network of the last one can be slowed down: the
-    others reach it through a proxy only. A parameter changes the text of each configuration."""
+    others reach it through a proxy only. A parameter has further settings."""
     link = SlowLink()
-
-    def edit(text, name):
-        text = getattr(request, "param", str)(text)
-        if name == "n5":
-            link.target = int(re.search(r'peer: "127.0.0.1:(\d+)', text)[1])
-            text += f'advertise: {{peer: "127.0.0.1:{link.port}"}}\n'
-        return re.sub(r'"[\d.:]+"\]', f'"127.0.0.1:{link.port}"]', text)  # the last seed
-    cluster = ConfiguredCluster(edit, nodes=5)
+    cluster = Cluster(5, getattr(request, "param", {**SHORT_DEATH, **SHORT_TIMEOUT}), start=False)
+    link.target = cluster.nodes[-1].peer_port
     cluster.nodes[-1].link = link
     try:
+        seeds = [f"127.0.0.1:{port}" for port in (*(node.peer_port for node in cluster.nodes[:-1]), link.port)]
+        for node in cluster.nodes:
+            node.configure({"cluster.seeds": seeds})
+        cluster.nodes[-1].configure({"advertise.peer": f'"{seeds[-1]}"'})
+        cluster.start_all()
         source, library = pathlib.Path(__file__).with_name("slow_disk.c"), tmp_path / "slow_disk.so"
         subprocess.run(["cc", "-shared", "-fPIC", "-o", library, source, "-ldl"], check=True)
         cluster.nodes[-1].stop()
@@ -168,7 +163,7 @@ def test_one_slow_node(five, tmp_path, slow):
     assert statistics.median(ratios) < 2, ratios
 
 
-@pytest.mark.parametrize("five", [endless_patience], indirect=True)
+@pytest.mark.parametrize("five", [{**NO_DEATH, "limits.request_timeout": "2m"}], indirect=True)
 def test_nobody_waits_for_a_slow_node(five, tmp_path):
     """S177 without a clock: the disk or the network of one node takes an hour, or the node stands still. The cluster's time limits
     are longer than the client's, so a request that waited for this node would fail."""
@@ -195,8 +190,7 @@ def refused(answer):
 def test_nodes_that_do_not_answer(configured):
     """S155: two of three nodes stand still. Soon the third one refuses writes at once; it does not let them wait for a timeout with an
     unknown outcome, as it does with the first one, whose 504 counts the replicas. When the two go on, it asks them again."""
-    cluster = configured(lambda text, name: text.replace("dead_after: 2s", "dead_after: 60s") +
-                         "limits: {request_timeout: 200ms}\n")
+    cluster = configured({"cluster.dead_after": "60s", "limits.request_timeout": "200ms"})
     n1, *others = cluster.nodes
     until(lambda: n1.put("k", "v", w=3).status_code == 201, "all replicas answer within the short timeout")
     for node in others:

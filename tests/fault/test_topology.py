@@ -3,8 +3,8 @@ read is stale, and every request is served by one of the nodes."""
 import re
 
 import pytest
-from harness.changes import Changes, check_loads, for_many, plan
-from harness.cluster import BIN, Cluster, until
+from harness.changes import FOR_MANY, Changes, check_loads, plan
+from harness.cluster import RELEASE, Cluster, until
 from harness.faultlib import RetryingLoad, check_history, final_reads, join_together, leave_together, settled
 
 
@@ -128,13 +128,11 @@ class ManyChanges(Changes):
         self.cluster.ask(asked, "cluster", "cancel")
 
 
+@pytest.mark.needs("release-build")
 def test_24_nodes(configured):
     """S174, S178: a cluster grows from 3 to 24 processes under load, loses a rack, has a dead node replaced, and shrinks to 3 again.
     Up to 11 nodes join or leave in one step. The nodes are of the release build: 24 with sanitizers are too much for two cores."""
-    release = BIN.parents[1] / "release" / "bin"
-    if not (release / "ringfortd").exists():
-        pytest.skip("needs `./dev build release`")
-    cluster = configured(for_many, room=32, programs=release)
+    cluster = configured(FOR_MANY, room=32, programs=RELEASE)
     with RetryingLoad(cluster, clients=2, keys=60) as load:
         load.progress(120)
         ManyChanges(cluster, load, seed=1, most=24).grow_and_shrink(11, ["read_plan", "lose_rack", "replace"])

@@ -10,8 +10,8 @@ import signal
 import time
 
 from harness.careless_backups import Backups
-from harness.cluster import BIN, attempt, until
-from harness.mishaps import each, readiness
+from harness.cluster import BIN, attempt, each, until
+from harness.mishaps import readiness
 from harness.remedies import Remedies
 from harness.site_of_nodes import FILES, Site, definition
 

@@ -1,8 +1,6 @@
 """What happens to clusters in years, in random order and within minutes: nodes join, leave and are replaced, disks and whole racks
 are lost, and nodes crash while data moves. After each change all nodes run."""
-import contextlib
 import random
-import re
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -12,25 +10,8 @@ from harness.faultlib import check_history, final_reads, idle, leave_together, s
 RACKS = ("r1", "r2", "r3")
 NUMBERS = 128  # `ringfort dev` has so many for the nodes of a cluster's life
 FAULTS = ("crash", "lose_rack", "lose_disk", "replace", "swap_with_crashes")  # they leave the number of nodes as it is
-
-
-def for_many(text, name):
-    """An edit with the defaults for gossip. With the values of a development cluster, 24 nodes on two cores hold each other for dead."""
-    return re.sub(r"gossip_interval: \w+, dead_after: \w+", "gossip_interval: 1s, dead_after: 10s",
-                  re.sub(r"threads: \d+", "threads: 1", text))
-
-
-@contextlib.contextmanager
-def kept_after_failure(cluster):
-    """As `with cluster`, but a failure leaves the files of the nodes."""
-    try:
-        yield cluster
-    except BaseException as error:
-        print(getattr(error, "stderr", ""), getattr(error, "stdout", ""))
-        print(f"files are kept in {cluster.dir}", flush=True)
-        cluster.abandon()
-        raise
-    cluster.close()
+# The defaults for gossip. With the interval of a development cluster, 24 nodes on two cores hold each other for dead.
+FOR_MANY = {"cluster.gossip_interval": "1s", "cluster.dead_after": "10s", "limits.request_timeout": "2s", "node.threads": 1}
 
 
 def check_loads(cluster, loads):

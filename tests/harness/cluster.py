@@ -7,20 +7,21 @@ import os
 import pathlib
 import re
 import select
-import shutil
 import signal
 import socket
 import struct
 import subprocess
-import tempfile
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
 import requests
+from harness.folders import Folder
+from harness.settings import PATIENT, with_settings
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BIN = pathlib.Path(os.environ.get("RINGFORT_BIN", ROOT / "build/quick/bin"))
+RELEASE = ROOT / "build/release/bin"  # for tests with needs("release-build")
 # Without protection keys a fault of a plugin ends the process. The thread sanitizer cannot use them.
 FENCED = "ospke" in pathlib.Path("/proc/cpuinfo").read_text() and "tsan" not in BIN.parts
 
@@ -38,19 +39,6 @@ def until(condition, what, seconds=60):
         time.sleep(pause)
         pause = min(1.1 * pause, 0.1)
     raise AssertionError(f"not in {seconds} s: {what() if callable(what) else what}")
-
-
-def with_limits(text, limits):
-    """A node's configuration with these settings added to its section `limits`."""
-    if "\nlimits: {" in text:
-        return text.replace("\nlimits: {", f"\nlimits: {{{limits}, ")
-    return text + f"limits: {{{limits}}}\n"
-
-
-def patient(text):
-    """A node's configuration in which a stall of some seconds neither ends a request nor makes a member count as dead. Both take 2 s in
-    a development cluster. Not for tests that wait for one of them."""
-    return with_limits(text.replace("dead_after: 2s", "dead_after: 20s"), "request_timeout: 20s")
 
 
 PORTS = range(12000, 32000, 16)  # blocks below the ports that the kernel gives to clients
@@ -146,6 +134,11 @@ class Node:
         return sum(float(line.split()[-1]) for line in text.splitlines()
                    if line.split("{")[0].split(" ")[0] == name)
 
+    def configure(self, settings):
+        """Changes the node's file. The node reads it at its next start or reload."""
+        config = self.dir / "ringfort.yaml"
+        config.write_text(with_settings(config.read_text(), settings))
+
     def log(self):
         return (self.dir / "log").read_text()
 
@@ -186,10 +179,18 @@ def thread_states(pid):
 
 
 def has_ended(node):
-    """Has the last thread of the process ended? /proc shows a zombie earlier, while other threads still lock the data directory."""
     try:
-        process = os.pidfd_open(node.pid)
-    except (FileNotFoundError, ProcessLookupError):
+        return is_gone(node.pid)
+    except FileNotFoundError:
+        return True
+
+
+def is_gone(pid):
+    """Has the last thread of the process ended? /proc shows a zombie earlier, while other threads still lock the data directory, and for as
+    long as nobody reaps it."""
+    try:
+        process = os.pidfd_open(pid)
+    except ProcessLookupError:
         return True
     with open(process, "rb", buffering=0):
         ended = select.poll()
@@ -225,6 +226,12 @@ class Supervisor(Threads):
                 self.cluster.cli("dev", "start", node.name, check=False)  # it may end again before it is ready
 
 
+def each(action, nodes):
+    """Runs action(node) for all nodes at once."""
+    with ThreadPoolExecutor(len(nodes)) as pool:
+        return list(pool.map(action, nodes))
+
+
 def attempt(call, *args, **kwargs):
     """The answer; None when the node has ended."""
     try:
@@ -235,30 +242,39 @@ def attempt(call, *args, **kwargs):
 
 class Cluster:
     """`with Cluster() as cluster:` stops the nodes at the end, also when the test's preparation fails. There is room for so many
-    nodes in the cluster's life. `programs` is the folder of the build that runs. With `edit` the nodes start a second time, with
-    edit(text) as their configuration."""
-    def __init__(self, nodes=3, room=8, programs=BIN, edit=None):
-        self.programs = programs
+    nodes in the cluster's life. `programs` is the folder of the build that runs. With `start=False` the test can change the files,
+    and then calls `start_all`."""
+    def __init__(self, nodes=3, settings=None, room=8, programs=BIN, start=True):
+        self.programs = BIN  # for the files: earlier releases take no settings
         self.plugins_end_nodes = False  # then a sanitizer may report what a plugin has done
-        self.dir = pathlib.Path(tempfile.mkdtemp(prefix="ringfort-test-")) / "cluster"
+        self.folder = Folder()
+        self.dir = self.folder.path / "cluster"
         self.room = max(nodes, room)
         self.port = free_ports(2 * self.room)
+        self.nodes = []
+        settings = {**PATIENT, "plugins.dir": f'"{programs.resolve().parent}/lib/ringfort/plugins"', **(settings or {})}
+        words = [word for name, value in settings.items() for word in ("--set", f"{name}={value}")]
+        at_once = start and programs == BIN
         try:
             # Two threads, so that requests cross threads whatever the machine has.
-            self.up = self.cli("dev", "up", "--nodes", str(nodes), "--port", str(self.port), "--threads", "2")
+            self.up = self.cli("dev", "up", "--nodes", str(nodes), "--port", str(self.port), "--threads", "2", "--keep", *words,
+                               *(() if at_once else ("--no-start",)))
+            self.programs = programs
             self.token = (self.dir / "token").read_text().strip()
             self.nodes = [Node(self, i) for i in range(nodes)]
-            if edit is not None:
-                self.restart(edit)
+            if at_once:
+                self.settle()
+            elif start:
+                self.start_all()
         except BaseException:
-            self.cli("dev", "down", "--keep", check=False)
+            self.close(has_failed=True)
             raise
 
     def __enter__(self):
         return self
 
-    def __exit__(self, *error):
-        self.close()
+    def __exit__(self, kind, *error):
+        self.close(has_failed=kind is not None)
 
     def host(self, number):
         """The address of a node."""
@@ -268,15 +284,22 @@ class Cluster:
         """Starts a node, and waits until it is ready."""
         self.cli("dev", "start", node.name)
 
-    def restart(self, edit):
-        """Stops all nodes, changes their configurations with edit(text), and waits until they reach each other again."""
-        with ThreadPoolExecutor(len(self.nodes)) as pool:
-            list(pool.map(Node.stop, self.nodes))
-            for config in (node.dir / "ringfort.yaml" for node in self.nodes):
-                config.write_text(edit(config.read_text()))
-            list(pool.map(Node.start, self.nodes))
+    def start_all(self):
+        """Starts all nodes at once, because an empty node waits for its seeds."""
+        each(Node.start, self.nodes)
+        self.settle()
+
+    def settle(self):
+        """Waits until all nodes consider each other alive."""
         for node in self.nodes:
             node.sees(*(one.name for one in self.nodes))
+
+    def restart(self, settings=None):
+        """Stops all nodes, and starts them again with these settings."""
+        each(Node.stop, self.nodes)
+        for node in self.nodes:
+            node.configure(settings or {})
+        self.start_all()
 
     def lose_disk(self, node):
         """Kills a node, starts it with an empty data directory, and waits until it has its data again."""
@@ -310,15 +333,23 @@ class Cluster:
 
     def cli(self, *words, check=True, **kwargs):
         env = {**os.environ, "RINGFORT_DEV_DIR": str(self.dir)}
-        return subprocess.run([self.programs / "ringfort", *words], check=check, env=env, text=True,
-                              capture_output=True, **kwargs)
+        done = subprocess.run([self.programs / "ringfort", *words], env=env, text=True, capture_output=True, **kwargs)
+        if check and done.returncode != 0:
+            error = subprocess.CalledProcessError(done.returncode, done.args, done.stdout, done.stderr)
+            error.add_note(done.stdout + done.stderr)
+            raise error
+        return done
 
-    def close(self):
+    def close(self, has_failed=False):
         """Stops all nodes. Fails the test when a node ended with a sanitizer's report or a panic."""
-        self.cli("dev", "down", "--keep")
-        logs = {path.parent.name: path.read_text(errors="replace") for path in self.dir.glob("n*/log")}
-        shutil.rmtree(self.dir.parent)
-        for name, log in logs.items():
-            for bad in ("ERROR: LeakSanitizer", "runtime error:", "panic:", "WARNING: ThreadSanitizer",
-                        *(() if self.plugins_end_nodes else ("ERROR: AddressSanitizer",))):
-                assert bad not in log, f"{name}: {log[log.index(bad):][:4000]}"
+        try:
+            self.cli("dev", "down", "--keep", check=not has_failed)
+            for path in self.dir.glob("n*/log"):
+                log = path.read_text(errors="replace")
+                for bad in ("ERROR: LeakSanitizer", "runtime error:", "panic:", "WARNING: ThreadSanitizer",
+                            *(() if self.plugins_end_nodes else ("ERROR: AddressSanitizer",))):
+                    if bad in log:
+                        has_failed = True
+                        raise AssertionError(f"{path.parent.name}: {log[log.index(bad):][:4000]}")
+        finally:
+            self.folder.release(has_failed)

@@ -158,16 +158,15 @@ def start_fails(config):
     return done.returncode, done.stderr
 
 
-def reconfigure(node, change):
-    """Stops the node, applies change(text) to its configuration, and starts it again."""
-    config = node.dir / "ringfort.yaml"
+def reconfigure(node, settings):
+    """Stops the node, and starts it again with these settings."""
     node.stop()
-    config.write_text(change(config.read_text()))
+    node.configure(settings)
     node.start()
 
 
-def one_node(edit=None):
-    return Cluster(nodes=1, edit=edit)
+def one_node(settings=None, start=True):
+    return Cluster(1, settings, start=start)
 
 
 def options(node, **more):

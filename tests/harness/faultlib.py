@@ -1,4 +1,4 @@
-"""Common parts of the fault tests: clusters with changed configurations, client threads that record their operations,
+"""Common parts of the fault tests: client threads that record their operations,
 and the checker of such a history."""
 import base64
 import itertools
@@ -10,46 +10,10 @@ import threading
 import time
 
 import requests
-from harness.cluster import BIN, Cluster, Node, until
+from harness.cluster import BIN, Node, until
 
 SECONDS = float(os.environ.get("RINGFORT_FAULT_SECONDS", "3"))  # for which each test keeps up its load and faults
 TIMEOUT = 20  # timeout of a client; far above the server's, so that only a request that hangs reaches it
-
-
-class ConfiguredCluster(Cluster):
-    """A development cluster with changed files: `dev up` creates it and stops it at once, and it starts again with
-    empty data directories and the changed configuration."""
-
-    def __init__(self, edit=None, nodes=3, start=True, **kwargs):
-        super().__init__(nodes, **kwargs)
-        self.cli("dev", "down", "--keep")
-        for node in self.nodes:
-            for path in sorted((node.dir / "data").rglob("*"), reverse=True):
-                path.rmdir() if path.is_dir() else path.unlink()
-            (node.dir / "log").unlink()
-            if edit is not None:
-                config = node.dir / "ringfort.yaml"
-                config.write_text(edit(config.read_text(), node.name))
-        if start:
-            self.start_all()
-
-    def start_all(self):
-        """Starts all nodes at once, because an empty node waits for its seeds."""
-        threads = [threading.Thread(target=node.start) for node in self.nodes]
-        for thread in threads:
-            thread.start()
-        for thread in threads:
-            thread.join()
-        settled(self)
-
-    def abandon(self):
-        """Stops all nodes, and keeps their files."""
-        self.cli("dev", "down", "--keep", check=False)
-
-
-def add_lines(*lines):
-    """Returns an edit that appends sections to a configuration."""
-    return lambda text, name: text + "".join(line + "\n" for line in lines)
 
 
 def settled(cluster):

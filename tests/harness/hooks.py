@@ -1,10 +1,9 @@
 """A cluster with a hook, which is shipped or built by the test."""
 import json
-import re
 import shutil
 import subprocess
 
-from harness.cluster import BIN, ROOT, Cluster, patient
+from harness.cluster import BIN, ROOT, Cluster, has_ended
 
 LIB = BIN.parent / "lib/ringfort"
 TABLE = "version: 1\ntable: tracked\nreplication: {{n: {n}, write_quorum: {w}, read_quorum: {w}}}\nhooks: [{hook}]\n"
@@ -37,7 +36,7 @@ RF_HOOK_PLUGIN("%s", "1", .open = start, .changes = changes);
 class World:
     """A cluster whose table `tracked` has a hook."""
     def __init__(self, nodes=1):
-        self.cluster = Cluster(nodes)
+        self.cluster = Cluster(nodes, start=False)
         self.node = self.cluster.nodes[0]
         self.plugins = self.cluster.dir / "plugins-of-test"
         self.plugins.mkdir(mode=0o755)
@@ -51,17 +50,15 @@ class World:
         source.write_text(HOOK % (body, name))
         subprocess.run(["gcc", "-shared", "-fPIC", f"-I{ROOT}/include", "-o", self.plugins / f"{name}.so", source], check=True)
 
-    def start(self, hook="{plugin: hook-changelog}", storage=""):
-        """Starts the nodes again, with the hook."""
+    def start(self, hook="{plugin: hook-changelog}"):
+        """Starts the nodes with the hook, or starts them again."""
         n = len(self.cluster.nodes)
         (self.cluster.dir / "tables.d/tracked.yaml").write_text(TABLE.format(n=n, w=n // 2 + 1, hook=hook))
         for node in self.cluster.nodes:
-            node.stop()
-            path = node.dir / "ringfort.yaml"
-            config = re.sub(r"(?m)^plugins:.*$", f'plugins: {{dir: "{self.plugins}", allow_io: true}}', path.read_text())
-            path.write_text(patient(config) + storage)
-        for node in self.cluster.nodes:
-            node.start()
+            if not has_ended(node):
+                node.stop()
+            node.configure({"plugins.dir": f'"{self.plugins}"', "plugins.allow_io": "true"})
+        self.cluster.start_all()
 
     def put(self, key, value):
         answer = self.node.put(key, value, table="tracked")

@@ -1,7 +1,6 @@
 """What tests of operators' mistakes share: nodes that start without getting ready, and items that must never be missing."""
 import shutil
 import subprocess
-from concurrent.futures import ThreadPoolExecutor
 
 from harness.cluster import attempt, until
 
@@ -28,16 +27,6 @@ def wait_ready(*nodes):
 
 def wipe(node):
     shutil.rmtree(node.dir / "data")
-
-
-def each(action, nodes):
-    """Runs action(node) for all nodes at once."""
-    with ThreadPoolExecutor(len(nodes)) as pool:
-        return list(pool.map(action, nodes))
-
-
-def restart_all(cluster):
-    cluster.restart(lambda text: text)
 
 
 def fill(node, table, count):

@@ -9,8 +9,8 @@ import shutil
 import subprocess
 
 import pytest
-from harness.cluster import Node, until
-from harness.faultlib import ConfiguredCluster, idle, ready
+from harness.cluster import Cluster, Node, until
+from harness.faultlib import idle, ready
 
 _numbers = itertools.count(os.getpid() % 200)
 BRIDGE = 253  # the number of the bridge, as if it were a node
@@ -37,17 +37,17 @@ def inside(namespace, *words):
     return ["nsenter", f"--net=/run/netns/{namespace}", *words]
 
 
-class NamespacedCluster(ConfiguredCluster):
+class NamespacedCluster(Cluster):
     """Nodes at 10.213.K.1, .2 and so on. The tests use 10.213.K.254 on the bridge. `ringfort dev` starts nodes only on
     loopback, so this class starts them itself; `dev kill` and `dev down` find them by their pid files."""
 
-    def __init__(self, edit=None, **kwargs):
+    def __init__(self, **kwargs):
         self.k, self.bridge = self.make_bridge()
         self.net, self.processes, self.n_spaces = f"10.213.{self.k}", [], 0
         try:
             run("ip", "addr", "add", f"{self.host(BRIDGE)}/24", "dev", self.bridge)
             run("ip", "link", "set", self.bridge, "address", self.mac(BRIDGE), "up")
-            super().__init__(edit, start=False, **kwargs)
+            super().__init__(start=False, **kwargs)
             for node in self.nodes:
                 self.connect(node)
             self.start_all()
@@ -132,13 +132,9 @@ class NamespacedCluster(ConfiguredCluster):
         node.start()
         return node
 
-    def abandon(self):
-        super().abandon()
-        self.remove_network()
-
-    def close(self):
+    def close(self, has_failed=False):
         try:
-            super().close()
+            super().close(has_failed)
         finally:
             self.remove_network()
 

@@ -6,6 +6,7 @@ import re
 import time
 
 import pytest
+from harness.cluster import Cluster, Node, attempt, has_ended, thread_states
 
 FILES = ["items", "raw", "batch", "reads", "list", "watch", "transfer", "siblings", "crdt", "preconditions", "locks", "idempotency", "hints", "repair",
          "accepted_loss", "topology", "tables", "snapshots", "snapshot_items", "restore", "backup", "backup_clusters"]
@@ -20,15 +21,17 @@ NEED_A_DISK = {"test_one_disk_is_lost_and_the_log_of_the_other", "test_keys_surv
 
 
 def pytest_addoption(parser):
-    parser.addoption("--engine", required=True)
+    parser.addoption("--engine", help="all tables keep their rows in this storage engine")
     parser.addoption("--choose", choices=["all", "sample"], default="all")
 
 
-def pytest_ignore_collect(collection_path):
-    return collection_path.is_file() and collection_path.stem.removeprefix("test_") not in FILES
+def pytest_ignore_collect(collection_path, config):
+    return (config.option.engine and collection_path.is_file() and collection_path.stem.removeprefix("test_") not in FILES) or None
 
 
 def pytest_collection_modifyitems(config, items):
+    if not config.option.engine:
+        return
     unfit = UNFIT | (NEED_A_DISK if config.option.engine == "storage-memory" else set())
     items[:] = [one for one in items if one.originalname not in unfit and (config.option.choose == "all" or one.originalname in SAMPLE)]
 
@@ -45,8 +48,11 @@ def give_engine(paths, engine):
 
 @pytest.fixture(scope="session", autouse=True)
 def on_engine(pytestconfig):
-    from harness.cluster import Cluster, Node, attempt, has_ended, thread_states  # pytest loads this file first
+    if not pytestconfig.option.engine:
+        yield
+        return
     engine, plain_init, plain_cli, plain_request = pytestconfig.option.engine, Cluster.__init__, Cluster.cli, Node.request
+    plain_start_all = Cluster.start_all
 
     def flush(cluster):
         """It takes at most a third of the time."""
@@ -59,8 +65,14 @@ def on_engine(pytestconfig):
                 attempt(plain_request, node, "POST", "/admin/v1/flush?wait=true", timeout=5)
         cluster.flush_at = time.monotonic() + 2 * (time.monotonic() - began)
 
-    def init(cluster, *args, edit=None, **kwargs):
-        plain_init(cluster, *args, edit=edit or (lambda text: text), **kwargs)  # the restart gives the table `default` its engine
+    def init(cluster, *args, start=True, **kwargs):
+        plain_init(cluster, *args, start=False, **kwargs)
+        if start:
+            cluster.start_all()
+
+    def start_all(cluster):
+        give_engine(cluster.dir.glob("tables.d/*.yaml"), engine)  # before the threads that start the nodes would, all at once
+        plain_start_all(cluster)
 
     def cli(cluster, *words, **kwargs):
         if words[0] != "dev":
@@ -80,6 +92,7 @@ def on_engine(pytestconfig):
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(Cluster, "__init__", init)
+        patch.setattr(Cluster, "start_all", start_all)
         patch.setattr(Cluster, "cli", cli)
         patch.setattr(Node, "request", request)
         yield

@@ -1,5 +1,4 @@
 """Nodes with plugins that the test has built or taken away."""
-import re
 import shutil
 import subprocess
 
@@ -29,10 +28,7 @@ class World:
         self.plugins.mkdir(mode=0o755)
         for shipped in PLUGINS.glob("*.so"):
             shutil.copy(shipped, self.plugins)
-        config = self.node.dir / "ringfort.yaml"
-        text = config.read_text()
-        config.write_text("\n".join(f'plugins: {{dir: "{self.plugins}"}}' if line.startswith("plugins:") else line
-                                    for line in text.splitlines()) + "\n")
+        self.node.configure({"plugins.dir": f'"{self.plugins}"'})
 
     def build(self, file, header=None, **fields):
         """Builds a plugin with one gcc command, as its author would."""
@@ -89,8 +85,7 @@ def take_plugins(node, *missing):
     plugins = node.dir / f"plugins-{len(missing)}"
     shutil.copytree(BIN.parent / "lib/ringfort/plugins", plugins, ignore=shutil.ignore_patterns(*(f"{name}*" for name in missing)))
     plugins.chmod(0o755)
-    config = node.dir / "ringfort.yaml"
-    config.write_text(re.sub(r"(?m)^plugins:.*$", f'plugins: {{dir: "{plugins}"}}', config.read_text()))
+    node.configure({"plugins.dir": f'"{plugins}"'})
     node.start()
 
 

@@ -16,10 +16,9 @@ import threading
 import urllib.parse
 import xml.etree.ElementTree as ET
 
-import pytest
 from harness.cluster import free_ports, until
 
-MOTO = pathlib.Path(__file__).parents[2] / "build/moto/bin/python"  # ./dev deps test
+MOTO = pathlib.Path(__file__).parents[2] / "build/moto/bin/python"
 BUCKET, KEY_ID, SECRET = "my.backups", "AKIARINGFORTTEST", "s3cr3t/of+the:tests-0123456789"
 
 
@@ -60,8 +59,6 @@ class Server:
 
 class Moto(Server):
     def __init__(self):
-        if not MOTO.exists():
-            (pytest.fail if os.environ.get("CI") else pytest.skip)("build/moto is missing: the package registry could not be reached. Run ./dev deps test")
         self.port = free_ports(1)
         self.start(MOTO, "-m", "moto.server", "-H", "127.0.0.1", "-p", str(self.port), stderr=subprocess.DEVNULL, env={"MOTO_EC2_LOAD_DEFAULT_AMIS": "false"})
         self.ask("PUT", "")
@@ -91,7 +88,6 @@ class Moto(Server):
 class Rclone(Server):
     """Serves a folder. With `largest` it cannot write a larger file, as if its disk were full."""
     def __init__(self, folder, largest="unlimited"):
-        assert shutil.which("rclone"), "this group needs rclone 1.65 or later in the PATH"
         self.port, self.folder = free_ports(1), folder / BUCKET
         self.folder.mkdir(parents=True, exist_ok=True)
         self.start("prlimit", f"--fsize={largest}", shutil.which("rclone"), "serve", "s3", folder, "--addr", f"127.0.0.1:{self.port}",

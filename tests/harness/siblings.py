@@ -1,7 +1,7 @@
 """Tables that keep siblings."""
 import pytest
 
-from harness.cluster import Cluster, patient
+from harness.cluster import Cluster
 
 TABLE = """version: 1
 table: {name}
@@ -12,15 +12,15 @@ conflict: {{plugin: conflict-siblings, options: {{max_siblings: {limit}}}}}
 
 
 def start(cluster):
-    """Adds the tables `carts` and `few` (at most three siblings), and restarts the nodes, which then know them."""
+    """Adds the tables `carts` and `few` (at most three siblings) to a cluster that does not run yet, and starts it."""
     for name, limit in (("carts", 100), ("few", 3)):
         (cluster.dir / "tables.d" / f"{name}.yaml").write_text(TABLE.format(name=name, limit=limit))
-    cluster.restart(patient)
+    cluster.start_all()
 
 
 @pytest.fixture(scope="module")
 def carts():
-    with Cluster() as cluster:
+    with Cluster(start=False) as cluster:
         start(cluster)
         yield cluster
 

@@ -87,8 +87,7 @@ class Site(Cluster):
     """`ringfort dev` only makes the authority and the token."""
 
     def __init__(self, seeds, has_secret, first_programs=BIN):
-        super().__init__(nodes=1)
-        self.nodes[0].kill()
+        super().__init__(nodes=1, start=False)
         shutil.rmtree(self.nodes.pop().dir)
         self.seeds, self.has_secret, self.first_programs = seeds, has_secret, first_programs
         (self.dir / "secret").write_text("0123456789abcdef0123456789abcdef")
@@ -101,7 +100,7 @@ class Site(Cluster):
     def running(self):
         return [node for node in self.nodes if node.process is not None]
 
-    def close(self):
+    def close(self, has_failed=False):
         for node in self.nodes:
             node.end()
-        super().close()
+        super().close(has_failed)

@@ -11,7 +11,7 @@ import re
 import subprocess
 import sys
 
-from harness.cluster import BIN, ROOT, Cluster, patient
+from harness.cluster import BIN, ROOT, Cluster
 from harness.surface_calls import RELEASES, Probe, fields
 
 RECORDED = ROOT / "tests/cluster/surfaces"
@@ -129,7 +129,7 @@ def clients(source):
 
 def answers(programs, release):
     """Makes the calls of this release and of those before it, on three nodes."""
-    with Cluster(programs=programs, edit=patient) as cluster:
+    with Cluster(programs=programs) as cluster:
         probe = Probe(cluster)
         for commit, calls in RELEASES.items():
             calls(probe)

@@ -69,6 +69,8 @@ def test_dev_on_debian_13(scratch):
     """apt of Debian 13 can install every package that ./dev asks for."""
     root = Root.bootstrapped("trixie").copy(scratch / "root")
     shutil.copy(ROOT / "dev", root.path / "dev.sh")
+    (root.path / "tests").mkdir()
+    shutil.copy(ROOT / "tests/tools.txt", root.path / "tests")
     simulating = root.path / "usr/local/bin/apt-get"
     simulating.write_text('#!/bin/sh\n[ "$1" = update ] || set -- --simulate "$@"\nexec /usr/bin/apt-get "$@"\n')
     simulating.chmod(0o755)

@@ -1,0 +1,98 @@
+"""What there is to run: the steps, the groups of steps, and the three tiers."""
+import os
+import shlex
+from dataclasses import dataclass
+
+CORES = len(os.sched_getaffinity(0))
+# Tests with real processes wait much of the time, so more of them run at once than there are cores.
+WORKERS = int(os.environ.get("RF_TEST_WORKERS", min(2 * CORES + 1, 12)))
+PYTEST = "/usr/bin/python3 -m pytest -q -rsfE --durations=10"
+
+# Markers, in the syntax of `pytest -m`.
+IN_FULL = "not large and not timing and not s3"
+IN_DEFAULT = f"not slow and not needs and {IN_FULL}"
+FOLDERS = ("abi", "cluster", "fault")
+ENGINES = ("storage-lmdb", "storage-memory")
+# Threads of libuv's pool end with the process. A plugin's trap ends the process under the thread sanitizer, and its own memory and its
+# allocator spoil two further tests.
+TSAN_LEAVES_OUT = ("--ignore tests/cluster/test_bench.py --ignore tests/cluster/test_quarantine.py "
+                   "-k 'not answers_that_nobody_reads and not (check_finds and bad-address)'")
+
+
+@dataclass(frozen=True)
+class Step:
+    name: str
+    command: str  # for bash, in the root of the sources
+    builds: tuple[str, ...] = ()  # "PRESET [TARGET...]". The first one is under test: RINGFORT_BIN names it
+    tools: tuple[str, ...] = ()  # of tests/tools.txt
+    folders: tuple[str, ...] = ()  # of tests/, if it runs pytest
+    markers: str = ""  # which tests of these folders
+
+
+def suite(name: str, folders: tuple[str, ...], markers: str, preset: str = "dev", more: str = "", tools: tuple[str, ...] = (),
+          workers: int = WORKERS) -> Step:
+    """The tests of a file may share a cluster, so one worker runs them all."""
+    paths = " ".join(f"tests/{folder}" for folder in folders)
+    command = f"{PYTEST} -n {workers} --dist loadfile -m {shlex.quote(markers)} {more} {paths}"
+    return Step(name, command, (f"{preset} programs",), tools, folders, markers)
+
+
+def in_parts(parts: int, name: str, folders: tuple[str, ...], markers: str, preset: str, more: str, tools: tuple[str, ...]) -> list[Step]:
+    return [suite(f"{name}-{k}", folders, markers, preset, f"--part {k}/{parts} {more}", tools) for k in range(1, parts + 1)]
+
+
+def unit(name: str, preset: str) -> Step:
+    return Step(name, f"ctest --test-dir build/{preset} --output-on-failure --no-tests=error -j {CORES + 1}", (preset,))
+
+
+def on_engine(name: str, engine: str, choice: str, preset: str) -> Step:
+    return suite(name, ("cluster",), f"not needs and {IN_FULL}", preset, f"--engine {engine} --choose {choice}")
+
+
+def soak(name: str, arguments: str) -> Step:
+    return Step(name, f"tools/soak.sh {arguments}", ("release",))
+
+
+LINTERS = ("clang", "rust", "linters", "ruff")
+CLUSTER_TOOLS = (*LINTERS, "c++", "chromium", "haproxy", "prometheus", "shells", "npm", "pip", "schemathesis", "moto", "openapi-python-client",
+                 "openapi-typescript")
+STRUCTURE = Step("structure", "tools/check_structure.sh", ("quick programs",))
+UNIT_QUICK = unit("unit-quick", "quick")
+LINT = Step("lint", "./dev lint", ("quick programs",), LINTERS)
+
+DEFAULT = [STRUCTURE, UNIT_QUICK, Step("sim-quick", "tools/test_sim.sh default", ("quick programs",)),
+           suite("processes", FOLDERS, IN_DEFAULT, "quick")]
+ADDED_BY_FULL = {
+    "lint": [LINT],
+    "unit": [unit("unit", "dev")],
+    "abi": [suite("abi", ("abi",), IN_FULL, tools=("clang", "c++"), workers=0)],
+    "sim": [Step("sim", "tools/test_sim.sh full", ("dev programs", "release"))],
+    "fuzz": [Step("fuzz", "tools/test_fuzz.sh", ("fuzz fuzzers",), ("clang",))],
+    "cluster": [*in_parts(2, "cluster", ("cluster",), IN_FULL, "dev", "", CLUSTER_TOOLS),
+                *(on_engine(f"sample-{engine}", engine, "sample", "dev") for engine in ENGINES)],
+    "fault": [suite("fault", ("fault",), IN_FULL, tools=("release-build",))],
+}
+ADDED_BY_RELEASE = {
+    "clang": [Step("clang", "./dev build clang", tools=("clang",))],
+    "s3": [suite("s3", ("cluster",), "s3", tools=("rclone", "moto"), workers=0)],
+    "engines": [on_engine(f"on-{engine}", engine, "all", "dev") for engine in ENGINES],
+    "large": [suite("large-cluster", ("cluster",), "large", tools=("clang", "c++", "rust")),
+              suite("large-fault", ("fault",), "large", tools=("release-build",)),
+              Step("large-sim", "tools/test_sim.sh sanitized", ("dev programs", "release"))],
+    "tsan": in_parts(2, "tsan", ("cluster",), IN_FULL, "tsan", TSAN_LEAVES_OUT, CLUSTER_TOOLS),
+    "packages": [Step("packages", f"./dev package && {PYTEST} tests/packages", ("release",), ("systems", "helm", "docker-compose", "pip", "npm"),
+                      ("packages",), IN_FULL)],
+    "timing": [Step("timing", "tools/soak.sh timing", ("release",), (), FOLDERS, "timing")],
+    "upgrade": [soak("upgrade", "upgrade")],
+    "seeds": [soak("seeds", "sim 300")],
+    "careless": [soak("careless", "careless 24")],
+    # Short rounds of the other campaigns, so that their scripts keep working.
+    "campaigns": [soak("kills", "kill 20"), soak("freezes", "freeze 10"), soak("bad-plugins", "plugins 200"), soak("growth", "grow 6"),
+                  soak("changes", "changes 1")],
+}
+FULL = DEFAULT + [step for steps in ADDED_BY_FULL.values() for step in steps]
+RELEASE = FULL + [step for steps in ADDED_BY_RELEASE.values() for step in steps]
+CHECK = [LINT, UNIT_QUICK, Step("sim-few", "tools/test_sim.sh few", ("quick programs",)), suite("smoke", FOLDERS, f"smoke and {IN_DEFAULT}", "quick")]
+
+GROUPS = {**{step.name: [step] for step in RELEASE + CHECK}, **ADDED_BY_FULL, **ADDED_BY_RELEASE,
+          "default": DEFAULT, "full": FULL, "release": RELEASE, "check": CHECK}
