@@ -1,5 +1,6 @@
 /* Features: what nodes of an earlier release would misread. A cluster uses one when all members have it, and its map records that
- * (docs/formats/frame.md). A bit is never given to another feature. */
+ * (docs/formats/frame.md). A bit is never given to another feature. A new one needs a row in features.c, and a case in
+ * tests/cluster/test_features.py. */
 #ifndef RF_RING_FEATURES_H
 #define RF_RING_FEATURES_H
 
@@ -30,5 +31,10 @@
     (RF_FEATURE_FULL_MAP | RF_FEATURE_ACCEPTED_LOSS | RF_FEATURE_BACKUP |                          \
      RF_FEATURE_KEYED_BUNDLES | RF_FEATURE_ZSTD | RF_FEATURE_ENGINES | RF_FEATURE_RELOAD |         \
      RF_FEATURE_KEY_GROUPS) /* of this release */
+
+/* What a message calls a feature, behind "does not know". @param feature one bit of RF_FEATURES */
+const char *rf_feature_name(uint32_t feature);
+/* What a node tells the others that it has: RF_FEATURES. */
+uint32_t rf_features_announced(void);
 
 #endif

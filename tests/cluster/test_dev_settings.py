@@ -124,9 +124,10 @@ def test_wrong_settings_are_refused_before_anything_is_made(dev):
     assert "--set log.level=loud: " in dev.run("dev", "--port", dev.port, "--set", "log.level=loud", code=64).stderr
 
 
+@pytest.mark.scenario
 def test_later_nodes_keep_settings_and_edits(dev):
     """`dev start` starts the edited nodes together. `dev add` and `dev replace` read their files as YAML, here in block style."""
-    dev.up("--no-start", settings=["storage.memtable=1MiB", "node.threads=1", "cluster.dead_after=20s"])
+    dev.up("--no-start", settings=["storage.memtable=1MiB", "node.threads=1"])
     for name in ("n1", "n2", "n3"):
         config = dev.config(name)
         config["node"]["data_dir"] = str(dev.dir / name / "data")

@@ -720,7 +720,7 @@ static struct rf_result make_machine(struct rf_control_host *host)
             .files = host->files,
             .n_files = host->n_files,
             .release = rf_own_release(),
-            .features = RF_FEATURES,
+            .features = rf_features_announced(),
             .secret_check = rf_fixed_secret_check(server->hash_secret),
             .cluster = rf_engine_cluster(server->engine),
             .no_forming = rf_engine_cluster_unsure(server->engine),

@@ -284,19 +284,22 @@ static bool may_begin(struct rf_control_host *host, struct rf_topology_ask *ask)
     return ask->rc == RF_OK;
 }
 
-/* Does a member lack the feature? @param what it is, for the sentence */
-static bool is_lacking(const struct rf_control_host *host, uint32_t feature, const char *what,
-                       char ret_why[320])
+/* Does a member lack one of these features? */
+static bool is_lacking(const struct rf_control_host *host, uint32_t features, char ret_why[320])
 {
-    const char *member = feature == 0 ? NULL : rf_control_lacks(host->control, feature, false);
-    if (member != NULL) {
-        snprintf(
-            ret_why, 320,
-            "%.63s runs an earlier release, or has not named its release yet, and does not know "
-            "%s: upgrade it first",
-            member, what);
+    for (uint32_t bit = 1; bit != 0; bit <<= 1) {
+        const char *member =
+            (features & bit) == 0 ? NULL : rf_control_lacks(host->control, bit, false);
+        if (member != NULL) {
+            snprintf(
+                ret_why, 320,
+                "%.63s runs an earlier release, or has not named its release yet, and does not know "
+                "%s: upgrade it first",
+                member, rf_feature_name(bit));
+            return true;
+        }
     }
-    return member != NULL;
+    return false;
 }
 
 /* Every member reads the definition itself, and the one in use, too, when rows move. */
@@ -306,9 +309,7 @@ static enum rf_rc check_readable(struct rf_control_host *host, const struct rf_m
     const struct rf_catalog *catalog = &host->base.server->catalog;
     uint32_t                 needs = rf_defined_features(entry->definition) |
                      (entry->previous.size == 0 ? 0 : rf_defined_features(entry->previous));
-    if (is_lacking(host, needs & RF_FEATURE_BACKUP, "restores from backups", ret_why) ||
-        is_lacking(host, needs & RF_FEATURE_ZSTD, "`compression: zstd`", ret_why) ||
-        is_lacking(host, needs & RF_FEATURE_ENGINES, "`storage`", ret_why)) {
+    if (is_lacking(host, needs, ret_why)) {
         return RF_CONFLICT;
     }
     const char *earlier = rf_control_lacks(host->control, RF_FEATURE_FULL_MAP, false);
@@ -344,14 +345,14 @@ static bool take_definition(struct rf_control_host *host, struct rf_topology_ask
         ask->checked = command->before;
         ask->moves = ask->moves || command->command == RF_TOPOLOGY_RESHAPE;
     } else if (change->command == RF_TOPOLOGY_RESHAPE) {
+        ask->rc = check_readable(host, &change->entry, ask->why); /* it may be a file's text */
         command->before = change->before;
         command->places = change->places;
         command->next_places = change->next_places;
     } else if (change->command == RF_TOPOLOGY_GRANT) {
         ask->rc =
             rf_rights_check(map, &host->base.server->catalog.rights.file, &change->entry, ask->why);
-        if (ask->rc == RF_OK &&
-            is_lacking(host, rf_rights_features(&change->entry), "the right `backup`", ask->why)) {
+        if (ask->rc == RF_OK && is_lacking(host, rf_rights_features(&change->entry), ask->why)) {
             ask->rc = RF_CONFLICT;
         }
         command->before = rf_map_right_digest(map, name);

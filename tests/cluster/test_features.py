@@ -1,0 +1,170 @@
+"""A cluster uses a feature only when all members have it (src/ring/features.h; docs/formats/frame.md, section Features)."""
+import os
+import re
+import subprocess
+import uuid
+
+import pytest
+from harness.cluster import BIN, ROOT, Cluster, until
+from harness.mishaps import launch, readiness, wait_ready, wipe
+from harness.tables import apply, make_table
+
+BITS = {name: int(bit, 0) for name, bit in re.findall(r"#define RF_FEATURE_(\w+) (\w+)u\b", (ROOT / "src/ring/features.h").read_text())}
+
+
+def launch_with(node, features):
+    """Starts the test server, which announces these features, and does not wait for it."""
+    with open(node.dir / "log", "ab") as log:
+        process = subprocess.Popen([BIN / "ringfortd-featureless", "--config", node.dir / "ringfort.yaml"], stdin=subprocess.DEVNULL,
+                                   stdout=log, stderr=log, env={**os.environ, "RINGFORT_TEST_FEATURES": str(features)})
+    (node.dir / "pid").write_text(f"{process.pid}\n")
+
+
+def wait_known(cluster):
+    """Until a member has named its features, n1 takes it to lack them all."""
+    cluster.settle()
+    until(lambda: all("release" in one for one in cluster.nodes[0].status()["nodes"]), "n1 has asked all members for their features")
+
+
+def definition(table, lines):
+    return f"version: 1\ntable: {table}\n{lines}\n"
+
+
+def has_table(node, table):
+    return node.request("GET", f"/admin/v1/tables/{table}").status_code == 200
+
+
+def names_member(text, what):
+    """Does a refusal name the member, the reason and the remedy?"""
+    return "n3 runs an earlier release" in text and what in text and "upgrade it first" in text
+
+
+def check_answer(answer, lacks, what=""):
+    if lacks:
+        assert answer.status_code == 409 and names_member(answer.json()["detail"], what), answer.text
+    else:
+        assert answer.ok, answer.text
+
+
+def check_setting(cluster, lacks, table, line, what):
+    """A dry run gets the same verdict as the definition itself, and a refused table is not made."""
+    first, _, third = cluster.nodes
+    check_answer(first.request("POST", f"/admin/v1/tables/{table}/check", data=definition(table, line)), lacks, what)
+    check_answer(apply(first, definition(table, line), table), lacks, what)
+    if lacks:
+        assert not has_table(first, table)
+    else:
+        until(lambda: third.put("a/b", "v", table=table).status_code == 201, f"n3 serves the table {table}")
+
+
+# ---- One case for each feature: case(cluster, lacks), where `lacks` says whether n3 still lacks it ----
+
+def full_map(cluster, lacks):
+    check_setting(cluster, lacks, "spelled", "ttl: 1h30m", "line 3 of the definition")
+
+
+def accepted_loss(cluster, lacks):
+    check_answer(cluster.nodes[0].request("POST", "/admin/v1/repairs", json={"accept_loss": True}), lacks, "accepted loss")
+
+
+def backup(cluster, lacks):
+    first, repository = cluster.nodes[0], cluster.dir / "backups"
+    check_answer(first.request("PUT", "/admin/v1/roles/saver", json={"tables": ["*"], "allow": ["backup"]}), lacks, "`backup`")
+    if lacks:
+        cluster.ask(first, "backup", "create", "--to", repository)
+    said = cluster.ask(first, "backup", "restore", "--from", repository, "--table", "default", "--as", "copy", code=int(lacks))
+    assert names_member(said, "restores") == lacks and has_table(first, "copy") != lacks, said
+
+
+def keyed_bundles(cluster, lacks):
+    """Nothing is refused: the writes travel one by one."""
+    first, _, third = cluster.nodes
+
+    def is_bundled(keyed):
+        """All replicas acknowledge, so n3 has taken the frames apart when the answer comes."""
+        operations = [{"op": "put", "key": f"k{i}", "value": "dg==", "w": 3} for i in range(50)]
+        answer = first.request("POST", "/api/v1/batch", json={"operations": operations},
+                               headers={"Idempotency-Key": str(uuid.uuid4())} if keyed else {})
+        assert answer.ok and {one["status"] for one in answer.json()["results"]} == {201}, answer.text
+        return f"event=bundled_write keyed={int(keyed)}" in third.log()
+
+    if lacks:
+        is_bundled(keyed=True)
+        until(lambda: is_bundled(keyed=False), "writes without a key are bundled, and the log shows it")
+        assert "keyed=1" not in third.log()
+    else:
+        until(lambda: is_bundled(keyed=True), "writes with a key are bundled")
+
+
+def zstd(cluster, lacks):
+    check_setting(cluster, lacks, "packed", "compression: zstd", "`compression: zstd`")
+
+
+def engines(cluster, lacks):
+    check_setting(cluster, lacks, "mapped", "storage: {plugin: storage-memory}", "`storage`")
+
+
+def reload(cluster, lacks):
+    check_answer(cluster.nodes[0].request("POST", "/admin/v1/plugins/reload", params={"plugin": "conflict-lww"}), lacks)
+
+
+def key_groups(cluster, lacks):
+    check_setting(cluster, lacks, "grouped", "key_groups: {delimiter: /}", "`key_groups`")
+
+
+CASES = {"FULL_MAP": full_map, "ACCEPTED_LOSS": accepted_loss, "BACKUP": backup, "KEYED_BUNDLES": keyed_bundles, "ZSTD": zstd,
+         "ENGINES": engines, "RELOAD": reload, "KEY_GROUPS": key_groups}
+
+
+def test_every_feature_has_a_case():
+    """The second check finds a bit whose line has a form that BITS misses."""
+    assert CASES.keys() == BITS.keys()
+    assert set(re.findall(r"\bRF_FEATURE_(\w+)", (ROOT / "src/ring/features.h").read_text())) == BITS.keys()
+
+
+def check_table_file(cluster):
+    """A table file with features, which only n1 has, gets into the map neither at a start, nor at a reload, nor as the former definition
+    of a table whose rows move."""
+    first, second, third = cluster.nodes
+    file = cluster.dir / "tables.d/filed.yaml"
+    file.write_text(definition("filed", "compression: zstd\nkey_groups: {delimiter: /}"))
+    first.stop()
+    first.start()
+    wait_known(cluster)
+    assert first.request("POST", "/admin/v1/config/reload").ok and has_table(first, "filed")
+    file.unlink()
+    check_answer(apply(first, definition("filed", "replication: {n: 2}\nkey_groups: {delimiter: /}"), "filed"), True, "`compression: zstd`")
+    make_table(cluster, "later")  # so all nodes have a map from after the reload
+    assert not has_table(second, "filed") and not has_table(third, "filed")
+
+
+@pytest.mark.scenario
+def test_features_wait_for_the_last_member():
+    """While n3 lacks them, each feature is refused or not used, also while n3 is down. All work once it is upgraded, and from then on a
+    node that lacks them is not admitted."""
+    with Cluster(start=False) as cluster:
+        first, second, third = cluster.nodes
+        launch(first)
+        launch(second)
+        launch_with(third, 0)
+        wait_ready(*cluster.nodes)
+        wait_known(cluster)
+        assert first.status()["upgrade_waits_for"] == "n3"
+        for case in CASES.values():
+            case(cluster, lacks=True)
+        check_table_file(cluster)
+
+        third.stop()
+        key_groups(cluster, lacks=True)
+        launch_with(third, sum(BITS.values()))
+        wait_ready(third)
+        cluster.settle()
+        until(lambda: has_table(third, "filed"), "the map has the features, and with them the table file")
+        for case in CASES.values():
+            case(cluster, lacks=False)
+
+        third.stop()
+        wipe(third)
+        launch_with(third, 0)
+        third.wait_log("n3 runs an earlier release than all members, and would misread their map; upgrade it")
+        assert readiness(third) != "ready"
