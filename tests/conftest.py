@@ -12,10 +12,16 @@ pytest_plugins = ["harness.costs", "harness.failures", "harness.on_engine", "har
 carts, world = siblings.carts, plugins.world
 
 
+@pytest.fixture(autouse=True)
+def marked_settings(request, monkeypatch):
+    """`@pytest.mark.settings(...)` holds for the clusters that are made for this test alone."""
+    for settings in (one for mark in request.node.iter_markers("settings") for one in mark.args):
+        monkeypatch.setattr(Cluster, "defaults", {**Cluster.defaults, **settings})
+
+
 @pytest.fixture
-def cluster(request):
-    """Three nodes for one test. `@pytest.mark.settings(...)` gives them settings."""
-    with Cluster(settings={name: value for mark in request.node.iter_markers("settings") for one in mark.args for name, value in one.items()}) as one:
+def cluster():
+    with Cluster() as one:
         yield one
 
 

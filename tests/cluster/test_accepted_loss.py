@@ -2,9 +2,10 @@
 import shutil
 import time
 
+import pytest
 from harness.cluster import Cluster, each, until
 from harness.mishaps import assert_served, fill, launch, wait_idle, wait_ready, wipe
-from harness.settings import SHORT_DEATH
+from harness.settings import SHORT_DEATH, SHORT_TIMEOUT
 
 GRACE_S = 4
 
@@ -41,6 +42,7 @@ def assert_merged(cluster, keys):
         assert_served(node, "orders", keys)
 
 
+@pytest.mark.scenario
 def test_one_snapshot_is_all_that_is_left(tmp_path):
     with Cluster(settings=QUICK) as cluster:
         first, *others = cluster.nodes
@@ -78,6 +80,7 @@ def test_one_disk_is_lost_and_the_log_of_the_other():
         assert_merged(cluster, keys)
 
 
+@pytest.mark.settings(SHORT_DEATH, SHORT_TIMEOUT)
 def test_a_former_owner_still_has_the_only_copy():
     with Cluster(nodes=2, settings={"storage.partitions": 2, "storage.compaction": "off"}) as cluster:
         first = cluster.nodes[0]

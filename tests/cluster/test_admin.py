@@ -10,6 +10,7 @@ import subprocess
 import pytest
 from harness.cluster import BIN, has_ended, until
 from harness.edge import Raw, one_node, reconfigure
+from harness.settings import SHORT_DEATH
 from harness.tables import apply
 from harness.waiting import follow, read_until
 
@@ -35,6 +36,7 @@ def get(node, path):
 
 # ---- What a node knows ----------------------------------------------------------------------
 
+@pytest.mark.settings(SHORT_DEATH)
 def test_a_node_dies(cluster):
     """`nodes` shows a dead member, and `hints` the writes that wait for it. An item request that fails with 5xx is in the log
     with the id of its trace, also in a batch; a flood of them leaves ten lines per second and thread."""

@@ -78,6 +78,7 @@ def test_expired_items_stay_away(site, node, tmp_path):
     assert list(listed(node, "again")) == ["stays"] and report["expired"] == saved - 1
 
 
+@pytest.mark.scenario
 def test_a_later_backup_stores_the_difference(site, node, tmp_path):
     """Each one restores its own state, also when a change has a version from before the last backup."""
     make_table(node, "t")
@@ -289,6 +290,7 @@ def test_a_unit_begins_afresh(site, node, tmp_path):
     assert size_of(tmp_path) < 2.5 * last["bytes"] and backup("verify", "--from", tmp_path)["problems"] == []
 
 
+@pytest.mark.scenario
 @pytest.mark.parametrize("kind", ["plain", "encrypted"])
 def test_a_repository_of_format_1(site, node, tmp_path, kind):
     """tests/stored/README.md says what it has."""

@@ -43,6 +43,7 @@ class Load(Threads):
             self.steps += 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("before", "after"), [(5, 1), (3, 5)])
 def test_into_a_cluster_of_another_size(tmp_path, before, after):
     """The backup under load has all that was acknowledged when it began. The next one, with a node down, is equal row for row."""
@@ -171,6 +172,7 @@ def test_an_interrupted_create_does_not_begin_again(site, relay, tmp_path, named
     assert backup("verify", "--from", tmp_path)["backups"][0]["items"] == sum(map(len, all_rows(site.nodes[0]).values()))
 
 
+@pytest.mark.slow
 def test_a_node_is_killed_at_each_stage_of_create(site, relay, tmp_path):
     n_items = sum(map(len, all_rows(site.nodes[0]).values()))
     for stage, count in CREATE_STAGES:
@@ -199,6 +201,7 @@ def forget_rights(site):
     site.ask(site.nodes[0], "role", "rm", "shop")
 
 
+@pytest.mark.scenario
 def test_restore_is_killed_at_each_stage(site, relay, tmp_path):
     """Each run goes on from the one before. A table is either closed or whole."""
     node = site.nodes[0]

@@ -132,6 +132,7 @@ def test_a_later_format(site, repository, name):
         assert f"{path} has the format 2" in refusal(*words, repository, cluster=where)
 
 
+@pytest.mark.scenario
 def test_encryption(site, sound, tmp_path):
     """Nothing of the data can be read, and the key file may be saved in any way."""
     place, key = tmp_path / "repository", key_file(tmp_path / "key", SECRET.encode() + b"\n")

@@ -48,6 +48,7 @@ def failed(cluster):
     return names
 
 
+@pytest.mark.slow
 def test_bad_plugins(cluster):
     """Reads and writes of `default` go on while every faulty plugin is asked. All acknowledged writes are there afterwards,
     and the plugins that fault are known by name. No process has ended; without protection keys a fault ends the node, and

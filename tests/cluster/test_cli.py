@@ -63,7 +63,7 @@ def test_usage_errors(run):
 def test_unknown_commands(run):
     """The message for a wrong word names the word, a similar command, and the valid ones."""
     done = run("dev", "dwon")
-    assert "unknown command 'dev dwon'; did you mean 'dev down'?" in done.stderr and "dev start NODE" in done.stderr
+    assert "unknown command 'dev dwon'; did you mean 'dev down'?" in done.stderr and "dev start [NODE]" in done.stderr
     assert "unknown command 'config'" in run("config").stderr and "config explain KEY" in run("config").stderr
     assert "unknown command 'statsu'; did you mean 'status'?" in run("statsu").stderr
     assert all(run(*words).returncode == 64 for words in (("dev", "dwon"), ("config",), ("statsu",)))
@@ -229,6 +229,7 @@ def test_admin(run):
     assert run("config", "reload").stdout == "no setting has changed\n"
 
 
+@pytest.mark.slow
 def test_a_cluster_of_one(run, lonely):
     """A repair ends when there is nobody to compare with. A dead node that never had data can be removed."""
     for _ in range(2):

@@ -25,6 +25,7 @@ def env(site, tmp_path):
             "RINGFORT_DEV_DIR": str(site.dir), "HOME": str(tmp_path)}
 
 
+@pytest.mark.slow
 def test_every_command_prints_one_json_value(site, env, tmp_path):
     """Also when it fails, and when it has nothing else to say."""
     (tmp_path / "t.yaml").write_text("version: 1\ntable: t\n")

@@ -112,6 +112,7 @@ def run_js_with_server(site, folder, code):
         process.exit();""")
 
 
+@pytest.mark.slow
 def test_js_keeps_the_connections_of_many_calls(site, tmp_path):
     """By default, Node closes all but 256 after each burst of calls, so that every burst opens some. The server answers when it has
     all requests, so that each needs a connection of its own."""

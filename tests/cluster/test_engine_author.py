@@ -29,6 +29,7 @@ def env(tmp_path_factory):
     return {**os.environ, "PATH": f"{prefix}/bin:{os.environ['PATH']}", "CFLAGS": "-Werror -Wconversion"}
 
 
+@pytest.mark.scenario
 def test_manual(env, tmp_path):
     """The page's commands print what it shows, and the row is in a database of SQLite, where `dev` says that it is."""
     blocks = re.findall(r"^```(\w*)\n(.*?)^```", (ROOT / "docs/plugins/storage.md").read_text(), re.S | re.M)

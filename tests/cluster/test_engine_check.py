@@ -97,7 +97,7 @@ def test_torn_pages(check, tmp_path):
 @pytest.mark.parametrize("fault, sentence", [
     ("crashes", "The engine crashed in `write` (signal 11"),
     ("exits", "The engine ended the process in `write` (exit code 0)"),
-    ("hangs", "The engine hangs in `write`"),
+    pytest.param("hangs", "The engine hangs in `write`", marks=pytest.mark.slow),
     ("aborts-in-check", "The engine crashed in its constructors or `check` (signal 6"),
     ("few-entries", "`write` has returned RF_FAILED where it should succeed: too ?[1mmany")], ids=lambda text: text.split()[0])
 def test_engine_that_gives_no_answer(fault, sentence, check):

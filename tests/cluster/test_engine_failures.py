@@ -51,7 +51,8 @@ def assert_whole(cluster):
 
 
 def read_some(node):
-    for i in range(8):
+    """Enough keys that both request threads come to the engine."""
+    for i in range(40):
         attempt(node.get, f"key{i}", table="t", consistency="strong")
 
 
@@ -82,11 +83,15 @@ def test_fails(four, sick):
     assert stats(sick)["engine"]["waiting_bytes"] > 0
 
 
+@pytest.mark.scenario
 def test_hangs(four, sick):
     """It ends by itself when the call returns, and a stop does not wait for it."""
     for restarts in (False, True):
+        before = sick.log().count("event=engine_hangs")
         set_mood(sick, "hang")
         read_some(sick)
+        # Each thread finds it out for itself. Until then, an eventual read in that thread waits for the engine and times out.
+        until(lambda: sick.log().count("event=engine_hangs") >= before + 2, "both request threads have given the engine up")
         wait_state(sick, "hanging")
         assert_others_serve(four, sick)
         if restarts:
@@ -123,6 +128,7 @@ def test_is_missing_and_is_discarded(four, sick):
     sick.start()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mishap", ["rolled back", "deleted", "altered"])
 def test_has_lost_rows(four, sick, mishap):
     files = [path for path in sick.dir.glob("data/p*/*.engine/data/data.mdb") if b"moody" in (path.parents[1] / "about").read_bytes()]

@@ -5,6 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from harness.cluster import Cluster, Node, until
 from harness.engines import SHIPPED, define, fill, flush, health, listed, stats, wait_healthy, wait_problem, wait_state
+from harness.settings import SHORT_DEATH
 
 ITEMS = {f"key{i}": b"value %d" % i for i in range(300)}
 
@@ -91,6 +92,7 @@ def test_deleted_rows_leave_the_engine(shared, engine):
     shared.ask(node, "table", "drop", table)
 
 
+@pytest.mark.scenario
 @pytest.mark.parametrize("engine", SHIPPED)
 def test_a_full_engine_refuses_values(shared, engine):
     """Nothing is evicted, other tables go on, and deletes or a larger limit end it."""
@@ -116,6 +118,8 @@ def test_a_full_engine_refuses_values(shared, engine):
     shared.ask(node, "table", "drop", table)
 
 
+@pytest.mark.slow
+@pytest.mark.settings(SHORT_DEATH)
 def test_memory_over_restarts():
     """Orderly stops lose nothing, even of all nodes. A killed node is refilled. After all were killed, the table works again by itself."""
     with Cluster(4) as cluster:

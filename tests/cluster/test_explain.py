@@ -3,9 +3,10 @@ repairs and hints."""
 import subprocess
 import time
 
+import pytest
 from harness.cluster import BIN, until
 from harness.edge import one_node, reconfigure
-from harness.settings import NO_DEATH, SHORT_TIMEOUT
+from harness.settings import NO_DEATH, SHORT_DEATH, SHORT_TIMEOUT
 
 
 def explained(node, method, key, **params):
@@ -117,6 +118,7 @@ def test_storage_that_was_read():
         one.close()
 
 
+@pytest.mark.settings(SHORT_DEATH)
 def test_a_killed_node_is_named_with_its_hint(cluster):
     """S23, S40, S106: with one replica dead, `explain` shows it, its hint and the hint's holder. With two dead, the 503
     lists all replicas."""
@@ -165,6 +167,7 @@ def test_silent_replicas_are_named(cluster):
             node.thaw()
 
 
+@pytest.mark.settings(SHORT_DEATH)
 def test_repairs_are_reported(cluster):
     """S98, D9: a strong read that finds stale replicas reports their repair and the version. It answers when enough replicas
     have the newest row, and with `read_repair: background` in the table's file at once."""

@@ -4,7 +4,7 @@ import threading
 import pytest
 from harness.cluster import Cluster, until
 from harness.edge import reconfigure
-from harness.settings import NO_DEATH, SHORT_TIMEOUT
+from harness.settings import NO_DEATH, SHORT_DEATH, SHORT_TIMEOUT
 
 
 @pytest.mark.parametrize("victim", [0, 1, 2])
@@ -59,6 +59,8 @@ def test_a_restarted_node_is_noticed_at_once(cluster):
         until(lambda: links(n1, "n2") > before[0] and links(n3, "n2") > before[1], "both have dialed n2", 50)
 
 
+@pytest.mark.scenario
+@pytest.mark.settings(SHORT_DEATH)
 @pytest.mark.smoke
 def test_restart_of_all_keeps_everything(cluster):
     """S30: acknowledged writes survive kill -9 of the whole cluster."""
@@ -73,6 +75,7 @@ def test_restart_of_all_keeps_everything(cluster):
         assert cluster.nodes[(i + 1) % 3].value(f"all/{i}", consistency="strong") == str(i).encode()
 
 
+@pytest.mark.settings(SHORT_DEATH)
 @pytest.mark.smoke
 def test_without_quorum_nothing_is_promised(cluster):
     """S36, S77, S106: with one of three nodes left, writes and strong reads fail, and eventual reads work."""

@@ -40,7 +40,7 @@ def command(node, code, *words):
 @pytest.fixture(scope="module")
 def four():
     """The table `wide` writes to all nodes and reads from one. Commands use a token of the role monitor."""
-    with Cluster(nodes=4) as cluster:
+    with Cluster(4, {"cluster.dead_after": "4s"}) as cluster:
         first = cluster.nodes[0]
         made = apply(first, "version: 1\ntable: wide\nreplication: {n: 4, write_quorum: 4, read_quorum: 1}\n", "wide")
         assert made.ok, made.text
@@ -122,6 +122,7 @@ def test_process_metrics(four):
     assert value["process_start_time_seconds"] == pytest.approx((node.dir / "pid").stat().st_mtime, abs=60)
 
 
+@pytest.mark.scenario
 def test_outage(four):
     """The verdict follows the replicas of each table, and its shares are those of the keys that really fail. A frozen node holds up no
     answer. The events keep the cause however many requests fail."""

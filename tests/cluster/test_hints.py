@@ -3,6 +3,7 @@ import time
 
 import pytest
 from harness.cluster import until
+from harness.settings import SHORT_DEATH
 
 
 def compare_nothing(cluster):
@@ -53,6 +54,7 @@ def test_a_returned_node_catches_up_from_hints(cluster):
     until(lambda: sum(n.metric("ringfort_hints_replayed_total") for n in others) >= count, "hints are removed")
 
 
+@pytest.mark.settings(SHORT_DEATH)
 def test_hints_expire(cluster):
     """S44, S49: hints older than `repair.hint_window` are counted and removed, not delivered. A strong read then
     repairs the target."""
@@ -80,6 +82,7 @@ def test_hints_expire(cluster):
         until(lambda: victim.value(f"h/{i}", consistency="eventual") == f"new {i}".encode(), "read repair")
 
 
+@pytest.mark.settings(SHORT_DEATH)
 def test_hints_survive_the_holders_restart(cluster):
     """S41, S46: hints survive when their holders are killed and started again before the target returns."""
     compare_nothing(cluster)

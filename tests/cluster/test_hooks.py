@@ -73,6 +73,7 @@ def check_places(lines):
     assert len(set(changes.values())) == len(changes)
 
 
+@pytest.mark.scenario
 def test_crashes(world):
     """All writes are there, in the order of each key and with ascending positions, although hook and server are killed again and
     again while the log deletes its segments."""
@@ -233,7 +234,7 @@ def test_more_changes_than_a_node_has_hooks(world):
 def test_hook_that_fills_the_disk(world):
     """A hook whose files fill the disk is stopped before the node refuses values, so it costs no other table."""
     node, data = world.node, world.node.dir / "data"
-    node.stop()
+    data.mkdir()
     if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=256m", "tmpfs", data], check=False).returncode != 0:
         pytest.skip("mounting is not allowed here")
     try:

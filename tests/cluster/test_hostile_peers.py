@@ -213,6 +213,7 @@ def lie_for(seconds, node, cert, name, own_id, seed):
     return count
 
 
+@pytest.mark.scenario
 def test_lying_peers(tmp_path):
     """First a node that was never admitted sends wrong messages, then a member. No server may exit or report a memory
     error. Afterwards all items exist, and writes and strong reads work."""

@@ -166,6 +166,7 @@ def test_refusals(node, client):
     assert node.value("large") is None
 
 
+@pytest.mark.slow
 def test_a_thousand_requests_on_one_connection(node):
     """S3: 1,000 writes and 1,000 reads at once on one connection, each with its own answer."""
     async def run():

@@ -9,7 +9,7 @@ import subprocess
 import pytest
 from harness.cluster import BIN, Cluster, until
 from harness.edge import Raw
-from harness.settings import NO_DEATH
+from harness.settings import NO_DEATH, SHORT_DEATH, SHORT_TIMEOUT
 
 
 def put(node, key, value, idem, headers=None, **members):
@@ -148,6 +148,7 @@ def test_the_longest_key_and_reads(shared):
     assert read.status_code == 200
 
 
+@pytest.mark.settings(SHORT_DEATH)
 def test_the_coordinator_dies(cluster):
     """S151, S153: the node that accepted the write is killed, and a retry through another node is the same write."""
     n1, n2, n3 = cluster.nodes
@@ -167,6 +168,7 @@ def test_the_coordinator_dies(cluster):
     assert put(n1, "x/0", "v0", "k0").json()["superseded"] is True
 
 
+@pytest.mark.settings(SHORT_DEATH)
 @pytest.mark.parametrize("flush", [False, True])
 def test_keys_survive_a_restart_of_all(cluster, flush):
     """D17, S55: records of idempotency keys survive in the log, and in files after a flush."""
@@ -201,6 +203,7 @@ def test_right_after_a_restart(cluster):
         assert {a.status_code for a in answers} == {201}, [a.text for a in answers]
 
 
+@pytest.mark.settings(SHORT_TIMEOUT)
 def test_the_window_ends():
     """D17: after limits.idempotency_window the same key makes a new write."""
     with Cluster(settings={"limits.idempotency_window": "1s"}) as cluster:
@@ -211,6 +214,7 @@ def test_the_window_ends():
         assert n1.get("w", consistency="strong").json()["version"] != first.json()["version"]
 
 
+@pytest.mark.settings(SHORT_DEATH)
 def test_two_of_three_suffice(cluster):
     """S133: a write with an idempotency key succeeds while one replica is dead, and while one is frozen and not yet
     detected."""

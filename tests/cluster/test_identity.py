@@ -7,6 +7,7 @@ import time
 import pytest
 from harness.cluster import free_ports, until
 from harness.edge import Process
+from harness.settings import SHORT_DEATH, SHORT_TIMEOUT
 
 
 def copy_node(node, folder):
@@ -66,6 +67,8 @@ def test_copy_runs_while_the_node_is_stopped(cluster):
     put_all(n3, ["k"], "after")
 
 
+@pytest.mark.scenario
+@pytest.mark.settings(SHORT_DEATH)
 @pytest.mark.parametrize("runs", [1, 4])
 def test_restored_directory(cluster, runs):
     """n3's directory is restored from a backup, after one or several further runs. n3 serves nothing before it has found
@@ -104,6 +107,8 @@ def test_restored_directory(cluster, runs):
     assert all(n2.value(key, consistency="strong") == b"newest" for key in keys)
 
 
+@pytest.mark.slow
+@pytest.mark.settings(SHORT_DEATH, SHORT_TIMEOUT)
 def test_restored_directory_with_siblings(cluster):
     """D10, D23: n3's directory is restored from a backup. An old value of the backup does not return, also when the other owners have
     forgotten it (L2). n3's next write does not replace a value that n3 wrote after the backup.

@@ -3,6 +3,7 @@ import json
 
 import pytest
 from harness.cluster import until
+from harness.settings import SHORT_DEATH
 from harness.tables import make_table
 from harness.transfer import exported, run
 
@@ -57,6 +58,8 @@ def test_export_and_import(site):
     assert json.loads(exported(site, "copy")["wide"]) == fields
 
 
+@pytest.mark.slow
+@pytest.mark.settings(SHORT_DEATH)
 def test_writes_that_have_not_seen_each_other(cluster):
     """Each node takes a write while the others are down. When they meet, all have the latest write of each field."""
     make_table(cluster, "people", MERGE)

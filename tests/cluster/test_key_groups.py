@@ -216,6 +216,7 @@ def test_a_restore_converts_a_table(four, tmp_path):
     assert node.request("GET", "/admin/v1/tables/grouped/rows", params=unit).content.count(b"bob/") == 5
 
 
+@pytest.mark.scenario
 def test_listings_while_owners_change(four):
     node = four.nodes[0]
     make_table(node, "moving", GROUPS)

@@ -4,6 +4,7 @@ import http.client
 import ssl
 import threading
 
+import pytest
 from harness.cluster import Cluster
 
 
@@ -22,6 +23,7 @@ def write_together(cluster, values):
         return set(pool.map(write, values))
 
 
+@pytest.mark.slow
 def test_large_writes_take_turns():
     """Each value of 4 MiB has a group of the log to itself. More values than may wait are stored too, and survive a crash."""
     with Cluster(nodes=1) as cluster:

@@ -13,7 +13,7 @@ import pytest
 import requests
 from harness.cluster import BIN, has_ended, until, user_files
 from harness.edge import Process, Raw, make_cert, one_node, reconfigure, start_fails
-from harness.settings import NO_DEATH, with_settings
+from harness.settings import NO_DEATH, SHORT_DEATH, with_settings
 
 LIMITS = {"limits.header_timeout": "1s", "limits.body_timeout": "1s", "limits.idle_timeout": "2s"}
 
@@ -162,6 +162,7 @@ def test_drain(own):
     node.kill()  # without the drain_delay
 
 
+@pytest.mark.settings(SHORT_DEATH)
 def test_drain_without_a_quorum(cluster):
     """A node that stops and cannot reach the other replicas answers RF-DRAINING, because other nodes may serve the
     request."""

@@ -263,6 +263,7 @@ RF_PLACEMENT_PLUGIN("placement-mine", "%(skip)u", .place = place);
 TWO_COPIES = "version: 1\ntable: %s\nreplication: {n: 2, write_quorum: 2, read_quorum: 1}\nplacement: {plugin: placement-mine}\n"
 
 
+@pytest.mark.slow
 def test_another_placement():
     """One node gets another version of a placement plugin, which chooses other nodes for the copies, and has no copy of the former one,
     as after a restore. It keeps the rows that it has,

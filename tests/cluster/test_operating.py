@@ -99,6 +99,7 @@ def by_hand(tmp_path):
         node.wait()
 
 
+@pytest.mark.scenario
 def test_by_hand_and_restored(by_hand):
     """S63: a first start, a backup of all tables, the loss of all nodes, and the loss of one node."""
     by_hand.set_up()

@@ -2,6 +2,7 @@
 import pytest
 from harness.cluster import Cluster, each, until
 from harness.mishaps import assert_served, fill, launch, readiness, wait_idle, wait_ready, wipe
+from harness.settings import SHORT_DEATH
 
 
 @pytest.fixture
@@ -16,6 +17,7 @@ def grown():
         yield cluster, fill(cluster.nodes[0], "orders", 20)
 
 
+@pytest.mark.settings(SHORT_DEATH)
 def test_it_rejoins(grown):
     cluster, keys = grown
     first, second, _ = cluster.nodes
@@ -44,6 +46,7 @@ def test_it_becomes_a_spare_after_it_has_left():
         assert_served(first, "default", keys)
 
 
+@pytest.mark.settings(SHORT_DEATH)
 def test_it_stops_serving_when_the_others_come_later(grown):
     """It says why, also after a restart, and its remedy works."""
     cluster, keys = grown

@@ -24,6 +24,7 @@ def racks():
         yield cluster
 
 
+@pytest.mark.scenario
 def test_the_loss_of_a_rack_loses_no_quorum(racks):
     """Both nodes of a rack die at once. Every key can still be read with a strong read, and written: its other two copies
     are in the other racks."""
@@ -61,6 +62,7 @@ def test_racks_by_name(cluster):
     assert not any("event=plugin_failed" in node.log() for node in cluster.nodes)
 
 
+@pytest.mark.slow
 def test_a_plan_compares_placements(racks):
     """The present placement of the table is placement-rack: to stay with it moves nothing and survives the loss of a rack.
     placement-simple would move data, and the loss of a rack would cost keys their quorum."""

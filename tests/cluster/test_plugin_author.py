@@ -20,6 +20,7 @@ def test_there_are_enough_bad_plugins():
     assert len(BAD) >= 15
 
 
+@pytest.mark.scenario
 @pytest.mark.parametrize("name", BAD)
 def test_check_finds(name, tmp_path):
     """The check finds the fault, prints a small case, and repeats it from the file."""
@@ -83,7 +84,7 @@ def test_check_accepts_hooks(plugin, tmp_path):
     assert report.count("ok  ") == 3 and "FAILED" not in report
 
 
-@pytest.mark.parametrize("fault", ["__builtin_trap();", "return RF_FAILED;"])
+@pytest.mark.parametrize("fault", ["__builtin_trap();", pytest.param("return RF_FAILED;", marks=pytest.mark.slow)])
 def test_check_finds_bad_hooks(fault, tmp_path):
     """A hook that cannot stand one kind of change is found."""
     (tmp_path / "hook-bad.c").write_text("""#include <ringfort/io_plugin.h>
@@ -191,6 +192,7 @@ def test_installed_documents(installed):
             assert (page.parent / link).exists(), f"{page}: {link}"
 
 
+@pytest.mark.scenario
 @pytest.mark.parametrize("page", ["tutorial", "compaction", "placement"])
 def test_tutorial(page, installed, tmp_path):
     """C10: the commands of these pages work from an installed tree in another folder, and print what the pages show."""

@@ -335,6 +335,7 @@ def test_a_new_version_ends_a_quarantine(world):
     assert re.findall(r"(?m)^lazy +(\S+) +lazy +(\d+) +(\w+)$", world.ask(first, "plugin", "ls")) == [("2", "0", "on")]
 
 
+@pytest.mark.scenario
 def test_a_placement_under_load(world):
     """A version that places alike is taken at once. One that gives each key other nodes needs a commit, and then moves every table."""
     first = world.nodes[0]
@@ -373,6 +374,7 @@ def filled(world, name):
     return load
 
 
+@pytest.mark.slow
 def test_restarts_with_a_new_placement(world):
     """All nodes crash: first instead of a reload, then right after the commit. The new version of `subtle` differs only for the real
     ring, so its fingerprint is the same. That of `alike` is taken by the restart, and the file of `torn` is half written."""

@@ -3,6 +3,7 @@ import re
 import threading
 import time
 
+import pytest
 from harness.cluster import Threads, until
 from harness.metrics import scrape
 from harness.rights import Client, make_token, set_role
@@ -29,6 +30,7 @@ class Load(Threads):
         return sum(now - 1 < at <= now for at in self.served)
 
 
+@pytest.mark.scenario
 def test_a_limit_holds_for_the_cluster(shared):
     """S154: a role with 60 requests per second gets them through one node alone, which is more than an equal share, and not more through all
     nodes together. Others are served as before."""

@@ -161,6 +161,7 @@ def count(cluster, key, threads, each, meanwhile=lambda: None):
     return int(value), len(done), len(results)
 
 
+@pytest.mark.scenario
 def test_no_increment_is_lost(cluster):
     """D24: concurrent increments through several nodes count exactly once, also while a replica dies and comes back."""
     cluster = cluster

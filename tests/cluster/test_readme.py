@@ -88,6 +88,7 @@ def test_references_match_the_program():
     assert re.findall(r"\d+", usage.split("exit codes:")[1]) == re.findall(r"^\| (\d+) \|", page, re.M)
 
 
+@pytest.mark.scenario
 def test_first_steps_and_plugin(tmp_path):
     """The README's commands start a cluster and use it. Its plugin compiles, passes the check, and decides in the table of its file."""
     blocks = re.findall(r"^```(\w+)\n(.*?)^```", (ROOT / "README.md").read_text(), re.S | re.M)

@@ -9,6 +9,7 @@ import pytest
 from harness.cluster import Cluster, free_ports, until
 from harness.edge import Process, crc32c, one_node, start_fails
 from harness.mishaps import launch, readiness, wipe
+from harness.settings import SHORT_DEATH
 
 KEYS = [f"k{i}" for i in range(300)]
 SINGLE = "version: 1\ntable: {}\nreplication: {{n: 1, write_quorum: 1, read_quorum: 1}}\n"
@@ -94,6 +95,7 @@ def accept_loss(node):
     until(lambda: rebuild(node)["losses"] == 0, lambda: f"{node.name} has no losses: {rebuild(node)}")
 
 
+@pytest.mark.slow
 def test_new_owners_took_their_snapshots_before_the_move():
     """Three nodes grow to six. Only the snapshots of the old ones have rows, also of ranges that have three new owners. The old
     nodes delete those rows only after the new ones have them."""
@@ -114,6 +116,7 @@ def test_new_owners_took_their_snapshots_before_the_move():
         assert served(cluster.nodes[5]) == len(KEYS)
 
 
+@pytest.mark.settings(SHORT_DEATH)
 def test_former_owner_keeps_rows_for_a_member_that_starts_late():
     """n2 owns keys that only the snapshot of n1 has. n1 starts alone, and keeps them through a compaction."""
     with Cluster(nodes=1, settings=MERGES_OFF) as cluster:
@@ -195,6 +198,7 @@ def test_snapshots_around_a_leave():
         until(lambda: all(rebuild(node)["losses"] == 0 for node in (n1, n2, n3)), "nobody waits for n4")
 
 
+@pytest.mark.settings(SHORT_DEATH)
 def test_member_without_a_snapshot_starts_empty(cluster):
     n1, n2, n3 = cluster.nodes
     fill(n1)
@@ -246,6 +250,7 @@ def test_later_owner_that_was_not_restored():
         until(lambda: served(old[0], keys=keys) == len(keys) > 0, "the rows of the later owner are served")
 
 
+@pytest.mark.settings(SHORT_DEATH)
 def test_snapshot_from_before_its_name_was_reused():
     with Cluster(nodes=1) as cluster:
         first = cluster.nodes[0]
@@ -340,6 +345,7 @@ def test_snapshot_of_a_dropped_table():
         assert served(node, "once") == len(KEYS)
 
 
+@pytest.mark.slow
 def test_many_tables():
     """More than 64 tables, some with long names that begin alike. Names that the server makes differ within a second."""
     with one_node({"storage.partitions": 1}) as cluster:
@@ -363,6 +369,7 @@ def test_many_tables():
         assert [node.value("k", table=table).decode() for table in tables] == tables
 
 
+@pytest.mark.settings(SHORT_DEATH)
 @pytest.mark.parametrize("runs, old_format", [(0, False), (0, True), (3, True)])
 def test_restored_twin(cluster, runs, old_format):
     """n3 is restored at other ports while it is down. When the real n3 starts, it ends: also after runs that the cluster has not

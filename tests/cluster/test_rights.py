@@ -13,6 +13,7 @@ import requests
 
 from harness.cluster import until
 from harness.rights import Client, make_token, set_role
+from harness.settings import SHORT_DEATH
 
 
 def b64(text):
@@ -87,6 +88,8 @@ def test_tokens_end_everywhere(shared):
     assert first.request("DELETE", "/admin/v1/tokens/short-1").status_code == 404
 
 
+@pytest.mark.slow
+@pytest.mark.settings(SHORT_DEATH)
 def test_revocations_outlive_nodes(cluster):
     """A token is revoked while a node is down. The node does not take it when it returns, not even in its first answer, and also not when it
     starts once more without any other member."""
@@ -116,6 +119,7 @@ def test_revocations_outlive_nodes(cluster):
     assert seen <= {401, 503}
 
 
+@pytest.mark.settings(SHORT_DEATH)
 def test_only_hashes_are_kept(cluster):
     """The token is in no file and no log of a node, and still works after all nodes were restarted. One with an end ends."""
     first, second, third = cluster.nodes

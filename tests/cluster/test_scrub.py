@@ -1,9 +1,11 @@
 """The scrub finds damage in data that nobody reads."""
 import os
 
+import pytest
 from harness.cluster import Cluster, until, user_files
 from harness.edge import one_node, reconfigure
 from harness.mishaps import fill
+from harness.settings import SHORT_DEATH
 
 
 def flush(node):
@@ -14,6 +16,8 @@ def scrub_every(interval):
     return {"storage.scrub_interval": interval}
 
 
+@pytest.mark.scenario
+@pytest.mark.settings(SHORT_DEATH)
 def test_damage_is_repaired_without_a_reader():
     with Cluster() as cluster:
         node = cluster.nodes[0]

@@ -9,6 +9,7 @@ import threading
 import pytest
 from harness.cluster import until
 from harness.edge import one_node
+from harness.settings import SHORT_DEATH
 from harness.snapshots import PATH, cli, run, take
 
 
@@ -86,6 +87,7 @@ def test_cli(single):
     assert run("storage", "verify", node.dir / "data").stdout.rstrip().endswith(": 0 damaged")
 
 
+@pytest.mark.scenario
 @pytest.mark.smoke
 def test_restore_returns_the_earlier_state(single):
     """A snapshot is taken, then items are overwritten, deleted and merged. The snapshot restores exactly the earlier
@@ -228,6 +230,7 @@ def test_damage_is_found_before_anything_is_restored(single):
     assert "parent" in run("storage", "restore", backup, "--data-dir", single.dir / "no/new", code=2).stderr
 
 
+@pytest.mark.settings(SHORT_DEATH)
 def test_one_node_of_three(cluster):
     """n3 is restored from a snapshot while n1 and n2 have newer values. It answers nothing from its old data until that
     is repaired (D10), and no later write is lost."""
@@ -254,6 +257,8 @@ def test_one_node_of_three(cluster):
     assert set(answers) <= {200, 503}, answers  # never "not found"
 
 
+@pytest.mark.slow
+@pytest.mark.settings(SHORT_DEATH)
 def test_whole_cluster(cluster):
     """All three nodes are lost and restored as one cluster, each from its own snapshot. This includes n1, of which the
     others know a later run than that of its snapshot."""

@@ -1,8 +1,10 @@
 """Flushes, files and compaction of real nodes: S30, S51, S53, S56, S62, S74."""
 import time
 
+import pytest
 from harness.cluster import until
 from harness.edge import one_node, reconfigure
+from harness.settings import SHORT_DEATH
 
 
 def fill(node, prefix, n, value="x" * 200):
@@ -49,6 +51,8 @@ def test_flush_and_compaction_keep_everything(cluster):
     assert n1.request("GET", "/admin/v1/flush").status_code == 405
 
 
+@pytest.mark.slow
+@pytest.mark.settings(SHORT_DEATH)
 def test_flushed_data_survives_everything(cluster):
     """S30: items survive in files and log with a kill -9 in between. After a clean stop they are all in files."""
     n1, n2, n3 = cluster.nodes

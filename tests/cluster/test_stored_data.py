@@ -58,6 +58,7 @@ def contents(folder):
     return {path: path.is_file() and hashlib.sha256(path.read_bytes()).digest() for path in folder.rglob("*")}
 
 
+@pytest.mark.scenario
 @pytest.mark.parametrize("release", [pytest.param(one, marks=[] if one.startswith(CURRENT) else pytest.mark.smoke) for one in RELEASES])
 def test_directories(release):
     """All items with their versions; again after a merge of old and new files and a restart."""
@@ -106,6 +107,7 @@ def test_hints_and_idempotency_keys(release):
             assert again.json()["version"] == write["version"], again.text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("release", RELEASES)
 def test_snapshots(release):
     with Kept(release) as cluster:

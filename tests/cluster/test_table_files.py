@@ -6,6 +6,7 @@ import pytest
 from harness.cluster import Cluster, until
 from harness.edge import start_fails
 from harness.mishaps import assert_served, fill, launch, readiness, wait_idle, wait_ready, wipe
+from harness.settings import SHORT_DEATH
 
 ORDERS = "version: 1\ntable: orders\nreplication: {n: 3, write_quorum: 2, read_quorum: 2}\n"
 ONE_COPY = "version: 1\ntable: orders\nreplication: {n: 1, write_quorum: 1, read_quorum: 1}\n"
@@ -34,6 +35,7 @@ def orders_of(node):
     return node.request("GET", "/admin/v1/tables/orders").json()
 
 
+@pytest.mark.scenario
 @pytest.mark.smoke
 def test_a_node_without_the_file_joins(cluster):
     """With one copy of each item, the new node is the only owner of a quarter of them."""
@@ -46,6 +48,7 @@ def test_a_node_without_the_file_joins(cluster):
     assert orders_of(new)["definition"] == ONE_COPY and orders_of(new)["source"] == "file"
 
 
+@pytest.mark.slow
 def test_nodes_without_the_file_replace_all_others(cluster):
     """They serve the table without the file, and with it when it is added later."""
     path = add_table(cluster, ORDERS)
@@ -103,6 +106,7 @@ def test_a_file_that_contradicts_the_map_is_ignored_until_it_is_mended(cluster):
     assert code == 2 and "set it back" in output
 
 
+@pytest.mark.settings(SHORT_DEATH)
 def test_a_file_counts_for_nothing_after_table_apply(cluster, tmp_path):
     """A node with an empty disk and the former file is admitted, and starts again with it."""
     first, _, third = cluster.nodes
@@ -155,6 +159,7 @@ def test_the_map_knows_the_hash_secret():
         assert_served(node, "default", keys)
 
 
+@pytest.mark.slow
 def test_tables_change_without_limit():
     """More changes than a node has room for tables, while another client reads their list. Then a new table works on all nodes."""
     with Cluster(nodes=2) as cluster, ThreadPoolExecutor(8) as pool:

@@ -6,6 +6,7 @@ import threading
 
 import pytest
 from harness.cluster import BIN, until
+from harness.settings import SHORT_DEATH
 from harness.tables import CARTS, apply
 
 LIB = BIN.parent / "lib/ringfort"
@@ -61,6 +62,7 @@ def test_tables_of_one_node_are_there_on_all(cluster):
     assert n > 0 and failed == 0
 
 
+@pytest.mark.settings(SHORT_DEATH)
 def test_sleepers_get_the_tables(cluster):
     """A node that was down while tables changed has the changes when it is back, also after one more restart."""
     first, second, third = cluster.nodes
@@ -131,6 +133,8 @@ def idle(cluster):
     until(lambda: all(node.request("GET", "/admin/v1/plan").json()["state"] == "idle" for node in cluster.nodes), "no data moves")
 
 
+@pytest.mark.slow
+@pytest.mark.settings(SHORT_DEATH)
 def test_copies_and_quorums_change(cluster):
     """The number of copies, the quorums and the placement change while clients write. Afterwards the new quorums hold for what was
     written before (M10): a node can be missing."""

@@ -7,6 +7,7 @@ import threading
 import pytest
 import requests
 from harness.cluster import attempt, until
+from harness.settings import SHORT_DEATH
 from pytest import approx
 
 PLAN = "/admin/v1/plan"
@@ -72,6 +73,8 @@ def test_plan_and_cancel(shared):
     until(lambda: {one.metric("ringfort_map_epoch") for one in shared.nodes} == {before + 2}, "all have the same map")
 
 
+@pytest.mark.scenario
+@pytest.mark.settings(SHORT_DEATH)
 def test_cancel_and_leave(cluster):
     """A step that cannot end names the node for which it waits, and `commit` ends with that. It is cancelled, and tried again.
     The node that leaves then answers no requests any more, also after a restart."""
@@ -107,6 +110,8 @@ def test_cancel_and_leave(cluster):
     assert first.value("k", consistency="strong") == b"v"
 
 
+@pytest.mark.slow
+@pytest.mark.settings(SHORT_DEATH)
 def test_lost_majority(cluster):
     """Two of three machines are lost for ever. The last one cannot change the cluster, until an operator says that it is all
     that is left. New machines take the places of the lost ones, and get what the last one has. (S136)"""
@@ -143,6 +148,7 @@ def stored_bytes(node):
     return node.metric("ringfort_sstable_bytes") + node.metric("ringfort_engine_bytes")
 
 
+@pytest.mark.slow
 def test_former_owners_delete_rows(cluster):
     """Rows of ranges that a node has given up leave its disk by themselves, and all items are still there."""
     first = cluster.nodes[0]
@@ -173,6 +179,7 @@ def shares(node):
     return {one["node"]: one for one in table["nodes"]}
 
 
+@pytest.mark.scenario
 @pytest.mark.smoke
 def test_a_join_is_planned_shown_and_shared(cluster):
     """S178: the plan says how much a fourth node gets, from whom, and how long that takes. While it copies slowly, every node shows
@@ -222,6 +229,8 @@ def test_a_join_is_planned_shown_and_shared(cluster):
         assert 0.15 * gets < node.metric("ringfort_repair_sent_bytes_total") - before < 0.6 * gets
 
 
+@pytest.mark.scenario
+@pytest.mark.settings(SHORT_DEATH)
 def test_a_dead_node_with_data_is_removed(cluster):
     """S178: one of four machines is dead, and there is no other one. The plan names only live sources. After `remove` and `commit`
     the three others have all copies."""

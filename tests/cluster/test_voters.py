@@ -1,7 +1,9 @@
 """The members agree on changes while a majority of them is up, and for many operators at once (docs/topology.md)."""
 from concurrent.futures import ThreadPoolExecutor
 
+import pytest
 from harness.cluster import Cluster, each, until
+from harness.settings import SHORT_DEATH
 
 
 def create_token(node, name):
@@ -17,6 +19,8 @@ def test_tokens_are_created_at_once(cluster):
     until(lambda: all(f'"app-{i}"' in nodes[0].request("GET", "/admin/v1/tokens").text for i in range(30)), "all tokens are there")
 
 
+@pytest.mark.slow
+@pytest.mark.settings(SHORT_DEATH)
 def test_five_of_nine_decide():
     """Without the four oldest nodes changes go on. Without one more, the error names the voters."""
     with Cluster(nodes=9) as cluster:

@@ -5,19 +5,20 @@ import re
 import subprocess
 import time
 
+import pytest
 from harness.cluster import BIN, until, user_files
 from harness.data_files import stored
-from harness.settings import SHORT_DEATH
+from harness.settings import SHORT_DEATH, SHORT_TIMEOUT
 
 REPAIRS = "/admin/v1/repairs"
 
 
 def quick(configured, grace="10d", **settings):
-    """A cluster with a short hint window. @param grace the table's tombstone_grace
+    """A cluster with a short hint window. @param grace the table's tombstone_grace, which is at least four request time-outs
     @param settings of `repair`; None is the default"""
     repair = {"hint_window": "300ms", "interval": "500ms", **settings}
-    cluster = configured({**SHORT_DEATH, "limits.idempotency_window": "1s", **{f"repair.{name}": value for name, value in repair.items() if value}},
-                         start=False)
+    cluster = configured({**SHORT_DEATH, **SHORT_TIMEOUT, "limits.idempotency_window": "1s",
+                          **{f"repair.{name}": value for name, value in repair.items() if value}}, start=False)
     table = cluster.dir / "tables.d" / "default.yaml"
     table.write_text(table.read_text() + f"tombstone_grace: {grace}\n")
     cluster.start_all()
@@ -71,6 +72,7 @@ def miss_writes(cluster, count):
     victim.start()
 
 
+@pytest.mark.slow
 def test_equal_without_a_read(configured):
     """One node is away past the hint window while 1,000 items are written and 1,000 deleted. After its return all nodes
     have the same rows on disk, though nobody has read anything or started a repair, and the interval is the default.
@@ -105,6 +107,7 @@ def questions(node, level):
     return int(re.search(f'^ringfort_repair_questions_total{{level="{level}"}} (.*)$', metrics, re.M)[1])
 
 
+@pytest.mark.scenario
 def test_an_old_delete_is_missed(configured):
     """A2: n3 misses a DELETE with a client's timestamp of yesterday, long after the range was proven equal. The marks of the
     others fall, as `explain` shows. Operators see that n3 is not compared. After its return it gets the delete, and the marks rise."""
@@ -172,6 +175,7 @@ def test_a_new_table_raises_no_alarm(configured):
     assert time.monotonic() - made > 10
 
 
+@pytest.mark.scenario
 def test_deletes_leave_the_disk(configured):
     """Deletes leave the files of all nodes after tombstone_grace, and not while a node is away: an alarm names it. When it
     returns, the items stay deleted, on every node. A write that is repeated with its Idempotency-Key after the purge does not
@@ -214,6 +218,7 @@ def limit(node, bandwidth):
     config.write_text(before.replace("interval: 500ms", f"interval: 500ms, bandwidth: {bandwidth}"))
 
 
+@pytest.mark.slow
 def test_repairs_yield_to_clients(configured):
     """S132: clients begin to use a node while it gives rows. Their batches take more than 10 ms, so it lowers its rate to the
     least one, and shows that. `repair.yield: off` gives the bandwidth back."""

@@ -7,6 +7,9 @@ import pytest
 import requests
 from harness.cluster import BIN, until
 from harness.faultlib import Load, check_history, final_reads, rank, ready, settled
+from harness.settings import SHORT_DEATH, SHORT_TIMEOUT
+
+pytestmark = pytest.mark.settings(SHORT_DEATH, SHORT_TIMEOUT)  # deaths and time-outs are part of the faults
 
 
 def shifted(configured, **ms):
@@ -50,6 +53,7 @@ def write_all(node, keys, value):
         assert node.value(key, consistency="strong") == value.encode()
 
 
+@pytest.mark.scenario
 @pytest.mark.parametrize("third_is_dead", [False, True])
 def test_a_clock_that_jumps_ahead_costs_its_node_only(configured, third_is_dead):
     """n1's clock jumps a day ahead while it writes. No acknowledged write gets a version from that day, and n1 reports
@@ -76,6 +80,7 @@ def test_a_clock_that_jumps_ahead_costs_its_node_only(configured, third_is_dead)
     write_all(n1, keys, "n1")
 
 
+@pytest.mark.slow
 def test_all_clocks_were_ahead_and_are_set_right(configured):
     """All clocks are an hour ahead and are then corrected. All nodes write again within seconds, also after restarts,
     with versions above those of that hour. No acknowledged write is lost to an older one."""
@@ -114,6 +119,7 @@ def test_versions_order_writes_that_follow_each_other(configured):
         assert value == (str(i).encode() if i % 7 else None)
 
 
+@pytest.mark.slow
 def test_load_and_kill_with_wrong_clocks(configured):
     """The promises hold under load with clocks 600 ms apart, also after kill -9 of the node that is ahead and of the
     one that is behind. A node's clock never goes back."""

@@ -9,6 +9,7 @@ import pytest
 from harness.cluster import sst_field, until, user_files
 from harness.data_files import flip, stored
 from harness.faultlib import ready, settled
+from harness.settings import SHORT_DEATH
 
 
 def written(cluster, count=60):
@@ -119,6 +120,7 @@ def test_damaged_log_is_rebuilt_without_a_read(configured):
     assert len(rows[0]) == 60 and rows[0] == rows[1] == rows[2]
 
 
+@pytest.mark.settings(SHORT_DEATH)
 def test_lost_partitions_have_both_names(cluster):
     """The gauge of the first release shows them, too, until the others can give the rows."""
     damage_the_middle(written(cluster), b"key/")
@@ -142,6 +144,7 @@ def test_damaged_identity(cluster):
     assert cluster.nodes[1].value("key/1", consistency="strong") == b"value 1"
 
 
+@pytest.mark.scenario
 @pytest.mark.parametrize("place", ["block", "footer", "index", "section", "filter"])
 def test_damaged_table_files(cluster, place):
     """n3 detects bad bytes in all its table files (S137) and never returns them (S138). Clients get every value from
@@ -178,6 +181,7 @@ def test_damaged_table_files(cluster, place):
         assert n3.value(f"key/{i}", consistency="eventual") == f"value {i}".encode()
 
 
+@pytest.mark.slow
 def test_table_files_are_deleted_under_a_running_node(configured):
     """n3 has closed most of its files to save descriptors, so it cannot read them any more. It names each in one line of its
     log, copies their rows from the others, and then answers alone."""
@@ -207,6 +211,8 @@ def test_table_files_are_deleted_under_a_running_node(configured):
         assert n3.value(f"key/{i}", consistency="eventual") == f"value {i}".encode()
 
 
+@pytest.mark.scenario
+@pytest.mark.settings(SHORT_DEATH)
 def test_bad_sector(cluster, monkeypatch, tmp_path):
     """The disk of n3 cannot read some blocks (EIO). Clients get every value from the other nodes. After some tries n3
     copies these rows from the others, and then answers alone (S140)."""

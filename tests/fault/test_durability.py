@@ -8,6 +8,7 @@ from harness.cluster import until
 from harness.faultlib import Load, check_history, final_reads, ready, replicas_equal, settled
 
 
+@pytest.mark.scenario
 @pytest.mark.parametrize("mode", ["{interval: 60s}", "none"])
 def test_kill_loses_nothing_unsynced(configured, mode):
     """All three nodes are killed with kill -9 one after the other, long before the next sync is due. Every acknowledged

@@ -7,6 +7,7 @@ from harness.engines import define, fill, flush, listed, wait_healthy, wait_stat
 from harness.faultlib import Load, check_history
 
 
+@pytest.mark.scenario
 @pytest.mark.parametrize(("rows", "rounds"), [(3000, 1), pytest.param(100_000, 3, marks=pytest.mark.large)])
 def test_from_engine_to_engine(rows, rounds):
     """Each change meets a kill while the rows move, and one afterwards. The history is linearizable, and no item is lost."""

@@ -4,7 +4,9 @@ import time
 import pytest
 from harness.cluster import until
 from harness.faultlib import SECONDS, Load, check_history, final_reads, replicas_equal, settled
-from harness.settings import NO_DEATH
+from harness.settings import NO_DEATH, SHORT_DEATH, SHORT_TIMEOUT
+
+pytestmark = pytest.mark.settings(SHORT_DEATH, SHORT_TIMEOUT)  # deaths and time-outs are part of the faults
 
 
 def only_unknown(load, freezes):
@@ -18,6 +20,7 @@ def only_unknown(load, freezes):
     assert len(bad) <= freezes * len(load.threads), f"{len(bad)} writes of unknown outcome, as {bad[0]}"
 
 
+@pytest.mark.scenario
 @pytest.mark.parametrize("victim", [0, 2])
 def test_frozen_node(configured, victim):
     """Writes and strong reads continue through the other two nodes, even before the frozen node counts as dead. None of

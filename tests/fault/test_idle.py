@@ -6,6 +6,7 @@ import time
 import pytest
 from harness.cluster import thread_states, until
 from harness.faultlib import SECONDS, settled
+from harness.settings import SHORT_DEATH
 
 
 def cpu_seconds(node):
@@ -41,6 +42,7 @@ def test_idle(cluster):
         assert len(os.listdir(f"/proc/{node.pid}/fd")) <= descriptors[i] + 8, "descriptors grow"
 
 
+@pytest.mark.settings(SHORT_DEATH)
 def test_idle_nodes_work_for_each_other(cluster):
     """Without any request, the nodes detect the death and return of a node, and deliver its missed writes. The test
     reads only the log. The eventual reads at the end are answered by the node's own store (S79) and repair nothing."""
@@ -59,6 +61,7 @@ def test_idle_nodes_work_for_each_other(cluster):
         until(lambda: n3.value(f"missed/{i}", consistency="eventual") == b"v", "a hint arrives")
 
 
+@pytest.mark.settings(SHORT_DEATH)
 def test_idle_alone(cluster):
     """The same while two nodes are down: the remaining node does not dial them too often, and logs each fault once."""
     n1, n2, n3 = cluster.nodes

@@ -5,8 +5,12 @@ import time
 import pytest
 from harness.cluster import until
 from harness.faultlib import SECONDS, Load, check_history, final_reads, replicas_equal, settled
+from harness.settings import SHORT_DEATH, SHORT_TIMEOUT
+
+pytestmark = pytest.mark.settings(SHORT_DEATH, SHORT_TIMEOUT)  # deaths and time-outs are part of the faults
 
 
+@pytest.mark.scenario
 @pytest.mark.smoke
 def test_kill_loop(cluster):
     """Random nodes die at random moments while clients write, delete and read the same few keys. No promise is broken,
@@ -34,6 +38,7 @@ def test_kill_loop(cluster):
     assert load.acked(kinds=("put",)) and load.acked(kinds=("get",)) and load.acked(kinds=("delete",))
 
 
+@pytest.mark.slow
 def test_kill_two_at_once(cluster):
     """Without a quorum no write is acknowledged. When the quorum returns, all acknowledged writes exist."""
     with Load(cluster) as load:

@@ -23,6 +23,7 @@ def assert_has(node, items, name):
     assert sum(found.get(key) == value for key, value in items.items()) == len(items)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("rows", "programs"), [(20_000, BIN), pytest.param(1_000_000, RELEASE, marks=[pytest.mark.large, pytest.mark.needs("release-build")])],
                          ids=["short", "million"])
 def test_join_lost_disk_and_damage(rows, programs):

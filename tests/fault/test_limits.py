@@ -213,6 +213,7 @@ def test_goodput_in_an_overload(cluster, tmp_path):
     assert statistics.median(shares) >= 0.7, shares
 
 
+@pytest.mark.scenario
 def test_more_requests_than_the_node_can_serve(configured, tmp_path):
     """S157: with 32,768 writes under way, those that are too many are refused, and not stored. Health, status and metrics are never
     refused."""
@@ -321,6 +322,7 @@ def test_no_descriptor_at_all(cluster):
     assert n1.metric("ringfort_storage_read_only") == 0
 
 
+@pytest.mark.slow
 def test_segment_without_descriptor(configured):
     """S145: the log of one node cannot open its next segment because no descriptor is left. Its writes wait, those of
     the cluster continue, and it does not become read-only. When descriptors are available again, it has all writes."""
@@ -601,6 +603,7 @@ def test_start_without_a_free_byte():
         until(lambda: (n3.dir / "data" / "spare").exists(), "space is kept again")
 
 
+@pytest.mark.scenario
 def test_one_disk_full_by_writes():
     """Clients fill the disk of one node. The others continue without a failed write. With free space the node takes
     part again without a restart."""

@@ -5,6 +5,9 @@ import pytest
 from harness.cluster import until
 from harness.faultlib import SECONDS, Client, ConditionalLoad, Load, check_history, replicas_equal, settled
 from harness.netlib import PartitionedCluster, alive_is, need_namespaces
+from harness.settings import SHORT_DEATH, SHORT_TIMEOUT
+
+pytestmark = pytest.mark.settings(SHORT_DEATH, SHORT_TIMEOUT)  # deaths and time-outs are part of the faults
 
 
 @pytest.fixture
@@ -26,6 +29,7 @@ def finish(cluster, load):
     check_history(load.history)
 
 
+@pytest.mark.scenario
 def test_one_cut_off(net):
     """One node is cut off. It refuses strong requests, the other two continue, and all answer eventual reads. After the
     partition all replicas converge without help."""
@@ -52,6 +56,7 @@ def test_one_cut_off(net):
     until(lambda: n3.value("majority", consistency="eventual") == b"v", "n3 has what it missed")
 
 
+@pytest.mark.scenario
 def test_one_way(net):
     """Only packets from n1 to n3 are lost. No request hangs or gets a wrong answer, and afterwards all replicas
     converge."""
@@ -81,6 +86,7 @@ def test_everyone_alone(net):
     finish(net, load)
 
 
+@pytest.mark.scenario
 @pytest.mark.parametrize("clients, kinds", [(Load, ("put", "delete", "get")), (ConditionalLoad, ("put",))], ids=["plain", "conditional"])
 def test_lossy_links(net, clients, kinds):
     """S102, S105, D9, D24: a tenth to a third of all packets between nodes is lost, and sometimes a node is cut off. Every

@@ -4,10 +4,13 @@ import random
 import threading
 import time
 
+import pytest
 import requests
 from harness.cluster import until
 from harness.faultlib import SECONDS, settled
+from harness.settings import SHORT_DEATH, SHORT_TIMEOUT
 
+pytestmark = pytest.mark.settings(SHORT_DEATH, SHORT_TIMEOUT)  # deaths and time-outs are part of the faults
 KEYS = [f"once/{i}" for i in range(4)]
 
 
@@ -102,6 +105,7 @@ def work_under_faults(cluster, kind):
     return clients
 
 
+@pytest.mark.scenario
 def test_every_write_is_one(cluster):
     """However often a write is sent while nodes die and freeze, it has one version, and no two writes share a version.
     In the end each item has the write with the highest version, so no earlier write has replaced it."""
@@ -145,6 +149,7 @@ class Counter(threading.Thread):
             self.problem = problem
 
 
+@pytest.mark.slow
 def test_every_change_counts_once(cluster):
     """However often a change of a counter is sent while nodes die and freeze, it counts once (D17)."""
     (cluster.dir / "tables.d/visits.yaml").write_text(

@@ -3,8 +3,12 @@ import shutil
 import subprocess
 import time
 
+import pytest
 from harness.cluster import BIN, free_ports, until
 from harness.faultlib import Load, check_history, final_reads, ready, replicas_equal, settled
+from harness.settings import SHORT_DEATH, SHORT_TIMEOUT
+
+pytestmark = pytest.mark.settings(SHORT_DEATH, SHORT_TIMEOUT)  # deaths and time-outs are part of the faults
 
 
 def start_unready(node):
@@ -35,6 +39,7 @@ class RetryLoad(Load):
         super().loop(client, seed)
 
 
+@pytest.mark.scenario
 def test_rolling_restart(cluster):
     """Each node is stopped with SIGTERM and started under load. Only that node refuses requests (no connection, or 503
     while it stops and starts), and another node serves them. A write whose outcome the end of a replica leaves open

@@ -163,6 +163,7 @@ def test_one_slow_node(five, tmp_path, slow):
     assert statistics.median(ratios) < 2, ratios
 
 
+@pytest.mark.scenario
 @pytest.mark.parametrize("five", [{**NO_DEATH, "limits.request_timeout": "2m"}], indirect=True)
 def test_nobody_waits_for_a_slow_node(five, tmp_path):
     """S177 without a clock: the disk or the network of one node takes an hour, or the node stands still. The cluster's time limits

@@ -6,6 +6,9 @@ import pytest
 from harness.changes import FOR_MANY, Changes, check_loads, plan
 from harness.cluster import RELEASE, Cluster, until
 from harness.faultlib import RetryingLoad, check_history, final_reads, join_together, leave_together, settled
+from harness.settings import SHORT_DEATH, SHORT_TIMEOUT
+
+pytestmark = pytest.mark.settings(SHORT_DEATH, SHORT_TIMEOUT)  # deaths and time-outs are part of the faults
 
 
 def epochs(cluster):
@@ -27,6 +30,7 @@ def finish(cluster, load):
     assert not load.unserved, load.unserved[:3]
 
 
+@pytest.mark.slow
 def test_every_disk_is_lost_once(cluster):
     """One member after the other loses its disk, and returns with an empty directory. Nobody types a command. In the end no
     node has anything of its first disk."""
@@ -38,6 +42,7 @@ def test_every_disk_is_lost_once(cluster):
     finish(cluster, load)
 
 
+@pytest.mark.scenario
 def test_grow_replace_shrink(cluster):
     """A fourth node joins, replaces a dead one, and the cluster shrinks again."""
     with RetryingLoad(cluster, keys=30) as load:
@@ -54,6 +59,7 @@ def test_grow_replace_shrink(cluster):
     check_history(load.history)
 
 
+@pytest.mark.slow
 def test_many_at_once(cluster):
     """Four nodes join together, one of the first members loses its disk, and all first members leave together."""
     first = list(cluster.nodes)
@@ -70,6 +76,7 @@ def test_many_at_once(cluster):
     final_reads(cluster, load.history, load.keys)
 
 
+@pytest.mark.scenario
 def test_kills_during_a_step(cluster):
     """The arriving node, a source, and the node that was asked are killed while data moves. The step ends all the same."""
     with RetryingLoad(cluster, keys=30) as load:
@@ -87,6 +94,7 @@ def test_kills_during_a_step(cluster):
     finish(cluster, load)
 
 
+@pytest.mark.slow
 def test_replaced_by_another_name(cluster):
     """A dead node is replaced by a node with another name."""
     with RetryingLoad(cluster, keys=30) as load:
@@ -104,6 +112,7 @@ def test_replaced_by_another_name(cluster):
     assert "3 nodes, 3 copies" in cluster.ask(first, "ring", "plan")  # n4 has the tokens of n2
 
 
+@pytest.mark.slow
 def test_random_order():
     """S174, S178: nodes join, leave and are replaced, a rack and a disk are lost, and the joining node, a source and the node that
     was asked crash. What one running node refuses, the next one serves. `./dev soak changes` goes on with that for as long as you want."""

@@ -244,6 +244,8 @@ class Cluster:
     """`with Cluster() as cluster:` stops the nodes at the end, also when the test's preparation fails. There is room for so many
     nodes in the cluster's life. `programs` is the folder of the build that runs. With `start=False` the test can change the files,
     and then calls `start_all`."""
+    defaults = PATIENT  # the marker `settings` adds to them
+
     def __init__(self, nodes=3, settings=None, room=8, programs=BIN, start=True):
         self.programs = BIN  # for the files: earlier releases take no settings
         self.plugins_end_nodes = False  # then a sanitizer may report what a plugin has done
@@ -252,7 +254,7 @@ class Cluster:
         self.room = max(nodes, room)
         self.port = free_ports(2 * self.room)
         self.nodes = []
-        settings = {**PATIENT, "plugins.dir": f'"{programs.resolve().parent}/lib/ringfort/plugins"', **(settings or {})}
+        settings = {**self.defaults, "plugins.dir": f'"{programs.resolve().parent}/lib/ringfort/plugins"', **(settings or {})}
         words = [word for name, value in settings.items() for word in ("--set", f"{name}={value}")]
         at_once = start and programs == BIN
         try:

@@ -13,7 +13,7 @@ from steps import FOLDERS, IN_DEFAULT, PYTEST, RELEASE, WORKERS
 
 TESTS = pathlib.Path("tests")
 # What one test of the default tier may cost without the marker `scenario`, and a program of unit tests, in seconds.
-TEST_LIMIT = Cost(1, processor=3, wall=10)
+TEST_LIMIT = Cost(1, processor=3, wall=15)
 PROGRAM_LIMIT = Cost(1, processor=20, wall=60)
 # Two cores give 1,200 s in ten minutes. The build and the simulator take a quarter of them, and the cores are not always busy.
 BUDGET_S = 700
