@@ -539,6 +539,11 @@ size_t rf_conn_backlog(const struct rf_conn *conn)
     return uv_stream_get_write_queue_size((const uv_stream_t *)&conn->tcp) + conn->out.size;
 }
 
+bool rf_conn_has_unsent(const struct rf_conn *conn)
+{
+    return conn->out.size != 0;
+}
+
 struct rf_slice rf_conn_kept(const struct rf_conn *conn)
 {
     return rf_buf_slice(&conn->in);

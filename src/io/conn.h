@@ -113,6 +113,8 @@ struct rf_buf *rf_conn_out(struct rf_conn *conn);
 void           rf_conn_write_plain(struct rf_conn *conn, struct rf_slice bytes);
 /* Bytes that wait for the socket. */
 size_t rf_conn_backlog(const struct rf_conn *conn);
+/* Returns whether plaintext waits for the end of the turn. In on_close: no byte of it has left, and none will. */
+bool rf_conn_has_unsent(const struct rf_conn *conn);
 /* Bytes that on_data has left, outside of its calls. */
 struct rf_slice rf_conn_kept(const struct rf_conn *conn);
 /* Gives back the buffers of a connection that is idle; it works on as before. */

@@ -195,16 +195,21 @@ def test_the_helper_stops_slowly(cluster):
     node.start()
 
 
-def test_the_helper_stops_while_a_write_is_on_its_way(cluster):
-    """n3 sends the write over an idle connection, before it has seen that the other node has closed it."""
+@pytest.mark.parametrize(("end", "write_is_first"), [("stop", True), ("stop", False), ("kill", True), ("kill", False)])
+def test_the_helper_stops_while_a_write_is_on_its_way(cluster, end, write_is_first):
+    """n3 finds a write, and the end of its idle connection to the other node, in one turn of its loop. In either order the write goes to
+    another member, and does not end as "unknown"."""
     third = cluster.nodes[2]
     third.sees("n1", "n2", "n3")
     write = f"PUT /api/v1/tables/carts/items/late?w=1 HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer {cluster.token}\r\nContent-Length: 1\r\n\r\nv"
     client = Raw(third.port, cluster.dir / "ca.crt")
     node = {one.name: one for one in cluster.nodes}[client.send(write).response()[1]["ringfort-coordinator"]]
     third.freeze()
-    client.send(write)
-    node.stop()
+    if write_is_first:
+        client.send(write)
+    getattr(node, end)()
+    if not write_is_first:
+        client.send(write)
     third.thaw()
     status, headers, body = client.response()
     node.start()

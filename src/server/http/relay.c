@@ -217,7 +217,8 @@ static size_t on_data(struct rf_conn *conn, struct rf_slice bytes)
     struct task     *task = relay->task;
     struct rf_buf    head = {0};
     size_t           size = 0;
-    if (task == NULL) {
+    if (task == NULL) { /* the 503 of a member that stops: http1.c */
+        relay->ended = true;
         rf_conn_abort(conn, "an answer without a request");
         return bytes.size;
     }
@@ -260,6 +261,14 @@ static bool is_over(const struct rf_relay *relay)
                                   (expires_ms != 0 && expires_ms < wall_ms - EXPIRY_MS));
 }
 
+/* A request of this turn must not follow the member's last byte: once it has left, its outcome is unknown. */
+static void on_end(struct rf_conn *conn)
+{
+    struct rf_relay *relay = rf_conn_user(conn);
+    relay->ended = relay->ended || relay->task == NULL;
+    rf_conn_abort(conn, "");
+}
+
 static void on_close(struct rf_conn *conn, const char *why)
 {
     struct rf_relay  *relay = rf_conn_user(conn);
@@ -274,19 +283,20 @@ static void on_close(struct rf_conn *conn, const char *why)
     rf_admit_count(relay->host, 0, &relay->counted);
     if (task != NULL) {
         bool hangs = task->quick && relay->ended; /* by rf_relay_sweep */
-        bool again = !hangs && (!relay->ready || task->exchange->method <= RF_HTTP_HEAD);
+        bool sent = relay->ready && !rf_conn_has_unsent(conn);
+        bool again = !hangs && (!sent || task->exchange->method <= RF_HTTP_HEAD);
         relay->host->clients->helper = 0;
         if (is_over(relay)) {
-            fail(task, relay->ready, RF_DRAINING, "the wait has ended early");
+            fail(task, sent, RF_DRAINING, "the wait has ended early");
         } else if (!again || !ask(relay->host, task)) {
-            fail(task, relay->ready, RF_QUORUM_UNAVAILABLE, task->why);
+            fail(task, sent, RF_QUORUM_UNAVAILABLE, task->why);
         }
     }
     rf_mem_free(relay);
 }
 
 static const struct rf_conn_callbacks callbacks = {
-    .on_ready = on_ready, .on_data = on_data, .on_close = on_close};
+    .on_ready = on_ready, .on_data = on_data, .on_close = on_close, .on_end = on_end};
 
 static struct rf_relay *dial(struct rf_shard_host *host, const struct rf_member *member)
 {
