@@ -234,7 +234,8 @@ bool rf_map_adopt(struct rf_map *map, const struct rf_map_table *files, uint32_t
             table == NULL ? map->n_tables < RF_MAP_TABLES_MAX : edits && is_edited(table, file);
         size_t freed = table == NULL || !wanted ? 0 : table->text->size;
         rf_assert(file->file_ms != 0 && file->text->size != 0);
-        if (!wanted || file->text->size > RF_TABLE_TEXT_MAX ||
+        if (!wanted || (file->needs & ~map->features) != 0 ||
+            file->text->size > RF_TABLE_TEXT_MAX ||
             bytes - freed + file->text->size > RF_TABLE_FILES_MAX) {
             continue;
         }

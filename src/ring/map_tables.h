@@ -28,6 +28,8 @@ struct rf_map_table {
     /* The text is that of a table file, which was written at this time. Nodes with a file of their own take from it only what decides
      * where rows lie. 0: it was given to `table apply`, or the table was dropped, and no file counts */
     uint64_t file_ms;
+    /* Only of a file that a node offers: the features (ring/features.h) of its settings */
+    uint32_t needs;
 };
 
 /* Id of a table, from which all nodes know it. */
@@ -53,9 +55,9 @@ const char *rf_map_reshape(struct rf_map *map, const char *name, struct rf_slice
                            struct rf_slice text);
 /* The next map, without the table. One that the map does not have is in files of the nodes, and is dropped as well. */
 const char *rf_map_drop(struct rf_map *map, const char *name);
-/* Takes in the tables that the map does not have, as far as there is room. The epoch stays, and the caller raises it. Returns whether
+/* Takes in the tables that the map does not have, as far as it has room and their features. The epoch stays, and the caller raises it. Returns whether
  * anything has changed.
- * @param files each with name, text, places and file_ms
+ * @param files each with name, text, places, file_ms and needs
  * @param edits also takes a file that was written later than the one in the map. The caller has checked that it places rows alike */
 bool rf_map_adopt(struct rf_map *map, const struct rf_map_table *files, uint32_t n, bool edits);
 

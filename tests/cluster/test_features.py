@@ -168,3 +168,26 @@ def test_features_wait_for_the_last_member():
         launch_with(third, 0)
         third.wait_log("n3 runs an earlier release than all members, and would misread their map; upgrade it")
         assert readiness(third) != "ready"
+
+
+def test_a_table_file_waits_for_its_feature():
+    """The map has table files, and all features but key groups. It takes a file with `key_groups` only when n3 has them, too."""
+    with Cluster(start=False) as cluster:
+        first, second, third = cluster.nodes
+        launch(first)
+        launch(second)
+        launch_with(third, sum(BITS.values()) - BITS["KEY_GROUPS"])
+        wait_ready(*cluster.nodes)
+        files = {cluster.dir / "tables.d/grouped.yaml": definition("grouped", "key_groups: {delimiter: /}"),
+                 cluster.dir / "tables.d/plain.yaml": definition("plain", "")}
+        for file, text in files.items():
+            file.write_text(text)
+        first.stop()
+        first.start()
+        for file in files:
+            file.unlink()
+        until(lambda: has_table(third, "plain"), "the map has taken the files of n1")
+        assert has_table(first, "grouped") and not has_table(third, "grouped")
+        third.stop()
+        third.start()
+        until(lambda: has_table(third, "grouped"), "the map has the feature, and with it the file")

@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 
 #include "io/clock.h"
+#include "server/catalog/defined.h"
 
 /* Every change of the map carries all texts, and most of a file may be comments. */
 static void drop_comment_lines(struct rf_slice text, struct rf_buf *ret_text)
@@ -66,6 +67,7 @@ struct rf_map_table rf_table_offer(const struct rf_table_file *file)
     bool shortened = !bare.failed && bare.size != source.size &&
                      means_the_same(rf_buf_slice(&bare), file->config);
     offer.text = rf_blob_copy(shortened ? rf_buf_slice(&bare) : source);
+    offer.needs = rf_defined_features(source);
     rf_buf_fini(&bare);
     return offer;
 }

@@ -443,10 +443,15 @@ static const char *commit(struct rf_control *control, struct rf_map *next)
     const struct rf_control_config *config = &control->config;
     (void)rf_maps_extend(control, next, false);
     for (uint32_t t = 0; t < config->n_files && next->features != 0; t++) {
-        if (rf_map_table(next, config->files[t].name) == NULL) {
-            return "the map of the cluster has no room for all table files of this node, so new owners "
-                   "might not copy them: shorten or remove some, and restart the node";
+        if (rf_map_table(next, config->files[t].name) != NULL) {
+            continue;
         }
+        if ((config->files[t].needs & ~next->features) != 0) {
+            return "a table file of this node has settings that a member does not know, so new owners "
+                   "might not copy the table: upgrade all members, or remove the file and restart the node";
+        }
+        return "the map of the cluster has no room for all table files of this node, so new owners "
+               "might not copy them: shorten or remove some, and restart the node";
     }
     return rf_map_commit(next);
 }
