@@ -45,17 +45,10 @@ class Page:
     def read_log(self):
         """Fails when the browser has logged an error. Failed requests to the API do not count: the console expects 401 and dead nodes.
 
-        Chromium aborts all its requests when an address of the machine changes, and tests/fault makes bridges at the same time. The
-        console repeats requests to the API. When the page or a script was aborted, this loads it again."""
-        aborted = False
+        When an address of the machine changes, Chromium closes all its connections, and requests fail with ERR_NETWORK_CHANGED or
+        ERR_SOCKET_NOT_CONNECTED. So no test may change one: see harness/netlib.py."""
         for entry in self.browser.get_log("browser"):
-            if "ERR_NETWORK_CHANGED" in entry["message"]:
-                aborted |= ".js " in entry["message"]
-            else:
-                assert entry["source"] == "network" and "/console" not in entry["message"], entry["message"]
-        with contextlib.suppress(WebDriverException):
-            if (aborted and not self.text("main")) or self.browser.execute_script("return document.URL").startswith("chrome-error:"):
-                self.browser.refresh()
+            assert entry["source"] == "network" and "/console" not in entry["message"], entry["message"]
 
     def text(self, selector):
         """The visible text of all such elements, with single spaces. Empty while the page loads."""
@@ -95,14 +88,12 @@ class Page:
         self.type("key", key)
 
     def press(self, button, headline):
-        """Presses a button of the page Keys, and again if the request fails: on a busy machine it may time out."""
-        def succeeds():
-            self.find(button).send_keys(Keys.ENTER)
-            if button == "delete":
-                WebDriverWait(self.browser, PATIENCE).until(alert_is_present()).accept()
-            self.shows("#answer", f"^({headline}|Refused|Outcome unknown|No answer)")
-            return re.match(headline, self.text("#answer"))
-        until(succeeds, lambda: self.text("#answer"), PATIENCE)
+        """Presses a button of the page Keys, and checks the headline of the answer."""
+        self.find(button).send_keys(Keys.ENTER)
+        if button == "delete":
+            WebDriverWait(self.browser, PATIENCE).until(alert_is_present()).accept()
+        self.shows("#answer", f"^({headline}|Refused|Outcome unknown|No answer)")
+        assert re.match(headline, self.text("#answer")), self.text("#answer")
 
 
 @contextlib.contextmanager
@@ -113,8 +104,7 @@ def console(browser, node, token=None):
         browser.get_log(log)
     browser.switch_to.new_window("tab")
     try:
-        with contextlib.suppress(WebDriverException):  # see read_log
-            browser.get(f"{node.url}/console")
+        browser.get(f"{node.url}/console")
         page = Page(browser)
         if token:
             page.sign_in(token)

@@ -1,7 +1,11 @@
 """Nodes in their own network namespaces, joined by a bridge, so that packets are really lost.
 
 Each node has its files from `ringfort dev`, but listens on an address in the bridge's network. The tests run in the
-namespace of the bridge and always reach every node: firewall rules drop only packets between nodes. This needs root."""
+namespace of the bridge and always reach every node: firewall rules drop only packets between nodes. This needs root.
+
+The bridge has a namespace of its own, too. An address that comes or goes in the machine's namespace makes every Chromium there
+close its connections, also that of the console's tests."""
+import ctypes
 import itertools
 import os
 import re
@@ -15,6 +19,7 @@ from harness.faultlib import idle, ready
 _numbers = itertools.count(os.getpid() % 200)
 BRIDGE = 253  # the number of the bridge, as if it were a node
 SEEDS_MAX = 16
+CLONE_NEWNET = 0x40000000
 
 
 def run(*words, check=True, **kwargs):
@@ -37,14 +42,26 @@ def inside(namespace, *words):
     return ["nsenter", f"--net=/run/netns/{namespace}", *words]
 
 
+def enter(namespace):
+    """Moves this thread into the network namespace of an open file. Threads and processes that it starts later are there, too."""
+    if ctypes.CDLL(None, use_errno=True).setns(namespace.fileno(), CLONE_NEWNET) != 0:
+        raise OSError(ctypes.get_errno(), "setns")
+
+
 class NamespacedCluster(Cluster):
     """Nodes at 10.213.K.1, .2 and so on. The tests use 10.213.K.254 on the bridge. `ringfort dev` starts nodes only on
-    loopback, so this class starts them itself; `dev kill` and `dev down` find them by their pid files."""
+    loopback, so this class starts them itself; `dev kill` and `dev down` find them by their pid files. The thread that
+    makes the cluster stays in the bridge's namespace until it closes the cluster."""
 
     def __init__(self, **kwargs):
-        self.k, self.bridge = self.make_bridge()
+        self.home = open("/proc/thread-self/ns/net", "rb")
+        self.k, self.bridge = self.make_namespace()
         self.net, self.processes, self.n_spaces = f"10.213.{self.k}", [], 0
         try:
+            with open(f"/run/netns/{self.bridge}", "rb") as namespace:
+                enter(namespace)
+            run("ip", "link", "set", "lo", "up")
+            run("ip", "link", "add", self.bridge, "type", "bridge")
             run("ip", "addr", "add", f"{self.host(BRIDGE)}/24", "dev", self.bridge)
             run("ip", "link", "set", self.bridge, "address", self.mac(BRIDGE), "up")
             super().__init__(start=False, **kwargs)
@@ -56,11 +73,11 @@ class NamespacedCluster(Cluster):
             raise
 
     @staticmethod
-    def make_bridge():
-        """Creates a bridge with a free number."""
+    def make_namespace():
+        """Creates the namespace for a bridge with a free number. It has the bridge's name."""
         for k in itertools.islice(_numbers, 250):
             bridge = f"rfb{k % 250}"
-            made = run("ip", "link", "add", bridge, "type", "bridge", check=False)
+            made = run("ip", "netns", "add", bridge, check=False)
             if made.returncode == 0:
                 return k % 250, bridge
             assert "exists" in made.stderr, made.stderr
@@ -143,9 +160,12 @@ class NamespacedCluster(Cluster):
         for process in self.processes:
             process.kill()
             process.wait()
-        for i in range(self.n_spaces):
-            run("ip", "netns", "del", self.namespace(i), check=False)
-        run("ip", "link", "del", self.bridge, check=False)
+        if self.home.closed:  # a start that fails comes here twice, and the names may be another test's by now
+            return
+        with self.home:
+            enter(self.home)
+        for namespace in (*map(self.namespace, range(self.n_spaces)), self.bridge):
+            run("ip", "netns", "del", namespace, check=False)
 
 
 class PartitionedCluster(NamespacedCluster):
