@@ -149,6 +149,62 @@ def test_health_on_a_connection_that_has_rested(configured):
         assert statistics.median(seconds() for _ in range(51)) < 0.15
 
 
+def test_a_rest_is_not_the_delay_of_the_client(configured):
+    """A write that has come whole, and rests for longer than limits.header_timeout, gets its 503 and keeps its connection."""
+    with full_node(configured) as (cluster, _, late):
+        n1 = cluster.nodes[0]
+        n1.configure({"limits.header_timeout": "100ms"})
+        assert n1.request("POST", "/admin/v1/config/reload").ok
+        for i in range(8):  # each rests for 200 ms or more, and the node looks at the new limit within a second
+            late.sendall(b"GET /health/live HTTP/1.1\r\nHost: a\r\n\r\n")  # so the write is read before it rests
+            assert statuses(late, 1) == [200]
+            put(late, cluster, f"late{i}")
+            assert statuses(late, 1) == [503]
+
+
+def test_a_stall_is_not_the_delay_of_the_client(configured):
+    """The node stands still for longer than limits.header_timeout, while the ends of a handshake and of a head wait in its sockets.
+    Both clients are served."""
+    cluster = configured({"node.threads": 1, "limits.header_timeout": "3s"})
+    n1, tls = cluster.nodes[0], ssl.create_default_context(cafile=str(cluster.dir / "ca.crt"))
+    head = b"GET /health/live HTTP/1.1\r\nHost: a\r\n\r\n"
+    plain, slow = (socket.create_connection(("127.0.0.1", n1.port), timeout=60) for _ in range(2))
+    with tls.wrap_socket(plain, server_hostname="127.0.0.1", do_handshake_on_connect=False) as new, \
+            tls.wrap_socket(slow, server_hostname="127.0.0.1") as begun:
+        begun.sendall(head + head[:10])
+        assert statuses(begun, 1) == [200]  # so the node has accepted both, and has the beginning of the second head
+        n1.freeze()
+        try:
+            begun.sendall(head[10:])
+            new.setblocking(False)
+            with pytest.raises(ssl.SSLWantReadError):
+                new.do_handshake()
+            time.sleep(3.5)
+        finally:
+            n1.thaw()
+        new.settimeout(60)
+        new.do_handshake()
+        new.sendall(head)
+        assert statuses(new, 1) == statuses(begun, 1) == [200]
+
+
+def test_bench_begins_few_handshakes_at_a_time(cluster):
+    """A node limits the time of each handshake. If bench began all at once, each would take as long as all of them together. Here the
+    server is a socket that answers none, and closes them when no more come."""
+    with socket.create_server(("127.0.0.1", 0), backlog=256) as server, contextlib.ExitStack() as clients:
+        run = subprocess.Popen([BIN / "ringfort", "bench", "--url", f"https://127.0.0.1:{server.getsockname()[1]}", "--threads", "1",
+                                "--ca", cluster.dir / "ca.crt", "--token-file", cluster.dir / "token", "--connections", "100"],
+                               text=True, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
+        server.settimeout(60)
+        begun = [clients.enter_context(server.accept()[0])]
+        server.settimeout(1)
+        with contextlib.suppress(TimeoutError):
+            while True:
+                begun.append(clients.enter_context(server.accept()[0]))
+    _, said = run.communicate(timeout=60)
+    assert len(begun) <= 16 and run.returncode != 0, said
+
+
 def test_a_batch_leaves_room(configured):
     """A batch runs more than 256 writes at a time only while the node has room for them."""
     n1 = configured({"limits.max_requests": 600, "limits.request_timeout": "2m"}).nodes[0]

@@ -20,6 +20,8 @@
 #define ZIPF_THETA 0.99
 #define GRACE_NS UINT64_C(10000000000) /* how long answers may still come after the end */
 #define CHECK_MS 100u
+/* Of a thread, at a time. A node limits the time of each handshake, and those that run together all end last. */
+#define HANDSHAKES_MAX 16u
 /* Open loop: so many requests that are due at the same time share a record on one connection, if it may have so many. */
 #define PACK 8u
 
@@ -382,6 +384,10 @@ static bool connect_all(struct load_thread *thread)
         struct load_conn *conn = &thread->conns[i];
         uint32_t          a = i % config->n_addresses;
         conn->thread = thread;
+        while (thread->n_ready + thread->n_broken + HANDSHAKES_MAX <= i) {
+            uv_run(&thread->loop.uv, UV_RUN_ONCE);
+        }
+        ok = ok && thread->n_broken == 0; /* the run will not start */
         if (!ok || rf_conn_dial(&thread->loop, config->addresses[a], 0, thread->contexts[a],
                                 &callbacks, conn) == NULL) {
             thread->n_broken++;

@@ -69,6 +69,7 @@ struct rf_clients {
     struct rf_exchange     *spares;  /* memory of ended exchanges, for the next ones */
     uint32_t                n_spares;
     uv_timer_t              sweep;
+    uint64_t                swept_us, sweep_due_us; /* the last sweep, and the next one */
     uint64_t                request_number;
     struct rf_usage         usage;
     struct rf_crowd         crowd;

@@ -351,6 +351,30 @@ static bool has_outdated_request(const struct rf_http_conn *http)
     return false;
 }
 
+static void postpone(uint64_t *since_us, uint64_t delay_us, uint64_t now_us)
+{
+    if (*since_us != 0) {
+        *since_us = *since_us + delay_us < now_us ? *since_us + delay_us : now_us;
+    }
+}
+
+/* The client's clocks stand still while the node does not read what it sends: while the thread stalls, which makes the sweep late, and
+ * while the connection is paused. A pause does not keep the client from reading. */
+static void excuse_delay(struct rf_http_conn *http, uint64_t now_us)
+{
+    const struct rf_clients *clients = http->host->clients;
+    uint64_t late_us = now_us > clients->sweep_due_us ? now_us - clients->sweep_due_us : 0;
+    uint64_t deaf_us = http->paused ? now_us - clients->swept_us : late_us;
+    postpone(&http->reading_us, late_us, now_us);
+    postpone(&http->idle_us, deaf_us, now_us);
+    postpone(&http->started_us, deaf_us, now_us);
+    for (struct rf_exchange *at = http->first; at != NULL; at = at->next) {
+        if (at->incoming != NULL) {
+            postpone(&at->incoming->since_us, deaf_us, now_us);
+        }
+    }
+}
+
 /* The limits of handshakes and requests are on the total time, so a client cannot extend them by sending a byte now and
  * then (slowloris). */
 static void sweep_one(struct rf_http_conn *http, uint64_t now_us)
@@ -393,10 +417,14 @@ static void on_sweep(uv_timer_t *timer)
     rf_relay_sweep(host);
     for (struct rf_http_conn *http = host->clients->conns; http != NULL; http = next) {
         next = http->next;
+        excuse_delay(http, now_us);
         sweep_one(http, now_us);
     }
-    int64_t every_ms = host->live.header_timeout_ms / 4;
-    uv_timer_set_repeat(timer, every_ms < SWEEP_MAX_MS ? (uint64_t)every_ms : SWEEP_MAX_MS);
+    uint64_t every_ms = (uint64_t)host->live.header_timeout_ms / 4;
+    every_ms = every_ms < SWEEP_MAX_MS ? every_ms : SWEEP_MAX_MS;
+    host->clients->swept_us = now_us;
+    host->clients->sweep_due_us = now_us + every_ms * 1000;
+    uv_timer_start(timer, on_sweep, every_ms, 0);
 }
 
 /* ---- Life --------------------------------------------------------------------------------- */
@@ -414,7 +442,7 @@ static struct rf_result open_clients(struct rf_shard_host *host, char ret_why[25
     }
     uv_timer_init(&host->base.loop.uv, &host->clients->sweep);
     host->clients->sweep.data = host;
-    uv_timer_start(&host->clients->sweep, on_sweep, 0, SWEEP_MAX_MS);
+    uv_timer_start(&host->clients->sweep, on_sweep, 0, 0);
     uv_unref((uv_handle_t *)&host->clients->sweep);
     return rf_listen(&host->clients->listener, &host->base.loop.uv,
                      host->base.server->config.listen.client, on_client, host, ret_why);
