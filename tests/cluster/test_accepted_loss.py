@@ -62,6 +62,7 @@ def test_one_snapshot_is_all_that_is_left(tmp_path):
         assert_merged(cluster, keys)
 
 
+@pytest.mark.slow
 def test_one_disk_is_lost_and_the_log_of_the_other():
     with Cluster(nodes=2, settings=QUICK) as cluster:
         first, second = cluster.nodes
@@ -80,6 +81,7 @@ def test_one_disk_is_lost_and_the_log_of_the_other():
         assert_merged(cluster, keys)
 
 
+@pytest.mark.slow
 @pytest.mark.settings(SHORT_DEATH, SHORT_TIMEOUT)
 def test_a_former_owner_still_has_the_only_copy():
     with Cluster(nodes=2, settings={"storage.partitions": 2, "storage.compaction": "off"}) as cluster:

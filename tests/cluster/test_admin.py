@@ -134,6 +134,7 @@ def is_refused(one):
         return False
 
 
+@pytest.mark.scenario
 def test_compactions_are_jobs(own):
     """A compaction answers 202 at once, shows its progress, and can be cancelled. `tables/…/stats` shows
     what flushes and merges do. Clients that wait for it, also when they are gone, keep no other work from being done."""
@@ -164,6 +165,7 @@ def test_compactions_are_jobs(own):
         assert node.request("DELETE", f"/admin/v1/compactions/{wrong}").json()["code"] == "RF-COMPACTION-NOT-FOUND"
 
 
+@pytest.mark.slow
 def test_a_failed_compaction_stops(own):
     """Another job of the store fails, which ends the compaction. The store then begins no further merges."""
     node = prepare_slow_merges(own)

@@ -38,6 +38,7 @@ def definition(node, table):
     return node.request("GET", f"/admin/v1/tables/{table}").json()["definition"]
 
 
+@pytest.mark.scenario
 def test_rows_come_back_as_they_were(site, node, tmp_path):
     """With versions, expiries and siblings, although they are older than tombstone_grace by then. Deleted and expired items stay away."""
     make_table(node, "plain", "# a comment\n")

@@ -144,6 +144,7 @@ RESTORE_STAGES = [("POST .*/check restoring", 1), ("DELETE .*", 2), ("PUT .* res
                   ("PUT .*/roles/shop", 1), ("PUT .*/tokens/shop", 1), (r"PUT .*/tables/\w+", 1)]
 
 
+@pytest.mark.slow
 def test_create_is_killed_at_each_stage(site, relay, tmp_path):
     """No backup appears before it is whole, and a prune in between takes nothing that it needs."""
     for stage, count in CREATE_STAGES:
@@ -217,6 +218,7 @@ def test_restore_is_killed_at_each_stage(site, relay, tmp_path):
     assert all_rows(node) == rows and "shop" in site.ask(node, "token", "ls") and not any(request.endswith("/rows") for request in seen)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("stages", [RESTORE_STAGES[3:4], pytest.param(RESTORE_STAGES, marks=pytest.mark.large)], ids=["one", "each"])
 def test_a_node_is_killed_during_a_restore(site, relay, tmp_path, stages):
     """It has every row afterwards."""
@@ -239,6 +241,7 @@ def test_a_table_is_dropped_during_its_restore(site, relay, tmp_path):
     assert site.nodes[0].request("GET", "/admin/v1/tables/copy").status_code == 404
 
 
+@pytest.mark.slow
 def test_a_table_that_was_made_again_does_not_count_as_restored(site, relay, tmp_path):
     """The restore had filled all tables, and ended before it opened them. Items that come while it checks are not dropped either."""
     node = site.nodes[0]
@@ -262,6 +265,7 @@ def test_a_running_backup_outlives_another_one_and_a_prune(site, relay, tmp_path
     assert [one["intact"] for one in backup("verify", "--from", tmp_path)["backups"]] == [True, True]
 
 
+@pytest.mark.slow
 def test_another_share_replaces_an_empty_table_first(site, relay, tmp_path):
     """It does so after this share has seen the table, and before it has looked for items."""
     rows = all_rows(site.nodes[0])

@@ -172,6 +172,7 @@ def test_places_that_are_no_repository(site, sound, tmp_path):
     assert "cannot connect" in refusal("create", "--to", sound, "--url", f"unix:{tmp_path}/none", code=69)
 
 
+@pytest.mark.slow
 def test_a_cluster_that_lacks_a_plugin_or_a_node(sound):
     """If the node that is asked lacks the plugin, nothing changes. If another one does, the table stays closed."""
     with Cluster(settings={"cluster.dead_after": "6s"}) as other:

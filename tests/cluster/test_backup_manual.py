@@ -31,6 +31,7 @@ def site():
         yield one
 
 
+@pytest.mark.slow
 def test_i_dropped_a_table(site, tmp_path):
     def run(script):
         return shell(site, tmp_path, script)
@@ -59,6 +60,7 @@ def test_i_dropped_a_table(site, tmp_path):
     assert values() == {"ann": b"milk"}
 
 
+@pytest.mark.slow
 def test_backup_and_restore(site, tmp_path):
     """The lines for systemd run in tests/packages, and S3 has its own tests."""
     make_token, *steps = [text for text in blocks("backup.md") if "systemctl" not in text and "s3://" not in text]

@@ -104,6 +104,7 @@ class Session(Raw):
         return status
 
 
+@pytest.mark.slow
 def test_a_role_ends_with_its_certificate(node, root, tmp_path):
     """It ends for resumed sessions and for open connections, also when it is the authority or its list that expires."""
     end = int(time.time()) + 15

@@ -122,6 +122,7 @@ def test_handshakes_that_announce_much(node):
     assert growth.bytes() < len(many) * size / 2
 
 
+@pytest.mark.slow
 def test_answers_that_nobody_reads(node, connect):
     """When a client pipelines reads of a large value and reads no answer, the node holds about one value. When the
     client finally reads, it gets all answers in order."""

@@ -121,6 +121,7 @@ def test_every_way_to_sync_is_seen(style, check, tmp_path):
         assert report.startswith("ok        batches survive power cuts") and report.count("The power fails") == 3, report
 
 
+@pytest.mark.scenario
 def test_lmdb_passes_without_privileges(check):
     before = ["setpriv", "--bounding-set=-all,+dac_override", "--inh-caps=-all"] if os.geteuid() == 0 else []
     report = check(LIB / "plugins/storage-lmdb.so", "--cases", 7, code=0, before=before)

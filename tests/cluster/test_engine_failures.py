@@ -102,6 +102,7 @@ def test_hangs(four, sick):
         wait_state(sick, "open")
 
 
+@pytest.mark.slow
 def test_has_no_space(four, sick):
     set_mood(sick, "no space")
     write_more(four)
@@ -113,6 +114,7 @@ def test_has_no_space(four, sick):
         four.items[f"missed{i}"] = b"v"
 
 
+@pytest.mark.slow
 def test_is_missing_and_is_discarded(four, sick):
     assert "no closed storage engine" in four.ask(sick, "repair", "start", "--discard-engine", "--table", "t", code=1)
     assert "name the table" in four.ask(sick, "repair", "start", "--discard-engine", code=1)
@@ -150,6 +152,7 @@ def test_has_lost_rows(four, sick, mishap):
     until(lambda: sick.log().count("event=engine_lost_rows table=t") > logged, "the loss is found")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("mood", "restarts", "tables"), [
     ("crash", 1, ["t"]), ("abort", 1, ["t"]), ("crash in its thread", 1, ["t", "other"]), ("kill", 3, ["t", "other"]),
     pytest.param("exit", 3, ["t", "other"], marks=pytest.mark.large)])

@@ -167,6 +167,7 @@ def test_silent_replicas_are_named(cluster):
             node.thaw()
 
 
+@pytest.mark.slow
 @pytest.mark.settings(SHORT_DEATH)
 def test_repairs_are_reported(cluster):
     """S98, D9: a strong read that finds stale replicas reports their repair and the version. It answers when enough replicas

@@ -7,6 +7,7 @@ from harness.edge import reconfigure
 from harness.settings import NO_DEATH, SHORT_DEATH, SHORT_TIMEOUT
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("victim", [0, 1, 2])
 def test_kill_during_writes_loses_nothing(cluster, victim):
     """S30, S105, S133: every acknowledged write survives kill -9 of any one node. Clients write meanwhile."""
@@ -42,6 +43,7 @@ def test_kill_during_writes_loses_nothing(cluster, victim):
         assert back.value(key, consistency="strong") == value
 
 
+@pytest.mark.slow
 def test_a_restarted_node_is_noticed_at_once(cluster):
     """S133: an operator restarts the next node as soon as the previous one is ready. So the others must have links to a
     node when it becomes ready. They dial a starting node when it dials them, without waiting for gossip or a

@@ -4,6 +4,7 @@ import re
 import shutil
 from concurrent.futures import ThreadPoolExecutor
 
+import pytest
 from harness.cluster import until
 from harness.edge import Process
 
@@ -33,6 +34,7 @@ def edit(path, pattern, text):
     return before
 
 
+@pytest.mark.scenario
 def test_a_changed_layout_is_refused(cluster):
     """Each setting is changed, and the node started again. It refuses, names the setting and the way to change it, and with
     the old value it starts with all data. A reload reports the difference earlier."""
@@ -65,6 +67,7 @@ def test_a_changed_layout_is_refused(cluster):
         until(lambda: n1.get(key, consistency="strong").status_code == 200, f"{key} is found")
 
 
+@pytest.mark.slow
 def test_options_of_merged_values_stay(cluster):
     """The values of a table are counters. With another type, conflict-crdt would misread them, so the node refuses to
     start, and `config check` and a reload report it earlier. A limit may change."""

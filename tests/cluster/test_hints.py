@@ -41,6 +41,7 @@ def caught_up(victim, count):
     return True
 
 
+@pytest.mark.scenario
 @pytest.mark.smoke
 def test_a_returned_node_catches_up_from_hints(cluster):
     """S40, S42, S43, S45, S48, S130, S135: other nodes keep the writes that a dead node misses, and deliver them when
@@ -54,6 +55,7 @@ def test_a_returned_node_catches_up_from_hints(cluster):
     until(lambda: sum(n.metric("ringfort_hints_replayed_total") for n in others) >= count, "hints are removed")
 
 
+@pytest.mark.slow
 @pytest.mark.settings(SHORT_DEATH)
 def test_hints_expire(cluster):
     """S44, S49: hints older than `repair.hint_window` are counted and removed, not delivered. A strong read then
@@ -82,6 +84,7 @@ def test_hints_expire(cluster):
         until(lambda: victim.value(f"h/{i}", consistency="eventual") == f"new {i}".encode(), "read repair")
 
 
+@pytest.mark.slow
 @pytest.mark.settings(SHORT_DEATH)
 def test_hints_survive_the_holders_restart(cluster):
     """S41, S46: hints survive when their holders are killed and started again before the target returns."""

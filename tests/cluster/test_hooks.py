@@ -73,7 +73,7 @@ def check_places(lines):
     assert len(set(changes.values())) == len(changes)
 
 
-@pytest.mark.scenario
+@pytest.mark.slow
 def test_crashes(world):
     """All writes are there, in the order of each key and with ascending positions, although hook and server are killed again and
     again while the log deletes its segments."""
@@ -99,6 +99,7 @@ def test_crashes(world):
     until(lambda: not list((world.files.parent / "log").iterdir()), "the hook has deleted its part of the log")
 
 
+@pytest.mark.slow
 def test_stuck_hook(world):
     """Nobody waits for a hook that does not answer: the log goes on, and the hook gets all when it works again. What is
     beyond its backlog is lost to it: the hook is shown a gap, and log and metrics have it."""
@@ -125,6 +126,7 @@ def test_stuck_hook(world):
     until(lambda: node.metric("ringfort_hook_gaps_total") > 0, "the metrics have the gap")
 
 
+@pytest.mark.scenario
 @pytest.mark.parametrize("fault, reason", [("__builtin_trap();", "signal="), ("for (volatile int i = 1; i;) { }", "timeout")])
 def test_faults(world, fault, reason):
     """A hook that traps or never returns ends its own process only, and gets the same changes again."""
@@ -140,6 +142,7 @@ def test_faults(world, fault, reason):
     assert node.pid == pid
 
 
+@pytest.mark.slow
 def test_ends_with_the_server(world):
     """Also a hook that is stuck in a call ends soon after its server, however that ends."""
     world.build("hook-stuck", "for (;;) sleep(1);")
@@ -170,6 +173,7 @@ def test_needs_permission(world):
     assert "is there twice" in check("{plugin: hook-changelog}, {plugin: hook-changelog}", "true")
 
 
+@pytest.mark.slow
 def test_refused_plugin(world):
     """A hook whose plugin was refused at the start does not run with other options than those of its table."""
     world.build("witness", "")
@@ -247,7 +251,8 @@ def test_hook_that_fills_the_disk(world):
         with open(data / "other", "wb") as other:
             os.posix_fallocate(other.fileno(), 0, 130 << 20)
         node.start()
-        world.start("{plugin: hook-hoarder}", "storage: {disk_reserve: 20%}\n")  # 51 MiB
+        node.configure({"storage.disk_reserve": "20%"})  # 51 MiB
+        world.start("{plugin: hook-hoarder}")
         hoard = data / "hooks/tracked/hook-hoarder/files/hoard"
 
         def is_paused():

@@ -150,6 +150,7 @@ def test_items(node, client):
     assert client.get("/api/v1/item", params={"key": "a"}).status_code == 404
 
 
+@pytest.mark.scenario
 def test_refusals(node, client):
     """S4: a refused request gets its answer, and the connection goes on, also when a body comes with it."""
     large = b"x" * 20 * MB

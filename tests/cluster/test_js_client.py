@@ -128,6 +128,7 @@ def test_siblings(carts):  # noqa: F811
     """, table="carts") == ["a,b", *4 * ["SiblingsError"], "ab"]
 
 
+@pytest.mark.scenario
 def test_routes():
     """D21: with `route`, eventual reads meet a node that has the key: no node asks another one. Keys of every length."""
     keys = ["k" * length for length in (*range(1, 20), 64, 65, 128, 129, 200, 240)]

@@ -198,6 +198,7 @@ def test_watches(four):
         assert waiting.result().status_code == 200
 
 
+@pytest.mark.slow
 def test_a_restore_converts_a_table(four, tmp_path):
     """Rows keep their bytes on the way into a table with groups and back. The group takes several pages of a backup."""
     node = four.nodes[0]

@@ -206,6 +206,7 @@ def test_drain_answers_running_requests(cluster):
             node.thaw()
 
 
+@pytest.mark.slow
 def test_stop_answers_clients_that_wait_for_a_merge(own):
     """A client that waits for a merge while the node stops gets 503, or the result of the finished merge. The stop does
     not wait for the merge."""

@@ -45,3 +45,21 @@ def test_files_are_listed_without_git(tmp_path):
         (tmp_path / name).touch()
     script = shutil.copy(ROOT / "tools/list_files.sh", tmp_path / "tools")
     assert subprocess.check_output([script], text=True).split() == [".ci/run", "src/a.c", "tools/e.py", "tools/list_files.sh"]
+
+
+def test_clang_tidy_looks_again_only_at_what_a_change_touches(tmp_path):
+    """A script in its place notes the files that it is given."""
+    (tmp_path / "clang-tidy").write_text(f'#!/bin/sh\nfor file; do :; done\n[ "$file" = --version ] || basename "$file" >>{tmp_path}/seen\n')
+    (tmp_path / "clang-tidy").chmod(0o755)
+    with tempfile.TemporaryDirectory(dir=ROOT / "build") as name:
+        folder = pathlib.Path(name)
+
+        def seen_after(**files):
+            for file, text in files.items():
+                (folder / file.replace("_", ".")).write_text(text)
+            (tmp_path / "seen").write_text("")
+            subprocess.run([ROOT / "tools/lint_new.py", folder / "a.c", folder / "b.c"], env={"PATH": f"{tmp_path}:/usr/bin:/bin"}, check=True)
+            return sorted((tmp_path / "seen").read_text().split())
+        assert seen_after(a_c='#include "outer.h"\n', outer_h='#include "inner.h"\n', inner_h="", b_c="") == ["a.c", "b.c"]
+        assert seen_after() == []
+        assert seen_after(inner_h="int changed;\n") == ["a.c"]

@@ -118,6 +118,7 @@ def test_watchers_end_on_time_behind_a_slow_read(five):
     assert statuses == [304] * 6
 
 
+@pytest.mark.slow
 def test_every_item_with_a_node_down(five):
     """Pages of any size have every item once, also when one node has missed the writes and another one is dead."""
     n1, n2, n3, *_ = five.nodes

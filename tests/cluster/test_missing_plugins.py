@@ -132,6 +132,7 @@ def test_http2(cluster):
             assert client.get(f"/api/v1/tables/carts/items/two{i}?consistency=strong").content == b"%d" % i
 
 
+@pytest.mark.slow
 def test_no_hints_for_a_node_that_is_there(cluster):
     """Comparisons bring what a live node without the plugin misses. It has everything soon after it got the plugin, and serves
     the table itself."""

@@ -82,6 +82,7 @@ class Named:
         until(together, "one cluster of three")
 
 
+@pytest.mark.slow
 def test_one_name_then_new_addresses(tmp_path):
     """S24: nodes with one name as their only seed form one cluster, although the name lists them one after the other,
     behind an address without a node. Then all nodes get new addresses at once, and find each other through the name."""
@@ -108,6 +109,7 @@ def test_one_name_then_new_addresses(tmp_path):
         named.close()
 
 
+@pytest.mark.slow
 def test_every_address_of_a_name_is_tried(tmp_path):
     """A member that advertises a name is reached although no node listens at the name's first address."""
     named = Named(tmp_path / "hosts")

@@ -102,6 +102,7 @@ def the_other_calls(probe):
     ask(f"POST {ADMIN}/drain")
 
 
+@pytest.mark.slow
 def test_real_answers_fit_their_schemas():
     with Cluster(settings={"cluster.dead_after": "6s"}) as cluster:
         probe = Checked(cluster)

@@ -128,6 +128,7 @@ def test_by_hand_and_restored(by_hand):
     by_hand.stop(*NAMES)
 
 
+@pytest.mark.slow
 def test_machines_die(by_hand):
     """D14: a machine is replaced under its own name, then one by a machine with another name."""
     by_hand.set_up()
@@ -147,6 +148,7 @@ def test_machines_die(by_hand):
     by_hand.stop("n1", "n3", "n4")
 
 
+@pytest.mark.slow
 def test_certificates(by_hand):
     """C7: running nodes take renewed certificates, of their own and of the authority, and lock out revoked ones of clients and nodes."""
     def left():

@@ -46,6 +46,7 @@ def test_it_becomes_a_spare_after_it_has_left():
         assert_served(first, "default", keys)
 
 
+@pytest.mark.slow
 @pytest.mark.settings(SHORT_DEATH)
 def test_it_stops_serving_when_the_others_come_later(grown):
     """It says why, also after a restart, and its remedy works."""

@@ -41,6 +41,7 @@ def test_the_loss_of_a_rack_loses_no_quorum(racks):
         until(lambda: n1.put(key, "after").status_code == 201, f"{key} is written again")
 
 
+@pytest.mark.scenario
 def test_racks_by_name(cluster):
     """A placement sees the names of racks. The table's only copy lies in the rack of its option, and moves when that changes."""
     plugins = shutil.copytree(BIN.parent / "lib/ringfort/plugins", cluster.dir / "own-plugins")

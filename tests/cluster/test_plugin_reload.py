@@ -259,6 +259,7 @@ def test_what_cannot_be_reloaded(world):
     assert first.request("DELETE", "/admin/v1/tables/fast").ok
 
 
+@pytest.mark.slow
 def test_shipped_policies_beside_an_engine(world):
     """The default policies are reloaded like any other. An engine that has its rows only in memory stays open."""
     first = world.nodes[0]
@@ -455,6 +456,7 @@ def test_a_cancelled_move(world):
     load.verify()
 
 
+@pytest.mark.slow
 def test_a_node_is_down(world):
     """It takes a conflict plugin when it starts. A placement waits for it."""
     first, last = world.nodes[0], world.nodes[3]

@@ -9,6 +9,7 @@ def cli(cluster, node, *words, code=0):
     return done.stdout
 
 
+@pytest.mark.scenario
 def test_routes(shared):
     """POST, GET, list and DELETE of repairs work and refuse wrong requests. The job has the same members as every job."""
     node = shared.nodes[0]

@@ -135,6 +135,7 @@ def test_former_owner_keeps_rows_for_a_member_that_starts_late():
         until(lambda: served(n1, "once") == len(KEYS), "all rows are served")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("step", ["join", "replace"])
 def test_rows_that_are_in_no_snapshot(step):
     """A new node took its snapshot before it got rows. Their former owner has deleted them, or has left, before its own. The
@@ -159,6 +160,7 @@ def test_rows_that_are_in_no_snapshot(step):
         assert {n1.get(key, table="once", consistency="strong").status_code for key in KEYS[:60]} == {200, 404}
 
 
+@pytest.mark.slow
 def test_rows_and_tables_that_only_the_last_snapshot_has(cluster):
     """n1 and n2 are a quorum, and took their snapshots before the rows were written and the second table was made."""
     n1, n2, n3 = cluster.nodes
@@ -177,6 +179,7 @@ def test_rows_and_tables_that_only_the_last_snapshot_has(cluster):
         until(lambda: served(n1, table, KEYS[:20]) == 20, "all rows are served")
 
 
+@pytest.mark.scenario
 def test_snapshots_around_a_leave():
     """n1 takes its snapshot before n4 leaves, n2 while the step waits for n3, and the others afterwards. n4 is not restored."""
     with Cluster(nodes=4) as cluster:
@@ -198,6 +201,7 @@ def test_snapshots_around_a_leave():
         until(lambda: all(rebuild(node)["losses"] == 0 for node in (n1, n2, n3)), "nobody waits for n4")
 
 
+@pytest.mark.slow
 @pytest.mark.settings(SHORT_DEATH)
 def test_member_without_a_snapshot_starts_empty(cluster):
     n1, n2, n3 = cluster.nodes
@@ -231,6 +235,7 @@ def test_member_that_no_other_snapshot_knows():
         until(lambda: rebuild(n1)["rebuilt"] != 0 and rebuild(n1)["losses"] == 0, "n1 has gathered its rows")
 
 
+@pytest.mark.slow
 def test_later_owner_that_was_not_restored():
     """Two of three owners answer a strong read, so they must take what the third has."""
     with Cluster(settings={"repair.interval": "1h"}) as cluster:
@@ -271,6 +276,7 @@ def test_snapshot_from_before_its_name_was_reused():
         assert first.get("key").json()["code"] == "RF-NODE-LEFT"
 
 
+@pytest.mark.slow
 def test_accepted_losses_gather_from_former_owners():
     """The operator forgets --whole-cluster, and accepts the loss that the nodes report. Each key has one copy."""
     with Cluster(nodes=1, settings=MERGES_OFF) as cluster:
@@ -369,6 +375,7 @@ def test_many_tables():
         assert [node.value("k", table=table).decode() for table in tables] == tables
 
 
+@pytest.mark.slow
 @pytest.mark.settings(SHORT_DEATH)
 @pytest.mark.parametrize("runs, old_format", [(0, False), (0, True), (3, True)])
 def test_restored_twin(cluster, runs, old_format):

@@ -119,6 +119,7 @@ def test_revocations_outlive_nodes(cluster):
     assert seen <= {401, 503}
 
 
+@pytest.mark.slow
 @pytest.mark.settings(SHORT_DEATH)
 def test_only_hashes_are_kept(cluster):
     """The token is in no file and no log of a node, and still works after all nodes were restarted. One with an end ends."""

@@ -32,6 +32,7 @@ def test_damage_is_repaired_without_a_reader():
         until(lambda: node.metric("ringfort_rebuilt_ranges_total") >= 1, "the rows are copied", seconds=120)
 
 
+@pytest.mark.slow
 def test_the_last_end_survives_a_restart():
     with one_node() as cluster:
         node = cluster.nodes[0]

@@ -208,6 +208,7 @@ def test_killed_while_it_is_taken(single):
     run("storage", "verify", node.dir / "data/snapshots/last")
 
 
+@pytest.mark.slow
 def test_damage_is_found_before_anything_is_restored(single):
     """S172: a restore refuses a snapshot with a damaged byte in any file, and writes nothing."""
     node = single.nodes[0]

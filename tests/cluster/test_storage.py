@@ -28,6 +28,7 @@ def files(node):
     return sorted(node.dir.rglob("*.sst"))
 
 
+@pytest.mark.slow
 def test_flush_and_compaction_keep_everything(cluster):
     """S51, S56, S62: items are read from files after a flush and a merge, and the merge frees space."""
     n1 = cluster.nodes[0]
@@ -81,11 +82,10 @@ def test_flushed_data_survives_everything(cluster):
 
 def test_flushes_rest_beside_clients():
     """S132: a flush that begins while clients use the store pauses between its steps. One that an operator waits for does not."""
-    cluster = one_node()
+    cluster = one_node({"storage.memtable": "8MiB"})
     try:
         node = cluster.nodes[0]
-        reconfigure(node, {"storage.memtable": "8MiB"})
-        fill(node, "big", 60, "x" * 100_000)
+        fill(node, "big", 30, "x" * 100_000)  # less than the share of one thread, so that no flush begins by itself
         work(node, "flush")
         assert node.metric("ringfort_background_rests_total") == 0
 
@@ -97,6 +97,7 @@ def test_flushes_rest_beside_clients():
         cluster.close()
 
 
+@pytest.mark.slow
 def test_paced_merge_leaves_room_for_flushes_and_a_stop():
     """S53, S132: merges pause when `storage.compaction_bandwidth` is used up, while flushes continue. A stop cancels
     the merges; their files remain and are merged after the next start."""

@@ -59,7 +59,7 @@ def contents(folder):
 
 
 @pytest.mark.scenario
-@pytest.mark.parametrize("release", [pytest.param(one, marks=[] if one.startswith(CURRENT) else pytest.mark.smoke) for one in RELEASES])
+@pytest.mark.parametrize("release", [pytest.param(one, marks=pytest.mark.slow if one.startswith(f"{CURRENT}-") else [] if one == CURRENT else pytest.mark.smoke) for one in RELEASES])
 def test_directories(release):
     """All items with their versions; again after a merge of old and new files and a restart."""
     with Kept(release) as cluster:
@@ -92,6 +92,7 @@ def test_directories(release):
         assert n1.log().count("event=upgrading") == (release == EARLY)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("release", RELEASES)
 def test_hints_and_idempotency_keys(release):
     """Both expire, so the clocks are set to the time at which the data was made."""

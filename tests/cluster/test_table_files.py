@@ -68,6 +68,7 @@ def test_nodes_without_the_file_replace_all_others(cluster):
     assert_served(new[1], "orders", keys)
 
 
+@pytest.mark.slow
 def test_edits_of_a_file_reach_nodes_without_it(cluster):
     """What does not decide where rows lie changes with the file. A longer max_ttl holds on all nodes, and keeps none from starting."""
     first, second, third = cluster.nodes
@@ -87,6 +88,7 @@ def test_edits_of_a_file_reach_nodes_without_it(cluster):
     assert orders_of(second)["file_ignored"] and "ttl: 3d" in orders_of(second)["definition"]
 
 
+@pytest.mark.slow
 def test_a_file_that_contradicts_the_map_is_ignored_until_it_is_mended(cluster):
     """A node that had no file of the table gets a wrong one. Once it has used the right one, the same mistake is an edit, and refused."""
     third = cluster.nodes[2]
@@ -106,6 +108,7 @@ def test_a_file_that_contradicts_the_map_is_ignored_until_it_is_mended(cluster):
     assert code == 2 and "set it back" in output
 
 
+@pytest.mark.slow
 @pytest.mark.settings(SHORT_DEATH)
 def test_a_file_counts_for_nothing_after_table_apply(cluster, tmp_path):
     """A node with an empty disk and the former file is admitted, and starts again with it."""

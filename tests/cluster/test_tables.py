@@ -164,6 +164,7 @@ def test_copies_and_quorums_change(cluster):
     assert len(written) > 80 and all(code(read(first, key)) == "RF-OK" for key in written)
 
 
+@pytest.mark.slow
 def test_a_table_of_files_changes(cluster):
     """A table that all nodes have as a file gets another number of copies, too, and keeps it over restarts. A change can be
     cancelled, and a table can be dropped while others move."""

@@ -4,6 +4,7 @@ import signal
 import struct
 import subprocess
 
+import pytest
 from harness.cluster import BIN, until
 from harness.edge import Raw, frame, frames, hello, make_cert, reconfigure
 from harness.listings import ITEMS
@@ -44,6 +45,7 @@ def list_in_turn(nodes, **params):
             return sorted(keys)
 
 
+@pytest.mark.scenario
 def test_rolling_upgrade(cluster):
     """One node after the other moves to a release with a newer wire version. Every strong read and listing returns the acknowledged
     writes meanwhile. Links between two releases use the older version, and in the end all use the newer one."""

@@ -143,6 +143,7 @@ def test_an_old_delete_is_missed(configured):
     until(lambda: "!" not in cluster.ask(writer, "repair", "status"), "the error ends")
 
 
+@pytest.mark.slow
 def test_rows_travel_both_ways(configured):
     """Each of two partners has rows that the other one has missed. Whichever of them asks, it gets rows at the level `ids` of
     the hash tree and sends its own at the level `rows`."""
@@ -163,6 +164,7 @@ def test_rows_travel_both_ways(configured):
         until(lambda: questions(other, level) + questions(victim, level), f"a question at the level {level}")  # both may have asked at once
 
 
+@pytest.mark.slow
 def test_a_new_table_raises_no_alarm(configured):
     """Nodes that have never compared a table block its deletes only after they have had ten seconds and the grace for that, however long
     they have been running."""
@@ -245,6 +247,7 @@ def test_repairs_yield_to_clients(configured):
             clients.terminate()
 
 
+@pytest.mark.slow
 def test_bandwidth(configured):
     """S131: `repair.bandwidth` limits how fast a returned node gets what it missed, and changes with a reload.
     `ringfort repair status` shows progress and rate meanwhile. It also shows the time left, which a node knows only while some ranges of a
@@ -252,25 +255,25 @@ def test_bandwidth(configured):
     cluster = quick(configured)
     writer, other, victim = cluster.nodes
     victim.kill()
-    many(lambda key: writer.put(key, "x" * 100_000), [f"k/{i}" for i in range(40)])
+    many(lambda key: writer.put(key, "x" * 100_000), [f"k/{i}" for i in range(60)])
     assert "n3 does not answer" in cluster.ask(writer, "repair", "start", "--full", code=1)
     status = cluster.ask(writer, "repair", "status")
     found = re.search(r"([1-9]\d*) of (\d+) ranges, \d+\.\d MiB/s, [1-9]\d* s left", status)
     assert found and int(found[1]) < int(found[2]), status
     time.sleep(0.3)  # the hint window: no hint may bring a row
     for node in cluster.nodes:
-        limit(node, "32KiB/s")
+        limit(node, "128KiB/s")
     for node in (writer, other):
         assert "repair.bandwidth" in node.request("POST", "/admin/v1/config/reload").json()["reloaded"]
     began = time.monotonic()
     victim.start()
     received = lambda: victim.metric("ringfort_repair_received_bytes_total")
-    until(lambda: received() >= 800_000, "a fifth of the rows")
-    # Each of the two partners keeps to the bandwidth, and may be two rows ahead of it. Without a limit, all rows arrive in a few seconds.
-    assert received() <= 2 * (32 * 1024 * (time.monotonic() - began) + 2 * 101_000)
+    until(lambda: received() >= 2_900_000, "about half of the rows")
+    # Each of the two partners keeps to the bandwidth, and may be one message of 1 MiB ahead of it. Without a limit, all rows arrive at once.
+    assert received() <= 2 * (128 * 1024 * (time.monotonic() - began) + 1024 * 1024)
     until(lambda: victim.request("GET", REPAIRS).json()["rate"] > 0, "a rate")
     assert re.search(r"equal: \d+ of [1-9]\d* ranges, \d+\.\d MiB/s", cluster.ask(victim, "repair", "status"))
     for node in cluster.nodes:
         limit(node, "none")
         assert node.request("POST", "/admin/v1/config/reload").status_code == 200
-    until(lambda: received() >= 4_000_000, "all rows")
+    until(lambda: received() >= 6_000_000, "all rows")

@@ -53,6 +53,7 @@ def recovered(node):
     return [line for line in node.log().splitlines() if "event=recovered" in line][-1]
 
 
+@pytest.mark.scenario
 @pytest.mark.smoke
 def test_torn_tail(cluster):
     """A half-written group at the end of the log is cut off, and no acknowledged write is missing."""
@@ -88,6 +89,7 @@ def damage_the_middle(wal, needle=b""):
     return partitions
 
 
+@pytest.mark.slow
 def test_damage_in_the_middle(cluster):
     """A bad byte before groups that were durable is damage. The node logs it and answers no `absent` for rows that it
     may have lost. The others return every value."""
@@ -102,6 +104,7 @@ def test_damage_in_the_middle(cluster):
     assert cluster.nodes[0].value("later", consistency="strong") == b"v"
 
 
+@pytest.mark.scenario
 def test_damaged_log_is_rebuilt_without_a_read(configured):
     """S140: the log of a partition is damaged, and n3 copies what it has lost. Afterwards all nodes have the same rows on
     disk, though nobody has read anything. Comparisons are off, so that only the rebuild can bring rows."""

@@ -34,6 +34,7 @@ def bench(cluster, folder, *options, what="ops_per_s"):
     return json.loads(rows.read_text().splitlines()[-1])[what], done.stderr
 
 
+@pytest.mark.scenario
 def test_more_requests_than_the_table_holds(configured, tmp_path):
     """S157: with 512 writes under way, limits.max_requests refuses some. Others succeed, and the nodes recover."""
     cluster = configured({"limits.max_requests": 32})
@@ -269,7 +270,7 @@ def test_goodput_in_an_overload(cluster, tmp_path):
     assert statistics.median(shares) >= 0.7, shares
 
 
-@pytest.mark.scenario
+@pytest.mark.slow
 def test_more_requests_than_the_node_can_serve(configured, tmp_path):
     """S157: with 32,768 writes under way, those that are too many are refused, and not stored. Health, status and metrics are never
     refused."""
@@ -332,6 +333,7 @@ def can_connect(node):
     return False
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("spare", [3, 120])
 def test_descriptors_run_out(cluster, spare):
     """Idle clients take all descriptors that they can get. The node still answers its existing clients and serves as a
@@ -401,6 +403,7 @@ def test_segment_without_descriptor(configured):
     assert n1.put("after", "v", w=3).status_code == 201
 
 
+@pytest.mark.slow
 def test_log_that_cannot_grow(cluster):
     """S50, S141-S145: a write of the log fails because the largest file size is reached (EFBIG). Any error except
     missing space or descriptors has the same effect. The node acknowledges no more writes, and all nodes know this. The
@@ -630,6 +633,7 @@ def leave_nothing(node):
     return path
 
 
+@pytest.mark.slow
 def test_start_without_a_free_byte():
     """S142: a node whose disk has no free byte starts and serves reads and deletes. When another program takes even the
     space that was kept for this, the node still starts and serves reads. With free space it accepts values again
@@ -679,6 +683,7 @@ def test_one_disk_full_by_writes():
         assert n3.pid == pid and n3.metric("ringfort_storage_read_only") == 0
 
 
+@pytest.mark.slow
 def test_all_disks_full_by_writes():
     """Clients fill all disks. The answer to each failed write has the true outcome, reads and deletes work, and no
     server crashes. Acknowledged writes survive, also a restart. With more space writes work again by themselves. A

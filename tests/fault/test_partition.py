@@ -71,6 +71,7 @@ def test_one_way(net):
     finish(net, load)
 
 
+@pytest.mark.slow
 def test_everyone_alone(net):
     """All links are cut, and no node acknowledges a write. Afterwards all nodes serve again."""
     with Load(net) as load:
@@ -87,7 +88,8 @@ def test_everyone_alone(net):
 
 
 @pytest.mark.scenario
-@pytest.mark.parametrize("clients, kinds", [(Load, ("put", "delete", "get")), (ConditionalLoad, ("put",))], ids=["plain", "conditional"])
+@pytest.mark.parametrize("clients, kinds", [(Load, ("put", "delete", "get")), pytest.param(ConditionalLoad, ("put",), marks=pytest.mark.slow)],
+                         ids=["plain", "conditional"])
 def test_lossy_links(net, clients, kinds):
     """S102, S105, D9, D24: a tenth to a third of all packets between nodes is lost, and sometimes a node is cut off. Every
     write still takes effect once, and reads never go back."""

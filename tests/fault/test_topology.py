@@ -76,7 +76,7 @@ def test_many_at_once(cluster):
     final_reads(cluster, load.history, load.keys)
 
 
-@pytest.mark.scenario
+@pytest.mark.slow
 def test_kills_during_a_step(cluster):
     """The arriving node, a source, and the node that was asked are killed while data moves. The step ends all the same."""
     with RetryingLoad(cluster, keys=30) as load:

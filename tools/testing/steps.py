@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 CORES = len(os.sched_getaffinity(0))
 # Tests with real processes wait much of the time, so more of them run at once than there are cores.
-WORKERS = int(os.environ.get("RF_TEST_WORKERS", min(2 * CORES + 1, 12)))
+WORKERS = int(os.environ.get("RF_TEST_WORKERS", min(3 * CORES, 12)))
 PYTEST = "/usr/bin/python3 -m pytest -q -rsfE --durations=10"
 
 # Markers, in the syntax of `pytest -m`.

@@ -50,7 +50,7 @@ def homeless(tests: dict[str, list[str]]) -> list[str]:
                        path.name.startswith("soak") and path.name not in campaigns)
             problems += [f"{path} imports {name}: shared code belongs in tests/harness"
                          for name in re.findall(r"^ *(?:from|import) (?:\w*\.)*(?:\w+ import )?(test_\w+|conftest)\b", text, re.M)]
-            problems += [f"{path} needs {name}, which tests/tools.txt does not have" for names in re.findall(r"mark\.needs\((.*?)\)", text)
+            problems += [f"{path} needs {name}, which tests/tools.txt does not have" for names in re.findall(r"mark\.needs\(([\w\"+, -]*)\)", text)
                          for name in re.findall(r'"(.*?)"', names) if name not in TOOLS]
         if is_lost:
             problems.append(f"{path} belongs to no tier: nothing runs a file of this name in this folder")
