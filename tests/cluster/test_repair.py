@@ -1,4 +1,5 @@
 """Comparisons of replicas on real nodes, and what operators see of them: S125, S127, S128, S131, S134, D13."""
+import pytest
 
 PATH = "/admin/v1/repairs"
 

@@ -24,7 +24,7 @@ HEAD = """# What the default tier costs: a file, its number of tests, and their 
 def inventory() -> dict[str, list[str]]:
     """The markers of each test of pytest, but for files whose tests all need a tool."""
     with tempfile.NamedTemporaryFile("r") as file:
-        done = subprocess.run([*PYTEST.split(), "--collect-only", "-m", "", "--inventory", file.name, TESTS], capture_output=True, text=True, check=False)
+        done = subprocess.run([*PYTEST.split(), "--collect-only", "-q", "-m", "", "--inventory", file.name, TESTS], capture_output=True, text=True, check=False)
         if done.returncode != 0:
             raise SystemExit(done.stdout[-5000:] + done.stderr)
         return dict(json.load(file))

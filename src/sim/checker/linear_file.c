@@ -1,4 +1,4 @@
-/* Histories of real clusters, written by the fault tests (tests/fault/faultlib.py). */
+/* Histories of real clusters, written by the fault tests (tests/harness/faultlib.py). */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
