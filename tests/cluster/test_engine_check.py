@@ -39,7 +39,7 @@ FAULTY = [
     ("ignores-sink", 1, "reads give", "E7", "after the sink has declined.\nThis"),
     ("outside", 1, "its directory", "E5", "keeps a file outside its directory"),
     ("two-commits", 2, "kills", "E1", "After the kill, a part of batch"),
-    ("keeps-torn-tail", 7, "kills", "E1", "is missing"),
+    ("keeps-torn-tail --seed 11", 3, "kills", "E1", "is missing"),  # the fourth case kills with a timer, and a replay may not repeat that
     ("no-sync", 1, "power cuts", "E1", "Not synced: the last changes of 'logs/log'"),
     ("no-dir-sync", 1, "power cuts", "E1", "Not synced: the name of 'logs/log'"),
     ("no-parent-sync", 1, "power cuts", "E1", "Not synced: the name of 'logs',"),

@@ -151,13 +151,13 @@ def test_no_hints_for_a_node_that_is_there(cluster):
     first.stop()
     for i in range(50):
         assert third.value(f"h{i}", table="carts", consistency="strong") == b"v"
+    first.start()
 
 
 def test_the_helper_ends(cluster):
     """When the node that performs the requests is stopped or killed, another one does. Nothing fails that a client would not
     repeat anyhow."""
     first, second, third = cluster.nodes
-    first.start()
     first.sees("n1", "n2", "n3")
     take_plugins(third, "conflict-siblings", "placement-simple")
     third.sees("n1", "n2", "n3")

@@ -37,7 +37,7 @@ class Meter:
     """Appends a line for each test to a file. A fixture that several tests share counts for their file."""
 
     def __init__(self, path):
-        self.path, self.shared = path, [0, 0]
+        self.path, self.shared, self.failed = path, [0, 0], set()
         ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)  # nodes outlive the command that starts them
 
     @staticmethod
@@ -51,6 +51,10 @@ class Meter:
         if began:
             self.shared = [before + more for before, more in zip(self.shared, self.since(began), strict=True)]
 
+    def pytest_runtest_logreport(self, report):
+        if report.failed:
+            self.failed.add(report.nodeid)
+
     @pytest.hookimpl(hookwrapper=True)
     def pytest_runtest_protocol(self, item):
         began, self.shared = self.since(), [0, 0]
@@ -58,7 +62,7 @@ class Meter:
         processor, wall = self.since(began)
         with self.path.open("a") as file:
             print(json.dumps({"test": item.nodeid, "processor": processor - self.shared[0], "wall": wall - self.shared[1], "shared": self.shared,
-                              "is_scenario": bool(item.get_closest_marker("scenario"))}), file=file)
+                              "is_scenario": bool(item.get_closest_marker("scenario")), "has_failed": item.nodeid in self.failed}), file=file)
 
 
 def pytest_addoption(parser):

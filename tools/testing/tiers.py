@@ -97,15 +97,14 @@ def measure_program(file: str, count: int) -> tuple[Cost, list[str]]:
 def measure_files(files: list[str]) -> dict[str, tuple[Cost, list[str]]]:
     """The cost of each file of pytest, and what is wrong."""
     with tempfile.NamedTemporaryFile("r") as lines:
-        if subprocess.run([*PYTEST.split(), "-n", str(min(WORKERS, len(files))), "--dist", "loadfile", "-m", IN_DEFAULT, "--measure", lines.name,
-                           *(TESTS / file for file in files)], check=False).returncode != 0:
-            raise SystemExit("only tests that pass are measured")
+        subprocess.run([*PYTEST.split(), "-n", str(min(WORKERS, len(files))), "--dist", "loadfile", "-m", IN_DEFAULT, "--measure", lines.name,
+                        *(TESTS / file for file in files)], check=False)
         tests = [json.loads(line) for line in lines]
     results = {}
     for file in files:
         own = [one for one in tests if one["test"].partition("::")[0] == file]
         cost = Cost(len(own), sum(one["processor"] + one["shared"][0] for one in own), sum(one["wall"] + one["shared"][1] for one in own))
-        results[file] = cost, [
+        results[file] = cost, [f"tests/{one['test']} fails" for one in own if one["has_failed"]] + [
             f"tests/{one['test']} takes {one['processor']:.1f} s of processor time, and {one['wall']:.0f} s in all: "
             "make it cheaper, or give it the marker `slow`, or `scenario` if the default has no other test of its feature"
             for one in own if not one["is_scenario"] and (one["processor"] > TEST_LIMIT.processor or one["wall"] > TEST_LIMIT.wall)]
@@ -113,7 +112,7 @@ def measure_files(files: list[str]) -> dict[str, tuple[Cost, list[str]]]:
 
 
 def record(named: list[str]) -> int:
-    """Measures these files, or those whose tests have changed in number. A file with a test that is too slow is not recorded."""
+    """Measures these files, or those whose tests have changed in number. A file with a test that fails or is too slow is not recorded."""
     counts = default_files(inventory())
     costs = {file: cost for file, cost in recorded().items() if file in counts}
     files = [file for file in counts if f"tests/{file}" in named] if named else unmeasured(counts, costs)
