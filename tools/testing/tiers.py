@@ -16,7 +16,7 @@ TESTS = pathlib.Path("tests")
 TEST_LIMIT = Cost(1, processor=3, wall=15)
 PROGRAM_LIMIT = Cost(1, processor=20, wall=60)
 # Two cores give 1,200 s in ten minutes. The build and the simulator take a quarter of them, and the cores are not always busy.
-BUDGET_S = 700
+BUDGET_S = 800
 HEAD = """# What the default tier costs: a file, its number of tests, and their seconds of processor and of wall time. `./dev test costs` writes this.
 """
 
