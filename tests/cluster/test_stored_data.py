@@ -59,7 +59,8 @@ def contents(folder):
 
 
 @pytest.mark.scenario
-@pytest.mark.parametrize("release", [pytest.param(one, marks=pytest.mark.slow if one.startswith(f"{CURRENT}-") else [] if one == CURRENT else pytest.mark.smoke) for one in RELEASES])
+@pytest.mark.parametrize("release", [pytest.param(one, marks=pytest.mark.slow if one.startswith(f"{CURRENT}-") else [] if one == CURRENT else pytest.mark.smoke)
+                                     for one in RELEASES])
 def test_directories(release):
     """All items with their versions; again after a merge of old and new files and a restart."""
     with Kept(release) as cluster:

@@ -89,7 +89,7 @@ def answering(cluster, folder, answers):
 def check_asked(asked):
     """Whom the client has asked for ANSWERS, and when."""
     assert len(asked) == len(ANSWERS)
-    ports, times, keys = zip(*asked)
+    ports, times, keys = zip(*asked, strict=True)
     assert keys[0] and keys[0] == keys[1] == keys[2], "D17: all tries are one write"
     assert keys[3] and keys[3] != keys[0], "the next write is another one"
     assert ports[1] == ports[0] and times[1] - times[0] >= 1, "429: the same node, after Retry-After"

@@ -39,7 +39,7 @@ def parse() -> argparse.Namespace:
 
 def plan(options: argparse.Namespace) -> dict[Step, str]:
     """The steps, each with the command that repeats it. Raises LookupError for an unknown word."""
-    steps = {}
+    steps: dict[Step, str] = {}
     flags = [*(["--build", options.build] if options.build != "quick" else []), *(["--engine", options.engine] if options.engine else [])]
     for word in options.words or ["default"]:
         if word in GROUPS and flags:
