@@ -75,6 +75,7 @@ def test_idle_alone(cluster):
     sleeps(n1)
 
 
+@pytest.mark.settings(SHORT_DEATH)
 @pytest.mark.timing
 @pytest.mark.parametrize("dead", [0, 2])
 def test_idle_costs_little(cluster, dead):

@@ -18,7 +18,7 @@ import pytest
 import requests
 from harness.cluster import BIN, RELEASE, Cluster, attempt, has_ended, until
 from harness.faultlib import ready, settled
-from harness.settings import NO_DEATH
+from harness.settings import NO_DEATH, SHORT_TIMEOUT
 
 
 def bench(cluster, folder, *options, what="ops_per_s"):
@@ -45,6 +45,7 @@ def test_more_requests_than_the_table_holds(configured, tmp_path):
     assert [node.pid for node in cluster.nodes] == pids
 
 
+@pytest.mark.settings(SHORT_TIMEOUT)
 @pytest.mark.timing
 def test_goodput_beyond_the_table(configured, tmp_path):
     """S157: at three times the rate that the cluster reaches, limits.max_requests refuses some writes, and at least 70 % as many as
@@ -254,6 +255,7 @@ def on_one_core(cluster):
             os.sched_setaffinity(int(thread), {min(os.sched_getaffinity(0))})
 
 
+@pytest.mark.settings(SHORT_TIMEOUT)
 @pytest.mark.timing
 def test_goodput_in_an_overload(cluster, tmp_path):
     """S157: when requests come at three times the rate that the cluster reaches, whatever its answers are, at least 70 % of that
