@@ -93,6 +93,7 @@ runs() {
     sweep 3 --seconds 20 --scenario operated
     sweep 3 --seconds 20 --scenario operated --siblings
     sweep 8 --seconds 20 --scenario calm
+    sweep 2 --seconds 8 --nodes 7 --shards 1 --scenario calm --groups --siblings --storage
     sweep 2 --seconds 120
     sweep 2 --seconds 5 --counters --restore --twice
     sweep 3 --seconds 10 --twice --engine

@@ -1073,6 +1073,27 @@ static void closed_after_its_rebuild(void **state)
     drop(&damage);
 }
 
+/* A loss gets a number above those of earlier runs, also when no record names them any more. Else what was noted of an earlier
+ * loss would count for it. */
+static void numbers_of_losses_rise_over_restarts(void **state)
+{
+    (void)state;
+    struct damage damage;
+    make(&damage);
+    assert_int_equal(RF_STORE_STORED, put(store_of(&damage), "key0", 100, "one block"));
+    flush(&damage);
+    assert_true(rf_disk_flip(damage.disk, FILE_1, file_size(&damage) - 100, 3));
+    reopen(&damage);
+    uint64_t earlier = loss_of(&damage).id;
+    assert_int_not_equal(0, earlier);
+    end_loss(&damage, earlier);
+    run_jobs(&damage, 2);
+    assert_int_equal(0, damage.base.engine->partitions[0].manifest.n_losses);
+    reopen(&damage);
+    assert_true(damage.base.engine->partitions[0].last_loss > earlier);
+    drop(&damage);
+}
+
 /* A file whose blocks are all bad is merged after its rebuild. When that merge fails it is
  * repeated, and it waits while the disk has no room for it. */
 static void merge_bad_file(uint32_t n_others)
@@ -1206,6 +1227,7 @@ int main(void)
         cmocka_unit_test(found_by_scans),
         cmocka_unit_test(rebuilt_file),
         cmocka_unit_test(closed_after_its_rebuild),
+        cmocka_unit_test(numbers_of_losses_rise_over_restarts),
         cmocka_unit_test(bad_file_is_merged_in_the_end),
         cmocka_unit_test(own_rows_keep_their_version),
         cmocka_unit_test(own_rows_need_memory),
