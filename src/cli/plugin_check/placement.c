@@ -75,21 +75,28 @@ static bool answers_are_equal(struct rf_checked *checked, struct rf_case *one)
     if (!place(checked, one, members, n, copies, &placed[0])) {
         return false;
     }
-    /* The second call gets its input at other addresses, as on another node. */
-    void *taken[16];
-    for (uint32_t i = 0; i < 16; i++) {
-        taken[i] = rf_mem_alloc(sizeof(struct rf_node) * n);
+    /* Later calls get their input at other addresses, as on another node. The addresses differ from process to process, so a case that is
+     * reported or replayed tries many. */
+    enum { CALLS_MAX = 24, BLOCKS = 16 };
+    void    *taken[CALLS_MAX * BLOCKS];
+    uint32_t n_taken = 0;
+    bool     good = true;
+    for (uint32_t call = 0; good && call < (one->verbose ? CALLS_MAX : 1); call++) {
+        for (uint32_t i = 0; i < BLOCKS; i++) {
+            size_t shift = i == BLOCKS / 2 ? 16 * call : 0;
+            taken[n_taken++] = rf_mem_alloc(sizeof(struct rf_node) * n + shift);
+        }
+        good = place(checked, one, members, n, copies, &placed[1]);
+        if (good) {
+            good = memcmp(placed[0].replicas, placed[1].replicas,
+                          sizeof(uint16_t) * placed[0].ring->n_tokens * placed[0].copies) == 0 ||
+                   rf_case_fail(one, "a second call with the same ring gives other replicas; so "
+                                     "would another node");
+            free_placed(&placed[1]);
+        }
     }
-    bool good = place(checked, one, members, n, copies, &placed[1]);
-    for (uint32_t i = 0; i < 16; i++) {
+    for (uint32_t i = 0; i < n_taken; i++) {
         rf_mem_free(taken[i]);
-    }
-    if (good) {
-        good = memcmp(placed[0].replicas, placed[1].replicas,
-                      sizeof(uint16_t) * placed[0].ring->n_tokens * placed[0].copies) == 0 ||
-               rf_case_fail(one, "a second call with the same ring gives other replicas; so would "
-                                 "another node");
-        free_placed(&placed[1]);
     }
     free_placed(&placed[0]);
     return good;
