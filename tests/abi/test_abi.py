@@ -124,7 +124,7 @@ def test_a_kept_plugin_of_a_later_abi(tmp_path):
     assert code == 2 and "was built for ABI 2.99, this server has 2." in text, text
 
 
-@pytest.mark.parametrize("compiler", ["gcc", "clang"])
+@pytest.mark.parametrize("compiler", ["gcc", pytest.param("clang", marks=pytest.mark.needs("clang"))])
 def test_names_that_compilers_add(compiler, tmp_path):
     """C4: a plugin is loaded though its compiler has replaced the functions that it calls by others."""
     source, plugin = tmp_path / "first.c", tmp_path / "conflict-first.so"

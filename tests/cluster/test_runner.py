@@ -9,7 +9,7 @@ import subprocess
 import pytest
 from harness.cluster import BIN, ROOT, until
 
-RUNNER = ["/usr/bin/python3", "tools/testing"]
+RUNNER = ["/usr/bin/python3", "tools/testing/main.py"]
 
 
 class Project:
@@ -73,7 +73,7 @@ def test_a_release_goes_on_until_the_sources_change(project):
 
 def test_a_step_has_a_time_limit(project):
     project.amend("steps", 'GROUPS["default"] = [Step("endless", "sleep 600"), Step("next", "true")]')
-    project.amend("runner", "LIMIT_S = 1")
+    project.amend("runner", "LIMIT_S = 6")
     assert re.search(r"FAILED +endless .*not ended after.*\nok +next", project.run(code=1))
 
 
