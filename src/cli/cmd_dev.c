@@ -28,6 +28,7 @@ static void fill_dev(const struct rf_cli *cli, struct rf_devcluster *dev)
                                   .rack = cli->rack};
     rf_save_skip_syncs();
     snprintf(dev->dir, sizeof(dev->dir), "%s", cli->dir);
+    snprintf(dev->ca, sizeof(dev->ca), "%s/ca.crt", dev->dir);
     rf_cli_beside("ringfortd", dev->server);
     rf_cli_beside("../lib/ringfort/plugins", dev->plugins);
 }
@@ -73,17 +74,16 @@ static void read_reason(struct rf_slice body, char ret_why[256])
 static bool is_ready(const struct rf_devcluster *dev, uint32_t node, struct rf_http_client *client,
                      char ret_why[256])
 {
-    static char           ca[600];
     struct rf_http_result result = {0};
     char                  url[64];
     snprintf(url, sizeof(url), "https://127.0.0.1:%u", dev->base_port + 2 * node);
-    snprintf(ca, sizeof(ca), "%s/ca.crt", dev->dir);
-    bool answered = rf_ok(client->curl != NULL
-                              ? rf_http_client_point(client, url, ret_why)
-                              : rf_http_client_init(client, url, (struct rf_http_access){.ca = ca},
-                                                    1000, ret_why)) &&
-                    rf_ok(rf_http_client_do(client, "GET", "/health/ready", rf_slice(NULL, 0),
-                                            &result, ret_why));
+    bool answered =
+        rf_ok(client->curl != NULL
+                  ? rf_http_client_point(client, url, ret_why)
+                  : rf_http_client_init(client, url, (struct rf_http_access){.ca = dev->ca}, 1000,
+                                        ret_why)) &&
+        rf_ok(
+            rf_http_client_do(client, "GET", "/health/ready", rf_slice(NULL, 0), &result, ret_why));
     if (answered && result.status != 200) {
         read_reason(rf_buf_slice(&result.body), ret_why);
     }

@@ -14,6 +14,7 @@
 
 struct rf_devcluster {
     char dir[512];
+    char ca[600];       /* path of the authority's certificate */
     char server[1024];  /* path of ringfortd */
     char plugins[1024]; /* directory of the shipped plugins */
     /* One more plugin, which gets a table of its own; NULL: none. */
