@@ -1,12 +1,12 @@
 """A cluster uses a feature only when all members have it (src/ring/features.h; docs/formats/frame.md, section Features)."""
-import os
 import re
-import subprocess
+import shutil
 import uuid
 
 import pytest
-from harness.cluster import BIN, ROOT, Cluster, until
+from harness.cluster import ROOT, Cluster, until
 from harness.mishaps import launch, readiness, wait_ready, wipe
+from harness.plugins import PLUGINS, run
 from harness.tables import apply, make_table
 
 BITS = {name: int(bit, 0) for name, bit in re.findall(r"#define RF_FEATURE_(\w+) (\w+)u\b", (ROOT / "src/ring/features.h").read_text())}
@@ -14,10 +14,7 @@ BITS = {name: int(bit, 0) for name, bit in re.findall(r"#define RF_FEATURE_(\w+)
 
 def launch_with(node, features):
     """Starts the test server, which announces these features, and does not wait for it."""
-    with open(node.dir / "log", "ab") as log:
-        process = subprocess.Popen([BIN / "ringfortd-featureless", "--config", node.dir / "ringfort.yaml"], stdin=subprocess.DEVNULL,
-                                   stdout=log, stderr=log, env={**os.environ, "RINGFORT_TEST_FEATURES": str(features)})
-    (node.dir / "pid").write_text(f"{process.pid}\n")
+    launch(node, server="ringfortd-featureless", RINGFORT_TEST_FEATURES=str(features))
 
 
 def wait_known(cluster):
@@ -191,3 +188,35 @@ def test_a_table_file_waits_for_its_feature():
         third.stop()
         third.start()
         until(lambda: has_table(third, "grouped"), "the map has the feature, and with it the file")
+
+
+@pytest.mark.slow
+def test_no_rows_move_while_a_table_file_waits(tmp_path):
+    """The map lacks such a table, so a join would not copy its rows. A new version of its placement would put its text into the map."""
+    plugins, source = tmp_path / "plugins", (ROOT / "tests/abi/placement_reverse.c").read_text()
+    shutil.copytree(PLUGINS, plugins)
+
+    def install(text):
+        run("gcc", "-shared", "-fPIC", f"-I{ROOT}/include", "-o", plugins / "placement-reverse.so", "-xc", "-", cwd=tmp_path, input=text)
+
+    install(source)
+    with Cluster(settings={"plugins.dir": f'"{plugins}"'}, start=False) as cluster:
+        first, second, third = cluster.nodes
+        (cluster.dir / "tables.d/grouped.yaml").write_text(
+            definition("grouped", "replication: {n: 2}\nkey_groups: {delimiter: /}\nplacement: {plugin: placement-reverse}"))
+        launch(first)
+        launch(second)
+        launch_with(third, sum(BITS.values()) - BITS["KEY_GROUPS"])
+        wait_ready(*cluster.nodes)
+        wait_known(cluster)
+
+        install(source.replace("in->n_nodes - 1 - i % in->copies", "i % in->copies").replace("0.1.0", "0.2.0"))
+        said = cluster.ask(first, "plugin", "reload", "placement-reverse", "--commit", code=1)
+        assert names_member(said, "`key_groups`"), said
+
+        install(source)
+        cluster.add_spare("r4")
+        wait_known(cluster)
+        cluster.ask(first, "cluster", "join", "n4")
+        said = cluster.ask(first, "cluster", "commit", code=1)
+        assert "a table file of this node has settings that a member does not know" in said, said

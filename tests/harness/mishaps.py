@@ -1,15 +1,16 @@
 """What tests of operators' mistakes share: nodes that start without getting ready, and items that must never be missing."""
+import os
 import shutil
 import subprocess
 
 from harness.cluster import attempt, until
 
 
-def launch(node, programs=None):
+def launch(node, programs=None, server="ringfortd", **variables):
     """Starts a node and does not wait for it. `ringfort dev` can stop it. Returns the process."""
     with open(node.dir / "log", "ab") as log:
-        process = subprocess.Popen([(programs or node.cluster.programs) / "ringfortd", "--config", node.dir / "ringfort.yaml"],
-                                   stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=log)
+        process = subprocess.Popen([(programs or node.cluster.programs) / server, "--config", node.dir / "ringfort.yaml"],
+                                   stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=log, env={**os.environ, **variables})
     (node.dir / "pid").write_text(f"{process.pid}\n")
     return process
 
