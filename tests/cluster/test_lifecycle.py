@@ -13,6 +13,7 @@ import pytest
 import requests
 from harness.cluster import BIN, has_ended, until, user_files
 from harness.edge import Process, Raw, make_cert, one_node, reconfigure, start_fails
+from harness.preload import preloaded
 from harness.settings import NO_DEATH, SHORT_DEATH, with_settings
 
 LIMITS = {"limits.header_timeout": "1s", "limits.body_timeout": "1s", "limits.idle_timeout": "2s"}
@@ -563,40 +564,30 @@ def test_port_in_use(own, tmp_path):
     assert code == 1 and f"cannot listen on 127.0.0.1:{node.port}: bind: Address already in use" in text
 
 
-def preload(patch, folder, source):
-    """Processes that start while `patch` holds use the functions of this C text in place of those of their libraries."""
-    (folder / "preload.c").write_text(source)
-    subprocess.run(["cc", "-shared", "-fPIC", "-o", folder / "preload.so", folder / "preload.c"], check=True)
-    patch.setenv("LD_PRELOAD", str(folder / "preload.so"))
-    patch.setenv("ASAN_OPTIONS", "verify_asan_link_order=0:" + os.environ.get("ASAN_OPTIONS", ""))
-
-
 @pytest.mark.parametrize("function, reason", [
     ("long getrandom(void) { return -1; }", "the kernel gives no random numbers"),
     ("int uv_thread_create(void) { return -1; }", "a thread cannot be started")])
-def test_failed_start_has_a_reason(own, tmp_path, monkeypatch, function, reason):
+def test_failed_start_has_a_reason(own, tmp_path, function, reason):
     """The last line of the log has the reason when the system refuses what a start needs."""
     own.nodes[0].stop()
-    with monkeypatch.context() as patch:
-        preload(patch, tmp_path, function)
+    with preloaded(tmp_path, function):
         code, text = start_fails(own.nodes[0].dir / "ringfort.yaml")
     assert code == 1 and reason in text.splitlines()[-1], text
 
 
-def test_ring_without_memory(own, tmp_path, monkeypatch):
+def test_ring_without_memory(own, tmp_path):
     """A node that finds no memory for its ring tries again, although no member changes. Method: the allocation of 257 tokens fails
     three times."""
     node = own.nodes[0]
     node.stop()
-    with monkeypatch.context() as patch:
-        preload(patch, tmp_path, """
+    with preloaded(tmp_path, """
             #include <stdlib.h>
             #include <string.h>
             void *calloc(size_t n, size_t size) {
                 static int failures;
                 void *bytes = n * size == 257 * 8 && failures++ < 3 ? NULL : malloc(n * size);
                 return bytes == NULL ? NULL : memset(bytes, 0, n * size);
-            }""")
+            }"""):
         node.start()
     assert node.log().count("ring_not_built") == 3
     assert node.put("key", "value").status_code == 201

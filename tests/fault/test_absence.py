@@ -8,6 +8,7 @@ import time
 import pytest
 from harness.cluster import BIN, until, user_files
 from harness.data_files import stored
+from harness.preload import restart_with_slow_disk
 from harness.settings import SHORT_DEATH, SHORT_TIMEOUT
 
 REPAIRS = "/admin/v1/repairs"
@@ -221,20 +222,23 @@ def limit(node, bandwidth):
 
 
 @pytest.mark.slow
-def test_repairs_yield_to_clients(configured):
-    """S132: clients begin to use a node while it gives rows. Their batches take more than 10 ms, so it lowers its rate to the
-    least one, and shows that. `repair.yield: off` gives the bandwidth back."""
+def test_repairs_yield_to_clients(configured, tmp_path):
+    """S132: clients begin to use a node while it gives rows. Their writes take more than 10 ms, so it lowers its rate to the
+    least one, and shows that. `repair.yield: off` gives the bandwidth back. The delay comes from a slow disk: a load that is heavy
+    enough on every machine stops the repair on a busy one, and then the node has no reason to slow it down."""
     cluster = quick(configured, bandwidth="5MiB/s", **{"yield": "on"})
     writer, other, victim = cluster.nodes
     allowed = lambda: writer.metric("ringfort_repair_allowed_bytes_per_second") / 2**20
+    sync_ms = restart_with_slow_disk(writer, tmp_path)
     victim.kill()
     many(lambda key: other.put(key, "x" * 500_000), [f"k/{i}" for i in range(300)])
     other.kill()  # the writer alone gives the rows, for half a minute
     victim.start()
     until(lambda: writer.metric("ringfort_repair_sent_bytes_total") > 2**20, "rows move")
     assert allowed() == 5
+    sync_ms.write_text("20")
     with subprocess.Popen([BIN / "ringfort", "bench", "--url", writer.url, "--ca", cluster.dir / "ca.crt", "--token-file", cluster.dir / "token",
-                           "--mix", "0:100", "--batch", "1000", "--keys", "1000", "--value-bytes", "7000", "--rate", "2", "--connections", "4",
+                           "--mix", "0:100", "--batch", "20", "--keys", "1000", "--value-bytes", "10", "--rate", "5", "--connections", "4",
                            "--seconds", "600"], stdout=subprocess.DEVNULL) as clients:
         try:
             until(lambda: allowed() == 4, "the rate has fallen")

@@ -2,13 +2,13 @@
 import os
 import pathlib
 import struct
-import subprocess
 
 import pytest
 
 from harness.cluster import sst_field, until, user_files
 from harness.data_files import flip, stored
 from harness.faultlib import ready, settled
+from harness.preload import preloaded
 from harness.settings import SHORT_DEATH
 
 
@@ -216,7 +216,7 @@ def test_table_files_are_deleted_under_a_running_node(configured):
 
 @pytest.mark.scenario
 @pytest.mark.settings(SHORT_DEATH)
-def test_bad_sector(cluster, monkeypatch, tmp_path):
+def test_bad_sector(cluster, tmp_path):
     """The disk of n3 cannot read some blocks (EIO). Clients get every value from the other nodes. After some tries n3
     copies these rows from the others, and then answers alone (S140)."""
     n1, n2, n3 = cluster.nodes
@@ -228,13 +228,8 @@ def test_bad_sector(cluster, monkeypatch, tmp_path):
     bad = tmp_path / "bad"
     files = user_files(n3.dir / "data")
     bad.write_text("\n".join(map(str, files)))
-    source = pathlib.Path(__file__).with_name("bad_sector.c")
-    subprocess.run(["cc", "-shared", "-fPIC", "-o", tmp_path / "bad_sector.so", source, "-ldl"], check=True)
-    monkeypatch.setenv("LD_PRELOAD", str(tmp_path / "bad_sector.so"))
-    monkeypatch.setenv("RINGFORT_BAD", str(bad))
-    monkeypatch.setenv("ASAN_OPTIONS", "verify_asan_link_order=0:" + os.environ.get("ASAN_OPTIONS", ""))
-    n3.start()
-    monkeypatch.delenv("LD_PRELOAD")
+    with preloaded(tmp_path, pathlib.Path(__file__).with_name("bad_sector.c").read_text(), RINGFORT_BAD=bad):
+        n3.start()
     settled(cluster)
     check_all(cluster)
     assert n3.metric("ringfort_unreadable_blocks_total") != 0

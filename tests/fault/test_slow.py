@@ -2,7 +2,6 @@
 import contextlib
 import json
 import os
-import pathlib
 import queue
 import signal
 import socket
@@ -14,13 +13,14 @@ import time
 import pytest
 from harness.cluster import BIN, Cluster, until
 from harness.faultlib import settled
+from harness.preload import restart_with_slow_disk
 from harness.settings import NO_DEATH, SHORT_DEATH, SHORT_TIMEOUT
 
 TURN_S = 0.05
 
 
 @pytest.fixture
-def five(request, monkeypatch, tmp_path):
+def five(request, tmp_path):
     """Five nodes, so that many requests come to nodes without a copy. The disk and the network of the last one can be slowed down: the
     others reach it through a proxy only. A parameter has further settings."""
     link = SlowLink()
@@ -33,14 +33,7 @@ def five(request, monkeypatch, tmp_path):
             node.configure({"cluster.seeds": seeds})
         cluster.nodes[-1].configure({"advertise.peer": f'"{seeds[-1]}"'})
         cluster.start_all()
-        source, library = pathlib.Path(__file__).with_name("slow_disk.c"), tmp_path / "slow_disk.so"
-        subprocess.run(["cc", "-shared", "-fPIC", "-o", library, source, "-ldl"], check=True)
-        cluster.nodes[-1].stop()
-        monkeypatch.setenv("LD_PRELOAD", str(library))
-        monkeypatch.setenv("RINGFORT_SLOW", str(tmp_path / "slow"))
-        monkeypatch.setenv("ASAN_OPTIONS", "verify_asan_link_order=0:" + os.environ.get("ASAN_OPTIONS", ""))
-        cluster.nodes[-1].start()
-        monkeypatch.delenv("LD_PRELOAD")
+        restart_with_slow_disk(cluster.nodes[-1], tmp_path)
         settled(cluster)
         yield cluster
     finally:

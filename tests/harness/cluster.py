@@ -18,8 +18,8 @@ from concurrent.futures import ThreadPoolExecutor
 import requests
 from harness.folders import Folder
 from harness.settings import PATIENT, with_settings
+from harness.tools import ROOT
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
 BIN = pathlib.Path(os.environ.get("RINGFORT_BIN", ROOT / "build/quick/bin"))
 RELEASE = ROOT / "build/release/bin"  # for tests with needs("release-build")
 # Without protection keys a fault of a plugin ends the process. The thread sanitizer cannot use them.

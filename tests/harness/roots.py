@@ -1,12 +1,15 @@
 """Bare Debian systems in folders. All mounts are made in namespaces that end with their processes, so a folder can always be deleted."""
+import functools
 import os
 import pathlib
 import re
 import shutil
 import subprocess
-import time
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
+from harness import cluster
+from harness.cluster import ROOT
+
+until = functools.partial(cluster.until, seconds=120)  # whole systems start slowly
 PACKAGES = ROOT / "build/packages"
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
@@ -17,14 +20,6 @@ def run(*words, code=0, **options):
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
     assert code in (None, done.returncode), f"{words}: exit code {done.returncode}\n{done.stdout}"
     return done.stdout
-
-
-def until(condition, what, seconds=120):
-    deadline = time.monotonic() + seconds
-    while not (result := condition()):
-        assert time.monotonic() < deadline, f"waited in vain until {what}"
-        time.sleep(0.2)
-    return result
 
 
 def package(pattern):
