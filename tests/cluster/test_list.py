@@ -18,7 +18,6 @@ def export(cluster, node, *words):
 def test_every_item_once(cluster):
     """All nodes list the same items, each once, on pages of any size; deleted and expired ones are left out. A cursor works on
     another node, also after a restart and when the owners have changed."""
-    cluster = cluster
     n1, n2, n3 = cluster.nodes
     fill(n1, 700)
     for i in range(100, 110):
@@ -77,7 +76,6 @@ def test_wrong_parameters(shared):
 
 def test_export_and_import(cluster, tmp_path):
     """An export, imported into an empty cluster's table, gives the same items."""
-    cluster = cluster
     n1, n2, n3 = cluster.nodes
     fill(n1, 1500, ttl=1000)
     odd = base64.b64encode(b"\xff\0").decode()

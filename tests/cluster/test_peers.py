@@ -5,7 +5,7 @@ import socket
 import ssl
 
 import pytest
-from harness.cluster import Cluster, until
+from harness.cluster import Cluster, free_ports, until
 from harness.edge import Process, frame, hello, make_ca, make_cert, reconfigure, refused, run
 
 
@@ -141,5 +141,4 @@ def test_two_nodes_of_one_name(shared, tmp_path):
 
 
 def free_pair():
-    from harness.cluster import free_ports
     return free_ports(2)

@@ -197,7 +197,6 @@ def test_nodes_that_are_gone(shared):
 
 def test_a_dead_node(cluster):
     """Requests go on through the other nodes, and updates from several threads count once."""
-    cluster = cluster
     cluster.nodes[1].kill()
 
     def add(_):

@@ -164,7 +164,6 @@ def count(cluster, key, threads, each, meanwhile=lambda: None):
 @pytest.mark.scenario
 def test_no_increment_is_lost(cluster):
     """D24: concurrent increments through several nodes count exactly once, also while a replica dies and comes back."""
-    cluster = cluster
     value, done, asked = count(cluster, "n", 6, 15)
     assert value == done == asked == 90
 

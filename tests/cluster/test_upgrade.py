@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 from harness.cluster import BIN, until
-from harness.edge import Raw, frame, frames, hello, make_cert, reconfigure
+from harness.edge import Raw, frame, frames, hello, make_cert, reconfigure, refused
 from harness.listings import ITEMS
 
 
@@ -91,6 +91,5 @@ def test_unknown_kind_is_answered(shared, tmp_path):
 
 def test_no_version_in_common(shared, tmp_path):
     """Two releases without a common wire version get no link."""
-    from harness.edge import refused
     cert = make_cert(shared.dir, "ringfort://dev/node/n9", tmp_path / "leaf")
     refused(shared, cert, hello("n9", versions=(7, 9)), "no version of the protocol in common")
