@@ -15,9 +15,9 @@ SAMPLE = {"test_ttl", "test_delete", "test_every_item_once", "test_concurrent_wr
           "test_a_dropped_table_comes_from_the_last_backup_that_has_it"}
 # The first two compare the text of a definition, and the last has more tables than may have an engine.
 UNFIT = {"test_what_cannot_change", "test_copies_and_quorums_change", "test_many_tables"}
-# These kill all replicas of an item at once, or wait for reads of the disk.
+# These kill all replicas of an item at once, expect old rows on a node that was killed, or wait for reads of the disk.
 NEED_A_DISK = {"test_one_disk_is_lost_and_the_log_of_the_other", "test_keys_survive_a_restart_of_all", "test_killed_while_it_is_taken",
-               "test_later_owner_that_was_not_restored", "test_cold_blocks_are_read_in_other_threads"}
+               "test_later_owner_that_was_not_restored", "test_hints_expire", "test_cold_blocks_are_read_in_other_threads"}
 
 
 def pytest_addoption(parser):
