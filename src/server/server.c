@@ -445,6 +445,9 @@ static int run_once(const char *config_path, const struct rf_process *process, e
            server->n_shards, rf_catalog_count(&server->catalog),
            (unsigned long long)rf_memory_limit(""));
     rf_control_host_run(server->control);
+    if (server->end == RF_END_AGAIN) {
+        take_signals(); /* nothing reads libuv's any more, and the next run would not learn of them */
+    }
     stop(server);
     *ret_end = server->end;
     rf_mem_free(server);

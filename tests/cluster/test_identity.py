@@ -6,7 +6,7 @@ import time
 
 import pytest
 from harness.cluster import free_ports, until
-from harness.edge import Process
+from harness.edge import Process, Raw
 from harness.settings import SHORT_DEATH, SHORT_TIMEOUT
 
 
@@ -105,6 +105,35 @@ def test_restored_directory(cluster, runs):
     n1.kill()
     until(lambda: "n1" not in n2.alive(), "n1 is dead")
     assert all(n2.value(key, consistency="strong") == b"newest" for key in keys)
+
+
+@pytest.mark.slow
+@pytest.mark.settings(SHORT_DEATH)
+def test_stop_while_a_restored_node_begins_anew(cluster):
+    """SIGTERM ends a node that is stopping in order to start again. A request under way keeps it in that state."""
+    n1, n2, n3 = cluster.nodes
+    n3.stop()
+    backup = shutil.copytree(n3.dir / "data", cluster.dir.parent / "backup")
+    until(lambda: all("n3" not in node.alive() for node in (n1, n2)), "n3 is dead")
+    n3.start()
+    until(lambda: all_alive(cluster), "the others know n3's later run")
+    n3.stop()
+    shutil.rmtree(n3.dir / "data")
+    shutil.copytree(backup, n3.dir / "data")
+    n1.freeze()
+    n2.freeze()
+    with Process(n3.dir / "ringfort.yaml", cluster.dir.parent / "restored.log") as restored:
+        restored.wait_log("event=started")
+        client = Raw(n3.port, cluster.dir / "ca.crt").send("GET /health/live HTTP/1.1\r\nHost: a\r\n\r\nGET /health/live HTTP/1.1\r\n")
+        assert client.response()[0] == 200
+        n1.thaw()
+        n2.thaw()
+        restored.wait_log("event=data_from_the_past")
+        restored.process.terminate()
+        client.close()
+        assert restored.process.wait(timeout=60) == 0, restored.log()
+    n3.start()
+    until(lambda: all_alive(cluster), "n3 is back")
 
 
 @pytest.mark.slow

@@ -658,23 +658,37 @@ static void on_watch(uv_timer_t *timer)
     }
 }
 
+/* Is the process on its way out? One that stops in order to start again is not. */
+static bool is_ending(const struct rf_control_host *host)
+{
+    return host->stopping && host->base.server->end != RF_END_AGAIN;
+}
+
+static void stop_for_good(struct rf_control_host *host)
+{
+    host->base.server->end = RF_END_STOPPED;
+    if (!host->stopping) {
+        begin_stop(host, host->base.server->drain_delay_us);
+    }
+}
+
 void rf_control_host_drain(struct rf_control_host *host)
 {
-    if (!host->stopping) {
+    if (!is_ending(host)) {
         rf_log(RF_LOG_INFO, "stopping", "text=\"an operator has asked for it\"");
-        begin_stop(host, host->base.server->drain_delay_us);
+        stop_for_good(host);
     }
 }
 
 static void on_signal(uv_signal_t *handle, int number)
 {
     struct rf_control_host *host = handle->data;
-    if (host->stopping) { /* a second signal: stop without waiting any longer */
+    if (is_ending(host)) { /* a second signal: stop without waiting any longer */
         host->drain_at_us = host->stop_at_us = 0;
         return;
     }
     rf_log(RF_LOG_INFO, "stopping", "signal=%d", number);
-    begin_stop(host, host->base.server->drain_delay_us);
+    stop_for_good(host);
 }
 
 /* ---- Life --------------------------------------------------------------------------------- */
