@@ -1,10 +1,13 @@
 """The way of a plugin's author: new, build, check, info, dev, sim (C10). Faults of a plugin are found before it gets into a
 cluster."""
+import ctypes
 import os
 import pathlib
 import re
 import signal
 import subprocess
+import time
+import timeit
 
 import pytest
 from harness.cluster import BIN, free_ports, until
@@ -30,6 +33,23 @@ def test_check_finds(name, tmp_path):
     rule = re.search(r"FAILED +(.*)", report)[1]
     again = run(BIN / "ringfort", "plugin", "check", plugin, "--replay", f"{name}.case", cwd=tmp_path, code=1)
     assert rule in again
+
+
+@pytest.mark.slow
+def test_check_always_finds_a_call_that_is_just_too_slow(tmp_path):
+    """A server samples its calls every 5 ms, and so sees only some that take 7 ms. The check gives the same answer each time."""
+    def build(steps):
+        plugin = tmp_path / str(steps) / "bad-costly.so"
+        plugin.parent.mkdir()
+        run("gcc", "-shared", "-fPIC", f"-I{ROOT}/include", f"-DSTEPS={steps}", "-o", plugin, ROOT / "tests/plugins/bad_costly.c", cwd=tmp_path)
+        return plugin
+
+    work = ctypes.CDLL(build(1_000_000)).work
+    seconds = min(timeit.repeat(lambda: work(1), timer=time.thread_time, number=1, repeat=50))
+    plugin = build(round(1_000_000 * 0.007 / seconds))
+    assert "FAILED" in run(BIN / "ringfort", "plugin", "check", plugin, cwd=tmp_path, code=1)
+    for _ in range(10):
+        assert "FAILED" in run(BIN / "ringfort", "plugin", "check", plugin, "--replay", "bad-costly.case", cwd=tmp_path, code=1)
 
 
 @pytest.mark.parametrize("seed", range(1, 7))

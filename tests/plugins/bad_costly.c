@@ -1,14 +1,20 @@
 /* Keeps the largest value, and takes nearly all of its processor time for it. */
 #include <ringfort/plugin.h>
 
+#ifndef STEPS
+#define STEPS 9000000
+#endif
+
+uint64_t work(uint64_t x); /* a test times it */
+
 /* Each step waits for the one before, so it takes about four cycles on any processor. */
 #ifndef __clang__
 __attribute__((optimize("O2")))
 #endif
-static uint64_t
+uint64_t
 work(uint64_t x)
 {
-    for (uint32_t i = 0; i < 9000000; i++) {
+    for (uint32_t i = 0; i < STEPS; i++) {
         x = x * x + 1;
     }
     return x;

@@ -21,11 +21,31 @@ struct run {
     struct rf_case           *one; /* the running case; in memory that outlives the process */
 };
 
-uint64_t rf_check_now_ns(void)
+static uint64_t read_ns(clockid_t clock)
 {
     struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
+    (void)clock_gettime(clock, &now);
     return (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
+}
+
+uint64_t rf_check_now_ns(void)
+{
+    return read_ns(CLOCK_MONOTONIC);
+}
+
+void rf_check_call_begin(struct rf_checked *checked)
+{
+    checked->began_processor_ns = read_ns(CLOCK_THREAD_CPUTIME_ID);
+    checked->began_ns = rf_check_now_ns();
+}
+
+void rf_check_call_end(struct rf_checked *checked)
+{
+    rf_histogram_record(&checked->call_ns, rf_check_now_ns() - checked->began_ns);
+    if (read_ns(CLOCK_THREAD_CPUTIME_ID) - checked->began_processor_ns >= RF_SLOW_MS * 1000000ull) {
+        checked->slow_calls |= UINT64_C(1) << (checked->n_calls % 64);
+    }
+    checked->n_calls++;
 }
 
 bool rf_check_failed(struct rf_checked *checked, struct rf_case *one, const char *operation)
@@ -60,17 +80,21 @@ static void report_figures(const struct rf_checked *checked)
 
 /* ---- Running ------------------------------------------------------------------------------ */
 
-/* Slow calls may be the fault of a busy machine; those of the same case three times in a row are not. */
+/* Slow calls may be the fault of a busy machine; the same call of a case three times in a row is not. */
 static bool test_case(void *context, struct rf_case *one)
 {
     struct run           *run = context;
     struct rf_plugin_use *use = run->checked->use;
+    uint64_t              always_slow = UINT64_MAX;
     for (uint32_t i = 0; i < 3; i++) {
-        atomic_store(&use->slow_until_ms, 0);
+        atomic_store(&use->slow_until_ms, 0); /* the guard would add the cases up */
+        run->checked->slow_calls = 0;
+        run->checked->n_calls = 0;
         if (!run->properties[one->property].holds(run->checked, one)) {
             return false;
         }
-        if (atomic_load(&use->slow_until_ms) == 0) {
+        always_slow &= run->checked->slow_calls;
+        if (always_slow == 0) {
             return true;
         }
         (void)rf_quarantine_end(use);

@@ -19,11 +19,11 @@
 static bool pick(struct rf_checked *checked, struct rf_case *one, struct rf_compaction_in *in,
                  struct rf_compaction_out *ret_plan)
 {
-    uint64_t start_ns = rf_check_now_ns();
+    rf_check_call_begin(checked);
     if (!rf_compaction_pick(checked->use, &(struct rf_compaction_call){.in = *in}, ret_plan)) {
         return rf_check_failed(checked, one, "pick");
     }
-    rf_histogram_record(&checked->call_ns, rf_check_now_ns() - start_ns);
+    rf_check_call_end(checked);
     return true;
 }
 

@@ -98,9 +98,9 @@ static bool ask(struct rf_checked *checked, struct rf_case *one, struct call *ca
                                    .dot = call->dot};
     change_what_is_behind(from);
     rf_closed_begin(memory, MEMORY);
-    uint64_t             start_ns = rf_check_now_ns();
+    rf_check_call_begin(checked);
     enum rf_store_status status = rf_conflict_ask(checked->use, call->operation, &in, &reply);
-    rf_histogram_record(&checked->call_ns, rf_check_now_ns() - start_ns);
+    rf_check_call_end(checked);
     rf_closed_end(memory, MEMORY);
     call->refused = status == RF_STORE_BAD_VALUE || status == RF_STORE_TOO_MANY;
     bool good =

@@ -11,6 +11,9 @@ struct rf_checked {
     const struct rf_plugin_notes *notes;
     struct rf_plugin_use         *use;
     struct rf_histogram           call_ns;
+    uint64_t                      began_ns, began_processor_ns; /* of the running call */
+    uint64_t                      n_calls;                      /* of the running case */
+    uint64_t                      slow_calls;   /* a bit for the number of each, modulo 64 */
     char                          figures[512]; /* more that an author may want to know */
 };
 
@@ -27,6 +30,9 @@ const struct rf_property *rf_check_placement(uint32_t *ret_n);
 
 /* The time for `call_ns`. */
 uint64_t rf_check_now_ns(void);
+/* Around a call that would delay requests. The guard only samples calls, and misses some that take little more than RF_SLOW_MS. */
+void rf_check_call_begin(struct rf_checked *checked);
+void rf_check_call_end(struct rf_checked *checked);
 /* The plugin has failed or broken a rule: returns false, with the guard's reason. */
 bool rf_check_failed(struct rf_checked *checked, struct rf_case *one, const char *operation);
 
