@@ -41,8 +41,8 @@ static const struct known {
 
 static const char *const rights[] = {
     /* Without the right to list, S3 does not tell that an object is missing. */
-    [RF_S3_GET] = "The credentials need s3:GetObject, and s3:ListBucket to learn that an object is "
-                  "missing",
+    [RF_S3_GET] = ("The credentials need s3:GetObject, and s3:ListBucket to learn that an object "
+                   "is missing"),
     [RF_S3_PUT] = "The credentials need s3:PutObject",
     [RF_S3_DELETE] = "The credentials need s3:DeleteObject",
     [RF_S3_LIST] = "The credentials need s3:ListBucket",
