@@ -13,6 +13,7 @@ import subprocess
 import sys
 import time
 import urllib.parse
+from concurrent.futures import ThreadPoolExecutor
 
 TRANSFER_BYTES = 100_000_000  # of lines, but at most
 TRANSFER_ITEMS = 150_000
@@ -46,7 +47,8 @@ def watchers(rows, pid, n):
         return False
 
     before = resident()
-    clients = [ask(f"GET /api/v1/item?key=watched{i}&wait=300s&after=none") for i in range(n)]
+    with ThreadPoolExecutor(8) as pool:  # one after the other, a busy machine needs longer for them than the first one waits
+        clients = list(pool.map(ask, (f"GET /api/v1/item?key=watched{i}&wait=300s&after=none" for i in range(n))))
     time.sleep(1)
     each = (resident() - before) / n
     waiting = sum(map(is_waiting, clients))

@@ -72,8 +72,8 @@ def sst_field(path, at):
 
 
 def user_files(data):
-    """The table files with users' rows in a data directory that no server uses."""
-    return [path for path in sorted(data.rglob("*.sst")) if sst_field(path, 24) >= 16]
+    """The table files with users' rows in a data directory, without those that are still being written."""
+    return [path for path in sorted(data.rglob("*.sst")) if path.read_bytes()[-200:].startswith(b"RFTS") and sst_field(path, 24) >= 16]
 
 
 def bad_plugins():

@@ -17,7 +17,8 @@ LIMIT_S = 30 * 60  # of a step, without its builds
 TIDY_UP_S = 90  # for a step that is interrupted: its nodes have to end
 SHOWN_LINES = 1500  # of a failed step's log
 ENVIRONMENT = {"ASAN_OPTIONS": "detect_leaks=1:abort_on_error=0", "UBSAN_OPTIONS": "print_stacktrace=1",
-               "TSAN_OPTIONS": "exitcode=0:report_thread_leaks=0"}  # the tests find the reports in the logs
+               # The exit code stays 0, because the tests find the reports in the logs.
+               "TSAN_OPTIONS": f"exitcode=0:report_thread_leaks=0:suppressions='{pathlib.Path(__file__).resolve().parents[2]}/tests/tsan.supp'"}
 
 
 class Result(NamedTuple):

@@ -49,6 +49,10 @@ def on_engine(name: str, engine: str, choice: str, preset: str) -> Step:
     return suite(name, ("cluster",), f"not needs and {IN_FULL}", preset, f"--engine {engine} --choose {choice}")
 
 
+def installed(name: str, paths: str, tools: tuple[str, ...]) -> Step:
+    return Step(name, f"./dev package && {PYTEST} {paths}", ("release",), ("systems", *tools), ("packages",), IN_FULL)
+
+
 def soak(name: str, arguments: str) -> Step:
     return Step(name, f"tools/soak.sh {arguments}", ("release",))
 
@@ -56,6 +60,7 @@ def soak(name: str, arguments: str) -> Step:
 LINTERS = ("clang", "rust", "linters", "ruff")
 CLUSTER_TOOLS = (*LINTERS, "c++", "chromium", "haproxy", "prometheus", "shells", "npm", "pip", "schemathesis", "moto", "openapi-python-client",
                  "openapi-typescript")
+CONTAINERS, ELSEWHERE = "tests/packages/test_containers.py", "tests/packages/test_elsewhere.py"
 STRUCTURE = Step("structure", "tools/check_structure.sh", ("quick programs",))
 UNIT_QUICK = unit("unit-quick", "quick")
 LINT = Step("lint", "./dev lint", ("quick programs",), LINTERS)
@@ -80,8 +85,9 @@ ADDED_BY_RELEASE = {
               suite("large-fault", ("fault",), "large", tools=("release-build",)),
               Step("large-sim", "tools/test_sim.sh sanitized", ("dev programs", "release"))],
     "tsan": in_parts(2, "tsan", ("cluster",), IN_FULL, "tsan", TSAN_LEAVES_OUT, CLUSTER_TOOLS),
-    "packages": [Step("packages", f"./dev package && {PYTEST} tests/packages", ("release",), ("systems", "helm", "docker-compose", "pip", "npm"),
-                      ("packages",), IN_FULL)],
+    "packages": [installed("debs", f"--ignore {CONTAINERS} --ignore {ELSEWHERE} tests/packages", ("pip", "npm")),
+                 installed("containers", CONTAINERS, ("helm", "docker-compose")),
+                 Step("elsewhere", f"{PYTEST} {ELSEWHERE}", ("release",), ("systems",))],
     "timing": [Step("timing", "tools/soak.sh timing", ("release",), (), FOLDERS, "timing")],
     "upgrade": [soak("upgrade", "upgrade")],
     "seeds": [soak("seeds", "sim 300")],
