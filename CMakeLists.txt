@@ -61,7 +61,8 @@ if(RF_TSAN)
     target_link_options(rf_flags INTERFACE -fsanitize=thread)
 endif()
 if(RF_COVERAGE)
-    target_compile_options(rf_flags INTERFACE --coverage -fprofile-update=atomic) # right counts with several threads
+    # Atomic counters are right with several threads. Unit tests get none: they contain plugins, which may not write to globals.
+    target_compile_options(rf_flags INTERFACE "$<$<NOT:$<BOOL:$<TARGET_PROPERTY:RF_UNIT_TEST>>>:--coverage;-fprofile-update=atomic>")
     target_link_options(rf_flags INTERFACE --coverage)
 endif()
 if(RF_FUZZ)
@@ -206,6 +207,7 @@ if(CMOCKA_FOUND AND CMAKE_BUILD_TYPE STREQUAL "Debug" AND NOT RF_FUZZ)
         add_executable(${name} ${source} $<TARGET_OBJECTS:select_cases>)
         add_test(NAME ${name} COMMAND ${name} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
         set_tests_properties(${name} PROPERTIES TIMEOUT 900)
+        set_target_properties(${name} PROPERTIES RF_UNIT_TEST ON)
         target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR}/tests/unit)
         target_link_libraries(${name} PRIVATE rf_server rf_cli rf_sim PkgConfig::CMOCKA)
         target_compile_definitions(${name} PRIVATE
