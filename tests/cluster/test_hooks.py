@@ -231,7 +231,8 @@ def test_more_changes_than_a_node_has_hooks(world):
             assert node.request("DELETE", path).ok
     world.put("last", "value")
     until(lambda: "last" in [line.get("key") for line in world.changes()], "the hook has the change")
-    assert node.metric("ringfort_hook_running") == 1 and node.metric("ringfort_hook_restarts_total") == 0
+    until(lambda: node.metric("ringfort_hook_running") == 1, "the last hook runs; the one before may have taken the change as it ended")
+    assert node.metric("ringfort_hook_restarts_total") == 0
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs root to mount a small disk")
