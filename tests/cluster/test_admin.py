@@ -41,7 +41,7 @@ def test_a_node_dies(cluster):
     """`nodes` shows a dead member, and `hints` the writes that wait for it. An item request that fails with 5xx is in the log
     with the id of its trace, also in a batch; a flood of them leaves ten lines per second and thread."""
     n1, n2, n3 = cluster.nodes
-    assert get(n1, "nodes") == {"nodes": n1.status()["nodes"]}
+    until(lambda: get(n1, "nodes") == {"nodes": n1.status()["nodes"]}, "no news of the members came between the two answers")
     assert get(n1, "plugins")["plugins"] == n1.status()["plugins"]
     assert n1.request("GET", "/admin/v1/nodes/n9").json()["code"] == "RF-NODE-NOT-FOUND"
     n3.kill()

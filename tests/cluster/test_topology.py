@@ -240,14 +240,16 @@ def test_a_dead_node_with_data_is_removed(cluster):
     dead.kill()
     cluster.nodes.remove(dead)
     first.sees("n1", "n2", "n3")
-    given = first.metric("ringfort_repair_rows_sent_total")
+    given = [node.metric("ringfort_repair_rows_sent_total") for node in cluster.nodes]
     assert "n4 leaves for good" in cluster.ask(first, "cluster", "remove", "n4")
     planned = until(lambda: (now := shares(first))["n1"]["sources"] == 2 == now["n2"]["sources"] and now, "two sources each")
     assert [one["permille_then"] for one in planned.values()] == [1000, 1000, 1000, 0]
     assert {one["node"] for one in planned["n1"]["from"]} == {"n2", "n3"}
     assert cluster.ask(first, "cluster", "commit").count("done\n") == 1
     assert first.status()["topology"]["missing"] == []
-    assert first.metric("ringfort_repair_rows_sent_total") > given  # a counter does not fall when a partner has left
+    # No counter falls when a partner has left. Which of two sources gives a row is chance, so one node may give none.
+    gave = [node.metric("ringfort_repair_rows_sent_total") - before for node, before in zip(cluster.nodes, given)]
+    assert min(gave) >= 0 and sum(gave) > len(items) / 2
     assert first.put("k", "v", w=3).status_code == 201
     assert sum(node.metric("ringfort_repair_rows_received_total") for node in cluster.nodes) > len(items) / 2
     for node in cluster.nodes:
