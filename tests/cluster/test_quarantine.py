@@ -64,7 +64,8 @@ def test_quarantine(world):  # noqa: F811
     ready = node.request("GET", "/health/ready")
     assert node.pid == pid and ready.status_code == 200 and ready.json()["degraded_tables"] == 1
 
-    until(lambda: b"compaction-bad" in (node.dir / "data/plugins.state").read_bytes(), "the failure is on disk")
+    # The file is written once a second. It has the plugin's name from the first failure on, and the reason only once the plugin is off.
+    until(lambda: REASON.encode() in (node.dir / "data/plugins.state").read_bytes(), "the plugin is off on disk, too")
     node.kill()
     node.start()
     assert "is switched off" in world.problem()
