@@ -570,7 +570,7 @@ def test_a_client_finds_replicas_by_the_ring(shared):
     assert tokens == sorted(set(tokens))
     assert [sum(owner == i for _, owner in ring["tokens"]) for i in range(3)] == [256] * 3
     orders = set()
-    for key in (f"ring/{i}".encode() for i in range(50)):
+    for key in (f"ring/{i}".encode() for i in range(150)):  # tokens are random: with fewer keys one of the six orders can be missing
         token = xxh3(key, int(ring["hash_seed"], 16))
         at = bisect.bisect_left(tokens, token)
         owners = [names[owner] for _, owner in ring["tokens"][at:] + ring["tokens"][:at]]
