@@ -12,7 +12,11 @@ from harness.settings import SHORT_DEATH, SHORT_TIMEOUT
 
 def copy_node(node, folder):
     """Copies a node's folder for a process at other ports. Returns its configuration."""
-    shutil.copytree(node.dir, folder, ignore=shutil.ignore_patterns("log", "pid", "admin.sock"))
+    node.freeze()  # a node that runs can rename a file between the listing and its copy
+    try:
+        shutil.copytree(node.dir, folder, ignore=shutil.ignore_patterns("log", "pid", "admin.sock"))
+    finally:
+        node.thaw()
     config = (folder / "ringfort.yaml").read_text()
     port = free_ports(2)
     config = config.replace(f':{node.port}"', f':{port}"').replace(f':{node.peer_port}"', f':{port + 1}"')
