@@ -44,12 +44,12 @@ def test_slow_head(lonely):
     """A request whose bytes arrive very slowly ends with 408 (Slowloris)."""
     one = raw(lonely)
     one.socket.settimeout(0.05)
-    one.send("GET /health/live HTTP/1.1\r\nHost: a\r\n")
+    one.send("GET /health/live HTTP/1.1\r\nHost: a\r\nX: ")
     status = None
     end = time.monotonic() + 60
     while status is None and time.monotonic() < end:
         try:
-            one.send("X: y\r\n")
+            one.send("y")  # whole lines would add up to too many headers (431) while the node stalls
             one.kept += one.socket.recv(65536)
         except (TimeoutError, ssl.SSLError, ConnectionError):
             pass
