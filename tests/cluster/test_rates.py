@@ -96,7 +96,13 @@ def test_a_large_batch_is_paid_back_in_time(shared):
     client = make_token(shared, first, "bulk-1", "bulk")
     operations = [{"op": "get", "key": str(i)} for i in range(1000)]
     assert client.ask(first, "POST", "/api/v1/batch", json={"operations": operations}).status_code == 200
-    start = time.monotonic()
-    until(lambda: time.monotonic() - start > 5, "what was asked for counts no more")
-    refused = client.item(first, "GET", "k")
-    assert refused.status_code == 429 and int(refused.headers["Retry-After"]) < 130
+
+    def keeps_its_share():
+        """After a stall the node has a smaller share for a second. A node that gives its share up names nearly 300 seconds at each look."""
+        start = time.monotonic()
+        until(lambda: time.monotonic() - start > 5, "what was asked for counts no more")
+        refused = client.item(first, "GET", "k")
+        assert refused.status_code == 429
+        return int(refused.headers["Retry-After"]) < 130
+
+    until(keeps_its_share, "the time that is left has not grown", 10)

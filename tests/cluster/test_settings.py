@@ -71,9 +71,15 @@ def test_settings_of_storage(node):
     for i in range(5):
         assert node.put(f"k{i}", os.urandom(25_000)).status_code == 201
     until(lambda: user_files(node.dir / "data"), "125 kB are above 64 KiB")
-    for i in list(range(5)) * 4:
-        assert len(node.value(f"k{i}")) == 25_000
-    assert node.metric("ringfort_sstable_reads_total") > 0
+
+    def reads_files():
+        """The memtable answers until its file is durable and in the manifest."""
+        before = node.metric("ringfort_sstable_reads_total")
+        for i in list(range(5)) * 4:
+            assert len(node.value(f"k{i}")) == 25_000
+        return node.metric("ringfort_sstable_reads_total") - before >= 4
+
+    until(reads_files, "a row is read from its file several times")
     assert node.metric("ringfort_block_cache_bytes") == node.metric("ringfort_block_cache_hits_total") == 0
     identity = subprocess.run([BIN / "ringfort", "storage", "dump", node.dir / "data/identity", "-o", "json"], capture_output=True, check=True)
     assert json.loads(identity.stdout)[0]["partitions"] == 4

@@ -28,7 +28,7 @@ def test_concurrent_writes_become_siblings(carts):
     """D23, S159: writers that have not seen each other's value keep both. A reader gets all of them with one context, and
     a write with that context replaces them."""
     n1, n2, n3 = carts.nodes
-    first = put(n1, "a", "milk")
+    first = put(n1, "a", "milk", w=3)  # the answer to a write counts only the values that its own node has
     assert first.status_code == 201 and "siblings" not in first.json()
     second = put(n2, "a", "eggs")
     assert second.status_code == 201 and second.json()["siblings"] == 2 and "context" not in second.json()
@@ -48,7 +48,7 @@ def test_a_context_replaces_only_what_it_has_seen(carts):
     that would replace what it has never seen."""
     n1, n2, n3 = carts.nodes
     old = put(n1, "b", "one").json()["context"]
-    put(n2, "b", "two")
+    put(n2, "b", "two", w=3)  # n3 counts only the values that it has
     answer = put(n3, "b", "three", context=old)
     assert answer.json()["siblings"] == 2 and "context" not in answer.json()
     assert shown(get(n1, "b")) == ["three", "two"]
@@ -97,7 +97,7 @@ def test_deletes(carts):
     """D23: a delete with a context removes what that has seen; one without removes every value."""
     n1, n2, n3 = carts.nodes
     seen = put(n1, "e", "one").json()["context"]
-    put(n2, "e", "two")
+    put(n2, "e", "two", w=3)  # n3 counts only the values that it has
     answer = n3.delete("e", table="carts", context=seen)
     assert answer.status_code == 200 and answer.json()["deleted"] and answer.json()["siblings"] == 1
     assert shown(get(n1, "e")) == ["two"]

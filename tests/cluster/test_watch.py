@@ -6,6 +6,7 @@ import subprocess
 import time
 
 import pytest
+from harness.cluster import until
 from harness.waiting import Waiting
 
 ITEMS = "/api/v1/tables/default/items/"
@@ -127,7 +128,9 @@ def test_dead_nodes(cluster):
     for node in cluster.nodes:
         node.sees("n1", "n2", "n3")
     assert stopped.status() == 200
+    requests = n3.metric("ringfort_coordinated_requests_total")
     stopped = Waiting(n3, "k1", versions["k1"])
+    until(lambda: n3.metric("ringfort_coordinated_requests_total") > requests, "n3 has taken the request")  # a stop answers no unread one
     assert not stopped.done.wait(0.5)
     n3.stop()
     assert stopped.status() == 304

@@ -2,6 +2,7 @@
 import os
 import pathlib
 import struct
+import time
 
 import pytest
 
@@ -13,12 +14,10 @@ from harness.settings import SHORT_DEATH
 
 
 def written(cluster, count=60):
-    """Writes one item after the other, so that each is its own log group, and then kills n3."""
+    """Writes one item after the other, and then kills n3. Each waits for n3, so that it is a log group of its own there."""
     n1, _, n3 = cluster.nodes
     for i in range(count):
-        assert n1.put(f"key/{i}", f"value {i}").status_code == 201
-    until(lambda: all(n3.get(f"key/{i}", consistency="eventual").status_code == 200 for i in range(count)),
-          "n3 has all")
+        assert n1.put(f"key/{i}", f"value {i}", w=3).status_code == 201
     n3.kill()
     return sorted((n3.dir / "data").rglob("*.wal"), key=lambda path: len(groups(path)))[-1]
 
@@ -228,12 +227,14 @@ def test_bad_sector(cluster, tmp_path):
     bad = tmp_path / "bad"
     files = user_files(n3.dir / "data")
     bad.write_text("\n".join(map(str, files)))
+    began = time.monotonic()
     with preloaded(tmp_path, pathlib.Path(__file__).with_name("bad_sector.c").read_text(), RINGFORT_BAD=bad):
         n3.start()
     settled(cluster)
     check_all(cluster)
     assert n3.metric("ringfort_unreadable_blocks_total") != 0
-    assert n3.log().count("event=block_unreadable") in range(1, 10)
+    lines = n3.log().count("event=block_unreadable")
+    assert 1 <= lines <= 2 * (1 + (time.monotonic() - began) // 3), "each of the two threads logs it once in three seconds at most"
     until(lambda: n3.metric("ringfort_rebuilt_ranges_total") == len(files), "the rows of all blocks are copied", 180)
     n1.kill()
     n2.kill()

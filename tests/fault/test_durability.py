@@ -61,7 +61,7 @@ def test_failed_log_write(configured):
     until(write, "n3 is read-only")
     reply = n3.request("GET", "/health/ready")
     assert reply.status_code == 503 and reply.json()["reason"] == "read_only"
-    failed = n3.log().count("event=wal_failed")
+    n3.wait_log("event=wal_failed")
     for i in range(20):
         assert n1.put(f"later/{i}", "v").status_code == 201
     assert n1.value("before/3", consistency="strong") == b"v" * 500
@@ -72,7 +72,6 @@ def test_failed_log_write(configured):
         assert n1.value(f"through/{i}", consistency="strong") == b"v"
     assert n3.delete("through/0").status_code == 200 and n3.value("through/0", consistency="strong") is None
     assert n3.metric("ringfort_request_timeouts_total") == timeouts
-    assert failed >= 1
     shards = {line.split("shard=")[1].split()[0] for line in n3.log().splitlines() if "event=wal_failed" in line}
     assert n3.log().count("event=wal_failed") == len(shards)
     n3.kill()
