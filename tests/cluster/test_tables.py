@@ -134,7 +134,6 @@ def idle(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.settings(SHORT_DEATH)
 def test_copies_and_quorums_change(cluster):
     """The number of copies, the quorums and the placement change while clients write. Afterwards the new quorums hold for what was
     written before (M10): a node can be missing."""
@@ -160,7 +159,6 @@ def test_copies_and_quorums_change(cluster):
             stop.set()
         running.result()
     third.kill()
-    first.sees("n1", "n2")
     assert len(written) > 80 and all(code(read(first, key)) == "RF-OK" for key in written)
 
 

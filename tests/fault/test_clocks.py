@@ -9,7 +9,7 @@ from harness.cluster import BIN, until
 from harness.faultlib import Load, check_history, final_reads, rank, ready, settled
 from harness.settings import SHORT_DEATH, SHORT_TIMEOUT
 
-pytestmark = pytest.mark.settings(SHORT_DEATH, SHORT_TIMEOUT)  # deaths and time-outs are part of the faults
+pytestmark = pytest.mark.settings(SHORT_DEATH)  # deaths are part of the faults
 
 
 def shifted(configured, **ms):
@@ -120,6 +120,7 @@ def test_versions_order_writes_that_follow_each_other(configured):
 
 
 @pytest.mark.slow
+@pytest.mark.settings(SHORT_TIMEOUT)
 def test_load_and_kill_with_wrong_clocks(configured):
     """The promises hold under load with clocks 600 ms apart, also after kill -9 of the node that is ahead and of the
     one that is behind. A node's clock never goes back."""

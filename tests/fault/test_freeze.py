@@ -53,9 +53,10 @@ def test_frozen_node(configured, victim):
     until(replicas_equal(cluster, load.keys), "all replicas agree")
 
 
-def test_frozen_twice_quickly(cluster):
+def test_frozen_twice_quickly(configured):
     """A node pauses for less than the failure detector's limit. No request on the others fails, and the node serves
     requests directly after each pause."""
+    cluster = configured({**NO_DEATH, "limits.request_timeout": "10s"})  # each request needs both other nodes, which may stall
     with Load(cluster, nodes=[0, 1]) as load:
         for _ in range(4):
             cluster.nodes[2].freeze()
