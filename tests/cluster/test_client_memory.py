@@ -152,11 +152,12 @@ def test_many_clients_that_do_not_read(node, connect):
     """Many clients that do not read their answers stay within the budget together and are disconnected. Other clients
     are served."""
     assert node.put("large", b"x" * 2 * MB).status_code == 201
-    growth = Growth(node)
+    growth, before = Growth(node), refusals(node)
     many = [connect() for _ in range(60)]
     for one in many:
         one.send(get(node, "large") * 60)
-    until(lambda: node.metric("ringfort_client_memory_bytes") > BUDGET / 2, "answers wait")
+    # Above half of the budget, the node cuts such clients off after 2 s. Its refusals still show then that the budget was used up.
+    until(lambda: node.metric("ringfort_client_memory_bytes") > BUDGET / 2 or refusals(node) > before, "answers wait")
     until(lambda: node.put("small", "v").status_code == 201 and node.value("small") == b"v", "others are served")
     until(lambda: node.metric("ringfort_client_memory_bytes") < BUDGET / 2, "slow readers are cut off")
     assert growth.bytes() < len(many) * 60 * 2 * MB / 10

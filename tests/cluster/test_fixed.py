@@ -123,8 +123,13 @@ def test_nodes_that_differ_do_not_become_one_cluster(cluster):
             for server in (first, second, third):
                 server.wait_log("event=cluster_refuses ")
                 assert "table default has another n" in server.log() and "event=ring " not in server.log()
-            ready = n3.request("GET", "/health/ready")
-            assert ready.status_code == 503 and ready.json()["reason"] == "refused"
+
+            def is_refused():
+                """The node logs the refusal before its request threads know of it."""
+                ready = n3.request("GET", "/health/ready")
+                assert ready.status_code == 503, ready.text
+                return ready.json()["reason"] == "refused"
+            until(is_refused, "n3 names the refusal as its reason")
         config.write_text(before)
         with Process(config, logs / "3.log") as third:
             third.wait_log("event=ring ")

@@ -213,7 +213,7 @@ def test_hooks_by_apply():
         assert node.request("PUT", path, data=text).ok
         world.put("key", "value")
         until(lambda: [line for line in world.changes() if line.get("key") == "key"], "the hook has the change")
-        assert node.metric("ringfort_hook_running") == 1
+        until(lambda: node.metric("ringfort_hook_running") == 1, "the hook runs; the node notes that after it has started the process")
         assert node.request("PUT", path, data=text + "ttl: 1h\n").ok  # the hook goes on
         assert node.metric("ringfort_hook_restarts_total") == 0
         assert node.request("PUT", path, data=text.replace("hooks: [{plugin: hook-changelog}]\n", "")).ok
