@@ -456,6 +456,7 @@ int rf_cmd_cluster_commit(struct rf_cli *cli)
         printf("it goes on without this command; `ringfort cluster status` shows how far it is\n");
         fflush(stdout);
     }
+    (void)draw_moves(begun); /* the next answer may take a while */
     code = rf_cli_follow(cli);
     code = code == RF_EXIT_OK ? print_end(cli, begun) : code;
     json_decref(begun);
