@@ -123,6 +123,8 @@ def main(arguments: list[str]) -> int:
         subprocess.run(["cmake", "--preset", "quick"], stdout=subprocess.DEVNULL, check=True)
     with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
         problems += [text.rstrip() for text in pool.map(lambda run: cached_findings(run, exempt), runs) if text]
+    for path in sorted(exempt.intersection(named)):
+        print(f"{path}: not checked, because {EXEMPT} lists it")
     print("\n".join(problems) or f"linters: no findings in {len({path for run in runs for path in run.files})} files")
     return 1 if problems else 0
 
