@@ -14,8 +14,8 @@ carts, world = siblings.carts, plugins.world
 
 @pytest.fixture(autouse=True)
 def marked_settings(request, monkeypatch):
-    """`@pytest.mark.settings(...)` holds for the clusters that are made for this test alone."""
-    for settings in (one for mark in request.node.iter_markers("settings") for one in mark.args):
+    """`@pytest.mark.settings(...)` holds for the clusters that are made for this test alone. A test's own marker wins over its file's."""
+    for settings in (one for mark in reversed([*request.node.iter_markers("settings")]) for one in mark.args):
         monkeypatch.setattr(Cluster, "defaults", {**Cluster.defaults, **settings})
 
 

@@ -3,6 +3,7 @@
 Every cluster has its own ports, so tests never reach each other's servers. Tests wait for conditions with `until` and
 never sleep for a fixed time."""
 import base64
+import contextlib
 import os
 import pathlib
 import re
@@ -71,9 +72,19 @@ def sst_field(path, at):
     return struct.unpack_from("<Q", path.read_bytes()[-200:], at)[0]
 
 
+def contents(paths):
+    """{path: bytes} of those files that are still there: a running node deletes files and ends threads."""
+    found = {}
+    for path in paths:
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            found[path] = path.read_bytes()
+    return found
+
+
 def user_files(data):
     """The table files with users' rows in a data directory, without those that are still being written."""
-    return [path for path in sorted(data.rglob("*.sst")) if path.read_bytes()[-200:].startswith(b"RFTS") and sst_field(path, 24) >= 16]
+    footers = {path: content[-200:] for path, content in contents(sorted(data.rglob("*.sst"))).items()}
+    return [path for path, footer in footers.items() if footer.startswith(b"RFTS") and struct.unpack_from("<Q", footer, 24)[0] >= 16]
 
 
 def bad_plugins():
@@ -175,7 +186,7 @@ class Node:
 
 def thread_states(pid):
     """The state letter of each thread in /proc."""
-    return [path.read_text().rpartition(")")[2].split()[0] for path in pathlib.Path(f"/proc/{pid}/task").glob("*/stat")]
+    return [stat.decode().rpartition(")")[2].split()[0] for stat in contents(pathlib.Path(f"/proc/{pid}/task").glob("*/stat")).values()]
 
 
 def has_ended(node):
