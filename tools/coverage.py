@@ -1,8 +1,7 @@
 #!/usr/bin/env python3
 """`./dev coverage [--json FILE]`: the share of each folder's lines that the default tests reach, beside the share that `full` reaches.
 
-It runs the default tier on the build `coverage`, and then those tests and seeds of `full` that the default lacks. Killed processes write no
-counters, and the fuzzers and the clusters of the release build have none."""
+It runs the default tier on the build `coverage`, and then those tests and seeds of `full` that the default lacks."""
 import argparse
 import collections
 import json
@@ -19,6 +18,8 @@ from steps import CORES, ENGINES, FOLDERS, IN_DEFAULT, IN_FULL, on_engine, suite
 
 BUILD = pathlib.Path("build/coverage")
 LOW_PERCENT = 85
+UNCOUNTED = """Not counted: what runs in fuzzers, in the release build, in a process that is killed, and in one that ends with _exit. The last are the
+processes that run hooks (src/hooks) and those in which `plugin check` tries a plugin (src/cli/plugin_check)."""
 TIERS = {
     "default": [unit("", "coverage").command, "tools/test_sim.sh default", suite("", FOLDERS, IN_DEFAULT).command],
     "full": ["tools/test_sim.sh sanitized", suite("", FOLDERS, f"(slow or needs) and {IN_FULL}").command,
@@ -75,6 +76,7 @@ def main() -> int:
     print_rows(by_folder(default), by_folder(full), list(by_folder(full)))
     print(f"\nFiles of which `full` reaches less than {LOW_PERCENT} %:")
     print_rows(default, full, sorted(file for file, (reached, lines) in full.items() if 100 * reached < LOW_PERCENT * lines))
+    print(f"\n{UNCOUNTED}")
     return not (has_passed and has_also_passed)
 
 
