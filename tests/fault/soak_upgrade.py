@@ -137,6 +137,7 @@ def restart(cluster, node, end, loads):
     node.start()
     settled(cluster)
     for load in loads:
+        load.catch_up()
         load.progress(60)
 
 

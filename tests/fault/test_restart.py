@@ -55,6 +55,7 @@ def test_rolling_restart(cluster):
             node.start()
             windows.append((node.name, begin, time.monotonic(), f"down since {down}"))
             settled(cluster)
+            load.catch_up()
         load.progress(40)
     assert not load.unserved, load.unserved[:3]
     left_open = []

@@ -39,6 +39,7 @@ def test_every_disk_is_lost_once(cluster):
             load.progress(60)
             cluster.cli("dev", "replace", node.name)
             idle(cluster)
+            load.catch_up()
     finish(cluster, load)
 
 
@@ -90,6 +91,8 @@ def test_kills_during_a_step(cluster):
             cluster.cli("dev", "kill", name)
             load.progress(20, nodes=["n2"])
             cluster.cli("dev", "start", name)
+            settled(cluster)
+            load.catch_up()
         until(lambda: {n["state"] for n in first.status()["nodes"]} == {"normal"}, "n4 has its share", 120)
     finish(cluster, load)
 

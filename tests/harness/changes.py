@@ -66,7 +66,9 @@ class Changes:
         getattr(self, name)(*arguments)
         settled(self.cluster)
         self.load.follow(self.cluster)
-        return time.monotonic() - began
+        took = time.monotonic() - began
+        self.load.catch_up()
+        return took
 
     def show(self, name, *arguments):
         """As `run`, and prints a line about it. Then clients use the changed cluster."""
@@ -98,6 +100,7 @@ class Changes:
         self.load.progress(self.rng.randrange(5, 40))
         with ThreadPoolExecutor(len(nodes)) as pool:
             list(pool.map(lambda node: node.start(), nodes))
+        self.load.catch_up()
 
     def crash(self):
         self.down([self.rng.choice(self.cluster.nodes)])

@@ -138,6 +138,7 @@ class Load:
         self.keys, self.kinds = [f"{prefix}/{i}" for i in range(keys)], kinds
         self.clients = [Client(cluster, self.history, f"c{c}") for c in range(clients)]
         self.threads = [threading.Thread(target=self.loop, args=(one, c)) for c, one in enumerate(self.clients)]
+        self.ended = [0] * clients  # operations of each client, with all their tries
 
     def one(self, client, rng):
         """One operation. Returns it."""
@@ -148,6 +149,7 @@ class Load:
         try:
             while not self.stopping.is_set():
                 op = self.one(client, rng)
+                self.ended[seed] += 1
                 if op.status == 0:
                     self.stopping.wait(0.02)  # a dead node refuses connections at once, so wait a moment
         except Exception as error:  # pylint: disable=broad-except
@@ -174,6 +176,12 @@ class Load:
         """Waits for `count` successful operations that began after this call."""
         first, now = len(self.history), time.monotonic()
         until(lambda: self.failure or self.acked(now, first=first, **kwargs) >= count, f"{count} operations more", seconds)
+
+    def catch_up(self):
+        """Waits until the operations that are under way have ended. One that outlasts a fault would also meet the next one, and
+        could fail although the two never overlap."""
+        before = list(self.ended)
+        until(lambda: self.failure or all(now > then for now, then in zip(self.ended, before, strict=True)), "each client has ended an operation")
 
 
 class ConditionalLoad(Load):
