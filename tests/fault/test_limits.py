@@ -274,8 +274,8 @@ def test_goodput_in_an_overload(cluster, tmp_path):
 
 @pytest.mark.slow
 def test_more_requests_than_the_node_can_serve(configured, tmp_path):
-    """S157: with 32,768 writes under way, those that are too many are refused, and not stored. Health, status and metrics are never
-    refused."""
+    """S157: with 32,768 writes under way, those that are too many are refused, and not stored. None is lost on its way and times
+    out. Health, status and metrics are never refused."""
     cluster = configured()
     n1 = cluster.nodes[0]
     on_one_core(cluster)
@@ -283,6 +283,7 @@ def test_more_requests_than_the_node_can_serve(configured, tmp_path):
         _, failure = bench(cluster, tmp_path, "--connections", "512", "--pipeline", "64")
     assert "HTTP 503" in failure and "RF-OVERLOADED" in failure, failure
     assert sum(node.metric("ringfort_requests_refused_total") for node in cluster.nodes) > 0
+    assert sum(node.metric("ringfort_request_timeouts_total") for node in cluster.nodes) == 0
     assert set(prober.answers) == {(path, 200) for path in Prober.PATHS}, prober.answers
     until(lambda: n1.put("after", "v", w=3).status_code == 201, "all replicas have room again")
     for key, answer in writer.answers.items():
@@ -290,8 +291,12 @@ def test_more_requests_than_the_node_can_serve(configured, tmp_path):
         if answer.status_code == 201:
             assert stored == key.encode()
         elif answer.status_code == 503:
-            assert answer.json()["write_outcome"] == "not_applied" and answer.headers["Retry-After"] == "1"
-            assert stored is None
+            problem = answer.json()
+            assert answer.headers["Retry-After"] == "1"
+            if problem["write_outcome"] == "unknown":  # one replica has stored it, and two were overloaded
+                assert problem["acknowledged"] == 1, problem
+            else:
+                assert problem["write_outcome"] == "not_applied" and stored is None, problem
 
 
 def set_descriptors(node, count):

@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "io/clock.h"
+#include "server/host/large_writes.h"
 #include "server/host/server.h"
 
 /* ---- Tasks -------------------------------------------------------------------------------- */
@@ -117,8 +118,6 @@ struct rf_result rf_thread_init(struct rf_thread *thread, struct rf_server *serv
     RF_TRY(rf_bell_init(&thread->wake, &thread->loop.uv, on_wake, thread));
     uv_timer_init(&thread->loop.uv, &thread->timer);
     thread->timer.data = thread;
-    uv_timer_init(&thread->loop.uv, &thread->resend);
-    thread->resend.data = thread;
     thread->inbox = RF_NEW_ARRAY(struct rf_mailbox *, server->n_shards + 1);
     thread->to_wake = RF_NEW_ARRAY(bool, server->n_shards + 1);
     for (uint32_t i = 0; thread->inbox != NULL && i <= server->n_shards; i++) {
@@ -130,24 +129,12 @@ struct rf_result rf_thread_init(struct rf_thread *thread, struct rf_server *serv
     return rf_result(thread->inbox == NULL || thread->to_wake == NULL ? RF_NO_MEMORY : RF_OK);
 }
 
-static void drop_mail(struct rf_mail *mail)
+/* What the mail holds a reference to, or NULL. */
+static struct rf_blob *blob_of(const struct rf_mail *mail)
 {
-    switch (mail->kind) {
-    case RF_MAIL_STORE:
-        rf_blob_drop(rf_store_op_blob(&mail->as.store));
-        break;
-    case RF_MAIL_STORED:
-        rf_blob_drop(rf_store_done_blob(&mail->as.stored));
-        break;
-    case RF_MAIL_SEND:
-    case RF_MAIL_SEND_ADDR:
-    case RF_MAIL_ANSWER:
-    case RF_MAIL_FRAME:
-        rf_blob_drop(mail->as.frame.blob);
-        break;
-    default:
-        break;
-    }
+    return mail->kind == RF_MAIL_STORE    ? rf_store_op_blob(&mail->as.store)
+           : mail->kind == RF_MAIL_STORED ? rf_store_done_blob(&mail->as.stored)
+                                          : mail->as.frame.blob;
 }
 
 void rf_thread_fini(struct rf_thread *thread)
@@ -155,39 +142,85 @@ void rf_thread_fini(struct rf_thread *thread)
     struct rf_mail mail;
     rf_bell_close(&thread->wake);
     uv_close((uv_handle_t *)&thread->timer, NULL);
-    uv_close((uv_handle_t *)&thread->resend, NULL);
     uv_run(&thread->loop.uv, UV_RUN_DEFAULT);
     rf_loop_fini(&thread->loop);
     for (uint32_t i = 0; i <= thread->server->n_shards; i++) {
         while (rf_mailbox_pop(thread->inbox[i], &mail)) {
-            drop_mail(&mail);
+            rf_blob_drop(blob_of(&mail));
         }
         rf_mailbox_free(thread->inbox[i]);
-    }
-    for (uint32_t i = 0; i < thread->n_unsent; i++) {
-        drop_mail(&thread->unsent[i].mail);
     }
     struct rf_task *next = NULL;
     for (struct rf_task *task = take_tasks(thread); task != NULL; task = next) {
         next = task->next;
         free_task(task);
     }
-    rf_mem_free(thread->unsent);
     rf_mem_free(thread->inbox);
     rf_mem_free(thread->to_wake);
 }
 
 /* ---- Mail --------------------------------------------------------------------------------- */
 
-static bool post(struct rf_thread *from, uint32_t to, const struct rf_mail *mail)
+/* Mail that found its box full, and travels as a task. */
+struct letter {
+    struct rf_task task;
+    struct rf_mail mail;
+    uint64_t       bytes; /* with its payload; 0 once the receiver has the mail */
+};
+
+static bool deliver_letter(struct rf_task *task, struct rf_thread *thread)
+{
+    struct letter *letter = (struct letter *)task;
+    thread->on_mail(thread, &letter->mail);
+    atomic_fetch_sub(&thread->overflow_bytes, letter->bytes);
+    letter->bytes = 0;
+    return true;
+}
+
+static void release_letter(struct rf_task *task)
+{
+    struct letter *letter = (struct letter *)task;
+    if (letter->bytes != 0) {
+        rf_blob_drop(blob_of(&letter->mail));
+    }
+}
+
+/* An operation counts with its value alone: its blob is shared by all that came in the same read. */
+static uint64_t payload_size(const struct rf_mail *mail)
+{
+    if (mail->kind == RF_MAIL_STORE) {
+        return rf_large_writes_size(&mail->as.store);
+    }
+    return mail->kind == RF_MAIL_STORED ? 0 : mail->as.frame.blob->size;
+}
+
+static bool overflow(struct rf_thread *from, struct rf_thread *target, const struct rf_mail *mail)
+{
+    bool is_kept =
+        mail->kind == RF_MAIL_STORED || atomic_load(&target->overflow_bytes) < RF_OVERFLOW_MAX;
+    struct letter *letter = is_kept ? RF_NEW(struct letter) : NULL;
+    if (letter == NULL) {
+        return false;
+    }
+    *letter = (struct letter){.task = {.run = deliver_letter, .release = release_letter},
+                              .mail = *mail,
+                              .bytes = sizeof(*letter) + payload_size(mail)};
+    atomic_fetch_add(&target->overflow_bytes, letter->bytes);
+    rf_task_send(from, target->number, &letter->task);
+    return true;
+}
+
+bool rf_thread_mail(struct rf_thread *from, uint32_t to, const struct rf_mail *mail)
 {
     if (from->server->ended) { /* the target may be freed; connections still end on our loop */
         return false;
     }
     rf_assert(to != from->number);
     struct rf_thread *target = rf_server_thread(from->server, to);
-    if (!rf_mailbox_push(target->inbox[from->number], mail)) {
-        return false;
+    /* Mail in the box would overtake letters. */
+    if (atomic_load(&target->overflow_bytes) != 0 ||
+        !rf_mailbox_push(target->inbox[from->number], mail)) {
+        return overflow(from, target, mail);
     }
     from->to_wake[to] = true;
     return true;
@@ -205,58 +238,6 @@ void rf_thread_wake_others(struct rf_thread *thread)
             rf_bell_ring(&rf_server_thread(thread->server, to)->wake);
         }
     }
-}
-
-/* Sends what was kept, in order for each receiver: behind a letter that still does not fit, all to
- * the same thread wait. */
-static void resend(struct rf_thread *thread)
-{
-    uint32_t kept = 0;
-    bool     full[256] = {false};
-    for (uint32_t i = 0; i < thread->n_unsent; i++) {
-        struct rf_letter letter = thread->unsent[i];
-        if (full[letter.to] || !post(thread, letter.to, &letter.mail)) {
-            full[letter.to] = true;
-            thread->unsent[kept++] = letter;
-        }
-    }
-    thread->n_unsent = kept;
-    if (kept == 0) {
-        uv_timer_stop(&thread->resend);
-    }
-}
-
-static void on_resend(uv_timer_t *timer)
-{
-    resend(timer->data);
-}
-
-static bool keep_letter(struct rf_thread *from, uint32_t to, const struct rf_mail *mail)
-{
-    rf_assert(mail->kind == RF_MAIL_STORED && to <= from->server->n_shards);
-    if (from->n_unsent == from->cap_unsent) {
-        uint32_t          cap = from->cap_unsent == 0 ? 64 : from->cap_unsent * 2;
-        struct rf_letter *grown = rf_mem_realloc(from->unsent, sizeof(*grown) * cap);
-        if (grown == NULL) {
-            return false;
-        }
-        from->unsent = grown;
-        from->cap_unsent = cap;
-    }
-    from->unsent[from->n_unsent++] = (struct rf_letter){to, *mail};
-    uv_timer_start(&from->resend, on_resend, 1, 1);
-    return true;
-}
-
-bool rf_thread_mail(struct rf_thread *from, uint32_t to, const struct rf_mail *mail)
-{
-    if (mail->kind != RF_MAIL_STORED) {
-        return post(from, to, mail);
-    }
-    if (from->n_unsent != 0) {
-        resend(from);
-    }
-    return (from->n_unsent == 0 && post(from, to, mail)) || keep_letter(from, to, mail);
 }
 
 void rf_thread_wake_at(struct rf_thread *thread, uint64_t at_us)

@@ -11,7 +11,8 @@
 #include "io/conn.h"
 #include "io/mailbox.h"
 
-#define RF_MAILBOX_SIZE 4096u /* messages between two threads */
+#define RF_MAILBOX_SIZE 4096u                /* messages between two threads */
+#define RF_OVERFLOW_MAX (UINT64_C(64) << 20) /* bytes of mail that wait beside a thread's boxes */
 
 struct rf_server;
 struct rf_thread;
@@ -35,8 +36,8 @@ struct rf_task {
 };
 
 /* Sends a task to thread `to` (also to the sending thread: it runs in a later turn of the loop). It cannot fail:
- * there is no limit, so send only what is bounded by something else. Tasks and mail of one sender keep their order,
- * except mail that found its box full. When the server stops, tasks that have not run are freed without `done`.
+ * there is no limit, so send only what is bounded by something else. A task never overtakes a task or mail of its
+ * sender. When the server stops, tasks that have not run are freed without `done`.
  * Thread: `from`. */
 void rf_task_send(struct rf_thread *from, uint32_t to, struct rf_task *task);
 /* Ends a task whose `run` returned false. Thread: the one that ran it. */
@@ -68,26 +69,19 @@ struct rf_mail {
     } as;
 };
 
-struct rf_letter {
-    uint32_t       to;
-    struct rf_mail mail;
-};
-
 /* ---- Threads ------------------------------------------------------------------------------ */
 
 struct rf_thread {
-    struct rf_server   *server;
-    uint32_t            number;
-    struct rf_loop      loop;
-    struct rf_bell      wake;
-    bool               *to_wake; /* by number of the thread: it has got mail in this turn */
-    uv_timer_t          timer;   /* for the machine's wake_at */
-    uint64_t            timer_at_us;
-    struct rf_mailbox **inbox;  /* by number of the sending thread */
-    struct rf_letter   *unsent; /* completions that found the receiver's box full; oldest first */
-    uint32_t            n_unsent, cap_unsent;
-    uv_timer_t          resend;
-    uv_thread_t         thread;
+    struct rf_server       *server;
+    uint32_t                number;
+    struct rf_loop          loop;
+    struct rf_bell          wake;
+    bool                   *to_wake; /* by number of the thread: it has got mail in this turn */
+    uv_timer_t              timer;   /* for the machine's wake_at */
+    uint64_t                timer_at_us;
+    struct rf_mailbox     **inbox;          /* by number of the sending thread */
+    _Atomic uint64_t        overflow_bytes; /* of mail that is on its way here as tasks */
+    uv_thread_t             thread;
     struct rf_task *_Atomic tasks; /* sent to this thread, newest first */
     /* Called on this thread. */
     void (*on_mail)(struct rf_thread *thread, struct rf_mail *mail);
@@ -98,9 +92,10 @@ RF_CHECKED struct rf_result rf_thread_init(struct rf_thread *thread, struct rf_s
                                            uint32_t number);
 void                        rf_thread_fini(struct rf_thread *thread);
 /* Puts mail into another thread's box; the thread is woken at the end of the loop's turn, once for all that it got.
- * False when the box is full: the caller drops what the mail holds. Completions are kept and sent again instead: a
- * lost one would take a place in the machine's table for ever. The operations under way bound their number. Thread:
- * `from`. */
+ * What a full box cannot take goes as tasks, in order: a burst of requests fills a box before its thread gets a processor.
+ * False when RF_OVERFLOW_MAX bytes wait that way: the caller drops what the mail holds. That limit does not hold for
+ * completions: a lost one would take a place in the machine's table for ever, and the operations under way bound their
+ * number. Thread: `from`. */
 bool rf_thread_mail(struct rf_thread *from, uint32_t to, const struct rf_mail *mail);
 /* Wakes the threads that have got mail. To be called at the end of a turn (rf_loop.on_turn). */
 void rf_thread_wake_others(struct rf_thread *thread);

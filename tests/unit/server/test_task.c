@@ -138,9 +138,71 @@ static void mail_of_the_last_turn(void **state)
     rf_mem_free(server);
 }
 
+static uint64_t n_read; /* also the number that the next mail must have */
+
+static void read_mail(struct rf_thread *thread, struct rf_mail *mail)
+{
+    (void)thread;
+    if (mail->kind == RF_MAIL_STORED) {
+        assert_int_equal(n_read++, mail->as.stored.tag);
+    } else {
+        assert_int_equal(n_read++, mail->as.frame.node);
+        rf_blob_drop(mail->as.frame.blob);
+    }
+}
+
+static bool mail_frame(struct rf_thread *from, uint64_t number, struct rf_blob *frame)
+{
+    struct rf_mail mail = {.kind = RF_MAIL_SEND, .as.frame = {.node = number, .blob = frame}};
+    bool           sent = rf_thread_mail(from, 0, &mail);
+    if (sent) {
+        rf_blob_take(frame);
+    }
+    return sent;
+}
+
+/* A burst that a thread's box cannot hold arrives whole and in order: each lost frame would let requests time out. Only a thread that
+ * reads nothing for long loses frames, and never a completion. */
+static void more_mail_than_the_box_holds(void **state)
+{
+    struct rf_buf bytes = {0};
+    (void)state;
+    rf_blob_begin(&bytes);
+    rf_buf_append_slice(&bytes, rf_slice((uint8_t[100]){0}, 100));
+    struct rf_blob *frame = rf_blob_end(&bytes);
+    server = RF_NEW(struct rf_server);
+    server->n_shards = 2;
+    server->shard_hosts = RF_NEW_ARRAY(struct rf_shard_host, 2);
+    struct rf_thread *to = &server->shard_hosts[0].base, *from = &server->shard_hosts[1].base;
+    assert_rc(RF_OK, rf_thread_init(to, server, 0));
+    assert_rc(RF_OK, rf_thread_init(from, server, 1));
+    to->on_mail = read_mail;
+    uint64_t n = 0;
+    for (int round = 0; round < 2; round++) {
+        while (mail_frame(from, n, frame)) {
+            assert_true(++n - n_read < 1000000);
+        }
+        assert_true(n - n_read > UINT64_C(8) * RF_MAILBOX_SIZE);
+        assert_true(rf_thread_mail(
+            from, 0, &(struct rf_mail){.kind = RF_MAIL_STORED, .as.stored = {.tag = n++}}));
+        rf_thread_wake_others(from);
+        uv_run(&to->loop.uv, UV_RUN_NOWAIT);
+        assert_int_equal(n, n_read);
+    }
+    while (mail_frame(from, n++, frame)) { /* what nobody reads is freed with the thread */
+    }
+    server->ended = true;
+    rf_thread_fini(to);
+    rf_thread_fini(from);
+    rf_blob_drop(frame);
+    rf_mem_free(server->shard_hosts);
+    rf_mem_free(server);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(there_and_back),
+                                       cmocka_unit_test(more_mail_than_the_box_holds),
                                        cmocka_unit_test(mail_of_the_last_turn)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
