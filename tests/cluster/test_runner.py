@@ -17,7 +17,7 @@ class Project:
         self.path = path
         for name in ("tools/testing", "tests/harness"):
             shutil.copytree(ROOT / name, path / name)
-        for name in ("tools/list_files.sh", "tools/soak.sh", "tests/tools.txt", "tests/pytest.ini", "tests/conftest.py"):
+        for name in ("tools/list_files.sh", "tools/soak.sh", "tests/tools.txt", "tests/tsan.supp", "tests/pytest.ini", "tests/conftest.py"):
             shutil.copy(ROOT / name, path / name)
         self.write("tests/costs.txt", "")
         self.write("dev", '#!/bin/sh\necho "$@" >>build/asked\n').chmod(0o755)  # it installs and builds nothing
