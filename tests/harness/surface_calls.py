@@ -183,5 +183,12 @@ def calls_of_6b49e7c2(probe):
                  "cluster status", "cluster cancel", "snapshot create", "table drop carts"):
         probe.run(f"{line} -o json")
 
+    def knows_its_eta():
+        """Repeats calls from above. While a node compares ranges, their `eta_seconds` may be null, which says nothing about its type."""
+        answers = [probe.ask(request).json() for request in (f"POST {ADMIN}/repairs/pause", f"POST {ADMIN}/repairs/resume", f"GET {ADMIN}/repairs")]
+        answers += [json.loads(probe.run(f"repair {word} -o json")) for word in ("status", "history", "pause", "resume")]
+        return all(answer["eta_seconds"] is not None for answer in answers)
+    until(knows_its_eta, "n1 has compared all ranges")
+
 
 RELEASES = {"6b3692d": calls_of_6b3692d, "6b49e7c2": calls_of_6b49e7c2}
