@@ -186,7 +186,8 @@ def calls_of_6b49e7c2(probe):
     def knows_its_eta():
         """Repeats calls from above. While a node compares ranges, their `eta_seconds` may be null, which says nothing about its type."""
         answers = [probe.ask(request).json() for request in (f"POST {ADMIN}/repairs/pause", f"POST {ADMIN}/repairs/resume", f"GET {ADMIN}/repairs")]
-        answers += [json.loads(probe.run(f"repair {word} -o json")) for word in ("status", "history", "pause", "resume")]
+        outputs = [probe.run(f"repair {word} -o json") for word in ("status", "history", "pause", "resume")]
+        answers += map(json.loads, filter(None, outputs))  # some probes run no commands
         return all(answer["eta_seconds"] is not None for answer in answers)
     until(knows_its_eta, "n1 has compared all ranges")
 
