@@ -59,8 +59,7 @@ def read_some(node):
 def assert_others_serve(cluster, sick, tables=("t",)):
     """Another node raises the alarm. The sick one still coordinates, and stores new writes."""
     first = cluster.nodes[0]
-    until(lambda: sorted(wait_problem(first, "engine_closed")["tables"]) == sorted(tables), lambda: health(first))
-    assert wait_problem(first, "engine_closed")["nodes"] == [sick.name]
+    wait_problem(first, "engine_closed", tables=tables, nodes=[sick.name])
     until(lambda: health(first)["verdict"] == "degraded", lambda: health(first))
     assert sick.metric("ringfort_engine_closed") == len(tables)
     write_more(cluster)
@@ -108,7 +107,7 @@ def test_has_no_space(four, sick):
     write_more(four)
     flush(sick)
     wait_state(sick, "full")
-    assert wait_problem(four.nodes[0], "engine_full")["nodes"] == [sick.name]
+    wait_problem(four.nodes[0], "engine_full", nodes=[sick.name])
     for i in range(20):
         assert sick.put(f"missed{i}", "v", table="t").ok
         four.items[f"missed{i}"] = b"v"
@@ -179,4 +178,4 @@ def test_fails_on_all_nodes(four, sick):
         answer = sick.get(key, table="t", consistency="strong")
         assert answer.status_code >= 500 and "storage engine" in answer.json()["detail"], answer.text
     assert listed(sick) is None
-    assert wait_problem(sick, "strong_reads_fail")["tables"] == ["t"]
+    wait_problem(sick, "strong_reads_fail", tables=["t"])

@@ -106,8 +106,8 @@ def test_a_full_engine_refuses_values(shared, engine):
         for headers in ({}, {"Idempotency-Key": remedy}):
             refused = node.request("PUT", f"/api/v1/tables/{table}/items/more", data="v", headers=headers)
             assert refused.status_code == 507 and "storage engine" in refused.json()["detail"], refused.text
-        assert wait_problem(shared.nodes[1], "engine_full")["tables"] == [table]
-        assert wait_problem(shared.nodes[1], "writes_fail")["tables"] == [table]
+        wait_problem(shared.nodes[1], "engine_full", tables=[table])
+        wait_problem(shared.nodes[1], "writes_fail", tables=[table])
         assert listed(node, table) == items and node.put("k", "v").ok
         if remedy == "limit":
             assert define(node, engine, "max_size: 1GiB", table).ok

@@ -54,8 +54,12 @@ def health(node):
     return node.request("GET", "/admin/v1/health").json()
 
 
-def wait_problem(node, code):
-    return until(lambda: next((one for one in health(node)["problems"] if one["code"] == code), None), lambda: f"{code}: {health(node)}")
+def wait_problem(node, code, **lists):
+    """Waits until the node reports the problem with exactly these `nodes` or `tables`. What it knows of other members comes by gossip,
+    so an earlier problem of the same kind can still be there."""
+    def is_it(problem):
+        return problem["code"] == code and all(sorted(problem[name]) == sorted(wanted) for name, wanted in lists.items())
+    until(lambda: any(map(is_it, health(node)["problems"])), lambda: f"{code} {lists}: {health(node)}")
 
 
 def wait_healthy(cluster):
