@@ -213,6 +213,9 @@ struct rf_result rf_engine_open(const struct rf_engine_config *config,
         rf_space_set_unflushed(&store->disk, store->tables.memory);
     }
     rf_space_measure(&engine->space); /* a node may start on a full disk */
+    for (uint32_t s = 0; s < config->n_shards; s++) {
+        rf_wal_limit_allocation(engine->stores[s].log.wal, rf_space_ahead_max(&engine->space));
+    }
     *ret_engine = engine;
     return rf_result(RF_OK);
 }

@@ -140,7 +140,8 @@ bool rf_store_is_full(const struct rf_store *store, const struct rf_store_op *op
             return true;
         }
     }
-    return rf_space_refuses(store->disk.space, op->table, row, mode);
+    uint64_t unwritten = store->tables.memory + rf_wal_unwritten_bytes(store->log.wal);
+    return rf_space_refuses(&store->disk, unwritten, op->table, row, mode);
 }
 
 static enum rf_store_status check_room(const struct rf_store *store, const struct rf_store_op *op)

@@ -77,6 +77,7 @@ void rf_space_measure(struct rf_space *space)
     atomic_store_explicit(&space->free_bytes, free_bytes, memory_order_relaxed);
     atomic_store_explicit(&space->total_bytes, total, memory_order_relaxed);
     atomic_store_explicit(&space->needed_bytes, unflushed + reserve, memory_order_relaxed);
+    atomic_store_explicit(&space->reserve_bytes, reserve, memory_order_relaxed);
     atomic_store_explicit(&space->step_bytes, step, memory_order_relaxed);
     if (reserve == 0) {
         return; /* nothing is kept back */
@@ -191,6 +192,14 @@ bool rf_space_is_due(struct rf_space_user *user, uint64_t log_bytes)
     return due;
 }
 
+uint64_t rf_space_ahead_max(const struct rf_space *space)
+{
+    return atomic_load_explicit(&space->reserve_bytes, memory_order_relaxed) == 0
+               ? UINT64_MAX
+               : atomic_load_explicit(&space->step_bytes, memory_order_relaxed) / STEP_MIN *
+                     STEP_MIN;
+}
+
 void rf_space_found_none(struct rf_space_user *user, enum rf_space_writer writer, bool none)
 {
     unsigned before = user->lacking;
@@ -233,18 +242,33 @@ bool rf_space_is_ample(const struct rf_space *space)
            !rf_space_is_full(space);
 }
 
+/* Would the last quarter of the reserve be touched, if this store wrote so many bytes and the others their memtables? The
+ * level cannot tell, because more than the whole reserve may arrive between two measurements. */
+static bool would_be_critical(const struct rf_space_user *user, uint64_t bytes)
+{
+    const struct rf_space *space = user->space;
+    uint64_t reserve = atomic_load_explicit(&space->reserve_bytes, memory_order_relaxed);
+    uint64_t free_bytes = atomic_load_explicit(&space->free_bytes, memory_order_relaxed);
+    uint64_t others =
+        atomic_load_explicit(&space->unflushed, memory_order_relaxed) - user->unflushed;
+    return reserve != 0 && free_bytes < others + bytes + reserve / 4;
+}
+
 /* The reserve is there for deletes, for what was acknowledged before (repairs, delivered hints) and for the
  * node's own tables. The last quarter is for what brings space back, and for what a node cannot do without. */
-bool rf_space_refuses(const struct rf_space *space, uint64_t table, const struct rf_row *row,
-                      enum rf_apply_mode mode)
+bool rf_space_refuses(const struct rf_space_user *user, uint64_t unwritten, uint64_t table,
+                      const struct rf_row *row, enum rf_apply_mode mode)
 {
-    if ((row->flags & RF_ROW_TOMBSTONE) != 0 || !rf_space_is_full(space)) {
+    const struct rf_space *space = user->space;
+    /* A row is written twice: to the log, and by a flush. */
+    bool critical = would_be_critical(user, unwritten + 2 * rf_row_size(row));
+    if ((row->flags & RF_ROW_TOMBSTONE) != 0 || (!critical && !rf_space_is_full(space))) {
         return false;
     }
     enum rf_reserve_use use = rf_table_traits(table)->reserve;
-    bool                critical =
-        atomic_load_explicit(&space->level, memory_order_relaxed) == RF_SPACE_CRITICAL ||
-        atomic_load_explicit(&space->n_without, memory_order_relaxed) != 0;
+    critical = critical ||
+               atomic_load_explicit(&space->level, memory_order_relaxed) == RF_SPACE_CRITICAL ||
+               atomic_load_explicit(&space->n_without, memory_order_relaxed) != 0;
     bool repair = use == RF_RESERVE_REPAIRS && mode == RF_APPLY_REPAIR;
     return use != RF_RESERVE_ALL && (critical || (use != RF_RESERVE_MOST && !repair));
 }

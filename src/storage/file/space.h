@@ -19,7 +19,7 @@ enum rf_space_writer { RF_SPACE_LOG = 1, RF_SPACE_FLUSH = 2 };
 /* The node's disk, as measured last. */
 struct rf_space {
     const struct rf_home *home;
-    _Atomic uint64_t      free_bytes, total_bytes, needed_bytes;
+    _Atomic uint64_t      free_bytes, total_bytes, needed_bytes, reserve_bytes;
     _Atomic uint64_t      step_bytes;  /* a log measures again after so many bytes */
     _Atomic uint64_t      unflushed;   /* bytes of all memtables: they will become files */
     _Atomic uint64_t      reserved;    /* bytes that jobs under way still need */
@@ -44,9 +44,10 @@ void rf_space_measure(struct rf_space *space);
 bool rf_space_is_full(const struct rf_space *space);
 /* Is there more free space than the alarm asks for? Thread: any. */
 bool rf_space_is_ample(const struct rf_space *space);
-/* Is this row refused for want of space? Thread: any. */
-bool rf_space_refuses(const struct rf_space *space, uint64_t table, const struct rf_row *row,
-                      enum rf_apply_mode mode);
+/* Is this row refused for want of space? @param unwritten bytes that the store's log and flushes have yet to write.
+ * Thread: the store's owner. */
+bool rf_space_refuses(const struct rf_space_user *user, uint64_t unwritten, uint64_t table,
+                      const struct rf_row *row, enum rf_apply_mode mode);
 
 /* Takes space for the output of a merge before it writes, so that merges at the same time do not count on the
  * same bytes. It may use the disk's reserve. RF_OK, or RF_DISK_RESERVE: there is less. The bytes count as taken
@@ -65,6 +66,8 @@ void rf_space_free_spare(struct rf_space *space);
 void rf_space_set_unflushed(struct rf_space_user *user, uint64_t bytes);
 /* Is it time to measure, after so many bytes of the store's log? Then the caller does. */
 bool rf_space_is_due(struct rf_space_user *user, uint64_t log_bytes);
+/* Bytes that a log may allocate ahead of its writes: a small share of the reserve. Thread: any. */
+uint64_t rf_space_ahead_max(const struct rf_space *space);
 /* The writer found no space, or (none false) got what it needed. Logged once. */
 void rf_space_found_none(struct rf_space_user *user, enum rf_space_writer writer, bool none);
 /* The store's log has failed: it acknowledges nothing until the next start. */

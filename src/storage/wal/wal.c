@@ -45,17 +45,18 @@ struct rf_wal {
     char                 dir[PATH_SIZE];
     uint32_t             parts_max; /* partitions of one group */
     /* Owner thread. */
-    struct group        open;
-    uint64_t            next_seq;
-    uint64_t            written_seq, durable_seq;
-    uint64_t            part_seq[RF_WAL_PARTS_MAX]; /* last of each partition */
-    uint64_t            part_in[RF_WAL_PARTS_MAX];  /* first sequence of the last group it is in */
-    bool                writing_busy;
-    bool                sync;   /* the run on its way ends with a sync */
-    bool                marked; /* nothing was written since the last mark */
-    bool                closed;
-    enum rf_rc          failure; /* RF_OK while the log works */
-    bool                again;   /* `writing` found no space or descriptor */
+    struct group open;
+    uint64_t     next_seq;
+    uint64_t     written_seq, durable_seq;
+    uint64_t     part_seq[RF_WAL_PARTS_MAX]; /* last of each partition */
+    uint64_t     part_in[RF_WAL_PARTS_MAX];  /* first sequence of the last group it is in */
+    uint64_t     writing_bytes; /* of the group on its way, whose buffer the writer may change */
+    bool         writing_busy;
+    bool         sync;   /* the run on its way ends with a sync */
+    bool         marked; /* nothing was written since the last mark */
+    bool         closed;
+    enum rf_rc   failure; /* RF_OK while the log works */
+    bool         again;   /* `writing` found no space or descriptor */
     struct rf_wal_stats stats;
     struct segment     *segments; /* oldest first; the last one is being written */
     uint32_t            n_segments, cap_segments;
@@ -183,6 +184,12 @@ void rf_wal_free(struct rf_wal *wal)
     rf_mem_free(wal);
 }
 
+void rf_wal_limit_allocation(struct rf_wal *wal, uint64_t bytes)
+{
+    rf_assert(!wal->writing_busy && bytes != 0);
+    wal->config.allocate = bytes < wal->config.allocate ? bytes : wal->config.allocate;
+}
+
 static void begin_group(struct rf_wal *wal, struct group *group, uint32_t n_parts)
 {
     rf_buf_clear(&group->buf);
@@ -270,6 +277,7 @@ static void swap_groups(struct rf_wal *wal)
     struct group spare = wal->writing;
     rf_assert(!wal->writing_busy && !wal->again);
     wal->writing = wal->open;
+    wal->writing_bytes = wal->open.buf.size;
     wal->open = spare;
     wal->open.n = 0;
 }
@@ -619,6 +627,12 @@ bool rf_wal_syncing(const struct rf_wal *wal)
 uint64_t rf_wal_written_seq(const struct rf_wal *wal)
 {
     return wal->written_seq;
+}
+
+uint64_t rf_wal_unwritten_bytes(const struct rf_wal *wal)
+{
+    return (wal->open.n != 0 ? wal->open.buf.size : 0) +
+           (wal->writing_busy || wal->again ? wal->writing_bytes : 0);
 }
 
 uint64_t rf_wal_live_bytes(const struct rf_wal *wal)

@@ -29,6 +29,8 @@ struct rf_wal_config {
 /* Returns RF_OK or RF_NO_MEMORY; the first segment is made by the first write. */
 RF_CHECKED struct rf_result rf_wal_new(const struct rf_wal_config *config, struct rf_wal **ret_wal);
 void                        rf_wal_free(struct rf_wal *wal);
+/* Lowers `allocate` of its settings. Thread: owner, while no group is on its way. */
+void rf_wal_limit_allocation(struct rf_wal *wal, uint64_t bytes);
 
 /* Will the open group take two records? @param first, second their bytes. Thread: owner. */
 bool rf_wal_has_room(struct rf_wal *wal, size_t first, size_t second);
@@ -70,6 +72,8 @@ struct rf_wal_stats {
 };
 struct rf_wal_stats rf_wal_stats(const struct rf_wal *wal);
 
+/* Bytes of the open group and of the one on its way. Owner. */
+uint64_t rf_wal_unwritten_bytes(const struct rf_wal *wal);
 /* Bytes of the segments of this run that were not forgotten. Owner. */
 uint64_t rf_wal_live_bytes(const struct rf_wal *wal);
 /* Last sequence of the oldest segment of this run; 0 when there is none. Owner. */

@@ -823,6 +823,83 @@ static void memtables_have_room(void **state)
     assert_value(store, "k7", value);
 }
 
+/* Offers 100 values that do not compress, and only then lets the log write. Returns how many are stored. */
+static unsigned offer_at_once(struct rf_store *store, enum rf_apply_mode mode)
+{
+    static char          value[20000];
+    char                 key[16];
+    struct rf_store_done done;
+    unsigned             taken = 0;
+    for (unsigned i = 0; i < 100; i++) {
+        for (unsigned k = 0; k + 1 < sizeof(value); k++) {
+            value[k] = (char)(1 + rf_hash64(rf_slice(&k, sizeof(k)), i) % 255);
+        }
+        snprintf(key, sizeof(key), "burst%u", i);
+        struct rf_row row = row_of(key, 100, value);
+        if (start_apply(store, TEST_TABLE, &row, mode, &done).rc == RF_PENDING) {
+            taken++;
+        } else {
+            assert_int_equal(RF_STORE_FULL, done.status);
+        }
+    }
+    for (unsigned i = 0; i < taken; i++) {
+        assert_int_equal(RF_STORE_STORED, finish_one(store).status);
+    }
+    return taken;
+}
+
+static void assert_room_for_flush_and_delete(struct files_fixture *files)
+{
+    struct rf_row row = row_of("burst0", 200, "");
+    row.flags = RF_ROW_TOMBSTONE;
+    flush(files, 9000);
+    assert_true(rf_engine_disk(files->base.engine).free_bytes > 0);
+    assert_int_equal(RF_STORE_STORED, apply_row(store_of(files), TEST_TABLE, &row, RF_APPLY_MERGE));
+}
+
+/* Writes that arrive between two measurements of the disk leave room for their flush, and for deletes. */
+static void burst_of_writes(void **state)
+{
+    struct files_fixture *files = *state;
+    files->base.config.disk_reserve = 1000;
+    rf_disk_set_capacity(files->disk, 1000000);
+    reopen(files);
+    assert_in_range(offer_at_once(store_of(files), RF_APPLY_MERGE), 15, 24);
+    assert_room_for_flush_and_delete(files);
+}
+
+/* So do repairs, which may use the reserve of a full disk. */
+static void burst_of_repairs(void **state)
+{
+    struct files_fixture *files = *state;
+    files->base.config.disk_reserve = 5000;
+    rf_disk_set_capacity(files->disk, 1000000);
+    reopen(files);
+    struct rf_fs   fs = files->base.config.fs;
+    struct rf_file other;
+    char           path[RF_PATH_SIZE];
+    snprintf(path, sizeof(path), "%s/other", files->base.config.dir);
+    assert_rc_ok(fs.ops->open(fs.context, path, RF_OPEN_WRITE | RF_OPEN_CREATE, &other));
+    assert_rc_ok(fs.ops->allocate(fs.context, other, 550000));
+    fs.ops->close(fs.context, other);
+    assert_int_equal(0, run_store_jobs(store_of(files), 2000));
+    assert_int_equal(0, offer_at_once(store_of(files), RF_APPLY_MERGE));
+    assert_in_range(offer_at_once(store_of(files), RF_APPLY_REPAIR), 4, 8);
+    assert_room_for_flush_and_delete(files);
+}
+
+/* What the log allocates ahead does not take the room of a small disk's flushes. */
+static void log_allocates_within_the_reserve(void **state)
+{
+    struct files_fixture *files = *state;
+    files->base.config.disk_reserve = 1000;
+    files->base.config.wal_allocate = 800000;
+    rf_disk_set_capacity(files->disk, 1000000);
+    reopen(files);
+    assert_in_range(offer_at_once(store_of(files), RF_APPLY_MERGE), 15, 24);
+    assert_room_for_flush_and_delete(files);
+}
+
 /* Fails reads of files with this name. */
 struct bad_sector {
     struct rf_fs     inner;
@@ -979,6 +1056,9 @@ int main(void)
         TEST(full_disk),
         TEST(alarm_before_full),
         TEST(memtables_have_room),
+        TEST(burst_of_writes),
+        TEST(burst_of_repairs),
+        TEST(log_allocates_within_the_reserve),
         TEST(start_when_full),
         TEST(file_that_is_not_given),
         TEST(log_waits_for_space),
