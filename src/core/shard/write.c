@@ -92,17 +92,24 @@ static bool may_be_shown(const struct rf_slot *slot)
                        (needed.in[1] != 0 && may_hold.in[1] >= needed.in[1]));
 }
 
-/* May replicas store the first stamp without a round of comparison? They may if their answers will prove whether a read can
- * have seen a refused stamp. The answers cannot prove that while owners change or are about to, or while a replica is down,
- * not yet reached or unable to take the write. Nor can they if W > R: a read may then show a stamp that
- * fewer than W replicas hold. */
-static bool may_store_at_once(const struct rf_shard *shard, const struct rf_slot *slot)
+/* Are any replicas that suffice for a strong read to show a stamp also enough to acknowledge it? Not if W > R, and not while
+ * owners or quorums change: a read may then go by one side of the change, and the write needs both. */
+static bool is_acknowledged_if_shown(const struct rf_slot *slot)
 {
     struct rf_counts shown = rf_quorum(slot, rf_shown_by);
-    bool             all_there = slot->n == slot->size.in[0] &&
-                     rf_write_quorum(slot->table, 0) <= shown.in[0] &&
-                     (shown.in[1] == 0 || rf_write_quorum(slot->table, 1) <= shown.in[1]) &&
-                     shard->now.mono_us >= shard->changes_until_us;
+    bool             alike =
+        slot->size.in[1] == 0 || (slot->size.in[1] == slot->n && shown.in[1] == shown.in[0] &&
+                                  rf_write_quorum(slot->table, 1) <= shown.in[1]);
+    return alike && slot->size.in[0] == slot->n && rf_write_quorum(slot->table, 0) <= shown.in[0];
+}
+
+/* May replicas store the first stamp without a round of comparison? They may if their answers will prove whether a read can
+ * have seen a refused stamp. The answers cannot prove that while owners change or are about to, or while a replica is down,
+ * not yet reached or unable to take the write. */
+static bool may_store_at_once(const struct rf_shard *shard, const struct rf_slot *slot)
+{
+    bool all_there =
+        is_acknowledged_if_shown(slot) && shard->now.mono_us >= shard->changes_until_us;
     for (uint32_t r = 0; r < slot->n && all_there; r++) {
         const struct rf_replica *replica = &slot->replicas[r];
         const struct rf_peer    *peer = rf_peer_of_replica(shard, replica);

@@ -458,6 +458,29 @@ static void writes_compare_before_owners_change(void **state)
     assert_int_equal(1, count_round_trips(bench));
 }
 
+/* While a table changes to a larger quorum or to fewer copies on the same nodes, a write succeeds whichever replica has a newer
+ * version. Two replicas that stored its first stamp would be enough for a read to show it, and too few to acknowledge it. */
+static void writes_compare_while_quorums_change(void **state)
+{
+    struct bench *bench = *state;
+    for (uint8_t copies = 2; copies <= 3; copies++) {
+        struct rf_table table = test_table(TABLE);
+        table.next_placement = table.placement;
+        table.next_copies = table.next_write_quorum = table.next_read_quorum = copies;
+        rf_view_drop(bench->view);
+        bench->view = test_view(NODES, &table, 1);
+        for (uint32_t i = 0; i < NODES; i++) {
+            step(bench, i, &(struct rf_event){.kind = RF_EV_VIEW, .as.view = bench->view});
+        }
+        for (uint32_t ahead = 0; ahead < NODES; ahead++) {
+            bench->now.mono_us += 3000000;
+            bench->now.wall_ms += 3000;
+            bench->stored[ahead] = (bench->now.wall_ms + 100) << 16;
+            assert_int_equal(2, count_round_trips(bench));
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -474,6 +497,8 @@ int main(void)
                                         tear_down),
         cmocka_unit_test_setup_teardown(one_live_replica_is_enough, set_up_ordered, tear_down),
         cmocka_unit_test_setup_teardown(writes_compare_before_owners_change, set_up_ordered,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(writes_compare_while_quorums_change, set_up_ordered,
                                         tear_down),
     };
     return cmocka_run_group_tests_name("write_race", tests, NULL, NULL);
