@@ -95,6 +95,15 @@ def test_a_name_installs_only_its_own_tools(project):
     assert "no tier, group, file or test 'test_drill'" in project.run("test_drill", code=64)
 
 
+def test_unit_cases_count_also_behind_a_macro(project):
+    project.write("tests/cluster/test_a.py", "import pytest\n@pytest.mark.slow\ndef test_a():\n    pass\n")
+    project.write("tests/unit/test_b.c", "static void old_case(void **state) {}\nstatic void new_case(void **state) {}\n"
+                  "#define TEST(name) cmocka_unit_test(name)\nconst struct CMUnitTest tests[] = {TEST(old_case), TEST(new_case)};\n")
+    project.write("tests/costs.txt", "unit/test_b.c 1 0.1 0.1\n")
+    assert "tests/unit/test_b.c has other tests than" in project.run("tiers", code=1)
+    assert "RF_TEST=new_case" in project.run("--list", "new_case")
+
+
 def test_tests_without_a_tier_are_named(project):
     for name in ("cluster/check_b.py", "elsewhere/test_c.py"):
         project.write(f"tests/{name}", "def test_it():\n    pass\n")

@@ -7,6 +7,11 @@ import shlex
 from steps import PYTEST, Step
 
 
+def cases_in(file: pathlib.Path) -> list[str]:
+    """The test functions. Those in C are known by their signature, since some files list them through macros of their own."""
+    return re.findall(r"^static void (\w+)\(void \*\*\w+\)" if file.suffix == ".c" else r"^def (test_\w+)\(", file.read_text(), re.M)
+
+
 def find(word: str) -> list[str]:
     """FILE or FILE::CASE for each test that the word means."""
     if pathlib.Path(word.partition("::")[0]).is_file():
@@ -15,8 +20,7 @@ def find(word: str) -> list[str]:
         return []
     tests = pathlib.Path("tests")
     files = sorted([*tests.glob("*/test_*.py"), *tests.glob("unit/**/test_*.c")])
-    definition = re.compile(rf"^def {word}\(|cmocka_unit_test\w*\({word}[,)]", re.M)
-    return [str(file) for file in files if file.stem == word] + [f"{file}::{word}" for file in files if definition.search(file.read_text())]
+    return [str(file) for file in files if file.stem == word] + [f"{file}::{word}" for file in files if word in cases_in(file)]
 
 
 def tools_of(file: pathlib.Path, function: str) -> tuple[str, ...]:

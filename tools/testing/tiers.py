@@ -7,6 +7,7 @@ import subprocess
 import tempfile
 import time
 
+from by_name import cases_in
 from harness.costs import FILE, Cost, recorded
 from harness.tools import TOOLS
 from steps import FOLDERS, IN_DEFAULT, PYTEST, RELEASE, WORKERS
@@ -59,7 +60,7 @@ def homeless(tests: dict[str, list[str]]) -> list[str]:
 
 def default_files(tests: dict[str, list[str]]) -> dict[str, int]:
     """The number of tests that each file has in the default tier."""
-    counts = {str(path.relative_to(TESTS)): len(re.findall(r"cmocka_unit_test\w*\(", path.read_text())) for path in TESTS.glob("unit/**/test_*.c")}
+    counts = {str(path.relative_to(TESTS)): len(cases_in(path)) for path in TESTS.glob("unit/**/test_*.c")}
     for test, markers in tests.items():
         if test.split("/")[0] in FOLDERS and is_selected(IN_DEFAULT, markers):
             file = test.partition("::")[0]
