@@ -32,17 +32,33 @@ static inline struct rf_engine_config small_config(struct rf_fs fs, const char *
                                      .random = 77};
 }
 
-static inline void make_temp_dir(char dir[64])
-{
-    snprintf(dir, 64, "/tmp/ringfort-test-XXXXXX");
-    assert_non_null(mkdtemp(dir));
-}
-
 static inline void remove_temp_dir(const char *dir)
 {
     char command[128];
     snprintf(command, sizeof(command), "rm -rf '%s'", dir);
     assert_int_equal(0, system(command));
+}
+
+static inline void remove_if_passed(int status, void *dir)
+{
+    if (status == 0) {
+        remove_temp_dir(dir);
+    }
+}
+
+/* Makes a folder and prints its name. It is deleted when the program has passed, and kept otherwise. A child process must
+ * therefore end with _exit. */
+static inline void make_temp_dir(char dir[64])
+{
+    static char parent[32];
+    if (parent[0] == 0) {
+        snprintf(parent, sizeof(parent), "/tmp/ringfort-test-XXXXXX");
+        assert_non_null(mkdtemp(parent));
+        assert_int_equal(0, on_exit(remove_if_passed, parent));
+    }
+    snprintf(dir, 64, "%s/XXXXXX", parent);
+    assert_non_null(mkdtemp(dir));
+    print_message("Its files are in %s\n", dir);
 }
 
 static inline uint64_t token_of(const char *key)

@@ -136,7 +136,6 @@ static void position(void **state)
     assert_true(fseek(file, 9, SEEK_SET) == 0 && fputc(1, file) == 1 && fclose(file) == 0);
     assert_rc_ok(rf_hook_position_read(rf_fs_posix(), dir, 7, &after));
     assert_int_equal(0, after.next_seq[0]);
-    remove_temp_dir(dir);
 }
 
 static void touch(const char *dir, const char *name)
@@ -171,7 +170,6 @@ static void removed_hooks(void **state)
     assert_int_equal(-1, access(path, F_OK));
     snprintf(path, sizeof(path), "%s/hooks/carts/old/files/%s", dir, segment);
     assert_int_equal(0, access(path, F_OK));
-    remove_temp_dir(dir);
 }
 
 static struct rf_hooks *start_hook(const char *dir, struct rf_hook_task **ret_task)
@@ -209,7 +207,6 @@ static void hooks_that_end(void **state)
         assert_int_equal(RF_HOOKS_MAX, rf_hooks_room(hooks, "carts"));
         rf_hooks_stop(hooks);
         rf_hooks_free(hooks);
-        remove_temp_dir(dir);
     }
 }
 
@@ -239,7 +236,6 @@ static void slots_are_reused(void **state)
     assert_non_null(strstr(followers[0].dir, "/carts/old/"));
     rf_hooks_stop(hooks);
     rf_hooks_free(hooks);
-    remove_temp_dir(dir);
 }
 
 /* The server ends also when a process cannot be ended. Method: nobody learns of the end of a process whose parent ignores it. */
@@ -260,7 +256,6 @@ static void process_that_cannot_be_ended(void **state)
     rf_hooks_stop(hooks);
     (void)signal(SIGCHLD, SIG_DFL);
     rf_hooks_free(hooks);
-    remove_temp_dir(dir);
 }
 
 int main(void)

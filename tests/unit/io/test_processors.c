@@ -42,7 +42,6 @@ static void quotas(void **state)
     assert_int_equal(1048576, rf_memory_limit(root));
     put_file(root, "sys/fs/cgroup/c/d", "memory.high", "524288\n");
     assert_int_equal(524288, rf_memory_limit(root));
-    remove_temp_dir(root);
     make_temp_dir(root);
     put_file(root, "proc/self", "cgroup", "4:cpuacct,cpu:/a/b\n3:memory:/elsewhere\n");
     put_file(root, "sys/fs/cgroup/cpu", "cpu.cfs_quota_us", "100000\n");
@@ -50,7 +49,6 @@ static void quotas(void **state)
     put_file(root, "sys/fs/cgroup/memory", "memory.limit_in_bytes", "2097152\n");
     assert_int_equal(1, rf_processors(root)); /* a container: the path belongs to its host */
     assert_int_equal(2097152, rf_memory_limit(root));
-    remove_temp_dir(root);
 }
 
 /* A process that is bound to one processor counts one. */

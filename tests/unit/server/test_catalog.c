@@ -61,7 +61,6 @@ static int tear_down(void **state)
     struct fixture *fixture = *state;
     rf_catalog_fini(&fixture->catalog);
     rf_map_fini(&fixture->map);
-    remove_temp_dir(fixture->dir);
     test_free(fixture);
     return 0;
 }

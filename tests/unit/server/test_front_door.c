@@ -124,7 +124,6 @@ static int tear_down(void **state)
     rf_view_drop(door->view);
     uv_mutex_destroy(&host->published_lock);
     rf_engine_close(door->server.engine);
-    remove_temp_dir(door->store.dir);
     close(door->client);
     test_free(door->server.shard_hosts);
     test_free(door);

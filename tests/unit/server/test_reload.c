@@ -134,7 +134,6 @@ static void revoked_on_all_threads(void **state)
     stop_threads(server);
     rf_auth_drop(server->catalog.rights.auth);
     rf_problems_fini(&problems);
-    remove_temp_dir(dir);
     test_free(server->shard_hosts);
     test_free(server);
 }

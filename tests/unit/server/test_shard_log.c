@@ -70,7 +70,6 @@ static void slow_disk_is_avoided(void **state)
     uv_run(&loop, UV_RUN_DEFAULT);
     assert_int_equal(0, uv_loop_close(&loop));
     rf_engine_close(fixture.engine);
-    remove_temp_dir(fixture.dir);
 }
 
 int main(void)

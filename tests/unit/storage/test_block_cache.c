@@ -404,7 +404,6 @@ static void beside_other_threads(void **state)
     assert_true(stats.block_cache_hits != 0 && stats.block_cache_evicted != 0);
     assert_true(stats.cold_reads != 0 && stats.compactions != 0);
     rf_engine_close(busy->base.engine);
-    remove_temp_dir(busy->base.dir);
     free(busy);
 }
 

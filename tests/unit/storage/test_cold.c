@@ -78,7 +78,6 @@ static int tear_down(void **state)
 {
     struct cold *cold = *state;
     rf_engine_close(cold->base.engine);
-    remove_temp_dir(cold->base.dir);
     free(cold);
     return 0;
 }

@@ -89,7 +89,6 @@ static int drop_faults(void **state)
 {
     struct faults *faults = *state;
     rf_engine_close(faults->base.engine);
-    remove_temp_dir(faults->base.dir);
     free(faults);
     return 0;
 }
@@ -398,7 +397,6 @@ static void one_sync_for_all_partitions(void **state)
 {
     struct faults *faults = *state;
     rf_engine_close(faults->base.engine);
-    remove_temp_dir(faults->base.dir);
     make_temp_dir(faults->base.dir);
     faults->base.config.n_partitions = 16;
     open_engine(&faults->base);

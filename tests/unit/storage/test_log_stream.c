@@ -65,7 +65,6 @@ static int tear_down(void **state)
     struct stream_fixture *fixture = *state;
     rf_log_stream_free(fixture->stream);
     rf_engine_close(fixture->base.engine);
-    remove_temp_dir(fixture->base.dir);
     free(fixture);
     return 0;
 }

@@ -125,7 +125,6 @@ static void file_systems(void **state)
     if (system.f_type == EXT4_SUPER_MAGIC) { /* an overlay writes nothing before the sync */
         check_uncached(plain);
     }
-    remove_temp_dir(dir);
 }
 
 int main(void)

@@ -18,7 +18,6 @@ static int tear_down(void **state)
 {
     struct store_fixture *fixture = *state;
     rf_engine_close(fixture->engine);
-    remove_temp_dir(fixture->dir);
     return 0;
 }
 

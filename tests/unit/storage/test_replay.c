@@ -30,9 +30,7 @@ static int make(void **state)
 {
     struct fixture *fixture = calloc(1, sizeof(*fixture));
     rf_log_setup((enum rf_log_level)(RF_LOG_ERROR + 1), NULL);
-    char dir[] = "/tmp/ringfort-test-XXXXXX";
-    assert_non_null(mkdtemp(dir));
-    snprintf(fixture->base.dir, sizeof(fixture->base.dir), "%s", dir);
+    make_temp_dir(fixture->base.dir);
     fixture->base.config = small_config(rf_fs_posix(), fixture->base.dir);
     fixture->base.config.n_partitions = PARTITIONS;
     fixture->base.config.segment_max = 128 * 1024;
@@ -43,7 +41,6 @@ static int make(void **state)
 static int drop(void **state)
 {
     struct fixture *fixture = *state;
-    remove_temp_dir(fixture->base.dir);
     free(fixture);
     return 0;
 }

@@ -24,7 +24,6 @@ static int drop_store(void **state)
 {
     struct store_fixture *fixture = *state;
     rf_engine_close(fixture->engine);
-    remove_temp_dir(fixture->dir);
     free(fixture);
     return 0;
 }

@@ -15,7 +15,6 @@ static void make(struct store_fixture *fixture)
 static void drop(struct store_fixture *fixture)
 {
     rf_engine_close(fixture->engine);
-    remove_temp_dir(fixture->dir);
 }
 
 /* Writes with the layout that the coordinator has. */

@@ -43,7 +43,6 @@ static void set_up(struct traced *traced, size_t row_cache_bytes)
 static void tear_down(struct traced *traced)
 {
     rf_engine_close(traced->base.engine);
-    remove_temp_dir(traced->base.dir);
 }
 
 static void flush(struct traced *traced)

@@ -42,7 +42,6 @@ static int drop_log(void **state)
 {
     struct log_fixture *log = *state;
     rf_wal_free(log->wal);
-    remove_temp_dir(log->dir);
     free(log);
     return 0;
 }
