@@ -35,11 +35,6 @@ def nothing_held(node):
     until(lambda: node.metric("ringfort_client_memory_bytes") == 0, "nothing is held")
 
 
-def memory(node, what):
-    with open(f"/proc/{node.pid}/status") as status:
-        return next(int(line.split()[1]) * 1024 for line in status if line.startswith(what))
-
-
 def refusals(node):
     """The number of answers with 503."""
     return sum(n for labels, n in scrape(node)["ringfort_client_refusals_total"]["samples"].items() if ("status", "503") in labels)
@@ -52,10 +47,10 @@ class Growth:
         self.node = node
         with open(f"/proc/{node.pid}/clear_refs", "w") as peak:
             peak.write("5")
-        self.before = memory(node, "VmRSS")
+        self.before = node.memory()
 
     def bytes(self):
-        return memory(self.node, "VmHWM") - self.before
+        return self.node.memory("VmHWM") - self.before
 
 
 def cpu_seconds(node):
@@ -308,12 +303,12 @@ def test_waiting_for_changes(node, connect):
     """D25: clients that wait for a change are no requests under way, and each costs a node 20 KiB, or with a sanitizer 30. The buffers
     of their connections go to others."""
     version = node.put("watched", "1").json()["version"]
-    before, many = memory(node, "VmRSS"), []
+    before, many = node.memory(), []
 
     def mean():
         for _ in range(20):
             many.append(connect().send(get(node, f"watched&wait=300s&after={version}")))
-        return (memory(node, "VmRSS") - before) / len(many)
+        return (node.memory() - before) / len(many)
     until(lambda: mean() < 35 * 1024, "buffers are free")
     until(lambda: node.metric("ringfort_requests_in_flight") == 0, "nobody is served")
     node.put("watched", "2")

@@ -57,11 +57,6 @@ class Peer(Raw):
         self.send(hello(name, node=node_id))
 
 
-def resident(node):
-    line = next(one for one in open(f"/proc/{node.pid}/status") if one.startswith("VmRSS"))
-    return int(line.split()[1]) * 1024
-
-
 def until_closed(raw):
     try:
         while raw.more():
@@ -75,7 +70,7 @@ def test_nothing_is_kept_for_strangers(shared, tmp_path, role):
     """Sixteen links, of a client or of an unknown node, each begin a frame of 60 MB. The server must not keep them."""
     node = shared.nodes[0]
     cert = make_cert(shared.dir, f"ringfort://dev/{role}", tmp_path / "leaf")
-    before = resident(node)
+    before = node.memory()
     links = []
     for _ in range(16):
         link = Raw(node.peer_port, shared.dir / "ca.crt", cert)
@@ -87,7 +82,7 @@ def test_nothing_is_kept_for_strangers(shared, tmp_path, role):
         except OSError:
             pass  # the server has closed the link, as expected
         links.append(link)
-    assert resident(node) < before + (40 << 20)
+    assert node.memory() < before + (40 << 20)
     for link in links:
         until_closed(link)
         link.close()

@@ -162,6 +162,11 @@ class Node:
     def pid(self):
         return int((self.dir / "pid").read_text())
 
+    def memory(self, field="VmRSS"):
+        """Bytes of a field of /proc/PID/status, without the four that the thread sanitizer keeps for each of the node's."""
+        kib = re.search(rf"(?m)^{field}:\s*(\d+)", pathlib.Path(f"/proc/{self.pid}/status").read_text())[1]
+        return int(kib) * 1024 // (5 if "tsan" in self.cluster.programs.parts else 1)
+
     def kill(self):
         self.cluster.cli("dev", "kill", self.name)
         self.session.close()
