@@ -14,9 +14,9 @@ IN_DEFAULT = f"not slow and not needs and {IN_FULL}"
 FOLDERS = ("abi", "cluster", "fault")
 ENGINES = ("storage-lmdb", "storage-memory")
 # Threads of libuv's pool end with the process. A plugin's trap ends the process under the thread sanitizer, and its own memory and its
-# allocator spoil two further tests.
+# allocator spoil two further tests. The simulator runs in one thread, and takes minutes there.
 TSAN_LEAVES_OUT = ("--ignore tests/cluster/test_bench.py --ignore tests/cluster/test_quarantine.py "
-                   "-k 'not answers_that_nobody_reads and not (check_finds and bad-address)'")
+                   "-k 'not answers_that_nobody_reads and not (check_finds and bad-address) and not simulator_finds'")
 
 
 @dataclass(frozen=True)
@@ -84,7 +84,7 @@ ADDED_BY_RELEASE = {
     "large": [suite("large-cluster", ("cluster",), "large", tools=("clang", "c++", "rust")),
               suite("large-fault", ("fault",), "large", tools=("release-build",)),
               Step("large-sim", "tools/test_sim.sh sanitized", ("dev programs", "release"))],
-    "tsan": in_parts(2, "tsan", ("cluster",), IN_FULL, "tsan", TSAN_LEAVES_OUT, CLUSTER_TOOLS),
+    "tsan": in_parts(4, "tsan", ("cluster",), IN_FULL, "tsan", TSAN_LEAVES_OUT, CLUSTER_TOOLS),
     "packages": [installed("debs", f"--ignore {CONTAINERS} --ignore {ELSEWHERE} tests/packages", ("pip", "npm")),
                  installed("containers", CONTAINERS, ("helm", "docker-compose")),
                  Step("elsewhere", f"{PYTEST} {ELSEWHERE}", ("release",), ("systems",))],
