@@ -77,7 +77,8 @@ and an example with `--help`. The server is a separate program, `ringfortd --con
 The column "asks" in the tables below says whether a command talks to a node. A command for *one node* concerns the node that it asks, and takes
 exactly one URL, or `--node NAME`. A command for *any node* takes several, as repeated `--url` or as `RINGFORT_URL=https://a:7443,https://b:7443`. It
 tries the next
-one when it cannot connect. Reads and writes with an idempotency key also move on after a 503 or a lost answer. With several URLs, `put` and `del`
+one when it cannot connect. Reads and writes with an idempotency key also move on after a 5xx or a lost answer. If all nodes fail, it
+reports the answer that explains most. With several URLs, `put` and `del`
 create such a key themselves unless they have a condition, so they need a majority of the replicas. A `unix:` URL must be the only one.
 
 The program uses a proxy as curl does (`https_proxy`, `no_proxy`), but never for loopback addresses.

@@ -6,7 +6,7 @@
 #include <jansson.h>
 #include <stdio.h>
 
-#include "cli/http_client.h"
+#include "cli/client/node_client.h"
 #include "http/client.h"
 #include "plugins/load/plugin_file.h"
 
@@ -24,7 +24,7 @@
 #define RF_PREFIXES_MAX 64
 #define RF_SETTINGS_MAX 256
 #define RF_URLS_MAX 32
-#define RF_URL_SIZE 300
+#define RF_POLLS_PER_LINE 10u /* of progress, which so comes every two seconds */
 
 #define RF_NOT_GIVEN INT64_MIN
 
@@ -98,14 +98,6 @@ struct rf_command {
 
 /* Every command that asks a node takes these, too. */
 #define RF_SERVER_OPTIONS "url ca token-file token client-cert client-key profile node output"
-
-/* A request, for rf_cli_send. All of it is borrowed. */
-struct rf_cli_message {
-    const char     *method, *target;
-    struct rf_slice body;       /* data NULL: none */
-    bool            repeatable; /* it does no harm when several nodes get it */
-    bool            lost; /* set by rf_cli_send: a node gave no answer, or the outcome "unknown" */
-};
 
 extern const struct rf_command rf_commands[];
 extern const int               rf_n_commands;
@@ -264,19 +256,11 @@ RF_CHECKED bool rf_cli_confirm(const struct rf_cli *cli, const char *format, ...
 int rf_cli_print_json(json_t *value);
 /* Reads the token from a file. False: it cannot; a message is printed. */
 bool rf_cli_take_token_file(struct rf_cli *cli, const char *path);
-/* Sends one request to the first node that answers, from cli->url_at on, where `client` must point; both then show the last node that
- * was asked. The next node gets the request only when no connection was made, or when the request is repeatable and got 503 or no
- * answer. Results as of rf_http_client_do. Blocks. */
-RF_CHECKED struct rf_result rf_cli_send(struct rf_cli *cli, struct rf_http_client *client,
-                                        struct rf_cli_message *message,
-                                        struct rf_http_result *result, char ret_why[256]);
 /* Asks any node for the address of cli->node, which then is the only URL. Returns the exit code. */
 int rf_cli_find_node(struct rf_cli *cli);
-/* Points the client to the next of the URLs, in a circle. */
-void rf_cli_next_node(struct rf_cli *cli, struct rf_http_client *client);
-/* Makes a client for cli->url_at, after a check of all URLs. Results as of rf_http_client_init. */
-RF_CHECKED struct rf_result rf_cli_client(const struct rf_cli *cli, uint32_t timeout_ms,
-                                          struct rf_http_client *ret_client, char ret_why[256]);
+/* Makes a client that begins with this one of the URLs, and tries each node once. Results as of rf_node_client_init. */
+RF_CHECKED struct rf_result rf_cli_client(const struct rf_cli *cli, uint32_t url_at,
+                                          uint32_t timeout_ms, struct rf_node_client *client);
 /* Prints why there is no answer, with -o json also as JSON. Returns the exit code. */
 int rf_cli_no_answer(const struct rf_cli *cli, struct rf_result failure, const char *why);
 /* Draws a number that no other run of the program has. False: a message was printed. */
@@ -284,6 +268,12 @@ RF_CHECKED bool rf_cli_random(uint64_t *ret_number);
 /* Sends one request. Returns 0 with the result, or prints what went wrong and returns an exit code. */
 int rf_cli_request(struct rf_cli *cli, const char *method, const char *target, struct rf_slice body,
                    struct rf_http_result *result);
+/* Asks for `target` again and again, while the status is 200 and `goes_on` says so; that also shows the progress. Results as of
+ * rf_cli_request, for the last answer. @param n counts the answers from 1 on */
+int rf_cli_poll(struct rf_cli *cli, const char *target, bool (*goes_on)(json_t *answer, unsigned n),
+                struct rf_http_result *result);
+/* The body as JSON, which the caller releases. NULL: it is none. */
+json_t *rf_cli_parse(const struct rf_http_result *result);
 /* Prints an error answer as "detail (code)" to standard error, and with -o json the whole answer to standard
  * output. Returns the exit code for its status. */
 int rf_cli_problem(const struct rf_cli *cli, const struct rf_http_result *result);

@@ -10,9 +10,7 @@
 #include "http/json.h"
 
 #define PATH "/admin/v1/plan"
-#define POLL_NS 250000000L
-#define POLLS_PER_LINE 8u /* progress every two seconds */
-#define ROWS_MAX 20u      /* of a table in a plan; the nodes that move least are left out */
+#define ROWS_MAX 20u /* of a table in a plan; the nodes that move least are left out */
 #define SOURCES_SHOWN 3u
 
 static bool is_state(json_t *plan, const char *state)
@@ -382,28 +380,31 @@ static bool draw_moves(json_t *plan)
                                             done / 1048576);
 }
 
+static bool show_moves(json_t *plan, unsigned n)
+{
+    bool goes_on = is_state(plan, "moving") && json_object_get(plan, "problem") == NULL;
+    if (goes_on && !draw_moves(plan) && n % RF_POLLS_PER_LINE == 1) {
+        print_moves(stderr, plan);
+    }
+    return goes_on;
+}
+
 int rf_cli_follow(struct rf_cli *cli)
 {
-    json_t *plan = NULL;
-    for (unsigned n = 0;; n++) {
-        int  code = ask(cli, "GET", PATH, rf_slice(NULL, 0), &plan);
-        bool moves = code == RF_EXIT_OK && is_state(plan, "moving");
-        bool stuck = moves && json_object_get(plan, "problem") != NULL;
-        if (moves && (stuck || (!draw_moves(plan) && n % POLLS_PER_LINE == 0))) {
-            print_moves(stderr, plan);
-        }
-        if (stuck) {
-            fprintf(stderr, "ringfort: %s. The change goes on by itself after that\n",
-                    rf_cli_text(plan, "problem"));
-            json_decref(plan);
-            return RF_EXIT_FAILED;
-        }
-        json_decref(plan);
-        if (!moves) {
-            return code;
-        }
-        (void)nanosleep(&(struct timespec){.tv_nsec = POLL_NS}, NULL);
+    struct rf_http_result result = {0};
+    int                   code = rf_cli_poll(cli, PATH, show_moves, &result);
+    json_t               *plan = rf_cli_parse(&result);
+    if (code == RF_EXIT_OK && result.status != 200) {
+        code = rf_cli_problem(cli, &result);
+    } else if (code == RF_EXIT_OK && is_state(plan, "moving")) {
+        print_moves(stderr, plan);
+        fprintf(stderr, "ringfort: %s. The change goes on by itself after that\n",
+                rf_cli_text(plan, "problem"));
+        code = RF_EXIT_FAILED;
     }
+    json_decref(plan);
+    rf_buf_fini(&result.body);
+    return code;
 }
 
 /* Has the node the state that the change was to give it? */

@@ -75,6 +75,7 @@ static bool is_ready(const struct rf_devcluster *dev, uint32_t node, struct rf_h
                      char ret_why[256])
 {
     struct rf_http_result result = {0};
+    struct rf_http_call   ready = {.method = "GET", .target = "/health/ready"};
     char                  url[64];
     snprintf(url, sizeof(url), "https://127.0.0.1:%u", dev->base_port + 2 * node);
     bool answered =
@@ -82,8 +83,7 @@ static bool is_ready(const struct rf_devcluster *dev, uint32_t node, struct rf_h
                   ? rf_http_client_point(client, url, ret_why)
                   : rf_http_client_init(client, url, (struct rf_http_access){.ca = dev->ca}, 1000,
                                         ret_why)) &&
-        rf_ok(
-            rf_http_client_do(client, "GET", "/health/ready", rf_slice(NULL, 0), &result, ret_why));
+        rf_ok(rf_http_client_do(client, &ready, &result, ret_why));
     if (answered && result.status != 200) {
         read_reason(rf_buf_slice(&result.body), ret_why);
     }

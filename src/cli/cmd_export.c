@@ -14,7 +14,7 @@ static int print_page(struct rf_transfer *transfer, char **cursor)
     static const char *const names[] = {"items", "cursor"};
     struct rf_slice          members[2] = {0};
     struct rf_slice          item;
-    bool  good = rf_scan_members(rf_buf_slice(&transfer->result.body), names, 2, members);
+    bool  good = rf_scan_members(rf_buf_slice(&transfer->client.result.body), names, 2, members);
     char *next = good && members[1].size > 2
                      ? strndup((const char *)members[1].data + 1, members[1].size - 2)
                      : NULL;
@@ -58,10 +58,10 @@ int rf_cmd_export(struct rf_cli *cli)
         make_target(cli, cursor, &target);
         code = rf_transfer_send(&transfer, "GET", (const char *)target.data, rf_slice(NULL, 0));
         if (code == RF_EXIT_OK) {
-            code = transfer.result.status == 200 ? print_page(&transfer, &cursor)
-                                                 : rf_cli_problem(cli, &transfer.result);
+            code = transfer.client.result.status == 200
+                       ? print_page(&transfer, &cursor)
+                       : rf_cli_problem(cli, &transfer.client.result);
         }
-        transfer.failures = 0;
         rf_transfer_show(&transfer);
     } while (code == RF_EXIT_OK && cursor != NULL &&
              ferror(stdout) == 0); /* main() prints an error of the output */

@@ -161,14 +161,14 @@ static struct rf_slice member_of(struct rf_slice object, const char *name)
 }
 
 /* Marks the operations that the answer has ended, and pauses when others must be repeated. Returns the exit code. */
-static int take_results(struct import *import)
+static int take_results(struct import *import, struct rf_retries *retries)
 {
     static const char *const outer[] = {"results", "siblings"}, *const inner[] = {"status", "body"};
     struct rf_transfer *transfer = &import->transfer;
     struct rf_slice     answer[2] = {0}, result, problem = rf_slice(NULL, 0);
     const struct op    *again = NULL;
     bool                limited = true;
-    bool           good = rf_scan_members(rf_buf_slice(&transfer->result.body), outer, 2, answer);
+    bool good = rf_scan_members(rf_buf_slice(&transfer->client.result.body), outer, 2, answer);
     struct rf_scan results = rf_scan_of(answer[0]);
     for (struct op *op = import->ops; op < import->ops + import->n; op++) {
         struct rf_slice one[2] = {0};
@@ -184,7 +184,7 @@ static int take_results(struct import *import)
             op->done = true;
             transfer->items++;
             transfer->bytes += op->size;
-            transfer->failures = 0;
+            *retries = (struct rf_retries){0};
             import->latest_wins = rf_slice_is(answer[1], "false");
         } else if (rf_slice_is(member_of(one[1], "retryable"), "true")) {
             again = op;
@@ -194,7 +194,8 @@ static int take_results(struct import *import)
             refuse(import, op, one[1]);
         }
     }
-    if (again != NULL && !rf_transfer_pause(transfer, limited)) {
+    if (again != NULL && !rf_node_client_pause(&transfer->client, retries, limited) &&
+        !rf_is_interrupted()) {
         print_failure(import, again, problem);
         return RF_EXIT_FAILED;
     }
@@ -211,7 +212,7 @@ static void take_too_large(struct import *import, uint32_t n_sent)
     }
     for (uint32_t i = 0; i < import->n; i++) {
         if (import->ops[i].sent) {
-            refuse(import, &import->ops[i], rf_buf_slice(&import->transfer.result.body));
+            refuse(import, &import->ops[i], rf_buf_slice(&import->transfer.client.result.body));
         }
     }
 }
@@ -220,6 +221,7 @@ static void take_too_large(struct import *import, uint32_t n_sent)
 static int send_batch(struct import *import, uint64_t line)
 {
     struct rf_transfer *transfer = &import->transfer;
+    struct rf_retries   retries = {0};
     char                key[64];
     int                 code = RF_EXIT_OK;
     uint32_t            n = 0;
@@ -227,20 +229,20 @@ static int send_batch(struct import *import, uint64_t line)
         import->cursor.n_lines = line - import->cursor.line;
     }
     write_cursor(&import->cursor, key);
-    transfer->client.idempotency_key = import->latest_wins && !import->names_tables ? NULL : key;
+    transfer->idempotency_key = import->latest_wins && !import->names_tables ? NULL : key;
     while (code == RF_EXIT_OK && !import->text.failed && (n = make_request(import)) != 0 &&
            !import->body.failed) {
         code = rf_transfer_send(transfer, "POST", "/api/v1/batch", rf_buf_slice(&import->body));
-        if (code == RF_EXIT_OK && transfer->result.status == 413) {
+        if (code == RF_EXIT_OK && transfer->client.result.status == 413) {
             take_too_large(import, n);
         } else if (code == RF_EXIT_OK) {
-            code = transfer->result.status == 200
-                       ? take_results(import)
-                       : rf_cli_problem(transfer->cli, &transfer->result);
+            code = transfer->client.result.status == 200
+                       ? take_results(import, &retries)
+                       : rf_cli_problem(transfer->cli, &transfer->client.result);
         }
         rf_transfer_show(transfer);
     }
-    transfer->client.idempotency_key = NULL;
+    transfer->idempotency_key = NULL;
     if (import->text.failed || import->body.failed) {
         fputs("ringfort: there is not enough memory\n", stderr);
         code = RF_EXIT_FAILED;
@@ -249,7 +251,6 @@ static int send_batch(struct import *import, uint64_t line)
         import->cursor = (struct cursor){.line = line, .random = import->cursor.random};
         import->n = 0;
         memset(import->keys, 0, sizeof(import->keys));
-        transfer->failures = 0;
         rf_buf_clear(&import->text);
     }
     return code;
@@ -309,7 +310,7 @@ static int ask_for_plugin(struct import *import, const char table[64])
     memcpy(import->asked_table, table, sizeof(import->asked_table));
     import->is_crdt =
         code == RF_EXIT_OK &&
-        rf_slice_is(member_of(rf_buf_slice(&transfer->result.body), "conflict_plugin"),
+        rf_slice_is(member_of(rf_buf_slice(&transfer->client.result.body), "conflict_plugin"),
                     "\"conflict-crdt\"");
     return code;
 }
@@ -462,7 +463,7 @@ static int read_input(struct import *import)
     uint8_t       *to = rf_buf_reserve(in, READ_BYTES);
     ssize_t        got = to == NULL ? -1 : read(import->input, to, READ_BYTES);
     if (got < 0) {
-        if (!rf_transfer_interrupted()) {
+        if (!rf_is_interrupted()) {
             fprintf(stderr, "ringfort: cannot read %s: %s\n",
                     import->input == STDIN_FILENO ? "standard input"
                                                   : import->transfer.cli->words[0],
@@ -479,7 +480,7 @@ static int read_input(struct import *import)
 static int take_records(struct import *import)
 {
     int code = RF_EXIT_OK;
-    while (code == RF_EXIT_OK && !rf_transfer_interrupted()) {
+    while (code == RF_EXIT_OK && !rf_is_interrupted()) {
         struct rf_slice        record;
         enum rf_records_result result = rf_records_next(&import->records, &record);
         if (result != RF_RECORDS_ONE) {
@@ -496,15 +497,15 @@ static int take_records(struct import *import)
 static int take_input(struct import *import)
 {
     int code = RF_EXIT_OK;
-    while (code == RF_EXIT_OK && !import->records.ended && !rf_transfer_interrupted()) {
+    while (code == RF_EXIT_OK && !import->records.ended && !rf_is_interrupted()) {
         if (wait_for_input(import)) {
             code = send_batch(import, import->records.number + 1);
-        } else if (!rf_transfer_interrupted()) {
+        } else if (!rf_is_interrupted()) {
             code = read_input(import);
             code = code != RF_EXIT_OK ? code : take_records(import);
         }
     }
-    if (code != RF_EXIT_OK || rf_transfer_interrupted()) {
+    if (code != RF_EXIT_OK || rf_is_interrupted()) {
         return code != RF_EXIT_OK ? code : RF_EXIT_FAILED;
     }
     if (import->records.number + 1 < import->cursor.line) {

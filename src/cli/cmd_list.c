@@ -71,10 +71,8 @@ static int get(struct rf_transfer *transfer, struct rf_buf *target, size_t from,
                               : rf_transfer_send(transfer, "GET", (const char *)target->data,
                                                  rf_slice(NULL, 0));
     target->size = from;
-    transfer->failures = 0;
     if (code == RF_EXIT_OK) {
-        *ret_root = json_loadb((const char *)transfer->result.body.data, transfer->result.body.size,
-                               JSON_ALLOW_NUL, NULL);
+        *ret_root = rf_cli_parse(&transfer->client.result);
     }
     return code;
 }
@@ -111,8 +109,8 @@ static int list_pages(struct rf_transfer *transfer, struct rf_buf *target)
         json_decref(page);
         page = NULL;
         code = get(transfer, target, fixed, &page);
-        if (code != RF_EXIT_OK || transfer->result.status != 200) {
-            code = code != RF_EXIT_OK ? code : rf_cli_problem(cli, &transfer->result);
+        if (code != RF_EXIT_OK || transfer->client.result.status != 200) {
+            code = code != RF_EXIT_OK ? code : rf_cli_problem(cli, &transfer->client.result);
             break;
         }
         if (cli->json) { /* from here on an error must not print an object of its own */
@@ -138,7 +136,7 @@ int rf_cmd_ls(struct rf_cli *cli)
     if (code != RF_EXIT_OK) {
         return code;
     }
-    transfer.interactive = true;
+    rf_transfer_set_interactive(&transfer);
     rf_key_range_target(cli, &target);
     code = list_pages(&transfer, &target);
     rf_transfer_fini(&transfer);
@@ -157,7 +155,7 @@ struct watch {
 static bool is_done(const struct watch *watch)
 {
     long limit = watch->transfer.cli->limit;
-    return (limit != 0 && watch->transfer.items >= (uint64_t)limit) || rf_transfer_interrupted() ||
+    return (limit != 0 && watch->transfer.items >= (uint64_t)limit) || rf_is_interrupted() ||
            ferror(stdout) != 0;
 }
 
@@ -218,7 +216,7 @@ static void print_changes(struct watch *watch, const json_t *items)
 static int take_answer(struct watch *watch, json_t *root)
 {
     const struct rf_cli         *cli = watch->transfer.cli;
-    const struct rf_http_result *result = &watch->transfer.result;
+    const struct rf_http_result *result = &watch->transfer.client.result;
     bool                         absent =
         result->status == 404 && strcmp(rf_cli_text(root, "code"), "RF-ITEM-NOT-FOUND") == 0;
     if (result->status == 304) {
@@ -253,9 +251,9 @@ static int follow(struct watch *watch, struct rf_buf *target)
         code = code == RF_EXIT_OK ? take_answer(watch, root) : code;
         json_decref(root);
         /* Once it has begun, a watch outlasts an outage of any length. */
-        watch->transfer.endless = true;
+        watch->transfer.client.policy.rounds = RF_ENDLESS;
     }
-    return rf_transfer_interrupted() ? RF_EXIT_OK : code;
+    return rf_is_interrupted() ? RF_EXIT_OK : code;
 }
 
 int rf_cmd_watch(struct rf_cli *cli)
@@ -283,7 +281,7 @@ int rf_cmd_watch(struct rf_cli *cli)
     rf_buf_append_str(&target, "&wait=" WAIT);
     int code = rf_transfer_init(&watch.transfer, cli, true);
     if (code == RF_EXIT_OK) {
-        watch.transfer.interactive = true;
+        rf_transfer_set_interactive(&watch.transfer);
         code = follow(&watch, &target);
         rf_transfer_fini(&watch.transfer);
     }

@@ -4,11 +4,11 @@
 #include <unistd.h>
 
 #include "cli/cli.h"
+#include "cli/output.h"
 #include "cli/progress.h"
 #include "http/json.h"
 
 #define COMPACTIONS "/admin/v1/compactions"
-#define POLL_US 200000u
 #define SILENCE_MS 30000u /* of a stream of events, in which the node sends something every 5 s */
 #define FLUSH_MS 600000u
 
@@ -176,24 +176,23 @@ static bool print_events(struct rf_slice bytes, void *user)
 
 int rf_cmd_events(struct rf_cli *cli)
 {
-    struct rf_http_client client;
-    struct rf_http_result result = {0};
+    struct rf_node_client client;
     struct printer        printer = {.json = cli->json};
-    char why[256] = "the node sends no further events: it stops, or rights have changed";
-    int  code = RF_EXIT_USAGE;
+    int                   code = RF_EXIT_USAGE;
     cli->prints_lines = true;
-    if (rf_ok(rf_cli_client(cli, SILENCE_MS, &client, why))) {
-        bool answered = rf_ok(rf_http_client_follow(&client, "/admin/v1/events", print_events,
-                                                    &printer, &result, why));
-        code =
-            answered && result.status != 200 ? rf_cli_problem(cli, &result) : RF_EXIT_UNAVAILABLE;
-        rf_http_client_fini(&client);
+    if (rf_ok(rf_cli_client(cli, cli->url_at, SILENCE_MS, &client))) {
+        snprintf(client.why, sizeof(client.why),
+                 "the node sends no further events: it stops, or rights have changed");
+        bool answered = rf_ok(rf_http_client_follow(&client.http, "/admin/v1/events", print_events,
+                                                    &printer, &client.result, client.why));
+        code = answered && client.result.status != 200 ? rf_cli_problem(cli, &client.result)
+                                                       : RF_EXIT_UNAVAILABLE;
+        rf_node_client_fini(&client);
     }
     if (code == RF_EXIT_USAGE || code == RF_EXIT_UNAVAILABLE) {
-        fprintf(stderr, "ringfort: %s\n", why);
+        rf_notice("%s", client.why);
     }
     rf_buf_fini(&printer.kept);
-    rf_buf_fini(&result.body);
     return code;
 }
 
@@ -212,24 +211,29 @@ static void print_compaction(FILE *to, json_t *job)
             error == NULL ? "" : "  ! ", error == NULL ? "" : error);
 }
 
+static bool show_compaction(json_t *job, unsigned n)
+{
+    bool runs = strcmp(rf_cli_text(job, "state"), "running") == 0;
+    if (runs && !rf_progress_of_job("compaction", job) && n % RF_POLLS_PER_LINE == 1) {
+        print_compaction(stderr, job);
+    }
+    return runs;
+}
+
 int rf_cmd_compaction_start(struct rf_cli *cli)
 {
-    struct rf_buf path = {0};
-    json_t       *job = NULL;
-    long long     shown = -1;
-    bool          json = cli->json;
+    struct rf_buf         path = {0};
+    json_t               *job = NULL;
+    struct rf_http_result result = {0};
+    bool                  json = cli->json;
     cli->json = false; /* only the last answer is printed */
     int         code = rf_cli_ask(cli, "POST", COMPACTIONS, rf_slice(NULL, 0), &job);
     const char *target = make_path(&path, COMPACTIONS "/", rf_cli_text(job, "id"), "");
-    while (strcmp(rf_cli_text(job, "state"), "running") == 0) {
-        if (!rf_progress_of_job("compaction", job) && progress_of(job, "done") != shown) {
-            shown = progress_of(job, "done");
-            print_compaction(stderr, job);
-        }
-        usleep(POLL_US);
-        json_decref(job);
-        code = rf_cli_ask(cli, "GET", target, rf_slice(NULL, 0), &job);
-    }
+    json_decref(job);
+    code = code == RF_EXIT_OK ? rf_cli_poll(cli, target, show_compaction, &result) : code;
+    code = code == RF_EXIT_OK && result.status != 200 ? rf_cli_problem(cli, &result) : code;
+    job = code == RF_EXIT_OK ? rf_cli_parse(&result) : NULL;
+    rf_buf_fini(&result.body);
     cli->json = json;
     if (job != NULL && json) {
         json_dumpf(job, stdout, JSON_COMPACT);

@@ -72,8 +72,7 @@ static int print_file(const struct rf_cli *cli, const char *sentence, const char
 
 int rf_cmd_profile_save(struct rf_cli *cli)
 {
-    struct rf_http_client client;
-    char                  why[256];
+    struct rf_node_client client;
     const char           *name = cli->words[0];
     struct rf_path        path = rf_profile_path(name);
     if (name[0] == 0 || !rf_name_check(name) || strcmp(path.text, name) == 0) {
@@ -84,11 +83,11 @@ int rf_cmd_profile_save(struct rf_cli *cli)
         return RF_EXIT_USAGE;
     }
     struct rf_result usable =
-        rf_cli_client(cli, 0, &client, why); /* this checks URLs and files, and asks no node */
+        rf_cli_client(cli, 0, 0, &client); /* this checks URLs and files, and asks no node */
     if (!rf_ok(usable)) {
-        return rf_cli_no_answer(cli, usable, why);
+        return rf_cli_no_answer(cli, usable, client.why);
     }
-    rf_http_client_fini(&client);
+    rf_node_client_fini(&client);
     return make_directory() && write_profile(cli, path) ? print_file(cli, "saved as", path.text)
                                                         : RF_EXIT_FAILED;
 }

@@ -9,8 +9,6 @@
 #include "http/json.h"
 
 #define PATH "/admin/v1/repairs"
-#define POLL_NS 200000000L
-#define POLLS_PER_LINE 10u /* progress every two seconds */
 
 static long long number_of(json_t *object, const char *name)
 {
@@ -193,26 +191,14 @@ int rf_cmd_repair_history(struct rf_cli *cli)
 
 /* ---- Start -------------------------------------------------------------------------------- */
 
-/* Polls the job until it has ended. `result` then holds the last answer. */
-static int wait_for(struct rf_cli *cli, const char *target, struct rf_http_result *result)
+static bool show_job(json_t *job, unsigned n)
 {
-    for (unsigned n = 1;; n++) {
-        int code = rf_cli_request(cli, "GET", target, rf_slice(NULL, 0), result);
-        if (code != RF_EXIT_OK || result->status != 200) {
-            return code != RF_EXIT_OK ? code : rf_cli_problem(cli, result);
-        }
-        json_t *root = json_loadb((const char *)result->body.data, result->body.size, 0, NULL);
-        bool    runs = strcmp(rf_cli_text(root, "state"), "running") == 0;
-        if (runs && !rf_progress_of_job("repair", root) && n % POLLS_PER_LINE == 0) {
-            fprintf(stderr, "repair %s: ", rf_cli_text(root, "id"));
-            print_progress(stderr, root);
-        }
-        json_decref(root);
-        if (!runs) {
-            return RF_EXIT_OK;
-        }
-        (void)nanosleep(&(struct timespec){.tv_nsec = POLL_NS}, NULL);
+    bool runs = strcmp(rf_cli_text(job, "state"), "running") == 0;
+    if (runs && !rf_progress_of_job("repair", job) && n % RF_POLLS_PER_LINE == 0) {
+        fprintf(stderr, "repair %s: ", rf_cli_text(job, "id"));
+        print_progress(stderr, job);
     }
+    return runs;
 }
 
 static int print_outcome(const struct rf_cli *cli, const struct rf_http_result *result)
@@ -260,7 +246,8 @@ int rf_cmd_repair_start(struct rf_cli *cli)
         json_t *root = json_loadb((const char *)result.body.data, result.body.size, 0, NULL);
         snprintf(target, sizeof(target), PATH "/%.20s", rf_cli_text(root, "id"));
         json_decref(root);
-        code = wait_for(cli, target, &result);
+        code = rf_cli_poll(cli, target, show_job, &result);
+        code = code == RF_EXIT_OK && result.status != 200 ? rf_cli_problem(cli, &result) : code;
         code = code == RF_EXIT_OK ? print_outcome(cli, &result) : code;
     }
     rf_buf_fini(&result.body);

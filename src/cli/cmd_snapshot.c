@@ -11,7 +11,6 @@
 
 #define PATH "/admin/v1/snapshots"
 #define NAME_MAX_BYTES 63
-#define POLL_NS 200000000L
 
 /* With -o json prints the answer unchanged. */
 static void print_json(const struct rf_cli *cli, const struct rf_http_result *result)
@@ -19,11 +18,6 @@ static void print_json(const struct rf_cli *cli, const struct rf_http_result *re
     if (cli->json) {
         printf("%.*s\n", (int)result->body.size, (const char *)result->body.data);
     }
-}
-
-static json_t *parse(const struct rf_http_result *result)
-{
-    return json_loadb((const char *)result->body.data, result->body.size, 0, NULL);
 }
 
 /* Makes the path of a snapshot. False: no snapshot can have this name. */
@@ -53,37 +47,29 @@ static void print_done(json_t *root)
                : "  ! not complete: this replica had lost rows before; take one on another node");
 }
 
+static bool show_job(json_t *job, unsigned n)
+{
+    const char *state = rf_cli_text(job, "state");
+    bool        runs = strcmp(state, "running") == 0 || strcmp(state, "removing") == 0;
+    if (runs && !rf_progress_of_job(rf_cli_text(job, "id"), job) && n % RF_POLLS_PER_LINE == 0) {
+        print_progress(job);
+    }
+    return runs;
+}
+
 /* Polls a job until it has ended. `result` then holds the last answer. @param gone wait until the answer is 404. */
 static int wait_for(struct rf_cli *cli, const char *target, bool gone,
                     struct rf_http_result *result)
 {
-    for (unsigned n = 1;; n++) {
-        int code = rf_cli_request(cli, "GET", target, rf_slice(NULL, 0), result);
-        if (code != RF_EXIT_OK || (gone && result->status == 404)) {
-            return code;
-        }
-        if (result->status != 200) {
-            return rf_cli_problem(cli, result);
-        }
-        json_t     *root = parse(result);
-        const char *state = rf_cli_text(root, "state");
-        bool        over = strcmp(state, "running") != 0 && strcmp(state, "removing") != 0;
-        if (!over && !rf_progress_of_job(rf_cli_text(root, "id"), root) && n % 10 == 0) {
-            print_progress(root);
-        }
-        json_decref(root);
-        if (over) {
-            return RF_EXIT_OK;
-        }
-        /* Most snapshots take a moment, and a node may have thousands of tables. */
-        (void)nanosleep(&(struct timespec){.tv_nsec = n < 6 ? POLL_NS >> (6 - n) : POLL_NS}, NULL);
-    }
+    int  code = rf_cli_poll(cli, target, show_job, result);
+    bool ended = result->status == 200 || (gone && result->status == 404);
+    return code == RF_EXIT_OK && !ended ? rf_cli_problem(cli, result) : code;
 }
 
 /* Prints the outcome of a job that has ended. */
 static int finish(struct rf_cli *cli, const struct rf_http_result *result)
 {
-    json_t *root = parse(result);
+    json_t *root = rf_cli_parse(result);
     int     code = RF_EXIT_OK;
     print_json(cli, result);
     if (strcmp(rf_cli_text(root, "state"), "failed") == 0) {
@@ -115,7 +101,7 @@ static int create(struct rf_cli *cli, const char *table, const char *name)
     if (code == RF_EXIT_OK && result.status != 202) {
         code = rf_cli_problem(cli, &result);
     } else if (code == RF_EXIT_OK) {
-        json_t *root = parse(&result);
+        json_t *root = rf_cli_parse(&result);
         bool    named = target_of(rf_cli_text(root, "id"), target);
         json_decref(root);
         code = named ? wait_for(cli, target, false, &result) : RF_EXIT_FAILED;
@@ -147,7 +133,7 @@ static int create_all(struct rf_cli *cli)
     if (code == RF_EXIT_OK && result.status != 200) {
         code = rf_cli_problem(cli, &result);
     }
-    json_t *root = code == RF_EXIT_OK ? parse(&result) : NULL;
+    json_t *root = code == RF_EXIT_OK ? rf_cli_parse(&result) : NULL;
     json_array_foreach (json_object_get(root, "tables"), i, table) {
         char name[256];
         join_name(rf_cli_text(table, "name"), cli->name == NULL ? "" : cli->name, name);
@@ -194,7 +180,7 @@ int rf_cmd_snapshot_ls(struct rf_cli *cli)
     } else if (code == RF_EXIT_OK && cli->json) {
         print_json(cli, &result);
     } else if (code == RF_EXIT_OK) {
-        json_t *root = parse(&result);
+        json_t *root = rf_cli_parse(&result);
         print_list(root);
         json_decref(root);
     }

@@ -2,6 +2,7 @@
 #include "cli/output.h"
 
 #include <errno.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/ioctl.h>
@@ -248,4 +249,14 @@ const char *rf_output_size(char ret_text[32], uint64_t bytes)
     }
     snprintf(ret_text, 32, unit == 0 ? "%.0f %s" : "%.1f %s", size, units[unit]);
     return ret_text;
+}
+
+void rf_notice(const char *format, ...)
+{
+    char    text[4096];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(text, sizeof(text), format, arguments);
+    va_end(arguments);
+    fprintf(stderr, "ringfort: %s\n", text);
 }

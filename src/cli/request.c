@@ -6,14 +6,13 @@
 #include <string.h>
 #include <sys/random.h>
 
-#include "base/assert.h"
 #include "base/file.h"
 #include "cli/cli.h"
 #include "cli/output.h"
 #include "http/json.h"
-#include "http/scan.h"
 
 #define TIMEOUT_MS 10000u
+#define POLL_US 200000u
 
 void rf_cli_set_token(struct rf_cli *cli, struct rf_slice text)
 {
@@ -77,74 +76,17 @@ bool rf_cli_random(uint64_t *ret_number)
     return got;
 }
 
-/* ---- Several nodes ------------------------------------------------------------------------ */
-
-struct rf_result rf_cli_client(const struct rf_cli *cli, uint32_t timeout_ms,
-                               struct rf_http_client *ret_client, char ret_why[256])
+struct rf_result rf_cli_client(const struct rf_cli *cli, uint32_t url_at, uint32_t timeout_ms,
+                               struct rf_node_client *client)
 {
-    struct rf_http_client unused = {0};
+    *client = (struct rf_node_client){
+        .urls = cli->urls, .n_urls = cli->n_urls, .url_at = url_at % cli->n_urls};
     if (cli->token_fault != NULL) {
-        snprintf(ret_why, 256, "%s", cli->token_fault);
+        snprintf(client->why, sizeof(client->why), "%s", cli->token_fault);
         return rf_result(RF_INVALID_VALUE);
     }
-    for (uint32_t i = 0; i < cli->n_urls;
-         i++) { /* a wrong URL must not stay unnoticed until a node fails */
-        RF_TRY(rf_http_client_point(&unused, cli->urls[i], ret_why));
-    }
     struct rf_http_access access = {cli->ca, cli->token, cli->client_cert, cli->client_key};
-    return rf_http_client_init(ret_client, cli->urls[cli->url_at], access, timeout_ms, ret_why);
-}
-
-void rf_cli_next_node(struct rf_cli *cli, struct rf_http_client *client)
-{
-    char why[256];
-    cli->url_at = (cli->url_at + 1) % cli->n_urls;
-    struct rf_result pointed = rf_http_client_point(client, cli->urls[cli->url_at], why);
-    rf_assert(rf_ok(pointed)); /* rf_cli_client has checked it */
-}
-
-static bool is_unknown(const struct rf_http_result *result)
-{
-    const char     *name = "write_outcome";
-    struct rf_slice outcome = rf_slice(NULL, 0);
-    return result->status / 100 != 2 &&
-           rf_scan_members(rf_buf_slice(&result->body), &name, 1, &outcome) &&
-           rf_slice_is(outcome, "\"unknown\"");
-}
-
-/* A node's answers are JSON objects. A proxy may send a page of its own, or cut an answer whose length it has not named. */
-static bool is_of_node(const struct rf_http_result *result)
-{
-    struct rf_scan scan = rf_scan_of(rf_buf_slice(&result->body));
-    struct rf_scan first = scan;
-    return result->status > 300 || (rf_scan_take(&first, '{') && rf_scan_value(&scan));
-}
-
-struct rf_result rf_cli_send(struct rf_cli *cli, struct rf_http_client *client,
-                             struct rf_cli_message *message, struct rf_http_result *result,
-                             char ret_why[256])
-{
-    for (uint32_t asked = 1;; asked++) {
-        struct rf_result done = rf_http_client_do(client, message->method, message->target,
-                                                  message->body, result, ret_why);
-        if (rf_ok(done) && !is_of_node(result)) {
-            snprintf(ret_why, 256, "the answer of %.200s is incomplete, or not that of a node",
-                     client->address);
-            result->status = 0;
-            done = rf_result(RF_IO_ERROR);
-        }
-        bool served = rf_ok(done) && result->status != 503;
-        message->lost = message->lost || (rf_ok(done) ? is_unknown(result) : result->sent);
-        bool cancelled = client->is_cancelled != NULL && client->is_cancelled();
-        if (served || cancelled || asked == cli->n_urls || (result->sent && !message->repeatable)) {
-            return done;
-        }
-        if (rf_ok(done)) {
-            snprintf(ret_why, 256, "%.200s cannot serve the request now", client->address);
-        }
-        rf_cli_next_node(cli, client);
-        fprintf(stderr, "ringfort: %s; trying %s\n", ret_why, client->address);
-    }
+    return rf_node_client_init(client, access, timeout_ms);
 }
 
 /* ---- One request -------------------------------------------------------------------------- */
@@ -170,11 +112,10 @@ int rf_cli_no_answer(const struct rf_cli *cli, struct rf_result failure, const c
 /* The "not_applied" of one node does not hold for a write that another node may have performed. */
 static void mark_unknown(struct rf_http_result *result)
 {
-    json_t *root =
-        json_loadb((const char *)result->body.data, result->body.size, JSON_ALLOW_NUL, NULL);
-    char *text = json_object_set_new(root, "write_outcome", json_string("unknown")) == 0
-                     ? json_dumps(root, JSON_COMPACT)
-                     : NULL;
+    json_t *root = rf_cli_parse(result);
+    char   *text = json_object_set_new(root, "write_outcome", json_string("unknown")) == 0
+                       ? json_dumps(root, JSON_COMPACT)
+                       : NULL;
     if (text != NULL) {
         rf_buf_clear(&result->body);
         rf_buf_append_str(&result->body, text);
@@ -201,26 +142,53 @@ static void warn_unknown(const char *key)
 int rf_cli_request(struct rf_cli *cli, const char *method, const char *target, struct rf_slice body,
                    struct rf_http_result *result)
 {
-    struct rf_http_client client;
-    char                  why[256];
-    bool                  read = strcmp(method, "GET") == 0;
-    struct rf_cli_message message = {method, target, body, read || cli->idempotency_key != NULL,
-                                     false};
-    struct rf_result      made =
-        rf_cli_client(cli, cli->timeout_ms == 0 ? TIMEOUT_MS : cli->timeout_ms, &client, why);
-    if (rf_ok(made)) {
-        client.idempotency_key = cli->idempotency_key;
-        client.if_match = cli->if_match;
-        client.if_none_match = cli->if_none_match;
-        made = rf_cli_send(cli, &client, &message, result, why);
-        rf_http_client_fini(&client);
+    struct rf_node_client  client;
+    bool                   read = strcmp(method, "GET") == 0;
+    struct rf_node_request request = {
+        .call = {method, target, body, .idempotency_key = cli->idempotency_key,
+                 .if_match = cli->if_match, .if_none_match = cli->if_none_match},
+        .is_repeatable = read || cli->idempotency_key != NULL};
+    struct rf_result made = rf_cli_client(
+        cli, cli->url_at, cli->timeout_ms == 0 ? TIMEOUT_MS : cli->timeout_ms, &client);
+    if (!rf_ok(made)) {
+        return rf_cli_no_answer(cli, made, client.why);
     }
-    int code = rf_ok(made) ? RF_EXIT_OK : rf_cli_no_answer(cli, made, why);
-    if (message.lost && !read && result->status / 100 != 2) {
+    int                   code = rf_node_client_send(&client, &request)
+                                     ? RF_EXIT_OK
+                                     : rf_cli_no_answer(cli, rf_result(RF_IO_ERROR), client.why);
+    struct rf_http_result former = *result;
+    *result = client.result;
+    client.result = former;
+    if (client.is_in_doubt && !read && result->status / 100 != 2) {
         warn_unknown(cli->idempotency_key);
         mark_unknown(result);
     }
+    cli->url_at = client.url_at;
+    rf_node_client_fini(&client);
     return code;
+}
+
+json_t *rf_cli_parse(const struct rf_http_result *result)
+{
+    return json_loadb((const char *)result->body.data, result->body.size, JSON_ALLOW_NUL, NULL);
+}
+
+int rf_cli_poll(struct rf_cli *cli, const char *target, bool (*goes_on)(json_t *answer, unsigned n),
+                struct rf_http_result *result)
+{
+    for (unsigned n = 1;; n++) {
+        int     code = rf_cli_request(cli, "GET", target, rf_slice(NULL, 0), result);
+        json_t *answer = code == RF_EXIT_OK && result->status == 200 ? rf_cli_parse(result) : NULL;
+        bool    again = answer != NULL && goes_on(answer, n);
+        json_decref(answer);
+        if (!again) {
+            return code;
+        }
+        /* Most jobs take a moment, and a command may wait for thousands of them. */
+        if (!rf_pause(n < 6 ? POLL_US >> (6 - n) : POLL_US, NULL)) {
+            return RF_EXIT_FAILED;
+        }
+    }
 }
 
 int rf_cli_problem(const struct rf_cli *cli, const struct rf_http_result *result)
@@ -228,8 +196,7 @@ int rf_cli_problem(const struct rf_cli *cli, const struct rf_http_result *result
     if (cli->json) {
         printf("%.*s\n", (int)result->body.size, (const char *)result->body.data);
     }
-    json_t *root =
-        json_loadb((const char *)result->body.data, result->body.size, JSON_ALLOW_NUL, NULL);
+    json_t     *root = rf_cli_parse(result);
     const char *detail = json_string_value(json_object_get(root, "detail"));
     const char *code = json_string_value(json_object_get(root, "code"));
     json_t     *errors = json_object_get(root, "errors");
@@ -263,8 +230,7 @@ int rf_cli_ask(struct rf_cli *cli, const char *method, const char *target, struc
     if (code == RF_EXIT_OK && result.status / 100 != 2) {
         code = rf_cli_problem(cli, &result);
     } else if (code == RF_EXIT_OK) {
-        *ret_root =
-            json_loadb((const char *)result.body.data, result.body.size, JSON_ALLOW_NUL, NULL);
+        *ret_root = rf_cli_parse(&result);
         code = *ret_root == NULL ? RF_EXIT_FAILED : RF_EXIT_OK;
     }
     if (code == RF_EXIT_OK && cli->json) {

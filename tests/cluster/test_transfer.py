@@ -86,6 +86,26 @@ def test_several_urls(site):
     assert "must be the only one" in run(site, "put", "k", "v", urls=[local, urls[1]], code=64).stderr
 
 
+def test_the_best_answer_of_all_tries(site, tmp_path):
+    """The node that explains the failure is heard, wherever it stands among a dead node, one that starts, and a proxy's page."""
+    def failing(code):
+        return lambda *_: (503, json.dumps({"code": code, "detail": "the reason", "write_outcome": "not_applied"}).encode())
+    with proxy(site, failing("RF-QUORUM-UNAVAILABLE")) as (live, _), proxy(site, failing("RF-STARTING")) as (starting, _), \
+            proxy(site, lambda *_: (502, b"<html>")) as (page, _):
+        for urls in ([live, starting, NOBODY], [NOBODY, page, live], [live, page]):
+            for words in (["get", "k"], ["ls"], ["put", "best", "v"]):
+                answer = json.loads(run(site, *words, "-o", "json", urls=urls, code=1).stdout)
+                assert answer["code"] == "RF-QUORUM-UNAVAILABLE"
+            assert answer["write_outcome"] == ("unknown" if page in urls else "not_applied"), "a proxy may have passed the write on"
+        assert "RF-QUORUM-UNAVAILABLE" in run(site, "backup", "create", "--to", tmp_path, "--retry-for", "1", urls=[live, NOBODY], code=1).stderr
+
+
+def test_a_backup_outlasts_a_proxy(site, tmp_path):
+    """A page stands in for the inventory and for some rows."""
+    with proxy(site, lambda number, *answer: (200, b"<html>Signing in</html>") if number in (0, 5) else answer) as (url, _):
+        run(site, "backup", "create", "--to", tmp_path, "--jobs", "1", urls=[url, url])
+
+
 def test_writes_without_an_answer(site):
     """D17: a node performs a write, and its answer is lost. The next node gets it with the same idempotency key, so a counter counts
     once. A write that cannot have such a key goes to no other node."""

@@ -11,9 +11,10 @@ json_t *rf_ask_connect(struct rf_worker *main_worker);
 /* The caller releases it. NULL: it fails. */
 json_t *rf_ask_inventory(struct rf_worker *worker);
 
-/* Sends the request until a node performs or refuses it, for as long as --retry-for allows. True: worker->result has a status of 2xx.
- * Else the sentence says why not, and the status is that of the last answer, or 0. @param body data NULL: none */
-bool rf_ask(struct rf_worker *worker, const char *method, const char *target, struct rf_slice body);
+/* Sends the request until a node performs or refuses it, for as long as --retry-for allows. True: worker->client.result has a status of
+ * 2xx. Else the sentence says why not. */
+bool rf_ask(struct rf_worker *worker, struct rf_node_request request);
+bool rf_ask_get(struct rf_worker *worker, const char *target);
 /* The body of the last answer, which the caller releases. NULL: it is no JSON object, and the sentence says so. */
 json_t *rf_ask_answer(struct rf_worker *worker);
 /* Puts "table NAME: " before the sentence. Returns false. */

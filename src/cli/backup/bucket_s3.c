@@ -1,26 +1,19 @@
 /* A bucket on an S3 server. Objects are far below the 5 GB of one PUT, so there are no uploads in parts, and every request may be
  * repeated. */
 #include <stdatomic.h>
-#include <time.h>
 
 #include "base/mem.h"
-#include "base/rng.h"
 #include "cli/backup/s3_request.h"
 #include "cli/output.h"
-#include "cli/transfer.h"
-#include "io/clock.h"
+#include "cli/client/pause.h"
 
 #define ATTEMPTS 12u      /* their pauses add up to about a minute */
 #define FIRST_ATTEMPTS 3u /* while the server was never reached: its address is probably wrong */
-#define PAUSE_MIN_MS 200u
-#define PAUSE_MAX_MS 20000u
-#define RETRY_AFTER_MAX_S 60u
-#define NAP_MS 100u /* between looks at signals */
+#define PAUSE_MAX_US 20000000u
 
 struct s3 {
     struct rf_bucket    bucket;
     struct rf_s3_client client;
-    struct rf_rng       rng;
     struct rf_buf       url, answer;
 };
 
@@ -34,19 +27,9 @@ static bool may_try_again(struct s3 *s3, const struct rf_s3_outcome *outcome, ui
     uint32_t most = s3->client.settings.attempts != 0 ? s3->client.settings.attempts
                     : atomic_load(&was_reached)       ? ATTEMPTS
                                                       : FIRST_ATTEMPTS;
-    if (tries >= most ||
-        (outcome->verdict != RF_S3_AGAIN && outcome->verdict != RF_S3_UNREACHABLE)) {
-        return false;
-    }
-    uint64_t asked_s =
-        outcome->retry_after_s < RETRY_AFTER_MAX_S ? outcome->retry_after_s : RETRY_AFTER_MAX_S;
-    uint64_t ms = asked_s * 1000 + rf_rng_backoff(&s3->rng, PAUSE_MIN_MS, PAUSE_MAX_MS, tries);
-    while (ms != 0 && !rf_transfer_interrupted()) {
-        uint64_t nap_ms = ms < NAP_MS ? ms : NAP_MS;
-        (void)nanosleep(&(struct timespec){.tv_nsec = (long)nap_ms * 1000000}, NULL);
-        ms -= nap_ms;
-    }
-    return !rf_transfer_interrupted();
+    return tries < most &&
+           (outcome->verdict == RF_S3_AGAIN || outcome->verdict == RF_S3_UNREACHABLE) &&
+           rf_pause(rf_backoff_us(tries, outcome->retry_after_s, PAUSE_MAX_US), NULL);
 }
 
 /* Sends the request to s3->url. After a signal only a put gets a try: it may save a checkpoint. */
@@ -60,7 +43,7 @@ static enum rf_rc ask(struct s3 *s3, const char *name, struct rf_s3_request requ
     struct rf_s3_outcome     outcome;
     uint32_t                 tries = 0;
     char                     count[32] = "";
-    if (s3->url.failed || (request.action != RF_S3_PUT && rf_transfer_interrupted())) {
+    if (s3->url.failed || (request.action != RF_S3_PUT && rf_is_interrupted())) {
         rf_why_write(ret_why, "%s", s3->url.failed ? RF_WHY_NO_MEMORY : "interrupted");
         return RF_IO_ERROR;
     }
@@ -82,10 +65,10 @@ static enum rf_rc ask(struct s3 *s3, const char *name, struct rf_s3_request requ
     if (tries > 1) {
         snprintf(count, sizeof(count), " in %u tries", tries);
     }
-    rf_why_write(
-        ret_why, "%scannot %s %s/%s%s: %s",
-        rf_transfer_interrupted() && strcmp(outcome.why, "interrupted") != 0 ? "interrupted; " : "",
-        verbs[request.action], s3->bucket.place, name, count, outcome.why);
+    rf_why_write(ret_why, "%scannot %s %s/%s%s: %s",
+                 rf_is_interrupted() && strcmp(outcome.why, "interrupted") != 0 ? "interrupted; "
+                                                                                : "",
+                 verbs[request.action], s3->bucket.place, name, count, outcome.why);
     return RF_IO_ERROR;
 }
 
@@ -220,7 +203,6 @@ struct rf_bucket *rf_bucket_of_s3(const char *url, const char *endpoint, char re
         return NULL;
     }
     s3->bucket.ops = &ops;
-    s3->rng.state = rf_clock_now().mono_us ^ (uintptr_t)s3;
     snprintf(s3->bucket.place, sizeof(s3->bucket.place), "s3://%s/%s", settings->bucket,
              settings->prefix);
     s3->bucket.place[strlen(s3->bucket.place) - 1] = 0; /* the last '/' */

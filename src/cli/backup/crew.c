@@ -1,43 +1,25 @@
 #include "cli/backup/crew.h"
-#include "cli/output.h"
 
 #include <signal.h>
 #include <time.h>
 
 #include "base/mem.h"
 #include "cli/progress.h"
-#include "cli/transfer.h"
 #include "io/clock.h"
 
 #define SECOND_US UINT64_C(1000000)
-#define NAP_US 100000u /* between looks at signals, and between drawings */
-
-void rf_notice(const char *format, ...)
-{
-    char    text[2 * RF_WHY];
-    va_list arguments;
-    va_start(arguments, format);
-    vsnprintf(text, sizeof(text), format, arguments);
-    va_end(arguments);
-    fprintf(stderr, "ringfort: %s\n", text);
-}
+#define NAP_US 100000u /* between drawings */
 
 /* ---- Time ----------------------------------------------------------------------------------- */
 
 bool rf_crew_goes_on(struct rf_worker *worker)
 {
-    return (!atomic_load(&worker->crew->failed) && !rf_transfer_interrupted()) ||
-           RF_FAIL(worker->why, "interrupted");
+    return rf_crew_sleep(worker, 0);
 }
 
 bool rf_crew_sleep(struct rf_worker *worker, uint64_t us)
 {
-    while (us != 0 && rf_crew_goes_on(worker)) {
-        uint64_t nap_us = us < NAP_US ? us : NAP_US;
-        (void)nanosleep(&(struct timespec){.tv_nsec = (long)nap_us * 1000}, NULL);
-        us -= nap_us;
-    }
-    return rf_crew_goes_on(worker);
+    return rf_pause(us, &worker->crew->failed) || RF_FAIL(worker->why, "interrupted");
 }
 
 void rf_crew_set_pace(struct rf_crew *crew, size_t n_nodes)
@@ -203,7 +185,7 @@ int rf_crew_command(struct rf_cli *cli, enum rf_opening opening,
         rf_notice(RF_WHY_NO_MEMORY);
         return RF_EXIT_FAILED;
     }
-    rf_transfer_catch_signals(true);
+    rf_catch_signals(true);
     signal(SIGXFSZ, SIG_IGN); /* the write fails then, with a sentence */
     bool good = hire(&crew, opening) && command(&crew.workers[0]);
     if (!good) {
@@ -211,8 +193,7 @@ int rf_crew_command(struct rf_cli *cli, enum rf_opening opening,
     }
     for (uint32_t i = 0; i < crew.n_workers; i++) {
         rf_repository_close(&crew.workers[i].repository);
-        rf_http_client_fini(&crew.workers[i].client);
-        rf_buf_fini(&crew.workers[i].result.body);
+        rf_node_client_fini(&crew.workers[i].client);
     }
     rf_mem_free(crew.workers);
     return good ? RF_EXIT_OK : crew.exit_code;

@@ -8,15 +8,14 @@
 
 #include "base/rng.h"
 #include "cli/backup/repository.h"
+#include "cli/output.h"
 
 struct rf_crew;
 
 struct rf_worker {
     struct rf_crew       *crew;
     struct rf_repository  repository;
-    struct rf_http_client client;
-    struct rf_http_result result; /* of the last request */
-    uint32_t              url_at;
+    struct rf_node_client client;
     struct rf_rng         rng;
     pthread_t             thread;
     char                  why[RF_WHY]; /* of its last failure */
@@ -34,9 +33,8 @@ struct rf_crew {
     int               exit_code; /* after a failure */
     /* For the progress bar. The tasks count. */
     _Atomic uint64_t done, total, items, bytes;
-    /* Private to crew.c and ask.c. */
-    atomic_bool      failed, reached;
-    _Atomic uint64_t noticed_us;
+    atomic_bool      failed; /* a task of this run has */
+                             /* Private to crew.c. */
     pthread_mutex_t  own_lock;
     pthread_cond_t   ended;
     uint32_t         n_running;
@@ -65,8 +63,5 @@ void rf_crew_set_pace(struct rf_crew *crew, size_t n_nodes);
 bool rf_crew_pace(struct rf_worker *worker, uint64_t bytes);
 /* Should the caller save the progress now? That is after a tenth of the time so far, within a second and a minute. */
 bool rf_crew_time_to_save(struct rf_crew *crew);
-
-/* Prints a sentence to standard error. Thread: any. */
-void rf_notice(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 #endif

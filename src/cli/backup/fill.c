@@ -7,8 +7,6 @@
 
 /* Of a request. Larger ones are no cheaper, and the writes of clients wait behind them. */
 #define BATCH_BYTES (256u * 1024)
-#define LATE_TRIES 10u /* while a node does not know the new table yet */
-#define LATE_US 500000u
 
 struct filling {
     struct rf_target *targets;
@@ -27,21 +25,11 @@ struct batch {
 
 static bool post(struct batch *batch)
 {
-    struct rf_worker *worker = batch->worker;
-    char              path[160];
-    bool              good = false;
+    char path[160];
     snprintf(path, sizeof(path), RF_TABLES_PATH "%s/rows?restore=%s", batch->target->name,
              batch->target->restoring.id);
-    worker->client.sends_bytes = true;
-    for (uint32_t tries = 1; !(good = rf_ask(worker, "POST", path, rf_buf_slice(&batch->rows)));
-         tries++) {
-        bool late = worker->result.status == 404 || worker->result.status == 409;
-        if (!late || tries == LATE_TRIES || !rf_crew_sleep(worker, LATE_US)) {
-            break;
-        }
-    }
-    worker->client.sends_bytes = false;
-    return good;
+    struct rf_http_call call = {"POST", path, rf_buf_slice(&batch->rows), .sends_bytes = true};
+    return rf_ask(batch->worker, (struct rf_node_request){call, .needs_new_table = true});
 }
 
 static bool send_batch(struct batch *batch)
@@ -62,7 +50,8 @@ static bool send_batch(struct batch *batch)
         atomic_fetch_add(&worker->crew->bytes, size);
         atomic_fetch_add(&worker->crew->done, size);
     } else if (answer != NULL) {
-        rf_why_write(worker->why, "the answer of %s is not that of a node", worker->client.address);
+        rf_why_write(worker->why, "the answer of %s is not that of a node",
+                     worker->client.http.address);
     }
     json_decref(answer);
     rf_buf_clear(&batch->rows);

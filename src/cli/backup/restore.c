@@ -35,8 +35,8 @@ static void suspend(struct rf_worker *worker, const struct rf_restore_plan *plan
 {
     char why[RF_WHY];
     memcpy(why, worker->why, RF_WHY);
-    worker->crew->cli->backup.retry_s = 0;
-    worker->client.is_cancelled = NULL;
+    worker->client.policy = (struct rf_retry_policy){.is_quiet = true};
+    worker->client.http.is_cancelled = NULL;
     (void)for_each_target(worker, plan, save_if_changed);
     rf_why_write(
         worker->why,

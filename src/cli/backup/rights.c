@@ -51,11 +51,13 @@ static enum rf_rc put(struct rf_worker *worker, const char *kind, const char *na
     rf_buf_append_str(&path, "s/");
     rf_http_encode(&path, rf_slice_str(name));
     rf_buf_append(&path, "", 1);
-    bool good = body == NULL || path.failed
-                    ? RF_FAIL(worker->why, RF_WHY_NO_MEMORY)
-                    : rf_ask(worker, "PUT", (const char *)path.data, rf_slice_str(body));
-    bool refused =
-        !good && (worker->result.status == 422 || (worker->result.status == 409 && !insists));
+    bool good =
+        body == NULL || path.failed
+            ? RF_FAIL(worker->why, RF_WHY_NO_MEMORY)
+            : rf_ask(worker, (struct rf_node_request){.call = {"PUT", (const char *)path.data,
+                                                               .body = rf_slice_str(body)}});
+    bool refused = !good && (worker->client.result.status == 422 ||
+                             (worker->client.result.status == 409 && !insists));
     if (refused) {
         rf_notice("the %s %s is not restored: %s", kind, name, worker->why);
     } else if (!good) {
@@ -151,7 +153,7 @@ bool rf_rights_restore(struct rf_worker *worker, const json_t *catalog, json_t *
         json_object_set_new(report, "roles", roles);
         json_object_set_new(report, "tokens", tokens);
         json_decref(inventory);
-        if (good || worker->result.status != 409 || tries == TRIES ||
+        if (good || worker->client.result.status != 409 || tries == TRIES ||
             !rf_crew_sleep(worker, rf_rng_below(&worker->rng, 1000000))) {
             return good;
         }

@@ -7,7 +7,7 @@
 
 #include "base/hex.h"
 #include "cli/backup/cipher.h"
-#include "cli/transfer.h"
+#include "cli/client/pause.h"
 #include "http/base64.h"
 
 #define CURL_NEEDED 0x075700u /* 7.87: earlier ones sign neither all headers nor the given hash */
@@ -62,7 +62,7 @@ static int on_progress(void *user, curl_off_t down_total, curl_off_t down, curl_
     (void)down;
     (void)up_total;
     (void)up;
-    return !exchange->after_signal && rf_transfer_interrupted();
+    return !exchange->after_signal && rf_is_interrupted();
 }
 
 static size_t on_header(char *line, size_t one, size_t size, void *user)
@@ -287,7 +287,7 @@ void rf_s3_try(struct rf_s3_client *client, const struct rf_s3_request *request,
                struct rf_s3_outcome *ret_outcome)
 {
     struct exchange exchange = {
-        .client = client, .request = request, .after_signal = rf_transfer_interrupted()};
+        .client = client, .request = request, .after_signal = rf_is_interrupted()};
     struct rf_s3_error error;
     curl_off_t         after_s = 0;
     rf_buf_clear(request->answer);

@@ -57,7 +57,7 @@ static bool add_rows(struct reading *reading, struct rf_slice rest)
         uint8_t         name[RF_ROW_NAME];
         if (!rf_ok(rf_row_decode(&rest, &row))) {
             return RF_FAIL(worker->why, "%s has sent a row that is not valid",
-                           worker->client.address);
+                           worker->client.http.address);
         }
         bytes.size -= rest.size;
         rf_row_name(bytes, name);
@@ -75,6 +75,12 @@ static bool add_rows(struct reading *reading, struct rf_slice rest)
     return true;
 }
 
+static bool is_page(struct rf_slice body)
+{
+    struct rf_row_page page;
+    return rf_row_page_decode(body, &page);
+}
+
 static bool get_page(struct reading *reading, struct rf_row_page *ret_page)
 {
     struct rf_worker *worker = reading->worker;
@@ -89,14 +95,15 @@ static bool get_page(struct reading *reading, struct rf_row_page *ret_page)
              (unsigned long long)rf_member_u64(reading->task->inventory, "partitions"),
              reading->task->partition, (unsigned long long)reading->token,
              (unsigned long long)reading->unit.last, reading->key);
-    if (!rf_ask(worker, "GET", target, rf_slice(NULL, 0))) {
+    if (!rf_ask(worker, (struct rf_node_request){{.method = "GET", .target = target},
+                                                 .is_whole = is_page})) {
         return false;
     }
-    bool good = rf_row_page_decode(rf_buf_slice(&worker->result.body), ret_page) &&
+    bool good = rf_row_page_decode(rf_buf_slice(&worker->client.result.body), ret_page) &&
                 (!ret_page->more ||
                  (ret_page->token >= reading->token && ret_page->token <= reading->unit.last));
-    return good ||
-           RF_FAIL(worker->why, "the answer of %s is not a page of rows", worker->client.address);
+    return good || RF_FAIL(worker->why, "the answer of %s is not a page of rows",
+                           worker->client.http.address);
 }
 
 static bool is_full(const struct reading *reading)
@@ -302,7 +309,7 @@ bool rf_slice_back_up(struct rf_worker *worker, struct rf_slice_task *task)
     struct walk walk = {.worker = worker, .task = task, .has_groups = has_groups(task->table)};
     uint64_t    saved_us = rf_clock_now().mono_us;
     bool        good = resume(&walk);
-    worker->result.status = 0;
+    worker->client.result.status = 0;
     while (good && !is_over(&walk)) {
         good = add_unit(&walk);
         if (good && (is_over(&walk) || rf_clock_now().mono_us - saved_us >= SAVE_US)) {
@@ -312,6 +319,6 @@ bool rf_slice_back_up(struct rf_worker *worker, struct rf_slice_task *task)
     }
     rf_index_fini(&walk.old);
     rf_index_fini(&walk.new);
-    return good || worker->result.status == 404 ||
+    return good || worker->client.result.status == 404 ||
            rf_fail_for_table(worker, rf_cli_text(task->table, "name"));
 }

@@ -6,38 +6,30 @@
 
 #define TRIES 20u /* of a change, while other shares change the same table */
 #define TURN_US 300000u
-#define PAUSE_US 100000u
+#define PAUSE_MAX_US 1000000u
 
-static bool ask_table(struct rf_worker *worker, const char *method, const char *name,
-                      const char *rest, struct rf_slice body)
+/* @param call its target is what follows the table's name, or NULL */
+static bool ask_table(struct rf_worker *worker, const char *name, struct rf_http_call call)
 {
     char path[128];
-    snprintf(path, sizeof(path), RF_TABLES_PATH "%s%s", name, rest);
-    return rf_ask(worker, method, path, body);
+    snprintf(path, sizeof(path), RF_TABLES_PATH "%s%s", name,
+             call.target == NULL ? "" : call.target);
+    call.target = path;
+    return rf_ask(worker, (struct rf_node_request){.call = call});
 }
 
 static bool send_definition(struct rf_worker *worker, const struct rf_target *target,
                             const char *name, const struct rf_restoring *restoring,
-                            bool only_checks)
+                            struct rf_http_call call)
 {
     struct rf_buf             text = {0};
     struct rf_definition_edit edit = {name, target->copies, restoring};
     rf_definition_write(&target->definition, &edit, &text);
-    worker->result.status = 0;
-    bool good = text.failed ? RF_FAIL(worker->why, RF_WHY_NO_MEMORY)
-                            : ask_table(worker, only_checks ? "POST" : "PUT", name,
-                                        only_checks ? "/check" : "", rf_buf_slice(&text));
+    worker->client.result.status = 0;
+    call.body = rf_buf_slice(&text);
+    bool good =
+        text.failed ? RF_FAIL(worker->why, RF_WHY_NO_MEMORY) : ask_table(worker, name, call);
     rf_buf_fini(&text);
-    return good;
-}
-
-/* Changes only a table that exists: a PUT would make a dropped one again, and empty. */
-static bool redefine(struct rf_worker *worker, const struct rf_target *target,
-                     const struct rf_restoring *restoring)
-{
-    worker->client.if_match = "*";
-    bool good = send_definition(worker, target, target->name, restoring, false);
-    worker->client.if_match = NULL;
     return good;
 }
 
@@ -45,8 +37,8 @@ bool rf_target_look(struct rf_worker *worker, struct rf_target *target)
 {
     struct rf_definition present = {0};
     target->state = RF_TARGET_ABSENT;
-    if (!ask_table(worker, "GET", target->name, "", rf_slice(NULL, 0))) {
-        return worker->result.status == 404;
+    if (!ask_table(worker, target->name, (struct rf_http_call){.method = "GET"})) {
+        return worker->client.result.status == 404;
     }
     json_t *table = rf_ask_answer(worker);
     bool    restoring = json_object_get(table, "restoring") != NULL;
@@ -82,7 +74,8 @@ bool rf_target_check(struct rf_worker *worker, const struct rf_target *target)
 {
     char name[32];
     snprintf(name, sizeof(name), "restore-%s", target->restoring.id);
-    return send_definition(worker, target, name, &target->restoring, true);
+    return send_definition(worker, target, name, &target->restoring,
+                           (struct rf_http_call){.method = "POST", .target = "/check"});
 }
 
 static bool list_first_item(struct rf_worker *worker, const struct rf_target *target,
@@ -98,7 +91,7 @@ static bool list_first_item(struct rf_worker *worker, const struct rf_target *ta
         rf_buf_append(&path, "", 1);
         json_decref(page);
         bool got = path.failed ? RF_FAIL(worker->why, RF_WHY_NO_MEMORY)
-                               : rf_ask(worker, "GET", (const char *)path.data, rf_slice(NULL, 0));
+                               : rf_ask_get(worker, (const char *)path.data);
         page = got ? rf_ask_answer(worker) : NULL;
         rf_buf_fini(&path);
         json_t *items = json_object_get(page, "items");
@@ -124,8 +117,8 @@ bool rf_target_is_empty(struct rf_worker *worker, struct rf_target *target, bool
 /* Has the change lost against another one? Then waits a moment. */
 static bool may_try_again(struct rf_worker *worker, uint32_t tries)
 {
-    return (worker->result.status == 409 || worker->result.status == 412) && tries < TRIES &&
-           rf_crew_sleep(worker, rf_rng_backoff(&worker->rng, PAUSE_US, 10 * PAUSE_US, tries));
+    return (worker->client.result.status == 409 || worker->client.result.status == 412) &&
+           tries < TRIES && rf_crew_sleep(worker, rf_backoff_us(tries, 0, PAUSE_MAX_US));
 }
 
 /* Without --replace the plan has found the table empty, but clients may have come since. */
@@ -139,8 +132,8 @@ static bool drop(struct rf_worker *worker, struct rf_target *target)
         return RF_FAIL(worker->why, "it has got items meanwhile; --replace drops them");
     }
     return target->state == RF_TARGET_ABSENT || target->state == RF_TARGET_OURS ||
-           ask_table(worker, "DELETE", target->name, "", rf_slice(NULL, 0)) ||
-           worker->result.status == 404;
+           ask_table(worker, target->name, (struct rf_http_call){.method = "DELETE"}) ||
+           worker->client.result.status == 404;
 }
 
 bool rf_target_begin(struct rf_worker *worker, struct rf_target *target, bool replaces)
@@ -160,7 +153,8 @@ bool rf_target_begin(struct rf_worker *worker, struct rf_target *target, bool re
             return RF_FAIL(worker->why, "somebody has just made a table of this name");
         }
         bool done = target->state == RF_TARGET_ABSENT
-                        ? send_definition(worker, target, target->name, &target->restoring, false)
+                        ? send_definition(worker, target, target->name, &target->restoring,
+                                          (struct rf_http_call){.method = "PUT"})
                         : drop(worker, target);
         if (done && tries >= TRIES) {
             return RF_FAIL(worker->why, "the nodes do not agree on whether the table exists");
@@ -197,11 +191,14 @@ static bool join(struct rf_worker *worker, struct rf_target *target)
     return more;
 }
 
-bool rf_target_save(struct rf_worker *worker, struct rf_target *target)
+/* Saves the progress, or opens the table. Without its condition, the PUT would make a dropped table again, and empty. */
+static bool redefine(struct rf_worker *worker, struct rf_target *target, bool opens)
 {
+    struct rf_http_call put = {.method = "PUT", .if_match = "*"};
     for (uint32_t tries = 1; look_again(worker, target); tries++) {
-        if (target->state == RF_TARGET_OPEN || !join(worker, target) ||
-            redefine(worker, target, &target->present)) {
+        if (target->state == RF_TARGET_OPEN || (!opens && !join(worker, target)) ||
+            send_definition(worker, target, target->name, opens ? NULL : &target->present, put)) {
+            target->state = opens ? RF_TARGET_OPEN : target->state;
             return true;
         }
         if (!may_try_again(worker, tries)) {
@@ -211,16 +208,12 @@ bool rf_target_save(struct rf_worker *worker, struct rf_target *target)
     return false;
 }
 
+bool rf_target_save(struct rf_worker *worker, struct rf_target *target)
+{
+    return redefine(worker, target, false);
+}
+
 bool rf_target_open(struct rf_worker *worker, struct rf_target *target)
 {
-    for (uint32_t tries = 1; look_again(worker, target); tries++) {
-        if (target->state == RF_TARGET_OPEN || redefine(worker, target, NULL)) {
-            target->state = RF_TARGET_OPEN;
-            return true;
-        }
-        if (!may_try_again(worker, tries)) {
-            break;
-        }
-    }
-    return false;
+    return redefine(worker, target, true);
 }

@@ -1,6 +1,6 @@
 /* The command line's HTTP client, on libcurl: one request at a time, on a connection that is kept. Thread: one. Blocks: yes. */
-#ifndef RF_CLI_HTTP_CLIENT_H
-#define RF_CLI_HTTP_CLIENT_H
+#ifndef RF_CLI_CLIENT_HTTP_CLIENT_H
+#define RF_CLI_CLIENT_HTTP_CLIENT_H
 
 #include "base/buf.h"
 #include "base/rc.h"
@@ -18,11 +18,17 @@ struct rf_http_client {
     const char *socket_path; /* of a unix socket, which gets neither TLS nor the token; NULL: TCP */
     struct rf_http_access access;
     uint32_t              timeout_ms; /* without any progress */
-    /* Headers, or NULL. Borrowed, and of visible characters only. */
-    const char *idempotency_key, *if_match, *if_none_match;
-    bool        sends_bytes; /* bodies are application/octet-stream, not JSON */
     /* Asked about once a second while a request waits; true ends it. May be NULL. */
     bool (*is_cancelled)(void);
+};
+
+/* One request. All of it is borrowed. */
+struct rf_http_call {
+    const char     *method, *target;
+    struct rf_slice body;        /* data NULL: none */
+    bool            sends_bytes; /* the body is application/octet-stream, not JSON */
+    /* Headers, or NULL. They have only visible characters. */
+    const char *idempotency_key, *if_match, *if_none_match;
 };
 
 struct rf_http_result {
@@ -43,10 +49,9 @@ void                        rf_http_client_fini(struct rf_http_client *client);
 RF_CHECKED struct rf_result rf_http_client_point(struct rf_http_client *client, const char *url,
                                                  char ret_why[256]);
 
-/* One request. @param body data NULL: none. The result's body is cleared first; the caller frees
- * it. RF_OK whatever the status; RF_IO_ERROR with a sentence when there was no answer. */
-RF_CHECKED struct rf_result rf_http_client_do(struct rf_http_client *client, const char *method,
-                                              const char *target, struct rf_slice body,
+/* RF_OK whatever the status; RF_IO_ERROR with a sentence when there was no answer. The result's body is cleared first; the caller frees it. */
+RF_CHECKED struct rf_result rf_http_client_do(struct rf_http_client     *client,
+                                              const struct rf_http_call *call,
                                               struct rf_http_result *result, char ret_why[256]);
 
 /* A GET whose answer lasts until the server closes the connection. With status 200, `take` gets each piece of the body, and returns

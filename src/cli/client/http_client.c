@@ -1,4 +1,4 @@
-#include "cli/http_client.h"
+#include "cli/client/http_client.h"
 
 #include <curl/curl.h>
 #include <errno.h>
@@ -155,18 +155,18 @@ static bool add_header(struct curl_slist **headers, const char *start, const cha
     return longer != NULL;
 }
 
-static bool make_headers(const struct rf_http_client *client, bool has_body,
+static bool make_headers(const struct rf_http_client *client, const struct rf_http_call *call,
                          struct curl_slist **headers)
 {
     return add_header(headers, "Authorization: Bearer ",
                       client->socket_path == NULL ? client->access.token : NULL) &&
-           add_header(headers, "Idempotency-Key: ", client->idempotency_key) &&
-           add_header(headers, "If-Match: ", client->if_match) &&
-           add_header(headers, "If-None-Match: ", client->if_none_match) &&
+           add_header(headers, "Idempotency-Key: ", call->idempotency_key) &&
+           add_header(headers, "If-Match: ", call->if_match) &&
+           add_header(headers, "If-None-Match: ", call->if_none_match) &&
            add_header(headers, "Content-Type:",
-                      !has_body             ? ""
-                      : client->sends_bytes ? " application/octet-stream"
-                                            : " application/json") &&
+                      call->body.data == NULL ? ""
+                      : call->sends_bytes     ? " application/octet-stream"
+                                              : " application/json") &&
            add_header(headers, "Accept-Encoding: ", "identity") && /* else a proxy may compress */
            add_header(headers, "Expect:", "");                     /* it would cost a round trip */
 }
@@ -259,8 +259,7 @@ static void explain(const struct exchange *exchange, CURLcode code, char why[256
     }
 }
 
-static CURLcode perform(struct exchange *exchange, const char *method, const char *target,
-                        struct rf_slice body)
+static CURLcode perform(struct exchange *exchange, const struct rf_http_call *call)
 {
     CURL                   *curl = exchange->client->curl;
     struct curl_slist      *headers = NULL;
@@ -274,9 +273,9 @@ static CURLcode perform(struct exchange *exchange, const char *method, const cha
     }
     rf_buf_append_str(&url, exchange->client->socket_path != NULL ? "http://" : "https://");
     rf_buf_append_str(&url, exchange->client->address);
-    rf_buf_append(&url, target, strlen(target) + 1);
+    rf_buf_append(&url, call->target, strlen(call->target) + 1);
     curl_easy_reset(curl); /* the connection stays */
-    if (!url.failed && make_headers(exchange->client, body.data != NULL, &headers)) {
+    if (!url.failed && make_headers(exchange->client, call, &headers)) {
         set_connection(curl, exchange);
         set_callbacks(curl, exchange);
         curl_easy_setopt(curl, CURLOPT_UNIX_SOCKET_PATH, path == NULL ? NULL : local.path);
@@ -284,10 +283,10 @@ static CURLcode perform(struct exchange *exchange, const char *method, const cha
         curl_easy_setopt(curl, CURLOPT_PATH_AS_IS, 1L); /* a name may be ".." */
         curl_easy_setopt(curl, CURLOPT_USERAGENT, "ringfort/" RF_VERSION);
         curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
-        curl_easy_setopt(curl, CURLOPT_CUSTOMREQUEST, method);
-        if (body.data != NULL) {
-            curl_easy_setopt(curl, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)body.size);
-            curl_easy_setopt(curl, CURLOPT_POSTFIELDS, (const char *)body.data);
+        curl_easy_setopt(curl, CURLOPT_CUSTOMREQUEST, call->method);
+        if (call->body.data != NULL) {
+            curl_easy_setopt(curl, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)call->body.size);
+            curl_easy_setopt(curl, CURLOPT_POSTFIELDS, (const char *)call->body.data);
         }
         code = curl_easy_perform(curl);
         curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, NULL);
@@ -300,15 +299,15 @@ static CURLcode perform(struct exchange *exchange, const char *method, const cha
     return code;
 }
 
-static struct rf_result exchange_with(struct exchange *exchange, const char *method,
-                                      const char *target, struct rf_slice body, char ret_why[256])
+static struct rf_result exchange_with(struct exchange *exchange, const struct rf_http_call *call,
+                                      char ret_why[256])
 {
     struct rf_http_result *result = exchange->result;
     curl_off_t             retry_after_s = 0;
     rf_buf_clear(&result->body);
     *result = (struct rf_http_result){.body = result->body};
     exchange->moved_us = rf_clock_now().mono_us;
-    CURLcode code = perform(exchange, method, target, body);
+    CURLcode code = perform(exchange, call);
     long     status = status_of(exchange->client->curl);
     if (code != CURLE_OK && !(exchange->take != NULL && status == 200)) {
         explain(exchange, code, ret_why);
@@ -321,12 +320,11 @@ static struct rf_result exchange_with(struct exchange *exchange, const char *met
     return rf_result(RF_OK);
 }
 
-struct rf_result rf_http_client_do(struct rf_http_client *client, const char *method,
-                                   const char *target, struct rf_slice body,
+struct rf_result rf_http_client_do(struct rf_http_client *client, const struct rf_http_call *call,
                                    struct rf_http_result *result, char ret_why[256])
 {
     struct exchange exchange = {.client = client, .result = result};
-    return exchange_with(&exchange, method, target, body, ret_why);
+    return exchange_with(&exchange, call, ret_why);
 }
 
 struct rf_result rf_http_client_follow(struct rf_http_client *client, const char *target,
@@ -334,5 +332,6 @@ struct rf_result rf_http_client_follow(struct rf_http_client *client, const char
                                        struct rf_http_result *result, char ret_why[256])
 {
     struct exchange exchange = {.client = client, .result = result, .take = take, .user = user};
-    return exchange_with(&exchange, "GET", target, rf_slice(NULL, 0), ret_why);
+    return exchange_with(&exchange, &(struct rf_http_call){.method = "GET", .target = target},
+                         ret_why);
 }

@@ -1,0 +1,61 @@
+/* Sends requests to any of a cluster's nodes, and repeats them as far as a policy allows. Thread: one for each client. Blocks: yes. */
+#ifndef RF_CLI_CLIENT_NODE_CLIENT_H
+#define RF_CLI_CLIENT_NODE_CLIENT_H
+
+#include "cli/client/http_client.h"
+#include "cli/client/pause.h"
+
+#define RF_URL_SIZE 300
+#define RF_ENDLESS UINT32_MAX
+
+/* A round asks each node once. A request fails when both the rounds and the patience are used up; with zeros, after the first round. */
+struct rf_retry_policy {
+    uint32_t rounds; /* or RF_ENDLESS */
+    uint32_t patience_s;
+    bool     waits_for_limits; /* a rate limit only delays a request */
+    bool     is_quiet;         /* no notice when another node is asked */
+};
+
+struct rf_node_request {
+    struct rf_http_call call;
+    bool                is_repeatable; /* it does no harm when several nodes get it */
+    bool needs_new_table; /* 404 and 409 may mean that a node does not know the table yet */
+    /* Tells the body of a success from a proxy's page or a part of it. NULL: it is a JSON object. */
+    bool (*is_whole)(struct rf_slice body);
+};
+
+struct rf_node_client {
+    struct rf_http_client  http;
+    struct rf_retry_policy policy;
+    const atomic_bool     *stop; /* ends pauses, as a signal does; may be NULL */
+    const char (*urls)[RF_URL_SIZE];
+    uint32_t n_urls, url_at; /* url_at: the node that is asked next */
+    bool     was_answered;   /* so the addresses are right */
+    /* Of the last request. */
+    struct rf_http_result result;      /* the best answer of all tries; status 0: none */
+    char                  why[1024];   /* unless that is a success */
+    bool                  is_in_doubt; /* a node may have performed a try that failed */
+};
+
+/* The failed rounds of one piece of work. It begins with zeros. */
+struct rf_retries {
+    uint32_t rounds, pauses;
+    uint64_t began_us;
+};
+
+/* Checks all URLs and files, and asks no node. `client` has zeros but for the URLs, which are borrowed. RF_OK; else client->why has a
+ * sentence, and there is nothing to free. */
+RF_CHECKED struct rf_result rf_node_client_init(struct rf_node_client *client,
+                                                struct rf_http_access access, uint32_t timeout_ms);
+void                        rf_node_client_fini(struct rf_node_client *client);
+
+/* Sends the request until a node performs or refuses it. No answer, a proxy's page, 408, 429 and 5xx are worth another try.
+ * True: client->result has an answer, whose status the caller checks. */
+RF_CHECKED bool rf_node_client_send(struct rf_node_client        *client,
+                                    const struct rf_node_request *request);
+/* For a caller that repeats parts of a request itself: pauses as after a failed round. False: the policy allows no further one, or a
+ * signal has come. @param is_limited a rate limit was the reason */
+RF_CHECKED bool rf_node_client_pause(struct rf_node_client *client, struct rf_retries *retries,
+                                     bool is_limited);
+
+#endif
