@@ -41,7 +41,7 @@ export interface Options {
 export interface WriteOptions {
   /** Default: the client's. */
   table?: string;
-  /** Seconds. */
+  /** Seconds; a fraction is rounded up. */
   ttl?: number;
   context?: string;
   /** Write only while the item has this version; "": while there is none. Else Conflict is thrown. */
@@ -94,7 +94,7 @@ export class Client {
   constructor(options: Options);
   /** Ends the connections. Requests that are under way fail, and so does each `watch`. */
   close(): void;
-  /** Stores a value, and returns the item with its new version. */
+  /** Stores a value, and returns the item with its new version. Where a plugin merges writes, as for a counter, its value is empty: `get` reads it. */
   put(key: Key, value: Value, options?: WriteOptions): Promise<Item>;
   /** null: there is no item. */
   get(key: Key, options?: { table?: string; consistency?: "eventual" | "strong" }): Promise<Item | null>;
@@ -104,7 +104,7 @@ export class Client {
   update(key: Key, change: (value: Buffer | null) => Value | Promise<Value>, options?: { table?: string; ttl?: number }): Promise<Item>;
   /** The item, and then again whenever it has changed; null: there is none. Of quick changes the last one is seen. */
   watch(key: Key, options?: { table?: string }): AsyncGenerator<Item | null, void>;
-  /** Up to 1,000 operations. Each has a result: an item, or an error that is returned, not thrown. */
+  /** Up to 1,000 operations, without conditions. Each has a result: an item, or an error that is returned, not thrown. */
   batch(operations: Operation[], options?: { table?: string; consistency?: "eventual" | "strong" }): Promise<(Item | RingfortError)[]>;
   /** Within one key group, items come in the order of their keys' bytes. Any other listing has no particular order, and fails with `start`, `end` or `reverse`. */
   items(options?: ListOptions): AsyncGenerator<Item, void>;

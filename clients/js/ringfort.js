@@ -2,6 +2,7 @@
 import { randomUUID } from "node:crypto";
 import { readFileSync } from "node:fs";
 import https from "node:https";
+import { setImmediate as nextPass } from "node:timers/promises";
 import { Ring } from "./ring.js";
 
 const PAGE_MAX = 1000; // items
@@ -10,12 +11,32 @@ const AVOID_MS = 5000; // for which a node that did not answer is asked last
 const RING_MS = 60000; // after which the ring is read again: it says which nodes are alive
 const CONNECT_MS = 3000; // without any new connection to a node, after which those that are being opened are given up
 const CONNECT_CHECKS = 6; // in that time
+const IDLE_MS = 5000; // Nodes and proxies close idle connections later. A write that crossed their close would have an unknown outcome.
+const TIMEOUT_MAX_MS = 2e9; // a timer for more fires at once
 
 const pause = (ms) => new Promise((done) => setTimeout(done, ms));
 const variable = (name) => process.env[`RINGFORT_${name}`] || undefined;
 const isGiven = (value) => value !== undefined && value !== null;
 const toBase64 = (value) => toBytes(value).toString("base64");
-const keyOf = (key) => (typeof key === "string" ? { key } : { key_b64: toBase64(key) });
+const keyOf = (key) => (typeof key === "string" ? { key: wellFormed(key) } : { key_b64: toBase64(key) });
+
+/** UTF-8 has U+FFFD for half a surrogate pair, which would be another key. */
+function wellFormed(key) {
+  if (typeof key === "string" && /\p{Surrogate}/u.test(key)) throw new TypeError("the key has half of a surrogate pair");
+  return key;
+}
+
+/** JSON has null for NaN and its like, which a node takes for "not given". It checks all else itself. */
+function numberOf(name, given) {
+  if (isGiven(given) && (JSON.stringify(given) ?? "null") === "null") throw new TypeError(`${name} is a finite number`);
+  return given;
+}
+
+/** A node counts whole seconds. An item lives at least as long as was asked. */
+const ttlOf = (ttl) => numberOf("ttl", typeof ttl === "number" ? Math.ceil(ttl) : ttl);
+
+/** The text "false", as from a variable or a query, would count as true. */
+const flagOf = (given) => Boolean(given) && given !== "false" && given !== "0";
 
 function toBytes(given) {
   if (typeof given === "string" || given instanceof ArrayBuffer) return Buffer.from(given);
@@ -33,9 +54,12 @@ function optionsOf(method, given) {
   return options;
 }
 
-/** A mistyped option would have no effect. It gets a warning and no error, since programs may pass objects with more members. */
+/** A mistyped option would have no effect. It gets a warning and no error, since programs may pass objects with more members.
+ * A condition gets an error: without it, the write would replace what it was meant to spare. */
 const warned = new Set();
 function warnOfOthers(method, others) {
+  const condition = Object.keys(others).find((option) => /^if[_-]?(version|match|none|not|absent)/i.test(option) && others[option] !== undefined);
+  if (condition) throw new TypeError(printable(`${method} has no option "${condition}": put and delete take a condition, as ifVersion`));
   for (const name of Object.keys(others).map((option) => `${method} has no option "${option}"`)) {
     if (!warned.has(name)) process.emitWarning(printable(name), "RingfortWarning");
     warned.add(name);
@@ -70,15 +94,19 @@ function errorOf(status, problem, inDoubt) {
   return new (status === 412 ? Conflict : RingfortError)(status, { ...problem, ...outcome });
 }
 
-function noAnswer({ method }, why) {
-  return new RingfortError(0, { detail: `no node answers: ${why}`, write_outcome: method === "GET" ? undefined : "unknown" });
+function noAnswer({ method, preparesWrite }, why, inDoubt) {
+  const outcome = method !== "GET" && inDoubt ? "unknown" : method !== "GET" || preparesWrite ? "not_applied" : undefined;
+  return new RingfortError(0, { detail: `no node answers: ${why}`, write_outcome: outcome });
 }
+
+/** How much a failure explains: a proxy's page least, and then a node that is out of service. */
+const rankOf = ({ body }) => (!body.code ? 0 : ["RF-STARTING", "RF-DRAINING", "RF-NODE-LEFT"].includes(body.code) ? 1 : 2);
 
 function itemOf(body, key) {
   const siblings = Array.isArray(body.siblings) ? body.siblings.map((one) => Buffer.from(one.value, "base64")) : [];
   const item = {
     key: key ?? body.key ?? Buffer.from(body.key_b64 ?? "", "base64"),
-    value: Buffer.from(body.value ?? "", "base64"),
+    value: Buffer.from(body.merged ? "" : body.value ?? "", "base64"), // what was merged is a change, and not the value
     version: body.version ?? "",
     timestamp: body.timestamp ?? 0,
     expiresAt: body.expires_at,
@@ -123,7 +151,7 @@ const isOnce = ({ method, headers = {} }) => method !== "GET" && !("Idempotency-
 
 function operationOf({ op, key, value, table, consistency, ttl, context, w, ...others }) {
   warnOfOthers("an operation of batch", others);
-  return { op, ...keyOf(key), value: value === undefined ? value : toBase64(value), table, consistency, ttl, context, w };
+  return { op, ...keyOf(key), value: value === undefined ? value : toBase64(value), table, consistency, ttl: ttlOf(ttl), context, w: numberOf("w", w) };
 }
 
 function conditionOf(version) {
@@ -144,8 +172,8 @@ function listingOf(method, options) {
   warnOfOthers(method, others);
   const most = limit ?? Infinity;
   if (most !== Infinity && !(Number.isInteger(most) && most >= 0)) throw new TypeError("limit is a whole number of items");
-  const bytes = (key) => (isGiven(key) ? toBytes(typeof key === "number" ? String(key) : key) : undefined);
-  const params = { prefix: bytes(prefix), start: bytes(start), end: bytes(end), reverse: reverse ? true : undefined, values };
+  const bytes = (key) => (isGiven(key) ? toBytes(typeof key === "number" ? String(key) : wellFormed(key)) : undefined);
+  const params = { prefix: bytes(prefix), start: bytes(start), end: bytes(end), reverse: flagOf(reverse) || undefined, values };
   return { table, limit: most, params, needsOrder: [start, end, params.reverse].some(isGiven) };
 }
 
@@ -155,6 +183,24 @@ function itemsOf(page, needsOrder) {
     throw new RingfortError(400, { code: "RF-BAD-QUERY", detail });
   }
   return page.items.map((item) => itemOf(item));
+}
+
+/** Node's own agent reuses a connection of any age, and one whose end it has not dealt with yet. */
+class Agent extends https.Agent {
+  #idleSince = new WeakMap();
+
+  keepSocketAlive(socket) {
+    this.#idleSince.set(socket, Date.now());
+    return super.keepSocketAlive(socket);
+  }
+
+  /** The next request to a node takes the last connection of its list. */
+  dropStale() {
+    const isStale = (socket) => !socket.readable || !socket.writable || Date.now() - this.#idleSince.get(socket) > IDLE_MS;
+    for (const idle of Object.values(this.freeSockets)) {
+      for (let i = idle.length - 1; i >= 0 && isStale(idle[i]); i--) idle[i].destroy();
+    }
+  }
 }
 
 export class Client {
@@ -170,13 +216,16 @@ export class Client {
       optionsOf("Client", options);
     warnOfOthers("Client", others);
     if (token !== undefined && tokenFile !== undefined) throw new TypeError("give a token or a tokenFile, not both");
+    if (!(tries >= 1) || Math.floor(tries) !== Number(tries)) throw new TypeError("tries is a whole number from 1 on");
+    if (!(timeout > 0)) throw new TypeError("timeout is a number of milliseconds above 0");
     const given = token !== undefined || tokenFile !== undefined || clientCert !== undefined;
     const cert = pemOf(given ? clientCert : variable("CLIENT_CERT"));
     const key = pemOf(clientKey ?? (given ? undefined : variable("CLIENT_KEY"))) ?? cert;
     this.urls = urlList(urls).map((url) => ({ url, order: Math.random() })).sort((a, b) => a.order - b.order).map(({ url }) => url);
     this.#headers = authorizationOf(tokenFile !== undefined ? readFileSync(tokenFile) : given ? token : variable("TOKEN"));
-    this.#agent = new https.Agent({ keepAlive: true, maxFreeSockets: Infinity, ca: pemOf(ca), cert, key });
-    Object.assign(this, { table, tries, timeout, route, idempotencyKeys, closed: false, rings: new Map(), ringDue: new Map(), avoid: new Map() });
+    this.#agent = new Agent({ keepAlive: true, scheduling: "lifo", maxFreeSockets: Infinity, ca: pemOf(ca), cert, key });
+    Object.assign(this, { table, tries: Number(tries), timeout: Math.min(timeout, TIMEOUT_MAX_MS), route: flagOf(route),
+      idempotencyKeys: flagOf(idempotencyKeys), closed: false, rings: new Map(), ringDue: new Map(), avoid: new Map() });
   }
 
   close() {
@@ -197,13 +246,14 @@ export class Client {
     }, Math.min(this.timeout, CONNECT_MS) / CONNECT_CHECKS);
   }
 
-  /** One try. Rejects when no whole answer comes; error.unsent: the node has not got the request. */
+  /** One try. Rejects when no whole answer comes; error.isSent: the node may have got the request. */
   #once(url, { method, path, params = {}, json, headers = {}, waitMs = 0 }) {
     const query = queryOf(params);
     const body = json && Buffer.from(JSON.stringify(json));
     const type = body && { "Content-Type": "application/json", "Content-Length": body.length };
     return new Promise((resolve, reject) => {
       let connected = false;
+      this.#agent.dropStale();
       const request = https.request(`${url}${path}?${query}`, { method, agent: this.#agent, headers: { ...this.#headers, ...headers, ...type } });
       const stop = () => request.destroy(new Error("timeout"));
       const limit = setTimeout(stop, this.timeout + waitMs);
@@ -211,7 +261,7 @@ export class Client {
       const fail = (error) => {
         clearTimeout(limit);
         clearInterval(connecting);
-        reject(Object.assign(error, { unsent: !connected }));
+        reject(Object.assign(error, { isSent: connected }));
       };
       request.on("socket", (socket) => {
         connected = !socket.connecting;
@@ -257,33 +307,40 @@ export class Client {
     return [...nodes, ...this.urls].reduce((best, url) => (until(url) < until(best) ? url : best));
   }
 
-  /** Tries until a node has answered. */
+  /** Tries until a node has performed or refused the request. If none does, the result is the best answer of all tries. */
   async #send(request, nodes = []) {
-    for (let attempt = 1, inDoubt = false; ; attempt++) {
-      if (this.closed) throw noAnswer(request, "the client is closed");
-      const url = this.#target(nodes);
-      const began = Date.now();
+    let best, why, inDoubt = false;
+    for (let attempt = 1; ; attempt++) {
+      // Between two passes the event loop reads its sockets, and so learns which were closed while the program was busy.
+      await nextPass();
+      await nextPass();
+      if (this.closed) throw noAnswer(request, "the client is closed", inDoubt);
+      const url = this.#target(nodes), began = Date.now(), isLast = attempt >= this.tries;
       let answer;
       try {
         answer = await this.#once(url, request);
-        if (attempt === this.tries || this.#isFinal(request, answer, Date.now() - began)) return { ...answer, inDoubt };
+        if (this.#isFinal(request, answer, isLast ? Infinity : Date.now() - began)) return { ...answer, inDoubt };
+        if (answer.status >= 400 && (!best || rankOf(answer) >= rankOf(best))) best = answer;
         inDoubt ||= answer.body.write_outcome === "unknown";
       } catch (error) {
-        if (attempt === this.tries || (isOnce(request) && !error.unsent)) throw noAnswer(request, error.message);
-        inDoubt ||= !error.unsent;
+        if (error.isSent || !inDoubt) why = error.message || error.code;
+        inDoubt ||= error.isSent;
       }
+      if (isLast || (inDoubt && isOnce(request))) break;
       await pause(this.#rest(url, attempt, answer));
     }
+    if (!best) throw noAnswer(request, why, inDoubt);
+    return { ...best, inDoubt };
   }
 
   #isFinal(request, { status, body }, tookMs) {
     if (status === 304) return tookMs >= (request.waitMs ?? 0) / 2; // else the node stops, and so it does not wait
-    return status < 400 || !body.retryable || (isOnce(request) && body.write_outcome === "unknown");
+    return status < 400 || !body.retryable;
   }
 
   /** How long to wait before the next try. Another node gets it, unless this client has sent too many requests. */
   #rest(url, attempt, answer) {
-    const rest = Math.random() * 100 * 2 ** (attempt - 1);
+    const rest = Math.random() * 100 * 2 ** Math.min(attempt - 1, 7);
     if (answer?.status === 429) return rest + Math.min(1000 * (parseInt(answer.headers["retry-after"], 10) || 0), this.timeout);
     this.avoid.set(url, Date.now() + AVOID_MS);
     return rest;
@@ -307,7 +364,7 @@ export class Client {
     const urlsOf = (nodes) => nodes.filter((node) => node.alive).map((node) => `https://${node.client}`);
     if (this.route && Date.now() >= (this.ringDue.get(table) ?? 0)) {
       this.ringDue.set(table, Date.now() + 1000);
-      const ring = { method: "GET", path: "/api/v1/ring", params: { table } };
+      const ring = { method: "GET", path: "/api/v1/ring", params: { table }, preparesWrite: request.method !== "GET" };
       const answer = await this.#send(ring, urlsOf(this.#nodesOf(table, key))); // the nodes of `urls` may be gone
       if (answer.status === 200) {
         this.rings.set(table, new Ring(await this.#checked(answer)));
@@ -339,8 +396,9 @@ export class Client {
   async put(key, value, options) {
     const { table, ttl, context, ifVersion, w, ...others } = optionsOf("put", options);
     warnOfOthers("put", others);
-    const written = await this.#write("POST", table ?? this.table, key, { value: toBase64(value), ttl, context, w }, conditionOf(ifVersion));
-    return { ...itemOf(written, key), value: toBytes(value) };
+    const members = { value: toBase64(value), ttl: ttlOf(ttl), context, w: numberOf("w", w) };
+    const written = await this.#write("POST", table ?? this.table, key, members, conditionOf(ifVersion));
+    return { ...itemOf(written, key), value: toBytes(written.merged ? "" : value) };
   }
 
   async get(key, options) {
@@ -354,7 +412,7 @@ export class Client {
   async delete(key, options) {
     const { table, context, ifVersion, w, ...others } = optionsOf("delete", options);
     warnOfOthers("delete", others);
-    await this.#write("DELETE", table ?? this.table, key, { context, w }, conditionOf(ifVersion));
+    await this.#write("DELETE", table ?? this.table, key, { context, w: numberOf("w", w) }, conditionOf(ifVersion));
   }
 
   async update(key, change, options) {

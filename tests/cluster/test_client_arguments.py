@@ -5,14 +5,16 @@ import inspect
 import json
 import os
 import pathlib
+import pickle
 import shutil
 import subprocess
 
 import pytest
 import ringfort
-from harness.clients import options, run as run_js
-from harness.cluster import Cluster
+from harness.clients import answering, options, run as run_js
+from harness.cluster import BIN, Cluster
 from harness.edge import make_cert
+from harness.tables import make_table
 
 ROOT = pathlib.Path(__file__).parents[2]
 
@@ -92,6 +94,86 @@ def test_js_refuses_options_that_are_no_object(site):
           () => store.items(Buffer.from("")).next(), () => store.put("no-object", "v", new Date()), async () => new Client(store.urls, "rft_0123")];
         for (const call of calls) show(await call().then(() => "accepted", (error) => `${error.name} ${/options/.test(error.message)}`));
         show(await store.get("no-object", { consistency: "strong" }));""") == ["TypeError true"] * 9 + [None]
+
+
+def test_js_refuses_what_would_be_dropped_or_changed(site):
+    assert run_js(site, r"""
+        const put = (more) => () => store.put("dropped", "v", more), half = "half\ud83d";
+        const inBatch = (more) => () => store.batch([{ op: "put", key: "dropped", value: "v", ...more }]);
+        const wrong = [{ ttl: NaN }, { ttl: Infinity }, { ttl: new Date(NaN) }, { w: NaN }, { if_version: "1" }, { ifMatch: "1" }];
+        const calls = [...wrong.map(put), ...wrong.map(inBatch), inBatch({ ifVersion: "" }), () => store.delete("dropped", { w: NaN }),
+          () => store.update("dropped", () => "v", { ttl: NaN }), () => store.get(half), () => store.watch(half).next(),
+          () => store.items({ prefix: half }).next(),
+          ...[{ tries: 0 }, { tries: NaN }, { tries: 1.5 }, { timeout: 0 }, { timeout: NaN }].map((more) => async () => new Client(more))];
+        for (const call of calls) show(await call().then(() => "accepted", (error) => error.name));
+        show(await store.get("dropped", { consistency: "strong" }));""") == ["TypeError"] * 23 + [None]
+
+
+def test_js_takes_settings_as_text(site):
+    """As they come from variables."""
+    assert run_js(site, """
+        const item = await store.put("text 😀", "v", { ttl: 99.5 });
+        show(item.expiresAt - item.timestamp, store.route);
+        await new Client("https://127.0.0.1:1", options).get("k").catch((error) => show(error.status));
+    """, tries="2", timeout="Infinity", route="false") == [100_000, False, 0]
+
+
+def test_python_refuses_wrong_numbers(site):
+    for name, value in (("tries", 0), ("tries", "3"), ("timeout", 0), ("timeout", float("nan")), ("timeout", "5")):
+        with pytest.raises(ValueError, match=name):
+            ringfort.Client(**options(site, **{name: value}))
+    with ringfort.Client(**options(site, timeout=float("inf"))) as store:
+        for name, value in (("ttl", float("nan")), ("ttl", float("inf")), ("if_version", 0)):
+            with pytest.raises((ValueError, TypeError), match=name):
+                store.put("wrong-number", "v", **{name: value})
+        assert store.batch([{**store.Put("wrong-number", "v"), "if_version": "1"}])[0].status == 422
+        assert store.get("wrong-number", "strong") is None
+
+
+@pytest.mark.parametrize("kind", [ringfort.Error, ringfort.Conflict, ringfort.SiblingsError])
+def test_python_errors_pass_between_processes(kind):
+    error = kind(412, {"code": "RF-PRECONDITION-FAILED", "detail": "another version", "write_outcome": "not_applied"})
+    copy = pickle.loads(pickle.dumps(error))
+    assert (type(copy), str(copy), vars(copy)) == (kind, str(error), vars(error))
+
+
+def test_a_change_is_not_returned_as_the_value(site):
+    make_table(site, "counts", "conflict: {plugin: conflict-crdt, options: {type: counter}}")
+    with ringfort.Client(**options(site, table="counts", timeout=60)) as store:
+        assert [store.put("n", "1").value, store.batch([store.Put("n", "2")])[0].value] == [b"", b""]
+    assert run_js(site, """
+        const items = [await store.put("n", "3"), ...await store.batch([{ op: "put", key: "n", value: "4" }])];
+        show(...[...items, await store.get("n", { consistency: "strong" })].map(({ value }) => `${value}`));""", table="counts") == ["", "", "10"]
+
+
+@pytest.mark.parametrize(("later", "outcome"), [("RF-STARTING", "not_applied"), (None, "unknown")])
+def test_the_best_answer_of_all_tries(site, tmp_path, later, outcome):
+    """Two nodes answer, or one does and the other closes the connection. The third is dead."""
+    answers = [code and (503, {}, {"code": code, "retryable": True, "write_outcome": "not_applied"}) for code in ("RF-QUORUM-UNAVAILABLE", later)]
+    with answering(site, tmp_path, answers * 2) as (urls, _):
+        urls = [*urls, "https://127.0.0.1:1"]
+        with ringfort.Client(**options(site, urls=urls, tries=3)) as store, pytest.raises(ringfort.Error) as failed:
+            store.put("k", "v")
+        in_js = run_js(site, f"store.urls = {urls}; await store.put('k', 'v').catch((error) => show(error.code, error.writeOutcome));", tries=3)
+    assert [failed.value.code, failed.value.write_outcome] == in_js == ["RF-QUORUM-UNAVAILABLE", outcome]
+
+
+def test_a_write_that_finds_no_ring_is_not_applied(site):
+    with ringfort.Client("https://127.0.0.1:1", tries=1, route=True) as store, pytest.raises(ringfort.Error) as failed:
+        store.put("k", "v")
+    in_js = run_js(site, "store.urls = ['https://127.0.0.1:1']; await store.put('k', 'v').catch((error) => show(error.writeOutcome));", tries=1, route=True)
+    assert [failed.value.write_outcome] == in_js == ["not_applied"]
+
+
+def test_js_leaves_a_connection_that_was_closed_while_it_was_busy(configured):
+    cluster = configured(nodes=1)
+    assert run_js(cluster, f"""
+        const {{ execFileSync }} = await import("node:child_process");
+        for (const end of ["stop", "kill"]) {{
+          await store.get("k");
+          for (const word of [end, "start"]) execFileSync("{BIN}/ringfort", ["dev", word, "n1", "--dir", "{cluster.dir}"], {{ stdio: "ignore" }});
+          show(await store.put(end, "v", {{ ifVersion: "" }}).then(() => "stored", (error) => error.message));
+        }}""") == ["stored", "stored"]
 
 
 def run_js_with_server(site, folder, code):

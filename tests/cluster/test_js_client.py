@@ -51,7 +51,7 @@ def test_methods(shared):
         for await (const { key } of store.items({ prefix: "js/many/" })) keys.add(key);
         show(keys.size);
         await new Client("https://127.0.0.1:1", { tries: 2 }).put("a", "").catch((error) => show(error.status, error.writeOutcome));
-    """) == ["0001ff", True, True, True, True, None, "x", 404, "RF-INVALID-VALUE", 50, 0, "unknown"]
+    """) == ["0001ff", True, True, True, True, None, "x", 404, "RF-INVALID-VALUE", 50, 0, "not_applied"]
 
 
 def test_watch(shared):
@@ -109,7 +109,7 @@ def test_close(shared):
             const lost = new Client("{url}", {{ ...options, tries: 1, timeout: 500 }});
             await lost.watch("a").next().catch((error) => show(error.status));
             show(Date.now() - began < 15000);
-        """) == ["no node answers: the client is closed (0)", "unknown", 0, True]
+        """) == ["no node answers: the client is closed (0)", "not_applied", 0, True]
 
 
 def test_siblings(carts):  # noqa: F811

@@ -63,7 +63,7 @@ def test_both_clients(shared):
             ringfort.Client(**options(shared, table="none")).put("a", b"")
         with pytest.raises(ringfort.Error) as nobody:
             ringfort.Client("https://127.0.0.1:1", tries=2).put("a", b"")
-        assert nobody.value.status == 0 and nobody.value.write_outcome == "unknown"
+        assert nobody.value.status == 0 and nobody.value.write_outcome == "not_applied"
 
     async def work():
         async with ringfort.AsyncClient(**options(shared)) as store:

@@ -37,6 +37,7 @@ Change = Callable[[Optional[bytes]], Value]
 
 PAGE_MAX = 1000  # items
 WAIT_S = 30  # for one request of `watch`
+TIMEOUT_MAX_S = 2e6  # sockets take no more
 AVOID_S = 5.0  # for which a node that did not answer is asked last
 RING_S = 60.0  # after which the ring is read again: it says which nodes are alive
 
@@ -58,6 +59,10 @@ class Error(Exception):
         self.status, self.problem = status, problem
         self.code: str = problem.get("code", "")
         self.write_outcome: Optional[str] = problem.get("write_outcome")
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        """An exception is copied and pickled by its message, which this constructor does not take."""
+        return type(self), (self.status, self.problem), vars(self)
 
 
 class Conflict(Error):
@@ -109,6 +114,7 @@ class Request:
     headers: dict[str, str] = dataclasses.field(default_factory=dict)
     nodes: Sequence[str] = ()  # URLs that are tried first
     wait_s: int = 0  # the answer may come so much later
+    prepares_write: bool = False  # if it fails, that write has not been sent
 
     @property
     def once(self) -> bool:
@@ -133,6 +139,8 @@ def _seconds(duration: Duration) -> float:
 
 def _ttl(ttl: Optional[Duration]) -> Optional[float]:
     """A node counts whole seconds. An item lives at least as long as was asked."""
+    if isinstance(ttl, float) and not math.isfinite(ttl):
+        raise ValueError(f"ttl is a number of seconds, not {ttl}")
     return math.ceil(_seconds(ttl)) if isinstance(ttl, (float, datetime.timedelta)) else ttl
 
 
@@ -149,6 +157,8 @@ def _some(**members: Any) -> dict[str, Any]:
 
 
 def _condition(version: Optional[str]) -> dict[str, str]:
+    if version is not None and not isinstance(version, str):
+        raise TypeError(f'if_version is a version, or "" for an item that must not exist, not {type(version).__name__}')
     return {} if version is None else {"If-Match": f'"{version}"'} if version else {"If-None-Match": "*"}
 
 
@@ -163,7 +173,8 @@ def _item(body: dict[str, Any], key: Optional[Key] = None) -> Item:
     siblings = body.get("siblings")  # after a write: their number
     values = tuple(base64.b64decode(one["value"]) for one in siblings) if isinstance(siblings, list) else ()
     kind = _Siblings if values else Item
-    return kind(key, base64.b64decode(body.get("value", "")), body.get("version", ""), body.get("timestamp", 0),
+    value = "" if body.get("merged") else body.get("value", "")  # what was written there is a change, and not the value
+    return kind(key, base64.b64decode(value), body.get("version", ""), body.get("timestamp", 0),
                 body.get("expires_at"), body.get("context"), values)
 
 
@@ -185,13 +196,45 @@ def _error(response: Response, status: int, problem: dict[str, Any]) -> Error:
     return (Conflict if status == 412 else Error)(status, problem)
 
 
-def _is_unsent(error: Exception) -> bool:
-    return isinstance(error, ConnectError)
+class _Tries:
+    """What the failed tries of a request have shown."""
 
+    def __init__(self, request: Request) -> None:
+        self._request, self._in_doubt = request, False
+        self._best: Optional[Response] = None
+        self._rank = 0
+        self._error: Optional[TransportError] = None
 
-def _no_answer(request: Request, error: object) -> Error:
-    outcome = {} if request.method == "GET" else {"write_outcome": "unknown"}
-    return Error(0, {"detail": f"no node answers: {error}", **outcome})
+    def add_response(self, response: Response) -> None:
+        """A proxy's page explains least, and then a node that is out of service."""
+        if response.status_code < 400:
+            return
+        problem = _body(response)
+        self._in_doubt |= problem.get("write_outcome") == "unknown"
+        rank = 0 if "code" not in problem else 1 if problem["code"] in ("RF-STARTING", "RF-DRAINING", "RF-NODE-LEFT") else 2
+        if rank >= self._rank:
+            self._best, self._rank = response, rank
+
+    def add_error(self, error: TransportError) -> None:
+        is_sent = not isinstance(error, ConnectError)
+        self._error = error if is_sent or not self._in_doubt else self._error
+        self._in_doubt |= is_sent
+
+    def may_go_on(self) -> bool:
+        return not (self._request.once and self._in_doubt)
+
+    def no_answer(self, why: object) -> Error:
+        is_write = self._request.method != "GET"
+        outcome = "unknown" if is_write and self._in_doubt else "not_applied" if is_write or self._request.prepares_write else None
+        return Error(0, _some(detail=f"no node answers: {why}", write_outcome=outcome))
+
+    def end(self, final: Optional[Response] = None) -> Response:
+        """Without a final response, the best one of all tries."""
+        response = final or self._best
+        if response is None:
+            raise self.no_answer(self._error) from self._error
+        response.in_doubt = self._in_doubt
+        return response
 
 
 def _checked(response: Response) -> dict[str, Any]:
@@ -260,9 +303,13 @@ class _Methods:
             client_key: File of its key, unless that is in the same file. Default: $RINGFORT_CLIENT_KEY.
             idempotency_keys: False makes writes cheaper, but one that may have been applied is not repeated: it raises `Error`.
         """
+        if not isinstance(tries, int) or tries < 1:
+            raise ValueError("tries is a whole number from 1 on")
+        if not isinstance(_seconds(timeout), (int, float)) or not _seconds(timeout) > 0:
+            raise ValueError("timeout is a number of seconds above 0, or a timedelta")
         self._urls = url_list(urls)
         random.shuffle(self._urls)
-        self._table, self._tries, self._timeout, self._route = table, tries, _seconds(timeout), route
+        self._table, self._tries, self._timeout, self._route = table, tries, min(_seconds(timeout), TIMEOUT_MAX_S), route
         self._keyed = idempotency_keys
         self._closed = False
         self._rings: dict[str, Ring] = {}  # by table
@@ -277,10 +324,10 @@ class _Methods:
 
     # ---- Where requests go
 
-    def _target(self, request: Request) -> str:
+    def _target(self, request: Request, tries: _Tries) -> str:
         """The first URL that has not just failed; else the one whose failure is longest ago."""
         if self._closed:
-            raise _no_answer(request, "the client is closed")
+            raise tries.no_answer("the client is closed")
         now = time.monotonic()
         return min([*request.nodes, *self._urls], key=lambda url: max(self._avoid.get(url, 0), now))
 
@@ -303,7 +350,8 @@ class _Methods:
         if time.monotonic() >= self._ring_due.get(table, 0):
             self._ring_due[table] = time.monotonic() + 1
             # The nodes of `urls` may be gone.
-            answer = yield Request("GET", "/api/v1/ring", {"table": table}, nodes=_urls_of(self._nodes_of(table, key)))
+            answer = yield Request("GET", "/api/v1/ring", {"table": table}, nodes=_urls_of(self._nodes_of(table, key)),
+                                   prepares_write=request.method != "GET")
             if answer.status_code == 200:
                 self._rings[table], self._ring_due[table] = Ring(_checked(answer)), time.monotonic() + RING_S
         nodes = self._nodes_of(table, key)
@@ -317,7 +365,7 @@ class _Methods:
 
     def _rest(self, url: str, attempt: int, response: Optional[Response]) -> float:
         """How long to wait before the next try. Another node gets it, unless this client has sent too many requests."""
-        rest = random.uniform(0, 0.1 * 2 ** attempt)
+        rest = random.uniform(0, 0.1 * 2 ** min(attempt, 7))
         if response is not None and response.status_code == 429:
             after = response.header("Retry-After")
             return rest + min(int(after) if after.isdecimal() else 0, self._timeout)
@@ -325,17 +373,9 @@ class _Methods:
         return rest
 
     def _is_final(self, request: Request, response: Response, attempt: int, began: float) -> bool:
-        if attempt + 1 == self._tries:
-            return True
-        if response.status_code == 304:
-            return time.monotonic() - began >= request.wait_s / 2  # else the node stops, and so it does not wait
-        if response.status_code < 400:
-            return True
-        problem = _body(response)
-        return not problem.get("retryable") or (request.once and problem.get("write_outcome") == "unknown")
-
-    def _may_repeat(self, request: Request, error: Exception, attempt: int) -> bool:
-        return attempt + 1 < self._tries and (_is_unsent(error) or not request.once)
+        if response.status_code == 304:  # if it comes early, the node stops, and so it does not wait
+            return attempt + 1 == self._tries or time.monotonic() - began >= request.wait_s / 2
+        return response.status_code < 400 or not _body(response).get("retryable")
 
     # ---- Methods
 
@@ -349,7 +389,7 @@ class _Methods:
              w: Optional[int] = None) -> Steps[Item]:
         body = {"value": _base64(value), **_some(ttl=_ttl(ttl), context=context, w=w)}
         written = yield from self._write("POST", table, key, body, condition)
-        return dataclasses.replace(_item(written, key), value=_bytes(value))
+        return dataclasses.replace(_item(written, key), value=b"" if written.get("merged") else _bytes(value))
 
     def _delete(self, table: Optional[str], key: Key, context: Optional[str], condition: dict[str, str], w: Optional[int]) -> Steps[None]:
         yield from self._write("DELETE", table, key, _some(context=context, w=w), condition)
@@ -436,22 +476,21 @@ class Client(_Methods):
         self._pool.close()
 
     def _send(self, request: Request) -> Response:
-        in_doubt = False
+        tries = _Tries(request)
         for attempt in range(self._tries):
-            url, began = self._target(request), time.monotonic()
+            url, began = self._target(request, tries), time.monotonic()
             response: Optional[Response] = None
             try:
                 response = self._pool.send(url, self._encode(url, request), self._timeout + request.wait_s)
                 if self._is_final(request, response, attempt, began):
-                    response.in_doubt = in_doubt
-                    return response
-                in_doubt = in_doubt or _body(response).get("write_outcome") == "unknown"
+                    return tries.end(response)
+                tries.add_response(response)
             except TransportError as error:
-                if not self._may_repeat(request, error, attempt):
-                    raise _no_answer(request, error) from error
-                in_doubt = in_doubt or not _is_unsent(error)
+                tries.add_error(error)
+            if attempt + 1 == self._tries or not tries.may_go_on():
+                break
             time.sleep(self._rest(url, attempt, response))
-        raise AssertionError
+        return tries.end()
 
     def _run(self, steps: Steps[T]) -> T:
         try:
@@ -465,6 +504,8 @@ class Client(_Methods):
     def put(self, key: Key, value: Value, ttl: Optional[Duration] = None, context: Optional[str] = None,
             if_version: Optional[str] = None, w: Optional[int] = None, *, table: Optional[str] = None) -> Item:
         """Stores a value, and returns the item with its new version.
+
+        Where a plugin merges writes, as for a counter, the item's value is empty: `get` reads it.
 
         Args:
             ttl: How long the item lives, in seconds or as a timedelta. Default: the table's.
@@ -573,22 +614,21 @@ class AsyncClient(_Methods):
         await self._current_pool().sleep(0)  # asyncio closes the sockets in its next pass
 
     async def _send(self, request: Request) -> Response:
-        pool, in_doubt = self._current_pool(), False
+        pool, tries = self._current_pool(), _Tries(request)
         for attempt in range(self._tries):
-            url, began = self._target(request), time.monotonic()
+            url, began = self._target(request, tries), time.monotonic()
             response: Optional[Response] = None
             try:
                 response = await pool.send(url, self._encode(url, request), self._timeout + request.wait_s)
                 if self._is_final(request, response, attempt, began):
-                    response.in_doubt = in_doubt
-                    return response
-                in_doubt = in_doubt or _body(response).get("write_outcome") == "unknown"
+                    return tries.end(response)
+                tries.add_response(response)
             except TransportError as error:
-                if not self._may_repeat(request, error, attempt):
-                    raise _no_answer(request, error) from error
-                in_doubt = in_doubt or not _is_unsent(error)
+                tries.add_error(error)
+            if attempt + 1 == self._tries or not tries.may_go_on():
+                break
             await pool.sleep(self._rest(url, attempt, response))
-        raise AssertionError
+        return tries.end()
 
     async def _run(self, steps: Steps[T]) -> T:
         try:

@@ -49,7 +49,7 @@ def encode(url: str, method: str, path: str, params: dict[str, Any], body: Any, 
     node = origin(url)
     headers = {**headers, **node.headers}
     if not "".join(headers.values()).isprintable():
-        raise TransportError("a header has a line break or another control character")
+        raise ConnectError("a header has a line break or another control character")
     content = b""
     if body is not None:
         content = json.dumps(body).encode()

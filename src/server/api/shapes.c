@@ -28,8 +28,8 @@ static const struct shape {
     {"Item", KEY "value:base64 " STAMP "siblings:[Sibling] " OF_REPLY,
      "An item. A key that is not UTF-8 is in `key_b64`. With several values it has `siblings` in place of `value` and its times."},
     {"Sibling", "value!:base64 " STAMP, "One of several concurrent values."},
-    {"Written", KEY "deleted:bool " STAMP "superseded:bool siblings:int " OF_REPLY,
-     "The outcome of a write or delete. `siblings` counts the values if the writer has not seen all of them."},
+    {"Written", KEY "deleted:bool " STAMP "superseded:bool merged:bool siblings:int " OF_REPLY,
+     "The outcome of a write or delete. `siblings` counts the values if the writer has not seen all of them. With `merged`, a plugin has applied the write to the value as a change."},
     {"ListedItem", KEY "value:base64 " STAMP "siblings:[Sibling]|int",
      "An item of a listing. Without values, `siblings` is their number."},
     {"ItemPage", "items!:[ListedItem] ordered:bool cursor version",
@@ -42,7 +42,7 @@ static const struct shape {
     {"BatchResult", "status!:int body!:Outcome", "Status and body of one operation."},
     {"Outcome",
      KEY "value:base64 deleted:bool " STAMP
-         "superseded:bool siblings:[Sibling]|int " OF_REPLY OF_PROBLEM
+         "superseded:bool merged:bool siblings:[Sibling]|int " OF_REPLY OF_PROBLEM
          "type title status:int code request_id retryable:bool",
      "An item, the outcome of a write, or from status 400 on a problem."},
     {"Problem",

@@ -274,6 +274,7 @@ static void put_written(struct rf_buf *body, const struct rf_item_op *op,
         rf_buf_append_str(body, ",\"superseded\":true");
     }
     if (rf_conflict_merges(op->conflict)) {
+        rf_buf_append_str(body, op->client.kind == RF_CLIENT_PUT ? ",\"merged\":true" : "");
         return;
     }
     if (n_unseen == 0 && open) {
