@@ -11,6 +11,7 @@ const NEUTRAL = ["absent", "not_needed", "pending"];
 let tables = [];
 let listed = {}; // label and bytes of a key from the list: the field cannot hold every key
 let seen = {}; // what the last answer said of an item; a change from here applies only to that state of it
+let typed = false; // the field has a value that was typed, and is not written yet
 let newest = 0; // the number of the last request; an earlier one may be answered later
 
 export function offerTables(offered) {
@@ -75,19 +76,28 @@ function conditionOf({writes, tag, absent}, method) {
 }
 
 // The expiry is kept as a time of the browser's steady clock, because its wall clock may differ from the node's.
-function remember({table, key_b64, context}, method, {status, headers, body}) {
+function remember({table, key_b64, context}, method, {status, headers, body}, written) {
   const absent = body.code === "RF-ITEM-NOT-FOUND" || (method === "DELETE" && status === 200);
   if (status >= 400 && !absent) return;
   const now = method === "POST" ? body.timestamp : Date.parse(headers.get("Date")) + 500 || Date.now();
   seen = {
-    table, key_b64, absent, value: body.value, tag: !absent && headers.get("ETag"),
+    table, key_b64, absent, value: body.value ?? written, tag: !absent && headers.get("ETag"),
     context: body.context ?? context, expires: body.expires_at && performance.now() + body.expires_at - now,
   };
+  if (method === "POST") typed = false;
+  else if (!typed) byId("value").value = ""; // it belongs to another item, or to an earlier state of this one
   byId("keep-expiry").checked = true;
   offerExpiry();
 }
 
+// What a write sends while the field is left empty, so that it changes only the time to live. Undefined: there is no such value.
+function keptValue() {
+  const {value, writes} = chosenItem();
+  return typed || writes === "merged" ? undefined : value;
+}
+
 function offerExpiry() {
+  byId("value").placeholder = keptValue() ? "unchanged" : "";
   byId("keeps").hidden = !chosenItem().expires;
   byId("ttl").disabled = !byId("keeps").hidden && byId("keep-expiry").checked;
 }
@@ -100,7 +110,7 @@ async function perform(method, query, members) {
   const answer = await ask(path, method, members && {key_b64, context, ...members}, conditionOf(item, method)).catch(() => undefined);
   if (request !== newest) return;
   if (!answer) return show("answer", card("bad", "No answer", method !== "GET" && html("p", {}, "The change may have been made. Look the key up.")));
-  remember(item, method, answer);
+  remember(item, method, answer, members?.value);
   show("answer", card(...describe(method, answer, item)), answer.body.explain?.replicas && showReplicas(answer.body.explain));
 }
 
@@ -112,7 +122,8 @@ export function openKey(table, label, key_b64) {
 }
 
 byId("key").addEventListener("input", () => listed = {});
-for (const id of ["table", "key", "keep-expiry"]) byId(id).addEventListener("input", offerExpiry);
+byId("value").addEventListener("input", () => typed = true);
+for (const id of ["table", "key", "value", "keep-expiry"]) byId(id).addEventListener("input", offerExpiry);
 
 byId("read").addEventListener("submit", event => {
   event.preventDefault();
@@ -135,7 +146,9 @@ byId("write").addEventListener("submit", event => {
   byId("value").setCustomValidity(data ? "" : "Write each byte as two hexadecimal digits.");
   if (!byId("read").reportValidity() || !byId("write").reportValidity()) return;
   const ttl = expires && byId("keep-expiry").checked ? Math.max(1, Math.round((expires - performance.now()) / 1000)) : byId("ttl").valueAsNumber;
-  perform("POST", {}, {value: toBase64(data), ttl: ttl || undefined});
+  const value = toBase64(data) || keptValue();
+  if (value === undefined && !chosenItem().absent && !confirm(`Write an empty value to "${byId("key").value}"?`)) return;
+  perform("POST", {}, {value: value ?? "", ttl: ttl || undefined});
 });
 
 byId("delete").addEventListener("click", () => {

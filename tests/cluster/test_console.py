@@ -238,6 +238,26 @@ def test_editing(browser, shared, value, typed, added):
         assert node.value("edited", consistency="strong") == b"theirs"
 
 
+def test_a_time_to_live_alone_keeps_the_value(browser, shared):
+    """Also when the field had the value of another key. A value that was not looked up is erased only after a question."""
+    node = shared.nodes[0]
+    assert node.put("lives", b"\xffkept").ok and node.put("unseen", "kept").ok
+    with console(browser, node, shared.token) as page:
+        page.choose_key("default", "earlier")
+        page.type("value", "of another key")
+        page.press("put", "Written")
+        page.type("key", "lives")
+        page.press("get", "Found")
+        page.type("ttl", "5000")
+        page.press("put", "Written")
+        assert node.value("lives", consistency="strong") == b"\xffkept" and "expires_at" in node.get("lives", consistency="strong").json()
+        page.type("key", "unseen")
+        page.find("put").send_keys(Keys.ENTER)
+        WebDriverWait(browser, PATIENCE).until(alert_is_present()).dismiss()
+        page.press("get", "Found")
+        assert page.text("#answer pre") == "kept"
+
+
 def test_one_key(browser, shared):
     """Write, look up and delete work, with the replicas. Markup in a key or a value stays text."""
     node = shared.nodes[1]
