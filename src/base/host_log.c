@@ -336,11 +336,11 @@ static bool log_dropped(void)
 }
 
 /* @param nth line of its series; 1: there is no series */
-static void log_line(enum rf_log_level level, const char *event, uint64_t nth, const char *format,
-                     va_list *args)
+static void log_line(enum rf_log_level level, bool always, const char *event, uint64_t nth,
+                     const char *format, va_list *args)
 {
     bool stands_out = (nth & (nth - 1)) == 0;
-    bool prints = (int)level >= atomic_load_explicit(&level_now, memory_order_relaxed);
+    bool prints = always || (int)level >= atomic_load_explicit(&level_now, memory_order_relaxed);
     bool keeps = level >= RF_LOG_INFO && stands_out && atomic_load(&first_number) != 0;
     if (!prints && !keeps) {
         return;
@@ -365,7 +365,15 @@ void rf_log(enum rf_log_level level, const char *event, const char *format, ...)
 {
     va_list args;
     va_start(args, format);
-    log_line(level, event, 1, format, &args);
+    log_line(level, false, event, 1, format, &args);
+    va_end(args);
+}
+
+void rf_log_always(const char *event, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    log_line(RF_LOG_INFO, true, event, 1, format, &args);
     va_end(args);
 }
 
@@ -380,6 +388,6 @@ void rf_log_repeated(struct rf_log_series *series, enum rf_log_level level, cons
         atomic_store(&series->n, 0);
     }
     va_start(args, format);
-    log_line(level, event, atomic_fetch_add(&series->n, 1) + 1, format, &args);
+    log_line(level, false, event, atomic_fetch_add(&series->n, 1) + 1, format, &args);
     va_end(args);
 }

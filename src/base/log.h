@@ -17,6 +17,10 @@ enum rf_log_level { RF_LOG_DEBUG, RF_LOG_INFO, RF_LOG_WARN, RF_LOG_ERROR };
 void rf_log(enum rf_log_level level, const char *event, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
+/* A line of the level info that is printed whatever the level is. */
+void rf_log_always(const char *event, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+
 /* Sets what is printed and the node name that every line carries (copied; NULL: none). Only one thread may run. */
 void rf_log_setup(enum rf_log_level level, const char *node);
 

@@ -1,11 +1,15 @@
 /* The commands role … and token …: who may use the cluster. Any node can be asked. */
 #include <jansson.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
 #include "base/name.h"
 #include "cli/cli.h"
+#include "cli/options.h"
+#include "cli/output.h"
+#include "cli/role_diff.h"
 #include "config/spelling.h"
 #include "http/json.h"
 #include "ring/member.h"
@@ -67,33 +71,94 @@ static void put_words(struct rf_buf *body, const char *name, const char *words)
 {
     rf_json_open(body, name, "[");
     for (const char *at = words; *at != 0;) {
-        size_t n = strcspn(at, ",");
+        size_t n = strcspn(at, ", ");
         rf_buf_append_str(body, at == words ? "" : ",");
         rf_json_string(body, rf_slice(at, n));
-        at += n + (at[n] == ',');
+        at += n + strspn(at + n, ", ");
     }
     rf_json_close(body, "]");
+}
+
+/* Appends the member of the role, unless the command line gives it. False: it does, or there is no role. */
+static bool keeps(struct rf_buf *body, const json_t *role, const char *name, bool is_given)
+{
+    if (is_given || role == NULL) {
+        return false;
+    }
+    char *text = json_dumps(json_object_get(role, name), JSON_COMPACT | JSON_ENCODE_ANY);
+    rf_json_name(body, name);
+    rf_buf_append_str(body, text == NULL ? "?" : text); /* which the node refuses */
+    free(text);
+    return true;
+}
+
+/* @param kept has what the command line leaves out; NULL: nothing */
+static void put_role(struct rf_buf *body, const struct rf_cli *cli, const json_t *kept)
+{
+    rf_json_open(body, NULL, "{");
+    if (!keeps(body, kept, "tables", cli->n_words > 1)) {
+        put_list(body, "tables", (const char *const *)cli->words + 1, cli->n_words - 1);
+    }
+    if (!keeps(body, kept, "prefixes", cli->n_prefixes != 0)) {
+        put_list(body, "prefixes", cli->prefixes, cli->n_prefixes);
+    }
+    if (!keeps(body, kept, "allow", cli->allow != NULL) && cli->allow != NULL) {
+        put_words(body, "allow", cli->allow);
+    }
+    if (!keeps(body, kept, "requests_per_second", rf_options_given(cli, "rate"))) {
+        rf_json_u64(body, "requests_per_second", (uint64_t)cli->rate);
+    }
+    rf_json_close(body, "}");
+}
+
+/* Returns the exit code. @param ret_role the caller releases it; NULL: there is none */
+static int get_role(struct rf_cli *cli, const char *name, json_t **ret_role)
+{
+    struct rf_http_result result = {0};
+    int                   code = rf_cli_request(cli, "GET", ROLES, rf_slice(NULL, 0), &result);
+    json_t               *root = rf_cli_parse(&result), *role = NULL;
+    size_t                i = 0;
+    code = code == RF_EXIT_OK && result.status != 200 ? rf_cli_problem(cli, &result) : code;
+    json_array_foreach (json_object_get(root, "roles"), i, role) {
+        if (*ret_role == NULL && strcmp(text_of(role, "name"), name) == 0) {
+            *ret_role = json_incref(role);
+        }
+    }
+    json_decref(root);
+    rf_buf_fini(&result.body);
+    return code;
 }
 
 int rf_cmd_role_set(struct rf_cli *cli)
 {
     struct rf_buf body = {0};
-    json_t       *root = NULL;
-    char          text[128];
-    if (cli->allow == NULL) {
-        fputs("ringfort: say what the role may do: --allow read,write,delete\n", stderr);
+    json_t       *before = NULL, *after = NULL;
+    const char   *name = cli->words[0];
+    bool          is_whole = cli->n_words > 1 && cli->allow != NULL;
+    int           code = get_role(cli, name, &before);
+    if (code == RF_EXIT_OK && before == NULL && !is_whole) {
+        rf_notice(
+            "a new role needs its tables and what it may do: role set %s TABLE --allow read,write,delete",
+            name);
         return RF_EXIT_USAGE;
     }
-    rf_json_open(&body, NULL, "{");
-    put_list(&body, "tables", (const char *const *)cli->words + 1, cli->n_words - 1);
-    put_list(&body, "prefixes", cli->prefixes, cli->n_prefixes);
-    put_words(&body, "allow", cli->allow);
-    rf_json_u64(&body, "requests_per_second", (uint64_t)cli->rate);
-    rf_json_close(&body, "}");
-    int code = ask(cli, "PUT", ROLES, cli->words[0], rf_buf_slice(&body), &root);
-    snprintf(text, sizeof(text), "role %s is set\n", text_of(root, "name"));
+    if (code == RF_EXIT_OK) {
+        put_role(&body, cli, is_whole ? NULL : before);
+        code = ask(cli, "PUT", ROLES, name, rf_buf_slice(&body), &after);
+    }
+    if (code == RF_EXIT_OK && !cli->json) {
+        printf("role %s is set\n", name);
+    }
+    if (code == RF_EXIT_OK && before != NULL) {
+        if (!cli->json) {
+            rf_role_diff_print(before, after);
+        }
+        fflush(stdout);
+        rf_role_diff_warn(name, before, after);
+    }
+    json_decref(before);
     rf_buf_fini(&body);
-    return finish(cli, code, root, text);
+    return finish(cli, code, after, "");
 }
 
 int rf_cmd_role_rm(struct rf_cli *cli)

@@ -97,8 +97,9 @@ const struct rf_command rf_commands[] = {
     {"table drop", "TABLE", 1, 1, TABLES, RF_ANY_NODE, "yes", rf_cmd_table_drop,
      "drop a table and delete its data, on all nodes", "table drop carts"},
 
-    {"role set", "ROLE TABLE...", 2, 64, ACCESS, RF_ANY_NODE, "allow prefix rate", rf_cmd_role_set,
-     "make a role, or change it, on all nodes; user_* stands for several tables",
+    {"role set", "ROLE [TABLE...]", 1, 64, ACCESS, RF_ANY_NODE, "allow prefix rate",
+     rf_cmd_role_set,
+     "with tables and --allow, define the whole role; else change only what is given",
      "role set shop carts --allow read,write"},
     {"role ls", "", 0, 0, ACCESS, RF_ANY_NODE, "", rf_cmd_role_ls,
      "list the roles, and what they may do", "role ls"},

@@ -53,6 +53,12 @@ static bool take_count(struct rf_cli *cli, const struct rf_cli_option *option, c
     return true;
 }
 
+static bool take_limit(struct rf_cli *cli, const struct rf_cli_option *option, const char *value)
+{
+    *(long *)field_of(cli, option) = 0;
+    return strcmp(value, "0") == 0 || take_count(cli, option, value);
+}
+
 static bool take_seconds(struct rf_cli *cli, const struct rf_cli_option *option, const char *value)
 {
     uint64_t seconds = 0;
@@ -235,12 +241,12 @@ const struct rf_cli_option rf_cli_options[] = {
     {"limit", "N", "print at most so many items", COUNT(limit, LONG_MAX)},
     {"limit/watch", "N", "end after so many lines", VARIANT},
     {"values", NULL, "print each value behind its key and a tab", FLAG(values)},
-    {"rate", "N", "requests per second that the whole cluster takes from the role",
-     COUNT(rate, 10000000)},
+    {"rate", "N", "requests per second that the whole cluster takes from the role; 0: no limit",
+     take_limit, offsetof(struct rf_cli, rate), 10000000},
     {"role", "ROLE", "role of the token: admin, monitor, or one that `role set` has made",
      TEXT(role)},
     {"expires", "TIME",
-     "when the token ends, as 2027-01-01T00:00:00Z, or from now, as 30d; default never",
+     "when the token ends, as 2040-01-01T00:00:00Z, or from now, as 30d; default never",
      TEXT(expires)},
     {"with", "NODE", "the node that takes its place", TEXT(with)},
     {"cursor", "TEXT", "go on where an earlier run has stopped", VISIBLE(cursor)},
@@ -410,8 +416,9 @@ static int refuse_option(int code, const char *word)
 static int refuse_value(const struct rf_cli_option *option, const char *name, const char *value)
 {
     char expected[96] = "see ringfort --help";
-    if (option->take == take_count) {
-        snprintf(expected, sizeof(expected), "it takes a number from 1 to %ld", option->max);
+    if (option->take == take_count || option->take == take_limit) {
+        snprintf(expected, sizeof(expected), "it takes a number from %d to %ld",
+                 option->take == take_count, option->max);
     } else if (option->take == take_seconds) {
         snprintf(expected, sizeof(expected), "it takes 1 to %ld whole seconds, as 90 or 1h30m",
                  option->max);
@@ -481,9 +488,16 @@ static size_t reader_of(size_t row, int argc, char **argv)
     return row;
 }
 
+static bool may_be_repeated(const struct rf_cli_option *option)
+{
+    return option->take == take_urls || option->take == take_prefix ||
+           option->take == take_setting || option->take == take_plugin_option;
+}
+
 int rf_options_take(struct rf_cli *cli, int argc, char **argv)
 {
     struct option known[N_OPTIONS + 1] = {0};
+    const char   *values[N_OPTIONS] = {0};
     size_t        n = 0;
     for (size_t i = 0; i < N_OPTIONS; i++) {
         if (strchr(rf_cli_options[i].id, '/') == NULL) {
@@ -502,6 +516,13 @@ int rf_options_take(struct rf_cli *cli, int argc, char **argv)
         if (option == NULL) {
             return refuse_option(code, name);
         }
+        const char **value = &values[option - rf_cli_options];
+        if (*value != NULL && optarg != NULL && strcmp(*value, optarg) != 0 &&
+            !may_be_repeated(option)) {
+            fprintf(stderr, "ringfort: warning: --%.*s is given twice; the last one counts\n",
+                    rf_cli_option_name_size(option), option->id);
+        }
+        *value = optarg;
         cli->given[option - rf_cli_options] = true;
         if (!option->take(cli, option, optarg)) {
             return refuse_value(option, name, optarg);

@@ -288,6 +288,38 @@ def test_admin_calls_leave_a_trail(shared):
     assert client.session.headers["Authorization"].split()[1] not in first.log()
 
 
+def test_the_trail_says_what_was_done_at_every_level(configured):
+    cluster = configured({"log.level": "error"}, nodes=1)
+    node = cluster.nodes[0]
+    token = cluster.ask(node, "token", "create", "second-key", "--role", "admin").strip()
+    assert node.request("PUT", "/admin/v1/tokens/copied", json={"role": "monitor", "sha256": "ab" * 32}).ok
+    node.request("POST", "/admin/v1/plugins/enable?plugin=some")
+    node.wait_log("status=404")
+    made, copied, enabled = re.findall('event=admin_call .* principal="dev" (.*)', node.log().replace('\\"', "'"))
+    assert 'role="admin"' in made and "{'id':'second-key','role':'admin'}" in made and "monitor" in copied and "plugin=some" in enabled
+    assert token not in node.log() and "abab" * 4 not in node.log()
+
+
+def test_a_role_changes_in_the_open(shared):
+    def role_set(*words):
+        return shared.ask(shared.nodes[0], "role", "set", "changing", *words).splitlines()[1:]
+    assert "a new role needs" in shared.ask(shared.nodes[0], "role", "set", "changing", "--rate", "5", code=64)
+    assert role_set("user_*", "--prefix", "cart:", "--allow", "read, write") == []
+    assert role_set("--rate", "500") == ["  requests_per_second: none -> 500"]
+    assert role_set("user_a", "--prefix", "cart:a") == ['  tables: ["user_*"] -> ["user_a"]', '  prefixes: ["cart:"] -> ["cart:a"]']
+    for words, warning in ((["--prefix", "c"], "more keys"), (["*"], "more tables"), (["--allow", "read,delete"], "more rights"),
+                           (["--rate", "0"], "lost its rate limit"), (["*", "--allow", "read,delete"], "all keys"),
+                           (["--allow", "write", "--allow", "read"], "--allow is given twice")):
+        _, said = role_set(*words)
+        assert "warning" in said and warning in said
+
+
+def test_no_token_is_made_that_has_expired(shared):
+    node = shared.nodes[0]
+    assert "in the past" in shared.ask(node, "token", "create", "stillborn", "--role", "admin", "--expires", "2020-01-01T00:00:00Z", code=1)
+    assert "stillborn" not in shared.ask(node, "token", "ls")
+
+
 def test_commands(cluster):
     """`ringfort role` and `ringfort token`; the token is all that is printed, so that it can go to a file."""
     first, second, _ = cluster.nodes

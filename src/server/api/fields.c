@@ -91,7 +91,7 @@ static const struct rf_field fields[] = {
     {"role", "{\"type\":\"string\",\"minLength\":1,\"maxLength\":63}",
      "`admin`, `monitor` or a role of the cluster."},
     {"expires", "{\"type\":\"string\",\"format\":\"date-time\"}",
-     "When the token ends, as in RFC 3339: `2027-01-01T00:00:00Z`. Default: never."},
+     "When the token ends, as in RFC 3339: `2040-01-01T00:00:00Z`. Default: never."},
     {"sha256", "{\"type\":\"string\",\"pattern\":\"^[0-9a-f]{64}$\"}", "SHA-256 of the token."},
     {"partition", "{\"type\":\"integer\",\"minimum\":0,\"maximum\":255}",
      "Number of the partition, below `partitions` of the inventory. Default: 0."},

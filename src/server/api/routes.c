@@ -446,10 +446,10 @@ static const struct rf_route list[] = {
      .summary = "Make a token for a role",
      .text = "The answer has the token. No later one has: the cluster keeps only its hash.",
      .body = "id! role! expires",
-     .example = "{\"id\":\"ci\",\"role\":\"app\",\"expires\":\"2027-01-01T00:00:00Z\"}",
+     .example = "{\"id\":\"ci\",\"role\":\"app\",\"expires\":\"2040-01-01T00:00:00Z\"}",
      .answer =
          "{\"id\":\"ci\",\"role\":\"app\",\"token\":\"rft_2c26b46b68ffc68ff99b453c1d30413413422d70\","
-         "\"expires\":\"2027-01-01T00:00:00Z\",\"state\":\"done\"}",
+         "\"expires\":\"2040-01-01T00:00:00Z\",\"state\":\"done\"}",
      .status = 201, .errors = of_right},
     {RF_HTTP_PUT, "/admin/v1/tokens/{id}", RF_RIGHT_ADMIN, RF_CLASS_SMALL, JSON,
      rf_api_token_import, .exists = rf_api_token_exists, .id = "importToken", .shape = "Changed",

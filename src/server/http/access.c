@@ -117,6 +117,7 @@ enum rf_rc rf_access_check(struct rf_exchange *exchange, char ret_detail[200])
     };
     enum rf_right right = exchange->route->right;
     rf_assert(exchange->conn != NULL && right <= RF_RIGHT_ADMIN);
+    exchange->role = NULL; /* that of an earlier check may be gone */
     enum rf_rc rc = right == RF_RIGHT_NONE ? RF_OK : identify(exchange, ret_detail);
     if (rc == RF_OK && right != RF_RIGHT_NONE && (exchange->role->may & needs[right].may) == 0) {
         snprintf(ret_detail, 200, "the role '%s' may not %s", exchange->role->name,

@@ -11,6 +11,7 @@
 #include "http/base64.h"
 #include "io/clock.h"
 #include "server/http/admit.h"
+#include "server/http/audit.h"
 #include "server/http/connection.h"
 #include "server/http/cors.h"
 #include "server/http/crowd.h"
@@ -682,11 +683,7 @@ void rf_exchange_answer(struct rf_exchange *exchange, uint16_t status, const cha
     if (status >= 400) {
         rf_usage_refusal(&host->clients->usage, exchange->principal, status);
     }
-    if (exchange->audited) {
-        char id[40];
-        rf_exchange_id(exchange, id);
-        rf_log(RF_LOG_INFO, "admin_result", "request=%s status=%u", id, status);
-    }
+    rf_audit_result(exchange, status);
     exchange->done = !exchange->flows;
     if (http == NULL) {
         free_exchange(exchange);

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "server/http/access.h"
 #include "server/http/admit.h"
+#include "server/http/audit.h"
 #include "server/http/connection.h"
 #include "server/http/cors.h"
 #include "server/http/crowd.h"
@@ -24,21 +25,6 @@ bool rf_receive_has_room(const struct rf_exchange *exchange, uint64_t size)
         own > RF_HOLD_FREE || (size != 0 && exchange->conn->held + own + size > RF_HOLD_FREE);
     return rf_admit_has_room(exchange->host,
                              counts && size <= RF_HOLD_FREE ? RF_HOLD_FREE + 1 : size);
-}
-
-/* Writes the audit log: each admin request that is not a GET or whose route is `audited`, and each admin request that a known
- * client has no right to. rf_exchange_answer logs the outcome. Bodies and parameters may contain secrets, and are not logged. */
-static void log_admin_call(struct rf_exchange *exchange)
-{
-    static const char *const names[] = {"GET", "HEAD", "POST", "PUT", "DELETE"};
-    struct rf_slice          path = exchange->request->path;
-    char                     id[40];
-    rf_assert(exchange->method < sizeof(names) / sizeof(names[0]));
-    rf_exchange_id(exchange, id);
-    rf_log(RF_LOG_INFO, "admin_call", "request=%s principal=\"%s\" method=%s path=\"%.*s\"", id,
-           exchange->principal, names[exchange->method], (int)(path.size < 200 ? path.size : 200),
-           (const char *)path.data);
-    exchange->audited = true;
 }
 
 static enum rf_rc accept_head(struct rf_exchange *exchange, char ret_detail[200])
@@ -62,7 +48,7 @@ static enum rf_rc accept_head(struct rf_exchange *exchange, char ret_detail[200]
     }
     rc = rf_access_check(exchange, ret_detail);
     if (rc == RF_FORBIDDEN && route->right >= RF_RIGHT_BACKUP) {
-        log_admin_call(exchange);
+        rf_audit_call(exchange);
     }
     if (rc == RF_OK && route->right == RF_RIGHT_ITEMS) {
         rc = rf_quota_role(exchange, ret_detail);
@@ -258,7 +244,7 @@ void rf_receive_handle(struct rf_exchange *exchange)
     }
     if (route->right >= RF_RIGHT_BACKUP && route->class != RF_CLASS_ROWS &&
         (route->method != RF_HTTP_GET || route->audited)) {
-        log_admin_call(exchange);
+        rf_audit_call(exchange);
     }
     if (rc == RF_OK) {
         rc = take_precondition(exchange, detail);

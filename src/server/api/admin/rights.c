@@ -8,6 +8,7 @@
 #include "base/name.h"
 #include "config/spelling.h"
 #include "http/json.h"
+#include "io/clock.h"
 #include "ring/map_rights.h"
 #include "server/api/admin/admin.h"
 #include "server/api/admin/body.h"
@@ -242,6 +243,12 @@ static bool write_utc(const char *time, char ret_utc[32])
     return good;
 }
 
+static bool is_past(const char *time)
+{
+    int64_t ms = 0;
+    return rf_spelling_instant(rf_slice_str(time), &ms) && ms <= (int64_t)rf_clock_now().wall_ms;
+}
+
 void rf_api_token_create(struct rf_exchange *exchange)
 {
     struct rf_buf   text = {0}, members = {0};
@@ -257,12 +264,16 @@ void rf_api_token_create(struct rf_exchange *exchange)
                json_object_size(root) != 2 + (size_t)(expires != NULL)) {
         rf_exchange_problem(exchange, RF_INVALID_VALUE,
                             "the body names token and role, and perhaps an end: {\"id\":\"ci\","
-                            "\"role\":\"app\",\"expires\":\"2027-01-01T00:00:00Z\"}",
+                            "\"role\":\"app\",\"expires\":\"2040-01-01T00:00:00Z\"}",
                             NULL);
     } else if (expires != NULL && !write_utc(expires, utc)) {
         rf_exchange_problem(
             exchange, RF_INVALID_VALUE,
-            "expires must look like 2027-01-01T00:00:00Z or 2027-01-01T01:00:00+01:00", NULL);
+            "expires must look like 2040-01-01T00:00:00Z or 2040-01-01T01:00:00+01:00", NULL);
+    } else if (expires != NULL && is_past(utc)) {
+        rf_exchange_problem(
+            exchange, RF_INVALID_VALUE,
+            "expires lies in the past, by this node's clock: the token would never work", NULL);
     } else if (make_token(id, role, expires == NULL ? NULL : utc, &text, &members)) {
         change(exchange, RF_RIGHTS_TOKEN, id, &text, 201, &members);
     } else {
