@@ -15,7 +15,7 @@ function showVerdict(tone, verdict, facts, alarms) {
 
 export function showHealth({verdict, nodes_up, nodes_total, serves, problems}) {
   const facts = [
-    toned("quiet", `${nodes_up} of ${count(nodes_total, "node")} up`),
+    toned("quiet", nodes_total ? `${nodes_up} of ${count(nodes_total, "node")} up` : "no cluster yet"),
     ...Object.entries(KINDS).map(([kind, words]) => serves[kind] ? toned("good", `✓ ${words}`) : toned("bad", `✗ ${words}`)),
   ];
   showVerdict(...VERDICTS[verdict], facts, problems.map(({severity, text, advice}) => [severity === "critical" ? "bad" : "warn", text, advice]));

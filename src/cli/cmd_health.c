@@ -37,11 +37,17 @@ static void print_affected(json_t *table)
 
 void rf_cli_print_health(json_t *health)
 {
-    size_t  i = 0;
-    json_t *item = NULL;
-    printf("%s: cluster %s has %lld of %lld nodes up\n", rf_cli_text(health, "verdict"),
-           rf_cli_text(health, "cluster"), json_integer_value(json_object_get(health, "nodes_up")),
-           json_integer_value(json_object_get(health, "nodes_total")));
+    size_t     i = 0;
+    json_t    *item = NULL;
+    json_int_t total = json_integer_value(json_object_get(health, "nodes_total"));
+    if (total == 0) {
+        printf("%s: %s has not found the cluster %s yet\n", rf_cli_text(health, "verdict"),
+               rf_cli_text(health, "seen_by"), rf_cli_text(health, "cluster"));
+    } else {
+        printf("%s: cluster %s has %lld of %lld nodes up\n", rf_cli_text(health, "verdict"),
+               rf_cli_text(health, "cluster"),
+               json_integer_value(json_object_get(health, "nodes_up")), total);
+    }
     json_array_foreach (json_object_get(health, "problems"), i, item) {
         printf("  ! %s\n    %s\n", rf_cli_text(item, "text"), rf_cli_text(item, "advice"));
     }

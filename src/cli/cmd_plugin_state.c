@@ -159,8 +159,8 @@ int rf_cmd_plugin_ls(struct rf_cli *cli)
 
 int rf_cmd_plugin_enable(struct rf_cli *cli)
 {
-    struct rf_buf         target = {0};
-    struct rf_http_result result = {0};
+    struct rf_buf target = {0};
+    json_t       *root = NULL;
     rf_buf_append_str(&target, "/admin/v1/plugins/enable?plugin=");
     rf_http_encode(&target, rf_slice_str(cli->words[0]));
     if (cli->table != NULL) {
@@ -168,15 +168,16 @@ int rf_cmd_plugin_enable(struct rf_cli *cli)
         rf_http_encode(&target, rf_slice_str(cli->table));
     }
     rf_buf_append(&target, "", 1);
-    int code = target.failed ? RF_EXIT_FAILED
-                             : rf_cli_request(cli, "POST", (const char *)target.data,
-                                              rf_slice(NULL, 0), &result);
-    if (code == RF_EXIT_OK && result.status != 200) {
-        code = rf_cli_problem(cli, &result);
-    } else if (code == RF_EXIT_OK) {
-        printf("%.*s\n", (int)result.body.size, (const char *)result.body.data);
+    int        code = target.failed ? RF_EXIT_FAILED
+                                    : rf_cli_ask_to_print(cli, "POST", (const char *)target.data, &root);
+    json_int_t n = json_integer_value(json_object_get(root, "enabled"));
+    if (n != 0) {
+        printf("%s is switched on again for %lld table%s of this node\n", cli->words[0], n,
+               n == 1 ? "" : "s");
+    } else if (root != NULL) {
+        printf("%s was not switched off on this node\n", cli->words[0]);
     }
+    json_decref(root);
     rf_buf_fini(&target);
-    rf_buf_fini(&result.body);
     return code;
 }

@@ -182,3 +182,9 @@ def test_limits_can_be_raised(tables):
         assert [write(node, table) for node in tables.nodes[1:]] == [201, 201]
     assert len(shown(tables.nodes[0], "small", "k")) == len(tables.nodes[0].get("k", table="few").json()["siblings"]) == 3
     assert define("small", "{plugin: conflict-crdt, options: {type: map, max_size: 1MiB}}").status_code == 409
+
+
+def test_a_condition_is_refused_with_advice_that_works(tables):
+    """Such a table gives no context."""
+    said = run(tables, "put", "conditional", "1", "--table", "counter", "--if-none-match", "*", code=1).stderr
+    assert "send the change without one" in said and "context" not in said

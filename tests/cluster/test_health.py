@@ -1,9 +1,10 @@
 """The verdict about the cluster, the figures of its nodes, and their history, on more nodes than a key has replicas."""
 import json
 import re
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from harness.cluster import Cluster, until
+from harness.cluster import Cluster, Node, attempt, each, until
 from harness.metrics import scrape
 from harness.tables import apply
 from harness.waiting import follow, read_until
@@ -156,3 +157,16 @@ def test_outage(four):
         second.thaw()
     fourth.start()
     judged(third, "healthy")
+
+
+def test_a_first_start_names_its_seeds(configured):
+    cluster = configured(start=False)
+    first, _, third = cluster.nodes
+    with ThreadPoolExecutor(1) as pool:
+        pool.submit(third.start)
+        try:
+            until(lambda: attempt(health, third), "it listens")
+            said = cluster.ask(third, "health", code=UNAVAILABLE)
+        finally:
+            each(Node.start, cluster.nodes[:2])
+    assert "n3 has not found the cluster dev yet" in said and f"127.0.0.1:{first.peer_port}" in said

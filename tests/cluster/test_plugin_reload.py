@@ -248,7 +248,7 @@ def test_what_cannot_be_reloaded(world):
     for name in ("storage-memory", "storage-lmdb", "storage-lsm", "hook-changelog"):
         assert "needs a restart" in world.reload(name, code=1)
     assert re.search(r"(?m)^storage-memory +\S+ +fast +0 +on$", world.ask(first, "plugin", "ls"))
-    assert json.loads(world.ask(first, "plugin", "enable", "storage-memory")) == {"enabled": 0}
+    assert json.loads(world.ask(first, "plugin", "enable", "storage-memory", "-o", "json")) == {"enabled": 0}
     assert "no table uses a policy 'nothing'" in world.reload("nothing", code=2)
     for name in ("marks.so", "../plugins/marks", "x" * 64):
         assert "without a folder or .so" in world.reload(name, code=1)

@@ -69,8 +69,8 @@ def test_quarantine(world):  # noqa: F811
     node.kill()
     node.start()
     assert "is switched off" in world.problem()
-    for words, enabled in (((), 1), (("--table", "bad"), 0)):
-        assert f'"enabled":{enabled}' in world.cluster.cli("plugin", "enable", "compaction-bad", *words, *env).stdout
+    for words, said in (((), "switched on again for 1 table"), (("--table", "bad"), "was not switched off")):
+        assert said in world.cluster.cli("plugin", "enable", "compaction-bad", *words, *env).stdout
     assert world.cluster.cli("plugin", "enable", "compaction-bad", "--table", "default", *env, check=False).returncode != 0
     write_files(node, 3)
     until(world.problem, "the plugin is switched off again")

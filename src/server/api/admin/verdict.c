@@ -284,8 +284,22 @@ static void put_problem(struct rf_buf *body, struct problem *problem)
     }
 }
 
-static void put_cut_off(struct rf_buf *body, const struct verdict *verdict, const char *node)
+static void put_seeds(struct rf_buf *advice, const struct rf_addresses *seeds)
 {
+    struct names names = {0};
+    for (uint32_t i = 0; i < seeds->n; i++) {
+        add_name(&names, seeds->list[i]);
+    }
+    rf_buf_append_str(advice, " Its cluster.seeds are ");
+    put_names(advice, &names);
+    rf_buf_append_str(advice, ": start them, or see in its log why they do not answer.");
+    rf_buf_fini(&names.json);
+}
+
+static void put_cut_off(struct rf_buf *body, const struct verdict *verdict,
+                        const struct rf_node_config *config)
+{
+    const char    *node = config->node.name;
     struct problem problem = {.code = "not_ready", .critical = true};
     add_name(&problem.nodes, node);
     rf_buf_append_str(&problem.text, node);
@@ -293,6 +307,10 @@ static void put_cut_off(struct rf_buf *body, const struct verdict *verdict, cons
     rf_buf_append_str(&problem.advice, "Another node may know more of the cluster. Reason: ");
     rf_buf_append_str(&problem.advice, verdict->cut_off.text);
     rf_buf_append_str(&problem.advice, ".");
+    if (verdict->n_nodes == 0 && config->cluster.seeds.n != 0 &&
+        strcmp(verdict->cut_off.word, "starting") == 0) {
+        put_seeds(&problem.advice, &config->cluster.seeds);
+    }
     put_problem(body, &problem);
 }
 
@@ -378,11 +396,12 @@ static void put_restoring(struct rf_buf *body, const struct verdict *verdict)
     put_problem(body, &problem);
 }
 
-static void put_problems(struct rf_buf *body, const struct verdict *verdict, const char *node)
+static void put_problems(struct rf_buf *body, const struct verdict *verdict,
+                         const struct rf_node_config *config)
 {
     rf_json_open(body, "problems", "[");
     if (verdict->cut_off.word != NULL) {
-        put_cut_off(body, verdict, node);
+        put_cut_off(body, verdict, config);
     }
     for (uint32_t l = 0; l < RF_OUTAGE_COPY; l++) {
         if (verdict->fails[l]) {
@@ -456,7 +475,7 @@ void rf_verdict_put_json(struct rf_buf *body, const char *name, struct rf_shard_
         rf_json_bool(body, kinds[l].name, verdict.cut_off.word == NULL && !verdict.fails[l]);
     }
     rf_json_close(body, "}");
-    put_problems(body, &verdict, config->node.name);
+    put_problems(body, &verdict, config);
     put_affected_tables(body, &verdict);
     rf_json_close(body, "}");
     fini_verdict(&verdict);

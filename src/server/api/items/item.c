@@ -308,9 +308,11 @@ static bool check_condition(const struct rf_table *table, struct rf_item_request
     }
     if (table->keeps_siblings) {
         item->rc = RF_BAD_REQUEST;
-        snprintf(item->detail, sizeof(item->detail),
-                 "a table with siblings takes no condition for writes; send the context of what "
-                 "you have read");
+        snprintf(
+            item->detail, sizeof(item->detail), "%s",
+            rf_conflict_merges(table->conflict)
+                ? "this table's plugin merges all writes, so it takes no condition; send the change without one, and with an Idempotency-Key if it must count once"
+                : "a table with siblings takes no condition for writes; send the context of what you have read");
     } else if (item->timestamp_ms != 0) {
         rf_item_error(item, "timestamp", "the server stamps all writes with a condition");
     } else if (item->value_size > RF_IDEM_VALUE_MAX) {
