@@ -28,14 +28,23 @@
 
 #define RF_NOT_GIVEN INT64_MIN
 
+#define RF_TABLE_NAMES_MAX 256
+
+struct rf_table_names {
+    struct rf_slice list[RF_TABLE_NAMES_MAX];
+    int             n;
+};
+
 /* The options that only `backup` has. */
 struct rf_backup_options {
     const char *repository, *endpoint, *key_file, *metrics_file;
     const char *as, *definition;
     int64_t     at_ms, keep_ms; /* or RF_NOT_GIVEN */
     int64_t     bandwidth;      /* bytes per second and node; 0: no limit */
-    long        share, shares, jobs, retry_s;
+    long        share, shares, jobs, retry_s, keep_last;
     bool        replace, dry_run;
+
+    struct rf_table_names tables, excluded; /* of create */
 };
 
 /* What every command gets: the options and its words. */

@@ -155,8 +155,8 @@ const struct rf_command rf_commands[] = {
      "declare a node's clock right, whatever the others show", "clock accept --node n2"},
 
     {"backup create", "", 0, 0, BACKUPS, RF_ANY_NODE,
-     "to" REPOSITORY "name/create full/backup metrics-file" TRANSFER, rf_cmd_backup_create,
-     "back up all tables, roles and tokens; stores only what has changed",
+     "to" REPOSITORY "name/create table/create exclude full/backup metrics-file" TRANSFER,
+     rf_cmd_backup_create, "back up all tables, roles and tokens; stores only what has changed",
      "backup create --to s3://backups/prod"},
     {"backup ls", "", 0, 0, BACKUPS, RF_NO_NODE, "from" REPOSITORY "output", rf_cmd_backup_ls,
      "list the backups of a repository", "backup ls --from s3://backups/prod"},
@@ -169,7 +169,7 @@ const struct rf_command rf_commands[] = {
      rf_cmd_backup_restore, "bring back the newest backup, or one table of it",
      "backup restore --from s3://backups/prod --table carts --as carts_old"},
     {"backup prune", "", 0, 0, BACKUPS, RF_NO_NODE,
-     "from" REPOSITORY "keep/backup dry-run jobs output", rf_cmd_backup_prune,
+     "from" REPOSITORY "keep/backup keep-last dry-run jobs output", rf_cmd_backup_prune,
      "delete old backups, and what only they need",
      "backup prune --from s3://backups/prod --keep 14d"},
 

@@ -120,6 +120,18 @@ static bool take_prefix(struct rf_cli *cli, const struct rf_cli_option *option, 
     return room;
 }
 
+static bool take_tables(struct rf_cli *cli, const struct rf_cli_option *option, const char *list)
+{
+    struct rf_table_names *names = field_of(cli, option);
+    int                    before = names->n;
+    for (list += strspn(list, ", "); *list != 0 && names->n < RF_TABLE_NAMES_MAX;
+         list += strspn(list, ", ")) {
+        names->list[names->n++] = rf_slice(list, strcspn(list, ", "));
+        list += strcspn(list, ", ");
+    }
+    return *list == 0 && names->n != before;
+}
+
 static bool take_setting(struct rf_cli *cli, const struct rf_cli_option *option, const char *value)
 {
     (void)option;
@@ -309,6 +321,10 @@ const struct rf_cli_option rf_cli_options[] = {
     {"metrics-file", "FILE", "after a success, write its time here as Prometheus text",
      TEXT(backup.metrics_file)},
     {"table/backup", "NAME", "only this table; default all tables, roles and tokens", VARIANT},
+    {"table/create", "NAME,...", "back up only these tables; may be repeated",
+     PARSED(take_tables, backup.tables)},
+    {"exclude", "NAME,...", "leave these tables out; may be repeated",
+     PARSED(take_tables, backup.excluded)},
     {"as", "NAME", "restore the table under this name", TEXT(backup.as)},
     {"replace", NULL, "drop tables whose names are in use, once the backup is verified",
      FLAG(backup.replace)},
@@ -329,6 +345,8 @@ const struct rf_cli_option rf_cli_options[] = {
     {"keep/backup", "TIME",
      "keep the backups of this time, as 14d; each cluster's newest one always stays",
      PARSED(take_duration, backup.keep_ms)},
+    {"keep-last", "N", "keep the last N backups of each cluster, and of each of its tables",
+     COUNT(backup.keep_last, 1000000)},
     {"dry-run", NULL, "only print what would be deleted", FLAG(backup.dry_run)},
     {"output", "json", "print JSON; -o json is the same", CALL(take_output)},
     {"help", NULL, "print this text", FLAG(help)},
@@ -434,6 +452,9 @@ static int refuse_value(const struct rf_cli_option *option, const char *name, co
                  option->max);
     } else if (option->take == take_setting) {
         snprintf(expected, sizeof(expected), "it may be given at most %d times", RF_SETTINGS_MAX);
+    } else if (option->take == take_tables) {
+        snprintf(expected, sizeof(expected), "it takes 1 to %d names of tables",
+                 RF_TABLE_NAMES_MAX);
     } else if (option->take == take_visible) {
         snprintf(expected, sizeof(expected), "it takes printable ASCII without blanks");
     }
@@ -490,8 +511,9 @@ static size_t reader_of(size_t row, int argc, char **argv)
 
 static bool may_be_repeated(const struct rf_cli_option *option)
 {
-    return option->take == take_urls || option->take == take_prefix ||
-           option->take == take_setting || option->take == take_plugin_option;
+    return option->take == take_urls || option->take == take_tables ||
+           option->take == take_prefix || option->take == take_setting ||
+           option->take == take_plugin_option;
 }
 
 int rf_options_take(struct rf_cli *cli, int argc, char **argv)

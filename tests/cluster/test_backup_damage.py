@@ -127,9 +127,9 @@ def test_prune_spares_a_repository_without_manifests(repository):
 @pytest.mark.parametrize("name", ["repository.json", "backups/first.json"])
 def test_a_later_format(site, repository, name):
     path = repository / name
-    path.write_text(path.read_text().replace('"format":1', '"format":2'))
+    path.write_text(path.read_text().replace('"format":2', '"format":3'))
     for words, where in ((("verify", "--from"), None), (("prune", "--keep", "0s", "--from"), None), (("restore", "--from"), site), (("create", "--to"), site)):
-        assert f"{path} has the format 2" in refusal(*words, repository, cluster=where)
+        assert f"{path} has the format 3" in refusal(*words, repository, cluster=where)
 
 
 @pytest.mark.scenario

@@ -1,5 +1,7 @@
 """What the tests of `ringfort backup` share."""
 import base64
+import contextlib
+import hashlib
 import json
 import os
 import struct
@@ -93,3 +95,13 @@ def objects(repository):
 
 def size_of(repository):
     return sum(path.stat().st_size for path in repository.rglob("*") if path.is_file())
+
+
+@contextlib.contextmanager
+def forge(path):
+    """Gives a document for changes, and writes it back with a right checksum."""
+    document = json.loads(path.read_text())
+    yield document
+    del document["sha256"]
+    digest = hashlib.sha256(json.dumps(document, sort_keys=True, separators=(",", ":")).encode())
+    path.write_text(json.dumps({**document, "sha256": digest.hexdigest()}))

@@ -37,14 +37,37 @@ static int sync_parent(const char *path)
     return error == EINVAL || error == EACCES ? 0 : error;
 }
 
-static int make_parents(const char *path)
+/* What root adds to a user's repository becomes that user's, who could not read it otherwise. Some file systems have no owners. */
+static void give_to_owner(int fd, const struct rf_bucket *bucket)
+{
+    struct stat dir;
+    if (bucket != NULL && geteuid() == 0 && stat(bucket->place, &dir) == 0 && dir.st_uid != 0) {
+        int ignored = fchown(fd, dir.st_uid, dir.st_gid);
+        (void)ignored;
+    }
+}
+
+static int make_folder(const struct rf_bucket *bucket, const char *path)
+{
+    if (mkdir(path, 0700) != 0) {
+        return errno == EEXIST ? 0 : errno;
+    }
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (fd >= 0) {
+        give_to_owner(fd, bucket);
+        close(fd);
+    }
+    return sync_parent(path);
+}
+
+static int make_parents(const struct rf_bucket *bucket, const char *path)
 {
     char dir[PATH_SIZE];
     int  error = 0;
     for (const char *at = strchr(path + 1, '/'); at != NULL && error == 0;
          at = strchr(at + 1, '/')) {
         snprintf(dir, sizeof(dir), "%.*s", (int)(at - path), path);
-        error = mkdir(dir, 0700) == 0 ? sync_parent(dir) : errno == EEXIST ? 0 : errno;
+        error = make_folder(bucket, dir);
     }
     return error;
 }
@@ -61,7 +84,9 @@ static int write_all(int fd, struct rf_slice bytes)
     return fsync(fd) == 0 ? 0 : errno;
 }
 
-int rf_file_replace(const char *path, struct rf_slice bytes, mode_t mode)
+/* @param bucket that has the file, or NULL */
+static int replace(const struct rf_bucket *bucket, const char *path, struct rf_slice bytes,
+                   mode_t mode)
 {
     char draft[PATH_SIZE + 16];
     if (snprintf(draft, sizeof(draft), "%s.XXXXXX", path) >= (int)PATH_SIZE) {
@@ -72,6 +97,7 @@ int rf_file_replace(const char *path, struct rf_slice bytes, mode_t mode)
         return errno;
     }
     (void)fchmod(fd, mode); /* some file systems have no modes */
+    give_to_owner(fd, bucket);
     int error = write_all(fd, bytes);
     error = close(fd) != 0 && error == 0 ? errno : error;
     error = error == 0 && rename(draft, path) != 0 ? errno : error;
@@ -81,14 +107,19 @@ int rf_file_replace(const char *path, struct rf_slice bytes, mode_t mode)
     return error != 0 ? error : sync_parent(path);
 }
 
+int rf_file_replace(const char *path, struct rf_slice bytes, mode_t mode)
+{
+    return replace(NULL, path, bytes, mode);
+}
+
 static bool put(struct rf_bucket *bucket, const char *name, struct rf_slice bytes,
                 char ret_why[RF_WHY])
 {
     char path[PATH_SIZE];
     path_of(bucket, name, path);
-    int error = rf_file_replace(path, bytes, 0600);
-    if (error == ENOENT && (error = make_parents(path)) == 0) {
-        error = rf_file_replace(path, bytes, 0600);
+    int error = replace(bucket, path, bytes, 0600);
+    if (error == ENOENT && (error = make_parents(bucket, path)) == 0) {
+        error = replace(bucket, path, bytes, 0600);
     }
     return error == 0 || RF_FAIL(ret_why, "cannot write %s: %s", path, strerror(error));
 }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "cli/backup/selection.h"
 #include "io/clock.h"
 
 #define KEY_SIZE 48
@@ -23,6 +24,7 @@ struct rf_slice_state rf_checkpoint_get(const json_t *checkpoint, json_t *table,
     }
     state.done = json_is_true(json_object_get(slice, "done"));
     state.next = strtoull(rf_cli_text(slice, "next"), NULL, 16);
+    state.age = rf_member_u64(slice, "age");
     return state;
 }
 
@@ -32,8 +34,8 @@ bool rf_checkpoint_set(json_t *checkpoint, json_t *table, size_t partition,
     char key[KEY_SIZE], next[17];
     key_of(table, partition, key);
     snprintf(next, sizeof(next), "%016llx", (unsigned long long)state->next);
-    json_t *slice = json_pack("{sosssb}", "index", rf_ref_to_json(&state->index), "next", next,
-                              "done", state->done);
+    json_t *slice = json_pack("{sosssbsI}", "index", rf_ref_to_json(&state->index), "next", next,
+                              "done", state->done, "age", (json_int_t)state->age);
     return json_object_set_new(json_object_get(checkpoint, "slices"), key, slice) == 0;
 }
 
@@ -97,22 +99,33 @@ static json_t *newest_of(const json_t *documents, const json_t *checkpoint)
     return NULL;
 }
 
-/* A base that cannot be read only costs a full backup. */
-static void build_on_finished(struct rf_worker *worker, json_t *checkpoint, const json_t *manifest)
+/* Gives a base to the slices that have none. One that cannot be read only costs a full backup. True: it has left out a table that is
+ * wanted now. */
+static bool build_on_finished(struct rf_worker *worker, json_t *checkpoint, const json_t *manifest)
 {
-    json_t *catalog = rf_catalog_load(&worker->repository, manifest, worker->why);
-    json_t *tables = json_object_get(catalog, "tables");
+    json_t *catalog = rf_catalog_load(&worker->repository, manifest, worker->why), *table = NULL,
+           *slice = NULL;
+    size_t t = 0, s = 0;
+    bool   lacks = false;
     if (catalog == NULL) {
         rf_notice("%s; all rows are stored again", worker->why);
     }
-    for (size_t t = 0; t < json_array_size(tables); t++) {
-        json_t *table = json_array_get(tables, t);
-        for (size_t s = 0; s < rf_catalog_n_slices(table); s++) {
-            (void)rf_checkpoint_set(checkpoint, table, s,
-                                    &(struct rf_slice_state){.index = rf_catalog_index(table, s)});
+    json_array_foreach (json_object_get(catalog, "tables"), t, table) {
+        json_array_foreach (json_object_get(table, "slices"), s, slice) {
+            struct rf_slice_state state = {rf_catalog_index(table, s),
+                                           .age = rf_member_u64(slice, "age") + 1};
+            char                  key[KEY_SIZE];
+            key_of(table, s, key);
+            if (json_object_get(json_object_get(checkpoint, "slices"), key) == NULL) {
+                (void)rf_checkpoint_set(checkpoint, table, s, &state);
+            }
         }
     }
+    json_array_foreach (json_object_get(catalog, "left_out"), t, table) {
+        lacks = lacks || rf_selection_has(&worker->crew->cli->backup, table);
+    }
     json_decref(catalog);
+    return lacks;
 }
 
 /* Its rows are read again, since the new backup must have all writes up to its own start. What it has stored is not stored again. */
@@ -122,9 +135,19 @@ static void build_on_unfinished(json_t *checkpoint, json_t *unfinished)
     json_t     *slice = NULL;
     json_object_foreach (json_object_get(unfinished, "slices"), key, slice) {
         json_object_set_new(json_object_get(checkpoint, "slices"), key,
-                            json_pack("{sO}", "index", json_object_get(slice, "index")));
+                            json_pack("{sOsO*}", "index", json_object_get(slice, "index"), "age",
+                                      json_object_get(slice, "age")));
     }
     rf_notice("going on from the unfinished backup %s", rf_cli_text(unfinished, "name"));
+}
+
+/* Puts the new backup behind all these documents, also if a clock was ahead for them, or is behind now. */
+static void follow(json_t *checkpoint, const json_t *documents)
+{
+    uint64_t own = rf_document_sequence(checkpoint);
+    uint64_t last = rf_document_sequence(json_array_get(documents, json_array_size(documents) - 1));
+    json_object_set_new(checkpoint, "sequence",
+                        json_integer((json_int_t)(own > last ? own : last + 1)));
 }
 
 static bool begin_new(struct rf_worker *worker, json_t *checkpoint, const json_t *manifests,
@@ -134,11 +157,16 @@ static bool begin_new(struct rf_worker *worker, json_t *checkpoint, const json_t
     json_t              *finished = cli->full ? NULL : newest_of(manifests, checkpoint);
     json_t              *unfinished =
         cli->full || cli->backup.shares != 1 ? NULL : newest_of(checkpoints, checkpoint);
-    if (unfinished != NULL &&
-        rf_member_u64(unfinished, "started_ms") > rf_member_u64(finished, "started_ms")) {
+    follow(checkpoint, manifests);
+    follow(checkpoint, checkpoints);
+    if (rf_document_sequence(unfinished) > rf_document_sequence(finished)) {
         build_on_unfinished(checkpoint, unfinished);
-    } else if (finished != NULL) {
-        build_on_finished(worker, checkpoint, finished);
+    }
+    bool lacks = !cli->full;
+    for (size_t i = json_array_size(manifests); lacks && i-- > 0;) {
+        const json_t *manifest = json_array_get(manifests, i);
+        lacks = !rf_same_member(manifest, checkpoint, "cluster_id") ||
+                build_on_finished(worker, checkpoint, manifest);
     }
     return rf_checkpoint_save(worker, checkpoint);
 }
@@ -231,6 +259,9 @@ static void take_over(json_t *checkpoint, json_t *other)
     }
     if (rf_member_u64(other, "started_ms") < rf_member_u64(checkpoint, "started_ms")) {
         json_object_set(checkpoint, "started_ms", json_object_get(other, "started_ms"));
+    }
+    if (rf_document_sequence(other) < rf_document_sequence(checkpoint)) {
+        json_object_set(checkpoint, "sequence", json_object_get(other, "sequence"));
     }
     uint64_t uploaded =
         rf_member_u64(checkpoint, "uploaded_by_others") + rf_member_u64(other, "uploaded_bytes");

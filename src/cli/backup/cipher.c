@@ -2,6 +2,7 @@
 
 #include <ctype.h>
 #include <openssl/evp.h>
+#include <openssl/hmac.h>
 #include <openssl/rand.h>
 #include <pthread.h>
 
@@ -12,9 +13,6 @@
 
 #define TAG 16
 #define SECRET_MIN 16u
-#define SECRET_MAX 4096u
-/* The same for all repositories, so that machines which begin one at the same time agree on its key. */
-#define SALT "ringfort backup 1"
 
 static EVP_MD *sha256;
 
@@ -30,6 +28,13 @@ void rf_sha256(struct rf_slice bytes, uint8_t ret_hash[RF_SHA256])
     pthread_once(&once, fetch_sha256);
     int done = EVP_Digest(bytes.data, bytes.size, ret_hash, NULL, sha256, NULL);
     rf_assert(done == 1);
+}
+
+void rf_hmac(struct rf_slice key, struct rf_slice bytes, uint8_t ret_hash[RF_SHA256])
+{
+    const uint8_t *done =
+        HMAC(EVP_sha256(), key.data, (int)key.size, bytes.data, bytes.size, ret_hash, NULL);
+    rf_assert(done != NULL);
 }
 
 /* ---- The key -------------------------------------------------------------------------------- */
@@ -71,43 +76,56 @@ static size_t strip(uint8_t *bytes, size_t size)
     return kept;
 }
 
-static bool derive(struct rf_slice secret, struct rf_key *ret_key)
+bool rf_key_derive(const struct rf_secret *secret, const char *salt, struct rf_key *ret_key,
+                   char ret_why[RF_WHY])
 {
-    uint8_t made[sizeof(ret_key->bytes) + 16];
-    bool    done = EVP_PBE_scrypt((const char *)secret.data, secret.size, (const uint8_t *)SALT,
-                                  strlen(SALT), 1u << 15, 8, 1, 64u << 20, made, sizeof(made)) == 1;
-    if (done) {
-        memcpy(ret_key->bytes, made, sizeof(ret_key->bytes));
-        rf_hex_write(made + sizeof(ret_key->bytes), 16, ret_key->id);
+    struct {
+        uint8_t for_objects[32], id[16], for_documents[32];
+    } made;
+    uint8_t random[RF_SALT_SIZE / 2];
+    if (salt != NULL) {
+        snprintf(ret_key->salt, RF_SALT_SIZE, "%s", salt);
+    } else if (RAND_bytes(random, sizeof(random)) == 1) {
+        rf_hex_write(random, sizeof(random), ret_key->salt);
+    } else {
+        return RF_FAIL(ret_why, "the system gives no random numbers");
     }
-    OPENSSL_cleanse(made, sizeof(made));
-    return done;
+    if (EVP_PBE_scrypt((const char *)secret->bytes, secret->size, (const uint8_t *)ret_key->salt,
+                       strlen(ret_key->salt), 1u << 15, 8, 1, 64u << 20, (uint8_t *)&made,
+                       sizeof(made)) != 1) {
+        return RF_FAIL(ret_why, RF_WHY_NO_MEMORY);
+    }
+    memcpy(ret_key->bytes, made.for_objects, sizeof(made.for_objects));
+    memcpy(ret_key->for_documents, made.for_documents, sizeof(made.for_documents));
+    rf_hex_write(made.id, sizeof(made.id), ret_key->id);
+    OPENSSL_cleanse(&made, sizeof(made));
+    return true;
 }
 
-bool rf_key_load(const char *path, struct rf_key *ret_key, char ret_why[RF_WHY])
+bool rf_secret_load(const char *path, struct rf_secret *ret_secret, char ret_why[RF_WHY])
 {
-    char    why[RF_FILE_WHY];
-    uint8_t secret[SECRET_MAX + 1];
-    FILE   *file = rf_file_open(path, RF_FILE_SECRET, why);
+    char     why[RF_FILE_WHY];
+    uint8_t *secret = ret_secret->bytes;
+    FILE    *file = rf_file_open(path, RF_FILE_SECRET, why);
     if (file == NULL) {
         return RF_FAIL(ret_why, "cannot take the encryption key from %s: %s", path, why);
     }
-    size_t read = fread(secret, 1, sizeof(secret), file);
+    size_t read = fread(secret, 1, sizeof(ret_secret->bytes), file);
     bool   failed = ferror(file) != 0;
     fclose(file);
     size_t size = strip(secret, narrow(secret, read));
     bool   good = false;
     if (failed) {
         rf_why_write(ret_why, "cannot read the encryption key from %s", path);
-    } else if (read > SECRET_MAX || size < SECRET_MIN) {
+    } else if (read > RF_SECRET_MAX || size < SECRET_MIN) {
         rf_why_write(
             ret_why,
             "the key in %s is too %s: it has %u to %u bytes. `openssl rand -hex 32` makes one",
-            path, read > SECRET_MAX ? "long" : "short", SECRET_MIN, SECRET_MAX);
+            path, read > RF_SECRET_MAX ? "long" : "short", SECRET_MIN, RF_SECRET_MAX);
     } else {
-        good = derive(rf_slice(secret, size), ret_key) || RF_FAIL(ret_why, RF_WHY_NO_MEMORY);
+        ret_secret->size = size;
+        good = true;
     }
-    OPENSSL_cleanse(secret, sizeof(secret));
     return good;
 }
 

@@ -8,7 +8,7 @@
 #include "cli/backup/ask.h"
 #include "cli/backup/checkpoint.h"
 #include "cli/backup/index.h"
-#include "cli/output.h"
+#include "cli/backup/selection.h"
 #include "ring/member.h"
 
 #define PASSES_MAX 3 /* over tables that were made while the backup ran */
@@ -56,6 +56,7 @@ static bool choose_tables(struct rf_worker *worker, struct creation *creation, e
         json_t *table = json_array_get(all, t);
         bool    chosen =
             !json_is_true(json_object_get(table, "restoring")) &&
+            rf_selection_has(&worker->crew->cli->backup, table) &&
             (choice == ALL_TABLES || is_finished(creation, table) == (choice == FINISHED_TABLES));
         if (chosen && json_array_append(creation->tables, table) != 0) {
             return RF_FAIL(worker->why, RF_WHY_NO_MEMORY);
@@ -157,7 +158,8 @@ static bool check_tables(struct rf_worker *worker, const struct creation *creati
         json_t     *table = json_array_get(tables, t);
         const char *name = rf_cli_text(table, "name");
         json_t     *now = rf_find_named(json_object_get(creation->inventory, "tables"), name);
-        if (rf_find_named(creation->tables, name) != NULL) {
+        if (rf_find_named(creation->tables, name) != NULL ||
+            !rf_selection_has(&worker->crew->cli->backup, table)) {
             continue;
         }
         if (json_is_true(json_object_get(now, "restoring"))) {
@@ -206,10 +208,10 @@ static json_t *describe_table(const struct creation *creation, size_t t, struct 
     json_t       *slices = json_array();
     struct totals before = *all;
     for (size_t s = 0; s < creation->n_slices; s++) {
-        const struct totals *totals = &creation->totals[t * creation->n_slices + s];
-        struct rf_ref        ref = rf_checkpoint_get(creation->checkpoint, table, s).index;
-        json_t              *slice =
-            json_pack("{sosI}", "index", rf_ref_to_json(&ref), "units", (json_int_t)totals->units);
+        const struct totals  *totals = &creation->totals[t * creation->n_slices + s];
+        struct rf_slice_state state = rf_checkpoint_get(creation->checkpoint, table, s);
+        json_t *slice = json_pack("{sosIsI}", "index", rf_ref_to_json(&state.index), "units",
+                                  (json_int_t)totals->units, "age", (json_int_t)state.age);
         if (json_array_append_new(slices, slice) != 0) {
             json_decref(slices);
             return NULL;
@@ -228,20 +230,35 @@ static bool store_catalog(struct rf_worker *worker, const struct creation *creat
                           struct totals *ret_all, struct rf_ref *ret_ref)
 {
     json_t *catalog =
-        json_pack("{s[]sOsO}", "tables", "roles", json_object_get(creation->inventory, "roles"),
-                  "tokens", json_object_get(creation->inventory, "tokens"));
+        json_pack("{s[]sOsOso}", "tables", "roles", json_object_get(creation->inventory, "roles"),
+                  "tokens", json_object_get(creation->inventory, "tokens"), "left_out",
+                  rf_selection_left_out(creation->inventory, creation->tables));
     bool made = catalog != NULL;
     for (size_t t = 0; made && t < json_array_size(creation->tables); t++) {
         made = json_array_append_new(json_object_get(catalog, "tables"),
                                      describe_table(creation, t, ret_all)) == 0;
     }
     char *text = made ? json_dumps(catalog, JSON_COMPACT) : NULL;
-    bool  good = text == NULL
-                     ? RF_FAIL(worker->why, RF_WHY_NO_MEMORY)
+    bool  good = text == NULL ? RF_FAIL(worker->why, RF_WHY_NO_MEMORY)
+                 : !rf_json_fits(rf_slice_str(text))
+                     ? RF_FAIL(worker->why, "the catalog " RF_JSON_TOO_LARGE
+                                            ": back up fewer tables at a time, with --table")
                      : rf_object_put(&worker->repository, rf_slice_str(text), ret_ref, worker->why);
     free(text);
     json_decref(catalog);
     return good;
+}
+
+/* A reader of format 1 would take a backup of some tables for a whole one, and prune those before it. */
+static bool add_scope(struct rf_worker *worker, const json_t *checkpoint, json_t *manifest)
+{
+    const struct rf_backup_options *options = &worker->crew->cli->backup;
+    int                             format =
+        options->tables.n + options->excluded.n != 0 ? RF_BACKUP_FORMAT : worker->repository.format;
+    json_t *scope =
+        json_pack("{sisIsb}", "format", format, "sequence",
+                  (json_int_t)rf_document_sequence(checkpoint), "selected", options->tables.n != 0);
+    return json_object_update_new(manifest, scope) == 0 || RF_FAIL(worker->why, RF_WHY_NO_MEMORY);
 }
 
 /* NULL: it fails. */
@@ -272,7 +289,9 @@ static json_t *write_manifest(struct rf_worker *worker, struct creation *creatio
         (json_int_t)all.stored + rf_ref_size(&catalog), "uploaded_bytes", (json_int_t)uploaded,
         "catalog", rf_ref_to_json(&catalog));
     rf_manifest_name(rf_cli_text(checkpoint, "name"), name);
-    if (!rf_document_put(&worker->repository, name, manifest, worker->why)) {
+    if (!add_scope(worker, checkpoint, manifest) ||
+        !rf_repository_confirm(&worker->repository, worker->why) ||
+        !rf_document_put(&worker->repository, name, manifest, worker->why)) {
         json_decref(manifest);
         return NULL;
     }
@@ -362,8 +381,11 @@ static void suspend(struct rf_worker *worker, json_t *checkpoint)
     char why[RF_WHY];
     memcpy(why, worker->why, RF_WHY);
     (void)rf_checkpoint_save(worker, checkpoint); /* else the last one holds */
-    rf_why_write(worker->why, "%s. The backup is unfinished; `--name %s` continues it", why,
-                 rf_cli_text(checkpoint, "name"));
+    rf_why_write(worker->why, "%s. The backup is unfinished; `--name %s` continues it%s", why,
+                 rf_cli_text(checkpoint, "name"),
+                 strstr(why, rf_rc_code(RF_QUORUM_UNAVAILABLE)) != NULL
+                     ? ", and --exclude leaves a table out"
+                     : "");
 }
 
 static bool conclude(struct rf_worker *worker, json_t *checkpoint, json_t *manifest)
@@ -386,8 +408,10 @@ static bool create(struct rf_worker *worker)
     json_t         *manifest = NULL;
     creation.inventory = json_incref(creation.first);
     creation.n_slices = rf_member_u64(creation.first, "partitions");
-    creation.checkpoint =
-        creation.first == NULL ? NULL : rf_checkpoint_begin(worker, creation.first);
+    if (creation.first != NULL &&
+        rf_selection_check(&worker->crew->cli->backup, creation.first, worker->why)) {
+        creation.checkpoint = rf_checkpoint_begin(worker, creation.first);
+    }
     bool good = creation.checkpoint != NULL && back_up(worker, &creation, &manifest);
     if (!good && creation.checkpoint != NULL) {
         suspend(worker, creation.checkpoint);

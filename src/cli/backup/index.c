@@ -115,7 +115,9 @@ bool rf_index_load(struct rf_repository *repository, const struct rf_ref *ref,
         return rf_index_add(ret_index, &(struct rf_unit){.last = UINT64_MAX}) ||
                RF_FAIL(ret_why, RF_WHY_NO_MEMORY);
     }
-    bool good = rf_object_get(repository, ref, &bytes, ret_why) &&
+    /* Hashes make up much of an index, and do not compress. */
+    bool good = rf_object_get(repository, ref, 8 * (uint64_t)rf_ref_size(ref) + (1u << 20), &bytes,
+                              ret_why) &&
                 (decode(rf_buf_slice(&bytes), ret_index) ||
                  rf_object_fault(repository, ref, "is not a valid index", ret_why));
     rf_buf_fini(&bytes);

@@ -68,6 +68,7 @@ static bool is_superseded(const json_t *checkpoint, const json_t *manifests)
     for (size_t i = 0; i < json_array_size(manifests) && !found; i++) {
         const json_t *manifest = json_array_get(manifests, i);
         found = rf_same_member(manifest, checkpoint, "cluster_id") &&
+                rf_document_sequence(manifest) > rf_document_sequence(checkpoint) &&
                 rf_member_u64(manifest, "started_ms") > rf_member_u64(checkpoint, "saved_ms");
     }
     return found;

@@ -6,6 +6,7 @@
 #include "ring/member.h"
 
 #define SUFFIX ".json"
+#define CLOCKS_MS 60000u /* by which the clocks of two clusters may differ */
 
 json_t *rf_find_named(const json_t *list, const char *name)
 {
@@ -27,6 +28,23 @@ void rf_checkpoint_name(json_t *checkpoint, char ret_name[RF_OBJECT_NAME])
     snprintf(ret_name, RF_OBJECT_NAME, RF_CHECKPOINTS "%.63s.%llu" SUFFIX,
              rf_cli_text(checkpoint, "name"),
              (unsigned long long)rf_member_u64(checkpoint, "share"));
+}
+
+void rf_hold_name(json_t *hold, char ret_name[RF_OBJECT_NAME])
+{
+    snprintf(ret_name, RF_OBJECT_NAME, RF_HOLDS "%.63s.%llu" SUFFIX, rf_cli_text(hold, "name"),
+             (unsigned long long)rf_member_u64(hold, "target"));
+}
+
+uint64_t rf_document_sequence(const json_t *document)
+{
+    uint64_t sequence = rf_member_u64(document, "sequence");
+    return sequence != 0 ? sequence : rf_member_u64(document, "started_ms");
+}
+
+bool rf_manifest_is_ahead(const json_t *manifest, uint64_t now_ms)
+{
+    return rf_member_u64(manifest, "ended_ms") > now_ms + CLOCKS_MS;
 }
 
 bool rf_manifest_ended_by(const json_t *manifest, int64_t at_ms)
@@ -53,17 +71,34 @@ static bool lies_in_its_place(json_t *document, const char *name)
     char place[RF_OBJECT_NAME];
     if (strncmp(name, RF_MANIFESTS, strlen(RF_MANIFESTS)) == 0) {
         rf_manifest_name(rf_cli_text(document, "name"), place);
+    } else if (strncmp(name, RF_HOLDS, strlen(RF_HOLDS)) == 0) {
+        rf_hold_name(document, place);
     } else {
         rf_checkpoint_name(document, place);
     }
     return has_name(document) && strcmp(name, place) == 0;
 }
 
+/* Results as of rf_document_get. */
+static enum rf_rc get_from_place(struct rf_repository *repository, const char *name,
+                                 json_t **ret_document, char ret_why[RF_WHY])
+{
+    enum rf_rc rc = rf_document_get(repository, name, ret_document, ret_why);
+    if (rc != RF_OK || lies_in_its_place(*ret_document, name)) {
+        return rc;
+    }
+    rf_why_write(ret_why, "%s/%s was renamed: it belongs to the backup '%s'",
+                 repository->bucket->place, name, rf_cli_text(*ret_document, "name"));
+    json_decref(*ret_document);
+    *ret_document = NULL;
+    return RF_CORRUPT;
+}
+
 static bool insert(json_t *list, json_t *document)
 {
     size_t at = json_array_size(list);
-    while (at > 0 && rf_member_u64(json_array_get(list, at - 1), "started_ms") >
-                         rf_member_u64(document, "started_ms")) {
+    while (at > 0 &&
+           rf_document_sequence(json_array_get(list, at - 1)) > rf_document_sequence(document)) {
         at--;
     }
     return json_array_insert(list, at, document) == 0;
@@ -79,12 +114,7 @@ static bool load_document(void *user, const char *name, uint64_t size, char ret_
         strcmp(name + strlen(name) - strlen(SUFFIX), SUFFIX) != 0) {
         return true; /* a file that is still being written */
     }
-    enum rf_rc rc = rf_document_get(loading->repository, name, &document, ret_why);
-    if (rc == RF_OK && !lies_in_its_place(document, name)) {
-        rf_why_write(ret_why, "%s/%s was renamed: it belongs to the backup '%s'",
-                     loading->repository->bucket->place, name, rf_cli_text(document, "name"));
-        rc = RF_CORRUPT;
-    }
+    enum rf_rc rc = get_from_place(loading->repository, name, &document, ret_why);
     documents->vanished = documents->vanished || rc == RF_NOT_FOUND;
     documents->later = documents->later || rc == RF_WRONG_VERSION;
     bool noted = rc == RF_OK ? insert(documents->list, document)
@@ -155,7 +185,9 @@ json_t *rf_catalog_load(struct rf_repository *repository, const json_t *manifest
     json_t       *catalog = NULL;
     (void)rf_ref_of_json(json_object_get(manifest, "catalog"),
                          &ref); /* else no such object exists */
-    if (rf_object_get(repository, &ref, &text, ret_why)) {
+    if (rf_object_get(repository, &ref, RF_JSON_BYTES_MAX, &text, ret_why) &&
+        (rf_json_fits(rf_buf_slice(&text)) ||
+         rf_object_fault(repository, &ref, RF_JSON_TOO_LARGE, ret_why))) {
         catalog = json_loadb((const char *)text.data, text.size, 0, NULL);
         if (!is_catalog(catalog, rf_member_u64(manifest, "partitions"))) {
             json_decref(catalog);
@@ -167,84 +199,26 @@ json_t *rf_catalog_load(struct rf_repository *repository, const json_t *manifest
     return catalog;
 }
 
-/* ---- Choosing one --------------------------------------------------------------------------- */
+/* ---- One backup ----------------------------------------------------------------------------- */
 
-static json_t *load_named(struct rf_repository *repository, const char *backup,
+json_t *rf_manifest_named(struct rf_repository *repository, const char *backup,
                           char ret_why[RF_WHY])
 {
     char    name[RF_OBJECT_NAME];
     json_t *manifest = NULL;
     rf_manifest_name(backup, name);
     if (!rf_name_check(backup) || strlen(backup) > RF_NAME_MAX ||
-        rf_document_get(repository, name, &manifest, ret_why) == RF_NOT_FOUND) {
+        get_from_place(repository, name, &manifest, ret_why) == RF_NOT_FOUND) {
         rf_why_write(ret_why, "%s has no finished backup '%s'; see `ringfort backup ls`",
                      repository->bucket->place, backup);
     }
     return manifest;
 }
 
-/* RF_OK, RF_NOT_FOUND without a sentence, or RF_CORRUPT. */
-static enum rf_rc find_table(struct rf_repository *repository, const json_t *manifest,
-                             const char *table, char ret_why[RF_WHY])
-{
-    json_t    *catalog = rf_catalog_load(repository, manifest, ret_why);
-    enum rf_rc rc = catalog == NULL ? RF_CORRUPT
-                    : rf_find_named(json_object_get(catalog, "tables"), table) == NULL
-                        ? RF_NOT_FOUND
-                        : RF_OK;
-    json_decref(catalog);
-    return rc;
-}
-
-static json_t *find_newest(struct rf_repository *repository, const struct rf_cli *cli,
-                           const json_t *manifests, const char *table, char ret_why[RF_WHY])
-{
-    bool timed = cli->backup.at_ms != RF_NOT_GIVEN;
-    char at[32] = "";
-    for (size_t i = json_array_size(manifests); i-- > 0;) {
-        json_t *manifest = json_array_get(manifests, i);
-        if (timed && !rf_manifest_ended_by(manifest, cli->backup.at_ms)) {
-            continue;
-        }
-        enum rf_rc rc = table == NULL ? RF_OK : find_table(repository, manifest, table, ret_why);
-        if (rc != RF_NOT_FOUND) {
-            return rc == RF_OK ? json_incref(manifest) : NULL;
-        }
-    }
-    if (timed) {
-        rf_spelling_write_instant(cli->backup.at_ms, at);
-    }
-    rf_why_write(ret_why, "%s has no backup%s%s%s%s%s; see `ringfort backup ls`",
-                 repository->bucket->place, table == NULL ? "" : " with a table '",
-                 table == NULL ? "" : table, table == NULL ? "" : "'",
-                 timed ? " that had ended by " : "", at);
-    return NULL;
-}
-
-json_t *rf_manifest_choose(struct rf_repository *repository, const struct rf_cli *cli,
-                           const char *table, char ret_why[RF_WHY])
-{
-    struct rf_documents manifests;
-    json_t             *chosen = NULL;
-    if (cli->name != NULL) {
-        return load_named(repository, cli->name, ret_why);
-    }
-    if (!rf_documents_load(repository, RF_MANIFESTS, &manifests, ret_why)) {
-        /* nothing is chosen */
-    } else if (json_array_size(manifests.damaged) != 0) {
-        rf_why_write(ret_why, "%s. It may be the backup that is meant; --name takes another one",
-                     json_string_value(json_array_get(manifests.damaged, 0)));
-    } else {
-        chosen = find_newest(repository, cli, manifests.list, table, ret_why);
-    }
-    rf_documents_fini(&manifests);
-    return chosen;
-}
-
 json_t *rf_manifest_summary(json_t *manifest)
 {
-    static const char *const members[] = {"name",  "cluster",      "tables",        "items",
-                                          "bytes", "stored_bytes", "uploaded_bytes"};
+    static const char *const members[] = {"name",  "cluster", "cluster_id",   "tables",
+                                          "items", "bytes",   "stored_bytes", "uploaded_bytes"};
     char                     time[32];
     json_t                  *summary = json_object();
     for (size_t i = 0; i < sizeof(members) / sizeof(members[0]); i++) {

@@ -7,10 +7,12 @@
 
 #define RF_MANIFESTS "backups/"
 #define RF_CHECKPOINTS "unfinished/"
+#define RF_HOLDS                                                                                   \
+    "restores/" /* a document for each unfinished restore, which keeps prune from its backup */
 
 /* The documents of one of these folders. */
 struct rf_documents {
-    json_t *list;     /* by "started_ms", the oldest first */
+    json_t *list;     /* by rf_document_sequence, the oldest first */
     json_t *damaged;  /* a sentence for each one that cannot be read */
     bool    later;    /* some of those are of a later format */
     bool    vanished; /* one was listed, and could not be found */
@@ -25,6 +27,11 @@ json_t *rf_find_named(const json_t *list, const char *name);
 
 void rf_manifest_name(const char *backup, char ret_name[RF_OBJECT_NAME]);
 void rf_checkpoint_name(json_t *checkpoint, char ret_name[RF_OBJECT_NAME]);
+void rf_hold_name(json_t *hold, char ret_name[RF_OBJECT_NAME]);
+/* Orders backups by their starts, whatever the clocks said. */
+uint64_t rf_document_sequence(const json_t *document);
+/* Has it ended later than `now_ms`, by more than clocks usually differ? */
+bool rf_manifest_is_ahead(const json_t *manifest, uint64_t now_ms);
 /* Had the backup ended by the time? A time in whole seconds stands for that whole second, as `backup ls` prints it. */
 bool rf_manifest_ended_by(const json_t *manifest, int64_t at_ms);
 
@@ -35,10 +42,9 @@ json_t *rf_catalog_load(struct rf_repository *repository, const json_t *manifest
 size_t        rf_catalog_n_slices(const json_t *table);
 struct rf_ref rf_catalog_index(const json_t *table, size_t slice);
 
-/* The backup that --name and --at choose, else the newest one. The caller releases it. NULL: there is none, or it is not certain which.
- * @param table only a backup that has it; NULL: any */
-json_t *rf_manifest_choose(struct rf_repository *repository, const struct rf_cli *cli,
-                           const char *table, char ret_why[RF_WHY]);
+/* The caller releases it. NULL: it fails. */
+json_t *rf_manifest_named(struct rf_repository *repository, const char *backup,
+                          char ret_why[RF_WHY]);
 /* The backup for programs, with its times as text. */
 json_t *rf_manifest_summary(json_t *manifest);
 

@@ -6,6 +6,8 @@
 #include "format/codec.h"
 #include "format/row.h"
 
+#define PIECE_MAX (RF_OBJECT_MAX / 2) /* bytes; a row may be far larger than a usual piece */
+
 void rf_row_name(struct rf_slice row, uint8_t ret_name[RF_ROW_NAME])
 {
     uint8_t hash[RF_SHA256];
@@ -81,7 +83,7 @@ static bool remove_gone(struct rf_buf *sorted, struct rf_reader *change)
     return !change->bad;
 }
 
-/* Merges from the back, in place. */
+/* Merges from the back, in place. False: the names do not ascend, or one is there already. */
 static bool add_new(struct rf_buf *sorted, struct rf_slice came)
 {
     size_t old = sorted->size;
@@ -100,7 +102,33 @@ static bool add_new(struct rf_buf *sorted, struct rf_slice came)
             memcpy(to, last, RF_ROW_NAME);
         }
     }
+    for (size_t at = RF_ROW_NAME; at < sorted->size; at += RF_ROW_NAME) {
+        if (compare_names(sorted->data + at - RF_ROW_NAME, sorted->data + at) >= 0) {
+            return false;
+        }
+    }
     return true;
+}
+
+/* Names are hashes, which do not compress. So a set takes no more memory than twice the size of its objects. */
+static bool apply_change(struct rf_repository *repository, const struct rf_ref *ref,
+                         struct rf_buf *bytes, struct rf_names *names, char ret_why[RF_WHY])
+{
+    uint64_t came_max = 2 * (uint64_t)rf_ref_size(ref);
+    if (!rf_object_get(repository, ref, came_max + count(&names->sorted), bytes, ret_why)) {
+        return false;
+    }
+    struct rf_reader change = rf_reader(rf_buf_slice(bytes));
+    bool is_valid = remove_gone(&names->sorted, &change) && change.rest.size <= came_max &&
+                    add_new(&names->sorted, change.rest);
+    if (is_valid && names->keeps_origins) {
+        rf_put_u32(&names->came, (uint32_t)change.rest.size);
+        rf_buf_append_slice(&names->came, change.rest);
+    }
+    if (names->sorted.failed || names->came.failed) {
+        return RF_FAIL(ret_why, RF_WHY_NO_MEMORY);
+    }
+    return is_valid || rf_object_fault(repository, ref, "is not a valid list of rows", ret_why);
 }
 
 /* ---- The set -------------------------------------------------------------------------------- */
@@ -122,45 +150,85 @@ static bool check_names(struct rf_repository *repository, const struct rf_unit *
 }
 
 bool rf_names_load(struct rf_repository *repository, const struct rf_unit *unit,
-                   struct rf_names *ret_names, char ret_why[RF_WHY])
+                   struct rf_names *names, char ret_why[RF_WHY])
 {
     struct rf_buf bytes = {0};
     bool          good = true;
-    *ret_names = (struct rf_names){0};
     for (size_t i = 0; good && i < rf_refs_count(&unit->changes); i++) {
-        const struct rf_ref *ref = rf_refs_at(&unit->changes, i);
-        good = rf_object_get(repository, ref, &bytes, ret_why);
-        struct rf_reader change = rf_reader(rf_buf_slice(&bytes));
-        if (good && !(remove_gone(&ret_names->sorted, &change) &&
-                      add_new(&ret_names->sorted, change.rest))) {
-            good = ret_names->sorted.failed
-                       ? RF_FAIL(ret_why, RF_WHY_NO_MEMORY)
-                       : rf_object_fault(repository, ref, "is not a valid list of rows", ret_why);
-        }
+        good = apply_change(repository, rf_refs_at(&unit->changes, i), &bytes, names, ret_why);
     }
     rf_buf_fini(&bytes);
-    ret_names->found = rf_mem_alloc(count(&ret_names->sorted) + 1);
-    return good && (ret_names->found != NULL || RF_FAIL(ret_why, RF_WHY_NO_MEMORY)) &&
-           check_names(repository, unit, ret_names, ret_why);
+    names->found = rf_mem_alloc(count(&names->sorted) + 1);
+    return good && (names->found != NULL || RF_FAIL(ret_why, RF_WHY_NO_MEMORY)) &&
+           check_names(repository, unit, names, ret_why);
 }
 
-enum rf_found rf_names_find(struct rf_names *names, const uint8_t name[RF_ROW_NAME])
+/* NULL: the set lacks the name. */
+static uint8_t *found_flag(const struct rf_names *names, const uint8_t name[RF_ROW_NAME])
 {
     const uint8_t *at =
         names->sorted.size == 0
             ? NULL
             : bsearch(name, names->sorted.data, count(&names->sorted), RF_ROW_NAME, compare_names);
-    if (at == NULL) {
+    return at == NULL ? NULL : &names->found[(size_t)(at - names->sorted.data) / RF_ROW_NAME];
+}
+
+enum rf_found rf_names_find(struct rf_names *names, const uint8_t name[RF_ROW_NAME])
+{
+    uint8_t *found = found_flag(names, name);
+    if (found == NULL) {
         return RF_NAME_UNKNOWN;
     }
-    uint8_t *found = &names->found[(size_t)(at - names->sorted.data) / RF_ROW_NAME];
-    bool     again = *found;
+    bool again = *found;
     *found = true;
     return again ? RF_NAME_FOUND_AGAIN : RF_NAME_FOUND;
 }
 
+/* A backup stores a row and its name under the same owner. */
+static bool has_live_row(const struct rf_names *names, const struct rf_unit *unit,
+                         const uint8_t owner[RF_OWNER])
+{
+    struct rf_reader all = rf_reader(rf_buf_slice(&names->came));
+    for (size_t i = 0; all.rest.size != 0; i++) {
+        struct rf_slice came = rf_get_bytes(&all, rf_get_u32(&all));
+        bool            is_own = memcmp(rf_refs_at(&unit->changes, i)->owner, owner, RF_OWNER) == 0;
+        for (size_t at = 0; is_own && at < came.size; at += RF_ROW_NAME) {
+            const uint8_t *found = found_flag(names, came.data + at);
+            if (found != NULL && *found) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+void rf_names_drop_dead(struct rf_names *names, struct rf_unit *unit)
+{
+    struct rf_ref *pieces = (struct rf_ref *)unit->pieces.bytes.data;
+    size_t         n = 0;
+    uint64_t       stored = 0, live = 0;
+    bool           lives = false;
+    for (size_t i = 0; i < rf_refs_count(&unit->pieces); i++) {
+        if (i == 0 || memcmp(pieces[i].owner, pieces[i - 1].owner, RF_OWNER) != 0) {
+            lives = has_live_row(names, unit, pieces[i].owner);
+        }
+        stored += rf_ref_size(&pieces[i]);
+        if (lives) {
+            live += rf_ref_size(&pieces[i]);
+            pieces[n++] = pieces[i];
+        }
+    }
+    unit->pieces.bytes.size = n * sizeof(*pieces);
+    unit->held = live == 0 ? 0 : (uint64_t)((unsigned __int128)unit->held * live / stored);
+    if (n == 0) {
+        rf_buf_clear(&unit->changes.bytes);
+        rf_names_fini(names);
+    }
+}
+
 void rf_names_fini(struct rf_names *names)
 {
+    rf_buf_fini(&names->came);
     rf_buf_fini(&names->sorted);
     rf_mem_free(names->found);
     *names = (struct rf_names){0};
@@ -179,7 +247,7 @@ struct reading {
 
 static bool read_piece(struct reading *reading, const struct rf_ref *ref, char ret_why[RF_WHY])
 {
-    if (!rf_object_get(reading->repository, ref, &reading->piece, ret_why)) {
+    if (!rf_object_get(reading->repository, ref, PIECE_MAX, &reading->piece, ret_why)) {
         return false;
     }
     for (struct rf_slice rest = rf_buf_slice(&reading->piece); rest.size != 0;) {

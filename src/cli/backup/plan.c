@@ -3,15 +3,11 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "cli/backup/ask.h"
+#include "cli/backup/choice.h"
 #include "cli/backup/index.h"
-#include "cli/backup/manifest.h"
 #include "cli/backup/verify.h"
 #include "config/spelling.h"
 #include "config/tree_text.h"
-
-#define CLOCKS_MS 60000u /* by which the clocks of two clusters may differ */
-#define SHRUNK                                                                                     \
-    10u /* times fewer items than the backup of another cluster: that may be the one that is meant */
 
 /* ---- The backup ----------------------------------------------------------------------------- */
 
@@ -39,49 +35,28 @@ static void find_interrupted(const struct rf_cli *cli, const json_t *inventory, 
     }
 }
 
-/* A cluster that was set up after a loss may have backed itself up, nearly empty, before anybody restored the lost one. */
-static bool check_origin(struct rf_worker *worker, json_t *chosen)
-{
-    struct rf_documents manifests;
-    json_t             *other = NULL;
-    bool good = rf_documents_load(&worker->repository, RF_MANIFESTS, &manifests, worker->why);
-    for (size_t i = 0; i < json_array_size(manifests.list); i++) {
-        json_t *one = json_array_get(manifests.list, i);
-        other = rf_same_member(one, chosen, "cluster_id") ? other : one;
-    }
-    if (good && rf_member_u64(other, "items") > SHRUNK * rf_member_u64(chosen, "items")) {
-        good = RF_FAIL(
-            worker->why,
-            "the newest backup, %s, has %llu items. The last one of another cluster is %s, with %llu: choose with --name",
-            rf_cli_text(chosen, "name"), (unsigned long long)rf_member_u64(chosen, "items"),
-            rf_cli_text(other, "name"), (unsigned long long)rf_member_u64(other, "items"));
-    }
-    rf_documents_fini(&manifests);
-    return good;
-}
-
 static bool choose_backup(struct rf_worker *worker, struct rf_restore_plan *plan)
 {
-    struct rf_cli choosing = *worker->crew->cli;
-    char          interrupted[64] = "";
-    bool          newest = choosing.name == NULL && choosing.backup.at_ms == RF_NOT_GIVEN;
-    if (newest) {
-        find_interrupted(&choosing, plan->inventory, interrupted);
+    const struct rf_cli *cli = worker->crew->cli;
+    char                 interrupted[64] = "";
+    if (cli->name == NULL && cli->backup.at_ms == RF_NOT_GIVEN) {
+        find_interrupted(cli, plan->inventory, interrupted);
     }
     if (interrupted[0] != 0) {
-        choosing.name = interrupted;
-        plan->manifest = rf_manifest_choose(&worker->repository, &choosing, NULL, worker->why);
+        plan->manifest = rf_manifest_named(&worker->repository, interrupted, worker->why);
     }
     if (plan->manifest == NULL) {
-        plan->manifest =
-            rf_manifest_choose(&worker->repository, worker->crew->cli, choosing.table, worker->why);
-        if (plan->manifest != NULL && newest && !check_origin(worker, plan->manifest)) {
-            return false;
-        }
+        plan->manifest = rf_backup_choose(&worker->repository, cli, plan->inventory, worker->why);
     }
     plan->catalog = plan->manifest == NULL
                         ? NULL
                         : rf_catalog_load(&worker->repository, plan->manifest, worker->why);
+    json_t *left_out = plan->whole ? json_object_get(plan->catalog, "left_out") : NULL;
+    for (size_t t = 0; t < json_array_size(left_out); t++) {
+        const char *name = rf_cli_text(json_array_get(left_out, t), "name");
+        rf_notice("the table %s was left out of this backup; --table %s looks for it in the others",
+                  name, name);
+    }
     return plan->catalog != NULL;
 }
 
@@ -107,7 +82,7 @@ static bool check_cluster(struct rf_worker *worker, const struct rf_restore_plan
     }
     rf_spelling_write_instant((int64_t)now_ms, now);
     rf_spelling_write_instant((int64_t)ended_ms, ended);
-    return ended_ms <= now_ms + CLOCKS_MS ||
+    return !rf_manifest_is_ahead(plan->manifest, now_ms) ||
            RF_FAIL(worker->why,
                    "the backup is from %s, and the clocks of the cluster say %s: set them right",
                    ended, now);

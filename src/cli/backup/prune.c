@@ -6,11 +6,11 @@
 #include "cli/backup/crew.h"
 #include "cli/backup/index.h"
 #include "cli/backup/manifest.h"
-#include "cli/output.h"
+#include "cli/backup/retention.h"
 #include "io/clock.h"
 
 #define ABANDONED_MS                                                                               \
-    (7 * 24 * 3600 * UINT64_C(1000)) /* without progress: an unfinished backup goes */
+    (7 * 24 * 3600 * UINT64_C(1000)) /* without progress: an unfinished backup or restore goes */
 #define OWNER_FOLDER (sizeof(RF_DATA) + 2 * RF_OWNER) /* characters of "data/OWNER/" */
 
 struct pruning {
@@ -20,6 +20,7 @@ struct pruning {
     struct rf_id_set  needed;         /* names of objects */
     struct rf_refs    indexes;        /* those among them that are indexes */
     json_t           *kept, *removed; /* names of backups */
+    json_t           *reasons;        /* for which backups stay: retention.h */
     json_t           *doomed;         /* names of documents */
     struct rf_buf     garbage;        /* names of objects, RF_OBJECT_NAME bytes each */
     uint64_t          n_objects, bytes;
@@ -125,28 +126,34 @@ static bool doom(struct pruning *pruning, const char *document)
            RF_FAIL(pruning->worker->why, RF_WHY_NO_MEMORY);
 }
 
-/* The backups of a new, empty cluster must not push out those of the lost one. */
-static bool is_last_of_cluster(const json_t *manifests, size_t i)
+static bool note_holds(struct pruning *pruning, const json_t *holds)
 {
-    for (size_t later = i + 1; later < json_array_size(manifests); later++) {
-        if (rf_same_member(json_array_get(manifests, later), json_array_get(manifests, i),
-                           "cluster_id")) {
-            return false;
-        }
+    char name[RF_OBJECT_NAME];
+    bool good = true;
+    for (size_t i = 0; good && i < json_array_size(holds); i++) {
+        json_t *hold = json_array_get(holds, i);
+        rf_hold_name(hold, name);
+        good = rf_member_u64(hold, "saved_ms") + ABANDONED_MS <= rf_clock_now().wall_ms
+                   ? doom(pruning, name)
+                   : rf_retention_hold(pruning->reasons, rf_cli_text(hold, "name")) ||
+                         RF_FAIL(pruning->worker->why, RF_WHY_NO_MEMORY);
     }
-    return true;
+    return good;
 }
 
 static bool mark(struct pruning *pruning, const json_t *manifests, const json_t *checkpoints)
 {
     uint64_t now_ms = rf_clock_now().wall_ms;
-    uint64_t keep_ms = (uint64_t)pruning->worker->crew->cli->backup.keep_ms;
     char     name[RF_OBJECT_NAME];
-    bool     good = true;
+    bool     good = rf_retention_choose(pruning->worker, manifests, pruning->reasons);
     for (size_t i = 0; good && i < json_array_size(manifests); i++) {
         json_t *manifest = json_array_get(manifests, i);
-        bool    stays = is_last_of_cluster(manifests, i) ||
-                     rf_member_u64(manifest, "ended_ms") + keep_ms > now_ms;
+        json_t *reason = json_object_get(pruning->reasons, rf_cli_text(manifest, "name"));
+        bool    stays = reason != NULL;
+        if (json_string_length(reason) != 0) {
+            rf_notice("the backup %s stays: %s", rf_cli_text(manifest, "name"),
+                      json_string_value(reason));
+        }
         json_array_append(stays ? pruning->kept : pruning->removed,
                           json_object_get(manifest, "name"));
         rf_manifest_name(rf_cli_text(manifest, "name"), name);
@@ -168,10 +175,12 @@ static bool mark_all(struct pruning *pruning)
 {
     struct rf_worker   *worker = pruning->worker;
     struct rf_bucket   *bucket = worker->repository.bucket;
-    struct rf_documents manifests = {0}, checkpoints = {0};
+    struct rf_documents manifests = {0}, checkpoints = {0}, holds = {0};
     bool good = bucket->ops->list(bucket, RF_DATA, note_object, pruning, worker->why) &&
                 rf_documents_load(&worker->repository, RF_CHECKPOINTS, &checkpoints, worker->why) &&
-                rf_documents_load(&worker->repository, RF_MANIFESTS, &manifests, worker->why);
+                rf_documents_load(&worker->repository, RF_MANIFESTS, &manifests, worker->why) &&
+                rf_documents_load(&worker->repository, RF_HOLDS, &holds, worker->why);
+    json_array_extend(manifests.damaged, holds.damaged);
     json_array_extend(manifests.damaged, checkpoints.damaged);
     if (good && json_array_size(manifests.damaged) != 0) {
         good = RF_FAIL(worker->why, "%s", json_string_value(json_array_get(manifests.damaged, 0)));
@@ -184,7 +193,8 @@ static bool mark_all(struct pruning *pruning)
             " lacks a manifest: another prune may be running, or the repository is being copied",
             bucket->place);
     }
-    good = good && mark(pruning, manifests.list, checkpoints.list);
+    good =
+        good && note_holds(pruning, holds.list) && mark(pruning, manifests.list, checkpoints.list);
     if (!good) {
         char why[RF_WHY];
         memcpy(why, worker->why, RF_WHY);
@@ -196,6 +206,7 @@ static bool mark_all(struct pruning *pruning)
     }
     rf_documents_fini(&manifests);
     rf_documents_fini(&checkpoints);
+    rf_documents_fini(&holds);
     return good;
 }
 
@@ -276,9 +287,12 @@ static void report(const struct pruning *pruning)
 
 static bool prune(struct rf_worker *worker)
 {
-    struct pruning pruning = {
-        .worker = worker, .kept = json_array(), .removed = json_array(), .doomed = json_array()};
-    bool good = mark_all(&pruning) && sweep(&pruning);
+    struct pruning pruning = {.worker = worker,
+                              .kept = json_array(),
+                              .removed = json_array(),
+                              .doomed = json_array(),
+                              .reasons = json_object()};
+    bool           good = mark_all(&pruning) && sweep(&pruning);
     if (good) {
         report(&pruning);
     }
@@ -290,13 +304,14 @@ static bool prune(struct rf_worker *worker)
     json_decref(pruning.kept);
     json_decref(pruning.removed);
     json_decref(pruning.doomed);
+    json_decref(pruning.reasons);
     return good;
 }
 
 int rf_cmd_backup_prune(struct rf_cli *cli)
 {
-    if (cli->backup.keep_ms == RF_NOT_GIVEN) {
-        rf_notice("say for how long backups stay: --keep 14d");
+    if (cli->backup.keep_ms == RF_NOT_GIVEN && cli->backup.keep_last == 0) {
+        rf_notice("say which backups stay: --keep 14d, --keep-last 7, or both");
         return RF_EXIT_USAGE;
     }
     return rf_crew_command(cli, RF_OPEN_TO_READ, prune);

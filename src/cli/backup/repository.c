@@ -5,10 +5,13 @@
 
 #include "base/hash.h"
 #include "base/hex.h"
+#include "cli/client/pause.h"
 #include "format/codec.h"
 
 #define DESCRIPTOR "repository.json"
 #define CIPHER "aes-256-gcm"
+#define SALT_OF_FORMAT_1 "ringfort backup 1"
+#define SETTLE_US 1000000u
 #define LEVEL 1 /* of zstd; higher ones take twice the time for a few percent */
 #define NAME_SIZE (sizeof(RF_DATA) - 1 + 2 * RF_OWNER + 1 + 2 * RF_SHA256)
 
@@ -134,13 +137,13 @@ bool rf_object_fault(const struct rf_repository *repository, const struct rf_ref
 }
 
 /* Returns what is wrong with the stored bytes; NULL: nothing is. */
-static const char *unpack(struct rf_repository *repository, const struct rf_ref *ref,
+static const char *unpack(struct rf_repository *repository, const struct rf_ref *ref, uint64_t most,
                           struct rf_buf *ret_bytes)
 {
     uint8_t         hash[RF_SHA256];
     struct rf_slice packed = rf_buf_slice(&repository->stored);
     rf_sha256(packed, hash);
-    if (memcmp(hash, ref->hash, RF_SHA256) != 0) {
+    if (memcmp(hash, ref->hash, RF_SHA256) != 0 || packed.size != rf_ref_size(ref)) {
         return packed.size < rf_ref_size(ref) ? "is damaged: its end is missing"
                                               : "is damaged: its checksum is wrong";
     }
@@ -148,8 +151,11 @@ static const char *unpack(struct rf_repository *repository, const struct rf_ref 
         return "cannot be decrypted: it was written with another key";
     }
     unsigned long long size = ZSTD_getFrameContentSize(packed.data, packed.size);
-    if (size > RF_OBJECT_MAX) { /* as are the values for errors */
+    if (size >= ZSTD_CONTENTSIZE_ERROR) {
         return "cannot be decompressed: it may be from an encrypted repository";
+    }
+    if (size > most || size > RF_OBJECT_MAX) {
+        return "would decompress to more than the limit for its kind (docs/formats/backup.md)";
     }
     rf_buf_clear(ret_bytes);
     if (rf_buf_reserve(ret_bytes, size + 1) == NULL) {
@@ -163,7 +169,7 @@ static const char *unpack(struct rf_repository *repository, const struct rf_ref 
     return NULL;
 }
 
-bool rf_object_get(struct rf_repository *repository, const struct rf_ref *ref,
+bool rf_object_get(struct rf_repository *repository, const struct rf_ref *ref, uint64_t most,
                    struct rf_buf *ret_bytes, char ret_why[RF_WHY])
 {
     char name[RF_OBJECT_NAME];
@@ -173,7 +179,8 @@ bool rf_object_get(struct rf_repository *repository, const struct rf_ref *ref,
     if (rc != RF_OK && rc != RF_NOT_FOUND) {
         return false;
     }
-    const char *fault = rc == RF_NOT_FOUND ? "is missing" : unpack(repository, ref, ret_bytes);
+    const char *fault =
+        rc == RF_NOT_FOUND ? "is missing" : unpack(repository, ref, most, ret_bytes);
     return fault == NULL || rf_object_fault(repository, ref, fault, ret_why);
 }
 
@@ -191,43 +198,85 @@ bool rf_objects_list(struct rf_repository *repository, struct rf_id_set *ret_obj
 
 /* ---- Documents ------------------------------------------------------------------------------ */
 
-/* False: no memory. */
-static bool checksum_of(const json_t *document, char ret_digits[2 * RF_SHA256 + 1])
+bool rf_json_fits(struct rf_slice text)
 {
-    uint8_t hash[RF_SHA256];
-    char   *text = json_dumps(document, JSON_COMPACT | JSON_SORT_KEYS);
-    if (text == NULL) {
-        return false;
+    size_t n = 0;
+    for (size_t i = 0; i < text.size; i++) { /* each value but the first follows one of these */
+        n += text.data[i] == ',' || text.data[i] == '[' || text.data[i] == '{';
     }
-    rf_sha256(rf_slice_str(text), hash);
-    rf_hex_write(hash, RF_SHA256, ret_digits);
-    free(text);
-    return true;
+    return text.size <= RF_JSON_BYTES_MAX && n <= RF_JSON_VALUES_MAX;
 }
 
+/* The key that authenticates documents; NULL: they have only their checksum. It depends on the repository's format, and not on what
+ * a document claims. */
+static const struct rf_key *signing_key(const struct rf_repository *repository)
+{
+    return is_encrypted(repository) && repository->format >= 2 ? &repository->key : NULL;
+}
+
+/* The SHA-256 of a document, or with a key its HMAC. That covers the name, so that no document passes for another one. NULL: no memory. */
+static json_t *digest_of(const json_t *document, const struct rf_key *key, const char *name)
+{
+    uint8_t hash[RF_SHA256], own_key[RF_SHA256];
+    char    digits[2 * RF_SHA256 + 1];
+    char   *text = json_dumps(document, JSON_COMPACT | JSON_SORT_KEYS);
+    if (text == NULL) {
+        return NULL;
+    }
+    if (key == NULL) {
+        rf_sha256(rf_slice_str(text), hash);
+    } else {
+        rf_hmac(rf_slice(key->for_documents, sizeof(key->for_documents)), rf_slice_str(name),
+                own_key);
+        rf_hmac(rf_slice(own_key, sizeof(own_key)), rf_slice_str(text), hash);
+    }
+    rf_hex_write(hash, RF_SHA256, digits);
+    free(text);
+    return json_string(digits);
+}
+
+/* Each document has the salt: if only the descriptor had it, the loss of that one file would cost all backups. */
 bool rf_document_put(struct rf_repository *repository, const char *name, json_t *document,
                      char ret_why[RF_WHY])
 {
-    char    digits[2 * RF_SHA256 + 1];
-    json_t *stored = json_pack("{si}", "format", RF_BACKUP_FORMAT);
-    bool    made = json_object_update(stored, document) == 0 && checksum_of(stored, digits) &&
-                json_object_set_new(stored, "sha256", json_string(digits)) == 0;
+    const struct rf_key *key = signing_key(repository);
+    json_t              *stored =
+        json_pack("{siss*}", "format", repository->format, "salt", key == NULL ? NULL : key->salt);
+    bool made =
+        json_object_update(stored, document) == 0 &&
+        (key == NULL || json_object_set_new(stored, "hmac", digest_of(stored, key, name)) == 0) &&
+        json_object_set_new(stored, "sha256", digest_of(stored, NULL, name)) == 0;
     char *text = made ? json_dumps(stored, JSON_COMPACT) : NULL;
-    bool  put = text == NULL ? RF_FAIL(ret_why, RF_WHY_NO_MEMORY)
-                             : repository->bucket->ops->put(repository->bucket, name,
-                                                            rf_slice_str(text), ret_why);
+    bool  put =
+        text == NULL ? RF_FAIL(ret_why, RF_WHY_NO_MEMORY)
+         : !rf_json_fits(rf_slice_str(text))
+             ? RF_FAIL(ret_why, "%s " RF_JSON_TOO_LARGE, name)
+             : repository->bucket->ops->put(repository->bucket, name, rf_slice_str(text), ret_why);
     free(text);
     json_decref(stored);
     return put;
 }
 
-/* Takes the checksum out of the document. */
-static bool is_intact(json_t *document)
+/* Checks the member that digest_of has made, and takes it out of the document. */
+static bool take_digest(json_t *document, const struct rf_key *key, const char *name)
 {
-    char stated[2 * RF_SHA256 + 2], digits[2 * RF_SHA256 + 1];
-    snprintf(stated, sizeof(stated), "%s", rf_cli_text(document, "sha256"));
-    return json_object_del(document, "sha256") == 0 && checksum_of(document, digits) &&
-           strcmp(stated, digits) == 0;
+    const char *member = key == NULL ? "sha256" : "hmac";
+    char        stated[2 * RF_SHA256 + 2] = "";
+    snprintf(stated, sizeof(stated), "%s", rf_cli_text(document, member));
+    json_t *made = json_object_del(document, member) == 0 ? digest_of(document, key, name) : NULL;
+    bool    same =
+        made != NULL && CRYPTO_memcmp(stated, json_string_value(made), 2 * RF_SHA256 + 1) == 0;
+    json_decref(made);
+    return same;
+}
+
+static bool authenticate(const struct rf_repository *repository, json_t *document, const char *name,
+                         char ret_why[RF_WHY])
+{
+    const struct rf_key *key = signing_key(repository);
+    return key == NULL || take_digest(document, key, name) ||
+           RF_FAIL(ret_why, "%s/%s is not authentic: it was changed or renamed without the key",
+                   repository->bucket->place, name);
 }
 
 enum rf_rc rf_document_get(struct rf_repository *repository, const char *name,
@@ -239,18 +288,24 @@ enum rf_rc rf_document_get(struct rf_repository *repository, const char *name,
     if (rc != RF_OK) {
         return rc;
     }
+    if (!rf_json_fits(rf_buf_slice(&repository->stored))) {
+        rf_why_write(ret_why, "%s/%s " RF_JSON_TOO_LARGE, bucket->place, name);
+        return RF_CORRUPT;
+    }
     json_t *document =
         json_loadb((const char *)repository->stored.data, repository->stored.size, 0, NULL);
     uint64_t format = rf_member_u64(document, "format");
     if (format > RF_BACKUP_FORMAT) {
         rf_why_write(
             ret_why,
-            "%s/%s has the format %llu, and this release reads format %d: use a later release",
+            "%s/%s has the format %llu, and this release reads up to %d: use a later release",
             bucket->place, name, (unsigned long long)format, RF_BACKUP_FORMAT);
         rc = RF_WRONG_VERSION;
-    } else if (format == 0 || !is_intact(document)) {
+    } else if (format == 0 || !take_digest(document, NULL, name)) {
         rf_why_write(ret_why, "%s/%s is damaged: %s", bucket->place, name,
                      document == NULL ? "it is not JSON" : "its checksum is wrong");
+        rc = RF_CORRUPT;
+    } else if (!authenticate(repository, document, name, ret_why)) {
         rc = RF_CORRUPT;
     } else {
         *ret_document = json_incref(document);
@@ -293,28 +348,43 @@ static bool refuse_backup(void *user, const char *name, uint64_t size, char ret_
                    name);
 }
 
-static bool create(struct rf_repository *repository, enum rf_opening opening, char ret_why[RF_WHY])
+static bool may_create(struct rf_repository *repository, enum rf_opening opening,
+                       char ret_why[RF_WHY])
 {
     struct rf_bucket *bucket = repository->bucket;
     if (!bucket->ops->list(bucket, "backups/", refuse_backup, bucket, ret_why)) {
         return false;
     }
-    if (opening != RF_OPEN_OR_CREATE) {
-        return RF_FAIL(ret_why, "there is no repository at %s: it has no " DESCRIPTOR,
-                       bucket->place);
+    return opening == RF_OPEN_OR_CREATE ||
+           RF_FAIL(ret_why, "there is no repository at %s: it has no " DESCRIPTOR, bucket->place);
+}
+
+/* Machines that begin a repository together draw different salts, and some stores have no conditional write. So each looks again just
+ * before it writes, waits, and then takes the descriptor that has stayed. */
+static bool create(struct rf_repository *repository, const struct rf_secret *secret,
+                   char ret_why[RF_WHY])
+{
+    struct rf_bucket *bucket = repository->bucket;
+    if (secret->size != 0 && !rf_key_derive(secret, NULL, &repository->key, ret_why)) {
+        return false;
     }
-    json_t *descriptor = is_encrypted(repository) ? json_pack("{ssss}", "encryption", CIPHER,
-                                                              "key_id", repository->key.id)
-                                                  : json_pack("{ss}", "encryption", "none");
-    bool    put = rf_document_put(repository, DESCRIPTOR, descriptor, ret_why);
+    json_t    *descriptor = is_encrypted(repository) ? json_pack("{ssss}", "encryption", CIPHER,
+                                                                 "key_id", repository->key.id)
+                                                     : json_pack("{ss}", "encryption", "none");
+    enum rf_rc rc = bucket->ops->get(bucket, DESCRIPTOR, &repository->stored, ret_why);
+    bool       good = rc == RF_OK || (rc == RF_NOT_FOUND &&
+                                rf_document_put(repository, DESCRIPTOR, descriptor, ret_why));
     json_decref(descriptor);
-    return put;
+    repository->key = (struct rf_key){0};
+    return good &&
+           (rf_pause(secret->size != 0 ? SETTLE_US : 0, NULL) || RF_FAIL(ret_why, "interrupted"));
 }
 
 static bool check_key(struct rf_repository *repository, json_t *descriptor, const char *key_file,
-                      enum rf_opening opening, char ret_why[RF_WHY])
+                      const struct rf_secret *secret, enum rf_opening opening, char ret_why[RF_WHY])
 {
     const char *place = repository->bucket->place;
+    repository->format = (int)rf_member_u64(descriptor, "format");
     if (strcmp(rf_cli_text(descriptor, "encryption"), "none") == 0) {
         return key_file == NULL ||
                RF_FAIL(
@@ -329,35 +399,60 @@ static bool check_key(struct rf_repository *repository, json_t *descriptor, cons
                        "the repository %s is encrypted: give its key with --encryption-key FILE",
                        place);
     }
-    return strcmp(rf_cli_text(descriptor, "key_id"), repository->key.id) == 0 ||
-           RF_FAIL(ret_why,
-                   "wrong encryption key: %s/" DESCRIPTOR " names another one than that in %s",
-                   place, key_file);
+    const char *salt = repository->format == 1 ? SALT_OF_FORMAT_1 : rf_cli_text(descriptor, "salt");
+    if (!rf_key_derive(secret, salt, &repository->key, ret_why)) {
+        return false;
+    }
+    return strcmp(rf_cli_text(descriptor, "key_id"), repository->key.id) == 0
+               ? authenticate(repository, descriptor, DESCRIPTOR, ret_why)
+               : RF_FAIL(ret_why,
+                         "wrong encryption key: %s/" DESCRIPTOR
+                         " names another one than that in %s",
+                         place, key_file);
+}
+
+/* NULL: it fails. */
+static json_t *get_descriptor(struct rf_repository *repository, char ret_why[RF_WHY])
+{
+    json_t *descriptor = NULL;
+    if (rf_document_get(repository, DESCRIPTOR, &descriptor, ret_why) == RF_NOT_FOUND) {
+        rf_why_write(ret_why, "%s/" DESCRIPTOR " has vanished", repository->bucket->place);
+    }
+    return descriptor;
 }
 
 bool rf_repository_open(const struct rf_backup_options *options, enum rf_opening opening,
                         struct rf_repository *ret_repository, char ret_why[RF_WHY])
 {
-    json_t *descriptor = NULL;
-    *ret_repository = (struct rf_repository){0};
-    if (!attach(options, ret_repository, ret_why) ||
-        (options->key_file != NULL &&
-         !rf_key_load(options->key_file, &ret_repository->key, ret_why))) {
-        return false;
+    struct rf_secret secret = {0};
+    json_t          *descriptor = NULL;
+    *ret_repository = (struct rf_repository){.format = RF_BACKUP_FORMAT};
+    if (attach(options, ret_repository, ret_why) &&
+        (options->key_file == NULL || rf_secret_load(options->key_file, &secret, ret_why)) &&
+        rf_document_get(ret_repository, DESCRIPTOR, &descriptor, ret_why) == RF_NOT_FOUND &&
+        may_create(ret_repository, opening, ret_why) && create(ret_repository, &secret, ret_why)) {
+        descriptor = get_descriptor(ret_repository, ret_why);
     }
-    enum rf_rc rc = rf_document_get(ret_repository, DESCRIPTOR, &descriptor, ret_why);
-    bool       open = rc == RF_NOT_FOUND ? create(ret_repository, opening, ret_why)
-                                         : rc == RF_OK && check_key(ret_repository, descriptor,
-                                                                    options->key_file, opening, ret_why);
+    bool open = descriptor != NULL &&
+                check_key(ret_repository, descriptor, options->key_file, &secret, opening, ret_why);
     json_decref(descriptor);
+    OPENSSL_cleanse(&secret, sizeof(secret));
     return open;
+}
+
+bool rf_repository_confirm(struct rf_repository *repository, char ret_why[RF_WHY])
+{
+    json_t *descriptor = get_descriptor(repository, ret_why);
+    bool    same = descriptor != NULL;
+    json_decref(descriptor);
+    return same;
 }
 
 bool rf_repository_clone(const struct rf_repository     *repository,
                          const struct rf_backup_options *options, struct rf_repository *ret_clone,
                          char ret_why[RF_WHY])
 {
-    *ret_clone = (struct rf_repository){.key = repository->key};
+    *ret_clone = (struct rf_repository){.format = repository->format, .key = repository->key};
     return attach(options, ret_clone, ret_why);
 }
 

@@ -12,9 +12,14 @@
 #include "cli/backup/id_set.h"
 #include "cli/cli.h"
 
-#define RF_BACKUP_FORMAT 1
+#define RF_BACKUP_FORMAT 2
 #define RF_DATA "data/"
 #define RF_OWNER 8u
+
+/* Limits of a catalog or a document, since a small value of JSON takes a hundred times its size in memory. */
+#define RF_JSON_BYTES_MAX (64u << 20)
+#define RF_JSON_VALUES_MAX 1500000u
+#define RF_JSON_TOO_LARGE "is above the limit of 64 MiB and 1,500,000 values"
 
 /* Names an object. It is stored in indexes as it is. All zero: there is none. */
 struct rf_ref {
@@ -35,6 +40,7 @@ void rf_owner_of(const char *backup, uint8_t ret_owner[RF_OWNER]);
 
 struct rf_repository {
     struct rf_bucket *bucket;
+    int               format;
     struct rf_key     key;
     bool          locked; /* it is encrypted, and no key was given: only documents can be read */
     uint8_t       owner[RF_OWNER]; /* of new objects */
@@ -57,12 +63,14 @@ bool rf_repository_open(const struct rf_backup_options *options, enum rf_opening
 bool rf_repository_clone(const struct rf_repository     *repository,
                          const struct rf_backup_options *options, struct rf_repository *ret_clone,
                          char ret_why[RF_WHY]);
+/* Fails if the repository has got another key since it was opened. */
+bool rf_repository_confirm(struct rf_repository *repository, char ret_why[RF_WHY]);
 void rf_repository_close(struct rf_repository *repository);
 
 bool rf_object_put(struct rf_repository *repository, struct rf_slice bytes, struct rf_ref *ret_ref,
                    char ret_why[RF_WHY]);
-/* Replaces the contents of the buffer. */
-bool rf_object_get(struct rf_repository *repository, const struct rf_ref *ref,
+/* Replaces the contents of the buffer. @param most bytes, when it is decompressed */
+bool rf_object_get(struct rf_repository *repository, const struct rf_ref *ref, uint64_t most,
                    struct rf_buf *ret_bytes, char ret_why[RF_WHY]);
 /* Fails with a sentence that names the object. @param fault such as "is missing" */
 bool rf_object_fault(const struct rf_repository *repository, const struct rf_ref *ref,
@@ -71,7 +79,8 @@ bool rf_object_fault(const struct rf_repository *repository, const struct rf_ref
 bool rf_objects_list(struct rf_repository *repository, struct rf_id_set *ret_objects,
                      char ret_why[RF_WHY]);
 
-/* Adds the members "format" and "sha256" to what is stored. */
+bool rf_json_fits(struct rf_slice text);
+/* Adds "format" and the members that guard the document to what is stored. */
 bool rf_document_put(struct rf_repository *repository, const char *name, json_t *document,
                      char ret_why[RF_WHY]);
 /* RF_OK; RF_NOT_FOUND without a sentence; RF_CORRUPT, RF_WRONG_VERSION or RF_IO_ERROR. */

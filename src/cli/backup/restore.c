@@ -1,10 +1,12 @@
 /* The command backup restore: makes all tables, fills them, and only then opens them. */
+#include "base/hash.h"
 #include "base/name.h"
 #include "cli/backup/ask.h"
 #include "cli/backup/fill.h"
 #include "cli/backup/manifest.h"
 #include "cli/backup/plan.h"
 #include "cli/backup/rights.h"
+#include "io/clock.h"
 #include "ring/member.h"
 
 static bool for_each_target(struct rf_worker *worker, const struct rf_restore_plan *plan,
@@ -116,6 +118,22 @@ static json_t *describe(const struct rf_restore_plan *plan)
     return json_pack("{soso}", "backup", rf_manifest_summary(plan->manifest), "tables", tables);
 }
 
+/* Asks prunes to spare the backup, or ends that. A repository may be read-only, so a failure does not count. */
+static void hold_backup(struct rf_worker *worker, const struct rf_restore_plan *plan, bool holds)
+{
+    struct rf_bucket *bucket = worker->repository.bucket;
+    char              name[RF_OBJECT_NAME], why[RF_WHY];
+    uint64_t cluster = rf_hash64(rf_slice_str(rf_cli_text(plan->inventory, "cluster_id")), 0);
+    uint64_t target =
+        rf_hash64(rf_slice_str(plan->whole ? "" : plan->targets[0].name), cluster) >> 32;
+    json_t *hold = json_pack("{sssIsI}", "name", rf_cli_text(plan->manifest, "name"), "target",
+                             (json_int_t)target, "saved_ms", (json_int_t)rf_clock_now().wall_ms);
+    rf_hold_name(hold, name);
+    (void)(holds ? rf_document_put(&worker->repository, name, hold, why)
+                 : bucket->ops->remove(bucket, name, why));
+    json_decref(hold);
+}
+
 static bool carry_out(struct rf_worker *worker, const struct rf_restore_plan *plan)
 {
     const struct rf_cli *cli = worker->crew->cli;
@@ -126,9 +144,13 @@ static bool carry_out(struct rf_worker *worker, const struct rf_restore_plan *pl
     rf_notice("restoring from the backup %s of the cluster %s, which ended at %s",
               rf_cli_text(backup, "name"), rf_cli_text(backup, "cluster"),
               rf_cli_text(backup, "ended"));
+    hold_backup(worker, plan, true);
     bool good = (plan->opening || fill(worker, plan, &expired, &complete)) &&
                 (!complete || !plan->whole || rf_rights_restore(worker, plan->catalog, report)) &&
                 (!complete || for_each_target(worker, plan, rf_target_open));
+    if (good && complete) {
+        hold_backup(worker, plan, false);
+    }
     json_object_set_new(report, "expired", json_integer((json_int_t)expired));
     json_object_set_new(report, "state", json_string(complete ? "finished" : "unfinished"));
     if (!good) {

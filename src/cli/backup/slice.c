@@ -11,6 +11,8 @@
 #define UNIT_ROWS 250000u
 #define UNIT_BYTES (UINT64_C(256) << 20)
 #define CHANGES_MAX 30u /* of a unit; then it begins afresh, so that a restore reads few objects */
+#define RENEWAL                                                                                    \
+    30u /* each such backup leaves all outdated rows behind, so that a prune can delete them */
 #define CHANGE_NAMES (4u << 20) /* that come in one change; only a key group has more */
 #define PIECE_BYTES (4u << 20)
 #define SAVE_US 10000000u /* between two indexes of an unfinished slice */
@@ -21,6 +23,7 @@ struct reading {
     struct rf_slice_task *task;
     struct rf_unit        unit;
     bool                  fresh;                   /* it builds on no earlier one */
+    struct rf_unit        base;                    /* a copy of the earlier one */
     struct rf_names       known;                   /* of the earlier one */
     struct rf_buf         came;                    /* names */
     struct rf_buf         piece;                   /* their rows that are not stored yet */
@@ -161,12 +164,33 @@ static bool store_changes(struct reading *reading)
     return good;
 }
 
+/* Adds what the unit still needs of the earlier one. What is left of `held` is an estimate, which must not hide outdated rows. */
+static bool inherit(struct reading *reading)
+{
+    struct rf_unit *base = &reading->base, *unit = &reading->unit;
+    size_t          n_before = rf_refs_count(&base->pieces);
+    if (base->changes.bytes.failed || base->pieces.bytes.failed) {
+        return RF_FAIL(reading->worker->why, RF_WHY_NO_MEMORY);
+    }
+    rf_names_drop_dead(&reading->known, base);
+    size_t n = rf_refs_count(&base->pieces);
+    reading->fresh = n == 0;
+    unit->held += base->held;
+    if (n != 0 && n != n_before && unit->held <= unit->tally.bytes) {
+        unit->held = unit->tally.bytes + 1;
+    }
+    rf_buf_append_slice(&unit->changes.bytes, rf_buf_slice(&base->changes.bytes));
+    rf_buf_append_slice(&unit->pieces.bytes, rf_buf_slice(&base->pieces.bytes));
+    return true;
+}
+
 /* Reads reading->unit, which may then end before the token at which it was to end. */
 static bool read_unit(struct reading *reading)
 {
     bool good = read_pages(reading) &&
                 store(reading->worker, &reading->piece, &reading->unit.pieces) &&
-                store_changes(reading);
+                inherit(reading) && store_changes(reading);
+    rf_unit_fini(&reading->base);
     rf_buf_fini(&reading->came);
     rf_buf_fini(&reading->piece);
     rf_names_fini(&reading->known);
@@ -206,10 +230,15 @@ static bool has_grown(const struct walk *walk, const struct rf_unit *unit)
     return first_rows < CHANGE_NAMES / 2 && unit->tally.rows > first_rows / 2 * 3;
 }
 
+static bool is_wasteful(const struct walk *walk, const struct rf_unit *unit)
+{
+    return unit->held > (walk->task->state.age % RENEWAL == 0 ? 1 : 2) * unit->tally.bytes;
+}
+
 static bool is_worn(const struct walk *walk, const struct rf_unit *unit)
 {
     return unit->tally.rows == 0 || rf_refs_count(&unit->changes) > CHANGES_MAX ||
-           unit->held > 2 * unit->tally.bytes || has_grown(walk, unit) ||
+           is_wasteful(walk, unit) || has_grown(walk, unit) ||
            rf_unit_missing(unit, walk->task->objects) != NULL;
 }
 
@@ -231,10 +260,12 @@ static void begin_unit(struct walk *walk, struct reading *reading)
     bool aligned = at < old->n && (at == 0 ? 0 : old->units[at - 1].last + 1) == reading->token;
     if (aligned && !is_worn(walk, &old->units[at])) {
         const struct rf_unit *base = &old->units[at];
+        reading->known.keeps_origins = true;
         if (rf_names_load(&walk->worker->repository, base, &reading->known, walk->worker->why)) {
-            reading->unit = (struct rf_unit){.last = base->last, .held = base->held};
-            rf_buf_append_slice(&reading->unit.changes.bytes, rf_buf_slice(&base->changes.bytes));
-            rf_buf_append_slice(&reading->unit.pieces.bytes, rf_buf_slice(&base->pieces.bytes));
+            reading->unit.last = base->last;
+            reading->base.held = base->held;
+            rf_buf_append_slice(&reading->base.changes.bytes, rf_buf_slice(&base->changes.bytes));
+            rf_buf_append_slice(&reading->base.pieces.bytes, rf_buf_slice(&base->pieces.bytes));
             return;
         }
         rf_notice("%s; its rows are stored again", walk->worker->why);
@@ -253,8 +284,18 @@ static bool add_unit(struct walk *walk)
         .worker = walk->worker, .task = walk->task, .token = next_token(walk)};
     begin_unit(walk, &reading);
     uint64_t last = reading.unit.last;
-    size_t   n_changes = rf_refs_count(&reading.unit.changes);
-    if (!read_unit(&reading)) {
+    size_t   n_changes = rf_refs_count(&reading.base.changes);
+    bool     good = read_unit(&reading);
+    if (good && is_wasteful(walk, &reading.unit)) { /* only the reading has shown that */
+        atomic_fetch_sub(&walk->worker->crew->done,
+                         steps_up_to(reading.token) - steps_up_to(next_token(walk)));
+        atomic_fetch_sub(&walk->worker->crew->items, reading.unit.tally.rows);
+        rf_unit_fini(&reading.unit);
+        reading = (struct reading){walk->worker, walk->task, .unit.last = last, .fresh = true,
+                                   .token = next_token(walk)};
+        good = read_unit(&reading);
+    }
+    if (!good) {
         rf_unit_fini(&reading.unit);
         return false;
     }

@@ -10,6 +10,7 @@
 struct rf_slice_state {
     struct rf_ref index; /* its units from `next` on are those of an earlier backup */
     uint64_t      next;  /* token */
+    uint64_t      age;   /* how many backups it builds on */
     bool          done;
 };
 

@@ -1,7 +1,7 @@
 /* The command backup verify. It goes on after a fault, and names all of them. */
 #include "cli/backup/verify.h"
 
-#include "cli/backup/manifest.h"
+#include "cli/backup/choice.h"
 #include "cli/backup/names.h"
 
 struct verification {
@@ -154,7 +154,7 @@ static bool choose(struct rf_worker *worker, struct rf_documents *ret_manifests)
 {
     const struct rf_cli *cli = worker->crew->cli;
     if (cli->name != NULL || cli->backup.at_ms != RF_NOT_GIVEN) {
-        json_t *chosen = rf_manifest_choose(&worker->repository, cli, NULL, worker->why);
+        json_t *chosen = rf_backup_choose(&worker->repository, cli, NULL, worker->why);
         *ret_manifests =
             (struct rf_documents){.list = json_pack("[o]", chosen), .damaged = json_array()};
         return chosen != NULL;

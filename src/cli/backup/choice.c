@@ -1,0 +1,200 @@
+#include "cli/backup/choice.h"
+
+#include "cli/output.h"
+#include "config/spelling.h"
+#include "io/clock.h"
+
+/* With so many times fewer items than an earlier cluster, a backup may be that of its empty successor. */
+#define SHRUNK 10u
+
+struct choice {
+    struct rf_repository *repository;
+    const struct rf_cli  *cli;
+    const json_t         *manifests;
+    uint64_t              now_ms;
+    char                 *why;
+};
+
+/* The backup of one cluster that fits the options. */
+struct candidate {
+    json_t  *manifest; /* NULL: none does */
+    uint64_t items;    /* that a restore would bring */
+    json_t  *passed;   /* a newer one that is not taken without its name */
+};
+
+static bool same_cluster(const json_t *one, const json_t *other)
+{
+    return rf_same_member(one, other, "cluster_id");
+}
+
+/* The place of the cluster's first backup from `from` on; the size of the list if there is none. */
+static size_t find_cluster(const json_t *manifests, size_t from, const json_t *cluster)
+{
+    while (from < json_array_size(manifests) &&
+           !same_cluster(json_array_get(manifests, from), cluster)) {
+        from++;
+    }
+    return from;
+}
+
+/* RF_OK, RF_NOT_FOUND without a sentence, or RF_CORRUPT. */
+static enum rf_rc match(const struct choice *choice, const json_t *manifest, uint64_t *ret_items)
+{
+    const struct rf_cli *cli = choice->cli;
+    if (cli->backup.at_ms != RF_NOT_GIVEN && !rf_manifest_ended_by(manifest, cli->backup.at_ms)) {
+        return RF_NOT_FOUND;
+    }
+    if (cli->table == NULL) {
+        *ret_items = rf_member_u64(manifest, "items");
+        return RF_OK;
+    }
+    json_t    *catalog = rf_catalog_load(choice->repository, manifest, choice->why);
+    json_t    *table = rf_find_named(json_object_get(catalog, "tables"), cli->table);
+    enum rf_rc rc = catalog == NULL ? RF_CORRUPT : table == NULL ? RF_NOT_FOUND : RF_OK;
+    *ret_items = rf_member_u64(table, "items");
+    json_decref(catalog);
+    return rc;
+}
+
+/* Why the backup is taken only if no other one fits; NULL: nothing speaks against it. */
+static const char *objection(const struct choice *choice, const json_t *manifest)
+{
+    if (rf_manifest_is_ahead(manifest, choice->now_ms)) {
+        return "its time lies in the future, so a clock was wrong";
+    }
+    return choice->cli->table == NULL && json_is_true(json_object_get(manifest, "selected"))
+               ? "it has only some tables"
+               : NULL;
+}
+
+/* @param cluster has the "cluster_id"; NULL: the newest backup of any cluster, whatever speaks against it */
+static bool find_newest(const struct choice *choice, const json_t *cluster,
+                        struct candidate *ret_found)
+{
+    *ret_found = (struct candidate){0};
+    for (size_t i = json_array_size(choice->manifests); i-- > 0;) {
+        json_t    *manifest = json_array_get(choice->manifests, i);
+        uint64_t   items = 0;
+        enum rf_rc rc = cluster == NULL || same_cluster(manifest, cluster)
+                            ? match(choice, manifest, &items)
+                            : RF_NOT_FOUND;
+        bool is_good = rc == RF_OK && (cluster == NULL || objection(choice, manifest) == NULL);
+        if (is_good || (rc == RF_OK && ret_found->manifest == NULL)) {
+            *ret_found = (struct candidate){manifest, items, .passed = ret_found->manifest};
+        }
+        if (is_good || rc == RF_CORRUPT) {
+            return is_good;
+        }
+    }
+    return true;
+}
+
+/* Adds the candidates of the other clusters that may be the ones that are meant. Beside an own backup, that is a far larger one of a
+ * cluster that had ended before: this one may have been set up after its loss, and backed itself up before anybody restored it. */
+static bool find_rivals(const struct choice *choice, const json_t *cluster,
+                        const struct candidate *own, struct rf_buf *rivals)
+{
+    size_t n = json_array_size(choice->manifests),
+           first = find_cluster(choice->manifests, 0, cluster);
+    for (size_t i = own->items == 0 ? n : first; i-- > 0;) {
+        const json_t    *other = json_array_get(choice->manifests, i);
+        struct candidate rival;
+        char             text[256];
+        if (same_cluster(other, cluster) || find_cluster(choice->manifests, i + 1, other) != n) {
+            continue;
+        }
+        if (!find_newest(choice, other, &rival)) {
+            return false;
+        }
+        if (rival.manifest != NULL &&
+            (own->manifest == NULL || rival.items > SHRUNK * own->items)) {
+            snprintf(text, sizeof(text),
+                     " The last one of another cluster is %s, with %llu (%.63s).",
+                     rf_cli_text(rival.manifest, "name"), (unsigned long long)rival.items,
+                     rf_cli_text(rival.manifest, "cluster"));
+            rf_buf_append_str(rivals, text);
+        }
+    }
+    return !rivals->failed || RF_FAIL(choice->why, RF_WHY_NO_MEMORY);
+}
+
+static bool has_one_cluster(const json_t *manifests)
+{
+    bool same = json_array_size(manifests) != 0;
+    for (size_t i = 1; same && i < json_array_size(manifests); i++) {
+        same = same_cluster(json_array_get(manifests, i), json_array_get(manifests, 0));
+    }
+    return same;
+}
+
+static bool find_for_cluster(const struct choice *choice, const json_t *inventory,
+                             struct candidate *ret_found)
+{
+    const json_t *cluster =
+        has_one_cluster(choice->manifests) ? json_array_get(choice->manifests, 0) : inventory;
+    struct rf_buf rivals = {0};
+    char          own[160] = "This cluster has none with such items.";
+    bool          good =
+        find_newest(choice, cluster, ret_found) && find_rivals(choice, cluster, ret_found, &rivals);
+    if (ret_found->manifest != NULL) {
+        snprintf(own, sizeof(own), "That of this cluster, %s, has %llu items.",
+                 rf_cli_text(ret_found->manifest, "name"), (unsigned long long)ret_found->items);
+    }
+    if (good && rivals.size != 0) {
+        good = RF_FAIL(
+            choice->why,
+            "the repository has backups of several clusters: choose one with --name. %s%.*s", own,
+            (int)rivals.size, (const char *)rivals.data);
+    }
+    rf_buf_fini(&rivals);
+    return good;
+}
+
+static json_t *choose(const struct choice *choice, const json_t *inventory)
+{
+    const char      *table = choice->cli->table;
+    struct candidate found;
+    char             at[32] = "";
+    if (!(inventory == NULL ? find_newest(choice, NULL, &found)
+                            : find_for_cluster(choice, inventory, &found))) {
+        return NULL;
+    }
+    if (found.passed != NULL) {
+        rf_notice("the backup %s is passed over: %s", rf_cli_text(found.passed, "name"),
+                  objection(choice, found.passed));
+    }
+    if (choice->cli->backup.at_ms != RF_NOT_GIVEN) {
+        rf_spelling_write_instant(choice->cli->backup.at_ms, at);
+    }
+    if (found.manifest == NULL) {
+        rf_why_write(choice->why, "%s has no backup%s%s%s%s%s; see `ringfort backup ls`",
+                     choice->repository->bucket->place, table == NULL ? "" : " with a table '",
+                     table == NULL ? "" : table, table == NULL ? "" : "'",
+                     at[0] != 0 ? " that had ended by " : "", at);
+    }
+    return json_incref(found.manifest);
+}
+
+json_t *rf_backup_choose(struct rf_repository *repository, const struct rf_cli *cli,
+                         const json_t *inventory, char ret_why[RF_WHY])
+{
+    struct rf_documents manifests;
+    json_t             *chosen = NULL;
+    /* The later of the two clocks: one that is behind must not make an old backup the newest. */
+    uint64_t own_ms = rf_clock_now().wall_ms, cluster_ms = rf_member_u64(inventory, "time_ms");
+    if (cli->name != NULL) {
+        return rf_manifest_named(repository, cli->name, ret_why);
+    }
+    if (!rf_documents_load(repository, RF_MANIFESTS, &manifests, ret_why)) {
+        /* nothing is chosen */
+    } else if (json_array_size(manifests.damaged) != 0) {
+        rf_why_write(ret_why, "%s. It may be the backup that is meant; --name takes another one",
+                     json_string_value(json_array_get(manifests.damaged, 0)));
+    } else {
+        struct choice choice = {repository, cli, manifests.list,
+                                own_ms > cluster_ms ? own_ms : cluster_ms, ret_why};
+        chosen = choose(&choice, inventory);
+    }
+    rf_documents_fini(&manifests);
+    return chosen;
+}
