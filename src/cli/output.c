@@ -165,12 +165,15 @@ bool rf_output_init(void)
 
 void rf_output_hide(const char *text)
 {
-    for (size_t at = 0; at < secrets.size; at += strlen(secret_at(at)) + 1) {
-        if (strcmp(secret_at(at), text) == 0) {
-            return;
-        }
+    bool is_known = false;
+    flockfile(stderr);
+    for (size_t at = 0; at < secrets.size && !is_known; at += strlen(secret_at(at)) + 1) {
+        is_known = strcmp(secret_at(at), text) == 0;
     }
-    rf_buf_append(&secrets, text, strlen(text) + 1);
+    if (!is_known) {
+        rf_buf_append(&secrets, text, strlen(text) + 1);
+    }
+    funlockfile(stderr);
 }
 
 void rf_output_exact(bool to_terminal)

@@ -8,7 +8,7 @@
 
 /* Replaces stdout and stderr. False: no memory. */
 bool rf_output_init(void);
-/* Standard error hides this text too from now on, whatever it looks like. It is copied. */
+/* Standard error hides this text too from now on, whatever it looks like. It is copied. Thread: any. */
 void rf_output_hide(const char *secret);
 /* What follows on standard output is data, and is written as it is. @param to_terminal also when that is a terminal */
 void rf_output_exact(bool to_terminal);

@@ -175,7 +175,7 @@ def test_listings_in_small_and_empty_pages(site, proxy):
 
     def paged(request):
         """Two keys in a page, and an empty page before each further one."""
-        token = request.line.partition("continuation-token=")[2].partition("&list-type")[0]
+        token = request.line.partition("continuation-token=")[2].partition("&encoding-type")[0]
         if token.endswith("+/= &ä"):
             rest = f"<NextContinuationToken>{token[:-6]}</NextContinuationToken>"
             request.answer(200, f"<ListBucketResult><IsTruncated>true</IsTruncated>{rest}</ListBucketResult>".encode())
@@ -192,7 +192,7 @@ def test_listings_in_small_and_empty_pages(site, proxy):
         proxy.behind.put(f"paged/data/{i * 2:x}{'0' * 15}/{i:064x}", b"garbage")
     pruned = backup("prune", "--from", place, "--keep", "1d", env=env)
     assert (pruned["objects"], pruned["freed_bytes"]) == (7, 49) and proxy.behind.keys("paged/") == before
-    assert proxy.count("&ä&list-type") > 6
+    assert proxy.count("&ä&encoding-type") > 6
 
 
 @pytest.mark.parametrize(("page", "expected"), [

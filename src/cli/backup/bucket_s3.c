@@ -3,7 +3,7 @@
 #include <stdatomic.h>
 
 #include "base/mem.h"
-#include "cli/backup/s3_request.h"
+#include "cli/backup/s3_credentials.h"
 #include "cli/output.h"
 #include "cli/client/pause.h"
 
@@ -20,6 +20,19 @@ struct s3 {
 static atomic_bool was_reached; /* by any bucket of the process, which has one server */
 
 /* ---- Retries -------------------------------------------------------------------------------- */
+
+/* Keys may have expired although this machine's clock says otherwise. */
+static void try_once(struct s3 *s3, const struct rf_s3_request *request,
+                     struct rf_s3_outcome *ret_outcome)
+{
+    struct rf_s3_settings *settings = &s3->client.settings;
+    for (int i = 0; i < 2 && rf_s3_credentials_get(settings, ret_outcome); i++) {
+        rf_s3_try(&s3->client, request, ret_outcome);
+        if (ret_outcome->verdict != RF_S3_EXPIRED || !rf_s3_credentials_expire(settings)) {
+            return;
+        }
+    }
+}
 
 /* Waits before the next try. False: there is none. */
 static bool may_try_again(struct s3 *s3, const struct rf_s3_outcome *outcome, uint32_t tries)
@@ -49,7 +62,7 @@ static enum rf_rc ask(struct s3 *s3, const char *name, struct rf_s3_request requ
     }
     request.url = (const char *)s3->url.data;
     do {
-        rf_s3_try(&s3->client, &request, &outcome);
+        try_once(s3, &request, &outcome);
         if (outcome.verdict != RF_S3_UNREACHABLE) {
             atomic_store(&was_reached, true);
         }
@@ -196,8 +209,8 @@ struct rf_bucket *rf_bucket_of_s3(const char *url, const char *endpoint, char re
     }
     struct rf_s3_settings *settings = &s3->client.settings;
     bool                   good = rf_s3_settings_read(url, endpoint, settings, ret_why);
-    rf_output_hide(settings->profile.secret);
-    rf_output_hide(settings->profile.token);
+    rf_output_hide(settings->profile.keys.secret);
+    rf_output_hide(settings->profile.keys.token);
     if (!good || !rf_s3_client_start(&s3->client, ret_why)) {
         close_bucket(&s3->bucket);
         return NULL;

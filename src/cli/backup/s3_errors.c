@@ -26,7 +26,9 @@ static const struct known {
     {"InvalidAccessKeyId", RF_S3_REFUSED, "Check AWS_ACCESS_KEY_ID and the endpoint"},
     {"SignatureDoesNotMatch", RF_S3_REFUSED, "Check AWS_SECRET_ACCESS_KEY"},
     {"AuthorizationHeaderMalformed", RF_S3_REFUSED, "Check AWS_REGION and AWS_ACCESS_KEY_ID"},
-    {"ExpiredToken", RF_S3_REFUSED, NEW_TOKEN},
+    {"IDPCommunicationError", RF_S3_AGAIN, ""},
+    {"Throttling", RF_S3_AGAIN, ""},
+    {"ExpiredToken", RF_S3_EXPIRED, NEW_TOKEN},
     {"InvalidToken", RF_S3_REFUSED, NEW_TOKEN},
     {"RequestTimeTooSkewed", RF_S3_REFUSED, CLOCK},
     {"InvalidObjectState", RF_S3_REFUSED,
@@ -46,6 +48,7 @@ static const char *const rights[] = {
     [RF_S3_PUT] = "The credentials need s3:PutObject",
     [RF_S3_DELETE] = "The credentials need s3:DeleteObject",
     [RF_S3_LIST] = "The credentials need s3:ListBucket",
+    [RF_S3_ASSUME_ROLE] = "The role must trust this identity",
 };
 
 static struct known by_status(enum rf_s3_action action, long status, bool has_code)
@@ -89,8 +92,8 @@ void rf_s3_judge_error(const struct rf_s3_settings *settings, enum rf_s3_action 
         meaning.advice = region;
     }
     /* Sentences also reach standard output as JSON, where nothing hides a secret. */
-    bool secret =
-        repeats(error->message, profile->secret) || repeats(error->message, profile->token);
+    bool secret = repeats(error->message, profile->keys.secret) ||
+                  repeats(error->message, profile->keys.token);
     size_t size = secret ? 0 : strlen(error->message);
     size -= size != 0 && error->message[size - 1] == '.' ? 1 : 0;
     ret_outcome->verdict = meaning.verdict;

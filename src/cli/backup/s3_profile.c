@@ -1,54 +1,54 @@
 /* Reads the AWS_* variables and the files ~/.aws/credentials and ~/.aws/config, in the order of Amazon's own tools. */
 #include <ctype.h>
 #include <errno.h>
-#include <openssl/crypto.h>
-#include <stddef.h>
 #include <stdlib.h>
+#include <strings.h>
 
 #include "cli/backup/s3_settings.h"
 
 #define PATH_SIZE 1024u
-#define MEMBER(name) offsetof(struct rf_s3_profile, name), sizeof(((struct rf_s3_profile *)0)->name)
-#define N_FIELDS (sizeof(fields) / sizeof(fields[0]))
+#define WAY_OUT "run `eval \"$(aws configure export-credentials --format env)\"` first"
+/* The first value stays. */
+#define TAKE(reading, member, variable, key)                                                       \
+    take(reading, (reading)->profile->member, sizeof((reading)->profile->member), variable, key)
 
-static const struct field {
-    const char *variable, *key; /* the key in a file; NULL: it has none */
-    size_t      offset, size;
-    bool        credential; /* these come from one source together */
-} fields[] = {
-    {"AWS_ACCESS_KEY_ID", "aws_access_key_id", MEMBER(key_id), true},
-    {"AWS_SECRET_ACCESS_KEY", "aws_secret_access_key", MEMBER(secret), true},
-    {"AWS_SESSION_TOKEN", "aws_session_token", MEMBER(token), true},
-    {"AWS_REGION", "region", MEMBER(region), false},
-    {"AWS_DEFAULT_REGION", NULL, MEMBER(region), false},
-    {"AWS_ENDPOINT_URL_S3", NULL, MEMBER(endpoint), false},
-    {"AWS_ENDPOINT_URL", "endpoint_url", MEMBER(endpoint), false},
-    {"AWS_CA_BUNDLE", "ca_bundle", MEMBER(ca_bundle), false},
-    {"AWS_MAX_ATTEMPTS", "max_attempts", MEMBER(attempts), false},
+enum file { CREDENTIALS, CONFIG, FILES };
+
+struct reading {
+    struct rf_s3_profile *profile;
+    char                  name[256]; /* of the profile */
+    char                  paths[FILES][PATH_SIZE];
+    json_t               *files[FILES];
+    json_t               *sections[FILES]; /* in which keys are looked up */
+    char                 *why;
 };
-
-struct rf_slice rf_s3_trim(struct rf_slice text)
-{
-    while (text.size != 0 && isspace(text.data[0])) {
-        text = rf_slice(text.data + 1, text.size - 1);
-    }
-    while (text.size != 0 && isspace(text.data[text.size - 1])) {
-        text.size--;
-    }
-    return text;
-}
 
 static struct rf_slice variable(const char *name)
 {
-    const char *value = getenv(name);
-    return rf_s3_trim(rf_slice_str(value == NULL ? "" : value));
+    const char *value = name == NULL ? NULL : getenv(name);
+    return rf_trim(rf_slice_str(value == NULL ? "" : value));
 }
 
-/* The first value stays. The sentence does not show it, since it may be a secret. */
-static bool fill(char *to, size_t size, struct rf_slice value, const char *name,
-                 char ret_why[RF_WHY])
+/* The value of the variable, or else of the key. Each may be NULL. */
+static struct rf_slice look_up(const struct reading *reading, const char *name, const char *key)
 {
-    if (to[0] != 0) {
+    struct rf_slice value = variable(name);
+    for (int f = 0; f < FILES && value.size == 0; f++) {
+        const char *text = json_string_value(json_object_get(reading->sections[f], key));
+        value = rf_slice_str(text == NULL ? "" : text);
+    }
+    return value;
+}
+
+static bool is_true(struct rf_slice value)
+{
+    return value.size == 4 && strncasecmp((const char *)value.data, "true", 4) == 0;
+}
+
+bool rf_s3_fill(char *to, size_t size, struct rf_slice value, const char *name,
+                char ret_why[RF_WHY])
+{
+    if (to[0] != 0 || value.size == 0) {
         return true;
     }
     for (size_t i = 0; i < value.size; i++) {
@@ -60,139 +60,222 @@ static bool fill(char *to, size_t size, struct rf_slice value, const char *name,
     return value.size < size || RF_FAIL(ret_why, "%s is longer than %zu bytes", name, size - 1);
 }
 
+static bool take(const struct reading *reading, char *to, size_t size, const char *name,
+                 const char *key)
+{
+    return rf_s3_fill(to, size, look_up(reading, name, key), variable(name).size != 0 ? name : key,
+                      reading->why);
+}
+
 /* ---- Files ---------------------------------------------------------------------------------- */
 
-struct reading {
-    struct rf_s3_profile *profile;
-    struct rf_slice       name;              /* of the profile */
-    bool                  wants_credentials; /* no earlier source had any */
-    bool                  inside, found;     /* the profile's section */
-};
-
-static bool has_credentials(const struct rf_s3_profile *profile)
+static json_t *section_of(const json_t *file, const char *kind, struct rf_slice name)
 {
-    return profile->key_id[0] != 0 || profile->secret[0] != 0;
+    char full[300];
+    snprintf(full, sizeof(full), "%s %.*s", kind, (int)name.size, (const char *)name.data);
+    return json_object_get(file, full);
 }
 
-/* [NAME] in the file of credentials, [profile NAME] in the other one. */
-static bool is_section_of(const char *head, struct rf_slice name)
+/* A file that is missing says nothing. Nor does a forbidden one that nobody has named or needs: a service may have another user's HOME. */
+static bool read_file(struct reading *reading, enum file f, const char *name, const char *usual)
 {
-    static const char word[] = "profile ";
-    const char       *start = head + (strncmp(head, word, strlen(word)) == 0 ? strlen(word) : 0);
-    return rf_slice_eq(rf_s3_trim(rf_slice(start, strcspn(start, "]"))), name);
+    struct rf_slice home = variable("HOME"), given = variable(name);
+    struct rf_slice path = given.size != 0 ? given : rf_slice_str(usual);
+    int             tilde = home.size != 0 && rf_slice_starts_with(path, rf_slice_str("~/"));
+    snprintf(reading->paths[f], PATH_SIZE, "%.*s%.*s", tilde ? (int)home.size : 0,
+             (const char *)home.data, (int)path.size - tilde, (const char *)path.data + tilde);
+    FILE *file = fopen(reading->paths[f], "re");
+    if (file == NULL) {
+        int  error = errno;
+        bool has_keys = look_up(reading, "AWS_ACCESS_KEY_ID", "aws_access_key_id").size +
+                            variable("AWS_WEB_IDENTITY_TOKEN_FILE").size !=
+                        0;
+        return error == ENOENT || error == ENOTDIR || (has_keys && given.size == 0) ||
+               RF_FAIL(reading->why, "cannot read %s: %s", reading->paths[f], strerror(error));
+    }
+    reading->files[f] = json_object();
+    bool good = rf_ini_read(file, reading->paths[f], reading->files[f], reading->why);
+    (void)fclose(file);
+    json_t *full = section_of(reading->files[f], "profile", rf_slice_str(reading->name));
+    json_t *bare = json_object_get(reading->files[f], reading->name);
+    reading->sections[f] = full != NULL ? full : bare;
+    json_object_update_missing(full, bare);
+    return good;
 }
 
-static bool read_line(struct reading *reading, char *line, char ret_why[RF_WHY])
+static bool read_files(struct reading *reading)
 {
-    line += strncmp(line, "\xef\xbb\xbf", 3) == 0 ? 3 : 0; /* a byte order mark */
-    line += strspn(line, " \t");
-    if (line[0] == '[') {
-        reading->inside = is_section_of(line + 1, reading->name);
-        reading->found = reading->found || reading->inside;
+    const char *naming = variable("AWS_PROFILE").size != 0 ? "AWS_PROFILE" : "AWS_DEFAULT_PROFILE";
+    struct rf_slice named = variable(naming);
+    if (!rf_s3_fill(reading->name, sizeof(reading->name),
+                    named.size != 0 ? named : rf_slice_str("default"), naming, reading->why) ||
+        !read_file(reading, CREDENTIALS, "AWS_SHARED_CREDENTIALS_FILE", "~/.aws/credentials") ||
+        !read_file(reading, CONFIG, "AWS_CONFIG_FILE", "~/.aws/config")) {
+        return false;
+    }
+    /* It may have named another endpoint. */
+    return named.size == 0 || reading->sections[CREDENTIALS] != NULL ||
+           reading->sections[CONFIG] != NULL ||
+           RF_FAIL(reading->why, "%s is '%s', but neither %s nor %s has that profile", naming,
+                   reading->name, reading->paths[CREDENTIALS], reading->paths[CONFIG]);
+}
+
+/* ---- The store ------------------------------------------------------------------------------ */
+
+static bool read_endpoints(const struct reading *reading)
+{
+    struct rf_slice name = look_up(reading, NULL, "services");
+    struct reading  services = {reading->profile,
+                                .sections = {section_of(reading->files[CONFIG], "services", name)},
+                                .why = reading->why};
+    if (is_true(look_up(reading, "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS",
+                        "ignore_configured_endpoint_urls"))) {
         return true;
     }
-    char *equals = strchr(line, '=');
-    if (!reading->inside || equals == NULL) {
+    if (name.size != 0 && services.sections[0] == NULL) {
+        return RF_FAIL(reading->why, "the profile %s names [services %s], which %s lacks",
+                       reading->name, (const char *)name.data, reading->paths[CONFIG]);
+    }
+    if (look_up(&services, NULL, "endpoint_url").size != 0) {
+        return RF_FAIL(reading->why,
+                       "in [services %s] of %s, endpoint_url must be indented below `s3 =`",
+                       (const char *)name.data, reading->paths[CONFIG]);
+    }
+    /* The manuals of several stores nest the endpoint in the profile itself. */
+    return TAKE(reading, endpoint, "AWS_ENDPOINT_URL_S3", NULL) &&
+           TAKE(&services, endpoint, "AWS_ENDPOINT_URL", "s3.endpoint_url") &&
+           TAKE(reading, endpoint, NULL, "endpoint_url") &&
+           TAKE(reading, endpoint, NULL, "s3.endpoint_url") &&
+           TAKE(reading, endpoint, NULL, "s3api.endpoint_url") &&
+           TAKE(reading, sts_endpoint, "AWS_ENDPOINT_URL_STS", NULL) &&
+           TAKE(&services, sts_endpoint, "AWS_ENDPOINT_URL", "sts.endpoint_url") &&
+           TAKE(reading, sts_endpoint, NULL, "endpoint_url");
+}
+
+static bool read_store(const struct reading *reading)
+{
+    static const char *const other_hosts[][2] = {
+        {"AWS_USE_FIPS_ENDPOINT", "use_fips_endpoint"},
+        {"AWS_USE_DUALSTACK_ENDPOINT", "use_dualstack_endpoint"},
+        {NULL, "s3.use_dualstack_endpoint"},
+        {NULL, "s3.use_accelerate_endpoint"}};
+    bool good = read_endpoints(reading) && TAKE(reading, region, "AWS_REGION", NULL) &&
+                TAKE(reading, region, "AWS_DEFAULT_REGION", "region") &&
+                TAKE(reading, ca_bundle, "AWS_CA_BUNDLE", "ca_bundle") &&
+                TAKE(reading, attempts, "AWS_MAX_ATTEMPTS", "max_attempts") &&
+                TAKE(reading, addressing_style, "AWS_S3_ADDRESSING_STYLE", "s3.addressing_style") &&
+                TAKE(reading, addressing_style, NULL, "addressing_style");
+    for (size_t i = 0; good && reading->profile->endpoint[0] == 0 &&
+                       i < sizeof(other_hosts) / sizeof(other_hosts[0]);
+         i++) {
+        const char *name = other_hosts[i][0], *key = other_hosts[i][1];
+        good = !is_true(look_up(reading, name, key)) ||
+               RF_FAIL(reading->why, "%s is not supported: name that server with --endpoint",
+                       variable(name).size != 0 ? name : key);
+    }
+    return good;
+}
+
+/* ---- Credentials ---------------------------------------------------------------------------- */
+
+static bool has_source(const struct rf_s3_profile *profile)
+{
+    return profile->keys.id[0] != 0 || profile->process[0] != 0 || profile->identity_file[0] != 0;
+}
+
+/* All three come from one place. @param section NULL: the variables */
+static bool read_keys(const struct reading *reading, json_t *section)
+{
+    static const char *const        variables[] = {"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY",
+                                                   "AWS_SESSION_TOKEN"};
+    static const char *const        keys[] = {"aws_access_key_id", "aws_secret_access_key",
+                                              "aws_session_token"},
+                             *const none[3] = {0};
+    const char *const *names = section == NULL ? variables : none, *const *shown = section == NULL
+                                                                                       ? variables
+                                                                                       : keys;
+    struct reading     one = {reading->profile, .sections = {section}, .why = reading->why};
+    bool               has_id = look_up(&one, names[0], keys[0]).size != 0,
+         has_secret = look_up(&one, names[1], keys[1]).size != 0;
+    if (has_source(reading->profile) || (!has_id && !has_secret)) {
         return true;
     }
-    for (char *at = line; at < equals; at++) {
-        *at = (char)tolower((unsigned char)*at);
+    if (has_id != has_secret) {
+        return RF_FAIL(reading->why, "%s is set, but %s is not", shown[has_secret], shown[has_id]);
     }
-    struct rf_slice key = rf_s3_trim(rf_slice(line, (size_t)(equals - line)));
-    for (const struct field *field = fields; field < fields + N_FIELDS; field++) {
-        if (field->key != NULL && rf_slice_is(key, field->key) &&
-            (reading->wants_credentials || !field->credential)) {
-            return fill((char *)reading->profile + field->offset, field->size,
-                        rf_s3_trim(rf_slice_str(equals + 1)), field->key, ret_why);
+    return TAKE(&one, keys.id, names[0], keys[0]) && TAKE(&one, keys.secret, names[1], keys[1]) &&
+           TAKE(&one, keys.token, names[2], keys[2]);
+}
+
+/* With the profile's keys alone, the command would act for another account than Amazon's tools do. */
+static bool read_role(const struct reading *reading)
+{
+    static const char *const others[] = {"role_arn", "sso_session", "sso_start_url",
+                                         "login_session"};
+    struct rf_s3_profile    *profile = reading->profile;
+    bool                     has_source_role = look_up(reading, NULL, "source_profile").size +
+                               look_up(reading, NULL, "credential_source").size !=
+                           0;
+    if (!has_source_role &&
+        look_up(reading, "AWS_WEB_IDENTITY_TOKEN_FILE", "web_identity_token_file").size != 0) {
+        return TAKE(reading, identity_file, "AWS_WEB_IDENTITY_TOKEN_FILE",
+                    "web_identity_token_file") &&
+               TAKE(reading, role, "AWS_ROLE_ARN", "role_arn") &&
+               TAKE(reading, session, "AWS_ROLE_SESSION_NAME", "role_session_name") &&
+               (profile->role[0] != 0 ||
+                RF_FAIL(
+                    reading->why,
+                    "a web identity needs a role: set AWS_ROLE_ARN, or role_arn in the profile"));
+    }
+    for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++) {
+        /* Helpers for single sign-on stand beside its keys. */
+        if (look_up(reading, NULL, others[i]).size != 0 &&
+            (i == 0 || look_up(reading, NULL, "credential_process").size == 0)) {
+            return RF_FAIL(
+                reading->why, "the profile %s has %s, which is not supported%s: " WAY_OUT,
+                reading->name, others[i], i == 0 ? " without web_identity_token_file" : "");
         }
     }
     return true;
 }
 
-static void path_of(const char *name, const char *usual, char ret_path[PATH_SIZE])
+static bool read_credentials(const struct reading *reading)
 {
-    struct rf_slice home = variable("HOME"), given = variable(name);
-    struct rf_slice path = given.size != 0 ? given : rf_slice_str(usual);
-    bool            at_home = home.size != 0 && rf_slice_starts_with(path, rf_slice_str("~/"));
-    int             tilde = at_home ? 1 : 0;
-    snprintf(ret_path, PATH_SIZE, "%.*s%.*s", at_home ? (int)home.size : 0, (const char *)home.data,
-             (int)path.size - tilde, (const char *)path.data + tilde);
-}
-
-/* A file that is missing says nothing. Nor does one that is forbidden and not needed: a service may have another user's HOME. */
-static bool read_file(struct reading *reading, const char *path, char ret_why[RF_WHY])
-{
-    char  *line = NULL;
-    size_t room = 0;
-    bool   good = true;
-    reading->inside = false;
-    reading->wants_credentials = !has_credentials(reading->profile);
-    FILE *file = fopen(path, "re");
-    if (file == NULL) {
-        return errno == ENOENT || errno == ENOTDIR || !reading->wants_credentials ||
-               RF_FAIL(ret_why, "cannot read %s: %s", path, strerror(errno));
+    static const char *const of_containers[] = {"AWS_CONTAINER_CREDENTIALS_FULL_URI",
+                                                "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"};
+    struct rf_s3_profile    *profile = reading->profile;
+    bool good = read_keys(reading, NULL) && (has_source(profile) || read_role(reading)) &&
+                read_keys(reading, reading->sections[CREDENTIALS]) &&
+                (has_source(profile) || TAKE(reading, process, NULL, "credential_process")) &&
+                read_keys(reading, reading->sections[CONFIG]);
+    if (!good || has_source(profile)) {
+        return good;
     }
-    if (reading->wants_credentials) {
-        reading->profile->token[0] = 0; /* it belongs to other keys */
+    for (size_t i = 0; i < 2; i++) {
+        if (variable(of_containers[i]).size != 0) {
+            return RF_FAIL(reading->why, "%s is not supported: use a web identity, or " WAY_OUT,
+                           of_containers[i]);
+        }
     }
-    while (good && getline(&line, &room, file) >= 0) {
-        good = read_line(reading, line, ret_why);
-    }
-    good = good && (!ferror(file) || RF_FAIL(ret_why, "cannot read %s: %s", path, strerror(errno)));
-    (void)fclose(file);
-    if (line != NULL) {
-        OPENSSL_cleanse(line, room);
-    }
-    free(line);
-    return good;
-}
-
-static bool read_files(struct rf_s3_profile *profile, char ret_why[RF_WHY])
-{
-    char            credentials[PATH_SIZE], config[PATH_SIZE];
-    struct rf_slice named = variable("AWS_PROFILE");
-    struct reading  reading = {.profile = profile,
-                               .name = named.size != 0 ? named : rf_slice_str("default")};
-    path_of("AWS_SHARED_CREDENTIALS_FILE", "~/.aws/credentials", credentials);
-    path_of("AWS_CONFIG_FILE", "~/.aws/config", config);
-    if (!read_file(&reading, credentials, ret_why) || !read_file(&reading, config, ret_why)) {
-        return false;
-    }
-    if (named.size != 0 && !reading.found) { /* it may have named another endpoint */
-        return RF_FAIL(ret_why, "AWS_PROFILE is '%.*s', but neither %s nor %s has that profile",
-                       (int)named.size, (const char *)named.data, credentials, config);
-    }
-    return (profile->key_id[0] != 0 && profile->secret[0] != 0) ||
-           RF_FAIL(ret_why,
-                   "there are no credentials for S3: set AWS_ACCESS_KEY_ID and "
-                   "AWS_SECRET_ACCESS_KEY, or put both keys into the profile [%.*s] of %s. Roles "
-                   "of machines and pods, and single sign-on, are not used",
-                   (int)reading.name.size, (const char *)reading.name.data, credentials);
+    return RF_FAIL(
+        reading->why,
+        "there are no credentials for S3: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or put both keys into the profile [%s] of %s. The role of a machine is not used",
+        reading->name, reading->paths[CREDENTIALS]);
 }
 
 bool rf_s3_profile_read(const char *endpoint, struct rf_s3_profile *ret_profile,
                         char ret_why[RF_WHY])
 {
+    struct reading  reading = {.profile = ret_profile, .why = ret_why};
+    struct rf_slice given = rf_trim(rf_slice_str(endpoint == NULL ? "" : endpoint));
     *ret_profile = (struct rf_s3_profile){0};
-    if (endpoint != NULL) {
-        if (!fill(ret_profile->endpoint, sizeof(ret_profile->endpoint),
-                  rf_s3_trim(rf_slice_str(endpoint)), "--endpoint", ret_why)) {
-            return false;
-        }
-        if (ret_profile->endpoint[0] == 0) { /* a script's unset variable must not mean Amazon */
-            return RF_FAIL(ret_why, "--endpoint is empty");
-        }
+    if (endpoint != NULL && given.size == 0) { /* a script's unset variable must not mean Amazon */
+        return RF_FAIL(ret_why, "--endpoint is empty");
     }
-    for (const struct field *field = fields; field < fields + N_FIELDS; field++) {
-        if (!fill((char *)ret_profile + field->offset, field->size, variable(field->variable),
-                  field->variable, ret_why)) {
-            return false;
-        }
-    }
-    bool has_id = ret_profile->key_id[0] != 0;
-    if (has_id != (ret_profile->secret[0] != 0)) {
-        return RF_FAIL(ret_why, "%s is set, but %s is not", fields[has_id ? 0 : 1].variable,
-                       fields[has_id ? 1 : 0].variable);
-    }
-    return read_files(ret_profile, ret_why);
+    bool good = rf_s3_fill(ret_profile->endpoint, sizeof(ret_profile->endpoint), given,
+                           "--endpoint", ret_why) &&
+                read_files(&reading) && read_store(&reading) && read_credentials(&reading);
+    json_decref(reading.files[CREDENTIALS]);
+    json_decref(reading.files[CONFIG]);
+    return good;
 }

@@ -5,12 +5,10 @@
 #include <openssl/evp.h>
 #include <strings.h>
 
-#include "base/hex.h"
-#include "cli/backup/cipher.h"
+#include "cli/backup/s3_signature.h"
 #include "cli/client/pause.h"
 #include "http/base64.h"
 
-#define CURL_NEEDED 0x075700u /* 7.87: earlier ones sign neither all headers nor the given hash */
 #define DOCUMENT_MAX (16u << 20) /* bytes; a page of the longest keys, all escaped, has 7 MiB */
 #define CONNECT_S 15L
 #define STALL_S 60L      /* without a byte in either direction */
@@ -31,13 +29,7 @@ struct exchange {
 bool rf_s3_client_start(struct rf_s3_client *client, char ret_why[RF_WHY])
 {
     client->curl = curl_easy_init();
-    if (client->curl == NULL) {
-        return RF_FAIL(ret_why, "libcurl does not start");
-    }
-    const curl_version_info_data *library = curl_version_info(CURLVERSION_NOW);
-    return library->version_num >= CURL_NEEDED ||
-           RF_FAIL(ret_why, "S3 needs libcurl 7.87 or later, and this system has %s",
-                   library->version);
+    return client->curl != NULL || RF_FAIL(ret_why, "libcurl does not start");
 }
 
 void rf_s3_client_fini(struct rf_s3_client *client)
@@ -71,10 +63,10 @@ static size_t on_header(char *line, size_t one, size_t size, void *user)
     size_t           start = strlen(REGION_HEADER);
     (void)one;
     if (size > start && strncasecmp(line, REGION_HEADER, start) == 0) {
-        struct rf_slice value = rf_s3_trim(rf_slice(line + start, size - start));
+        struct rf_slice value = rf_trim(rf_slice(line + start, size - start));
         snprintf(exchange->region, sizeof(exchange->region), "%.*s", (int)value.size,
                  (const char *)value.data);
-    } else if (rf_s3_trim(rf_slice(line, size)).size == 0) {
+    } else if (rf_trim(rf_slice(line, size)).size == 0) {
         exchange->has_head = status_of(exchange->client->curl) >= 200;
     }
     return size;
@@ -130,17 +122,29 @@ static bool add_md5(struct curl_slist **headers, struct rf_slice body)
     return added;
 }
 
-/* None may be empty, as "Expect:" would be: libcurl 7.88 signs such a header, and does not send it. */
+static const char *const methods[] = {[RF_S3_GET] = "GET",
+                                      [RF_S3_PUT] = "PUT",
+                                      [RF_S3_DELETE] = "DELETE",
+                                      [RF_S3_LIST] = "GET",
+                                      [RF_S3_ASSUME_ROLE] = "POST"};
+
 static bool make_headers(const struct exchange *exchange, struct curl_slist **headers)
 {
     const struct rf_s3_request *request = exchange->request;
-    const char                 *token = exchange->client->settings.profile.token;
-    uint8_t                     hash[RF_SHA256];
-    char                        digits[2 * RF_SHA256 + 1];
-    rf_sha256(request->body, hash);
-    rf_hex_write(hash, RF_SHA256, digits);
-    return add_header(headers, "x-amz-content-sha256: ", rf_slice_str(digits)) &&
-           (token[0] == 0 || add_header(headers, "x-amz-security-token: ", rf_slice_str(token))) &&
+    struct rf_buf               lines = {0};
+    if (request->action != RF_S3_ASSUME_ROLE) {
+        rf_s3_sign(&exchange->client->settings.profile, methods[request->action], request->url,
+                   request->body, time(NULL), &lines);
+    }
+    bool good = !lines.failed;
+    for (size_t start = 0, at = 0; good && at < lines.size; at++) {
+        if (lines.data[at] == '\n') {
+            good = add_header(headers, "", rf_slice(lines.data + start, at - start));
+            start = at + 1;
+        }
+    }
+    rf_buf_fini(&lines);
+    return good &&
            (request->action != RF_S3_PUT ||
             (add_header(headers, "Content-Type: ", rf_slice_str("application/octet-stream")) &&
              add_md5(headers, request->body)));
@@ -168,24 +172,15 @@ static void set_connection(CURL *curl, const struct exchange *exchange)
 
 static bool set_request(CURL *curl, const struct exchange *exchange)
 {
-    const struct rf_s3_profile *profile = &exchange->client->settings.profile;
     const struct rf_s3_request *request = exchange->request;
-    char                        scope[sizeof(profile->region) + 16];
-    snprintf(scope, sizeof(scope), "aws:amz:%s:s3", profile->region);
     curl_easy_setopt(curl, CURLOPT_USERAGENT, "ringfort/" RF_VERSION);
-    if (request->action == RF_S3_PUT) {
+    if (request->action == RF_S3_PUT || request->action == RF_S3_ASSUME_ROLE) {
         curl_easy_setopt(curl, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)request->body.size);
         curl_easy_setopt(curl, CURLOPT_POSTFIELDS,
                          request->body.size == 0 ? "" : (const char *)request->body.data);
     }
-    const char *method = request->action == RF_S3_PUT      ? "PUT"
-                         : request->action == RF_S3_DELETE ? "DELETE"
-                                                           : "GET";
-    return curl_easy_setopt(curl, CURLOPT_CUSTOMREQUEST, method) == CURLE_OK &&
-           curl_easy_setopt(curl, CURLOPT_URL, request->url) == CURLE_OK &&
-           curl_easy_setopt(curl, CURLOPT_AWS_SIGV4, scope) == CURLE_OK &&
-           curl_easy_setopt(curl, CURLOPT_USERNAME, profile->key_id) == CURLE_OK &&
-           curl_easy_setopt(curl, CURLOPT_PASSWORD, profile->secret) == CURLE_OK;
+    return curl_easy_setopt(curl, CURLOPT_CUSTOMREQUEST, methods[request->action]) == CURLE_OK &&
+           curl_easy_setopt(curl, CURLOPT_URL, request->url) == CURLE_OK;
 }
 
 static CURLcode perform(struct exchange *exchange)
@@ -234,7 +229,7 @@ static void judge_broken(const struct exchange *exchange, CURLcode code,
         rf_why_write(
             why, "libcurl does not understand the proxy in https_proxy, http_proxy or all_proxy");
     } else if (code == CURLE_FAILED_INIT) {
-        rf_why_write(why, "libcurl cannot make a signed request");
+        rf_why_write(why, "libcurl cannot make the request");
     } else if (code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE) {
         rf_why_write(why, "TLS with %s failed: %s. AWS_CA_BUNDLE names the authorities to trust",
                      server, detail);
@@ -257,7 +252,7 @@ static void judge_broken(const struct exchange *exchange, CURLcode code,
 /* What the port of a store's web console, or the login page of a proxy, answers to everything. */
 static bool is_web_page(struct rf_slice answer)
 {
-    struct rf_slice text = rf_s3_trim(answer);
+    struct rf_slice text = rf_trim(answer);
     return text.size >= 14 && (strncasecmp((const char *)text.data, "<!doctype html", 14) == 0 ||
                                strncasecmp((const char *)text.data, "<html", 5) == 0);
 }
@@ -268,9 +263,11 @@ static void judge_success(const struct exchange *exchange, long status,
     const struct rf_s3_request *request = exchange->request;
     const char                 *server = exchange->client->settings.server;
     struct rf_slice             answer = rf_buf_slice(request->answer);
-    bool whole = request->action == RF_S3_LIST  ? rf_s3_page_parse(answer, request->page)
+    bool whole = request->action == RF_S3_LIST ? rf_s3_page_parse(answer, request->page)
+                 : request->action == RF_S3_ASSUME_ROLE
+                     ? rf_s3_credentials_parse(answer, request->credentials)
                  : request->action == RF_S3_GET ? status == 200
-                                                : rf_s3_trim(answer).size == 0;
+                                                : rf_trim(answer).size == 0;
     ret_outcome->verdict = RF_S3_DONE;
     if (is_web_page(answer)) {
         ret_outcome->verdict = RF_S3_REFUSED;

@@ -5,7 +5,7 @@
 #include "cli/backup/s3_settings.h"
 #include "cli/backup/s3_xml.h"
 
-enum rf_s3_action { RF_S3_GET, RF_S3_PUT, RF_S3_DELETE, RF_S3_LIST };
+enum rf_s3_action { RF_S3_GET, RF_S3_PUT, RF_S3_DELETE, RF_S3_LIST, RF_S3_ASSUME_ROLE };
 
 struct rf_s3_client {
     struct rf_s3_settings settings;
@@ -15,9 +15,10 @@ struct rf_s3_client {
 struct rf_s3_request {
     enum rf_s3_action  action;
     const char        *url;
-    struct rf_slice    body;   /* of RF_S3_PUT */
-    struct rf_buf     *answer; /* gets the body of the answer */
-    struct rf_s3_page *page;   /* gets the result of RF_S3_LIST */
+    struct rf_slice    body;        /* of RF_S3_PUT and RF_S3_ASSUME_ROLE */
+    struct rf_buf     *answer;      /* gets the body of the answer */
+    struct rf_s3_page *page;        /* gets the result of RF_S3_LIST */
+    json_t            *credentials; /* and of RF_S3_ASSUME_ROLE, which is not signed */
 };
 
 enum rf_s3_verdict {
@@ -25,6 +26,7 @@ enum rf_s3_verdict {
     RF_S3_NO_KEY,      /* the bucket has no such object */
     RF_S3_UNREACHABLE, /* there is no connection; another try may help */
     RF_S3_AGAIN,       /* another try may help */
+    RF_S3_EXPIRED,     /* new credentials may help */
     RF_S3_REFUSED,
 };
 
@@ -34,7 +36,7 @@ struct rf_s3_outcome {
     char               why[RF_WHY]; /* of a failure, without the object's name */
 };
 
-/* Thread: the main one. */
+/* Thread: the main one starts the first client. */
 bool rf_s3_client_start(struct rf_s3_client *client, char ret_why[RF_WHY]);
 void rf_s3_client_fini(struct rf_s3_client *client);
 /* A signal ends a request that began before it. One that begins later has less time to stand still. */

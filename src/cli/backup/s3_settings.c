@@ -77,7 +77,8 @@ static bool read_place(const char *url, struct rf_s3_settings *settings, char re
 static void choose_amazon(struct rf_s3_settings *settings)
 {
     const char *region = settings->profile.region;
-    settings->path_style = !has_only(settings->bucket, HOST_LETTERS);
+    settings->path_style = !has_only(settings->bucket, HOST_LETTERS) ||
+                           strcmp(settings->profile.addressing_style, "path") == 0;
     snprintf(settings->server, sizeof(settings->server), "https://%s%ss3.%s.amazonaws.com%s",
              settings->path_style ? "" : settings->bucket, settings->path_style ? "" : ".", region,
              strncmp(region, "cn-", 3) == 0 ? ".cn" : "");
@@ -91,10 +92,22 @@ static bool is_loopback(const char *host)
     return rf_is_loopback(bare);
 }
 
-static bool read_endpoint(struct rf_s3_settings *settings, char ret_why[RF_WHY])
+/* Puts the bucket's name before that of the server, unless that is an IP address. */
+static void choose_virtual_host(struct rf_s3_settings *settings)
 {
-    const char *given = settings->profile.endpoint;
-    char       *server = settings->server, *scheme = NULL, *host = NULL;
+    char  *host = strstr(settings->server, "://") + 3;
+    size_t size = strlen(settings->bucket);
+    settings->path_style = host[0] == '[' || strspn(host, "0123456789.") == strcspn(host, ":/");
+    if (!settings->path_style) {
+        memmove(host + size + 1, host, strlen(host) + 1);
+        memcpy(host, settings->bucket, size);
+        host[size] = '.';
+    }
+}
+
+static bool read_endpoint(struct rf_s3_settings *settings, const char *given, char ret_why[RF_WHY])
+{
+    char *server = settings->server, *scheme = NULL, *host = NULL;
     if (strchr(given, '@') != NULL) {
         return RF_FAIL(ret_why, "the endpoint of S3 takes no credentials: set AWS_ACCESS_KEY_ID "
                                 "and AWS_SECRET_ACCESS_KEY");
@@ -136,6 +149,11 @@ static bool check_profile(struct rf_s3_settings *settings, char ret_why[RF_WHY])
         return RF_FAIL(ret_why, "AWS_MAX_ATTEMPTS: '%s' is not a number from 1 to %u",
                        profile->attempts, ATTEMPTS_MAX);
     }
+    const char *style = profile->addressing_style;
+    if (style[0] != 0 && strcmp(style, "auto") != 0 && strcmp(style, "path") != 0 &&
+        strcmp(style, "virtual") != 0) {
+        return RF_FAIL(ret_why, "addressing_style is auto, path or virtual, and not '%s'", style);
+    }
     settings->attempts = (uint32_t)attempts;
     return profile->ca_bundle[0] == 0 || access(profile->ca_bundle, R_OK) == 0 ||
            RF_FAIL(ret_why, "AWS_CA_BUNDLE: cannot read %s: %s", profile->ca_bundle,
@@ -151,11 +169,25 @@ bool rf_s3_settings_read(const char *url, const char *endpoint, struct rf_s3_set
         !check_profile(ret_settings, ret_why)) {
         return false;
     }
-    if (ret_settings->profile.endpoint[0] != 0) {
-        return read_endpoint(ret_settings, ret_why);
+    if (ret_settings->profile.endpoint[0] == 0) {
+        choose_amazon(ret_settings);
+    } else if (!read_endpoint(ret_settings, ret_settings->profile.endpoint, ret_why)) {
+        return false;
+    } else if (strcmp(ret_settings->profile.addressing_style, "virtual") == 0) {
+        choose_virtual_host(ret_settings);
     }
-    choose_amazon(ret_settings);
     return true;
+}
+
+bool rf_s3_settings_of_sts(const struct rf_s3_profile *profile, struct rf_s3_settings *ret_settings,
+                           char ret_why[RF_WHY])
+{
+    char amazon[128];
+    snprintf(amazon, sizeof(amazon), "sts.%s.amazonaws.com%s", profile->region,
+             strncmp(profile->region, "cn-", 3) == 0 ? ".cn" : "");
+    *ret_settings = (struct rf_s3_settings){.profile = *profile};
+    return read_endpoint(ret_settings,
+                         profile->sts_endpoint[0] != 0 ? profile->sts_endpoint : amazon, ret_why);
 }
 
 /* ---- URLs ----------------------------------------------------------------------------------- */
@@ -199,7 +231,7 @@ void rf_s3_listing_url(const struct rf_s3_settings *settings, const char *folder
         rf_http_encode(url, token);
         rf_buf_append_str(url, "&");
     }
-    rf_buf_append_str(url, "list-type=2&prefix=");
+    rf_buf_append_str(url, "encoding-type=url&list-type=2&prefix=");
     rf_http_encode(url, rf_slice_str(settings->prefix));
     rf_http_encode(url, rf_slice_str(folder));
     rf_buf_append(url, "", 1);

@@ -4,6 +4,8 @@
 #include <limits.h>
 #include <stdio.h>
 
+#include "http/request.h"
+
 #define ERROR_MAX (64u << 10) /* bytes of a document; larger answers are objects */
 
 /* Gets each element at its end, with a path such as "/Error/Code". False: the document is not valid. */
@@ -90,6 +92,30 @@ static bool parse(struct rf_slice bytes, const char *root, element_fn *take, voi
     return whole && !walk.failed;
 }
 
+/* Takes the start off the path. False: it has another one. */
+static bool enter(struct rf_slice *path, const char *start)
+{
+    bool starts = rf_slice_starts_with(*path, rf_slice_str(start));
+    *path = starts ? rf_slice(path->data + strlen(start), path->size - strlen(start)) : *path;
+    return starts;
+}
+
+/* ---- Credentials ---------------------------------------------------------------------------- */
+
+#define ASSUME "AssumeRoleWithWebIdentity"
+
+static bool take_credential(void *user, struct rf_slice path, struct rf_slice text)
+{
+    return !enter(&path, "/" ASSUME "Response/" ASSUME "Result/Credentials/") || text.size == 0 ||
+           json_object_setn_new(user, (const char *)path.data, path.size,
+                                json_stringn((const char *)text.data, text.size)) == 0;
+}
+
+bool rf_s3_credentials_parse(struct rf_slice bytes, json_t *credentials)
+{
+    return bytes.size <= ERROR_MAX && parse(bytes, ASSUME "Response", take_credential, credentials);
+}
+
 /* ---- Errors --------------------------------------------------------------------------------- */
 
 static void copy(char *to, size_t size, struct rf_slice text)
@@ -102,6 +128,7 @@ static void copy(char *to, size_t size, struct rf_slice text)
 static bool take_error(void *user, struct rf_slice path, struct rf_slice text)
 {
     struct rf_s3_error *error = user;
+    (void)enter(&path, "/ErrorResponse");
     if (rf_slice_is(path, "/Error/Code")) {
         copy(error->code, sizeof(error->code), text);
     } else if (rf_slice_is(path, "/Error/Message")) {
@@ -115,7 +142,8 @@ static bool take_error(void *user, struct rf_slice path, struct rf_slice text)
 bool rf_s3_error_parse(struct rf_slice bytes, struct rf_s3_error *ret_error)
 {
     struct rf_s3_error error = {0};
-    bool               good = bytes.size <= ERROR_MAX && parse(bytes, "Error", take_error, &error);
+    bool good = bytes.size <= ERROR_MAX && (parse(bytes, "Error", take_error, &error) ||
+                                            parse(bytes, "ErrorResponse", take_error, &error));
     *ret_error = good ? error : (struct rf_s3_error){0};
     return good;
 }
@@ -125,7 +153,7 @@ bool rf_s3_error_parse(struct rf_slice bytes, struct rf_s3_error *ret_error)
 struct listing {
     struct rf_s3_page *page;
     uint32_t           n_keys, n_sizes; /* of the present object */
-    bool               says_truncated;
+    bool               says_truncated, is_encoded;
 };
 
 static bool take_listed(void *user, struct rf_slice path, struct rf_slice text)
@@ -148,10 +176,32 @@ static bool take_listed(void *user, struct rf_slice path, struct rf_slice text)
     } else if (rf_slice_is(path, "/ListBucketResult/IsTruncated")) {
         page->truncated = rf_slice_is(text, "true");
         listing->says_truncated = page->truncated || rf_slice_is(text, "false");
+    } else if (rf_slice_is(path, "/ListBucketResult/EncodingType")) {
+        listing->is_encoded = rf_slice_is(text, "url");
     } else if (rf_slice_is(path, "/ListBucketResult/NextContinuationToken")) {
         rf_buf_append_slice(&page->token, text);
     }
     return good;
+}
+
+/* XML cannot hold every key, and one stranger among the objects would spoil its page. A key with a 0 is none of a repository either. */
+static bool decode_keys(struct rf_buf *keys)
+{
+    struct rf_buf decoded = {0}, one = {0};
+    bool          good = true;
+    for (size_t at = 0; good && at < keys->size; at += strlen((const char *)keys->data + at) + 1) {
+        rf_buf_clear(&one);
+        good = rf_ok(rf_http_decode(rf_slice_str((const char *)keys->data + at), true, &one));
+        for (size_t i = 0; i < one.size; i++) {
+            one.data[i] = one.data[i] == 0 ? '?' : one.data[i];
+        }
+        rf_buf_append_slice(&decoded, rf_buf_slice(&one));
+        rf_buf_append(&decoded, "", 1);
+    }
+    rf_buf_fini(&one);
+    rf_buf_fini(keys);
+    *keys = decoded;
+    return good && !decoded.failed;
 }
 
 bool rf_s3_page_parse(struct rf_slice bytes, struct rf_s3_page *ret_page)
@@ -161,7 +211,8 @@ bool rf_s3_page_parse(struct rf_slice bytes, struct rf_s3_page *ret_page)
     rf_buf_clear(&ret_page->sizes);
     rf_buf_clear(&ret_page->token);
     return parse(bytes, "ListBucketResult", take_listed, &listing) && listing.says_truncated &&
-           !ret_page->keys.failed && !ret_page->sizes.failed && !ret_page->token.failed;
+           !ret_page->keys.failed && !ret_page->sizes.failed && !ret_page->token.failed &&
+           (!listing.is_encoded || decode_keys(&ret_page->keys));
 }
 
 void rf_s3_page_fini(struct rf_s3_page *page)

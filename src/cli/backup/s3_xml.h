@@ -1,7 +1,8 @@
-/* The two XML documents of S3 that backups need: errors, and the pages of ListObjectsV2. Thread: any. */
+/* The XML documents that backups need: errors, the pages of ListObjectsV2, and temporary credentials. Thread: any. */
 #ifndef RF_CLI_BACKUP_S3_XML_H
 #define RF_CLI_BACKUP_S3_XML_H
 
+#include <jansson.h>
 #include <stdbool.h>
 
 #include "base/buf.h"
@@ -18,10 +19,12 @@ struct rf_s3_page {
     bool          truncated;
 };
 
-/* False: the bytes are no whole document <Error>, and the result is empty. */
+/* False: the bytes are no whole document <Error> or <ErrorResponse>, and the result is empty. */
 bool rf_s3_error_parse(struct rf_slice bytes, struct rf_s3_error *ret_error);
 /* Replaces the contents of the page, which starts as zeros. False: the bytes are no whole listing, or there is no memory. */
 bool rf_s3_page_parse(struct rf_slice bytes, struct rf_s3_page *ret_page);
 void rf_s3_page_fini(struct rf_s3_page *page);
+/* Adds the members of <Credentials> in an answer to AssumeRoleWithWebIdentity. False: the bytes are no such answer. */
+bool rf_s3_credentials_parse(struct rf_slice bytes, json_t *credentials);
 
 #endif

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "cli/backup/s3_settings.h"
+#include "cli/backup/s3_signature.h"
 #include "cli/backup/s3_xml.h"
 
 static struct rf_s3_settings settings;
@@ -45,9 +45,10 @@ static void amazon_gets_virtual_hosts(void **state)
     expect_url("s3://backups/p", NULL, "https://backups.s3.cn-north-1.amazonaws.com.cn/p/a/b");
     struct rf_buf url = {0};
     rf_s3_listing_url(&settings, "data/", rf_slice_str("1/+="), &url);
-    assert_string_equal((const char *)url.data,
-                        "https://backups.s3.cn-north-1.amazonaws.com.cn/"
-                        "?continuation-token=1%2F%2B%3D&list-type=2&prefix=p%2Fdata%2F");
+    assert_string_equal(
+        (const char *)url.data,
+        "https://backups.s3.cn-north-1.amazonaws.com.cn/"
+        "?continuation-token=1%2F%2B%3D&encoding-type=url&list-type=2&prefix=p%2Fdata%2F");
     rf_buf_fini(&url);
 }
 
@@ -137,6 +138,36 @@ static void errors_are_documents_without_entities(void **state)
         rf_slice_str("<!DOCTYPE Error [<!ENTITY a 'b'>]><Error><Code>&a;</Code></Error>"), &error));
 }
 
+static void keys_are_decoded_only_if_the_server_says_so(void **state)
+{
+#define START                                                                                      \
+    "<ListBucketResult><IsTruncated>false</IsTruncated><Contents><Key>a+b%2B%01</Key><Size>1</Size></Contents>"
+    struct rf_s3_page page = {0};
+    (void)state;
+    assert_true(rf_s3_page_parse(rf_slice_str(START "</ListBucketResult>"), &page));
+    assert_string_equal(page.keys.data, "a+b%2B%01");
+    assert_true(rf_s3_page_parse(
+        rf_slice_str(START "<EncodingType>url</EncodingType></ListBucketResult>"), &page));
+    assert_string_equal(page.keys.data, "a b+\x01");
+    rf_s3_page_fini(&page);
+}
+
+/* The example of a listing in Amazon's reference for S3. */
+static void a_signature_is_amazons(void **state)
+{
+    struct rf_s3_profile profile = {.region = "us-east-1",
+                                    .keys.secret = "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY"};
+    struct rf_buf        headers = {0};
+    (void)state;
+    rf_s3_sign(&profile, "GET", "https://examplebucket.s3.amazonaws.com:443/?max-keys=2&prefix=J",
+               rf_slice_str(""), 1369353600, &headers);
+    rf_buf_append(&headers, "", 1);
+    assert_non_null(
+        strstr((const char *)headers.data,
+               "Signature=34b48302e7b5fa45bde8084f4b7868a86f0a534bc59db6670ed5711ef69dc6f7"));
+    rf_buf_fini(&headers);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -145,6 +176,8 @@ int main(void)
         cmocka_unit_test_setup(bad_places_are_refused, set_variables),
         cmocka_unit_test_setup(bad_settings_are_refused, set_variables),
         cmocka_unit_test(only_whole_listings_count),
+        cmocka_unit_test(keys_are_decoded_only_if_the_server_says_so),
+        cmocka_unit_test(a_signature_is_amazons),
         cmocka_unit_test(errors_are_documents_without_entities),
     };
     return cmocka_run_group_tests_name("s3", tests, NULL, NULL);

@@ -1,0 +1,170 @@
+#include "cli/backup/s3_credentials.h"
+
+#include <errno.h>
+#include <pthread.h>
+#include <sys/wait.h>
+
+#include "cli/output.h"
+#include "config/spelling.h"
+#include "http/client.h"
+#include "io/clock.h"
+
+#define TEXT_MAX 32768u  /* bytes of a process's output, or of an identity token */
+#define EARLY_MS 300000u /* before their end, keys are renewed */
+
+static struct {
+    pthread_mutex_t   lock;
+    struct rf_s3_keys keys;
+    uint64_t          renew_ms;
+} shared = {.lock = PTHREAD_MUTEX_INITIALIZER};
+
+static bool is_temporary(const struct rf_s3_profile *profile)
+{
+    return profile->process[0] != 0 || profile->identity_file[0] != 0;
+}
+
+/* Each of the two sources returns its credentials as JSON, or NULL. No sentence shows what it has given. */
+static json_t *run_process(const char *command, char ret_why[RF_WHY])
+{
+    char  text[TEXT_MAX];
+    FILE *output =
+        popen(command, "re"); /* NOLINT(cert-env33-c): the user's own profile has the command */
+    if (output == NULL) {
+        rf_why_write(ret_why, "credential_process does not start: %s", strerror(errno));
+        return NULL;
+    }
+    json_t *made = json_loadb(text, fread(text, 1, sizeof(text), output), 0, NULL);
+    int     status = pclose(output);
+    if (status == 0 && json_integer_value(json_object_get(made, "Version")) == 1) {
+        return made;
+    }
+    if (WIFEXITED(status) && WEXITSTATUS(status) != 0) {
+        rf_why_write(ret_why, "credential_process has failed with the exit code %d",
+                     WEXITSTATUS(status));
+    } else {
+        rf_why_write(
+            ret_why,
+            "credential_process must end by itself, and print JSON of at most %u bytes with \"Version\": 1",
+            TEXT_MAX);
+    }
+    json_decref(made);
+    return NULL;
+}
+
+/* Kubernetes replaces the token's file now and then, so it is read each time. */
+static bool write_form(const struct rf_s3_profile *profile, struct rf_buf *form,
+                       char ret_why[RF_WHY])
+{
+    char  text[TEXT_MAX + 1];
+    FILE *file = fopen(profile->identity_file, "re");
+    if (file == NULL) {
+        return RF_FAIL(ret_why, "cannot read the web identity token %s: %s", profile->identity_file,
+                       strerror(errno));
+    }
+    size_t          size = fread(text, 1, TEXT_MAX, file);
+    struct rf_slice token = rf_trim(rf_slice(text, size));
+    (void)fclose(file);
+    if (token.size == 0 || size == TEXT_MAX) {
+        return RF_FAIL(ret_why, "the web identity token %s is empty, or has %u bytes or more",
+                       profile->identity_file, TEXT_MAX);
+    }
+    text[(const char *)token.data + token.size - text] = 0;
+    rf_output_hide((const char *)token.data);
+    rf_buf_append_str(form, "Action=AssumeRoleWithWebIdentity&Version=2011-06-15&RoleArn=");
+    rf_http_encode(form, rf_slice_str(profile->role));
+    rf_buf_append_str(form, "&RoleSessionName=");
+    rf_http_encode(form,
+                   rf_slice_str(profile->session[0] != 0 ? profile->session : "ringfort-backup"));
+    rf_buf_append_str(form, "&WebIdentityToken=");
+    rf_http_encode(form, token);
+    return !form->failed || RF_FAIL(ret_why, RF_WHY_NO_MEMORY);
+}
+
+static json_t *assume_role(const struct rf_s3_profile *profile, struct rf_s3_outcome *outcome)
+{
+    struct rf_s3_client sts = {0};
+    struct rf_buf       form = {0}, answer = {0};
+    json_t             *made = json_object();
+    if (write_form(profile, &form, outcome->why) &&
+        rf_s3_settings_of_sts(profile, &sts.settings, outcome->why) &&
+        rf_s3_client_start(&sts, outcome->why)) {
+        struct rf_s3_request request = {RF_S3_ASSUME_ROLE, sts.settings.server, rf_buf_slice(&form),
+                                        &answer, .credentials = made};
+        rf_s3_try(&sts, &request, outcome);
+    }
+    rf_s3_client_fini(&sts);
+    rf_buf_fini(&form);
+    rf_buf_fini(&answer);
+    if (outcome->verdict == RF_S3_DONE) {
+        return made;
+    }
+    char why[RF_WHY];
+    memcpy(why, outcome->why, RF_WHY);
+    rf_why_write(outcome->why, "the web identity does not get the role %s: %s", profile->role, why);
+    outcome->verdict = outcome->verdict == RF_S3_NO_KEY ? RF_S3_REFUSED : outcome->verdict;
+    json_decref(made);
+    return NULL;
+}
+
+static bool take_member(const json_t *made, const char *name, char *to, size_t size,
+                        char ret_why[RF_WHY])
+{
+    const char *text = json_string_value(json_object_get(made, name));
+    return text == NULL || rf_s3_fill(to, size, rf_trim(rf_slice_str(text)), name, ret_why);
+}
+
+static bool share(const json_t *made, char ret_why[RF_WHY])
+{
+    struct rf_s3_keys keys = {0};
+    char              end[64] = "";
+    int64_t           end_ms = INT64_MAX, now_ms = (int64_t)rf_clock_now().wall_ms;
+    if (!take_member(made, "AccessKeyId", keys.id, sizeof(keys.id), ret_why) ||
+        !take_member(made, "SecretAccessKey", keys.secret, sizeof(keys.secret), ret_why) ||
+        !take_member(made, "SessionToken", keys.token, sizeof(keys.token), ret_why) ||
+        !take_member(made, "Expiration", end, sizeof(end), ret_why)) {
+        return false;
+    }
+    if (keys.id[0] == 0 || keys.secret[0] == 0 ||
+        (end[0] != 0 && !rf_spelling_instant(rf_slice_str(end), &end_ms))) {
+        return RF_FAIL(
+            ret_why,
+            "temporary credentials need AccessKeyId and SecretAccessKey, and Expiration looks like 2040-01-01T00:00:00Z");
+    }
+    rf_output_hide(keys.secret);
+    rf_output_hide(keys.token);
+    shared.keys = keys;
+    shared.renew_ms =
+        (uint64_t)(end_ms - now_ms > 2 * EARLY_MS ? end_ms - EARLY_MS : (end_ms + now_ms) / 2);
+    return true;
+}
+
+bool rf_s3_credentials_get(struct rf_s3_settings *settings, struct rf_s3_outcome *ret_outcome)
+{
+    struct rf_s3_profile *profile = &settings->profile;
+    bool                  good = true;
+    if (!is_temporary(profile)) {
+        return true;
+    }
+    pthread_mutex_lock(&shared.lock);
+    if (rf_clock_now().wall_ms >= shared.renew_ms) {
+        *ret_outcome = (struct rf_s3_outcome){.verdict = RF_S3_REFUSED};
+        json_t *made = profile->process[0] != 0 ? run_process(profile->process, ret_outcome->why)
+                                                : assume_role(profile, ret_outcome);
+        ret_outcome->verdict = made != NULL ? RF_S3_REFUSED : ret_outcome->verdict;
+        good = made != NULL && share(made, ret_outcome->why);
+        json_decref(made);
+    }
+    profile->keys = shared.keys;
+    pthread_mutex_unlock(&shared.lock);
+    return good;
+}
+
+bool rf_s3_credentials_expire(const struct rf_s3_settings *settings)
+{
+    pthread_mutex_lock(&shared.lock);
+    if (strcmp(shared.keys.token, settings->profile.keys.token) == 0) {
+        shared.renew_ms = 0;
+    }
+    pthread_mutex_unlock(&shared.lock);
+    return is_temporary(&settings->profile);
+}
