@@ -2,6 +2,7 @@
 import http.server
 import itertools
 import random
+import os
 import re
 import socketserver
 import subprocess
@@ -77,7 +78,6 @@ def test_into_a_cluster_of_another_size(tmp_path, before, after):
 
 class Relay(socketserver.ThreadingUnixStreamServer):
     """Passes the program's requests on to a node, and calls `after(request)` before it returns each answer."""
-    daemon_threads = True
 
     class Handler(http.server.BaseHTTPRequestHandler):
         protocol_version = "HTTP/1.1"
@@ -97,7 +97,13 @@ class Relay(socketserver.ThreadingUnixStreamServer):
     def __init__(self, path, node):
         super().__init__(str(path), self.Handler)
         self.node, self.url, self.after = node, f"unix:{path}", lambda request: None
-        threading.Thread(target=self.serve_forever, daemon=True).start()
+        threading.Thread(target=self.serve_forever, args=[0.01], daemon=True).start()
+
+    def server_close(self):
+        """Waits for the requests that are on their way."""
+        self.shutdown()
+        super().server_close()
+        os.unlink(self.server_address)
 
     def handle_error(self, *_):
         """The program was killed."""
@@ -110,9 +116,11 @@ class Relay(socketserver.ThreadingUnixStreamServer):
             seen.append(request)
             if re.fullmatch(stage, request) and next(matches) == count:
                 (harm or process.kill)()
-        self.after = after
-        with subprocess.Popen(command(*words, "--url", self.url), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as process:
-            said = process.communicate(timeout=600)[0]
+        # A relay for this run alone: requests outlive a killed program, and must not count for the next one.
+        with Relay(f"{self.server_address}.run", self.node) as own:
+            own.after = after
+            with subprocess.Popen(command(*words, "--url", own.url), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as process:
+                said = process.communicate(timeout=600)[0]
         assert process.returncode == (0 if harm else -9) and next(matches) > count, said
         return seen
 
@@ -130,7 +138,6 @@ def site():
 def relay(site, tmp_path_factory):
     with Relay(tmp_path_factory.mktemp("relay") / "socket", site.nodes[0]) as one:
         yield one
-        one.shutdown()
 
 
 def crash(site):
