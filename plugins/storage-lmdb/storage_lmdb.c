@@ -168,18 +168,31 @@ static int32_t lmdb_open(const struct rf_storage_in *in, void **ret_instance,
 
 /* ---- Writing ---- */
 
+/* LMDB joins pages only after a delete. If values were replaced by much smaller ones in place, as by
+ * tombstones, their pages would stay in use. Put back one by one, they would keep the pages apart. */
+static int erase_if_smaller(MDB_txn *txn, MDB_dbi dbi, const struct rf_entry *entry)
+{
+    MDB_val key = to_val(entry->key);
+    MDB_val present = {0};
+    int     rc = mdb_get(txn, dbi, &key, &present);
+    if (rc == 0 && entry->value.size <= present.mv_size / 2) {
+        rc = mdb_del(txn, dbi, &key, NULL);
+    }
+    return rc == MDB_NOTFOUND ? 0 : rc;
+}
+
 static int commit(struct instance *self, const struct rf_entry *entries, uint32_t n)
 {
     MDB_txn *txn = NULL;
     int      rc = mdb_txn_begin(self->env, NULL, 0, &txn);
     for (uint32_t i = 0; rc == 0 && i < n; i++) {
+        rc = erase_if_smaller(txn, self->dbi, &entries[i]);
+    }
+    for (uint32_t i = 0; rc == 0 && i < n; i++) {
         MDB_val key = to_val(entries[i].key);
         MDB_val value = to_val(entries[i].value);
         if (value.mv_size != 0) {
             rc = mdb_put(txn, self->dbi, &key, &value, 0);
-        } else {
-            rc = mdb_del(txn, self->dbi, &key, NULL);
-            rc = rc == MDB_NOTFOUND ? 0 : rc;
         }
     }
     if (rc != 0) {

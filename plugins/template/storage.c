@@ -6,10 +6,11 @@
 #include <sqlite3.h>
 #include <stdlib.h>
 
-/* SQLite orders blobs as rf_compare does. With `synchronous = EXTRA` it syncs each commit, and the names of its files. */
+/* SQLite orders blobs as rf_compare does. With `synchronous = EXTRA` it syncs each commit, and the names of its files. A process
+ * that was killed may have left a commit in the page cache only: the checkpoint syncs that, before anybody reads it. */
 static const char SETUP[] =
     "PRAGMA locking_mode = EXCLUSIVE; PRAGMA synchronous = EXTRA; PRAGMA journal_mode = WAL;"
-    "PRAGMA temp_store = MEMORY;"
+    "PRAGMA temp_store = MEMORY; PRAGMA wal_checkpoint(FULL);"
     "CREATE TABLE IF NOT EXISTS entries (key BLOB PRIMARY KEY, value BLOB NOT NULL)";
 
 enum statement { PUT, ERASE, FORWARD, BACKWARD, N_STATEMENTS };

@@ -27,6 +27,7 @@ struct rf_table {
     bool
         performs_once; /* with that: a write with an idempotency key may never be performed twice */
     bool     restoring;          /* it takes rows of any age from a backup, and serves no client */
+    bool     is_volatile;        /* its storage engine is */
     uint64_t default_ttl_ms;     /* 0: none */
     uint64_t max_ttl_ms;         /* 0: none */
     uint64_t tombstone_grace_ms; /* 0: tombstones stay; else a retry must come within half of it */

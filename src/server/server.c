@@ -28,6 +28,8 @@
 #include "server/host/upgrade.h"
 #include "storage/file/whole_file.h"
 
+#define EXIT_ROWS_DROPPED 3
+
 #define SEGMENT_MAX (16u * 1024 * 1024) /* bytes of a WAL segment */
 /* The WAL allocates this much ahead, because syncing a file that has grown also commits the file system's journal. Allocating whole
  * segments would cost a small node 16 MiB for each shard. */
@@ -343,7 +345,7 @@ static void end_if_engines_hang(struct rf_server *server)
                "text=\"bye; %u calls of storage engines have not returned\"", n_calls);
         rf_quarantine_close();
         rf_blame_close();
-        _exit(server->end == RF_END_STOPPED ? 0 : 1);
+        _exit(server->end != RF_END_STOPPED ? 1 : server->dropped_rows ? EXIT_ROWS_DROPPED : 0);
     }
 }
 
@@ -450,8 +452,9 @@ static int run_once(const char *config_path, const struct rf_process *process, e
     }
     stop(server);
     *ret_end = server->end;
+    int code = server->end == RF_END_REFUSED ? 1 : server->dropped_rows ? EXIT_ROWS_DROPPED : 0;
     rf_mem_free(server);
-    return *ret_end == RF_END_REFUSED ? 1 : 0;
+    return code;
 }
 
 int rf_server_run(const char *config_path)

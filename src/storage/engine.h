@@ -215,6 +215,12 @@ void rf_store_expire_reads(struct rf_store *store, uint64_t timeout_ms);
  * @param may_sweep the bandwidth for merges allows more */
 struct rf_job *rf_store_engine_job_begin(struct rf_store *store, bool may_sweep);
 void           rf_store_engine_job_end(struct rf_store *store, struct rf_job *job);
+/* Is an owner down? Rows of such times are not left to a volatile engine alone (part/volatile.h). Thread: owner. */
+void rf_store_set_outage(struct rf_store *store, bool lasts, uint64_t wall_ms);
+/* Has a volatile engine begun empty, and are its rows not back yet? Thread: owner. */
+bool rf_store_awaits_refill(const struct rf_store *store);
+/* When the engines have stopped: logs the rows that volatile ones have taken with them. False: there are none. Thread: owner. */
+bool rf_store_report_unsaved(const struct rf_store *store);
 /* The node stops. From now on memtables go to files, and so do the rows of volatile engines; then all instances are closed. That
  * takes jobs of both kinds. */
 void rf_store_stop_engines(struct rf_store *store);

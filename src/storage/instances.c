@@ -4,6 +4,8 @@
 
 #include "base/log.h"
 #include "storage/engine_private.h"
+#include "storage/part/volatile.h"
+#include "plugins/call/quarantine.h"
 
 /* ---- Recovery ----------------------------------------------------------------------------- */
 
@@ -151,6 +153,41 @@ bool rf_store_engines_stopped(const struct rf_store *store)
     return rf_jobs_engines_stopped(&store->jobs);
 }
 
+void rf_store_set_outage(struct rf_store *store, bool lasts, uint64_t wall_ms)
+{
+    uint64_t *hlc = &store->place.outage_hlc;
+    *hlc = lasts ? UINT64_MAX : *hlc == UINT64_MAX ? rf_hlc_make(wall_ms, 0) : *hlc;
+}
+
+bool rf_store_awaits_refill(const struct rf_store *store)
+{
+    const struct rf_part *part = rf_tables_next(&store->tables, NULL);
+    while (part != NULL && !rf_volatile_awaits_refill(part)) {
+        part = rf_tables_next(&store->tables, part);
+    }
+    return part != NULL;
+}
+
+bool rf_store_report_unsaved(const struct rf_store *store)
+{
+    bool any = false;
+    for (const struct rf_part *part = NULL;
+         (part = rf_tables_next(&store->tables, part)) != NULL;) {
+        const struct rf_instance *instance = part->instance;
+        if (instance != NULL && rf_instance_is_volatile(instance) &&
+            instance->ledger.state.census.rows != 0 && !part->table->policy.dropped) {
+            rf_log(
+                RF_LOG_ERROR, "rows_not_saved",
+                "table=%s partition=%u rows=%llu text=\"they were only in memory, and could not be written to the disk. "
+                "Stop no other node until this one has got them back, and is ready\"",
+                instance->backend->table, instance->partition,
+                (unsigned long long)instance->ledger.state.census.rows);
+            any = true;
+        }
+    }
+    return any;
+}
+
 /* The next of the store's parts of a table, or the first one (NULL). NULL at the end. */
 static struct rf_part *next_of_table(const struct rf_store *store, uint64_t id,
                                      const struct rf_part *part)
@@ -211,6 +248,16 @@ static void add_instance(const struct rf_store *store, const struct rf_part *par
     }
 }
 
+static void add_quarantine(const struct rf_backend *backend, struct rf_engine_status *sum)
+{
+    struct rf_quarantined found;
+    if (backend != NULL && backend->use != NULL && !rf_backend_is_usable(backend) &&
+        rf_quarantine_find(backend->use, &found)) {
+        sum->is_off = true;
+        snprintf(sum->why, sizeof(sum->why), "the plugin is switched off: %s", found.why);
+    }
+}
+
 void rf_store_add_engine_status(const struct rf_store *store, uint64_t table,
                                 struct rf_engine_status *sum)
 {
@@ -219,7 +266,10 @@ void rf_store_add_engine_status(const struct rf_store *store, uint64_t table,
         uint64_t                 waiting = 0;
         for (uint32_t i = 0; wanted != NULL && i < part->n_files; i++) {
             const struct rf_data_file *file = part->files[i];
-            waiting += file->moved == RF_MOVED_NEVER ? 0 : rf_sst_info(file->sst)->file_size;
+            bool                       stays = file->moved == RF_MOVED_NEVER ||
+                         (rf_moved_is_done(file->moved) && !file->busy &&
+                          rf_volatile_keeps_file(part, &store->place, file));
+            waiting += stays ? 0 : rf_sst_info(file->sst)->file_size;
         }
         sum->parts++;
         sum->waiting_bytes += waiting;
@@ -234,5 +284,6 @@ void rf_store_add_engine_status(const struct rf_store *store, uint64_t table,
             snprintf(sum->why, sizeof(sum->why), "%s",
                      wanted->use == NULL ? wanted->why : "the plugin is switched off");
         }
+        add_quarantine(part->instance != NULL ? part->instance->backend : wanted, sum);
     }
 }

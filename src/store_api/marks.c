@@ -480,6 +480,16 @@ uint64_t rf_marks_lowest(const struct rf_marks *marks, uint64_t token)
     return marks != NULL && touches(&marks->runs, i, token) ? lowest_mark(&marks->runs.list[i]) : 0;
 }
 
+uint64_t rf_marks_lowest_of_all(const struct rf_marks *marks)
+{
+    uint64_t lowest = marks == NULL || marks->runs.n == 0 ? 0 : UINT64_MAX;
+    for (uint32_t i = 0; lowest != 0 && i < marks->runs.n; i++) {
+        uint64_t mark = lowest_mark(&marks->runs.list[i]);
+        lowest = mark < lowest ? mark : lowest;
+    }
+    return lowest;
+}
+
 /* ---- Late rows (A2) ----------------------------------------------------------------------- */
 
 /* Marks in the span are not above `limit` from now on. False: they were not. */

@@ -52,6 +52,8 @@ bool rf_marks_find(const struct rf_marks *marks, uint64_t token, struct rf_span 
 bool rf_marks_cover(const struct rf_marks *marks, struct rf_span span);
 /* All partners of the token's range have the same rows up to this version; 0: nothing is known. */
 uint64_t rf_marks_lowest(const struct rf_marks *marks, uint64_t token);
+/* The lowest one of all ranges; 0 if there are none. */
+uint64_t rf_marks_lowest_of_all(const struct rf_marks *marks);
 /* Might a row with this version be late? Cheap. */
 static inline bool rf_marks_watch(const struct rf_marks *marks, uint64_t hlc);
 /* A row is being stored. False, and cheap, in the usual case: it is newer than all comparisons. True: marks have fallen

@@ -101,7 +101,8 @@ def test_torn_pages(check, tmp_path):
     ("aborts-in-check", "The engine crashed in its constructors or `check` (signal 6"),
     ("few-entries", "`write` has returned RF_FAILED where it should succeed: too ?[1mmany")], ids=lambda text: text.split()[0])
 def test_engine_that_gives_no_answer(fault, sentence, check):
-    assert sentence in check(LOG, f"fault={fault}", "--cases", 1, code=1)
+    said = check(LOG, f"fault={fault}", "--cases", 1, code=1)
+    assert sentence in said and (" at storage_log.c:" in said) == ("crashed" in sentence), "a crash comes with its stack"
 
 
 def test_interrupted(tmp_path):

@@ -17,6 +17,7 @@ import time
 import pytest
 import requests
 from harness.cluster import BIN, RELEASE, Cluster, attempt, has_ended, until
+from harness.disks import small_disks
 from harness.faultlib import ready, settled
 from harness.settings import NO_DEATH, SHORT_TIMEOUT
 
@@ -477,31 +478,6 @@ def test_strangers_on_the_peer_port(cluster):
         close_all(strangers)
     n2.kill()
     until(lambda: n1.put("k", "w").status_code == 201, "n1 and n3 serve without n2")
-
-
-@contextlib.contextmanager
-def small_disks(names, size):
-    """Gives each node a tmpfs for its data directory."""
-    if os.geteuid() != 0:
-        pytest.skip("needs root to mount a small disk")
-    cluster = Cluster(start=False)
-    paths = [cluster.dir / name / "data" for name in names]
-    mounted = []
-    try:
-        for path in paths:
-            path.mkdir(exist_ok=True)
-            mount = subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={size}", "tmpfs", path], check=False)
-            if mount.returncode != 0:
-                pytest.skip("mounting is not allowed here")
-            mounted.append(path)
-        cluster.start_all()
-        yield cluster
-        cluster.cli("dev", "down", "--keep")
-    finally:
-        cluster.cli("dev", "down", "--keep", check=False)
-        for path in mounted:
-            subprocess.run(["umount", path], check=True)
-        cluster.close()
 
 
 def fill(node, value, limit=150):

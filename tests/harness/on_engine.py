@@ -77,8 +77,6 @@ def on_engine(pytestconfig):
     def cli(cluster, *words, **kwargs):
         if words[0] != "dev":
             flush(cluster)
-        elif words[1] == "start":  # a node that a test kills three times would leave its engines closed
-            (cluster.dir / words[2] / "data/engines.state").unlink(missing_ok=True)
         files = [pathlib.Path(word) for word in words if str(word).endswith(".yaml")] if words[0] == "table" else []
         give_engine([*files, *cluster.dir.glob("tables.d/*.yaml")], engine)
         return plain_cli(cluster, *words, **kwargs)

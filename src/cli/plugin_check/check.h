@@ -24,6 +24,7 @@ RF_CHECKED bool rf_check_hook(const char *dir, const struct rf_plugin_notes *not
 struct rf_check_loader {
     struct rf_plugin_use *(*load)(const void *context);
     const void *context;
+    const char *path; /* of its file */
 };
 
 enum rf_check_verdict { RF_CHECK_PASSED, RF_CHECK_FAILED, RF_CHECK_REFUSED };

@@ -280,10 +280,9 @@ static void on_repair_command(struct rf_control *control, const struct rf_event 
         rf_repair_command(control, event);
         return;
     }
-    if (control->rebuild.n_losses != 0 || control->move.n_tables != 0) {
+    if (rf_rebuild_accept(control, event->as.repair.table) || control->move.n_tables != 0) {
         rf_witness_accept(control);
     }
-    rf_rebuild_accept(control, event->as.repair.table);
     rf_move_accept(control, event->as.repair.table);
 }
 

@@ -120,7 +120,9 @@ struct rf_control_stats {
     uint64_t questions[RF_LEVELS]; /* to partners, in comparisons that this node began */
     /* Bodies of all questions and answers of comparisons and copies: sums, ids and rows. */
     uint64_t compare_bytes_sent, compare_bytes_received;
-    uint64_t rows_forgotten;   /* removed by copies, because no partner had them or their deletes */
+    uint64_t rows_forgotten; /* removed by copies, because no partner had them or their deletes */
+    /* Times that no replica had kept rows of a volatile table, and the last such table. */
+    uint64_t given_up, given_up_table;
     uint64_t releases_learned; /* times that a member has named another release than before */
     uint64_t paced_bytes;      /* of rows that counted against repair_bandwidth */
 };
@@ -169,10 +171,11 @@ struct rf_rebuild_status {
     uint64_t replaced;  /* rows whose deletes the partners have forgotten already */
     uint64_t waits_for; /* node id of a partner without which the last try could not end; 0: none */
     const char *why;    /* it could not; NULL: nothing waits */
-    bool        copying; /* the rows of one loss are coming; then: */
-    uint32_t    percent; /* of its tokens that are done */
-    uint64_t    bytes;   /* of rows that have come for it */
-    uint64_t    eta_ms;  /* until it is over; 0: not known */
+    uint64_t    stalled_ms; /* since then all tries have failed */
+    bool        copying;    /* the rows of one loss are coming; then: */
+    uint32_t    percent;    /* of its tokens that are done */
+    uint64_t    bytes;      /* of rows that have come for it */
+    uint64_t    eta_ms;     /* until it is over; 0: not known */
 };
 struct rf_rebuild_status rf_control_rebuild(const struct rf_control *control);
 

@@ -94,6 +94,18 @@ bool rf_shard_alive(const struct rf_shard *shard, uint16_t member)
     return !shard->peers.list[member].dead;
 }
 
+bool rf_shard_misses_owner(const struct rf_shard *shard)
+{
+    const struct rf_view *view = rf_shard_view(shard);
+    bool                  misses = view == NULL;
+    for (uint32_t m = 0; !misses && m < view->ring->n_members; m++) {
+        uint8_t state = view->ring->members[m].state;
+        misses = state != RF_MEMBER_JOINING && state != RF_MEMBER_LEFT &&
+                 !rf_shard_alive(shard, (uint16_t)m);
+    }
+    return misses;
+}
+
 bool rf_shard_circuit_open(const struct rf_shard *shard, uint16_t member)
 {
     rf_assert(member < shard->config.max_members);

@@ -48,6 +48,8 @@ void rf_shard_check(const struct rf_shard *shard);
  * believes a member of it to be alive. */
 const struct rf_view *rf_shard_view(const struct rf_shard *shard);
 bool                  rf_shard_alive(const struct rf_shard *shard, uint16_t member);
+/* Is a member with tokens down, or is there no view yet? */
+bool rf_shard_misses_owner(const struct rf_shard *shard);
 /* Does this shard ask the member nothing for now, because it left most requests unanswered (S155)? */
 bool rf_shard_circuit_open(const struct rf_shard *shard, uint16_t member);
 /* `now` with the wall time that other members confirm, for rf_store_set_time. @param now this node's clocks */

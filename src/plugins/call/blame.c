@@ -3,6 +3,8 @@
 #include <fcntl.h>
 #include <pthread.h>
 #include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -13,6 +15,15 @@
 #define YOUNG_S 600
 #define OPEN_MAX 256u /* 64 tables may have engines, and one that changes its engine has several */
 
+/* The content of the file. */
+struct record {
+    char             deaths[2]; /* a digit and a newline */
+    char             boot[38];  /* the kernel's id of this start of the machine */
+    _Atomic uint32_t calls;     /* of engines, under way */
+};
+
+static struct record *_Atomic                    mapped; /* NULL: calls are not counted */
+static _Thread_local struct record              *counted_in;
 static _Thread_local const struct rf_plugin_use *called;
 static _Thread_local bool                        is_own;
 
@@ -35,18 +46,36 @@ static time_t now_s(void)
 
 /* ---- Deaths without a culprit ------------------------------------------------------------- */
 
+/* False: it has another size. */
+static bool read_file(const char *name, void *to, size_t size)
+{
+    int  fd = open(name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+    bool is_whole = fd >= 0 && read(fd, to, size) == (ssize_t)size;
+    if (fd >= 0) {
+        close(fd);
+    }
+    return is_whole;
+}
+
+static void name_boot(struct record *record)
+{
+    (void)read_file("/proc/sys/kernel/random/boot_id", record->boot, sizeof(record->boot));
+}
+
+/* A power cut is no fault of an engine, and neither is a kill while none was called. The latter counts as a first death, so that the
+ * next run watches its calls. */
 void rf_blame_open(const char *data_dir)
 {
-    char digit = '0';
+    struct record last = {0}, own = {0};
     if (path[0] != 0) {
         return; /* the server starts again in its process */
     }
     snprintf(path, sizeof(path), "%.4096s/" RF_BLAME_FILE, data_dir);
-    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-    if (fd >= 0) {
-        bool valid = read(fd, &digit, 1) == 1 && digit >= '0' && digit <= '9';
-        deaths = valid ? (uint32_t)(digit - '0') : 0;
-        close(fd);
+    name_boot(&own);
+    if (read_file(path, &last, sizeof(last)) &&
+        memcmp(last.boot, own.boot, sizeof(own.boot)) == 0 && last.deaths[0] >= '1' &&
+        last.deaths[0] <= '9') {
+        deaths = last.calls == 0 ? 1 : (uint32_t)(last.deaths[0] - '0');
     }
 }
 
@@ -55,14 +84,19 @@ bool rf_blame_suspects_all(void)
     return deaths >= DEATHS_MAX && !has_opened; /* the server may start again in its process */
 }
 
-/* Counts this run as one that has died. It needs no sync, since a power cut is no fault of an engine. */
+/* Counts this run as one that has died. Only a map keeps the number of calls through a SIGKILL. A write to it may wait for the disk, so
+ * a run has one only after a death. */
 static void count_this_run(void)
 {
-    const char text[2] = {(char)('1' + deaths % DEATHS_MAX), '\n'};
-    int        fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
-    if (fd < 0 || write(fd, text, sizeof(text)) != (ssize_t)sizeof(text)) {
+    struct record own = {.deaths = {(char)('1' + deaths % DEATHS_MAX), '\n'}};
+    int           fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+    name_boot(&own);
+    if (fd < 0 || write(fd, &own, sizeof(own)) != (ssize_t)sizeof(own)) {
         rf_log(RF_LOG_WARN, "plugins_state_not_written",
                "text=\"%s cannot be written; a restart forgets that engines were open\"", path);
+    } else if (deaths != 0) {
+        void *map = mmap(NULL, sizeof(own), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+        mapped = map == MAP_FAILED ? NULL : map;
     }
     if (fd >= 0) {
         close(fd);
@@ -85,6 +119,7 @@ void rf_blame_tick(void)
 void rf_blame_close(void)
 {
     atomic_store(&opened_s, 0);
+    mapped = NULL; /* the page stays, for the calls under way */
     if (path[0] != 0) {
         (void)unlink(path);
     }
@@ -95,11 +130,19 @@ void rf_blame_close(void)
 void rf_blame_enter(const struct rf_plugin_use *use)
 {
     called = use;
+    counted_in = mapped;
+    if (counted_in != NULL) {
+        counted_in->calls++;
+    }
 }
 
 void rf_blame_leave(void)
 {
     called = NULL;
+    if (counted_in != NULL) {
+        counted_in->calls--;
+        counted_in = NULL;
+    }
 }
 
 void rf_blame_own_thread(void)

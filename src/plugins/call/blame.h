@@ -22,7 +22,8 @@ void rf_blame_crash(const char *why);
 
 /* Reads the count. Without this call nothing is counted. Thread: before engines are opened. Blocks. */
 void rf_blame_open(const char *data_dir);
-/* Did each of the last three runs open engines, and die within ten minutes? Then this one should open none. */
+/* Did each of the last three runs open engines, and die within ten minutes, the last two during a call of an engine, while the
+ * machine stayed up? Then this one should open none. */
 bool rf_blame_suspects_all(void);
 /* Call it now and then: a run that has lasted for ten minutes resets the count. Blocks. */
 void rf_blame_tick(void);

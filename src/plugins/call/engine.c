@@ -43,6 +43,12 @@ void rf_backend_drop(struct rf_backend *backend)
     }
 }
 
+bool rf_backend_is_volatile(const struct rf_backend *backend)
+{
+    return backend != NULL && backend->use != NULL &&
+           (rf_backend_ops(backend)->capabilities & RF_VOLATILE) != 0;
+}
+
 bool rf_backend_is_usable(const struct rf_backend *backend)
 {
     return backend != NULL && backend->use != NULL && atomic_load(&backend->use->off) == 0;

@@ -35,6 +35,8 @@ struct rf_backend *rf_backend_take(struct rf_backend *backend);
 void               rf_backend_drop(struct rf_backend *backend);
 /* Is the plugin loaded, and not switched off? */
 bool rf_backend_is_usable(const struct rf_backend *backend);
+/* False also for NULL, and without its plugin. */
+bool rf_backend_is_volatile(const struct rf_backend *backend);
 /* Do both have the same loaded plugin and the same values of its options? */
 bool rf_backend_equal(const struct rf_backend *a, const struct rf_backend *b);
 /* Of a plugin that is loaded. */

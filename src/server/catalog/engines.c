@@ -47,7 +47,7 @@ static struct rf_backend *load(struct rf_catalog *catalog, const struct rf_serve
     if (use != NULL && catalog->suspects_engines) {
         rf_quarantine_switch_off(
             use, RF_OP_STORAGE,
-            "three runs in a row have died within ten minutes with engines open");
+            "the process was killed three times in a row, twice during a call of an engine, as when memory runs out");
     }
     if (config->options != NULL) {
         rf_tree_write(config->options, false, &options);
@@ -69,6 +69,7 @@ void rf_engines_fill(struct rf_catalog *catalog, struct rf_server_table *table,
         return;
     }
     table->policy.storage = load(catalog, table, &file->config->storage, file->document, problems);
+    table->view.is_volatile = rf_backend_is_volatile(table->policy.storage);
     if (table->policy.storage == NULL) {
         rf_problem(problems, "out of memory");
     }

@@ -148,6 +148,7 @@ static void fill_live(struct rf_table_policy *policy, const struct rf_table_conf
                                                              : interval_ms);
     if (rf_is_restoring(
             &config->restoring)) { /* a restore does not send again what it has noted as done */
+        policy->restoring = true;
         policy->sync = RF_SYNC_GROUP;
         policy->sync_interval_ms = 0;
     }

@@ -186,6 +186,19 @@ static bool is_compacted(struct rf_store_wait *wait, struct rf_shard_host *host,
     return !wanted;
 }
 
+/* Deletes free nothing while they are in memtables. If their flush fails, the merges may still make room for it. */
+static bool compact_when_flushed(struct rf_store_wait *wait, struct rf_shard_host *host,
+                                 enum rf_rc failure)
+{
+    if (!is_flushed(wait, host, failure)) {
+        return atomic_load(&((struct rf_store_work *)wait)->compaction->cancelled);
+    }
+    rf_store_request_compaction(host->store);
+    rf_background_wake(&host->base, host->base.number);
+    wait->is_over = is_compacted;
+    return is_compacted(wait, host, RF_OK);
+}
+
 bool rf_background_work(struct rf_task *task, struct rf_thread *thread)
 {
     struct rf_shard_host *host = rf_shard_host_of(thread);
@@ -194,13 +207,9 @@ bool rf_background_work(struct rf_task *task, struct rf_thread *thread)
         work->wait.rc = host->drained ? RF_DRAINING : RF_IO_ERROR;
         return true;
     }
-    if (work->compaction != NULL) {
-        rf_store_request_compaction(host->store);
-    } else {
-        rf_store_request_flush(host->store);
-    }
+    rf_store_request_flush(host->store);
     host->background.used_until_us = 0; /* the first job does not rest either */
-    work->wait.is_over = work->compaction != NULL ? is_compacted : is_flushed;
+    work->wait.is_over = work->compaction != NULL ? compact_when_flushed : is_flushed;
     rf_background_kick(host);
     bool over = rf_background_wait(host, &work->wait);
     if (over && work->compaction != NULL && work->wait.rc != RF_OK) {
@@ -452,6 +461,9 @@ void rf_background_finish(struct rf_shard_host *host)
     rf_store_stop_engines(host->store);
     flush_all(host);
     close_engines(host);
+    if (!atomic_load(&host->base.server->left) && rf_store_report_unsaved(host->store)) {
+        atomic_store(&host->base.server->dropped_rows, true);
+    }
 }
 
 void rf_background_open(struct rf_shard_host *host)

@@ -450,6 +450,7 @@ static void run_machine(struct rf_control_host *host)
     atomic_store(&host->hints_damaged, stats.hints_damaged);
     log_damaged_hints(host, stats.hints_damaged);
     watch_rival(host);
+    rf_repairs_watch_volatile(host);
     rf_releases_publish(host);
     rf_topology_watch(host);
     rf_thread_wake_at(&host->base, effects.wake_at_us);

@@ -144,6 +144,16 @@ static void on_back(uv_async_t *wake)
     go_on(host);
 }
 
+static void watch_volatile(struct rf_shard_host *host)
+{
+    struct rf_engine_calls *self = &host->background.engines;
+    rf_store_set_outage(host->store, rf_shard_misses_owner(host->shard), rf_clock_now().wall_ms);
+    if (self->is_refilling && !rf_store_awaits_refill(host->store)) {
+        self->is_refilling = false;
+        atomic_fetch_sub(&host->base.server->n_refilling, 1);
+    }
+}
+
 static void on_tick(uv_timer_t *timer)
 {
     struct rf_shard_host    *host = timer->data;
@@ -156,6 +166,7 @@ static void on_tick(uv_timer_t *timer)
         unsent = next;
     }
     rf_engine_threads_retry();
+    watch_volatile(host);
     rf_background_set_time(host);
     rf_store_expire_reads(host->store,
                           (uint64_t)host->base.server->config.limits.request_timeout_ms);
@@ -171,6 +182,7 @@ void rf_engine_calls_kick(struct rf_shard_host *host)
         return;
     }
     if (!uv_is_active((uv_handle_t *)&self->tick)) {
+        watch_volatile(host);
         uv_timer_start(&self->tick, on_tick, TICK_MS, TICK_MS);
     }
     begin_jobs(host);
@@ -183,6 +195,9 @@ void rf_engine_calls_open(struct rf_shard_host *host)
     uv_async_init(&host->base.loop.uv, &self->inbox.wake, on_back);
     uv_timer_init(&host->base.loop.uv, &self->tick);
     self->inbox.wake.data = self->tick.data = host;
+    self->is_refilling = rf_store_has_engines(host->store) && rf_store_awaits_refill(host->store);
+    atomic_fetch_add(&host->base.server->n_refilling, self->is_refilling);
+    rf_store_set_outage(host->store, true, 0); /* nobody knows what was missed before */
 }
 
 void rf_engine_calls_close(struct rf_shard_host *host)

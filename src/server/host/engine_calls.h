@@ -9,6 +9,7 @@ struct rf_shard_host;
 struct rf_engine_errand;
 
 struct rf_engine_calls {
+    bool                     is_refilling; /* the shard counts in n_refilling */
     struct rf_engine_inbox   inbox;
     uv_timer_t               tick;   /* runs from the store's first engine on */
     struct rf_engine_errand *unsent; /* there was no memory for their threads */

@@ -64,8 +64,25 @@ static uint32_t engine_alarms(bool closed, bool full)
     return (closed ? RF_ALARM_ENGINE_CLOSED : 0) | (full ? RF_ALARM_ENGINE_FULL : 0);
 }
 
-static void add_table_alarms(struct rf_figures *figures, struct rf_server *server)
+/* Could a stop write the rows of all volatile engines, without the disk's reserve? */
+static bool can_save_volatile(struct rf_server *server)
 {
+    const struct rf_server_table *table = NULL;
+    struct rf_engine_status       status;
+    struct rf_disk_space          disk = rf_engine_disk(server->engine);
+    uint64_t                      bytes = disk.needed_bytes;
+    for (uint32_t at = 0; (table = rf_table_slots_next(&server->catalog.tables, &at)) != NULL;) {
+        bytes += table->view.is_volatile && rf_engine_states_find(server, table->policy.id, &status)
+                     ? status.bytes
+                     : 0;
+    }
+    return disk.total_bytes == 0 || bytes <= disk.free_bytes;
+}
+
+static void add_table_alarms(struct rf_figures *figures, const struct rf_control_host *host)
+{
+    struct rf_server             *server = host->base.server;
+    bool                          can_save = can_save_volatile(server);
     const struct rf_server_table *table = NULL;
     struct rf_engine_status       status;
     figures->n_tables = 0;
@@ -77,6 +94,10 @@ static void add_table_alarms(struct rf_figures *figures, struct rf_server *serve
                                     status.full != 0),
             .severe =
                 engine_alarms(2 * status.closed > status.parts, 2 * status.full > status.parts)};
+        alarm.alarms |=
+            !can_save && table->view.is_volatile && status.bytes != 0 ? RF_ALARM_ENGINE_UNSAVED : 0;
+        alarm.alarms |=
+            rf_repairs_has_given_up(&host->repairs, alarm.table) ? RF_ALARM_ENGINE_LOST : 0;
         figures->of[RF_FIGURE_ALARMS] |= alarm.alarms;
         if (alarm.alarms != 0 && figures->n_tables < RF_TABLE_ALARMS_MAX) {
             figures->tables[figures->n_tables++] = alarm;
@@ -152,7 +173,7 @@ bool rf_meter_tick(struct rf_meter *meter, const struct rf_control_host *host,
     struct rf_shard_host_stats stats = rf_shard_host_sum_stats(server);
     rf_meter_gauge(meter, server);
     meter->figures.of[RF_FIGURE_ALARMS] = find_alarms(host, &stats);
-    add_table_alarms(&meter->figures, server);
+    add_table_alarms(&meter->figures, host);
     rf_histogram_merge(&meter->latencies, latencies);
     if (meter->ticks == 0) { /* the first window begins with the node, when all counters were 0 */
         meter->began.counted_us = meter->began.mono_us = server->started_ms * 1000;

@@ -11,6 +11,9 @@
 #include "server/host/control_host.h"
 #include "server/host/shard_host.h"
 
+#define ALARM_US (3600 * UINT64_C(1000000))
+#define STALL_MS 20000u /* of a refill; the node then gets ready for the sake of its other tables */
+
 static void command(struct rf_control_host *host, enum rf_repair_command what, uint64_t table)
 {
     struct rf_event event = {.kind = RF_EV_REPAIR, .as.repair = {.command = what, .table = table}};
@@ -148,6 +151,45 @@ void rf_repairs_accept_loss(struct rf_control_host *host, uint64_t table)
         "losses=%u text=\"an operator accepts that rows which no replica can give back are gone\"",
         rebuild.losses);
     command(host, RF_REPAIR_ACCEPT_LOSS, table);
+    for (uint32_t i = 0; i < RF_ENGINE_TABLES_MAX; i++) {
+        struct rf_given_up *one = &host->repairs.given_up[i];
+        one->until_us = table == 0 || one->table == table ? 0 : one->until_us;
+    }
+}
+
+bool rf_repairs_has_given_up(const struct rf_repairs *repairs, uint64_t table)
+{
+    bool found = false;
+    for (uint32_t i = 0; i < RF_ENGINE_TABLES_MAX && !found; i++) {
+        found = repairs->given_up[i].table == table &&
+                repairs->given_up[i].until_us > rf_clock_now().mono_us;
+    }
+    return found;
+}
+
+void rf_repairs_watch_volatile(struct rf_control_host *host)
+{
+    struct rf_repairs      *repairs = &host->repairs;
+    struct rf_server       *server = host->base.server;
+    struct rf_control_stats stats = rf_control_stats(host->control);
+    if (atomic_load(&server->n_refilling) != 0 &&
+        rf_control_rebuild(host->control).stalled_ms >= STALL_MS) {
+        atomic_store(&server->refill_stalls, true);
+    }
+    if (stats.given_up != repairs->n_given_up &&
+        !rf_repairs_has_given_up(repairs, stats.given_up_table)) {
+        const struct rf_server_table *table =
+            rf_catalog_by_id(&server->catalog, stats.given_up_table);
+        memmove(repairs->given_up + 1, repairs->given_up,
+                sizeof(repairs->given_up) - sizeof(repairs->given_up[0]));
+        repairs->given_up[0] =
+            (struct rf_given_up){stats.given_up_table, rf_clock_now().mono_us + ALARM_US};
+        rf_log(
+            RF_LOG_ERROR, "rows_given_up",
+            "table=%s text=\"its engine is volatile, and all replicas of some keys have lost their rows; the table goes on without them\"",
+            table == NULL ? "?" : table->config.table);
+    }
+    repairs->n_given_up = stats.given_up;
 }
 
 struct discard {

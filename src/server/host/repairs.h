@@ -6,6 +6,7 @@
 
 #include "server/host/thread.h"
 #include "server/host/throttle.h"
+#include "config/storage_config.h"
 
 #define RF_REPAIR_JOBS 16u  /* kept at a time, the newest ones */
 #define RF_REPAIR_WAITS 64u /* tasks that wait for the end of a job at a time */
@@ -45,8 +46,13 @@ struct rf_repairs {
     bool                   paused;      /* by an operator */
     uint64_t               interval_ms; /* repair.interval; 0: off */
     struct rf_throttle     throttle;
-    uint64_t               paced_bytes; /* as in struct rf_control_stats, at the last tick */
-    uint64_t               blocked; /* digest of the nodes in the last line of the log about them */
+    /* Volatile tables of which no replica had kept some rows, until the end of their alarms. */
+    struct rf_given_up {
+        uint64_t table, until_us;
+    } given_up[RF_ENGINE_TABLES_MAX];
+    uint64_t n_given_up;  /* as the machine counts */
+    uint64_t paced_bytes; /* as in struct rf_control_stats, at the last tick */
+    uint64_t blocked;     /* digest of the nodes in the last line of the log about them */
 };
 
 struct rf_control_host;
@@ -82,5 +88,9 @@ uint32_t rf_repairs_partners(const struct rf_control_host *host,
 /* Notices the end of jobs, adjusts the rate to the latencies of clients, and logs the nodes that block deletes. To be called
  * every second. @param latencies of clients since the last call */
 void rf_repairs_tick(struct rf_control_host *host, const struct rf_histogram *latencies);
+/* After each step of the machine: notes which rows of volatile tables were given up, and whether their refill stalls. */
+void rf_repairs_watch_volatile(struct rf_control_host *host);
+/* Within the last hour, and since an operator last accepted the table's losses? */
+bool rf_repairs_has_given_up(const struct rf_repairs *repairs, uint64_t table);
 
 #endif

@@ -90,7 +90,10 @@ struct rf_server {
     _Atomic bool state_lost; /* the node had a cluster and waits until a member admits it again */
     _Atomic bool left;       /* the node has given up its data and its place in the cluster */
     _Atomic bool second_cluster;     /* it has founded a cluster beside the one that misses it */
-    _Atomic bool refused;            /* the cluster does not admit it; the log has the reason */
+    _Atomic uint32_t n_refilling;    /* shards that lack a volatile engine's rows since the start */
+    _Atomic bool     refill_stalls;  /* so the node no longer waits for them to be ready */
+    _Atomic bool     dropped_rows;   /* its stop could not save those of a volatile engine */
+    _Atomic bool     refused;        /* the cluster does not admit it; the log has the reason */
     _Atomic uint8_t  clock;          /* enum rf_clock_state: are writes stamped (D7)? */
     _Atomic int64_t  clock_ahead_ms; /* this clock minus another member's, when this one is off */
     _Atomic uint32_t n_clients;      /* connections */

@@ -73,8 +73,7 @@ struct rf_edit rf_instance_edit(const struct rf_instance *instance)
 
 bool rf_instance_is_volatile(const struct rf_instance *instance)
 {
-    return instance->backend->use != NULL &&
-           (rf_backend_ops(instance->backend)->capabilities & RF_VOLATILE) != 0;
+    return rf_backend_is_volatile(instance->backend);
 }
 
 void rf_instance_back_off(struct rf_instance *instance, uint64_t now_ms)
@@ -407,7 +406,10 @@ static struct rf_result take_state(const struct rf_instance *instance, struct rf
                                     .table = instance->table,
                                     .instance = instance->number,
                                     .census = RF_CENSUS_EMPTY};
-    if (value.size == 0 && known->bound != 0) {
+    /* A manifest that was cut short has no bound. If the lost part named a first batch, a durable engine would have that. */
+    bool is_new = known->bound == 0 || (known->bound == UINT64_MAX && known->batch == 0 &&
+                                        !rf_instance_is_volatile(instance));
+    if (value.size == 0 && !is_new) {
         return rf_trouble_set(trouble, RF_CORRUPT, "%s",
                               rf_instance_is_volatile(instance)
                                   ? "the engine is volatile, and begins empty"

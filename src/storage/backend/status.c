@@ -14,6 +14,7 @@ void rf_engine_status_add(struct rf_engine_status *sum, const struct rf_engine_s
     sum->converting += other->converting;
     sum->hangs = sum->hangs || other->hangs;
     sum->lacks_plugin = sum->lacks_plugin || other->lacks_plugin;
+    sum->is_off = sum->is_off || other->is_off;
     sum->rows += other->rows;
     sum->dead_rows += other->dead_rows;
     sum->bytes += other->bytes;

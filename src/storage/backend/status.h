@@ -16,6 +16,7 @@ struct rf_engine_status {
     uint32_t converting;    /* parts whose rows are not yet where the table's definition says */
     bool     hangs;
     bool     lacks_plugin;           /* the one that the table names is missing or switched off */
+    bool     is_off;                 /* it, or that of the leaving instances, is switched off */
     uint64_t rows, dead_rows, bytes; /* of open instances; bytes as the engine got them */
     uint64_t memory_bytes;           /* as the engine says */
     uint64_t waiting_bytes;          /* of table files whose rows are to move into the engine */

@@ -81,7 +81,8 @@ struct rf_place {
     uint32_t              shard;
     uint64_t mono_ms; /* the monotonic time, from the host: tries and pauses wait by it */
     uint64_t
-        wall_ms; /* the time that other members confirm (rf_clock_confirmed_ms): rows expire by it. 0: not known */
+             wall_ms; /* the time that other members confirm (rf_clock_confirmed_ms): rows expire by it. 0: not known */
+    uint64_t outage_hlc; /* an owner was down up to this version; UINT64_MAX: one is */
 };
 
 /* Partitions are cut by the low bits of the token. */

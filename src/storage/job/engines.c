@@ -2,6 +2,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "storage/job/engine_job.h"
+#include "storage/part/volatile.h"
 
 #define LOOK_MS 100u
 #define HUNG_MS 60000u         /* a job without progress for so long closes the table's instances */
@@ -61,8 +62,9 @@ static bool is_outdated(const struct rf_part *part)
 /* A volatile instance cannot be closed and opened again, so its rows pass through a file instead. */
 bool rf_jobs_is_leaving(const struct rf_jobs *jobs, const struct rf_part *part)
 {
-    return !is_named(part) || (rf_instance_is_volatile(part->instance) &&
-                               (jobs->engines.stopping || is_outdated(part)));
+    return !is_named(part) || part->engine.sweep == RF_SWEEP_RENEWING ||
+           (rf_instance_is_volatile(part->instance) &&
+            (jobs->engines.stopping || is_outdated(part)));
 }
 
 bool rf_engine_needs_export(const struct rf_jobs *jobs, const struct rf_part *part)
@@ -146,6 +148,17 @@ static void relieve_full(struct rf_jobs *jobs, struct rf_part *part)
     }
 }
 
+/* The marks may have passed files that were kept beside a volatile engine. */
+static void release_files(struct rf_jobs *jobs, struct rf_part *part)
+{
+    struct rf_pick pick;
+    if (!part->engine.drained && rf_instance_is_volatile(part->instance) &&
+        rf_pick_moved(part, jobs->place, &pick)) {
+        part->engine.drained = true;
+        rf_jobs_files_changed(jobs, part);
+    }
+}
+
 /* The log is shared, so memtables that wait for one table's engine would in the end hold up all tables. */
 static bool must_spill(const struct rf_jobs *jobs, const struct rf_store_table *table)
 {
@@ -161,6 +174,7 @@ static void look_at_part(struct rf_jobs *jobs, struct rf_part *part)
     if (instance != NULL) {
         follow_policy(jobs, part);
         relieve_full(jobs, part);
+        release_files(jobs, part);
         /* After a failed commit the manifest may name the copy. */
         if (engine->has_export && !engine->recording && !engine->note_due &&
             !jobs->snapshot.linking && !rf_engine_needs_export(jobs, part)) {
@@ -169,12 +183,14 @@ static void look_at_part(struct rf_jobs *jobs, struct rf_part *part)
         if (jobs->engines.stopping) {
             rf_snapshot_copy_failed(jobs, part, rf_result(RF_CONFLICT));
         }
-        if (!rf_part_engine_answers(part) || rf_jobs_is_leaving(jobs, part)) {
+        if (!rf_part_engine_answers(part) ||
+            (engine->sweep != RF_SWEEP_RENEWING && rf_jobs_is_leaving(jobs, part))) {
             engine->sweep = RF_SWEEP_NONE;
         }
     }
     bool takes = rf_engine_takes_batches(jobs, part) && !rf_instance_is_full(instance) &&
-                 jobs->place->mono_ms >= instance->retry_at_ms && !must_spill(jobs, part->table);
+                 jobs->place->mono_ms >= instance->retry_at_ms && !must_spill(jobs, part->table) &&
+                 !rf_volatile_needs_file(part, jobs->place);
     jobs->flush.due = jobs->flush.due || takes != engine->takes_memtables;
     engine->takes_memtables = takes;
 }

@@ -89,6 +89,9 @@ static void end(struct rf_jobs *jobs, struct rf_job *job, struct rf_result resul
         return;
     }
     rf_engine_job_failed(jobs, job, &self->cursor.trouble, result);
+    if (part->engine.sweep == RF_SWEEP_RENEWING) {
+        part->engine.sweep = RF_SWEEP_NONE;
+    }
     if (self->cursor.trouble.rc == RF_OK) {
         rf_snapshot_copy_failed(jobs, part, result);
     }

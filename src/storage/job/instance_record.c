@@ -262,8 +262,10 @@ static struct rf_job *begin_of(struct rf_jobs *jobs, struct rf_part *part)
 {
     const struct rf_part_engine *engine = &part->engine;
     if (part->instance == NULL) {
-        bool wanted = rf_backend_is_usable(part->table->policy.storage) &&
-                      !jobs->engines.stopping && !part->table->policy.dropped;
+        const struct rf_table_policy *policy = &part->table->policy;
+        bool wanted = rf_backend_is_usable(policy->storage) && !jobs->engines.stopping &&
+                      !policy->dropped &&
+                      !(policy->restoring && rf_backend_is_volatile(policy->storage));
         return wanted ? begin_create(jobs, part) : NULL;
     }
     if (must_retire(jobs, part)) {

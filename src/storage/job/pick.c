@@ -5,6 +5,7 @@
 #include "storage/job/job.h"
 #include "storage/part/former.h"
 #include "storage/part/purge.h"
+#include "storage/part/volatile.h"
 
 #define UNMERGED_MAX 256u /* a table without a strategy slows writers down from so many files on */
 #define UNREAD_MS                                                                                  \
@@ -122,7 +123,8 @@ bool rf_pick_moved(const struct rf_part *part, const struct rf_place *place,
          i++) {
         const struct rf_data_file *file = part->files[i];
         if (rf_moved_is_done(file->moved) && may_merge(file, place) &&
-            (ret_pick->n == 0 || ret_pick->moved == file->moved)) {
+            (ret_pick->n == 0 || ret_pick->moved == file->moved) &&
+            !rf_volatile_keeps_file(part, place, file)) {
             ret_pick->inputs[ret_pick->n++] = i;
             ret_pick->moved = file->moved;
         }

@@ -149,12 +149,26 @@ bool rf_sweep_cleans_up(const struct rf_part *part)
            state->census.rows != 0 && !rf_marks_cover(part->marks, (struct rf_span){0, UINT64_MAX});
 }
 
+/* Few engines give the space of deleted rows back to the disk, or stop counting it. A new instance does, so that is what an operator's
+ * compaction ends with when space is short. */
+static void end_for_operator(const struct rf_jobs *jobs, struct rf_part *part)
+{
+    const struct rf_instance     *instance = part->instance;
+    const struct rf_engine_state *state = &instance->ledger.state;
+    bool                          is_hollow =
+        rf_instance_is_full(instance) && state->census.dead * SHARE >= state->census.rows;
+    bool renews = part->engine.sweep != RF_SWEEP_NONE && state->bound != 0 &&
+                  !rf_instance_is_volatile(instance) &&
+                  (is_hollow || !rf_space_is_ample(jobs->disk->space));
+    part->engine.sweep = renews ? RF_SWEEP_RENEWING : RF_SWEEP_NONE;
+}
+
 static bool is_due(const struct rf_jobs *jobs, struct rf_part *part)
 {
     const struct rf_ledger *ledger = &part->instance->ledger;
     uint64_t                now_ms = jobs->place->mono_ms, wall_ms = jobs->place->wall_ms;
     if (ledger->state.census.rows == 0) {
-        part->engine.sweep = RF_SWEEP_NONE;
+        end_for_operator(jobs, part);
         return false;
     }
     if (part->engine.sweep != RF_SWEEP_NONE) {
@@ -194,14 +208,18 @@ static void end(struct rf_jobs *jobs, struct rf_job *job, struct rf_result resul
         rf_engine_job_failed(jobs, job, of_reading ? &self->cursor.trouble : &self->batch.trouble,
                              result);
         engine->sweep_at_ms = jobs->place->mono_ms + REST_MS;
-        engine->sweep = result.rc == RF_CONFLICT ? engine->sweep : RF_SWEEP_NONE;
+        if (result.rc != RF_CONFLICT) {
+            end_for_operator(jobs, part);
+        }
         return;
     }
     rf_sieve_count(&self->sieve, jobs, part);
     engine->sweep_at_ms = 0;
     if (self->ended_pass) {
         engine->note_due = true;
-        engine->sweep = engine->sweep == RF_SWEEP_RUNNING ? RF_SWEEP_NONE : engine->sweep;
+        if (engine->sweep == RF_SWEEP_RUNNING) {
+            end_for_operator(jobs, part);
+        }
         engine->idle_sweeps = !is_worth_it(part, job->wall_ms)        ? 0
                               : engine->idle_sweeps < IDLE_SWEEPS_MAX ? engine->idle_sweeps + 1
                                                                       : IDLE_SWEEPS_MAX;

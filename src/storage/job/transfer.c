@@ -3,6 +3,7 @@
 #include "format/set.h"
 #include "storage/job/engine_job.h"
 #include "storage/part/former.h"
+#include "storage/part/volatile.h"
 
 #define FILES_MAX 64u /* of one drain */
 
@@ -197,6 +198,11 @@ struct rf_job *rf_transfer_memtable_begin(struct rf_jobs *jobs, struct rf_part *
     if (!part->engine.takes_memtables || !rf_engine_takes_batches(jobs, part) ||
         part->engine.frozen != RF_MOVED_NONE || !rf_flush_wanted(part) ||
         !rf_flush_prepare(jobs, part)) {
+        return NULL;
+    }
+    if (rf_volatile_needs_file(part, jobs->place)) {
+        part->engine.takes_memtables = false;
+        jobs->flush.due = true;
         return NULL;
     }
     struct rf_job *job = new_transfer(jobs, part);

@@ -102,7 +102,8 @@ struct rf_part_engine {
     bool          recording; /* a job changes what the manifest says of the instance */
     bool          note_due;  /* the manifest is to be written, even if nothing else needs that */
     bool          discards;  /* an operator has given the instance up */
-    enum { RF_SWEEP_NONE, RF_SWEEP_WANTED, RF_SWEEP_RUNNING } sweep; /* that of an operator */
+    /* That of an operator. RENEWING: it is over, and the rows now pass through a file into a new instance. */
+    enum { RF_SWEEP_NONE, RF_SWEEP_WANTED, RF_SWEEP_RUNNING, RF_SWEEP_RENEWING } sweep;
     bool has_export;             /* the instance was copied, and has taken no batch since */
     struct rf_data_file *export; /* that copy, which no manifest names; NULL: there are no rows */
     uint64_t spare_file;         /* a number for it that the manifest has given; 0: none */

@@ -27,7 +27,9 @@ struct rf_table_policy {
     uint64_t          max_ahead_ms;       /* how far a version may be ahead of the clock */
     enum rf_sync_mode sync;
     uint32_t          sync_interval_ms; /* INTERVAL: 1 … */
-    bool              dropped; /* for good: operations are refused, and all rows leave the disk */
+    bool
+        restoring; /* a restore does not send its rows again, so no volatile engine gets them yet */
+    bool dropped;  /* for good: operations are refused, and all rows leave the disk */
 };
 
 #endif

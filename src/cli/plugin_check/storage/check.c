@@ -68,9 +68,10 @@ static void print_plain(const char *text, size_t most)
 }
 
 /* @param name of the plugin; NULL: the case is not saved */
-static void report_failure(const struct rf_findings *found, const char *property, const char *name)
+static void report_failure(const struct rf_trial *trial, const char *property, const char *name)
 {
-    char path[80];
+    const struct rf_findings *found = trial->found;
+    char                      path[80];
     if (found->outcome == RF_OUTCOME_UNABLE) {
         fprintf(stderr, "ringfort: the check %s\n", found->one.why);
         return;
@@ -79,6 +80,7 @@ static void report_failure(const struct rf_findings *found, const char *property
     print_plain(found->one.text, sizeof(found->one.text));
     print_plain(found->one.why, sizeof(found->one.why));
     putchar('\n');
+    rf_stack_print(&found->stack, trial->loader.path);
     if (found->broken != RF_RULE_NONE && found->broken <= RF_RULE_ORDERED) {
         printf("This breaks rule %s.\n", rules[found->broken]);
     }
@@ -131,7 +133,7 @@ static bool run_case(struct rf_trial *trial, const struct property *property, co
     bool holds = property->in_child != NULL ? rf_trial_run(trial, property->in_child)
                                             : property->in_parent(trial);
     if (!holds) {
-        report_failure(trial->found, property->text, name);
+        report_failure(trial, property->text, name);
     }
     return holds;
 }
@@ -222,7 +224,7 @@ enum rf_check_verdict rf_check_storage(const char *name, struct rf_check_loader 
     } else if (trial.found->outcome == RF_OUTCOME_REFUSED) {
         verdict = RF_CHECK_REFUSED;
     } else {
-        report_failure(trial.found, "the engine loads", NULL);
+        report_failure(&trial, "the engine loads", NULL);
     }
     rf_trial_fini(&trial);
     return verdict;

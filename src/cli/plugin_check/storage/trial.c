@@ -165,12 +165,9 @@ void *rf_trial_alloc(struct rf_trial *trial, size_t size)
 }
 
 /* The handlers of the guard and of sanitizers would hide which signal it was. */
-static void reset_signals(void)
+static void reset_signals(struct rf_trial *trial)
 {
-    static const int faults[] = {SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGTRAP};
-    for (size_t i = 0; i < sizeof(faults) / sizeof(faults[0]); i++) {
-        signal(faults[i], SIG_DFL);
-    }
+    rf_stack_catch(&trial->found->stack);
     sigprocmask(SIG_SETMASK, &mask_before, NULL);
 }
 
@@ -189,7 +186,7 @@ static void prepare_child(struct rf_trial *trial, pid_t parent)
     (void)dup2(STDERR_FILENO, STDOUT_FILENO); /* what the engine prints is not the report */
     (void)setvbuf(stdout, NULL, _IONBF, 0);
     rf_log_set_level((enum rf_log_level)(RF_LOG_ERROR + 1));
-    reset_signals();
+    reset_signals(trial);
     trial->found->watch_error = rf_intercept_start(trial);
     rf_trial_enter(trial, RF_IN_LOAD);
     trial->use = trial->loader.load(trial->loader.context);
@@ -198,7 +195,7 @@ static void prepare_child(struct rf_trial *trial, pid_t parent)
         (void)rf_case_fail(&trial->found->one, "The engine does not load any more.");
         rf_trial_end(trial, RF_OUTCOME_REFUSED);
     }
-    reset_signals();
+    reset_signals(trial);
     rf_trial_need(trial, chdir(trial->dir) == 0 && chdir("..") == 0, "make a directory");
 }
 
@@ -281,6 +278,7 @@ bool rf_trial_run(struct rf_trial *trial, void (*work)(struct rf_trial *trial))
     found->outcome = RF_OUTCOME_CRASHED;
     found->broken = trial->rule;
     found->kill_expected = false;
+    found->stack.n = 0;
     for (uint32_t site = 0; site < RF_SITES; site++) {
         found->calls[site] = 0;
     }

@@ -8,6 +8,7 @@
 #include "base/histogram.h"
 #include "cli/plugin_check/case.h"
 #include "cli/plugin_check/check.h"
+#include "cli/plugin_check/storage/stack.h"
 
 /* The rules of storage_plugin.h. */
 enum rf_rule {
@@ -57,6 +58,7 @@ struct rf_findings {
     bool                is_volatile;
     int                 watch_error; /* errno: system calls cannot be intercepted here */
     struct rf_histogram get_ns;
+    struct rf_stack     stack; /* of a crash */
 };
 
 struct rf_trial {

@@ -287,12 +287,12 @@ static void got_rows(struct rf_control *control, struct rf_compare *talk,
 static void ask_rows(struct rf_control *control, struct rf_compare *talk)
 {
     struct rf_copy        *copy = talk->initiator.context;
-    struct rf_compare_body body = {.kind =
-                                       copy->work.records ? RF_COMPARE_RECORDS : RF_COMPARE_COPY,
-                                   .more = copy->work.lost_too || is_accepted(control, copy),
-                                   .spans = rf_buf_slice(&copy->asked),
-                                   .keys = rf_compare_keys(talk)};
-    struct rf_buf          sum = {0};
+    struct rf_compare_body body = {
+        .kind = copy->work.records ? RF_COMPARE_RECORDS : RF_COMPARE_COPY,
+        .more = copy->work.lost_too || copy->salvages || is_accepted(control, copy),
+        .spans = rf_buf_slice(&copy->asked),
+        .keys = rf_compare_keys(talk)};
+    struct rf_buf sum = {0};
     rf_assert(copy->busy && copy->asked.size != 0);
     if (copy->summed) {
         rf_sum_encode(&sum, rf_row_ids_sum(rf_buf_slice(&copy->ids)));
@@ -395,6 +395,36 @@ static uint64_t next_other_member(struct rf_control *control, struct rf_copy *co
     return 0;
 }
 
+/* Have too many replicas lost a volatile engine's rows, as after a crash of the cluster? Waiting would block the table for good.
+ * A partner that is down may still have them, so it is waited for. */
+static bool must_salvage(struct rf_control *control, const struct rf_copy *copy)
+{
+    bool must = copy->work.of_volatile && !copy->salvages && !copy->again;
+    for (uint32_t i = 0; must && i < copy->partners.size / 8; i++) {
+        must = rf_members_can_answer(&control->members, partner_at(copy, i));
+    }
+    return must;
+}
+
+/* Unlike an operator's acceptance, this puts no other table in doubt, asks no former owner, and still removes forgotten rows: a
+ * volatile table may lose rows, but must not revive any. */
+static void salvage(struct rf_control *control, struct rf_copy *copy)
+{
+    if (copy->gave == 0) {
+        rf_copy_note_given_up(control, copy->work.table);
+    }
+    copy->salvages = true;
+    copy->gave = 0;
+    copy->partner = 1;
+    begin_talk(control, copy, partner_at(copy, 0));
+}
+
+void rf_copy_note_given_up(struct rf_control *control, uint64_t table)
+{
+    control->stats.given_up++;
+    control->stats.given_up_table = table;
+}
+
 /* The next partner that is alive; or the end of the chunk, when enough have given their rows. */
 static void ask_partner(struct rf_control *control, struct rf_copy *copy)
 {
@@ -405,7 +435,7 @@ static void ask_partner(struct rf_control *control, struct rf_copy *copy)
         finish(control, copy, 0, "not enough memory");
         return;
     }
-    if (copy->gave == copy->needed && !copy->asks_all) {
+    if (copy->salvages ? copy->gave == n : copy->gave == copy->needed && !copy->asks_all) {
         judge_own(control, copy);
         return;
     }
@@ -421,8 +451,11 @@ static void ask_partner(struct rf_control *control, struct rf_copy *copy)
         copy->partner < n ? partner_at(copy, copy->partner++) : next_other_member(control, copy);
     if (next != 0) {
         begin_talk(control, copy, next);
-    } else if ((copy->gave >= copy->needed || is_accepted(control, copy)) && !copy->again) {
+    } else if (((copy->gave >= copy->needed && !copy->salvages) || is_accepted(control, copy)) &&
+               !copy->again) {
         end_chunk(control, copy); /* no row is replaced: a missing partner may have it */
+    } else if (must_salvage(control, copy)) {
+        salvage(control, copy);
     } else {
         finish(control, copy, copy->waits_for, copy->why);
     }
@@ -438,6 +471,7 @@ static void ask_chunk(struct rf_control *control, struct rf_copy *copy)
     copy->other = 0;
     copy->again = false;
     copy->asks_all = false;
+    copy->salvages = false;
     copy->gave = 0;
     copy->bytes_before = copy->bytes;
     rf_forgotten_begin(&copy->forgotten, &copy->groups, control->view->ring->seed,

@@ -19,6 +19,7 @@ struct rf_copy_work {
     bool            owns; /* the node is one of the owners before; else all of them are partners */
     bool            records;  /* not the table's rows, but the records of idempotency keys there */
     bool            lost_too; /* partners give what they have, also where they have lost rows */
+    bool of_volatile; /* if all partners answer and too few are whole, the rest is given up */
 };
 
 /* The copy is over. @param why NULL: this node has all rows; else the reason why not, and copy->waits_for is the partner
@@ -45,18 +46,19 @@ struct rf_copy {
     uint32_t             other;      /* then the next other member, by its place in the view */
     uint32_t             needed;     /* partners that must give their rows */
     bool                 again; /* a partner could give its rows later: it is to be asked again */
-    bool          asks_all;     /* one of those that gave may lack rows which a further one has */
-    uint32_t      gave;         /* partners that have given all that they have of the chunk */
-    uint64_t      bytes_before; /* `bytes` when the chunk began */
-    struct rf_buf rest;         /* spans of the group that are still to be copied */
-    struct rf_buf chunk;        /* the first of them, which are copied now … */
-    uint64_t      last;         /* … up to this token */
-    uint64_t      reach;        /* a chunk ends at most so many tokens behind its first one */
-    struct rf_buf own;          /* ids of own rows there, ascending */
-    bool          has_many;     /* the chunk ends where their number reached its limit */
-    struct rf_buf asked, ids;   /* the part of both that the partner has not answered yet */
-    bool          summed;       /* it was asked whether it has the same rows */
-    bool          more;         /* it has more rows behind `through` */
+    bool     asks_all;          /* one of those that gave may lack rows which a further one has */
+    bool     salvages;     /* too few were whole for this chunk, so all give what is left to them */
+    uint32_t gave;         /* partners that have given all that they have of the chunk */
+    uint64_t bytes_before; /* `bytes` when the chunk began */
+    struct rf_buf rest;    /* spans of the group that are still to be copied */
+    struct rf_buf chunk;   /* the first of them, which are copied now … */
+    uint64_t      last;    /* … up to this token */
+    uint64_t      reach;   /* a chunk ends at most so many tokens behind its first one */
+    struct rf_buf own;     /* ids of own rows there, ascending */
+    bool          has_many;   /* the chunk ends where their number reached its limit */
+    struct rf_buf asked, ids; /* the part of both that the partner has not answered yet */
+    bool          summed;     /* it was asked whether it has the same rows */
+    bool          more;       /* it has more rows behind `through` */
     uint64_t      through;
     /* Where a token has many rows, the rest begins, the chunk ends and the answer ends behind these keys; else they are empty. */
     struct rf_buf after_key, last_key, through_key;
@@ -88,5 +90,7 @@ void     rf_copy_check(const struct rf_copy *copy);
 /* Estimates the bytes or the time of a whole copy from those of its first part. Returns `so_far` while nothing is copied.
  * @param copied, width tokens that are done, and all of them, in one unit */
 uint64_t rf_copy_estimate(uint64_t so_far, uint64_t copied, uint64_t width);
+/* No replica has kept some rows of a volatile table. The host raises an alarm. */
+void rf_copy_note_given_up(struct rf_control *control, uint64_t table);
 
 #endif

@@ -139,6 +139,7 @@ static bool list_tables(struct rf_control *control, const struct rf_view *view)
         struct rf_move_table  *table = &move->tables[move->n_tables];
         const struct rf_table *of = &view->tables[t / LISTS];
         table->id = of->id;
+        table->is_volatile = of->is_volatile;
         table->arrives = t % LISTS < 2;
         table->records = t % 2 != 0;
         if (table->arrives) {
@@ -212,7 +213,8 @@ static bool begin_next(struct rf_control *control, struct rf_move_copy *one)
                                         .max_hlc = table->arrives ? UINT64_MAX : 0,
                                         .moves = true,
                                         .owns = !table->arrives,
-                                        .records = table->records};
+                                        .records = table->records,
+                                        .of_volatile = table->is_volatile && !table->records};
             one->table = t;
             one->copy.accepted = table->accepted;
             rf_copy_begin(control, &one->copy, &work, ended);

@@ -11,10 +11,11 @@
 /* A table in which this node copies ranges; each is there twice, also for its records. */
 struct rf_move_table {
     uint64_t      id;
-    bool          arrives;  /* ranges that this node gets; else it keeps them (rf_ranges_kept) */
-    bool          records;  /* not its rows, but the records of idempotency keys there */
-    struct rf_buf ranges;   /* rf_ranges_arriving */
-    bool          accepted; /* an operator accepts that rows of missing owners are lost */
+    bool          arrives; /* ranges that this node gets; else it keeps them (rf_ranges_kept) */
+    bool          records; /* not its rows, but the records of idempotency keys there */
+    struct rf_buf ranges;  /* rf_ranges_arriving */
+    bool          is_volatile;
+    bool          accepted;     /* an operator accepts that rows of missing owners are lost */
     uint32_t      begun, ended; /* shares */
     uint64_t      width;        /* of all ranges, in units of 2^20 tokens … */
     uint64_t      copied;       /* … and of those that ended shares had */

@@ -34,6 +34,7 @@ static void give_up(struct rf_control *control, uint64_t partner, const char *wh
     rf_survey_stop(&rebuild->copy.talk.survey);
     rebuild->busy = false;
     rebuild->waits_for = partner;
+    rebuild->stalled_us = rebuild->why == NULL ? control->now.mono_us : rebuild->stalled_us;
     rebuild->why = why;
     rebuild->next_us = control->now.mono_us + RETRY_US;
 }
@@ -60,13 +61,12 @@ static bool clip(const struct rf_rebuild *rebuild, const struct rf_range *range,
     return ret_span->first <= ret_span->last;
 }
 
-/* An arriving owner has no marks that it could forget. Where this node itself arrives, the rebuild waits until it is an
- * owner: RF_PARTNER_ARRIVING alone is a partner that never answers. */
+/* An arriving owner has no marks that it could forget. */
 static void add_partners(struct rf_buf *partners, const struct rf_range *range)
 {
     for (uint32_t i = 0; i < range->n_partners; i++) {
         uint64_t partner = range->partners[i];
-        bool     known = (partner & RF_PARTNER_ARRIVING) != 0 && partner != RF_PARTNER_ARRIVING;
+        bool     known = (partner & RF_PARTNER_ARRIVING) != 0;
         for (size_t at = 0; at < partners->size; at += 8) {
             known = known || rf_load_le(partners->data + at, 8) == partner;
         }
@@ -149,32 +149,23 @@ static void gathered(struct rf_control *control, uint64_t member, const char *wh
 static bool must_gather(const struct rf_control *control)
 {
     const struct rf_rebuild *rebuild = &control->rebuild;
-    return rebuild->partners.size == 0 && rebuild->now.loss.max_hlc == UINT64_MAX &&
+    return rebuild->partners.size == 0 && !rebuild->now.loss.of_volatile &&
+           rebuild->now.loss.max_hlc == UINT64_MAX &&
            (control->config.restored || control->maps.map.features != 0);
 }
 
-/* Have too many replicas lost a volatile engine's rows, as after a restart of the cluster? Waiting would block the table for good.
- * A partner that is down may still have them, so it is waited for. */
-static bool is_gone_for_good(struct rf_control *control, const struct rf_copy *copy)
-{
-    const struct rf_rebuild *rebuild = &control->rebuild;
-    bool gone = rebuild->now.loss.of_volatile && !rebuild->now.accepted && copy->waits_for != 0 &&
-                !copy->again;
-    for (uint32_t i = 0; gone && i < rebuild->partners.size / 8; i++) {
-        gone = rf_members_can_answer(&control->members, partner_at(rebuild, i));
-    }
-    return gone;
-}
-
+/* The ranges that this node is getting come last. If the loss waited for the end of the change instead, a node that needs this one's
+ * rows for that change would wait, too. No delete is purged in these ranges, so no marks have to be forgotten. */
 static void copied(struct rf_control *control, struct rf_copy *copy, const char *why)
 {
-    if (why != NULL && is_gone_for_good(control, copy)) {
-        rf_witness_accept(control);
-        control->rebuild.losses[control->rebuild.turn].accepted = true;
+    if (why != NULL) {
         give_up(control, copy->waits_for, why);
-        control->rebuild.next_us = 0;
-    } else if (why != NULL) {
-        give_up(control, copy->waits_for, why);
+    } else if (copy->work.owns && control->rebuild.arriving.size != 0) {
+        struct rf_copy_work work = copy->work;
+        work.ranges = rf_buf_slice(&control->rebuild.arriving);
+        work.owns = false;
+        work.moves = true;
+        rf_copy_begin(control, copy, &work, copied);
     } else if (must_gather(control)) {
         rf_gather_begin(control, gathered);
     } else {
@@ -227,7 +218,11 @@ static void inform_partner(struct rf_control *control)
                                     .span = rebuild->now.loss.span,
                                     .share = share_of(control),
                                     .owns = true,
+                                    .of_volatile = rebuild->now.loss.of_volatile,
                                     .max_hlc = rebuild->now.loss.max_hlc};
+        if (work.of_volatile && rebuild->partners.size == 0 && rebuild->width != 0) {
+            rf_copy_note_given_up(control, work.table);
+        }
         rebuild->copy.accepted = rebuild->now.accepted;
         rebuild->began_us = control->now.mono_us;
         rf_copy_begin(control, &rebuild->copy, &work, copied);
@@ -293,11 +288,24 @@ static void start(struct rf_control *control, const struct rf_lost_part *part)
         return;
     }
     struct rf_slice ranges = ranges_of(control);
+    bool            owns = false, arrives = false;
     while (rf_ranges_next(&ranges, &range)) {
         if (clip(rebuild, &range, &span)) {
+            bool is_new = range.n_partners == 1 && range.partners[0] == RF_PARTNER_ARRIVING;
+            owns = owns || !is_new;
+            arrives = arrives || is_new;
             add_partners(&rebuild->partners, &range);
             rebuild->width += ((span.last - span.first) >> 20) / control->config.n_partitions;
         }
+    }
+    if (arrives && !owns && !part->accepted) { /* nobody needs its rows before that */
+        give_up(control, 0, "this node is not an owner yet");
+        return;
+    }
+    rf_buf_clear(&rebuild->arriving);
+    if (arrives) {
+        rf_ranges_arriving(control->view, table_of(control, part->loss.table),
+                           control->config.self.node, &rebuild->arriving);
     }
     for (uint32_t i = 0; i < rebuild->partners.size / 8 && !rebuild->now.accepted; i++) {
         if (!rf_members_can_answer(&control->members, partner_at(rebuild, i))) {
@@ -305,7 +313,7 @@ static void start(struct rf_control *control, const struct rf_lost_part *part)
             return;
         }
     }
-    if (rebuild->partners.failed) {
+    if (rebuild->partners.failed || rebuild->arriving.failed) {
         give_up(control, 0, "not enough memory");
         return;
     }
@@ -466,15 +474,18 @@ bool rf_rebuild_misses_rows(const struct rf_control *control)
     return misses;
 }
 
-void rf_rebuild_accept(struct rf_control *control, uint64_t table)
+bool rf_rebuild_accept(struct rf_control *control, uint64_t table)
 {
+    bool               of_durable = false;
     struct rf_rebuild *rebuild = &control->rebuild;
     for (uint32_t i = 0; i < rebuild->n_losses; i++) {
         struct rf_lost_part *part = &rebuild->losses[i];
         part->accepted = part->accepted || table == 0 || part->loss.table == table;
+        of_durable = of_durable || (part->accepted && !part->loss.of_volatile);
     }
     rebuild->now.accepted = rebuild->now.accepted || table == 0 || rebuild->now.loss.table == table;
     rebuild->next_us = rebuild->busy ? rebuild->next_us : 0;
+    return of_durable;
 }
 
 void rf_rebuild_fini(struct rf_control *control)
@@ -483,6 +494,7 @@ void rf_rebuild_fini(struct rf_control *control)
     rf_copy_fini(&rebuild->copy);
     rf_mem_free(rebuild->losses);
     rf_buf_fini(&rebuild->partners);
+    rf_buf_fini(&rebuild->arriving);
     rf_gather_fini(&rebuild->gathering);
 }
 
@@ -507,6 +519,8 @@ struct rf_rebuild_status rf_control_rebuild(const struct rf_control *control)
     if (!status.copying) { /* else the reason of an earlier try is over */
         status.waits_for = rebuild->waits_for;
         status.why = rebuild->why;
+        status.stalled_ms =
+            rebuild->why == NULL ? 0 : (control->now.mono_us - rebuild->stalled_us) / 1000;
         return status;
     }
     uint64_t took_ms = (control->now.mono_us - rebuild->began_us) / 1000;

@@ -26,11 +26,13 @@ struct rf_rebuild {
     uint64_t             width;      /* its tokens, in the unit of copy.copied */
     uint64_t             began_us;   /* of its copy */
     struct rf_buf        partners;   /* u64 each: owners of ranges in the loss */
-    uint32_t             partner;    /* the next one that is to forget its marks */
-    uint64_t            waits_for; /* a partner without which the last try could not end; 0: none */
-    const char         *why;       /* it could not; NULL: nothing waits */
-    uint64_t            n_done;
-    bool                has_looked; /* `losses` was read from the store at least once */
+    struct rf_buf arriving;   /* ranges of the table that this node gets by a change of owners */
+    uint32_t      partner;    /* the next one that is to forget its marks */
+    uint64_t      waits_for;  /* a partner without which the last try could not end; 0: none */
+    const char   *why;        /* it could not; NULL: nothing waits */
+    uint64_t      stalled_us; /* when `why` was last NULL */
+    uint64_t      n_done;
+    bool          has_looked; /* `losses` was read from the store at least once */
     struct rf_gathering gathering;
 };
 
@@ -41,8 +43,9 @@ void rf_rebuild_run(struct rf_control *control); /* at the end of every step */
 void rf_rebuild_reset(struct rf_control *control);
 /* May this node, or one that is bootstrapping, still need unowned rows of other members? */
 bool rf_rebuild_misses_rows(const struct rf_control *control);
-/* An operator accepts that the losses known so far may not come back. @param table 0: of all tables */
-void     rf_rebuild_accept(struct rf_control *control, uint64_t table);
+/* An operator accepts that the losses known so far may not come back. False: at most volatile engines had any.
+ * @param table 0: of all tables */
+bool     rf_rebuild_accept(struct rf_control *control, uint64_t table);
 uint64_t rf_rebuild_wake_us(const struct rf_control *control);
 void     rf_rebuild_check(const struct rf_control *control);
 

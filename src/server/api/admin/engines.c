@@ -37,8 +37,15 @@ void rf_api_put_engine(struct rf_buf *body, const char *plugin,
 bool rf_api_engine_problem(const char *plugin, const struct rf_engine_status *status,
                            char ret_text[512])
 {
+    char enable[192];
+    plugin = status->leaving != 0 && status->closed != 0 ? status->former : plugin;
+    snprintf(
+        enable, sizeof(enable),
+        "Its files are untouched. Remove the cause, and run `ringfort plugin enable %.63s` on this node",
+        plugin);
     const char *advice =
-        status->hangs ? "If that lasts, restart the node"
+        status->hangs    ? "If that lasts, restart the node"
+        : status->is_off ? enable
         : status->closed != 0
             ? "The other replicas serve its rows. Remove the cause, or copy the rows anew with "
               "`ringfort repair start --discard-engine --table TABLE`"
@@ -47,8 +54,7 @@ bool rf_api_engine_problem(const char *plugin, const struct rf_engine_status *st
         : status->full != 0    ? "New values are refused. Delete items, or give it more room"
                                : NULL;
     if (advice != NULL) {
-        snprintf(ret_text, 512, "the engine %.63s is %s: %.280s. %s",
-                 status->leaving != 0 && status->closed != 0 ? status->former : plugin,
+        snprintf(ret_text, 512, "the engine %.63s is %s: %.220s. %s", plugin,
                  rf_engine_status_word(status), status->why, advice);
     }
     return advice != NULL;

@@ -73,6 +73,13 @@ struct rf_not_ready rf_api_not_ready(struct rf_shard_host *host)
         return (struct rf_not_ready){
             "no_table", "no table can be used; see the problems of the tables in the status"};
     }
+    /* A rolling restart must not take the next replica yet. While an owner is down, the rows cannot come. */
+    if (bad_clock(server).word == NULL && atomic_load(&server->n_refilling) != 0 &&
+        !atomic_load(&server->refill_stalls) && !rf_shard_misses_owner(host->shard)) {
+        return (struct rf_not_ready){
+            "refilling",
+            "a table in memory is getting its rows back from the other replicas; stop no other node yet"};
+    }
     return bad_clock(server);
 }
 

@@ -40,7 +40,12 @@ static const struct trouble {
      "cannot use the storage engine", "`ringfort status` on @ names the cause."},
     {RF_ALARM_ENGINE_FULL, "engine_full", "has no room in the storage engine",
      "have no room in the storage engine",
-     "@ refuses new values for it. Delete items, or give the engine more room."},
+     "@ refuses new values for it. Give the engine more room, or delete items and run `ringfort compaction start` on @. The keys of deleted items take room for the table's tombstone_grace."},
+    {RF_ALARM_ENGINE_LOST, "rows_given_up", "has given up rows", "have given up rows",
+     "They were only in memory, and their replicas crashed together. Write them again, or restore a backup. This alarm ends after an hour, or with `ringfort repair start --accept-loss --table TABLE` on @."},
+    {RF_ALARM_ENGINE_UNSAVED, "no_room_to_save", "has no disk space to save the rows",
+     "have no disk space to save the rows",
+     "They are in memory, and a stop of @ may drop them. Add space, or stop one node at a time, and wait until its /health/ready is 200."},
     {RF_ALARM_PLUGIN, "plugin_problem", "has a table whose plugin is missing or switched off",
      "have tables whose plugins are missing or switched off",
      "`ringfort status` on @ names the table and the cause."},
@@ -127,7 +132,7 @@ static struct rf_not_ready find_cut_off(struct rf_shard_host *host)
     const char         *word = reason.word == NULL ? "" : reason.word;
     bool                knows = rf_shard_view(host->shard) != NULL &&
                  (strcmp(word, "draining") == 0 || strcmp(word, "read_only") == 0 ||
-                  strcmp(word, "clock_offset") == 0);
+                  strcmp(word, "clock_offset") == 0 || strcmp(word, "refilling") == 0);
     return knows ? (struct rf_not_ready){NULL, NULL} : reason;
 }
 

@@ -1,0 +1,88 @@
+#define _GNU_SOURCE
+#include "cli/plugin_check/storage/stack.h"
+
+#include <dlfcn.h>
+#include <execinfo.h>
+#include <signal.h>
+#include <spawn.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define TRACED 32
+
+static struct rf_stack *noted;
+
+/* The frames of this program are left out, and so is the return from the handler, which is the first one outside of it. */
+static void on_crash(int number)
+{
+    void   *addresses[TRACED];
+    int     n = backtrace(addresses, TRACED), n_outside = 0;
+    Dl_info own = {0}, found = {0};
+    (void)dladdr((const void *)&noted, &own);
+    for (int i = 0, kept = 0, has_own = 0; i < n && kept < RF_STACK_FRAMES; i++) {
+        int is_known = dladdr(addresses[i], &found) != 0,
+            is_own = is_known && found.dli_fbase == own.dli_fbase;
+        has_own |= is_own; /* a sanitizer's frame comes before the handler's */
+        if (!has_own || is_own || ++n_outside == 1 || !is_known) {
+            continue;
+        }
+        struct rf_stack_frame *frame = &noted->frames[kept];
+        /* The loader opens a plugin through a descriptor. A caller's address is that behind its call. */
+        snprintf(frame->file, sizeof(frame->file), "%s",
+                 strncmp(found.dli_fname, "/proc/", 6) == 0 ? "" : found.dli_fname);
+        frame->offset = (uintptr_t)addresses[i] - (uintptr_t)found.dli_fbase - (n_outside != 2);
+        noted->n = ++kept;
+    }
+    (void)raise(number);
+}
+
+void rf_stack_catch(struct rf_stack *stack)
+{
+    static const int faults[] = {SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGTRAP};
+    struct sigaction action = {.sa_handler = on_crash,
+                               .sa_flags = (int)(SA_RESETHAND | SA_NODEFER | SA_ONSTACK)};
+    void            *first = NULL;
+    (void)backtrace(&first, 1); /* it loads a library at its first call, which a handler must not */
+    noted = stack;
+    for (size_t i = 0; i < sizeof(faults) / sizeof(faults[0]); i++) {
+        sigaction(faults[i], &action, NULL);
+    }
+}
+
+/* "function at file.c:12"; empty if that is not known. */
+static void find_source(const char *file, const char *address, char ret_text[256])
+{
+    const char                *words[] = {"addr2line", "-fpsC", "-e", file, address, NULL};
+    posix_spawn_file_actions_t actions;
+    FILE                      *output = tmpfile();
+    pid_t                      child = 0;
+    ret_text[0] = 0;
+    if (output == NULL) {
+        return;
+    }
+    posix_spawn_file_actions_init(&actions);
+    posix_spawn_file_actions_adddup2(&actions, fileno(output), STDOUT_FILENO);
+    if (posix_spawnp(&child, words[0], &actions, NULL, (char *const *)words, environ) == 0 &&
+        waitpid(child, NULL, 0) == child && fseek(output, 0, SEEK_SET) == 0 &&
+        fgets(ret_text, 256, output) != NULL) {
+        ret_text[ret_text[0] == '?' ? 0 : strcspn(ret_text, "\n")] = 0;
+    }
+    posix_spawn_file_actions_destroy(&actions);
+    (void)fclose(output);
+}
+
+void rf_stack_print(const struct rf_stack *stack, const char *plugin_path)
+{
+    for (int i = 0; i < stack->n && i < RF_STACK_FRAMES; i++) {
+        char file[256], address[24], source[256];
+        snprintf(file, sizeof(file), "%.255s",
+                 stack->frames[i].file); /* the engine may have overwritten its end */
+        snprintf(address, sizeof(address), "0x%zx", (size_t)stack->frames[i].offset);
+        const char *path = file[0] == 0 ? plugin_path : file;
+        find_source(path, address, source);
+        printf("%s  #%d %s+%s %s\n", i == 0 ? "The stack, without the frames of the check:\n" : "",
+               i, basename(path), address, source);
+    }
+}
