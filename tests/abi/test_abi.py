@@ -111,6 +111,14 @@ def test_shipped_policies_of_abi_2_0(name, tmp_path):
     assert code == 0 and "ok " in text and "FAILED" not in text, text
 
 
+@pytest.mark.parametrize("name", ["compaction-leveled", "conflict-json-merge", "placement-rack", "hook-changelog",
+                                  *(pytest.param(f"storage-{one}", marks=pytest.mark.slow) for one in ("lmdb", "memory"))])
+def test_shipped_plugins_of_abi_2_1(name, tmp_path):
+    done = subprocess.run([BIN / "ringfort", "plugin", "check", kept(f"2.1/{name}.so", tmp_path), "--cases", "3"], cwd=tmp_path,
+                          capture_output=True, text=True)
+    assert done.returncode == 0 and "ok " in done.stdout and "FAILED" not in done.stdout, done.stdout + done.stderr
+
+
 def test_a_kept_hook(tmp_path):
     """A hook that was built with the first io_plugin.h gets its changes."""
     done = subprocess.run([BIN / "ringfort", "plugin", "check", kept("hook-changelog.so", tmp_path), "--cases", "3"], cwd=tmp_path,

@@ -293,9 +293,10 @@ def test_a_unit_begins_afresh(site, node, tmp_path):
 
 @pytest.mark.scenario
 @pytest.mark.parametrize("kind", ["plain", "encrypted"])
-def test_a_repository_of_format_1(site, node, tmp_path, kind):
+@pytest.mark.parametrize("kept", ["1", pytest.param("f701b920", marks=pytest.mark.slow), "2"])
+def test_a_kept_repository(site, node, tmp_path, kept, kind):
     """tests/stored/README.md says what it has."""
-    with tarfile.open(pathlib.Path(__file__).parents[1] / "stored/backups/1.tar.gz") as archive:
+    with tarfile.open(pathlib.Path(__file__).parents[1] / f"stored/backups/{kept}.tar.gz") as archive:
         archive.extractall(tmp_path)
     place = ("--from", tmp_path / kind, *(("--encryption-key", tmp_path / "key") if kind == "encrypted" else ()))
     expected = json.loads((tmp_path / "expected.json").read_text())
@@ -304,4 +305,5 @@ def test_a_repository_of_format_1(site, node, tmp_path, kind):
     for name, tables in expected.items():
         assert "stored-app" in backup("restore", *place, "--name", name, "--replace", cluster=site)["tokens"]
         assert {table: listed(node, table) for table in tables} == tables
+    site.ask(node, "token", "revoke", "stored-app")  # each archive has another one of this name
     assert backup("prune", *place, "--keep", "0s")["removed"] == ["first"] and backup("verify", *place)["problems"] == []

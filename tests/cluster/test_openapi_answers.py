@@ -68,21 +68,11 @@ def the_other_calls(probe):
     ask("GET /api/v1/tables/carts/items/c?r=3")
     ask(f"POST {ITEM}?w=1", {"key": "weak", "value": ""})
     ask(f"POST {ADMIN}/plugins/enable?plugin=conflict-lww")
-    ask(f"POST {ADMIN}/plugins/reload?plugin=conflict-lww")
     for kind, body in (("compactions", None), ("repairs", {})):
         job = ask(f"POST {ADMIN}/{kind}", body).json()["id"]
         ask(f"GET {ADMIN}/{kind}/{job}")
         ask(f"DELETE {ADMIN}/{kind}/{job}")
-    ask(f"GET {ADMIN}/inventory")
-    ask(f"PUT {ADMIN}/tokens/brought", {"role": "monitor", "sha256": "ab" * 32})
-    closed_table = {"version": 1, "table": "copy", "restoring": {"backup": "b", "source": "s", "id": "a1", "units": 1, "done": [0]}}
-    ask(f"POST {ADMIN}/tables/copy/check", closed_table)
-    ask(f"PUT {ADMIN}/tables/copy", closed_table)
-    ask(f"GET {ADMIN}/tables/copy")
     ask(f"GET {ADMIN}/tables/carts/rows")
-    ask(f"POST {ADMIN}/tables/copy/rows?restore=a1")
-    ask(f"GET {ITEM}?table=copy&key=k")
-    ask(f"DELETE {ADMIN}/tables/copy")
     ask(f"DELETE {ADMIN}/tables/carts")
     ask(f"POST {ADMIN}/plan", {"replace": [{"node": "n3", "by": "n4"}]})
     ask(f"DELETE {ADMIN}/plan")

@@ -17,7 +17,7 @@ from harness.edge import crc32c, one_node, start_fails
 STORED = pathlib.Path(__file__).parents[1] / "stored"
 RELEASES = sorted(path.name.removesuffix(".tar.gz") for path in STORED.glob("*.tar.gz"))
 EARLY = "6b3692d"
-CURRENT = "0.2.0"  # today's build writes these formats, so its smoke tests cover them
+CURRENT = "f701b920"  # today's build writes these formats, so its smoke tests cover them
 
 
 class Kept(Cluster):
@@ -59,7 +59,7 @@ def contents(folder):
 
 
 @pytest.mark.scenario
-@pytest.mark.parametrize("release", [pytest.param(one, marks=pytest.mark.slow if one.startswith(f"{CURRENT}-") else [] if one == CURRENT else pytest.mark.smoke)
+@pytest.mark.parametrize("release", [pytest.param(one, marks=pytest.mark.slow if one.startswith("0.2.0") else [] if one == CURRENT else pytest.mark.smoke)
                                      for one in RELEASES])
 def test_directories(release):
     """All items with their versions; again after a merge of old and new files and a restart."""

@@ -1,4 +1,4 @@
-"""The campaign behind `./dev soak upgrade [NODES [SEED]]`: a cluster of the last release becomes one of this build, node by node, while
+"""The campaign behind `./dev soak upgrade [NODES [SEED]]`: a cluster of an earlier release becomes one of this build, node by node, while
 clients write and read. RINGFORT_OLD_BIN is the folder with the programs of that release.
 
 Nodes end by SIGTERM or SIGKILL in turn, so that the new build also reads unflushed logs. While both releases run, nodes of each crash and
@@ -27,6 +27,12 @@ RESTING = [f"resting/{i}" for i in range(1000)]  # written by the old release; e
 
 def release_of(programs):
     return re.search(r"\d+\.\d+\.\d+", subprocess.check_output([programs / "ringfortd", "--version"], text=True))[0]
+
+
+# 0.2.0 has engines and key groups, and the counters and carts use them.
+if release_of(OLD) != "0.1.0":
+    TABLES["carts"] += "\nstorage: {plugin: storage-lmdb}\nkey_groups: {delimiter: t}"
+    TABLES["counts"] += "\nstorage: {plugin: storage-memory}"
 
 
 def releases(node):
@@ -146,9 +152,13 @@ def compare(node):
           f"{node.name} is equal to its partners", 300)
 
 
+def without_features(cluster):
+    return [one.name for one in cluster.nodes if one.name not in cluster.upgraded and release_of(OLD) == "0.1.0"]
+
+
 def check_feature(cluster, node):
     """What the old release would misread is refused with the name of a member that runs it, until none does."""
-    old = [one.name for one in cluster.nodes if one.name not in cluster.upgraded]
+    old = without_features(cluster)
 
     def accept_loss():
         return node.request("POST", "/admin/v1/repairs?wait=true", json={"accept_loss": True}, timeout=120)
@@ -171,15 +181,15 @@ def check_feature(cluster, node):
 
 
 def check_backup(cluster, node):
-    """Replicas of the old release give their rows to a backup. A restore, and the right `backup`, wait for the last upgrade."""
-    old = [one.name for one in cluster.nodes if one.name not in cluster.upgraded]
+    """Replicas of the old release give their rows to a backup. A restore, and the right `backup`, wait until no node runs 0.1.0."""
+    old = without_features(cluster)
 
     def run(*words):
         return subprocess.run([BIN / "ringfort", *words, "--url", node.url, "--ca", cluster.dir / "ca.crt", "--token-file", cluster.dir / "token"],
                               text=True, capture_output=True, check=False)
     made = run("backup", "create", "--to", cluster.dir / "backups")
     assert made.returncode == 0, made.stderr
-    restore = ("backup", "restore", "--from", cluster.dir / "backups", "--table", "counts", "--as", "copy")
+    restore = ("backup", "restore", "--from", cluster.dir / "backups", "--table", "counts", "--as", f"copy-{node.name}")
     for words in (restore, ("role", "set", "saver", "*", "--allow", "backup")):
         done = run(*words)
         assert any(f"{name} runs an earlier release" in done.stderr for name in old) if old else done.returncode == 0, done.stderr

@@ -192,4 +192,38 @@ def calls_of_6b49e7c2(probe):
     until(knows_its_eta, "n1 has compared all ranges")
 
 
-RELEASES = {"6b3692d": calls_of_6b3692d, "6b49e7c2": calls_of_6b49e7c2}
+def backups_of_f701b920(probe):
+    closed = {"version": 1, "table": "closed", "restoring": {"backup": "b", "source": "s", "id": "a1", "units": 1, "done": [0]}}
+    probe.ask(f"POST {ADMIN}/tables/closed/check", closed)
+    probe.ask(f"PUT {ADMIN}/tables/closed", closed)
+    probe.ask(f"GET {ITEM}?table=closed&key=k")
+    probe.ask(f"PUT {ADMIN}/tokens/saved", {"role": "monitor", "sha256": "cd" * 32})
+    for request in ("GET tables/closed", "POST tables/closed/rows?restore=a1", "DELETE tables/closed", "GET inventory", "GET tables/orders/rows"):
+        probe.ask(request.replace(" ", f" {ADMIN}/"))
+    for line in ("create --to saved --name first", "create --to saved --name second --full --jobs 2", "create --to saved --name third --share 1/2",
+                 "ls --from saved", "ls --from absent", "verify --from saved", "restore --from saved", "restore --from saved --name absent",
+                 "restore --from saved --table orders --as again", "prune --from saved --keep 0s"):
+        probe.run(f"backup {line} -o json")
+
+
+def calls_of_f701b920(probe):
+    orders = "/api/v1/tables/orders/items"
+    probe.ask(f"PUT {ADMIN}/tables/orders", 'version: 1\ntable: orders\nkey_groups: {delimiter: ":"}\nstorage: {plugin: storage-lmdb}\n')
+    for key in ("a:1", "a:2", "a:3"):
+        probe.ask(f"PUT {orders}/{key}?ttl=1000&w=3", "v")
+    for query in ("prefix=a:&start=a:1&end=a:3&reverse=true&limit=1&values=true", "reverse=true", "prefix=a:&wait=1s"):
+        probe.ask(f"GET {orders}?{query}")
+    for request in ("POST flush?wait=true", "GET health", "GET status", "GET tables/orders", "GET tables/orders/stats", "GET plugins",
+                    "POST plugins/reload?plugin=conflict-lww", "POST plugins/reload?plugin=storage-lmdb"):
+        probe.ask(request.replace(" ", f" {ADMIN}/"))
+    backups_of_f701b920(probe)
+    probe.env["XDG_CONFIG_HOME"] = str(probe.cluster.dir / "home")
+    probe.run("import", "key,value\nc,v\n")
+    for line in ("ls --table orders --prefix a: --start a:1 --end a:3 --reverse --limit 1 --values", "status --node n2", "plugin reload conflict-lww",
+                 "plugin enable conflict-lww", "init prod a=127.0.0.1@r1 --san localhost --days 9", "cert node b=127.0.0.2 --dir prod",
+                 "cert client shop --name shop-1 --dir prod", "cert renew --dir prod", "cert revoke shop-1 --dir prod", "cert ls --dir prod",
+                 "profile save here --url URL --ca ca.crt --token-file token", "profile ls", "profile show --profile here", "profile use absent"):
+        probe.run(f"{line} -o json")
+
+
+RELEASES = {"6b3692d": calls_of_6b3692d, "6b49e7c2": calls_of_6b49e7c2, "f701b920": calls_of_f701b920}

@@ -33,6 +33,8 @@ SECTIONED_FILES = {"sections": "compression: none\n", "zstd": "compression: zstd
 ENGINE_FILES = {"lmdb": "storage: {plugin: storage-lmdb, options: {max_size: 1GiB}}\n"}
 GROUPS = 'key_groups: {delimiter: "-", parts: 1}\n'
 GROUPED_FILES = {"groups": GROUPS + "compression: none\n", "lmdb-groups": GROUPS + ENGINE_FILES["lmdb"]}
+# Its rows stay in the logs and in the snapshots; a kill takes those that a flush has given to the engine.
+MEMORY_FILE = "storage: {plugin: storage-memory}\n"
 ONLINE = {
     "carts": "conflict: {plugin: conflict-siblings}\n",
     "orders": "hooks: [{plugin: hook-changelog}]\n",
@@ -57,6 +59,7 @@ class Maker:
         self.sectioned = self.scrubs and release != "0.2.0"
         self.files = FILES | ({} if self.early else LATER_FILES) | (SECTIONED_FILES if self.sectioned else {})
         self.files |= ENGINE_FILES | GROUPED_FILES if self.sectioned and release != "0.2.0-sst7" else {}
+        self.in_memory = self.scrubs and not release.startswith("0.2.0")
         self.session = requests.Session()
         self.session.trust_env = False
 
@@ -185,6 +188,9 @@ class Maker:
                 self.put("groups", f"bulk-{i}", f"{i} " + "x" * 2100)
             self.put("lmdb-groups", "r0-" + "long" * 150, "its key does not fit the engine")
         self.put("default", "large", "0123456789" * 2000)
+        if self.in_memory:
+            assert self.call(0, "PUT", "/admin/v1/tables/memory", data=f"version: 1\ntable: memory\n{MEMORY_FILE}").ok
+            self.put("memory", "k", "in the snapshot")
         self.write_round(0)
         self.on_all("flush")
         for table in self.keys:
@@ -196,6 +202,8 @@ class Maker:
             self.damage()
         if self.scrubs:
             self.scrub()
+        if self.in_memory:
+            self.put("memory", "k", "in the log")
         self.write_round(2)
         expected["items"] = self.read_all()
         self.cli("dev", "kill", "n3")

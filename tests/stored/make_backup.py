@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Makes backups/FORMAT.tar.gz with the programs in $RINGFORT_BIN: tests/stored/make_backup.py FORMAT"""
+"""Makes backups/NAME.tar.gz with the programs in the folder BIN: tests/stored/make_backup.py NAME BIN"""
 import json
 import pathlib
 import sys
@@ -9,7 +9,7 @@ import tempfile
 HERE = pathlib.Path(__file__).parent
 sys.path.insert(0, str(HERE.parent))
 
-from harness.backups import COUNTERS, SIBLINGS, listed, make_table, run, write  # noqa: E402
+from harness.backups import COUNTERS, SIBLINGS, listed, make_table, write  # noqa: E402
 from harness.cluster import Cluster  # noqa: E402
 
 TABLES = ("default", "carts", "counts")
@@ -20,12 +20,12 @@ def make(folder):
     key.write_text("a key for tests, and for nothing else\n")
     key.chmod(0o600)
     expected = {}
-    with Cluster() as cluster:
+    with Cluster(programs=pathlib.Path(sys.argv[2])) as cluster:
         node = cluster.nodes[0]
 
         def back_up(name, *more):
-            run("create", "--to", folder / "plain", "--name", name, *more, cluster=cluster)
-            run("create", "--to", folder / "encrypted", "--encryption-key", key, "--name", name, *more, cluster=cluster)
+            cluster.ask(node, "backup", "create", "--to", folder / "plain", "--name", name, *more)
+            cluster.ask(node, "backup", "create", "--to", folder / "encrypted", "--encryption-key", key, "--name", name, *more)
             return {table: listed(node, table) for table in TABLES}
         make_table(node, "carts", SIBLINGS)
         make_table(node, "counts", COUNTERS)
