@@ -1,11 +1,12 @@
 """An engine counts as lost, guilty or full only if it is."""
 import os
+import subprocess
 
 import pytest
 from harness.backups import write
 from harness.cluster import until
 from harness.disks import small_disks
-from harness.engines import SHIPPED, define, flush, stats, wait_state
+from harness.engines import SHIPPED, define, stats, wait_state
 
 pytestmark = pytest.mark.settings({"storage.partitions": 2})
 ONE_COPY = "replication: {n: 1}\n"
@@ -46,9 +47,9 @@ def test_kills_and_power_cuts_close_no_sound_engine(configured):
 def fill_up(node, size):
     """Writes until a whole round is refused. Returns the keys."""
     keys = []
-    while (taken := [key for i in range(40) if node.put(key := f"k{len(keys)}-{i}", os.urandom(size), table="t").ok]):
+    while (taken := [key for _ in range(40) if node.put(key := os.urandom(5).hex(), os.urandom(size), table="t").ok]):
         keys += taken
-        flush(node)
+        node.request("POST", "/admin/v1/flush?wait=true")  # it fails on a full disk
     return keys
 
 
@@ -69,9 +70,14 @@ def test_the_advice_of_health_ends_a_full_disk(engine):
     with small_disks(["n1"], "64m", nodes=1) as cluster:
         node, = cluster.nodes
         assert define(node, engine, more=ONE_COPY).ok
-        kept, *keys = fill_up(node, 30_000)
-        assert node.put("other", "v").status_code == 507
+        keys = []
+        while node.put("other", "v").status_code != 507:  # a merge that fails gives its space back
+            keys += fill_up(node, 30_000)
+        kept = keys.pop(0)
         write(node, "t", dict.fromkeys(keys))
         cluster.ask(node, "compaction", "start")
-        until(lambda: os.statvfs(node.dir / "data").f_bavail * 4096 > 40 << 20 and node.put("other", "v").ok, "the disk has room", 30)
+
+        def kib_of_tables():
+            return int(subprocess.run(["du", "-sck", *node.dir.glob("data/p[0-9]*")], capture_output=True, check=False).stdout.split()[-2])
+        until(lambda: kib_of_tables() < 2000 and node.put("other", "v").ok, kib_of_tables)
         assert len(node.value(kept, table="t")) == 30_000 and node.value(keys[0], table="t") is None

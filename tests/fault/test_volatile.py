@@ -106,7 +106,6 @@ def test_a_crash_during_a_restore(cluster, tmp_path):
     restore = ("restore", "--from", tmp_path, "--table", "t", "--as", "copy")
     assert backup(*restore, "--share", "1/2", cluster=cluster)["state"] == "unfinished"
     for node in cluster.nodes:
-        cluster.ask(node, "repair", "start", "--table", "copy")
         cluster.ask(node, "compaction", "start")
     flush(*cluster.nodes)
     crash(cluster.nodes)

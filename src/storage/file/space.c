@@ -90,6 +90,12 @@ void rf_space_measure(struct rf_space *space)
     }
 }
 
+bool rf_space_is_critical(struct rf_space *space)
+{
+    rf_space_measure(space);
+    return atomic_load(&space->level) == RF_SPACE_CRITICAL;
+}
+
 /* ---- Reservations ------------------------------------------------------------------------- */
 
 struct rf_result rf_space_reserve(struct rf_space *space, uint64_t bytes)

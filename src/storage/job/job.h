@@ -33,9 +33,11 @@ struct rf_rewrite {
     uint64_t              output_max_bytes; /* 0: one file */
     struct rf_edit instance; /* with sieve.drops_moved: the state in which it has those rows */
     struct rf_log_point
-         flushed;  /* the part's records before it are in files once the job has committed */
-    bool drop;     /* the inputs are not needed any more: there is no output */
-    bool major;    /* it is the merge that an operator has asked for */
+         flushed; /* the part's records before it are in files once the job has committed */
+    bool drop;    /* the inputs are not needed any more: there is no output */
+    bool major;   /* it is the merge that an operator has asked for */
+    /* Such a merge of dead rows goes on without room for all its inputs, while the disk lasts: nothing else could empty a full one. */
+    bool unreserved;
     bool planned;  /* the table's plugin planned the merge */
     bool uncached; /* the rows came by a copy: the output does not stay in the page cache */
     /* The job has called rf_manifest_commit. If that failed, the manifest may or may not name the outputs. */

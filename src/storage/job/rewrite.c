@@ -131,14 +131,22 @@ static struct rf_result start(struct rf_job *job)
     if (self->n_inputs == 0) {
         rf_merge_rows_add_memtable(&self->merge, job->part->frozen, 0, rf_slice(NULL, 0));
     }
+    bool may_shrink = false;
     for (uint32_t i = 0; i < self->n_inputs; i++) {
-        self->in_bytes += rf_sst_info(self->inputs[i]->sst)->file_size;
-        self->room += rf_merge_room(rf_sst_info(self->inputs[i]->sst), self->sieve.policy.codec);
+        const struct rf_sst_info *info = rf_sst_info(self->inputs[i]->sst);
+        may_shrink = may_shrink || info->tombstones != 0 || info->min_expiry_ms <= job->wall_ms;
+        self->in_bytes += info->file_size;
+        self->room += rf_merge_room(info, self->sieve.policy.codec);
         RF_TRY(rf_merge_rows_add_whole_sst(&self->merge, self->inputs[i]->sst));
     }
     if (self->room != 0) { /* a merge that would find no space does not begin */
         self->reserved = self->room;
-        RF_TRY(rf_space_reserve(job->space, self->room));
+        struct rf_result reserved = rf_space_reserve(job->space, self->room);
+        self->unreserved = !rf_ok(reserved) && self->major && may_shrink;
+        if (!self->unreserved) {
+            RF_TRY(reserved);
+        }
+        release_space(job, self->unreserved ? 0 : self->room);
     }
     RF_TRY(rf_merge_rows_start(&self->merge));
     self->phase = RF_REWRITE_ROWS;
@@ -259,6 +267,9 @@ static struct rf_result write_some(struct rf_job *job)
     }
     release_written(job);
     self->bytes += bytes;
+    if (self->unreserved && !self->merge.end && rf_space_is_critical(job->space)) {
+        return rf_result(RF_DISK_RESERVE);
+    }
     if (self->merge.end) {
         RF_TRY(close_output(job));
         self->phase = RF_REWRITE_COMMIT;

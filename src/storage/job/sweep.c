@@ -150,13 +150,12 @@ bool rf_sweep_cleans_up(const struct rf_part *part)
 }
 
 /* Few engines give the space of deleted rows back to the disk, or stop counting it. A new instance does, so that is what an operator's
- * compaction ends with when space is short. */
+ * compaction ends with when many rows are deleted, or space is short. */
 static void end_for_operator(const struct rf_jobs *jobs, struct rf_part *part)
 {
     const struct rf_instance     *instance = part->instance;
     const struct rf_engine_state *state = &instance->ledger.state;
-    bool                          is_hollow =
-        rf_instance_is_full(instance) && state->census.dead * SHARE >= state->census.rows;
+    bool                          is_hollow = state->census.dead * SHARE >= state->census.rows;
     bool renews = part->engine.sweep != RF_SWEEP_NONE && state->bound != 0 &&
                   !rf_instance_is_volatile(instance) &&
                   (is_hollow || !rf_space_is_ample(jobs->disk->space));

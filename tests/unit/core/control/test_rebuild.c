@@ -271,6 +271,28 @@ static void an_accepted_loss_is_no_witness(void **state)
     stop(bench);
 }
 
+/* All replicas lose a volatile engine's rows, and go on by themselves. They still witness the deletes that they have purged. */
+static void a_volatile_loss_leaves_witnesses(void **state)
+{
+    (void)state;
+    struct bench *bench = start(3);
+    command(bench, RF_REPAIR_PAUSE);
+    write_item(bench, 1, 2, 10);
+    bench->cluster.now.wall_ms += GRACE_MS;
+    uint32_t partition = (uint32_t)(token_of(bench, rf_slice_str("k1")) % CONTROL_PARTITIONS);
+    for (uint32_t node = 0; node < 3; node++) {
+        lose_partition(bench, node, (partition + 1) % CONTROL_PARTITIONS);
+        bench->stores[node].loss.of_volatile = true;
+    }
+    seconds(bench, 60);
+    for (uint32_t node = 0; node < 3; node++) {
+        assert_int_equal(0, bench->stores[node].loss.id);
+    }
+    rebuild_all_partitions(bench, 1, 10);
+    assert_int_equal(0, count_values(find(bench, 1, "k1")));
+    stop(bench);
+}
+
 /* L2: a row that was young when the first partner was asked stays, however long the copy takes. It may have reached that partner after
  * its answer. Method: the bandwidth delays the question to the second partner, and tombstone_grace passes meanwhile. */
 static void a_slow_copy_keeps_young_rows(void **state)
@@ -491,6 +513,7 @@ int main(void)
         cmocka_unit_test(live_partners_are_asked_again),
         cmocka_unit_test(deleted_rows_stay_deleted),
         cmocka_unit_test(an_accepted_loss_is_no_witness),
+        cmocka_unit_test(a_volatile_loss_leaves_witnesses),
         cmocka_unit_test(a_slow_copy_keeps_young_rows),
         cmocka_unit_test(a_paced_copy_takes_small_steps),
         cmocka_unit_test(each_partner_sets_the_pace),
