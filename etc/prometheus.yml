@@ -1,7 +1,10 @@
 # For Prometheus: the metrics of three nodes. To make the token: ringfort token create prometheus --role monitor
+global: {evaluation_interval: 15s}
 rule_files: [alerts.yml]
 scrape_configs:
   - job_name: ringfort
+    # What Grafana assumes. With the default of a minute, its rates have too few samples, and their panels stay empty.
+    scrape_interval: 15s
     scheme: https
     authorization: {credentials_file: /etc/prometheus/ringfort.token}
     tls_config: {ca_file: /etc/prometheus/ringfort-ca.crt}

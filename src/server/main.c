@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "server/api/api.h"
+#include "server/first_process.h"
 #include "server/host/server.h"
 
 static const char usage[] = "usage: ringfortd --config FILE | --openapi | --version | --help\n";
@@ -11,7 +12,8 @@ static const char help[] =
     "SIGTERM stops it, SIGHUP makes it read its files again.\n"
     "`ringfort config check FILE` finds mistakes before the start.\n"
     "--openapi prints the reference of the REST API, as GET /openapi.json does.\n"
-    "Exit codes: 0 stopped, 1 failed, 2 configuration not valid, 64 used wrongly.\n";
+    "Exit codes: 0 stopped, 1 failed, 2 configuration not valid,\n"
+    "3 stopped without saving a table in memory, 64 used wrongly.\n";
 
 static int print_routes(void)
 {
@@ -39,5 +41,6 @@ int main(int argc, char **argv)
         fputs(usage, stderr);
         return 64;
     }
+    rf_leave_first_process();
     return rf_server_run(argv[2]);
 }

@@ -51,7 +51,8 @@ def text_files(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def prometheus(tmp_path_factory, text_files):
-    """It runs with etc/prometheus.yml and a token of the role monitor. The cluster has a table with a hook and an engine, and a backup."""
+    """It runs with etc/prometheus.yml, in which only paths and targets are changed, and a token of the role monitor.
+    The cluster has a table with a hook and an engine, and a backup."""
     home, port = tmp_path_factory.mktemp("prometheus"), free_ports(1)
     with Cluster(settings={"plugins.allow_io": "true"}) as cluster:
         made = apply(cluster.nodes[0], "version: 1\ntable: carts\nhooks: [{plugin: hook-changelog}]\nstorage: {plugin: storage-memory}\n")
@@ -62,8 +63,8 @@ def prometheus(tmp_path_factory, text_files):
         config = (ETC / "prometheus.yml").read_text().replace("/etc/prometheus", str(home))
         config = re.sub(r"targets: .*", f"targets: {[f'127.0.0.1:{node.port}' for node in cluster.nodes]}", config)
         backup("create", "--to", home / "repository", "--metrics-file", text_files[0] / "backup.txt", cluster=cluster)
-        config += f"  - {{job_name: node, metrics_path: /backup.txt, static_configs: [{{targets: ['127.0.0.1:{text_files[1]}']}}]}}\n"
-        (home / "prometheus.yml").write_text(config + "global: {scrape_interval: 2s, evaluation_interval: 2s}\n")
+        config += f"  - {{job_name: node, scrape_interval: 2s, metrics_path: /backup.txt, static_configs: [{{targets: ['127.0.0.1:{text_files[1]}']}}]}}\n"
+        (home / "prometheus.yml").write_text(config)
         with subprocess.Popen(["prometheus", f"--config.file={home}/prometheus.yml", f"--storage.tsdb.path={home}/data",
                                f"--web.listen-address=127.0.0.1:{port}", "--log.level=warn"]) as process:
             try:
@@ -114,9 +115,9 @@ def test_rules_meet_real_metrics(prometheus):
     def rules():
         return {rule["name"]: rule["health"] for group in prometheus.ask("rules")["groups"] for rule in group["rules"]}
     until(lambda: rules() == dict.fromkeys(ALERTS, "ok"), rules)
-    until(lambda: not alerts(), alerts)
+    until(lambda: not alerts(), alerts, 120)
     second.kill()
     third.kill()
     wanted = {("RingfortNodeDead", "n2"), ("RingfortNodeDead", "n3"), ("RingfortKeysUnavailable", None), ("RingfortScrapeFails", None)}
-    until(lambda: alerts() >= wanted, alerts)
-    until(lambda: first.put("k", "v").status_code >= 500 and prometheus.series('ALERTS{alertname="RingfortRequestsFail"}'), "failures raise an alert")
+    until(lambda: alerts() >= wanted, alerts, 180)
+    until(lambda: first.put("k", "v").status_code >= 500 and prometheus.series('ALERTS{alertname="RingfortRequestsFail"}'), "failures raise an alert", 120)

@@ -152,6 +152,12 @@ def test_chart():
     assert "fieldPath: \"metadata.labels" not in render(*VALUES, "--kube-version", "1.34.2", "--set", "racksFromZones=false")
 
 
+def test_values_as_people_type_them(scratch):
+    (scratch / "values.yaml").write_text("tables:\n  default: {replication: {n: 5}}\n  carts: {replication: {n: 1}}\n  plain: {}\n")
+    data = objects("-f", scratch / "values.yaml")["ConfigMap", "ringfort"]["data"]
+    assert [yaml.safe_load(data[f"table-{name}.yaml"]).get("replication") for name in ("default", "carts", "plain")] == [{"n": 5}, {"n": 1}, None]
+
+
 def backup_pod(*words):
     return objects(*BACKUP, *words)["CronJob", "ringfort-backup"]["spec"]["jobTemplate"]["spec"]["template"]
 
@@ -163,10 +169,11 @@ def test_chart_backups():
     found, pod = objects(*BACKUP, *s3), backup_pod(*s3)
     assert found.pop(("CronJob", "ringfort-backup"))["spec"]["concurrencyPolicy"] == "Forbid" and found == objects()
     assert not found["Service", "ringfort"]["spec"]["selector"].items() <= pod["metadata"]["labels"].items()
-    (create,), (prune,) = pod["spec"]["initContainers"], pod["spec"]["containers"]
+    (make_room, create), (prune,) = pod["spec"]["initContainers"], pod["spec"]["containers"]
     key = "--encryption-key /etc/backup/key/key"
     assert create["command"] == f"ringfort backup create --to s3://backups/prod {key} --jobs 2".split()
     assert prune["command"] == f"ringfort backup prune --from s3://backups/prod --keep 14d {key}".split()
+    assert make_room["command"][4:] == prune["command"]
     assert create["envFrom"] == prune["envFrom"] == [{"secretRef": {"name": "aws"}}]
     assert pod["spec"]["volumes"][0]["secret"]["items"] == [{"key": "ca.crt", "path": "ca.crt"}]
     for one in (pod, backup_pod("--set", "backup.claim=saved")):
@@ -209,7 +216,8 @@ def run_backup_job(image, network, scratch, token):
 
 
 def test_pods(image, installed, stack, scratch):
-    """With the manual's Secret the pods pass their probes and have their zones as racks. The CronJob backs them up. One comes back with another address."""
+    """With the manual's Secret the pods pass their probes and have their zones as racks. The CronJob backs them up.
+    One listens on IPv6, and one comes back with another address and zone."""
     (make_secret,) = [text for text in blocks("docs/install.md", "sh") if "secret" in text]
     installed.run(f"mkdir helm; cd helm\n{make_secret}", "alice")
     shutil.move(installed.path / "home/alice/helm", scratch)
@@ -227,7 +235,8 @@ def test_pods(image, installed, stack, scratch):
     network = stack.enter_context(Network(4))
 
     def start(number, place):
-        fields = {"metadata.name": f"ringfort-{number}", "metadata.labels['topology.kubernetes.io/zone']": f"zone-{number}"}
+        fields = {"metadata.name": f"ringfort-{number}", "metadata.labels['topology.kubernetes.io/zone']": f"zone-{place}",
+                  "status.podIPs": f"10.0.0.{place + 1}" + ",fd00::1" * (number == 1)}
         env = {one["name"]: fields[one["valueFrom"]["fieldRef"]["fieldPath"]] for one in container["env"]}
         volumes["data"] = scratch / f"data-{number}"
         run("install", "-d", "-g", group, "-m", "2775", volumes["data"], volumes["data"] / "lost+found")
@@ -237,13 +246,17 @@ def test_pods(image, installed, stack, scratch):
 
     def passes_probes(number):
         ports = {one["name"]: one["containerPort"] for one in container["ports"]}
-        probes = [container[f"{kind}Probe"]["httpGet"] for kind in ("startup", "liveness", "readiness")]
-        return all(pods[number].passes("curl", "-sSf", "--cacert", "/etc/ringfort/secret/ca.crt",
-                                       f"{one['scheme']}://{hosts[number]}:{ports[one['port']]}{one['path']}") for one in probes)
+        probes = [container[f"{kind}Probe"]["httpGet"] for kind in ("startup", "liveness")]
+        return pods[number].passes(*container["readinessProbe"]["exec"]["command"]) and all(pods[number].passes(
+            "curl", "-sSf", "--cacert", "/etc/ringfort/secret/ca.crt", f"{one['scheme']}://{hosts[number]}:{ports[one['port']]}{one['path']}") for one in probes)
 
-    hosts_file(scratch, [f"{hosts[0]} ringfort.db.svc", *hosts[1:]])
-    pods = [start(number, number) for number in range(3)]
-    until(lambda: all(map(passes_probes, range(3))), "all pods are ready")
+    pods = []
+    for number in range(3):  # as the controller makes them: each when all before it are ready
+        hosts_file(scratch, [f"{hosts[0]} ringfort.db.svc", *hosts[1:number + 1]])
+        assert number != 2 or not passes_probes(0), "all pods exist, so only a node that serves is ready"
+        pods.append(start(number, number))
+        until(lambda: all(map(passes_probes, range(len(pods)))), "all pods are ready")
+    pods[1].run("curl", "-sSf", "--cacert", "/etc/ringfort/secret/ca.crt", "--resolve", "localhost:7443:[::1]", "https://localhost:7443/health/live")
     status = pods[0].run("ringfort", "status")
     assert all(re.search(rf"ringfort-{number} .*zone-{number}", status) for number in range(3)), status
     token = (scratch / "helm/prod/token").read_text().strip()
@@ -258,5 +271,6 @@ def test_pods(image, installed, stack, scratch):
     hosts_file(scratch, [f"{hosts[0]} ringfort.db.svc", hosts[1], "gone", hosts[2]])
     pods[2] = start(2, 3)
     until(lambda: passes_probes(2), "the pod is ready again")
+    assert "keeps the rack zone-2" in pods[2].log.read_text()
     until(lambda: pods[1].passes(*client, "put", "other", "x", "--w", "3"), "the others reach it")
     assert pods[2].run("ringfort", "get", "greeting", "--strong") == "hello\n"

@@ -53,14 +53,16 @@ def installed(name: str, paths: str, tools: tuple[str, ...]) -> Step:
     return Step(name, f"./dev package && {PYTEST} {paths}", ("release",), ("systems", *tools), ("packages",), IN_FULL)
 
 
-def soak(name: str, arguments: str) -> Step:
-    return Step(name, f"tools/soak.sh {arguments}", ("release",))
+def soak(name: str, arguments: str, old: str = "") -> Step:
+    """`old` is the commit of an earlier release, where that is not the last one."""
+    return Step(name, f"RINGFORT_OLD={old} " * bool(old) + f"tools/soak.sh {arguments}", ("release",))
 
 
 LINTERS = ("clang", "rust", "linters", "ruff")
 CLUSTER_TOOLS = (*LINTERS, "c++", "chromium", "haproxy", "prometheus", "shells", "npm", "pip", "schemathesis", "moto", "openapi-python-client",
                  "openapi-typescript")
 CONTAINERS, ELSEWHERE = "tests/packages/test_containers.py", "tests/packages/test_elsewhere.py"
+KUBERNETES = "tests/packages/test_kubernetes.py"
 STRUCTURE = Step("structure", "tools/check_structure.sh", ("quick programs",))
 UNIT_QUICK = unit("unit-quick", "quick")
 LINT = Step("lint", "./dev lint", ("quick programs",), LINTERS)
@@ -85,13 +87,14 @@ ADDED_BY_RELEASE = {
               suite("large-fault", ("fault",), "large", tools=("release-build",)),
               Step("large-sim", "tools/test_sim.sh sanitized", ("dev programs", "release"))],
     "tsan": in_parts(4, "tsan", ("cluster",), IN_FULL, "tsan", TSAN_LEAVES_OUT, CLUSTER_TOOLS),
-    "packages": [installed("debs", f"--ignore {CONTAINERS} --ignore {ELSEWHERE} tests/packages", ("pip", "npm")),
+    "packages": [installed("debs", f"--ignore {CONTAINERS} --ignore {ELSEWHERE} --ignore {KUBERNETES} tests/packages", ("pip", "npm")),
                  installed("containers", CONTAINERS, ("helm", "docker-compose")),
+                 Step("kubernetes", f"{PYTEST} {KUBERNETES}", tools=("helm", "etcd", "kubernetes")),
                  Step("elsewhere", f"{PYTEST} {ELSEWHERE}", ("release",), ("systems",))],
     "timing": [Step("timing", "tools/soak.sh timing", ("release",), (), FOLDERS, "timing")],
-    "upgrade": [soak("upgrade", "upgrade")],
+    "upgrade": [soak("upgrade-0.1", "upgrade", old="6b49e7c2"), soak("upgrade-0.2", "upgrade")],
     "seeds": [soak("seeds", "sim 300")],
-    "careless": [soak("careless", "careless 24")],
+    "careless": [soak("careless-0.1", "careless 12", old="6b49e7c2"), soak("careless-0.2", "careless 16")],
     # Short rounds of the other campaigns, so that their scripts keep working.
     "campaigns": [soak("kills", "kill 20"), soak("freezes", "freeze 10"), soak("bad-plugins", "plugins 200"), soak("growth", "grow 6"),
                   soak("changes", "changes 1")],

@@ -45,13 +45,15 @@ config:
 # The tables of a new cluster. Later, use `ringfort table apply`.
 tables:
   default:
-    replication: {"n": 3, write_quorum: 2, read_quorum: 2}
+    replication: {"n": 3}
 
 # A CronJob that takes a backup and then deletes the old ones (docs/backup.md).
 backup:
   enabled: false
   schedule: "0 2 * * *"
   keep: 14d
+  # A backup that takes longer is ended, so that the next one can start and go on with it.
+  deadlineSeconds: 82800
   # Required: a Secret whose entry `token` is a token of a role with the right `backup`.
   tokenSecret: ""
   # Backups go either to S3 or to a volume.
@@ -61,6 +63,11 @@ backup:
     # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and if needed AWS_REGION and AWS_ENDPOINT_URL.
     # The store's certificate must be from a public authority, or from the cluster's with AWS_CA_BUNDLE=/etc/backup/ca/ca.crt.
     secret: ""
+  # For a web identity, which makes s3.secret optional: the name of an existing ServiceAccount, or the annotations of one that the chart
+  # makes, such as {eks.amazonaws.com/role-arn: ARN}.
+  serviceAccount:
+    name: ""
+    annotations: {}
   # An existing PersistentVolumeClaim. The repository is its folder `repository`.
   claim: ""
   # A Secret whose entry `key` encrypts the backups. Default: they are not encrypted.

@@ -31,8 +31,8 @@ cluster:
     - {{ $.Release.Name }}-{{ . }}.{{ include "ringfort.domain" $ }}:7444
     {{- end }}
 listen:
-  client: 0.0.0.0:7443
-  peer: 0.0.0.0:7444
+  client: ${RINGFORT_ANY:-0.0.0.0}:7443
+  peer: ${RINGFORT_ANY:-0.0.0.0}:7444
 advertise:
   client: ${RINGFORT_NODE}.{{ include "ringfort.domain" . }}:7443
   peer: ${RINGFORT_NODE}.{{ include "ringfort.domain" . }}:7444
@@ -87,10 +87,10 @@ securityContext:
 
 {{- define "ringfort.backupContainer" -}}
 {{ include "ringfort.container" . }}
-{{- if .Values.backup.s3.url }}
+{{- if and .Values.backup.s3.url (or .Values.backup.s3.secret (not (include "ringfort.backupAccount" .))) }}
 envFrom:
   - secretRef:
-      name: {{ required "set backup.s3.secret to a Secret with the AWS_* variables" .Values.backup.s3.secret | quote }}
+      name: {{ required "set backup.s3.secret to a Secret with the AWS_* variables, or backup.serviceAccount" .Values.backup.s3.secret | quote }}
 {{- end }}
 resources:
   {{- toYaml .Values.backup.resources | nindent 2 }}
@@ -102,4 +102,18 @@ volumeMounts:
   {{- if .Values.backup.claim }}
   - {name: repository, mountPath: /var/backups/ringfort}
   {{- end }}
+{{- end }}
+
+{{/* The ServiceAccount of backups. Empty: they have none of their own. */}}
+{{- define "ringfort.backupAccount" -}}
+{{- with .Values.backup.serviceAccount }}{{ if .name }}{{ .name }}{{ else if .annotations }}{{ $.Release.Name }}-backup{{ end }}{{ end }}
+{{- end }}
+
+{{/* Only with OrderedReady does an update wait until all pods are available. The chart 0.2.0 chose Parallel, which cannot change in place. */}}
+{{- define "ringfort.policy" -}}
+{{ lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name | dig "spec" "podManagementPolicy" "OrderedReady" }}
+{{- end }}
+
+{{- define "ringfort.policyAdvice" -}}
+This StatefulSet restarts a pod even while another one is down. To end that, run `kubectl --namespace {{ .Release.Namespace }} delete statefulset {{ .Release.Name }} --cascade=orphan`, which keeps the pods, and upgrade again.
 {{- end }}

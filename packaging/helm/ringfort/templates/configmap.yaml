@@ -7,7 +7,14 @@ metadata:
 data:
   ringfort.yaml: |
     {{- mergeOverwrite (include "ringfort.config" . | fromYaml) .Values.config | toYaml | nindent 4 }}
+  {{- (.Files.Glob "files/*.sh").AsConfig | nindent 2 }}
+  pods: |
+    {{- range until (int .Values.replicas) }}
+    {{ $.Release.Name }}-{{ . }}.{{ include "ringfort.domain" $ }}
+    {{- end }}
   {{- range $name, $table := .Values.tables }}
+  {{- /* Helm reads YAML 1.1, where a bare n is false. */}}
+  {{- with $table.replication }}{{ if hasKey . "false" }}{{ $_ := unset (set . "n" (get . "false")) "false" }}{{ end }}{{ end }}
   table-{{ $name }}.yaml: |
     {{- merge (dict "version" 1 "table" $name) $table | toYaml | nindent 4 }}
   {{- end }}

@@ -12,6 +12,7 @@
 {{- end }}
 {{- $repository := $backup.s3.url | default "/var/backups/ringfort/repository" }}
 {{- $key := ternary (list) (list "--encryption-key" "/etc/backup/key/key") (empty $backup.keySecret) }}
+{{- $prune := concat (list "ringfort" "backup" "prune" "--from" $repository "--keep" $backup.keep) $key | toStrings }}
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -24,6 +25,7 @@ spec:
   jobTemplate:
     spec:
       backoffLimit: 2
+      activeDeadlineSeconds: {{ $backup.deadlineSeconds | default 82800 | int }}
       template:
         metadata:
           # Not the labels of the nodes: the Services and the disruption budget would count this pod.
@@ -32,11 +34,17 @@ spec:
             app.kubernetes.io/instance: {{ .Release.Name | quote }}
         spec:
           restartPolicy: Never
+          {{- with include "ringfort.backupAccount" . }}
+          serviceAccountName: {{ . | quote }}
+          {{- end }}
           automountServiceAccountToken: false
           enableServiceLinks: false
           {{- include "ringfort.pod" . | nindent 10 }}
-          # Old backups are deleted only after a new one has succeeded.
           initContainers:
+            # In a full repository no backup would succeed again. The newest one always stays. This fails before the first backup.
+            - name: make-room
+              command: {{ concat (list "sh" "-c" "\"$@\" || true" "sh") $prune | toJson }}
+              {{- include "ringfort.backupContainer" . | nindent 14 }}
             - name: create
               command: {{ concat (list "ringfort" "backup" "create" "--to" $repository) $key $backup.options | toStrings | toJson }}
               env:
@@ -52,7 +60,7 @@ spec:
               {{- include "ringfort.backupContainer" . | nindent 14 }}
           containers:
             - name: prune
-              command: {{ concat (list "ringfort" "backup" "prune" "--from" $repository "--keep" $backup.keep) $key | toStrings | toJson }}
+              command: {{ toJson $prune }}
               {{- include "ringfort.backupContainer" . | nindent 14 }}
           volumes:
             - name: ca

@@ -2,6 +2,11 @@
 {{- if and .Values.racksFromZones (semverCompare "<1.35.0-0" .Capabilities.KubeVersion.Version) }}
 {{- fail "Kubernetes tells a pod its zone only from release 1.35 on; set racksFromZones to false" }}
 {{- end }}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
+{{- if and (eq .spec.podManagementPolicy "Parallel") (lt (int .status.availableReplicas) (int .spec.replicas)) }}
+{{- fail (print "Not all pods are available. " (include "ringfort.policyAdvice" $)) }}
+{{- end }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -11,8 +16,7 @@ metadata:
 spec:
   serviceName: {{ .Release.Name }}-nodes
   replicas: {{ .Values.replicas }}
-  # No node of a new cluster is ready before all seeds run. Updates still take one pod at a time.
-  podManagementPolicy: Parallel
+  podManagementPolicy: {{ include "ringfort.policy" . }}
   minReadySeconds: 10
   selector:
     matchLabels:
@@ -52,11 +56,14 @@ spec:
       containers:
         - name: ringfort
           {{- include "ringfort.container" . | nindent 10 }}
-          command: [ringfortd, --config, /etc/ringfort/config/ringfort.yaml]
+          command: [sh, /etc/ringfort/config/start.sh]
           env:
             - name: RINGFORT_NODE
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
+            - name: POD_IPS
+              valueFrom:
+                fieldRef: {fieldPath: status.podIPs}
             {{- if .Values.racksFromZones }}
             - name: RINGFORT_RACK
               valueFrom:
@@ -77,7 +84,8 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:
-            httpGet: {path: /health/ready, port: https, scheme: HTTPS}
+            exec:
+              command: [sh, /etc/ringfort/config/ready.sh]
             periodSeconds: 5
             timeoutSeconds: 5
           resources:
@@ -92,6 +100,9 @@ spec:
             name: {{ .Release.Name }}
             items:
               - {key: ringfort.yaml, path: ringfort.yaml}
+              - {key: start.sh, path: start.sh}
+              - {key: ready.sh, path: ready.sh}
+              - {key: pods, path: pods}
               {{- range $name, $_ := .Values.tables }}
               - {key: table-{{ $name }}.yaml, path: tables.d/{{ $name }}.yaml}
               {{- end }}

@@ -1,0 +1,42 @@
+#include "server/first_process.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+_Noreturn static void supervise(pid_t child, const sigset_t *all)
+{
+    for (;;) {
+        int number = sigwaitinfo(all, NULL), status = 0;
+        if (number > 0 && number != SIGCHLD) {
+            (void)kill(child, number);
+        }
+        for (pid_t ended = 0; (ended = waitpid(-1, &status, WNOHANG)) > 0;) {
+            if (ended == child) {
+                _exit(WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status));
+            }
+        }
+    }
+}
+
+void rf_leave_first_process(void)
+{
+    sigset_t all, before;
+    if (getpid() != 1) {
+        return;
+    }
+    sigfillset(&all);
+    (void)signal(SIGCHLD, SIG_DFL); /* if it was ignored, there would be no exit code */
+    sigprocmask(SIG_SETMASK, &all, &before);
+    pid_t child = fork();
+    if (child < 0) {
+        perror("ringfortd: fork");
+        _exit(1);
+    }
+    if (child != 0) {
+        supervise(child, &all);
+    }
+    (void)setsid(); /* else Ctrl-C would arrive twice */
+    sigprocmask(SIG_SETMASK, &before, NULL);
+}
