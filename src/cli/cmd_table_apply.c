@@ -120,12 +120,25 @@ static int follow_copies(struct rf_cli *cli, json_t *table, json_t *answer)
     return code;
 }
 
+/* A node may have fitted the definition to a small cluster. */
+static void take_notice(json_t *table, json_t *answer)
+{
+    if (json_is_string(json_object_get(answer, "definition"))) {
+        json_object_set(table, "definition", json_object_get(answer, "definition"));
+    }
+    if (json_object_get(answer, "notice") != NULL) {
+        fprintf(stderr, "ringfort: warning: %s: %s\n", rf_cli_text(table, "name"),
+                rf_cli_text(answer, "notice"));
+    }
+}
+
 /* An unchanged definition is sent, too: it then goes before table files, and the answer says whether all nodes have it. */
 static int apply(struct rf_cli *cli, json_t *table, json_t *results)
 {
     json_t *used = NULL, *answer = NULL;
     int     code = ask(cli, "GET", table, true, &used);
     code = code == RF_EXIT_OK ? ask(cli, "PUT", table, false, &answer) : code;
+    take_notice(table, answer);
     if (code == RF_EXIT_OK && strcmp(rf_cli_text(answer, "state"), "moving") == 0) {
         code = follow_copies(cli, table, answer);
     }
@@ -178,9 +191,29 @@ int rf_cmd_table_apply(struct rf_cli *cli)
     return code;
 }
 
-/* @param used what the cluster says about the table, which becomes the result; NULL: it has no such table */
-static json_t *compare(const struct rf_cli *cli, json_t *table, json_t *used)
+/* Why `table apply` would refuse the definition. NULL: it would not, or the node cannot tell. */
+static json_t *find_refusal(struct rf_cli *cli, json_t *table)
 {
+    struct rf_http_result result = {0};
+    char                  target[128];
+    json_t               *answer = NULL;
+    snprintf(target, sizeof(target), "/admin/v1/tables/%s/check", rf_cli_text(table, "name"));
+    if (rf_cli_request(cli, "POST", target, definition_of(table), &result) == RF_EXIT_OK) {
+        answer = json_loadb((const char *)result.body.data, result.body.size, 0, NULL);
+    }
+    take_notice(table, answer);
+    json_t *refusal = result.status == 409 || result.status == 422
+                          ? json_incref(json_object_get(answer, "detail"))
+                          : NULL;
+    json_decref(answer);
+    rf_buf_fini(&result.body);
+    return refusal;
+}
+
+/* @param used what the cluster says about the table, which becomes the result; NULL: it has no such table */
+static json_t *compare(struct rf_cli *cli, json_t *table, json_t *used)
+{
+    json_t     *refusal = find_refusal(cli, table);
     const char *name = rf_cli_text(table, "name");
     json_t     *differences =
         used == NULL ? json_array() : rf_table_diff(definition_of(used), definition_of(table));
@@ -193,6 +226,10 @@ static json_t *compare(const struct rf_cli *cli, json_t *table, json_t *used)
                               : "differs (cluster -> file):");
         print_differences(differences);
     }
+    if (json_is_string(refusal) && !cli->json) {
+        printf("  ! `table apply` will refuse this: %s\n", json_string_value(refusal));
+    }
+    json_object_set_new(result, "refusal", refusal);
     json_object_set_new(result, "result",
                         json_string(same           ? "same"
                                     : used == NULL ? "missing"

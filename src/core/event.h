@@ -118,7 +118,8 @@ struct rf_map_entry rf_map_entry_take(const struct rf_map_entry *entry);
 
 struct rf_map_command {
     enum rf_topology_command command;
-    uint64_t                 ticket; /* comes back in RF_FX_TOPOLOGY; not 0 */
+    bool                     of_restore; /* DEFINE: as for rf_map_define */
+    uint64_t                 ticket;     /* comes back in RF_FX_TOPOLOGY; not 0 */
     uint64_t                 node, instead_of;
     struct rf_map_entry      entry; /* DEFINE, RESHAPE, DROP, GRANT */
     /* The digest of the entry against which the definition was checked: rf_map_table_digest for DEFINE and RESHAPE,

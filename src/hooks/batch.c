@@ -132,6 +132,15 @@ static void add_change(struct rf_batch *batch, const struct rf_change *change)
     batch->changes[batch->n++] = *change;
 }
 
+void rf_batch_add_gap(struct rf_batch *batch, uint32_t log, uint64_t position)
+{
+    batch->gaps++;
+    add_change(batch, &(struct rf_change){.position = position,
+                                          .log = log,
+                                          .gap = 1,
+                                          .value_size = sizeof(struct rf_value)});
+}
+
 void rf_batch_add(void *argument, const struct rf_log_entry *entry)
 {
     struct rf_batch     *batch = argument;
@@ -139,24 +148,18 @@ void rf_batch_add(void *argument, const struct rf_log_entry *entry)
     struct rf_change     change = {
             .position = entry->seq, .log = entry->log, .value_size = sizeof(struct rf_value)};
     if (entry->gap) {
-        batch->gaps++;
-        change.gap = 1;
-        add_change(batch, &change);
+        rf_batch_add_gap(batch, entry->log, entry->seq);
     }
     if (entry->record->table != batch->table) {
         return;
     }
-    change.gap = 0;
     change.key = bytes_of(row->key);
     change.dot = (struct rf_dot){row->version.hlc, row->version.writer};
     if (batch->merging == NULL || (row->flags & RF_ROW_SET) == 0) {
         change.n_values = add_values(batch, row);
     } else if (!add_merged(batch, row, &change.n_values)) {
-        batch->gaps++;
-        change = (struct rf_change){.position = entry->seq,
-                                    .log = entry->log,
-                                    .gap = 1,
-                                    .value_size = sizeof(struct rf_value)};
+        rf_batch_add_gap(batch, entry->log, entry->seq);
+        return;
     }
     add_change(batch, &change);
 }

@@ -27,5 +27,7 @@ void rf_batch_begin(struct rf_batch *batch);
 void rf_batch_add(void *argument, const struct rf_log_entry *entry);
 /* Completes the changes. They are valid until the batch changes. */
 struct rf_changes rf_batch_end(struct rf_batch *batch);
+/* Changes of this log before the position may be missing. */
+void rf_batch_add_gap(struct rf_batch *batch, uint32_t log, uint64_t position);
 
 #endif

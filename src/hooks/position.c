@@ -44,7 +44,7 @@ struct rf_result rf_hook_position_read(struct rf_fs fs, const char *dir, uint64_
         return rf_result(RF_OK);
     }
     if (rf_load_le(bytes + 8, 8) != table) {
-        return rf_result(RF_OK);
+        return rf_result(RF_CONFLICT);
     }
     for (uint32_t i = 0; i < RF_LOGS_MAX; i++) {
         ret_position->next_seq[i] = rf_load_le(bytes + HEAD + LOG * i, 8);

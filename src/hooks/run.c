@@ -39,7 +39,8 @@ struct run {
     struct rf_log_position     position; /* up to it, the plugin has all changes */
     uint64_t                   saved_ms;
     bool                       unsaved; /* the position is newer than the file */
-    _Atomic bool               stopping;
+    bool owes_gap; /* the table was made again, and no change says that its former items are gone */
+    _Atomic bool stopping;
 };
 
 void rf_hook_path(const struct rf_hook_task *task, const char *part, char ret_path[RF_HOOK_PATH])
@@ -244,7 +245,13 @@ static bool follow(struct run *run)
     uint64_t begin_ms = now_ms();
     for (;;) {
         rf_batch_begin(&run->batch);
-        struct rf_result read = rf_log_stream_read(run->stream, rf_batch_add, &run->batch);
+        struct rf_result read = rf_result(RF_OK);
+        if (run->owes_gap) {
+            rf_batch_add_gap(&run->batch, 0, 0);
+            run->owes_gap = false;
+        } else {
+            read = rf_log_stream_read(run->stream, rf_batch_add, &run->batch);
+        }
         if (read.rc == RF_NOT_FOUND) {
             break;
         }
@@ -278,7 +285,10 @@ static bool open_stream(struct run *run)
         .own_dir = log_dir,
         .run = task->run,
     };
-    if (rf_ok(rf_hook_position_read(run->fs, task->dir, task->table_id, &run->position))) {
+    struct rf_result read =
+        rf_hook_position_read(run->fs, task->dir, task->table_id, &run->position);
+    run->owes_gap = read.rc == RF_CONFLICT;
+    if (rf_ok(read) || run->owes_gap) {
         run->stream = rf_log_stream_new(&config, &run->position);
     }
     return run->stream != NULL;

@@ -14,6 +14,7 @@ static const struct {
     {RF_FEATURE_ENGINES, "`storage`"},
     {RF_FEATURE_RELOAD, "reloads of plugins"},
     {RF_FEATURE_KEY_GROUPS, "`key_groups`"},
+    {RF_FEATURE_CHECKS, "checks of definitions and cursors"},
 };
 
 #define N_FEATURES (sizeof(features) / sizeof(features[0]))

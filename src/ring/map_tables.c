@@ -81,27 +81,14 @@ static struct rf_map_table *append(struct rf_map *map, const char *name)
     return added;
 }
 
-/* Is it the definition of a table that is being restored (config/restoring.h)? */
-static bool is_of_restore(struct rf_slice text)
-{
-    bool found = false;
-    for (size_t at = 0; at < text.size && !found; at++) {
-        found = rf_slice_starts_with(rf_slice(text.data + at, text.size - at),
-                                     rf_slice_str("\nrestoring: {"));
-    }
-    return found;
-}
-
-const char *rf_map_define(struct rf_map *map, const char *name, struct rf_slice text)
+const char *rf_map_define(struct rf_map *map, const char *name, struct rf_slice text,
+                          bool of_restore)
 {
     struct rf_map_table *table = find(map, name);
     rf_assert(name[0] != 0 && text.size != 0);
-    bool restores =
-        is_of_restore(text) || (table != NULL && table->text != NULL &&
-                                is_of_restore(rf_slice(table->text->data, table->text->size)));
     if (text.size > RF_TABLE_TEXT_MAX ||
         text_bytes(map, false) + text.size >
-            (restores ? RF_RESTORED_TEXTS_MAX : RF_TABLE_TEXTS_MAX)) {
+            (of_restore ? RF_RESTORED_TEXTS_MAX : RF_TABLE_TEXTS_MAX)) {
         return "the definitions of all tables are too long; leave out comments and values that are "
                "defaults";
     }
@@ -143,7 +130,7 @@ const char *rf_map_reshape(struct rf_map *map, const char *name, struct rf_slice
     }
     struct rf_blob *next = rf_blob_copy(text);
     const char     *why =
-        next == NULL ? "out of memory" : rf_map_define(map, name, present); /* epoch + 1 */
+        next == NULL ? "out of memory" : rf_map_define(map, name, present, false); /* epoch + 1 */
     if (why != NULL) {
         rf_blob_drop(next);
         return why;

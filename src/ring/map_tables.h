@@ -44,8 +44,10 @@ uint64_t rf_map_definition_digest(const struct rf_map_table *table);
 /* Was the table with this id dropped? */
 bool rf_map_has_dropped(const struct rf_map *map, uint64_t table);
 
-/* The next map (as in map.h), with another definition of the table. The caller has checked the text. */
-const char *rf_map_define(struct rf_map *map, const char *name, struct rf_slice text);
+/* The next map (as in map.h), with another definition of the table. The caller has checked the text.
+ * @param of_restore it, or the former one, has the progress of a restore, for which there is more room */
+const char *rf_map_define(struct rf_map *map, const char *name, struct rf_slice text,
+                          bool of_restore);
 /* Completes a definition that rf_map_define or rf_map_reshape has taken. */
 void rf_map_note_places(struct rf_map *map, const char *name, uint64_t places,
                         uint64_t next_places);

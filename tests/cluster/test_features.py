@@ -109,8 +109,15 @@ def key_groups(cluster, lacks):
     check_setting(cluster, lacks, "grouped", "key_groups: {delimiter: /}", "`key_groups`")
 
 
+def checks(cluster, lacks):
+    """Nothing is refused: cursors keep the form that all members read."""
+    first = cluster.nodes[0]
+    assert all(first.put(key, "v", w=3).ok for key in "ab")
+    until(lambda: first.request("GET", "/api/v1/tables/default/items?limit=1").json()["cursor"][0] == ("0" if lacks else "1"), "the cursor has its form")
+
+
 CASES = {"FULL_MAP": full_map, "ACCEPTED_LOSS": accepted_loss, "BACKUP": backup, "KEYED_BUNDLES": keyed_bundles, "ZSTD": zstd,
-         "ENGINES": engines, "RELOAD": reload, "KEY_GROUPS": key_groups}
+         "ENGINES": engines, "RELOAD": reload, "KEY_GROUPS": key_groups, "CHECKS": checks}
 
 
 def test_every_feature_has_a_case():

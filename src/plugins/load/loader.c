@@ -95,11 +95,29 @@ static struct rf_result read_all(int fd, const char *path, struct rf_buf *bytes,
     return rf_result(RF_OK);
 }
 
+/* The names of shipped plugins begin with their kind, which is easily left out. */
+static struct rf_result refuse_missing(const char *path, int error, char why[512])
+{
+    static const char *const kinds[] = {"storage", "conflict", "compaction", "placement", "hook"};
+    const char              *slash = strrchr(path, '/');
+    char                     other[RF_PATH_MAX + 128];
+    for (size_t i = 0; error == ENOENT && slash != NULL && i < sizeof(kinds) / sizeof(kinds[0]);
+         i++) {
+        snprintf(other, sizeof(other), "%.*s/%s-%s", (int)(slash - path), path, kinds[i],
+                 slash + 1);
+        if (access(other, F_OK) == 0) {
+            return refuse(why, "cannot open %s: %s; did you mean %s-%.*s?", path, strerror(error),
+                          kinds[i], (int)strcspn(slash + 1, "."), slash + 1);
+        }
+    }
+    return refuse(why, "cannot open %s: %s", path, strerror(error));
+}
+
 static struct rf_result read_plugin(const char *path, struct rf_buf *bytes, char why[512])
 {
     int fd = open(path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC | O_NONBLOCK); /* a FIFO: no waiting */
     if (fd < 0) {
-        return refuse(why, "cannot open %s: %s", path, strerror(errno));
+        return refuse_missing(path, errno, why);
     }
     struct rf_result result = check_owner(fd, "plugin", path, why);
     if (rf_ok(result)) {

@@ -9,11 +9,8 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "config/fixed.h"
-#include "config/hook_config.h"
 #include "io/fs_posix.h"
-#include "plugins/load/check.h"
 #include "plugins/call/conflict.h"
-#include "ring/features.h"
 #include "server/catalog/engines.h"
 #include "server/catalog/placements.h"
 #include "server/catalog/tables.h"
@@ -21,54 +18,44 @@
 
 /* ---- A definition ------------------------------------------------------------------------- */
 
-/* A definition as if it were a table file. */
-struct parsed {
-    struct rf_document     document;
-    struct rf_table_config config;
-    struct rf_table_file   file;
-    struct rf_problems     problems;
-};
-
-/* False: it is wrong; see the problems. */
-static bool parse(struct rf_slice text, struct parsed *ret_parsed)
+void rf_defined_note_problem(struct rf_server_table *table, const struct rf_problems *problems)
 {
-    *ret_parsed = (struct parsed){.file = {.path = "definition"}};
-    ret_parsed->file.config = &ret_parsed->config;
-    ret_parsed->file.document = &ret_parsed->document;
-    return rf_ok(rf_table_config_parse("definition", text, &ret_parsed->config,
-                                       &ret_parsed->document, &ret_parsed->problems));
+    if (problems->count != 0 && table->problem[0] == 0) {
+        snprintf(table->problem, sizeof(table->problem), "%.500s",
+                 problems->n_list == 0 ? "its definition is wrong" : problems->list[0].message);
+    }
 }
 
-static void forget(struct parsed *parsed)
+struct rf_server_table *rf_defined_make(struct rf_catalog *catalog, const char *name,
+                                        uint32_t incarnation, uint64_t places,
+                                        struct rf_table_def *def)
 {
-    rf_document_free(&parsed->document);
-    rf_problems_fini(&parsed->problems);
-}
-
-/* Makes a table of a definition. One that this node cannot use gets a `problem`. NULL without memory. */
-static struct rf_server_table *make_table(struct rf_catalog *catalog, const char *name,
-                                          uint32_t incarnation, uint64_t places,
-                                          struct rf_slice text)
-{
-    struct parsed           parsed;
-    struct rf_server_table *table = rf_server_table_new();
+    struct rf_problems      problems = {0};
+    struct rf_server_table *table = def == NULL ? NULL : rf_server_table_new();
     if (table == NULL) {
         return NULL;
     }
     table->incarnation = incarnation;
-    if (parse(text, &parsed)) {
-        rf_tables_fill(catalog, table, &parsed.file, incarnation, places, &parsed.problems);
+    if (def->problems.count == 0) {
+        rf_tables_fill(catalog, table, &def->file, incarnation, places, &problems);
     }
+    table->def = rf_table_def_take(def);
     if (name[0] != 0) {
         snprintf(table->config.table, sizeof(table->config.table), "%s", name);
         table->policy.id = rf_table_id(name, incarnation);
     }
-    if (parsed.problems.count != 0 && table->problem[0] == 0) {
-        snprintf(table->problem, sizeof(table->problem), "%.500s",
-                 parsed.problems.n_list == 0 ? "its definition is wrong"
-                                             : parsed.problems.list[0].message);
-    }
-    forget(&parsed);
+    rf_defined_note_problem(table, def->problems.count != 0 ? &def->problems : &problems);
+    rf_problems_fini(&problems);
+    return table;
+}
+
+static struct rf_server_table *make_table(struct rf_catalog *catalog, const char *name,
+                                          uint32_t incarnation, uint64_t places,
+                                          struct rf_slice text)
+{
+    struct rf_table_def    *def = rf_table_def_parse(text);
+    struct rf_server_table *table = rf_defined_make(catalog, name, incarnation, places, def);
+    rf_table_def_drop(def);
     return table;
 }
 
@@ -97,8 +84,7 @@ bool rf_defined_agrees(struct rf_catalog *catalog, const struct rf_map_table *de
  * added, too: else the changes that wait for them would be deleted. */
 static void add_hooks(struct rf_catalog *catalog, const struct rf_server_table *table)
 {
-    struct parsed   parsed;
-    struct rf_slice text = rf_defined_text(table);
+    struct rf_problems problems = {0};
     if (table->config.n_hooks == 0) {
         return;
     }
@@ -108,10 +94,8 @@ static void add_hooks(struct rf_catalog *catalog, const struct rf_server_table *
                table->config.table);
         return;
     }
-    if (parse(text, &parsed)) {
-        rf_tables_add_hooks(catalog, table, &parsed.file, &parsed.problems);
-    }
-    forget(&parsed);
+    rf_tables_add_hooks(catalog, table, &table->def->file, &problems);
+    rf_problems_fini(&problems);
 }
 
 /* Makes a table for a slot. NULL without memory. @param text, places the definition's present ones, or those after the step under way */
@@ -133,185 +117,6 @@ static struct rf_server_table *make_used(struct rf_catalog         *catalog,
                table->problem);
     }
     return table;
-}
-
-static bool same_placement(const struct rf_server_table *before,
-                           const struct rf_server_table *after)
-{
-    return strcmp(before->config.placement.plugin, after->config.placement.plugin) == 0 &&
-           before->placement_options == after->placement_options;
-}
-
-/* Does the definition need other owners, or other quorums? */
-static bool moves_rows(const struct rf_server_table *before, const struct rf_server_table *after)
-{
-    const struct rf_table_config *was = &before->config, *is = &after->config;
-    return was->n != is->n || was->write_quorum != is->write_quorum ||
-           was->read_quorum != is->read_quorum || !same_placement(before, after);
-}
-
-/* Compaction forgets what is older than max_ttl, since all older values have expired as well: that must stay true for items
- * that were written before. */
-static bool shortens_lives(const struct rf_table_config *before,
-                           const struct rf_table_config *after)
-{
-    return after->max_ttl_ms != 0 &&
-           (before->max_ttl_ms == 0 || after->max_ttl_ms < before->max_ttl_ms);
-}
-
-/* What a definition may not change, or have. @param before the table in use; NULL: there is none */
-static enum rf_rc check_table(const struct rf_server_table *before,
-                              const struct rf_server_table *table, char ret_why[320])
-{
-    const char *problem = table->problem[0] != 0 ? table->problem : table->lacks;
-    if (problem[0] != 0) {
-        snprintf(ret_why, 320, "%.310s", problem);
-        return RF_INVALID_VALUE;
-    }
-    const char *refusal = rf_restoring_refusal(before == NULL ? NULL : &before->config.restoring,
-                                               &table->config.restoring);
-    if (refusal != NULL) {
-        snprintf(ret_why, 320, "%s", refusal);
-        return RF_CONFLICT;
-    }
-    if (before != NULL && before->config.n != 0 &&
-        (strcmp(before->config.conflict.plugin, table->config.conflict.plugin) != 0 ||
-         before->conflict_options != table->conflict_options)) {
-        snprintf(
-            ret_why, 320,
-            "the conflict plugin, and of a merging one all options but sizes and times, decide how values are stored, so they stay as "
-            "they are: make a table with another name, copy the items, then drop this table");
-        return RF_CONFLICT;
-    }
-    if (before != NULL && before->config.n != 0 &&
-        memcmp(&before->config.groups, &table->config.groups, sizeof(table->config.groups)) != 0) {
-        snprintf(ret_why, 320, "%s", RF_GROUPS_STAY);
-        return RF_CONFLICT;
-    }
-    if (before != NULL && before->config.n != 0 &&
-        shortens_lives(&before->config, &table->config)) {
-        snprintf(
-            ret_why, 320,
-            "max_ttl can only grow: items that were written before may live longer. Lower `ttl` "
-            "instead: it holds for new items that name none");
-        return RF_CONFLICT;
-    }
-    return RF_OK;
-}
-
-/* The node that is asked must be able to run the hooks. @param before the table in use; NULL: there is none */
-static void check_hooks(const struct rf_catalog *catalog, const struct rf_server_table *before,
-                        struct rf_slice text, struct rf_server_table *made)
-{
-    struct parsed parsed;
-    bool          same = before != NULL && before->hooks == made->hooks;
-    if (made->problem[0] != 0 || made->config.n_hooks == 0) {
-        return;
-    }
-    if (!same && catalog->hooks != NULL &&
-        rf_hooks_room(catalog->hooks, made->config.table) < made->config.n_hooks) {
-        snprintf(made->problem, sizeof(made->problem),
-                 "all tables together have at most %u hooks: remove one from another table first",
-                 RF_HOOKS_MAX);
-        return;
-    }
-    if (parse(text, &parsed) &&
-        rf_hooks_config_allowed(catalog->config, &parsed.file, &parsed.problems)) {
-        rf_plugins_check(catalog->config->plugins.dir, &parsed.file, NULL, &parsed.problems);
-    }
-    if (parsed.problems.count != 0 && parsed.problems.n_list != 0) {
-        snprintf(made->problem, sizeof(made->problem), "%.500s", parsed.problems.list[0].message);
-    }
-    forget(&parsed);
-}
-
-uint32_t rf_defined_new_form(const struct rf_catalog *catalog, struct rf_slice text)
-{
-    struct parsed parsed;
-    if (parse(text, &parsed)) { /* only its plugin knows whether an option is a size or a text */
-        rf_plugins_check(catalog->config->plugins.dir, &parsed.file, NULL, &parsed.problems);
-    }
-    uint32_t line = parsed.problems.new_form_line;
-    forget(&parsed);
-    return line;
-}
-
-uint32_t rf_defined_features(struct rf_slice text)
-{
-    struct parsed parsed;
-    uint32_t      features = 0;
-    if (parse(text, &parsed)) {
-        features |= parsed.config.compression == RF_SST_ZSTD ? RF_FEATURE_ZSTD : 0;
-        features |= rf_tree_get(&parsed.document.root, "storage") != NULL ? RF_FEATURE_ENGINES : 0;
-        features |=
-            rf_tree_get(&parsed.document.root, "key_groups") != NULL ? RF_FEATURE_KEY_GROUPS : 0;
-        features |= rf_is_restoring(&parsed.config.restoring) ? RF_FEATURE_BACKUP : 0;
-    }
-    forget(&parsed);
-    return features;
-}
-
-/* The entry for RF_TOPOLOGY_RESHAPE, which also has the definition in use. All zero without memory. */
-static struct rf_map_entry with_previous(const struct rf_map_entry    *table,
-                                         const struct rf_server_table *before)
-{
-    const struct rf_blob *previous = before->definition != NULL ? before->definition : before->file;
-    if (previous == NULL) {
-        return (struct rf_map_entry){0};
-    }
-    return rf_map_entry_make(table->name, table->definition,
-                             rf_slice(previous->data, previous->size));
-}
-
-enum rf_rc rf_defined_check(struct rf_catalog *catalog, const struct rf_map_entry *table,
-                            uint32_t n_owners, struct rf_map_command *ret_command,
-                            char ret_why[320])
-{
-    const char                   *name = table->name;
-    const struct rf_server_table *before = rf_catalog_find(catalog, name);
-    struct rf_server_table       *made =
-        make_table(catalog, "", before == NULL ? 1 : before->incarnation,
-                   before == NULL ? 0 : before->places, table->definition);
-    enum rf_rc rc = made == NULL ? RF_NO_MEMORY : RF_INVALID_VALUE;
-    snprintf(ret_why, 320, "out of memory");
-    if (made == NULL) {
-        return rc;
-    }
-    if (before != NULL && before->config.n != 0 && same_placement(before, made)) {
-        rf_tables_set_places(made, before->places);
-    }
-    check_hooks(catalog, before, table->definition, made);
-    if (made->problem[0] == 0 && made->view.name[0] != 0 && strcmp(made->view.name, name) != 0) {
-        snprintf(ret_why, 320, "the definition is that of a table '%s'", made->view.name);
-    } else {
-        rc = check_table(before, made, ret_why);
-    }
-    if (rc == RF_OK && rf_engines_refuse(catalog, before, made, ret_why)) {
-        rc = RF_INVALID_VALUE;
-    }
-    if (rc == RF_OK && before == NULL && rf_catalog_count(catalog) >= RF_TABLES_MAX) {
-        snprintf(ret_why, 320, "a cluster has at most %u tables at a time: drop one first",
-                 RF_TABLES_MAX);
-        rc = RF_CONFLICT;
-    }
-    bool moves = rc == RF_OK && before != NULL && before->config.n != 0 && moves_rows(before, made);
-    if (moves && made->config.n > before->config.n && made->config.n > n_owners) {
-        snprintf(
-            ret_why, 320,
-            "the table would have %u copies of each key, and only %u nodes have data; let other "
-            "nodes join first",
-            (unsigned)made->config.n, n_owners);
-        rc = RF_CONFLICT;
-    }
-    if (rc == RF_OK) {
-        ret_command->entry = moves ? with_previous(table, before) : rf_map_entry_take(table);
-        rc = ret_command->entry.blob == NULL ? RF_NO_MEMORY : RF_OK;
-    }
-    ret_command->command = moves ? RF_TOPOLOGY_RESHAPE : RF_TOPOLOGY_DEFINE;
-    ret_command->places = moves ? before->places : made->places;
-    ret_command->next_places = moves ? made->places : 0;
-    rf_server_table_drop(made);
-    return rc;
 }
 
 /* ---- The file ----------------------------------------------------------------------------- */
@@ -504,8 +309,8 @@ static struct rf_server_table *make_again(struct rf_catalog            *catalog,
                                           const struct rf_table_slot   *slot,
                                           const struct rf_server_table *before)
 {
-    struct rf_server_table *table = make_table(catalog, slot->name, before->incarnation,
-                                               before->places, rf_defined_text(before));
+    struct rf_server_table *table =
+        rf_defined_make(catalog, slot->name, before->incarnation, before->places, before->def);
     if (table == NULL) {
         return NULL;
     }

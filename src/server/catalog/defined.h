@@ -37,17 +37,12 @@ bool rf_defined_renew(struct rf_catalog *catalog, struct rf_table_slot *slot,
                       rf_table_replaced_fn *replaced, void *user);
 /* The text from which the table was made; borrowed. */
 struct rf_slice rf_defined_text(const struct rf_server_table *table);
-/* Can the table get this definition? RF_OK; RF_INVALID_VALUE, RF_CONFLICT or RF_NO_MEMORY with a sentence.
- * @param n_owners nodes with data
- * @param ret_command RF_TOPOLOGY_DEFINE, or RESHAPE when rows have to move for it; with RF_OK, the caller owns a reference to its entry
- * Blocks: loads plugins. */
-enum rf_rc rf_defined_check(struct rf_catalog *catalog, const struct rf_map_entry *table,
-                            uint32_t n_owners, struct rf_map_command *ret_command,
-                            char ret_why[320]);
-
-/* The first line of a valid definition that release 0.1 cannot read; 0: it reads all. Blocks: reads the files of plugins. */
-uint32_t rf_defined_new_form(const struct rf_catalog *catalog, struct rf_slice text);
-/* The features (ring/features.h) that the settings of a definition need. */
-uint32_t rf_defined_features(struct rf_slice text);
+/* Makes a table. One that this node cannot use gets a `problem`. NULL without memory or `def`. Blocks: loads plugins.
+ * @param name "": that in the definition */
+struct rf_server_table *rf_defined_make(struct rf_catalog *catalog, const char *name,
+                                        uint32_t incarnation, uint64_t places,
+                                        struct rf_table_def *def);
+/* The first of the problems becomes the table's, unless that has one. */
+void rf_defined_note_problem(struct rf_server_table *table, const struct rf_problems *problems);
 
 #endif

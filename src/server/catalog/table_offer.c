@@ -4,7 +4,7 @@
 #include <sys/stat.h>
 
 #include "io/clock.h"
-#include "server/catalog/defined.h"
+#include "server/catalog/table_def.h"
 
 /* Every change of the map carries all texts, and most of a file may be comments. */
 static void drop_comment_lines(struct rf_slice text, struct rf_buf *ret_text)
@@ -32,17 +32,14 @@ static void note_difference(const struct rf_setting *setting, void *same)
 /* A line that begins with # can be part of an option's text. */
 static bool means_the_same(struct rf_slice text, const struct rf_table_config *config)
 {
-    struct rf_problems     problems = {0};
-    struct rf_document     document = {0};
-    struct rf_table_config other = {0};
-    bool same = rf_ok(rf_table_config_parse("definition", text, &other, &document, &problems)) &&
-                rf_table_options_digest(&other) == rf_table_options_digest(config);
+    struct rf_table_def *other = rf_table_def_parse(text);
+    bool                 same = other != NULL && other->problems.count == 0 &&
+                rf_table_options_digest(&other->config) == rf_table_options_digest(config);
     if (same) {
-        rf_schema_diff(rf_table_settings, rf_n_table_settings, &other, config, note_difference,
-                       &same);
+        rf_schema_diff(rf_table_settings, rf_n_table_settings, &other->config, config,
+                       note_difference, &same);
     }
-    rf_document_free(&document);
-    rf_problems_fini(&problems);
+    rf_table_def_drop(other);
     return same;
 }
 
@@ -67,7 +64,6 @@ struct rf_map_table rf_table_offer(const struct rf_table_file *file)
     bool shortened = !bare.failed && bare.size != source.size &&
                      means_the_same(rf_buf_slice(&bare), file->config);
     offer.text = rf_blob_copy(shortened ? rf_buf_slice(&bare) : source);
-    offer.needs = rf_defined_features(source);
     rf_buf_fini(&bare);
     return offer;
 }

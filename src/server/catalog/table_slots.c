@@ -134,6 +134,7 @@ void rf_server_table_drop(struct rf_server_table *table)
     rf_plugin_use_drop(table->policy.conflict);
     rf_plugin_use_drop(table->policy.compaction);
     rf_backend_drop(table->policy.storage);
+    rf_table_def_drop(table->def);
     rf_buf_fini(&table->fixed);
     rf_blob_drop(table->definition);
     rf_blob_drop(table->file);

@@ -7,7 +7,7 @@
 #include <stdatomic.h>
 
 #include "base/rate.h"
-#include "config/table_config.h"
+#include "server/catalog/table_def.h"
 #include "ring/map_tables.h"
 #include "ring/view.h"
 #include "storage/part/policy.h"
@@ -17,6 +17,7 @@
 /* One definition of a table. It holds a reference to each of its plugins. */
 struct rf_server_table {
     _Atomic uint32_t       refs;
+    struct rf_table_def   *def; /* one reference */
     struct rf_table_config config;
     struct rf_table        view; /* as requests see it */
     struct rf_table_policy policy;
@@ -33,7 +34,7 @@ struct rf_server_table {
     struct rf_map_table offer; /* that file, for the map; no text: it is not offered */
     _Atomic bool other_file; /* this node's file of the table has something else, and is ignored */
     char         problem[512]; /* why it cannot be served; "" when it can */
-    char lacks[512]; /* why it is compacted by the default strategy; "" when its own is there */
+    char lacks[512]; /* why it is served without its compaction strategy or a hook; else "" */
 };
 
 struct rf_table_slot {

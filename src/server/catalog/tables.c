@@ -270,6 +270,23 @@ void rf_tables_add_hooks(struct rf_catalog *catalog, const struct rf_server_tabl
     }
 }
 
+static void note_missing_hook(const struct rf_catalog *catalog, struct rf_server_table *table)
+{
+    struct rf_plugin_notes *notes =
+        table->config.n_hooks == 0 ? NULL : RF_NEW(struct rf_plugin_notes);
+    for (uint32_t i = 0; notes != NULL && i < table->config.n_hooks && table->lacks[0] == 0; i++) {
+        const char *plugin = table->config.hook_list[i].plugin;
+        char        why[512] = "plugins.allow_io is off";
+        if (!catalog->config->plugins.allow_io ||
+            !rf_ok(rf_plugin_inspect(catalog->config->plugins.dir, RF_KIND_HOOK, plugin, notes,
+                                     why))) {
+            snprintf(table->lacks, sizeof(table->lacks),
+                     "the hook '%.63s' does not run on this node: %.390s", plugin, why);
+        }
+    }
+    rf_mem_free(notes);
+}
+
 struct loading {
     struct rf_catalog  *catalog;
     struct rf_problems *problems;
@@ -298,6 +315,7 @@ void rf_tables_fill(struct rf_catalog *catalog, struct rf_server_table *ret_tabl
     if (catalog->registry != NULL) {
         join_plugins(catalog, ret_table, file->document, fixed, problems);
     }
+    note_missing_hook(catalog, ret_table);
     rf_engines_fill(catalog, ret_table, file, problems);
     ret_table->view.layout = rf_fixed_layout(config, catalog->hash_secret) ^ ret_table->places;
     fill_live(&ret_table->policy, &ret_table->config, catalog->config); /* completes the policy */
@@ -379,14 +397,17 @@ static void take_table(void *user, const struct rf_table_file *file)
     if (is_ignored(catalog, file)) {
         return;
     }
-    struct rf_server_table *table = rf_server_table_new();
+    struct rf_table_def    *def = rf_table_def_parse(rf_document_text(file->document));
+    struct rf_server_table *table = def == NULL ? NULL : rf_server_table_new();
     if (table == NULL) {
+        rf_table_def_drop(def);
         rf_problem(loading->problems, "out of memory");
         return;
     }
     const struct rf_map_table *defined = rf_map_table(&catalog->defined, file->config->table);
     rf_tables_fill(catalog, table, file, 1, defined == NULL ? 0 : defined->places,
                    loading->problems);
+    table->def = def;
     /* Also those of a file that is overruled: an edit of what decides where rows lie is refused. */
     rf_buf_append_slice(&catalog->fixed, rf_buf_slice(&table->fixed));
     if (is_overruled(catalog, file, rf_buf_slice(&table->fixed))) {
@@ -395,6 +416,7 @@ static void take_table(void *user, const struct rf_table_file *file)
     }
     table->file = rf_blob_copy(rf_document_text(file->document));
     table->offer = rf_table_offer(file);
+    table->offer.needs = def->features;
     atomic_store(&rf_table_slot_get(&catalog->tables, file->config->table)->table, table);
     rf_tables_add_hooks(catalog, table, file, loading->problems);
 }

@@ -117,20 +117,16 @@ static enum rf_rc add_swap(struct rf_plugin_trial *trial, const struct rf_server
 static struct rf_plugin_use *make_use(struct rf_plugin_trial       *trial,
                                       const struct rf_server_table *table)
 {
-    struct rf_table_config config = {0};
-    struct rf_document     document = {0};
-    struct rf_problems     problems = {0};
-    struct rf_plugin_use  *use = NULL;
-    if (!rf_ok(rf_table_config_parse("definition", rf_defined_text(table), &config, &document,
-                                     &problems)) ||
-        !rf_ok(rf_plugin_use_new(trial->plugin, table->config.table, TRIAL_TABLE,
-                                 config_of(&config, trial->plugin->notes.note.kind)->options,
-                                 &document, &use, &problems))) {
+    struct rf_problems    problems = {0};
+    struct rf_plugin_use *use = NULL;
+    if (!rf_ok(rf_plugin_use_new(
+            trial->plugin, table->config.table, TRIAL_TABLE,
+            config_of(&table->def->config, trial->plugin->notes.note.kind)->options,
+            &table->def->document, &use, &problems))) {
         (void)refuse(trial, RF_INVALID_VALUE, "the table '%s' does not fit the new version: %s",
                      table->config.table,
                      problems.n_list == 0 ? "out of memory" : problems.list[0].message);
     }
-    rf_document_free(&document);
     rf_problems_fini(&problems);
     rf_versions_track(trial->catalog, use);
     return use;

@@ -479,6 +479,8 @@ void rf_plugin_reload_take(struct rf_control_host *host, const struct rf_message
     }
     if (verb == CHECK || verb == TAKE) {
         answer_question(host, message->from, verb == TAKE, &reader);
+    } else if (verb == RF_TABLE_QUESTION || verb == RF_TABLE_ANSWER) {
+        rf_table_change_take(host, message->from, verb, &reader);
     } else if (verb == ANSWER && host->reloads.running != NULL) {
         take_answer(host->reloads.running, message->from, &reader);
         go_on(host, host->reloads.running);

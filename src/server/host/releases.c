@@ -101,3 +101,20 @@ bool rf_releases_have(const struct rf_blob *releases, uint32_t feature)
 {
     return releases != NULL && (rf_load_le(releases->data + NAME_SIZE, 4) & feature) != 0;
 }
+
+bool rf_releases_lack(const struct rf_control_host *host, uint32_t features, char ret_why[320])
+{
+    for (uint32_t bit = 1; bit != 0; bit <<= 1) {
+        const char *member =
+            (features & bit) == 0 ? NULL : rf_control_lacks(host->control, bit, false);
+        if (member != NULL) {
+            snprintf(
+                ret_why, 320,
+                "%.63s runs an earlier release, or has not named its release yet, and does not know "
+                "%s: upgrade it first",
+                member, rf_feature_name(bit));
+            return true;
+        }
+    }
+    return false;
+}

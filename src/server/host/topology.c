@@ -284,78 +284,35 @@ static bool may_begin(struct rf_control_host *host, struct rf_topology_ask *ask)
     return ask->rc == RF_OK;
 }
 
-/* Does a member lack one of these features? */
-static bool is_lacking(const struct rf_control_host *host, uint32_t features, char ret_why[320])
-{
-    for (uint32_t bit = 1; bit != 0; bit <<= 1) {
-        const char *member =
-            (features & bit) == 0 ? NULL : rf_control_lacks(host->control, bit, false);
-        if (member != NULL) {
-            snprintf(
-                ret_why, 320,
-                "%.63s runs an earlier release, or has not named its release yet, and does not know "
-                "%s: upgrade it first",
-                member, rf_feature_name(bit));
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Every member reads the definition itself, and the one in use, too, when rows move. */
-static enum rf_rc check_readable(struct rf_control_host *host, const struct rf_map_entry *entry,
-                                 char ret_why[320])
-{
-    const struct rf_catalog *catalog = &host->base.server->catalog;
-    uint32_t                 needs = rf_defined_features(entry->definition) |
-                     (entry->previous.size == 0 ? 0 : rf_defined_features(entry->previous));
-    if (is_lacking(host, needs, ret_why)) {
-        return RF_CONFLICT;
-    }
-    const char *earlier = rf_control_lacks(host->control, RF_FEATURE_FULL_MAP, false);
-    uint32_t    line = earlier == NULL ? 0 : rf_defined_new_form(catalog, entry->definition);
-    bool        is_previous = line == 0 && earlier != NULL && entry->previous.size != 0;
-    line = is_previous ? rf_defined_new_form(catalog, entry->previous) : line;
-    if (line == 0) {
-        return RF_OK;
-    }
-    snprintf(
-        ret_why, 320,
-        "%.63s runs an earlier release, or has not named its release yet, and could not read line %u of %s: upgrade it first, or "
-        "write true, false, 64MiB or 90m, both quorums, and no anchors or empty values",
-        earlier, line, is_previous ? "the table's present file" : "the definition");
-    return RF_CONFLICT;
-}
-
-/* Checks the definition of a table, a role or a token, and completes the command with it. False: the ask is refused. */
+/* Checks the definition of a table, a role or a token, and completes the command with it. False: the ask is refused, or waits for the
+ * members' answers. */
 static bool take_definition(struct rf_control_host *host, struct rf_topology_ask *ask,
-                            const struct rf_topology_change *change, struct rf_map_command *command)
+                            struct rf_topology_change *change, struct rf_map_command *command)
 {
     const struct rf_map *map = rf_control_map(host->control);
-    const char          *name = change->entry.name;
     if (change->command == RF_TOPOLOGY_DEFINE) {
-        ask->rc = rf_defined_check(&host->base.server->catalog, &change->entry,
-                                   count_owners_after(map), command, ask->why);
-        if (ask->rc == RF_OK &&
-            (ask->rc = check_readable(host, &command->entry, ask->why)) != RF_OK) {
+        ask->rc = rf_table_change_check(host, &ask->table, &change->entry, count_owners_after(map),
+                                        command, ask->why);
+        if (ask->rc == RF_OK && rf_table_change_waits(host, &ask->table, &change->entry)) {
             rf_blob_drop(command->entry.blob);
-            command->entry = (struct rf_map_entry){0};
+            return false;
         }
-        command->before = rf_map_table_digest(map, name);
+        command->before = rf_map_table_digest(map, change->entry.name);
         ask->checked = command->before;
         ask->moves = ask->moves || command->command == RF_TOPOLOGY_RESHAPE;
     } else if (change->command == RF_TOPOLOGY_RESHAPE) {
-        ask->rc = check_readable(host, &change->entry, ask->why); /* it may be a file's text */
+        ask->rc = rf_table_is_readable(host, change->entry.name, ask->why) ? RF_OK : RF_CONFLICT;
         command->before = change->before;
         command->places = change->places;
         command->next_places = change->next_places;
     } else if (change->command == RF_TOPOLOGY_GRANT) {
         ask->rc =
             rf_rights_check(map, &host->base.server->catalog.rights.file, &change->entry, ask->why);
-        if (ask->rc == RF_OK && is_lacking(host, rf_rights_features(&change->entry), ask->why)) {
+        if (ask->rc == RF_OK &&
+            rf_releases_lack(host, rf_rights_features(&change->entry), ask->why)) {
             ask->rc = RF_CONFLICT;
         }
-        command->before = rf_map_right_digest(map, name);
+        command->before = rf_map_right_digest(map, change->entry.name);
     }
     if (ask->rc == RF_OK && command->entry.blob == NULL) {
         command->entry = rf_map_entry_take(&change->entry);
@@ -366,9 +323,9 @@ static bool take_definition(struct rf_control_host *host, struct rf_topology_ask
 /* Gives the machine the next command. It runs in a later turn of the loop: this may be called from one of its steps. */
 static void give_next(struct rf_control_host *host, struct rf_topology_ask *ask)
 {
-    const struct rf_topology_change *change = &ask->changes[ask->n_given];
-    enum rf_topology_command         command = change->command;
-    struct rf_event                  event = {.kind = RF_EV_TOPOLOGY, .now = rf_clock_now()};
+    struct rf_topology_change *change = &ask->changes[ask->n_given];
+    enum rf_topology_command   command = change->command;
+    struct rf_event            event = {.kind = RF_EV_TOPOLOGY, .now = rf_clock_now()};
     rf_assert(ask->n_given < ask->n_changes && ask->ticket == 0);
     if (ask->n_given == 0 && atomic_load(&host->base.server->left)) {
         refuse(
@@ -462,14 +419,15 @@ static bool go_on(struct rf_control_host *host, struct rf_topology_ask *ask)
         ask->ticket = 0;
         refuse_without_majority(host, ask);
     }
-    if (ask->rc == RF_OK && ask->ticket == 0 && ask->n_given < ask->n_changes) {
+    if (ask->rc == RF_OK && ask->ticket == 0 && ask->n_given < ask->n_changes &&
+        !rf_table_change_waits(host, &ask->table, &ask->changes[ask->n_given].entry)) {
         give_next(host, ask);
     }
     bool moves = ask->waits && rf_map_is_moving(rf_control_map(host->control));
     if (ask->rc == RF_OK && ask->ticket == 0 && moves && rf_topology_is_stuck(host, ask->why)) {
         ask->rc = RF_CONFLICT; /* the step goes on when the node is back */
     }
-    bool waits = ask->ticket != 0 || moves;
+    bool waits = ask->ticket != 0 || moves || ask->n_given < ask->n_changes;
     return ask->rc != RF_OK || !waits;
 }
 

@@ -4,6 +4,7 @@
 #define RF_SERVER_HOST_TOPOLOGY_H
 
 #include "ring/map.h"
+#include "server/host/table_change.h"
 #include "server/host/thread.h"
 
 #define RF_TOPOLOGY_ASKS 64u /* tasks under way at a time */
@@ -37,6 +38,7 @@ struct rf_topology_ask {
     void (*write)(struct rf_control_host *host, struct rf_topology_ask *ask);
     enum rf_rc rc;       /* RF_OK; RF_NODE_NOT_FOUND, RF_CONFLICT, RF_QUORUM_UNAVAILABLE … */
     char       why[320]; /* … with a sentence */
+    struct rf_table_change table; /* of a DEFINE; the sender frees it */
     /* Private to topology.c. */
     uint32_t                n_given;
     uint64_t                ticket;  /* of the command under way; 0: none */

@@ -127,8 +127,9 @@ static void position(void **state)
     assert_rc_ok(rf_hook_position_write(rf_fs_posix(), dir, 7, &before));
     assert_rc_ok(rf_hook_position_read(rf_fs_posix(), dir, 7, &after));
     assert_memory_equal(&before, &after, sizeof(after));
-    assert_rc_ok(
-        rf_hook_position_read(rf_fs_posix(), dir, 8, &after)); /* the table was made again */
+    assert_int_equal(
+        RF_CONFLICT,
+        rf_hook_position_read(rf_fs_posix(), dir, 8, &after).rc); /* the table was made again */
     assert_int_equal(0, after.next_seq[0]);
     snprintf(path, sizeof(path), "%s/" RF_HOOK_POSITION, dir);
     FILE *file = fopen(path, "r+b");

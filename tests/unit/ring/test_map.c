@@ -324,7 +324,7 @@ static void files_are_adopted(void **state)
     assert_false(adopt(&map, "stale", 4));
     assert_true(adopt(&map, "edited", 7));
     assert_int_equal(7, rf_map_table(&map, "orders")->file_ms);
-    did(&map, rf_map_define(&map, "orders", rf_slice_str("applied")));
+    did(&map, rf_map_define(&map, "orders", rf_slice_str("applied"), false));
     assert_false(adopt(&map, "too late", 8));
     did(&map, rf_map_drop(&map, "orders"));
     assert_false(adopt(&map, "too late", 9));
@@ -412,7 +412,7 @@ static void tables_change_in_steps(void **state)
     uint64_t digest = rf_map_digest(&map);
     refused(&map, digest, rf_map_plan(&map, RF_PLAN_JOIN, &n4, 0), "under way");
     refused(&map, digest, rf_map_reshape(&map, "other", one, three), "moves");
-    refused(&map, digest, rf_map_define(&map, "t", three), "on their way");
+    refused(&map, digest, rf_map_define(&map, "t", three, false), "on their way");
     did(&map, rf_map_cancel(&map, is_down, NULL));
     assert_false(rf_map_is_moving(&map));
     assert_slice(rf_slice(table_of(&map)->text->data, table_of(&map)->text->size), "n: 1");
@@ -439,9 +439,10 @@ static void names_of_dropped_tables(void **state)
         assert_null(rf_map_drop(&map, name));
     }
     uint64_t digest = rf_map_digest(&map);
-    refused(&map, digest, rf_map_define(&map, "new", text), "name of a table that was dropped");
+    refused(&map, digest, rf_map_define(&map, "new", text, false),
+            "name of a table that was dropped");
     refused(&map, digest, rf_map_drop(&map, "new"), "delete the table's file");
-    did(&map, rf_map_define(&map, name, text));
+    did(&map, rf_map_define(&map, name, text, false));
     rf_map_fini(&map);
 }
 
@@ -480,12 +481,12 @@ static void a_restore_has_room_for_all_tables(void **state)
     snprintf(open, sizeof(open), "version: 1\n#%200s\n", "");
     for (uint32_t i = 0; i < 2000; i++) {
         if (i == 1000) {
-            assert_non_null(rf_map_define(&map, "other", rf_slice_str(open)));
+            assert_non_null(rf_map_define(&map, "other", rf_slice_str(open), false));
         }
         snprintf(name, sizeof(name), "t%u", i % 1000);
-        assert_null(rf_map_define(&map, name, rf_slice_str(i < 1000 ? closed : open)));
+        assert_null(rf_map_define(&map, name, rf_slice_str(i < 1000 ? closed : open), true));
     }
-    assert_null(rf_map_define(&map, "other", rf_slice_str(open)));
+    assert_null(rf_map_define(&map, "other", rf_slice_str(open), false));
     rf_map_fini(&map);
 }
 

@@ -87,7 +87,7 @@ static struct rf_server_table *define(struct fixture *fixture, uint32_t max_sibl
              "version: 1\ntable: carts\n"
              "conflict: {plugin: conflict-siblings, options: {max_siblings: %u}}\n",
              max_siblings);
-    assert_null(rf_map_define(&fixture->map, "carts", rf_slice_str(text)));
+    assert_null(rf_map_define(&fixture->map, "carts", rf_slice_str(text), false));
     follow(fixture);
     struct rf_server_table *table = rf_catalog_find(&fixture->catalog, "carts");
     assert_non_null(table);

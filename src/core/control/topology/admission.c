@@ -72,6 +72,14 @@ const char *rf_admission_misfit(struct rf_control *control, const struct rf_memb
         return SENTENCE(control, "cluster.hash_secret_file decides where rows lie, and ",
                         config->self.name, " has another hash secret; give all nodes the same one");
     }
+    if (says_more && settings->rest.size != 0 &&
+        rf_get_varint(settings) != config->n_partitions) { /* from 0.3 on */
+        return SENTENCE(
+            control,
+            "storage.partitions must be the same on all nodes, or no table could be listed or backed up, and ",
+            config->self.name,
+            " has another number; give the new node that one, and empty its data directory");
+    }
     for (uint32_t t = 0; t < config->n_tables; t++) {
         const char *why = check_table(control, &config->tables[t], tables, says_more);
         if (why != NULL) {

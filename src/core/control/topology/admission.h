@@ -8,7 +8,7 @@
 struct rf_control;
 
 /* Returns why the node does not fit, with the remedy; valid in this step. NULL: it fits.
- * @param settings the rest of its RF_MSG_FORM_ASK: tables, features, and the check of the hash secret */
+ * @param settings the rest of its RF_MSG_FORM_ASK: tables, features, the check of the hash secret, and partitions */
 const char *rf_admission_misfit(struct rf_control *control, const struct rf_member *asker,
                                 struct rf_reader *settings);
 

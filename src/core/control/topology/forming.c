@@ -92,6 +92,7 @@ static void put_settings(const struct rf_control *control, struct rf_buf *body)
     }
     rf_put_u32(body, control->config.features);
     rf_put_u64(body, control->config.secret_check);
+    rf_put_varint(body, control->config.n_partitions);
 }
 
 /* Begins the body of a question. */

@@ -392,7 +392,7 @@ static const char *change_table(const struct rf_map_command *command, struct rf_
         return "somebody else has changed the table at the same time; look at it, then try again";
     }
     const char *why = reshapes ? rf_map_reshape(next, name, table->previous, table->definition)
-                               : rf_map_define(next, name, table->definition);
+                               : rf_map_define(next, name, table->definition, command->of_restore);
     if (why == NULL) {
         rf_map_note_places(next, name, command->places, command->next_places);
     }

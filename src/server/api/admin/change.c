@@ -45,6 +45,13 @@ static void reply(struct rf_task *task, struct rf_thread *thread)
                  : ask->base.moves ? "moving"
                  : ask->late       ? "spreading"
                                    : "done");
+    if (ask->base.table.notice[0] != 0) {
+        rf_json_text(&body, "notice", ask->base.table.notice);
+    }
+    if (ask->base.table.is_fitted) {
+        rf_json_name(&body, "definition");
+        rf_json_string(&body, ask->base.changes[0].entry.definition);
+    }
     rf_json_close(&body, "}");
     rf_exchange_json(ask->exchange, open ? 202 : ask->status, &body);
 }
@@ -53,6 +60,7 @@ static void release(struct rf_task *task)
 {
     struct change_ask *ask = (struct change_ask *)task;
     rf_buf_fini(&ask->members);
+    rf_table_change_fini(&ask->base.table);
     rf_blob_drop(ask->base.changes[0].entry.blob);
     rf_mem_free(ask->base.changes);
 }

@@ -10,6 +10,8 @@
 #include "core/listing.h"
 #include "format/summary.h"
 #include "http/json.h"
+#include "ring/features.h"
+#include "server/host/releases.h"
 #include "server/api/item_request.h"
 #include "server/api/items/items.h"
 #include "server/api/items/list_place.h"
@@ -425,6 +427,7 @@ static bool begin_list(const struct rf_exchange *exchange, const struct rf_table
     struct rf_list_place *place = &list->place;
     place->role = *exchange->role;
     place->groups = table->groups;
+    place->adds_check = rf_releases_have(exchange->host->releases, RF_FEATURE_CHECKS);
     place->seed = rf_shard_view(exchange->host->shard)->ring->seed;
     place->at.step.n_partitions = rf_engine_n_partitions(exchange->host->base.server->engine);
     const char *why = rf_list_place_init(place, keys);

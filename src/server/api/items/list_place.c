@@ -6,13 +6,15 @@
 #include "http/json.h"
 
 /* The first byte of a cursor has these flags. Without ORDERED it also has log2 of the partitions, and is followed by the partition
- * (1), the token (8) and the key.
+ * (1), the token (8), with CHECKED order_check (4), and the key.
  *
  * An ordered cursor leaves out the bytes that its key shares with `low`, since a URL has no room for four long keys. It has their
  * number (2), their hash with the token as seed (8), and the rest of the key. */
 #define CURSOR_WITH_KEY 0x80u
 #define CURSOR_ORDERED 0x40u
 #define CURSOR_REVERSE 0x20u
+#define CURSOR_CHECKED 0x10u
+#define HEAD_CHECKED 14u
 #define HEAD_UNORDERED 10u /* bytes before the key */
 #define HEAD_ORDERED 11u
 
@@ -153,12 +155,21 @@ static uint8_t cursor_kind(const struct rf_page *step)
                          : (uint32_t)__builtin_ctz(step->n_partitions));
 }
 
+/* Of what gives keys their tokens. After a table was made again with other key groups, a former place lies between other keys. */
+static uint32_t order_check(const struct rf_list_place *place)
+{
+    return (uint32_t)rf_hash64(rf_slice(place->groups.delimiter, place->groups.delimiter_size),
+                               place->groups.parts);
+}
+
 void rf_list_place_put_cursor(struct rf_buf *body, const struct rf_list_place *place)
 {
     const struct rf_page *step = &place->at.step;
-    uint8_t               head[HEAD_ORDERED];
-    char                  digits[2 * (HEAD_ORDERED + RF_KEY_MAX) + 1];
-    size_t                n_head = step->order.ranged ? HEAD_ORDERED : HEAD_UNORDERED;
+    uint8_t               head[HEAD_CHECKED];
+    char                  digits[2 * (HEAD_CHECKED + RF_KEY_MAX) + 1];
+    size_t                n_head = step->order.ranged  ? HEAD_ORDERED
+                                   : place->adds_check ? HEAD_CHECKED
+                                                       : HEAD_UNORDERED;
     size_t                shared = 0;
     head[0] = (uint8_t)(cursor_kind(step) | (step->order.with_key ? CURSOR_WITH_KEY : 0));
     if (step->order.ranged) {
@@ -168,6 +179,8 @@ void rf_list_place_put_cursor(struct rf_buf *body, const struct rf_list_place *p
     } else {
         head[1] = (uint8_t)step->partition;
         rf_store_le(head + 2, step->token, 8);
+        rf_store_le(head + HEAD_UNORDERED, order_check(place), 4);
+        head[0] |= place->adds_check ? CURSOR_CHECKED : 0;
     }
     rf_hex_write(head, n_head, digits);
     rf_hex_write(place->key.bytes + shared, place->key.size - shared, digits + 2 * n_head);
@@ -198,7 +211,8 @@ static bool take_cursor(struct rf_list_place *place, struct rf_slice bytes)
     uint8_t          first = rf_get_u8(&cursor);
     step->order.with_key = (first & CURSOR_WITH_KEY) != 0;
     if (bytes.size < (step->order.ranged ? HEAD_ORDERED : HEAD_UNORDERED) ||
-        (first & ~CURSOR_WITH_KEY) != cursor_kind(step) ||
+        (first & ~(CURSOR_WITH_KEY | (step->order.ranged ? 0 : CURSOR_CHECKED))) !=
+            cursor_kind(step) ||
         (step->order.with_key && (step->order.reverse || !rf_has_groups(&place->groups)))) {
         return false;
     }
@@ -207,7 +221,8 @@ static bool take_cursor(struct rf_list_place *place, struct rf_slice bytes)
     }
     step->partition = rf_get_u8(&cursor);
     step->token = rf_get_u64(&cursor);
-    return step->partition < step->n_partitions && rf_list_key_set(&place->key, cursor.rest);
+    return ((first & CURSOR_CHECKED) == 0 || rf_get_u32(&cursor) == order_check(place)) &&
+           step->partition < step->n_partitions && rf_list_key_set(&place->key, cursor.rest);
 }
 
 /* ---- The query ------------------------------------------------------------------------------ */

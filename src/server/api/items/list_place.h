@@ -17,13 +17,14 @@ struct rf_list_query {
     struct rf_list_key prefix, start, end;
     bool               reverse;
     size_t             cursor_size;
-    uint8_t            cursor[RF_KEY_MAX + 11];
+    uint8_t            cursor[RF_KEY_MAX + 14];
 };
 
 struct rf_list_place {
     struct rf_role       role; /* of the client: it gets no other keys */
     struct rf_key_groups groups;
-    uint64_t             seed; /* of tokens */
+    uint64_t             seed;       /* of tokens */
+    bool                 adds_check; /* to its cursors: all members can read that */
     /* An ordered listing has the keys from `low` on, and below `high` unless that is empty. Any other has those with the prefix `low`. */
     struct rf_list_key low, high;
     /* It goes on at the place of the next step, behind this key. */
@@ -32,7 +33,7 @@ struct rf_list_place {
 };
 
 #define RF_LIST_BAD_CURSOR                                                                         \
-    "cursor is the text that the page before had, and goes with the same prefix, start, end and reverse"
+    "cursor is the text that the page before had, and goes with the same prefix, start, end and reverse, and the same key_groups of the table"
 
 static inline struct rf_slice rf_list_key(const struct rf_list_key *key)
 {
