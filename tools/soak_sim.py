@@ -18,7 +18,8 @@ BIN = pathlib.Path(os.environ["RINGFORT_BIN"])
 SCENARIOS = ["chaos", "topology", "rot", "operated", "repair", "hints", "topology", "calm", "purge"]
 STORES = [[], ["--engine"], ["--siblings"], ["--siblings", "--engine"], ["--conditional"], ["--conditional", "--engine"],
           ["--counters"], ["--storage"], ["--siblings", "--storage"], ["--conditional", "--storage"],
-          ["--groups"], ["--groups", "--engine"], ["--groups", "--siblings", "--engine"], ["--groups", "--conditional"], ["--groups", "--storage"]]
+          ["--groups"], ["--groups", "--engine"], ["--groups", "--siblings", "--engine"], ["--groups", "--conditional"], ["--groups", "--storage"],
+          ["--neighbours"], ["--groups", "--siblings", "--neighbours"]]
 SECONDS = [8, 15, 20, 25, 32]
 LONGEST_S = 900  # of one run
 
@@ -28,7 +29,7 @@ def options_of(seed, stores):
     dice = random.Random(seed)
     scenario = SCENARIOS[seed % len(SCENARIOS)]
     store = stores[seed // len(SCENARIOS) % len(stores)]
-    if scenario == "rot" and not {"--engine", "--storage"} & set(store):
+    if scenario == "rot" and not {"--engine", "--storage", "--neighbours"} & set(store):
         store = [*store, "--engine"]
     options = ["--seed", str(seed), "--nodes", str(dice.choice([3, 3, 4, 5, 7])), "--shards", str(dice.choice([1, 3])),
                "--seconds", str(dice.choice(SECONDS)), "--scenario", scenario, *store]

@@ -66,6 +66,8 @@ runs() {
     sweep 8 --seconds 15 --storage --scenario rot
     sweep 4 --seconds 10 --storage --siblings --scenario purge
     sweep 4 --seconds 10 --storage --conditional --scenario topology
+    sweep 3 --seconds 15 --neighbours --groups --siblings
+    sweep 3 --seconds 15 --neighbours --scenario topology
     sweep 12 --seconds 15 --groups
     sweep 8 --seconds 15 --groups --engine --scenario rot
     sweep 4 --seconds 10 --groups --siblings --scenario topology

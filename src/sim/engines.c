@@ -22,7 +22,7 @@ struct shard {
 struct rf_sim_engines {
     struct rf_fake_engine fake;
     uint64_t              table;
-    struct rf_backend    *backends[CHOICES];
+    struct rf_backend    *backends[CHOICES], *of_neighbour;
     uint32_t              named;
     bool                  is_disturbed; /* since it was last healed */
     struct rf_engine     *engine;       /* NULL while the node is down */
@@ -50,7 +50,13 @@ struct rf_sim_engines *rf_sim_engines_new(uint64_t seed, uint64_t table)
     self->backends[FIRST] = rf_fake_backend_new(&self->fake, "first", table, false);
     self->backends[SECOND] = rf_fake_backend_new(&self->fake, "second", table, false);
     self->backends[VOLATILE] = rf_fake_backend_new(&self->fake, "volatile", table, true);
+    self->of_neighbour = rf_fake_backend_new(&self->fake, "volatile", RF_SIM_VOLATILE, true);
     return self;
+}
+
+struct rf_backend *rf_sim_engines_of_neighbour(struct rf_sim_engines *self)
+{
+    return self->of_neighbour;
 }
 
 void rf_sim_engines_free(struct rf_sim_engines *self)
@@ -61,6 +67,7 @@ void rf_sim_engines_free(struct rf_sim_engines *self)
     for (uint32_t i = 0; i < CHOICES; i++) {
         rf_backend_drop(self->backends[i]);
     }
+    rf_backend_drop(self->of_neighbour);
     rf_fake_engine_fini(&self->fake);
     rf_mem_free(self);
 }

@@ -159,6 +159,9 @@ static void disturb_engines(struct rf_sim *sim)
     struct rf_sim_node *node =
         scenario == RF_SIM_ROT && rf_sim_chance(sim, 500000) ? sim->nodes : random_node(sim);
     struct rf_sim_engines *engines = rf_sim_store_engines(node->store);
+    if (faulty && sim->options.neighbours) {
+        rf_sim_disturb_neighbours(sim);
+    }
     if (engines != NULL) {
         rf_sim_engines_disturb(engines, scenario == RF_SIM_ROT && node->index == 0 ? RF_SIM_LOSING
                                         : faulty                                   ? RF_SIM_MOODY

@@ -18,12 +18,13 @@ static const char usage[] =
     "usage: ringfort-sim [--seed K] [--seeds N] [--nodes N] [--shards S] [--seconds T]\n"
     "                    [--scenario chaos|calm|hints|rot|repair|topology|operated|rack|purge] [--gossip-only] [--loss PPM]\n"
     "                    [--json FILE] [--plugins DIR] [--engine] [--siblings] [--conditional] [--twice]\n"
-    "                    [--plugin FILE] [--vnodes V] [--copies N] [--counters] [--restore] [--no-backups] [--storage] [--groups]\n"
+    "                    [--plugin FILE] [--vnodes V] [--copies N] [--counters] [--restore] [--no-backups] [--storage] [--neighbours] [--groups]\n"
     "       ringfort-sim --schedule RULE [--seed K] [--seeds N]\n"
     "       ringfort-sim --history FILE\n"
     "  --seeds N   run N seeds from --seed on; nodes and shards vary by seed unless given\n"
     "  --engine    the real storage engine on a simulated disk, with power cuts\n"
     "  --storage   as --engine, and the table has storage engines that change, fail, stall and roll back\n"
+    "  --neighbours  as --storage, beside a volatile table and another durable one; nodes crash together\n"
     "  --groups    a table with a few large key groups, which replicas compare and copy in tiny messages\n"
     "  --siblings  a table that keeps concurrent values\n"
     "  --counters  a table of counters, which a plugin merges\n"
@@ -41,7 +42,7 @@ struct arguments {
     uint32_t             nodes, shards, seconds, vnodes, copies, loss_ppm, schedule;
     enum rf_sim_scenario scenario;
     bool        scenario_given, gossip_only, twice, engine, siblings, conditional, counters;
-    bool        restore, no_backups, storage, groups;
+    bool        restore, no_backups, storage, neighbours, groups;
     const char *json, *plugin;
     char        plugins[4096];
 };
@@ -71,9 +72,10 @@ static void note_running(const struct rf_sim_options *options)
              " --nodes %u --shards %u --seconds %u --copies %u --scenario %s%s%s%s%s%s%s\n",
              options->seed, options->n_nodes, options->n_shards, options->seconds, options->copies,
              scenarios[options->scenario], options->groups ? " --groups" : "",
-             options->storage  ? " --storage"
-             : options->engine ? " --engine"
-                               : "",
+             options->neighbours ? " --neighbours"
+             : options->storage  ? " --storage"
+             : options->engine   ? " --engine"
+                                 : "",
              options->counters   ? " --counters"
              : options->siblings ? " --siblings"
                                  : "",
@@ -173,6 +175,8 @@ static bool parse(struct arguments *arguments, int argc, char **argv)
         } else if (strcmp(argv[i], "--storage") == 0) {
             arguments->engine = true;
             arguments->storage = true;
+        } else if (strcmp(argv[i], "--neighbours") == 0) {
+            arguments->engine = arguments->storage = arguments->neighbours = true;
         } else if (strcmp(argv[i], "--groups") == 0) {
             arguments->groups = true;
         } else if (strcmp(argv[i], "--siblings") == 0) {
@@ -270,6 +274,7 @@ static struct rf_sim_options options_for(const struct arguments *arguments, uint
         .scenario = arguments->scenario_given ? arguments->scenario : mixed,
         .engine = arguments->engine,
         .storage = arguments->storage,
+        .neighbours = arguments->neighbours,
         .groups = arguments->groups,
         .siblings = arguments->siblings,
         .counters = arguments->counters,

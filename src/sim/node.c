@@ -97,8 +97,9 @@ void rf_sim_push(struct rf_sim *sim, struct rf_sim_node *node, uint32_t machine,
 void rf_sim_take_mail(struct rf_sim *sim, struct rf_sim_node *node, uint32_t machine,
                       const struct rf_event *event)
 {
-    if (event->kind == RF_EV_VIEW) {
-        rf_sim_store_set_layout(node->store, machine, event->as.view->tables[0].layout);
+    for (uint32_t t = 0; event->kind == RF_EV_VIEW && t < event->as.view->n_tables; t++) {
+        const struct rf_table *table = &event->as.view->tables[t];
+        rf_sim_store_set_layout(node->store, machine, table->id, table->layout);
     }
     rf_sim_push(sim, node, machine, event);
 }
@@ -572,6 +573,7 @@ static void make_store(struct rf_sim *sim, struct rf_sim_node *node)
     node->store = rf_sim_store_new(&(struct rf_sim_store_config){
         .engine = sim->options.engine,
         .storage = sim->options.storage,
+        .neighbours = sim->options.neighbours,
         .node = node->id,
         .seed = rf_rng_next(&sim->rng),
         .n_shards = sim->options.n_shards,
@@ -682,6 +684,10 @@ static void plan_work(struct rf_sim *sim, struct rf_sim_node *node, uint32_t sha
 void rf_sim_work(struct rf_sim *sim, struct rf_sim_node *node, uint32_t shard)
 {
     struct rf_time now = rf_shard_confirmed_time(node->shards[shard], clock_of(sim, node));
+    if (sim->options.storage) {
+        rf_sim_store_set_outage(node->store, shard, rf_shard_misses_owner(node->shards[shard]),
+                                clock_of(sim, node).wall_ms);
+    }
     rf_sim_store_work(node->store, shard, now);
     if (sim->options.storage) {
         take_done(sim, node, shard);

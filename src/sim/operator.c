@@ -403,6 +403,7 @@ static bool is_majority_lost(const struct rf_sim *sim)
 void rf_sim_accept_loss(struct rf_sim *sim)
 {
     struct rf_event event = {.kind = RF_EV_REPAIR, .as.repair.command = RF_REPAIR_ACCEPT_LOSS};
+    rf_sim_forget_neighbours(sim);
     for (uint32_t i = 0; i < sim->n_nodes; i++) {
         if (sim->nodes[i].up) {
             rf_sim_push(sim, &sim->nodes[i], sim->options.n_shards, &event);
@@ -447,8 +448,9 @@ void rf_sim_settle(struct rf_sim *sim)
         } else if (open_command(sim) == 0 && is_stuck(sim)) {
             rf_sim_command(sim, RF_TOPOLOGY_CANCEL, 0, 0);
         }
+        /* With W or R = 1 a lost disk may be the only one with a row. What a volatile table has lost must need no operator. */
         if (lost ||
-            i > ROUNDS_MAX / 2) { /* with W or R = 1 a lost disk may be the only one with a row */
+            (i > ROUNDS_MAX / 2 && (!sim->options.neighbours || sim->result.disks_lost != 0))) {
             rf_sim_accept_loss(sim);
         }
     }

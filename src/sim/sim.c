@@ -775,6 +775,9 @@ static void end(struct rf_sim *sim)
         check_former(sim);
         rf_sim_take_last_backup(sim);
     }
+    if (!sim->result.violated && sim->options.neighbours && rf_sim_compares(sim)) {
+        rf_sim_play_blackout(sim);
+    }
     if (!sim->result.violated && sim->options.scenario == RF_SIM_TOPOLOGY) {
         rf_sim_play_mishap(sim);
     }

@@ -37,6 +37,7 @@ struct rf_sim_options {
     bool backups;     /* a client takes them; some runs then have a max_ttl or weak reads */
     bool restores;    /* the run begins with a restore */
     bool engine;      /* the real storage engine on a simulated disk */
+    bool neighbours;  /* with `storage`: there is a volatile table and another durable one, too */
     bool storage;     /* with `engine`: the table has storage engines with faults */
     bool groups;      /* the table has key groups, and comparisons and copies have tiny messages */
     const char *plugin_dir; /* where the shipped plugins are */

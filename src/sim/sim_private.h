@@ -19,7 +19,7 @@
 /* With more nodes, the threads of a node give each other work without a delay. */
 #define RF_SIM_DELAYS_MAX 256u
 #define RF_SIM_STATES 4u
-#define RF_SIM_TABLE 4711u             /* id of the one user table */
+#define RF_SIM_TABLE 4711u             /* id of the table of the run */
 #define RF_SIM_EPOCH_MS 1750000000000u /* wall clock at virtual time 0 */
 #define RF_SIM_EFFECTS RF_EFFECTS_MIN  /* small, so that steps have to answer RF_MORE */
 
@@ -123,6 +123,22 @@ struct rf_sim_view {
 #define RF_SIM_LISTER UINT64_MAX /* the handle of its requests */
 #define RF_SIM_BACKUP (RF_SIM_LISTER - 1)
 #define RF_SIM_RESTORER (RF_SIM_BACKUP - RF_SIM_KEYS_MAX) /* plus the number of the key */
+
+/* A key of the neighbouring tables; neighbours.c. */
+#define RF_SIM_NEIGHBOURS 128u
+#define RF_SIM_NEIGHBOUR (UINT64_C(1) << 63) /* the first handle of their requests */
+enum rf_sim_stage {
+    RF_SIM_UNUSED,
+    RF_SIM_WRITING,
+    RF_SIM_WRITTEN,
+    RF_SIM_DELETED,
+    RF_SIM_SEEN_GONE,
+    RF_SIM_STAGES
+};
+struct rf_sim_neighbour {
+    enum rf_sim_stage stage;
+    uint64_t          since_us;
+};
 
 /* The listing that is under way; listings.c. */
 struct rf_sim_listing {
@@ -276,16 +292,17 @@ struct rf_sim {
     struct rf_sim_op *ops;
     uint64_t          n_ops, cap_ops;
     struct rf_row     floors[RF_SIM_KEYS_MAX]; /* version and flags */
-    struct rf_sim_listing listing;
-    struct rf_sim_backup  backup;
-    struct rf_sim_restore restore;
-    uint64_t              latest_ms; /* the highest time that any node's clock has shown */
-    struct rf_sim_seen   *seen;      /* hash table, open addressing */
-    uint32_t              n_seen, cap_seen;
-    struct rf_buf         contexts; /* bytes of all contexts */
-    struct rf_buf         covered;  /* writes that they have seen: uint64_t, indexes in ops */
-    struct rf_buf         blind;    /* deletes without a context, as well */
-    struct rf_buf         updates;  /* that owners have not answered; siblings.c */
+    struct rf_sim_listing   listing;
+    struct rf_sim_backup    backup;
+    struct rf_sim_restore   restore;
+    struct rf_sim_neighbour neighbours[RF_SIM_NEIGHBOURS];
+    uint64_t                latest_ms; /* the highest time that any node's clock has shown */
+    struct rf_sim_seen     *seen;      /* hash table, open addressing */
+    uint32_t                n_seen, cap_seen;
+    struct rf_buf           contexts; /* bytes of all contexts */
+    struct rf_buf           covered;  /* writes that they have seen: uint64_t, indexes in ops */
+    struct rf_buf           blind;    /* deletes without a context, as well */
+    struct rf_buf           updates;  /* that owners have not answered; siblings.c */
     /* The operator. */
     bool renews; /* the first owners lose their disks, one after another, until none is left */
     bool is_rack_lost, is_rack_back; /* in the scenario `rack`: what has been done */
@@ -490,6 +507,17 @@ bool rf_sim_is_rack_over(const struct rf_sim *sim);
 void rf_sim_play_lulls(struct rf_sim *sim);
 /* By how many microseconds this message is late. */
 uint64_t rf_sim_hold_up(struct rf_sim *sim, const struct rf_message *message);
+
+/* --- neighbours.c */
+/* Now and then sends a request for one of them through the node. */
+void rf_sim_maybe_visit_neighbours(struct rf_sim *sim, uint32_t node);
+void rf_sim_neighbour_reply(struct rf_sim *sim, const struct rf_reply *reply);
+/* Some nodes flush, or crash together. */
+void rf_sim_disturb_neighbours(struct rf_sim *sim);
+/* An operator has accepted a loss, so the deletes so far may be undone. */
+void rf_sim_forget_neighbours(struct rf_sim *sim);
+/* In a quiet cluster, all nodes but the first purge deletes. Then all crash, and the first one loses its files with those deletes. */
+void rf_sim_play_blackout(struct rf_sim *sim);
 
 /* --- mishap.c */
 /* Breaks many disks of a quiet cluster whose replicas are equal, and reads what is left. */

@@ -224,9 +224,24 @@ static bool open_store(struct rf_sim_store *store, char why[512])
     return true;
 }
 
+static void add_neighbours(struct rf_sim_store *store)
+{
+    struct rf_table_policy policy = {.id = RF_SIM_DURABLE,
+                                     .bloom_bits_per_key = 10,
+                                     .tombstone_grace_ms = RF_SIM_NEIGHBOUR_GRACE_MS};
+    rf_assert(rf_ok(rf_engine_add_table(store->engine, &policy)));
+    policy.id = RF_SIM_VOLATILE;
+    policy.storage = rf_sim_engines_of_neighbour(store->engines);
+    policy.compaction = store->config.compaction;
+    rf_assert(rf_ok(rf_engine_add_table(store->engine, &policy)));
+}
+
 bool rf_sim_store_open(struct rf_sim_store *store, char why[512])
 {
     bool opened = open_store(store, why);
+    if (opened && store->config.neighbours) {
+        add_neighbours(store);
+    }
     if (opened && store->engines != NULL) {
         rf_sim_engines_start(store->engines, store->engine, store->config.n_shards);
     }
@@ -277,10 +292,17 @@ struct rf_result rf_sim_store_submit(struct rf_sim_store *store, uint32_t shard,
                : rf_model_ops.submit(store->models[shard], op, ret_done);
 }
 
-void rf_sim_store_set_layout(struct rf_sim_store *store, uint32_t shard, uint64_t layout)
+void rf_sim_store_set_outage(struct rf_sim_store *store, uint32_t shard, bool lasts,
+                             uint64_t wall_ms)
+{
+    rf_store_set_outage(rf_engine_store(store->engine, shard), lasts, wall_ms);
+}
+
+void rf_sim_store_set_layout(struct rf_sim_store *store, uint32_t shard, uint64_t table,
+                             uint64_t layout)
 {
     if (store->config.engine) {
-        rf_store_set_layout(rf_engine_store(store->engine, shard), store->config.table, layout);
+        rf_store_set_layout(rf_engine_store(store->engine, shard), table, layout);
     } else {
         rf_model_set_layout(store->models[shard], layout);
     }
@@ -413,14 +435,33 @@ void rf_sim_store_merge_freely(struct rf_sim_store *store)
     }
 }
 
-bool rf_sim_store_lose_file(struct rf_sim_store *store)
+static bool lose_last(struct rf_sim_store *store, bool (*fits)(struct rf_slice bytes))
 {
     rf_assert(store->disk != NULL && store->engine == NULL);
     struct rf_fs fs = rf_disk_fs(store->disk);
-    const char  *last = rf_disk_last_file(store->disk, ".sst", is_of_users);
+    const char  *last = rf_disk_last_file(store->disk, ".sst", fits);
     char         path[256];
     snprintf(path, sizeof(path), "%s", last == NULL ? "" : last);
     return last != NULL && rf_ok(fs.ops->unlink(fs.context, path));
+}
+
+bool rf_sim_store_lose_file(struct rf_sim_store *store)
+{
+    return lose_last(store, is_of_users);
+}
+
+static bool has_durable_deletes(struct rf_slice bytes)
+{
+    struct rf_sst_info info;
+    return bytes.size >= RF_SST_FOOTER &&
+           rf_ok(rf_sst_footer_decode(bytes.data + bytes.size - RF_SST_FOOTER, &info)) &&
+           info.table == RF_SIM_DURABLE && info.tombstones != 0;
+}
+
+void rf_sim_store_lose_deletes(struct rf_sim_store *store)
+{
+    while (lose_last(store, has_durable_deletes)) {
+    }
 }
 
 static void remove_from_log(void *argument, const char *name)

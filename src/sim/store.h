@@ -12,13 +12,19 @@
 #define RF_SIM_IDEM_WINDOW_MS 3600000u /* longer than a run */
 #define RF_SIM_MAX_AHEAD_MS 500u       /* clock.max_ahead */
 
+/* The tables of --neighbours. */
+#define RF_SIM_VOLATILE 4712u
+#define RF_SIM_DURABLE 4713u
+#define RF_SIM_NEIGHBOUR_GRACE_MS 10000u
+
 struct rf_sim_store;
 
 struct rf_sim_store_config {
     bool                 engine;  /* the real one */
     bool                 storage; /* its table has a storage engine, too (engines.h) */
-    uint64_t             node;    /* the node's id */
-    struct rf_key_groups groups;  /* of its table */
+    bool                 neighbours;
+    uint64_t             node;   /* the node's id */
+    struct rf_key_groups groups; /* of its table */
     uint64_t             seed;
     uint32_t             n_shards, n_partitions;
     uint64_t             table; /* of users */
@@ -69,8 +75,12 @@ void rf_sim_store_merge_freely(struct rf_sim_store *store);
 /* NULL: the table has no storage engine. */
 struct rf_sim_engines *rf_sim_store_engines(const struct rf_sim_store *store);
 
-/* As rf_store_set_layout, for the table of users. */
-void rf_sim_store_set_layout(struct rf_sim_store *store, uint32_t shard, uint64_t layout);
+/* As rf_store_set_outage. The real engine only. */
+void rf_sim_store_set_outage(struct rf_sim_store *store, uint32_t shard, bool lasts,
+                             uint64_t wall_ms);
+/* As rf_store_set_layout. */
+void rf_sim_store_set_layout(struct rf_sim_store *store, uint32_t shard, uint64_t table,
+                             uint64_t layout);
 /* As rf_engine_set_token_seed. */
 void rf_sim_store_set_token_seed(struct rf_sim_store *store, uint64_t seed);
 
@@ -80,6 +90,8 @@ void rf_sim_store_rot(struct rf_sim_store *store);
 /* Removes the last table file of users in the order of paths: with one key, the newest one. The real engine only, while the node
  * is down. False: there is none. */
 bool rf_sim_store_lose_file(struct rf_sim_store *store);
+/* Likewise all files of RF_SIM_DURABLE that have deletes. */
+void rf_sim_store_lose_deletes(struct rf_sim_store *store);
 /* Empties the directory of the log. The real engine only, while the node is down. */
 void rf_sim_store_lose_log(struct rf_sim_store *store);
 void rf_sim_store_set_full(struct rf_sim_store *store, bool full);

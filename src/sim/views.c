@@ -43,13 +43,30 @@ struct rf_table rf_sim_table_in(const struct rf_sim *sim, const struct rf_map *m
     return table;
 }
 
+static struct rf_table neighbour(const struct rf_sim *sim, uint64_t id)
+{
+    uint8_t quorum = (uint8_t)(sim->table.n / 2 + 1);
+    return (struct rf_table){.id = id,
+                             .name = {id == RF_SIM_VOLATILE ? 'u' : 'v'},
+                             .layout = 1,
+                             .n = sim->table.n,
+                             .write_quorum = quorum,
+                             .read_quorum = quorum,
+                             .read_repair_confirm = true,
+                             .is_volatile = id == RF_SIM_VOLATILE,
+                             .tombstone_grace_ms = RF_SIM_NEIGHBOUR_GRACE_MS,
+                             .placement = sim->table.placement};
+}
+
 static struct rf_view *build_view(const struct rf_sim *sim, const struct rf_control *control)
 {
     struct rf_view *view = NULL;
     uint64_t        cluster = rf_control_cluster(control);
     uint64_t        seed = rf_hash64(rf_slice(&cluster, sizeof(cluster)), 0);
-    struct rf_table table = rf_sim_table_in(sim, rf_control_map(control));
-    rf_assert(rf_ok(rf_control_view(control, seed, &table, 1, NULL, &view)));
+    struct rf_table tables[] = {rf_sim_table_in(sim, rf_control_map(control)),
+                                neighbour(sim, RF_SIM_VOLATILE), neighbour(sim, RF_SIM_DURABLE)};
+    rf_assert(rf_ok(
+        rf_control_view(control, seed, tables, sim->options.neighbours ? 3 : 1, NULL, &view)));
     return view;
 }
 

@@ -495,6 +495,7 @@ void rf_sim_client_run(struct rf_sim *sim, uint32_t client)
     rf_sim_maybe_list(sim, node);
     rf_sim_maybe_back_up(sim, node);
     rf_sim_maybe_restore_late(sim, node);
+    rf_sim_maybe_visit_neighbours(sim, node);
     uint64_t former = to_repeat(sim, client);
     if (former != 0) {
         sim->clients[client].op = try_again(sim, client, node, former);
@@ -737,6 +738,8 @@ static void pass_on(struct rf_sim *sim, const struct rf_sim_node *node,
         rf_sim_listed(sim, reply, disturbed);
     } else if (reply->client == RF_SIM_BACKUP) {
         rf_sim_backed_up(sim, reply, disturbed || !sim->load);
+    } else if (reply->client < RF_SIM_RESTORER) {
+        rf_sim_neighbour_reply(sim, reply);
     } else {
         rf_sim_restored(sim, reply);
     }
@@ -744,7 +747,7 @@ static void pass_on(struct rf_sim *sim, const struct rf_sim_node *node,
 
 void rf_sim_reply(struct rf_sim *sim, struct rf_sim_node *node, const struct rf_reply *reply)
 {
-    if (reply->client >= RF_SIM_RESTORER) {
+    if (reply->client >= RF_SIM_NEIGHBOUR) {
         pass_on(sim, node, reply);
         return;
     }

@@ -2,7 +2,6 @@
 
 After each one, a strong read of an acknowledged item that is still on a member's disk never gets a 404. It gets the item, or an error;
 then the operator does what the nodes advise, until all items are served. Deleted items stay away unless a loss was accepted."""
-import base64
 import contextlib
 import random
 import shutil
@@ -13,9 +12,10 @@ from harness.careless_backups import Backups
 from harness.cluster import BIN, attempt, each, until
 from harness.mishaps import readiness
 from harness.remedies import Remedies
-from harness.site_of_nodes import FILES, Site, definition
+from harness.site_of_nodes import FILES, Site, definition, value_of
 
-TABLES = (*FILES, "pairs")
+ENGINES = ("lsm", "lmdb", "memory")  # each has a table of its name, with a conflict plugin and key groups by chance
+CONFLICTS = ("lww", "siblings", "json-merge", "crdt, options: {type: map}")
 SETTLE_S = 150
 CALL_S = 4  # ten rounds of gossip
 MACHINES_MAX = 7
@@ -29,13 +29,17 @@ class Operator:
         self.founders = self.rng.choice((1, 2, 3, 3, 3, 4))
         self.site = Site(seeds=range(self.rng.choice((1, self.founders))), has_secret=self.rng.random() < 0.5,
                          first_programs=old if old and self.rng.random() < 0.25 else BIN)
-        self.remedies = Remedies(self.site, self.note, self.forget_disk, self.forget_deletes)
+        self.remedies = Remedies(self.site, self.note, self.forget_disk, self.accept_loss)
         self.backups = Backups(self, seed)
         self.items, self.deleted, self.written = set(), set(), 0
+        self.tables = [*FILES, "pairs"]
+        self.has_crashed = False  # since the cluster last settled, so the table in memory may have lost items
         self.disks = None  # after a mishap: which items each machine still had. None: nothing was lost
         self.snapshots = {}  # by machine: lists of folders
         self.members_then = {}  # by the first folder of a snapshot: the names that its node knew
         self.rolled_back = {}  # the same by machine, for those that were restored with --whole-cluster in the last mishap
+        self.has_accepted = False  # a loss, or the restore of the whole cluster
+        self.in_doubt = set()  # first folders of later snapshots: they may bring back a node that keeps every row
         self.asked = 0  # when the last read began
         self.early_snapshots = set()  # machines that took one while they owned nothing
         self.cluster_id, self.refusal = None, None  # the last answer that was not final
@@ -49,6 +53,11 @@ class Operator:
 
     def forget_deletes(self):
         self.deleted.clear()
+        self.has_accepted = True
+
+    def accept_loss(self):
+        assert self.disks is not None, f"no disk was harmed, but a node wants a loss accepted\n{self.remedies.report()}"
+        self.forget_deletes()
 
     def any_node(self):
         return self.rng.choice(self.site.running())
@@ -72,7 +81,7 @@ class Operator:
                 and readiness(node) not in ("left", "refused")]
 
     def may_be_lost(self, item):
-        return self.disks is not None and not self.holders(item)
+        return (self.has_crashed and item.startswith("memory/")) or (self.disks is not None and not self.holders(item))
 
     def cannot_know(self, node, item):
         """Snapshots know nothing of members that joined later. Those must get the time to call."""
@@ -90,7 +99,7 @@ class Operator:
             self.items.discard(item)
         elif status in (200, 300):
             assert item not in self.deleted, f"{node.name} has the deleted {item} again"
-            assert base64.b64encode(f"<<{item}>>".encode()).decode() in str(body), f"{item}: {body}"
+            assert value_of(item) in str(body), f"{item}: {body}"
         elif self.may_be_lost(item) and len(self.owners(node)) == 1:  # a restore has gone back to fewer nodes than its quorum
             self.items.discard(item)
             return True
@@ -105,7 +114,7 @@ class Operator:
         if node.json("/admin/v1/status").get("cluster_id") != self.cluster_id:
             return False
         final = True
-        for table in TABLES:
+        for table in self.tables:
             items = sorted(item for item in self.items | self.deleted if item.startswith(f"{table}/"))
             self.asked = time.monotonic()
             results = self.batch(node, table, [{"op": "get", "key": item} for item in items]) if items else []
@@ -120,21 +129,21 @@ class Operator:
 
         self.refusal = None
         until(is_settled, lambda: f"all items are served. Last refusal: {self.refusal}\n{self.remedies.report()}", seconds=SETTLE_S)
-        self.disks = None
+        self.disks, self.has_crashed = None, False
 
     # ---- Procedures that lose nothing
 
     def write(self):
-        for table in TABLES:
+        for table in self.tables:
             items = [f"{table}/k{self.written + i}" for i in range(12)]
-            puts = [{"op": "put", "key": item, "value": base64.b64encode(f"<<{item}>>".encode()).decode()} for item in items]
+            puts = [{"op": "put", "key": item, "value": value_of(item)} for item in items]
             self.items |= {item for item, result in zip(items, self.batch(self.any_node(), table, puts), strict=True)
                            if result["status"] == 201}
         self.written += 12
-        for item in self.rng.sample(sorted(self.items), 4):
+        for item in self.rng.sample(sorted(self.items), 2 * len(self.tables) - 4):
             self.items.discard(item)
             table = item.split("/")[0]
-            if self.batch(self.any_node(), table, [{"op": "delete", "key": item}])[0]["status"] < 300 and table == "default" \
+            if self.batch(self.any_node(), table, [{"op": "delete", "key": item}])[0]["status"] < 300 and table in ("default", *ENGINES) \
                     and len(self.owners()) >= 3:
                 self.deleted.add(item)
 
@@ -149,16 +158,22 @@ class Operator:
                 self.snapshots.setdefault(node, []).append(
                     [shutil.copytree(path, self.site.dir / "backup" / node.name / path.name) for path in node.data.glob(f"snapshots/*-{name}")])
                 self.members_then[self.snapshots[node][-1][0]] = known
+                if self.has_accepted:
+                    self.in_doubt.add(self.snapshots[node][-1][0])
 
     def commit(self, *changes):
-        """Each node takes its snapshot before, during or after the move, or none."""
+        """Each node takes its snapshot before, during or after the move, or none. Some moves meet a crash of several nodes."""
         moments = {node: self.rng.randrange(4) for node in self.site.running()}
         self.snapshot([node for node in moments if moments[node] == 0])
         node = self.rng.choice(self.owners())
         for change in changes:
             self.note(f"{' '.join(change)}: {node.command(*change)[1].strip()[-80:]!r}")
+        each(lambda one: one.command("flush"), self.site.running())
         if not node.request("POST", "/admin/v1/plan/commit").ok:
             node.request("DELETE", "/admin/v1/plan")
+        elif self.rng.random() < 0.5:
+            self.restart()
+            self.settle()
         self.snapshot([node for node in moments if moments[node] == 1])
         self.write()
         self.settle()
@@ -196,6 +211,7 @@ class Operator:
 
     def restart(self):
         nodes = self.some(self.site.running())
+        self.has_crashed = True
         self.note(f"kill and start {[node.name for node in nodes]}")
         for node in nodes:
             node.end()
@@ -203,7 +219,7 @@ class Operator:
             node.start()
 
     def upgrade(self):
-        self.site.first_programs = BIN
+        self.site.first_programs, self.has_crashed = BIN, True
         for node in self.site.running():
             self.note(f"upgrade {node.name}")
             node.end(self.rng.choice((signal.SIGTERM, signal.SIGKILL)))
@@ -225,6 +241,7 @@ class Operator:
             node.configure(secret=self.rng.random() < 0.85)
             if whole:
                 self.rolled_back[node] = self.members_then[folders[0]]
+            if whole or folders[0] in self.in_doubt:
                 self.forget_deletes()
         elif how == "log":
             self.note(f"delete the log of {node.name}")
@@ -242,7 +259,7 @@ class Operator:
         if keeper in ways and (ways[keeper] == "wipe" or keeper not in self.snapshots or keeper in self.early_snapshots):
             ways[keeper] = "log"
         each(lambda node: node.command("flush"), running)
-        self.rolled_back = {}
+        self.rolled_back, self.has_crashed = {}, True
         for node in victims:
             node.end()
         for node in victims:
@@ -252,6 +269,29 @@ class Operator:
             if not node.data.exists():  # an empty node can only find a cluster that runs
                 until(lambda: all(readiness(one) or one.process.poll() is not None for one in self.site.running()), "the others run")
             node.start()
+
+    def blackout(self):
+        """Deletes are purged, and all nodes crash. One returns from a snapshot that has the deleted items."""
+        running, owners = self.site.running(), self.owners()
+        victim = self.rng.choice(owners)
+        self.snapshots.pop(victim, None)
+        self.snapshot([victim])
+        if len(owners) < 3 or victim not in self.snapshots:
+            return
+        self.write()
+
+        def has_purged(node):
+            node.command("flush")
+            node.command("compaction", "start")
+            return node.json("/admin/v1/tables/default/stats").get("file_tombstones") == 0 or time.sleep(1)
+        for node in owners:
+            until(lambda node=node: has_purged(node), f"{node.name} has purged the deletes", SETTLE_S)
+        self.note("all crash")
+        self.rolled_back, self.has_crashed = {}, True
+        each(lambda node: node.end(), running)
+        self.break_node(victim, "restore", whole=False)
+        self.disks = {node: node.stored() for node in running}
+        each(lambda node: node.start(), running)
 
     # ---- A sequence
 
@@ -266,24 +306,35 @@ class Operator:
         if spares:
             assert all(first.command(*words)[0] == 0 for words in (*[("cluster", "join", name) for name in spares], ("cluster", "commit")))
         until(lambda: first.request("PUT", "/admin/v1/tables/pairs", data=definition("pairs", "replication: {n: 2}")).ok, "a table")
+        if (first.programs.parent / "lib/ringfort/plugins/storage-lmdb.so").exists():  # 0.1.0 has no engines
+            self.add_engines(first)
         self.write()
         self.snapshot(self.site.nodes)
         if first.programs != BIN:
             self.upgrade()
 
+    def add_engines(self, node):
+        for name in ENGINES:
+            lines = f"replication: {{n: 3}}\nstorage: {{plugin: storage-{name}}}\nconflict: {{plugin: conflict-{self.rng.choice(CONFLICTS)}}}"
+            lines += self.rng.choice(("", '\nkey_groups: {delimiter: "1"}'))
+            self.note(repr(lines))
+            until(lambda name=name, lines=lines: node.request("PUT", f"/admin/v1/tables/{name}", data=definition(name, lines)).ok, "a table")
+        self.tables += ENGINES
+
     def run(self, steps):
         try:
             self.found()
-            others = (self.join, self.join, self.replace, self.leave, self.change_copies, self.restart, self.snapshot, self.mishap)
+            others = (self.join, self.join, self.replace, self.leave, self.change_copies, self.restart, self.snapshot, self.mishap, self.blackout)
             for procedure in [*self.rng.choices(others, k=steps - 1), self.mishap]:
-                if procedure == self.mishap:  # a backup beside it could promise nothing
+                harms = procedure in (self.mishap, self.blackout)
+                if harms:  # a backup beside it could promise nothing
                     with self.backups.beside():
                         pass
                 self.write()
-                with contextlib.nullcontext() if procedure == self.mishap else self.backups.beside():
+                with contextlib.nullcontext() if harms else self.backups.beside():
                     procedure()
                     self.settle()
-            for table in self.rng.sample(TABLES, steps - 1):
+            for table in self.rng.sample(self.tables, steps - 1):
                 self.backups.restore(table)
         except AssertionError as error:
             raise AssertionError("\n".join([*self.story, str(error)])) from error

@@ -2,7 +2,6 @@
 
 A restored table has every item that was acknowledged before its backup began, and none that was deleted by then. Restores come last,
 because the operator tells from the table files which items survive a mishap, and a restored copy would count there."""
-import base64
 import contextlib
 import random
 import signal
@@ -11,6 +10,7 @@ import time
 
 from harness.backups import backup, command, refusal, run
 from harness.cluster import until
+from harness.site_of_nodes import value_of
 
 
 class Backups:
@@ -83,5 +83,5 @@ class Backups:
             return all(result["status"] < 500 for result in results) and results
         for node in self.operator.owners() if keys else ():
             for key, result in zip(keys, until(lambda node=node: read(node), f"{node.name} serves {target}"), strict=True):
-                found = base64.b64encode(f"<<{key}>>".encode()).decode() in str(result["body"])
+                found = value_of(key) in str(result["body"])
                 assert found if key in items else result["status"] == 404, f"{node.name} for {key} in {target}: {result}"

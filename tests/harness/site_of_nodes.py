@@ -1,4 +1,5 @@
 """Machines for tests of operators' mistakes: each has its own files and may run another release, and none has to get ready."""
+import base64
 import contextlib
 import re
 import shutil
@@ -11,6 +12,11 @@ from harness.cluster import BIN, Cluster, Node, attempt
 FILES = {"default": "replication: {n: 3}", "single": "replication: {n: 1, write_quorum: 1, read_quorum: 1}",
          "carts": "replication: {n: 3}\nconflict: {plugin: conflict-siblings}"}
 VALUE = re.compile(rb"<<([a-z]+/k\d+)>>")  # an item's value names it, so that it can be found in table files
+
+
+def value_of(item):
+    """In base64. All conflict plugins that the operator uses take it, and give it back."""
+    return base64.b64encode(f'{{"v":"<<{item}>>"}}'.encode()).decode()
 
 
 def definition(table, lines):
