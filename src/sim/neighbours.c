@@ -129,10 +129,48 @@ static void read_deleted(struct rf_sim *sim)
     advance_all(sim, RF_SIM_DELETED);
 }
 
+/* Two owners crash as a third begins to leave. No disk is lost, so the move must end without an operator. */
+static void crash_during_leave(struct rf_sim *sim)
+{
+    struct rf_sim_node *owners[3];
+    uint32_t            n = 0;
+    for (uint32_t i = 0; i < sim->n_nodes; i++) {
+        if (sim->nodes[i].up && rf_sim_state_of(sim, &sim->nodes[i]) == RF_MEMBER_NORMAL) {
+            owners[n++ % 3] = &sim->nodes[i];
+        }
+    }
+    if (n <= 3 || n <= sim->table.n || n <= rf_sim_table_in(sim, &sim->map).n) {
+        return;
+    }
+    static const enum rf_topology_command commands[] = {RF_TOPOLOGY_CANCEL, RF_TOPOLOGY_LEAVE,
+                                                        RF_TOPOLOGY_COMMIT};
+    for (uint32_t ms = 0; ms < 60000 && !rf_map_is_moving(&sim->map); ms++) {
+        if (ms % 2000 == 0) { /* the node that gets a command may be down */
+            enum rf_topology_command what = commands[ms / 2000 % 3];
+            rf_sim_command(sim, what, what == RF_TOPOLOGY_LEAVE ? owners[2]->id : 0, 0);
+        }
+        rf_sim_until(sim, sim->now_us + 1000);
+    }
+    for (uint32_t i = 0; i < 2; i++) {
+        rf_sim_node_crash(sim, owners[i]);
+        rf_sim_node_start(sim, owners[i]);
+    }
+    for (uint32_t i = 0; i < TRIES && rf_map_is_moving(&sim->map); i++) {
+        rf_sim_until(sim, sim->now_us + STEP_US);
+    }
+    if (rf_map_is_moving(&sim->map)) {
+        rf_sim_violation(sim, "a leave never ends after two nodes have crashed");
+    }
+    rf_sim_settle(sim);
+}
+
 void rf_sim_play_blackout(struct rf_sim *sim)
 {
     read_deleted(sim);
     advance_all(sim, RF_SIM_UNUSED);
+    if (rf_sim_is_operated(sim)) {
+        crash_during_leave(sim);
+    }
     advance_all(sim, RF_SIM_WRITTEN);
     rf_sim_until(sim, sim->now_us + (uint64_t)RF_SIM_NEIGHBOUR_GRACE_MS * 3000);
     for (uint32_t i = 1; i < sim->n_nodes; i++) {

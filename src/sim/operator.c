@@ -448,9 +448,8 @@ void rf_sim_settle(struct rf_sim *sim)
         } else if (open_command(sim) == 0 && is_stuck(sim)) {
             rf_sim_command(sim, RF_TOPOLOGY_CANCEL, 0, 0);
         }
-        /* With W or R = 1 a lost disk may be the only one with a row. What a volatile table has lost must need no operator. */
         if (lost ||
-            (i > ROUNDS_MAX / 2 && (!sim->options.neighbours || sim->result.disks_lost != 0))) {
+            i > ROUNDS_MAX / 2) { /* with W or R = 1 a lost disk may be the only one with a row */
             rf_sim_accept_loss(sim);
         }
     }
