@@ -537,6 +537,12 @@ static void print_rest(const struct import *import, int code)
     if (import->failed != 0) {
         fprintf(stderr, "ringfort: %llu items were refused\n", (unsigned long long)import->failed);
     }
+    if (code == RF_EXIT_OK && import->transfer.items + import->failed + import->expired == 0 &&
+        import->transfer.cli->cursor == NULL) {
+        fputs(
+            "ringfort: warning: the input was empty, or had no item; an export that fails leaves such a file\n",
+            stderr);
+    }
     write_cursor(&import->cursor, cursor);
     if (import->has_wrong_record && import->transfer.items + import->failed == 0 &&
         import->transfer.cli->cursor == NULL) {

@@ -45,6 +45,9 @@ bool rf_csv_ends_row(struct rf_csv *csv, uint8_t c)
     if (csv->separator == 0 && (c == ',' || c == ';' || c == '\t')) {
         csv->separator = c;
     }
+    if (c == ' ' && csv->skips_blanks && csv->state == RF_CSV_START) {
+        return false;
+    }
     csv->state = c == '"' && csv->state != RF_CSV_BARE ? RF_CSV_QUOTED
                  : ends || c == csv->separator         ? RF_CSV_START
                                                        : RF_CSV_BARE;
@@ -54,6 +57,9 @@ bool rf_csv_ends_row(struct rf_csv *csv, uint8_t c)
 /* Takes the field at *at into csv->field, and passes the separator behind it. Returns NULL, or what is wrong. */
 static const char *take_field(struct rf_csv *csv, struct rf_slice row, size_t *at)
 {
+    while (csv->skips_blanks && *at < row.size && row.data[*at] == ' ') {
+        ++*at;
+    }
     bool quoted = *at < row.size && row.data[*at] == '"';
     rf_buf_clear(&csv->field);
     for (*at += quoted; *at < row.size && (quoted || row.data[*at] != csv->separator); ++*at) {
@@ -87,7 +93,9 @@ static bool refuse(char ret_why[RF_CSV_WHY], const char *why)
 
 static bool take_header(struct rf_csv *csv, struct rf_slice row, char ret_why[RF_CSV_WHY])
 {
-    uint32_t seen = 0;
+    uint32_t       seen = 0;
+    const uint8_t *first = memchr(row.data, csv->separator, row.size - 1);
+    csv->skips_blanks = first != NULL && first[1] == ' ';
     for (size_t at = 0; at <= row.size;) {
         const char     *why = take_field(csv, row, &at);
         struct rf_slice name = trim(rf_buf_slice(&csv->field));
@@ -98,7 +106,7 @@ static bool take_header(struct rf_csv *csv, struct rf_slice row, char ret_why[RF
         if (name.size != 0 && csv->field.data[0] == ' ') {
             return refuse(
                 ret_why,
-                "a blank stands before the name of a column. In the rows it would be a part of the key or value, so remove these blanks");
+                "a blank stands before the names of only some columns. In the rows it could be a part of the key or value, so remove these blanks");
         }
         while (column < N_COLUMNS && !rf_spelling_is(name, columns[column].name)) {
             column++;

@@ -16,8 +16,9 @@ struct rf_csv {
     struct rf_buf     field;
     enum rf_csv_state state;
     uint8_t           separator; /* 0: not known yet */
-    uint32_t          n_columns; /* 0: the header has not come yet */
-    uint8_t           columns[RF_CSV_COLUMNS_MAX];
+    bool     skips_blanks; /* before fields, since the header has one after its first separator */
+    uint32_t n_columns;    /* 0: the header has not come yet */
+    uint8_t  columns[RF_CSV_COLUMNS_MAX];
 };
 
 /* Gets each byte of the input once. True: it is the CR or LF that ends a row. */

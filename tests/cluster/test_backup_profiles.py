@@ -68,6 +68,10 @@ def test_endpoints(ls, store, text):
     assert REACHED in ls(f"[default]\n{KEYS}{text}") and "encoding-type=url" in store.seen[-1][0]
 
 
+def test_lines_that_end_with_cr(ls):
+    assert "CR alone" in ls("[default]\rendpoint_url = STORE\r")
+
+
 def test_a_virtual_host(ls, store):
     assert REACHED in ls(f"[default]\n{KEYS}endpoint_url = http://localhost:{store.server_port}\ns3 =\n  addressing_style = virtual\n")
     line, headers = store.seen[0]

@@ -8,7 +8,8 @@ import sqlite3
 import subprocess
 
 import pytest
-from harness.cluster import BIN, free_ports
+from harness.cluster import BIN, Cluster, free_ports
+from harness.engines import define, flush, wait_state
 
 ROOT = pathlib.Path(__file__).parents[2]
 LIB = BIN.parent / "lib/ringfort"
@@ -52,6 +53,24 @@ def test_manual(env, tmp_path):
         with contextlib.closing(sqlite3.connect(folder / "entries.db")) as database:
             values += [value for key, value in database.execute("SELECT key, value FROM entries") if key[9:] == b"greeting"]
     assert len(values) == 1 and b"hello" in values[0]
+
+
+@pytest.mark.slow
+def test_the_template_syncs_what_it_finds(env, tmp_path):
+    """A killed process leaves its last commit in SQLite's log, perhaps unsynced. After `open` it is in the database, which a checkpoint syncs."""
+    shell("ringfort plugin new storage mine; cmake -B build; cmake --build build\n"
+          f"install -D -m 644 -t plugins build/mine.so '{LIB}'/plugins/*.so", tmp_path, env)
+    with Cluster(1, {"plugins.dir": f'"{tmp_path}/plugins"', "plugins.allow_io": "true", "storage.partitions": 1}) as cluster:
+        node, = cluster.nodes
+        assert define(node, "mine", more="replication: {n: 1}\n").ok and node.put("k", "a row to find", table="t").ok
+        wait_state(node, "open")
+        flush(node)
+        node.kill()
+        database, = node.dir.glob("data/p*/*.engine/data/entries.db")
+        assert b"a row to find" not in database.read_bytes()
+        node.start()
+        wait_state(node, "open")
+        assert b"a row to find" in database.read_bytes()
 
 
 def test_info(env):

@@ -280,7 +280,7 @@ def test_import_forms(node, table, text, items):
     ('{"key":"a","value":""}'.encode("utf-16"), "UTF-16"),
     (b'[\n{"key":1,"value":""}]', "line 2 (item 1) is no item: key must be a string"),
     (b"key,value,colour\n", "unknown column 'colour'"),
-    (b"key, value\na, b\n", "a blank"),
+    (b"key,value, ttl\na,b, 5\n", "a blank"),
     (b"key,value\na,Berg, Anna\n", "line 2 is no item: it has text in a column that the header does not name"),
     (b"key,value\n\na\n", "line 3 is no item: it has fewer fields"),
     (b'key,value\na,"open\nb,c\n', "a quote is not closed"),
@@ -289,6 +289,12 @@ def test_import_forms(node, table, text, items):
 def test_import_names_the_cause(node, text, said):
     output = run(node, "import", stdin=text, code=1)
     assert said in output and "nothing was imported" in output and "--cursor" not in output
+
+
+def test_import_of_typed_and_empty_files(node):
+    run(node, "import", stdin=b'key, value\ntyped:1, Anna\ntyped:2,  " Berg,\nBo"\n')
+    assert [node.value(f"typed:{i}", consistency="strong") for i in (1, 2)] == [b"Anna", b" Berg,\nBo"]
+    assert all("the input was empty" in run(node, "import", stdin=text) for text in (b"", b"key,value\n"))
 
 
 @pytest.mark.parametrize("head,row,tail", [("[", '{{"key":"k{}","value":"MQ=="}},', '{"key":"last","value":"MQ=="}]'), ("key,value\n", '"k{}",1\n', "last,1")],

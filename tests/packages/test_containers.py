@@ -247,8 +247,9 @@ def test_pods(image, installed, stack, scratch):
     def passes_probes(number):
         ports = {one["name"]: one["containerPort"] for one in container["ports"]}
         probes = [container[f"{kind}Probe"]["httpGet"] for kind in ("startup", "liveness")]
-        return pods[number].passes(*container["readinessProbe"]["exec"]["command"]) and all(pods[number].passes(
-            "curl", "-sSf", "--cacert", "/etc/ringfort/secret/ca.crt", f"{one['scheme']}://{hosts[number]}:{ports[one['port']]}{one['path']}") for one in probes)
+        urls = [f"{one['scheme']}://{hosts[number]}:{ports[one['port']]}{one['path']}" for one in probes]
+        commands = [container["readinessProbe"]["exec"]["command"], *(["curl", "-sSf", "--cacert", "/etc/ringfort/secret/ca.crt", url] for url in urls)]
+        return all(pods[number].passes(*command) for command in commands)
 
     pods = []
     for number in range(3):  # as the controller makes them: each when all before it are ready

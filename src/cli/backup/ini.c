@@ -79,6 +79,10 @@ static const char *read_line(struct reading *reading, char *line, size_t size)
     if (strlen(line) != size) {
         return "the file is not UTF-8; it may be saved as UTF-16";
     }
+    const char *rest = line + strcspn(line, "\r");
+    if (rest[strspn(rest, "\r\n")] != 0) {
+        return "its lines end with CR alone; save it with LF or CRLF";
+    }
     line += strncmp(line, "\xef\xbb\xbf", 3) == 0 ? 3 : 0; /* a byte order mark */
     for (char *space = line;
          (space = strstr(space, "\xc2\xa0")) != NULL;) { /* as copied from a web page */

@@ -8,6 +8,7 @@
 #include "ring/features.h"
 #include "server/catalog/table_check.h"
 #include "server/host/control_host.h"
+#include "server/host/releases.h"
 
 /* A member that is silent for so long counts as one that is down: it gets the table later, and health tells if it cannot serve it. */
 #define ROUND_US 5000000u

@@ -9,6 +9,7 @@
 #include "ring/map_rights.h"
 #include "ring/map_voters.h"
 #include "server/host/control_host.h"
+#include "server/host/releases.h"
 #include "server/catalog/defined.h"
 #include "server/catalog/rights.h"
 

@@ -51,7 +51,7 @@ void rf_stack_catch(struct rf_stack *stack)
     }
 }
 
-/* "function at file.c:12"; empty if that is not known. */
+/* "function at FILE:LINE"; empty if that is not known. */
 static void find_source(const char *file, const char *address, char ret_text[256])
 {
     const char                *words[] = {"addr2line", "-fpsC", "-e", file, address, NULL};
