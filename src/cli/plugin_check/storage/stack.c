@@ -15,8 +15,10 @@
 static struct rf_stack *noted;
 
 /* The frames of this program are left out, and so is the return from the handler, which is the first one outside of it. */
-static void on_crash(int number)
+static void on_crash(int number, siginfo_t *info, void *context)
 {
+    (void)info;
+    (void)context;
     void   *addresses[TRACED];
     int     n = backtrace(addresses, TRACED), n_outside = 0;
     Dl_info own = {0}, found = {0};
@@ -35,17 +37,23 @@ static void on_crash(int number)
         frame->offset = (uintptr_t)addresses[i] - (uintptr_t)found.dli_fbase - (n_outside != 2);
         noted->n = ++kept;
     }
+    (void)signal(number, SIG_DFL);
     (void)raise(number);
 }
 
 void rf_stack_catch(struct rf_stack *stack)
 {
     static const int faults[] = {SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGTRAP};
-    struct sigaction action = {.sa_handler = on_crash,
-                               .sa_flags = (int)(SA_RESETHAND | SA_NODEFER | SA_ONSTACK)};
+    /* The guard of plugins passes a signal on only to a handler with SA_SIGINFO. */
+    struct sigaction action = {.sa_sigaction = on_crash,
+                               .sa_flags =
+                                   (int)(SA_SIGINFO | SA_RESETHAND | SA_NODEFER | SA_ONSTACK)};
     void            *first = NULL;
     (void)backtrace(&first, 1); /* it loads a library at its first call, which a handler must not */
     noted = stack;
+    /* The guard's signal stack has a protection key, for which this handler has no right. */
+    static char room[256 * 1024];
+    (void)sigaltstack(&(stack_t){.ss_sp = room, .ss_size = sizeof(room)}, NULL);
     for (size_t i = 0; i < sizeof(faults) / sizeof(faults[0]); i++) {
         sigaction(faults[i], &action, NULL);
     }
