@@ -121,11 +121,15 @@ static int follow_copies(struct rf_cli *cli, json_t *table, json_t *answer)
 }
 
 /* A node may have fitted the definition to a small cluster. */
-static void take_notice(json_t *table, json_t *answer)
+static void take_fitted(json_t *table, json_t *answer)
 {
     if (json_is_string(json_object_get(answer, "definition"))) {
         json_object_set(table, "definition", json_object_get(answer, "definition"));
     }
+}
+
+static void print_notice(json_t *table, json_t *answer)
+{
     if (json_object_get(answer, "notice") != NULL) {
         fprintf(stderr, "ringfort: warning: %s: %s\n", rf_cli_text(table, "name"),
                 rf_cli_text(answer, "notice"));
@@ -138,7 +142,8 @@ static int apply(struct rf_cli *cli, json_t *table, json_t *results)
     json_t *used = NULL, *answer = NULL;
     int     code = ask(cli, "GET", table, true, &used);
     code = code == RF_EXIT_OK ? ask(cli, "PUT", table, false, &answer) : code;
-    take_notice(table, answer);
+    take_fitted(table, answer);
+    print_notice(table, answer);
     if (code == RF_EXIT_OK && strcmp(rf_cli_text(answer, "state"), "moving") == 0) {
         code = follow_copies(cli, table, answer);
     }
@@ -201,7 +206,7 @@ static json_t *find_refusal(struct rf_cli *cli, json_t *table)
     if (rf_cli_request(cli, "POST", target, definition_of(table), &result) == RF_EXIT_OK) {
         answer = json_loadb((const char *)result.body.data, result.body.size, 0, NULL);
     }
-    take_notice(table, answer);
+    take_fitted(table, answer);
     json_t *refusal = result.status == 409 || result.status == 422
                           ? json_incref(json_object_get(answer, "detail"))
                           : NULL;

@@ -64,7 +64,7 @@ def test_changes_need_no_context(tables):
     """Answers contain no context, so `ringfort get` does not suggest one. An empty context is none."""
     node = tables.nodes[0]
     answer = node.put("plain", "5", table="counter", context="")
-    assert answer.status_code == 201 and set(answer.json()) == {"key", "timestamp", "version"}, answer.text
+    assert answer.status_code == 201 and set(answer.json()) == {"key", "timestamp", "version", "merged"}, answer.text
     assert set(node.get("plain", table="counter").json()) == {"key", "value", "timestamp", "version"}
     read = tables.cli("get", "plain", "--table", "counter", "--url", node.url, "--ca", str(tables.dir / "ca.crt"),
                       "--token-file", str(tables.dir / "token"))

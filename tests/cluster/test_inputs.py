@@ -84,7 +84,8 @@ def test_several_tables(node, tmp_path):
     assert "wrong.yaml:6:6: error: ttl" in run(node, "table", "apply", two, wrong, code=2)
     assert "defined twice" in run(node, "table", "apply", two, two, code=2)
     assert "table orders does not exist" in run(node, "table", "diff", two, code=2)
-    assert [line.split(":")[0] for line in run(node, "table", "apply", two).splitlines()] == ["table orders made", "table invoices made"]
+    verdicts = [line.split(":")[0] for line in run(node, "table", "apply", two).splitlines() if "warning" not in line]  # of the one node
+    assert verdicts == ["table orders made", "table invoices made"]
     two.write_text(two.read_text() + "ttl: 1.5h\n")
     assert "  ttl: none -> 90m\n" in run(node, "table", "diff", two)
     difference = [{"setting": "ttl", "cluster": "none", "file": "90m"}]

@@ -402,7 +402,9 @@ def test_a_step_that_waits_for_the_plugin(world):
     first, load = world.nodes[0], filled(world, "before")
     content = world.placement("after", "1", 2)
     world.install("after", content, world.nodes[:3])
+    world.nodes[3].stop()  # it would refuse the change
     assert first.request("PUT", "/admin/v1/tables/before", data=f"version: 1\ntable: before\n{placed('after')}").status_code == 202
+    world.nodes[3].start()
     until(lambda: "event=table_unusable table=before" in world.nodes[3].log(), "n4 has the step")
     world.install("after", content)
     assert world.nodes[3].request("POST", RELOAD, params={"plugin": "after", "this_node": "true"}).ok

@@ -73,7 +73,8 @@ def test_stop_of_process_1(node):
     outer = start(node, prefix=["unshare", "--pid", "--fork", "--kill-child"])
     children = pathlib.Path(f"/proc/{outer.pid}/task/{outer.pid}/children")
     child = int(until(lambda: children.read_text().split(), "the namespace has a process")[0])
-    until(lambda: has_begun(child), "the server begins")
+    server = int(until(pathlib.Path(f"/proc/{child}/task/{child}/children").read_text, "process 1 has a child"))
+    until(lambda: has_begun(server), "the server begins")
     os.kill(child, signal.SIGTERM)
     assert outer.wait(60) == 0
 

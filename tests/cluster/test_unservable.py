@@ -42,9 +42,11 @@ def test_all_members_are_asked():
         answer = apply(first, definition(HOOK), "t")
         assert answer.status_code == 409 and all(word in answer.text for word in ("n2", "n3", "n4", "allow_io")), answer.text
         for kind, name in {"storage": "lmdb", "compaction": "leveled", "conflict": "siblings", "placement": "simple"}.items():
-            detail = apply(first, definition(f"{kind}: {{plugin: {kind}-{name}}}"), "t").json()["detail"]
+            detail = apply(first, definition(f"{kind}: {{plugin: {kind}-{name}}}\nreplication: {{n: 2}}"), "t").json()["detail"]
             assert detail.startswith("n4 cannot serve the table") and name in detail
         assert first.request("GET", "/admin/v1/tables/t").status_code == 404
+        answer = first.request("POST", "/admin/v1/tables/t/check", data=definition("conflict: {plugin: conflict-siblings}"))
+        assert answer.ok and "n4 cannot serve" in answer.json()["notice"], "the other two copies make a quorum"
         for node in others[:2]:
             node.stop()
             node.configure({"plugins.allow_io": "true"})

@@ -177,7 +177,7 @@ static const struct shape {
     {"HotKey", "token! " KEY "cut:bool requests!:int",
      "A key or key group, named as a LargeGroup is, and its estimated requests in the last minute."},
     {"Changed", "name id state! notice definition",
-     "A change of a table, role or token: `done`, `spreading` while some members lack it, or `moving` while rows are copied. A table with too few nodes for its copies gets a `notice`, and `definition` if that is not the one that was sent."},
+     "A change of a table, role or token: `done`, `spreading` while some members lack it, or `moving` while rows are copied. A table with too few nodes for its copies, or that some members cannot serve, gets a `notice`, and `definition` if that is not the one that was sent."},
     {"Role", "name! " RIGHTS "source state", "A role. `source` is `cluster` or `file`."},
     {"RoleList", "roles!:[Role]", "All roles but the built-in ones."},
     {"Token", "id! role! expires source!", "A token, without its text."},

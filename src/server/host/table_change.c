@@ -48,7 +48,8 @@ static bool needs_one_copy(const struct rf_catalog *catalog, const struct rf_tab
                            uint32_t n_owners)
 {
     const struct rf_server_table *before = rf_catalog_find(catalog, def->config.table);
-    return rf_tree_get(&def->document.root, "replication") == NULL && !def->is_restoring &&
+    const struct rf_tree         *named = rf_tree_get(&def->document.root, "replication");
+    return (named == NULL || named->n_children == 0) && !def->is_restoring &&
            (before == NULL ? n_owners == 1 : before->config.n == 1);
 }
 
@@ -75,7 +76,14 @@ static struct rf_table_def *fit(const struct rf_catalog *catalog, struct rf_tabl
         change->notice, sizeof(change->notice),
         "the table has one copy of each key, for want of nodes; apply its file again when the cluster has %u",
         (unsigned)def->config.n);
-    rf_tree_write(&def->document.root, true, &text);
+    for (uint32_t i = 0; i < def->document.root.n_children; i++) {
+        struct rf_tree *setting = &def->document.root.children[i];
+        if (strcmp(setting->key, "replication") != 0) {
+            rf_tree_write(
+                &(struct rf_tree){.kind = RF_TREE_MAP, .children = setting, .n_children = 1}, true,
+                &text);
+        }
+    }
     rf_buf_append_str(&text, "replication: {n: 1, write_quorum: 1, read_quorum: 1}\n");
     rf_table_def_drop(def);
     struct rf_map_entry fitted =
@@ -154,6 +162,8 @@ static void take_answer(struct rf_control_host *host, struct rf_table_change *ch
     if (why.size == 0) {
         return;
     }
+    const struct rf_map_member *member = rf_map_find(rf_control_map(host->control), from);
+    change->n_owners += member != NULL && member->state != RF_MEMBER_JOINING;
     if (change->why[0] == 0) {
         snprintf(change->why, sizeof(change->why), "%.*s", (int)why.size, (const char *)why.data);
     } else {
@@ -185,27 +195,40 @@ void rf_table_change_take(struct rf_control_host *host, uint64_t from, uint8_t v
     rf_topology_watch(host);
 }
 
+/* A member without a plugin passes its requests on, which does while the others make a quorum. Nobody can run a hook in its place. */
+static bool is_served(struct rf_table_change *change, const struct rf_table_config *config,
+                      uint32_t n_owners, char ret_why[320])
+{
+    int64_t copies = config->n < n_owners ? config->n : n_owners;
+    int64_t quorum =
+        config->write_quorum > config->read_quorum ? config->write_quorum : config->read_quorum;
+    bool is_cut = change->refusers.size > NAMES_MAX;
+    if (change->refusers.size == 0) {
+        return true;
+    }
+    bool does =
+        config->n_hooks == 0 && (change->n_owners == 0 || copies - change->n_owners >= quorum);
+    snprintf(does ? change->notice : ret_why, 320, "%.*s%s cannot serve the table: %.230s",
+             is_cut ? NAMES_MAX : (int)change->refusers.size, (const char *)change->refusers.data,
+             is_cut ? "..." : "", change->why);
+    return does;
+}
+
 /* ---- All checks ---- */
 
 enum rf_rc rf_table_change_check(struct rf_control_host *host, struct rf_table_change *change,
                                  struct rf_map_entry *entry, uint32_t n_owners,
                                  struct rf_map_command *ret_command, char ret_why[320])
 {
-    struct rf_catalog *catalog = &host->base.server->catalog;
-    if (change->refusers.size != 0) {
-        bool is_cut = change->refusers.size > NAMES_MAX;
-        snprintf(ret_why, 320, "%.*s%s cannot serve the table: %.230s",
-                 is_cut ? NAMES_MAX : (int)change->refusers.size,
-                 (const char *)change->refusers.data, is_cut ? "..." : "", change->why);
-        return RF_CONFLICT;
-    }
+    struct rf_catalog   *catalog = &host->base.server->catalog;
     struct rf_table_def *def = fit(catalog, change, entry, n_owners);
     enum rf_rc           rc = def == NULL
                                   ? RF_NO_MEMORY
                                   : rf_table_check(catalog, entry, def, n_owners, ret_command, ret_why);
     if (rc == RF_OK && ((ret_command->command == RF_TOPOLOGY_RESHAPE &&
                          !rf_table_is_readable(host, entry->name, ret_why)) ||
-                        !is_readable(host, def, "the definition", ret_why))) {
+                        !is_readable(host, def, "the definition", ret_why) ||
+                        !is_served(change, &def->config, n_owners, ret_why))) {
         rf_blob_drop(ret_command->entry.blob);
         ret_command->entry = (struct rf_map_entry){0};
         rc = RF_CONFLICT;

@@ -13,17 +13,18 @@ struct rf_control_host;
 
 /* All zero is one that has not begun. */
 struct rf_table_change {
-    char notice[240]; /* for the operator; "": none */
+    char notice[320]; /* for the operator; "": none */
     bool is_fitted;   /* the entry has another text now */
     /* Private to table_change.c. */
     uint64_t      round; /* 0: the members have not been asked */
     uint64_t      until_us, resend_us;
     struct rf_buf awaited;  /* u64 node each */
     struct rf_buf refusers; /* their names */
+    uint32_t      n_owners; /* among them */
     char          why[320]; /* of the first one */
 };
 
-/* As rf_table_check, and RF_CONFLICT if a member could not read or serve the table. With RF_OK the command may be given, unless
+/* As rf_table_check, and RF_CONFLICT if a member could not read the table, or too few could serve it. With RF_OK the command may be given, unless
  * rf_table_change_waits: then call this again when the waiting is over. @param entry may be replaced */
 enum rf_rc rf_table_change_check(struct rf_control_host *host, struct rf_table_change *change,
                                  struct rf_map_entry *entry, uint32_t n_owners,
