@@ -169,10 +169,13 @@ class Operator:
         for change in changes:
             self.note(f"{' '.join(change)}: {node.command(*change)[1].strip()[-80:]!r}")
         each(lambda one: one.command("flush"), self.site.running())
+        victims = self.some(self.site.running()) if self.rng.random() < 0.5 and len(self.owners()) > 2 else []
+        for one in [one for one in victims if one is not node][:1]:
+            one.end()  # else these few rows would have moved before the crash
         if not node.request("POST", "/admin/v1/plan/commit").ok:
             node.request("DELETE", "/admin/v1/plan")
-        elif self.rng.random() < 0.5:
-            self.restart()
+        if victims:
+            self.restart(victims)
             self.settle()
         self.snapshot([node for node in moments if moments[node] == 1])
         self.write()
@@ -209,8 +212,8 @@ class Operator:
         text = definition(table, f"replication: {{n: {n}, write_quorum: {n // 2 + 1}, read_quorum: {n // 2 + 1}}}")
         self.any_node().request("PUT", f"/admin/v1/tables/{table}", data=text)
 
-    def restart(self):
-        nodes = self.some(self.site.running())
+    def restart(self, nodes=None):
+        nodes = nodes or self.some(self.site.running())
         self.has_crashed = True
         self.note(f"kill and start {[node.name for node in nodes]}")
         for node in nodes:
