@@ -271,6 +271,8 @@ struct rf_scan_op {
     bool exact;
     /* Gathers what can be read where rows may be lost, instead of CANNOT_SAY. */
     bool ignore_losses;
+    /* With it: only if all losses are those of a volatile engine. Otherwise the rows may be outdated ones, as from a snapshot. */
+    bool only_volatile;
     /* For the host: `watch` is about the key group of the token, and not about `prefix`. */
     bool watches_group;
     /* ITEMS, SUMMARIES: the keys that are gathered and watched. It needs `blob`. */

@@ -1,5 +1,6 @@
 """A table in memory may lose rows, and says so. It revives none, and costs no other table anything."""
 import os
+import shutil
 import signal
 
 import pytest
@@ -7,7 +8,7 @@ from harness.backups import backup, run, write
 from harness.cluster import Node, each, until
 from harness.disks import small_disks
 from harness.engines import define, fill, flush, health, listed, stats, wait_healthy, wait_problem, wait_state
-from harness.mishaps import launch, wait_idle, wait_ready
+from harness.mishaps import launch, wait_idle, wait_ready, wipe
 from harness.settings import SHORT_DEATH, SHORT_TIMEOUT
 
 pytestmark = pytest.mark.settings(SHORT_DEATH, SHORT_TIMEOUT, {"storage.partitions": 2})
@@ -77,6 +78,24 @@ def test_rows_that_were_given_up_raise_an_alarm(cluster):
     for node in cluster.nodes:
         assert node.request("POST", "/admin/v1/repairs", json={"accept_loss": True, "table": "t"}).ok
     wait_healthy(cluster)
+
+
+@pytest.mark.slow
+def test_an_older_snapshot_revives_nothing_after_a_crash(cluster, tmp_path):
+    """The deletes were only in memory by then, and the snapshot is younger than tombstone_grace."""
+    restored, *others = cluster.nodes
+    fill_memory(cluster)
+    cluster.ask(restored, "snapshot", "create", "--name", "monday")
+    snapshots = [shutil.copytree(path, tmp_path / path.name) for path in (restored.dir / "data/snapshots").glob("*-monday")]
+    write(restored, "t", dict.fromkeys(ITEMS))
+    settle(cluster.nodes)
+    until(lambda: not any(stats(node)["files"] for node in others), "no file is left")
+    each(Node.kill, cluster.nodes)
+    wipe(restored)
+    cluster.cli("storage", "restore", *snapshots, "--data-dir", restored.dir / "data")
+    cluster.start_all()
+    until(lambda: not any(node.request("GET", "/admin/v1/repairs").json()["rebuild"]["losses"] for node in cluster.nodes), "all are whole", 120)
+    assert [items_of(node) for node in cluster.nodes] == [{}] * 3
 
 
 @pytest.mark.slow

@@ -28,7 +28,7 @@ class Operator:
         self.rng, self.story, self.began = random.Random(seed), [], time.monotonic()
         self.founders = self.rng.choice((1, 2, 3, 3, 3, 4))
         self.site = Site(seeds=range(self.rng.choice((1, self.founders))), has_secret=self.rng.random() < 0.5,
-                         first_programs=old if old and self.rng.random() < 0.25 else BIN)
+                         first_programs=old if old and self.rng.random() < 0.25 else BIN, racks=(3, MACHINES_MAX)[seed % 2])
         self.remedies = Remedies(self.site, self.note, self.forget_disk, self.accept_loss)
         self.backups = Backups(self, seed)
         self.items, self.deleted, self.written = set(), set(), 0

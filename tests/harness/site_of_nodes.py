@@ -41,7 +41,7 @@ class Machine(Node):
         seeds = ", ".join(f'"127.0.0.1:{self.cluster.port + 2 * number + 1}"' for number in self.seeds)
         hashing = "hash_secret_file: ../secret, " if secret == self.cluster.has_secret else ""
         (self.dir / "ringfort.yaml").write_text(
-            f"version: 1\nnode: {{name: {self.name}, rack: r{self.number % 3}, data_dir: data, threads: 1}}\n"
+            f"version: 1\nnode: {{name: {self.name}, rack: r{self.number % self.cluster.racks}, data_dir: data, threads: 1}}\n"
             f"cluster: {{name: dev, vnodes: {self.vnodes}, {hashing}gossip_interval: 400ms, dead_after: 3s, seeds: [{seeds}]}}\n"
             f'listen: {{client: "127.0.0.1:{self.port}", peer: "127.0.0.1:{self.peer_port}"}}\n'
             f"tls: {{ca: ../ca.crt, cert: ../node-{self.name}.crt, key: ../node-{self.name}.key}}\n"
@@ -92,10 +92,10 @@ class Machine(Node):
 class Site(Cluster):
     """`ringfort dev` only makes the authority and the token."""
 
-    def __init__(self, seeds, has_secret, first_programs=BIN):
+    def __init__(self, seeds, has_secret, first_programs=BIN, racks=3):
         super().__init__(nodes=1, start=False)
         shutil.rmtree(self.nodes.pop().dir)
-        self.seeds, self.has_secret, self.first_programs = seeds, has_secret, first_programs
+        self.seeds, self.has_secret, self.first_programs, self.racks = seeds, has_secret, first_programs, racks
         (self.dir / "secret").write_text("0123456789abcdef0123456789abcdef")
         (self.dir / "secret").chmod(0o600)
 

@@ -347,6 +347,15 @@ uint64_t rf_losses_lost_hlc(const struct rf_losses *losses, uint64_t token, uint
     return highest;
 }
 
+bool rf_losses_are_volatile(const struct rf_losses *losses)
+{
+    bool are = !losses->all;
+    for (uint32_t i = 0; i < losses->n_damages; i++) {
+        are = are && (losses->damages[i].whole || losses->damages[i].of_volatile);
+    }
+    return are;
+}
+
 bool rf_losses_in_range(const struct rf_losses *losses, uint64_t first_token, uint64_t last_token)
 {
     bool found = losses->all;

@@ -136,6 +136,8 @@ uint64_t rf_losses_lost_hlc(const struct rf_losses *losses, uint64_t token, uint
 uint32_t rf_losses_n_open(const struct rf_losses *losses);
 /* May any row of the table in the partition be missing? */
 bool rf_losses_has_all(const struct rf_losses *losses);
+/* Are all losses that are not over those of a volatile engine? */
+bool rf_losses_are_volatile(const struct rf_losses *losses);
 /* May rows of the token range be missing? */
 bool rf_losses_in_range(const struct rf_losses *losses, uint64_t first_token, uint64_t last_token);
 

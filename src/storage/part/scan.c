@@ -639,7 +639,9 @@ static bool judge(struct rf_scan *scan, struct rf_part *part)
             rf_unread_note(&part->losses, fault->file->sst, &fault->block, true);
         }
     }
-    if (!part->table->traits->replicated || scan->op.ignore_losses) {
+    bool ignores = scan->op.ignore_losses &&
+                   (!scan->op.only_volatile || rf_losses_are_volatile(&part->losses));
+    if (!part->table->traits->replicated || ignores) {
         return true; /* nobody has more, or the caller does not mind */
     }
     if (scan->plan.id != 0) { /* the index knows nothing of lost rows */

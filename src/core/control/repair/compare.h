@@ -48,6 +48,7 @@ struct rf_responder {
     uint64_t link;
     uint8_t  kind;         /* of the question */
     bool     lost_too;     /* the peer wants rows also where some are lost */
+    bool     salvages;     /* but only where a volatile engine has lost them */
     bool     has_sum;      /* the question has a sum in place of its ids */
     uint32_t summed_bytes; /* `bytes` of the question's body */
     /* The table and the upper version for which the survey holds tickets to raise the repair watermarks. */

@@ -533,6 +533,7 @@ static void scan_copied(struct rf_control *control, struct rf_compare *compare)
                              .as.scan = {.gather = sums ? RF_GATHER_SUMS : RF_GATHER_ROWS,
                                          .window = RF_WINDOW_ALL,
                                          .ignore_losses = compare->responder.lost_too,
+                                         .only_volatile = compare->responder.salvages,
                                          .spans = rf_buf_slice(&compare->spans)}};
     if (!sums) { /* sums have no limit: summed_copy keeps their pace */
         bool records = compare->responder.kind == RF_COMPARE_RECORDS;
@@ -748,6 +749,7 @@ void rf_compare_question(struct rf_control *control, const struct rf_message *me
     compare->survey.share = body.share;
     compare->responder.kind = body.kind;
     compare->responder.lost_too = body.more;
+    compare->responder.salvages = body.digest == RF_COPY_SALVAGES;
     compare->responder.link = message->link;
     compare->request_id = message->request_id;
     compare->overtaken_us = 0;

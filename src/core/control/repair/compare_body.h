@@ -12,6 +12,10 @@
     (9u * 1024 *                                                                                   \
      1024) /* of records: for earlier releases, those of one item must fit into one message */
 
+/* In place of the digest of a COPY with `more`: give nothing if your disk has lost rows, too. Earlier releases would refuse a new
+ * flag, and ignore this. */
+#define RF_COPY_SALVAGES 1u
+
 enum rf_compare_kind {
     RF_COMPARE_RANGES =
         1,                /* are we equal in these ranges? Who answers raises its marks where yes */

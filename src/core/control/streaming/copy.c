@@ -68,6 +68,10 @@ static uint64_t forgotten_up_to(const struct rf_control *control, const struct r
     uint64_t               now_ms = rf_control_confirmed_ms(control);
     uint64_t               floor =
         grace_ms == 0 || now_ms <= grace_ms ? 0 : rf_hlc_make(now_ms - grace_ms, 0) - 1;
+    uint64_t lost_ms = (control->now.mono_us - copy->work.outdated_us) / 1000;
+    if (copy->work.outdated_us != 0 && lost_ms < grace_ms && lost_ms < now_ms) {
+        floor = rf_hlc_make(now_ms - lost_ms, 0) - 1;
+    }
     return floor < copy->work.max_hlc ? floor : copy->work.max_hlc;
 }
 
@@ -158,6 +162,8 @@ static void talked(struct rf_control *control, struct rf_compare *talk, const ch
     if (why == NULL && rf_forgotten_end_partner(&copy->forgotten, copy->gave == 0)) {
         copy->gave++;
         copy->asks_all = copy->asks_all || talk->initiator.unmerged || is_accepted(control, copy);
+    } else if (copy->salvages && talk->initiator.lost) {
+        copy->outdated++;
     } else {
         copy->waits_for = talk->partner;
         copy->why = why == NULL                                  ? "not enough memory"
@@ -290,6 +296,7 @@ static void ask_rows(struct rf_control *control, struct rf_compare *talk)
     struct rf_compare_body body = {
         .kind = copy->work.records ? RF_COMPARE_RECORDS : RF_COMPARE_COPY,
         .more = copy->work.lost_too || copy->salvages || is_accepted(control, copy),
+        .digest = copy->salvages && !is_accepted(control, copy) ? RF_COPY_SALVAGES : 0,
         .spans = rf_buf_slice(&copy->asked),
         .keys = rf_compare_keys(talk)};
     struct rf_buf sum = {0};
@@ -338,7 +345,7 @@ static void choose_sender(struct rf_control *control, struct rf_copy *copy)
 /* Enough partners have given their rows. */
 static void judge_own(struct rf_control *control, struct rf_copy *copy)
 {
-    if (!rf_witness_trusts(control)) {
+    if (!rf_witness_trusts(control) || copy->gave == 0) {
         end_chunk(control, copy);
         return;
     }
@@ -415,6 +422,7 @@ static void salvage(struct rf_control *control, struct rf_copy *copy)
     }
     copy->salvages = true;
     copy->gave = 0;
+    copy->outdated = 0;
     copy->partner = 1;
     begin_talk(control, copy, partner_at(copy, 0));
 }
@@ -435,7 +443,8 @@ static void ask_partner(struct rf_control *control, struct rf_copy *copy)
         finish(control, copy, 0, "not enough memory");
         return;
     }
-    if (copy->salvages ? copy->gave == n : copy->gave == copy->needed && !copy->asks_all) {
+    if (copy->salvages ? copy->gave + copy->outdated == n
+                       : copy->gave == copy->needed && !copy->asks_all) {
         judge_own(control, copy);
         return;
     }

@@ -223,6 +223,9 @@ static void inform_partner(struct rf_control *control)
         if (work.of_volatile && rebuild->partners.size == 0 && rebuild->width != 0) {
             rf_copy_note_given_up(control, work.table);
         }
+        if (!work.of_volatile && table_of(control, work.table)->is_volatile) {
+            work.outdated_us = rebuild->now.ready_us - SETTLE_US;
+        }
         rebuild->copy.accepted = rebuild->now.accepted;
         rebuild->began_us = control->now.mono_us;
         rf_copy_begin(control, &rebuild->copy, &work, copied);
