@@ -107,8 +107,7 @@ static void check_plugin(struct rf_conflict_in in, json_t *root)
         const char *name = NULL;
         json_t     *value = NULL;
         void       *next = NULL;
-        json_object_foreach_safe(root, next, name, value)
-        {
+        json_object_foreach_safe (root, next, name, value) {
             if (json_is_null(value)) {
                 json_object_del(root, name);
             }

@@ -34,7 +34,8 @@ struct rf_crew {
     /* For the progress bar. The tasks count. */
     _Atomic uint64_t done, total, items, bytes;
     atomic_bool      failed; /* a task of this run has */
-                             /* Private to crew.c. */
+
+    /* Private to crew.c. */
     pthread_mutex_t  own_lock;
     pthread_cond_t   ended;
     uint32_t         n_running;

@@ -186,17 +186,17 @@ static bool has_source(const struct rf_s3_profile *profile)
 /* All three come from one place. @param section NULL: the variables */
 static bool read_keys(const struct reading *reading, json_t *section)
 {
-    static const char *const        variables[] = {"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY",
-                                                   "AWS_SESSION_TOKEN"};
-    static const char *const        keys[] = {"aws_access_key_id", "aws_secret_access_key",
-                                              "aws_session_token"},
-                             *const none[3] = {0};
-    const char *const *names = section == NULL ? variables : none, *const *shown = section == NULL
-                                                                                       ? variables
-                                                                                       : keys;
+    static const char *const variables[] = {"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY",
+                                            "AWS_SESSION_TOKEN"};
+    static const char *const keys[] = {"aws_access_key_id", "aws_secret_access_key",
+                                       "aws_session_token"};
+    static const char *const none[3] = {0};
+
+    const char *const *names = section == NULL ? variables : none;
+    const char *const *shown = section == NULL ? variables : keys;
     struct reading     one = {reading->profile, .sections = {section}, .why = reading->why};
-    bool               has_id = look_up(&one, names[0], keys[0]).size != 0,
-         has_secret = look_up(&one, names[1], keys[1]).size != 0;
+    bool               has_id = look_up(&one, names[0], keys[0]).size != 0;
+    bool               has_secret = look_up(&one, names[1], keys[1]).size != 0;
     if (has_source(reading->profile) || (!has_id && !has_secret)) {
         return true;
     }

@@ -50,20 +50,19 @@ struct rf_copy {
     uint32_t             needed;     /* partners that must give their rows */
     bool                 again; /* a partner could give its rows later: it is to be asked again */
     bool     asks_all;          /* one of those that gave may lack rows which a further one has */
-    bool     salvages; /* too few were whole for this chunk, so all give what is left to them */
-    uint32_t gave;     /* partners that have given all that they have of the chunk */
-    uint32_t
-        outdated; /* partners that give nothing to a salvage, since their disks have lost rows */
-    uint64_t      bytes_before; /* `bytes` when the chunk began */
-    struct rf_buf rest;         /* spans of the group that are still to be copied */
-    struct rf_buf chunk;        /* the first of them, which are copied now … */
-    uint64_t      last;         /* … up to this token */
-    uint64_t      reach;        /* a chunk ends at most so many tokens behind its first one */
-    struct rf_buf own;          /* ids of own rows there, ascending */
-    bool          has_many;     /* the chunk ends where their number reached its limit */
-    struct rf_buf asked, ids;   /* the part of both that the partner has not answered yet */
-    bool          summed;       /* it was asked whether it has the same rows */
-    bool          more;         /* it has more rows behind `through` */
+    bool     salvages;     /* too few were whole for this chunk, so all give what is left to them */
+    uint32_t gave;         /* partners that have given all that they have of the chunk */
+    uint32_t outdated;     /* partners whose disks have lost rows: a salvage gets none */
+    uint64_t bytes_before; /* `bytes` when the chunk began */
+    struct rf_buf rest;    /* spans of the group that are still to be copied */
+    struct rf_buf chunk;   /* the first of them, which are copied now … */
+    uint64_t      last;    /* … up to this token */
+    uint64_t      reach;   /* a chunk ends at most so many tokens behind its first one */
+    struct rf_buf own;     /* ids of own rows there, ascending */
+    bool          has_many;   /* the chunk ends where their number reached its limit */
+    struct rf_buf asked, ids; /* the part of both that the partner has not answered yet */
+    bool          summed;     /* it was asked whether it has the same rows */
+    bool          more;       /* it has more rows behind `through` */
     uint64_t      through;
     /* Where a token has many rows, the rest begins, the chunk ends and the answer ends behind these keys; else they are empty. */
     struct rf_buf after_key, last_key, through_key;

@@ -12,8 +12,7 @@ json_t *rf_api_body_parse(struct rf_slice body, size_t max)
     json_t     *root = body.size > max ? NULL
                                        : json_loadb((const char *)body.data, body.size,
                                                     JSON_REJECT_DUPLICATES, NULL);
-    json_object_foreach_safe(root, next, name, member)
-    {
+    json_object_foreach_safe (root, next, name, member) {
         if (json_is_null(member)) {
             json_object_del(root, name);
         }
