@@ -120,6 +120,20 @@ CASES = {"FULL_MAP": full_map, "ACCEPTED_LOSS": accepted_loss, "BACKUP": backup,
          "ENGINES": engines, "RELOAD": reload, "KEY_GROUPS": key_groups, "CHECKS": checks}
 
 
+# The settings of tables that all releases know.
+FIRST_SETTINGS = {"version", "table", "replication.n", "replication.write_quorum", "replication.read_quorum", "replication.sloppy", "replication.weak",
+                  "read_repair", "placement.plugin", "placement.options", "conflict.plugin", "conflict.options", "compaction.plugin",
+                  "compaction.options", "durability", "durability.interval", "compression", "ttl", "max_ttl", "tombstone_grace", "row_cache",
+                  "requests_per_second", "bloom_bits_per_key", "default_consistency", "hooks"}
+
+
+def test_every_later_setting_needs_a_feature():
+    settings = set(re.findall(r'\{"([\w.]+)", RF_SET_', (ROOT / "src/config/table_config.c").read_text()))
+    guarded = set(re.findall(r'\{"([\w.]+)", RF_FEATURE_', (ROOT / "src/server/catalog/table_def.c").read_text()))
+    unguarded = {path for path in settings if not {path, path.split(".")[0]} & guarded}
+    assert unguarded == FIRST_SETTINGS, "a new setting needs a row in later_settings of src/server/catalog/table_def.c"
+
+
 def test_every_feature_has_a_case():
     """The second check finds a bit whose line has a form that BITS misses."""
     assert CASES.keys() == BITS.keys()

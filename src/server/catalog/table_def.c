@@ -8,7 +8,7 @@
 
 /* The settings that release 0.1.0 did not have. Naming one needs its feature, whatever the value. */
 static const struct {
-    const char *key;
+    const char *path; /* of the setting, or of its section */
     uint32_t    feature;
 } later_settings[] = {
     {"storage", RF_FEATURE_ENGINES},
@@ -20,7 +20,7 @@ static uint32_t features_of(const struct rf_table_def *def)
 {
     uint32_t features = def->config.compression == RF_SST_ZSTD ? RF_FEATURE_ZSTD : 0;
     for (size_t i = 0; i < sizeof(later_settings) / sizeof(later_settings[0]); i++) {
-        if (rf_tree_get(&def->document.root, later_settings[i].key) != NULL) {
+        if (rf_tree_find(&def->document, later_settings[i].path) != NULL) {
             features |= later_settings[i].feature;
         }
     }
