@@ -147,15 +147,22 @@ PLUGIN static int32_t loop_with_stores(const void *in, void *out)
     return 0;
 }
 
-/* Returns after 15 ms of processor time, which a call may use. */
-PLUGIN static int32_t takes_long(const void *in, void *out)
+PLUGIN static int64_t read_ns(clockid_t clock)
 {
     struct timespec now;
+    (void)clock_gettime(clock, &now);
+    return now.tv_sec * INT64_C(1000000000) + now.tv_nsec;
+}
+
+/* Returns after 15 ms of processor time, which a call may use. It seldom reads that time: on a busy machine each read may end the
+ * thread's turn before the kernel's tick, and only a tick fires the guard's timer. */
+PLUGIN static int32_t takes_long(const void *in, void *out)
+{
     (void)in, (void)out;
-    (void)clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now);
-    for (int64_t until = now.tv_sec * INT64_C(1000000000) + now.tv_nsec + 15000000;
-         now.tv_sec * INT64_C(1000000000) + now.tv_nsec < until;) {
-        (void)clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now);
+    int64_t end = read_ns(CLOCK_THREAD_CPUTIME_ID) + 15000000;
+    for (int64_t left = 0; (left = end - read_ns(CLOCK_THREAD_CPUTIME_ID)) > 0;) {
+        for (int64_t until = read_ns(CLOCK_MONOTONIC) + left; read_ns(CLOCK_MONOTONIC) < until;) {
+        }
     }
     return 0;
 }
@@ -389,7 +396,8 @@ static void call_slowly(void)
     rf_assert(seldom.failures[RF_OP_MERGE] == 0);
     for (uint32_t i = 0; often.off == 0; i++) {
         often.slow_until_ms = UINT64_MAX / 2; /* as if no time had passed since many calls */
-        rf_assert(call(&often, takes_long, &rc) == RF_CALL_OK && i < 100);
+        rf_assert(call(&often, takes_long, &rc) == RF_CALL_OK);
+        rf_assert(i < 100);
     }
     rf_assert(often.failures[RF_OP_MERGE] == 3);
 }
