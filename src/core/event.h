@@ -125,6 +125,8 @@ struct rf_map_command {
     /* The digest of the entry against which the definition was checked: rf_map_table_digest for DEFINE and RESHAPE,
      * rf_map_right_digest for GRANT. The command is refused if another one has changed the entry since. */
     uint64_t before;
+    /* COMMIT: the cluster may not shrink below this. The map may have got further leaves since the sender looked at it. */
+    uint32_t owners_min;
     uint64_t places, next_places; /* DEFINE, RESHAPE: as in struct rf_map_table */
 };
 

@@ -215,7 +215,8 @@ void rf_sim_command(struct rf_sim *sim, enum rf_topology_command what, uint64_t 
 {
     struct rf_sim_node *node = &sim->nodes[rf_sim_random(sim, sim->n_nodes)];
     struct rf_event     event = {
-            .as.topology = {.command = what, .node = id, .instead_of = instead_of}};
+            .as.topology = {
+                .command = what, .node = id, .instead_of = instead_of, .owners_min = OWNERS_MIN}};
     if (node->up) {
         give(sim, node, &event);
     }

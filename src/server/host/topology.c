@@ -61,6 +61,15 @@ static uint32_t count_owners_after(const struct rf_map *map)
     return n;
 }
 
+static uint32_t most_copies(const struct rf_control_host *host)
+{
+    uint32_t most = 0;
+    for (uint32_t t = 0; t < host->n_tables; t++) {
+        most = host->tables[t].n > most ? host->tables[t].n : most;
+    }
+    return most;
+}
+
 /* As rf_topology_lacks_owners, for any map. */
 static bool lacks_owners(const struct rf_control_host *host, const struct rf_map *map,
                          char ret_why[320])
@@ -346,6 +355,7 @@ static void give_next(struct rf_control_host *host, struct rf_topology_ask *ask)
         return;
     }
     event.as.topology.command = command;
+    event.as.topology.owners_min = most_copies(host);
     if (!take_definition(host, ask, change, &event.as.topology) ||
         !take_nodes(host, ask, change, &event.as.topology.node, &event.as.topology.instead_of)) {
         return;

@@ -437,8 +437,19 @@ bool rf_maps_extend(struct rf_control *control, struct rf_map *map, bool edits)
            changed;
 }
 
+static bool shrinks_below(const struct rf_map *map, uint32_t owners_min)
+{
+    uint32_t before = 0, after = 0;
+    for (uint32_t i = 0; i < map->n; i++) {
+        uint8_t state = map->members[i].state;
+        before += state == RF_MEMBER_NORMAL || state == RF_MEMBER_LEAVING;
+        after += state == RF_MEMBER_NORMAL || state == RF_MEMBER_ARRIVING;
+    }
+    return after < before && after < owners_min;
+}
+
 /* Arriving owners copy only the tables that they know, and the former owners delete the others. */
-static const char *commit(struct rf_control *control, struct rf_map *next)
+static const char *commit(struct rf_control *control, uint32_t owners_min, struct rf_map *next)
 {
     const struct rf_control_config *config = &control->config;
     (void)rf_maps_extend(control, next, false);
@@ -453,7 +464,12 @@ static const char *commit(struct rf_control *control, struct rf_map *next)
         return "the map of the cluster has no room for all table files of this node, so new owners "
                "might not copy them: shorten or remove some, and restart the node";
     }
-    return rf_map_commit(next);
+    const char *why = rf_map_commit(next);
+    if (why == NULL && shrinks_below(next, owners_min)) {
+        return "a further leave was planned meanwhile, and a table would have fewer nodes than copies: "
+               "see `ringfort cluster plan`";
+    }
+    return why;
 }
 
 bool rf_maps_is_down(void *context, uint64_t node)
@@ -480,7 +496,7 @@ const char *rf_maps_change(struct rf_control *control, const struct rf_map_comma
     }
     switch (command->command) {
     case RF_TOPOLOGY_COMMIT:
-        return commit(control, ret_next);
+        return commit(control, command->owners_min, ret_next);
     case RF_TOPOLOGY_CANCEL:
         return rf_map_cancel(ret_next, rf_maps_is_down, control);
     case RF_TOPOLOGY_RECOVER:

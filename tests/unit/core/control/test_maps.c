@@ -141,6 +141,28 @@ static void commands_see_the_newest_map(void **state)
     assert_true(rf_map_is_moving(rf_control_map(cluster->controls[2])));
 }
 
+/* The node that commits has not heard of the leave, so its own check of the plan has found nothing. */
+static void a_commit_keeps_an_owner_for_each_copy(void **state)
+{
+    struct cluster *cluster = *state;
+    struct rf_event event = {
+        .kind = RF_EV_TOPOLOGY,
+        .as.topology = {.command = RF_TOPOLOGY_COMMIT, .ticket = 1, .owners_min = NODES}};
+    command(cluster, 0, RF_TOPOLOGY_LEAVE, node_id(1));
+    while (epoch_of(cluster, 0) == 1) {
+        deliver_one(cluster);
+    }
+    lose_all(cluster);
+    step(cluster, 2, &event);
+    deliver(cluster);
+    assert_false(rf_map_is_moving(rf_control_map(cluster->controls[2])));
+    assert_non_null(strstr(cluster->commands[2].why, "fewer nodes than copies"));
+    event.as.topology.owners_min--;
+    step(cluster, 2, &event);
+    deliver(cluster);
+    assert_true(rf_map_is_moving(rf_control_map(cluster->controls[2])));
+}
+
 /* A node without a majority of the voters cannot change the map, and reports that in the end. */
 static void minorities_change_nothing(void **state)
 {
@@ -720,6 +742,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(changes_reach_all_at_once, set_up, tear_down),
         cmocka_unit_test_setup_teardown(one_of_two_proposals_wins, set_up, tear_down),
         cmocka_unit_test_setup_teardown(commands_see_the_newest_map, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_commit_keeps_an_owner_for_each_copy, set_up, tear_down),
         cmocka_unit_test_setup_teardown(minorities_change_nothing, set_up, tear_down),
         cmocka_unit_test_setup_teardown(votes_survive_restarts, set_up, tear_down),
         cmocka_unit_test_setup_teardown(maps_are_durable_before_use, set_up, tear_down),
