@@ -62,10 +62,11 @@ struct bench {
     bool                 restoring;
     uint32_t
         n_groups; /* of keys, whose order is the reverse of their numbers; 0: the table has none */
-    uint32_t n_tables;  /* all have the same rows and marks */
-    uint32_t overwrite; /* a tenth of so many items is written again after each scan for sums */
-    uint32_t row_bytes; /* that a scan reads from files for each row; 0: all rows are in memory */
-    uint32_t lose;      /* after so many messages one is lost; 0: none */
+    uint32_t n_tables;    /* all have the same rows and marks */
+    uint32_t overwrite;   /* a tenth of so many items is written again after each scan for sums */
+    uint32_t overwritten; /* ids of earlier versions that a scan lists with that of each row */
+    uint32_t row_bytes;   /* that a scan reads from files for each row; 0: all rows are in memory */
+    uint32_t lose;        /* after so many messages one is lost; 0: none */
     bool     loses_ranges; /* the stores answer no RF_STORE_SET_RANGES */
     bool     holds_rows;   /* the next message with rows stays in `held` */
     struct {
@@ -203,6 +204,9 @@ static inline void scan(struct bench *bench, struct store *store, const struct r
         done->as.scan.last_key = row->key;
         sums[span].rows++;
         sums[span].checks += check;
+        for (uint32_t k = 0; op->as.scan.gather == RF_GATHER_IDS && k < bench->overwritten; k++) {
+            rf_row_id_encode(buf, (struct rf_row_id){item, row->version.hlc - 1, k});
+        }
         if (op->as.scan.gather != RF_GATHER_SUMS) {
             rf_gather_row(buf, op->as.scan.gather, row, item, check);
         }

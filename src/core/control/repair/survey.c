@@ -164,14 +164,22 @@ static bool resume_scan(struct rf_control *control, const struct rf_survey *surv
     return true;
 }
 
+/* A scan of one token asks only its partition. If others were left, a full answer would seem to have more behind it, and a
+ * comparison would try for ever to cut that token. */
+static bool may_have_rows(const struct rf_scan_op *scan, uint32_t partition, uint32_t n_partitions)
+{
+    struct rf_span span =
+        scan->spans.size == RF_SPAN_SIZE ? rf_span_at(scan->spans, 0) : scan->tokens;
+    return span.first != span.last || span.first % n_partitions == partition;
+}
+
 /* Can the partition have tokens of the share? */
 static bool has_share(const struct rf_control *control, const struct rf_survey *survey)
 {
     uint32_t n = control->config.n_partitions;
     uint32_t of = survey->share.of < n ? survey->share.of : n;
     if (survey->op.kind == RF_STORE_SCAN &&
-        survey->op.as.scan.tokens.first == survey->op.as.scan.tokens.last &&
-        survey->op.as.scan.tokens.first % n != survey->partition) {
+        !may_have_rows(&survey->op.as.scan, survey->partition, n)) {
         return false;
     }
     return of == 0 || survey->partition % of == survey->share.number % of;

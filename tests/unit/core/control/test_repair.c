@@ -209,6 +209,18 @@ static void overwritten_keys_do_not_stop_marks(void **state)
     stop(bench);
 }
 
+/* The recent versions of one key fill a list of ids exactly. Its token cannot be cut, and no other partition has more of it. */
+static void a_hot_key_fills_a_list(void **state)
+{
+    (void)state;
+    struct bench *bench = start(3);
+    bench->overwritten = RF_COMPARE_IDS_MAX - 1;
+    write_item(bench, 1, 1, 10);
+    seconds(bench, 14);
+    assert_int_equal(0, count_differences(bench));
+    stop(bench);
+}
+
 /* A2: a row with an old version, which reaches one replica long after its range was compared, reaches the others. */
 static void late_rows_are_found(void **state)
 {
@@ -884,6 +896,7 @@ int main(void)
         cmocka_unit_test(held_up_rows_bring_nothing_back),
         cmocka_unit_test(equal_replicas_send_nothing),
         cmocka_unit_test(overwritten_keys_do_not_stop_marks),
+        cmocka_unit_test(a_hot_key_fills_a_list),
         cmocka_unit_test(late_rows_are_found),
         cmocka_unit_test(clock_ahead_raises_no_mark),
         cmocka_unit_test(many_and_large_rows),
