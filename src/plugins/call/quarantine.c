@@ -42,7 +42,7 @@ static bool            changed;
 static bool            starts_failed;
 static char            path[4200];   /* "": nothing is remembered */
 static _Atomic int     kept_fd = -1; /* of the file, open until the process ends */
-static bool            was_ready;
+static _Atomic bool    was_ready;    /* an engine's thread sets it, too */
 static struct state    found; /* the bytes of the file before this start, whatever they are */
 static ssize_t         found_size = -1; /* -1: there was no file */
 
