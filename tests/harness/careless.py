@@ -4,6 +4,7 @@ After each one, a strong read of an acknowledged item that is still on a member'
 then the operator does what the nodes advise, until all items are served. Deleted items stay away unless a loss was accepted."""
 import contextlib
 import random
+import re
 import shutil
 import signal
 import time
@@ -35,6 +36,7 @@ class Operator:
         self.tables = [*FILES, "pairs"]
         self.has_crashed = False  # since the cluster last settled, so the table in memory may have lost items
         self.disks = None  # after a mishap: which items each machine still had. None: nothing was lost
+        self.harmed = set()  # names of the machines whose disks were, in any mishap
         self.snapshots = {}  # by machine: lists of folders
         self.members_then = {}  # by the first folder of a snapshot: the names that its node knew
         self.rolled_back = {}  # the same by machine, for those that were restored with --whole-cluster in the last mishap
@@ -48,6 +50,7 @@ class Operator:
         self.story.append(f"{time.monotonic() - self.began:6.1f} {text}")
 
     def forget_disk(self, node):
+        self.harmed.add(node.name)
         if self.disks is not None:
             self.disks.pop(node, None)
 
@@ -55,8 +58,10 @@ class Operator:
         self.deleted.clear()
         self.has_accepted = True
 
-    def accept_loss(self):
-        assert self.disks is not None, f"no disk was harmed, but a node wants a loss accepted\n{self.remedies.report()}"
+    def accept_loss(self, advice):
+        """For five minutes after its mishap, a node has no idempotency keys for a new owner."""
+        others = re.sub(r"(\w+): it has lost idempotency keys[^`]*`[^`]*`", lambda one: "" if one[1] in self.harmed else one[0], advice)
+        assert self.disks is not None or "--accept-loss" not in others, f"no disk was harmed, but a node wants a loss accepted\n{self.remedies.report()}"
         self.forget_deletes()
 
     def any_node(self):
@@ -235,6 +240,7 @@ class Operator:
     # ---- Procedures after which only what is on the disks counts
 
     def break_node(self, node, how, whole):
+        self.harmed.add(node.name)
         if how == "restore" and node in self.snapshots:
             folders = self.rng.choice(self.snapshots[node])
             self.note(f"restore {node.name} from {folders[0].name.rpartition('-')[2]}{' --whole-cluster' * whole}")

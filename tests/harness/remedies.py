@@ -78,7 +78,7 @@ class Remedies:
         if "--accept-loss" in text and self.stands(node, "accept"):
             named = re.findall(r"ask (\w+) for `ringfort repair start --accept-loss`", text)
             asked = next(one for one in self.site.nodes if one.name == (named or [node.name])[0])
-            self.on_loss()
+            self.on_loss(text)
             answer = asked.request("POST", "/admin/v1/repairs", json={"accept_loss": True})
             if answer.ok:  # the comparison that comes with it is not waited for
                 asked.request("DELETE", answer.headers["Location"])
