@@ -522,6 +522,16 @@ static void describe(const struct copies *copies, char text[256])
     }
 }
 
+/* Comparisons end at the present time, so only hints and strong reads spread a version from the future. */
+static bool is_ahead(const struct rf_sim *sim, const struct copies *copies)
+{
+    bool ahead = false;
+    for (uint32_t i = 0; i < copies->n; i++) {
+        ahead |= rf_hlc_ms(copies->rows[i].version.hlc) > RF_SIM_EPOCH_MS + sim->now_us / 1000;
+    }
+    return ahead;
+}
+
 /* Compares all copies of a key, byte by byte (S134). This may be the first look at a damaged block. Then the replica
  * copies what it has lost, which takes some seconds. The key is read meanwhile: when bits flip and copies differ, a
  * repaired replica may hold an unacknowledged newer row, which the read gives to the others. A replica that still cannot
@@ -529,8 +539,9 @@ static void describe(const struct copies *copies, char text[256])
 static void check_key(struct rf_sim *sim, const struct rf_view *view, uint32_t k)
 {
     struct copies copies = copies_of(sim, view, k);
-    bool          rot = sim->options.scenario == RF_SIM_ROT;
-    for (uint32_t i = 0; i < 6 && (copies.silent != 0 || (rot && !all_equal(&copies))); i++) {
+    bool          may_differ = sim->options.scenario == RF_SIM_ROT || is_ahead(sim, &copies);
+    for (uint32_t i = 0; i < 6 && (copies.silent != 0 || (may_differ && !all_equal(&copies)));
+         i++) {
         drop_copies(&copies);
         rf_sim_read_key(sim, k);
         rf_sim_until(sim, sim->now_us + QUIET_US);
