@@ -1,5 +1,10 @@
 """Comparisons of replicas on real nodes, and what operators see of them: S125, S127, S128, S131, S134, D13."""
+import os
+
 import pytest
+from harness.cluster import until
+from harness.mishaps import launch, wipe
+from harness.settings import SHORT_DEATH
 
 PATH = "/admin/v1/repairs"
 
@@ -49,3 +54,16 @@ def test_pause_and_resume(shared):
     assert node.metric("ringfort_repair_on") == 1
     assert "done" in cli(shared, node, "repair", "start", "--table", "default")
     assert "done" in cli(shared, node, "repair", "history")
+
+
+@pytest.mark.slow
+def test_a_partner_that_is_being_replaced_keeps_its_name(configured):
+    """Gossip knows only its successor. The tiny bandwidth keeps that from getting its rows."""
+    cluster = configured({"repair.bandwidth": "1KiB/s", **SHORT_DEATH})
+    first, _, third = cluster.nodes
+    assert all(first.put(f"k{i}", os.urandom(50_000)).ok for i in range(100))
+    third.kill()
+    wipe(third)
+    launch(third)
+    until(lambda: first.request("GET", "/admin/v1/plan").json()["state"] == "moving", "n3 gets its data again")
+    assert {one["node"] for one in first.request("GET", PATH).json()["comparisons"]} == {"n2", "n3"}

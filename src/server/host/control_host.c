@@ -206,9 +206,11 @@ static const struct rf_member *member_of(const struct rf_control_host *host, uin
     return &nobody;
 }
 
+/* Gossip forgets a node as soon as its successor has its name; the map keeps it while it is being replaced. */
 const char *rf_control_host_name(const struct rf_control_host *host, uint64_t node)
 {
-    return member_of(host, node)->name;
+    const struct rf_map_member *in_map = rf_map_find(rf_control_map(host->control), node);
+    return in_map != NULL ? in_map->name : member_of(host, node)->name;
 }
 
 /* To the machines of all shards. */
