@@ -174,7 +174,7 @@ static bool open_store(struct rf_sim_store *store, char why[512])
     struct rf_fs fs = rf_disk_fs(store->disk);
     store->fs_ops = *fs.ops;
     fs.ops = &store->fs_ops;
-    uint64_t memory = (uint64_t)MEMTABLE_BYTES * (store->config.ample_memory ? 4 : 2);
+    uint64_t memory = (uint64_t)MEMTABLE_BYTES * (store->config.ample_memory ? 8 : 2);
     struct rf_engine_config config = {
         .fs = fs,
         .dir = "/data",

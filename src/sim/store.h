@@ -33,7 +33,7 @@ struct rf_sim_store_config {
     uint64_t             max_ttl_ms; /* 0: none. Models do not purge by it */
     bool                 checking;   /* models check their marks after each change */
     bool short_segments;   /* a few rows fill a segment of the log, so that neighbours are parted */
-    bool ample_memory;     /* a bound on all memtables together is twice as high */
+    bool ample_memory;     /* a bound on all memtables together is four times as high */
     bool waits_for_orders; /* the engine takes no snapshots, and merges only when it is asked to */
     struct rf_plugin_use *conflict;   /* of a table with siblings; NULL: the latest write wins */
     struct rf_plugin_use *compaction; /* of the engine; NULL: none */
