@@ -440,6 +440,17 @@ static bool is_context(struct rf_slice context)
     return valid;
 }
 
+uint64_t rf_set_expiry_ms(const struct rf_row *row, uint64_t stamp, struct rf_version dot,
+                          uint64_t confirmed_ms)
+{
+    uint64_t from_ms = rf_hlc_ms(dot.hlc);
+    rf_assert(row->version.hlc <= stamp && stamp <= dot.hlc);
+    if (confirmed_ms != 0 && from_ms > confirmed_ms) {
+        from_ms = rf_hlc_ms(stamp) > confirmed_ms ? rf_hlc_ms(stamp) : confirmed_ms;
+    }
+    return row->expiry_ms == 0 ? 0 : row->expiry_ms + from_ms - rf_hlc_ms(row->version.hlc);
+}
+
 uint64_t rf_set_stamp(const struct rf_row *row, struct rf_slice context, uint64_t at_least)
 {
     uint64_t newest = row->version.hlc;

@@ -59,14 +59,13 @@ struct rf_set_write {
     bool              replaces_all; /* the value contains all that the row holds */
 };
 
-/* When the value of a write expires that gets this stamp, because its owner has given the one of the coordinator, or a later one, to
- * another write: the time to live counts from the value's own version (S34).
- * @param row what the coordinator sent, with its stamp and expiry */
-static inline uint64_t rf_set_expiry_ms(const struct rf_row *row, uint64_t stamp)
-{
-    return row->expiry_ms == 0 ? 0
-                               : row->expiry_ms + rf_hlc_ms(stamp) - rf_hlc_ms(row->version.hlc);
-}
+/* When a new value expires. Its owner may give it a later version than the coordinator did, and the time to live counts from that
+ * one, unless it is known to lie in the future: the coordinator's clock may be far behind.
+ * @param row what the coordinator sent, with its stamp and expiry
+ * @param stamp the owner's, before it was raised above the row's version
+ * @param confirmed_ms the owner's time, as other members confirm it; 0: not known */
+uint64_t rf_set_expiry_ms(const struct rf_row *row, uint64_t stamp, struct rf_version dot,
+                          uint64_t confirmed_ms);
 /* The stamp of a write: `at_least`, or higher when the row or the context has a newer one. */
 uint64_t rf_set_stamp(const struct rf_row *row, struct rf_slice context, uint64_t at_least);
 /* Removes the values that the writer has seen, and adds the new one.

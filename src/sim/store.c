@@ -361,7 +361,7 @@ void rf_sim_store_read_end(struct rf_sim_store *store, uint32_t shard, struct rf
 void rf_sim_store_work(struct rf_sim_store *store, uint32_t shard, struct rf_time now)
 {
     if (!store->config.engine) {
-        rf_model_work(store->models[shard], now.mono_us / 1000);
+        rf_model_work(store->models[shard], now);
         return;
     }
     struct rf_store *one = rf_engine_store(store->engine, shard);

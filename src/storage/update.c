@@ -94,12 +94,13 @@ static void perform(struct rf_store *store, struct rf_store_table *table,
     /* A stamp from the future, of a client's clock, counts for its key only. */
     done->as.update.dot = (struct rf_version){rf_set_stamp(&present, op->as.update.context, stamp),
                                               store_id(store, search)};
-    const struct rf_set_write write = {.dot = done->as.update.dot,
-                                       .is_delete =
-                                           (op->as.update.row.flags & RF_ROW_TOMBSTONE) != 0,
-                                       .expiry_ms = rf_set_expiry_ms(&op->as.update.row, stamp),
-                                       .value = op->as.update.row.value,
-                                       .context = op->as.update.context};
+    const struct rf_set_write write = {
+        .dot = done->as.update.dot,
+        .is_delete = (op->as.update.row.flags & RF_ROW_TOMBSTONE) != 0,
+        .expiry_ms =
+            rf_set_expiry_ms(&op->as.update.row, stamp, done->as.update.dot, store->place.wall_ms),
+        .value = op->as.update.row.value,
+        .context = op->as.update.context};
     done->status =
         rf_conflict_update(table->policy.conflict, &present, &write, op->as.update.sees_all,
                            store->place.wall_ms, &done->as.update.row);

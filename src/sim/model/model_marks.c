@@ -182,8 +182,10 @@ static void merge(struct rf_model_store *store)
     }
 }
 
-void rf_model_work(struct rf_model_store *store, uint64_t mono_ms)
+void rf_model_work(struct rf_model_store *store, struct rf_time now)
 {
+    uint64_t mono_ms = now.mono_us / 1000;
+    store->confirmed_ms = now.wall_ms;
     if (mono_ms >= store->settled_ms + store->config.mark_interval_ms) {
         store->settled_ms = mono_ms;
         store->seq++;

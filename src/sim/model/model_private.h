@@ -35,11 +35,12 @@ struct rf_model_store {
     uint64_t                 seq;     /* of the last append */
     uint64_t                 writing; /* a sync up to here is under way; 0: none */
     uint64_t                 synced;
-    uint64_t                 id;         /* of this life: the store in its dots … */
-    uint64_t                 last_stamp; /* … and the last stamp that its clock gave */
-    struct rf_promises      *promises;   /* 64 KB; NULL: none was asked for in this life */
-    struct rf_version        promised;   /* the highest promise, also of former runs */
-    struct rf_version        bound;      /* after a crash: nothing lower is promised */
+    uint64_t                 id;           /* of this life: the store in its dots … */
+    uint64_t                 last_stamp;   /* … and the last stamp that its clock gave */
+    uint64_t                 confirmed_ms; /* the time that other members confirm; 0: not known */
+    struct rf_promises      *promises;     /* 64 KB; NULL: none was asked for in this life */
+    struct rf_version        promised;     /* the highest promise, also of former runs */
+    struct rf_version        bound;        /* after a crash: nothing lower is promised */
     struct rf_store_done    *ready;
     uint32_t                 n_ready, cap_ready;
     struct rf_marks         *marks[MODEL_PARTITIONS_MAX]; /* of the table of users */

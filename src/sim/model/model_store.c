@@ -128,6 +128,7 @@ void rf_model_begin(struct rf_model_store *store, uint64_t id)
     rf_assert(id != 0);
     store->id = id;
     store->last_stamp = 0;
+    store->confirmed_ms = 0;
     store->layout = 0;
     memset(store->kept, 0, sizeof(store->kept));
 }
@@ -461,7 +462,8 @@ static struct rf_result update(struct rf_model_store *store, const struct rf_sto
     const struct rf_set_write write = {
         .dot = done->as.update.dot,
         .is_delete = (op->as.update.row.flags & RF_ROW_TOMBSTONE) != 0,
-        .expiry_ms = rf_set_expiry_ms(&op->as.update.row, store->last_stamp),
+        .expiry_ms = rf_set_expiry_ms(&op->as.update.row, store->last_stamp, done->as.update.dot,
+                                      store->confirmed_ms),
         .value = op->as.update.row.value,
         .context = op->as.update.context};
     done->status =

@@ -6,6 +6,7 @@
 #define RF_SIM_MODEL_MODEL_STORE_H
 
 #include "base/rng.h"
+#include "base/time.h"
 #include "store_api/store_op.h"
 #include "plugins/call/guard.h"
 
@@ -49,7 +50,7 @@ void rf_model_set_full(struct rf_model_store *store, bool full);
 
 /* Background work: saves the marks when their interval is over, and merges all files, which removes dead rows that every
  * replica has (core/control/repair/README.md). */
-void rf_model_work(struct rf_model_store *store, uint64_t mono_ms);
+void rf_model_work(struct rf_model_store *store, struct rf_time now);
 /* Rows that merges have removed so far. */
 uint64_t rf_model_purged(const struct rf_model_store *store);
 /* Rows that went because other nodes own their ranges now. */

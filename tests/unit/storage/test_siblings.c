@@ -347,6 +347,42 @@ static void each_value_has_its_own_time_to_live(void **state)
     rf_blob_drop(rf_store_done_blob(&done));
 }
 
+/* The key has a value of second 5000, and gets another with a time to live of one second.
+ * @param confirmed_ms the owner's time; 0: it has not compared its clock yet
+ * @return when the second value expires */
+static uint64_t expiry_above_a_version(struct rf_store *store, const char *key,
+                                       uint64_t coordinator_ms, uint64_t confirmed_ms)
+{
+    struct rf_row present = {.key = rf_slice_str(key),
+                             .value = rf_slice_str("a"),
+                             .version = {rf_hlc_make(5000000, 0), 0}};
+    struct rf_set set;
+    assert_int_equal(RF_STORE_STORED, apply_row(store, TEST_TABLE, &present, RF_APPLY_MERGE));
+    rf_store_set_time(store, (struct rf_time){.wall_ms = confirmed_ms});
+    struct rf_store_op op = update_op(key, rf_hlc_make(coordinator_ms, 0), "b", NULL);
+    op.as.update.row.expiry_ms = coordinator_ms + 1000;
+    struct rf_store_done done = submit_update(store, &op);
+    assert_rc_ok(rf_set_open(&done.as.update.row, &set));
+    assert_int_equal(5000000, rf_hlc_ms(done.as.update.dot.hlc));
+    uint64_t expiry_ms = 0;
+    for (uint32_t i = 0; i < set.n_values; i++) {
+        struct rf_set_value value = rf_set_value_at(&set, i);
+        expiry_ms = value.dot.hlc == done.as.update.dot.hlc ? value.expiry_ms : expiry_ms;
+    }
+    rf_blob_drop(done.as.update.row.blob);
+    return expiry_ms;
+}
+
+/* A coordinator that has just started may be hours behind. The time to live counts from the version then, and from the
+ * clock only if the version is known to lie in the future. */
+static void a_clock_that_is_behind_does_not_shorten_a_life(void **state)
+{
+    struct rf_store *store = store_of(*state);
+    assert_int_equal(5001000, expiry_above_a_version(store, "owner is right", 100, 5000200));
+    assert_int_equal(5001000, expiry_above_a_version(store, "nobody knows", 200, 0));
+    assert_int_equal(1300, expiry_above_a_version(store, "in the future", 300, 290));
+}
+
 /* Merges drop expired values. What a set has seen stays for ever, also of a deleted key: nothing shows yet that all
  * owners have seen the delete. */
 static void nothing_seen_is_purged(void **state)
@@ -629,6 +665,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_refused_write_leaves_nothing, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_repeated_write_may_be_lost, set_up, tear_down),
         cmocka_unit_test_setup_teardown(each_value_has_its_own_time_to_live, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_clock_that_is_behind_does_not_shorten_a_life, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(nothing_seen_is_purged, set_up, tear_down),
         cmocka_unit_test(no_sibling_is_lost),
     };
