@@ -585,8 +585,8 @@ static void make_store(struct rf_sim *sim, struct rf_sim_node *node)
         .max_ttl_ms = sim->table.max_ttl_ms,
         .checking = sim->checking,
         .short_segments = sim->options.scenario == RF_SIM_PURGE,
-        /* A flush into a storage engine takes more steps, and a calm run must not overload the store. */
-        .ample_memory = sim->options.storage && rf_sim_is_calm(sim),
+        /* A calm run must not overload the store, not even with a burst of large rows during a flush. */
+        .ample_memory = rf_sim_is_calm(sim),
         .waits_for_orders = rf_sim_is_scheduled(sim),
         .conflict = sim->conflict,
         .compaction = sim->compaction,
