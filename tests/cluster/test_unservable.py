@@ -1,10 +1,11 @@
 """A change that some member cannot serve is refused, and one that leaves clients or hooks with a wrong picture tells them."""
 import json
+import os
 import shutil
 
 import pytest
 from harness.backups import run, write
-from harness.cluster import Cluster, until
+from harness.cluster import Cluster, Node, until
 from harness.engines import wait_problem
 from harness.hooks import LIB
 from harness.mishaps import launch, readiness, wait_ready, wipe
@@ -66,6 +67,22 @@ def test_a_table_on_one_node(alone):
     assert "unchanged" in command(alone, "apply", text) and "same definition" in command(alone, "diff", text)
     assert "writes fail until more nodes join" in command(alone, "apply", definition("replication: {n: 3}", "three"))
     alone.ask(alone.nodes[0], "table", "drop", "three")
+
+
+@pytest.mark.slow
+def test_a_new_table_is_served_by_every_thread_at_once():
+    """The node's threads take turns on one processor, so that one of them may not have run when the answer leaves."""
+    with Cluster(1, {"node.threads": 4, "storage.partitions": 4}) as cluster:
+        node = cluster.nodes[0]
+        for thread in os.listdir(f"/proc/{node.pid}/task"):
+            os.sched_setaffinity(int(thread), {min(os.sched_getaffinity(0))})
+            os.sched_setscheduler(int(thread), os.SCHED_BATCH, os.sched_param(0))
+        writers = [Node(cluster, 0) for _ in range(8)]
+        for number in range(40):
+            assert apply(node, definition(table=f"t{number}"), f"t{number}").ok
+            for writer in writers[number % 8:] + writers[:number % 8]:
+                answer = writer.put("k", "v", table=f"t{number}")
+                assert answer.ok, answer.text
 
 
 def test_diff_foretells_a_refusal(alone):

@@ -137,6 +137,36 @@ static bool has_right_secret(struct rf_control_host *host)
     return right;
 }
 
+static bool pass(struct rf_task *task, struct rf_thread *thread)
+{
+    (void)task;
+    (void)thread;
+    return true;
+}
+
+static void view_arrived(struct rf_task *task, struct rf_thread *thread)
+{
+    struct rf_control_host *host = (struct rf_control_host *)thread;
+    (void)task;
+    rf_assert(host->views_under_way != 0);
+    if (--host->views_under_way == 0 && !host->stopping) {
+        rf_topology_watch(host);
+    }
+}
+
+/* Tasks keep their order, so an empty one comes back when the shard has the view. */
+static void send_view(struct rf_control_host *host, uint32_t shard, struct rf_view *view)
+{
+    struct rf_event event = {.kind = RF_EV_VIEW, .as.view = rf_view_take(view)};
+    host->view_missing |= !rf_shard_host_send_event(&host->base, shard, &event);
+    struct rf_task *receipt = RF_NEW(struct rf_task);
+    if (receipt != NULL) {
+        *receipt = (struct rf_task){.run = pass, .done = view_arrived};
+        host->views_under_way++;
+        rf_task_send(&host->base, shard, receipt);
+    }
+}
+
 static void publish(struct rf_control_host *host)
 {
     struct rf_server *server = host->base.server;
@@ -169,8 +199,7 @@ static void publish(struct rf_control_host *host)
            view->ring->n_members, view->ring->n_owners, view->ring->n_tokens,
            (unsigned long long)view->ring->digest);
     for (uint32_t s = 0; s < server->n_shards; s++) {
-        struct rf_event event = {.kind = RF_EV_VIEW, .as.view = rf_view_take(view)};
-        host->view_missing |= !rf_shard_host_send_event(&host->base, s, &event);
+        send_view(host, s, view);
     }
     struct rf_event event = {
         .kind = RF_EV_VIEW, .now = rf_clock_now(), .as.view = rf_view_take(view)};

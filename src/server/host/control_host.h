@@ -24,9 +24,10 @@ struct rf_control_host {
     struct rf_map_table
                    *files; /* RF_TABLES_MAX: this node's, for the map; their texts are borrowed */
     uint32_t        n_files;
-    const char     *unusable;     /* a table that this node cannot use; NULL: none */
-    struct rf_view *view;         /* the last one that was published; one reference, or NULL */
-    bool            view_missing; /* a thread lacks the newest view, for want of memory */
+    const char     *unusable;        /* a table that this node cannot use; NULL: none */
+    struct rf_view *view;            /* the last one that was published; one reference, or NULL */
+    bool            view_missing;    /* a thread lacks the newest view, for want of memory */
+    uint32_t        views_under_way; /* to shard threads that have not run since */
     uv_signal_t     sigterm, sigint, sighup;
     uv_timer_t      stop_timer, watch_timer, reload_timer, rates_timer;
     bool            stopping;

@@ -438,7 +438,9 @@ static bool go_on(struct rf_control_host *host, struct rf_topology_ask *ask)
     if (ask->rc == RF_OK && ask->ticket == 0 && moves && rf_topology_is_stuck(host, ask->why)) {
         ask->rc = RF_CONFLICT; /* the step goes on when the node is back */
     }
-    bool waits = ask->ticket != 0 || moves || ask->n_given < ask->n_changes;
+    /* The client's next request may go to any thread of this node, and must find the change there. */
+    bool spreads = ask->n_given != 0 && host->views_under_way != 0;
+    bool waits = ask->ticket != 0 || moves || spreads || ask->n_given < ask->n_changes;
     return ask->rc != RF_OK || !waits;
 }
 
