@@ -133,12 +133,13 @@ def test_memory_over_restarts():
         cluster.restart()
         assert until(lambda: listed(first), "a listing") == ITEMS
         settle(cluster)
-        rows = stats(first)["engine"]["rows"]
+        rows = until(lambda: flush(first) or stats(first)["engine"]["rows"], "the engine has counted its rows")
         first.kill()
         first.start()
         first.wait_log("event=engine_lost_rows table=t")
         until(lambda: flush(first) or stats(first)["engine"]["rows"] == rows, lambda: stats(first))
         wait_healthy(cluster)
+        settle(cluster)  # rows that are still in a log survive a crash
         with ThreadPoolExecutor(4) as pool:
             list(pool.map(Node.kill, cluster.nodes))
             list(pool.map(Node.start, cluster.nodes))
