@@ -175,11 +175,14 @@ class Operator:
             self.note(f"{' '.join(change)}: {node.command(*change)[1].strip()[-80:]!r}")
         each(lambda one: one.command("flush"), self.site.running())
         victims = self.some(self.site.running()) if self.rng.random() < 0.5 and len(self.owners()) > 2 else []
-        for one in [one for one in victims if one is not node][:1]:
-            one.end()  # else these few rows would have moved before the crash
+        if victims:  # else these few rows would have moved before the crash
+            each(lambda one: one.limit_bandwidth("1KiB/s"), self.site.running())
         if not node.request("POST", "/admin/v1/plan/commit").ok:
             node.request("DELETE", "/admin/v1/plan")
         if victims:
+            running = self.site.running()
+            each(lambda one: one.end(), victims)
+            each(lambda one: one.limit_bandwidth("50MiB/s"), running)
             self.restart(victims)
             self.settle()
         self.snapshot([node for node in moments if moments[node] == 1])
@@ -208,6 +211,8 @@ class Operator:
             self.commit(("cluster", "replace", self.rng.choice(self.owners()).name, "--with", self.new_machine().name))
 
     def leave(self):
+        if len(self.owners()) <= 3:
+            self.join()
         if len(self.owners()) > 3:
             self.commit(("cluster", "leave", self.rng.choice(self.owners()).name))
 

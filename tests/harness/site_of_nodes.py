@@ -48,6 +48,14 @@ class Machine(Node):
             f'auth: {{tokens_file: ../tokens.yaml}}\nplugins: {{dir: "{self.programs.resolve().parent}/lib/ringfort/plugins"}}\n'
             "storage: {partitions: 2}\nrepair: {interval: 2s}\n")
 
+    def limit_bandwidth(self, rate):
+        """Of repairs and moves. A node that runs takes it at once."""
+        path = self.dir / "ringfort.yaml"
+        path.write_text(re.sub(r"(repair: \{interval: \w+).*", rf"\1, bandwidth: {rate}}}", path.read_text()))
+        if self.process is not None:
+            code, said = self.command("config", "reload")
+            assert code == 0, said
+
     def start(self):
         self.started = time.monotonic()
         with open(self.dir / "log", "ab") as log:
