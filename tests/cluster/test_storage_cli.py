@@ -39,7 +39,8 @@ def snapshot(folder):
 
 
 def user_table(data):
-    return user_files(data)[0]
+    """The largest file: each cluster spreads its keys in another way, so a file may have very few rows."""
+    return max(user_files(data), key=lambda path: path.stat().st_size)
 
 
 def test_verify_a_sound_directory(data):
@@ -107,8 +108,10 @@ def test_dump(data):
     assert any(edit["edit"] == "add" for edit in edits)
     assert any(edit["edit"] == "flushed" and edit["seq"] >= 1 for edit in edits)
     assert json.loads(run("storage", "dump", data / "identity", "-o", "json").stdout)[0]["partitions"] >= 1
-    text = run("storage", "dump", user_table(data))
-    assert text.returncode == 0 and " value expires_at=0 size=" in text.stdout
+    texts = [run("storage", "dump", path) for path in user_files(data)]
+    assert {text.returncode for text in texts} == {0}
+    lasting = [i for i in range(240) if i % 4 != 1 and i % 7 != 0]
+    assert sum(text.stdout.count(" value expires_at=0 size=") for text in texts) == len(lasting)
     assert "log_secret" not in run("storage", "dump", data / "identity").stdout
 
 
