@@ -1,6 +1,6 @@
 /* Settings that decide where data lies: which node a data directory belongs to, its rack and vnodes, the secret of the
  * hash, and each table's number of copies, placement and key groups; and the plugin without which a table's values cannot be read,
- * with its options. They are stored in the data directory at the first start (docs/formats/fixed.md). With another
+ * with its options. They are stored in the data directory at the first start (src/format/doc/fixed.md). With another
  * value the node would look for its data in the wrong places, or misread it, so it does not start. */
 #ifndef RF_CONFIG_FIXED_H
 #define RF_CONFIG_FIXED_H

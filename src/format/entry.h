@@ -1,5 +1,5 @@
 /* The entries that the store keeps in a storage engine: rows, the state of the instance, and its journal
- * (docs/formats/engine.md). Numbers in keys are big-endian, so that the engine's order is that of table files. */
+ * (src/format/doc/engine.md). Numbers in keys are big-endian, so that the engine's order is that of table files. */
 #ifndef RF_FORMAT_ENTRY_H
 #define RF_FORMAT_ENTRY_H
 

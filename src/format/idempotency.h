@@ -7,7 +7,7 @@
  * version. Rows are stored when a majority has accepted, with the record (RF_STORE_APPLY).
  *
  * A record is a row of RF_TABLE_IDEMPOTENCY with the token of its item: key = the hash, version = the
- * ballot, expiry = when it may be forgotten, value = docs/formats/row.md. */
+ * ballot, expiry = when it may be forgotten, value = src/format/doc/row.md. */
 #ifndef RF_FORMAT_IDEMPOTENCY_H
 #define RF_FORMAT_IDEMPOTENCY_H
 

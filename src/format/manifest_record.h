@@ -1,4 +1,4 @@
-/* One record of a manifest: edits that take effect together (docs/formats/manifest.md). */
+/* One record of a manifest: edits that take effect together (src/format/doc/manifest.md). */
 #ifndef RF_FORMAT_MANIFEST_RECORD_H
 #define RF_FORMAT_MANIFEST_RECORD_H
 

@@ -1,4 +1,4 @@
-/* Messages between nodes, and the frame that carries one (docs/formats/frame.md).
+/* Messages between nodes, and the frame that carries one (src/format/doc/frame.md).
  *
  * Requests travel on the link that the requester dialed; an answer goes back on the link on which
  * the request came. */
@@ -136,7 +136,7 @@ struct rf_message {
 };
 
 /* The wire versions that a release speaks. Two nodes use the highest that both speak. New fields at the
- * end of a message and new kinds need no new version (docs/formats/frame.md). */
+ * end of a message and new kinds need no new version (src/format/doc/frame.md). */
 struct rf_wire_versions {
     uint16_t oldest, newest;
 };

@@ -1,4 +1,4 @@
-/* The file `restored`: which snapshots a data directory was made from (docs/formats/restored.md). */
+/* The file `restored`: which snapshots a data directory was made from (src/format/doc/restored.md). */
 #ifndef RF_FORMAT_RESTORED_H
 #define RF_FORMAT_RESTORED_H
 

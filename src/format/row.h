@@ -1,5 +1,5 @@
 /* A row: one version of one key, as it is stored, logged and sent. Its encoding is documented in
- * docs/formats/row.md. */
+ * src/format/doc/row.md. */
 #ifndef RF_FORMAT_ROW_H
 #define RF_FORMAT_ROW_H
 

@@ -1,4 +1,4 @@
-/* A page of encoded rows, as a backup reads them from a node: docs/formats/backup.md. */
+/* A page of encoded rows, as a backup reads them from a node: src/format/doc/backup.md. */
 #ifndef RF_FORMAT_ROW_PAGE_H
 #define RF_FORMAT_ROW_PAGE_H
 

@@ -1,5 +1,5 @@
 /* The row of a key in a table that keeps siblings: a set of values, and which writes it has seen. All that a store
- * holds of a key is joined to one set, in any order. Encoding and rules: docs/formats/set.md.
+ * holds of a key is joined to one set, in any order. Encoding and rules: src/format/doc/set.md.
  *
  * A row without RF_ROW_SET comes from a time when the latest write of the table won. It is joined, too: it replaces
  * all that is older, and is one value among those that are newer, until a write has seen it. */

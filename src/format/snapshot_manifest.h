@@ -1,4 +1,4 @@
-/* What a snapshot consists of: which rows of which table, and its files (docs/formats/snapshot.md). */
+/* What a snapshot consists of: which rows of which table, and its files (src/format/doc/snapshot.md). */
 #ifndef RF_FORMAT_SNAPSHOT_MANIFEST_H
 #define RF_FORMAT_SNAPSHOT_MANIFEST_H
 
@@ -24,7 +24,7 @@ struct rf_snapshot_manifest {
     uint32_t n_files;
     struct rf_slice name; /* of the table */
     struct rf_slice
-        fixed; /* lines of the node and of the table (docs/formats/fixed.md); none in format 1 */
+        fixed; /* lines of the node and of the table (src/format/doc/fixed.md); none in format 1 */
     struct rf_slice lsns;  /* set by rf_snapshot_manifest_decode only */
     struct rf_slice files; /* set by rf_snapshot_manifest_decode only */
 };

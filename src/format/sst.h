@@ -1,4 +1,4 @@
-/* The bytes of an SSTable: block header, entries of indexes, footer (docs/formats/sstable.md). Which bytes a
+/* The bytes of an SSTable: block header, entries of indexes, footer (src/format/doc/sstable.md). Which bytes a
  * data block holds is in storage/file/sst_rows.c. */
 #ifndef RF_FORMAT_SST_H
 #define RF_FORMAT_SST_H

@@ -1,5 +1,5 @@
 /* A trace: which parts of a store one operation used. The store makes it on demand, acknowledgements carry it
- * (docs/formats/frame.md), and clients get it with `explain=true` (docs/explain.md). */
+ * (src/format/doc/frame.md), and clients get it with `explain=true` (docs/explain.md). */
 #ifndef RF_FORMAT_TRACE_H
 #define RF_FORMAT_TRACE_H
 

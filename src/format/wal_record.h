@@ -1,4 +1,4 @@
-/* A group of records, the unit of the write-ahead log (docs/formats/wal.md). Its header lists the partitions of
+/* A group of records, the unit of the write-ahead log (src/format/doc/wal.md). Its header lists the partitions of
  * the group with the last sequence that each of them had before. The header has a check of its own, which depends
  * on the secret of the log, so that no value can contain a forged one. A group is written as a whole. Recovery ignores
  * a torn group and the rest of its segment. The bytes stay in the file (except: rf_wal_cut); the next run begins a new segment. */

@@ -1,4 +1,4 @@
-/* How far a hook has got: a small file in its directory (docs/formats/hook-position.md). Thread: one. Blocks: yes. */
+/* How far a hook has got: a small file in its directory (src/format/doc/hook-position.md). Thread: one. Blocks: yes. */
 #ifndef RF_HOOKS_POSITION_H
 #define RF_HOOKS_POSITION_H
 

@@ -63,7 +63,7 @@ const char *rf_map_drop(struct rf_map *map, const char *name);
  * @param edits also takes a file that was written later than the one in the map. The caller has checked that it places rows alike */
 bool rf_map_adopt(struct rf_map *map, const struct rf_map_table *files, uint32_t n, bool edits);
 
-/* The content of the file `definitions` in a node's data directory: docs/formats/definitions.md. */
+/* The content of the file `definitions` in a node's data directory: src/format/doc/definitions.md. */
 #define RF_DEFINED_FILE "definitions"
 #define RF_DEFINED_MAX (2u << 20)
 void rf_map_tables_write(struct rf_buf *buf, const struct rf_map *map);

@@ -1,6 +1,6 @@
 /* The storage engine of a node: its directory, identity and recovery, and one store per shard.
  *
- * Directory: docs/formats/README.md. Data is cut into partitions (a power of two, fixed at the first start) by the low
+ * Directory: src/format/doc/README.md. Data is cut into partitions (a power of two, fixed at the first start) by the low
  * bits of the token; partition p belongs to shard p mod n_shards. */
 #ifndef RF_STORAGE_ENGINE_H
 #define RF_STORAGE_ENGINE_H
@@ -61,7 +61,7 @@ uint32_t                 rf_engine_n_partitions(const struct rf_engine *engine);
 uint32_t rf_engine_shard_of(const struct rf_engine *engine, uint64_t token);
 
 /* Sets the seed with which the cluster makes tokens of keys: new files need not store tokens that follow from it
- * (docs/formats/sstable.md). They are right with any seed, also with none. Thread: any. Blocks: no. */
+ * (src/format/doc/sstable.md). They are right with any seed, also with none. Thread: any. Blocks: no. */
 void rf_engine_set_token_seed(struct rf_engine *engine, uint64_t seed);
 
 /* The shard that runs the operation: a scan names its partition, the others a token. Thread: any. */

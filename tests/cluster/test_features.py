@@ -1,4 +1,4 @@
-"""A cluster uses a feature only when all members have it (src/ring/features.h; docs/formats/frame.md, section Features)."""
+"""A cluster uses a feature only when all members have it (src/ring/features.h; src/format/doc/frame.md, section Features)."""
 import re
 import shutil
 import uuid

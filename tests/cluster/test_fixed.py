@@ -1,4 +1,4 @@
-"""The settings that decide where data lies are stored at the first start and cannot change (docs/formats/fixed.md):
+"""The settings that decide where data lies are stored at the first start and cannot change (src/format/doc/fixed.md):
 S19, S22, C3."""
 import re
 import shutil

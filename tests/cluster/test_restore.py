@@ -49,7 +49,7 @@ def back_up(node, name="all"):
 
 
 def as_format_1(node):
-    """Makes the copies what release 0.1.0 wrote: they end behind the footers of their files (docs/formats/snapshot.md)."""
+    """Makes the copies what release 0.1.0 wrote: they end behind the footers of their files (src/format/doc/snapshot.md)."""
     for path in (node.dir / "backup").glob("*/snapshot"):
         data = path.read_bytes()
         shards, files, name = struct.unpack_from("<IIQ", data, 64)

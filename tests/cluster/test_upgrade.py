@@ -1,4 +1,4 @@
-"""Nodes of two releases work in one cluster (docs/formats/frame.md, section Versions)."""
+"""Nodes of two releases work in one cluster (src/format/doc/frame.md, section Versions)."""
 import itertools
 import signal
 import struct

@@ -23,7 +23,7 @@ def written(cluster, count=60):
 
 
 def groups(path):
-    """The offsets of the groups with records (docs/formats/wal.md)."""
+    """The offsets of the groups with records (src/format/doc/wal.md)."""
     data, found, at = path.read_bytes(), [], 0
     while (at := data.find(b"RFW2", at)) >= 0:
         if struct.unpack_from("<I", data, at + 56)[0] != 0:
@@ -243,7 +243,7 @@ def test_bad_sector(cluster, tmp_path):
 
 
 def cluster_id(node):
-    """Reads the identity file (docs/formats/identity.md)."""
+    """Reads the identity file (src/format/doc/identity.md)."""
     data = (node.dir / "data" / "identity").read_bytes()
     assert len(data) == 56
     return struct.unpack_from("<Q", data, 32)[0]

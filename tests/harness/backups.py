@@ -70,7 +70,7 @@ def listed(node, table):
 
 
 def stored_rows(node, table):
-    """The encoded rows of the table, sorted, from the route that backups read (docs/formats/backup.md)."""
+    """The encoded rows of the table, sorted, from the route that backups read (src/format/doc/backup.md)."""
     rows = []
     for partition in range(node.request("GET", "/admin/v1/inventory").json()["partitions"]):
         params, more = {"partition": partition}, True

@@ -68,7 +68,7 @@ def free_ports(count):
 
 
 def sst_field(path, at):
-    """Reads a number of 8 bytes from a table file's footer (docs/formats/sstable.md)."""
+    """Reads a number of 8 bytes from a table file's footer (src/format/doc/sstable.md)."""
     return struct.unpack_from("<Q", path.read_bytes()[-200:], at)[0]
 
 

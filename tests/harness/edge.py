@@ -104,7 +104,7 @@ def crc32c(data):
 
 
 def frame(kind, body, fields=b"", request_id=0, hlc=0, wall_ms=0):
-    """Builds a frame as in docs/formats/frame.md. `fields` follow the common fields."""
+    """Builds a frame as in src/format/doc/frame.md. `fields` follow the common fields."""
     fields = struct.pack("<QQQ", request_id, hlc, wall_ms) + fields
     rest = struct.pack("<HH", kind, len(fields)) + fields + body
     return struct.pack("<II", len(rest) + 8, crc32c(rest)) + rest

@@ -1,4 +1,4 @@
-"""Reads table files as docs/formats/sstable.md describes them, without code of the server. test_storage_cli.py compares
+"""Reads table files as src/format/doc/sstable.md describes them, without code of the server. test_storage_cli.py compares
 both, so it fails when only the document or only the code changes."""
 import ctypes
 import struct

@@ -1,5 +1,5 @@
 /* The backups of a repository. A finished one has a *manifest*, which names its *catalog* of tables, roles and tokens. An unfinished
- * one has a *checkpoint* for each share. All are JSON: docs/formats/backup.md. */
+ * one has a *checkpoint* for each share. All are JSON: src/format/doc/backup.md. */
 #ifndef RF_CLI_BACKUP_MANIFEST_H
 #define RF_CLI_BACKUP_MANIFEST_H
 

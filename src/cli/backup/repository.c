@@ -155,7 +155,7 @@ static const char *unpack(struct rf_repository *repository, const struct rf_ref 
         return "cannot be decompressed: it may be from an encrypted repository";
     }
     if (size > most || size > RF_OBJECT_MAX) {
-        return "would decompress to more than the limit for its kind (docs/formats/backup.md)";
+        return "would decompress to more than the limit for its kind (src/format/doc/backup.md)";
     }
     rf_buf_clear(ret_bytes);
     if (rf_buf_reserve(ret_bytes, size + 1) == NULL) {

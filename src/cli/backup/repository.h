@@ -1,4 +1,4 @@
-/* The two kinds of things in a repository (docs/formats/backup.md). *Objects* are compressed, perhaps encrypted, named by their
+/* The two kinds of things in a repository (src/format/doc/backup.md). *Objects* are compressed, perhaps encrypted, named by their
  * hash, and never changed. *Documents* are JSON with a checksum under a known name. Thread: each repository has one at a time.
  * Blocks: yes. */
 #ifndef RF_CLI_BACKUP_REPOSITORY_H

@@ -1,5 +1,5 @@
 /* The durable state: which cluster this is, its map, this node's vote on the next one, and the members (RF_TABLE_META,
- * docs/formats/row.md). */
+ * src/format/doc/row.md). */
 #include "base/mem.h"
 #include "core/control/machine.h"
 

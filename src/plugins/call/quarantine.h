@@ -1,4 +1,4 @@
-/* Which plugins are not called any more. Kept in a file of the data directory (docs/formats/plugins-state.md), so that
+/* Which plugins are not called any more. Kept in a file of the data directory (src/format/doc/plugins-state.md), so that
  * a plugin that ended the process is known at the next start. Thread: any, unless a function says otherwise. */
 #ifndef RF_PLUGINS_CALL_QUARANTINE_H
 #define RF_PLUGINS_CALL_QUARANTINE_H

@@ -7,7 +7,7 @@
 
 #define RF_FIGURES_WINDOW_S 5u /* rates and latencies are those of the last full window */
 
-/* In the order of the wire (docs/formats/frame.md): a new one goes to the end of the report. */
+/* In the order of the wire (src/format/doc/frame.md): a new one goes to the end of the report. */
 enum rf_figure {
     RF_FIGURE_ALARMS,   /* RF_ALARM_… */
     RF_FIGURE_READS,    /* coordinated, in 1,000 s */

@@ -134,7 +134,7 @@ void rf_plugin_reload_begin(struct rf_control_host *host)
     }
 }
 
-/* ---- Messages (docs/formats/frame.md) ----------------------------------------------------- */
+/* ---- Messages (src/format/doc/frame.md) ----------------------------------------------------- */
 
 /* Frees the body. */
 static void send_body(struct rf_control_host *host, uint64_t node, struct rf_buf *body)

@@ -1,5 +1,5 @@
 /* The node to which a data directory belongs: id, generation, number of partitions, cluster. One small checksummed
- * file, replaced as a whole (docs/formats/identity.md). */
+ * file, replaced as a whole (src/format/doc/identity.md). */
 #ifndef RF_STORAGE_FILE_IDENTITY_H
 #define RF_STORAGE_FILE_IDENTITY_H
 

@@ -1,4 +1,4 @@
-/* The manifest lists the SSTables and losses of a partition, for all tables (docs/formats/manifest.md). It is a log of
+/* The manifest lists the SSTables and losses of a partition, for all tables (src/format/doc/manifest.md). It is a log of
  * edits in one file. When that has grown long, a new file replaces it that begins with the whole state (a "snapshot"
  * record).
  *

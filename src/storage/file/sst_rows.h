@@ -1,4 +1,4 @@
-/* The rows of one data block (docs/formats/sstable.md): a directory of columns, whose fields have a
+/* The rows of one data block (src/format/doc/sstable.md): a directory of columns, whose fields have a
  * fixed number of bits each, and a body of keys and values, one row after the other. The directory is
  * never compressed, so that a search needs no decompression up to its row; the body may be.
  *

@@ -1,4 +1,4 @@
-/* Writes one SSTable from front to back (docs/formats/sstable.md). Thread: one at a time. Blocks. */
+/* Writes one SSTable from front to back (src/format/doc/sstable.md). Thread: one at a time. Blocks. */
 #ifndef RF_STORAGE_FILE_SST_WRITER_H
 #define RF_STORAGE_FILE_SST_WRITER_H
 

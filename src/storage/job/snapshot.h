@@ -1,5 +1,5 @@
 /* Snapshots: the rows of one table at one moment, as hard links to table files beside the data
- * (docs/formats/snapshot.md).
+ * (src/format/doc/snapshot.md).
  *
  * All stores take a snapshot together. Each notices it when it looks for a job, freezes the table's memtables at one
  * sequence of its log, flushes them, and links the files; the first store writes the manifest. One snapshot is

@@ -362,7 +362,7 @@ static struct rf_result sync_file(struct rf_wal *wal)
 }
 
 /* Opens the spare segment and renames it to `path`, or changes nothing. The old groups in the file carry another segment
- * number, so recovery ignores them (docs/formats/wal.md). */
+ * number, so recovery ignores them (src/format/doc/wal.md). */
 static struct rf_result open_spare(struct rf_wal *wal, const char *path)
 {
     struct rf_fs fs = wal->config.fs;

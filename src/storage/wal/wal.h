@@ -1,4 +1,4 @@
-/* The write-ahead log of one shard: groups of records in numbered segments (docs/formats/wal.md).
+/* The write-ahead log of one shard: groups of records in numbered segments (src/format/doc/wal.md).
  *
  * The owner thread appends to the open group; at most one group is being written. `begin` freezes
  * the open group, `run` writes it and, when it was asked to, syncs the log, on any one thread, `end`

@@ -1,5 +1,5 @@
 /* Reading the log back: what is whole, what is torn off, what is damaged, and which partitions lost
- * records by it (S31, docs/formats/wal.md). */
+ * records by it (S31, src/format/doc/wal.md). */
 #include "base/assert.h"
 #include "base/mem.h"
 #include "format/codec.h"

@@ -422,7 +422,7 @@ static void do_job(struct model *model)
 
 /* ---- Damage ------------------------------------------------------------------------------- */
 
-/* A file of the users' table (docs/formats/sstable.md). */
+/* A file of the users' table (src/format/doc/sstable.md). */
 static bool is_users(struct rf_slice bytes)
 {
     struct rf_sst_info info;

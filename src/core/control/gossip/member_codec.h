@@ -1,4 +1,4 @@
-/* Member entries as gossip sends them and as they are stored (docs/formats/frame.md). */
+/* Member entries as gossip sends them and as they are stored (src/format/doc/frame.md). */
 #ifndef RF_CORE_CONTROL_GOSSIP_MEMBER_CODEC_H
 #define RF_CORE_CONTROL_GOSSIP_MEMBER_CODEC_H
 

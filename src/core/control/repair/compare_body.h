@@ -1,4 +1,4 @@
-/* Bodies of COMPARE, COMPARE_ACK, ROWS and ROWS_ACK (docs/formats/compare.md). */
+/* Bodies of COMPARE, COMPARE_ACK, ROWS and ROWS_ACK (src/format/doc/compare.md). */
 #ifndef RF_CORE_CONTROL_REPAIR_COMPARE_BODY_H
 #define RF_CORE_CONTROL_REPAIR_COMPARE_BODY_H
 
