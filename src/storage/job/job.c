@@ -1,7 +1,7 @@
 /* Which job is next, and what the beginning and the end of all kinds have in common. */
 #include "base/log.h"
 #include "base/mem.h"
-#include "storage/job/engine_job.h"
+#include "storage/job/engine/engine_job.h"
 
 void rf_jobs_init(struct rf_jobs *jobs, const struct rf_place *place, struct rf_tables *tables,
                   struct rf_log_queue *log, struct rf_old_log *old_log, struct rf_space_user *disk,

@@ -1,6 +1,6 @@
 /* Opening and closing an instance, which may take long or hang like any other call of an engine. */
 #include "base/log.h"
-#include "storage/job/engine_job.h"
+#include "storage/job/engine/engine_job.h"
 
 /* ---- Opening ------------------------------------------------------------------------------ */
 

@@ -2,7 +2,7 @@
  * of the rows, so that transfers need not wait for a whole pass. */
 #include "plugins/call/conflict.h"
 #include "storage/backend/cursor.h"
-#include "storage/job/engine_job.h"
+#include "storage/job/engine/engine_job.h"
 #include "storage/part/former.h"
 #include "storage/part/purge.h"
 

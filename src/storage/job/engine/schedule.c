@@ -1,7 +1,7 @@
 /* Which job that calls a storage engine is next, and what those jobs have in common. */
 #include "base/log.h"
 #include "base/mem.h"
-#include "storage/job/engine_job.h"
+#include "storage/job/engine/engine_job.h"
 #include "storage/part/volatile.h"
 
 #define LOOK_MS 100u

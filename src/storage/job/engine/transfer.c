@@ -1,7 +1,7 @@
 /* Transfer: the rows of a frozen memtable, or of files, are copied into the part's instance. A flush or a merge then lets go of
  * their source. A transfer erases no row: it cannot know whether an older one is still in use elsewhere. */
 #include "format/set.h"
-#include "storage/job/engine_job.h"
+#include "storage/job/engine/engine_job.h"
 #include "storage/part/former.h"
 #include "storage/part/volatile.h"
 

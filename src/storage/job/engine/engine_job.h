@@ -1,7 +1,7 @@
 /* Jobs that call a storage engine. An engine may hang, so they hold no partition and change no manifest: they only read memtables
- * and files, to which they hold references. Ordinary jobs then record what they have done (../backend/README.md). */
-#ifndef RF_STORAGE_JOB_ENGINE_JOB_H
-#define RF_STORAGE_JOB_ENGINE_JOB_H
+ * and files, to which they hold references. Ordinary jobs then record what they have done (../../backend/README.md). */
+#ifndef RF_STORAGE_JOB_ENGINE_ENGINE_JOB_H
+#define RF_STORAGE_JOB_ENGINE_ENGINE_JOB_H
 
 #include "storage/backend/batch.h"
 #include "storage/job/job.h"
@@ -24,7 +24,7 @@ struct rf_engine_job {
     bool     overdue;
 };
 
-/* ---- engines.c. Thread: owner, unless stated otherwise. */
+/* ---- schedule.c. Thread: owner, unless stated otherwise. */
 /* Takes note of what has changed for the store's instances. Cheap when nothing has. */
 void rf_engines_advance(struct rf_jobs *jobs);
 /* The next part of the store whose table has or had an engine, as rf_tables_next. */

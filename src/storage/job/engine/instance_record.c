@@ -1,7 +1,7 @@
 /* What the manifest says of a part's instance: it is named before its first batch, and dropped in the commit that adds its rows as a
  * file or records their loss. These jobs call no engine. The last one deletes the directory. */
 #include "base/log.h"
-#include "storage/job/engine_job.h"
+#include "storage/job/engine/engine_job.h"
 
 #define LOST_MAX 6u /* the wait before a new instance doubles with so many that have lost rows */
 
