@@ -29,7 +29,7 @@
 #include "base/rng.h"
 #include "io/fs_posix.h"
 #include "plugins/load/loader.h"
-#include "storage/engine.h"
+#include "storage/db.h"
 
 #define KEY_SIZE 16u
 #define GROUP 1024u       /* writes per sync and per check for background work */
@@ -132,7 +132,7 @@ struct ringfort {
     struct bench          *bench;
     struct rf_registry    *registry;
     struct rf_table_policy policy;
-    struct rf_engine      *engine;
+    struct rf_db          *db;
     struct rf_store       *store;
     uint64_t               hlc;
     uint64_t               log_us; /* the time given to the log */
@@ -278,17 +278,17 @@ static void choose_strategy(struct ringfort *ringfort, const struct bench *bench
 
 static struct target open_ringfort(struct bench *bench)
 {
-    static struct ringfort  ringfort;
-    struct rf_engine_error  error = {""};
-    struct rf_engine_config config = {.fs = rf_fs_posix(),
-                                      .dir = bench->dir,
-                                      .n_partitions = PARTITIONS,
-                                      .n_shards = 1,
-                                      .segment_max = 16u << 20,
-                                      .random = 77,
-                                      .memtable_max = bench->memtable_bytes,
-                                      .memtable_total_max = bench->memtable_bytes * 4,
-                                      .wal_max = bench->memtable_bytes * 16};
+    static struct ringfort ringfort;
+    struct rf_db_error     error = {""};
+    struct rf_db_config    config = {.fs = rf_fs_posix(),
+                                     .dir = bench->dir,
+                                     .n_partitions = PARTITIONS,
+                                     .n_shards = 1,
+                                     .segment_max = 16u << 20,
+                                     .random = 77,
+                                     .memtable_max = bench->memtable_bytes,
+                                     .memtable_total_max = bench->memtable_bytes * 4,
+                                     .wal_max = bench->memtable_bytes * 16};
     ringfort = (struct ringfort){.bench = bench,
                                  .policy = {.id = RF_TABLE_FIRST_USER,
                                             .bloom_bits_per_key = 10,
@@ -299,12 +299,12 @@ static struct target open_ringfort(struct bench *bench)
         ringfort.policy.max_ttl_ms = bench->entries / 4;
     }
     choose_strategy(&ringfort, bench);
-    if (!rf_ok(rf_engine_open(&config, &ringfort.engine, &error)) ||
-        !rf_ok(rf_engine_add_table(ringfort.engine, &ringfort.policy))) {
+    if (!rf_ok(rf_db_open(&config, &ringfort.db, &error)) ||
+        !rf_ok(rf_db_add_table(ringfort.db, &ringfort.policy))) {
         fprintf(stderr, "bench_compaction: %s\n", error.text);
         exit(1);
     }
-    ringfort.store = rf_engine_store(ringfort.engine, 0);
+    ringfort.store = rf_db_store(ringfort.db, 0);
     for (uint32_t w = 0; w < WORKERS; w++) {
         uv_sem_init(&ringfort.workers[w].start, 0);
         uv_thread_create(&ringfort.workers[w].thread, worker_main, &ringfort.workers[w]);

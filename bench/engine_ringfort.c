@@ -12,7 +12,7 @@
 #include "io/fs_posix.h"
 #include "io/parallel.h"
 #include "plugins/load/loader.h"
-#include "storage/engine.h"
+#include "storage/db.h"
 
 #define TABLE RF_TABLE_FIRST_USER
 #define SEED 42u
@@ -33,7 +33,7 @@ struct helper {
 };
 
 struct handle {
-    struct rf_engine    *engine;
+    struct rf_db        *db;
     struct rf_store     *store;
     bool                 clustered;
     uint64_t             hlc;
@@ -278,8 +278,8 @@ static void *open_handle(const struct bench_settings *settings, bool clustered)
 {
     struct handle                *handle = RF_NEW(struct handle);
     static struct rf_table_policy policy;
-    struct rf_engine_error        error = {""};
-    struct rf_engine_config       config = {.fs = files(settings),
+    struct rf_db_error            error = {""};
+    struct rf_db_config           config = {.fs = files(settings),
                                             .dir = settings->dir,
                                             .n_partitions = 16,
                                             .n_shards = 1,
@@ -292,11 +292,11 @@ static void *open_handle(const struct bench_settings *settings, bool clustered)
                                             .block_cache = settings->block_cache,
                                             .wal_max = UINT64_C(1) << 30};
     load_policy(settings, &policy);
-    bench_check(!rf_ok(rf_engine_open(&config, &handle->engine, &error)) ||
-                    !rf_ok(rf_engine_add_table(handle->engine, &policy)),
+    bench_check(!rf_ok(rf_db_open(&config, &handle->db, &error)) ||
+                    !rf_ok(rf_db_add_table(handle->db, &policy)),
                 "ringfort", error.text);
-    rf_engine_set_token_seed(handle->engine, SEED);
-    handle->store = rf_engine_store(handle->engine, 0);
+    rf_db_set_token_seed(handle->db, SEED);
+    handle->store = rf_db_store(handle->db, 0);
     handle->clustered = clustered;
     handle->hlc = rf_hlc_make(wall_ms(), 0);
     rf_store_set_time(handle->store, rf_clock_now());
@@ -323,7 +323,7 @@ static void ringfort_close(void *self)
     stop_helper(&handle->jobs[0]);
     stop_helper(&handle->jobs[1]);
     uv_sem_destroy(&handle->progress);
-    rf_engine_close(handle->engine);
+    rf_db_close(handle->db);
     rf_mem_free(handle);
 }
 

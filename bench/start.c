@@ -26,27 +26,27 @@
 static const char *dir, *json;
 static uint64_t    n_files = 10000, wal_mib = 1024, value_bytes = 100;
 
-static struct rf_engine *open_engine(const char *name, uint64_t memory)
+static struct rf_db *open_db(const char *name, uint64_t memory)
 {
-    static char             path[512];
-    struct rf_engine       *engine = NULL;
-    struct rf_engine_error  error;
-    struct rf_engine_config config = {.fs = rf_fs_posix(),
-                                      .dir = path,
-                                      .n_partitions = PARTITIONS,
-                                      .n_shards = 1,
-                                      .segment_max = 16 * MIB,
-                                      .wal_allocate = MIB,
-                                      .memtable_total_max = memory,
-                                      .run_all = rf_parallel_run,
-                                      .random = 7,
-                                      .secret = 9};
+    static char         path[512];
+    struct rf_db       *db = NULL;
+    struct rf_db_error  error;
+    struct rf_db_config config = {.fs = rf_fs_posix(),
+                                  .dir = path,
+                                  .n_partitions = PARTITIONS,
+                                  .n_shards = 1,
+                                  .segment_max = 16 * MIB,
+                                  .wal_allocate = MIB,
+                                  .memtable_total_max = memory,
+                                  .run_all = rf_parallel_run,
+                                  .random = 7,
+                                  .secret = 9};
     snprintf(path, sizeof(path), "%s/%s", dir, name);
-    if (!rf_ok(rf_engine_open(&config, &engine, &error))) {
+    if (!rf_ok(rf_db_open(&config, &db, &error))) {
         fprintf(stderr, "%s\n", error.text);
         exit(1);
     }
-    return engine;
+    return db;
 }
 
 static void put(struct rf_store *store, uint64_t table, uint64_t key)
@@ -94,7 +94,7 @@ static void in_child(const char *name, void (*fill)(struct rf_store *store))
     int   status = 0;
     pid_t child = fork();
     if (child == 0) {
-        fill(rf_engine_store(open_engine(name, 0), 0));
+        fill(rf_db_store(open_db(name, 0), 0));
         _exit(0); /* closes nothing, as after a kill -9 */
     }
     waitpid(child, &status, 0);
@@ -115,8 +115,8 @@ static void measure(const char *name, const char *what)
 {
     double             wall = seconds_of(CLOCK_MONOTONIC);
     double             cpu = seconds_of(CLOCK_PROCESS_CPUTIME_ID);
-    struct rf_engine  *engine = open_engine(name, 256 * MIB);
-    struct rf_recovery found = rf_engine_recovery(engine);
+    struct rf_db      *db = open_db(name, 256 * MIB);
+    struct rf_recovery found = rf_db_recovery(db);
     wall = seconds_of(CLOCK_MONOTONIC) - wall;
     cpu = seconds_of(CLOCK_PROCESS_CPUTIME_ID) - cpu;
     printf("%-18s %6.2f s, %6.2f s of CPU   (%llu table files, %llu records, memtables %llu MiB)\n",
@@ -131,7 +131,7 @@ static void measure(const char *name, const char *what)
                 (unsigned long long)found.records);
         fclose(to);
     }
-    rf_engine_close(engine);
+    rf_db_close(db);
 }
 
 static void usage(void)

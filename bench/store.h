@@ -3,7 +3,7 @@
 #define RF_BENCH_STORE_H
 
 #include "base/assert.h"
-#include "storage/engine.h"
+#include "storage/db.h"
 
 /* Makes all submitted operations durable and drops their completions. */
 static inline void bench_sync_log(struct rf_store *store)

@@ -157,30 +157,30 @@ static void warm_up(struct rf_store *store)
     }
 }
 
-static struct rf_engine *open_store(const char *name, uint64_t cache)
+static struct rf_db *open_store(const char *name, uint64_t cache)
 {
-    static char             path[512];
-    struct rf_engine       *engine = NULL;
-    struct rf_engine_error  error;
-    struct rf_engine_config config = {.fs = rf_fs_posix(),
-                                      .dir = path,
-                                      .n_partitions = 4,
-                                      .n_shards = 1,
-                                      .segment_max = 64u << 20,
-                                      .random = 7};
-    struct rf_table_policy  policy = {
-         .id = TABLE, .bloom_bits_per_key = 10, .codec = RF_SST_LZ4, .row_cache_bytes = cache};
+    static char            path[512];
+    struct rf_db          *db = NULL;
+    struct rf_db_error     error;
+    struct rf_db_config    config = {.fs = rf_fs_posix(),
+                                     .dir = path,
+                                     .n_partitions = 4,
+                                     .n_shards = 1,
+                                     .segment_max = 64u << 20,
+                                     .random = 7};
+    struct rf_table_policy policy = {
+        .id = TABLE, .bloom_bits_per_key = 10, .codec = RF_SST_LZ4, .row_cache_bytes = cache};
     snprintf(path, sizeof(path), "%s/%s", dir, name);
-    rf_assert(rf_ok(rf_engine_open(&config, &engine, &error)));
-    rf_assert(rf_ok(rf_engine_add_table(engine, &policy)));
-    rf_store_set_time(rf_engine_store(engine, 0), (struct rf_time){.wall_ms = 1000});
-    return engine;
+    rf_assert(rf_ok(rf_db_open(&config, &db, &error)));
+    rf_assert(rf_ok(rf_db_add_table(db, &policy)));
+    rf_store_set_time(rf_db_store(db, 0), (struct rf_time){.wall_ms = 1000});
+    return db;
 }
 
 static void measure_tiers(const char *name, size_t size)
 {
-    struct rf_engine *engine = open_store(name, (uint64_t)n_keys * (size + 400));
-    struct rf_store  *store = rf_engine_store(engine, 0);
+    struct rf_db    *db = open_store(name, (uint64_t)n_keys * (size + 400));
+    struct rf_store *store = rf_db_store(db, 0);
     fill(store, n_keys, size);
     warm_up(store);
     measure(store, "row cache", size, n_reads, FROM(cache_hits), false);
@@ -193,17 +193,17 @@ static void measure_tiers(const char *name, size_t size)
     measure(store, "page cache", size, n_reads, FROM(files_asked), false);
     sync();
     measure(store, "disk", size, COLD_READS, FROM(cold_reads), true);
-    rf_engine_close(engine);
+    rf_db_close(db);
 }
 
 /* Every second read is for a key that is never read again. The others are zipfian. The cache holds a
  * twentieth of the keys. */
 static void measure_scan(void)
 {
-    struct rf_engine *engine = open_store("100", (uint64_t)n_keys / 20 * 380);
-    struct rf_store  *store = rf_engine_store(engine, 0);
-    struct rf_rng     rng = {.state = 9};
-    uint64_t          popular = n_keys / 2, hits = 0;
+    struct rf_db    *db = open_store("100", (uint64_t)n_keys / 20 * 380);
+    struct rf_store *store = rf_db_store(db, 0);
+    struct rf_rng    rng = {.state = 9};
+    uint64_t         popular = n_keys / 2, hits = 0;
     for (uint64_t i = 0; i < n_reads; i++) {
         uint64_t key = rf_rng_below(&rng, popular);
         for (int fold = 0; fold < 3; fold++) {
@@ -216,7 +216,7 @@ static void measure_scan(void)
     }
     printf("scan beside a skewed load: the row cache answers %llu %% of the load\n",
            (unsigned long long)(hits * 100 / n_reads));
-    rf_engine_close(engine);
+    rf_db_close(db);
 }
 
 int main(int argc, char **argv)

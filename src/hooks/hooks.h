@@ -23,11 +23,11 @@ RF_CHECKED struct rf_result rf_hooks_add(struct rf_hooks *hooks, const char *tab
                                          const char *plugin, uint64_t max_bytes,
                                          struct rf_hook_task **ret_task);
 
-/* For the configuration of the storage engine; they live as long as the hooks, and may become more. */
+/* For the configuration of the database; they live as long as the hooks, and may become more. */
 struct rf_log_follower *rf_hooks_followers(struct rf_hooks *hooks, const _Atomic uint32_t **ret_n);
 
 /* Makes the hooks' directories, removes what hooks that are not configured any more have left of the log, and starts the
- * processes. Called when the engine is open, before anything is written. RF_OK; RF_IO_ERROR and the like: the directories
+ * processes. Called when the database is open, before anything is written. RF_OK; RF_IO_ERROR and the like: the directories
  * of a hook cannot be made, and it does not run. Blocks: on the disk. */
 RF_CHECKED struct rf_result rf_hooks_start(struct rf_hooks *hooks, const struct rf_log_run *run);
 /* Starts the hooks that were added since. As rf_hooks_start. Thread: the one that adds. */

@@ -1,4 +1,4 @@
-/* The daemon from its start to its end: configuration, storage engine, threads, and the order in which they stop. */
+/* The daemon from its start to its end: configuration, database, threads, and the order in which they stop. */
 #include "server/host/server.h"
 
 #include <signal.h>
@@ -98,9 +98,9 @@ static bool get_random(void *ret_bytes, size_t size)
            fail_start("the kernel gives no random numbers: getrandom failed");
 }
 
-static void log_recovery(const struct rf_engine *engine)
+static void log_recovery(const struct rf_db *db)
 {
-    struct rf_recovery found = rf_engine_recovery(engine);
+    struct rf_recovery found = rf_db_recovery(db);
     rf_log(
         found.lost_partitions + found.damaged_files == 0 ? RF_LOG_INFO : RF_LOG_ERROR, "recovered",
         "segments=%llu records=%llu torn_tails=%llu files=%llu deleted_files=%llu adopted_files=%llu "
@@ -111,14 +111,13 @@ static void log_recovery(const struct rf_engine *engine)
         (unsigned long long)found.deleted_files, (unsigned long long)found.adopted_files,
         (unsigned long long)found.damaged_segments, (unsigned long long)found.damaged_files,
         (unsigned long long)found.lost_partitions, (unsigned long long)found.unclean_logs,
-        (unsigned long long)found.memtable_peak, (unsigned long long)rf_engine_generation(engine));
+        (unsigned long long)found.memtable_peak, (unsigned long long)rf_db_generation(db));
 }
 
 /* The node works without its hooks, too. */
 static void start_hooks(struct rf_server *server)
 {
-    struct rf_result started =
-        rf_hooks_start(server->catalog.hooks, rf_engine_log_run(server->engine));
+    struct rf_result started = rf_hooks_start(server->catalog.hooks, rf_db_log_run(server->db));
     if (!rf_ok(started)) {
         rf_log(RF_LOG_ERROR, "hooks_not_started",
                "why=\"%s\" text=\"hooks whose directories in %s/hooks cannot be made do not run "
@@ -145,7 +144,7 @@ static bool is_known(const struct rf_server *server, uint64_t table)
 {
     bool known = false;
     for (uint32_t s = 0; s < server->n_shards && !known; s++) {
-        known = rf_store_policy(rf_engine_store(server->engine, s), table) != NULL;
+        known = rf_store_policy(rf_db_store(server->db, s), table) != NULL;
     }
     return known;
 }
@@ -159,7 +158,7 @@ static struct rf_result drop_tables(struct rf_server *server)
         for (uint32_t i = 1; i <= last; i++) {
             struct rf_table_policy policy = {.id = rf_table_id(table->name, i), .dropped = true};
             if (is_known(server, policy.id)) {
-                RF_TRY(rf_engine_add_table(server->engine, &policy));
+                RF_TRY(rf_db_add_table(server->db, &policy));
             }
         }
     }
@@ -170,10 +169,10 @@ static struct rf_result add_tables(struct rf_server *server)
 {
     const struct rf_server_table *table = NULL;
     for (uint32_t at = 0; (table = rf_table_slots_next(&server->catalog.tables, &at)) != NULL;) {
-        RF_TRY(rf_engine_add_table(server->engine, &table->policy));
+        RF_TRY(rf_db_add_table(server->db, &table->policy));
     }
     RF_TRY(drop_tables(server));
-    rf_engine_load_former(server->engine, rf_engines_load_former, &server->catalog);
+    rf_db_load_former(server->db, rf_engines_load_former, &server->catalog);
     if (server->catalog.suspects_engines) { /* the quarantine remembers it from here on */
         server->catalog.suspects_engines = false;
         rf_quarantine_save();
@@ -192,10 +191,10 @@ static uint32_t count_open_files(const struct rf_node_config *config)
                           : (rlim_t)config->storage.open_files);
 }
 
-static bool open_engine(struct rf_server *server)
+static bool open_db(struct rf_server *server)
 {
     const struct rf_node_config *config = &server->config;
-    struct rf_engine_error       error;
+    struct rf_db_error           error;
     uint64_t                     random[2] = {0};
     if (!get_random(random, sizeof(random))) {
         return false;
@@ -208,7 +207,7 @@ static bool open_engine(struct rf_server *server)
     for (uint32_t t = 0, at = 0; t < n_tables; t++) {
         tables[t] = rf_table_slots_next(&server->catalog.tables, &at)->policy.id;
     }
-    struct rf_engine_config engine = {
+    struct rf_db_config db = {
         .fs = rf_fs_posix(),
         .dir = config->node.data_dir,
         .n_partitions = (uint32_t)config->storage.partitions,
@@ -230,19 +229,19 @@ static bool open_engine(struct rf_server *server)
         .disk_reserve = (uint32_t)config->storage.disk_reserve,
         .run_all = rf_parallel_run,
     };
-    engine.followers = rf_hooks_followers(server->catalog.hooks, &engine.n_followers);
-    struct rf_result opened = rf_engine_open(&engine, &server->engine, &error);
+    db.followers = rf_hooks_followers(server->catalog.hooks, &db.n_followers);
+    struct rf_result opened = rf_db_open(&db, &server->db, &error);
     rf_mem_free(tables);
     if (!rf_ok(opened)) {
         rf_log(RF_LOG_ERROR, "storage_failed", "text=\"%s\"", error.text);
         return false;
     }
-    log_recovery(server->engine);
-    if (rf_engine_n_partitions(server->engine) != engine.n_partitions) {
+    log_recovery(server->db);
+    if (rf_db_n_partitions(server->db) != db.n_partitions) {
         rf_log(RF_LOG_WARN, "setting_fixed",
                "key=storage.partitions configured=%u in_force=%u text=\"it is fixed when the data "
                "directory is made\"",
-               engine.n_partitions, rf_engine_n_partitions(server->engine));
+               db.n_partitions, rf_db_n_partitions(server->db));
     }
     struct rf_result added = add_tables(server);
     if (!rf_ok(added)) {
@@ -368,7 +367,7 @@ static void stop(struct rf_server *server)
     rf_mem_free(server->control);
     rf_mem_free(server->log_threads);
     rf_hooks_stop(server->catalog.hooks);
-    rf_engine_close(server->engine);
+    rf_db_close(server->db);
     rf_catalog_fini(&server->catalog);
     rf_mem_free(server->watched.config);
     rf_buf_fini(&server->restored.bytes);
@@ -429,9 +428,9 @@ static int run_once(const char *config_path, const struct rf_process *process, e
     rf_background_init(server->n_shards);
     server->drain_delay_us = (uint64_t)server->config.limits.drain_delay_ms * 1000;
     server->started_ms = rf_clock_now().mono_us / 1000;
-    /* Of two processes with one configuration, the engine gives the better reason. */
+    /* Of two processes with one configuration, the database gives the better reason. */
     if (!(is_dir_in_use(server) || can_listen(server)) || !rf_server_upgrade(server) ||
-        !open_engine(server)) {
+        !open_db(server)) {
         rf_quarantine_undo_start();
         unfinished = server;
         return 1;

@@ -21,7 +21,7 @@ struct rf_disk;
 /* An empty disk that has the directory "/". NULL without memory (later want of memory panics). */
 struct rf_disk *rf_disk_new(uint64_t seed);
 void            rf_disk_free(struct rf_disk *disk);
-/* The file system for the engine. The disk must outlive its users. */
+/* The file system for the database. The disk must outlive its users. */
 struct rf_fs rf_disk_fs(struct rf_disk *disk);
 
 /* Power cut: all handles are gone, what was not synced is partly lost; the disk works again. */

@@ -25,7 +25,7 @@ struct rf_sim_engines {
     struct rf_backend    *backends[CHOICES], *of_neighbour;
     uint32_t              named;
     bool                  is_disturbed; /* since it was last healed */
-    struct rf_engine     *engine;       /* NULL while the node is down */
+    struct rf_db         *db;           /* NULL while the node is down */
     uint32_t              n_shards;
     struct shard          shards[SHARDS_MAX];
     uint64_t              stall_us;     /* that the next piece of work begins */
@@ -74,8 +74,8 @@ void rf_sim_engines_free(struct rf_sim_engines *self)
 
 static void apply_choice(struct rf_sim_engines *self)
 {
-    for (uint32_t s = 0; self->engine != NULL && s < self->n_shards; s++) {
-        struct rf_store       *store = rf_engine_store(self->engine, s);
+    for (uint32_t s = 0; self->db != NULL && s < self->n_shards; s++) {
+        struct rf_store       *store = rf_db_store(self->db, s);
         struct rf_table_policy policy = *rf_store_policy(store, self->table);
         policy.storage = self->backends[self->named];
         rf_assert(rf_ok(rf_store_set_policy(store, &policy)));
@@ -95,14 +95,14 @@ static struct rf_backend *load_former(void *context, uint64_t table,
     return self->backends[i];
 }
 
-void rf_sim_engines_start(struct rf_sim_engines *self, struct rf_engine *engine, uint32_t n_shards)
+void rf_sim_engines_start(struct rf_sim_engines *self, struct rf_db *db, uint32_t n_shards)
 {
     rf_assert(n_shards <= SHARDS_MAX);
-    self->engine = engine;
+    self->db = db;
     self->n_shards = n_shards;
     self->stall_end_us = 0;
     apply_choice(self);
-    rf_engine_load_former(engine, load_former, self);
+    rf_db_load_former(db, load_former, self);
 }
 
 static void end_stalled(struct rf_sim_engines *self, uint32_t shard)
@@ -111,24 +111,24 @@ static void end_stalled(struct rf_sim_engines *self, uint32_t shard)
     struct rf_cold_read *const *reads = (const void *)stalled->data;
     for (size_t i = 0; i < stalled->size / sizeof(struct rf_cold_read *); i++) {
         rf_cold_read_run(reads[i], 0);
-        rf_store_cold_end(rf_engine_store(self->engine, shard), reads[i]);
+        rf_store_cold_end(rf_db_store(self->db, shard), reads[i]);
     }
     rf_buf_fini(stalled);
 }
 
 void rf_sim_engines_stop(struct rf_sim_engines *self)
 {
-    for (uint32_t s = 0; self->engine != NULL && s < self->n_shards; s++) {
+    for (uint32_t s = 0; self->db != NULL && s < self->n_shards; s++) {
         struct rf_job *job = self->shards[s].job;
         end_stalled(self, s);
         if (job != NULL) {
             for (uint64_t n = below(self, 4); n != 0 && !rf_job_step(job); n--) {
             }
-            rf_store_engine_job_end(rf_engine_store(self->engine, s), job);
+            rf_store_engine_job_end(rf_db_store(self->db, s), job);
         }
         self->shards[s] = (struct shard){0};
     }
-    self->engine = NULL;
+    self->db = NULL;
 }
 
 /* ---- Faults ------------------------------------------------------------------------------- */
@@ -177,7 +177,7 @@ void rf_sim_engines_heal(struct rf_sim_engines *self)
 
 struct rf_cold_read *rf_sim_engines_read(struct rf_sim_engines *self, uint32_t shard)
 {
-    struct rf_store     *store = rf_engine_store(self->engine, shard);
+    struct rf_store     *store = rf_db_store(self->db, shard);
     struct rf_cold_read *read = NULL;
     uint64_t             table = 0;
     while ((read = rf_store_engine_read_begin(store, &table)) != NULL && self->stall_end_us != 0) {
@@ -190,7 +190,7 @@ struct rf_cold_read *rf_sim_engines_read(struct rf_sim_engines *self, uint32_t s
 
 void rf_sim_engines_work(struct rf_sim_engines *self, uint32_t shard, uint64_t now_us)
 {
-    struct rf_store *store = rf_engine_store(self->engine, shard);
+    struct rf_store *store = rf_db_store(self->db, shard);
     struct shard    *own = &self->shards[shard];
     if (self->stall_us != 0) {
         self->stall_end_us = now_us + self->stall_us;

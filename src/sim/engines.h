@@ -3,7 +3,7 @@
 #define RF_SIM_ENGINES_H
 
 #include "sim/fake_engine.h"
-#include "storage/engine.h"
+#include "storage/db.h"
 
 enum rf_sim_mood {
     RF_SIM_STEADY, /* the table changes its engine now and then */
@@ -18,7 +18,7 @@ void                   rf_sim_engines_free(struct rf_sim_engines *self); /* NULL
 /* The engine of RF_SIM_VOLATILE; borrowed. */
 struct rf_backend *rf_sim_engines_of_neighbour(struct rf_sim_engines *self);
 /* The node has started, with its table. */
-void rf_sim_engines_start(struct rf_sim_engines *self, struct rf_engine *engine, uint32_t n_shards);
+void rf_sim_engines_start(struct rf_sim_engines *self, struct rf_db *db, uint32_t n_shards);
 /* The process dies: calls under way may still arrive, and are then given up. */
 void rf_sim_engines_stop(struct rf_sim_engines *self);
 

@@ -22,7 +22,7 @@ static const char usage[] =
     "       ringfort-sim --schedule RULE [--seed K] [--seeds N]\n"
     "       ringfort-sim --history FILE\n"
     "  --seeds N   run N seeds from --seed on; nodes and shards vary by seed unless given\n"
-    "  --engine    the real storage engine on a simulated disk, with power cuts\n"
+    "  --engine    the real database on a simulated disk, with power cuts\n"
     "  --storage   as --engine, and the table has storage engines that change, fail, stall and roll back\n"
     "  --neighbours  as --storage, beside a volatile table and another durable one; nodes crash together\n"
     "  --groups    a table with a few large key groups, which replicas compare and copy in tiny messages\n"

@@ -213,7 +213,7 @@ static uint64_t tombstone_grace_ms(const struct rf_sim_options *options)
     return soon ? least_ms + seed / 3 % 10 * 1000 : 10 * (uint64_t)DAY_MS;
 }
 
-/* The real engine merges its files with one of the shipped strategies, by the seed. */
+/* The real database merges its files with one of the shipped strategies, by the seed. */
 static bool load_policies(struct rf_sim *sim)
 {
     const char *strategy = rf_sim_is_scheduled(sim)     ? "compaction-time-window"
@@ -583,7 +583,7 @@ static void merge_all(struct rf_sim *sim)
 }
 
 /* Merges delete the rows of keys that a node owns no more. A node without tokens keeps them all. The real
- * engine does not rewrite a file for a few such rows, so it has to merge all files first. */
+ * database does not rewrite a file for a few such rows, so it has to merge all files first. */
 static void check_former(struct rf_sim *sim)
 {
     if (!rf_sim_is_operated(sim)) {
@@ -742,7 +742,7 @@ static void check_purged(struct rf_sim *sim)
     if (!rf_sim_purges(sim)) {
         return;
     }
-    /* The first merges of real engines flush what the second ones leave out, and may find damages: then owners are compared again. */
+    /* The first merges of real databases flush what the second ones leave out, and may find damages: then owners are compared again. */
     for (uint32_t round = 0; round < (sim->options.engine ? 2 : 1); round++) {
         rf_sim_until(sim, sim->now_us + PURGE_US);
         merge_all(sim);

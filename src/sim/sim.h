@@ -11,7 +11,7 @@ enum rf_sim_scenario {
     RF_SIM_CHAOS, /* everything at once */
     RF_SIM_CALM,  /* no fault: every request must succeed */
     RF_SIM_HINTS, /* one node at a time is down; without comparisons, hints must make it equal again (rf_sim_compares) */
-    RF_SIM_ROT,   /* chaos, and bits flip in table files of the first node (real engine) */
+    RF_SIM_ROT,   /* chaos, and bits flip in table files of the first node (real database) */
     RF_SIM_REPAIR, /* one node at a time is down, without hints and strong reads: comparisons alone must make it
                       equal again */
     RF_SIM_TOPOLOGY, /* chaos, and an operator: nodes join, leave, lose their disks and are replaced */
@@ -19,7 +19,7 @@ enum rf_sim_scenario {
     RF_SIM_RACK, /* a rack is lost and returns, one of its nodes without its disk, and a node joins: every request must
                         succeed. For clusters of any size, which begin with their first map. */
     RF_SIM_PURGE, /* bursts of chaos with messages that are held up, and lulls in which dead rows are purged */
-    RF_SIM_SCHEDULE, /* a fixed order of events for one rule of siblings: four nodes, the real engine */
+    RF_SIM_SCHEDULE, /* a fixed order of events for one rule of siblings: four nodes, the real database */
 };
 
 struct rf_sim_options {
@@ -36,7 +36,7 @@ struct rf_sim_options {
     bool conditional; /* clients write only on a condition */
     bool backups;     /* a client takes them; some runs then have a max_ttl or weak reads */
     bool restores;    /* the run begins with a restore */
-    bool engine;      /* the real storage engine on a simulated disk */
+    bool engine;      /* the real database on a simulated disk */
     bool neighbours;  /* with `storage`: there is a volatile table and another durable one, too */
     bool storage;     /* with `engine`: the table has storage engines with faults */
     bool groups;      /* the table has key groups, and comparisons and copies have tiny messages */
@@ -59,7 +59,7 @@ struct rf_sim_result {
     uint64_t renewed;       /* runs after which no first owner was left */
     uint64_t late_requests; /* of peers, dropped because nobody waited any more */
     uint64_t hedges, fetches, explained;
-    uint64_t flushes, cold_reads, damages, rebuilt_losses; /* of the real engine */
+    uint64_t flushes, cold_reads, damages, rebuilt_losses; /* of the real database */
     uint64_t batches, rollbacks;                           /* of storage engines */
     uint64_t compared, repaired; /* comparisons of replicas, and rows that these sent */
     uint64_t given_up;           /* rows that former owners have deleted */

@@ -267,7 +267,7 @@ struct rf_sim {
     struct rf_plugin_file  own;
     struct rf_member_pool *pool; /* of all control machines */
     struct rf_table        table;
-    struct rf_plugin_use  *compaction; /* of the real engine */
+    struct rf_plugin_use  *compaction; /* of the real database */
     struct rf_plugin_use  *conflict;   /* with --siblings */
     struct rf_plugin_use  *shown; /* the user's conflict plugin: has an answer for every reader */
     struct rf_sim_view    *views;
@@ -601,7 +601,7 @@ static inline bool rf_sim_compares(const struct rf_sim *sim)
            rf_sim_goes_off(sim) || sim->options.siblings;
 }
 
-/* Do dead rows leave the stores within a run? Only the real engine purges sets of siblings. */
+/* Do dead rows leave the stores within a run? Only the real database purges sets of siblings. */
 static inline bool rf_sim_purges(const struct rf_sim *sim)
 {
     return rf_sim_is_forgetful(sim) && (!sim->options.siblings || sim->options.engine);

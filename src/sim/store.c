@@ -8,7 +8,7 @@
 #include "format/sst.h"
 #include "sim/disk.h"
 #include "sim/model/model_store.h"
-#include "storage/engine.h"
+#include "storage/db.h"
 #include "storage/job/snapshot.h"
 
 #define SHARDS_MAX 8u
@@ -28,10 +28,10 @@
 struct rf_sim_store {
     struct rf_sim_store_config config;
     uint64_t                   lives;
-    struct rf_model_store     *models[SHARDS_MAX]; /* without engine */
+    struct rf_model_store     *models[SHARDS_MAX]; /* without database */
     struct rf_disk            *disk;
-    struct rf_fs_ops           fs_ops;  /* of the disk, for the engine: see rf_sim_store_get */
-    struct rf_engine          *engine;  /* NULL while the node is down */
+    struct rf_fs_ops           fs_ops;  /* of the disk, for the database: see rf_sim_store_get */
+    struct rf_db              *db;      /* NULL while the node is down */
     struct rf_sim_engines     *engines; /* NULL: the table has no storage engine */
     bool                       syncing[SHARDS_MAX];
     struct rf_job             *jobs[SHARDS_MAX];
@@ -75,7 +75,7 @@ static void end_read(struct rf_sim_store *store, uint32_t shard, uint32_t number
     struct rf_cold_read *read = store->reads[shard][number];
     store->reads[shard][number] = store->reads[shard][--store->n_reads[shard]];
     rf_cold_read_run(read, 0);
-    rf_store_cold_end(rf_engine_store(store->engine, shard), read);
+    rf_store_cold_end(rf_db_store(store->db, shard), read);
 }
 
 static void end_reads(struct rf_sim_store *store, uint32_t shard)
@@ -85,15 +85,15 @@ static void end_reads(struct rf_sim_store *store, uint32_t shard)
     }
 }
 
-/* Closes the engine, after jobs and reads under way are finished or given up. */
-static void close_engine(struct rf_sim_store *store)
+/* Closes the database, after jobs and reads under way are finished or given up. */
+static void close_db(struct rf_sim_store *store)
 {
     struct rf_store_done done[16];
     if (store->engines != NULL) {
         rf_sim_engines_stop(store->engines);
     }
-    for (uint32_t s = 0; s < store->config.n_shards && store->engine != NULL; s++) {
-        struct rf_store *one = rf_engine_store(store->engine, s);
+    for (uint32_t s = 0; s < store->config.n_shards && store->db != NULL; s++) {
+        struct rf_store *one = rf_db_store(store->db, s);
         uint32_t         n = 0;
         store->flushes += rf_store_stats(one).flushes;
         store->cold_reads += rf_store_stats(one).cold_reads;
@@ -115,8 +115,8 @@ static void close_engine(struct rf_sim_store *store)
             }
         }
     }
-    rf_engine_close(store->engine);
-    store->engine = NULL;
+    rf_db_close(store->db);
+    store->db = NULL;
 }
 
 void rf_sim_store_free(struct rf_sim_store *store)
@@ -124,7 +124,7 @@ void rf_sim_store_free(struct rf_sim_store *store)
     if (store == NULL) {
         return;
     }
-    close_engine(store);
+    close_db(store);
     rf_sim_engines_free(store->engines);
     rf_disk_free(store->disk);
     for (uint32_t s = 0; s < store->config.n_shards; s++) {
@@ -142,8 +142,8 @@ static void take_snapshot(struct rf_sim_store *store)
     struct rf_snapshot_request request = {
         .name = names[round % 2], .table_name = "sim", .table = store->config.table};
     if (store->turns % SNAPSHOT_EVERY == 0) { /* one that is under way, or a full disk, refuses */
-        (void)rf_snapshot_create(rf_engine_snapshots(store->engine), &request).rc;
-        (void)rf_snapshot_remove(rf_engine_snapshots(store->engine), names[(round + 1) % 2]).rc;
+        (void)rf_snapshot_create(rf_db_snapshots(store->db), &request).rc;
+        (void)rf_snapshot_remove(rf_db_snapshots(store->db), names[(round + 1) % 2]).rc;
     }
 }
 
@@ -151,7 +151,7 @@ static void take_snapshot(struct rf_sim_store *store)
 static bool snapshots_are_whole(const struct rf_sim_store *store)
 {
     const struct rf_snapshot_info *list = NULL;
-    uint32_t                       n = rf_snapshot_list(rf_engine_snapshots(store->engine), &list);
+    uint32_t                       n = rf_snapshot_list(rf_db_snapshots(store->db), &list);
     bool                           whole = true;
     for (uint32_t i = 0; i < n; i++) {
         whole = whole && list[i].state == RF_SNAPSHOT_DONE;
@@ -161,7 +161,7 @@ static bool snapshots_are_whole(const struct rf_sim_store *store)
 
 static bool open_store(struct rf_sim_store *store, char why[512])
 {
-    struct rf_engine_error error = {{0}};
+    struct rf_db_error error = {{0}};
     store->lives++;
     for (uint32_t s = 0; s < store->config.n_shards && !store->config.engine; s++) {
         uint64_t life[3] = {store->config.seed, store->lives, s};
@@ -170,12 +170,12 @@ static bool open_store(struct rf_sim_store *store, char why[512])
     if (!store->config.engine) {
         return true;
     }
-    rf_assert(store->engine == NULL);
+    rf_assert(store->db == NULL);
     struct rf_fs fs = rf_disk_fs(store->disk);
     store->fs_ops = *fs.ops;
     fs.ops = &store->fs_ops;
-    uint64_t memory = (uint64_t)MEMTABLE_BYTES * (store->config.ample_memory ? 8 : 2);
-    struct rf_engine_config config = {
+    uint64_t            memory = (uint64_t)MEMTABLE_BYTES * (store->config.ample_memory ? 8 : 2);
+    struct rf_db_config config = {
         .fs = fs,
         .dir = "/data",
         .n_partitions = store->config.n_partitions,
@@ -205,17 +205,17 @@ static bool open_store(struct rf_sim_store *store, char why[512])
         .max_ahead_ms = store->config.max_ttl_ms == 0 ? 0 : RF_SIM_MAX_AHEAD_MS,
         .conflict = store->config.conflict,
         .compaction = store->config.compaction};
-    if (!rf_ok(rf_engine_open(&config, &store->engine, &error)) ||
-        !rf_ok(rf_engine_add_table(store->engine, &policy))) {
-        snprintf(why, 512, "the engine does not open: %.480s", error.text);
+    if (!rf_ok(rf_db_open(&config, &store->db, &error)) ||
+        !rf_ok(rf_db_add_table(store->db, &policy))) {
+        snprintf(why, 512, "the database does not open: %.480s", error.text);
         return false;
     }
-    if (rf_engine_node(store->engine) != store->config.node) {
-        snprintf(why, 512, "the engine has lost its identity");
+    if (rf_db_node(store->db) != store->config.node) {
+        snprintf(why, 512, "the database has lost its identity");
         return false;
     }
     for (uint32_t s = 0; s < store->config.n_shards && store->config.waits_for_orders; s++) {
-        rf_store_set_compaction(rf_engine_store(store->engine, s), false);
+        rf_store_set_compaction(rf_db_store(store->db, s), false);
     }
     if (!snapshots_are_whole(store)) {
         snprintf(why, 512, "a snapshot is damaged");
@@ -229,11 +229,11 @@ static void add_neighbours(struct rf_sim_store *store)
     struct rf_table_policy policy = {.id = RF_SIM_DURABLE,
                                      .bloom_bits_per_key = 10,
                                      .tombstone_grace_ms = RF_SIM_NEIGHBOUR_GRACE_MS};
-    rf_assert(rf_ok(rf_engine_add_table(store->engine, &policy)));
+    rf_assert(rf_ok(rf_db_add_table(store->db, &policy)));
     policy.id = RF_SIM_VOLATILE;
     policy.storage = rf_sim_engines_of_neighbour(store->engines);
     policy.compaction = store->config.compaction;
-    rf_assert(rf_ok(rf_engine_add_table(store->engine, &policy)));
+    rf_assert(rf_ok(rf_db_add_table(store->db, &policy)));
 }
 
 bool rf_sim_store_open(struct rf_sim_store *store, char why[512])
@@ -243,7 +243,7 @@ bool rf_sim_store_open(struct rf_sim_store *store, char why[512])
         add_neighbours(store);
     }
     if (opened && store->engines != NULL) {
-        rf_sim_engines_start(store->engines, store->engine, store->config.n_shards);
+        rf_sim_engines_start(store->engines, store->db, store->config.n_shards);
     }
     return opened;
 }
@@ -268,13 +268,13 @@ void rf_sim_store_crash(struct rf_sim_store *store, struct rf_rng *rng, bool pow
             (void)rf_job_step(store->jobs[s]);
         }
         if (store->syncing[s]) {
-            rf_store_log_run(rf_engine_store(store->engine, s));
-            rf_store_log_end(rf_engine_store(store->engine, s));
+            rf_store_log_run(rf_db_store(store->db, s));
+            rf_store_log_end(rf_db_store(store->db, s));
             store->syncing[s] = false;
         }
     }
     rf_disk_stop_after(store->disk, 1);
-    close_engine(store);
+    close_db(store);
     if (power_cut) {
         rf_disk_crash(store->disk);
     } else {
@@ -287,22 +287,21 @@ void rf_sim_store_crash(struct rf_sim_store *store, struct rf_rng *rng, bool pow
 struct rf_result rf_sim_store_submit(struct rf_sim_store *store, uint32_t shard,
                                      struct rf_store_op *op, struct rf_store_done *ret_done)
 {
-    return store->config.engine
-               ? rf_lsm_ops.submit(rf_engine_store(store->engine, shard), op, ret_done)
-               : rf_model_ops.submit(store->models[shard], op, ret_done);
+    return store->config.engine ? rf_lsm_ops.submit(rf_db_store(store->db, shard), op, ret_done)
+                                : rf_model_ops.submit(store->models[shard], op, ret_done);
 }
 
 void rf_sim_store_set_outage(struct rf_sim_store *store, uint32_t shard, bool lasts,
                              uint64_t wall_ms)
 {
-    rf_store_set_outage(rf_engine_store(store->engine, shard), lasts, wall_ms);
+    rf_store_set_outage(rf_db_store(store->db, shard), lasts, wall_ms);
 }
 
 void rf_sim_store_set_layout(struct rf_sim_store *store, uint32_t shard, uint64_t table,
                              uint64_t layout)
 {
     if (store->config.engine) {
-        rf_store_set_layout(rf_engine_store(store->engine, shard), table, layout);
+        rf_store_set_layout(rf_db_store(store->db, shard), table, layout);
     } else {
         rf_model_set_layout(store->models[shard], layout);
     }
@@ -311,9 +310,8 @@ void rf_sim_store_set_layout(struct rf_sim_store *store, uint32_t shard, uint64_
 uint32_t rf_sim_store_poll(struct rf_sim_store *store, uint32_t shard,
                            struct rf_store_done *ret_done, uint32_t max)
 {
-    return store->config.engine
-               ? rf_lsm_ops.poll(rf_engine_store(store->engine, shard), ret_done, max)
-               : rf_model_ops.poll(store->models[shard], ret_done, max);
+    return store->config.engine ? rf_lsm_ops.poll(rf_db_store(store->db, shard), ret_done, max)
+                                : rf_model_ops.poll(store->models[shard], ret_done, max);
 }
 
 bool rf_sim_store_sync_begin(struct rf_sim_store *store, uint32_t shard, uint64_t mono_us)
@@ -321,8 +319,8 @@ bool rf_sim_store_sync_begin(struct rf_sim_store *store, uint32_t shard, uint64_
     if (!store->config.engine) {
         return rf_model_sync_begin(store->models[shard]);
     }
-    rf_store_set_log_time(rf_engine_store(store->engine, shard), mono_us);
-    store->syncing[shard] = rf_store_log_begin(rf_engine_store(store->engine, shard));
+    rf_store_set_log_time(rf_db_store(store->db, shard), mono_us);
+    store->syncing[shard] = rf_store_log_begin(rf_db_store(store->db, shard));
     return store->syncing[shard];
 }
 
@@ -332,8 +330,8 @@ void rf_sim_store_sync_end(struct rf_sim_store *store, uint32_t shard)
         rf_model_sync_end(store->models[shard]);
         return;
     }
-    rf_store_log_run(rf_engine_store(store->engine, shard));
-    rf_store_log_end(rf_engine_store(store->engine, shard));
+    rf_store_log_run(rf_db_store(store->db, shard));
+    rf_store_log_end(rf_db_store(store->db, shard));
     store->syncing[shard] = false;
 }
 
@@ -342,7 +340,7 @@ bool rf_sim_store_read_begin(struct rf_sim_store *store, uint32_t shard)
     if (!store->config.engine || store->n_reads[shard] == READS_MAX) {
         return false;
     }
-    struct rf_cold_read *read = rf_store_cold_begin(rf_engine_store(store->engine, shard));
+    struct rf_cold_read *read = rf_store_cold_begin(rf_db_store(store->db, shard));
     if (read == NULL && store->engines != NULL) {
         read = rf_sim_engines_read(store->engines, shard);
     }
@@ -364,7 +362,7 @@ void rf_sim_store_work(struct rf_sim_store *store, uint32_t shard, struct rf_tim
         rf_model_work(store->models[shard], now);
         return;
     }
-    struct rf_store *one = rf_engine_store(store->engine, shard);
+    struct rf_store *one = rf_db_store(store->db, shard);
     rf_store_set_time(one, now);
     if (shard == 0 && !store->config.waits_for_orders) {
         take_snapshot(store);
@@ -383,22 +381,22 @@ void rf_sim_store_work(struct rf_sim_store *store, uint32_t shard, struct rf_tim
 
 void rf_sim_store_flush(struct rf_sim_store *store)
 {
-    for (uint32_t s = 0; s < store->config.n_shards && store->engine != NULL; s++) {
-        rf_store_request_flush(rf_engine_store(store->engine, s));
+    for (uint32_t s = 0; s < store->config.n_shards && store->db != NULL; s++) {
+        rf_store_request_flush(rf_db_store(store->db, s));
     }
 }
 
 void rf_sim_store_compact(struct rf_sim_store *store)
 {
-    for (uint32_t s = 0; s < store->config.n_shards && store->engine != NULL; s++) {
-        rf_store_request_compaction(rf_engine_store(store->engine, s));
+    for (uint32_t s = 0; s < store->config.n_shards && store->db != NULL; s++) {
+        rf_store_request_compaction(rf_db_store(store->db, s));
     }
 }
 
 void rf_sim_store_merge(struct rf_sim_store *store)
 {
-    for (uint32_t s = 0; s < store->config.n_shards && store->engine != NULL; s++) {
-        struct rf_store       *one = rf_engine_store(store->engine, s);
+    for (uint32_t s = 0; s < store->config.n_shards && store->db != NULL; s++) {
+        struct rf_store       *one = rf_db_store(store->db, s);
         struct rf_table_policy policy = *rf_store_policy(one, store->config.table);
         policy.row_cache_bytes = 0;
         rf_assert(rf_ok(rf_store_tune(one, &policy)));
@@ -430,14 +428,14 @@ void rf_sim_store_rot(struct rf_sim_store *store)
 
 void rf_sim_store_merge_freely(struct rf_sim_store *store)
 {
-    for (uint32_t s = 0; s < store->config.n_shards && store->engine != NULL; s++) {
-        rf_store_set_compaction(rf_engine_store(store->engine, s), true);
+    for (uint32_t s = 0; s < store->config.n_shards && store->db != NULL; s++) {
+        rf_store_set_compaction(rf_db_store(store->db, s), true);
     }
 }
 
 static bool lose_last(struct rf_sim_store *store, bool (*fits)(struct rf_slice bytes))
 {
-    rf_assert(store->disk != NULL && store->engine == NULL);
+    rf_assert(store->disk != NULL && store->db == NULL);
     struct rf_fs fs = rf_disk_fs(store->disk);
     const char  *last = rf_disk_last_file(store->disk, ".sst", fits);
     char         path[256];
@@ -475,18 +473,18 @@ static void remove_from_log(void *argument, const char *name)
 void rf_sim_store_lose_log(struct rf_sim_store *store)
 {
     struct rf_fs fs = rf_disk_fs(store->disk);
-    rf_assert(store->engine == NULL);
+    rf_assert(store->db == NULL);
     rf_assert(rf_ok(fs.ops->list(fs.context, "/data/wal", remove_from_log, &fs)));
 }
 
 void rf_sim_store_set_token_seed(struct rf_sim_store *store, uint64_t seed)
 {
-    if (store->engine != NULL) {
-        rf_engine_set_token_seed(store->engine, seed);
+    if (store->db != NULL) {
+        rf_db_set_token_seed(store->db, seed);
     }
 }
 
-/* A full disk of the real engine has half of its reserve left. */
+/* A full disk of the real database has half of its reserve left. */
 void rf_sim_store_set_full(struct rf_sim_store *store, bool full)
 {
     if (store->config.engine) {
@@ -518,11 +516,11 @@ enum rf_store_status rf_sim_store_get(struct rf_sim_store *store, uint64_t table
     struct rf_store_done done = {0};
     struct rf_store_op   op = {
           .kind = RF_STORE_READ, .table = table, .token = token, .as.read.key = key};
-    struct rf_store *one = rf_engine_store(store->engine, shard_of(store, token));
+    struct rf_store *one = rf_db_store(store->db, shard_of(store, token));
     if (store->engines != NULL && table == store->config.table) {
         return rf_store_peek(one, table, token, key, ret_row);
     }
-    /* Called between steps, when no operation is under way. Without pread_cached the engine waits for the disk, also to open a
+    /* Called between steps, when no operation is under way. Without pread_cached the database waits for the disk, also to open a
      * file again, and so answers at once. */
     store->fs_ops.pread_cached = NULL;
     bool answered = rf_ok(rf_lsm_ops.submit(one, &op, &done));
@@ -551,8 +549,8 @@ uint64_t rf_sim_store_digest(const struct rf_sim_store *store)
 uint64_t rf_sim_store_flushes(const struct rf_sim_store *store)
 {
     uint64_t flushes = store->flushes;
-    for (uint32_t s = 0; s < store->config.n_shards && store->engine != NULL; s++) {
-        flushes += rf_store_stats(rf_engine_store(store->engine, s)).flushes;
+    for (uint32_t s = 0; s < store->config.n_shards && store->db != NULL; s++) {
+        flushes += rf_store_stats(rf_db_store(store->db, s)).flushes;
     }
     return flushes;
 }
@@ -572,8 +570,8 @@ uint64_t rf_sim_store_given_up(const struct rf_sim_store *store)
     for (uint32_t s = 0; s < store->config.n_shards; s++) {
         if (!store->config.engine) {
             rows += rf_model_given_up(store->models[s]);
-        } else if (store->engine != NULL) {
-            rows += rf_store_stats(rf_engine_store(store->engine, s)).former_rows;
+        } else if (store->db != NULL) {
+            rows += rf_store_stats(rf_db_store(store->db, s)).former_rows;
         }
     }
     return rows;
@@ -585,8 +583,8 @@ void rf_sim_store_sum(const struct rf_sim_store *store, uint64_t *cold_reads, ui
     *cold_reads += store->cold_reads;
     *damages += store->damages;
     *rebuilt_losses += store->rebuilt_losses;
-    for (uint32_t s = 0; s < store->config.n_shards && store->engine != NULL; s++) {
-        struct rf_store_stats stats = rf_store_stats(rf_engine_store(store->engine, s));
+    for (uint32_t s = 0; s < store->config.n_shards && store->db != NULL; s++) {
+        struct rf_store_stats stats = rf_store_stats(rf_db_store(store->db, s));
         *cold_reads += stats.cold_reads;
         *damages += stats.damaged_blocks;
         *rebuilt_losses += stats.rebuilt_losses;

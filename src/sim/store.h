@@ -1,4 +1,4 @@
-/* The storage of a simulated node: model stores, or the real engine on a simulated disk. */
+/* The storage of a simulated node: model stores, or the real database on a simulated disk. */
 #ifndef RF_SIM_STORE_H
 #define RF_SIM_STORE_H
 
@@ -32,17 +32,18 @@ struct rf_sim_store_config {
     uint64_t             grace_ms;   /* its tombstone_grace */
     uint64_t             max_ttl_ms; /* 0: none. Models do not purge by it */
     bool                 checking;   /* models check their marks after each change */
-    bool short_segments;   /* a few rows fill a segment of the log, so that neighbours are parted */
-    bool ample_memory;     /* a bound on all memtables together is four times as high */
-    bool waits_for_orders; /* the engine takes no snapshots, and merges only when it is asked to */
+    bool short_segments; /* a few rows fill a segment of the log, so that neighbours are parted */
+    bool ample_memory;   /* a bound on all memtables together is four times as high */
+    bool
+        waits_for_orders; /* the database takes no snapshots, and merges only when it is asked to */
     struct rf_plugin_use *conflict;   /* of a table with siblings; NULL: the latest write wins */
-    struct rf_plugin_use *compaction; /* of the engine; NULL: none */
+    struct rf_plugin_use *compaction; /* of the database; NULL: none */
 };
 
 struct rf_sim_store *rf_sim_store_new(const struct rf_sim_store_config *config);
 void                 rf_sim_store_free(struct rf_sim_store *store);
 
-/* The node starts. False, with a sentence, when the engine refuses its own directory. */
+/* The node starts. False, with a sentence, when the database refuses its own directory. */
 bool rf_sim_store_open(struct rf_sim_store *store, char why[512]);
 /* The process dies at a random point of what its store was just doing; with a power cut what was
  * not synced is partly lost, else only what was not written. */
@@ -62,37 +63,37 @@ bool rf_sim_store_read_begin(struct rf_sim_store *store, uint32_t shard);
 void rf_sim_store_read_end(struct rf_sim_store *store, uint32_t shard, struct rf_rng *rng);
 /* Flush and compaction: one piece of work of a shard, if any is due. */
 void rf_sim_store_work(struct rf_sim_store *store, uint32_t shard, struct rf_time now);
-/* The real engine is to flush all rows. */
+/* The real database is to flush all rows. */
 void rf_sim_store_flush(struct rf_sim_store *store);
-/* The real engine is to merge the files that it has, without a flush. */
+/* The real database is to merge the files that it has, without a flush. */
 void rf_sim_store_compact(struct rf_sim_store *store);
-/* The real engine is to flush all rows, and to merge the files that it has, and loses its row cache; a model merges all the time. */
+/* The real database is to flush all rows, and to merge the files that it has, and loses its row cache; a model merges all the time. */
 void rf_sim_store_merge(struct rf_sim_store *store);
 
-/* Despite `waits_for_orders`, the real engine merges as its plugin decides, until the node stops. */
+/* Despite `waits_for_orders`, the real database merges as its plugin decides, until the node stops. */
 void rf_sim_store_merge_freely(struct rf_sim_store *store);
 
 /* NULL: the table has no storage engine. */
 struct rf_sim_engines *rf_sim_store_engines(const struct rf_sim_store *store);
 
-/* As rf_store_set_outage. The real engine only. */
+/* As rf_store_set_outage. The real database only. */
 void rf_sim_store_set_outage(struct rf_sim_store *store, uint32_t shard, bool lasts,
                              uint64_t wall_ms);
 /* As rf_store_set_layout. */
 void rf_sim_store_set_layout(struct rf_sim_store *store, uint32_t shard, uint64_t table,
                              uint64_t layout);
-/* As rf_engine_set_token_seed. */
+/* As rf_db_set_token_seed. */
 void rf_sim_store_set_token_seed(struct rf_sim_store *store, uint64_t seed);
 
 /* Flips a bit in a table file of users, and makes a sector of one bad, if there is one; now and then bad
- * sectors can be read again. The real engine only. */
+ * sectors can be read again. The real database only. */
 void rf_sim_store_rot(struct rf_sim_store *store);
-/* Removes the last table file of users in the order of paths: with one key, the newest one. The real engine only, while the node
+/* Removes the last table file of users in the order of paths: with one key, the newest one. The real database only, while the node
  * is down. False: there is none. */
 bool rf_sim_store_lose_file(struct rf_sim_store *store);
 /* Likewise all files of RF_SIM_DURABLE that have deletes. */
 void rf_sim_store_lose_deletes(struct rf_sim_store *store);
-/* Empties the directory of the log. The real engine only, while the node is down. */
+/* Empties the directory of the log. The real database only, while the node is down. */
 void rf_sim_store_lose_log(struct rf_sim_store *store);
 void rf_sim_store_set_full(struct rf_sim_store *store, bool full);
 /* The durable row of a key, for the checkers and the start of a node: FOUND, whose blob the caller drops;

@@ -2,7 +2,7 @@
 #ifndef RF_STORAGE_COLD_PRIVATE_H
 #define RF_STORAGE_COLD_PRIVATE_H
 
-#include "storage/engine_private.h"
+#include "storage/db_private.h"
 
 /* One look-up. The row that memtables and cached files had is copied: memtables may be flushed
  * meanwhile. New rows of the key cannot come in, for its writes wait. */

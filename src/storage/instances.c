@@ -3,27 +3,26 @@
 #include <stdio.h>
 
 #include "base/log.h"
-#include "storage/engine_private.h"
+#include "storage/db_private.h"
 #include "storage/part/volatile.h"
 #include "plugins/call/quarantine.h"
 
 /* ---- Recovery ----------------------------------------------------------------------------- */
 
 /* Reads `about`. RF_NOT_FOUND: it is missing or damaged. An error that may pass stops the start. */
-static struct rf_result read_about(struct rf_engine *engine, uint32_t partition, uint64_t number,
+static struct rf_result read_about(struct rf_db *db, uint32_t partition, uint64_t number,
                                    struct rf_buf *buf, struct rf_engine_about *ret_about)
 {
-    const char      *dir = engine->partitions[partition].manifest.dir;
-    struct rf_result read =
-        rf_instance_read_about(engine->home.config.fs, dir, number, buf, ret_about);
+    const char      *dir = db->partitions[partition].manifest.dir;
+    struct rf_result read = rf_instance_read_about(db->home.config.fs, dir, number, buf, ret_about);
     return read.rc == RF_CORRUPT ? rf_result(RF_NOT_FOUND) : read;
 }
 
-struct rf_result rf_instances_mend(struct rf_engine *engine, uint32_t partition,
+struct rf_result rf_instances_mend(struct rf_db *db, uint32_t partition,
                                    struct rf_seen_instances seen, uint64_t adopt_from,
                                    struct rf_edit *edits, uint32_t *n_edits)
 {
-    const struct rf_manifest *manifest = &engine->partitions[partition].manifest;
+    const struct rf_manifest *manifest = &db->partitions[partition].manifest;
     for (uint32_t i = 0; i < manifest->n_instances; i++) {
         edits[*n_edits] = manifest->instances[i];
         edits[(*n_edits)++].max_hlc = UINT64_MAX;
@@ -34,7 +33,7 @@ struct rf_result rf_instances_mend(struct rf_engine *engine, uint32_t partition,
         struct rf_engine_about about = {0};
         struct rf_result       read = seen.numbers[i] < adopt_from
                                           ? rf_result(RF_NOT_FOUND)
-                                          : read_about(engine, partition, seen.numbers[i], &buf, &about);
+                                          : read_about(db, partition, seen.numbers[i], &buf, &about);
         rf_buf_fini(&buf);
         RF_TRY(read.rc == RF_NOT_FOUND ? rf_result(RF_OK) : read);
         if (rf_ok(read) && rf_manifest_instance(manifest, about.table) == 0) {
@@ -49,28 +48,28 @@ struct rf_result rf_instances_mend(struct rf_engine *engine, uint32_t partition,
 }
 
 /* An instance whose backend has the name and the options of `about`, and no plugin. */
-static struct rf_result new_instance(struct rf_engine *engine, uint32_t partition,
+static struct rf_result new_instance(struct rf_db *db, uint32_t partition,
                                      const struct rf_edit *edit, struct rf_instance **ret_instance)
 {
     char                   table[24];
     struct rf_buf          buf = {0};
     struct rf_engine_about about = {0};
-    struct rf_result       read = read_about(engine, partition, edit->file, &buf, &about);
+    struct rf_result       read = read_about(db, partition, edit->file, &buf, &about);
     snprintf(table, sizeof(table), "%016llx", (unsigned long long)edit->table);
     struct rf_backend *backend = rf_backend_new(about.plugin, table, about.options, NULL);
     rf_buf_fini(&buf);
     *ret_instance = backend == NULL || read.rc == RF_NO_MEMORY
                         ? NULL
-                        : rf_instance_new(&engine->home, partition, edit, backend);
+                        : rf_instance_new(&db->home, partition, edit, backend);
     rf_backend_drop(backend);
     return rf_result(*ret_instance == NULL ? RF_NO_MEMORY : RF_OK);
 }
 
-struct rf_result rf_instances_load(struct rf_engine *engine, uint32_t partition,
+struct rf_result rf_instances_load(struct rf_db *db, uint32_t partition,
                                    struct rf_seen_instances seen)
 {
-    const struct rf_manifest *manifest = &engine->partitions[partition].manifest;
-    struct rf_store          *store = rf_store_of_partition(engine, partition);
+    const struct rf_manifest *manifest = &db->partitions[partition].manifest;
+    struct rf_store          *store = rf_store_of_partition(db, partition);
     for (uint32_t i = 0; i < manifest->n_instances; i++) {
         const struct rf_edit *edit = &manifest->instances[i];
         if (edit->table < RF_TABLE_FIRST_USER || edit->level <= RF_PIECE_KEY_SIZE ||
@@ -79,7 +78,7 @@ struct rf_result rf_instances_load(struct rf_engine *engine, uint32_t partition,
         }
         struct rf_store_table *table = rf_tables_get(&store->tables, edit->table);
         RF_TRY(rf_result(table == NULL ? RF_NO_MEMORY : RF_OK));
-        RF_TRY(new_instance(engine, partition, edit, &table->parts[partition].instance));
+        RF_TRY(new_instance(db, partition, edit, &table->parts[partition].instance));
         rf_recent_miss(&table->parts[partition].recent,
                        edit->max_hlc == UINT64_MAX ? 0 : edit->max_hlc);
         table->engine.n_instances++;
@@ -92,8 +91,8 @@ struct rf_result rf_instances_load(struct rf_engine *engine, uint32_t partition,
             is_named = is_named || manifest->instances[n].file == seen.numbers[i];
         }
         if (!is_named) {
-            RF_TRY(new_instance(engine, partition, &(struct rf_edit){.file = seen.numbers[i]},
-                                &unnamed));
+            RF_TRY(
+                new_instance(db, partition, &(struct rf_edit){.file = seen.numbers[i]}, &unnamed));
             unnamed->outlasts_losses = true;
             rf_jobs_retire(&store->jobs, unnamed);
         }
@@ -101,13 +100,13 @@ struct rf_result rf_instances_load(struct rf_engine *engine, uint32_t partition,
     return rf_result(RF_OK);
 }
 
-void rf_engine_load_former(struct rf_engine *engine,
-                           struct rf_backend *(*load)(void *context, uint64_t table,
-                                                      const struct rf_backend *described),
-                           void *context)
+void rf_db_load_former(struct rf_db *db,
+                       struct rf_backend *(*load)(void *context, uint64_t table,
+                                                  const struct rf_backend *described),
+                       void *context)
 {
-    for (uint32_t s = 0; s < engine->home.config.n_shards; s++) {
-        struct rf_store *store = &engine->stores[s];
+    for (uint32_t s = 0; s < db->home.config.n_shards; s++) {
+        struct rf_store *store = &db->stores[s];
         for (struct rf_part *part = NULL; (part = rf_tables_next(&store->tables, part)) != NULL;) {
             struct rf_instance *instance = part->instance;
             if (instance == NULL || part->table->policy.dropped) {

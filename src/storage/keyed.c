@@ -4,7 +4,7 @@
  *
  * Promises are kept in memory, and bind later runs as well: a row of RF_TABLE_META holds for each partition a
  * version above which no ballot was promised. It is written ahead, not for each promise. */
-#include "storage/engine_private.h"
+#include "storage/db_private.h"
 
 #define AHEAD (UINT64_C(500) << RF_HLC_COUNTER_BITS) /* half a second of ballots with one row */
 #define CEILING_KEY "promises"
@@ -14,10 +14,10 @@
 
 /* ---- Promises ------------------------------------------------------------------------------ */
 
-void rf_promises_recover(struct rf_engine *engine)
+void rf_promises_recover(struct rf_db *db)
 {
-    for (uint32_t p = 0; p < engine->home.identity.n_partitions; p++) {
-        struct rf_tables            *tables = &rf_store_of_partition(engine, p)->tables;
+    for (uint32_t p = 0; p < db->home.identity.n_partitions; p++) {
+        struct rf_tables            *tables = &rf_store_of_partition(db, p)->tables;
         const struct rf_store_table *table = rf_tables_find(tables, RF_TABLE_META);
         struct rf_search             search;
         rf_search_init(&search, &tables->room, p, rf_slice_str(CEILING_KEY), NULL);
@@ -27,7 +27,7 @@ void rf_promises_recover(struct rf_engine *engine)
             &rf_tables_find(tables, RF_TABLE_IDEMPOTENCY)->parts[p].losses;
         bool lost = found == RF_FIND_CANNOT_SAY ||
                     rf_losses_hide(&table->parts[p].losses, p, floor) || rf_losses_has_all(records);
-        engine->promised[p] = (struct rf_promised){
+        db->promised[p] = (struct rf_promised){
             .floor = floor, .highest = floor, .ceiling = floor, .doubt = lost ? UINT64_MAX : 0};
     }
 }

@@ -1,5 +1,5 @@
 /* What the core asks of a partition's losses, to rebuild them from other nodes: RF_STORE_LIST_LOSSES and RF_STORE_END_LOSS. */
-#include "storage/engine_private.h"
+#include "storage/db_private.h"
 
 /* No version that was acknowledged is so far ahead of this node's clock. */
 #define AHEAD_MS 300000u

@@ -5,12 +5,13 @@
  * A mark settles only when its saved row is durable in the log. The rows below the mark were logged before that row, so they are
  * durable, too. Segments are deleted in their order. So a restart that replays an old value also replays the dead row that hides
  * it, even if a merge has purged that dead row (P3). Thread: owner. */
-#include "storage/engine_private.h"
+#include "storage/db_private.h"
 #include "storage/part/merge_rows.h"
 #include "storage/part/purge.h"
 #include "storage/part/former.h"
 
-#define INTERVAL_MS 60000u /* between two saves, unless the engine's configuration names another */
+#define INTERVAL_MS                                                                                \
+    60000u /* between two saves, unless the database's configuration names another */
 
 /* Ascends over restarts, too, and also when earlier rows are lost. */
 static uint64_t next_version(struct rf_store *store)
@@ -72,9 +73,9 @@ static void settle(struct rf_store *store, enum rf_settling what)
 
 void rf_store_save_marks(struct rf_store *store)
 {
-    const struct rf_engine_config *config = &store->place.home->config;
-    struct rf_marks_log           *self = &store->marks;
-    uint64_t                       now_us = store->log.now_us;
+    const struct rf_db_config *config = &store->place.home->config;
+    struct rf_marks_log       *self = &store->marks;
+    uint64_t                   now_us = store->log.now_us;
     uint64_t interval_ms = config->mark_interval_ms == 0 ? INTERVAL_MS : config->mark_interval_ms;
     if (now_us < self->save_us || rf_wal_durable_seq(store->log.wal) < self->seq) {
         return;
@@ -217,10 +218,10 @@ static struct rf_result load(struct rf_store *store, struct rf_part *saved, uint
     return result;
 }
 
-struct rf_result rf_marks_recover(struct rf_engine *engine)
+struct rf_result rf_marks_recover(struct rf_db *db)
 {
-    for (uint32_t p = 0; p < engine->home.identity.n_partitions; p++) {
-        struct rf_store *store = rf_store_of_partition(engine, p);
+    for (uint32_t p = 0; p < db->home.identity.n_partitions; p++) {
+        struct rf_store *store = rf_store_of_partition(db, p);
         struct rf_part  *saved = &rf_tables_find(&store->tables, RF_TABLE_MARKS)->parts[p];
         rf_assert(saved->partition->number == p && saved->marks == NULL);
         uint64_t         oldest = UINT64_MAX;

@@ -2,7 +2,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "storage/engine_private.h"
+#include "storage/db_private.h"
 
 #define GATHERED_MAX 32768u /* records */
 #define FAILURES_MAX 3u
@@ -19,7 +19,7 @@ struct lane {
 };
 
 struct rf_replay {
-    struct rf_engine *engine;
+    struct rf_db     *db;
     struct lane      *lanes; /* by partition */
     uint32_t          gathered;
     _Atomic uint64_t *memory;       /* by store: bytes of its memtables */
@@ -30,23 +30,23 @@ struct rf_replay {
     uint32_t          n_flushes;
 };
 
-struct rf_replay *rf_replay_new(struct rf_engine *engine)
+struct rf_replay *rf_replay_new(struct rf_db *db)
 {
     struct rf_replay *replay = RF_NEW(struct rf_replay);
     if (replay == NULL) {
         return NULL;
     }
-    replay->engine = engine;
-    replay->lanes = RF_NEW_ARRAY(struct lane, engine->home.identity.n_partitions);
-    replay->flushes = RF_NEW_ARRAY(struct rf_job *, engine->home.identity.n_partitions);
-    replay->owners = RF_NEW_ARRAY(struct rf_store *, engine->home.identity.n_partitions);
-    replay->memory = RF_NEW_ARRAY(_Atomic uint64_t, engine->home.config.n_shards);
+    replay->db = db;
+    replay->lanes = RF_NEW_ARRAY(struct lane, db->home.identity.n_partitions);
+    replay->flushes = RF_NEW_ARRAY(struct rf_job *, db->home.identity.n_partitions);
+    replay->owners = RF_NEW_ARRAY(struct rf_store *, db->home.identity.n_partitions);
+    replay->memory = RF_NEW_ARRAY(_Atomic uint64_t, db->home.config.n_shards);
     if (replay->lanes == NULL || replay->flushes == NULL || replay->owners == NULL ||
         replay->memory == NULL) {
         rf_replay_free(replay);
         return NULL;
     }
-    for (uint32_t p = 0; p < engine->home.identity.n_partitions; p++) {
+    for (uint32_t p = 0; p < db->home.identity.n_partitions; p++) {
         replay->lanes[p].replay = replay;
         replay->lanes[p].partition = p;
     }
@@ -58,8 +58,7 @@ void rf_replay_free(struct rf_replay *replay)
     if (replay == NULL) {
         return;
     }
-    for (uint32_t p = 0; replay->lanes != NULL && p < replay->engine->home.identity.n_partitions;
-         p++) {
+    for (uint32_t p = 0; replay->lanes != NULL && p < replay->db->home.identity.n_partitions; p++) {
         rf_mem_free(replay->lanes[p].records);
     }
     rf_mem_free(replay->lanes);
@@ -72,7 +71,7 @@ void rf_replay_free(struct rf_replay *replay)
 static void run_all(const struct rf_replay *replay, void (*work)(void *argument, uint32_t index),
                     void *argument, uint32_t n)
 {
-    const struct rf_engine_config *config = &replay->engine->home.config;
+    const struct rf_db_config *config = &replay->db->home.config;
     if (config->run_all != NULL) {
         config->run_all(config->run_context, work, argument, n);
         return;
@@ -94,7 +93,7 @@ static struct rf_result put_record(struct lane *lane, struct rf_store *store,
     rf_assert(part->partition->number == lane->partition && !part->partition->busy);
     size_t           before = rf_part_memory(part);
     struct rf_result put =
-        rf_part_recover(part, &lane->replay->engine->old_log, record->token, &record->row);
+        rf_part_recover(part, &lane->replay->db->old_log, record->token, &record->row);
     atomic_fetch_add_explicit(&lane->replay->memory[store->place.shard],
                               rf_part_memory(part) - before, memory_order_relaxed);
     return put;
@@ -112,7 +111,7 @@ static void run_lane(void *argument, uint32_t partition)
 {
     struct rf_replay *replay = argument;
     struct lane      *lane = &replay->lanes[partition];
-    struct rf_store  *store = rf_store_of_partition(replay->engine, partition);
+    struct rf_store  *store = rf_store_of_partition(replay->db, partition);
     rf_assert(lane->partition == partition && lane->at <= lane->n);
     _Atomic uint64_t *memory = &replay->memory[store->place.shard];
     uint64_t          max = replay->cannot_flush ? UINT64_MAX : memory_max(store);
@@ -141,20 +140,20 @@ static void run_flush(void *argument, uint32_t index)
  * largest one each. False: there was nothing to flush, or it has failed. */
 static bool flush_round(struct rf_replay *replay)
 {
-    struct rf_engine *engine = replay->engine;
+    struct rf_db *db = replay->db;
     replay->n_flushes = 0;
-    for (uint32_t p = 0; p < engine->home.identity.n_partitions; p++) {
-        struct rf_store *store = rf_store_of_partition(engine, p);
+    for (uint32_t p = 0; p < db->home.identity.n_partitions; p++) {
+        struct rf_store *store = rf_store_of_partition(db, p);
         struct rf_job   *job = NULL;
         if (is_near_bound(store)) {
-            job = rf_jobs_flush_largest(&store->jobs, &engine->partitions[p]);
+            job = rf_jobs_flush_largest(&store->jobs, &db->partitions[p]);
         }
         if (job != NULL) {
             replay->flushes[replay->n_flushes] = job;
             replay->owners[replay->n_flushes++] = store;
         }
     }
-    rf_assert(replay->n_flushes <= engine->home.identity.n_partitions);
+    rf_assert(replay->n_flushes <= db->home.identity.n_partitions);
     run_all(replay, run_flush, replay, replay->n_flushes);
     bool done = replay->n_flushes != 0;
     for (uint32_t i = 0; i < replay->n_flushes; i++) {
@@ -170,8 +169,8 @@ static void bound_memory(struct rf_replay *replay)
     bool above = true;
     while (above && !replay->cannot_flush) {
         above = false;
-        for (uint32_t s = 0; s < replay->engine->home.config.n_shards; s++) {
-            above = above || is_near_bound(&replay->engine->stores[s]);
+        for (uint32_t s = 0; s < replay->db->home.config.n_shards; s++) {
+            above = above || is_near_bound(&replay->db->stores[s]);
         }
         replay->failures += above && !flush_round(replay);
         replay->cannot_flush = replay->failures >= FAILURES_MAX;
@@ -193,25 +192,25 @@ static struct rf_result end_lane(struct lane *lane)
 /* @param ret_more lanes have stopped at the bound of memory. */
 static struct rf_result run_lanes(struct rf_replay *replay, bool *ret_more)
 {
-    struct rf_engine *engine = replay->engine;
-    struct rf_result  result = rf_result(RF_OK);
-    uint64_t          memory = 0;
-    for (uint32_t s = 0; s < engine->home.config.n_shards; s++) {
-        atomic_store(&replay->memory[s], engine->stores[s].tables.memory);
+    struct rf_db    *db = replay->db;
+    struct rf_result result = rf_result(RF_OK);
+    uint64_t         memory = 0;
+    for (uint32_t s = 0; s < db->home.config.n_shards; s++) {
+        atomic_store(&replay->memory[s], db->stores[s].tables.memory);
     }
-    run_all(replay, run_lane, replay, engine->home.identity.n_partitions);
+    run_all(replay, run_lane, replay, db->home.identity.n_partitions);
     *ret_more = false;
-    for (uint32_t p = 0; p < engine->home.identity.n_partitions; p++) {
+    for (uint32_t p = 0; p < db->home.identity.n_partitions; p++) {
         struct rf_result ended = end_lane(&replay->lanes[p]);
         result = rf_ok(result) ? ended : result;
         *ret_more = *ret_more || replay->lanes[p].n != 0;
     }
-    for (uint32_t s = 0; s < engine->home.config.n_shards; s++) {
-        rf_tables_count_memory(&engine->stores[s].tables);
-        memory += engine->stores[s].tables.memory;
+    for (uint32_t s = 0; s < db->home.config.n_shards; s++) {
+        rf_tables_count_memory(&db->stores[s].tables);
+        memory += db->stores[s].tables.memory;
     }
-    if (memory > engine->recovery.memtable_peak) {
-        engine->recovery.memtable_peak = memory;
+    if (memory > db->recovery.memtable_peak) {
+        db->recovery.memtable_peak = memory;
     }
     return result;
 }
@@ -243,10 +242,10 @@ static bool is_flushed(const struct rf_part *part, const struct rf_wal_record *r
 struct rf_result rf_replay_add(struct rf_replay *replay, const struct rf_wal_record *record,
                                struct rf_log_point at)
 {
-    struct rf_engine            *engine = replay->engine;
-    uint32_t                     partition = rf_partition_of(&engine->home, record->token);
+    struct rf_db                *db = replay->db;
+    uint32_t                     partition = rf_partition_of(&db->home, record->token);
     struct lane                 *lane = &replay->lanes[partition];
-    struct rf_store             *store = rf_store_of_partition(engine, partition);
+    struct rf_store             *store = rf_store_of_partition(db, partition);
     const struct rf_store_table *table = rf_tables_get(&store->tables, record->table);
     if (table == NULL) {
         return rf_result(RF_NO_MEMORY);

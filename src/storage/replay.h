@@ -1,5 +1,5 @@
 /* Recovery: puts what the logs hold into memtables, many partitions at once if the host has threads for
- * that (rf_engine_config.run_all), and flushes while memory is above its bound.
+ * that (rf_db_config.run_all), and flushes while memory is above its bound.
  *
  * Records are gathered up to a bound and then given to the memtables partition by partition: what one
  * partition's work touches belongs to nothing else. Thread: the starting one. */
@@ -9,11 +9,11 @@
 #include "format/manifest_record.h"
 #include "format/wal_record.h"
 
-struct rf_engine;
+struct rf_db;
 struct rf_replay;
 
 /* NULL without memory. */
-struct rf_replay *rf_replay_new(struct rf_engine *engine);
+struct rf_replay *rf_replay_new(struct rf_db *db);
 void              rf_replay_free(struct rf_replay *replay);
 /* Takes a record, unless it was flushed; in the order of the log. It borrows its bytes until the next `run`. When many have been
  * gathered they are put in at once. RF_OK, RF_NO_MEMORY. Blocks: may. */

@@ -1,5 +1,5 @@
 /* What a store has counted, for metrics: each of its parts counts for itself. */
-#include "storage/engine_private.h"
+#include "storage/db_private.h"
 #include "storage/part/former.h"
 
 static void add_row_cache(struct rf_store_stats *stats, const struct rf_row_cache_stats *one)

@@ -1,9 +1,9 @@
 /* Operations of one shard's store: apply, read, scan. They enter at `submit` (rf_lsm_ops) and go through rf_store_start,
- * start_on_key and dispatch. The functions at the end pass calls of engine.h on to the log and the jobs. */
+ * start_on_key and dispatch. The functions at the end pass calls of db.h on to the log and the jobs. */
 #include "base/mem.h"
 #include "format/set.h"
 #include "store_api/table_traits.h"
-#include "storage/engine_private.h"
+#include "storage/db_private.h"
 #include "storage/part/former.h"
 
 #define RECORD_ROOM                                                                                \
@@ -11,19 +11,19 @@
 
 /* ---- Life --------------------------------------------------------------------------------- */
 
-struct rf_result rf_store_init(struct rf_store *store, struct rf_engine *engine, uint32_t shard)
+struct rf_result rf_store_init(struct rf_store *store, struct rf_db *db, uint32_t shard)
 {
     *store = (struct rf_store){.magic = RF_STORE_MAGIC,
-                               .place = {.home = &engine->home, .shard = shard},
-                               .disk = {.space = &engine->space, .shard = shard},
-                               .promised = engine->promised};
-    rf_dots_init(&store->dots, engine->home.config.random, engine->home.identity.generation, shard);
+                               .place = {.home = &db->home, .shard = shard},
+                               .disk = {.space = &db->space, .shard = shard},
+                               .promised = db->promised};
+    rf_dots_init(&store->dots, db->home.config.random, db->home.identity.generation, shard);
     store->cold.end = &store->cold.first;
     store->cold.engine_end = &store->cold.engine_first;
     rf_log_queue_init(&store->log, &store->place, &store->disk);
-    rf_jobs_init(&store->jobs, &store->place, &store->tables, &store->log, &engine->old_log,
-                 &store->disk, &engine->snapshots);
-    RF_TRY(rf_tables_init(&store->tables, &store->place, engine->partitions, &engine->old_log));
+    rf_jobs_init(&store->jobs, &store->place, &store->tables, &store->log, &db->old_log,
+                 &store->disk, &db->snapshots);
+    RF_TRY(rf_tables_init(&store->tables, &store->place, db->partitions, &db->old_log));
     return rf_result(RF_OK);
 }
 

@@ -4,7 +4,7 @@
  * A set names each write by the store that performed it, and claims to include all earlier ones of that store. So the
  * store takes a new id whenever it may lack some of them: at every start, and after every loss that it notices. */
 #include "plugins/call/conflict.h"
-#include "storage/engine_private.h"
+#include "storage/db_private.h"
 
 void rf_dots_init(struct rf_dots *dots, uint64_t random, uint64_t generation, uint32_t shard)
 {

@@ -1,6 +1,6 @@
 /* Brings a data directory of an earlier release into today's formats (src/format/doc/upgrades.md).
  *
- * Thread: one, before the storage engine opens the directory. Blocks: reads and rewrites the log, but no table file of a user. */
+ * Thread: one, before the database opens the directory. Blocks: reads and rewrites the log, but no table file of a user. */
 #ifndef RF_UPGRADE_UPGRADE_H
 #define RF_UPGRADE_UPGRADE_H
 

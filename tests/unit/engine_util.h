@@ -12,14 +12,14 @@
 #define LIFE_MS 100000u /* max_ttl and tombstone_grace */
 
 struct rig {
-    struct rf_disk         *disk;
-    struct rf_engine_config config;
-    struct rf_engine       *engine;
-    struct rf_store        *store;
-    struct rf_fake_engine   fake;
-    struct rf_backend      *durable, *other, *in_memory;
-    struct rf_table_policy  policy;
-    uint64_t                now_ms;
+    struct rf_disk        *disk;
+    struct rf_db_config    config;
+    struct rf_db          *db;
+    struct rf_store       *store;
+    struct rf_fake_engine  fake;
+    struct rf_backend     *durable, *other, *in_memory;
+    struct rf_table_policy policy;
+    uint64_t               now_ms;
 };
 
 static inline struct rf_backend *rig_former(void *context, uint64_t table,
@@ -41,18 +41,18 @@ static inline void rig_pass(struct rig *rig, uint64_t ms)
 /* Opens the store, but none of its instances. */
 static inline void rig_open(struct rig *rig)
 {
-    struct rf_engine_error error;
-    assert_rc_ok(rf_engine_open(&rig->config, &rig->engine, &error));
-    assert_rc_ok(rf_engine_add_table(rig->engine, &rig->policy));
-    rf_engine_load_former(rig->engine, rig_former, rig);
-    rig->store = rf_engine_store(rig->engine, 0);
+    struct rf_db_error error;
+    assert_rc_ok(rf_db_open(&rig->config, &rig->db, &error));
+    assert_rc_ok(rf_db_add_table(rig->db, &rig->policy));
+    rf_db_load_former(rig->db, rig_former, rig);
+    rig->store = rf_db_store(rig->db, 0);
     rig_pass(rig, 0);
 }
 
 static inline void rig_cut_power(struct rig *rig)
 {
     rf_disk_stop_after(rig->disk, 1);
-    rf_engine_close(rig->engine);
+    rf_db_close(rig->db);
     rf_disk_crash(rig->disk);
     rig_open(rig);
 }
@@ -202,7 +202,7 @@ static inline struct rig *rig_new(uint64_t seed, uint32_t n_partitions)
 
 static inline void rig_free(struct rig *rig)
 {
-    rf_engine_close(rig->engine);
+    rf_db_close(rig->db);
     rf_backend_drop(rig->durable);
     rf_backend_drop(rig->other);
     rf_backend_drop(rig->in_memory);

@@ -6,30 +6,30 @@
 #include <stdlib.h>
 
 #include "base/hash.h"
-#include "storage/engine.h"
+#include "storage/db.h"
 #include "test_util.h"
 
 #define TEST_TABLE 100u
 
 struct store_fixture {
-    struct rf_engine_config config;
-    struct rf_engine       *engine;
-    struct rf_engine_error  error;
-    char                    dir[64];
+    struct rf_db_config config;
+    struct rf_db       *db;
+    struct rf_db_error  error;
+    char                dir[64];
 };
 
 /* One shard, four partitions, small limits. */
-static inline struct rf_engine_config small_config(struct rf_fs fs, const char *dir)
+static inline struct rf_db_config small_config(struct rf_fs fs, const char *dir)
 {
     static const uint64_t tables[1] = {TEST_TABLE};
-    return (struct rf_engine_config){.fs = fs,
-                                     .dir = dir,
-                                     .n_partitions = 4,
-                                     .n_shards = 1,
-                                     .segment_max = 4096,
-                                     .tables = tables,
-                                     .n_tables = 1,
-                                     .random = 77};
+    return (struct rf_db_config){.fs = fs,
+                                 .dir = dir,
+                                 .n_partitions = 4,
+                                 .n_shards = 1,
+                                 .segment_max = 4096,
+                                 .tables = tables,
+                                 .n_tables = 1,
+                                 .random = 77};
 }
 
 static inline void remove_temp_dir(const char *dir)
@@ -180,24 +180,24 @@ static inline void assert_value(struct rf_store *store, const char *key, const c
     rf_blob_drop(rf_store_done_blob(&done));
 }
 
-static inline struct rf_meta meta_of(struct rf_engine *engine, const char *key)
+static inline struct rf_meta meta_of(struct rf_db *db, const char *key)
 {
     struct rf_meta meta = {0};
-    assert_rc_ok(rf_engine_meta(engine, key, &meta));
+    assert_rc_ok(rf_db_meta(db, key, &meta));
     return meta;
 }
 
-static inline void open_engine(struct store_fixture *fixture)
+static inline void open_db(struct store_fixture *fixture)
 {
     struct rf_table_policy policy = {.id = TEST_TABLE};
-    assert_rc_ok(rf_engine_open(&fixture->config, &fixture->engine, &fixture->error));
-    assert_rc_ok(rf_engine_add_table(fixture->engine, &policy));
+    assert_rc_ok(rf_db_open(&fixture->config, &fixture->db, &fixture->error));
+    assert_rc_ok(rf_db_add_table(fixture->db, &policy));
 }
 
-static inline void reopen_engine(struct store_fixture *fixture)
+static inline void reopen_db(struct store_fixture *fixture)
 {
-    rf_engine_close(fixture->engine);
-    open_engine(fixture);
+    rf_db_close(fixture->db);
+    open_db(fixture);
 }
 
 static inline void set_store_time(struct rf_store *store, uint64_t ms)

@@ -8,7 +8,7 @@
  * still works. Wrong options are a problem. */
 void rf_engines_fill(struct rf_catalog *catalog, struct rf_server_table *table,
                      const struct rf_table_file *file, struct rf_problems *problems);
-/* For rf_engine_load_former; the context is the catalog. */
+/* For rf_db_load_former; the context is the catalog. */
 struct rf_backend *rf_engines_load_former(void *context, uint64_t table,
                                           const struct rf_backend *described);
 /* The table gets another definition. Its rows may still lie in the former engine, which `plugin enable` must then reach. */

@@ -5,7 +5,7 @@
 
 #include "server/host/engine_calls.h"
 #include "server/host/thread.h"
-#include "storage/engine.h"
+#include "storage/db.h"
 
 struct rf_shard_host;
 

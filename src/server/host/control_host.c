@@ -82,7 +82,7 @@ static void send_to_address(struct rf_control_host *host, struct rf_effect *effe
 static void do_store(struct rf_control_host *host, struct rf_store_op *op)
 {
     struct rf_mail mail = {.kind = RF_MAIL_STORE, .as.store = *op};
-    uint32_t       owner = rf_engine_op_shard(host->base.server->engine, op);
+    uint32_t       owner = rf_db_op_shard(host->base.server->db, op);
     if (!rf_thread_mail(&host->base, owner, &mail)) {
         rf_blob_drop(rf_store_op_blob(op));
     }
@@ -178,7 +178,7 @@ static void publish(struct rf_control_host *host)
     bool has_tables = rf_apply_tables(host);
     rf_server_keep_fixed(server);
     rf_apply_rights(host);
-    rf_engine_set_token_seed(server->engine, seed);
+    rf_db_set_token_seed(server->db, seed);
     host->view_missing = !rf_ok(
         rf_control_view(host->control, seed, host->tables, host->n_tables, host->view, &view));
     if (host->view_missing) {
@@ -319,14 +319,14 @@ static void log_twin(struct rf_control_host *host, const struct rf_effect *effec
 static void raise_generation(struct rf_control_host *host, uint64_t generation)
 {
     struct rf_server *server = host->base.server;
-    struct rf_result  raised = rf_engine_raise(server->engine, generation);
+    struct rf_result  raised = rf_db_raise(server->db, generation);
     rf_log(
         RF_LOG_ERROR, "data_from_the_past",
         "own=%llu known=%llu text=\"the cluster knows this node in a later run than its data "
         "directory does: the directory was restored from a backup, or a copy of it was used. Writes "
         "that this node acknowledged since then are missing here, and hints for it may be delivered "
         "already. %s\"",
-        (unsigned long long)rf_engine_generation(server->engine), (unsigned long long)generation,
+        (unsigned long long)rf_db_generation(server->db), (unsigned long long)generation,
         rf_ok(raised)
             ? "It begins anew above that run, takes writes, and answers reads when it has copied "
               "what it missed from the other nodes"
@@ -341,7 +341,7 @@ static void raise_generation(struct rf_control_host *host, uint64_t generation)
 
 static void keep_generation(struct rf_control_host *host, uint64_t generation)
 {
-    struct rf_result kept = rf_engine_keep_generation(host->base.server->engine, generation);
+    struct rf_result kept = rf_db_keep_generation(host->base.server->db, generation);
     rf_log(RF_LOG_ERROR, "generation_made_up",
            "generation=%llu durable=%s text=\"a member has announced a run of this node that "
            "never existed; this node goes on above it. Look for a broken or foreign member\"",
@@ -417,7 +417,7 @@ static void do_effect(struct rf_control_host *host, struct rf_effect *effect)
  * at every change. */
 static void watch_storage(struct rf_control_host *host)
 {
-    enum rf_storage_state now = rf_engine_storage_state(host->base.server->engine);
+    enum rf_storage_state now = rf_db_storage_state(host->base.server->db);
     if (now != host->storage) {
         struct rf_event event = {
             .kind = RF_EV_STORAGE, .now = rf_clock_now(), .as.peer = {.storage = now}};
@@ -510,13 +510,13 @@ void rf_server_keep_fixed(struct rf_server *server)
  * RF_STORE_STORED, such as that of the cluster's state. */
 static void keep_cluster(struct rf_control_host *host)
 {
-    struct rf_engine *engine = host->base.server->engine;
-    uint64_t          cluster = rf_control_cluster(host->control);
-    if (cluster == 0 || cluster == rf_engine_cluster(engine)) {
+    struct rf_db *db = host->base.server->db;
+    uint64_t      cluster = rf_control_cluster(host->control);
+    if (cluster == 0 || cluster == rf_db_cluster(db)) {
         return;
     }
     rf_server_keep_fixed(host->base.server);
-    struct rf_result kept = rf_engine_keep_cluster(engine, cluster);
+    struct rf_result kept = rf_db_keep_cluster(db, cluster);
     if (!rf_ok(kept)) {
         rf_log(RF_LOG_ERROR, "identity_not_written",
                "why=\"%s\" text=\"the node serves, but its identity file does not name its cluster "
@@ -672,7 +672,7 @@ static void on_watch(uv_timer_t *timer)
     rf_quarantine_ready();
     rf_quarantine_save();
     rf_blame_tick();
-    rf_hooks_pause(host->base.server->catalog.hooks, rf_engine_disk(host->base.server->engine).low);
+    rf_hooks_pause(host->base.server->catalog.hooks, rf_db_disk(host->base.server->db).low);
     struct rf_histogram latencies = {0};
     rf_shard_host_take_latencies(host->base.server, &latencies);
     rf_repairs_tick(host, &latencies);
@@ -748,15 +748,15 @@ static struct rf_result make_machine(struct rf_control_host *host)
     const struct rf_node_config *config = &server->config;
     struct rf_meta               state = {0};
     struct rf_control_config     control = {
-            .self = {.node = rf_engine_node(server->engine),
-                     .generation = rf_engine_generation(server->engine),
+            .self = {.node = rf_db_node(server->db),
+                     .generation = rf_db_generation(server->db),
                      .version = 1,
                      .state = RF_MEMBER_JOINING, /* after a restart the stored map replaces it */
                      .vnodes = (uint16_t)config->cluster.vnodes},
             .gossip_interval_us = (uint64_t)config->cluster.gossip_interval_ms * 1000,
             .dead_after_us = (uint64_t)config->cluster.dead_after_ms * 1000,
             .max_ahead_ms = (uint64_t)config->clock.max_ahead_ms,
-            .n_partitions = rf_engine_n_partitions(server->engine),
+            .n_partitions = rf_db_n_partitions(server->db),
             .hint_interval_us = (uint64_t)config->cluster.gossip_interval_ms * 2000,
             .repair_interval_us = (uint64_t)config->repair.interval_ms * 1000,
             .repair_bandwidth = (uint64_t)config->repair.bandwidth,
@@ -768,14 +768,14 @@ static struct rf_result make_machine(struct rf_control_host *host)
             .release = rf_own_release(),
             .features = rf_features_announced(),
             .secret_check = rf_fixed_secret_check(server->hash_secret),
-            .cluster = rf_engine_cluster(server->engine),
-            .no_forming = rf_engine_cluster_unsure(server->engine),
+            .cluster = rf_db_cluster(server->db),
+            .no_forming = rf_db_cluster_unsure(server->db),
             .restored = server->restored.is_restored,
             .restored_tables = server->restored.record.tables,
             .process = server->process.number,
-            .secret = rf_engine_secret(server->engine),
+            .secret = rf_db_secret(server->db),
             .began_us = server->process.began_us,
-            .rng_seed = rf_engine_node(server->engine) ^ rf_clock_now().mono_us,
+            .rng_seed = rf_db_node(server->db) ^ rf_clock_now().mono_us,
     };
     host->repairs.interval_ms = (uint64_t)config->repair.interval_ms;
     rf_throttle_configure(&host->repairs.throttle, (uint64_t)config->repair.bandwidth,
@@ -786,7 +786,7 @@ static struct rf_result make_machine(struct rf_control_host *host)
     snprintf(control.self.client_addr, sizeof(control.self.client_addr), "%s",
              config->advertise.client);
     rf_seed_names_init(host, &control);
-    RF_TRY(rf_engine_meta(server->engine, RF_KEY_CLUSTER, &state));
+    RF_TRY(rf_db_meta(server->db, RF_KEY_CLUSTER, &state));
     control.state = state.value;
     control.state_hlc = state.hlc;
     if (state.value.size == 0) {

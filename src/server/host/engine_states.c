@@ -41,6 +41,6 @@ bool rf_engine_states_find(struct rf_server *server, uint64_t table,
         }
         uv_mutex_unlock(&host->published_lock);
     }
-    ret_status->parts = rf_engine_n_partitions(server->engine);
+    ret_status->parts = rf_db_n_partitions(server->db);
     return found;
 }

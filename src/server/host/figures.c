@@ -43,7 +43,7 @@ static uint64_t find_alarms(const struct rf_control_host     *host,
                             const struct rf_shard_host_stats *stats)
 {
     struct rf_server    *server = host->base.server;
-    struct rf_disk_space disk = rf_engine_disk(server->engine);
+    struct rf_disk_space disk = rf_db_disk(server->db);
     char                 why[320];
     bool                 merging = false;
     bool stuck = rf_map_is_moving(rf_control_map(host->control)) && rf_topology_is_stuck(host, why);
@@ -69,7 +69,7 @@ static bool can_save_volatile(struct rf_server *server)
 {
     const struct rf_server_table *table = NULL;
     struct rf_engine_status       status;
-    struct rf_disk_space          disk = rf_engine_disk(server->engine);
+    struct rf_disk_space          disk = rf_db_disk(server->db);
     uint64_t                      bytes = disk.needed_bytes;
     for (uint32_t at = 0; (table = rf_table_slots_next(&server->catalog.tables, &at)) != NULL;) {
         bytes += table->view.is_volatile && rf_engine_states_find(server, table->policy.id, &status)
@@ -154,7 +154,7 @@ static void end_window(struct rf_meter *meter, struct rf_meter_reading now)
 void rf_meter_gauge(struct rf_meter *meter, struct rf_server *server)
 {
     struct rf_shard_host_stats stats = rf_shard_host_sum_stats(server);
-    struct rf_disk_space       disk = rf_engine_disk(server->engine);
+    struct rf_disk_space       disk = rf_db_disk(server->db);
     uint64_t                  *of = meter->figures.of;
     size_t                     resident = 0;
     (void)uv_resident_set_memory(&resident);

@@ -4,7 +4,7 @@
 #define RF_SERVER_HOST_LARGE_GROUPS_H
 
 #include "server/catalog/table_slots.h"
-#include "storage/engine.h"
+#include "storage/db.h"
 
 /* Those of one store. All zeros is a new one. */
 struct rf_large_groups {

@@ -145,7 +145,7 @@ static void send_hello(struct rf_link *link)
     struct rf_buf     body = {0};
     rf_hello_encode(&body, &(struct rf_hello){
                                .speaks = rf_wire_versions,
-                               .node = rf_engine_node(server->engine),
+                               .node = rf_db_node(server->db),
                                .name = rf_slice_str(server->config.node.name),
                                .cluster = rf_slice_str(server->config.cluster.name),
                            });
@@ -669,8 +669,7 @@ void rf_links_greet(struct rf_shard_host *host)
     const struct rf_ring *ring = rf_shard_view(host->shard)->ring;
     for (uint32_t m = 0; m < ring->n_members && ring->n_members <= GREETED_MAX; m++) {
         uint64_t node = ring->members[m].node;
-        if (node != rf_engine_node(host->base.server->engine) &&
-            ring->members[m].state != RF_MEMBER_LEFT &&
+        if (node != rf_db_node(host->base.server->db) && ring->members[m].state != RF_MEMBER_LEFT &&
             rf_link_thread(host->base.server, node) == host->base.number) {
             forget_address(host, node, ring->members[m].peer_addr);
             (void)dialed_link(host, node, NULL);

@@ -244,7 +244,7 @@ static bool list_nodes(struct rf_control_host *host, struct rf_plugin_reload *re
     if (reload->nodes == NULL) {
         return false;
     }
-    reload->nodes[reload->n_nodes++].node = rf_engine_node(server->engine);
+    reload->nodes[reload->n_nodes++].node = rf_db_node(server->db);
     memcpy(reload->nodes[0].name, server->config.node.name, sizeof(reload->nodes[0].name));
     for (uint32_t i = 0; i < n; i++) {
         const struct rf_member *member = rf_control_member(host->control, i);

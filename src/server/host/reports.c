@@ -163,7 +163,7 @@ static struct rf_message make_report(struct rf_control_host *host, uint32_t self
 
 void rf_reports_hurry(struct rf_control_host *host, uint64_t node)
 {
-    uint64_t      own = rf_engine_node(host->base.server->engine);
+    uint64_t      own = rf_db_node(host->base.server->db);
     uint32_t      self = 0;
     struct rf_buf body = {0};
     if (find_member(host->control, own, &self)) {
@@ -222,7 +222,7 @@ static void add_point(struct rf_reports *reports, const struct rf_control *contr
 void rf_reports_begin(struct rf_control_host *host)
 {
     rf_meter_gauge(&host->reports.meter, host->base.server);
-    rf_reports_hurry(host, rf_engine_node(host->base.server->engine));
+    rf_reports_hurry(host, rf_db_node(host->base.server->db));
 }
 
 void rf_reports_tick(struct rf_control_host *host, const struct rf_histogram *latencies)
@@ -231,7 +231,7 @@ void rf_reports_tick(struct rf_control_host *host, const struct rf_histogram *la
     bool               window_ended = rf_meter_tick(&reports->meter, host, latencies);
     uint32_t           self = 0;
     if (host->view != NULL &&
-        find_member(host->control, rf_engine_node(host->base.server->engine), &self)) {
+        find_member(host->control, rf_db_node(host->base.server->db), &self)) {
         tell_members(host, self);
     }
     if (window_ended) {

@@ -11,7 +11,7 @@
 #include "server/catalog/catalog.h"
 #include "server/host/thread.h"
 #include "server/host/restored.h"
-#include "storage/engine.h"
+#include "storage/db.h"
 
 /* ---- Tables ------------------------------------------------------------------------------- */
 
@@ -71,7 +71,7 @@ struct rf_server {
     enum rf_end                 end;
     const char                 *config_path;
     struct rf_node_config       config;
-    struct rf_engine           *engine;
+    struct rf_db               *db;
     struct rf_catalog           catalog;
     struct rf_watched           watched;
     struct rf_tls_end           tls_end; /* of the files in use */

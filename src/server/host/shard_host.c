@@ -70,7 +70,7 @@ static void notify_watchers(struct rf_shard_host *host, uint64_t token)
                                         : rf_link_handle_thread(watcher.link);
         if (to != host->base.number) {
             mail_frame(host, to, watcher.link == 0 ? RF_MAIL_FRAME : RF_MAIL_ANSWER,
-                       rf_engine_node(host->base.server->engine), &alone);
+                       rf_db_node(host->base.server->db), &alone);
         } else if (watcher.link == 0) {
             host->base.server->client_ops->changed(host, token, false);
         } else {
@@ -211,7 +211,7 @@ static void on_log_written(void *user)
 
 static void do_store(struct rf_shard_host *host, struct rf_store_op *op)
 {
-    uint32_t owner = rf_engine_op_shard(host->base.server->engine, op);
+    uint32_t owner = rf_db_op_shard(host->base.server->db, op);
     if (owner == host->base.number) {
         submit(host, op);
         return;
@@ -305,7 +305,7 @@ static uint32_t prefetch(struct rf_shard_host *host, const struct rf_effects *ef
     for (; at < effects->n && n < RF_PREFETCH_MAX; at++) {
         const struct rf_store_op *op = &effects->list[at].as.store;
         if (effects->list[at].kind == RF_FX_STORE && !rf_store_op_of_partition(op) &&
-            rf_engine_op_shard(host->base.server->engine, op) == host->base.number) {
+            rf_db_op_shard(host->base.server->db, op) == host->base.number) {
             ops[n++] = op;
         }
     }
@@ -640,27 +640,27 @@ struct rf_shard_host_stats rf_shard_host_sum_stats(struct rf_server *server)
 /* ---- Life --------------------------------------------------------------------------------- */
 
 struct own_rows {
-    struct rf_engine *engine;
-    bool              failed; /* there was no memory to read one */
+    struct rf_db *db;
+    bool          failed; /* there was no memory to read one */
 };
 
 static struct rf_version own_version(void *context, const char *key)
 {
     struct own_rows *rows = context;
     struct rf_meta   meta = {0};
-    rows->failed = rows->failed || !rf_ok(rf_engine_meta(rows->engine, key, &meta));
+    rows->failed = rows->failed || !rf_ok(rf_db_meta(rows->db, key, &meta));
     return (struct rf_version){.hlc = meta.hlc};
 }
 
 static struct rf_result make_machine(struct rf_shard_host *host)
 {
     struct rf_server      *server = host->base.server;
-    struct own_rows        rows = {.engine = server->engine};
+    struct own_rows        rows = {.db = server->db};
     struct rf_shard_config config = {
-        .node = rf_engine_node(server->engine),
+        .node = rf_db_node(server->db),
         .shard = (uint8_t)host->base.number,
         .max_requests = (uint32_t)server->config.limits.max_requests,
-        .n_partitions = rf_engine_n_partitions(server->engine),
+        .n_partitions = rf_db_n_partitions(server->db),
         .max_replica_ops = (uint32_t)server->config.limits.max_requests,
         .request_timeout_us = (uint64_t)server->config.limits.request_timeout_ms * 1000,
         .max_ahead_ms = (uint64_t)server->config.clock.max_ahead_ms,
@@ -699,7 +699,7 @@ struct rf_result rf_shard_host_init(struct rf_shard_host *host, struct rf_server
     host->base.on_timer = on_timer;
     host->base.loop.on_turn = end_turn;
     host->base.loop.turn_user = host;
-    host->store = rf_engine_store(server->engine, number);
+    host->store = rf_db_store(server->db, number);
     RF_TRY(make_machine(host));
     RF_TRY(make_contexts(host, ret_why));
     uv_mutex_init(&host->published_lock);

@@ -4,7 +4,7 @@
 #define RF_SERVER_HOST_SHARD_LOG_H
 
 #include "io/bell.h"
-#include "storage/engine.h"
+#include "storage/db.h"
 
 /* Logs that share a thread. It syncs one after the other, so writes of the others gather meanwhile and share
  * their next sync. The price is latency: on a busy node a write waits for up to this many syncs. */

@@ -123,8 +123,8 @@ static void begin_round(struct rf_control_host *host, struct rf_table_change *ch
     change->until_us = rf_clock_now().mono_us + ROUND_US;
     for (uint32_t i = 0; i < rf_control_n_members(host->control); i++) {
         const struct rf_member *member = rf_control_member(host->control, i);
-        if (member->node != rf_engine_node(host->base.server->engine) &&
-            member->state != RF_MEMBER_LEFT && rf_control_alive(host->control, i)) {
+        if (member->node != rf_db_node(host->base.server->db) && member->state != RF_MEMBER_LEFT &&
+            rf_control_alive(host->control, i)) {
             rf_put_u64(&change->awaited, member->node);
         }
     }

@@ -613,8 +613,7 @@ static void log_map(const struct rf_map *before, const struct rf_map *now)
 static void watch_self(struct rf_control_host *host, const struct rf_map *map)
 {
     struct rf_server *server = host->base.server;
-    if (rf_map_is_gone(map, rf_engine_node(server->engine)) &&
-        !atomic_exchange(&server->left, true)) {
+    if (rf_map_is_gone(map, rf_db_node(server->db)) && !atomic_exchange(&server->left, true)) {
         rf_log(RF_LOG_WARN, "left",
                "text=\"this node has left the cluster: it has no data that counts, and answers no "
                "requests. Stop it; with an empty data directory and members among its seeds it "

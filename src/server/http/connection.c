@@ -288,7 +288,7 @@ static void local_path(const struct rf_shard_host *host, char ret_path[LOCAL_PAT
     snprintf(ret_path, LOCAL_PATH_SIZE, "%s/admin.sock", host->base.server->config.node.data_dir);
 }
 
-/* The engine has locked the data directory, so a socket in it is left from an earlier process, or copied. */
+/* The database has locked the data directory, so a socket in it is left from an earlier process, or copied. */
 static void open_local(struct rf_shard_host *host)
 {
     char path[LOCAL_PATH_SIZE];

@@ -325,7 +325,7 @@ static struct rf_relay *dial(struct rf_shard_host *host, const struct rf_member 
 static bool may_ask(const struct rf_shard_host *host, const struct task *task, uint16_t m)
 {
     const struct rf_member *member = &rf_shard_view(host->shard)->ring->members[m];
-    bool                    may = member->node != rf_engine_node(host->base.server->engine) &&
+    bool                    may = member->node != rf_db_node(host->base.server->db) &&
                member->state != RF_MEMBER_LEFT && rf_shard_alive(host->shard, m);
     for (uint32_t i = 0; i < task->n_tried; i++) {
         may = may && task->tried[i] != member->node;

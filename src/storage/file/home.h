@@ -20,7 +20,7 @@ enum rf_sync_mode {
 struct rf_log_follower;
 struct rf_open_files;
 
-struct rf_engine_config {
+struct rf_db_config {
     struct rf_fs fs;
     const char  *dir;          /* made when missing (its parent must exist) */
     uint32_t     n_partitions; /* 1 … 256, a power of two; used at the first start */
@@ -40,7 +40,7 @@ struct rf_engine_config {
     uint64_t
         wal_max; /* bytes of all segments; above it the memtables that need the oldest one are flushed */
     const uint64_t      *
-        tables; /* the users' tables; borrowed until the engine is open. Damage of the log concerns them all */
+        tables; /* the users' tables; borrowed until the database is open. Damage of the log concerns them all */
     uint32_t n_tables;
     uint32_t
         mark_interval_ms; /* marks of comparisons are saved so often (store_api/marks.h); more than twice the time limit
@@ -55,24 +55,24 @@ struct rf_engine_config {
     void *run_context;
     struct rf_log_follower
         *followers; /* storage/wal/follower.h; borrowed. With some no file of the log is reused */
-    const _Atomic uint32_t *n_followers; /* may grow while the engine is open; NULL: none */
+    const _Atomic uint32_t *n_followers; /* may grow while the database is open; NULL: none */
     uint32_t
         disk_reserve; /* hundredths of a percent of the disk that are kept for merges. With less free
                               space new values are refused (RF_STORE_FULL), deletes are not */
 };
 
-static inline uint32_t rf_count_followers(const struct rf_engine_config *config)
+static inline uint32_t rf_count_followers(const struct rf_db_config *config)
 {
     return config->n_followers == NULL ? 0 : atomic_load(config->n_followers);
 }
 
-/* The node. While the engine is open, only token_seed and three fields of the identity change:
+/* The node. While the database is open, only token_seed and three fields of the identity change:
  * cluster, unsure and generation. */
 struct rf_home {
-    struct rf_engine_config config;
-    struct rf_identity      identity;
-    _Atomic uint64_t        token_seed; /* for new files */
-    struct rf_open_files   *open_files; /* the descriptors of table files */
+    struct rf_db_config   config;
+    struct rf_identity    identity;
+    _Atomic uint64_t      token_seed; /* for new files */
+    struct rf_open_files *open_files; /* the descriptors of table files */
 };
 
 /* The store of one shard. */

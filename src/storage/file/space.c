@@ -61,9 +61,9 @@ static void log_level(enum rf_space_level before, enum rf_space_level level, uin
 
 void rf_space_measure(struct rf_space *space)
 {
-    const struct rf_engine_config *config = &space->home->config;
-    uint64_t                       free_bytes = 0;
-    uint64_t                       total = 0;
+    const struct rf_db_config *config = &space->home->config;
+    uint64_t                   free_bytes = 0;
+    uint64_t                   total = 0;
     if (!rf_ok(config->fs.ops->free_space(config->fs.context, config->dir, &free_bytes, &total))) {
         return; /* not known: a write without space will fail */
     }
@@ -100,10 +100,10 @@ bool rf_space_is_critical(struct rf_space *space)
 
 struct rf_result rf_space_reserve(struct rf_space *space, uint64_t bytes)
 {
-    const struct rf_engine_config *config = &space->home->config;
-    uint64_t                       needed = atomic_fetch_add(&space->reserved, bytes) + bytes;
-    uint64_t                       free_bytes = 0;
-    uint64_t                       total = 0;
+    const struct rf_db_config *config = &space->home->config;
+    uint64_t                   needed = atomic_fetch_add(&space->reserved, bytes) + bytes;
+    uint64_t                   free_bytes = 0;
+    uint64_t                   total = 0;
     if (!rf_ok(config->fs.ops->free_space(config->fs.context, config->dir, &free_bytes, &total)) ||
         total == 0) {
         /* Not known: ramfs and some FUSE file systems report a size of 0. A write without space will fail. */

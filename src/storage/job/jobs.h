@@ -95,7 +95,7 @@ void rf_jobs_init(struct rf_jobs *jobs, const struct rf_place *place, struct rf_
 void rf_jobs_fini(struct rf_jobs *jobs);
 void rf_jobs_check(const struct rf_jobs *jobs);
 
-/* As rf_store_job_begin and rf_store_job_end in engine.h. */
+/* As rf_store_job_begin and rf_store_job_end in db.h. */
 struct rf_job   *rf_jobs_begin(struct rf_jobs *jobs);
 struct rf_result rf_jobs_end(struct rf_jobs *jobs, struct rf_job *job);
 
@@ -106,7 +106,7 @@ void rf_jobs_files_changed(struct rf_jobs *jobs, struct rf_part *part);
 void rf_jobs_rows_copied(struct rf_jobs *jobs, struct rf_part *part, size_t bytes);
 /* How far the merges are behind: the highest score of a part, or less during and after a large copy. */
 uint32_t rf_jobs_merge_backlog(const struct rf_jobs *jobs);
-/* As rf_store_set_scrub in engine.h. */
+/* As rf_store_set_scrub in db.h. */
 void rf_jobs_set_scrub(struct rf_jobs *jobs, uint64_t interval_ms);
 /* As scrub_ended_ms in struct rf_store_stats. */
 uint64_t rf_jobs_scrubbed_ms(const struct rf_jobs *jobs);
@@ -127,7 +127,7 @@ void rf_jobs_engine_changed(struct rf_jobs *jobs, const struct rf_store_table *t
 bool rf_jobs_is_leaving(const struct rf_jobs *jobs, const struct rf_part *part);
 /* Takes over a reference to an instance that no manifest names, to close it and delete its directory. */
 void rf_jobs_retire(struct rf_jobs *jobs, struct rf_instance *instance);
-/* As rf_store_engine_job_begin, _engine_job_end, _stop_engines and _engines_stopped in engine.h. */
+/* As rf_store_engine_job_begin, _engine_job_end, _stop_engines and _engines_stopped in db.h. */
 struct rf_job *rf_jobs_engine_begin(struct rf_jobs *jobs, bool may_sweep);
 void           rf_jobs_engine_end(struct rf_jobs *jobs, struct rf_job *job);
 void           rf_jobs_stop_engines(struct rf_jobs *jobs);
@@ -148,7 +148,7 @@ bool rf_jobs_have_room_for_copy(const struct rf_jobs *jobs);
 void rf_jobs_drop_table(struct rf_jobs *jobs, struct rf_store_table *table);
 
 /* These implement, in this order, rf_store_request_flush, _request_compaction, _set_compaction, _flush_wanted, _compaction_wanted,
- * _cancel_compaction, _n_compacted, _backlog and _delay_us of engine.h. */
+ * _cancel_compaction, _n_compacted, _backlog and _delay_us of db.h. */
 void     rf_jobs_request_flush(struct rf_jobs *jobs);
 void     rf_jobs_request_merge(struct rf_jobs *jobs);
 void     rf_jobs_set_merging(struct rf_jobs *jobs, bool on);

@@ -97,7 +97,7 @@ static void want_oldest(struct rf_jobs *jobs)
 
 void rf_jobs_check_limits(struct rf_jobs *jobs, struct rf_store_table *table)
 {
-    const struct rf_engine_config *config = &jobs->place->home->config;
+    const struct rf_db_config *config = &jobs->place->home->config;
     if (jobs->flush.due) {
         return; /* flushes that an earlier call asked for can go on */
     }

@@ -113,8 +113,8 @@ struct rf_part *rf_tables_next(const struct rf_tables *tables, const struct rf_p
 struct rf_result rf_tables_init(struct rf_tables *tables, const struct rf_place *place,
                                 struct rf_partition *partitions, struct rf_old_log *old_log)
 {
-    const struct rf_engine_config *config = &place->home->config;
-    uint64_t                       cache = config->block_cache / config->n_shards;
+    const struct rf_db_config *config = &place->home->config;
+    uint64_t                   cache = config->block_cache / config->n_shards;
     *tables = (struct rf_tables){
         .place = place, .partitions = partitions, .old_log = old_log, .losses = {.place = place}};
     if (cache >= RF_BLOCK_CACHE_MIN) {

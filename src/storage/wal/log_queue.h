@@ -58,7 +58,7 @@ void     rf_log_queue_complete(struct rf_log_queue *queue, struct rf_store_done 
 uint32_t rf_log_queue_poll(struct rf_log_queue *queue, struct rf_store_done *ret_done,
                            uint32_t max);
 
-/* These implement rf_store_set_log_time and rf_store_log_begin, _run, _end, _wake_us and _close; engine.h describes
+/* These implement rf_store_set_log_time and rf_store_log_begin, _run, _end, _wake_us and _close; db.h describes
  * them. */
 void     rf_log_queue_set_time(struct rf_log_queue *queue, uint64_t mono_us);
 bool     rf_log_queue_begin(struct rf_log_queue *queue);

@@ -10,7 +10,7 @@ struct rf_log_stream_config {
     struct rf_fs      fs;
     const char       *wal_dir; /* "<data>/wal"; copied */
     const char       *own_dir; /* of the follower; copied */
-    struct rf_log_run run;     /* rf_engine_log_run */
+    struct rf_log_run run;     /* rf_db_log_run */
 };
 
 /* For each log the sequence number of the next record, 0: the oldest that there is; and the segment with the one before it. After

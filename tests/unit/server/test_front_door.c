@@ -73,8 +73,8 @@ static int set_up(void **state)
     struct rf_shard_config config = test_shard_config(test_node_id(0), 4);
     make_temp_dir(door->store.dir);
     door->store.config = small_config(rf_fs_posix(), door->store.dir);
-    open_engine(&door->store);
-    server->engine = door->store.engine;
+    open_db(&door->store);
+    server->db = door->store.db;
     server->n_shards = 1;
     server->client_ops = &rf_http_ops;
     server->routes = &rf_routes;
@@ -85,7 +85,7 @@ static int set_up(void **state)
     struct rf_shard_host *host = door->host = server->shard_hosts;
     assert_rc_ok(rf_thread_init(&host->base, server, 0));
     host->base.on_timer = on_timer;
-    host->store = rf_engine_store(server->engine, 0);
+    host->store = rf_db_store(server->db, 0);
     uv_mutex_init(&host->published_lock);
     assert_rc_ok(rf_shard_new(&config, &host->shard));
     use_view(door);
@@ -123,7 +123,7 @@ static int tear_down(void **state)
     rf_shard_free(host->shard);
     rf_view_drop(door->view);
     uv_mutex_destroy(&host->published_lock);
-    rf_engine_close(door->server.engine);
+    rf_db_close(door->server.db);
     close(door->client);
     test_free(door->server.shard_hosts);
     test_free(door);

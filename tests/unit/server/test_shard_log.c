@@ -50,11 +50,10 @@ static void slow_disk_is_avoided(void **state)
     make_temp_dir(fixture.dir);
     fixture.config = small_config((struct rf_fs){&ops, rf_fs_posix().context}, fixture.dir);
     fixture.config.wal_allocate = 4096;
-    assert_rc_ok(rf_engine_open(&fixture.config, &fixture.engine, &fixture.error));
-    assert_rc_ok(rf_engine_add_table(fixture.engine, &policy));
+    assert_rc_ok(rf_db_open(&fixture.config, &fixture.db, &fixture.error));
+    assert_rc_ok(rf_db_add_table(fixture.db, &policy));
     assert_int_equal(0, uv_loop_init(&loop));
-    assert_rc_ok(
-        rf_shard_log_init(&log, &loop, rf_engine_store(fixture.engine, 0), &thread, ignore, NULL));
+    assert_rc_ok(rf_shard_log_init(&log, &loop, rf_db_store(fixture.db, 0), &thread, ignore, NULL));
     assert_rc_ok(rf_log_thread_start(&thread));
     (void)needs_log_thread(&log, &loop, 1); /* creates the segment */
 
@@ -69,7 +68,7 @@ static void slow_disk_is_avoided(void **state)
     rf_shard_log_close(&log);
     uv_run(&loop, UV_RUN_DEFAULT);
     assert_int_equal(0, uv_loop_close(&loop));
-    rf_engine_close(fixture.engine);
+    rf_db_close(fixture.db);
 }
 
 int main(void)

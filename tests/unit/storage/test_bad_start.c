@@ -24,21 +24,21 @@ static void make(struct start *start)
     rf_log_setup((enum rf_log_level)(RF_LOG_ERROR + 1), NULL);
     start->base.config = small_config(rf_disk_fs(start->disk), "/node");
     start->base.config.n_partitions = 1;
-    open_engine(&start->base);
+    open_db(&start->base);
     for (unsigned i = 0; i < N_KEYS; i++) {
         snprintf(key, sizeof(key), "key%u", i);
-        assert_int_equal(RF_STORE_STORED, put(rf_engine_store(start->base.engine, 0), key, 9, key));
+        assert_int_equal(RF_STORE_STORED, put(rf_db_store(start->base.db, 0), key, 9, key));
         if (i == N_KEYS / 2) {
-            rf_store_request_flush(rf_engine_store(start->base.engine, 0));
-            assert_int_equal(0, run_store_jobs(rf_engine_store(start->base.engine, 0), 1));
+            rf_store_request_flush(rf_db_store(start->base.db, 0));
+            assert_int_equal(0, run_store_jobs(rf_db_store(start->base.db, 0), 1));
         }
     }
-    rf_engine_close(start->base.engine);
+    rf_db_close(start->base.db);
 }
 
 static void drop(struct start *start)
 {
-    rf_engine_close(start->base.engine);
+    rf_db_close(start->base.db);
     rf_disk_free(start->disk);
 }
 
@@ -50,7 +50,7 @@ static unsigned count_known(struct start *start)
     for (unsigned i = 0; i < N_KEYS; i++) {
         snprintf(key, sizeof(key), "key%u", i);
         struct rf_store_done done =
-            read_key(rf_engine_store(start->base.engine, 0), TEST_TABLE, rf_slice_str(key));
+            read_key(rf_db_store(start->base.db, 0), TEST_TABLE, rf_slice_str(key));
         assert_true(done.status == RF_STORE_FOUND || done.status == RF_STORE_CANNOT_SAY);
         known += done.status == RF_STORE_FOUND;
         rf_blob_drop(rf_store_done_blob(&done));
@@ -61,8 +61,8 @@ static unsigned count_known(struct start *start)
 static void assert_refused(struct start *start, const char *path, const char *advice)
 {
     for (unsigned i = 0; i < 2; i++) {
-        struct rf_engine *engine = NULL;
-        assert_rc(RF_IO_ERROR, rf_engine_open(&start->base.config, &engine, &start->base.error));
+        struct rf_db *db = NULL;
+        assert_rc(RF_IO_ERROR, rf_db_open(&start->base.config, &db, &start->base.error));
         assert_non_null(strstr(start->base.error.text, path));
         assert_non_null(strstr(start->base.error.text, advice));
         /* the end of the segment */
@@ -108,8 +108,8 @@ static void log_is_not_given(void **state)
         } else {
             save_what_is_left(&start, LOG);
         }
-        open_engine(&start.base);
-        assert_int_equal(1 - mended, rf_engine_recovery(start.base.engine).lost_partitions);
+        open_db(&start.base);
+        assert_int_equal(1 - mended, rf_db_recovery(start.base.db).lost_partitions);
         assert_int_equal(mended != 0 ? N_KEYS : 0, count_known(&start));
         drop(&start);
     }
@@ -132,9 +132,9 @@ static void manifest_is_not_given(void **state)
             assert_rc_ok(fs.ops->truncate(fs.context, file, 0));
             fs.ops->close(fs.context, file);
         }
-        open_engine(&start.base);
-        assert_int_equal(1 - mended, rf_engine_recovery(start.base.engine).lost_partitions);
-        assert_int_equal(1 - mended, rf_engine_recovery(start.base.engine).adopted_files);
+        open_db(&start.base);
+        assert_int_equal(1 - mended, rf_db_recovery(start.base.db).lost_partitions);
+        assert_int_equal(1 - mended, rf_db_recovery(start.base.db).adopted_files);
         assert_int_equal(mended != 0 ? N_KEYS : 0, count_known(&start));
         drop(&start);
     }
@@ -187,10 +187,10 @@ static void files_are_missing(void **state)
         assert_rc(i != 3 ? RF_OK : RF_NOT_FOUND,
                   rf_verify_dir(fs, "/node", count_damage, &damages, &counts));
         assert_int_equal(i != 3, damages);
-        open_engine(&start.base);
-        assert_int_equal(i == 0, rf_engine_recovery(start.base.engine).adopted_files);
-        reopen_engine(&start.base);
-        assert_int_equal(1, rf_engine_recovery(start.base.engine).lost_partitions);
+        open_db(&start.base);
+        assert_int_equal(i == 0, rf_db_recovery(start.base.db).adopted_files);
+        reopen_db(&start.base);
+        assert_int_equal(1, rf_db_recovery(start.base.db).lost_partitions);
         assert_int_equal(0, count_known(&start));
         drop(&start);
     }
@@ -206,9 +206,8 @@ static void identity_is_missing(void **state)
         struct rf_fs fs = start.base.config.fs;
         assert_rc_ok(fs.ops->unlink(fs.context, "/node/identity"));
         empty_dir(fs, with_log != 0 ? "/node/p000" : "/node/wal");
-        start.base.engine = NULL;
-        assert_rc(RF_CONFLICT,
-                  rf_engine_open(&start.base.config, &start.base.engine, &start.base.error));
+        start.base.db = NULL;
+        assert_rc(RF_CONFLICT, rf_db_open(&start.base.config, &start.base.db, &start.base.error));
         assert_non_null(strstr(start.base.error.text, "identity is missing"));
         drop(&start);
     }
@@ -224,14 +223,14 @@ static void crash_while_a_manifest_is_repaired(void **state)
         make(&start);
         assert_true(rf_disk_flip(start.disk, MANIFEST, 20, 3));
         rf_disk_stop_after(start.disk, calls);
-        if (rf_ok(rf_engine_open(&start.base.config, &start.base.engine, &start.base.error))) {
-            rf_engine_close(start.base.engine);
+        if (rf_ok(rf_db_open(&start.base.config, &start.base.db, &start.base.error))) {
+            rf_db_close(start.base.db);
         }
         stopped = rf_disk_stopped(start.disk);
         rf_disk_kill(start.disk);
         rf_disk_stop_after(start.disk, 0);
-        open_engine(&start.base);
-        assert_int_equal(1, rf_engine_recovery(start.base.engine).files);
+        open_db(&start.base);
+        assert_int_equal(1, rf_db_recovery(start.base.db).files);
         assert_int_equal(0, count_known(&start));
         drop(&start);
     }
@@ -247,8 +246,8 @@ static void unnamed_file_is_not_given(void **state)
     assert_true(rf_disk_spoil(start.disk, FILE_1, 0, 1u << 20));
     assert_refused(&start, FILE_1, "start again");
     rf_disk_mend(start.disk);
-    open_engine(&start.base);
-    assert_int_equal(1, rf_engine_recovery(start.base.engine).adopted_files);
+    open_db(&start.base);
+    assert_int_equal(1, rf_db_recovery(start.base.db).adopted_files);
     assert_int_equal(N_KEYS, count_known(&start));
     drop(&start);
 }

@@ -211,8 +211,8 @@ static void files_are_read_once(void **state)
     struct rf_disk      *disk = rf_disk_new(5);
     struct store_fixture base = {.config = small_config(rf_disk_fs(disk), "/node")};
     base.config.block_cache = 1 << 20;
-    open_engine(&base);
-    struct rf_store *store = rf_engine_store(base.engine, 0);
+    open_db(&base);
+    struct rf_store *store = rf_db_store(base.db, 0);
     for (uint64_t version = 1; version <= 6; version++) {
         put_all(store, version);
         check_all(store, version);
@@ -228,7 +228,7 @@ static void files_are_read_once(void **state)
     assert_int_equal(before.block_cache_misses, after.block_cache_misses);
     assert_true(after.block_cache_hits >= before.block_cache_hits + N_KEYS);
     assert_true(after.block_cache_blocks != 0 && after.block_cache_bytes <= 1 << 20);
-    rf_engine_close(base.engine);
+    rf_db_close(base.db);
     rf_disk_free(disk);
 }
 
@@ -239,15 +239,15 @@ static void may_be_off(void **state)
     rf_log_setup((enum rf_log_level)(RF_LOG_ERROR + 1), NULL);
     struct rf_disk      *disk = rf_disk_new(5);
     struct store_fixture base = {.config = small_config(rf_disk_fs(disk), "/node")};
-    open_engine(&base);
-    struct rf_store *store = rf_engine_store(base.engine, 0);
+    open_db(&base);
+    struct rf_store *store = rf_db_store(base.db, 0);
     put_all(store, 1);
     check_all(store, 1);
     struct rf_store_stats stats = rf_store_stats(store);
     assert_int_equal(0,
                      stats.block_cache_hits + stats.block_cache_misses + stats.block_cache_bytes);
     assert_true(stats.files_asked >= N_KEYS);
-    rf_engine_close(base.engine);
+    rf_db_close(base.db);
     rf_disk_free(disk);
 }
 
@@ -383,8 +383,8 @@ static void beside_other_threads(void **state)
     busy->base.config = small_config((struct rf_fs){&busy->ops, busy}, busy->base.dir);
     busy->base.config.segment_max = 1 << 20;
     busy->base.config.block_cache = 3 * RF_BLOCK_CACHE_MIN;
-    open_engine(&busy->base);
-    struct rf_store *store = rf_engine_store(busy->base.engine, 0);
+    open_db(&busy->base);
+    struct rf_store *store = rf_db_store(busy->base.db, 0);
     write_some(busy, store, &rng, &version, BUSY_KEYS);
     for (unsigned round = 0; round < 25; round++) {
         write_some(busy, store, &rng, &version, 100);
@@ -403,7 +403,7 @@ static void beside_other_threads(void **state)
     struct rf_store_stats stats = rf_store_stats(store);
     assert_true(stats.block_cache_hits != 0 && stats.block_cache_evicted != 0);
     assert_true(stats.cold_reads != 0 && stats.compactions != 0);
-    rf_engine_close(busy->base.engine);
+    rf_db_close(busy->base.db);
     free(busy);
 }
 

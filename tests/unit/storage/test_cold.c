@@ -6,7 +6,7 @@
 #include "base/log.h"
 #include "format/set.h"
 #include "io/fs_posix.h"
-#include "storage/engine_private.h"
+#include "storage/db_private.h"
 
 struct cold {
     struct store_fixture base;
@@ -45,7 +45,7 @@ static struct rf_result cold_pread(void *context, struct rf_file file, void *to,
 
 static struct rf_store *store_of(struct cold *cold)
 {
-    return rf_engine_store(cold->base.engine, 0);
+    return rf_db_store(cold->base.db, 0);
 }
 
 static void flush_all(struct rf_store *store)
@@ -69,7 +69,7 @@ static int set_up(void **state)
     cold->ops.pread = watched_pread;
     cold->ops.pread_cached = cold_pread;
     cold->base.config = small_config((struct rf_fs){&cold->ops, cold}, cold->base.dir);
-    open_engine(&cold->base);
+    open_db(&cold->base);
     *state = cold;
     return 0;
 }
@@ -77,7 +77,7 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     struct cold *cold = *state;
-    rf_engine_close(cold->base.engine);
+    rf_db_close(cold->base.db);
     free(cold);
     return 0;
 }

@@ -6,7 +6,7 @@
 
 #include "base/log.h"
 #include "sim/disk.h"
-#include "storage/engine_private.h"
+#include "storage/db_private.h"
 #include "storage/file/sst_writer.h"
 
 #define MIB (1024u * 1024)
@@ -44,18 +44,18 @@ static struct rf_plugin_use  strategy = {.ops = &(const struct rf_compaction_ops
 static struct rf_plugin_use *fallback; /* the default strategy */
 
 struct place {
-    struct rf_disk   *disk;
-    struct rf_engine *engine;
-    struct rf_store  *store;
-    uint64_t          hlc;
+    struct rf_disk  *disk;
+    struct rf_db    *db;
+    struct rf_store *store;
+    uint64_t         hlc;
 };
 
 static void open_place(struct place *place, uint32_t n_partitions, uint64_t memory_max)
 {
-    struct rf_engine_error  error;
-    struct rf_engine_config config;
-    struct rf_table_policy  policy = {
-         .id = TEST_TABLE, .compaction = &strategy, .compaction_default = fallback};
+    struct rf_db_error     error;
+    struct rf_db_config    config;
+    struct rf_table_policy policy = {
+        .id = TEST_TABLE, .compaction = &strategy, .compaction_default = fallback};
     strategy.options[LEAST] = 2;
     strategy.options[SPLIT] = 0;
     strategy.options[PRESSURE] = 0;
@@ -64,15 +64,15 @@ static void open_place(struct place *place, uint32_t n_partitions, uint64_t memo
     config.n_partitions = n_partitions;
     config.segment_max = 64 * MIB;
     config.memtable_total_max = memory_max;
-    assert_rc_ok(rf_engine_open(&config, &place->engine, &error));
-    assert_rc_ok(rf_engine_add_table(place->engine, &policy));
-    place->store = rf_engine_store(place->engine, 0);
+    assert_rc_ok(rf_db_open(&config, &place->db, &error));
+    assert_rc_ok(rf_db_add_table(place->db, &policy));
+    place->store = rf_db_store(place->db, 0);
     set_store_time(place->store, 1000000);
 }
 
 static void close_place(struct place *place)
 {
-    rf_engine_close(place->engine);
+    rf_db_close(place->db);
     rf_disk_free(place->disk);
 }
 
@@ -411,7 +411,7 @@ static void change_codec(struct place *place, enum rf_sst_codec from, enum rf_ss
     uint64_t bytes = rf_store_stats(place->store).file_bytes;
     assert_true(bytes < MIB / 4);
     rf_log_setup((enum rf_log_level)(RF_LOG_ERROR + 1), NULL);
-    leave_free(place->engine, place->disk, 2 * bytes);
+    leave_free(place->db, place->disk, 2 * bytes);
 }
 
 /* A merge to a weaker compression reserves the raw size of its rows, so it is refused before it fills the disk. */
@@ -433,7 +433,7 @@ static void weaker_compression_needs_more_room(void **state)
             struct rf_job *job = rf_store_job_begin(place.store);
             assert_true(rf_job_step(job));
             assert_rc(RF_DISK_RESERVE, rf_store_job_end(place.store, job));
-            leave_free(place.engine, place.disk, 3 * MIB);
+            leave_free(place.db, place.disk, 3 * MIB);
             rf_store_request_compaction(place.store);
         }
         assert_int_equal(0, run_store_jobs(place.store, 1010000));
@@ -452,7 +452,7 @@ static void unsound_file_waits_for_its_raw_size(void **state)
     rf_tables_find(&place.store->tables, TEST_TABLE)->parts[0].files[0]->unsound = true;
     assert_int_equal(0, run_store_jobs(place.store, 1100000));
     assert_int_equal(0, rf_store_stats(place.store).compactions);
-    leave_free(place.engine, place.disk, 100 * MIB);
+    leave_free(place.db, place.disk, 100 * MIB);
     assert_int_equal(0, run_store_jobs(place.store, 1200000));
     assert_int_equal(1, rf_store_stats(place.store).compactions);
     rf_log_setup(RF_LOG_INFO, NULL);
@@ -615,7 +615,7 @@ static void a_long_merge_delays_no_other_flush(void **state)
     for (unsigned all = 0; all < 2; all++) {
         struct place place;
         open_place(&place, 16, all != 0 ? MIB : 0);
-        place.engine->home.config.memtable_max = all != 0 ? 0 : MIB;
+        place.db->home.config.memtable_max = all != 0 ? 0 : MIB;
         strategy.options[LEAST] = 99;
         for (unsigned i = 0; i < 2; i++) {
             (void)fill(&place, 0, 400, 100);
@@ -711,11 +711,11 @@ static void own_tables_wait_for_space(void **state)
     }
     work(&place);
     rf_log_setup((enum rf_log_level)(RF_LOG_ERROR + 1), NULL);
-    leave_free(place.engine, place.disk, 100);
+    leave_free(place.db, place.disk, 100);
     rf_store_set_compaction(place.store, true);
     assert_int_equal(0, run_store_jobs(place.store, 1100000));
     assert_int_equal(0, rf_store_stats(place.store).compactions);
-    leave_free(place.engine, place.disk, 100u << 20);
+    leave_free(place.db, place.disk, 100u << 20);
     assert_int_equal(0, run_store_jobs(place.store, 1200000));
     assert_int_equal(1, rf_store_stats(place.store).compactions);
     rf_log_setup(RF_LOG_INFO, NULL);

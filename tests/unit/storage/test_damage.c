@@ -8,7 +8,7 @@
 
 #include "base/log.h"
 #include "sim/disk.h"
-#include "storage/engine_private.h"
+#include "storage/db_private.h"
 
 #define N_KEYS 24u
 #define FILE_1 "/node/p000/0000000000000001.sst"
@@ -21,7 +21,7 @@ struct damage {
 
 static struct rf_store *store_of(struct damage *damage)
 {
-    return rf_engine_store(damage->base.engine, 0);
+    return rf_db_store(damage->base.db, 0);
 }
 
 static struct rf_part *part_of(struct damage *damage)
@@ -33,13 +33,13 @@ static void open_it(struct damage *damage)
 {
     struct rf_table_policy policy = {
         .id = TEST_TABLE, .codec = RF_SST_LZ4, .bloom_bits_per_key = 10};
-    assert_rc_ok(rf_engine_open(&damage->base.config, &damage->base.engine, &damage->base.error));
-    assert_rc_ok(rf_engine_add_table(damage->base.engine, &policy));
+    assert_rc_ok(rf_db_open(&damage->base.config, &damage->base.db, &damage->base.error));
+    assert_rc_ok(rf_db_add_table(damage->base.db, &policy));
 }
 
 static void reopen(struct damage *damage)
 {
-    rf_engine_close(damage->base.engine);
+    rf_db_close(damage->base.db);
     open_it(damage);
 }
 
@@ -54,7 +54,7 @@ static void make(struct damage *damage)
 
 static void drop(struct damage *damage)
 {
-    rf_engine_close(damage->base.engine);
+    rf_db_close(damage->base.db);
     rf_disk_free(damage->disk);
 }
 
@@ -369,7 +369,7 @@ static void file_is_remembered(void **state)
     assert_true(rf_disk_flip(damage.disk, FILE_1, file_size(&damage) - 100, 3));
     for (int i = 0; i < 3; i++) {
         reopen(&damage);
-        assert_int_equal(1, rf_engine_recovery(damage.base.engine).damaged_files);
+        assert_int_equal(1, rf_db_recovery(damage.base.db).damaged_files);
         assert_int_equal(N_KEYS, count_silent(&damage));
         assert_int_equal(1, rf_store_stats(store_of(&damage)).damages);
     }
@@ -521,7 +521,7 @@ static void purging_beside_a_damage(void **state)
     uint32_t               silent = 0;
     (void)damage_block(&damage);
     silent = silent_keys(&damage);
-    assert_rc_ok(rf_engine_add_table(damage.base.engine, &policy));
+    assert_rc_ok(rf_db_add_table(damage.base.db, &policy));
     for (unsigned i = 0; i < N_KEYS; i++) {
         char key[16];
         snprintf(key, sizeof(key), "key%u", i);
@@ -894,7 +894,7 @@ static void deleted_file_is_lost_as_a_whole(void **state)
         assert_int_equal(RF_STORE_CANNOT_SAY, get(&damage, 1).status);
         rebuild(&damage);
         run_jobs(&damage, 60000);
-        assert_false(rf_manifest_holds(&damage.base.engine->partitions[0].manifest, 1));
+        assert_false(rf_manifest_holds(&damage.base.db->partitions[0].manifest, 1));
         assert_int_equal(0, losses->n_damages);
         assert_int_equal(0, count_silent(&damage));
         assert_value(store_of(&damage), "other", "file");
@@ -923,11 +923,11 @@ static void rebuilt_block(void **state)
         assert_value(store_of(&damage), "never", NULL);
         reopen(&damage);
     }
-    assert_int_equal(1, damage.base.engine->partitions[0].manifest.n_losses);
+    assert_int_equal(1, damage.base.db->partitions[0].manifest.n_losses);
     flush(&damage);
     merge(&damage, 3);
     assert_int_equal(1, rf_store_stats(store_of(&damage)).files);
-    assert_int_equal(0, damage.base.engine->partitions[0].manifest.n_losses);
+    assert_int_equal(0, damage.base.db->partitions[0].manifest.n_losses);
     assert_int_equal(0, count_silent(&damage));
     drop(&damage);
 }
@@ -954,7 +954,7 @@ static void loss_ends_amid_a_read(void **state)
     struct rf_cold_read *read = rf_store_cold_begin(store);
     assert_non_null(read);
     merge(&damage, 3);
-    assert_false(rf_manifest_holds(&damage.base.engine->partitions[0].manifest, 1));
+    assert_false(rf_manifest_holds(&damage.base.db->partitions[0].manifest, 1));
     end_loss(&damage, loss_of(&damage).id);
     run_jobs(&damage, 5000);
     assert_int_not_equal(0, file_size(&damage)); /* it can be opened */
@@ -1069,7 +1069,7 @@ static void closed_after_its_rebuild(void **state)
     end_loss(&damage, loss.id);
     run_jobs(&damage, 2);
     assert_int_equal(0, rf_store_stats(store_of(&damage)).damages);
-    assert_int_equal(0, damage.base.engine->partitions[0].manifest.n_losses);
+    assert_int_equal(0, damage.base.db->partitions[0].manifest.n_losses);
     drop(&damage);
 }
 
@@ -1088,9 +1088,9 @@ static void numbers_of_losses_rise_over_restarts(void **state)
     assert_int_not_equal(0, earlier);
     end_loss(&damage, earlier);
     run_jobs(&damage, 2);
-    assert_int_equal(0, damage.base.engine->partitions[0].manifest.n_losses);
+    assert_int_equal(0, damage.base.db->partitions[0].manifest.n_losses);
     reopen(&damage);
-    assert_true(damage.base.engine->partitions[0].last_loss > earlier);
+    assert_true(damage.base.db->partitions[0].last_loss > earlier);
     drop(&damage);
 }
 
@@ -1120,12 +1120,12 @@ static void merge_bad_file(uint32_t n_others)
         assert_int_equal(0, run_store_jobs(store, 50000)); /* the old log goes, and makes room */
         rf_store_set_compaction(store, true);
     }
-    leave_free(damage.base.engine, damage.disk, 100);
+    leave_free(damage.base.db, damage.disk, 100);
     assert_int_equal(0, run_store_jobs(store, 100000));
-    assert_true(rf_manifest_holds(&damage.base.engine->partitions[0].manifest, 1));
-    leave_free(damage.base.engine, damage.disk, 100u << 20);
+    assert_true(rf_manifest_holds(&damage.base.db->partitions[0].manifest, 1));
+    leave_free(damage.base.db, damage.disk, 100u << 20);
     assert_int_equal(0, run_store_jobs(store, 200000));
-    assert_false(rf_manifest_holds(&damage.base.engine->partitions[0].manifest, 1));
+    assert_false(rf_manifest_holds(&damage.base.db->partitions[0].manifest, 1));
     drop(&damage);
 }
 
@@ -1166,7 +1166,7 @@ static void own_rows_keep_their_version(void **state)
                 rf_disk_flip(damage.disk, FILE_2, way == 0 ? 40 : file_size(&damage) - 100, 3));
             reopen(&damage);
         }
-        struct rf_meta meta = meta_of(damage.base.engine, "name");
+        struct rf_meta meta = meta_of(damage.base.db, "name");
         assert_slice(meta.value, "old");
         assert_int_equal(200, meta.hlc);
         drop(&damage);
@@ -1184,7 +1184,7 @@ static void own_rows_need_memory(void **state)
         struct rf_meta meta = {0};
         make_own_rows(&damage);
         test_mem_countdown = n;
-        struct rf_result read = rf_engine_meta(damage.base.engine, "name", &meta);
+        struct rf_result read = rf_db_meta(damage.base.db, "name", &meta);
         failed = test_mem_countdown == 0;
         test_mem_countdown = 0;
         if (rf_ok(read)) {

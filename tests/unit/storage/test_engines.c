@@ -741,13 +741,13 @@ static void begin_snapshot(struct rig *rig, const char *name)
 {
     const struct rf_snapshot_request request = {
         .name = name, .table_name = "t", .table = TEST_TABLE};
-    assert_rc_ok(rf_snapshot_create(rf_engine_snapshots(rig->engine), &request));
+    assert_rc_ok(rf_snapshot_create(rf_db_snapshots(rig->db), &request));
 }
 
 static const struct rf_snapshot_info *end_snapshot(struct rig *rig, const char *name)
 {
     rig_settle(rig);
-    const struct rf_snapshot_info *info = rf_snapshot_find(rf_engine_snapshots(rig->engine), name);
+    const struct rf_snapshot_info *info = rf_snapshot_find(rf_db_snapshots(rig->db), name);
     assert_int_equal(RF_SNAPSHOT_DONE, info->state);
     return info;
 }

@@ -10,7 +10,7 @@
 
 #include "base/log.h"
 #include "io/fs_posix.h"
-#include "storage/engine_private.h"
+#include "storage/db_private.h"
 
 enum call { OPEN, PWRITE, SYNC, SYNC_DIR, N_CALLS };
 
@@ -80,7 +80,7 @@ static int make_faults(void **state)
     struct rf_fs fs = {&faults->ops, faults};
     faults->base.config = small_config(fs, faults->base.dir);
     faults->base.config.segment_max = 1; /* each group gets its own segment */
-    open_engine(&faults->base);
+    open_db(&faults->base);
     *state = faults;
     return 0;
 }
@@ -88,14 +88,14 @@ static int make_faults(void **state)
 static int drop_faults(void **state)
 {
     struct faults *faults = *state;
-    rf_engine_close(faults->base.engine);
+    rf_db_close(faults->base.db);
     free(faults);
     return 0;
 }
 
 static struct rf_store *store_of(struct faults *faults)
 {
-    return rf_engine_store(faults->base.engine, 0);
+    return rf_db_store(faults->base.db, 0);
 }
 
 /* Tries to write the waiting group some time after the last try. Returns false if the log still waits. */
@@ -135,7 +135,7 @@ static void waits_for(struct faults *faults, enum call call, enum rf_rc rc, cons
     assert_true(run_log(store));
     assert_int_equal(1, rf_lsm_ops.poll(store, &done, 1));
     assert_int_equal(RF_STORE_STORED, done.status);
-    assert_int_equal(RF_STORAGE_OK, rf_engine_storage_state(faults->base.engine));
+    assert_int_equal(RF_STORAGE_OK, rf_db_storage_state(faults->base.db));
 }
 
 /* A log without space, or without a descriptor for its next segment or for the directory, waits and then
@@ -150,13 +150,13 @@ static void log_waits(void **state)
     waits_for(faults, OPEN, RF_DISK_RESERVE, "inode");
     waits_for(faults, PWRITE, RF_DISK_RESERVE, "space");
     assert_int_equal(RF_STORE_STORED, put(store_of(faults), "after", 1, "v"));
-    reopen_engine(&faults->base);
+    reopen_db(&faults->base);
     static const char *const keys[] = {"before", "descriptor", "directory",
                                        "inode",  "space",      "after"};
     for (unsigned i = 0; i < 6; i++) {
         assert_value(store_of(faults), keys[i], "v");
     }
-    assert_int_equal(0, rf_engine_recovery(faults->base.engine).damaged_segments);
+    assert_int_equal(0, rf_db_recovery(faults->base.db).damaged_segments);
 }
 
 /* A missing descriptor during the deletion of segments only delays the deletion. Otherwise the log would grow
@@ -184,7 +184,7 @@ static void deletion_goes_on(void **state)
     assert_int_equal(0, run_store_jobs(store, 5000));
     assert_true(rf_store_stats(store).wal_live_bytes < full / 2);
     assert_int_equal(RF_STORE_STORED, put(store, "after", 1, "v"));
-    reopen_engine(&faults->base);
+    reopen_db(&faults->base);
     assert_value(store_of(faults), "k0", "v");
     assert_value(store_of(faults), "after", "v");
 }
@@ -227,12 +227,12 @@ static void errors_are_final(void **state)
         faults->rc[call] = RF_OK;
         assert_int_equal(RF_STORE_FAILED, put(store, "refused", 1, "v"));
         assert_true(rf_store_read_only(store));
-        assert_int_equal(RF_STORAGE_READ_ONLY, rf_engine_storage_state(faults->base.engine));
+        assert_int_equal(RF_STORAGE_READ_ONLY, rf_db_storage_state(faults->base.db));
         assert_false(run_log(store));
         assert_null(rf_store_job_begin(store));
         assert_value(store, key, "v");
-        reopen_engine(&faults->base);
-        assert_int_equal(RF_STORAGE_OK, rf_engine_storage_state(faults->base.engine));
+        reopen_db(&faults->base);
+        assert_int_equal(RF_STORAGE_OK, rf_db_storage_state(faults->base.db));
         assert_value(store_of(faults), key, "v");
         assert_value(store_of(faults), "refused", NULL);
     }
@@ -396,13 +396,13 @@ static struct rf_result watch_sync_dir(void *context, const char *path)
 static void one_sync_for_all_partitions(void **state)
 {
     struct faults *faults = *state;
-    rf_engine_close(faults->base.engine);
+    rf_db_close(faults->base.db);
     make_temp_dir(faults->base.dir);
     faults->base.config.n_partitions = 16;
-    open_engine(&faults->base);
+    open_db(&faults->base);
     faults->ops.mkdir = watch_mkdir;
     faults->ops.sync_dir = watch_sync_dir;
-    reopen_engine(&faults->base);
+    reopen_db(&faults->base);
     assert_in_range(faults->n_data_syncs, 1, 8);
 }
 

@@ -17,7 +17,7 @@ static int make_files(void **state)
     files->disk = rf_disk_new(5);
     files->base.config = small_config(rf_disk_fs(files->disk), "/node");
     files->base.config.n_partitions = 1;
-    open_engine(&files->base);
+    open_db(&files->base);
     *state = files;
     return 0;
 }
@@ -25,7 +25,7 @@ static int make_files(void **state)
 static int drop_files(void **state)
 {
     struct files_fixture *files = *state;
-    rf_engine_close(files->base.engine);
+    rf_db_close(files->base.db);
     rf_disk_free(files->disk);
     free(files);
     return 0;
@@ -33,7 +33,7 @@ static int drop_files(void **state)
 
 static struct rf_store *store_of(struct files_fixture *files)
 {
-    return rf_engine_store(files->base.engine, 0);
+    return rf_db_store(files->base.db, 0);
 }
 
 static void flush(struct files_fixture *files, uint64_t wall_ms)
@@ -55,8 +55,8 @@ static void fill(struct files_fixture *files, unsigned n, uint64_t hlc, const ch
 
 static void reopen(struct files_fixture *files)
 {
-    rf_engine_close(files->base.engine);
-    open_engine(&files->base);
+    rf_db_close(files->base.db);
+    open_db(&files->base);
 }
 
 /* A table above storage.memtable is flushed. This trims the log and frees memory. A store with twice its
@@ -203,7 +203,7 @@ static void files_left_out(void **state)
 {
     struct files_fixture  *files = *state;
     struct rf_table_policy policy = {.id = TEST_TABLE, .bloom_bits_per_key = 10};
-    assert_rc_ok(rf_engine_add_table(files->base.engine, &policy));
+    assert_rc_ok(rf_db_add_table(files->base.db, &policy));
     struct rf_store *store = store_of(files);
     fill(files, 50, 100, "new");
     flush(files, 1);
@@ -230,7 +230,7 @@ static void absent_keys_read_nothing(void **state)
 {
     struct files_fixture  *files = *state;
     struct rf_table_policy policy = {.id = TEST_TABLE, .bloom_bits_per_key = 10};
-    assert_rc_ok(rf_engine_add_table(files->base.engine, &policy));
+    assert_rc_ok(rf_db_add_table(files->base.db, &policy));
     struct rf_store *store = store_of(files);
     for (uint32_t file = 0; file < 2; file++) {
         fill(files, 500, 100 + file, "value");
@@ -392,21 +392,21 @@ static void damaged_at_start(void **state)
     first_file(path);
     assert_true(rf_disk_flip(files->disk, path, 40, 3));
     reopen(files); /* data blocks are checked when they are read */
-    assert_int_equal(0, rf_engine_recovery(files->base.engine).damaged_files);
+    assert_int_equal(0, rf_db_recovery(files->base.db).damaged_files);
     struct rf_file file;
     struct rf_fs   fs = files->base.config.fs;
     assert_rc_ok(fs.ops->open(fs.context, path, RF_OPEN_WRITE, &file));
     assert_rc_ok(fs.ops->truncate(fs.context, file, 300));
     fs.ops->close(fs.context, file);
     reopen(files);
-    assert_int_equal(1, rf_engine_recovery(files->base.engine).damaged_files);
+    assert_int_equal(1, rf_db_recovery(files->base.db).damaged_files);
     struct rf_store *store = store_of(files);
     assert_int_equal(RF_STORE_CANNOT_SAY, read_key(store, TEST_TABLE, rf_slice_str("k3")).status);
     assert_int_equal(RF_STORE_STORED, put(store, "k3", 200, "v"));
     assert_true(rf_disk_flip(files->disk, "/node/p000/manifest", 20, 3));
     reopen(files);
     reopen(files);
-    assert_int_equal(1, rf_engine_recovery(files->base.engine).lost_partitions);
+    assert_int_equal(1, rf_db_recovery(files->base.db).lost_partitions);
     assert_int_equal(1, rf_store_stats(store_of(files)).lost_partitions);
     assert_int_equal(RF_STORE_CANNOT_SAY,
                      read_key(store_of(files), TEST_TABLE, rf_slice_str("k3")).status);
@@ -422,10 +422,10 @@ static void damaged_tail_of_manifest(void **state)
     flush(files, 1); /* the file's record is the last one */
     assert_true(rf_disk_flip(files->disk, "/node/p000/manifest", 48 + 176 + 42, 3));
     reopen(files);
-    assert_true(rf_engine_recovery(files->base.engine).adopted_files >= 1);
+    assert_true(rf_db_recovery(files->base.db).adopted_files >= 1);
     assert_value(store_of(files), "k15", "w");
     reopen(files);
-    assert_int_equal(0, rf_engine_recovery(files->base.engine).adopted_files);
+    assert_int_equal(0, rf_db_recovery(files->base.db).adopted_files);
     assert_value(store_of(files), "k15", "w");
 }
 
@@ -448,7 +448,7 @@ static void damage_amid_a_manifest(void **state)
     assert_true(rf_disk_flip(files->disk, "/node/p000/manifest", 48 + 176 + 42, 3));
     for (unsigned i = 0; i < 2; i++) {
         reopen(files);
-        assert_int_equal(1, rf_engine_recovery(files->base.engine).lost_partitions);
+        assert_int_equal(1, rf_db_recovery(files->base.db).lost_partitions);
         assert_int_equal(RF_STORE_CANNOT_SAY,
                          read_key(store_of(files), TEST_TABLE, rf_slice_str("k3")).status);
     }
@@ -463,7 +463,7 @@ static void damaged_log(void **state)
     assert_true(rf_disk_flip(files->disk, "/node/wal/000-0000000000000001.wal", 300, 1));
     for (unsigned i = 0; i < 3; i++) {
         reopen(files);
-        assert_true(rf_engine_recovery(files->base.engine).lost_partitions == 1);
+        assert_true(rf_db_recovery(files->base.db).lost_partitions == 1);
         struct rf_store *store = store_of(files);
         assert_int_equal(RF_STORE_CANNOT_SAY,
                          read_key(store, TEST_TABLE, rf_slice_str("k25")).status);
@@ -475,7 +475,7 @@ static void damaged_log(void **state)
     apply_row(store_of(files), RF_TABLE_META, &row, RF_APPLY_MERGE);
     flush(files, 1);
     reopen(files);
-    assert_slice(meta_of(files->base.engine, "name").value, "v"); /* no other node has this row */
+    assert_slice(meta_of(files->base.db, "name").value, "v"); /* no other node has this row */
 }
 
 /* Writes rows to every partition except `without`, one group each, until each has `n`. */
@@ -503,17 +503,17 @@ static void damage_concerns_its_partition(void **state)
     uint32_t              own = (uint32_t)token_of(key) & 3;
     for (unsigned part = 0; part < 2; part++) {
         char path[64];
-        rf_engine_close(files->base.engine);
+        rf_db_close(files->base.db);
         files->base.config.dir = part == 0 ? "/one" : "/two";
         files->base.config.n_partitions = 4;
-        open_engine(&files->base);
+        open_db(&files->base);
         assert_int_equal(RF_STORE_STORED, put(store_of(files), key, 50, "v"));
         fill_partitions(store_of(files), 2, own);
         assert_int_equal(RF_STORE_STORED, put(store_of(files), "later", 50, "v"));
         snprintf(path, sizeof(path), "%s/wal/000-0000000000000001.wal", files->base.config.dir);
         assert_true(rf_disk_flip(disk, path, part == 0 ? 40 : 120, 3));
         reopen(files);
-        assert_int_equal(1, rf_engine_recovery(files->base.engine).lost_partitions);
+        assert_int_equal(1, rf_db_recovery(files->base.db).lost_partitions);
         assert_int_equal(RF_STORE_CANNOT_SAY,
                          read_key(store_of(files), TEST_TABLE, rf_slice_str(key)).status);
         for (unsigned i = 1; i < 40; i++) {
@@ -534,9 +534,9 @@ static void idle_mark_tells_damage(void **state)
     struct files_fixture *files = *state;
     for (unsigned idle = 0; idle < 2; idle++) {
         char path[64];
-        rf_engine_close(files->base.engine);
+        rf_db_close(files->base.db);
         files->base.config.dir = idle == 0 ? "/busy" : "/idle";
-        open_engine(&files->base);
+        open_db(&files->base);
         struct rf_store *store = store_of(files);
         rf_store_set_log_time(store, 1000000);
         assert_int_equal(RF_STORE_STORED, put(store, "k", 50, "v"));
@@ -550,8 +550,8 @@ static void idle_mark_tells_damage(void **state)
         snprintf(path, sizeof(path), "%s/wal/000-0000000000000001.wal", files->base.config.dir);
         assert_true(rf_disk_flip(files->disk, path, 130, 3));
         reopen(files);
-        assert_int_equal(idle, rf_engine_recovery(files->base.engine).lost_partitions);
-        assert_int_equal(1 - idle, rf_engine_recovery(files->base.engine).torn_tails);
+        assert_int_equal(idle, rf_db_recovery(files->base.db).lost_partitions);
+        assert_int_equal(1 - idle, rf_db_recovery(files->base.db).torn_tails);
         assert_int_equal(idle == 0 ? RF_STORE_ABSENT : RF_STORE_CANNOT_SAY,
                          read_key(store_of(files), TEST_TABLE, rf_slice_str("k")).status);
     }
@@ -583,7 +583,7 @@ static void failed_sync_is_final(void **state)
         struct rf_store *store = store_of(files);
         /* the same as `group` */
         assert_int_equal(RF_STORE_STORED, put(store, "before", 50 + mode, "v"));
-        assert_rc_ok(rf_engine_add_table(files->base.engine, &policy));
+        assert_rc_ok(rf_db_add_table(files->base.db, &policy));
         rf_store_set_log_time(store, 1000000);
         rf_disk_fail_syncs(files->disk, 2);
         struct rf_row row = row_of("after", 60 + mode, "v");
@@ -611,9 +611,9 @@ static void failed_sync_is_final(void **state)
         set_store_time(store, 5000);
         assert_null(rf_store_job_begin(store));
         assert_int_equal(1, failures_left(files->base.config.fs));
-        rf_engine_close(files->base.engine);
+        rf_db_close(files->base.db);
         rf_disk_crash(files->disk);
-        open_engine(&files->base);
+        open_db(&files->base);
         assert_value(store_of(files), "before", "v");
         assert_value(store_of(files), "late", NULL);
         struct rf_fs fs = files->base.config.fs;
@@ -636,8 +636,8 @@ static void behind_damage(void **state)
     fill(files, 8, 100, "v");
     assert_true(rf_disk_flip(files->disk, "/node/wal/000-0000000000000001.wal", 20, 1));
     reopen(files);
-    assert_int_equal(1, rf_engine_recovery(files->base.engine).damaged_segments);
-    assert_int_equal(7, rf_engine_recovery(files->base.engine).records);
+    assert_int_equal(1, rf_db_recovery(files->base.db).damaged_segments);
+    assert_int_equal(7, rf_db_recovery(files->base.db).records);
     for (unsigned i = 1; i <= 2; i++) {
         unsigned n = 0;
         put(store_of(files), "more", 200 + i, "v");
@@ -646,7 +646,7 @@ static void behind_damage(void **state)
         assert_rc_ok(fs.ops->list(fs.context, "/node/wal", count_damaged, &n));
         assert_int_equal(1, n);
         reopen(files);
-        assert_int_equal(0, rf_engine_recovery(files->base.engine).damaged_segments);
+        assert_int_equal(0, rf_db_recovery(files->base.db).damaged_segments);
     }
 }
 
@@ -664,8 +664,8 @@ static void missing_between_segments(void **state)
     assert_rc_ok(fs.ops->truncate(fs.context, file, size - 10));
     fs.ops->close(fs.context, file);
     reopen(files);
-    assert_int_equal(1, rf_engine_recovery(files->base.engine).damaged_segments);
-    assert_int_equal(1, rf_engine_recovery(files->base.engine).lost_partitions);
+    assert_int_equal(1, rf_db_recovery(files->base.db).damaged_segments);
+    assert_int_equal(1, rf_db_recovery(files->base.db).lost_partitions);
 }
 
 /* A log without space waits, and continues when there is space. It acknowledges nothing in between and loses
@@ -690,8 +690,8 @@ static void log_waits_for_space(void **state)
         assert_int_equal(RF_STORE_FULL, put(store, "more", 1, "v"));
         assert_false(rf_store_read_only(store));
     }
-    assert_true(rf_engine_disk(files->base.engine).full);
-    assert_int_equal(RF_STORAGE_FULL, rf_engine_storage_state(files->base.engine));
+    assert_true(rf_db_disk(files->base.db).full);
+    assert_int_equal(RF_STORAGE_FULL, rf_db_storage_state(files->base.db));
     rf_disk_set_capacity(files->disk, UINT64_MAX);
     set_store_time(store, 9000);
     done = finish_one(store);
@@ -699,7 +699,7 @@ static void log_waits_for_space(void **state)
     assert_int_equal(0, run_store_jobs(store, 9500));
     assert_int_equal(RF_STORE_STORED, put(store, "more", 1, "v"));
     reopen(files);
-    assert_int_equal(0, rf_engine_recovery(files->base.engine).damaged_segments);
+    assert_int_equal(0, rf_db_recovery(files->base.db).damaged_segments);
     assert_value(store_of(files), "waits", "v");
     assert_value(store_of(files), "more", "v");
 }
@@ -757,7 +757,7 @@ static struct rf_disk_space resize(struct files_fixture *files, unsigned percent
     rf_disk_set_capacity(files->disk, rf_disk_used(files->disk) / 100 * percent);
     wall_ms += 2000;
     assert_int_equal(0, run_store_jobs(store_of(files), wall_ms));
-    return rf_engine_disk(files->base.engine);
+    return rf_db_disk(files->base.db);
 }
 
 /* The alarm comes before the refusal, and a level ends only with an eighth of the reserve free in addition
@@ -784,7 +784,7 @@ static void alarm_before_full(void **state)
         assert_int_equal(steps[i].low, disk.low);
         assert_int_equal(steps[i].full, disk.full);
         assert_int_equal(steps[i].full ? RF_STORAGE_FULL : RF_STORAGE_OK,
-                         rf_engine_storage_state(files->base.engine));
+                         rf_db_storage_state(files->base.db));
         assert_true(disk.total_bytes - disk.free_bytes <= rf_disk_used(files->disk));
     }
     assert_int_equal(RF_STORE_STORED, put(store_of(files), "more", 1, "v"));
@@ -805,20 +805,20 @@ static void memtables_have_room(void **state)
     reopen(files);
     store = store_of(files);
     unsigned n = 0;
-    for (; n < 100 && !rf_engine_disk(files->base.engine).full; n++) {
+    for (; n < 100 && !rf_db_disk(files->base.db).full; n++) {
         snprintf(key, sizeof(key), "k%u", n);
         assert_int_equal(RF_STORE_STORED, put(store, key, 100, value));
     }
     /* half of the unreserved space is log, and half is for the rows in memory */
     assert_in_range(n, 15, 26);
-    struct rf_disk_space disk = rf_engine_disk(files->base.engine);
+    struct rf_disk_space disk = rf_db_disk(files->base.db);
     assert_true(disk.needed_bytes > 100000 + n * sizeof(value) - sizeof(value));
     assert_int_equal(RF_STORE_FULL, put(store, "more", 1, "v"));
     assert_false(rf_store_flush_wanted(store));
     assert_int_equal(0, run_store_jobs(store, 1000));
     assert_int_equal(1, rf_store_stats(store).flushes);
     assert_int_equal(0, rf_store_stats(store).memtable_rows);
-    assert_false(rf_engine_disk(files->base.engine).full);
+    assert_false(rf_db_disk(files->base.db).full);
     assert_int_equal(RF_STORE_STORED, put(store, "more", 1, "v"));
     assert_value(store, "k7", value);
 }
@@ -853,7 +853,7 @@ static void assert_room_for_flush_and_delete(struct files_fixture *files)
     struct rf_row row = row_of("burst0", 200, "");
     row.flags = RF_ROW_TOMBSTONE;
     flush(files, 9000);
-    assert_true(rf_engine_disk(files->base.engine).free_bytes > 0);
+    assert_true(rf_db_disk(files->base.db).free_bytes > 0);
     assert_int_equal(RF_STORE_STORED, apply_row(store_of(files), TEST_TABLE, &row, RF_APPLY_MERGE));
 }
 
@@ -950,7 +950,7 @@ static void file_that_is_not_given(void **state)
     files->base.config.fs = (struct rf_fs){&sector.ops, sector.inner.context};
     for (unsigned i = 0; i < 2; i++) {
         reopen(files);
-        assert_int_equal(1, rf_engine_recovery(files->base.engine).damaged_files);
+        assert_int_equal(1, rf_db_recovery(files->base.db).damaged_files);
         struct rf_store_done done = read_key(store_of(files), TEST_TABLE, rf_slice_str("k3"));
         assert_int_equal(RF_STORE_CANNOT_SAY, done.status);
         assert_int_equal(RF_STORE_STORED, put(store_of(files), "k4", 101 + i, "newer"));
@@ -959,7 +959,7 @@ static void file_that_is_not_given(void **state)
     }
     sector.name = NULL;
     reopen(files);
-    assert_int_equal(0, rf_engine_recovery(files->base.engine).damaged_files);
+    assert_int_equal(0, rf_db_recovery(files->base.db).damaged_files);
     assert_int_equal(0, rf_store_stats(store_of(files)).damages);
     assert_value(store_of(files), "k3", "in the file");
     assert_value(store_of(files), "k4", "newer");
@@ -997,7 +997,7 @@ static void wrong_plans(void **state)
         struct rf_plugin_use   plugin = {.ops = &wrong_ops, .options = {kind}};
         struct rf_table_policy policy = {.id = TEST_TABLE, .compaction = &plugin};
         reopen(files);
-        assert_rc_ok(rf_engine_add_table(files->base.engine, &policy));
+        assert_rc_ok(rf_db_add_table(files->base.db, &policy));
         fill(files, 10, 100 + kind, "v");
         flush(files, 1);
         assert_int_equal(0, rf_store_stats(store_of(files)).compactions);
@@ -1023,7 +1023,7 @@ static void plans_beyond_what_was_shown(void **state)
         struct rf_plugin_use   plugin = {.ops = &wrong_ops, .options = {kind}};
         struct rf_table_policy policy = {.id = TEST_TABLE, .compaction = &plugin};
         reopen(files);
-        assert_rc_ok(rf_engine_add_table(files->base.engine, &policy));
+        assert_rc_ok(rf_db_add_table(files->base.db, &policy));
         put(store_of(files), "k", 1000 + kind, "v");
         flush(files, 1);
         assert_int_equal(0, rf_store_stats(store_of(files)).compactions);

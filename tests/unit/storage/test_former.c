@@ -15,7 +15,7 @@ static struct rf_disk *disk;
 
 static struct rf_store *store_of(struct store_fixture *fixture)
 {
-    return rf_engine_store(fixture->engine, 0);
+    return rf_db_store(fixture->db, 0);
 }
 
 static int set_up(void **state)
@@ -25,7 +25,7 @@ static int set_up(void **state)
     fixture = (struct store_fixture){0};
     disk = rf_disk_new(1);
     fixture.config = small_config(rf_disk_fs(disk), "/node");
-    open_engine(&fixture);
+    open_db(&fixture);
     /* What the cache has of a range must go with the range. */
     const struct rf_table_policy cached = {
         .id = TEST_TABLE, .sync = RF_SYNC_GROUP, .row_cache_bytes = 1 << 20};
@@ -44,7 +44,7 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     struct store_fixture *fixture = *state;
-    rf_engine_close(fixture->engine);
+    rf_db_close(fixture->db);
     rf_disk_free(disk);
     return 0;
 }
@@ -285,10 +285,10 @@ static void former_rows_wait_for_space(void **state)
     struct rf_store      *store = store_of(fixture);
     rf_store_set_layout(store, TEST_TABLE, AFTER);
     give_ranges(store, AFTER, HALF - 1);
-    leave_free(fixture->engine, disk, 100);
+    leave_free(fixture->db, disk, 100);
     assert_int_equal(0, run_store_jobs(store, 100000));
     assert_int_equal(0, rf_store_stats(store).former_rows);
-    leave_free(fixture->engine, disk, 100u << 20);
+    leave_free(fixture->db, disk, 100u << 20);
     assert_int_equal(0, run_store_jobs(store, 200000));
     assert_int_equal(0, count(store, true));
 }

@@ -35,7 +35,7 @@ static struct rf_result count_read(void *context, struct rf_file file, void *to,
 
 static struct rf_store *store_of(const struct gathering *self)
 {
-    return rf_engine_store(self->base.engine, 0);
+    return rf_db_store(self->base.db, 0);
 }
 
 static int set_up(void **state)
@@ -50,7 +50,7 @@ static int set_up(void **state)
     fs.ops = &ops;
     self->base.config = small_config(fs, "/node");
     self->base.config.n_partitions = 1;
-    open_engine(&self->base);
+    open_db(&self->base);
     *state = self;
     return 0;
 }
@@ -58,7 +58,7 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     struct gathering *self = *state;
-    rf_engine_close(self->base.engine);
+    rf_db_close(self->base.db);
     rf_disk_free(self->disk);
     for (unsigned i = 0; i < N_KEYS; i++) {
         rf_blob_drop(self->rows[i].blob);
@@ -392,7 +392,7 @@ static void recent_versions_are_counted_in_any_order(void **state)
     struct gathering      *self = *state;
     const uint64_t         tables[] = {TEST_TABLE, TEST_TABLE + 1};
     struct rf_table_policy policy = {.id = tables[1]};
-    assert_rc_ok(rf_engine_add_table(self->base.engine, &policy));
+    assert_rc_ok(rf_db_add_table(self->base.db, &policy));
     for (unsigned i = 0; i < 200; i++) {
         put_version(self, tables[0], i);
         if (i == 199) {
@@ -440,7 +440,7 @@ static void recent_siblings_are_counted_alone(void **state)
     struct gathering      *self = *state;
     struct rf_table_policy policy = {.id = TEST_TABLE + 1};
     struct rf_row          empty = {.key = rf_slice_str("k")}, rows[2], both;
-    assert_rc_ok(rf_engine_add_table(self->base.engine, &policy));
+    assert_rc_ok(rf_db_add_table(self->base.db, &policy));
     for (unsigned i = 0; i < 2; i++) {
         struct rf_set_write write = {.dot = {10 + i, 1 + i}, .value = rf_slice_str("v")};
         assert_rc_ok(rf_set_write(&empty, &write, &rows[i]));
@@ -477,7 +477,7 @@ static void forgotten_versions_are_read_from_rows(void **state)
             assert_int_equal(300 - from, quick.rows);
             assert_true(exact.rows == quick.rows && exact.checks == quick.checks);
         }
-        reopen_engine(&self->base);
+        reopen_db(&self->base);
     }
 }
 

@@ -2,7 +2,7 @@
 #include "engine_util.h"
 
 #include "server/host/large_writes.h"
-#include "storage/engine_private.h"
+#include "storage/db_private.h"
 
 #define N_GROUPS 3u
 #define N_KEYS 3000u

@@ -6,39 +6,39 @@
 #include "base/log.h"
 #include "base/rng.h"
 #include "sim/disk.h"
-#include "storage/engine_private.h"
+#include "storage/db_private.h"
 
 #define N_KEYS 150u
 #define TOKEN UINT64_C(0x123456789abcdef0)
 #define LARGE (8u << 20)
 
 struct hostile {
-    struct rf_engine_config config;
-    struct rf_engine       *engine;
-    struct rf_disk         *disk;
-    struct rf_rng           rng;
-    uint64_t                tables; /* number of tables, from TEST_TABLE on */
-    uint64_t                versions[N_KEYS];
-    size_t                  value_max;
-    uint64_t                wall_ms;
+    struct rf_db_config config;
+    struct rf_db       *db;
+    struct rf_disk     *disk;
+    struct rf_rng       rng;
+    uint64_t            tables; /* number of tables, from TEST_TABLE on */
+    uint64_t            versions[N_KEYS];
+    size_t              value_max;
+    uint64_t            wall_ms;
 };
 
 static uint8_t value_bytes[LARGE];
 
 static struct rf_store *store_of(struct hostile *self)
 {
-    return rf_engine_store(self->engine, 0);
+    return rf_db_store(self->db, 0);
 }
 
 static void open_it(struct hostile *self)
 {
-    struct rf_engine_error error;
-    assert_rc_ok(rf_engine_open(&self->config, &self->engine, &error));
+    struct rf_db_error error;
+    assert_rc_ok(rf_db_open(&self->config, &self->db, &error));
     for (uint64_t t = 0; t < self->tables; t++) {
         struct rf_table_policy policy = {.id = TEST_TABLE + t,
                                          .bloom_bits_per_key = 10,
                                          .codec = t % 2 == 0 ? RF_SST_LZ4 : RF_SST_NONE};
-        assert_rc_ok(rf_engine_add_table(self->engine, &policy));
+        assert_rc_ok(rf_db_add_table(self->db, &policy));
     }
 }
 
@@ -61,7 +61,7 @@ static struct hostile *make(uint64_t seed, uint64_t tables, size_t value_max)
 
 static void drop(struct hostile *self)
 {
-    rf_engine_close(self->engine);
+    rf_db_close(self->db);
     rf_disk_free(self->disk);
     free(self);
 }
@@ -192,7 +192,7 @@ static void do_something(struct hostile *self)
         run_jobs(self);
         break;
     case 2:
-        rf_engine_close(self->engine);
+        rf_db_close(self->db);
         if (rf_rng_below(&self->rng, 2) == 0) {
             rf_disk_crash(self->disk);
         } else {
@@ -264,7 +264,7 @@ static void large_values(void **state)
     (void)state;
     struct hostile *self = make(3, 1, LARGE);
     self->config.memtable_total_max = 20u << 20;
-    rf_engine_close(self->engine);
+    rf_db_close(self->db);
     open_it(self);
     for (unsigned i = 0; i < 12; i++) {
         write_key(self, i % 4);
@@ -279,7 +279,7 @@ static void large_values(void **state)
     for (unsigned i = 0; i < 4; i++) {
         write_key(self, i);
     }
-    rf_engine_close(self->engine);
+    rf_db_close(self->db);
     rf_disk_crash(self->disk);
     open_it(self);
     for (unsigned k = 0; k < 5; k++) {

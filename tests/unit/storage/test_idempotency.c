@@ -5,7 +5,7 @@
 #include "base/log.h"
 #include "server/api/items/idempotency.h"
 #include "sim/disk.h"
-#include "storage/engine_private.h"
+#include "storage/db_private.h"
 
 #define WINDOW_MS 100000u
 #define AHEAD_MS 1000u /* after a restart no ballot this close to the last one is promised */
@@ -18,7 +18,7 @@ struct replica {
 
 static struct rf_store *store_of(struct replica *replica)
 {
-    return rf_engine_store(replica->base.engine, 0);
+    return rf_db_store(replica->base.db, 0);
 }
 
 static void make(struct replica *replica, uint64_t seed)
@@ -28,7 +28,7 @@ static void make(struct replica *replica, uint64_t seed)
     replica->base.config = small_config(rf_disk_fs(replica->disk), "/node");
     replica->base.config.n_partitions = 1;
     replica->base.config.idempotency_window_ms = WINDOW_MS;
-    open_engine(&replica->base);
+    open_db(&replica->base);
 }
 
 static int set_up(void **state)
@@ -41,7 +41,7 @@ static int set_up(void **state)
 
 static void drop(struct replica *replica)
 {
-    rf_engine_close(replica->base.engine);
+    rf_db_close(replica->base.db);
     rf_disk_free(replica->disk);
 }
 
@@ -54,9 +54,9 @@ static int tear_down(void **state)
 static void crash(struct replica *replica)
 {
     rf_disk_stop_after(replica->disk, 1);
-    rf_engine_close(replica->base.engine);
+    rf_db_close(replica->base.db);
     rf_disk_crash(replica->disk);
-    open_engine(&replica->base);
+    open_db(&replica->base);
 }
 
 static void run_jobs(struct replica *replica, uint64_t wall_ms)
@@ -181,7 +181,7 @@ static void records_follow_ballots(void **state)
     assert_seen(replica, 200, 100);
     assert_int_equal(RF_STORE_STORED, status_of(replica, op_at(RF_STORE_ACCEPT, 200, 100)));
     assert_int_equal(RF_STORE_STORED, status_of(replica, op_at(RF_STORE_APPLY, 150, 100)));
-    reopen_engine(&replica->base); /* the promises are forgotten */
+    reopen_db(&replica->base); /* the promises are forgotten */
     assert_int_equal(RF_STORE_NEWER, prepare(replica, 199));
     assert_seen(replica, 2000, 100);
 }
@@ -228,7 +228,7 @@ static void a_restart_keeps_to_promises(void **state)
     assert_int_equal(RF_STORE_PROMISED, prepare(replica, last_ms));
     for (uint32_t i = 0; i < 4; i++) {
         if (i % 2 == 0) {
-            reopen_engine(&replica->base);
+            reopen_db(&replica->base);
         } else {
             crash(replica);
         }
@@ -399,7 +399,7 @@ static void replicas_that_lost_records_do_not_decide(void **state)
     assert_int_equal(RF_STORE_STORED, accept_at(replica, 100));
     flush(replica, 101);
     assert_true(rf_disk_flip_some(replica->disk, ".sst", is_of_records));
-    reopen_engine(&replica->base);
+    reopen_db(&replica->base);
     assert_int_equal(RF_STORE_CANNOT_SAY, prepare(replica, 2000));
     assert_int_equal(RF_STORE_OVERTAKEN, accept_at(replica, 2000));
     assert_int_equal(RF_STORE_STORED, status_of(replica, other));
@@ -422,7 +422,7 @@ static void a_row_after_a_loss_counts(void **state)
     assert_int_equal(RF_STORE_STORED, put(store_of(replica), KEY, rf_hlc_make(100, 0), "old"));
     flush(replica, 101);
     assert_true(rf_disk_flip_some(replica->disk, ".sst", is_of_items));
-    reopen_engine(&replica->base);
+    reopen_db(&replica->base);
     assert_int_equal(RF_STORE_CANNOT_SAY, prepare(replica, 100));
     assert_int_equal(RF_STORE_CANNOT_SAY, prepare(replica, 200));
     assert_int_equal(RF_STORE_STORED, put(store_of(replica), KEY, rf_hlc_make(300, 0), "new"));
@@ -437,11 +437,11 @@ static void lost_promises_are_not_guessed(void **state)
     assert_int_equal(RF_STORE_PROMISED, prepare(replica, 100));
     flush(replica, 101);
     assert_true(rf_disk_flip_some(replica->disk, ".sst", is_of_the_node));
-    reopen_engine(&replica->base);
+    reopen_db(&replica->base);
     assert_int_equal(RF_STORE_CANNOT_SAY, prepare(replica, 5000));
     assert_int_equal(RF_STORE_CANNOT_SAY, prepare(replica, 305000));
     assert_int_equal(RF_STORE_PROMISED, prepare(replica, 305001));
-    reopen_engine(&replica->base);
+    reopen_db(&replica->base);
     assert_int_equal(RF_STORE_NEWER, prepare(replica, 305001));
     assert_int_equal(RF_STORE_PROMISED, prepare(replica, 305001 + AHEAD_MS));
 }
@@ -455,7 +455,7 @@ static void lost_promises_run_out_without_writes(void **state)
     assert_int_equal(RF_STORE_PROMISED, prepare(replica, 100));
     flush(replica, 101);
     assert_true(rf_disk_flip_some(replica->disk, ".sst", is_of_the_node));
-    reopen_engine(&replica->base);
+    reopen_db(&replica->base);
     set_store_time(store_of(replica), 5000);
     assert_int_equal(RF_STORE_CANNOT_SAY, run_op(replica, ask).status);
     struct rf_store_op note = ask; /* it can take over the promises of others meanwhile */
@@ -564,9 +564,9 @@ static void row_and_record_need_room(void **state)
         uint32_t             n = 0;
         uint64_t             token = 0;
         make(&replica, 7);
-        rf_engine_close(replica.base.engine);
+        rf_db_close(replica.base.db);
         replica.base.config.memtable_total_max = 20000;
-        open_engine(&replica.base);
+        open_db(&replica.base);
         memset(value, 'v', size);
         value[size] = 0;
         do {

@@ -28,7 +28,7 @@ static void open_stream(struct stream_fixture *fixture)
         .fs = rf_fs_posix(),
         .wal_dir = fixture->wal_dir,
         .own_dir = fixture->own_dir,
-        .run = *rf_engine_log_run(fixture->base.engine),
+        .run = *rf_db_log_run(fixture->base.db),
     };
     fixture->stream = rf_log_stream_new(&config, &fixture->position);
     assert_non_null(fixture->stream);
@@ -54,7 +54,7 @@ static int set_up(void **state)
     fixture->base.config.followers = &fixture->follower;
     static const _Atomic uint32_t n_followers = 1;
     fixture->base.config.n_followers = &n_followers;
-    open_engine(&fixture->base);
+    open_db(&fixture->base);
     open_stream(fixture);
     *state = fixture;
     return 0;
@@ -64,7 +64,7 @@ static int tear_down(void **state)
 {
     struct stream_fixture *fixture = *state;
     rf_log_stream_free(fixture->stream);
-    rf_engine_close(fixture->base.engine);
+    rf_db_close(fixture->base.db);
     free(fixture);
     return 0;
 }
@@ -76,10 +76,9 @@ static void write_rows(struct stream_fixture *fixture, unsigned n)
         char     key[8];
         uint64_t version = ++fixture->written;
         snprintf(key, sizeof(key), "key%u", (unsigned)(version % KEYS));
-        uint32_t             shard = rf_engine_shard_of(fixture->base.engine, token_of(key));
-        enum rf_store_status status =
-            put(rf_engine_store(fixture->base.engine, shard), key, version,
-                "a value of some length, so that segments fill up soon");
+        uint32_t             shard = rf_db_shard_of(fixture->base.db, token_of(key));
+        enum rf_store_status status = put(rf_db_store(fixture->base.db, shard), key, version,
+                                          "a value of some length, so that segments fill up soon");
         assert_int_equal(RF_STORE_STORED, status);
     }
 }
@@ -126,7 +125,7 @@ static unsigned files_in(const char *dir)
 static void flush(struct stream_fixture *fixture)
 {
     for (uint32_t s = 0; s < fixture->base.config.n_shards; s++) {
-        struct rf_store *store = rf_engine_store(fixture->base.engine, s);
+        struct rf_store *store = rf_db_store(fixture->base.db, s);
         rf_store_request_flush(store);
         assert_int_equal(0, run_store_jobs(store, 1000));
     }
@@ -180,7 +179,7 @@ static void goes_on_after_restarts(void **state)
             flush(fixture);
         }
         fixture->base.config.n_shards = 1 + (round + 1) % 3;
-        reopen_engine(&fixture->base);
+        reopen_db(&fixture->base);
         open_stream(fixture);
     }
     read_all(fixture);
@@ -211,7 +210,7 @@ static void shows_a_gap_at_the_front(void **state)
     struct stream_fixture *fixture = *state;
     close_stream(fixture);
     fixture->base.config.n_shards = 3;
-    reopen_engine(&fixture->base);
+    reopen_db(&fixture->base);
     open_stream(fixture);
     fixture->follower.max_bytes = 1; /* the first segment that is deleted fits, no other one */
     write_rows(fixture, 600);
@@ -230,9 +229,9 @@ static void numbers_are_used_once(void **state)
     write_rows(fixture, 40);
     read_all(fixture);
     close_stream(fixture);
-    rf_engine_close(fixture->base.engine);
+    rf_db_close(fixture->base.db);
     remove_temp_dir(fixture->wal_dir);
-    open_engine(&fixture->base);
+    open_db(&fixture->base);
     open_stream(fixture);
     write_rows(fixture, 10);
     read_all(fixture);
@@ -250,9 +249,9 @@ static void new_records_with_old_numbers(void **state)
     for (uint32_t i = 0; i < fixture->base.config.n_shards; i++) {
         fixture->position.next_seq[i] += 59;
     }
-    reopen_engine(&fixture->base);
+    reopen_db(&fixture->base);
     write_rows(fixture, 400);
-    reopen_engine(&fixture->base);
+    reopen_db(&fixture->base);
     open_stream(fixture);
     write_rows(fixture, 40);
     read_all(fixture);
@@ -284,8 +283,8 @@ static void waits_for_whole_groups(void **state)
     assert_int_equal(0, fclose(from));
     snprintf(path, sizeof(path), "%s/copy", fixture->base.dir);
     FILE *to = fopen(path, "wb");
-    assert_rc_ok(rf_wal_tail_open(rf_fs_posix(), path,
-                                  rf_engine_log_run(fixture->base.engine)->secret, 1, &tail));
+    assert_rc_ok(
+        rf_wal_tail_open(rf_fs_posix(), path, rf_db_log_run(fixture->base.db)->secret, 1, &tail));
     for (size_t at = 0; at < size; at += 13) {
         size_t n = size - at < 13 ? size - at : 13;
         assert_true(fwrite(bytes + at, 1, n, to) == n && fflush(to) == 0);

@@ -23,7 +23,7 @@
 #include "base/log.h"
 #include "base/rng.h"
 #include "sim/disk.h"
-#include "storage/engine_private.h"
+#include "storage/db_private.h"
 
 #define N_KEYS 24u
 #define N_TABLES 2u
@@ -38,22 +38,22 @@ struct reference {
 };
 
 struct model {
-    uint64_t                seed;
-    struct rf_rng           rng;
-    struct rf_disk         *disk;
-    struct rf_engine_config config;
-    struct rf_engine       *engine;
-    uint64_t                clock; /* last version */
-    uint64_t                wall_ms;
-    struct rf_job          *jobs[3][4]; /* per store */
-    bool                    faulty;     /* calls of the disk fail sometimes in this run */
-    bool                    rotten;     /* bits of the users' table files flip */
-    bool                    spoiled;    /* these files have bad sectors */
-    enum rf_sync_mode       sync;       /* durability of the users' table (D5) */
-    uint64_t                mono_us;
-    struct reference        keys[N_TABLES][N_KEYS];
-    uint64_t                crashes, flushes, compactions, deleted, damages, compared, snapshots;
-    uint64_t                unread, mended, given_up;
+    uint64_t            seed;
+    struct rf_rng       rng;
+    struct rf_disk     *disk;
+    struct rf_db_config config;
+    struct rf_db       *db;
+    uint64_t            clock; /* last version */
+    uint64_t            wall_ms;
+    struct rf_job      *jobs[3][4]; /* per store */
+    bool                faulty;     /* calls of the disk fail sometimes in this run */
+    bool                rotten;     /* bits of the users' table files flip */
+    bool                spoiled;    /* these files have bad sectors */
+    enum rf_sync_mode   sync;       /* durability of the users' table (D5) */
+    uint64_t            mono_us;
+    struct reference    keys[N_TABLES][N_KEYS];
+    uint64_t            crashes, flushes, compactions, deleted, damages, compared, snapshots;
+    uint64_t            unread, mended, given_up;
 };
 
 static const uint64_t tables[N_TABLES] = {TEST_TABLE, RF_TABLE_HINTS};
@@ -143,7 +143,7 @@ static struct rf_plugin_use strategy = {.ops = &(const struct rf_compaction_ops)
 
 static void open_model(struct model *model)
 {
-    struct rf_engine_error error;
+    struct rf_db_error     error;
     struct rf_table_policy policy = {.id = TEST_TABLE,
                                      .compaction = &strategy,
                                      .sync = model->sync,
@@ -151,26 +151,26 @@ static void open_model(struct model *model)
                                      .bloom_bits_per_key = (uint32_t)(model->seed % 3) * 5,
                                      .codec = (enum rf_sst_codec)(model->seed / 3 % 3)};
     model->config.n_shards = 1 + (uint32_t)below(model, 3);
-    struct rf_result opened = rf_engine_open(&model->config, &model->engine, &error);
+    struct rf_result opened = rf_db_open(&model->config, &model->db, &error);
     /* A torn manifest may have named a file with a bad sector. The start is then refused until the disk gives that file. */
     if (model->spoiled && opened.rc == RF_IO_ERROR && strstr(error.text, ".sst, and") != NULL) {
         rf_disk_mend(model->disk);
-        opened = rf_engine_open(&model->config, &model->engine, &error);
+        opened = rf_db_open(&model->config, &model->db, &error);
     }
     if (!rf_ok(opened)) {
         fail_msg("seed %llu: %s", (unsigned long long)model->seed, error.text);
     }
-    struct rf_recovery found = rf_engine_recovery(model->engine);
+    struct rf_recovery found = rf_db_recovery(model->db);
     demand(model, found.damaged_segments == 0 && found.lost_partitions == 0);
     demand(model, found.damaged_files == 0 || may_be_silent(model));
     model->deleted += found.deleted_files;
-    assert_rc_ok(rf_engine_add_table(model->engine, &policy));
+    assert_rc_ok(rf_db_add_table(model->db, &policy));
 }
 
 static void close_model(struct model *model)
 {
     for (uint32_t s = 0; s < model->config.n_shards; s++) {
-        struct rf_store *store = rf_engine_store(model->engine, s);
+        struct rf_store *store = rf_db_store(model->db, s);
         for (int j = 0; j < 4; j++) {
             if (model->jobs[s][j] != NULL) {
                 (void)rf_store_job_end(store, model->jobs[s][j]).rc;
@@ -181,7 +181,7 @@ static void close_model(struct model *model)
         model->compactions += rf_store_stats(store).compactions;
         model->unread += rf_store_stats(store).unread_blocks;
     }
-    rf_engine_close(model->engine);
+    rf_db_close(model->db);
 }
 
 static void reopen_model(struct model *model, bool power_cut)
@@ -209,7 +209,7 @@ static void reopen_model(struct model *model, bool power_cut)
 
 static struct rf_store *store_of(struct model *model, const char *key)
 {
-    return rf_engine_store(model->engine, rf_engine_shard_of(model->engine, token_of(key)));
+    return rf_db_store(model->db, rf_db_shard_of(model->db, token_of(key)));
 }
 
 /* A tag contains table, key and version, so that a completion finds its reference. */
@@ -254,7 +254,7 @@ static void pass_interval(struct model *model)
     memcpy(before, model->keys[0], sizeof(before));
     model->mono_us += 10000;
     for (uint32_t s = 0; s < model->config.n_shards; s++) {
-        struct rf_store *store = rf_engine_store(model->engine, s);
+        struct rf_store *store = rf_db_store(model->db, s);
         settle_log(model, store);
         if (rf_store_read_only(store)) {
             return; /* the sync failed */
@@ -367,8 +367,8 @@ static void check_scan(struct model *model, unsigned t, uint32_t partition)
                                .partition = partition,
                                .as.scan.tokens.last = UINT64_MAX,
                                .as.scan.max_bytes = 700};
-    struct rf_store *store = rf_engine_store(model->engine, rf_engine_op_shard(model->engine, &op));
-    uint64_t         last = 0;
+    struct rf_store     *store = rf_db_store(model->db, rf_db_op_shard(model->db, &op));
+    uint64_t             last = 0;
     settle_log(model, store);
     while (done.as.scan.more) {
         if (rf_lsm_ops.submit(store, &op, &done).rc == RF_PENDING) {
@@ -405,7 +405,7 @@ static void check_scan(struct model *model, unsigned t, uint32_t partition)
 static void do_job(struct model *model)
 {
     uint32_t         s = (uint32_t)below(model, model->config.n_shards);
-    struct rf_store *store = rf_engine_store(model->engine, s);
+    struct rf_store *store = rf_db_store(model->db, s);
     unsigned         j = (unsigned)below(model, 4);
     set_store_time(store, model->wall_ms);
     if (model->jobs[s][j] == NULL) {
@@ -450,7 +450,7 @@ static uint64_t merge_all(struct model *model)
 {
     uint64_t damages = 0;
     for (uint32_t s = 0; s < model->config.n_shards; s++) {
-        struct rf_store *store = rf_engine_store(model->engine, s);
+        struct rf_store *store = rf_db_store(model->db, s);
         for (unsigned i = 0; i < 3; i++) {
             model->wall_ms += 2000;
             rf_store_request_compaction(store);
@@ -467,7 +467,7 @@ static uint64_t count_damages(struct model *model)
 {
     uint64_t damages = 0;
     for (uint32_t s = 0; s < model->config.n_shards; s++) {
-        damages += rf_store_stats(rf_engine_store(model->engine, s)).damages;
+        damages += rf_store_stats(rf_db_store(model->db, s)).damages;
     }
     return damages;
 }
@@ -489,8 +489,8 @@ static void set_time(struct model *model, uint64_t wall_ms)
 {
     model->wall_ms = wall_ms;
     for (uint32_t s = 0; s < model->config.n_shards; s++) {
-        set_store_time(rf_engine_store(model->engine, s), wall_ms);
-        settle_log(model, rf_engine_store(model->engine, s));
+        set_store_time(rf_db_store(model->db, s), wall_ms);
+        settle_log(model, rf_db_store(model->db, s));
     }
 }
 
@@ -501,7 +501,7 @@ static void finish_jobs(struct model *model)
         if (*job != NULL) {
             while (!rf_job_step(*job)) {
             }
-            (void)rf_store_job_end(rf_engine_store(model->engine, i / 4), *job).rc;
+            (void)rf_store_job_end(rf_db_store(model->db, i / 4), *job).rc;
             *job = NULL;
         }
     }
@@ -519,7 +519,7 @@ static void check_mended(struct model *model)
     set_time(model, model->wall_ms + 11000);
     for (uint32_t s = 0; s < model->config.n_shards;
          s++) { /* files that could not be opened at the start are open */
-        (void)run_store_jobs(rf_engine_store(model->engine, s), model->wall_ms);
+        (void)run_store_jobs(rf_db_store(model->db, s), model->wall_ms);
     }
     bool known = silent_keys(model) == 0 || count_damages(model) != 0;
     demand(model, known || may_fail(model)); /* the disk may have stopped meanwhile */
@@ -550,16 +550,16 @@ static void do_snapshot(struct model *model)
         .name = name, .table = tables[below(model, N_TABLES)], .table_name = "t", .cluster = 1};
     snprintf(name, sizeof(name), "s%u", (unsigned)below(model, 4));
     struct rf_result done = below(model, 3) == 0
-                                ? rf_snapshot_remove(rf_engine_snapshots(model->engine), name)
-                                : rf_snapshot_create(rf_engine_snapshots(model->engine), &request);
+                                ? rf_snapshot_remove(rf_db_snapshots(model->db), name)
+                                : rf_snapshot_create(rf_db_snapshots(model->db), &request);
     model->snapshots += rf_ok(done);
-    demand(model, rf_snapshot_list(rf_engine_snapshots(model->engine), &list) <= 4);
+    demand(model, rf_snapshot_list(rf_db_snapshots(model->db), &list) <= 4);
 }
 
 static void do_something(struct model *model)
 {
     uint32_t         s = (uint32_t)below(model, model->config.n_shards);
-    struct rf_store *store = rf_engine_store(model->engine, s);
+    struct rf_store *store = rf_db_store(model->db, s);
     uint64_t         wall_ms = model->clock + below(model, 50);
     model->wall_ms = wall_ms > model->wall_ms ? wall_ms : model->wall_ms;
     model->mono_us += below(model, 3000);

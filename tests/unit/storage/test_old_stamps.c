@@ -9,7 +9,7 @@ static int set_up(void **state)
     static struct store_fixture fixture;
     make_temp_dir(fixture.dir);
     fixture.config = small_config(rf_fs_posix(), fixture.dir);
-    open_engine(&fixture);
+    open_db(&fixture);
     *state = &fixture;
     return 0;
 }
@@ -17,7 +17,7 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     struct store_fixture *fixture = *state;
-    rf_engine_close(fixture->engine);
+    rf_db_close(fixture->db);
     return 0;
 }
 
@@ -25,7 +25,7 @@ static int tear_down(void **state)
 static void an_old_stamp_is_not_stored(void **state)
 {
     struct store_fixture *fixture = *state;
-    struct rf_store      *store = rf_engine_store(fixture->engine, 0);
+    struct rf_store      *store = rf_db_store(fixture->db, 0);
     struct rf_row         row = row_of("k", 10, "old");
     assert_int_equal(RF_STORE_ABSENT, apply_row(store, TEST_TABLE, &row, RF_APPLY_REFUSE));
     assert_value(store, "k", NULL);
@@ -39,7 +39,7 @@ static void an_old_stamp_is_not_stored(void **state)
 static void a_repaired_stamp_counts_as_stored(void **state)
 {
     struct store_fixture *fixture = *state;
-    struct rf_store      *store = rf_engine_store(fixture->engine, 0);
+    struct rf_store      *store = rf_db_store(fixture->db, 0);
     struct rf_row         row = row_of("k", 10, "old");
     assert_int_equal(RF_STORE_STORED, apply_row(store, TEST_TABLE, &row, RF_APPLY_REPAIR));
     assert_int_equal(RF_STORE_STORED, apply_row(store, TEST_TABLE, &row, RF_APPLY_REFUSE));

@@ -50,20 +50,20 @@ struct strategy {
 };
 
 struct world {
-    uint64_t                seed;
-    struct rf_rng           rng;
-    struct strategy        *strategy;
-    struct rf_disk         *disk;
-    struct rf_fs            inner;
-    struct rf_fs_ops        outer; /* checks that table files are only written from front to back */
-    uint64_t                sizes[256];
-    bool                    tables[256]; /* indexed by handle: a table file that is being written */
-    struct rf_engine_config config;
-    struct rf_engine       *engine;
-    struct rf_job          *jobs[4];
-    uint64_t                wall_ms, clock;
-    struct cell             cells[N_KINDS][N_KEYS];
-    uint64_t                crashes, flushes, merges, purged, dropped_files;
+    uint64_t            seed;
+    struct rf_rng       rng;
+    struct strategy    *strategy;
+    struct rf_disk     *disk;
+    struct rf_fs        inner;
+    struct rf_fs_ops    outer; /* checks that table files are only written from front to back */
+    uint64_t            sizes[256];
+    bool                tables[256]; /* indexed by handle: a table file that is being written */
+    struct rf_db_config config;
+    struct rf_db       *db;
+    struct rf_job      *jobs[4];
+    uint64_t            wall_ms, clock;
+    struct cell         cells[N_KINDS][N_KEYS];
+    uint64_t            crashes, flushes, merges, purged, dropped_files;
 };
 
 #define demand(world, condition)                                                                   \
@@ -215,25 +215,25 @@ static struct rf_fs watched_fs(struct world *world)
 
 static void open_world(struct world *world)
 {
-    struct rf_engine_error error;
+    struct rf_db_error     error;
     struct rf_table_policy policy = {.compaction = world->strategy->plugin,
                                      .bloom_bits_per_key = (uint32_t)(world->seed % 2) * 10,
                                      .codec = world->seed % 3 == 0 ? RF_SST_LZ4 : RF_SST_NONE,
                                      .tombstone_grace_ms = GRACE,
                                      .max_ahead_ms = MAX_AHEAD};
-    struct rf_result       opened = rf_engine_open(&world->config, &world->engine, &error);
+    struct rf_result       opened = rf_db_open(&world->config, &world->db, &error);
     demand(world, rf_ok(opened));
-    demand(world, rf_engine_recovery(world->engine).damaged_files == 0);
+    demand(world, rf_db_recovery(world->db).damaged_files == 0);
     policy.id = TEST_TABLE;
-    assert_rc_ok(rf_engine_add_table(world->engine, &policy));
+    assert_rc_ok(rf_db_add_table(world->db, &policy));
     policy.id = BOUNDED_TABLE;
     policy.max_ttl_ms = MAX_TTL;
-    assert_rc_ok(rf_engine_add_table(world->engine, &policy));
+    assert_rc_ok(rf_db_add_table(world->db, &policy));
 }
 
 static struct rf_store *store_of(struct world *world)
 {
-    return rf_engine_store(world->engine, 0);
+    return rf_db_store(world->db, 0);
 }
 
 static void close_world(struct world *world)
@@ -249,7 +249,7 @@ static void close_world(struct world *world)
     world->merges += stats.compactions;
     world->purged += stats.dropped_rows;
     world->dropped_files += stats.dropped_files;
-    rf_engine_close(world->engine);
+    rf_db_close(world->db);
 }
 
 static void crash_world(struct world *world)
@@ -654,7 +654,7 @@ static void estimates_grow(void **state)
 /* An engine with one partition and one table of max_ttl 1000. */
 struct small {
     struct rf_disk        *disk;
-    struct rf_engine      *engine;
+    struct rf_db          *db;
     struct rf_store       *store;
     struct rf_table_policy policy;
     struct rf_plugin_use   plugin;
@@ -662,14 +662,14 @@ struct small {
 
 static void open_small(struct small *small, uint64_t max_ttl_ms)
 {
-    struct rf_engine_error  error;
-    struct rf_engine_config config = small_config(rf_disk_fs(small->disk), "/node");
+    struct rf_db_error  error;
+    struct rf_db_config config = small_config(rf_disk_fs(small->disk), "/node");
     config.n_partitions = 1;
-    assert_rc_ok(rf_engine_open(&config, &small->engine, &error));
+    assert_rc_ok(rf_db_open(&config, &small->db, &error));
     small->policy.id = TEST_TABLE;
     small->policy.max_ttl_ms = max_ttl_ms;
-    assert_rc_ok(rf_engine_add_table(small->engine, &small->policy));
-    small->store = rf_engine_store(small->engine, 0);
+    assert_rc_ok(rf_db_add_table(small->db, &small->policy));
+    small->store = rf_db_store(small->db, 0);
 }
 
 static void use_strategy(struct small *small, unsigned strategy, const uint64_t options[5])
@@ -716,7 +716,7 @@ static void flush(struct small *small, uint64_t wall_ms)
 
 static void close_small(struct small *small)
 {
-    rf_engine_close(small->engine);
+    rf_db_close(small->db);
     rf_disk_free(small->disk);
 }
 
@@ -825,13 +825,13 @@ static void immortal_values_keep_tombstones(void **state)
     open_small(&small, 0);
     put_at(&small, "a", 100000, 0, 0);
     flush(&small, 100200);
-    rf_engine_close(small.engine);
+    rf_db_close(small.db);
     open_small(&small, 1000);
     put_at(&small, "a", 100001, 0, RF_ROW_TOMBSTONE);
     flush(&small, 100200);
     assert_int_equal(0, work(&small, 900000)); /* neither deleted nor rewritten without need */
     assert_int_equal(2, rf_store_stats(small.store).files);
-    rf_engine_close(small.engine);
+    rf_db_close(small.db);
     small.plugin.ops = &newest;
     open_small(&small, 1000);
     assert_int_equal(1, work(&small, 950000));

@@ -19,7 +19,7 @@ struct fixture {
 
 static struct rf_store *store_of(struct fixture *fixture)
 {
-    return rf_engine_store(fixture->base.engine, 0);
+    return rf_db_store(fixture->base.db, 0);
 }
 
 static void open_node(struct fixture *fixture, uint64_t seed)
@@ -30,13 +30,13 @@ static void open_node(struct fixture *fixture, uint64_t seed)
     fixture->base.config.n_partitions = 2;
     fixture->base.config.wal_allocate = seed % 2 == 0 ? 0 : 2048;
     fixture->base.config.secret = seed;
-    open_engine(&fixture->base);
+    open_db(&fixture->base);
 }
 
 static void close_node(struct fixture *fixture)
 {
     fixture->recycled += rf_store_stats(store_of(fixture)).wal_recycled;
-    rf_engine_close(fixture->base.engine);
+    rf_db_close(fixture->base.db);
 }
 
 /* Writes one row. Returns whether it was acknowledged. A stopped disk acknowledges nothing. */
@@ -129,9 +129,9 @@ static void power_cuts(void **state)
             write_many(&fixture, 1500);
             close_node(&fixture);
             rf_disk_crash(fixture.disk);
-            open_engine(&fixture.base);
+            open_db(&fixture.base);
             assert_int_equal(0, spares_of(&fixture));
-            assert_int_equal(0, rf_engine_recovery(fixture.base.engine).damaged_segments);
+            assert_int_equal(0, rf_db_recovery(fixture.base.db).damaged_segments);
             check_all(&fixture);
         }
         recycled += fixture.recycled;
@@ -168,8 +168,8 @@ static void orderly_end(void **state)
     (void)write_one(&fixture);
     rf_store_log_close(store_of(&fixture));
     close_node(&fixture);
-    open_engine(&fixture.base);
-    struct rf_recovery found = rf_engine_recovery(fixture.base.engine);
+    open_db(&fixture.base);
+    struct rf_recovery found = rf_db_recovery(fixture.base.db);
     assert_int_equal(0, found.unclean_logs + found.torn_tails + found.damaged_segments);
     assert_int_equal(0, spares_of(&fixture));
     check_all(&fixture);
@@ -190,8 +190,8 @@ static void old_groups_are_not_torn(void **state)
         recycled += rf_store_stats(store_of(&fixture)).wal_recycled > 5;
         close_node(&fixture);
         rf_disk_kill(fixture.disk);
-        open_engine(&fixture.base);
-        struct rf_recovery found = rf_engine_recovery(fixture.base.engine);
+        open_db(&fixture.base);
+        struct rf_recovery found = rf_db_recovery(fixture.base.db);
         assert_int_equal(1, found.unclean_logs);
         assert_int_equal(0, found.torn_tails + found.damaged_segments);
         check_all(&fixture);
@@ -237,20 +237,20 @@ static void broken_spares_do_not_matter(void **state)
     for (unsigned i = 0; i < 2; i++) {
         struct fixture fixture;
         open_node(&fixture, 7);
-        rf_engine_close(fixture.base.engine);
+        rf_db_close(fixture.base.db);
         broken = (struct broken_spares){.inner = rf_disk_fs(fixture.disk), .rename = i == 1};
         broken.ops = *broken.inner.ops;
         broken.ops.open = open_no_spare;
         broken.ops.rename = rename_no_spare;
         fixture.base.config.fs = (struct rf_fs){&broken.ops, broken.inner.context};
-        open_engine(&fixture.base);
+        open_db(&fixture.base);
         write_many(&fixture, 1000);
         assert_true(broken.failed != 0);
         assert_false(rf_store_read_only(store_of(&fixture)));
         assert_int_equal(0, rf_store_stats(store_of(&fixture)).wal_recycled);
         close_node(&fixture);
         rf_disk_crash(fixture.disk);
-        open_engine(&fixture.base);
+        open_db(&fixture.base);
         check_all(&fixture);
         close_node(&fixture);
         rf_disk_free(fixture.disk);

@@ -70,14 +70,14 @@ static void write_some(struct fixture *fixture, unsigned n, uint64_t seed)
         key_of(at, key);
         value_of(at, version, value);
         struct rf_row row = row_of(key, version, value);
-        store = rf_engine_store(fixture->base.engine,
-                                rf_engine_shard_of(fixture->base.engine, rf_hash64(row.key, 0)));
+        store =
+            rf_db_store(fixture->base.db, rf_db_shard_of(fixture->base.db, rf_hash64(row.key, 0)));
         (void)start_apply(store, TEST_TABLE, &row, RF_APPLY_MERGE, &done).rc;
         if (version > fixture->versions[at]) {
             fixture->versions[at] = version;
         }
         for (uint32_t s = 0; i % 200 == 0 && s < fixture->base.config.n_shards; s++) {
-            store = rf_engine_store(fixture->base.engine, s);
+            store = rf_db_store(fixture->base.db, s);
             if (rf_store_log_begin(store)) {
                 rf_store_log_run(store);
                 rf_store_log_end(store);
@@ -85,7 +85,7 @@ static void write_some(struct fixture *fixture, unsigned n, uint64_t seed)
         }
     }
     for (uint32_t s = 0; s < fixture->base.config.n_shards; s++) {
-        store = rf_engine_store(fixture->base.engine, s);
+        store = rf_db_store(fixture->base.db, s);
         if (rf_store_log_begin(store)) {
             rf_store_log_run(store);
             rf_store_log_end(store);
@@ -101,9 +101,8 @@ static void check_all(struct fixture *fixture)
     for (unsigned i = 0; i < KEYS; i++) {
         key_of(i, key);
         value_of(i, fixture->versions[i], value);
-        struct rf_store *store = rf_engine_store(
-            fixture->base.engine,
-            rf_engine_shard_of(fixture->base.engine, rf_hash64(rf_slice_str(key), 0)));
+        struct rf_store *store = rf_db_store(
+            fixture->base.db, rf_db_shard_of(fixture->base.db, rf_hash64(rf_slice_str(key), 0)));
         assert_value(store, key, fixture->versions[i] == 0 ? NULL : value);
     }
 }
@@ -112,7 +111,7 @@ static uint64_t sum_of(struct fixture *fixture, size_t offset)
 {
     uint64_t sum = 0;
     for (uint32_t s = 0; s < fixture->base.config.n_shards; s++) {
-        struct rf_store_stats stats = rf_store_stats(rf_engine_store(fixture->base.engine, s));
+        struct rf_store_stats stats = rf_store_stats(rf_db_store(fixture->base.db, s));
         sum += *(const uint64_t *)(const void *)((const uint8_t *)&stats + offset);
     }
     return sum;
@@ -124,20 +123,20 @@ static uint64_t sum_of(struct fixture *fixture, size_t offset)
 static void threads_recover_all(void **state)
 {
     struct fixture *fixture = *state;
-    open_engine(&fixture->base);
+    open_db(&fixture->base);
     write_some(fixture, WRITES, 1);
     fixture->base.config.run_all = run_counted;
     fixture->base.config.run_context = fixture;
     for (uint32_t shards = 1; shards <= 3; shards++) {
-        rf_engine_close(fixture->base.engine);
+        rf_db_close(fixture->base.db);
         fixture->base.config.n_shards = shards;
-        open_engine(&fixture->base);
+        open_db(&fixture->base);
         check_all(fixture);
         write_some(fixture, 500, 10 + shards);
     }
     assert_true(fixture->rounds >= 3);
-    assert_true(rf_engine_recovery(fixture->base.engine).records >= KEYS);
-    rf_engine_close(fixture->base.engine);
+    assert_true(rf_db_recovery(fixture->base.db).records >= KEYS);
+    rf_db_close(fixture->base.db);
 }
 
 static void run_jobs(struct rf_store *store)
@@ -162,35 +161,35 @@ static void memory_stays_bounded(void **state)
 {
     struct fixture *fixture = *state;
     unsigned        left = 0;
-    open_engine(&fixture->base);
+    open_db(&fixture->base);
     for (uint64_t bound = MEMORY; bound < 2 * MEMORY; bound += MEMORY / 4) {
         write_some(fixture, WRITES, bound / MEMORY * 8 + bound % MEMORY * 8 / MEMORY);
         fixture->base.config.run_all = run_counted;
         fixture->base.config.run_context = fixture;
         fixture->base.config.memtable_total_max = bound;
-        reopen_engine(&fixture->base);
-        struct rf_store *store = rf_engine_store(fixture->base.engine, 0);
+        reopen_db(&fixture->base);
+        struct rf_store *store = rf_db_store(fixture->base.db, 0);
         assert_true(memory_of(fixture) <= bound);
         assert_true(rf_store_stats(store).flushes != 0);
         check_all(fixture);
-        uint64_t records = rf_engine_recovery(fixture->base.engine).records;
+        uint64_t records = rf_db_recovery(fixture->base.db).records;
         bool     rest = memory_of(fixture) != 0;
         run_jobs(store); /* rows in memory exist only in the log, so it must not be deleted */
-        reopen_engine(&fixture->base);
-        assert_int_equal(rest ? records : 0, rf_engine_recovery(fixture->base.engine).records);
+        reopen_db(&fixture->base);
+        assert_int_equal(rest ? records : 0, rf_db_recovery(fixture->base.db).records);
         check_all(fixture);
         left += rest;
-        store = rf_engine_store(fixture->base.engine, 0);
+        store = rf_db_store(fixture->base.db, 0);
         rf_store_request_flush(store);
         run_jobs(store);
-        reopen_engine(&fixture->base);
-        assert_int_equal(0, rf_engine_recovery(fixture->base.engine).records);
+        reopen_db(&fixture->base);
+        assert_int_equal(0, rf_db_recovery(fixture->base.db).records);
         check_all(fixture);
         fixture->base.config.memtable_total_max = 0;
-        reopen_engine(&fixture->base);
+        reopen_db(&fixture->base);
     }
     assert_true(left != 0);
-    rf_engine_close(fixture->base.engine);
+    rf_db_close(fixture->base.db);
 }
 
 /* Memtables never exceed the limit during recovery, except by one row per thread. Method: one segment with
@@ -203,9 +202,9 @@ static void one_segment_stays_bounded(void **state)
     uint64_t        bound = 1000000;
     char            key[16];
     fixture->base.config.segment_max = 64u << 20;
-    open_engine(&fixture->base);
+    open_db(&fixture->base);
     for (unsigned round = 1; round <= 2; round++) {
-        struct rf_store *store = rf_engine_store(fixture->base.engine, 0);
+        struct rf_store *store = rf_db_store(fixture->base.db, 0);
         for (unsigned i = 0; i < 200; i++) {
             key_of(i, key);
             memset(value, (int)('a' + (i + round) % 26), sizeof(value) - 1);
@@ -214,8 +213,8 @@ static void one_segment_stays_bounded(void **state)
         fixture->base.config.memtable_total_max = bound;
         fixture->base.config.run_all = round == 1 ? NULL : run_counted;
         fixture->base.config.run_context = fixture;
-        reopen_engine(&fixture->base);
-        struct rf_recovery found = rf_engine_recovery(fixture->base.engine);
+        reopen_db(&fixture->base);
+        struct rf_recovery found = rf_db_recovery(fixture->base.db);
         unsigned           threads = round == 1 ? 1 : PARTITIONS;
         assert_int_equal(round, found.segments);
         assert_true(found.memtable_peak > bound / 2);
@@ -223,12 +222,12 @@ static void one_segment_stays_bounded(void **state)
         for (unsigned i = 0; i < 200; i++) {
             key_of(i, key);
             memset(value, (int)('a' + (i + round) % 26), sizeof(value) - 1);
-            assert_value(rf_engine_store(fixture->base.engine, 0), key, value);
+            assert_value(rf_db_store(fixture->base.db, 0), key, value);
         }
         fixture->base.config.memtable_total_max = 0;
-        reopen_engine(&fixture->base);
+        reopen_db(&fixture->base);
     }
-    rf_engine_close(fixture->base.engine);
+    rf_db_close(fixture->base.db);
 }
 
 int main(void)

@@ -5,7 +5,7 @@
 #include "base/log.h"
 #include "base/rng.h"
 #include "sim/disk.h"
-#include "storage/engine_private.h"
+#include "storage/db_private.h"
 
 /* ---- The cache alone ----------------------------------------------------------------------- */
 
@@ -114,15 +114,15 @@ struct model {
 
 static struct rf_store *store_of(struct model *model)
 {
-    return rf_engine_store(model->base.engine, 0);
+    return rf_db_store(model->base.db, 0);
 }
 
 static void open_cached(struct model *model)
 {
     struct rf_table_policy policy = {
         .id = TEST_TABLE, .bloom_bits_per_key = 10, .row_cache_bytes = 64 * 1024};
-    assert_rc_ok(rf_engine_open(&model->base.config, &model->base.engine, &model->base.error));
-    assert_rc_ok(rf_engine_add_table(model->base.engine, &policy));
+    assert_rc_ok(rf_db_open(&model->base.config, &model->base.db, &model->base.error));
+    assert_rc_ok(rf_db_add_table(model->base.db, &policy));
     set_store_time(store_of(model), model->wall_ms);
 }
 
@@ -240,7 +240,7 @@ static void disturb(struct model *model)
     case 3:
         if (rf_rng_below(&model->rng, 6) == 0) {
             model->hits += rf_store_stats(store_of(model)).cache_hits;
-            rf_engine_close(model->base.engine);
+            rf_db_close(model->base.db);
             open_cached(model);
         }
         break;
@@ -269,7 +269,7 @@ static void never_stale(void **state)
             disturb(&model);
         }
         hits += model.hits + rf_store_stats(store_of(&model)).cache_hits;
-        rf_engine_close(model.base.engine);
+        rf_db_close(model.base.db);
         rf_disk_free(model.disk);
     }
     assert_true(hits > 1000); /* otherwise the test proves nothing */
@@ -300,7 +300,7 @@ static void waits_for_the_sync(void **state)
         assert_int_equal(1, rf_lsm_ops.poll(store_of(&model), &done, 1));
         rf_blob_drop(rf_store_done_blob(&done));
     }
-    rf_engine_close(model.base.engine);
+    rf_db_close(model.base.db);
     rf_disk_free(model.disk);
 }
 
@@ -323,7 +323,7 @@ static void a_hit_touches_nothing(void **state)
     assert_int_equal(before.cache_hits + 1, after.cache_hits);
     assert_int_equal(before.files_asked, after.files_asked);
     assert_int_equal(before.memtable_hits, after.memtable_hits);
-    rf_engine_close(model.base.engine);
+    rf_db_close(model.base.db);
     rf_disk_free(model.disk);
 }
 

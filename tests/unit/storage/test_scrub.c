@@ -20,7 +20,7 @@ struct scrub {
 
 static struct rf_store *store_of(const struct scrub *scrub)
 {
-    return rf_engine_store(scrub->base.engine, 0);
+    return rf_db_store(scrub->base.db, 0);
 }
 
 static struct rf_store_stats stats_of(const struct scrub *scrub)
@@ -44,7 +44,7 @@ static void make(struct scrub *scrub, unsigned n_keys)
     scrub->base.config = small_config(rf_disk_fs(scrub->disk), "/node");
     scrub->base.config.n_partitions = 1;
     scrub->base.config.segment_max = 1u << 20;
-    open_engine(&scrub->base);
+    open_db(&scrub->base);
     for (unsigned i = 0; i < n_keys; i++) {
         snprintf(key, sizeof(key), "key%u", i);
         assert_int_equal(RF_STORE_STORED, put(store_of(scrub), key, 100, value_of(i)));
@@ -58,7 +58,7 @@ static void make(struct scrub *scrub, unsigned n_keys)
 
 static void drop(struct scrub *scrub)
 {
-    rf_engine_close(scrub->base.engine);
+    rf_db_close(scrub->base.db);
     rf_disk_free(scrub->disk);
 }
 
@@ -74,9 +74,9 @@ static uint64_t pass_time(struct scrub *scrub, uint64_t ms)
 
 static void restart(struct scrub *scrub)
 {
-    rf_engine_close(scrub->base.engine);
+    rf_db_close(scrub->base.db);
     rf_disk_crash(scrub->disk);
-    open_engine(&scrub->base);
+    open_db(&scrub->base);
     rf_store_set_scrub(store_of(scrub), INTERVAL_MS);
 }
 
@@ -161,7 +161,7 @@ static void damaged_footer(void **state)
         (void)pass_time(&scrub, UINT64_C(2) * INTERVAL_MS);
         assert_int_equal(1, stats_of(&scrub).compactions);
         restart(&scrub);
-        assert_int_equal(0, rf_engine_recovery(scrub.base.engine).damaged_files);
+        assert_int_equal(0, rf_db_recovery(scrub.base.db).damaged_files);
         for (unsigned i = 0; i < 8; i++) {
             snprintf(key, sizeof(key), "key%u", i);
             assert_value(store_of(&scrub), key, value_of(i));

@@ -7,7 +7,7 @@
 #include "base/rng.h"
 #include "format/set.h"
 #include "sim/disk.h"
-#include "storage/engine_private.h"
+#include "storage/db_private.h"
 
 struct siblings {
     struct store_fixture base;
@@ -16,20 +16,20 @@ struct siblings {
 
 static struct rf_store *store_of(const struct siblings *self)
 {
-    return rf_engine_store(self->base.engine, 0);
+    return rf_db_store(self->base.db, 0);
 }
 
 /* With a row cache: a write must remove what it has of the key. */
 static void open_store(struct siblings *self)
 {
     struct rf_table_policy policy = {.id = TEST_TABLE, .row_cache_bytes = 1 << 20};
-    open_engine(&self->base);
+    open_db(&self->base);
     assert_rc_ok(rf_store_tune(store_of(self), &policy));
 }
 
 static void reopen_store(struct siblings *self)
 {
-    rf_engine_close(self->base.engine);
+    rf_db_close(self->base.db);
     open_store(self);
 }
 
@@ -47,7 +47,7 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     struct siblings *self = *state;
-    rf_engine_close(self->base.engine);
+    rf_db_close(self->base.db);
     rf_disk_free(self->disk);
     free(self);
     return 0;
@@ -323,7 +323,7 @@ static void a_repeated_write_may_be_lost(void **state)
         rf_blob_drop(rf_store_done_blob(&done));
         if (i == 0) {
             flush(store_of(self), 1000);
-            rf_engine_close(self->base.engine);
+            rf_db_close(self->base.db);
             assert_true(rf_disk_flip_some(self->disk, ".sst", is_users));
             open_store(self);
         }
@@ -481,12 +481,12 @@ static void check_values(struct run *run, const struct key *key, const struct rf
 
 static struct rf_store *store_at(struct run *run, uint64_t shard)
 {
-    return rf_engine_store(run->base.base.engine, (uint32_t)shard);
+    return rf_db_store(run->base.base.db, (uint32_t)shard);
 }
 
 static struct rf_store *store_with(struct run *run, const char *key)
 {
-    return store_at(run, rf_engine_shard_of(run->base.base.engine, token_of(key)));
+    return store_at(run, rf_db_shard_of(run->base.base.db, token_of(key)));
 }
 
 static void run_log(struct run *run)
@@ -510,7 +510,7 @@ static void run_log(struct run *run)
 static void begin_life(struct run *run, bool first)
 {
     if (!first) {
-        rf_engine_close(run->base.base.engine);
+        rf_db_close(run->base.base.db);
     }
     if (!first && below(run, 4) != 0) {
         rf_disk_crash(run->base.disk);
@@ -629,7 +629,7 @@ static void run_seed(struct run *run)
         rf_blob_drop(run->keys[k].seen.blob);
     }
     run_log(run);
-    rf_engine_close(run->base.base.engine);
+    rf_db_close(run->base.base.db);
     rf_disk_free(run->base.disk);
 }
 

@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "server/api/admin/snapshot_list.h"
 #include "sim/disk.h"
-#include "storage/engine_private.h"
+#include "storage/db_private.h"
 #include "storage/restore.h"
 
 #define STORES 2u
@@ -20,26 +20,26 @@ struct write {
 };
 
 struct fixture {
-    struct rf_disk         *disk;
-    struct rf_engine_config config;
-    struct rf_engine       *engine;
-    struct write            writes[WRITES_MAX];
-    uint32_t                n_writes;
-    uint64_t                hlc, wall_ms;
+    struct rf_disk     *disk;
+    struct rf_db_config config;
+    struct rf_db       *db;
+    struct write        writes[WRITES_MAX];
+    uint32_t            n_writes;
+    uint64_t            hlc, wall_ms;
 };
 
-static struct rf_engine *open_at(struct rf_engine_config config, const char *dir, uint32_t n_shards)
+static struct rf_db *open_at(struct rf_db_config config, const char *dir, uint32_t n_shards)
 {
-    struct rf_engine_error error;
-    struct rf_engine      *engine = NULL;
+    struct rf_db_error     error;
+    struct rf_db          *db = NULL;
     struct rf_table_policy policy = {.id = TEST_TABLE};
     config.dir = dir;
     config.n_shards = n_shards;
-    if (!rf_ok(rf_engine_open(&config, &engine, &error))) {
+    if (!rf_ok(rf_db_open(&config, &db, &error))) {
         return NULL;
     }
-    assert_rc_ok(rf_engine_add_table(engine, &policy));
-    return engine;
+    assert_rc_ok(rf_db_add_table(db, &policy));
+    return db;
 }
 
 static void setup(struct fixture *self, uint64_t seed)
@@ -47,25 +47,25 @@ static void setup(struct fixture *self, uint64_t seed)
     *self = (struct fixture){.disk = rf_disk_new(seed), .hlc = 10, .wall_ms = 1};
     self->config = small_config(rf_disk_fs(self->disk), "/d");
     self->config.n_shards = STORES;
-    self->engine = open_at(self->config, "/d", STORES);
-    assert_non_null(self->engine);
+    self->db = open_at(self->config, "/d", STORES);
+    assert_non_null(self->db);
 }
 
 static void teardown(struct fixture *self)
 {
-    rf_engine_close(self->engine);
+    rf_db_close(self->db);
     rf_disk_free(self->disk);
 }
 
-static struct rf_store *store_of_key(struct rf_engine *engine, const char *key)
+static struct rf_store *store_of_key(struct rf_db *db, const char *key)
 {
-    return rf_engine_store(engine, rf_engine_shard_of(engine, token_of(key)));
+    return rf_db_store(db, rf_db_shard_of(db, token_of(key)));
 }
 
 static void write_key(struct fixture *self, const char *key, const char *value)
 {
     struct write    *write = &self->writes[self->n_writes++];
-    struct rf_store *store = store_of_key(self->engine, key);
+    struct rf_store *store = store_of_key(self->db, key);
     assert_true(self->n_writes <= WRITES_MAX);
     assert_int_equal(RF_STORE_STORED, put(store, key, self->hlc++, value));
     *write =
@@ -87,7 +87,7 @@ static void write_many(struct fixture *self, unsigned n, const char *value)
  * step. */
 static bool run_one(struct fixture *self, uint32_t shard, void (*between)(struct fixture *self))
 {
-    struct rf_store *store = rf_engine_store(self->engine, shard);
+    struct rf_store *store = rf_db_store(self->db, shard);
     set_store_time(store, self->wall_ms);
     struct rf_job *job = rf_store_job_begin(store);
     if (job == NULL) {
@@ -116,13 +116,13 @@ static enum rf_rc ask(struct fixture *self, const char *name)
 {
     struct rf_snapshot_request request = {
         .name = name, .table_name = "users", .table = TEST_TABLE, .definition = 5, .cluster = 99};
-    set_store_time(rf_engine_store(self->engine, 0), self->wall_ms);
-    return rf_snapshot_create(rf_engine_snapshots(self->engine), &request).rc;
+    set_store_time(rf_db_store(self->db, 0), self->wall_ms);
+    return rf_snapshot_create(rf_db_snapshots(self->db), &request).rc;
 }
 
 static enum rf_snapshot_state state_of(struct fixture *self, const char *name)
 {
-    const struct rf_snapshot_info *info = rf_snapshot_find(rf_engine_snapshots(self->engine), name);
+    const struct rf_snapshot_info *info = rf_snapshot_find(rf_db_snapshots(self->db), name);
     assert_non_null(info);
     return info->state;
 }
@@ -163,9 +163,9 @@ static struct rf_result restore(struct fixture *self, const char *snapshot, cons
 /* Fails unless the restored directory has exactly the rows up to each shard's sequence. */
 static void assert_state(struct fixture *self, const char *dir, const uint64_t lsns[STORES])
 {
-    struct rf_engine *engine = open_at(self->config, dir, 1);
-    assert_non_null(engine);
-    struct rf_store *store = rf_engine_store(engine, 0);
+    struct rf_db *db = open_at(self->config, dir, 1);
+    assert_non_null(db);
+    struct rf_store *store = rf_db_store(db, 0);
     for (uint32_t i = 0; i < self->n_writes; i++) {
         const char *expected = NULL;
         for (uint32_t j = 0; j < self->n_writes; j++) {
@@ -176,7 +176,7 @@ static void assert_state(struct fixture *self, const char *dir, const uint64_t l
         }
         assert_value(store, self->writes[i].key, expected);
     }
-    rf_engine_close(engine);
+    rf_db_close(db);
 }
 
 static void read_lsns(struct fixture *self, const char *path, uint64_t ret_lsns[STORES])
@@ -209,8 +209,8 @@ static void write_between(struct fixture *self)
     snprintf(key, sizeof(key), "n%u", self->n_writes);
     write_key(self, key, value);
     if (self->n_writes % 3 == 0) {
-        rf_store_request_flush(rf_engine_store(self->engine, 0));
-        rf_store_request_flush(rf_engine_store(self->engine, 1));
+        rf_store_request_flush(rf_db_store(self->db, 0));
+        rf_store_request_flush(rf_db_store(self->db, 1));
     }
 }
 
@@ -230,7 +230,7 @@ static void consistent_with_sequences(void **state)
             (void)run_one(self, (uint32_t)i % STORES, write_between);
         }
         for (uint32_t s = 0; s < STORES; s++) {
-            before[s] = rf_wal_next_seq(rf_engine_store(self->engine, s)->log.wal) - 1;
+            before[s] = rf_wal_next_seq(rf_db_store(self->db, s)->log.wal) - 1;
         }
         assert_int_equal(RF_OK, ask(self, "one"));
         run_all(self, write_between);
@@ -238,7 +238,7 @@ static void consistent_with_sequences(void **state)
         read_lsns(self, "/d/snapshots/one/snapshot", lsns);
         for (uint32_t s = 0; s < STORES; s++) {
             assert_true(lsns[s] >= before[s]);
-            assert_true(lsns[s] < rf_wal_next_seq(rf_engine_store(self->engine, s)->log.wal) - 1);
+            assert_true(lsns[s] < rf_wal_next_seq(rf_db_store(self->db, s)->log.wal) - 1);
         }
         assert_rc_ok(restore(self, "/d/snapshots/one", "/r", true));
         assert_int_equal(0, damages_of(self, "/r"));
@@ -253,38 +253,38 @@ static void consistent_with_sequences(void **state)
 static void survives_compaction(void **state)
 {
     (void)state;
-    struct fixture   *self = test_malloc(sizeof(*self));
-    uint64_t          lsns[STORES];
-    struct rf_row     meta = row_of("cluster", 7, "members");
-    struct rf_engine *engine = NULL;
+    struct fixture *self = test_malloc(sizeof(*self));
+    uint64_t        lsns[STORES];
+    struct rf_row   meta = row_of("cluster", 7, "members");
+    struct rf_db   *db = NULL;
     setup(self, 5);
-    struct rf_store *owner = store_of_key(self->engine, "cluster");
+    struct rf_store *owner = store_of_key(self->db, "cluster");
     assert_int_equal(RF_STORE_STORED, apply_row(owner, RF_TABLE_META, &meta, RF_APPLY_MERGE));
     write_many(self, 60, "old");
     take(self, "one");
-    assert_int_equal(60, rf_snapshot_find(rf_engine_snapshots(self->engine), "one")->rows);
-    assert_int_equal(0, rf_snapshot_find(rf_engine_snapshots(self->engine), "one")->incomplete);
+    assert_int_equal(60, rf_snapshot_find(rf_db_snapshots(self->db), "one")->rows);
+    assert_int_equal(0, rf_snapshot_find(rf_db_snapshots(self->db), "one")->incomplete);
     read_lsns(self, "/d/snapshots/one/snapshot", lsns);
     write_many(self, 60, "new");
-    rf_engine_close(self->engine);
-    self->engine = open_at(self->config, "/d", STORES);
+    rf_db_close(self->db);
+    self->db = open_at(self->config, "/d", STORES);
     for (uint32_t s = 0; s < STORES; s++) {
-        rf_store_request_flush(rf_engine_store(self->engine, s));
+        rf_store_request_flush(rf_db_store(self->db, s));
         run_all(self, NULL);
-        rf_store_request_compaction(rf_engine_store(self->engine, s));
+        rf_store_request_compaction(rf_db_store(self->db, s));
         run_all(self, NULL);
     }
     assert_int_equal(RF_SNAPSHOT_DONE, state_of(self, "one"));
-    assert_int_equal(60, rf_snapshot_find(rf_engine_snapshots(self->engine), "one")->rows);
-    assert_string_equal("users", rf_snapshot_find(rf_engine_snapshots(self->engine), "one")->table);
+    assert_int_equal(60, rf_snapshot_find(rf_db_snapshots(self->db), "one")->rows);
+    assert_string_equal("users", rf_snapshot_find(rf_db_snapshots(self->db), "one")->table);
     assert_int_equal(0, damages_of(self, "/d/snapshots/one"));
     assert_rc_ok(restore(self, "/d/snapshots/one", "/r", true));
     assert_state(self, "/r", lsns);
-    engine = open_at(self->config, "/r", 1);
-    assert_true(rf_engine_cluster(engine) == 99);
-    assert_true(rf_engine_node(engine) == rf_engine_node(self->engine));
-    assert_slice(meta_of(engine, "cluster").value, "members");
-    rf_engine_close(engine);
+    db = open_at(self->config, "/r", 1);
+    assert_true(rf_db_cluster(db) == 99);
+    assert_true(rf_db_node(db) == rf_db_node(self->db));
+    assert_slice(meta_of(db, "cluster").value, "members");
+    rf_db_close(db);
     teardown(self);
     test_free(self);
 }
@@ -307,10 +307,10 @@ static uint32_t count_dirs(struct fixture *self)
 
 static void crash_and_open(struct fixture *self)
 {
-    rf_engine_close(self->engine);
+    rf_db_close(self->db);
     rf_disk_crash(self->disk);
-    self->engine = open_at(self->config, "/d", STORES);
-    assert_non_null(self->engine);
+    self->db = open_at(self->config, "/d", STORES);
+    assert_non_null(self->db);
 }
 
 /* Runs jobs until none is left, even when the disk has stopped. */
@@ -340,8 +340,7 @@ static void power_cut_while_taken(void **state)
         bool done = state_of(self, "one") == RF_SNAPSHOT_DONE;
         assert_true(done || stopped);
         crash_and_open(self);
-        const struct rf_snapshot_info *info =
-            rf_snapshot_find(rf_engine_snapshots(self->engine), "one");
+        const struct rf_snapshot_info *info = rf_snapshot_find(rf_db_snapshots(self->db), "one");
         assert_true(info != NULL || !done);
         assert_int_equal(info != NULL, count_dirs(self));
         whole += info != NULL;
@@ -353,8 +352,7 @@ static void power_cut_while_taken(void **state)
             assert_state(self, "/r", lsns);
         }
         for (uint32_t i = 0; i < self->n_writes; i++) {
-            assert_value(store_of_key(self->engine, self->writes[i].key), self->writes[i].key,
-                         "old");
+            assert_value(store_of_key(self->db, self->writes[i].key), self->writes[i].key, "old");
         }
         if (info == NULL) {
             take(self, "one");
@@ -376,15 +374,14 @@ static void power_cut_while_removed(void **state)
         setup(self, n);
         write_many(self, 12, "old");
         take(self, "one");
-        assert_rc_ok(rf_snapshot_remove(rf_engine_snapshots(self->engine), "one"));
+        assert_rc_ok(rf_snapshot_remove(rf_db_snapshots(self->db), "one"));
         rf_disk_stop_after(self->disk, n);
         run_until_stuck(self);
         stopped = rf_disk_stopped(self->disk);
-        bool gone = rf_snapshot_find(rf_engine_snapshots(self->engine), "one") == NULL;
+        bool gone = rf_snapshot_find(rf_db_snapshots(self->db), "one") == NULL;
         assert_true(gone || stopped);
         crash_and_open(self);
-        const struct rf_snapshot_info *info =
-            rf_snapshot_find(rf_engine_snapshots(self->engine), "one");
+        const struct rf_snapshot_info *info = rf_snapshot_find(rf_db_snapshots(self->db), "one");
         assert_true(info == NULL || !gone);
         whole += info != NULL;
         none += info == NULL;
@@ -413,7 +410,7 @@ static void power_cut_while_restored(void **state)
         setup(self, n);
         write_many(self, 12, "old");
         take(self, "one");
-        rf_engine_close(self->engine);
+        rf_db_close(self->db);
         rf_disk_stop_after(self->disk, n);
         made = restore(self, "/d/snapshots/one", "/r", true);
         stopped = rf_disk_stopped(self->disk);
@@ -424,12 +421,12 @@ static void power_cut_while_restored(void **state)
         bool           named = rf_ok(fs.ops->open(fs.context, "/r/identity", RF_OPEN_READ, &file));
         if (named) { /* otherwise the directory is empty or missing */
             fs.ops->close(fs.context, file);
-            self->engine = open_at(self->config, "/r", 1);
-            refused += self->engine == NULL;
-            assert_true(self->engine != NULL || !rf_ok(made));
-            rf_engine_close(self->engine);
+            self->db = open_at(self->config, "/r", 1);
+            refused += self->db == NULL;
+            assert_true(self->db != NULL || !rf_ok(made));
+            rf_db_close(self->db);
         }
-        if (named && self->engine != NULL) {
+        if (named && self->db != NULL) {
             assert_state(self, "/r", lsns);
         }
         assert_true(named || !rf_ok(made));
@@ -455,16 +452,15 @@ static void faults_while_taken(void **state)
         rf_disk_fail_one_in(self->disk, 0);
         self->wall_ms += 10000;
         run_all(self, NULL);
-        const struct rf_snapshot_info *info =
-            rf_snapshot_find(rf_engine_snapshots(self->engine), "one");
+        const struct rf_snapshot_info *info = rf_snapshot_find(rf_db_snapshots(self->db), "one");
         assert_true(info->state == RF_SNAPSHOT_DONE || info->state == RF_SNAPSHOT_FAILED);
         if (info->state == RF_SNAPSHOT_FAILED) {
             failed++;
             assert_int_equal(RF_IO_ERROR, info->rc);
             assert_true(count_dirs(self) == 0 || info->leftover);
-            assert_rc_ok(rf_snapshot_remove(rf_engine_snapshots(self->engine), "one"));
+            assert_rc_ok(rf_snapshot_remove(rf_db_snapshots(self->db), "one"));
             run_all(self, NULL);
-            assert_null(rf_snapshot_find(rf_engine_snapshots(self->engine), "one"));
+            assert_null(rf_snapshot_find(rf_db_snapshots(self->db), "one"));
             take(self, "one");
         }
         assert_int_equal(0, damages_of(self, "/d/snapshots/one"));
@@ -545,50 +541,49 @@ static void refusals(void **state)
     name[63] = 0;
     assert_int_equal(RF_OK, ask(self, name));
     assert_int_equal(RF_CONFLICT, ask(self, "other")); /* one at a time */
-    assert_rc(RF_CONFLICT, rf_snapshot_remove(rf_engine_snapshots(self->engine), name));
+    assert_rc(RF_CONFLICT, rf_snapshot_remove(rf_db_snapshots(self->db), name));
     run_all(self, NULL);
     assert_int_equal(RF_SNAPSHOT_DONE, state_of(self, name));
-    assert_int_equal(4, rf_snapshot_find(rf_engine_snapshots(self->engine), name)->done);
+    assert_int_equal(4, rf_snapshot_find(rf_db_snapshots(self->db), name)->done);
     assert_int_equal(RF_CONFLICT, ask(self, name)); /* exists already */
-    assert_rc(RF_NOT_FOUND, rf_snapshot_remove(rf_engine_snapshots(self->engine), "other"));
+    assert_rc(RF_NOT_FOUND, rf_snapshot_remove(rf_db_snapshots(self->db), "other"));
     for (unsigned i = 1; i < RF_SNAPSHOTS_MAX; i++) {
         snprintf(name, sizeof(name), "s%u", i);
         take(self, name);
     }
     assert_int_equal(RF_LIMIT, ask(self, "more"));
-    assert_rc_ok(rf_snapshot_remove(rf_engine_snapshots(self->engine), "s7"));
+    assert_rc_ok(rf_snapshot_remove(rf_db_snapshots(self->db), "s7"));
     assert_int_equal(RF_CONFLICT, ask(self, "s7")); /* is being removed */
-    assert_rc(RF_CONFLICT, rf_snapshot_remove(rf_engine_snapshots(self->engine), "s7"));
+    assert_rc(RF_CONFLICT, rf_snapshot_remove(rf_db_snapshots(self->db), "s7"));
     run_all(self, NULL);
-    assert_null(rf_snapshot_find(rf_engine_snapshots(self->engine), "s7"));
+    assert_null(rf_snapshot_find(rf_db_snapshots(self->db), "s7"));
     take(self, "s7");
     crash_and_open(self);
     const struct rf_snapshot_info *list = NULL;
-    assert_int_equal(RF_SNAPSHOTS_MAX, rf_snapshot_list(rf_engine_snapshots(self->engine), &list));
-    assert_rc_ok(rf_snapshot_remove(rf_engine_snapshots(self->engine), "s1"));
+    assert_int_equal(RF_SNAPSHOTS_MAX, rf_snapshot_list(rf_db_snapshots(self->db), &list));
+    assert_rc_ok(rf_snapshot_remove(rf_db_snapshots(self->db), "s1"));
     run_all(self, NULL);
-    atomic_store(&self->engine->space.level, RF_SPACE_FULL);
+    atomic_store(&self->db->space.level, RF_SPACE_FULL);
     assert_int_equal(RF_DISK_RESERVE, ask(self, "full"));
-    atomic_store(&self->engine->space.level, RF_SPACE_OK);
+    atomic_store(&self->db->space.level, RF_SPACE_OK);
     /* Then the log fails. The snapshot and the removal of another one end as failed. */
     assert_int_equal(RF_OK, ask(self, "late"));
-    assert_rc_ok(rf_snapshot_remove(rf_engine_snapshots(self->engine), "s2"));
+    assert_rc_ok(rf_snapshot_remove(rf_db_snapshots(self->db), "s2"));
     rf_disk_fail_syncs(self->disk, 1);
-    for (unsigned i = 0; i < 40 && rf_store_read_only(rf_engine_store(self->engine, 0)) == false;
-         i++) {
+    for (unsigned i = 0; i < 40 && rf_store_read_only(rf_db_store(self->db, 0)) == false; i++) {
         struct rf_row row;
         snprintf(name, sizeof(name), "w%u", i);
         row = row_of(name, 1000 + i, "v");
-        if (store_of_key(self->engine, name)->place.shard == 0) {
-            assert_int_equal(RF_STORE_FAILED, apply_row(rf_engine_store(self->engine, 0),
-                                                        TEST_TABLE, &row, RF_APPLY_MERGE));
+        if (store_of_key(self->db, name)->place.shard == 0) {
+            assert_int_equal(RF_STORE_FAILED,
+                             apply_row(rf_db_store(self->db, 0), TEST_TABLE, &row, RF_APPLY_MERGE));
         }
     }
     run_all(self, NULL);
     assert_int_equal(RF_SNAPSHOT_FAILED, state_of(self, "late"));
     assert_int_equal(RF_SNAPSHOT_FAILED, state_of(self, "s2"));
     assert_int_equal(RF_IO_ERROR, ask(self, "read-only"));
-    assert_rc(RF_IO_ERROR, rf_snapshot_remove(rf_engine_snapshots(self->engine), "s3"));
+    assert_rc(RF_IO_ERROR, rf_snapshot_remove(rf_db_snapshots(self->db), "s3"));
     assert_int_equal(RF_SNAPSHOT_DONE, state_of(self, "s3"));
     teardown(self);
     test_free(self);
@@ -606,8 +601,7 @@ static void no_space(void **state)
     rf_disk_set_capacity(self->disk, rf_disk_used(self->disk) + 100);
     run_until_stuck(self);
     assert_int_equal(RF_SNAPSHOT_FAILED, state_of(self, "one"));
-    assert_int_equal(RF_DISK_RESERVE,
-                     rf_snapshot_find(rf_engine_snapshots(self->engine), "one")->rc);
+    assert_int_equal(RF_DISK_RESERVE, rf_snapshot_find(rf_db_snapshots(self->db), "one")->rc);
     assert_int_equal(0, count_dirs(self));
     rf_disk_set_capacity(self->disk, UINT64_MAX);
     self->wall_ms += 5000;
@@ -615,7 +609,7 @@ static void no_space(void **state)
     run_all(self, NULL); /* the flush is tried again */
     take(self, "one");   /* the failed snapshot does not keep its name */
     assert_int_equal(0, damages_of(self, "/d/snapshots/one"));
-    assert_int_equal(30, rf_snapshot_find(rf_engine_snapshots(self->engine), "one")->rows);
+    assert_int_equal(30, rf_snapshot_find(rf_db_snapshots(self->db), "one")->rows);
     teardown(self);
     test_free(self);
 }
@@ -631,10 +625,10 @@ static void damaged_manifest(void **state)
     assert_true(rf_disk_flip(self->disk, "/d/snapshots/one/snapshot", 70, 1));
     crash_and_open(self);
     assert_int_equal(RF_SNAPSHOT_FAILED, state_of(self, "one"));
-    assert_int_equal(RF_CORRUPT, rf_snapshot_find(rf_engine_snapshots(self->engine), "one")->rc);
+    assert_int_equal(RF_CORRUPT, rf_snapshot_find(rf_db_snapshots(self->db), "one")->rc);
     assert_int_equal(1, count_dirs(self));
     assert_int_equal(RF_CONFLICT, ask(self, "one"));
-    assert_rc_ok(rf_snapshot_remove(rf_engine_snapshots(self->engine), "one"));
+    assert_rc_ok(rf_snapshot_remove(rf_db_snapshots(self->db), "one"));
     run_all(self, NULL);
     assert_int_equal(0, count_dirs(self));
     teardown(self);
@@ -643,9 +637,9 @@ static void damaged_manifest(void **state)
 
 /* ---- Restoring ---------------------------------------------------------------------------- */
 
-static enum rf_store_status status_of(struct rf_engine *engine, const char *key)
+static enum rf_store_status status_of(struct rf_db *db, const char *key)
 {
-    struct rf_store_done done = read_key(rf_engine_store(engine, 0), TEST_TABLE, rf_slice_str(key));
+    struct rf_store_done done = read_key(rf_db_store(db, 0), TEST_TABLE, rf_slice_str(key));
     rf_blob_drop(rf_store_done_blob(&done));
     return done.status;
 }
@@ -655,30 +649,30 @@ static enum rf_store_status status_of(struct rf_engine *engine, const char *key)
 static void answers_of_a_restored_replica(void **state)
 {
     (void)state;
-    struct fixture   *self = test_malloc(sizeof(*self));
-    struct rf_engine *engine = NULL;
-    unsigned          unsure = 0;
+    struct fixture *self = test_malloc(sizeof(*self));
+    struct rf_db   *db = NULL;
+    unsigned        unsure = 0;
     setup(self, 4);
     write_many(self, 20, "value");
     take(self, "sound");
-    assert_rc_ok(rf_partition_lose(self->engine, 2));
+    assert_rc_ok(rf_partition_lose(self->db, 2));
     take(self, "torn");
-    assert_int_equal(1, rf_snapshot_find(rf_engine_snapshots(self->engine), "torn")->incomplete);
+    assert_int_equal(1, rf_snapshot_find(rf_db_snapshots(self->db), "torn")->incomplete);
     assert_rc_ok(restore(self, "/d/snapshots/sound", "/beside", false));
-    assert_non_null(engine = open_at(self->config, "/beside", 1));
-    assert_int_equal(RF_STORE_CANNOT_SAY, status_of(engine, "k1"));
-    assert_int_equal(RF_STORE_CANNOT_SAY, status_of(engine, "absent"));
-    rf_engine_close(engine);
+    assert_non_null(db = open_at(self->config, "/beside", 1));
+    assert_int_equal(RF_STORE_CANNOT_SAY, status_of(db, "k1"));
+    assert_int_equal(RF_STORE_CANNOT_SAY, status_of(db, "absent"));
+    rf_db_close(db);
     assert_rc_ok(restore(self, "/d/snapshots/torn", "/whole", true));
-    assert_non_null(engine = open_at(self->config, "/whole", 1));
+    assert_non_null(db = open_at(self->config, "/whole", 1));
     for (uint32_t i = 0; i < self->n_writes; i++) {
-        bool lost = rf_partition_of(&engine->home, token_of(self->writes[i].key)) == 2;
+        bool lost = rf_partition_of(&db->home, token_of(self->writes[i].key)) == 2;
         assert_int_equal(lost ? RF_STORE_CANNOT_SAY : RF_STORE_FOUND,
-                         status_of(engine, self->writes[i].key));
+                         status_of(db, self->writes[i].key));
         unsure += lost;
     }
     assert_true(unsure > 0 && unsure < 20);
-    rf_engine_close(engine);
+    rf_db_close(db);
     teardown(self);
     test_free(self);
 }
@@ -695,11 +689,11 @@ static void replicas_restored_together(void **state)
     fs = rf_disk_fs(self->disk);
     write_many(self, 20, "value");
     take(self, "one");
-    assert_int_equal(RF_STORE_STORED, apply_row(store_of_key(self->engine, "other"), TEST_TABLE + 1,
+    assert_int_equal(RF_STORE_STORED, apply_row(store_of_key(self->db, "other"), TEST_TABLE + 1,
                                                 &row, RF_APPLY_MERGE));
     struct rf_snapshot_request request = {
         .name = "two", .table_name = "more", .table = TEST_TABLE + 1, .cluster = 99};
-    assert_rc_ok(rf_snapshot_create(rf_engine_snapshots(self->engine), &request));
+    assert_rc_ok(rf_snapshot_create(rf_db_snapshots(self->db), &request));
     run_all(self, NULL);
     take(self, "again");
     const char        *both[] = {"/d/snapshots/one", "/d/snapshots/two"};
@@ -712,14 +706,13 @@ static void replicas_restored_together(void **state)
                                 .each = ignore_finding};
     assert_rc_ok(rf_restore_run(&order, &restored));
     assert_int_equal(21, restored.rows);
-    struct rf_engine *engine = open_at(self->config, "/r", 1);
-    assert_non_null(engine);
-    assert_value(rf_engine_store(engine, 0), "k7", "value");
-    struct rf_store_done done =
-        read_key(rf_engine_store(engine, 0), TEST_TABLE + 1, rf_slice_str("other"));
+    struct rf_db *db = open_at(self->config, "/r", 1);
+    assert_non_null(db);
+    assert_value(rf_db_store(db, 0), "k7", "value");
+    struct rf_store_done done = read_key(rf_db_store(db, 0), TEST_TABLE + 1, rf_slice_str("other"));
     assert_int_equal(RF_STORE_FOUND, done.status);
     rf_blob_drop(rf_store_done_blob(&done));
-    rf_engine_close(engine);
+    rf_db_close(db);
     assert_rc(RF_CONFLICT, rf_restore_run(&order, &restored)); /* the directory is not empty */
     assert_non_null(strstr(restored.why, "not empty"));
     both[1] = "/d/snapshots/again";
@@ -728,19 +721,19 @@ static void replicas_restored_together(void **state)
     both[1] = "/d/snapshots/none";
     assert_rc(RF_NOT_FOUND, rf_restore_run(&order, &restored));
     self->config.random = 4711;
-    engine = open_at(self->config, "/elsewhere", STORES);
-    struct rf_engine *own = self->engine;
-    self->engine = engine;
+    db = open_at(self->config, "/elsewhere", STORES);
+    struct rf_db *own = self->db;
+    self->db = db;
     request.name = "foreign";
-    assert_rc_ok(rf_snapshot_create(rf_engine_snapshots(engine), &request));
+    assert_rc_ok(rf_snapshot_create(rf_db_snapshots(db), &request));
     run_all(self, NULL);
     both[1] = "/elsewhere/snapshots/foreign";
     assert_rc(RF_INVALID_VALUE, rf_restore_run(&order, &restored));
     assert_non_null(strstr(restored.why, "another node"));
     uint32_t n = 0;
     assert_rc(RF_NOT_FOUND, fs.ops->list(fs.context, "/r2", count_one, &n));
-    rf_engine_close(engine);
-    self->engine = own;
+    rf_db_close(db);
+    self->db = own;
     teardown(self);
     test_free(self);
 }
@@ -776,18 +769,17 @@ static void unknown_tables_are_lost(void **state)
     for (unsigned whole = 0; whole < 2; whole++) {
         const char *dir = whole != 0 ? "/r1" : "/r0";
         assert_rc_ok(restore(self, "/d/snapshots/one", dir, whole != 0));
-        struct rf_engine *engine = open_at(self->config, dir, 1);
-        assert_non_null(engine);
-        assert_rc_ok(rf_engine_add_table(engine, &policy));
-        struct rf_store_done done =
-            read_key(rf_engine_store(engine, 0), policy.id, rf_slice_str("key"));
+        struct rf_db *db = open_at(self->config, dir, 1);
+        assert_non_null(db);
+        assert_rc_ok(rf_db_add_table(db, &policy));
+        struct rf_store_done done = read_key(rf_db_store(db, 0), policy.id, rf_slice_str("key"));
         assert_int_equal(whole != 0 ? RF_STORE_ABSENT : RF_STORE_CANNOT_SAY, done.status);
-        end_losses(rf_engine_store(engine, 0));
+        end_losses(rf_db_store(db, 0));
         policy.id++; /* a table that is made later is new */
-        assert_rc_ok(rf_engine_add_table(engine, &policy));
-        done = read_key(rf_engine_store(engine, 0), policy.id--, rf_slice_str("key"));
+        assert_rc_ok(rf_db_add_table(db, &policy));
+        done = read_key(rf_db_store(db, 0), policy.id--, rf_slice_str("key"));
         assert_int_equal(RF_STORE_ABSENT, done.status);
-        rf_engine_close(engine);
+        rf_db_close(db);
     }
     teardown(self);
     test_free(self);
@@ -810,7 +802,7 @@ static void waiting_on_a_node_that_stops(void **state)
     struct rf_shard_host *host = test_calloc(1, sizeof(*host));
     setup(self, 1);
     assert_int_equal(RF_OK, ask(self, "one"));
-    server->engine = self->engine;
+    server->db = self->db;
     server->n_shards = 1;
     host->base.server = server;
     refused_waits = 0;

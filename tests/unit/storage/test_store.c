@@ -2,7 +2,7 @@
 #include "store_util.h"
 
 #include "io/fs_posix.h"
-#include "storage/engine_private.h"
+#include "storage/db_private.h"
 #include "storage/file/identity.h"
 
 #include <unistd.h>
@@ -15,7 +15,7 @@ static int make_store(void **state)
     struct store_fixture *fixture = calloc(1, sizeof(*fixture));
     make_temp_dir(fixture->dir);
     fixture->config = small_config(rf_fs_posix(), fixture->dir);
-    open_engine(fixture);
+    open_db(fixture);
     *state = fixture;
     return 0;
 }
@@ -23,7 +23,7 @@ static int make_store(void **state)
 static int drop_store(void **state)
 {
     struct store_fixture *fixture = *state;
-    rf_engine_close(fixture->engine);
+    rf_db_close(fixture->db);
     free(fixture);
     return 0;
 }
@@ -32,7 +32,7 @@ static int drop_store(void **state)
 static void answers_wait_for_the_sync(void **state)
 {
     struct store_fixture *fixture = *state;
-    struct rf_store      *store = rf_engine_store(fixture->engine, 0);
+    struct rf_store      *store = rf_db_store(fixture->db, 0);
     struct rf_store_done  done;
     struct rf_row         row = row_of("k", 10, "v");
     struct rf_store_op    op = {.kind = RF_STORE_READ, .tag = 9, .table = TEST_TABLE};
@@ -58,7 +58,7 @@ static void set_mode(struct store_fixture *fixture, enum rf_sync_mode mode, uint
 {
     struct rf_table_policy policy = {
         .id = TEST_TABLE, .sync = mode, .sync_interval_ms = interval_ms};
-    assert_rc_ok(rf_engine_add_table(fixture->engine, &policy));
+    assert_rc_ok(rf_db_add_table(fixture->db, &policy));
 }
 
 /* Runs a turn of the host at this time. Returns whether the log had work. */
@@ -83,7 +83,7 @@ static bool all_durable(const struct rf_store *store)
 static void interval_acknowledges_the_write(void **state)
 {
     struct store_fixture *fixture = *state;
-    struct rf_store      *store = rf_engine_store(fixture->engine, 0);
+    struct rf_store      *store = rf_db_store(fixture->db, 0);
     struct rf_store_done  done;
     set_mode(fixture, RF_SYNC_INTERVAL, 10);
     rf_store_set_log_time(store, 1000000);
@@ -113,7 +113,7 @@ static void interval_acknowledges_the_write(void **state)
 static void none_asks_for_no_sync(void **state)
 {
     struct store_fixture *fixture = *state;
-    struct rf_store      *store = rf_engine_store(fixture->engine, 0);
+    struct rf_store      *store = rf_db_store(fixture->db, 0);
     char                  key[16];
     set_mode(fixture, RF_SYNC_NONE, 0);
     rf_store_set_log_time(store, 1000000);
@@ -132,15 +132,15 @@ static void none_asks_for_no_sync(void **state)
     rf_store_log_close(store);
     assert_true(all_durable(store));
     assert_int_equal(RF_STORE_FAILED, put(store, "late", 10, "v"));
-    reopen_engine(fixture);
-    assert_int_equal(0, rf_engine_recovery(fixture->engine).unclean_logs);
-    reopen_engine(fixture); /* nothing was written in between */
-    assert_int_equal(0, rf_engine_recovery(fixture->engine).unclean_logs);
-    store = rf_engine_store(fixture->engine, 0);
+    reopen_db(fixture);
+    assert_int_equal(0, rf_db_recovery(fixture->db).unclean_logs);
+    reopen_db(fixture); /* nothing was written in between */
+    assert_int_equal(0, rf_db_recovery(fixture->db).unclean_logs);
+    store = rf_db_store(fixture->db, 0);
     assert_value(store, "k99", "v");
     assert_int_equal(RF_STORE_STORED, put(store, "more", 10, "v"));
-    reopen_engine(fixture);
-    assert_int_equal(1, rf_engine_recovery(fixture->engine).unclean_logs);
+    reopen_db(fixture);
+    assert_int_equal(1, rf_db_recovery(fixture->db).unclean_logs);
 }
 
 /* Tables with different durability share the log. A `group` write is durable before its acknowledgement, and
@@ -148,10 +148,10 @@ static void none_asks_for_no_sync(void **state)
 static void modes_share_the_log(void **state)
 {
     struct store_fixture  *fixture = *state;
-    struct rf_store       *store = rf_engine_store(fixture->engine, 0);
+    struct rf_store       *store = rf_db_store(fixture->db, 0);
     struct rf_store_done   done;
     struct rf_table_policy strict = {.id = TEST_TABLE + 1};
-    assert_rc_ok(rf_engine_add_table(fixture->engine, &strict));
+    assert_rc_ok(rf_db_add_table(fixture->db, &strict));
     set_mode(fixture, RF_SYNC_INTERVAL, 10);
     rf_store_set_log_time(store, 1000000);
     struct rf_row row = row_of("k", 10, "v");
@@ -179,7 +179,7 @@ static void modes_share_the_log(void **state)
 static void newest_wins(void **state)
 {
     struct store_fixture *fixture = *state;
-    struct rf_store      *store = rf_engine_store(fixture->engine, 0);
+    struct rf_store      *store = rf_db_store(fixture->db, 0);
     struct rf_store_done  done;
     assert_int_equal(RF_STORE_STORED, put(store, "k", 20, "new"));
     assert_int_equal(RF_STORE_STORED, put(store, "k", 10, "old"));
@@ -204,7 +204,7 @@ static void newest_wins(void **state)
 static void repaired_version_was_stored(void **state)
 {
     struct store_fixture *fixture = *state;
-    struct rf_store      *store = rf_engine_store(fixture->engine, 0);
+    struct rf_store      *store = rf_db_store(fixture->db, 0);
     struct rf_store_done  done;
     struct rf_row         row = row_of("k", 10, "first");
     assert_int_equal(RF_STORE_STORED, apply_row(store, TEST_TABLE, &row, RF_APPLY_REPAIR));
@@ -233,18 +233,17 @@ static void reopen_keeps_everything(void **state)
     char                  key[32];
     for (uint64_t i = 0; i < 200; i++) {
         snprintf(key, sizeof(key), "key/%u", (unsigned)i % 150);
-        assert_int_equal(RF_STORE_STORED,
-                         put(rf_engine_store(fixture->engine, 0), key, 10 + i, key));
+        assert_int_equal(RF_STORE_STORED, put(rf_db_store(fixture->db, 0), key, 10 + i, key));
     }
-    uint64_t node = rf_engine_node(fixture->engine);
+    uint64_t node = rf_db_node(fixture->db);
     for (unsigned round = 0; round < 3; round++) {
-        uint64_t generation = rf_engine_generation(fixture->engine);
-        reopen_engine(fixture);
-        assert_int_equal(node, rf_engine_node(fixture->engine));
-        assert_int_equal(generation + 1, rf_engine_generation(fixture->engine));
+        uint64_t generation = rf_db_generation(fixture->db);
+        reopen_db(fixture);
+        assert_int_equal(node, rf_db_node(fixture->db));
+        assert_int_equal(generation + 1, rf_db_generation(fixture->db));
         for (unsigned i = 0; i < 150; i++) {
             snprintf(key, sizeof(key), "key/%u", i);
-            assert_value(rf_engine_store(fixture->engine, 0), key, key);
+            assert_value(rf_db_store(fixture->db, 0), key, key);
         }
     }
 }
@@ -256,17 +255,17 @@ static void shards_change(void **state)
     char                  key[32];
     for (unsigned shards = 3; shards >= 1; shards--) {
         fixture->config.n_shards = shards;
-        reopen_engine(fixture);
+        reopen_db(fixture);
         for (unsigned i = 0; i < 40; i++) {
             snprintf(key, sizeof(key), "%u/%u", shards, i);
-            uint32_t shard = rf_engine_shard_of(fixture->engine, token_of(key));
-            put(rf_engine_store(fixture->engine, shard), key, 5, key);
+            uint32_t shard = rf_db_shard_of(fixture->db, token_of(key));
+            put(rf_db_store(fixture->db, shard), key, 5, key);
         }
     }
-    reopen_engine(fixture);
+    reopen_db(fixture);
     for (unsigned i = 0; i < 120; i++) {
         snprintf(key, sizeof(key), "%u/%u", 1 + i % 3, i / 3);
-        assert_value(rf_engine_store(fixture->engine, 0), key, key);
+        assert_value(rf_db_store(fixture->db, 0), key, key);
     }
 }
 
@@ -275,13 +274,13 @@ static void meta_and_lock(void **state)
 {
     struct store_fixture *fixture = *state;
     struct rf_row         row = row_of("ceiling/000", 99, "");
-    struct rf_engine     *second = NULL;
-    apply_row(rf_engine_store(fixture->engine, 0), RF_TABLE_META, &row, RF_APPLY_MERGE);
-    assert_rc(RF_CONFLICT, rf_engine_open(&fixture->config, &second, &fixture->error));
+    struct rf_db         *second = NULL;
+    apply_row(rf_db_store(fixture->db, 0), RF_TABLE_META, &row, RF_APPLY_MERGE);
+    assert_rc(RF_CONFLICT, rf_db_open(&fixture->config, &second, &fixture->error));
     assert_non_null(strstr(fixture->error.text, "another process"));
-    reopen_engine(fixture);
-    assert_int_equal(99, meta_of(fixture->engine, "ceiling/000").hlc);
-    assert_int_equal(0, meta_of(fixture->engine, "ceiling/001").hlc);
+    reopen_db(fixture);
+    assert_int_equal(99, meta_of(fixture->db, "ceiling/000").hlc);
+    assert_int_equal(0, meta_of(fixture->db, "ceiling/001").hlc);
 }
 
 /* A damaged identity file is refused and not replaced. */
@@ -289,10 +288,10 @@ static void identity_is_checked(void **state)
 {
     struct store_fixture *fixture = *state;
     struct rf_identity    identity;
-    struct rf_engine     *engine = NULL;
+    struct rf_db         *db = NULL;
     char                  path[128];
     uint8_t               bytes[56];
-    rf_engine_close(fixture->engine);
+    rf_db_close(fixture->db);
     snprintf(path, sizeof(path), "%s/identity", fixture->dir);
     FILE *file = fopen(path, "r+b");
     assert_int_equal(56, fread(bytes, 1, 56, file));
@@ -304,12 +303,12 @@ static void identity_is_checked(void **state)
         assert_rc(RF_CORRUPT, rf_identity_read(fixture->config.fs, fixture->dir, &identity));
         bytes[i] ^= 1;
     }
-    assert_rc(RF_CORRUPT, rf_engine_open(&fixture->config, &engine, &fixture->error));
+    assert_rc(RF_CORRUPT, rf_db_open(&fixture->config, &db, &fixture->error));
     assert_non_null(strstr(fixture->error.text, "identity"));
     rewind(file);
     fwrite(bytes, 1, 56, file);
     fclose(file);
-    open_engine(fixture);
+    open_db(fixture);
 }
 
 /* The cluster's id becomes part of the identity and never changes. An identity of format 1 can be read, and
@@ -319,16 +318,16 @@ static void identity_keeps_the_cluster(void **state)
     struct store_fixture *fixture = *state;
     char                  path[128];
     uint8_t               bytes[56];
-    assert_true(rf_engine_cluster(fixture->engine) == 0);
-    assert_false(rf_engine_cluster_unsure(fixture->engine));
-    assert_rc_ok(rf_engine_keep_cluster(fixture->engine, 77));
-    assert_rc_ok(rf_engine_keep_cluster(fixture->engine, 77));
-    reopen_engine(fixture);
-    assert_true(rf_engine_cluster(fixture->engine) == 77);
-    assert_rc(RF_CONFLICT, rf_engine_keep_cluster(fixture->engine, 78));
-    uint64_t node = rf_engine_node(fixture->engine);
-    uint64_t generation = rf_engine_generation(fixture->engine);
-    rf_engine_close(fixture->engine);
+    assert_true(rf_db_cluster(fixture->db) == 0);
+    assert_false(rf_db_cluster_unsure(fixture->db));
+    assert_rc_ok(rf_db_keep_cluster(fixture->db, 77));
+    assert_rc_ok(rf_db_keep_cluster(fixture->db, 77));
+    reopen_db(fixture);
+    assert_true(rf_db_cluster(fixture->db) == 77);
+    assert_rc(RF_CONFLICT, rf_db_keep_cluster(fixture->db, 78));
+    uint64_t node = rf_db_node(fixture->db);
+    uint64_t generation = rf_db_generation(fixture->db);
+    rf_db_close(fixture->db);
     snprintf(path, sizeof(path), "%s/identity", fixture->dir);
     FILE *file = fopen(path, "r+b");
     assert_int_equal(56, fread(bytes, 1, 56, file));
@@ -339,31 +338,31 @@ static void identity_keeps_the_cluster(void **state)
     fclose(file);
     assert_int_equal(0, truncate(path, 32));
     for (int i = 0; i < 2; i++) { /* also at later starts */
-        open_engine(fixture);
-        assert_true(rf_engine_node(fixture->engine) == node);
-        assert_true(rf_engine_generation(fixture->engine) == generation + 1 + (uint64_t)i);
-        assert_true(rf_engine_cluster_unsure(fixture->engine));
-        rf_engine_close(fixture->engine);
+        open_db(fixture);
+        assert_true(rf_db_node(fixture->db) == node);
+        assert_true(rf_db_generation(fixture->db) == generation + 1 + (uint64_t)i);
+        assert_true(rf_db_cluster_unsure(fixture->db));
+        rf_db_close(fixture->db);
     }
-    open_engine(fixture);
-    assert_rc_ok(rf_engine_keep_cluster(fixture->engine, 77));
-    assert_false(rf_engine_cluster_unsure(fixture->engine));
+    open_db(fixture);
+    assert_rc_ok(rf_db_keep_cluster(fixture->db, 77));
+    assert_false(rf_db_cluster_unsure(fixture->db));
 }
 
-/* The node still runs for a moment after rf_engine_raise. No later write of the identity takes the raise back. */
+/* The node still runs for a moment after rf_db_raise. No later write of the identity takes the raise back. */
 static void identity_keeps_a_raise(void **state)
 {
     struct store_fixture *fixture = *state;
     for (uint64_t raised = 100; raised <= 200; raised += 100) {
-        uint64_t own = rf_engine_generation(fixture->engine);
-        assert_rc_ok(rf_engine_raise(fixture->engine, raised));
-        assert_rc_ok(raised == 100 ? rf_engine_keep_cluster(fixture->engine, 77)
-                                   : rf_engine_keep_generation(fixture->engine, own + 1));
-        reopen_engine(fixture);
-        assert_int_equal(raised + 1, rf_engine_generation(fixture->engine));
-        assert_int_equal(4, rf_engine_recovery(fixture->engine).lost_partitions);
+        uint64_t own = rf_db_generation(fixture->db);
+        assert_rc_ok(rf_db_raise(fixture->db, raised));
+        assert_rc_ok(raised == 100 ? rf_db_keep_cluster(fixture->db, 77)
+                                   : rf_db_keep_generation(fixture->db, own + 1));
+        reopen_db(fixture);
+        assert_int_equal(raised + 1, rf_db_generation(fixture->db));
+        assert_int_equal(4, rf_db_recovery(fixture->db).lost_partitions);
     }
-    assert_int_equal(77, rf_engine_cluster(fixture->engine));
+    assert_int_equal(77, rf_db_cluster(fixture->db));
 }
 
 /* ---- Scans -------------------------------------------------------------------------------- */
@@ -372,7 +371,7 @@ static void identity_keeps_a_raise(void **state)
 static void scan_in_pieces(void **state)
 {
     struct store_fixture *fixture = *state;
-    struct rf_store      *store = rf_engine_store(fixture->engine, 0);
+    struct rf_store      *store = rf_db_store(fixture->db, 0);
     char                  key[32];
     unsigned              seen = 0;
     for (unsigned i = 0; i < 200; i++) {
@@ -388,7 +387,7 @@ static void scan_in_pieces(void **state)
         struct rf_store_done done = {.as.scan.more = true};
         uint64_t             last = 0;
         while (done.as.scan.more) {
-            assert_int_equal(p, rf_engine_op_shard(fixture->engine, &op) + p);
+            assert_int_equal(p, rf_db_op_shard(fixture->db, &op) + p);
             assert_rc_ok(rf_lsm_ops.submit(store, &op, &done));
             assert_int_equal(RF_STORE_FOUND, done.status);
             struct rf_slice rows = done.as.scan.gathered;
@@ -436,8 +435,8 @@ static void failed_sync_is_final(void **state)
     struct failing_fs     failing = {.ops = *rf_fs_posix().ops};
     failing.ops.sync = failing_sync;
     fixture->config.fs = (struct rf_fs){&failing.ops, &failing};
-    reopen_engine(fixture);
-    struct rf_store *store = rf_engine_store(fixture->engine, 0);
+    reopen_db(fixture);
+    struct rf_store *store = rf_db_store(fixture->db, 0);
     assert_int_equal(RF_STORE_STORED, put(store, "before", 1, "v"));
     failing.fail = true;
     assert_int_equal(RF_STORE_FAILED, put(store, "lost", 1, "v"));
@@ -449,10 +448,10 @@ static void failed_sync_is_final(void **state)
     struct rf_store_done done = read_key(store, TEST_TABLE, rf_slice_str("lost"));
     /* a row that may disappear must not be visible */
     assert_int_equal(RF_STORE_FAILED, done.status);
-    rf_engine_close(fixture->engine);
+    rf_db_close(fixture->db);
     fixture->config.fs = rf_fs_posix();
-    open_engine(fixture);
-    assert_value(rf_engine_store(fixture->engine, 0), "before", "v");
+    open_db(fixture);
+    assert_value(rf_db_store(fixture->db, 0), "before", "v");
 }
 
 /* The reserve of a full disk is only for rows that the cluster has already acknowledged, and for the node's
@@ -460,7 +459,7 @@ static void failed_sync_is_final(void **state)
 static void reserve_is_for_repairs(void **state)
 {
     struct store_fixture *fixture = *state;
-    struct rf_store      *store = rf_engine_store(fixture->engine, 0);
+    struct rf_store      *store = rf_db_store(fixture->db, 0);
     struct rf_row         row = row_of("key", 1, "v");
     store->disk.space->level = RF_SPACE_FULL;
     assert_int_equal(RF_STORE_FULL, apply_row(store, TEST_TABLE, &row, RF_APPLY_MERGE));
@@ -484,7 +483,7 @@ static void reserve_is_for_repairs(void **state)
 static void large_writes_with_a_key(void **state)
 {
     struct store_fixture *fixture = *state;
-    struct rf_store      *store = rf_engine_store(fixture->engine, 0);
+    struct rf_store      *store = rf_db_store(fixture->db, 0);
     struct rf_row         small = row_of("small", 1, "v");
     struct rf_store_done  done[2];
     struct rf_buf         value = {0};
@@ -512,7 +511,7 @@ static void large_writes_with_a_key(void **state)
 static void records_that_are_over_stay(void **state)
 {
     struct store_fixture *fixture = *state;
-    struct rf_store      *store = rf_engine_store(fixture->engine, 0);
+    struct rf_store      *store = rf_db_store(fixture->db, 0);
     uint32_t              n = 0;
     for (uint8_t i = 0; i < 10; i++) {
         uint8_t        value[RF_IDEM_RECORD];
@@ -547,7 +546,7 @@ static void records_that_are_over_stay(void **state)
  * comes whole. */
 static void digests_need_no_copy(void **state)
 {
-    struct rf_store *store = rf_engine_store(((struct store_fixture *)*state)->engine, 0);
+    struct rf_store *store = rf_db_store(((struct store_fixture *)*state)->db, 0);
     char             value[RF_DIGEST_ABOVE + 2] = {0};
     for (size_t size = RF_DIGEST_ABOVE; size <= RF_DIGEST_ABOVE + 1; size++) {
         bool                 is_long = size > RF_DIGEST_ABOVE;

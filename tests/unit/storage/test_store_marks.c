@@ -15,7 +15,7 @@
 #include "store_api/marks.h"
 #include "format/set.h"
 #include "sim/disk.h"
-#include "storage/engine_private.h"
+#include "storage/db_private.h"
 
 #define N_KEYS 24u
 #define N_RANGES 4u /* quarters of all tokens */
@@ -37,16 +37,16 @@ struct partner {
 };
 
 struct world {
-    uint64_t                seed;
-    struct rf_rng           rng;
-    struct rf_disk         *disk;
-    struct rf_engine_config config;
-    struct rf_engine       *engine;
-    struct rf_store        *store;
-    uint64_t                now_ms, n_rows;
-    struct item             known[N_KEYS]; /* the newest that A has acknowledged or shown */
-    struct partner          partners[2];
-    uint64_t                raised, purged;
+    uint64_t            seed;
+    struct rf_rng       rng;
+    struct rf_disk     *disk;
+    struct rf_db_config config;
+    struct rf_db       *db;
+    struct rf_store    *store;
+    uint64_t            now_ms, n_rows;
+    struct item         known[N_KEYS]; /* the newest that A has acknowledged or shown */
+    struct partner      partners[2];
+    uint64_t            raised, purged;
 };
 
 static const uint64_t nodes[2] = {0x100, 0x200};
@@ -365,11 +365,11 @@ static void check(struct world *world)
 
 static void start(struct world *world)
 {
-    struct rf_engine_error error;
+    struct rf_db_error     error;
     struct rf_table_policy policy = {.id = TEST_TABLE, .tombstone_grace_ms = GRACE_MS};
-    assert_rc_ok(rf_engine_open(&world->config, &world->engine, &error));
-    assert_rc_ok(rf_engine_add_table(world->engine, &policy));
-    world->store = rf_engine_store(world->engine, 0);
+    assert_rc_ok(rf_db_open(&world->config, &world->db, &error));
+    assert_rc_ok(rf_db_add_table(world->db, &policy));
+    world->store = rf_db_store(world->db, 0);
     demand(world, set_ranges(world));
 }
 
@@ -407,7 +407,7 @@ static void run_seed(uint64_t seed, uint64_t *raised, uint64_t *purged)
         while (run_step(&world) && !rf_disk_stopped(world.disk)) {
             rf_store_check(world.store);
         }
-        rf_engine_close(world.engine);
+        rf_db_close(world.db);
         if (rf_rng_below(&world.rng, 2) == 0) {
             rf_disk_crash(world.disk);
         } else {
@@ -449,7 +449,7 @@ static void open_world(struct world *world)
 
 static void close_world(struct world *world)
 {
-    rf_engine_close(world->engine);
+    rf_db_close(world->db);
     rf_disk_free(world->disk);
 }
 
@@ -611,13 +611,13 @@ static void test_old_log_brings_nothing_back(void **state)
     open_world(&world);
     world.config.tables = tables;
     world.config.n_tables = 2;
-    assert_rc_ok(rf_engine_add_table(world.engine, &idle));
+    assert_rc_ok(rf_db_add_table(world.db, &idle));
     assert_int_equal(RF_STORE_STORED, apply_row(world.store, idle.id, &row, RF_APPLY_MERGE));
     for (uint32_t key = 0; key < N_KEYS; key++) {
         assert_true(
             store_row(&world, key, (struct item){rf_hlc_make(world.now_ms, 1), UINT64_MAX}));
     }
-    rf_engine_close(world.engine);
+    rf_db_close(world.db);
     rf_disk_crash(world.disk);
     start(&world);
     for (uint32_t i = 0; i < 4 * N_KEYS; i++) { /* they fill several segments */
@@ -635,7 +635,7 @@ static void test_old_log_brings_nothing_back(void **state)
         assert_true(part->table->id != TEST_TABLE || (part->n_files == 0 && part->active == NULL));
     }
     assert_false(atomic_load(&world.store->tables.old_log->gone));
-    rf_engine_close(world.engine);
+    rf_db_close(world.db);
     rf_disk_crash(world.disk);
     start(&world);
     assert_no_value(&world);
@@ -694,7 +694,7 @@ static void keep_siblings(struct world *world, struct rf_plugin_use *compaction)
                                           .tombstone_grace_ms = GRACE_MS,
                                           .conflict = &plugin,
                                           .compaction = compaction};
-    assert_rc_ok(rf_engine_add_table(world->engine, &policy));
+    assert_rc_ok(rf_db_add_table(world->db, &policy));
 }
 
 static void open_siblings(struct world *world)
@@ -826,7 +826,7 @@ static void pin_log_from_here(struct world *world)
     struct rf_table_policy idle = {.id = IDLE_TABLE};
     world->config.tables = tables;
     world->config.n_tables = 2;
-    assert_rc_ok(rf_engine_add_table(world->engine, &idle));
+    assert_rc_ok(rf_db_add_table(world->db, &idle));
     for (uint32_t i = 0; i <= 400; i++) {
         struct rf_row row =
             row_of("filler", 1 + i,
@@ -841,7 +841,7 @@ static void pin_log_from_here(struct world *world)
 
 static void crash_and_start(struct world *world)
 {
-    rf_engine_close(world->engine);
+    rf_db_close(world->db);
     rf_disk_crash(world->disk);
     start(world);
 }

@@ -9,12 +9,12 @@ static void make(struct store_fixture *fixture)
     *fixture = (struct store_fixture){0};
     make_temp_dir(fixture->dir);
     fixture->config = small_config(rf_fs_posix(), fixture->dir);
-    open_engine(fixture);
+    open_db(fixture);
 }
 
 static void drop(struct store_fixture *fixture)
 {
-    rf_engine_close(fixture->engine);
+    rf_db_close(fixture->db);
 }
 
 /* Writes with the layout that the coordinator has. */
@@ -40,7 +40,7 @@ static void a_new_table_serves_when_it_has_a_layout(void **state)
     struct store_fixture   fixture;
     struct rf_table_policy policy = {.id = NEW_TABLE, .sync = RF_SYNC_GROUP, .codec = RF_SST_LZ4};
     make(&fixture);
-    struct rf_store *store = rf_engine_store(fixture.engine, 0);
+    struct rf_store *store = rf_db_store(fixture.db, 0);
     assert_int_equal(RF_STORE_STORED, put(store, "other", 1, "in use"));
     assert_int_equal(RF_STORE_DIFFERS, put_with(store, 7));
     assert_rc_ok(rf_store_set_policy(store, &policy));
@@ -56,7 +56,7 @@ static void a_dropped_table_leaves_the_disk(void **state)
     struct store_fixture   fixture;
     struct rf_table_policy dropped = {.id = TEST_TABLE, .dropped = true};
     make(&fixture);
-    struct rf_store *store = rf_engine_store(fixture.engine, 0);
+    struct rf_store *store = rf_db_store(fixture.db, 0);
     assert_int_equal(RF_STORE_STORED, put(store, "in a file", 1, "value"));
     rf_store_request_flush(store);
     assert_int_equal(0, run_store_jobs(store, 1));
@@ -77,12 +77,12 @@ static void a_dropped_table_stays_dropped(void **state)
     struct store_fixture   fixture;
     struct rf_table_policy dropped = {.id = TEST_TABLE, .dropped = true};
     make(&fixture);
-    assert_int_equal(RF_STORE_STORED, put(rf_engine_store(fixture.engine, 0), "a", 1, "value"));
-    rf_engine_close(fixture.engine);
-    assert_rc_ok(rf_engine_open(&fixture.config, &fixture.engine, &fixture.error));
-    struct rf_store *store = rf_engine_store(fixture.engine, 0);
+    assert_int_equal(RF_STORE_STORED, put(rf_db_store(fixture.db, 0), "a", 1, "value"));
+    rf_db_close(fixture.db);
+    assert_rc_ok(rf_db_open(&fixture.config, &fixture.db, &fixture.error));
+    struct rf_store *store = rf_db_store(fixture.db, 0);
     assert_true(rf_store_table_bytes(store, TEST_TABLE) != 0);
-    assert_rc_ok(rf_engine_add_table(fixture.engine, &dropped));
+    assert_rc_ok(rf_db_add_table(fixture.db, &dropped));
     assert_int_equal(0, run_store_jobs(store, 2));
     assert_int_equal(0, rf_store_table_bytes(store, TEST_TABLE));
     assert_int_equal(0, rf_store_stats(store).files);

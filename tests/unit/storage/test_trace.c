@@ -3,7 +3,7 @@
 #include "store_util.h"
 
 #include "io/fs_posix.h"
-#include "storage/engine_private.h"
+#include "storage/db_private.h"
 
 struct traced {
     struct store_fixture base;
@@ -21,7 +21,7 @@ static struct rf_result pread_cached(void *context, struct rf_file file, void *t
 
 static struct rf_store *store_of(struct traced *traced)
 {
-    return rf_engine_store(traced->base.engine, 0);
+    return rf_db_store(traced->base.db, 0);
 }
 
 /* One partition, so that every look-up considers every file. */
@@ -35,14 +35,14 @@ static void set_up(struct traced *traced, size_t row_cache_bytes)
     traced->ops.pread_cached = pread_cached;
     traced->base.config = small_config((struct rf_fs){&traced->ops, traced}, traced->base.dir);
     traced->base.config.n_partitions = 1;
-    assert_rc_ok(rf_engine_open(&traced->base.config, &traced->base.engine, &traced->base.error));
-    assert_rc_ok(rf_engine_add_table(traced->base.engine, &policy));
+    assert_rc_ok(rf_db_open(&traced->base.config, &traced->base.db, &traced->base.error));
+    assert_rc_ok(rf_db_add_table(traced->base.db, &policy));
     set_store_time(store_of(traced), 1000);
 }
 
 static void tear_down(struct traced *traced)
 {
-    rf_engine_close(traced->base.engine);
+    rf_db_close(traced->base.db);
 }
 
 static void flush(struct traced *traced)

@@ -5,7 +5,7 @@
 
 #include "base/log.h"
 #include "sim/disk.h"
-#include "storage/engine_private.h"
+#include "storage/db_private.h"
 #include "storage/job/job.h"
 
 struct fixture {
@@ -17,14 +17,13 @@ struct fixture {
 
 static struct rf_store *store_of(struct fixture *fixture)
 {
-    return rf_engine_store(fixture->base.engine, 0);
+    return rf_db_store(fixture->base.db, 0);
 }
 
 static void open_it(struct fixture *fixture)
 {
-    assert_rc_ok(
-        rf_engine_open(&fixture->base.config, &fixture->base.engine, &fixture->base.error));
-    assert_rc_ok(rf_engine_add_table(fixture->base.engine, &fixture->policy));
+    assert_rc_ok(rf_db_open(&fixture->base.config, &fixture->base.db, &fixture->base.error));
+    assert_rc_ok(rf_db_add_table(fixture->base.db, &fixture->policy));
 }
 
 static void make(struct fixture *fixture, enum rf_sync_mode sync)
@@ -40,7 +39,7 @@ static void make(struct fixture *fixture, enum rf_sync_mode sync)
 
 static void drop(struct fixture *fixture)
 {
-    rf_engine_close(fixture->base.engine);
+    rf_db_close(fixture->base.db);
     rf_disk_free(fixture->disk);
 }
 
@@ -58,7 +57,7 @@ static void change_sync(struct fixture *fixture, enum rf_sync_mode sync)
 
 static void cut_power(struct fixture *fixture)
 {
-    rf_engine_close(fixture->base.engine);
+    rf_db_close(fixture->base.db);
     rf_disk_crash(fixture->disk);
     open_it(fixture);
 }
@@ -243,7 +242,7 @@ static struct rf_store *make_with_merges_off(struct fixture *fixture)
     make(fixture, RF_SYNC_GROUP);
     fixture->strategy = (struct rf_plugin_use){.ops = &ops};
     fixture->policy.compaction = &fixture->strategy;
-    assert_rc_ok(rf_engine_add_table(fixture->base.engine, &fixture->policy));
+    assert_rc_ok(rf_db_add_table(fixture->base.db, &fixture->policy));
     rf_store_set_compaction(store_of(fixture), false);
     return store_of(fixture);
 }
@@ -358,7 +357,7 @@ static void compactions_go_by_partitions(void **state)
     fixture.base.config = small_config(rf_disk_fs(fixture.disk), "/node");
     open_it(&fixture);
     fixture.policy.id = TEST_TABLE + 1;
-    assert_rc_ok(rf_engine_add_table(fixture.base.engine, &fixture.policy));
+    assert_rc_ok(rf_db_add_table(fixture.base.db, &fixture.policy));
     struct rf_store *store = store_of(&fixture);
     for (unsigned i = 1; i <= 200; i++) {
         char key[16];

@@ -1,7 +1,7 @@
 /* The server's store with two tables that get the same operations: one on the engine, and one on the built-in LSM tree. */
 #include "cli/plugin_check/storage/cases.h"
 #include "io/fs_posix.h"
-#include "storage/engine.h"
+#include "storage/db.h"
 
 #define ON_LSM 100u
 #define ON_ENGINE 101u
@@ -14,7 +14,7 @@
 
 struct node {
     struct rf_trial       *trial;
-    struct rf_engine      *engine;
+    struct rf_db          *db;
     struct rf_store       *store;
     struct rf_table_policy policy; /* of ON_ENGINE */
     uint64_t               clock;
@@ -108,21 +108,21 @@ static struct rf_store_done perform(struct node *node, struct rf_store_op op)
 
 static void start(struct node *node)
 {
-    static const uint64_t   tables[] = {ON_LSM, ON_ENGINE};
-    struct rf_engine_error  error;
-    struct rf_table_policy  built_in = {.id = ON_LSM, .sync = RF_SYNC_NONE};
-    struct rf_engine_config config = {.fs = rf_fs_posix(),
-                                      .dir = node->trial->dir,
-                                      .n_partitions = PARTITIONS,
-                                      .n_shards = 1,
-                                      .segment_max = 1 << 20,
-                                      .tables = tables,
-                                      .n_tables = 2,
-                                      .random = node->trial->seed};
-    need(node, rf_engine_open(&config, &node->engine, &error));
-    need(node, rf_engine_add_table(node->engine, &built_in));
-    need(node, rf_engine_add_table(node->engine, &node->policy));
-    node->store = rf_engine_store(node->engine, 0);
+    static const uint64_t  tables[] = {ON_LSM, ON_ENGINE};
+    struct rf_db_error     error;
+    struct rf_table_policy built_in = {.id = ON_LSM, .sync = RF_SYNC_NONE};
+    struct rf_db_config    config = {.fs = rf_fs_posix(),
+                                     .dir = node->trial->dir,
+                                     .n_partitions = PARTITIONS,
+                                     .n_shards = 1,
+                                     .segment_max = 1 << 20,
+                                     .tables = tables,
+                                     .n_tables = 2,
+                                     .random = node->trial->seed};
+    need(node, rf_db_open(&config, &node->db, &error));
+    need(node, rf_db_add_table(node->db, &built_in));
+    need(node, rf_db_add_table(node->db, &node->policy));
+    node->store = rf_db_store(node->db, 0);
     rf_store_set_time(node->store, (struct rf_time){.mono_us = 1000000000});
     settle(node);
 }
@@ -133,7 +133,7 @@ static void stop(struct node *node)
     for (uint32_t n = 0; n < TURNS_MAX && turn(node); n++) {
     }
     rf_store_log_close(node->store);
-    rf_engine_close(node->engine);
+    rf_db_close(node->db);
 }
 
 /* ---- Operations --------------------------------------------------------------------------- */

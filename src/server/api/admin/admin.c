@@ -160,11 +160,11 @@ static void put_tables(struct rf_buf *body, struct rf_shard_host *host)
     rf_json_close(body, "]");
 }
 
-static void put_disk(struct rf_buf *body, const struct rf_engine *engine)
+static void put_disk(struct rf_buf *body, const struct rf_db *db)
 {
-    struct rf_disk_space disk = rf_engine_disk(engine);
+    struct rf_disk_space disk = rf_db_disk(db);
     rf_json_open(body, "disk", "{");
-    rf_json_text(body, "storage", rf_storage_state_name(rf_engine_storage_state(engine)));
+    rf_json_text(body, "storage", rf_storage_state_name(rf_db_storage_state(db)));
     rf_json_u64(body, "free_bytes", disk.free_bytes);
     rf_json_u64(body, "total_bytes", disk.total_bytes);
     rf_json_u64(body, "needed_bytes", disk.needed_bytes);
@@ -228,9 +228,9 @@ static void answer_status(struct rf_exchange *exchange)
     rf_json_hex(&body, "ring_digest", view == NULL ? 0 : view->ring->digest);
     rf_json_text(&body, "state", reason.word == NULL ? "ready" : reason.word);
     rf_verdict_put_json(&body, "health", host);
-    rf_json_u64(&body, "generation", rf_engine_generation(server->engine));
+    rf_json_u64(&body, "generation", rf_db_generation(server->db));
     rf_json_u64(&body, "uptime_ms", rf_clock_now().mono_us / 1000 - server->started_ms);
-    put_disk(&body, server->engine);
+    put_disk(&body, server->db);
     put_scrub(&body, server);
     put_clock(&body, server);
     put_certificate(&body, server);

@@ -116,9 +116,8 @@ static void put_job(struct rf_buf *body, const struct rf_shard_host *host,
     rf_json_text(body, "id", id);
     rf_json_text(body, "state", state_of(job));
     rf_json_u64(body, "began_at_ms", job->began_ms);
-    rf_api_put_progress(body, atomic_load(&job->n_done),
-                        rf_engine_n_partitions(host->base.server->engine), job->began_ms,
-                        job->n_working != 0);
+    rf_api_put_progress(body, atomic_load(&job->n_done), rf_db_n_partitions(host->base.server->db),
+                        job->began_ms, job->n_working != 0);
     rf_json_open(body, "errors", "[");
     if (job->rc != RF_OK) {
         rf_json_string(body, rf_slice_str(rf_rc_text(job->rc)));

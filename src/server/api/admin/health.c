@@ -65,7 +65,7 @@ struct rf_not_ready rf_api_not_ready(struct rf_shard_host *host)
         return (struct rf_not_ready){"starting",
                                      "the node has just started and waits for the other members"};
     }
-    if (rf_engine_storage_state(server->engine) == RF_STORAGE_READ_ONLY) {
+    if (rf_db_storage_state(server->db) == RF_STORAGE_READ_ONLY) {
         return (struct rf_not_ready){
             "read_only", "the write-ahead log has failed; check the disk, then restart the node"};
     }

@@ -55,7 +55,7 @@ void rf_api_inventory(struct rf_exchange *exchange)
     rf_json_text(&body, "cluster", server->config.cluster.name);
     rf_json_hex(&body, "cluster_id", atomic_load(&server->cluster));
     rf_json_u64(&body, "time_ms", time_ms);
-    rf_json_u64(&body, "partitions", rf_engine_n_partitions(server->engine));
+    rf_json_u64(&body, "partitions", rf_db_n_partitions(server->db));
     put_owners(&body, host->shard);
     put_tables(&body, &server->catalog);
     rf_api_put_roles(&body, &host->live.auth->tokens);

@@ -440,9 +440,9 @@ static void put_refusals(struct rf_buf *body, const struct rf_server *server)
     }
 }
 
-static void put_disk(struct rf_buf *body, const struct rf_engine *engine)
+static void put_disk(struct rf_buf *body, const struct rf_db *db)
 {
-    struct rf_disk_space disk = rf_engine_disk(engine);
+    struct rf_disk_space disk = rf_db_disk(db);
     rf_api_metric(body, "ringfort_disk_free_bytes",
                   "Free space of the disk that holds the data, as measured last.", disk.free_bytes);
     rf_api_metric(body, "ringfort_disk_total_bytes", "Size of that disk.", disk.total_bytes);
@@ -585,7 +585,7 @@ static void answer_metrics(struct rf_exchange *exchange)
     rf_api_metric(&body, "ringfort_compaction_on",
                   "0 when storage.compaction is off: files are merged only when that is asked for.",
                   stats.merges_off == 0);
-    put_disk(&body, exchange->host->base.server->engine);
+    put_disk(&body, exchange->host->base.server->db);
     rf_api_put_plugin_metrics(&body, exchange->host->base.server);
     rf_api_put_engine_metrics(&body, exchange->host->base.server);
     rf_api_put_hook_metrics(&body, exchange->host->base.server);

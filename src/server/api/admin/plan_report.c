@@ -192,7 +192,7 @@ static void put_table(struct rf_buf *body, const struct rf_control_host *host,
                       struct report *report, const struct rf_table *table, double *gets)
 {
     const struct rf_ring *ring = report->view->ring;
-    uint16_t              self = rf_ring_by_node(ring, rf_engine_node(host->base.server->engine));
+    uint16_t              self = rf_ring_by_node(ring, rf_db_node(host->base.server->db));
     if (!measure(report, table)) {
         body->failed = true;
         return;

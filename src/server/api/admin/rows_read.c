@@ -172,7 +172,7 @@ static void on_rows(struct rf_item_op *op, const struct rf_reply *reply)
 static enum rf_rc prepare(struct rf_exchange *exchange, const struct rf_table *table,
                           struct reading *reading, const char **ret_why)
 {
-    reading->at.step.n_partitions = rf_engine_n_partitions(exchange->host->base.server->engine);
+    reading->at.step.n_partitions = rf_db_n_partitions(exchange->host->base.server->db);
     reading->last = UINT64_MAX;
     reading->table = table->id;
     reading->groups = table->groups;

@@ -74,7 +74,7 @@ static bool show_config(struct rf_task *task, struct rf_thread *thread)
         server->watched.config == NULL ? start : server->watched.config;
     int64_t level = rf_log_level();
     int64_t threads = server->n_shards;
-    int64_t partitions = rf_engine_n_partitions(server->engine);
+    int64_t partitions = rf_db_n_partitions(server->db);
     rf_assert(thread->number == server->n_shards); /* `watched` belongs to the control thread */
     rf_json_open(body, NULL, "{");
     rf_json_text(body, "file", server->config_path);

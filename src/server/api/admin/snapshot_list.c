@@ -68,13 +68,13 @@ static void put_job(struct rf_buf *body, const struct rf_shard_host *host,
 
 static void put_list(struct rf_buf *body, const struct rf_shard_host *host)
 {
-    struct rf_engine              *engine = host->base.server->engine;
+    struct rf_db                  *db = host->base.server->db;
     const struct rf_snapshot_info *list = NULL;
-    uint32_t                       n = rf_snapshot_list(rf_engine_snapshots(engine), &list);
+    uint32_t                       n = rf_snapshot_list(rf_db_snapshots(db), &list);
     put(body, "{\"snapshots\":[");
     for (uint32_t i = 0; i < n; i++) {
         put(body, "%s", i == 0 ? "" : ",");
-        put_job(body, host, rf_snapshot_find(rf_engine_snapshots(engine), list[i].name));
+        put_job(body, host, rf_snapshot_find(rf_db_snapshots(db), list[i].name));
     }
     put(body, "]}");
 }
@@ -99,7 +99,7 @@ static bool refuse(struct rf_snapshot_ask *ask, enum rf_rc rc, const char *detai
 
 static const struct rf_snapshot_info *find(struct rf_shard_host *host, const char *name)
 {
-    return rf_snapshot_find(rf_engine_snapshots(host->base.server->engine), name);
+    return rf_snapshot_find(rf_db_snapshots(host->base.server->db), name);
 }
 
 static bool answer_job(struct rf_shard_host *host, struct rf_snapshot_ask *ask, uint16_t status)
@@ -146,8 +146,7 @@ static bool wait_until_over(struct rf_shard_host *host, struct rf_snapshot_ask *
 static const char read_only[] =
     "the storage of this node is read-only; check the disk, then restart the node";
 
-static const char *why_refused(struct rf_engine *engine, const struct rf_snapshot_ask *ask,
-                               enum rf_rc rc)
+static const char *why_refused(struct rf_db *db, const struct rf_snapshot_ask *ask, enum rf_rc rc)
 {
     if (rc == RF_LIMIT) {
         return "this node has 64 snapshots of the table; remove one";
@@ -158,7 +157,7 @@ static const char *why_refused(struct rf_engine *engine, const struct rf_snapsho
     if (rc != RF_CONFLICT) {
         return NULL;
     }
-    return rf_snapshot_find(rf_engine_snapshots(engine), ask->name) != NULL
+    return rf_snapshot_find(rf_db_snapshots(db), ask->name) != NULL
                ? "a snapshot of this name exists; remove it, or take another name"
                : "another snapshot is being taken; try again when it is done";
 }
@@ -189,9 +188,9 @@ static bool create(struct rf_shard_host *host, struct rf_snapshot_ask *ask)
         .wall_ms = now.wall_ms,
         .started_ms = now.wall_ms - (now.mono_us / 1000 - server->started_ms),
     };
-    struct rf_result begun = rf_snapshot_create(rf_engine_snapshots(server->engine), &request);
+    struct rf_result begun = rf_snapshot_create(rf_db_snapshots(server->db), &request);
     if (!rf_ok(begun)) {
-        const char *why = why_refused(server->engine, ask, begun.rc);
+        const char *why = why_refused(server->db, ask, begun.rc);
         return refuse(ask, begun.rc == RF_LIMIT ? RF_CONFLICT : begun.rc, why);
     }
     for (uint32_t s = 1; s < server->n_shards; s++) {
@@ -203,8 +202,7 @@ static bool create(struct rf_shard_host *host, struct rf_snapshot_ask *ask)
 
 static bool remove_one(struct rf_shard_host *host, struct rf_snapshot_ask *ask)
 {
-    struct rf_result begun =
-        rf_snapshot_remove(rf_engine_snapshots(host->base.server->engine), ask->name);
+    struct rf_result begun = rf_snapshot_remove(rf_db_snapshots(host->base.server->db), ask->name);
     if (!rf_ok(begun)) {
         return refuse(ask, begun.rc,
                       begun.rc == RF_NOT_FOUND  ? NULL

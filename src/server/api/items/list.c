@@ -429,7 +429,7 @@ static bool begin_list(const struct rf_exchange *exchange, const struct rf_table
     place->groups = table->groups;
     place->adds_check = rf_releases_have(exchange->host->releases, RF_FEATURE_CHECKS);
     place->seed = rf_shard_view(exchange->host->shard)->ring->seed;
-    place->at.step.n_partitions = rf_engine_n_partitions(exchange->host->base.server->engine);
+    place->at.step.n_partitions = rf_db_n_partitions(exchange->host->base.server->db);
     const char *why = rf_list_place_init(place, keys);
     if (why != NULL) {
         snprintf(item->detail, sizeof(item->detail), "%s", why);

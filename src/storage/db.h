@@ -1,9 +1,9 @@
-/* The storage engine of a node: its directory, identity and recovery, and one store per shard.
+/* The database of a node: its directory, identity and recovery, and one store per shard.
  *
  * Directory: src/format/doc/README.md. Data is cut into partitions (a power of two, fixed at the first start) by the low
  * bits of the token; partition p belongs to shard p mod n_shards. */
-#ifndef RF_STORAGE_ENGINE_H
-#define RF_STORAGE_ENGINE_H
+#ifndef RF_STORAGE_DB_H
+#define RF_STORAGE_DB_H
 
 #include "base/time.h"
 #include "format/largest.h"
@@ -13,11 +13,11 @@
 #include "storage/job/steps.h"
 #include "storage/part/policy.h"
 
-struct rf_engine;
+struct rf_db;
 struct rf_store;
 
 /* Why opening failed, for the operator. */
-struct rf_engine_error {
+struct rf_db_error {
     char text[512];
 };
 
@@ -25,47 +25,45 @@ struct rf_engine_error {
  * Returns RF_OK; RF_CONFLICT (another process holds the directory, or the directory has data but
  * no identity); RF_WRONG_VERSION; RF_CORRUPT; RF_IO_ERROR; RF_NO_MEMORY.
  * Thread: the starting one. Blocks: yes. */
-RF_CHECKED struct rf_result rf_engine_open(const struct rf_engine_config *config,
-                                           struct rf_engine             **ret_engine,
-                                           struct rf_engine_error        *ret_error);
+RF_CHECKED struct rf_result rf_db_open(const struct rf_db_config *config, struct rf_db **ret_db,
+                                       struct rf_db_error *ret_error);
 /* Closes. No store may have a group or an operation under way. */
-void rf_engine_close(struct rf_engine *engine);
+void rf_db_close(struct rf_db *db);
 
-uint64_t rf_engine_node(const struct rf_engine *engine); /* random id, low 8 bits 0 */
-uint64_t rf_engine_generation(const struct rf_engine *engine);
+uint64_t rf_db_node(const struct rf_db *db); /* random id, low 8 bits 0 */
+uint64_t rf_db_generation(const struct rf_db *db);
 /* The cluster that the directory belongs to; 0: none yet, or not known. Thread: that of
- * rf_engine_keep_cluster. */
-uint64_t rf_engine_cluster(const struct rf_engine *engine);
+ * rf_db_keep_cluster. */
+uint64_t rf_db_cluster(const struct rf_db *db);
 /* No cluster is known, but that may be because of damage, or of an identity of format 1: the node must
  * not form a new one over its old data. Thread: as above. */
-bool rf_engine_cluster_unsure(const struct rf_engine *engine);
+bool rf_db_cluster_unsure(const struct rf_db *db);
 /* Makes the cluster (not 0) part of the identity, unless it is already. Called when the cluster's state is
  * durable: after a crash between the two the state names the cluster.
  * RF_OK, RF_CONFLICT (the directory belongs to another one), RF_IO_ERROR, RF_DISK_RESERVE. Thread:
  * one and the same. Blocks: yes, once in a directory's life. */
-RF_CHECKED struct rf_result rf_engine_keep_cluster(struct rf_engine *engine, uint64_t cluster);
+RF_CHECKED struct rf_result rf_db_keep_cluster(struct rf_db *db, uint64_t cluster);
 /* The node goes on in a higher generation; durable on return. Thread: control. Blocks. */
-RF_CHECKED struct rf_result rf_engine_keep_generation(struct rf_engine *engine,
-                                                      uint64_t          generation);
+RF_CHECKED struct rf_result rf_db_keep_generation(struct rf_db *db, uint64_t generation);
 /* A random number that only this data directory has. Thread: any. */
-uint64_t rf_engine_secret(const struct rf_engine *engine);
+uint64_t rf_db_secret(const struct rf_db *db);
 /* The cluster knows this node in a generation that is not below ours: the directory was put back from a
  * backup, or was used elsewhere. The next start goes above it and declares all rows lost, since
  * acknowledged writes may be missing (D10). Later writes of the identity keep both. The process
- * begins anew. RF_OK, RF_IO_ERROR, RF_DISK_RESERVE. Thread: that of rf_engine_keep_cluster. Blocks: yes. */
-RF_CHECKED struct rf_result rf_engine_raise(struct rf_engine *engine, uint64_t generation);
-/* For who reads the logs from outside (storage/wal/stream.h). Valid until the engine is closed. Thread: any. */
-const struct rf_log_run *rf_engine_log_run(const struct rf_engine *engine);
-uint32_t                 rf_engine_n_partitions(const struct rf_engine *engine);
+ * begins anew. RF_OK, RF_IO_ERROR, RF_DISK_RESERVE. Thread: that of rf_db_keep_cluster. Blocks: yes. */
+RF_CHECKED struct rf_result rf_db_raise(struct rf_db *db, uint64_t generation);
+/* For who reads the logs from outside (storage/wal/stream.h). Valid until the database is closed. Thread: any. */
+const struct rf_log_run *rf_db_log_run(const struct rf_db *db);
+uint32_t                 rf_db_n_partitions(const struct rf_db *db);
 /* The shard that owns a token's partition. Thread: any. */
-uint32_t rf_engine_shard_of(const struct rf_engine *engine, uint64_t token);
+uint32_t rf_db_shard_of(const struct rf_db *db, uint64_t token);
 
 /* Sets the seed with which the cluster makes tokens of keys: new files need not store tokens that follow from it
  * (src/format/doc/sstable.md). They are right with any seed, also with none. Thread: any. Blocks: no. */
-void rf_engine_set_token_seed(struct rf_engine *engine, uint64_t seed);
+void rf_db_set_token_seed(struct rf_db *db, uint64_t seed);
 
 /* The shard that runs the operation: a scan names its partition, the others a token. Thread: any. */
-uint32_t rf_engine_op_shard(const struct rf_engine *engine, const struct rf_store_op *op);
+uint32_t rf_db_op_shard(const struct rf_db *db, const struct rf_store_op *op);
 
 /* The disk, as it was measured last: with every few MiB written, at the end of every job, and once a
  * second. Thread: any. Blocks: no. */
@@ -75,21 +73,20 @@ struct rf_disk_space {
     bool     low;          /* nearly full: the alarm before */
     bool     full;         /* new values are refused */
 };
-struct rf_disk_space rf_engine_disk(const struct rf_engine *engine);
+struct rf_disk_space rf_db_disk(const struct rf_db *db);
 /* Which operations this node's storage takes. Thread: any. Blocks: no. */
-enum rf_storage_state rf_engine_storage_state(const struct rf_engine *engine);
+enum rf_storage_state rf_db_storage_state(const struct rf_db *db);
 
 /* Makes a table known to every store; before the stores are used. */
-RF_CHECKED struct rf_result rf_engine_add_table(struct rf_engine             *engine,
-                                                const struct rf_table_policy *policy);
+RF_CHECKED struct rf_result rf_db_add_table(struct rf_db *db, const struct rf_table_policy *policy);
 
-struct rf_store *rf_engine_store(struct rf_engine *engine, uint32_t shard);
+struct rf_store *rf_db_store(struct rf_db *db, uint32_t shard);
 /* The snapshots of its tables: job/snapshot.h. */
 struct rf_snapshots;
-struct rf_snapshots *rf_engine_snapshots(struct rf_engine *engine);
+struct rf_snapshots *rf_db_snapshots(struct rf_db *db);
 
 /* Makes the table known to the store, or gives it other settings, also while it is used. With policy.dropped all of its
- * rows leave the disk in the next jobs, unless merges are off. The policy's plugins are used until the engine is closed. RF_OK; RF_CONFLICT:
+ * rows leave the disk in the next jobs, unless merges are off. The policy's plugins are used until the database is closed. RF_OK; RF_CONFLICT:
  * the table was dropped; RF_NO_MEMORY: the table may be known, but has no row cache. Thread: owner. Blocks: no. */
 RF_CHECKED struct rf_result rf_store_set_policy(struct rf_store              *store,
                                                 const struct rf_table_policy *policy);
@@ -115,12 +112,11 @@ const struct rf_table_policy *rf_store_policy(const struct rf_store *store, uint
  * what it can read, above the versions that may be hidden. */
 struct rf_meta {
     struct rf_slice
-        value; /* of the newest row that can be read; empty: there is none. Borrows the engine's memory */
+        value; /* of the newest row that can be read; empty: there is none. Borrows the database's memory */
     uint64_t hlc; /* of that row, or the highest that a damaged or unread block may hide; 0: none */
 };
 /* For the start only, before the stores are used. RF_OK, RF_NO_MEMORY. Blocks: may read a file. */
-RF_CHECKED struct rf_result rf_engine_meta(struct rf_engine *engine, const char *key,
-                                           struct rf_meta *ret_meta);
+RF_CHECKED struct rf_result rf_db_meta(struct rf_db *db, const char *key, struct rf_meta *ret_meta);
 
 /* What recovery found, for the log. */
 struct rf_recovery {
@@ -133,7 +129,7 @@ struct rf_recovery {
     uint64_t unclean_logs;    /* of shards: did not end in order (a crash) */
     uint64_t memtable_peak;   /* most bytes that all memtables took at a time */
 };
-struct rf_recovery rf_engine_recovery(const struct rf_engine *engine);
+struct rf_recovery rf_db_recovery(const struct rf_db *db);
 
 /* ---- The store of one shard: implements rf_store_ops; `store` is the argument ------------- */
 extern const struct rf_store_ops rf_lsm_ops;
@@ -178,7 +174,7 @@ struct rf_cold_read *rf_store_cold_begin(struct rf_store *store);
  * @param now_us the monotonic clock of that deadline */
 void rf_cold_read_run(struct rf_cold_read *read, uint64_t now_us);
 /* Takes the result over and frees the read; completions come out of `poll`. One that was begun must be
- * run and ended before the engine closes. Thread: owner. Blocks: no. */
+ * run and ended before the database closes. Thread: owner. Blocks: no. */
 void rf_store_cold_end(struct rf_store *store, struct rf_cold_read *read);
 
 /* ---- Background jobs ---------------------------------------------------------------------- */
@@ -231,10 +227,10 @@ uint32_t rf_store_discard_engine(struct rf_store *store, uint64_t table);
 /* Gives each instance its engine. For those whose table names another one now, and whose rows must move out, `load` gets a
  * description without a plugin, and returns a backend that it keeps, or NULL. Call it before the stores are used, after the tables
  * were added. */
-void rf_engine_load_former(struct rf_engine *engine,
-                           struct rf_backend *(*load)(void *context, uint64_t table,
-                                                      const struct rf_backend *described),
-                           void *context);
+void rf_db_load_former(struct rf_db *db,
+                       struct rf_backend *(*load)(void *context, uint64_t table,
+                                                  const struct rf_backend *described),
+                       void *context);
 
 /* Adds the parts of this store to `sum`, which begins as zeros. */
 void rf_store_add_engine_status(const struct rf_store *store, uint64_t table,

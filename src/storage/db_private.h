@@ -1,11 +1,11 @@
-/* The top of the storage: the node's engine, and the store of one shard, made of parts that know nothing of it. */
-#ifndef RF_STORAGE_ENGINE_PRIVATE_H
-#define RF_STORAGE_ENGINE_PRIVATE_H
+/* The top of the storage: the node's database, and the store of one shard, made of parts that know nothing of it. */
+#ifndef RF_STORAGE_DB_PRIVATE_H
+#define RF_STORAGE_DB_PRIVATE_H
 
 #include "base/assert.h"
 #include "base/rng.h"
 #include "store_api/repair_memo.h"
-#include "storage/engine.h"
+#include "storage/db.h"
 #include "storage/job/jobs.h"
 #include "storage/wal/follower.h"
 #include "storage/part/find.h"
@@ -75,11 +75,11 @@ struct rf_store {
     uint64_t applies, reads, scans, newer, memtable_hits, cannot_say, healed; /* since the start */
 };
 
-struct rf_engine {
+struct rf_db {
     struct rf_home home;
     struct rf_file lock;
     bool           locked;
-    uint64_t       raised;         /* the generation of rf_engine_raise; 0: it was not called */
+    uint64_t       raised;         /* the generation of rf_db_raise; 0: it was not called */
     char unread[RF_MANIFEST_PATH]; /* a file that the start needs, and the disk did not give */
     struct rf_recovery   recovery;
     struct rf_partition *partitions; /* n_partitions */
@@ -89,35 +89,34 @@ struct rf_engine {
     struct rf_space      space;
     struct rf_open_files open_files;
     struct rf_snapshots  snapshots;
-    struct rf_blob     **meta; /* rows that rf_engine_meta has returned */
+    struct rf_blob     **meta; /* rows that rf_db_meta has returned */
     uint32_t             n_meta, cap_meta;
     struct rf_log_run    log_run;
 };
 
-static inline struct rf_store *rf_store_of_partition(struct rf_engine *engine, uint32_t partition)
+static inline struct rf_store *rf_store_of_partition(struct rf_db *db, uint32_t partition)
 {
-    return &engine->stores[rf_shard_of(&engine->home, partition)];
+    return &db->stores[rf_shard_of(&db->home, partition)];
 }
 
 /* ---- recovery.c */
 /* Reads the directory: manifests, files, logs. Blocks. */
-RF_CHECKED struct rf_result rf_engine_recover(struct rf_engine       *engine,
-                                              struct rf_engine_error *error);
+RF_CHECKED struct rf_result rf_db_recover(struct rf_db *db, struct rf_db_error *error);
 /* Notes why opening fails, for the operator; returns the result. */
-struct rf_result rf_engine_fail(struct rf_engine_error *error, struct rf_result result,
-                                const char *format, ...) __attribute__((format(printf, 3, 4)));
+struct rf_result rf_db_fail(struct rf_db_error *error, struct rf_result result, const char *format,
+                            ...) __attribute__((format(printf, 3, 4)));
 
 /* ---- partition.c */
 /* RF_OK, RF_NO_MEMORY. */
-RF_CHECKED struct rf_result rf_partitions_new(struct rf_engine *engine);
+RF_CHECKED struct rf_result rf_partitions_new(struct rf_db *db);
 /* At the first start: gives each partition a directory and an empty manifest, so that a missing one means damage later. The caller
  * syncs the data directory. RF_CONFLICT: a partition has table files; or as rf_fs. Blocks. */
-RF_CHECKED struct rf_result rf_partitions_create(struct rf_engine *engine);
+RF_CHECKED struct rf_result rf_partitions_create(struct rf_db *db);
 /* Reads all manifests and opens all files; deletes files that no manifest names. Blocks. */
-RF_CHECKED struct rf_result rf_partitions_open(struct rf_engine *engine);
-void                        rf_partitions_close(struct rf_engine *engine);
+RF_CHECKED struct rf_result rf_partitions_open(struct rf_db *db);
+void                        rf_partitions_close(struct rf_db *db);
 /* Acknowledged rows of the partition may be missing, in any table that has copies elsewhere: records that. Blocks. */
-RF_CHECKED struct rf_result rf_partition_lose(struct rf_engine *engine, uint32_t partition);
+RF_CHECKED struct rf_result rf_partition_lose(struct rf_db *db, uint32_t partition);
 
 /* ---- instances.c: instances of storage engines at the start */
 /* The directories of instances that lie in a partition's directory. */
@@ -127,19 +126,18 @@ struct rf_seen_instances {
 };
 /* A part of the manifest is lost. Appends the edits that name what it may have named: the instances from `adopt_from` on, and
  * bounds that are not known. `edits` has room for one for each directory and each instance of the manifest. Blocks. */
-RF_CHECKED struct rf_result rf_instances_mend(struct rf_engine *engine, uint32_t partition,
+RF_CHECKED struct rf_result rf_instances_mend(struct rf_db *db, uint32_t partition,
                                               struct rf_seen_instances seen, uint64_t adopt_from,
                                               struct rf_edit *edits, uint32_t *n_edits);
 /* Puts the instances that the manifest names into their parts, closed, and has the other directories deleted. Blocks. */
-RF_CHECKED struct rf_result rf_instances_load(struct rf_engine *engine, uint32_t partition,
+RF_CHECKED struct rf_result rf_instances_load(struct rf_db *db, uint32_t partition,
                                               struct rf_seen_instances seen);
 
 /* ---- store.c */
 /* Is the row refused because the disk or the table's engine is full? */
 bool rf_store_is_full(const struct rf_store *store, const struct rf_store_op *op,
                       const struct rf_row *row, enum rf_apply_mode mode);
-RF_CHECKED struct rf_result rf_store_init(struct rf_store *store, struct rf_engine *engine,
-                                          uint32_t shard);
+RF_CHECKED struct rf_result rf_store_init(struct rf_store *store, struct rf_db *db, uint32_t shard);
 void                        rf_store_fini(struct rf_store *store);
 /* Runs an operation to its end, or until it waits. Does not take over its blob: a read of the disk that begins takes a
  * reference of its own. RF_OK with done, RF_PENDING. */
@@ -200,7 +198,7 @@ enum rf_store_status rf_store_note_late(struct rf_store *store, struct rf_part *
 /* Saves the marks that have risen, when it is time. Cheap when it is not. */
 void rf_store_save_marks(struct rf_store *store);
 /* The marks of earlier runs; the last step of recovery. Blocks: may read files. RF_OK, RF_NO_MEMORY. */
-RF_CHECKED struct rf_result rf_marks_recover(struct rf_engine *engine);
+RF_CHECKED struct rf_result rf_marks_recover(struct rf_db *db);
 
 /* ---- update.c: writes to tables with siblings. Thread: owner. */
 void rf_dots_init(struct rf_dots *dots, uint64_t random, uint64_t generation, uint32_t shard);
@@ -214,7 +212,7 @@ RF_CHECKED struct rf_result rf_store_update(struct rf_store *store, struct rf_st
 
 /* ---- keyed.c: operations with an idempotency key (D17). Thread: owner. */
 /* Finds out what earlier runs may have promised, when the logs are replayed. Blocks: may read files. */
-void rf_promises_recover(struct rf_engine *engine);
+void rf_promises_recover(struct rf_db *db);
 /* PREPARE: promises to follow the ballot, and answers what is known. As rf_store_finish. */
 RF_CHECKED struct rf_result rf_store_prepare(struct rf_store *store, const struct rf_store_op *op,
                                              const struct rf_lookup *row,
