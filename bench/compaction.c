@@ -279,7 +279,7 @@ static void choose_strategy(struct ringfort *ringfort, const struct bench *bench
 static struct target open_ringfort(struct bench *bench)
 {
     static struct ringfort ringfort;
-    struct rf_db_error     error = {""};
+    struct rf_err          error = {0};
     struct rf_db_config    config = {.fs = rf_fs_posix(),
                                      .dir = bench->dir,
                                      .n_partitions = PARTITIONS,

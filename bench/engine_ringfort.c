@@ -278,7 +278,7 @@ static void *open_handle(const struct bench_settings *settings, bool clustered)
 {
     struct handle                *handle = RF_NEW(struct handle);
     static struct rf_table_policy policy;
-    struct rf_db_error            error = {""};
+    struct rf_err                 error = {0};
     struct rf_db_config           config = {.fs = files(settings),
                                             .dir = settings->dir,
                                             .n_partitions = 16,

@@ -30,7 +30,7 @@ static struct rf_db *open_db(const char *name, uint64_t memory)
 {
     static char         path[512];
     struct rf_db       *db = NULL;
-    struct rf_db_error  error;
+    struct rf_err       error;
     struct rf_db_config config = {.fs = rf_fs_posix(),
                                   .dir = path,
                                   .n_partitions = PARTITIONS,

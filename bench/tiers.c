@@ -161,7 +161,7 @@ static struct rf_db *open_store(const char *name, uint64_t cache)
 {
     static char            path[512];
     struct rf_db          *db = NULL;
-    struct rf_db_error     error;
+    struct rf_err          error;
     struct rf_db_config    config = {.fs = rf_fs_posix(),
                                      .dir = path,
                                      .n_partitions = 4,

@@ -194,7 +194,7 @@ static uint32_t count_open_files(const struct rf_node_config *config)
 static bool open_db(struct rf_server *server)
 {
     const struct rf_node_config *config = &server->config;
-    struct rf_db_error           error;
+    struct rf_err                error;
     uint64_t                     random[2] = {0};
     if (!get_random(random, sizeof(random))) {
         return false;

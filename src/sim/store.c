@@ -161,7 +161,7 @@ static bool snapshots_are_whole(const struct rf_sim_store *store)
 
 static bool open_store(struct rf_sim_store *store, char why[512])
 {
-    struct rf_db_error error = {{0}};
+    struct rf_err error = {0};
     store->lives++;
     for (uint32_t s = 0; s < store->config.n_shards && !store->config.engine; s++) {
         uint64_t life[3] = {store->config.seed, store->lives, s};

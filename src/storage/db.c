@@ -14,14 +14,14 @@
 
 /* ---- Directory and identity --------------------------------------------------------------- */
 
-static struct rf_result lock_directory(struct rf_db *db, struct rf_db_error *error)
+static struct rf_result lock_directory(struct rf_db *db, struct rf_err *error)
 {
     const struct rf_db_config *config = &db->home.config;
     char                       path[RF_PATH_SIZE];
     struct rf_fs               fs = config->fs;
     struct rf_result           made = fs.ops->mkdir(fs.context, config->dir);
     if (!rf_ok(made)) {
-        return rf_db_fail(error, made, "cannot make the data directory %s: %s", config->dir,
+        return rf_err_set(error, made.rc, "cannot make the data directory %s: %s", config->dir,
                           rf_rc_text(made.rc));
     }
     rf_sync_parent(fs, config->dir);
@@ -31,13 +31,13 @@ static struct rf_result lock_directory(struct rf_db *db, struct rf_db_error *err
         opened = fs.ops->open(fs.context, path, RF_OPEN_WRITE | RF_OPEN_CREATE, &db->lock);
     }
     if (!rf_ok(opened)) {
-        return rf_db_fail(error, opened, "cannot open %s: %s", path, rf_rc_text(opened.rc));
+        return rf_err_set(error, opened.rc, "cannot open %s: %s", path, rf_rc_text(opened.rc));
     }
     db->locked = true;
     struct rf_result locked = fs.ops->lock(fs.context, db->lock);
     if (!rf_ok(locked)) {
-        return rf_db_fail(
-            error, locked,
+        return rf_err_set(
+            error, locked.rc,
             "another process uses the data directory %s; stop it, or give this node a "
             "directory of its own",
             config->dir);
@@ -63,14 +63,14 @@ static void see_log_file(void *argument, const char *name)
 /* The first start makes the directories of log and partitions before the identity. So it can be repeated after a crash, and later
  * starts know that a missing one was lost. */
 static struct rf_result create_layout(struct rf_db *db, const struct log_dir *log,
-                                      struct rf_db_error *error)
+                                      struct rf_err *error)
 {
     const struct rf_db_config *config = &db->home.config;
     struct rf_fs               fs = config->fs;
     struct rf_result made = log->has_segments ? rf_result(RF_CONFLICT) : rf_partitions_create(db);
     if (made.rc == RF_CONFLICT) {
-        return rf_db_fail(
-            error, made,
+        return rf_err_set(
+            error, made.rc,
             "%s has data, but the file identity is missing. Put it back, or empty the directory: "
             "the node then gets its data from the other replicas",
             config->dir);
@@ -78,13 +78,12 @@ static struct rf_result create_layout(struct rf_db *db, const struct log_dir *lo
     made = rf_ok(made) ? rf_wal_make_dir(fs, log->path) : made;
     made = rf_ok(made) ? fs.ops->sync_dir(fs.context, config->dir) : made;
     return rf_ok(made) ? made
-                       : rf_db_fail(error, made, "cannot write to %s: %s", config->dir,
+                       : rf_err_set(error, made.rc, "cannot write to %s: %s", config->dir,
                                     rf_rc_text(made.rc));
 }
 
 /* Reads the identity, or makes that of a new node, and prepares the partitions. */
-static struct rf_result find_identity(struct rf_db *db, struct log_dir *log,
-                                      struct rf_db_error *error)
+static struct rf_result find_identity(struct rf_db *db, struct log_dir *log, struct rf_err *error)
 {
     const struct rf_db_config *config = &db->home.config;
     struct rf_result           read = rf_identity_read(config->fs, config->dir, &db->home.identity);
@@ -94,7 +93,7 @@ static struct rf_result find_identity(struct rf_db *db, struct log_dir *log,
             .n_partitions = config->n_partitions,
         };
     } else if (!rf_ok(read)) {
-        return rf_db_fail(error, read, "the file %s/identity cannot be used: %s", config->dir,
+        return rf_err_set(error, read.rc, "the file %s/identity cannot be used: %s", config->dir,
                           rf_rc_text(read.rc));
     }
     RF_TRY(rf_partitions_new(db));
@@ -102,7 +101,7 @@ static struct rf_result find_identity(struct rf_db *db, struct log_dir *log,
     struct rf_result listed =
         config->fs.ops->list(config->fs.context, log->path, see_log_file, log);
     if (!rf_ok(listed) && listed.rc != RF_NOT_FOUND) {
-        return rf_db_fail(error, listed, "cannot read %s: %s", log->path, rf_rc_text(listed.rc));
+        return rf_err_set(error, listed.rc, "cannot read %s: %s", log->path, rf_rc_text(listed.rc));
     }
     if (read.rc == RF_NOT_FOUND) {
         return create_layout(db, log, error);
@@ -118,7 +117,7 @@ static struct rf_result find_identity(struct rf_db *db, struct log_dir *log,
 }
 
 /* Records that the node starts once more. */
-static struct rf_result begin_generation(struct rf_db *db, struct rf_db_error *error)
+static struct rf_result begin_generation(struct rf_db *db, struct rf_err *error)
 {
     const struct rf_db_config *config = &db->home.config;
     if (db->home.identity.log_secret == 0) {
@@ -134,7 +133,7 @@ static struct rf_result begin_generation(struct rf_db *db, struct rf_db_error *e
     }
     struct rf_result written = rf_identity_write(config->fs, config->dir, &db->home.identity);
     if (!rf_ok(written)) {
-        return rf_db_fail(error, written, "cannot write %s/identity: %s", config->dir,
+        return rf_err_set(error, written.rc, "cannot write %s/identity: %s", config->dir,
                           rf_rc_text(written.rc));
     }
     return rf_result(RF_OK);
@@ -156,7 +155,7 @@ static struct rf_result make_tables(struct rf_db *db)
     return rf_result(RF_OK);
 }
 
-static struct rf_result open_db(struct rf_db *db, struct rf_db_error *error)
+static struct rf_result open_db(struct rf_db *db, struct rf_err *error)
 {
     struct log_dir log = {0};
     RF_TRY(lock_directory(db, error));
@@ -181,16 +180,16 @@ static struct rf_result open_db(struct rf_db *db, struct rf_db_error *error)
 }
 
 struct rf_result rf_db_open(const struct rf_db_config *config, struct rf_db **ret_db,
-                            struct rf_db_error *ret_error)
+                            struct rf_err *error)
 {
     rf_assert(config->n_partitions >= 1 && config->n_partitions <= 256);
     rf_assert((config->n_partitions & (config->n_partitions - 1)) == 0);
     rf_assert(config->n_shards >= 1 && config->n_shards <= 254);
     struct rf_db *db = RF_NEW(struct rf_db);
     if (db == NULL) {
-        return rf_result(RF_NO_MEMORY);
+        return rf_err_set(error, RF_NO_MEMORY, "%s", rf_rc_text(RF_NO_MEMORY));
     }
-    ret_error->text[0] = 0;
+    error->text[0] = 0;
     db->home.config = *config;
     rf_assert(config->segment_max != 0 && config->disk_reserve <= 10000);
     rf_open_files_init(&db->open_files, config->open_files);
@@ -198,10 +197,10 @@ struct rf_result rf_db_open(const struct rf_db_config *config, struct rf_db **re
     db->space.home = &db->home;
     db->snapshots.home = &db->home;
     db->snapshots.space = &db->space;
-    struct rf_result opened = open_db(db, ret_error);
+    struct rf_result opened = open_db(db, error);
     if (!rf_ok(opened)) {
-        if (ret_error->text[0] == 0) {
-            snprintf(ret_error->text, sizeof(ret_error->text), "%s", rf_rc_text(opened.rc));
+        if (error->text[0] == 0) {
+            (void)rf_err_set(error, opened.rc, "%s", rf_rc_text(opened.rc)).rc;
         }
         rf_db_close(db);
         return opened;

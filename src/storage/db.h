@@ -5,6 +5,7 @@
 #ifndef RF_STORAGE_DB_H
 #define RF_STORAGE_DB_H
 
+#include "base/error.h"
 #include "base/time.h"
 #include "format/largest.h"
 #include "store_api/store_op.h"
@@ -16,17 +17,12 @@
 struct rf_db;
 struct rf_store;
 
-/* Why opening failed, for the operator. */
-struct rf_db_error {
-    char text[512];
-};
-
 /* Opens, locks and recovers. Every start raises the generation, durably.
  * Returns RF_OK; RF_CONFLICT (another process holds the directory, or the directory has data but
  * no identity); RF_WRONG_VERSION; RF_CORRUPT; RF_IO_ERROR; RF_NO_MEMORY.
  * Thread: the starting one. Blocks: yes. */
 RF_CHECKED struct rf_result rf_db_open(const struct rf_db_config *config, struct rf_db **ret_db,
-                                       struct rf_db_error *ret_error);
+                                       struct rf_err *error);
 /* Closes. No store may have a group or an operation under way. */
 void rf_db_close(struct rf_db *db);
 

@@ -101,10 +101,7 @@ static inline struct rf_store *rf_store_of_partition(struct rf_db *db, uint32_t 
 
 /* ---- recovery.c */
 /* Reads the directory: manifests, files, logs. Blocks. */
-RF_CHECKED struct rf_result rf_db_recover(struct rf_db *db, struct rf_db_error *error);
-/* Notes why opening fails, for the operator; returns the result. */
-struct rf_result rf_db_fail(struct rf_db_error *error, struct rf_result result, const char *format,
-                            ...) __attribute__((format(printf, 3, 4)));
+RF_CHECKED struct rf_result rf_db_recover(struct rf_db *db, struct rf_err *error);
 
 /* ---- partition.c */
 /* RF_OK, RF_NO_MEMORY. */

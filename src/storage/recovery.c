@@ -1,22 +1,11 @@
 /* Recovery opens the partitions, replays the logs of earlier runs into memtables, and records what those logs have lost.
  * rf_db_recover is the entry; `recover` has the main steps. */
-#include <stdarg.h>
 #include <stdio.h>
 
 #include "base/log.h"
 #include "base/mem.h"
 #include "storage/db_private.h"
 #include "storage/replay.h"
-
-struct rf_result rf_db_fail(struct rf_db_error *error, struct rf_result result, const char *format,
-                            ...)
-{
-    va_list args;
-    va_start(args, format);
-    vsnprintf(error->text, sizeof(error->text), format, args);
-    va_end(args);
-    return result;
-}
 
 /* What recovery has read of one shard's log. Earlier runs wrote that log, and may have had more shards than this run has. */
 struct read_log {
@@ -249,14 +238,13 @@ static struct rf_result lose_doubted(struct rf_db *db)
 /* Refuses the start after an I/O error in the log, in a manifest, or in a table file that a damaged
  * manifest may have named. Acknowledged writes may be nowhere else, and the error may pass. So
  * nothing is recorded as lost, unless an operator decides that. */
-static struct rf_result refuse(const struct rf_db *db, struct rf_db_error *error,
-                               struct rf_result why)
+static struct rf_result refuse(const struct rf_db *db, struct rf_err *error, struct rf_result why)
 {
     const char *path = db->unread;
     rf_assert(strlen(path) > strlen("manifest"));
     bool manifest = strcmp(path + strlen(path) - strlen("manifest"), "manifest") == 0;
-    return rf_db_fail(
-        error, why,
+    return rf_err_set(
+        error, why.rc,
         "the disk does not give all of %s, and acknowledged writes may be nowhere else: the "
         "node does not start without it. Check the disk and start again. If it stays so, %s; "
         "what is missing then is repaired from the other replicas",
@@ -266,7 +254,7 @@ static struct rf_result refuse(const struct rf_db *db, struct rf_db_error *error
                    "conv=noerror,sync; mv F.new F");
 }
 
-struct rf_result rf_db_recover(struct rf_db *db, struct rf_db_error *error)
+struct rf_result rf_db_recover(struct rf_db *db, struct rf_err *error)
 {
     struct log_reader *reader = RF_NEW(struct log_reader);
     if (reader == NULL) {
@@ -283,7 +271,7 @@ struct rf_result rf_db_recover(struct rf_db *db, struct rf_db_error *error)
     if (result.rc == RF_IO_ERROR && db->unread[0] != 0) {
         result = refuse(db, error, result);
     } else if (!rf_ok(result)) {
-        result = rf_db_fail(error, result, "recovery from %s failed: %s", db->home.config.dir,
+        result = rf_err_set(error, result.rc, "recovery from %s failed: %s", db->home.config.dir,
                             rf_rc_text(result.rc));
     }
     rf_replay_free(reader->rows);

@@ -41,7 +41,7 @@ static inline void rig_pass(struct rig *rig, uint64_t ms)
 /* Opens the store, but none of its instances. */
 static inline void rig_open(struct rig *rig)
 {
-    struct rf_db_error error;
+    struct rf_err error;
     assert_rc_ok(rf_db_open(&rig->config, &rig->db, &error));
     assert_rc_ok(rf_db_add_table(rig->db, &rig->policy));
     rf_db_load_former(rig->db, rig_former, rig);

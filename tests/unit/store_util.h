@@ -14,7 +14,7 @@
 struct store_fixture {
     struct rf_db_config config;
     struct rf_db       *db;
-    struct rf_db_error  error;
+    struct rf_err       error;
     char                dir[64];
 };
 

@@ -52,7 +52,7 @@ struct place {
 
 static void open_place(struct place *place, uint32_t n_partitions, uint64_t memory_max)
 {
-    struct rf_db_error     error;
+    struct rf_err          error;
     struct rf_db_config    config;
     struct rf_table_policy policy = {
         .id = TEST_TABLE, .compaction = &strategy, .compaction_default = fallback};

@@ -32,7 +32,7 @@ static struct rf_store *store_of(struct hostile *self)
 
 static void open_it(struct hostile *self)
 {
-    struct rf_db_error error;
+    struct rf_err error;
     assert_rc_ok(rf_db_open(&self->config, &self->db, &error));
     for (uint64_t t = 0; t < self->tables; t++) {
         struct rf_table_policy policy = {.id = TEST_TABLE + t,

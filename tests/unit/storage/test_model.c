@@ -143,7 +143,7 @@ static struct rf_plugin_use strategy = {.ops = &(const struct rf_compaction_ops)
 
 static void open_model(struct model *model)
 {
-    struct rf_db_error     error;
+    struct rf_err          error;
     struct rf_table_policy policy = {.id = TEST_TABLE,
                                      .compaction = &strategy,
                                      .sync = model->sync,

@@ -215,7 +215,7 @@ static struct rf_fs watched_fs(struct world *world)
 
 static void open_world(struct world *world)
 {
-    struct rf_db_error     error;
+    struct rf_err          error;
     struct rf_table_policy policy = {.compaction = world->strategy->plugin,
                                      .bloom_bits_per_key = (uint32_t)(world->seed % 2) * 10,
                                      .codec = world->seed % 3 == 0 ? RF_SST_LZ4 : RF_SST_NONE,
@@ -662,7 +662,7 @@ struct small {
 
 static void open_small(struct small *small, uint64_t max_ttl_ms)
 {
-    struct rf_db_error  error;
+    struct rf_err       error;
     struct rf_db_config config = small_config(rf_disk_fs(small->disk), "/node");
     config.n_partitions = 1;
     assert_rc_ok(rf_db_open(&config, &small->db, &error));

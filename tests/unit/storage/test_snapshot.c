@@ -30,7 +30,7 @@ struct fixture {
 
 static struct rf_db *open_at(struct rf_db_config config, const char *dir, uint32_t n_shards)
 {
-    struct rf_db_error     error;
+    struct rf_err          error;
     struct rf_db          *db = NULL;
     struct rf_table_policy policy = {.id = TEST_TABLE};
     config.dir = dir;

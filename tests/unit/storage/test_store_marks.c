@@ -365,7 +365,7 @@ static void check(struct world *world)
 
 static void start(struct world *world)
 {
-    struct rf_db_error     error;
+    struct rf_err          error;
     struct rf_table_policy policy = {.id = TEST_TABLE, .tombstone_grace_ms = GRACE_MS};
     assert_rc_ok(rf_db_open(&world->config, &world->db, &error));
     assert_rc_ok(rf_db_add_table(world->db, &policy));

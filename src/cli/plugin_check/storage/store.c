@@ -109,7 +109,7 @@ static struct rf_store_done perform(struct node *node, struct rf_store_op op)
 static void start(struct node *node)
 {
     static const uint64_t  tables[] = {ON_LSM, ON_ENGINE};
-    struct rf_db_error     error;
+    struct rf_err          error;
     struct rf_table_policy built_in = {.id = ON_LSM, .sync = RF_SYNC_NONE};
     struct rf_db_config    config = {.fs = rf_fs_posix(),
                                      .dir = node->trial->dir,
