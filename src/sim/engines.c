@@ -22,7 +22,7 @@ struct shard {
 struct rf_sim_engines {
     struct rf_fake_engine fake;
     uint64_t              table;
-    struct rf_backend    *backends[CHOICES], *of_neighbour;
+    struct rf_engine     *engines[CHOICES], *of_neighbour;
     uint32_t              named;
     bool                  is_disturbed; /* since it was last healed */
     struct rf_db         *db;           /* NULL while the node is down */
@@ -47,14 +47,14 @@ struct rf_sim_engines *rf_sim_engines_new(uint64_t seed, uint64_t table)
     self->fake.waits_one_in = 1 + (uint32_t)below(self, 3);
     self->table = table;
     self->named = FIRST;
-    self->backends[FIRST] = rf_fake_backend_new(&self->fake, "first", table, false);
-    self->backends[SECOND] = rf_fake_backend_new(&self->fake, "second", table, false);
-    self->backends[VOLATILE] = rf_fake_backend_new(&self->fake, "volatile", table, true);
-    self->of_neighbour = rf_fake_backend_new(&self->fake, "volatile", RF_SIM_VOLATILE, true);
+    self->engines[FIRST] = rf_fake_engine_load(&self->fake, "first", table, false);
+    self->engines[SECOND] = rf_fake_engine_load(&self->fake, "second", table, false);
+    self->engines[VOLATILE] = rf_fake_engine_load(&self->fake, "volatile", table, true);
+    self->of_neighbour = rf_fake_engine_load(&self->fake, "volatile", RF_SIM_VOLATILE, true);
     return self;
 }
 
-struct rf_backend *rf_sim_engines_of_neighbour(struct rf_sim_engines *self)
+struct rf_engine *rf_sim_engines_of_neighbour(struct rf_sim_engines *self)
 {
     return self->of_neighbour;
 }
@@ -65,9 +65,9 @@ void rf_sim_engines_free(struct rf_sim_engines *self)
         return;
     }
     for (uint32_t i = 0; i < CHOICES; i++) {
-        rf_backend_drop(self->backends[i]);
+        rf_engine_drop(self->engines[i]);
     }
-    rf_backend_drop(self->of_neighbour);
+    rf_engine_drop(self->of_neighbour);
     rf_fake_engine_fini(&self->fake);
     rf_mem_free(self);
 }
@@ -77,22 +77,22 @@ static void apply_choice(struct rf_sim_engines *self)
     for (uint32_t s = 0; self->db != NULL && s < self->n_shards; s++) {
         struct rf_store       *store = rf_db_store(self->db, s);
         struct rf_table_policy policy = *rf_store_policy(store, self->table);
-        policy.storage = self->backends[self->named];
+        policy.storage = self->engines[self->named];
         rf_assert(rf_ok(rf_store_set_policy(store, &policy)));
     }
 }
 
-static struct rf_backend *load_former(void *context, uint64_t table,
-                                      const struct rf_backend *described)
+static struct rf_engine *load_former(void *context, uint64_t table,
+                                     const struct rf_engine *described)
 {
     struct rf_sim_engines *self = context;
     uint32_t               i = FIRST;
     rf_assert(table == self->table);
-    while (strcmp(self->backends[i]->plugin, described->plugin) != 0) {
+    while (strcmp(self->engines[i]->plugin, described->plugin) != 0) {
         i++;
         rf_assert(i < CHOICES);
     }
-    return self->backends[i];
+    return self->engines[i];
 }
 
 void rf_sim_engines_start(struct rf_sim_engines *self, struct rf_db *db, uint32_t n_shards)

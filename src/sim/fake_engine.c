@@ -23,14 +23,14 @@ struct array {
 
 struct rf_fake_map {
     struct rf_fake_map    *next;
-    struct rf_fake_engine *engine;
+    struct rf_fake_engine *fake;
     char                   dir[256];
     struct array           now, before;
     bool                   is_open, is_volatile, rolls_back;
 };
 
 struct options {
-    struct rf_fake_engine *engine;
+    struct rf_fake_engine *fake;
     bool                   is_volatile;
 };
 
@@ -102,18 +102,18 @@ static uint32_t find(const struct array *array, struct rf_bytes key)
 
 /* ---- The plugin --------------------------------------------------------------------------- */
 
-static bool chance(struct rf_fake_engine *engine, uint32_t one_in)
+static bool chance(struct rf_fake_engine *fake, uint32_t one_in)
 {
-    return one_in != 0 && rf_rng_below(&engine->rng, one_in) == 0;
+    return one_in != 0 && rf_rng_below(&fake->rng, one_in) == 0;
 }
 
 static int32_t fake_open(const struct rf_storage_in *in, void **ret_instance,
                          struct rf_error *error)
 {
     const struct options  *options = in->options;
-    struct rf_fake_engine *engine = options->engine;
-    struct rf_fake_map    *map = engine->maps;
-    if (chance(engine, engine->fails_one_in)) {
+    struct rf_fake_engine *fake = options->fake;
+    struct rf_fake_map    *map = fake->maps;
+    if (chance(fake, fake->fails_one_in)) {
         return rf_fail(error, RF_FAILED, "by chance");
     }
     while (map != NULL && strcmp(map->dir, in->dir) != 0) {
@@ -122,15 +122,15 @@ static int32_t fake_open(const struct rf_storage_in *in, void **ret_instance,
     if (map == NULL) {
         map = RF_NEW(struct rf_fake_map);
         rf_assert(map != NULL && strlen(in->dir) < sizeof(map->dir));
-        *map = (struct rf_fake_map){.next = engine->maps, .engine = engine};
+        *map = (struct rf_fake_map){.next = fake->maps, .fake = fake};
         snprintf(map->dir, sizeof(map->dir), "%s", in->dir);
-        engine->maps = map;
+        fake->maps = map;
     }
     if (map->rolls_back) {
         clear(&map->now);
         map->now = merge(&map->before, NULL, 0);
         map->rolls_back = false;
-        engine->rollbacks++;
+        fake->rollbacks++;
     }
     rf_assert(!map->is_open);
     map->is_open = true;
@@ -154,35 +154,35 @@ static int32_t fake_write(void *instance, const struct rf_entry *entries, uint32
                           struct rf_error *error)
 {
     struct rf_fake_map    *map = instance;
-    struct rf_fake_engine *engine = map->engine;
-    bool                   fails = chance(engine, engine->fails_one_in);
+    struct rf_fake_engine *fake = map->fake;
+    bool                   fails = chance(fake, fake->fails_one_in);
     rf_assert(map->is_open && n != 0);
     for (uint32_t i = 0; i < n; i++) {
         rf_assert(entries[i].key.size != 0 && entries[i].key.size <= RF_FAKE_MAX_KEY);
         rf_assert(i == 0 || rf_compare(entries[i - 1].key, entries[i].key) < 0);
     }
     struct array next = merge(&map->now, entries, n);
-    bool         lacks_space = engine->lacks_space && next.bytes > map->now.bytes;
-    if (lacks_space || (fails && chance(engine, 2))) {
+    bool         lacks_space = fake->lacks_space && next.bytes > map->now.bytes;
+    if (lacks_space || (fails && chance(fake, 2))) {
         clear(&next);
         return rf_fail(error, lacks_space ? RF_NO_SPACE : RF_FAILED, "by chance");
     }
-    if (chance(engine, CHECKPOINT_ONE_IN)) {
+    if (chance(fake, CHECKPOINT_ONE_IN)) {
         clear(&map->before);
         map->before = map->now;
     } else {
         clear(&map->now);
     }
     map->now = next;
-    engine->writes++;
+    fake->writes++;
     return fails ? rf_fail(error, RF_FAILED, "by chance, after the batch has arrived") : RF_OK;
 }
 
-static bool is_unreadable(const struct rf_fake_engine *engine, struct rf_bytes key)
+static bool is_unreadable(const struct rf_fake_engine *fake, struct rf_bytes key)
 {
-    return engine->unreadable != NULL && key.size > RF_ENTRY_KEY_HEAD &&
+    return fake->unreadable != NULL && key.size > RF_ENTRY_KEY_HEAD &&
            rf_slice_eq(rf_slice(key.data + RF_ENTRY_KEY_HEAD, key.size - RF_ENTRY_KEY_HEAD),
-                       rf_slice_str(engine->unreadable));
+                       rf_slice_str(fake->unreadable));
 }
 
 static int32_t fake_scan(void *instance, struct rf_bytes first, struct rf_bytes last,
@@ -191,7 +191,7 @@ static int32_t fake_scan(void *instance, struct rf_bytes first, struct rf_bytes 
     struct rf_fake_map *map = instance;
     rf_assert(map->is_open && rf_compare(first, last) <= 0);
     rf_assert(first.size <= RF_FAKE_MAX_KEY && last.size <= RF_FAKE_MAX_KEY);
-    if (chance(map->engine, map->engine->fails_one_in)) {
+    if (chance(map->fake, map->fake->fails_one_in)) {
         return rf_fail(error, RF_FAILED, "by chance");
     }
     uint32_t begin = find(&map->now, first), end = find(&map->now, last);
@@ -199,10 +199,10 @@ static int32_t fake_scan(void *instance, struct rf_bytes first, struct rf_bytes 
     while (begin < end) {
         struct item     item = map->now.items[(flags & RF_REVERSE) != 0 ? --end : begin++];
         struct rf_bytes value = {item.blob->data + item.key_size, item.blob->size - item.key_size};
-        if (is_unreadable(map->engine, key_of(item))) {
+        if (is_unreadable(map->fake, key_of(item))) {
             return rf_fail(error, RF_DAMAGED, "on demand");
         }
-        map->engine->entries_read++;
+        map->fake->entries_read++;
         if (!sink->take(sink, key_of(item), value)) {
             break;
         }
@@ -213,8 +213,8 @@ static int32_t fake_scan(void *instance, struct rf_bytes first, struct rf_bytes 
 static int32_t fake_get(void *instance, struct rf_bytes key, uint32_t flags, struct rf_sink *sink,
                         struct rf_error *error)
 {
-    struct rf_fake_engine *engine = ((struct rf_fake_map *)instance)->engine;
-    return (flags & RF_NO_WAIT) != 0 && chance(engine, engine->waits_one_in)
+    struct rf_fake_engine *fake = ((struct rf_fake_map *)instance)->fake;
+    return (flags & RF_NO_WAIT) != 0 && chance(fake, fake->waits_one_in)
                ? RF_WOULD_WAIT
                : fake_scan(instance, key, key, 0, sink, error);
 }
@@ -223,11 +223,11 @@ static void fake_stats(void *instance, struct rf_storage_stats *out)
 {
     const struct rf_fake_map *map = instance;
     out->memory_bytes = map->now.bytes;
-    out->full = map->engine->max_bytes != 0 && map->now.bytes >= map->engine->max_bytes;
+    out->full = map->fake->max_bytes != 0 && map->now.bytes >= map->fake->max_bytes;
 }
 
-struct rf_backend *rf_fake_backend_new(struct rf_fake_engine *engine, const char *name,
-                                       uint64_t table, bool is_volatile)
+struct rf_engine *rf_fake_engine_load(struct rf_fake_engine *fake, const char *name, uint64_t table,
+                                      bool is_volatile)
 {
     static const struct rf_storage_ops ops[2] = {
         {sizeof(ops[0]), RF_FAKE_MAX_KEY, RF_GETS_AT_ONCE, NULL, fake_open, fake_close, fake_write,
@@ -237,20 +237,20 @@ struct rf_backend *rf_fake_backend_new(struct rf_fake_engine *engine, const char
     struct rf_plugin_use *use = RF_NEW(struct rf_plugin_use);
     rf_assert(use != NULL);
     struct options *options = (struct options *)use->options;
-    options->engine = engine;
+    options->fake = fake;
     options->is_volatile = is_volatile;
     use->ops = &ops[is_volatile];
     use->table_id = table;
-    struct rf_backend *backend = rf_backend_new(name, "t", rf_slice(NULL, 0), use);
-    rf_assert(backend != NULL);
-    return backend;
+    struct rf_engine *engine = rf_engine_new(name, "t", rf_slice(NULL, 0), use);
+    rf_assert(engine != NULL);
+    return engine;
 }
 
-void rf_fake_engine_fini(struct rf_fake_engine *engine)
+void rf_fake_engine_fini(struct rf_fake_engine *fake)
 {
-    for (struct rf_fake_map *map; (map = engine->maps) != NULL;) {
+    for (struct rf_fake_map *map; (map = fake->maps) != NULL;) {
         rf_assert(!map->is_open);
-        engine->maps = map->next;
+        fake->maps = map->next;
         clear(&map->now);
         clear(&map->before);
         rf_mem_free(map);
@@ -266,12 +266,12 @@ static uint32_t first_row(const struct rf_fake_map *map)
 }
 
 /* One of the open instances that have rows; NULL: there is none. */
-static struct rf_fake_map *choose_map(struct rf_fake_engine *engine)
+static struct rf_fake_map *choose_map(struct rf_fake_engine *fake)
 {
     struct rf_fake_map *chosen = NULL;
     uint32_t            n = 0;
-    for (struct rf_fake_map *map = engine->maps; map != NULL; map = map->next) {
-        if (map->is_open && first_row(map) != map->now.n && chance(engine, ++n)) {
+    for (struct rf_fake_map *map = fake->maps; map != NULL; map = map->next) {
+        if (map->is_open && first_row(map) != map->now.n && chance(fake, ++n)) {
             chosen = map;
         }
     }
@@ -281,33 +281,32 @@ static struct rf_fake_map *choose_map(struct rf_fake_engine *engine)
 static struct item *choose_row(struct rf_fake_map *map)
 {
     uint32_t first = first_row(map);
-    return &map->now.items[first + rf_rng_below(&map->engine->rng, map->now.n - first)];
+    return &map->now.items[first + rf_rng_below(&map->fake->rng, map->now.n - first)];
 }
 
-bool rf_fake_engine_roll_back(struct rf_fake_engine *engine)
+bool rf_fake_engine_roll_back(struct rf_fake_engine *fake)
 {
-    struct rf_fake_map *map = choose_map(engine);
+    struct rf_fake_map *map = choose_map(fake);
     if (map != NULL) {
         map->rolls_back = true;
     }
     return map != NULL;
 }
 
-bool rf_fake_engine_flip(struct rf_fake_engine *engine)
+bool rf_fake_engine_flip(struct rf_fake_engine *fake)
 {
-    struct rf_fake_map *map = choose_map(engine);
+    struct rf_fake_map *map = choose_map(fake);
     if (map != NULL) {
         struct item *item = choose_row(map);
-        uint64_t     at =
-            item->key_size + rf_rng_below(&engine->rng, item->blob->size - item->key_size);
-        item->blob->data[at] ^= (uint8_t)(1u << rf_rng_below(&engine->rng, 8));
+        uint64_t at = item->key_size + rf_rng_below(&fake->rng, item->blob->size - item->key_size);
+        item->blob->data[at] ^= (uint8_t)(1u << rf_rng_below(&fake->rng, 8));
     }
     return map != NULL;
 }
 
-bool rf_fake_engine_evict(struct rf_fake_engine *engine)
+bool rf_fake_engine_evict(struct rf_fake_engine *fake)
 {
-    struct rf_fake_map *map = choose_map(engine);
+    struct rf_fake_map *map = choose_map(fake);
     if (map != NULL) {
         const struct rf_entry erased = {.key = key_of(*choose_row(map))};
         struct array          next = merge(&map->now, &erased, 1);

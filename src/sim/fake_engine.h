@@ -23,17 +23,17 @@ struct rf_fake_engine {
     struct rf_fake_map *maps;
 };
 
-void rf_fake_engine_fini(struct rf_fake_engine *engine);
-/* A backend of this name on the engine, with one reference. */
-struct rf_backend *rf_fake_backend_new(struct rf_fake_engine *engine, const char *name,
-                                       uint64_t table, bool is_volatile);
+void rf_fake_engine_fini(struct rf_fake_engine *fake);
+/* An engine of this name on the fake, with one reference. */
+struct rf_engine *rf_fake_engine_load(struct rf_fake_engine *fake, const char *name, uint64_t table,
+                                      bool is_volatile);
 
 /* Each of these spoils one instance, chosen by chance. False: none has anything to spoil. */
 /* It silently forgets its last batches the next time that it is opened. */
-bool rf_fake_engine_roll_back(struct rf_fake_engine *engine);
+bool rf_fake_engine_roll_back(struct rf_fake_engine *fake);
 /* A bit of a row's entry flips. */
-bool rf_fake_engine_flip(struct rf_fake_engine *engine);
+bool rf_fake_engine_flip(struct rf_fake_engine *fake);
 /* A row's entry vanishes. */
-bool rf_fake_engine_evict(struct rf_fake_engine *engine);
+bool rf_fake_engine_evict(struct rf_fake_engine *fake);
 
 #endif

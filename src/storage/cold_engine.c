@@ -139,13 +139,13 @@ void rf_store_expire_reads(struct rf_store *store, uint64_t timeout_ms)
         if (!is_overdue(read, now_ms, timeout_ms)) {
             continue;
         }
-        const struct rf_backend *backend = read->engine.held.instance->backend;
+        const struct rf_engine *engine = read->engine.held.instance->engine;
         if (read->limited_by->engine.overdue++ == 0) {
             rf_log(
                 RF_LOG_ERROR, "engine_hangs",
                 "table=%s plugin=%s text=\"a read has not returned within limits.request_timeout; "
                 "the engine counts as closed until it does\"",
-                backend->table, backend->plugin);
+                engine->table, engine->plugin);
         }
         store->jobs.engines.due = true;
         unlink_begun(&read->engine);

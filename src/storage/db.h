@@ -9,7 +9,7 @@
 #include "base/time.h"
 #include "format/largest.h"
 #include "store_api/store_op.h"
-#include "storage/backend/status.h"
+#include "storage/engine/status.h"
 #include "storage/file/home.h"
 #include "storage/job/steps.h"
 #include "storage/part/policy.h"
@@ -221,11 +221,11 @@ bool rf_store_engines_stopped(const struct rf_store *store);
 /* Gives up the table's closed instances: their rows become losses, which other replicas refill. Returns their number. */
 uint32_t rf_store_discard_engine(struct rf_store *store, uint64_t table);
 /* Gives each instance its engine. For those whose table names another one now, and whose rows must move out, `load` gets a
- * description without a plugin, and returns a backend that it keeps, or NULL. Call it before the stores are used, after the tables
+ * description without a plugin, and returns an engine that it keeps, or NULL. Call it before the stores are used, after the tables
  * were added. */
 void rf_db_load_former(struct rf_db *db,
-                       struct rf_backend *(*load)(void *context, uint64_t table,
-                                                  const struct rf_backend *described),
+                       struct rf_engine *(*load)(void *context, uint64_t table,
+                                                 const struct rf_engine *described),
                        void *context);
 
 /* Adds the parts of this store to `sum`, which begins as zeros. */

@@ -47,7 +47,7 @@ struct rf_result rf_instances_mend(struct rf_db *db, uint32_t partition,
     return rf_result(RF_OK);
 }
 
-/* An instance whose backend has the name and the options of `about`, and no plugin. */
+/* An instance whose engine has the name and the options of `about`, and no plugin. */
 static struct rf_result new_instance(struct rf_db *db, uint32_t partition,
                                      const struct rf_edit *edit, struct rf_instance **ret_instance)
 {
@@ -56,12 +56,12 @@ static struct rf_result new_instance(struct rf_db *db, uint32_t partition,
     struct rf_engine_about about = {0};
     struct rf_result       read = read_about(db, partition, edit->file, &buf, &about);
     snprintf(table, sizeof(table), "%016llx", (unsigned long long)edit->table);
-    struct rf_backend *backend = rf_backend_new(about.plugin, table, about.options, NULL);
+    struct rf_engine *engine = rf_engine_new(about.plugin, table, about.options, NULL);
     rf_buf_fini(&buf);
-    *ret_instance = backend == NULL || read.rc == RF_NO_MEMORY
+    *ret_instance = engine == NULL || read.rc == RF_NO_MEMORY
                         ? NULL
-                        : rf_instance_new(&db->home, partition, edit, backend);
-    rf_backend_drop(backend);
+                        : rf_instance_new(&db->home, partition, edit, engine);
+    rf_engine_drop(engine);
     return rf_result(*ret_instance == NULL ? RF_NO_MEMORY : RF_OK);
 }
 
@@ -101,8 +101,8 @@ struct rf_result rf_instances_load(struct rf_db *db, uint32_t partition,
 }
 
 void rf_db_load_former(struct rf_db *db,
-                       struct rf_backend *(*load)(void *context, uint64_t table,
-                                                  const struct rf_backend *described),
+                       struct rf_engine *(*load)(void *context, uint64_t table,
+                                                 const struct rf_engine *described),
                        void *context)
 {
     for (uint32_t s = 0; s < db->home.config.n_shards; s++) {
@@ -112,14 +112,14 @@ void rf_db_load_former(struct rf_db *db,
             if (instance == NULL || part->table->policy.dropped) {
                 continue;
             }
-            struct rf_backend *own = !rf_jobs_is_leaving(&store->jobs, part)
-                                         ? part->table->policy.storage
-                                     : instance->backend->plugin[0] == 0
-                                         ? NULL
-                                         : load(context, part->table->id, instance->backend);
+            struct rf_engine *own = !rf_jobs_is_leaving(&store->jobs, part)
+                                        ? part->table->policy.storage
+                                    : instance->engine->plugin[0] == 0
+                                        ? NULL
+                                        : load(context, part->table->id, instance->engine);
             if (own != NULL) {
-                rf_backend_drop(instance->backend);
-                instance->backend = rf_backend_take(own);
+                rf_engine_drop(instance->engine);
+                instance->engine = rf_engine_take(own);
             }
         }
     }
@@ -179,7 +179,7 @@ bool rf_store_report_unsaved(const struct rf_store *store)
                 RF_LOG_ERROR, "rows_not_saved",
                 "table=%s partition=%u rows=%llu text=\"they were only in memory, and could not be written to the disk. "
                 "Stop no other node until this one has got them back, and is ready\"",
-                instance->backend->table, instance->partition,
+                instance->engine->table, instance->partition,
                 (unsigned long long)instance->ledger.state.census.rows);
             any = true;
         }
@@ -206,7 +206,7 @@ uint32_t rf_store_discard_engine(struct rf_store *store, uint64_t table)
             rf_log(RF_LOG_WARN, "engine_discarded",
                    "table=%s plugin=%s partition=%u text=\"its rows count as lost, and are copied "
                    "from the other replicas\"",
-                   part->instance->backend->table, part->instance->backend->plugin,
+                   part->instance->engine->table, part->instance->engine->plugin,
                    part->partition->number);
             part->engine.discards = store->jobs.engines.due = true;
             part->engine.retry_at_ms = 0;
@@ -236,7 +236,7 @@ static void add_instance(const struct rf_store *store, const struct rf_part *par
     sum->bytes += instance->ledger.state.census.bytes;
     sum->memory_bytes += is_open ? instance->ledger.stats.memory_bytes : 0;
     if (leaves) {
-        memcpy(sum->former, instance->backend->plugin, sizeof(sum->former));
+        memcpy(sum->former, instance->engine->plugin, sizeof(sum->former));
     }
     const char *why = hangs                           ? "a call of the engine has not returned"
                       : instance->trouble.rc != RF_OK ? instance->trouble.why
@@ -247,11 +247,11 @@ static void add_instance(const struct rf_store *store, const struct rf_part *par
     }
 }
 
-static void add_quarantine(const struct rf_backend *backend, struct rf_engine_status *sum)
+static void add_quarantine(const struct rf_engine *engine, struct rf_engine_status *sum)
 {
     struct rf_quarantined found;
-    if (backend != NULL && backend->use != NULL && !rf_backend_is_usable(backend) &&
-        rf_quarantine_find(backend->use, &found)) {
+    if (engine != NULL && engine->use != NULL && !rf_engine_is_usable(engine) &&
+        rf_quarantine_find(engine->use, &found)) {
         sum->is_off = true;
         snprintf(sum->why, sizeof(sum->why), "the plugin is switched off: %s", found.why);
     }
@@ -261,8 +261,8 @@ void rf_store_add_engine_status(const struct rf_store *store, uint64_t table,
                                 struct rf_engine_status *sum)
 {
     for (const struct rf_part *part = NULL; (part = next_of_table(store, table, part)) != NULL;) {
-        const struct rf_backend *wanted = part->table->policy.storage;
-        uint64_t                 waiting = 0;
+        const struct rf_engine *wanted = part->table->policy.storage;
+        uint64_t                waiting = 0;
         for (uint32_t i = 0; wanted != NULL && i < part->n_files; i++) {
             const struct rf_data_file *file = part->files[i];
             bool                       stays = file->moved == RF_MOVED_NEVER ||
@@ -278,11 +278,11 @@ void rf_store_add_engine_status(const struct rf_store *store, uint64_t table,
         } else if (wanted != NULL) {
             sum->converting++;
         }
-        if (wanted != NULL && !rf_backend_is_usable(wanted)) {
+        if (wanted != NULL && !rf_engine_is_usable(wanted)) {
             sum->lacks_plugin = true;
             snprintf(sum->why, sizeof(sum->why), "%s",
                      wanted->use == NULL ? wanted->why : "the plugin is switched off");
         }
-        add_quarantine(part->instance != NULL ? part->instance->backend : wanted, sum);
+        add_quarantine(part->instance != NULL ? part->instance->engine : wanted, sum);
     }
 }

@@ -79,8 +79,8 @@ struct rf_result rf_store_set_policy(struct rf_store *store, const struct rf_tab
         return rf_result(RF_CONFLICT); /* an older definition has come back; rows may be gone */
     }
     uint64_t cache_bytes = table->policy.row_cache_bytes;
-    rf_backend_take(policy->storage);
-    rf_backend_drop(table->policy.storage);
+    rf_engine_take(policy->storage);
+    rf_engine_drop(table->policy.storage);
     table->policy = *policy;
     rf_jobs_engine_changed(&store->jobs, table);
     table->policy.row_cache_bytes = cache_bytes; /* of the cache that the table has */

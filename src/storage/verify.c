@@ -5,7 +5,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "storage/backend/instance.h"
+#include "storage/engine/instance.h"
 #include "storage/file/manifest.h"
 #include "storage/formats.h"
 #include "storage/job/snapshot.h"

@@ -17,13 +17,13 @@ struct rig {
     struct rf_db          *db;
     struct rf_store       *store;
     struct rf_fake_engine  fake;
-    struct rf_backend     *durable, *other, *in_memory;
+    struct rf_engine      *durable, *other, *in_memory;
     struct rf_table_policy policy;
     uint64_t               now_ms;
 };
 
-static inline struct rf_backend *rig_former(void *context, uint64_t table,
-                                            const struct rf_backend *described)
+static inline struct rf_engine *rig_former(void *context, uint64_t table,
+                                           const struct rf_engine *described)
 {
     struct rig *rig = context;
     (void)table;
@@ -57,9 +57,9 @@ static inline void rig_cut_power(struct rig *rig)
     rig_open(rig);
 }
 
-static inline void rig_name(struct rig *rig, struct rf_backend *backend)
+static inline void rig_name(struct rig *rig, struct rf_engine *engine)
 {
-    rig->policy.storage = backend;
+    rig->policy.storage = engine;
     assert_rc_ok(rf_store_set_policy(rig->store, &rig->policy));
 }
 
@@ -189,9 +189,9 @@ static inline struct rig *rig_new(uint64_t seed, uint32_t n_partitions)
     rig->config = small_config(rf_disk_fs(rig->disk), "/data");
     rig->config.n_partitions = n_partitions;
     rig->fake = (struct rf_fake_engine){.rng = {seed}, .waits_one_in = 1};
-    rig->durable = rf_fake_backend_new(&rig->fake, "durable", TEST_TABLE, false);
-    rig->other = rf_fake_backend_new(&rig->fake, "other", TEST_TABLE, false);
-    rig->in_memory = rf_fake_backend_new(&rig->fake, "in-memory", TEST_TABLE, true);
+    rig->durable = rf_fake_engine_load(&rig->fake, "durable", TEST_TABLE, false);
+    rig->other = rf_fake_engine_load(&rig->fake, "other", TEST_TABLE, false);
+    rig->in_memory = rf_fake_engine_load(&rig->fake, "in-memory", TEST_TABLE, true);
     rig->policy = (struct rf_table_policy){
         .id = TEST_TABLE, .storage = rig->durable, .bloom_bits_per_key = 10};
     rig->now_ms = START_MS;
@@ -203,9 +203,9 @@ static inline struct rig *rig_new(uint64_t seed, uint32_t n_partitions)
 static inline void rig_free(struct rig *rig)
 {
     rf_db_close(rig->db);
-    rf_backend_drop(rig->durable);
-    rf_backend_drop(rig->other);
-    rf_backend_drop(rig->in_memory);
+    rf_engine_drop(rig->durable);
+    rf_engine_drop(rig->other);
+    rf_engine_drop(rig->in_memory);
     rf_fake_engine_fini(&rig->fake);
     rf_disk_free(rig->disk);
     rf_mem_free(rig);

@@ -7,54 +7,53 @@
 #include "base/assert.h"
 #include "plugins/call/blame.h"
 
-struct rf_backend *rf_backend_new(const char *plugin, const char *table, struct rf_slice options,
-                                  struct rf_plugin_use *use)
+struct rf_engine *rf_engine_new(const char *plugin, const char *table, struct rf_slice options,
+                                struct rf_plugin_use *use)
 {
-    struct rf_backend *backend = rf_mem_alloc(sizeof(*backend) + options.size);
-    if (backend == NULL) {
+    struct rf_engine *engine = rf_mem_alloc(sizeof(*engine) + options.size);
+    if (engine == NULL) {
         rf_plugin_use_drop(use);
         return NULL;
     }
-    atomic_init(&backend->refs, 1);
-    snprintf(backend->plugin, sizeof(backend->plugin), "%s", plugin);
-    snprintf(backend->table, sizeof(backend->table), "%s", table);
-    backend->use = use;
-    backend->options = rf_slice(backend + 1, options.size);
+    atomic_init(&engine->refs, 1);
+    snprintf(engine->plugin, sizeof(engine->plugin), "%s", plugin);
+    snprintf(engine->table, sizeof(engine->table), "%s", table);
+    engine->use = use;
+    engine->options = rf_slice(engine + 1, options.size);
     if (options.size != 0) {
-        memcpy(backend + 1, options.data, options.size);
+        memcpy(engine + 1, options.data, options.size);
     }
-    return backend;
+    return engine;
 }
 
-struct rf_backend *rf_backend_take(struct rf_backend *backend)
+struct rf_engine *rf_engine_take(struct rf_engine *engine)
 {
-    if (backend != NULL) {
-        atomic_fetch_add_explicit(&backend->refs, 1, memory_order_relaxed);
+    if (engine != NULL) {
+        atomic_fetch_add_explicit(&engine->refs, 1, memory_order_relaxed);
     }
-    return backend;
+    return engine;
 }
 
-void rf_backend_drop(struct rf_backend *backend)
+void rf_engine_drop(struct rf_engine *engine)
 {
-    if (backend != NULL &&
-        atomic_fetch_sub_explicit(&backend->refs, 1, memory_order_acq_rel) == 1) {
-        rf_plugin_use_drop(backend->use);
-        rf_mem_free(backend);
+    if (engine != NULL && atomic_fetch_sub_explicit(&engine->refs, 1, memory_order_acq_rel) == 1) {
+        rf_plugin_use_drop(engine->use);
+        rf_mem_free(engine);
     }
 }
 
-bool rf_backend_is_volatile(const struct rf_backend *backend)
+bool rf_engine_is_volatile(const struct rf_engine *engine)
 {
-    return backend != NULL && backend->use != NULL &&
-           (rf_backend_ops(backend)->capabilities & RF_VOLATILE) != 0;
+    return engine != NULL && engine->use != NULL &&
+           (rf_engine_ops(engine)->capabilities & RF_VOLATILE) != 0;
 }
 
-bool rf_backend_is_usable(const struct rf_backend *backend)
+bool rf_engine_is_usable(const struct rf_engine *engine)
 {
-    return backend != NULL && backend->use != NULL && atomic_load(&backend->use->off) == 0;
+    return engine != NULL && engine->use != NULL && atomic_load(&engine->use->off) == 0;
 }
 
-bool rf_backend_equal(const struct rf_backend *a, const struct rf_backend *b)
+bool rf_engine_equal(const struct rf_engine *a, const struct rf_engine *b)
 {
     return a->use != NULL && b->use != NULL && a->use->ops == b->use->ops &&
            a->use->table_id == b->use->table_id &&
@@ -80,9 +79,9 @@ struct rf_result rf_trouble_set(struct rf_trouble *trouble, enum rf_rc rc, const
 /* ---- Calls -------------------------------------------------------------------------------- */
 
 struct call {
-    struct rf_backend *backend;
-    uint64_t           began_ns;
-    struct rf_error    error;
+    struct rf_engine *engine;
+    uint64_t          began_ns;
+    struct rf_error   error;
 };
 
 static uint64_t now_ns(void)
@@ -92,19 +91,19 @@ static uint64_t now_ns(void)
     return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
 }
 
-static const struct rf_storage_ops *enter(struct call *call, struct rf_backend *backend)
+static const struct rf_storage_ops *enter(struct call *call, struct rf_engine *engine)
 {
-    call->backend = backend;
+    call->engine = engine;
     call->error.text[0] = 0;
     call->began_ns = now_ns();
-    rf_blame_enter(backend->use);
-    return rf_backend_ops(backend);
+    rf_blame_enter(engine->use);
+    return rf_engine_ops(engine);
 }
 
 static void count(const struct call *call, enum rf_engine_call kind)
 {
-    atomic_fetch_add_explicit(&call->backend->calls[kind], 1, memory_order_relaxed);
-    atomic_fetch_add_explicit(&call->backend->call_ns[kind], now_ns() - call->began_ns,
+    atomic_fetch_add_explicit(&call->engine->calls[kind], 1, memory_order_relaxed);
+    atomic_fetch_add_explicit(&call->engine->call_ns[kind], now_ns() - call->began_ns,
                               memory_order_relaxed);
 }
 
@@ -116,7 +115,7 @@ static struct rf_result leave(struct call *call, const char *function, int32_t r
     if (rc == RF_OK) {
         return rf_result(RF_OK);
     }
-    atomic_fetch_add(&call->backend->failures, 1);
+    atomic_fetch_add(&call->engine->failures, 1);
     call->error.text[sizeof(call->error.text) - 1] = 0;
     return rf_trouble_set(trouble,
                           rc == RF_DAMAGED                      ? RF_CORRUPT
@@ -139,34 +138,34 @@ int32_t rf_engine_call_check(struct rf_plugin_use *use, struct rf_error *error)
     return rc;
 }
 
-struct rf_result rf_backend_open(struct rf_backend *backend, const char *dir, uint32_t n_partitions,
-                                 void **ret_handle, struct rf_trouble *trouble)
+struct rf_result rf_engine_open(struct rf_engine *engine, const char *dir, uint32_t n_partitions,
+                                void **ret_handle, struct rf_trouble *trouble)
 {
     struct call          call;
     struct rf_storage_in in = {.size = sizeof(in),
                                .n_partitions = n_partitions,
-                               .options = backend->use->options,
-                               .table = backend->table,
+                               .options = engine->use->options,
+                               .table = engine->table,
                                .dir = dir};
-    rf_blame_note_open(backend->use);
-    int32_t rc = enter(&call, backend)->open(&in, ret_handle, &call.error);
+    rf_blame_note_open(engine->use);
+    int32_t rc = enter(&call, engine)->open(&in, ret_handle, &call.error);
     if (rc != RF_OK) {
-        rf_blame_note_closed(backend->use);
+        rf_blame_note_closed(engine->use);
     }
     return leave(&call, "open", rc, true, trouble);
 }
 
-void rf_backend_close(struct rf_backend *backend, void *handle)
+void rf_engine_close(struct rf_engine *engine, void *handle)
 {
     struct call call;
-    enter(&call, backend)->close(handle);
+    enter(&call, engine)->close(handle);
     rf_blame_leave();
-    rf_blame_note_closed(backend->use);
+    rf_blame_note_closed(engine->use);
 }
 
-struct rf_result rf_backend_write(struct rf_backend *backend, void *handle,
-                                  const struct rf_entry *entries, uint32_t n,
-                                  struct rf_trouble *trouble)
+struct rf_result rf_engine_write(struct rf_engine *engine, void *handle,
+                                 const struct rf_entry *entries, uint32_t n,
+                                 struct rf_trouble *trouble)
 {
     struct call call;
     uint64_t    bytes = 0;
@@ -174,9 +173,9 @@ struct rf_result rf_backend_write(struct rf_backend *backend, void *handle,
         rf_slow_assert(i == 0 || rf_compare(entries[i - 1].key, entries[i].key) < 0);
         bytes += entries[i].key.size + entries[i].value.size;
     }
-    int32_t rc = enter(&call, backend)->write(handle, entries, n, &call.error);
+    int32_t rc = enter(&call, engine)->write(handle, entries, n, &call.error);
     count(&call, RF_ENGINE_WRITE);
-    atomic_fetch_add(&backend->written_bytes, rc == RF_OK ? bytes : 0);
+    atomic_fetch_add(&engine->written_bytes, rc == RF_OK ? bytes : 0);
     return leave(&call, "write", rc, true, trouble);
 }
 
@@ -185,24 +184,24 @@ static struct rf_bytes bytes_of(struct rf_slice slice)
     return (struct rf_bytes){slice.data, slice.size};
 }
 
-struct rf_result rf_backend_scan(struct rf_backend *backend, void *handle, struct rf_slice first,
-                                 struct rf_slice last, bool reverse, struct rf_sink *sink,
-                                 struct rf_trouble *trouble)
+struct rf_result rf_engine_scan(struct rf_engine *engine, void *handle, struct rf_slice first,
+                                struct rf_slice last, bool reverse, struct rf_sink *sink,
+                                struct rf_trouble *trouble)
 {
     struct call call;
     rf_assert(first.size != 0 && rf_slice_cmp(first, last) <= 0);
-    int32_t rc = enter(&call, backend)
+    int32_t rc = enter(&call, engine)
                      ->scan(handle, bytes_of(first), bytes_of(last), reverse ? RF_REVERSE : 0, sink,
                             &call.error);
     count(&call, RF_ENGINE_SCAN);
     return leave(&call, "scan", rc, false, trouble);
 }
 
-struct rf_result rf_backend_get(struct rf_backend *backend, void *handle, struct rf_slice key,
-                                bool at_once, struct rf_sink *sink, struct rf_trouble *trouble)
+struct rf_result rf_engine_get(struct rf_engine *engine, void *handle, struct rf_slice key,
+                               bool at_once, struct rf_sink *sink, struct rf_trouble *trouble)
 {
     struct call                  call;
-    const struct rf_storage_ops *ops = enter(&call, backend);
+    const struct rf_storage_ops *ops = enter(&call, engine);
     int32_t                      rc = ops->get != NULL
                                           ? ops->get(handle, bytes_of(key), at_once ? RF_NO_WAIT : 0, sink, &call.error)
                                           : ops->scan(handle, bytes_of(key), bytes_of(key), 0, sink, &call.error);
@@ -214,12 +213,12 @@ struct rf_result rf_backend_get(struct rf_backend *backend, void *handle, struct
     return leave(&call, "get", rc, false, trouble);
 }
 
-struct rf_storage_stats rf_backend_stats(struct rf_backend *backend, void *handle)
+struct rf_storage_stats rf_engine_stats(struct rf_engine *engine, void *handle)
 {
     struct rf_storage_stats stats = {.size = sizeof(stats)};
     struct call             call;
-    if (rf_backend_ops(backend)->stats != NULL) {
-        enter(&call, backend)->stats(handle, &stats);
+    if (rf_engine_ops(engine)->stats != NULL) {
+        enter(&call, engine)->stats(handle, &stats);
         rf_blame_leave();
     }
     return stats;

@@ -9,7 +9,7 @@
 enum rf_engine_call { RF_ENGINE_GET, RF_ENGINE_SCAN, RF_ENGINE_WRITE, RF_ENGINE_CALLS };
 
 /* One engine in one table, shared by reference count. Only the counters and `use->off` change. */
-struct rf_backend {
+struct rf_engine {
     _Atomic uint32_t      refs;
     char                  plugin[64], table[64];
     struct rf_plugin_use *use;      /* one reference; NULL: this node cannot load the plugin */
@@ -28,21 +28,21 @@ struct rf_trouble {
 };
 
 /* Copies the texts, and takes over the reference to `use`, which may be NULL. NULL without memory. */
-struct rf_backend *rf_backend_new(const char *plugin, const char *table, struct rf_slice options,
-                                  struct rf_plugin_use *use);
+struct rf_engine *rf_engine_new(const char *plugin, const char *table, struct rf_slice options,
+                                struct rf_plugin_use *use);
 /* Both allow NULL. */
-struct rf_backend *rf_backend_take(struct rf_backend *backend);
-void               rf_backend_drop(struct rf_backend *backend);
+struct rf_engine *rf_engine_take(struct rf_engine *engine);
+void              rf_engine_drop(struct rf_engine *engine);
 /* Is the plugin loaded, and not switched off? */
-bool rf_backend_is_usable(const struct rf_backend *backend);
+bool rf_engine_is_usable(const struct rf_engine *engine);
 /* False also for NULL, and without its plugin. */
-bool rf_backend_is_volatile(const struct rf_backend *backend);
+bool rf_engine_is_volatile(const struct rf_engine *engine);
 /* Do both have the same loaded plugin and the same values of its options? */
-bool rf_backend_equal(const struct rf_backend *a, const struct rf_backend *b);
+bool rf_engine_equal(const struct rf_engine *a, const struct rf_engine *b);
 /* Of a plugin that is loaded. */
-static inline const struct rf_storage_ops *rf_backend_ops(const struct rf_backend *backend)
+static inline const struct rf_storage_ops *rf_engine_ops(const struct rf_engine *engine)
 {
-    return backend->use->ops;
+    return engine->use->ops;
 }
 
 /* Notes the trouble, and returns its code. */
@@ -53,21 +53,21 @@ struct rf_result rf_trouble_set(struct rf_trouble *trouble, enum rf_rc rc, const
 
 /* Asks the engine, which has `check`, whether its options fit together. Returns its answer. */
 int32_t                     rf_engine_call_check(struct rf_plugin_use *use, struct rf_error *error);
-RF_CHECKED struct rf_result rf_backend_open(struct rf_backend *backend, const char *dir,
-                                            uint32_t n_partitions, void **ret_handle,
-                                            struct rf_trouble *trouble);
-void                        rf_backend_close(struct rf_backend *backend, void *handle);
-RF_CHECKED struct rf_result rf_backend_write(struct rf_backend *backend, void *handle,
-                                             const struct rf_entry *entries, uint32_t n,
-                                             struct rf_trouble *trouble);
-RF_CHECKED struct rf_result rf_backend_scan(struct rf_backend *backend, void *handle,
-                                            struct rf_slice first, struct rf_slice last,
-                                            bool reverse, struct rf_sink *sink,
-                                            struct rf_trouble *trouble);
-/* @param at_once the engine has RF_GETS_AT_ONCE, and must not wait: RF_PENDING, without trouble, if it would. */
-RF_CHECKED struct rf_result rf_backend_get(struct rf_backend *backend, void *handle,
-                                           struct rf_slice key, bool at_once, struct rf_sink *sink,
+RF_CHECKED struct rf_result rf_engine_open(struct rf_engine *engine, const char *dir,
+                                           uint32_t n_partitions, void **ret_handle,
                                            struct rf_trouble *trouble);
-struct rf_storage_stats     rf_backend_stats(struct rf_backend *backend, void *handle);
+void                        rf_engine_close(struct rf_engine *engine, void *handle);
+RF_CHECKED struct rf_result rf_engine_write(struct rf_engine *engine, void *handle,
+                                            const struct rf_entry *entries, uint32_t n,
+                                            struct rf_trouble *trouble);
+RF_CHECKED struct rf_result rf_engine_scan(struct rf_engine *engine, void *handle,
+                                           struct rf_slice first, struct rf_slice last,
+                                           bool reverse, struct rf_sink *sink,
+                                           struct rf_trouble *trouble);
+/* @param at_once the engine has RF_GETS_AT_ONCE, and must not wait: RF_PENDING, without trouble, if it would. */
+RF_CHECKED struct rf_result rf_engine_get(struct rf_engine *engine, void *handle,
+                                          struct rf_slice key, bool at_once, struct rf_sink *sink,
+                                          struct rf_trouble *trouble);
+struct rf_storage_stats     rf_engine_stats(struct rf_engine *engine, void *handle);
 
 #endif

@@ -25,8 +25,8 @@ struct rf_catalog {
     struct rf_plugin_use        *compaction_default; /* for tables whose own plugin has failed */
     struct rf_hooks             *hooks;              /* of all tables */
     struct rf_buf
-         former_engines;   /* a pointer to each backend that a slot has had as its former one */
-    bool suspects_engines; /* while it loads the tables of a start that is to open none */
+         former_engines;        /* a pointer to each engine that a slot has had as its former one */
+    bool suspects_engines;      /* while it loads the tables of a start that is to open none */
     struct rf_buf         uses; /* a reference to each use of a policy: versions.h. Control's */
     struct rf_table_slots tables;
     struct rf_map         defined; /* the last applied map; only its tables are set. Control's */

@@ -28,9 +28,9 @@ static struct rf_result load_plugin(struct rf_catalog *catalog, const char *name
 }
 
 /* NULL without memory. */
-static struct rf_backend *load(struct rf_catalog *catalog, const struct rf_server_table *table,
-                               const struct rf_policy_config *config,
-                               const struct rf_document *document, struct rf_problems *problems)
+static struct rf_engine *load(struct rf_catalog *catalog, const struct rf_server_table *table,
+                              const struct rf_policy_config *config,
+                              const struct rf_document *document, struct rf_problems *problems)
 {
     const struct rf_plugin *plugin = NULL;
     struct rf_plugin_use   *use = NULL;
@@ -52,14 +52,14 @@ static struct rf_backend *load(struct rf_catalog *catalog, const struct rf_serve
     if (config->options != NULL) {
         rf_tree_write(config->options, false, &options);
     }
-    struct rf_backend *backend =
-        rf_backend_new(config->plugin, table->config.table, rf_buf_slice(&options), use);
+    struct rf_engine *engine =
+        rf_engine_new(config->plugin, table->config.table, rf_buf_slice(&options), use);
     rf_buf_fini(&options);
-    if (backend != NULL && use == NULL) {
-        snprintf(backend->why, sizeof(backend->why), "plugin '%s' was refused: %.300s",
+    if (engine != NULL && use == NULL) {
+        snprintf(engine->why, sizeof(engine->why), "plugin '%s' was refused: %.300s",
                  config->plugin, why);
     }
-    return backend;
+    return engine;
 }
 
 void rf_engines_fill(struct rf_catalog *catalog, struct rf_server_table *table,
@@ -69,7 +69,7 @@ void rf_engines_fill(struct rf_catalog *catalog, struct rf_server_table *table,
         return;
     }
     table->policy.storage = load(catalog, table, &file->config->storage, file->document, problems);
-    table->view.is_volatile = rf_backend_is_volatile(table->policy.storage);
+    table->view.is_volatile = rf_engine_is_volatile(table->policy.storage);
     if (table->policy.storage == NULL) {
         rf_problem(problems, "out of memory");
     }
@@ -77,14 +77,14 @@ void rf_engines_fill(struct rf_catalog *catalog, struct rf_server_table *table,
 
 /* Takes over a reference. Other threads read the slot without one, so it is kept until the end. */
 static void keep_as_former(struct rf_catalog *catalog, struct rf_table_slot *slot,
-                           struct rf_backend *backend)
+                           struct rf_engine *engine)
 {
-    rf_buf_append(&catalog->former_engines, (const void *)&backend, sizeof(struct rf_backend *));
-    atomic_store(&slot->former_engine, backend);
+    rf_buf_append(&catalog->former_engines, (const void *)&engine, sizeof(struct rf_engine *));
+    atomic_store(&slot->former_engine, engine);
 }
 
-struct rf_backend *rf_engines_load_former(void *context, uint64_t table_id,
-                                          const struct rf_backend *described)
+struct rf_engine *rf_engines_load_former(void *context, uint64_t table_id,
+                                         const struct rf_engine *described)
 {
     struct rf_catalog            *catalog = context;
     const struct rf_server_table *table = rf_catalog_by_id(catalog, table_id);
@@ -92,9 +92,9 @@ struct rf_backend *rf_engines_load_former(void *context, uint64_t table_id,
         return NULL; /* without a definition, nobody has said that the rows are to move */
     }
     struct rf_table_slot *slot = rf_table_slot_find(&catalog->tables, table->config.table);
-    struct rf_backend    *backend = atomic_load(&slot->former_engine);
-    if (backend != NULL && strcmp(backend->plugin, described->plugin) == 0) {
-        return backend;
+    struct rf_engine     *engine = atomic_load(&slot->former_engine);
+    if (engine != NULL && strcmp(engine->plugin, described->plugin) == 0) {
+        return engine;
     }
     struct rf_problems      problems = {0};
     struct rf_document      document = {0};
@@ -104,41 +104,41 @@ struct rf_backend *rf_engines_load_former(void *context, uint64_t table_id,
         rf_ok(rf_tree_parse("about", described->options, &document, &problems))) {
         config.options = &document.root;
     }
-    backend = load(catalog, table, &config, &document, &problems);
+    engine = load(catalog, table, &config, &document, &problems);
     rf_document_free(&document);
     rf_problems_fini(&problems);
-    if (backend != NULL) {
-        keep_as_former(catalog, slot, backend);
+    if (engine != NULL) {
+        keep_as_former(catalog, slot, engine);
     }
-    return backend;
+    return engine;
 }
 
 void rf_engines_note_replaced(struct rf_catalog *catalog, struct rf_table_slot *slot,
                               const struct rf_server_table *before,
                               const struct rf_server_table *after)
 {
-    struct rf_backend *former = before == NULL ? NULL : before->policy.storage;
+    struct rf_engine *former = before == NULL ? NULL : before->policy.storage;
     /* Engines are only switched off at a start, so few are ever kept. */
-    if (former != NULL && former->use != NULL && !rf_backend_is_usable(former) && after != NULL &&
+    if (former != NULL && former->use != NULL && !rf_engine_is_usable(former) && after != NULL &&
         after->policy.storage != former) {
-        keep_as_former(catalog, slot, rf_backend_take(former));
+        keep_as_former(catalog, slot, rf_engine_take(former));
     }
 }
 
 bool rf_engines_refuse(const struct rf_catalog *catalog, const struct rf_server_table *before,
                        const struct rf_server_table *table, char ret_why[320])
 {
-    const struct rf_backend *backend = table->policy.storage;
-    uint32_t                 n = 0;
-    if (backend != NULL && backend->use == NULL) {
-        snprintf(ret_why, 320, "%.310s", backend->why);
+    const struct rf_engine *engine = table->policy.storage;
+    uint32_t                n = 0;
+    if (engine != NULL && engine->use == NULL) {
+        snprintf(ret_why, 320, "%.310s", engine->why);
         return true;
     }
     const struct rf_server_table *other = NULL;
     for (uint32_t at = 0; (other = rf_table_slots_next(&catalog->tables, &at)) != NULL;) {
         n += other != before && other->policy.storage != NULL;
     }
-    if (backend != NULL && n >= RF_ENGINE_TABLES_MAX) {
+    if (engine != NULL && n >= RF_ENGINE_TABLES_MAX) {
         snprintf(ret_why, 320,
                  "at most %u tables have another engine than " RF_BUILT_IN_ENGINE
                  ": remove `storage` from one first",
@@ -150,9 +150,9 @@ bool rf_engines_refuse(const struct rf_catalog *catalog, const struct rf_server_
 
 void rf_engines_fini(struct rf_catalog *catalog)
 {
-    struct rf_backend *const *kept = (const void *)catalog->former_engines.data;
-    for (size_t i = 0; i < catalog->former_engines.size / sizeof(struct rf_backend *); i++) {
-        rf_backend_drop(kept[i]);
+    struct rf_engine *const *kept = (const void *)catalog->former_engines.data;
+    for (size_t i = 0; i < catalog->former_engines.size / sizeof(struct rf_engine *); i++) {
+        rf_engine_drop(kept[i]);
     }
     rf_buf_fini(&catalog->former_engines);
 }

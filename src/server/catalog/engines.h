@@ -4,13 +4,13 @@
 
 #include "server/catalog/catalog.h"
 
-/* Gives the table the engine that its definition names. If this node cannot load the plugin, the backend says why, and the table
+/* Gives the table the engine that its definition names. If this node cannot load the plugin, the engine says why, and the table
  * still works. Wrong options are a problem. */
 void rf_engines_fill(struct rf_catalog *catalog, struct rf_server_table *table,
                      const struct rf_table_file *file, struct rf_problems *problems);
 /* For rf_db_load_former; the context is the catalog. */
-struct rf_backend *rf_engines_load_former(void *context, uint64_t table,
-                                          const struct rf_backend *described);
+struct rf_engine *rf_engines_load_former(void *context, uint64_t table,
+                                         const struct rf_engine *described);
 /* The table gets another definition. Its rows may still lie in the former engine, which `plugin enable` must then reach. */
 void rf_engines_note_replaced(struct rf_catalog *catalog, struct rf_table_slot *slot,
                               const struct rf_server_table *before,

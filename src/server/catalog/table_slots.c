@@ -90,11 +90,11 @@ static void share_plugins(const struct rf_server_table *present, struct rf_serve
         share(present->policy.conflict, &table->policy.conflict);
         share(present->policy.compaction, &table->policy.compaction);
         table->view.conflict = table->policy.conflict;
-        struct rf_backend *engine = present->policy.storage;
+        struct rf_engine *engine = present->policy.storage;
         if (engine != NULL && table->policy.storage != NULL &&
-            rf_backend_equal(engine, table->policy.storage)) {
-            rf_backend_take(engine);
-            rf_backend_drop(table->policy.storage);
+            rf_engine_equal(engine, table->policy.storage)) {
+            rf_engine_take(engine);
+            rf_engine_drop(table->policy.storage);
             table->policy.storage = engine;
         }
     }
@@ -133,7 +133,7 @@ void rf_server_table_drop(struct rf_server_table *table)
     rf_plugin_use_drop(table->view.placement);
     rf_plugin_use_drop(table->policy.conflict);
     rf_plugin_use_drop(table->policy.compaction);
-    rf_backend_drop(table->policy.storage);
+    rf_engine_drop(table->policy.storage);
     rf_table_def_drop(table->def);
     rf_buf_fini(&table->fixed);
     rf_blob_drop(table->definition);

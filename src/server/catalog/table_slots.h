@@ -41,9 +41,9 @@ struct rf_table_slot {
     char                              name[RF_NAME_MAX + 1];
     _Atomic(struct rf_server_table *) table; /* one reference; NULL: it was dropped */
     struct rf_server_table           *next; /* holds after the step under way, or NULL. Control's */
-    uint64_t                          followed;  /* rf_map_table_digest that both fit. Control's */
-    _Atomic(struct rf_backend *) former_engine;  /* that rows may still have to leave; or NULL */
-    bool                         has_other_file; /* at the start: a file of the table is ignored */
+    uint64_t                          followed; /* rf_map_table_digest that both fit. Control's */
+    _Atomic(struct rf_engine *) former_engine;  /* that rows may still have to leave; or NULL */
+    bool                        has_other_file; /* at the start: a file of the table is ignored */
     _Atomic bool
         other_placement;    /* the file in plugins.dir cannot take the place of the one in use */
     struct rf_rate   rate;  /* host/rates.h */

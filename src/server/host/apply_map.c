@@ -54,7 +54,7 @@ static bool set_plugins(struct rf_task *task, struct rf_thread *thread)
 static void release_policy(struct rf_task *task)
 {
     rf_server_table_drop(((struct policy_task *)task)->before);
-    rf_backend_drop(((struct policy_task *)task)->policy.storage);
+    rf_engine_drop(((struct policy_task *)task)->policy.storage);
 }
 
 /* The stores get the policy before the next view: tasks of one thread keep their order. */
@@ -73,7 +73,7 @@ static void send_policy(struct rf_control_host *host, const struct rf_table_poli
         }
         *task = (struct policy_task){
             .task = {.run = run, .release = release_policy}, .policy = *policy, .before = before};
-        rf_backend_take(policy->storage);
+        rf_engine_take(policy->storage);
         rf_task_send(&host->base, s, &task->task);
     }
 }

@@ -283,7 +283,7 @@ static bool search_instance(const struct rf_tables *tables, struct rf_search *se
         return true;
     }
     if (!open ||
-        (cached_only && (rf_backend_ops(instance->backend)->capabilities & RF_GETS_AT_ONCE) == 0)) {
+        (cached_only && (rf_engine_ops(instance->engine)->capabilities & RF_GETS_AT_ONCE) == 0)) {
         return false;
     }
     trouble.rc = RF_OK;

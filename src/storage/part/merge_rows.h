@@ -3,7 +3,7 @@
 #ifndef RF_STORAGE_PART_MERGE_ROWS_H
 #define RF_STORAGE_PART_MERGE_ROWS_H
 
-#include "storage/backend/cursor.h"
+#include "storage/engine/cursor.h"
 #include "storage/part/memtable.h"
 #include "storage/file/sst_reader.h"
 

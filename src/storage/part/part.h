@@ -6,7 +6,7 @@
 #define RF_STORAGE_PART_PART_H
 
 #include "store_api/marks.h"
-#include "storage/backend/instance.h"
+#include "storage/engine/instance.h"
 #include "storage/wal/log_queue.h"
 #include "storage/wal/old_log.h"
 #include "storage/loss/losses.h"

@@ -17,7 +17,7 @@ struct rf_table_policy {
     struct rf_plugin_use *compaction; /* NULL: only compaction_default is asked */
     struct rf_plugin_use
         *compaction_default; /* asked when `compaction` gives no plan; may be NULL */
-    struct rf_backend
+    struct rf_engine
             *storage; /* NULL: memtables are flushed to files. The store takes a reference */
     uint32_t bloom_bits_per_key;          /* 0: no filter */
     enum rf_sst_codec codec;              /* of data blocks */

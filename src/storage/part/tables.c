@@ -157,7 +157,7 @@ void rf_tables_fini(struct rf_tables *tables)
             fini_part(&table->parts[p]);
         }
         rf_row_cache_free(table->cache);
-        rf_backend_drop(table->policy.storage);
+        rf_engine_drop(table->policy.storage);
         rf_mem_free(table->parts);
         rf_mem_free(table);
     }

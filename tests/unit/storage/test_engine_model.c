@@ -169,13 +169,13 @@ static void give_up_jobs(struct world *world)
 
 static void disturb(struct world *world)
 {
-    struct rig              *rig = world->rig;
-    struct rf_backend *const backends[] = {NULL, rig->durable, rig->durable, rig->other};
-    uint64_t                 what = below(world, 12);
+    struct rig             *rig = world->rig;
+    struct rf_engine *const engines[] = {NULL, rig->durable, rig->durable, rig->other};
+    uint64_t                what = below(world, 12);
     rig->fake.fails_one_in = what == 0 ? 30 : 0;
     rig->fake.lacks_space = what == 1;
     if (what == 2) {
-        rig_name(rig, backends[below(world, 4)]);
+        rig_name(rig, engines[below(world, 4)]);
     } else if (what == 3) {
         give_up_jobs(world);
         rig_cut_power(rig);

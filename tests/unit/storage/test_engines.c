@@ -1,4 +1,4 @@
-/* Tables with storage engines: each rule of src/storage/backend/README.md in the order of events that breaks it, and each failure
+/* Tables with storage engines: each rule of src/storage/engine/README.md in the order of events that breaks it, and each failure
  * of an engine. Old deletes may be purged here, because the table has a max_ttl. */
 #include "engine_util.h"
 #include "set_util.h"
@@ -690,9 +690,9 @@ static void new_options_reach_the_engine_without_a_loss(void **state)
 {
     struct rig *rig = *state;
     for (int is_volatile = 0; is_volatile < 2; is_volatile++) {
-        struct rf_backend *first = is_volatile ? rig->in_memory : rig->durable;
-        struct rf_backend *second =
-            rf_fake_backend_new(&rig->fake, first->plugin, TEST_TABLE, is_volatile);
+        struct rf_engine *first = is_volatile ? rig->in_memory : rig->durable;
+        struct rf_engine *second =
+            rf_fake_engine_load(&rig->fake, first->plugin, TEST_TABLE, is_volatile);
         second->use->options[8] = 1;
         rig_name(rig, first);
         write_many(rig, 0, 10, 1, "v");
@@ -706,7 +706,7 @@ static void new_options_reach_the_engine_without_a_loss(void **state)
         uint64_t gets = second->calls[RF_ENGINE_GET];
         assert_string_equal("v", read_of(rig, "k1"));
         assert_true(second->calls[RF_ENGINE_GET] > gets);
-        rf_backend_drop(second);
+        rf_engine_drop(second);
     }
 }
 

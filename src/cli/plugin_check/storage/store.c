@@ -147,7 +147,7 @@ static uint64_t token_of(uint32_t item)
 /* Some keys lie on either side of the longest that fits into the engine. */
 static struct rf_slice key_of(const struct node *node, uint32_t item)
 {
-    uint32_t longest = rf_backend_ops(node->policy.storage)->max_key;
+    uint32_t longest = rf_engine_ops(node->policy.storage)->max_key;
     longest = longest < KEY_BYTES_MAX ? longest : KEY_BYTES_MAX;
     return rf_slice(node->noise + item, item % 17 == 0 ? longest - item % 16 : 8 + item % 30);
 }
@@ -261,13 +261,13 @@ static void run_round(struct node *node, uint32_t round)
 
 void rf_try_store(struct rf_trial *trial)
 {
-    struct node       *node = rf_trial_alloc(trial, sizeof(*node));
-    struct rf_backend *backend =
-        rf_backend_new(trial->use->plugin, "check", rf_slice(NULL, 0), trial->use);
-    rf_trial_need(trial, backend != NULL, "get memory");
+    struct node      *node = rf_trial_alloc(trial, sizeof(*node));
+    struct rf_engine *engine =
+        rf_engine_new(trial->use->plugin, "check", rf_slice(NULL, 0), trial->use);
+    rf_trial_need(trial, engine != NULL, "get memory");
     node->trial = trial;
     node->policy =
-        (struct rf_table_policy){.id = ON_ENGINE, .storage = backend, .sync = RF_SYNC_NONE};
+        (struct rf_table_policy){.id = ON_ENGINE, .storage = engine, .sync = RF_SYNC_NONE};
     for (size_t i = 0; i < sizeof(node->noise); i++) {
         node->noise[i] = (uint8_t)below(node, 256);
     }

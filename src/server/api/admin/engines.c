@@ -112,7 +112,7 @@ static void add_table(struct rf_buf *families, const struct rf_server_table *tab
                       const struct rf_engine_status *status)
 {
     static const char *const calls[RF_ENGINE_CALLS] = {"get", "scan", "write"};
-    const struct rf_backend *backend = table->policy.storage;
+    const struct rf_engine  *engine = table->policy.storage;
     add_sample(families, CLOSED, table, NULL, rf_engine_status_is_closed(status));
     add_sample(families, FULL, table, NULL, status->full != 0);
     add_sample(families, CONVERTING, table, NULL, status->converting);
@@ -120,15 +120,15 @@ static void add_table(struct rf_buf *families, const struct rf_server_table *tab
     add_sample(families, BYTES, table, NULL, (double)status->bytes);
     add_sample(families, MEMORY, table, NULL, (double)status->memory_bytes);
     add_sample(families, WAITING, table, NULL, (double)status->waiting_bytes);
-    if (backend == NULL) {
+    if (engine == NULL) {
         return;
     }
-    add_sample(families, WRITTEN, table, NULL, (double)atomic_load(&backend->written_bytes));
-    add_sample(families, FAILURES, table, NULL, (double)atomic_load(&backend->failures));
+    add_sample(families, WRITTEN, table, NULL, (double)atomic_load(&engine->written_bytes));
+    add_sample(families, FAILURES, table, NULL, (double)atomic_load(&engine->failures));
     for (uint32_t c = 0; c < RF_ENGINE_CALLS; c++) {
-        add_sample(families, CALLS, table, calls[c], (double)atomic_load(&backend->calls[c]));
+        add_sample(families, CALLS, table, calls[c], (double)atomic_load(&engine->calls[c]));
         add_sample(families, SECONDS, table, calls[c],
-                   (double)atomic_load(&backend->call_ns[c]) / 1e9);
+                   (double)atomic_load(&engine->call_ns[c]) / 1e9);
     }
 }
 

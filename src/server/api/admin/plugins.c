@@ -30,7 +30,7 @@ static struct rf_plugin_use *use_at(const struct rf_server *server, uint32_t ind
     if (table == NULL || index % KINDS < POLICIES) {
         return table == NULL ? NULL : use_of(table, index % KINDS);
     }
-    const struct rf_backend *engine =
+    const struct rf_engine *engine =
         index % KINDS == STORAGE ? table->policy.storage : atomic_load(&slot->former_engine);
     return engine == NULL ? NULL : engine->use;
 }

@@ -1,9 +1,9 @@
 /* Jobs that call a storage engine. An engine may hang, so they hold no partition and change no manifest: they only read memtables
- * and files, to which they hold references. Ordinary jobs then record what they have done (../../backend/README.md). */
+ * and files, to which they hold references. Ordinary jobs then record what they have done (../../engine/README.md). */
 #ifndef RF_STORAGE_JOB_ENGINE_ENGINE_JOB_H
 #define RF_STORAGE_JOB_ENGINE_ENGINE_JOB_H
 
-#include "storage/backend/batch.h"
+#include "storage/engine/batch.h"
 #include "storage/job/job.h"
 
 #define RF_ENGINE_STEP_BYTES (32u * 1024) /* of rows in one step */

@@ -1,6 +1,6 @@
 /* Export: the rows of an instance are copied into one table file. A snapshot links that file; a part that leaves its engine, or
  * whose instance has lost rows, takes it in place of the instance (instance_record.c). */
-#include "storage/backend/cursor.h"
+#include "storage/engine/cursor.h"
 #include "storage/job/engine/engine_job.h"
 
 #define RETRY_MS 10000u /* after a failure, which is mostly a lack of space */

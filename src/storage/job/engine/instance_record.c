@@ -68,13 +68,13 @@ static struct rf_job *begin_create(struct rf_jobs *jobs, struct rf_part *part)
 {
     static const struct rf_job_ops ops = {
         .name = "new instance", .step = step_create, .end = end_create, .fini = fini};
-    struct rf_backend *backend = part->table->policy.storage;
-    uint32_t           max_key = rf_backend_ops(backend)->max_key;
-    struct rf_edit     edit = {.file = part->partition->manifest.next_file++,
-                               .table = part->table->id,
-                               .level = max_key < RF_ENTRY_KEY_MAX ? max_key : RF_ENTRY_KEY_MAX};
+    struct rf_engine *engine = part->table->policy.storage;
+    uint32_t          max_key = rf_engine_ops(engine)->max_key;
+    struct rf_edit    edit = {.file = part->partition->manifest.next_file++,
+                              .table = part->table->id,
+                              .level = max_key < RF_ENTRY_KEY_MAX ? max_key : RF_ENTRY_KEY_MAX};
     return new_job(jobs, &ops, part,
-                   rf_instance_new(jobs->place->home, part->partition->number, &edit, backend));
+                   rf_instance_new(jobs->place->home, part->partition->number, &edit, engine));
 }
 
 /* ---- Its last batch, and a number for its copy -------------------------------------------- */
@@ -263,9 +263,9 @@ static struct rf_job *begin_of(struct rf_jobs *jobs, struct rf_part *part)
     const struct rf_part_engine *engine = &part->engine;
     if (part->instance == NULL) {
         const struct rf_table_policy *policy = &part->table->policy;
-        bool wanted = rf_backend_is_usable(policy->storage) && !jobs->engines.stopping &&
+        bool wanted = rf_engine_is_usable(policy->storage) && !jobs->engines.stopping &&
                       !policy->dropped &&
-                      !(policy->restoring && rf_backend_is_volatile(policy->storage));
+                      !(policy->restoring && rf_engine_is_volatile(policy->storage));
         return wanted ? begin_create(jobs, part) : NULL;
     }
     if (must_retire(jobs, part)) {

@@ -47,7 +47,7 @@ static void end_open(struct rf_jobs *jobs, struct rf_job *job, struct rf_result 
     }
     if (instance->trouble.rc != RF_OK) {
         rf_log(RF_LOG_INFO, "engine_opened", "table=%s plugin=%s partition=%u",
-               instance->backend->table, instance->backend->plugin, instance->partition);
+               instance->engine->table, instance->engine->plugin, instance->partition);
     }
     if (self->ledger.state.bound != instance->ledger.state.bound) {
         rf_recent_miss(&self->job.part->recent, self->ledger.state.bound);
@@ -62,7 +62,7 @@ struct rf_job *rf_engine_open_begin(struct rf_jobs *jobs, struct rf_part *part)
     static const struct rf_job_ops ops = {.name = "open", .step = step_open, .end = end_open};
     struct rf_instance            *instance = part->instance;
     if (instance == NULL || instance->has_handle || instance->status == RF_INSTANCE_DAMAGED ||
-        !rf_backend_is_usable(instance->backend) || jobs->engines.stopping ||
+        !rf_engine_is_usable(instance->engine) || jobs->engines.stopping ||
         part->table->policy.dropped || part->engine.discards ||
         (instance->status == RF_INSTANCE_CLOSED && jobs->place->mono_ms < instance->retry_at_ms)) {
         return NULL;
@@ -80,7 +80,7 @@ static struct rf_result step_close(struct rf_job *job)
 {
     const struct rf_instance *instance = job->engine->instance;
     job->done = true;
-    rf_backend_close(instance->backend, instance->handle);
+    rf_engine_close(instance->engine, instance->handle);
     return rf_result(RF_OK);
 }
 

@@ -45,18 +45,18 @@ void rf_jobs_retire(struct rf_jobs *jobs, struct rf_instance *instance)
 /* Does the table name the instance's engine? One whose name is lost is tried with the table's. */
 static bool is_named(const struct rf_part *part)
 {
-    const struct rf_backend *wanted = part->table->policy.storage;
-    const char              *plugin = part->instance->backend->plugin;
+    const struct rf_engine *wanted = part->table->policy.storage;
+    const char             *plugin = part->instance->engine->plugin;
     return wanted != NULL && (plugin[0] == 0 || strcmp(plugin, wanted->plugin) == 0);
 }
 
 /* Is the instance open with other options than the table has now? */
 static bool is_outdated(const struct rf_part *part)
 {
-    const struct rf_backend *wanted = part->table->policy.storage;
-    const struct rf_backend *present = part->instance->backend;
+    const struct rf_engine *wanted = part->table->policy.storage;
+    const struct rf_engine *present = part->instance->engine;
     return wanted != present && part->instance->has_handle && wanted->use != NULL &&
-           !rf_backend_equal(wanted, present);
+           !rf_engine_equal(wanted, present);
 }
 
 /* A volatile instance cannot be closed and opened again, so its rows pass through a file instead. */
@@ -89,15 +89,15 @@ bool rf_engine_takes_batches(const struct rf_jobs *jobs, const struct rf_part *p
 
 /* ---- Taking note -------------------------------------------------------------------------- */
 
-static void explain_closed(const struct rf_backend *backend, struct rf_trouble *ret_trouble)
+static void explain_closed(const struct rf_engine *engine, struct rf_trouble *ret_trouble)
 {
-    if (backend->use != NULL) {
+    if (engine->use != NULL) {
         (void)rf_trouble_set(ret_trouble, RF_IO_ERROR, "the plugin is switched off").rc;
-    } else if (backend->plugin[0] == 0) {
+    } else if (engine->plugin[0] == 0) {
         (void)rf_trouble_set(ret_trouble, RF_IO_ERROR, "the file that names its plugin is lost").rc;
     } else {
         (void)rf_trouble_set(ret_trouble, RF_IO_ERROR, "%s",
-                             backend->why[0] != 0 ? backend->why : "its plugin is not loaded")
+                             engine->why[0] != 0 ? engine->why : "its plugin is not loaded")
             .rc;
     }
 }
@@ -106,20 +106,20 @@ static void explain_closed(const struct rf_backend *backend, struct rf_trouble *
 static void follow_policy(struct rf_jobs *jobs, struct rf_part *part)
 {
     struct rf_instance *instance = part->instance;
-    struct rf_backend  *wanted = part->table->policy.storage;
+    struct rf_engine   *wanted = part->table->policy.storage;
     bool                idle = !instance->has_handle && instance->calls == 0;
-    if (is_named(part) && idle && wanted != instance->backend && !part->engine.recording) {
-        rf_backend_drop(instance->backend);
-        instance->backend = rf_backend_take(wanted);
+    if (is_named(part) && idle && wanted != instance->engine && !part->engine.recording) {
+        rf_engine_drop(instance->engine);
+        instance->engine = rf_engine_take(wanted);
         instance->retry_at_ms = 0;
     } else if (is_named(part) && is_outdated(part) && instance->status == RF_INSTANCE_OPEN &&
                !rf_instance_is_volatile(instance) && !jobs->engines.stopping) {
         instance->status = RF_INSTANCE_OPENING; /* it is closed first */
     }
     if (idle && instance->status == RF_INSTANCE_OPENING && !part->table->policy.dropped &&
-        !rf_backend_is_usable(instance->backend)) {
+        !rf_engine_is_usable(instance->engine)) {
         struct rf_trouble trouble;
-        explain_closed(instance->backend, &trouble);
+        explain_closed(instance->engine, &trouble);
         rf_instance_note(instance, &trouble, jobs->place->mono_ms);
     }
 }
@@ -170,29 +170,29 @@ static bool must_spill(const struct rf_jobs *jobs, const struct rf_store_table *
 static void look_at_part(struct rf_jobs *jobs, struct rf_part *part)
 {
     struct rf_instance    *instance = part->instance;
-    struct rf_part_engine *engine = &part->engine;
+    struct rf_part_engine *self = &part->engine;
     if (instance != NULL) {
         follow_policy(jobs, part);
         relieve_full(jobs, part);
         release_files(jobs, part);
         /* After a failed commit the manifest may name the copy. */
-        if (engine->has_export && !engine->recording && !engine->note_due &&
-            !jobs->snapshot.linking && !rf_engine_needs_export(jobs, part)) {
+        if (self->has_export && !self->recording && !self->note_due && !jobs->snapshot.linking &&
+            !rf_engine_needs_export(jobs, part)) {
             rf_export_discard(jobs, part);
         }
         if (jobs->engines.stopping) {
             rf_snapshot_copy_failed(jobs, part, rf_result(RF_CONFLICT));
         }
         if (!rf_part_engine_answers(part) ||
-            (engine->sweep != RF_SWEEP_RENEWING && rf_jobs_is_leaving(jobs, part))) {
-            engine->sweep = RF_SWEEP_NONE;
+            (self->sweep != RF_SWEEP_RENEWING && rf_jobs_is_leaving(jobs, part))) {
+            self->sweep = RF_SWEEP_NONE;
         }
     }
     bool takes = rf_engine_takes_batches(jobs, part) && !rf_instance_is_full(instance) &&
                  jobs->place->mono_ms >= instance->retry_at_ms && !must_spill(jobs, part->table) &&
                  !rf_volatile_needs_file(part, jobs->place);
-    jobs->flush.due = jobs->flush.due || takes != engine->takes_memtables;
-    engine->takes_memtables = takes;
+    jobs->flush.due = jobs->flush.due || takes != self->takes_memtables;
+    self->takes_memtables = takes;
 }
 
 static void watch_job(const struct rf_jobs *jobs, struct rf_engine_job *job)
@@ -209,7 +209,7 @@ static void watch_job(const struct rf_jobs *jobs, struct rf_engine_job *job)
         rf_log(RF_LOG_ERROR, "engine_hangs",
                "table=%s plugin=%s text=\"a call has not returned for %llu s; the engine counts as "
                "closed until it does\"",
-               job->instance->backend->table, job->instance->backend->plugin,
+               job->instance->engine->table, job->instance->engine->plugin,
                (unsigned long long)(now_ms - job->stepped_ms) / 1000);
     }
     job->table->engine.overdue += (uint32_t)overdue - (uint32_t)job->overdue;
@@ -378,11 +378,11 @@ bool rf_jobs_engines_stopped(const struct rf_jobs *jobs)
 {
     bool stopped = true;
     for (const struct rf_part *part = NULL; (part = rf_engines_next(jobs, part)) != NULL;) {
-        const struct rf_table_engine *engine = &part->table->engine;
+        const struct rf_table_engine *self = &part->table->engine;
         bool                          is_open =
             part->instance != NULL &&
             (part->instance->calls != 0 || (part->instance->has_handle && !jobs->log->failed));
-        stopped = stopped && (engine->overdue != 0 || (engine->job == NULL && !is_open));
+        stopped = stopped && (self->overdue != 0 || (self->job == NULL && !is_open));
     }
     for (const struct rf_instance *at = jobs->engines.retired; at != NULL; at = at->next_retired) {
         stopped = stopped && (!at->has_handle || jobs->log->failed ||

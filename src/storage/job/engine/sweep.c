@@ -1,7 +1,7 @@
 /* Sweep: removes from an instance what a merge removes from files, and checks that no entry has vanished. One job takes one slice
  * of the rows, so that transfers need not wait for a whole pass. */
 #include "plugins/call/conflict.h"
-#include "storage/backend/cursor.h"
+#include "storage/engine/cursor.h"
 #include "storage/job/engine/engine_job.h"
 #include "storage/part/former.h"
 #include "storage/part/purge.h"

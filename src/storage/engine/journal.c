@@ -1,4 +1,4 @@
-#include "storage/backend/journal.h"
+#include "storage/engine/journal.h"
 
 #include "base/assert.h"
 #include "base/mem.h"

@@ -1,7 +1,7 @@
 /* An instance of a storage engine: the rows of one table in one partition, beside the part's memtables and files.
  * This file has its directory, its life, and the reads that everything else is made of. */
-#ifndef RF_STORAGE_BACKEND_INSTANCE_H
-#define RF_STORAGE_BACKEND_INSTANCE_H
+#ifndef RF_STORAGE_ENGINE_INSTANCE_H
+#define RF_STORAGE_ENGINE_INSTANCE_H
 
 #include "format/entry.h"
 #include "plugins/call/engine.h"
@@ -41,8 +41,8 @@ struct rf_instance {
     char                 *dir;     /* has the file `about`, and the engine's own directory */
     char                 *data_dir;
     /* These change only while no call is under way. */
-    struct rf_backend *backend; /* one reference; without a name if `about` is lost */
-    void              *handle;
+    struct rf_engine *engine; /* one reference; without a name if `about` is lost */
+    void             *handle;
     /* The writer raises it before it erases lists of the journal, so that readers notice. */
     _Atomic uint64_t first_listed;
 
@@ -65,9 +65,9 @@ struct rf_instance {
 
 /* ---- Thread: owner. Blocks: no. */
 
-/* An instance with one reference, as this edit of the manifest describes it. Takes a reference to the backend. NULL without memory. */
+/* An instance with one reference, as this edit of the manifest describes it. Takes a reference to the engine. NULL without memory. */
 struct rf_instance *rf_instance_new(const struct rf_home *home, uint32_t partition,
-                                    const struct rf_edit *edit, struct rf_backend *backend);
+                                    const struct rf_edit *edit, struct rf_engine *engine);
 struct rf_instance *rf_instance_take(struct rf_instance *instance);
 /* NULL is allowed. The last reference closes an instance that is still open, which blocks. */
 void rf_instance_drop(struct rf_instance *instance);
@@ -140,7 +140,7 @@ RF_CHECKED struct rf_result rf_instance_scan(const struct rf_instance    *instan
                                              struct rf_buf *entries, bool *ret_more,
                                              struct rf_trouble *trouble);
 /* Finds and checks the row with this entry key. ret_entry borrows the buffer; its row has version 0 if there is none.
- * @param at_once as for rf_backend_get */
+ * @param at_once as for rf_engine_get */
 RF_CHECKED struct rf_result rf_instance_get(const struct rf_instance *instance, struct rf_slice key,
                                             bool at_once, struct rf_buf *buf,
                                             struct rf_row_entry *ret_entry,

@@ -1,6 +1,6 @@
 /* What operators see of a table's storage engine. Thread: any. Blocks: no. */
-#ifndef RF_STORAGE_BACKEND_STATUS_H
-#define RF_STORAGE_BACKEND_STATUS_H
+#ifndef RF_STORAGE_ENGINE_STATUS_H
+#define RF_STORAGE_ENGINE_STATUS_H
 
 #include <stdbool.h>
 #include <stdint.h>

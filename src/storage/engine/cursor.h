@@ -1,9 +1,9 @@
 /* Walks the rows of an instance in (token, key) order. It reads them in chunks, and holds nothing of the engine in between.
  * Thread: any one. Blocks: calls the engine. Results as of rf_instance_scan. */
-#ifndef RF_STORAGE_BACKEND_CURSOR_H
-#define RF_STORAGE_BACKEND_CURSOR_H
+#ifndef RF_STORAGE_ENGINE_CURSOR_H
+#define RF_STORAGE_ENGINE_CURSOR_H
 
-#include "storage/backend/journal.h"
+#include "storage/engine/journal.h"
 
 struct rf_cursor {
     const struct rf_instance *instance;

@@ -1,4 +1,4 @@
-#include "storage/backend/instance.h"
+#include "storage/engine/instance.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,7 +17,7 @@
 /* ---- Life --------------------------------------------------------------------------------- */
 
 struct rf_instance *rf_instance_new(const struct rf_home *home, uint32_t partition,
-                                    const struct rf_edit *edit, struct rf_backend *backend)
+                                    const struct rf_edit *edit, struct rf_engine *engine)
 {
     size_t              room = strlen(home->config.dir) + 48;
     struct rf_instance *self = rf_mem_alloc(sizeof(*self) + 2 * room);
@@ -35,7 +35,7 @@ struct rf_instance *rf_instance_new(const struct rf_home *home, uint32_t partiti
              (unsigned long long)self->number);
     snprintf(self->data_dir, room, "%s/p%03u/%016llx.engine/data", home->config.dir, partition,
              (unsigned long long)self->number);
-    self->backend = rf_backend_take(backend);
+    self->engine = rf_engine_take(engine);
     self->refs = 1;
     self->ledger.state.batch = edit->size;
     self->ledger.state.bound = edit->max_hlc;
@@ -55,9 +55,9 @@ void rf_instance_drop(struct rf_instance *instance)
     }
     rf_assert(instance->calls == 0 && instance->reads == 0);
     if (instance->has_handle) {
-        rf_backend_close(instance->backend, instance->handle);
+        rf_engine_close(instance->engine, instance->handle);
     }
-    rf_backend_drop(instance->backend);
+    rf_engine_drop(instance->engine);
     rf_mem_free(instance);
 }
 
@@ -73,7 +73,7 @@ struct rf_edit rf_instance_edit(const struct rf_instance *instance)
 
 bool rf_instance_is_volatile(const struct rf_instance *instance)
 {
-    return rf_backend_is_volatile(instance->backend);
+    return rf_engine_is_volatile(instance->engine);
 }
 
 void rf_instance_back_off(struct rf_instance *instance, uint64_t now_ms)
@@ -88,22 +88,22 @@ void rf_instance_back_off(struct rf_instance *instance, uint64_t now_ms)
 
 static void log_trouble(const struct rf_instance *instance, const struct rf_trouble *trouble)
 {
-    const struct rf_backend *backend = instance->backend;
+    const struct rf_engine *engine = instance->engine;
     if (trouble->rc == RF_CORRUPT) {
         rf_log(rf_instance_is_volatile(instance) ? RF_LOG_WARN : RF_LOG_ERROR, "engine_lost_rows",
                "table=%s plugin=%s partition=%u why=\"%s\" text=\"this replica does not answer for "
                "the partition's keys until it has copied them from the others\"",
-               backend->table, backend->plugin, instance->partition, trouble->why);
+               engine->table, engine->plugin, instance->partition, trouble->why);
     } else if (trouble->rc == RF_DISK_RESERVE) {
         rf_log(RF_LOG_ERROR, "engine_full",
                "table=%s plugin=%s partition=%u why=\"%s\" text=\"new values are refused, and "
                "acknowledged ones wait in table files\"",
-               backend->table, backend->plugin, instance->partition, trouble->why);
+               engine->table, engine->plugin, instance->partition, trouble->why);
     } else {
         rf_log(RF_LOG_ERROR, "engine_closed",
                "table=%s plugin=%s partition=%u why=\"%s\" text=\"the other replicas serve its "
                "rows, and new ones wait in table files\"",
-               backend->table, backend->plugin, instance->partition, trouble->why);
+               engine->table, engine->plugin, instance->partition, trouble->why);
     }
 }
 
@@ -184,8 +184,8 @@ static struct rf_result write_about(const struct rf_instance *instance)
     struct rf_buf          wanted = {0}, present = {0};
     struct rf_engine_about about = {.table = instance->table,
                                     .max_key = instance->max_key,
-                                    .options = instance->backend->options};
-    memcpy(about.plugin, instance->backend->plugin, sizeof(about.plugin));
+                                    .options = instance->engine->options};
+    memcpy(about.plugin, instance->engine->plugin, sizeof(about.plugin));
     rf_engine_about_encode(&wanted, &about);
     snprintf(path, sizeof(path), "%s/about", instance->dir);
     bool same = rf_ok(rf_whole_file_read(fs, path, &present)) &&
@@ -349,9 +349,8 @@ struct rf_result rf_instance_scan(const struct rf_instance    *instance,
 {
     struct collector collector = new_collector(range, entries);
     rf_assert(range->first.size <= instance->max_key && range->last.size <= instance->max_key);
-    struct rf_result called =
-        rf_backend_scan(instance->backend, instance->handle, range->first, range->last,
-                        range->reverse, &collector.sink, trouble);
+    struct rf_result called = rf_engine_scan(instance->engine, instance->handle, range->first,
+                                             range->last, range->reverse, &collector.sink, trouble);
     *ret_more = collector.declined;
     return judge(&collector, called, trouble);
 }
@@ -366,7 +365,7 @@ static struct rf_result get_value(const struct rf_instance *instance, struct rf_
     rf_assert(key.size <= instance->max_key);
     RF_TRY(judge(
         &collector,
-        rf_backend_get(instance->backend, instance->handle, key, at_once, &collector.sink, trouble),
+        rf_engine_get(instance->engine, instance->handle, key, at_once, &collector.sink, trouble),
         trouble));
     struct rf_slice found = rf_buf_slice(buf);
     *ret_value = rf_slice(NULL, 0);
@@ -439,23 +438,23 @@ static struct rf_result take_state(const struct rf_instance *instance, struct rf
 struct rf_result rf_instance_open(struct rf_instance *instance, struct rf_ledger *ledger,
                                   bool *ret_opened, struct rf_trouble *trouble)
 {
-    struct rf_backend *backend = instance->backend;
-    struct rf_buf      buf = {0};
-    struct rf_slice    value = {0};
+    struct rf_engine *engine = instance->engine;
+    struct rf_buf     buf = {0};
+    struct rf_slice   value = {0};
     *ret_opened = false;
-    if (rf_backend_ops(backend)->max_key < instance->max_key) {
+    if (rf_engine_ops(engine)->max_key < instance->max_key) {
         return rf_trouble_set(trouble, RF_IO_ERROR,
                               "this version of the plugin takes keys of %u bytes, and the one that "
                               "wrote the entries took %u",
-                              rf_backend_ops(backend)->max_key, instance->max_key);
+                              rf_engine_ops(engine)->max_key, instance->max_key);
     }
     struct rf_result result = rf_instance_prepare(instance);
     /* On a full disk the engine is still opened, so that its rows can be read and deleted. */
     if (!rf_ok(result) && result.rc != RF_DISK_RESERVE) {
         return rf_trouble_set(trouble, RF_IO_ERROR, "its directory: %s", rf_rc_text(result.rc));
     }
-    RF_TRY(rf_backend_open(backend, instance->data_dir, instance->home->identity.n_partitions,
-                           &instance->handle, trouble));
+    RF_TRY(rf_engine_open(engine, instance->data_dir, instance->home->identity.n_partitions,
+                          &instance->handle, trouble));
     *ret_opened = true;
     result = get_value(instance, rf_engine_state_key(), false, &buf, &value, trouble);
     if (rf_ok(result)) {
@@ -464,7 +463,7 @@ struct rf_result rf_instance_open(struct rf_instance *instance, struct rf_ledger
     rf_buf_fini(&buf);
     ledger->pass.began_ms = 0; /* a batch that has failed may have arrived */
     if (rf_ok(result)) {
-        ledger->stats = rf_backend_stats(backend, instance->handle);
+        ledger->stats = rf_engine_stats(engine, instance->handle);
     }
     return result;
 }

@@ -1,9 +1,9 @@
-#include "storage/backend/batch.h"
+#include "storage/engine/batch.h"
 
 #include "base/assert.h"
 #include "base/mem.h"
 #include "format/codec.h"
-#include "storage/backend/journal.h"
+#include "storage/engine/journal.h"
 
 /* Of rows. Their names in the journal take less than that again, so a write stays within RF_WRITE_BYTES_MAX. */
 #define BATCH_BYTES (7u << 20)
@@ -110,8 +110,8 @@ static struct rf_result write_entries(struct rf_engine_batch *batch, struct rf_s
     struct rf_result result =
         state.failed || array.failed
             ? rf_result(RF_NO_MEMORY)
-            : rf_backend_write(instance->backend, instance->handle, (const void *)array.data,
-                               (uint32_t)(array.size / sizeof(first)), &batch->trouble);
+            : rf_engine_write(instance->engine, instance->handle, (const void *)array.data,
+                              (uint32_t)(array.size / sizeof(first)), &batch->trouble);
     rf_buf_fini(&state);
     rf_buf_fini(&array);
     return result;
@@ -151,7 +151,7 @@ struct rf_result rf_engine_batch_write(struct rf_engine_batch *batch, enum rf_ba
     }
     rf_buf_fini(&journal);
     RF_TRY(result);
-    batch->next.stats = rf_backend_stats(batch->instance->backend, batch->instance->handle);
+    batch->next.stats = rf_engine_stats(batch->instance->engine, batch->instance->handle);
     batch->written = batch->next;
     if (purpose == RF_BATCH_OF_FILES) {
         RF_TRY(read_back(batch));

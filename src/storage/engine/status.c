@@ -1,4 +1,4 @@
-#include "storage/backend/status.h"
+#include "storage/engine/status.h"
 
 #include <string.h>
 

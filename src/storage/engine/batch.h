@@ -1,9 +1,9 @@
 /* Changes of rows on their way into an instance, with the state and the journal that belong to them.
  * Thread: the one writer of the instance. Blocks: calls the engine. Results as of rf_instance_scan. */
-#ifndef RF_STORAGE_BACKEND_BATCH_H
-#define RF_STORAGE_BACKEND_BATCH_H
+#ifndef RF_STORAGE_ENGINE_BATCH_H
+#define RF_STORAGE_ENGINE_BATCH_H
 
-#include "storage/backend/instance.h"
+#include "storage/engine/instance.h"
 
 struct rf_engine_batch {
     struct rf_instance *instance;

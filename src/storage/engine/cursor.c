@@ -1,4 +1,4 @@
-#include "storage/backend/cursor.h"
+#include "storage/engine/cursor.h"
 
 #include "base/assert.h"
 

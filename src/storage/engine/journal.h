@@ -1,9 +1,9 @@
 /* The journal of an instance names the rows of its latest batches, so that a comparison of recent versions need not read all rows.
  * Thread: any one. Blocks: calls the engine. Results as of rf_instance_scan. */
-#ifndef RF_STORAGE_BACKEND_JOURNAL_H
-#define RF_STORAGE_BACKEND_JOURNAL_H
+#ifndef RF_STORAGE_ENGINE_JOURNAL_H
+#define RF_STORAGE_ENGINE_JOURNAL_H
 
-#include "storage/backend/instance.h"
+#include "storage/engine/instance.h"
 
 /* ---- Writing */
 
