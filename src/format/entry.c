@@ -117,18 +117,18 @@ static void widen(uint64_t *min, uint64_t *max, uint64_t value)
     *max = value > *max ? value : *max;
 }
 
-void rf_census_add(struct rf_census *census, const struct rf_row_entry *entry)
+void rf_row_stats_add(struct rf_row_stats *stats, const struct rf_row_entry *entry)
 {
     const struct rf_row *row = &entry->row;
-    census->rows++;
-    census->bytes += rf_entry_size(row);
-    census->crc_sum += entry->crc;
+    stats->rows++;
+    stats->bytes += rf_entry_size(row);
+    stats->crc_sum += entry->crc;
     if (is_dead(row)) {
-        census->dead++;
-        widen(&census->min_dead_hlc, &census->max_dead_hlc, row->version.hlc);
+        stats->dead++;
+        widen(&stats->min_dead_hlc, &stats->max_dead_hlc, row->version.hlc);
     } else if (row->expiry_ms != 0) {
-        census->expiring++;
-        widen(&census->min_expiry_ms, &census->max_expiry_ms, row->expiry_ms);
+        stats->expiring++;
+        widen(&stats->min_expiry_ms, &stats->max_expiry_ms, row->expiry_ms);
     }
 }
 
@@ -138,16 +138,16 @@ static void subtract(uint64_t *count, uint64_t n)
     *count -= n < *count ? n : *count;
 }
 
-void rf_census_remove(struct rf_census *census, const struct rf_row_entry *entry)
+void rf_row_stats_remove(struct rf_row_stats *stats, const struct rf_row_entry *entry)
 {
     const struct rf_row *row = &entry->row;
-    subtract(&census->rows, 1);
-    subtract(&census->bytes, rf_entry_size(row));
-    census->crc_sum -= entry->crc;
+    subtract(&stats->rows, 1);
+    subtract(&stats->bytes, rf_entry_size(row));
+    stats->crc_sum -= entry->crc;
     if (is_dead(row)) {
-        subtract(&census->dead, 1);
+        subtract(&stats->dead, 1);
     } else if (row->expiry_ms != 0) {
-        subtract(&census->expiring, 1);
+        subtract(&stats->expiring, 1);
     }
 }
 
@@ -162,13 +162,13 @@ struct rf_slice rf_engine_state_key(void)
 /* The numbers of the state, in the order in which they are stored. */
 static void list_numbers(struct rf_engine_state *state, uint64_t *ret_numbers[N_NUMBERS])
 {
-    struct rf_census *census = &state->census;
-    uint64_t *const   numbers[N_NUMBERS] = {
-          &state->node,          &state->table,         &state->instance,      &state->batch,
-          &state->bound,         &state->swept_ms,      &state->swept_layout,  &state->unlisted_hlc,
-          &census->rows,         &census->bytes,        &census->crc_sum,      &census->dead,
-          &census->expiring,     &census->min_dead_hlc, &census->max_dead_hlc, &census->min_expiry_ms,
-          &census->max_expiry_ms};
+    struct rf_row_stats *stats = &state->stats;
+    uint64_t *const      numbers[N_NUMBERS] = {
+             &state->node,         &state->table,        &state->instance,     &state->batch,
+             &state->bound,        &state->swept_ms,     &state->swept_layout, &state->unlisted_hlc,
+             &stats->rows,         &stats->bytes,        &stats->crc_sum,      &stats->dead,
+             &stats->expiring,     &stats->min_dead_hlc, &stats->max_dead_hlc, &stats->min_expiry_ms,
+             &stats->max_expiry_ms};
     memcpy((void *)ret_numbers, (const void *)numbers, sizeof(numbers));
 }
 
@@ -189,8 +189,8 @@ void rf_engine_state_encode(struct rf_buf *buf, const struct rf_engine_state *st
         rf_put_u64(buf, state->lists[i].max_hlc);
         rf_put_u64(buf, state->lists[i].rows);
     }
-    if (state->census.largest.n != 0) {
-        rf_largest_encode(buf, &state->census.largest);
+    if (state->stats.largest.n != 0) {
+        rf_largest_encode(buf, &state->stats.largest);
     }
     seal(buf, start, 0);
 }
@@ -224,7 +224,7 @@ struct rf_result rf_engine_state_decode(struct rf_slice value, struct rf_engine_
         valid = list->batch <= state.batch && (i == 0 || list[-1].batch < list->batch);
     }
     if (reader.rest.size != 0) {
-        rf_largest_decode(&reader, &state.census.largest);
+        rf_largest_decode(&reader, &state.stats.largest);
     }
     if (!valid || reader.bad || reader.rest.size != 0) {
         return rf_result(RF_CORRUPT);

@@ -39,7 +39,7 @@ RF_CHECKED struct rf_result rf_entry_decode(uint64_t table, struct rf_slice key,
 /* ---- The state */
 
 /* Counts of rows, as in the footer of a table file. The bounds only widen, until a sweep counts anew. */
-struct rf_census {
+struct rf_row_stats {
     uint64_t rows, bytes, crc_sum;
     uint64_t dead;     /* tombstones, markers, and sets of siblings without a value */
     uint64_t expiring; /* other rows with an expiry */
@@ -49,11 +49,11 @@ struct rf_census {
     struct rf_largest_groups largest;
 };
 
-#define RF_CENSUS_EMPTY                                                                            \
-    ((struct rf_census){.min_dead_hlc = UINT64_MAX, .min_expiry_ms = UINT64_MAX})
+#define RF_ROW_STATS_EMPTY                                                                         \
+    ((struct rf_row_stats){.min_dead_hlc = UINT64_MAX, .min_expiry_ms = UINT64_MAX})
 
-void rf_census_add(struct rf_census *census, const struct rf_row_entry *entry);
-void rf_census_remove(struct rf_census *census, const struct rf_row_entry *entry);
+void rf_row_stats_add(struct rf_row_stats *stats, const struct rf_row_entry *entry);
+void rf_row_stats_remove(struct rf_row_stats *stats, const struct rf_row_entry *entry);
 
 /* The journal's list of the rows that one batch has written. */
 struct rf_list_info {
@@ -67,7 +67,7 @@ struct rf_engine_state {
     uint64_t            bound;                 /* no row is newer, or ever was */
     uint64_t            swept_ms;     /* when the last complete sweep began, or the first batch */
     uint64_t            swept_layout; /* the node owns all rows under this layout; 0: not known */
-    struct rf_census    census;
+    struct rf_row_stats stats;
     uint64_t            unlisted_hlc; /* the journal names all rows above this version */
     uint32_t            n_lists;
     struct rf_list_info lists[RF_LISTS_MAX]; /* oldest first */

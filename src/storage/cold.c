@@ -210,13 +210,12 @@ struct rf_result rf_cold_start(struct rf_store *store, const struct rf_store_op 
     const struct rf_part *part =
         rf_table_part(&store->tables, rf_tables_find(&store->tables, op->table), op->token);
     if (row->found == RF_FIND_COLD && part->instance != NULL &&
-        rf_search_needs_instance(&row->search, part->instance,
-                                 part->instance->ledger.state.bound)) {
+        rf_search_needs_instance(&row->search, part->instance, part->instance->meta.state.bound)) {
         if (rf_part_engine_answers(part)) {
             rf_cold_engine_enqueue(store, read, part->instance);
             return rf_result(RF_PENDING);
         }
-        rf_search_miss_instance(&read->row.lookup.search, part->instance->ledger.state.bound);
+        rf_search_miss_instance(&read->row.lookup.search, part->instance->meta.state.bound);
     }
     enqueue(store, read);
     return rf_result(RF_PENDING);

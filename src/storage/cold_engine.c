@@ -8,7 +8,7 @@ void rf_cold_engine_enqueue(struct rf_store *store, struct rf_cold_read *read,
 {
     rf_assert(read->limited_by != NULL);
     rf_instance_read_begin(instance, &read->engine.held);
-    read->engine.bound = instance->ledger.state.bound;
+    read->engine.bound = instance->meta.state.bound;
     read->next = NULL;
     *store->cold.engine_end = read;
     store->cold.engine_end = &read->next;
@@ -87,9 +87,9 @@ void rf_cold_engine_run(struct rf_cold_read *read)
         miss(read);
     } else if (read->scan != NULL) {
         rf_scan_run(read->scan);
-        self->trouble = *rf_scan_trouble(read->scan);
+        self->error = *rf_scan_error(read->scan);
     } else if (rf_search_needs_instance(search, self->held.instance, self->bound)) {
-        (void)rf_search_instance(search, self->held.instance, self->bound, false, &self->trouble);
+        (void)rf_search_instance(search, self->held.instance, self->bound, false, &self->error);
     }
 }
 
@@ -98,8 +98,8 @@ bool rf_cold_engine_return(struct rf_store *store, struct rf_cold_read *read)
     struct rf_engine_read *self = &read->engine;
     struct rf_instance    *instance = self->held.instance;
     instance->calls -= self->may_call;
-    if (self->trouble.rc != RF_OK) {
-        rf_instance_note(instance, &self->trouble, store->place.mono_ms);
+    if (self->error.rc != RF_OK) {
+        rf_instance_note(instance, &self->error, store->place.mono_ms);
         store->jobs.engines.due = true;
     }
     if (atomic_load(&self->abandoned)) {
@@ -128,9 +128,9 @@ void rf_store_expire_reads(struct rf_store *store, uint64_t timeout_ms)
     uint64_t now_ms = store->place.mono_ms;
     for (struct rf_cold_read *read = store->cold.engine_first; read != NULL; read = read->next) {
         if (waits_for_open(read) && is_overdue(read, now_ms, timeout_ms)) {
-            struct rf_trouble trouble;
-            (void)rf_trouble_set(&trouble, RF_IO_ERROR, "it takes long to open").rc;
-            rf_instance_note(read->engine.held.instance, &trouble, now_ms);
+            struct rf_engine_error error;
+            (void)rf_engine_error_set(&error, RF_IO_ERROR, "it takes long to open").rc;
+            rf_instance_note(read->engine.held.instance, &error, now_ms);
             read->engine.seen_ms = 0;
         }
     }

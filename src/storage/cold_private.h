@@ -21,9 +21,9 @@ struct rf_engine_read {
     uint64_t                bound;    /* of the instance, when the operation began */
     bool                    may_call; /* the instance was open when another thread got the read */
     uint64_t                seen_ms;  /* when rf_store_expire_reads saw it first; 0: not yet */
-    _Atomic bool         abandoned;   /* it took too long, and its operation has ended without it */
-    struct rf_trouble    trouble;
-    struct rf_cold_read *next_begun, **at_begun;
+    _Atomic bool           abandoned; /* it took too long, and its operation has ended without it */
+    struct rf_engine_error error;
+    struct rf_cold_read   *next_begun, **at_begun;
 };
 
 struct rf_cold_read {

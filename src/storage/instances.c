@@ -174,13 +174,13 @@ bool rf_store_report_unsaved(const struct rf_store *store)
          (part = rf_tables_next(&store->tables, part)) != NULL;) {
         const struct rf_instance *instance = part->instance;
         if (instance != NULL && rf_instance_is_volatile(instance) &&
-            instance->ledger.state.census.rows != 0 && !part->table->policy.dropped) {
+            instance->meta.state.stats.rows != 0 && !part->table->policy.dropped) {
             rf_log(
                 RF_LOG_ERROR, "rows_not_saved",
                 "table=%s partition=%u rows=%llu text=\"they were only in memory, and could not be written to the disk. "
                 "Stop no other node until this one has got them back, and is ready\"",
                 instance->engine->table, instance->partition,
-                (unsigned long long)instance->ledger.state.census.rows);
+                (unsigned long long)instance->meta.state.stats.rows);
             any = true;
         }
     }
@@ -231,17 +231,17 @@ static void add_instance(const struct rf_store *store, const struct rf_part *par
     sum->full += full;
     sum->leaving += leaves;
     sum->hangs = sum->hangs || hangs;
-    sum->rows += instance->ledger.state.census.rows;
-    sum->dead_rows += instance->ledger.state.census.dead;
-    sum->bytes += instance->ledger.state.census.bytes;
-    sum->memory_bytes += is_open ? instance->ledger.stats.memory_bytes : 0;
+    sum->rows += instance->meta.state.stats.rows;
+    sum->dead_rows += instance->meta.state.stats.dead;
+    sum->bytes += instance->meta.state.stats.bytes;
+    sum->memory_bytes += is_open ? instance->meta.usage.memory_bytes : 0;
     if (leaves) {
         memcpy(sum->former, instance->engine->plugin, sizeof(sum->former));
     }
-    const char *why = hangs                           ? "a call of the engine has not returned"
-                      : instance->trouble.rc != RF_OK ? instance->trouble.why
-                      : full                          ? "the engine says that it is full"
-                                                      : "";
+    const char *why = hangs                         ? "a call of the engine has not returned"
+                      : instance->error.rc != RF_OK ? instance->error.text
+                      : full                        ? "the engine says that it is full"
+                                                    : "";
     if (sum->why[0] == 0) {
         snprintf(sum->why, sizeof(sum->why), "%s", why);
     }

@@ -44,7 +44,7 @@ static uint64_t count_memtable_rows(const struct rf_part *part)
 
 static uint64_t count_engine_bytes(const struct rf_part *part)
 {
-    return part->instance == NULL ? 0 : part->instance->ledger.state.census.bytes;
+    return part->instance == NULL ? 0 : part->instance->meta.state.stats.bytes;
 }
 
 static void add_tables(struct rf_store_stats *stats, const struct rf_tables *tables)
@@ -177,7 +177,7 @@ static struct rf_largest_groups find_largest(const struct rf_part *part)
 {
     struct rf_largest_groups largest = {0};
     if (part->instance != NULL) {
-        largest = part->instance->ledger.state.census.largest;
+        largest = part->instance->meta.state.stats.largest;
     }
     for (uint32_t i = part->n_files; i-- > 0;) {
         add_groups(&largest, rf_sst_largest(part->files[i]->sst));

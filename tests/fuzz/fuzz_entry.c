@@ -14,12 +14,12 @@ static void read_entry(struct rf_slice key, struct rf_slice value)
     struct rf_engine_state state;
     struct rf_engine_about about;
     if (rf_ok(rf_entry_decode(0, key, value, &entry))) {
-        uint8_t          room[RF_ENTRY_KEY_MAX];
-        struct rf_census census = RF_CENSUS_EMPTY;
+        uint8_t             room[RF_ENTRY_KEY_MAX];
+        struct rf_row_stats stats = RF_ROW_STATS_EMPTY;
         require(rf_slice_eq(key, rf_entry_key(entry.token, entry.row.key, room)));
-        rf_census_add(&census, &entry);
-        rf_census_remove(&census, &entry);
-        require(census.rows + census.bytes + census.crc_sum + census.dead + census.expiring == 0);
+        rf_row_stats_add(&stats, &entry);
+        rf_row_stats_remove(&stats, &entry);
+        require(stats.rows + stats.bytes + stats.crc_sum + stats.dead + stats.expiring == 0);
     }
     if (rf_ok(rf_piece_open(key, value, &piece, &names))) {
         while (names.size != 0) {

@@ -60,19 +60,20 @@ bool rf_engine_equal(const struct rf_engine *a, const struct rf_engine *b)
            memcmp(a->use->options, b->use->options, sizeof(a->use->options)) == 0;
 }
 
-struct rf_result rf_trouble_set(struct rf_trouble *trouble, enum rf_rc rc, const char *format, ...)
+struct rf_result rf_engine_error_set(struct rf_engine_error *error, enum rf_rc rc,
+                                     const char *format, ...)
 {
     va_list args;
     va_start(args, format);
-    vsnprintf(trouble->why, sizeof(trouble->why), format, args);
+    vsnprintf(error->text, sizeof(error->text), format, args);
     va_end(args);
     /* An engine's text may be anything, and goes into quotes in the log, and into JSON. */
-    for (char *c = trouble->why; *c != 0; c++) {
+    for (char *c = error->text; *c != 0; c++) {
         if (*c < ' ' || *c > '~' || *c == '"' || *c == '\\') {
             *c = '?';
         }
     }
-    trouble->rc = rc;
+    error->rc = rc;
     return rf_result(rc);
 }
 
@@ -109,7 +110,7 @@ static void count(const struct call *call, enum rf_engine_call kind)
 
 /* @param may_lack_space the function may answer RF_NO_SPACE */
 static struct rf_result leave(struct call *call, const char *function, int32_t rc,
-                              bool may_lack_space, struct rf_trouble *trouble)
+                              bool may_lack_space, struct rf_engine_error *error)
 {
     rf_blame_leave();
     if (rc == RF_OK) {
@@ -117,13 +118,13 @@ static struct rf_result leave(struct call *call, const char *function, int32_t r
     }
     atomic_fetch_add(&call->engine->failures, 1);
     call->error.text[sizeof(call->error.text) - 1] = 0;
-    return rf_trouble_set(trouble,
-                          rc == RF_DAMAGED                      ? RF_CORRUPT
-                          : rc == RF_NO_SPACE && may_lack_space ? RF_DISK_RESERVE
-                                                                : RF_IO_ERROR,
-                          "%s: %s", function,
-                          call->error.text[0] == 0 ? "the engine gives no reason"
-                                                   : call->error.text);
+    return rf_engine_error_set(error,
+                               rc == RF_DAMAGED                      ? RF_CORRUPT
+                               : rc == RF_NO_SPACE && may_lack_space ? RF_DISK_RESERVE
+                                                                     : RF_IO_ERROR,
+                               "%s: %s", function,
+                               call->error.text[0] == 0 ? "the engine gives no reason"
+                                                        : call->error.text);
 }
 
 int32_t rf_engine_call_check(struct rf_plugin_use *use, struct rf_error *error)
@@ -139,7 +140,7 @@ int32_t rf_engine_call_check(struct rf_plugin_use *use, struct rf_error *error)
 }
 
 struct rf_result rf_engine_open(struct rf_engine *engine, const char *dir, uint32_t n_partitions,
-                                void **ret_handle, struct rf_trouble *trouble)
+                                void **ret_handle, struct rf_engine_error *error)
 {
     struct call          call;
     struct rf_storage_in in = {.size = sizeof(in),
@@ -152,7 +153,7 @@ struct rf_result rf_engine_open(struct rf_engine *engine, const char *dir, uint3
     if (rc != RF_OK) {
         rf_blame_note_closed(engine->use);
     }
-    return leave(&call, "open", rc, true, trouble);
+    return leave(&call, "open", rc, true, error);
 }
 
 void rf_engine_close(struct rf_engine *engine, void *handle)
@@ -165,7 +166,7 @@ void rf_engine_close(struct rf_engine *engine, void *handle)
 
 struct rf_result rf_engine_write(struct rf_engine *engine, void *handle,
                                  const struct rf_entry *entries, uint32_t n,
-                                 struct rf_trouble *trouble)
+                                 struct rf_engine_error *error)
 {
     struct call call;
     uint64_t    bytes = 0;
@@ -176,7 +177,7 @@ struct rf_result rf_engine_write(struct rf_engine *engine, void *handle,
     int32_t rc = enter(&call, engine)->write(handle, entries, n, &call.error);
     count(&call, RF_ENGINE_WRITE);
     atomic_fetch_add(&engine->written_bytes, rc == RF_OK ? bytes : 0);
-    return leave(&call, "write", rc, true, trouble);
+    return leave(&call, "write", rc, true, error);
 }
 
 static struct rf_bytes bytes_of(struct rf_slice slice)
@@ -186,7 +187,7 @@ static struct rf_bytes bytes_of(struct rf_slice slice)
 
 struct rf_result rf_engine_scan(struct rf_engine *engine, void *handle, struct rf_slice first,
                                 struct rf_slice last, bool reverse, struct rf_sink *sink,
-                                struct rf_trouble *trouble)
+                                struct rf_engine_error *error)
 {
     struct call call;
     rf_assert(first.size != 0 && rf_slice_cmp(first, last) <= 0);
@@ -194,11 +195,11 @@ struct rf_result rf_engine_scan(struct rf_engine *engine, void *handle, struct r
                      ->scan(handle, bytes_of(first), bytes_of(last), reverse ? RF_REVERSE : 0, sink,
                             &call.error);
     count(&call, RF_ENGINE_SCAN);
-    return leave(&call, "scan", rc, false, trouble);
+    return leave(&call, "scan", rc, false, error);
 }
 
 struct rf_result rf_engine_get(struct rf_engine *engine, void *handle, struct rf_slice key,
-                               bool at_once, struct rf_sink *sink, struct rf_trouble *trouble)
+                               bool at_once, struct rf_sink *sink, struct rf_engine_error *error)
 {
     struct call                  call;
     const struct rf_storage_ops *ops = enter(&call, engine);
@@ -210,7 +211,7 @@ struct rf_result rf_engine_get(struct rf_engine *engine, void *handle, struct rf
         rf_blame_leave();
         return rf_result(RF_PENDING);
     }
-    return leave(&call, "get", rc, false, trouble);
+    return leave(&call, "get", rc, false, error);
 }
 
 struct rf_storage_stats rf_engine_stats(struct rf_engine *engine, void *handle)

@@ -20,11 +20,11 @@ struct rf_engine {
     struct rf_slice       options;       /* as YAML */
 };
 
-/* What has gone wrong with an engine. */
-struct rf_trouble {
+/* What has gone wrong with an engine. Smaller than struct rf_err, since each instance and each waiting read has one. */
+struct rf_engine_error {
     /* RF_OK: nothing. RF_IO_ERROR: it has failed. RF_CORRUPT: entries are lost. RF_DISK_RESERVE: it has no space. */
     enum rf_rc rc;
-    char       why[240];
+    char       text[240];
 };
 
 /* Copies the texts, and takes over the reference to `use`, which may be NULL. NULL without memory. */
@@ -45,29 +45,29 @@ static inline const struct rf_storage_ops *rf_engine_ops(const struct rf_engine 
     return engine->use->ops;
 }
 
-/* Notes the trouble, and returns its code. */
-struct rf_result rf_trouble_set(struct rf_trouble *trouble, enum rf_rc rc, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
+/* Notes the error, and returns its code. */
+struct rf_result rf_engine_error_set(struct rf_engine_error *error, enum rf_rc rc,
+                                     const char *format, ...) __attribute__((format(printf, 3, 4)));
 
-/* ---- The functions of storage_plugin.h. They return RF_OK, or the code of the trouble. */
+/* ---- The functions of storage_plugin.h. They return RF_OK, or the code of the error. */
 
 /* Asks the engine, which has `check`, whether its options fit together. Returns its answer. */
 int32_t                     rf_engine_call_check(struct rf_plugin_use *use, struct rf_error *error);
 RF_CHECKED struct rf_result rf_engine_open(struct rf_engine *engine, const char *dir,
                                            uint32_t n_partitions, void **ret_handle,
-                                           struct rf_trouble *trouble);
+                                           struct rf_engine_error *error);
 void                        rf_engine_close(struct rf_engine *engine, void *handle);
 RF_CHECKED struct rf_result rf_engine_write(struct rf_engine *engine, void *handle,
                                             const struct rf_entry *entries, uint32_t n,
-                                            struct rf_trouble *trouble);
+                                            struct rf_engine_error *error);
 RF_CHECKED struct rf_result rf_engine_scan(struct rf_engine *engine, void *handle,
                                            struct rf_slice first, struct rf_slice last,
                                            bool reverse, struct rf_sink *sink,
-                                           struct rf_trouble *trouble);
-/* @param at_once the engine has RF_GETS_AT_ONCE, and must not wait: RF_PENDING, without trouble, if it would. */
+                                           struct rf_engine_error *error);
+/* @param at_once the engine has RF_GETS_AT_ONCE, and must not wait: RF_PENDING, without an error, if it would. */
 RF_CHECKED struct rf_result rf_engine_get(struct rf_engine *engine, void *handle,
                                           struct rf_slice key, bool at_once, struct rf_sink *sink,
-                                          struct rf_trouble *trouble);
+                                          struct rf_engine_error *error);
 struct rf_storage_stats     rf_engine_stats(struct rf_engine *engine, void *handle);
 
 #endif

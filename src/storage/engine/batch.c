@@ -11,8 +11,8 @@
 void rf_engine_batch_init(struct rf_engine_batch *batch, struct rf_instance *instance, bool grouped)
 {
     *batch = (struct rf_engine_batch){.instance = instance,
-                                      .written = instance->ledger,
-                                      .next = instance->ledger,
+                                      .written = instance->meta,
+                                      .next = instance->meta,
                                       .grouped = grouped};
 }
 
@@ -31,18 +31,18 @@ static uint64_t bytes_of(const struct rf_row *row)
     return row->key.size + row->value.size;
 }
 
-static void count(const struct rf_engine_batch *batch, struct rf_census *census,
+static void count(const struct rf_engine_batch *batch, struct rf_row_stats *stats,
                   struct rf_group_size *group, const struct rf_row_entry *present,
                   const struct rf_row_entry *entry)
 {
     if (rf_row_exists(&present->row)) {
-        rf_census_remove(census, present);
-        rf_largest_remove(&census->largest, present->token, bytes_of(&present->row));
+        rf_row_stats_remove(stats, present);
+        rf_largest_remove(&stats->largest, present->token, bytes_of(&present->row));
     }
     if (rf_row_exists(&entry->row)) {
-        rf_census_add(census, entry);
+        rf_row_stats_add(stats, entry);
         if (batch->grouped) {
-            rf_largest_count(&census->largest, group, entry->token, entry->row.key,
+            rf_largest_count(&stats->largest, group, entry->token, entry->row.key,
                              bytes_of(&entry->row));
         }
     }
@@ -51,13 +51,13 @@ static void count(const struct rf_engine_batch *batch, struct rf_census *census,
 void rf_engine_batch_pass(struct rf_engine_batch *batch, const struct rf_row_entry *entry)
 {
     static const struct rf_row_entry none;
-    count(batch, &batch->next.pass.census, &batch->passed_group, &none, entry);
+    count(batch, &batch->next.pass.stats, &batch->passed_group, &none, entry);
 }
 
 void rf_engine_batch_end_groups(struct rf_engine_batch *batch)
 {
-    rf_largest_end_run(&batch->next.state.census.largest, &batch->group);
-    rf_largest_end_run(&batch->next.pass.census.largest, &batch->passed_group);
+    rf_largest_end_run(&batch->next.state.stats.largest, &batch->group);
+    rf_largest_end_run(&batch->next.pass.stats.largest, &batch->passed_group);
 }
 
 struct rf_result rf_engine_batch_replace(struct rf_engine_batch    *batch,
@@ -78,10 +78,10 @@ struct rf_result rf_engine_batch_replace(struct rf_engine_batch    *batch,
         entry->crc = rf_entry_encode(to, batch->instance->table, key, row);
         batch->max_hlc = row->version.hlc > batch->max_hlc ? row->version.hlc : batch->max_hlc;
     }
-    count(batch, &batch->next.state.census, &batch->group, present, entry);
+    count(batch, &batch->next.state.stats, &batch->group, present, entry);
     if (pass->began_ms != 0 &&
         rf_slice_cmp(key, rf_slice(pass->through, pass->through_size)) <= 0) {
-        count(batch, &pass->census, &batch->passed_group, present, entry);
+        count(batch, &pass->stats, &batch->passed_group, present, entry);
     }
     return rf_result(RF_OK);
 }
@@ -111,7 +111,7 @@ static struct rf_result write_entries(struct rf_engine_batch *batch, struct rf_s
         state.failed || array.failed
             ? rf_result(RF_NO_MEMORY)
             : rf_engine_write(instance->engine, instance->handle, (const void *)array.data,
-                              (uint32_t)(array.size / sizeof(first)), &batch->trouble);
+                              (uint32_t)(array.size / sizeof(first)), &batch->error);
     rf_buf_fini(&state);
     rf_buf_fini(&array);
     return result;
@@ -124,11 +124,11 @@ static struct rf_result read_back(struct rf_engine_batch *batch)
     struct rf_result result = rf_result(RF_OK);
     while (rf_ok(result) && rf_entries_next(&rest, &key, &value)) {
         struct rf_row_entry found;
-        result = rf_instance_get(batch->instance, key, false, &buf, &found, &batch->trouble);
+        result = rf_instance_get(batch->instance, key, false, &buf, &found, &batch->error);
         if (rf_ok(result) &&
             (!rf_row_exists(&found.row) || found.crc != rf_load_le(value.data, 4))) {
-            result = rf_trouble_set(&batch->trouble, RF_CORRUPT,
-                                    "the engine does not give back what it was just given");
+            result = rf_engine_error_set(&batch->error, RF_CORRUPT,
+                                         "the engine does not give back what it was just given");
         }
     }
     rf_buf_fini(&buf);
@@ -145,13 +145,13 @@ struct rf_result rf_engine_batch_write(struct rf_engine_batch *batch, enum rf_ba
     state->bound = batch->max_hlc > state->bound ? batch->max_hlc : state->bound;
     struct rf_result result = rf_journal_extend(
         batch->instance, state, listed ? rf_buf_slice(&batch->rows) : rf_slice(NULL, 0),
-        listed ? batch->max_hlc : 0, &journal, &batch->trouble);
+        listed ? batch->max_hlc : 0, &journal, &batch->error);
     if (rf_ok(result)) {
         result = write_entries(batch, rf_buf_slice(&journal));
     }
     rf_buf_fini(&journal);
     RF_TRY(result);
-    batch->next.stats = rf_engine_stats(batch->instance->engine, batch->instance->handle);
+    batch->next.usage = rf_engine_stats(batch->instance->engine, batch->instance->handle);
     batch->written = batch->next;
     if (purpose == RF_BATCH_OF_FILES) {
         RF_TRY(read_back(batch));

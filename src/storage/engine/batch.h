@@ -6,13 +6,13 @@
 #include "storage/engine/instance.h"
 
 struct rf_engine_batch {
-    struct rf_instance *instance;
-    struct rf_trouble   trouble;
-    struct rf_ledger    written; /* what the engine has */
-    struct rf_ledger    next;    /* and what it will have after the next write */
-    struct rf_buf       rows;    /* entries: see rf_entries_add */
-    uint64_t            max_hlc; /* of those */
-    bool                grouped; /* the table has key groups */
+    struct rf_instance     *instance;
+    struct rf_engine_error  error;
+    struct rf_instance_meta written; /* what the engine has */
+    struct rf_instance_meta next;    /* and what it will have after the next write */
+    struct rf_buf           rows;    /* entries: see rf_entries_add */
+    uint64_t                max_hlc; /* of those */
+    bool                    grouped; /* the table has key groups */
     /* The last group that was counted for the state, and for the pass (rf_largest_count). */
     struct rf_group_size group, passed_group;
 };

@@ -11,7 +11,7 @@ void rf_cursor_init(struct rf_cursor *cursor, const struct rf_instance *instance
                     uint64_t last_token, uint64_t above)
 {
     *cursor = (struct rf_cursor){.instance = instance, .last_token = last_token, .leap = LEAP_MIN};
-    rf_journal_init(&cursor->journal, &instance->ledger.state, above);
+    rf_journal_init(&cursor->journal, &instance->meta.state, above);
 }
 
 void rf_cursor_fini(struct rf_cursor *cursor)
@@ -90,7 +90,7 @@ static void walk_back(struct rf_cursor *cursor, struct rf_slice failed)
                                              .reverse = true};
         struct rf_slice             key, value;
         bool                        read = rf_ok(
-                                   rf_instance_scan(cursor->instance, &range, &cursor->chunk, &more, &cursor->trouble));
+                                   rf_instance_scan(cursor->instance, &range, &cursor->chunk, &more, &cursor->error));
         more = more && read;
         for (struct rf_slice rest = rf_buf_slice(&cursor->chunk);
              rf_entries_next(&rest, &key, &value);) {
@@ -118,14 +118,14 @@ static void pass_damage(struct rf_cursor *cursor)
         leap_tokens(cursor);
     }
     cursor->chunk_entries = 1;
-    cursor->trouble.rc = RF_OK;
+    cursor->error.rc = RF_OK;
 }
 
 static struct rf_result read_chunk(struct rf_cursor *cursor, const struct rf_entry_range *range)
 {
     bool more = false;
     cursor->rest = rf_slice(NULL, 0);
-    RF_TRY(rf_instance_scan(cursor->instance, range, &cursor->chunk, &more, &cursor->trouble));
+    RF_TRY(rf_instance_scan(cursor->instance, range, &cursor->chunk, &more, &cursor->error));
     cursor->rest = rf_buf_slice(&cursor->chunk);
     cursor->exhausted = !more;
     cursor->chunk_entries *= cursor->chunk_entries < CHUNK_MAX ? 2 : 1;
@@ -155,12 +155,12 @@ static struct rf_result next_stored(struct rf_cursor *cursor)
         } else if (rf_slice_cmp(key, from_of(cursor)) >= 0) { /* else a seek has passed it */
             set_from(cursor, key, true);
             struct rf_result valid =
-                rf_instance_decode(cursor->instance, key, value, &cursor->entry, &cursor->trouble);
+                rf_instance_decode(cursor->instance, key, value, &cursor->entry, &cursor->error);
             if (rf_ok(valid) || !cursor->salvages) {
                 cursor->leap = LEAP_MIN;
                 return valid;
             }
-            cursor->trouble.rc = RF_OK;
+            cursor->error.rc = RF_OK;
         }
     }
     cursor->end = true;
@@ -207,7 +207,7 @@ static struct rf_result previous_stored(struct rf_cursor *cursor)
     if (cursor->end) {
         return rf_result(RF_OK);
     }
-    RF_TRY(rf_instance_decode(cursor->instance, key, value, &cursor->entry, &cursor->trouble));
+    RF_TRY(rf_instance_decode(cursor->instance, key, value, &cursor->entry, &cursor->error));
     if (cursor->rest.size == 0) {
         set_before(cursor, cursor->entry.row.key);
     }
@@ -231,7 +231,7 @@ static struct rf_result next_listed(struct rf_cursor *cursor)
         cursor->end = is_past(cursor, from_of(cursor));
         if (!cursor->end) {
             RF_TRY(rf_journal_find(&cursor->journal, cursor->instance, from_of(cursor), &name,
-                                   &cursor->trouble));
+                                   &cursor->error));
         }
         if (cursor->journal.lists == NULL) {
             return next_stored(cursor);
@@ -241,11 +241,11 @@ static struct rf_result next_listed(struct rf_cursor *cursor)
             return rf_result(RF_OK);
         }
         if (name.size > cursor->instance->max_key) {
-            return rf_trouble_set(&cursor->trouble, RF_CORRUPT, "its journal failed its check");
+            return rf_engine_error_set(&cursor->error, RF_CORRUPT, "its journal failed its check");
         }
         set_from(cursor, name, true);
         RF_TRY(rf_instance_get(cursor->instance, name, false, &cursor->chunk, &cursor->entry,
-                               &cursor->trouble));
+                               &cursor->error));
     } while (!rf_row_exists(&cursor->entry.row)); /* a sweep has erased it */
     return rf_result(RF_OK);
 }

@@ -7,7 +7,7 @@
 
 struct rf_cursor {
     const struct rf_instance *instance;
-    struct rf_trouble         trouble;
+    struct rf_engine_error    error;
     uint64_t                  last_token;
     bool                      salvages; /* it passes what is damaged; set it after `init` */
     bool                      grouped;  /* likewise: a salvage must not pass whole tokens */

@@ -37,8 +37,8 @@ struct rf_instance *rf_instance_new(const struct rf_home *home, uint32_t partiti
              (unsigned long long)self->number);
     self->engine = rf_engine_take(engine);
     self->refs = 1;
-    self->ledger.state.batch = edit->size;
-    self->ledger.state.bound = edit->max_hlc;
+    self->meta.state.batch = edit->size;
+    self->meta.state.bound = edit->max_hlc;
     return self;
 }
 
@@ -67,8 +67,8 @@ struct rf_edit rf_instance_edit(const struct rf_instance *instance)
                             .file = instance->number,
                             .table = instance->table,
                             .level = instance->max_key,
-                            .size = instance->ledger.state.batch,
-                            .max_hlc = instance->ledger.state.bound};
+                            .size = instance->meta.state.batch,
+                            .max_hlc = instance->meta.state.bound};
 }
 
 bool rf_instance_is_volatile(const struct rf_instance *instance)
@@ -86,44 +86,44 @@ void rf_instance_back_off(struct rf_instance *instance, uint64_t now_ms)
     instance->failures++;
 }
 
-static void log_trouble(const struct rf_instance *instance, const struct rf_trouble *trouble)
+static void log_error(const struct rf_instance *instance, const struct rf_engine_error *error)
 {
     const struct rf_engine *engine = instance->engine;
-    if (trouble->rc == RF_CORRUPT) {
+    if (error->rc == RF_CORRUPT) {
         rf_log(rf_instance_is_volatile(instance) ? RF_LOG_WARN : RF_LOG_ERROR, "engine_lost_rows",
                "table=%s plugin=%s partition=%u why=\"%s\" text=\"this replica does not answer for "
                "the partition's keys until it has copied them from the others\"",
-               engine->table, engine->plugin, instance->partition, trouble->why);
-    } else if (trouble->rc == RF_DISK_RESERVE) {
+               engine->table, engine->plugin, instance->partition, error->text);
+    } else if (error->rc == RF_DISK_RESERVE) {
         rf_log(RF_LOG_ERROR, "engine_full",
                "table=%s plugin=%s partition=%u why=\"%s\" text=\"new values are refused, and "
                "acknowledged ones wait in table files\"",
-               engine->table, engine->plugin, instance->partition, trouble->why);
+               engine->table, engine->plugin, instance->partition, error->text);
     } else {
         rf_log(RF_LOG_ERROR, "engine_closed",
                "table=%s plugin=%s partition=%u why=\"%s\" text=\"the other replicas serve its "
                "rows, and new ones wait in table files\"",
-               engine->table, engine->plugin, instance->partition, trouble->why);
+               engine->table, engine->plugin, instance->partition, error->text);
     }
 }
 
-void rf_instance_note(struct rf_instance *instance, const struct rf_trouble *trouble,
+void rf_instance_note(struct rf_instance *instance, const struct rf_engine_error *error,
                       uint64_t now_ms)
 {
-    rf_assert(trouble->rc != RF_OK);
+    rf_assert(error->rc != RF_OK);
     if (instance->status == RF_INSTANCE_DAMAGED) {
         return;
     }
-    if (trouble->rc != instance->trouble.rc || strcmp(trouble->why, instance->trouble.why) != 0) {
-        log_trouble(instance, trouble);
+    if (error->rc != instance->error.rc || strcmp(error->text, instance->error.text) != 0) {
+        log_error(instance, error);
     }
-    instance->trouble = *trouble;
-    if (trouble->rc == RF_CORRUPT) {
+    instance->error = *error;
+    if (error->rc == RF_CORRUPT) {
         instance->status = RF_INSTANCE_DAMAGED;
         instance->retry_at_ms = 0;
         return;
     }
-    if (trouble->rc != RF_DISK_RESERVE || instance->status != RF_INSTANCE_OPEN) {
+    if (error->rc != RF_DISK_RESERVE || instance->status != RF_INSTANCE_OPEN) {
         instance->status = RF_INSTANCE_CLOSED;
     }
     if (now_ms >= instance->retry_at_ms) { /* reads that fail together count once */
@@ -335,38 +335,38 @@ static struct collector new_collector(const struct rf_entry_range *range, struct
 }
 
 static struct rf_result judge(const struct collector *collector, struct rf_result called,
-                              struct rf_trouble *trouble)
+                              struct rf_engine_error *error)
 {
     if (collector->fault != NULL) {
-        return rf_trouble_set(trouble, RF_CORRUPT, "%s", collector->fault);
+        return rf_engine_error_set(error, RF_CORRUPT, "%s", collector->fault);
     }
     return rf_ok(called) && collector->entries->failed ? rf_result(RF_NO_MEMORY) : called;
 }
 
 struct rf_result rf_instance_scan(const struct rf_instance    *instance,
                                   const struct rf_entry_range *range, struct rf_buf *entries,
-                                  bool *ret_more, struct rf_trouble *trouble)
+                                  bool *ret_more, struct rf_engine_error *error)
 {
     struct collector collector = new_collector(range, entries);
     rf_assert(range->first.size <= instance->max_key && range->last.size <= instance->max_key);
     struct rf_result called = rf_engine_scan(instance->engine, instance->handle, range->first,
-                                             range->last, range->reverse, &collector.sink, trouble);
+                                             range->last, range->reverse, &collector.sink, error);
     *ret_more = collector.declined;
-    return judge(&collector, called, trouble);
+    return judge(&collector, called, error);
 }
 
 /* @param ret_value borrows the buffer; empty: there is no entry */
 static struct rf_result get_value(const struct rf_instance *instance, struct rf_slice key,
                                   bool at_once, struct rf_buf *buf, struct rf_slice *ret_value,
-                                  struct rf_trouble *trouble)
+                                  struct rf_engine_error *error)
 {
     const struct rf_entry_range range = {.first = key, .last = key, .max_entries = 1};
     struct collector            collector = new_collector(&range, buf);
     rf_assert(key.size <= instance->max_key);
     RF_TRY(judge(
         &collector,
-        rf_engine_get(instance->engine, instance->handle, key, at_once, &collector.sink, trouble),
-        trouble));
+        rf_engine_get(instance->engine, instance->handle, key, at_once, &collector.sink, error),
+        error));
     struct rf_slice found = rf_buf_slice(buf);
     *ret_value = rf_slice(NULL, 0);
     (void)rf_entries_next(&found, &key, ret_value);
@@ -375,95 +375,96 @@ static struct rf_result get_value(const struct rf_instance *instance, struct rf_
 
 struct rf_result rf_instance_decode(const struct rf_instance *instance, struct rf_slice key,
                                     struct rf_slice value, struct rf_row_entry *ret_entry,
-                                    struct rf_trouble *trouble)
+                                    struct rf_engine_error *error)
 {
     if (!rf_ok(rf_entry_decode(instance->table, key, value, ret_entry)) ||
         rf_partition_of(instance->home, ret_entry->token) != instance->partition) {
-        return rf_trouble_set(trouble, RF_CORRUPT, "an entry failed its check");
+        return rf_engine_error_set(error, RF_CORRUPT, "an entry failed its check");
     }
     return rf_result(RF_OK);
 }
 
 struct rf_result rf_instance_get(const struct rf_instance *instance, struct rf_slice key,
                                  bool at_once, struct rf_buf *buf, struct rf_row_entry *ret_entry,
-                                 struct rf_trouble *trouble)
+                                 struct rf_engine_error *error)
 {
     struct rf_slice value;
-    RF_TRY(get_value(instance, key, at_once, buf, &value, trouble));
+    RF_TRY(get_value(instance, key, at_once, buf, &value, error));
     *ret_entry = (struct rf_row_entry){0};
     return value.size == 0 ? rf_result(RF_OK)
-                           : rf_instance_decode(instance, key, value, ret_entry, trouble);
+                           : rf_instance_decode(instance, key, value, ret_entry, error);
 }
 
 /* ---- Opening ------------------------------------------------------------------------------ */
 
 /* Replaces `known` by the state that the engine has, if that is this instance's, and not older. */
 static struct rf_result take_state(const struct rf_instance *instance, struct rf_slice value,
-                                   struct rf_engine_state *known, struct rf_trouble *trouble)
+                                   struct rf_engine_state *known, struct rf_engine_error *error)
 {
     struct rf_engine_state state = {.node = instance->home->identity.node,
                                     .table = instance->table,
                                     .instance = instance->number,
-                                    .census = RF_CENSUS_EMPTY};
+                                    .stats = RF_ROW_STATS_EMPTY};
     /* A manifest that was cut short has no bound. If the lost part named a first batch, a durable engine would have that. */
     bool is_new = known->bound == 0 || (known->bound == UINT64_MAX && known->batch == 0 &&
                                         !rf_instance_is_volatile(instance));
     if (value.size == 0 && !is_new) {
-        return rf_trouble_set(trouble, RF_CORRUPT, "%s",
-                              rf_instance_is_volatile(instance)
-                                  ? "the engine is volatile, and begins empty"
-                                  : "the engine is empty, but had rows");
+        return rf_engine_error_set(error, RF_CORRUPT, "%s",
+                                   rf_instance_is_volatile(instance)
+                                       ? "the engine is volatile, and begins empty"
+                                       : "the engine is empty, but had rows");
     }
     struct rf_result decoded =
         value.size == 0 ? rf_result(RF_OK) : rf_engine_state_decode(value, &state);
     if (decoded.rc == RF_WRONG_VERSION) {
-        return rf_trouble_set(trouble, RF_IO_ERROR, "a later release has written its entries");
+        return rf_engine_error_set(error, RF_IO_ERROR, "a later release has written its entries");
     }
     if (!rf_ok(decoded)) {
-        return rf_trouble_set(trouble, RF_CORRUPT, "its state failed its check");
+        return rf_engine_error_set(error, RF_CORRUPT, "its state failed its check");
     }
     if (state.node != instance->home->identity.node || state.table != instance->table ||
         state.instance != instance->number) {
-        return rf_trouble_set(trouble, RF_CORRUPT, "its directory is that of another instance");
+        return rf_engine_error_set(error, RF_CORRUPT, "its directory is that of another instance");
     }
     if (state.batch < known->batch) {
-        return rf_trouble_set(trouble, RF_CORRUPT,
-                              "the engine has gone back from batch %llu to %llu",
-                              (unsigned long long)known->batch, (unsigned long long)state.batch);
+        return rf_engine_error_set(
+            error, RF_CORRUPT, "the engine has gone back from batch %llu to %llu",
+            (unsigned long long)known->batch, (unsigned long long)state.batch);
     }
     *known = state;
     return rf_result(RF_OK);
 }
 
-struct rf_result rf_instance_open(struct rf_instance *instance, struct rf_ledger *ledger,
-                                  bool *ret_opened, struct rf_trouble *trouble)
+struct rf_result rf_instance_open(struct rf_instance *instance, struct rf_instance_meta *meta,
+                                  bool *ret_opened, struct rf_engine_error *error)
 {
     struct rf_engine *engine = instance->engine;
     struct rf_buf     buf = {0};
     struct rf_slice   value = {0};
     *ret_opened = false;
     if (rf_engine_ops(engine)->max_key < instance->max_key) {
-        return rf_trouble_set(trouble, RF_IO_ERROR,
-                              "this version of the plugin takes keys of %u bytes, and the one that "
-                              "wrote the entries took %u",
-                              rf_engine_ops(engine)->max_key, instance->max_key);
+        return rf_engine_error_set(
+            error, RF_IO_ERROR,
+            "this version of the plugin takes keys of %u bytes, and the one that "
+            "wrote the entries took %u",
+            rf_engine_ops(engine)->max_key, instance->max_key);
     }
     struct rf_result result = rf_instance_prepare(instance);
     /* On a full disk the engine is still opened, so that its rows can be read and deleted. */
     if (!rf_ok(result) && result.rc != RF_DISK_RESERVE) {
-        return rf_trouble_set(trouble, RF_IO_ERROR, "its directory: %s", rf_rc_text(result.rc));
+        return rf_engine_error_set(error, RF_IO_ERROR, "its directory: %s", rf_rc_text(result.rc));
     }
     RF_TRY(rf_engine_open(engine, instance->data_dir, instance->home->identity.n_partitions,
-                          &instance->handle, trouble));
+                          &instance->handle, error));
     *ret_opened = true;
-    result = get_value(instance, rf_engine_state_key(), false, &buf, &value, trouble);
+    result = get_value(instance, rf_engine_state_key(), false, &buf, &value, error);
     if (rf_ok(result)) {
-        result = take_state(instance, value, &ledger->state, trouble);
+        result = take_state(instance, value, &meta->state, error);
     }
     rf_buf_fini(&buf);
-    ledger->pass.began_ms = 0; /* a batch that has failed may have arrived */
+    meta->pass.began_ms = 0; /* a batch that has failed may have arrived */
     if (rf_ok(result)) {
-        ledger->stats = rf_engine_stats(engine, instance->handle);
+        meta->usage = rf_engine_stats(engine, instance->handle);
     }
     return result;
 }

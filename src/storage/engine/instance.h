@@ -15,21 +15,21 @@ enum rf_instance_status {
     RF_INSTANCE_DAMAGED, /* entries are lost; what can be read moves to a file */
 };
 
-/* A sweep visits the rows in slices, and transfers run in between. Both keep the census of the rows behind it. */
+/* A sweep visits the rows in slices, and transfers run in between. Both keep the statistics of the rows behind it. */
 struct rf_pass {
-    uint64_t         began_ms; /* 0: no sweep is under way */
-    uint64_t         layout;   /* under which it has removed all unowned rows so far; 0: none */
-    struct rf_census census;
-    uint8_t          through[RF_ENTRY_KEY_MAX]; /* the key of the last entry that it has visited */
-    uint32_t         through_size;
+    uint64_t            began_ms; /* 0: no sweep is under way */
+    uint64_t            layout;   /* under which it has removed all unowned rows so far; 0: none */
+    struct rf_row_stats stats;
+    uint8_t  through[RF_ENTRY_KEY_MAX]; /* the key of the last entry that it has visited */
+    uint32_t through_size;
 };
 
-/* What a writer keeps up to date. A job works on a copy, which the owner takes over at its end. */
-struct rf_ledger {
+/* The metadata that a writer keeps up to date. A job works on a copy, which the owner takes over at its end. */
+struct rf_instance_meta {
     /* Until the instance is open, it has only batch and bound, as the manifest knows them. A bound of UINT64_MAX is not known. */
     struct rf_engine_state  state;
     struct rf_pass          pass;
-    struct rf_storage_stats stats;
+    struct rf_storage_stats usage; /* as the engine reports it */
 };
 
 struct rf_instance {
@@ -51,10 +51,10 @@ struct rf_instance {
     uint32_t                calls; /* reads and jobs that another thread has got */
     bool                    has_handle;
     enum rf_instance_status status;
-    struct rf_trouble       trouble;     /* the last one, until a batch or an `open` succeeds */
+    struct rf_engine_error  error;       /* the last one, until a batch or an `open` succeeds */
     uint32_t                failures;    /* in a row */
     uint64_t                retry_at_ms; /* no job opens or writes it before */
-    struct rf_ledger        ledger;
+    struct rf_instance_meta meta;
     /* Reads under way, and those of them that began before the part last dropped a memtable or a file. */
     uint32_t reads, stale_reads;
     uint64_t drops;
@@ -73,8 +73,8 @@ struct rf_instance *rf_instance_take(struct rf_instance *instance);
 void rf_instance_drop(struct rf_instance *instance);
 /* The edit that records its last batch and its bound. */
 struct rf_edit rf_instance_edit(const struct rf_instance *instance);
-/* A call or a job has gone wrong. Closes the instance or gives it up, as the trouble says, and logs that. */
-void rf_instance_note(struct rf_instance *instance, const struct rf_trouble *trouble,
+/* A call or a job has gone wrong. Closes the instance or gives it up, as the error says, and logs that. */
+void rf_instance_note(struct rf_instance *instance, const struct rf_engine_error *error,
                       uint64_t now_ms);
 /* Lets jobs wait a second before the next try, and twice as long after each further failure, up to a minute. */
 void rf_instance_back_off(struct rf_instance *instance, uint64_t now_ms);
@@ -97,7 +97,7 @@ static inline bool rf_instance_fits(const struct rf_instance *instance, struct r
 /* Does it refuse new values? */
 static inline bool rf_instance_is_full(const struct rf_instance *instance)
 {
-    return instance->ledger.stats.full != 0 || instance->trouble.rc == RF_DISK_RESERVE;
+    return instance->meta.usage.full != 0 || instance->error.rc == RF_DISK_RESERVE;
 }
 
 bool rf_instance_is_volatile(const struct rf_instance *instance);
@@ -114,12 +114,13 @@ RF_CHECKED struct rf_result rf_instance_read_about(struct rf_fs fs, const char *
                                                    struct rf_engine_about *ret_about);
 RF_CHECKED struct rf_result rf_instance_remove_dir(const struct rf_instance *instance);
 
-/* ---- Calls. Thread: any. Block. They return RF_OK, RF_NO_MEMORY, or the code of the trouble. */
+/* ---- Calls. Thread: any. Block. They return RF_OK, RF_NO_MEMORY, or the code of the error. */
 
-/* Opens the engine, and checks that its state is not older than the ledger's, which it then replaces.
+/* Opens the engine, and checks that its state is not older than that in `meta`, which it then replaces.
  * @param ret_opened there is a handle, also after a failure */
-RF_CHECKED struct rf_result rf_instance_open(struct rf_instance *instance, struct rf_ledger *ledger,
-                                             bool *ret_opened, struct rf_trouble *trouble);
+RF_CHECKED struct rf_result rf_instance_open(struct rf_instance      *instance,
+                                             struct rf_instance_meta *meta, bool *ret_opened,
+                                             struct rf_engine_error *error);
 
 /* Entries in a buffer, one after another: u32 size of the key, u32 size of the value, key, value. */
 uint8_t *rf_entries_add(struct rf_buf *entries, struct rf_slice key,
@@ -133,22 +134,22 @@ struct rf_entry_range {
     bool            keys_only;
     bool            reverse; /* from `last` down to `first` */
 };
-/* Puts the first entries of the range into the emptied buffer, and checks their order. After trouble it has those that came before.
+/* Puts the first entries of the range into the emptied buffer, and checks their order. After an error it has those that came before.
  * @param ret_more the range may have further ones */
 RF_CHECKED struct rf_result rf_instance_scan(const struct rf_instance    *instance,
                                              const struct rf_entry_range *range,
                                              struct rf_buf *entries, bool *ret_more,
-                                             struct rf_trouble *trouble);
+                                             struct rf_engine_error *error);
 /* Finds and checks the row with this entry key. ret_entry borrows the buffer; its row has version 0 if there is none.
  * @param at_once as for rf_engine_get */
 RF_CHECKED struct rf_result rf_instance_get(const struct rf_instance *instance, struct rf_slice key,
                                             bool at_once, struct rf_buf *buf,
-                                            struct rf_row_entry *ret_entry,
-                                            struct rf_trouble   *trouble);
+                                            struct rf_row_entry    *ret_entry,
+                                            struct rf_engine_error *error);
 /* Checks an entry of a row, which ret_entry borrows. */
 RF_CHECKED struct rf_result rf_instance_decode(const struct rf_instance *instance,
                                                struct rf_slice key, struct rf_slice value,
-                                               struct rf_row_entry *ret_entry,
-                                               struct rf_trouble   *trouble);
+                                               struct rf_row_entry    *ret_entry,
+                                               struct rf_engine_error *error);
 
 #endif

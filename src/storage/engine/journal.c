@@ -15,7 +15,7 @@ static struct rf_slice end_of_list(uint64_t batch, uint8_t room[RF_PIECE_KEY_SIZ
 /* ---- Writing ------------------------------------------------------------------------------ */
 
 static struct rf_result erase_list(const struct rf_instance *instance, uint64_t batch,
-                                   struct rf_buf *entries, struct rf_trouble *trouble)
+                                   struct rf_buf *entries, struct rf_engine_error *error)
 {
     uint8_t               first[RF_PIECE_KEY_SIZE + 1] = {0}, last[RF_PIECE_KEY_SIZE];
     struct rf_buf         found = {0};
@@ -27,11 +27,11 @@ static struct rf_result erase_list(const struct rf_instance *instance, uint64_t 
     struct rf_result result = rf_result(RF_OK);
     for (bool more = true; more && rf_ok(result);) {
         struct rf_slice key, value;
-        result = rf_instance_scan(instance, &range, &found, &more, trouble);
+        result = rf_instance_scan(instance, &range, &found, &more, error);
         for (struct rf_slice rest = rf_buf_slice(&found);
              rf_ok(result) && rf_entries_next(&rest, &key, &value);) {
             if (key.size != RF_PIECE_KEY_SIZE || rf_slice_eq(key, range.last)) {
-                result = rf_trouble_set(trouble, RF_CORRUPT, "its journal failed its check");
+                result = rf_engine_error_set(error, RF_CORRUPT, "its journal failed its check");
             } else {
                 (void)rf_entries_add(entries, key, 0);
                 memcpy(first, key.data, key.size);
@@ -90,9 +90,9 @@ static void leave_unlisted(struct rf_engine_state *state, uint64_t max_hlc)
 
 struct rf_result rf_journal_extend(struct rf_instance *instance, struct rf_engine_state *state,
                                    struct rf_slice rows, uint64_t max_hlc, struct rf_buf *entries,
-                                   struct rf_trouble *trouble)
+                                   struct rf_engine_error *error)
 {
-    uint64_t room = state->census.rows / SHARE;
+    uint64_t room = state->stats.rows / SHARE;
     uint64_t added = count_entries(rows);
     if (added > room) {
         leave_unlisted(state, max_hlc);
@@ -110,7 +110,7 @@ struct rf_result rf_journal_extend(struct rf_instance *instance, struct rf_engin
             break;
         }
         atomic_store(&instance->first_listed, list->batch + 1);
-        RF_TRY(erase_list(instance, list->batch, entries, trouble));
+        RF_TRY(erase_list(instance, list->batch, entries, error));
         leave_unlisted(state, list->max_hlc);
         named -= list->rows;
     }
@@ -152,7 +152,7 @@ void rf_journal_fini(struct rf_journal *journal)
 
 /* Loads the next piece of the list that may have names of this token or a later one. */
 static struct rf_result load_piece(struct rf_list_reader *list, const struct rf_instance *instance,
-                                   uint64_t token, struct rf_trouble *trouble)
+                                   uint64_t token, struct rf_engine_error *error)
 {
     uint8_t         first[RF_PIECE_KEY_SIZE], last[RF_PIECE_KEY_SIZE];
     struct rf_slice key, value;
@@ -164,7 +164,7 @@ static struct rf_result load_piece(struct rf_list_reader *list, const struct rf_
                                          .last = end_of_list(list->next.batch, last),
                                          .max_entries = 1};
     list->name = list->names = rf_slice(NULL, 0);
-    RF_TRY(rf_instance_scan(instance, &range, &list->piece, &more, trouble));
+    RF_TRY(rf_instance_scan(instance, &range, &list->piece, &more, error));
     struct rf_slice found = rf_buf_slice(&list->piece);
     list->end = !rf_entries_next(&found, &key, &value);
     if (list->end) {
@@ -172,18 +172,18 @@ static struct rf_result load_piece(struct rf_list_reader *list, const struct rf_
     }
     if (!rf_ok(rf_piece_open(key, value, &list->next, &list->names)) ||
         list->next.number == UINT32_MAX) {
-        return rf_trouble_set(trouble, RF_CORRUPT, "its journal failed its check");
+        return rf_engine_error_set(error, RF_CORRUPT, "its journal failed its check");
     }
     list->next.number++;
     return rf_result(RF_OK);
 }
 
 static struct rf_result advance(struct rf_list_reader *list, const struct rf_instance *instance,
-                                struct rf_slice from, struct rf_trouble *trouble)
+                                struct rf_slice from, struct rf_engine_error *error)
 {
     while (!list->end && rf_slice_cmp(list->name, from) < 0) {
         if (list->names.size == 0) {
-            RF_TRY(load_piece(list, instance, rf_entry_token(from), trouble));
+            RF_TRY(load_piece(list, instance, rf_entry_token(from), error));
         } else {
             list->name = rf_piece_next(&list->names);
         }
@@ -193,12 +193,12 @@ static struct rf_result advance(struct rf_list_reader *list, const struct rf_ins
 
 struct rf_result rf_journal_find(struct rf_journal *journal, const struct rf_instance *instance,
                                  struct rf_slice from, struct rf_slice *ret_name,
-                                 struct rf_trouble *trouble)
+                                 struct rf_engine_error *error)
 {
     struct rf_slice lowest = {0};
     for (uint32_t i = 0; i < journal->n; i++) {
         struct rf_list_reader *list = &journal->lists[i];
-        RF_TRY(advance(list, instance, from, trouble));
+        RF_TRY(advance(list, instance, from, error));
         if (!list->end && (lowest.size == 0 || rf_slice_cmp(list->name, lowest) < 0)) {
             lowest = list->name;
         }

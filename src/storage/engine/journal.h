@@ -12,7 +12,7 @@
 RF_CHECKED struct rf_result rf_journal_extend(struct rf_instance     *instance,
                                               struct rf_engine_state *state, struct rf_slice rows,
                                               uint64_t max_hlc, struct rf_buf *entries,
-                                              struct rf_trouble *trouble);
+                                              struct rf_engine_error *error);
 
 /* ---- Reading */
 
@@ -39,6 +39,6 @@ void rf_journal_fini(struct rf_journal *journal);
 RF_CHECKED struct rf_result rf_journal_find(struct rf_journal        *journal,
                                             const struct rf_instance *instance,
                                             struct rf_slice from, struct rf_slice *ret_name,
-                                            struct rf_trouble *trouble);
+                                            struct rf_engine_error *error);
 
 #endif

@@ -21,7 +21,7 @@ struct rf_engine_status {
     uint64_t memory_bytes;           /* as the engine says */
     uint64_t waiting_bytes;          /* of table files whose rows are to move into the engine */
     char     former[64];             /* the plugin of the leaving instances */
-    char     why[400];               /* the first trouble; "": none */
+    char     why[400];               /* the first error; "": none */
 };
 
 void rf_engine_status_add(struct rf_engine_status *sum, const struct rf_engine_status *other);

@@ -134,8 +134,8 @@ struct rf_job *rf_jobs_flush_largest(struct rf_jobs *jobs, const struct rf_parti
     }
     struct rf_job *job = largest == NULL ? NULL : begin_of(jobs, largest);
     if (job != NULL && !largest->table->traits->own) {
-        job->as.rewrite.sieve.policy.bloom_bits_per_key = RECOVERY_BLOOM_BITS;
-        job->as.rewrite.sieve.policy.codec = RF_SST_LZ4;
+        job->as.rewrite.filter.policy.bloom_bits_per_key = RECOVERY_BLOOM_BITS;
+        job->as.rewrite.filter.policy.codec = RF_SST_LZ4;
     }
     return job;
 }

@@ -4,7 +4,7 @@
 
 #include "base/assert.h"
 #include "storage/file/sst_writer.h"
-#include "storage/job/sieve.h"
+#include "storage/job/compaction_filter.h"
 #include "storage/part/merge_rows.h"
 
 #define RF_RECORD_MAX 16u /* damages recorded by one job */
@@ -24,14 +24,14 @@ struct rf_job_ops {
 /* Flush and merge: rows are written into new files, which take the place of a memtable or of other files. */
 struct rf_rewrite {
     enum { RF_REWRITE_START, RF_REWRITE_ROWS, RF_REWRITE_COMMIT } phase;
-    struct rf_sieve       sieve;
-    struct rf_data_file **inputs; /* none: a flush */
-    uint32_t              n_inputs;
-    struct rf_data_file **outputs;
-    uint32_t              n_outputs, max_outputs;
-    uint32_t              output_level;
-    uint64_t              output_max_bytes; /* 0: one file */
-    struct rf_edit instance; /* with sieve.drops_moved: the state in which it has those rows */
+    struct rf_compaction_filter filter;
+    struct rf_data_file       **inputs; /* none: a flush */
+    uint32_t                    n_inputs;
+    struct rf_data_file       **outputs;
+    uint32_t                    n_outputs, max_outputs;
+    uint32_t                    output_level;
+    uint64_t                    output_max_bytes; /* 0: one file */
+    struct rf_edit instance; /* with filter.drops_moved: the state in which it has those rows */
     struct rf_log_point
          flushed; /* the part's records before it are in files once the job has committed */
     bool drop;    /* the inputs are not needed any more: there is no output */

@@ -91,7 +91,7 @@ static void end_merge(struct rf_jobs *jobs, struct rf_job *job, struct rf_result
     struct rf_rewrite *self = &job->as.rewrite;
     rf_assert(jobs->merge.running != 0 && self->n_inputs != 0);
     jobs->merge.running--;
-    if (self->sieve.drops_former) {
+    if (self->filter.drops_former) {
         rf_former_end(job->part);
     }
     if (self->major && result.rc != RF_CONFLICT) {
@@ -182,9 +182,9 @@ static struct rf_job *begin_of(struct rf_jobs *jobs, struct rf_part *part)
         former = former || rf_former_possible(part, self->inputs[i]);
     }
     /* Without memory for a copy of the marks, only whole files can go. */
-    self->sieve.drops_former =
-        rf_former_known(part) && (self->drop || (former && self->sieve.marks != NULL));
-    if (self->sieve.drops_former) {
+    self->filter.drops_former =
+        rf_former_known(part) && (self->drop || (former && self->filter.marks != NULL));
+    if (self->filter.drops_former) {
         rf_former_begin(part);
     }
     jobs->merge.running++;
@@ -200,8 +200,8 @@ static void flush_late_values(struct rf_jobs *jobs, struct rf_part *part)
         const struct rf_sst_info *info = rf_sst_info(part->files[i]->sst);
         newest = info->max_hlc > newest ? info->max_hlc : newest;
     }
-    if (part->instance != NULL && part->instance->ledger.state.bound > newest) {
-        newest = part->instance->ledger.state.bound;
+    if (part->instance != NULL && part->instance->meta.state.bound > newest) {
+        newest = part->instance->meta.state.bound;
     }
     uint64_t oldest = rf_part_memory_min_hlc(part, false);
     if (oldest <= newest && rf_hlc_ms(oldest) + part->table->policy.tombstone_grace_ms <=

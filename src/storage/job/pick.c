@@ -194,7 +194,7 @@ static bool fits(const struct rf_part *part, const struct rf_pick *pick, uint64_
 }
 
 /* A file is bad when a repaired loss covers all of its tokens, or the token of a key group. While it exists, no merge drops a dead
- * row of these tokens (is_lost in sieve.c). */
+ * row of these tokens (is_lost in compaction_filter.c). */
 static bool is_bad(const struct rf_part *part, const struct rf_sst_info *info)
 {
     for (uint32_t i = 0; i < part->losses.n_damages; i++) {

@@ -54,17 +54,17 @@ struct rf_job *rf_rewrite_new(struct rf_jobs *jobs, const struct rf_job_ops *ops
     self->outputs = RF_NEW_ARRAY(struct rf_data_file *, max_outputs);
     if (self->inputs == NULL || self->outputs == NULL ||
         !rf_ok(rf_part_reserve(part, max_outputs)) ||
-        !rf_sieve_init(&self->sieve, jobs, part, part->files, n_inputs != 0)) {
+        !rf_compaction_filter_init(&self->filter, jobs, part, part->files, n_inputs != 0)) {
         rf_job_cancel(job);
         return NULL;
     }
-    self->sieve.inputs = self->inputs;
-    self->sieve.n_inputs = n_inputs;
-    self->sieve.instance = part->instance;
+    self->filter.inputs = self->inputs;
+    self->filter.n_inputs = n_inputs;
+    self->filter.instance = part->instance;
     /* A restart would replay all rows of a flush without a position, so that flush purges nothing. */
     if (n_inputs == 0 && self->flushed.seq == 0) {
-        self->sieve.memory_min_hlc = 0;
-        self->sieve.forgets_seen = false;
+        self->filter.memory_min_hlc = 0;
+        self->filter.forgets_seen = false;
     }
     return job;
 }
@@ -74,7 +74,7 @@ void rf_rewrite_leave_moved(struct rf_job *job, enum rf_moved moved)
     struct rf_rewrite *self = &job->as.rewrite;
     rf_assert(rf_moved_is_done(moved) && job->part->instance != NULL);
     self->drop = moved == RF_MOVED_ALL;
-    self->sieve.drops_moved = true;
+    self->filter.drops_moved = true;
     self->instance = rf_instance_edit(job->part->instance);
 }
 
@@ -94,7 +94,7 @@ void rf_rewrite_fini(struct rf_job *job)
     release_space(job, 0);
     rf_merge_rows_fini(&self->merge);
     rf_sst_writer_free(self->writer);
-    rf_sieve_fini(&self->sieve);
+    rf_compaction_filter_fini(&self->filter);
     rf_mem_free(self->inputs);
     rf_mem_free(self->outputs);
 }
@@ -109,8 +109,8 @@ static bool is_known_damage(void *argument, uint32_t input, const struct rf_sst_
     bool                     known = false;
     (void)why; /* a damaged block may also fail with EIO */
     rf_assert(input < self->n_inputs);
-    for (uint32_t i = 0; i < self->sieve.n_lost; i++) {
-        const struct rf_damage *lost = &self->sieve.lost[i];
+    for (uint32_t i = 0; i < self->filter.n_lost; i++) {
+        const struct rf_damage *lost = &self->filter.lost[i];
         known =
             known || (lost->recorded && rf_damage_covers(lost, self->inputs[input]->sst, block));
     }
@@ -136,7 +136,7 @@ static struct rf_result start(struct rf_job *job)
         const struct rf_sst_info *info = rf_sst_info(self->inputs[i]->sst);
         may_shrink = may_shrink || info->tombstones != 0 || info->min_expiry_ms <= job->wall_ms;
         self->in_bytes += info->file_size;
-        self->room += rf_merge_room(info, self->sieve.policy.codec);
+        self->room += rf_merge_room(info, self->filter.policy.codec);
         RF_TRY(rf_merge_rows_add_whole_sst(&self->merge, self->inputs[i]->sst));
     }
     if (self->room != 0) { /* a merge that would find no space does not begin */
@@ -202,7 +202,7 @@ static struct rf_result open_output(struct rf_job *job)
                                      .level = self->output_level,
                                      .separates = self->separates,
                                      .uncached = self->uncached};
-    return rf_output_open(job, job->part->partition, &self->sieve.policy, options, &self->writer);
+    return rf_output_open(job, job->part->partition, &self->filter.policy, options, &self->writer);
 }
 
 static struct rf_result close_output(struct rf_job *job)
@@ -222,13 +222,13 @@ static struct rf_result close_output(struct rf_job *job)
     return rf_result(RF_OK);
 }
 
-/* Writes what the sieve leaves of the merge's current row. */
+/* Writes what the compaction filter leaves of the merge's current row. */
 static struct rf_result write_row(struct rf_job *job)
 {
     struct rf_rewrite   *self = &job->as.rewrite;
     const struct rf_row *row = self->merge.row;
     rf_slow_assert(rf_partition_of(job->home, self->merge.token) == job->part->partition->number);
-    RF_TRY(rf_sieve_row(&self->sieve, self->merge.token, &row));
+    RF_TRY(rf_compaction_filter_row(&self->filter, self->merge.token, &row));
     if (row == NULL) {
         return rf_result(RF_OK);
     }
@@ -303,11 +303,11 @@ static struct rf_result commit(struct rf_job *job)
     if (self->flushed.seq != 0) { /* a dropped table gives up its entry */
         edits[n++] = (struct rf_edit){
             .kind = RF_EDIT_FLUSHED,
-            .table = self->sieve.policy.id,
-            .flushed = self->sieve.policy.dropped ? (struct rf_log_point){0} : self->flushed};
+            .table = self->filter.policy.id,
+            .flushed = self->filter.policy.dropped ? (struct rf_log_point){0} : self->flushed};
     }
     /* With the old bound, a read after a restart would skip the instance, which alone has the rows by then. */
-    if (self->sieve.drops_moved) {
+    if (self->filter.drops_moved) {
         edits[n++] = self->instance;
     }
     struct rf_result result =
@@ -323,7 +323,7 @@ static struct rf_result commit(struct rf_job *job)
 struct rf_result rf_rewrite_step(struct rf_job *job)
 {
     struct rf_rewrite *self = &job->as.rewrite;
-    if (self->sieve.drops_former && atomic_load(&job->part->former.stop)) {
+    if (self->filter.drops_former && atomic_load(&job->part->former.stop)) {
         return rf_result(RF_CONFLICT);
     }
     return self->phase == RF_REWRITE_START  ? start(job)
@@ -359,7 +359,7 @@ void rf_rewrite_take_outputs(struct rf_jobs *jobs, struct rf_job *job)
         rf_part_insert(job->part, self->outputs[i]);
     }
     self->n_outputs = 0;
-    rf_sieve_count(&self->sieve, jobs, job->part);
+    rf_compaction_filter_count(&self->filter, jobs, job->part);
     rf_jobs_files_changed(jobs, job->part);
 }
 

@@ -180,7 +180,7 @@ static void end_part(struct rf_jobs *jobs, struct rf_part *part)
     part->work.hold = RF_HOLD_NONE;
     part->work.look = true; /* merges and flushes had to wait */
     jobs->flush.due = jobs->engines.due = true;
-    if (!copies && part->instance != NULL && part->instance->ledger.state.bound != 0) {
+    if (!copies && part->instance != NULL && part->instance->meta.state.bound != 0) {
         part->work.hold = RF_HOLD_COPY;
         return;
     }

@@ -245,7 +245,7 @@ void rf_search_miss_instance(struct rf_search *search, uint64_t bound)
 }
 
 bool rf_search_instance(struct rf_search *search, const struct rf_instance *instance,
-                        uint64_t bound, bool at_once, struct rf_trouble *trouble)
+                        uint64_t bound, bool at_once, struct rf_engine_error *error)
 {
     uint8_t             key[RF_ENTRY_KEY_MAX];
     struct rf_row_entry entry;
@@ -253,7 +253,7 @@ bool rf_search_instance(struct rf_search *search, const struct rf_instance *inst
         rf_buf_fini(&search->room->entry);
     }
     struct rf_result got = rf_instance_get(instance, rf_entry_key(search->token, search->key, key),
-                                           at_once, &search->room->entry, &entry, trouble);
+                                           at_once, &search->room->entry, &entry, error);
     if (got.rc == RF_PENDING) {
         return false;
     }
@@ -271,9 +271,9 @@ bool rf_search_instance(struct rf_search *search, const struct rf_instance *inst
 static bool search_instance(const struct rf_tables *tables, struct rf_search *search,
                             const struct rf_part *part, bool cached_only)
 {
-    struct rf_instance *instance = part->instance;
-    uint64_t            bound = instance->ledger.state.bound;
-    struct rf_trouble   trouble;
+    struct rf_instance    *instance = part->instance;
+    uint64_t               bound = instance->meta.state.bound;
+    struct rf_engine_error error;
     if (!rf_search_needs_instance(search, instance, bound)) {
         return true;
     }
@@ -286,10 +286,10 @@ static bool search_instance(const struct rf_tables *tables, struct rf_search *se
         (cached_only && (rf_engine_ops(instance->engine)->capabilities & RF_GETS_AT_ONCE) == 0)) {
         return false;
     }
-    trouble.rc = RF_OK;
-    bool asked = rf_search_instance(search, instance, bound, cached_only, &trouble);
-    if (trouble.rc != RF_OK) {
-        rf_instance_note(instance, &trouble, tables->place->mono_ms);
+    error.rc = RF_OK;
+    bool asked = rf_search_instance(search, instance, bound, cached_only, &error);
+    if (error.rc != RF_OK) {
+        rf_instance_note(instance, &error, tables->place->mono_ms);
     }
     return asked;
 }

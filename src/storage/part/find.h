@@ -69,7 +69,7 @@ bool rf_search_needs_instance(const struct rf_search *search, const struct rf_in
 /* Asks the instance. If it gives no answer, its rows up to the bound count as unreadable. False: it would wait, which it must not
  * with `at_once`. Thread: any. Blocks: calls the engine. */
 bool rf_search_instance(struct rf_search *search, const struct rf_instance *instance,
-                        uint64_t bound, bool at_once, struct rf_trouble *trouble);
+                        uint64_t bound, bool at_once, struct rf_engine_error *error);
 /* The instance cannot be asked, or its answer does not count. Thread: any. */
 void rf_search_miss_instance(struct rf_search *search, uint64_t bound);
 

@@ -464,7 +464,7 @@ static struct rf_result init(struct rf_scan *scan, const struct rf_part *part,
             scan->files[scan->n_files++] = part->files[i];
         }
     }
-    if (part->instance != NULL && part->instance->ledger.state.bound > scan->op.window.from &&
+    if (part->instance != NULL && part->instance->meta.state.bound > scan->op.window.from &&
         scan->n_spans != 0) {
         scan->cursor = RF_NEW(struct rf_cursor);
         RF_TRY(rf_result(scan->cursor == NULL ? RF_NO_MEMORY : RF_OK));
@@ -532,7 +532,7 @@ struct rf_result rf_scan_begin(struct rf_tables *tables, const struct rf_store_o
     scan->wall_ms = tables->place->wall_ms;
     scan->losses_over = tables->losses.over;
     /* Until an instance with an unknown bound is open, nobody knows which versions the list of recent ones lacks. */
-    bool unsure = part->instance != NULL && part->instance->ledger.state.bound == UINT64_MAX;
+    bool unsure = part->instance != NULL && part->instance->meta.state.bound == UINT64_MAX;
     if (rf_ok(begun) &&
         (unsure || prefers_rows(scan, part) || !count_recent(scan, &part->recent))) {
         /* No client waits for a scan of spans or of the node's own tables. If files have some of its rows, it runs outside the owner
@@ -592,9 +592,9 @@ void rf_scan_miss_instance(struct rf_scan *scan)
     scan->result = rf_result(RF_IO_ERROR);
 }
 
-const struct rf_trouble *rf_scan_trouble(const struct rf_scan *scan)
+const struct rf_engine_error *rf_scan_error(const struct rf_scan *scan)
 {
-    return &scan->cursor->trouble;
+    return &scan->cursor->error;
 }
 
 bool rf_scan_is_lookup(const struct rf_scan *scan)

@@ -16,7 +16,7 @@ void rf_scan_run(struct rf_scan *scan);
 bool rf_scan_needs_instance(const struct rf_scan *scan);
 void rf_scan_miss_instance(struct rf_scan *scan);
 /* What went wrong with the instance in `run`. */
-const struct rf_trouble *rf_scan_trouble(const struct rf_scan *scan);
+const struct rf_engine_error *rf_scan_error(const struct rf_scan *scan);
 /* Does it only read one group, or look up the keys that an index of its prefix names? */
 bool rf_scan_is_lookup(const struct rf_scan *scan);
 /* The table's policy when the scan began. */

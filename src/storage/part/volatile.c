@@ -62,7 +62,7 @@ bool rf_volatile_awaits_refill(const struct rf_part *part)
 {
     const struct rf_instance *instance = part->instance;
     bool                      awaits =
-        is_volatile(part) && instance->ledger.state.bound != 0 &&
+        is_volatile(part) && instance->meta.state.bound != 0 &&
         (instance->status == RF_INSTANCE_OPENING || instance->status == RF_INSTANCE_DAMAGED);
     for (uint32_t i = 0; i < part->losses.n_damages; i++) {
         awaits = awaits || (part->losses.damages[i].of_volatile && !part->losses.damages[i].whole);

@@ -37,9 +37,9 @@ void           rf_engine_job_hold(struct rf_engine_job *job, struct rf_data_file
 void rf_engine_job_cancel(struct rf_job *job);
 /* RF_CONFLICT if the job is to give up. Thread: the job's. */
 RF_CHECKED struct rf_result rf_engine_job_go_on(const struct rf_engine_job *job);
-/* The job has failed: notes its trouble with the engine, or else logs the result. */
+/* The job has failed: notes its error with the engine, or else logs the result. */
 void rf_engine_job_failed(struct rf_jobs *jobs, const struct rf_job *job,
-                          const struct rf_trouble *trouble, struct rf_result result);
+                          const struct rf_engine_error *error, struct rf_result result);
 /* May the part's instance get a batch now? */
 bool rf_engine_takes_batches(const struct rf_jobs *jobs, const struct rf_part *part);
 /* Must the instance be copied into a file, or must that copy be kept? */

@@ -11,7 +11,7 @@ struct export
     struct rf_table_policy policy;
     struct rf_cursor       cursor;
     bool                   started;
-    struct rf_census       expected, found;
+    struct rf_row_stats    expected, found;
     uint64_t               number, reserved;
     struct rf_sst_writer  *writer;
     struct rf_data_file   *file;
@@ -38,7 +38,7 @@ static struct rf_result copy_row(struct rf_job *job, struct export *self)
     rf_space_release(job->space, used);
     self->reserved -= used;
     self->job.bytes += size;
-    rf_census_add(&self->found, entry);
+    rf_row_stats_add(&self->found, entry);
     return rf_sst_writer_add(self->writer, entry->token, &entry->row);
 }
 
@@ -47,8 +47,8 @@ static struct rf_result finish(struct rf_job *job, struct export *self)
     job->done = true;
     if (!self->cursor.salvages && (self->found.rows != self->expected.rows ||
                                    self->found.crc_sum != self->expected.crc_sum)) {
-        return rf_trouble_set(
-            &self->cursor.trouble, RF_CORRUPT, "its %llu rows are not the %llu that were written",
+        return rf_engine_error_set(
+            &self->cursor.error, RF_CORRUPT, "its %llu rows are not the %llu that were written",
             (unsigned long long)self->found.rows, (unsigned long long)self->expected.rows);
     }
     return self->writer == NULL
@@ -88,14 +88,14 @@ static void end(struct rf_jobs *jobs, struct rf_job *job, struct rf_result resul
     if (rf_ok(result) || result.rc == RF_CONFLICT || part->instance != self->job.instance) {
         return;
     }
-    rf_engine_job_failed(jobs, job, &self->cursor.trouble, result);
+    rf_engine_job_failed(jobs, job, &self->cursor.error, result);
     if (part->engine.sweep == RF_SWEEP_RENEWING) {
         part->engine.sweep = RF_SWEEP_NONE;
     }
-    if (self->cursor.trouble.rc == RF_OK) {
+    if (self->cursor.error.rc == RF_OK) {
         rf_snapshot_copy_failed(jobs, part, result);
     }
-    if (self->cursor.trouble.rc == RF_OK || self->cursor.salvages) {
+    if (self->cursor.error.rc == RF_OK || self->cursor.salvages) {
         part->engine.retry_at_ms = jobs->place->mono_ms + RETRY_MS;
     }
 }
@@ -155,7 +155,7 @@ struct rf_job *rf_export_begin(struct rf_jobs *jobs, struct rf_part *part)
     if (job != NULL) {
         struct export *self = (struct export *)job->engine;
         self->policy = part->table->policy;
-        self->expected = instance->ledger.state.census;
+        self->expected = instance->meta.state.stats;
         self->number = part->engine.spare_file;
         part->engine.spare_file = 0;
         rf_cursor_init(&self->cursor, instance, UINT64_MAX, 0);

@@ -152,7 +152,7 @@ static struct rf_job *begin_retire(struct rf_jobs *jobs, struct rf_part *part)
     static const struct rf_job_ops ops = {
         .name = "end of an instance", .step = commit, .end = end_retire, .fini = fini};
     struct rf_instance *instance = part->instance;
-    uint64_t            bound = instance->ledger.state.bound;
+    uint64_t            bound = instance->meta.state.bound;
     struct rf_job      *job = rf_ok(rf_part_reserve(part, 1))
                                   ? new_job(jobs, &ops, part, rf_instance_take(instance))
                                   : NULL;
@@ -193,7 +193,7 @@ static bool must_retire(const struct rf_jobs *jobs, const struct rf_part *part)
         return false;
     }
     /* Without a handle nothing can be salvaged, unless the node has closed it because it stops. */
-    return part->engine.has_export || instance->ledger.state.bound == 0 ||
+    return part->engine.has_export || instance->meta.state.bound == 0 ||
            (damaged && !instance->has_handle && !jobs->engines.stopping);
 }
 

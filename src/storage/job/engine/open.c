@@ -5,10 +5,10 @@
 /* ---- Opening ------------------------------------------------------------------------------ */
 
 struct opening {
-    struct rf_engine_job job;
-    struct rf_ledger     ledger;
-    struct rf_trouble    trouble;
-    bool                 opened;
+    struct rf_engine_job    job;
+    struct rf_instance_meta meta;
+    struct rf_engine_error  error;
+    bool                    opened;
 };
 
 /* A batch whose `write` did not return may be visible without being durable. A transfer would find its rows there, write nothing, and let
@@ -16,10 +16,10 @@ struct opening {
 static struct rf_result confirm(struct opening *self)
 {
     struct rf_engine_batch batch = {
-        .instance = self->job.instance, .written = self->ledger, .next = self->ledger};
+        .instance = self->job.instance, .written = self->meta, .next = self->meta};
     struct rf_result result = rf_engine_batch_write(&batch, RF_BATCH_OF_SWEEP);
-    self->ledger = batch.written;
-    self->trouble = batch.trouble;
+    self->meta = batch.written;
+    self->error = batch.error;
     rf_engine_batch_fini(&batch);
     return result.rc == RF_DISK_RESERVE ? rf_result(RF_OK) : result;
 }
@@ -27,10 +27,10 @@ static struct rf_result confirm(struct opening *self)
 static struct rf_result step_open(struct rf_job *job)
 {
     struct opening *self = (struct opening *)job->engine;
-    uint64_t        known = self->ledger.state.batch;
+    uint64_t        known = self->meta.state.batch;
     job->done = true;
-    RF_TRY(rf_instance_open(self->job.instance, &self->ledger, &self->opened, &self->trouble));
-    return self->ledger.state.batch == known ? rf_result(RF_OK) : confirm(self);
+    RF_TRY(rf_instance_open(self->job.instance, &self->meta, &self->opened, &self->error));
+    return self->meta.state.batch == known ? rf_result(RF_OK) : confirm(self);
 }
 
 static void end_open(struct rf_jobs *jobs, struct rf_job *job, struct rf_result result)
@@ -39,22 +39,22 @@ static void end_open(struct rf_jobs *jobs, struct rf_job *job, struct rf_result 
     struct rf_instance *instance = self->job.instance;
     instance->has_handle = self->opened;
     if (!rf_ok(result)) {
-        if (self->trouble.rc == RF_OK) {
-            (void)rf_trouble_set(&self->trouble, RF_IO_ERROR, "%s", rf_rc_text(result.rc)).rc;
+        if (self->error.rc == RF_OK) {
+            (void)rf_engine_error_set(&self->error, RF_IO_ERROR, "%s", rf_rc_text(result.rc)).rc;
         }
-        rf_engine_job_failed(jobs, job, &self->trouble, result);
+        rf_engine_job_failed(jobs, job, &self->error, result);
         return;
     }
-    if (instance->trouble.rc != RF_OK) {
+    if (instance->error.rc != RF_OK) {
         rf_log(RF_LOG_INFO, "engine_opened", "table=%s plugin=%s partition=%u",
                instance->engine->table, instance->engine->plugin, instance->partition);
     }
-    if (self->ledger.state.bound != instance->ledger.state.bound) {
-        rf_recent_miss(&self->job.part->recent, self->ledger.state.bound);
+    if (self->meta.state.bound != instance->meta.state.bound) {
+        rf_recent_miss(&self->job.part->recent, self->meta.state.bound);
     }
-    instance->ledger = self->ledger;
+    instance->meta = self->meta;
     instance->status = RF_INSTANCE_OPEN;
-    instance->trouble.rc = RF_OK;
+    instance->error.rc = RF_OK;
 }
 
 struct rf_job *rf_engine_open_begin(struct rf_jobs *jobs, struct rf_part *part)
@@ -69,7 +69,7 @@ struct rf_job *rf_engine_open_begin(struct rf_jobs *jobs, struct rf_part *part)
     }
     struct rf_job *job = rf_engine_job_new(jobs, &ops, part, instance, sizeof(struct opening));
     if (job != NULL) {
-        ((struct opening *)job->engine)->ledger = instance->ledger;
+        ((struct opening *)job->engine)->meta = instance->meta;
     }
     return job;
 }

@@ -89,15 +89,16 @@ bool rf_engine_takes_batches(const struct rf_jobs *jobs, const struct rf_part *p
 
 /* ---- Taking note -------------------------------------------------------------------------- */
 
-static void explain_closed(const struct rf_engine *engine, struct rf_trouble *ret_trouble)
+static void explain_closed(const struct rf_engine *engine, struct rf_engine_error *ret_error)
 {
     if (engine->use != NULL) {
-        (void)rf_trouble_set(ret_trouble, RF_IO_ERROR, "the plugin is switched off").rc;
+        (void)rf_engine_error_set(ret_error, RF_IO_ERROR, "the plugin is switched off").rc;
     } else if (engine->plugin[0] == 0) {
-        (void)rf_trouble_set(ret_trouble, RF_IO_ERROR, "the file that names its plugin is lost").rc;
+        (void)rf_engine_error_set(ret_error, RF_IO_ERROR, "the file that names its plugin is lost")
+            .rc;
     } else {
-        (void)rf_trouble_set(ret_trouble, RF_IO_ERROR, "%s",
-                             engine->why[0] != 0 ? engine->why : "its plugin is not loaded")
+        (void)rf_engine_error_set(ret_error, RF_IO_ERROR, "%s",
+                                  engine->why[0] != 0 ? engine->why : "its plugin is not loaded")
             .rc;
     }
 }
@@ -118,9 +119,9 @@ static void follow_policy(struct rf_jobs *jobs, struct rf_part *part)
     }
     if (idle && instance->status == RF_INSTANCE_OPENING && !part->table->policy.dropped &&
         !rf_engine_is_usable(instance->engine)) {
-        struct rf_trouble trouble;
-        explain_closed(instance->engine, &trouble);
-        rf_instance_note(instance, &trouble, jobs->place->mono_ms);
+        struct rf_engine_error error;
+        explain_closed(instance->engine, &error);
+        rf_instance_note(instance, &error, jobs->place->mono_ms);
     }
 }
 
@@ -137,9 +138,9 @@ static void relieve_full(struct rf_jobs *jobs, struct rf_part *part)
 {
     struct rf_instance *instance = part->instance;
     uint64_t            now_ms = jobs->place->mono_ms;
-    if (instance->trouble.rc == RF_DISK_RESERVE && instance->status == RF_INSTANCE_OPEN &&
+    if (instance->error.rc == RF_DISK_RESERVE && instance->status == RF_INSTANCE_OPEN &&
         now_ms >= instance->retry_at_ms && !has_waiting_rows(part)) {
-        instance->trouble.rc = RF_OK; /* no transfer is left that could show that there is space */
+        instance->error.rc = RF_OK; /* no transfer is left that could show that there is space */
     }
     if (rf_instance_is_full(instance) && now_ms >= part->engine.flush_at_ms &&
         rf_part_want_flush(part)) {
@@ -294,11 +295,11 @@ struct rf_result rf_engine_job_go_on(const struct rf_engine_job *job)
 }
 
 void rf_engine_job_failed(struct rf_jobs *jobs, const struct rf_job *job,
-                          const struct rf_trouble *trouble, struct rf_result result)
+                          const struct rf_engine_error *error, struct rf_result result)
 {
     struct rf_instance *instance = job->engine->instance;
-    if (trouble->rc != RF_OK) {
-        rf_instance_note(instance, trouble, jobs->place->mono_ms);
+    if (error->rc != RF_OK) {
+        rf_instance_note(instance, error, jobs->place->mono_ms);
     } else if (result.rc != RF_CONFLICT) {
         jobs->counters.failed++;
         rf_log(RF_LOG_ERROR, "job_failed", "shard=%u kind=%s partition=%u text=\"%s\"", job->shard,

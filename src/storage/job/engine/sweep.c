@@ -12,11 +12,11 @@
 #define IDLE_SWEEPS_MAX 9u
 
 struct sweep {
-    struct rf_engine_job   job; /* its files are all of the part's */
-    struct rf_cursor       cursor;
-    struct rf_sieve        sieve;
-    struct rf_engine_batch batch;
-    bool                   started, cleans_up, ended_pass;
+    struct rf_engine_job        job; /* its files are all of the part's */
+    struct rf_cursor            cursor;
+    struct rf_compaction_filter filter;
+    struct rf_engine_batch      batch;
+    bool                        started, cleans_up, ended_pass;
 };
 
 /* ---- Steps -------------------------------------------------------------------------------- */
@@ -43,7 +43,7 @@ static struct rf_result sweep_row(struct sweep *self)
     const struct rf_row       *row = &present->row;
     struct rf_row_entry        left = *present;
     struct rf_pass            *pass = &self->batch.next.pass;
-    RF_TRY(rf_sieve_row(&self->sieve, present->token, &row));
+    RF_TRY(rf_compaction_filter_row(&self->filter, present->token, &row));
     if (row != &present->row) {
         left.row = row == NULL ? (struct rf_row){0} : *row;
         RF_TRY(rf_engine_batch_replace(&self->batch, present, &left));
@@ -61,12 +61,12 @@ static struct rf_result end_pass(struct sweep *self)
 {
     struct rf_engine_state *state = &self->batch.next.state;
     struct rf_pass         *pass = &self->batch.next.pass;
-    if (pass->census.rows != state->census.rows || pass->census.crc_sum != state->census.crc_sum) {
-        return rf_trouble_set(
-            &self->batch.trouble, RF_CORRUPT, "its %llu rows are not the %llu that were written",
-            (unsigned long long)pass->census.rows, (unsigned long long)state->census.rows);
+    if (pass->stats.rows != state->stats.rows || pass->stats.crc_sum != state->stats.crc_sum) {
+        return rf_engine_error_set(
+            &self->batch.error, RF_CORRUPT, "its %llu rows are not the %llu that were written",
+            (unsigned long long)pass->stats.rows, (unsigned long long)state->stats.rows);
     }
-    state->census = pass->census;
+    state->stats = pass->stats;
     state->swept_ms = pass->began_ms;
     state->swept_layout = pass->layout;
     pass->began_ms = 0;
@@ -114,17 +114,16 @@ static struct rf_result step(struct rf_job *job)
 static uint64_t count_removable(const struct rf_part *part, uint64_t wall_ms)
 {
     const struct rf_table_policy *policy = &part->table->policy;
-    const struct rf_census       *census = &part->instance->ledger.state.census;
-    const struct rf_sst_info      info = {.rows =
-                                         census->rows > census->dead ? census->rows : census->dead,
-                                          .tombstones = census->dead,
-                                          .expiring = census->expiring,
-                                          .min_dead_hlc = census->min_dead_hlc,
-                                          .max_dead_hlc = census->max_dead_hlc,
-                                          .min_expiry_ms = census->min_expiry_ms,
-                                          .max_expiry_ms = census->max_expiry_ms};
-    uint64_t                      dead = 0;
-    if (census->dead != 0 && !rf_losses_in_range(&part->losses, 0, UINT64_MAX)) {
+    const struct rf_row_stats    *stats = &part->instance->meta.state.stats;
+    const struct rf_sst_info info = {.rows = stats->rows > stats->dead ? stats->rows : stats->dead,
+                                     .tombstones = stats->dead,
+                                     .expiring = stats->expiring,
+                                     .min_dead_hlc = stats->min_dead_hlc,
+                                     .max_dead_hlc = stats->max_dead_hlc,
+                                     .min_expiry_ms = stats->min_expiry_ms,
+                                     .max_expiry_ms = stats->max_expiry_ms};
+    uint64_t                 dead = 0;
+    if (stats->dead != 0 && !rf_losses_in_range(&part->losses, 0, UINT64_MAX)) {
         enum rf_settling what =
             rf_conflict_keeps_siblings(policy->conflict) ? RF_SETTLING_HINTS : RF_SETTLING_READS;
         uint64_t settled = rf_marks_settled(part->marks, what, (struct rf_span){0, UINT64_MAX});
@@ -138,15 +137,15 @@ static uint64_t count_removable(const struct rf_part *part, uint64_t wall_ms)
 static bool is_worth_it(const struct rf_part *part, uint64_t wall_ms)
 {
     uint64_t removable = count_removable(part, wall_ms);
-    return removable != 0 && (removable * SHARE >= part->instance->ledger.state.census.rows ||
+    return removable != 0 && (removable * SHARE >= part->instance->meta.state.stats.rows ||
                               rf_instance_is_full(part->instance));
 }
 
 bool rf_sweep_cleans_up(const struct rf_part *part)
 {
-    const struct rf_engine_state *state = &part->instance->ledger.state;
+    const struct rf_engine_state *state = &part->instance->meta.state;
     return rf_former_known(part) && state->swept_layout != part->former.layout &&
-           state->census.rows != 0 && !rf_marks_cover(part->marks, (struct rf_span){0, UINT64_MAX});
+           state->stats.rows != 0 && !rf_marks_cover(part->marks, (struct rf_span){0, UINT64_MAX});
 }
 
 /* Few engines give the space of deleted rows back to the disk, or stop counting it. A new instance does, so that is what an operator's
@@ -154,8 +153,8 @@ bool rf_sweep_cleans_up(const struct rf_part *part)
 static void end_for_operator(const struct rf_jobs *jobs, struct rf_part *part)
 {
     const struct rf_instance     *instance = part->instance;
-    const struct rf_engine_state *state = &instance->ledger.state;
-    bool                          is_hollow = state->census.dead * SHARE >= state->census.rows;
+    const struct rf_engine_state *state = &instance->meta.state;
+    bool                          is_hollow = state->stats.dead * SHARE >= state->stats.rows;
     bool renews = part->engine.sweep != RF_SWEEP_NONE && state->bound != 0 &&
                   !rf_instance_is_volatile(instance) &&
                   (is_hollow || !rf_space_is_ample(jobs->disk->space));
@@ -164,9 +163,9 @@ static void end_for_operator(const struct rf_jobs *jobs, struct rf_part *part)
 
 static bool is_due(const struct rf_jobs *jobs, struct rf_part *part)
 {
-    const struct rf_ledger *ledger = &part->instance->ledger;
-    uint64_t                now_ms = jobs->place->mono_ms, wall_ms = jobs->place->wall_ms;
-    if (ledger->state.census.rows == 0) {
+    const struct rf_instance_meta *meta = &part->instance->meta;
+    uint64_t                       now_ms = jobs->place->mono_ms, wall_ms = jobs->place->wall_ms;
+    if (meta->state.stats.rows == 0) {
         end_for_operator(jobs, part);
         return false;
     }
@@ -176,12 +175,12 @@ static bool is_due(const struct rf_jobs *jobs, struct rf_part *part)
     if (jobs->merge.off || now_ms < part->engine.sweep_at_ms) {
         return false;
     }
-    if (ledger->pass.began_ms != 0 || rf_sweep_cleans_up(part) ||
+    if (meta->pass.began_ms != 0 || rf_sweep_cleans_up(part) ||
         (jobs->scrub.interval_ms != 0 &&
-         wall_ms >= ledger->state.swept_ms + jobs->scrub.interval_ms)) {
+         wall_ms >= meta->state.swept_ms + jobs->scrub.interval_ms)) {
         return true;
     }
-    if (wall_ms < ledger->state.swept_ms + ((uint64_t)REST_MS << part->engine.idle_sweeps)) {
+    if (wall_ms < meta->state.swept_ms + ((uint64_t)REST_MS << part->engine.idle_sweeps)) {
         return false;
     }
     part->engine.sweep_at_ms = now_ms + RF_ENGINE_RETRY_MS; /* the estimate passes all ranges */
@@ -195,7 +194,7 @@ static void end(struct rf_jobs *jobs, struct rf_job *job, struct rf_result resul
     struct sweep          *self = (struct sweep *)job->engine;
     struct rf_part        *part = self->job.part;
     struct rf_part_engine *engine = &part->engine;
-    self->job.instance->ledger = self->batch.written;
+    self->job.instance->meta = self->batch.written;
     if (self->cleans_up) {
         rf_former_end(part);
     }
@@ -203,8 +202,8 @@ static void end(struct rf_jobs *jobs, struct rf_job *job, struct rf_result resul
         return;
     }
     if (!rf_ok(result)) {
-        bool of_reading = self->cursor.trouble.rc != RF_OK;
-        rf_engine_job_failed(jobs, job, of_reading ? &self->cursor.trouble : &self->batch.trouble,
+        bool of_reading = self->cursor.error.rc != RF_OK;
+        rf_engine_job_failed(jobs, job, of_reading ? &self->cursor.error : &self->batch.error,
                              result);
         engine->sweep_at_ms = jobs->place->mono_ms + REST_MS;
         if (result.rc != RF_CONFLICT) {
@@ -212,7 +211,7 @@ static void end(struct rf_jobs *jobs, struct rf_job *job, struct rf_result resul
         }
         return;
     }
-    rf_sieve_count(&self->sieve, jobs, part);
+    rf_compaction_filter_count(&self->filter, jobs, part);
     engine->sweep_at_ms = 0;
     if (self->ended_pass) {
         engine->note_due = true;
@@ -229,7 +228,7 @@ static void fini(struct rf_job *job)
 {
     struct sweep *self = (struct sweep *)job->engine;
     rf_cursor_fini(&self->cursor);
-    rf_sieve_fini(&self->sieve);
+    rf_compaction_filter_fini(&self->filter);
     rf_engine_batch_fini(&self->batch);
 }
 
@@ -260,16 +259,17 @@ struct rf_job *rf_sweep_begin(struct rf_jobs *jobs, struct rf_part *part)
     }
     rf_cursor_init(&self->cursor, part->instance, UINT64_MAX, 0);
     rf_engine_batch_init(&self->batch, part->instance, rf_has_groups(&part->table->policy.groups));
-    if (!rf_sieve_init(&self->sieve, jobs, part, self->job.files, true)) {
+    if (!rf_compaction_filter_init(&self->filter, jobs, part, self->job.files, true)) {
         rf_engine_job_cancel(job);
         return NULL;
     }
-    self->cleans_up = self->sieve.drops_former = rf_former_known(part) && self->sieve.marks != NULL;
+    self->cleans_up = self->filter.drops_former =
+        rf_former_known(part) && self->filter.marks != NULL;
     uint64_t layout = self->cleans_up ? part->former.layout : 0;
     if (pass->began_ms == 0 || part->engine.sweep == RF_SWEEP_WANTED) {
         *pass = (struct rf_pass){.began_ms = job->wall_ms == 0 ? 1 : job->wall_ms,
                                  .layout = layout,
-                                 .census = RF_CENSUS_EMPTY};
+                                 .stats = RF_ROW_STATS_EMPTY};
     }
     pass->layout = pass->layout == layout ? layout : 0;
     if (part->engine.sweep == RF_SWEEP_WANTED) {

@@ -61,7 +61,7 @@ static struct rf_result move_row(struct transfer *self, uint64_t token, const st
     uint8_t             key[RF_ENTRY_KEY_MAX];
     struct rf_row_entry present, joined = {.token = token};
     RF_TRY(rf_instance_get(self->job.instance, rf_entry_key(token, row->key, key), false,
-                           &self->present, &present, &self->batch.trouble));
+                           &self->present, &present, &self->batch.error));
     RF_TRY(rf_row_join(&present.row, row, &joined.row));
     struct rf_result result = rf_result(RF_OK);
     bool             is_new = joined.row.key.data != present.row.key.data;
@@ -83,7 +83,7 @@ static struct rf_result write_batch(struct transfer *self)
                                                                       : RF_BATCH_OF_FILES));
     /* Files may have far more than the engine can hold. A memtable has little, and only what was acknowledged. */
     self->only_shrinks =
-        self->only_shrinks || (self->memtable == NULL && self->batch.written.stats.full != 0);
+        self->only_shrinks || (self->memtable == NULL && self->batch.written.usage.full != 0);
     return rf_result(RF_OK);
 }
 
@@ -116,7 +116,7 @@ static struct rf_result step(struct rf_job *job)
 static enum rf_moved outcome_of(const struct transfer *self, struct rf_result result)
 {
     if (!rf_ok(result)) {
-        bool lacks_space = self->batch.trouble.rc == RF_DISK_RESERVE;
+        bool lacks_space = self->batch.error.rc == RF_DISK_RESERVE;
         return lacks_space && self->only_shrinks ? RF_MOVED_SOME : RF_MOVED_NONE;
     }
     return self->n_left != 0                              ? RF_MOVED_SOME
@@ -130,19 +130,19 @@ static void end(struct rf_jobs *jobs, struct rf_job *job, struct rf_result resul
     struct transfer    *self = (struct transfer *)job->engine;
     struct rf_instance *instance = self->job.instance;
     struct rf_part     *part = self->job.part;
-    bool                wrote = self->batch.written.state.batch != instance->ledger.state.batch;
-    instance->ledger = self->batch.written;
+    bool                wrote = self->batch.written.state.batch != instance->meta.state.batch;
+    instance->meta = self->batch.written;
     if (part->instance != instance) {
         return;
     }
     if (!rf_ok(result)) {
         rf_note_unreadable(jobs, part, &self->merge, self->job.files, self->job.n_files, result.rc);
-        rf_engine_job_failed(jobs, job, &self->batch.trouble, result);
-        if (self->batch.trouble.rc == RF_OK && result.rc != RF_CONFLICT) {
+        rf_engine_job_failed(jobs, job, &self->batch.error, result);
+        if (self->batch.error.rc == RF_OK && result.rc != RF_CONFLICT) {
             rf_instance_back_off(instance, jobs->place->mono_ms);
         }
     } else if (wrote && !self->only_shrinks && instance->status == RF_INSTANCE_OPEN) {
-        instance->trouble.rc = RF_OK;
+        instance->error.rc = RF_OK;
         instance->failures = 0;
     }
     /* An instance that has lost rows may have lost these, too. */
@@ -186,7 +186,7 @@ static struct rf_job *new_transfer(struct rf_jobs *jobs, struct rf_part *part)
     rf_engine_batch_init(&self->batch, part->instance, rf_has_groups(&part->table->policy.groups));
     self->marks = rf_former_known(part) ? rf_marks_copy(part->marks) : NULL;
     self->owned = (struct rf_span){1, 0}; /* none */
-    if (state->census.rows == 0) {        /* as if it was swept just now */
+    if (state->stats.rows == 0) {         /* as if it was swept just now */
         state->swept_ms = jobs->place->wall_ms;
         state->swept_layout = self->marks == NULL ? 0 : part->former.layout;
     }
@@ -221,9 +221,8 @@ struct rf_job *rf_transfer_files_begin(struct rf_jobs *jobs, struct rf_part *par
         return NULL;
     }
     bool waits = jobs->place->mono_ms < instance->retry_at_ms;
-    bool only_shrinks =
-        instance->ledger.stats.full != 0 || (waits && rf_instance_is_full(instance));
-    if (waits && instance->trouble.rc != RF_DISK_RESERVE) {
+    bool only_shrinks = instance->meta.usage.full != 0 || (waits && rf_instance_is_full(instance));
+    if (waits && instance->error.rc != RF_DISK_RESERVE) {
         return NULL;
     }
     for (uint32_t i = part->n_files;

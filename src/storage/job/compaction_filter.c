@@ -1,4 +1,4 @@
-#include "storage/job/sieve.h"
+#include "storage/job/compaction_filter.h"
 
 #include "base/assert.h"
 #include "base/mem.h"
@@ -12,10 +12,11 @@ static bool is_young(const struct rf_jobs *jobs, const struct rf_memtable *memta
     return memtable == NULL || rf_memtable_first_seq(memtable) >= jobs->tables->hints_seq;
 }
 
-bool rf_sieve_init(struct rf_sieve *sieve, const struct rf_jobs *jobs, const struct rf_part *part,
-                   struct rf_data_file *const *files, bool with_frozen)
+bool rf_compaction_filter_init(struct rf_compaction_filter *filter, const struct rf_jobs *jobs,
+                               const struct rf_part *part, struct rf_data_file *const *files,
+                               bool with_frozen)
 {
-    *sieve = (struct rf_sieve){
+    *filter = (struct rf_compaction_filter){
         .policy = part->table->policy,
         .marks = rf_marks_copy(part->marks), /* without memory nothing has settled */
         .wall_ms = jobs->place->wall_ms,
@@ -25,45 +26,46 @@ bool rf_sieve_init(struct rf_sieve *sieve, const struct rf_jobs *jobs, const str
         .kept = {1, 0}}; /* none */
     /* A restart must not replay a value from the log without the tombstone that this job leaves out. So the segments of earlier
      * runs must be gone, and everything logged in this run must be durable. */
-    sieve->drops_dead = part->table->traits->drops_dead && atomic_load(&jobs->old_log->gone) &&
-                        rf_wal_durable_seq(jobs->log->wal) + 1 == rf_wal_next_seq(jobs->log->wal);
-    sieve->forgets_seen = sieve->memory_min_hlc != 0 && is_young(jobs, part->active) &&
-                          (!with_frozen || is_young(jobs, part->frozen));
-    sieve->lost = RF_NEW_ARRAY(struct rf_damage, part->losses.n_damages + 1);
-    sieve->filters = RF_NEW_ARRAY(struct rf_sst_block, part->n_files + 1);
-    if (sieve->lost == NULL || sieve->filters == NULL) {
+    filter->drops_dead = part->table->traits->drops_dead && atomic_load(&jobs->old_log->gone) &&
+                         rf_wal_durable_seq(jobs->log->wal) + 1 == rf_wal_next_seq(jobs->log->wal);
+    filter->forgets_seen = filter->memory_min_hlc != 0 && is_young(jobs, part->active) &&
+                           (!with_frozen || is_young(jobs, part->frozen));
+    filter->lost = RF_NEW_ARRAY(struct rf_damage, part->losses.n_damages + 1);
+    filter->blooms = RF_NEW_ARRAY(struct rf_sst_block, part->n_files + 1);
+    if (filter->lost == NULL || filter->blooms == NULL) {
         return false;
     }
-    sieve->n_files = part->n_files;
-    for (; sieve->n_lost < part->losses.n_damages; sieve->n_lost++) {
-        sieve->lost[sieve->n_lost] = part->losses.damages[sieve->n_lost];
+    filter->n_files = part->n_files;
+    for (; filter->n_lost < part->losses.n_damages; filter->n_lost++) {
+        filter->lost[filter->n_lost] = part->losses.damages[filter->n_lost];
     }
     return true;
 }
 
-void rf_sieve_fini(struct rf_sieve *sieve)
+void rf_compaction_filter_fini(struct rf_compaction_filter *filter)
 {
-    for (uint32_t i = 0; i < sieve->n_files; i++) {
-        rf_sst_block_fini(&sieve->filters[i]);
+    for (uint32_t i = 0; i < filter->n_files; i++) {
+        rf_sst_block_fini(&filter->blooms[i]);
     }
-    rf_mem_free(sieve->filters);
-    rf_mem_free(sieve->lost);
-    rf_marks_free(sieve->marks);
-    rf_blob_drop(sieve->row.blob);
+    rf_mem_free(filter->blooms);
+    rf_mem_free(filter->lost);
+    rf_marks_free(filter->marks);
+    rf_blob_drop(filter->row.blob);
 }
 
-void rf_sieve_count(const struct rf_sieve *sieve, struct rf_jobs *jobs, struct rf_part *part)
+void rf_compaction_filter_count(const struct rf_compaction_filter *filter, struct rf_jobs *jobs,
+                                struct rf_part *part)
 {
-    jobs->counters.dropped_rows += sieve->dropped;
-    jobs->counters.former_rows += sieve->former;
-    jobs->counters.expired_hints += sieve->expired_hints;
-    jobs->counters.expired_values += sieve->expired;
-    if (sieve->former != 0) {
+    jobs->counters.dropped_rows += filter->dropped;
+    jobs->counters.former_rows += filter->former;
+    jobs->counters.expired_hints += filter->expired_hints;
+    jobs->counters.expired_values += filter->expired;
+    if (filter->former != 0) {
         part->former.purged_ms = jobs->place->wall_ms;
     }
 }
 
-static bool is_input(const struct rf_sieve *self, const struct rf_data_file *file)
+static bool is_input(const struct rf_compaction_filter *self, const struct rf_data_file *file)
 {
     for (uint32_t i = 0; i < self->n_inputs; i++) {
         if (self->inputs[i] == file) {
@@ -75,8 +77,8 @@ static bool is_input(const struct rf_sieve *self, const struct rf_data_file *fil
 
 /* May the instance, or a file that is not among the inputs, hold an older version of the row? @param immortal only files with
  * values that never expire count. */
-static bool has_older(const struct rf_sieve *self, uint64_t token, const struct rf_row *row,
-                      bool immortal)
+static bool has_older(const struct rf_compaction_filter *self, uint64_t token,
+                      const struct rf_row *row, bool immortal)
 {
     if (self->instance != NULL && rf_instance_fits(self->instance, row->key)) {
         return true;
@@ -87,7 +89,7 @@ static bool has_older(const struct rf_sieve *self, uint64_t token, const struct 
         bool                       counts =
             info->min_hlc <= row->version.hlc && (!immortal || rf_purge_immortal_rows(info) != 0);
         if (counts && !is_input(self, file) &&
-            rf_sst_probe(file->sst, &self->filters[i], token, row->key,
+            rf_sst_probe(file->sst, &self->blooms[i], token, row->key,
                          rf_sst_key_hash(token, row->key)) != RF_SST_ABSENT) {
             return true;
         }
@@ -95,7 +97,7 @@ static bool has_older(const struct rf_sieve *self, uint64_t token, const struct 
     return false;
 }
 
-static bool is_lost(const struct rf_sieve *self, uint64_t token)
+static bool is_lost(const struct rf_compaction_filter *self, uint64_t token)
 {
     bool lost = self->keeps_all;
     for (uint32_t i = 0; i < self->n_lost; i++) {
@@ -105,7 +107,8 @@ static bool is_lost(const struct rf_sieve *self, uint64_t token)
 }
 
 /* Have all owners had the row for so long that nobody can bring an older one any more? forget_seen decides it for sets. */
-static bool is_settled(const struct rf_sieve *self, uint64_t token, const struct rf_row *row)
+static bool is_settled(const struct rf_compaction_filter *self, uint64_t token,
+                       const struct rf_row *row)
 {
     struct rf_span span = {token, token};
     uint64_t       settled = rf_marks_settled(self->marks, RF_SETTLING_READS, span);
@@ -113,7 +116,8 @@ static bool is_settled(const struct rf_sieve *self, uint64_t token, const struct
            row->version.hlc <= rf_purge_floor(&self->policy, settled);
 }
 
-static bool may_leave_out(const struct rf_sieve *self, uint64_t token, const struct rf_row *row)
+static bool may_leave_out(const struct rf_compaction_filter *self, uint64_t token,
+                          const struct rf_row *row)
 {
     if (self->policy.dropped) {
         return true;
@@ -130,14 +134,14 @@ static bool may_leave_out(const struct rf_sieve *self, uint64_t token, const str
 }
 
 /* Has the node given up the token's range? */
-static bool is_former(struct rf_sieve *self, uint64_t token)
+static bool is_former(struct rf_compaction_filter *self, uint64_t token)
 {
     bool kept = token >= self->kept.first && token <= self->kept.last;
     return !kept && !rf_marks_find(self->marks, token, &self->kept);
 }
 
 /* Can the whole row be left out? Counts it then. */
-static bool leave_out(struct rf_sieve *self, uint64_t token, const struct rf_row *row)
+static bool leave_out(struct rf_compaction_filter *self, uint64_t token, const struct rf_row *row)
 {
     if (self->drops_former && is_former(self, token)) {
         self->former++;
@@ -155,7 +159,8 @@ static bool leave_out(struct rf_sieve *self, uint64_t token, const struct rf_row
 
 /* Removes the settled records of seen writes from a row with siblings. The records stay if another file, a memtable or a lost block
  * may hold a replaced value of the key, because that value would return. *row gets version 0 when nothing is left. */
-static struct rf_result forget_seen(const struct rf_sieve *self, uint64_t token, struct rf_row *row)
+static struct rf_result forget_seen(const struct rf_compaction_filter *self, uint64_t token,
+                                    struct rf_row *row)
 {
     struct rf_span span = {token, token};
     uint64_t       settled = rf_marks_settled(self->marks, RF_SETTLING_HINTS, span);
@@ -176,7 +181,8 @@ static struct rf_result forget_seen(const struct rf_sieve *self, uint64_t token,
 }
 
 /* Removes expired siblings and settled records of seen writes. */
-static struct rf_result thin_set(struct rf_sieve *self, uint64_t token, const struct rf_row **row)
+static struct rf_result thin_set(struct rf_compaction_filter *self, uint64_t token,
+                                 const struct rf_row **row)
 {
     const uint8_t *before = (*row)->value.data;
     RF_TRY(rf_set_drop_expired(*row, self->wall_ms, &self->row));
@@ -191,28 +197,29 @@ static struct rf_result thin_set(struct rf_sieve *self, uint64_t token, const st
     return rf_result(RF_OK);
 }
 
-struct rf_result rf_sieve_row(struct rf_sieve *sieve, uint64_t token, const struct rf_row **row)
+struct rf_result rf_compaction_filter_row(struct rf_compaction_filter *filter, uint64_t token,
+                                          const struct rf_row **row)
 {
-    if (sieve->row.blob != NULL) {
-        rf_blob_drop(sieve->row.blob);
-        sieve->row.blob = NULL;
+    if (filter->row.blob != NULL) {
+        rf_blob_drop(filter->row.blob);
+        filter->row.blob = NULL;
     }
-    if (sieve->drops_moved && rf_instance_fits(sieve->instance, (*row)->key)) {
+    if (filter->drops_moved && rf_instance_fits(filter->instance, (*row)->key)) {
         *row = NULL;
     } else if (((*row)->flags & RF_ROW_SET) != 0) {
-        RF_TRY(thin_set(sieve, token, row));
+        RF_TRY(thin_set(filter, token, row));
     }
-    if (*row == NULL || leave_out(sieve, token, *row)) {
+    if (*row == NULL || leave_out(filter, token, *row)) {
         *row = NULL;
-    } else if ((*row)->flags == 0 && rf_row_is_dead(*row, sieve->wall_ms)) {
+    } else if ((*row)->flags == 0 && rf_row_is_dead(*row, filter->wall_ms)) {
         /* An expired value goes, and its marker stays to hide older versions. */
-        struct rf_blob *own = sieve->row.blob;
-        sieve->row = **row;
-        sieve->row.flags = RF_ROW_MARKER;
-        sieve->row.value = rf_slice(NULL, 0);
-        sieve->row.blob = own;
-        sieve->expired++;
-        *row = &sieve->row;
+        struct rf_blob *own = filter->row.blob;
+        filter->row = **row;
+        filter->row.flags = RF_ROW_MARKER;
+        filter->row.value = rf_slice(NULL, 0);
+        filter->row.blob = own;
+        filter->expired++;
+        *row = &filter->row;
     }
     return rf_result(RF_OK);
 }

@@ -1,11 +1,11 @@
 /* What remains of a row that a flush, a merge or a sweep passes: expired values, settled deletes and unowned rows go.
  * It decides by a copy of what the part knew when the job began. Thread: the job's, unless stated otherwise. */
-#ifndef RF_STORAGE_JOB_SIEVE_H
-#define RF_STORAGE_JOB_SIEVE_H
+#ifndef RF_STORAGE_JOB_COMPACTION_FILTER_H
+#define RF_STORAGE_JOB_COMPACTION_FILTER_H
 
 #include "storage/job/jobs.h"
 
-struct rf_sieve {
+struct rf_compaction_filter {
     struct rf_table_policy policy;
     struct rf_marks       *marks; /* NULL: nothing has settled */
     uint64_t               wall_ms;
@@ -17,9 +17,9 @@ struct rf_sieve {
     bool     keeps_all; /* more is lost than is known: all dead rows stay */
     bool forgets_seen;  /* records of replaced siblings may go: no memtable holds such a sibling */
     bool drops_dead;    /* dead rows go when no other file has an older one, settled or not */
-    /* The part's files, borrowed; for each, the filter that was asked last. */
+    /* The part's files, borrowed; for each, the Bloom filter that was asked last. */
     struct rf_data_file *const *files;
-    struct rf_sst_block        *filters;
+    struct rf_sst_block        *blooms;
     uint32_t                    n_files;
 
     /* The job may set these after `init`: */
@@ -38,13 +38,15 @@ struct rf_sieve {
 
 /* False without memory; call `fini` in both cases. Thread: owner.
  * @param files the part's n_files files, until `fini`. @param with_frozen the frozen memtable stays beside the job */
-bool rf_sieve_init(struct rf_sieve *sieve, const struct rf_jobs *jobs, const struct rf_part *part,
-                   struct rf_data_file *const *files, bool with_frozen);
-void rf_sieve_fini(struct rf_sieve *sieve);
-/* Leaves *row as it is, or points it to what remains, until the next call; to NULL if nothing does. As rf_row_join. Blocks: may read filters. */
-RF_CHECKED struct rf_result rf_sieve_row(struct rf_sieve *sieve, uint64_t token,
-                                         const struct rf_row **row);
+bool rf_compaction_filter_init(struct rf_compaction_filter *filter, const struct rf_jobs *jobs,
+                               const struct rf_part *part, struct rf_data_file *const *files,
+                               bool with_frozen);
+void rf_compaction_filter_fini(struct rf_compaction_filter *filter);
+/* Leaves *row as it is, or points it to what remains, until the next call; to NULL if nothing does. As rf_row_join. Blocks: may read Bloom filters. */
+RF_CHECKED struct rf_result rf_compaction_filter_row(struct rf_compaction_filter *filter,
+                                                     uint64_t token, const struct rf_row **row);
 /* The job has succeeded: counts what it has removed. Thread: owner. */
-void rf_sieve_count(const struct rf_sieve *sieve, struct rf_jobs *jobs, struct rf_part *part);
+void rf_compaction_filter_count(const struct rf_compaction_filter *filter, struct rf_jobs *jobs,
+                                struct rf_part *part);
 
 #endif
