@@ -96,7 +96,7 @@ void rf_cold_free(struct rf_store *store, struct rf_cold_read *read)
 {
     fini_lookup(&read->row);
     fini_lookup(&read->record);
-    rf_scan_free(read->scan);
+    rf_part_scan_free(read->scan);
     rf_blob_drop(rf_store_op_blob(&read->op));
     rf_instance_read_end(&read->engine.held);
     if (read->limited_by != NULL) {
@@ -222,12 +222,12 @@ struct rf_result rf_cold_start(struct rf_store *store, const struct rf_store_op 
 }
 
 struct rf_result rf_cold_start_scan(struct rf_store *store, const struct rf_store_op *op,
-                                    struct rf_scan *scan)
+                                    struct rf_part_scan *scan)
 {
     struct rf_cold_read *read = NULL;
     RF_TRY(new_read(store, op, &read));
     read->scan = scan;
-    if (rf_scan_needs_instance(scan)) {
+    if (rf_part_scan_needs_instance(scan)) {
         const struct rf_store_table *table = rf_tables_find(&store->tables, op->table);
         rf_cold_engine_enqueue(store, read, table->parts[op->partition].instance);
     } else {
@@ -266,7 +266,7 @@ void rf_cold_read_run(struct rf_cold_read *read, uint64_t now_us)
         return;
     }
     if (read->scan != NULL) {
-        rf_scan_run(read->scan);
+        rf_part_scan_run(read->scan);
         return;
     }
     uint64_t deadline_us = read->op.kind == RF_STORE_READ ? read->op.as.read.deadline_us : 0;

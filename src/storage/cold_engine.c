@@ -72,7 +72,7 @@ static void unlink_begun(struct rf_engine_read *self)
 static void miss(struct rf_cold_read *read)
 {
     if (read->scan != NULL) {
-        rf_scan_miss_instance(read->scan);
+        rf_part_scan_miss_instance(read->scan);
     } else if (rf_search_needs_instance(&read->row.lookup.search, read->engine.held.instance,
                                         read->engine.bound)) {
         rf_search_miss_instance(&read->row.lookup.search, read->engine.bound);
@@ -86,8 +86,8 @@ void rf_cold_engine_run(struct rf_cold_read *read)
     if (!self->may_call || atomic_load(&self->abandoned)) {
         miss(read);
     } else if (read->scan != NULL) {
-        rf_scan_run(read->scan);
-        self->error = *rf_scan_error(read->scan);
+        rf_part_scan_run(read->scan);
+        self->error = *rf_part_scan_error(read->scan);
     } else if (rf_search_needs_instance(search, self->held.instance, self->bound)) {
         (void)rf_search_instance(search, self->held.instance, self->bound, false, &self->error);
     }

@@ -31,11 +31,11 @@ struct rf_cold_read {
         *next; /* the next one in the queue, or the next one that waits for the same key */
     struct rf_cold_read
         *same_bucket; /* the next key in the same bucket of keys that are being read */
-    struct rf_store_op op;
-    struct cold_lookup row;
-    struct cold_lookup record; /* of the operation's idempotency key. It belongs to one key, whose
+    struct rf_store_op   op;
+    struct cold_lookup   row;
+    struct cold_lookup   record; /* of the operation's idempotency key. It belongs to one key, whose
                                     operations wait, so that it does not change */
-    struct rf_scan    *scan;   /* NULL: an operation on a key */
+    struct rf_part_scan *scan;   /* NULL: an operation on a key */
     uint64_t
          losses_over; /* tables.losses.over at the start; if it changes, the look-up is repeated */
     bool late;        /* nobody waits for it any more, so the disk was not asked */

@@ -147,7 +147,7 @@ RF_CHECKED struct rf_result rf_store_finish(struct rf_store *store, const struct
                                             const struct rf_lookup *record,
                                             struct rf_store_done   *done);
 /* The answer to a scan that is over. */
-RF_CHECKED struct rf_result rf_store_finish_scan(struct rf_store *store, struct rf_scan *scan,
+RF_CHECKED struct rf_result rf_store_finish_scan(struct rf_store *store, struct rf_part_scan *scan,
                                                  struct rf_store_done *done);
 /* Logs the row of an APPLY and puts it into its memtable. STORED, FULL or FAILED; its sequence in *ret_seq. */
 enum rf_store_status rf_store_put(struct rf_store *store, struct rf_store_table *table,
@@ -243,7 +243,7 @@ RF_CHECKED struct rf_result rf_cold_start(struct rf_store *store, const struct r
                                           const struct rf_lookup *record);
 /* As rf_cold_start, for a scan, which belongs to the queue after RF_PENDING. */
 RF_CHECKED struct rf_result rf_cold_start_scan(struct rf_store *store, const struct rf_store_op *op,
-                                               struct rf_scan *scan);
+                                               struct rf_part_scan *scan);
 void                        rf_cold_fini(struct rf_store *store);
 
 #endif

@@ -438,32 +438,32 @@ static struct rf_result finish_read(struct rf_store *store, struct rf_store_tabl
     return rf_log_queue_wait(&store->log, table->policy.sync, search->seq, done);
 }
 
-struct rf_result rf_store_finish_scan(struct rf_store *store, struct rf_scan *scan,
+struct rf_result rf_store_finish_scan(struct rf_store *store, struct rf_part_scan *scan,
                                       struct rf_store_done *done)
 {
     rf_assert(scan != NULL);
-    uint64_t seq = rf_scan_answer(&store->tables, scan, done);
+    uint64_t seq = rf_part_scan_answer(&store->tables, scan, done);
     store->cannot_say += done->status == RF_STORE_CANNOT_SAY;
     return done->status == RF_STORE_FOUND
-               ? rf_log_queue_wait(&store->log, rf_scan_policy(scan)->sync, seq, done)
+               ? rf_log_queue_wait(&store->log, rf_part_scan_policy(scan)->sync, seq, done)
                : rf_result(RF_OK);
 }
 
 static struct rf_result scan_partition(struct rf_store *store, const struct rf_store_op *op,
                                        struct rf_store_done *done)
 {
-    struct rf_scan  *scan = NULL;
-    struct rf_result begun = rf_scan_begin(&store->tables, op, &scan);
-    store->scans += op->table != RF_TABLE_HINTS && (scan == NULL || !rf_scan_is_lookup(scan));
+    struct rf_part_scan *scan = NULL;
+    struct rf_result     begun = rf_part_scan_begin(&store->tables, op, &scan);
+    store->scans += op->table != RF_TABLE_HINTS && (scan == NULL || !rf_part_scan_is_lookup(scan));
     if (rf_ok(begun)) {
         begun = rf_store_finish_scan(store, scan, done);
-        rf_scan_free(scan);
+        rf_part_scan_free(scan);
         return begun;
     }
     if (begun.rc == RF_PENDING) {
         begun = rf_cold_start_scan(store, op, scan);
         if (begun.rc != RF_PENDING) {
-            rf_scan_free(scan);
+            rf_part_scan_free(scan);
         }
     }
     return begun;

@@ -30,7 +30,7 @@ struct place {
 
 /* When blocks must be read that are not in memory, rows of the memtables are copied, and the scan runs in a thread that
  * may wait for the disk. */
-struct rf_scan {
+struct rf_part_scan {
     struct rf_scan_op      op;
     uint64_t               table;
     uint32_t               partition;
@@ -66,20 +66,20 @@ struct rf_scan {
 
 /* ---- Rows --------------------------------------------------------------------------------- */
 
-static void begin_found(struct rf_scan *scan)
+static void begin_found(struct rf_part_scan *scan)
 {
     rf_buf_clear(&scan->found);
     rf_blob_begin(&scan->found);
 }
 
-static size_t found_size(const struct rf_scan *scan)
+static size_t found_size(const struct rf_part_scan *scan)
 {
     size_t head = sizeof(struct rf_blob);
     return scan->found.size < head ? 0 : scan->found.size - head;
 }
 
 /* May rows come from elsewhere than the memtables? */
-static bool reads_disk(const struct rf_scan *scan)
+static bool reads_disk(const struct rf_part_scan *scan)
 {
     return scan->n_files != 0 || scan->cursor != NULL;
 }
@@ -131,13 +131,13 @@ static bool lists_group(const struct rf_scan_op *op)
 
 /* Is the row an expired record of an idempotency key? Nobody needs a copy: a new owner follows no ballot below it
  * (RF_STORE_FENCE_BALLOTS). Its marker would not even name the item that it belongs to. */
-static bool is_over(const struct rf_scan *scan, const struct rf_row *row)
+static bool is_over(const struct rf_part_scan *scan, const struct rf_row *row)
 {
     return scan->policy.id == RF_TABLE_IDEMPOTENCY && rf_row_is_dead(row, scan->wall_ms);
 }
 
 /* As take_row, for a listing. */
-static bool take_item(struct rf_scan *scan, const struct rf_merge_rows *merge)
+static bool take_item(struct rf_part_scan *scan, const struct rf_merge_rows *merge)
 {
     uint8_t       room[RF_SUMMARY_ROOM];
     struct rf_row row = *merge->row;
@@ -169,7 +169,7 @@ static bool take_item(struct rf_scan *scan, const struct rf_merge_rows *merge)
 }
 
 /* Adds the merge's current row to the result if its version is in the window. False: the result is full. */
-static bool take_row(struct rf_scan *scan, const struct rf_merge_rows *merge)
+static bool take_row(struct rf_part_scan *scan, const struct rf_merge_rows *merge)
 {
     if (rf_scan_is_listing(&scan->op)) {
         return take_item(scan, merge);
@@ -199,7 +199,7 @@ static bool take_row(struct rf_scan *scan, const struct rf_merge_rows *merge)
 
 /* Copies the row under the merge of the memtables. Rows above the window are copied, too: they replace older ones in
  * files. False: there are enough, or no memory (scan->result). */
-static bool copy_row(struct rf_scan *scan, const struct rf_merge_rows *merge)
+static bool copy_row(struct rf_part_scan *scan, const struct rf_merge_rows *merge)
 {
     enum rf_gather gather = scan->op.gather;
     bool           whole = gather == RF_GATHER_ROWS || gather == RF_GATHER_ITEMS;
@@ -221,7 +221,7 @@ static bool copy_row(struct rf_scan *scan, const struct rf_merge_rows *merge)
 /* ---- Merging ------------------------------------------------------------------------------ */
 
 /* Moves the merge on to the next row that lies in a span, if there is one. */
-static struct rf_result enter_span(struct rf_scan *scan, struct rf_merge_rows *merge,
+static struct rf_result enter_span(struct rf_part_scan *scan, struct rf_merge_rows *merge,
                                    uint32_t *visits)
 {
     while (!merge->end && scan->span < scan->n_spans) {
@@ -239,7 +239,7 @@ static struct rf_result enter_span(struct rf_scan *scan, struct rf_merge_rows *m
 }
 
 /* Sums and listings gather little of what they read, so the size of the result does not limit their time. */
-static bool has_read_enough(const struct rf_scan *scan, uint32_t max_visits)
+static bool has_read_enough(const struct rf_part_scan *scan, uint32_t max_visits)
 {
     if (rf_scan_is_listing(&scan->op)) {
         return scan->read_bytes >= (uint64_t)max_visits * VISIT_BYTES;
@@ -248,9 +248,10 @@ static bool has_read_enough(const struct rf_scan *scan, uint32_t max_visits)
 }
 
 /* Visits rows until `take` returns false, or the limit is reached: then there may be more. */
-static struct rf_result visit_rows(struct rf_scan *scan, struct rf_merge_rows *merge,
+static struct rf_result visit_rows(struct rf_part_scan *scan, struct rf_merge_rows *merge,
                                    uint32_t max_visits,
-                                   bool (*take)(struct rf_scan *, const struct rf_merge_rows *))
+                                   bool (*take)(struct rf_part_scan *,
+                                                const struct rf_merge_rows *))
 {
     uint32_t visits = 0;
     rf_assert(scan->span == 0 && !scan->more);
@@ -280,7 +281,7 @@ static struct rf_result visit_rows(struct rf_scan *scan, struct rf_merge_rows *m
 static bool leave_out(void *argument, uint32_t source, const struct rf_sst_extent *block,
                       enum rf_rc why)
 {
-    struct rf_scan *scan = argument;
+    struct rf_part_scan *scan = argument;
     rf_assert(source >= scan->n_memtables && source - scan->n_memtables < scan->n_files);
     struct rf_data_file *file = scan->files[source - scan->n_memtables];
     if (rf_sst_given_up(file->sst, block)) {
@@ -305,10 +306,11 @@ static struct rf_slice first_key(const struct rf_scan_op *op, uint8_t room[RF_RO
 
 /* @param memtables up to two, or NULL. @param n_files of the scan's files. @param cached_only the result is RF_PENDING
  * when blocks are not in memory. */
-static struct rf_result merge_rows(struct rf_scan                 *scan,
+static struct rf_result merge_rows(struct rf_part_scan            *scan,
                                    const struct rf_memtable *const memtables[2], uint32_t n_files,
                                    bool cached_only, uint32_t max_visits,
-                                   bool (*take)(struct rf_scan *, const struct rf_merge_rows *))
+                                   bool (*take)(struct rf_part_scan *,
+                                                const struct rf_merge_rows *))
 {
     const struct rf_scan_op *op = &scan->op;
     uint8_t                  room[RF_ROW_KEY_MAX + 1];
@@ -349,7 +351,7 @@ static struct rf_result merge_rows(struct rf_scan                 *scan,
     return result;
 }
 
-void rf_scan_run(struct rf_scan *scan)
+void rf_part_scan_run(struct rf_part_scan *scan)
 {
     const struct rf_memtable *const memtables[2] = {scan->copies};
     scan->result = merge_rows(scan, memtables, scan->n_files, false, VISITS_OTHER, take_row);
@@ -358,7 +360,7 @@ void rf_scan_run(struct rf_scan *scan)
 /* ---- Beginning ---------------------------------------------------------------------------- */
 
 /* The first span that does not end before the token; n_spans: there is none. */
-static uint32_t find_span(const struct rf_scan *scan, uint64_t token)
+static uint32_t find_span(const struct rf_part_scan *scan, uint64_t token)
 {
     uint32_t low = 0, high = scan->n_spans;
     while (low < high) {
@@ -372,7 +374,7 @@ static uint32_t find_span(const struct rf_scan *scan, uint64_t token)
 
 /* Ids are asked for a few spans at a time, and each question would go through all recent versions. After many overwrites the rows of the
  * spans are far fewer. */
-static bool prefers_rows(const struct rf_scan *scan, const struct rf_part *part)
+static bool prefers_rows(const struct rf_part_scan *scan, const struct rf_part *part)
 {
     uint64_t versions = part->recent.end - part->recent.first;
     uint64_t rows = (part->active == NULL ? 0 : rf_memtable_rows(part->active)) +
@@ -382,7 +384,7 @@ static bool prefers_rows(const struct rf_scan *scan, const struct rf_part *part)
 }
 
 /* Counts the versions that came lately, without visiting rows. False: that is no answer. */
-static bool count_recent(struct rf_scan *scan, const struct rf_recent *recent)
+static bool count_recent(struct rf_part_scan *scan, const struct rf_recent *recent)
 {
     const struct rf_scan_op *op = &scan->op;
     bool                     knows = op->gather == RF_GATHER_SUMS ||
@@ -422,7 +424,7 @@ static bool count_recent(struct rf_scan *scan, const struct rf_recent *recent)
 }
 
 /* May the file have rows for this scan? A file whose versions all lie below the window is not read. */
-static bool is_needed(const struct rf_scan *scan, const struct rf_data_file *file)
+static bool is_needed(const struct rf_part_scan *scan, const struct rf_data_file *file)
 {
     const struct rf_sst_info *info = rf_sst_info(file->sst);
     uint64_t                  first =
@@ -435,7 +437,7 @@ static bool is_needed(const struct rf_scan *scan, const struct rf_data_file *fil
 }
 
 /* RF_OK, RF_NO_MEMORY. */
-static struct rf_result init(struct rf_scan *scan, const struct rf_part *part,
+static struct rf_result init(struct rf_part_scan *scan, const struct rf_part *part,
                              const struct rf_scan_op *op)
 {
     scan->op = *op;
@@ -474,7 +476,7 @@ static struct rf_result init(struct rf_scan *scan, const struct rf_part *part,
 }
 
 /* Copies what `run` needs of the memtables. RF_PENDING, RF_NO_MEMORY, or as rf_merge_rows_next. */
-static struct rf_result leave_to_run(struct rf_scan *scan, const struct rf_part *part)
+static struct rf_result leave_to_run(struct rf_part_scan *scan, const struct rf_part *part)
 {
     const struct rf_memtable *const memtables[2] = {part->active, part->frozen};
     rf_assert(scan->copies == NULL && !scan->is_cut);
@@ -503,13 +505,13 @@ static struct rf_result leave_to_run(struct rf_scan *scan, const struct rf_part 
     return rf_result(RF_PENDING);
 }
 
-struct rf_result rf_scan_begin(struct rf_tables *tables, const struct rf_store_op *op,
-                               struct rf_scan **ret_scan)
+struct rf_result rf_part_scan_begin(struct rf_tables *tables, const struct rf_store_op *op,
+                                    struct rf_part_scan **ret_scan)
 {
     const struct rf_store_table    *table = rf_tables_find(tables, op->table);
     const struct rf_part           *part = &table->parts[op->partition];
     const struct rf_memtable *const memtables[2] = {part->active, part->frozen};
-    struct rf_scan                 *scan = RF_NEW(struct rf_scan);
+    struct rf_part_scan            *scan = RF_NEW(struct rf_part_scan);
     rf_assert(op->partition < tables->place->home->identity.n_partitions);
     rf_assert(rf_shard_of(tables->place->home, op->partition) == tables->place->shard);
     rf_assert(op->as.scan.tokens.first <= op->as.scan.tokens.last);
@@ -544,12 +546,12 @@ struct rf_result rf_scan_begin(struct rf_tables *tables, const struct rf_store_o
                 ? rf_result(RF_PENDING)
                 : merge_rows(scan, memtables, scan->n_files, true, VISITS_OWNER, take_row);
         if (scan->cursor != NULL && !rf_part_engine_answers(part)) {
-            rf_scan_miss_instance(scan);
+            rf_part_scan_miss_instance(scan);
         }
         begun = scan->result.rc == RF_PENDING ? leave_to_run(scan, part) : rf_result(RF_OK);
     }
     if (begun.rc != RF_PENDING && !rf_ok(begun)) {
-        rf_scan_free(scan);
+        rf_part_scan_free(scan);
         return rf_result(RF_NO_MEMORY);
     }
     *ret_scan = scan;
@@ -558,7 +560,7 @@ struct rf_result rf_scan_begin(struct rf_tables *tables, const struct rf_store_o
 
 /* ---- Answering ---------------------------------------------------------------------------- */
 
-void rf_scan_free(struct rf_scan *scan)
+void rf_part_scan_free(struct rf_part_scan *scan)
 {
     if (scan == NULL) {
         return;
@@ -582,34 +584,35 @@ void rf_scan_free(struct rf_scan *scan)
     rf_mem_free(scan);
 }
 
-bool rf_scan_needs_instance(const struct rf_scan *scan)
+bool rf_part_scan_needs_instance(const struct rf_part_scan *scan)
 {
     return scan->cursor != NULL;
 }
 
-void rf_scan_miss_instance(struct rf_scan *scan)
+void rf_part_scan_miss_instance(struct rf_part_scan *scan)
 {
     scan->result = rf_result(RF_IO_ERROR);
 }
 
-const struct rf_engine_error *rf_scan_error(const struct rf_scan *scan)
+const struct rf_engine_error *rf_part_scan_error(const struct rf_part_scan *scan)
 {
     return &scan->cursor->error;
 }
 
-bool rf_scan_is_lookup(const struct rf_scan *scan)
+bool rf_part_scan_is_lookup(const struct rf_part_scan *scan)
 {
     return lists_group(&scan->op) || (scan->plan.id != 0 && !scan->plan.unread);
 }
 
-const struct rf_table_policy *rf_scan_policy(const struct rf_scan *scan)
+const struct rf_table_policy *rf_part_scan_policy(const struct rf_part_scan *scan)
 {
     return &scan->policy;
 }
 
 /* May rows be missing in the part of the span that the scan has covered? Also true if any loss has ended since the scan
  * began: the scan may have passed those rows before they came back. */
-static bool is_lost(const struct rf_scan *scan, const struct rf_losses *losses, struct rf_span span)
+static bool is_lost(const struct rf_part_scan *scan, const struct rf_losses *losses,
+                    struct rf_span span)
 {
     uint64_t end = scan->more ? scan->last.token : scan->op.tokens.last;
     span.first = span.first > scan->op.tokens.first ? span.first : scan->op.tokens.first;
@@ -628,7 +631,7 @@ static bool is_lost(const struct rf_scan *scan, const struct rf_losses *losses, 
 }
 
 /* Notes damaged and unreadable blocks, and judges what the answer lacks. False: it cannot be used. */
-static bool judge(struct rf_scan *scan, struct rf_part *part)
+static bool judge(struct rf_part_scan *scan, struct rf_part *part)
 {
     bool usable = true;
     for (uint32_t i = 0; i < scan->n_faults; i++) {
@@ -661,7 +664,7 @@ static bool judge(struct rf_scan *scan, struct rf_part *part)
 }
 
 /* NULL without memory. */
-static struct rf_blob *make_answer(struct rf_scan *scan, struct rf_scan_done *ret_done)
+static struct rf_blob *make_answer(struct rf_part_scan *scan, struct rf_scan_done *ret_done)
 {
     for (uint32_t i = 0; scan->sums != NULL && i < scan->n_spans; i++) {
         rf_sum_encode(&scan->found, scan->sums[i]);
@@ -681,7 +684,7 @@ static struct rf_blob *make_answer(struct rf_scan *scan, struct rf_scan_done *re
 }
 
 /* Tells the index of the prefix what the scan has seen. A token whose keys it has read only in part stays unread. */
-static void teach_index(struct rf_tables *tables, const struct rf_scan *scan)
+static void teach_index(struct rf_tables *tables, const struct rf_part_scan *scan)
 {
     struct rf_span read = {scan->op.tokens.first,
                            scan->more ? scan->last.token : scan->op.tokens.last};
@@ -696,7 +699,8 @@ static void teach_index(struct rf_tables *tables, const struct rf_scan *scan)
                           scan->plan.id, read, rf_buf_slice(&scan->matches));
 }
 
-uint64_t rf_scan_answer(struct rf_tables *tables, struct rf_scan *scan, struct rf_store_done *done)
+uint64_t rf_part_scan_answer(struct rf_tables *tables, struct rf_part_scan *scan,
+                             struct rf_store_done *done)
 {
     const struct rf_store_table *table = rf_tables_find(tables, scan->table);
     rf_assert(table != NULL);
