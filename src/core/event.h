@@ -15,7 +15,18 @@
 #include "store_api/store_op.h"
 #include "ring/view.h"
 
-enum rf_client_kind { RF_CLIENT_GET, RF_CLIENT_PUT, RF_CLIENT_DELETE };
+enum rf_client_kind {
+    RF_CLIENT_GET,
+    RF_CLIENT_PUT,
+    RF_CLIENT_DELETE,
+    RF_CLIENT_LIST,    /* a step of a listing */
+    RF_CLIENT_RESTORE, /* writes a row from a backup, which keeps its version */
+};
+
+static inline bool rf_client_reads(enum rf_client_kind kind)
+{
+    return kind == RF_CLIENT_GET || kind == RF_CLIENT_LIST;
+}
 
 #define RF_PAGE_CELL_BITS 32 /* a cell has 2^32 tokens */
 #define RF_PAGE_ALL_CELLS UINT32_MAX
@@ -23,13 +34,12 @@ enum rf_client_kind { RF_CLIENT_GET, RF_CLIENT_PUT, RF_CLIENT_DELETE };
 /* A step of a listing (core/listing.h): rows of one partition, by token and key. Partitions have the same tokens on all nodes that
  * have equally many. */
 struct rf_page {
-    uint32_t n_partitions; /* of the store; 0: the request is no listing */
+    uint32_t n_partitions; /* of the store */
     uint32_t partition;
     uint64_t token;     /* from here on; at this token, behind row.key */
     uint32_t max_bytes; /* from each node */
     uint32_t cells; /* width of the window. It goes at least as far as the owners stay the same */
     bool     summaries; /* in place of whole rows: format/summary.h */
-    /* A range goes from row.key to `context`, which is excluded, or included in reverse. An empty key is no bound. */
     struct rf_list_order order;
 };
 
@@ -42,33 +52,41 @@ enum rf_page_end {
     RF_PAGE_CLASH, /* the summaries of the next key cannot be joined: the next step needs whole rows */
 };
 
-/* A client's request, parsed and authorized. */
+struct rf_list_op {
+    struct rf_page  page;
+    struct rf_slice prefix; /* of the keys, unless the listing is of a range */
+    /* A range goes from row.key to this key, which is excluded, or included in reverse. An empty key is no bound. */
+    struct rf_slice end_key;
+    bool            for_backup; /* it misses nothing that a write quorum has */
+};
+
+/* A client's request, parsed and authorized. Its slices lie in row.blob. */
 struct rf_client_op {
     enum rf_client_kind kind;
     bool                strong;  /* GET */
     bool                explain; /* the reply is to contain an explanation */
-    bool                watched; /* GET: RF_FX_CHANGED is to follow when the key is written */
-    /* A listing: it is for a backup, and misses nothing that a write quorum has. PUT: `row` is from a backup, and keeps its version. */
-    bool           backup;
-    uint8_t        quorum;       /* overrides R or W of the table; 0: the table's */
-    uint64_t       client;       /* the host's handle; comes back in the reply */
-    uint64_t       table;        /* id, looked up in the shard's current view */
-    uint64_t       ttl_s;        /* PUT; 0: the table's default */
-    uint64_t       timestamp_ms; /* client-stamped writes (D17); 0: the server stamps */
-    bool           keyed;        /* a write with an idempotency key (D17): … */
-    struct rf_idem idem;         /* … hash and body; the rest is 0 */
-    uint8_t        early_body
-        [RF_IDEM_HASH]; /* idem.body as commit 6b3692d made it, for records from before an upgrade */
-    bool
-                      conditional; /* a write that succeeds only as the next one after the version `expects`: keyed, idem is 0 */
-    struct rf_version expects; /* that of a strong read; hlc 0: the key has none */
-    bool
-                   lasts; /* it is that of an item without a time to live: no replica forgets it before it is replaced */
-    struct rf_row  row;  /* key; PUT: value */
-    struct rf_page page; /* GET: a listing */
-    struct rf_slice
-        context; /* writes to tables with siblings: what the client has seen, see struct rf_set_write; a listing:
-                    the prefix of its keys. In row.blob */
+    bool                watched; /* GET, LIST: RF_FX_CHANGED is to follow when a key is written */
+    bool                keyed;   /* a write with an idempotency key (D17), or a conditional one */
+    uint8_t             quorum;  /* overrides R or W of the table; 0: the table's */
+    uint64_t            client;  /* the host's handle; comes back in the reply */
+    uint64_t            table;   /* id, looked up in the shard's current view */
+    struct rf_row       row;     /* key; PUT: and value; RESTORE: the whole row */
+    union {
+        struct rf_list_op list;          /* LIST */
+        struct {                         /* PUT, DELETE; all 0 for RESTORE */
+            uint64_t       ttl_s;        /* PUT; 0: the table's default */
+            uint64_t       timestamp_ms; /* client-stamped writes (D17); 0: the server stamps */
+            struct rf_idem idem;         /* with an idempotency key: hash and body; else 0 */
+            /* idem.body as commit 6b3692d made it, for records from before an upgrade. */
+            uint8_t early_body[RF_IDEM_HASH];
+            bool    conditional; /* it succeeds only as the next write after `expects` */
+            /* `expects` is of an item without a time to live: no replica forgets it before it is replaced. */
+            bool              lasts;
+            struct rf_version expects; /* that of a strong read; hlc 0: the key has none */
+            /* Tables with siblings: what the client has seen, see struct rf_set_write. */
+            struct rf_slice context;
+        };
+    };
 };
 
 enum rf_event_kind {
@@ -192,7 +210,7 @@ struct rf_reply {
     uint64_t
                      next; /* listing: the next step begins at this token, behind row.key; row.value: encoded rows, all living */
     enum rf_page_end end;  /* listing */
-    /* An operation of a backup has failed: some of the nodes whose answers it lacks, or 0, and their enum rf_store_status. */
+    /* A listing or a restore has failed: some of the nodes whose answers it lacks, or 0, and their enum rf_store_status. */
     uint8_t  lacking_status[RF_LACKING_MAX];
     uint64_t lacking[RF_LACKING_MAX];
 };

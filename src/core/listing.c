@@ -54,6 +54,20 @@ void rf_listing_expect(struct rf_listing *listing, uint32_t row_bytes, uint32_t 
     listing->step.max_bytes = (uint32_t)clamp(rows * row_bytes, BYTES_MIN, BYTES_MAX);
 }
 
+struct rf_client_op rf_listing_op(const struct rf_listing *listing, struct rf_slice key,
+                                  struct rf_slice low, struct rf_slice high)
+{
+    struct rf_list_order order = listing->step.order;
+    struct rf_client_op  op = {.kind = RF_CLIENT_LIST, .list.page = listing->step};
+    struct rf_row        both = {.key = key, .value = order.ranged && !order.reverse ? high : low};
+    rf_assert(!rf_listing_is_over(listing));
+    if (rf_ok(rf_row_copy(&both, &op.row))) {
+        *(order.ranged ? &op.list.end_key : &op.list.prefix) = op.row.value;
+        op.row.value = rf_slice(NULL, 0);
+    }
+    return op;
+}
+
 void rf_listing_advance(struct rf_listing *listing, const struct rf_reply *reply, uint32_t found,
                         uint32_t wanted)
 {

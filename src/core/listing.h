@@ -25,6 +25,10 @@ void rf_listing_begin(struct rf_listing *listing, struct rf_page from, bool valu
                       uint32_t wanted);
 /* Sizes the first step for rows of about this size, so that it is usually the only one. */
 void rf_listing_expect(struct rf_listing *listing, uint32_t row_bytes, uint32_t wanted);
+/* Makes the operation for the next step, which begins behind `key`. An ordered listing has the keys from `low` on, and below `high`
+ * unless that is empty; any other has those with the prefix `low`. The caller owns row.blob, which is NULL without memory. */
+struct rf_client_op rf_listing_op(const struct rf_listing *listing, struct rf_slice key,
+                                  struct rf_slice low, struct rf_slice high);
 /* Goes on behind the reply to the step; the caller keeps the key of that place, reply->row.key.
  * @param found items of the reply that the caller could use @param wanted further ones */
 void rf_listing_advance(struct rf_listing *listing, const struct rf_reply *reply, uint32_t found,

@@ -98,7 +98,9 @@ struct rf_result rf_row_copy(const struct rf_row *row, struct rf_row *ret_row)
     if (blob == NULL) {
         return rf_result(RF_NO_MEMORY);
     }
-    memcpy(blob->data, row->key.data, row->key.size);
+    if (row->key.size != 0) {
+        memcpy(blob->data, row->key.data, row->key.size);
+    }
     if (row->value.size != 0) {
         memcpy(blob->data + row->key.size, row->value.data, row->value.size);
     }

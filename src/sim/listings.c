@@ -17,31 +17,18 @@ void rf_sim_ask_page(struct rf_sim *sim, struct rf_sim_listing *listing, uint64_
                      struct rf_slice after)
 {
     struct rf_page *step = &listing->at.step;
-    struct rf_buf   bytes = {0};
-    struct rf_slice context =
-        !step->order.ranged ? listing->prefix
-                            : rf_slice_str(step->order.reverse ? listing->low : listing->high);
-    rf_buf_append_slice(&bytes, after);
-    rf_buf_append_slice(&bytes, context);
-    struct rf_blob *blob = rf_blob_copy(rf_buf_slice(&bytes));
-    rf_assert(blob != NULL && !bytes.failed);
-    rf_buf_fini(&bytes);
     step->max_bytes = 1 + (uint32_t)rf_sim_random(sim, STEP_BYTES);
     if (step->cells != 0) {
         step->cells = RF_PAGE_ALL_CELLS >> rf_sim_random(sim, 3);
     }
-    struct rf_event event = {.kind = RF_EV_CLIENT};
-    event.as.client = (struct rf_client_op){
-        .kind = RF_CLIENT_GET,
-        .strong = true,
-        .watched = listing->watched,
-        .backup = client == RF_SIM_BACKUP,
-        .client = client,
-        .table = RF_SIM_TABLE,
-        .page = *step,
-        .row = {.key = rf_slice(blob->data, after.size), .blob = blob},
-        .context = rf_slice(blob->data + after.size, context.size),
-    };
+    struct rf_slice     low = step->order.ranged ? rf_slice_str(listing->low) : listing->prefix;
+    struct rf_client_op op = rf_listing_op(&listing->at, after, low, rf_slice_str(listing->high));
+    rf_assert(op.row.blob != NULL);
+    op.client = client;
+    op.table = RF_SIM_TABLE;
+    op.watched = listing->watched;
+    op.list.for_backup = client == RF_SIM_BACKUP;
+    struct rf_event event = {.kind = RF_EV_CLIENT, .as.client = op};
     rf_sim_push(sim, &sim->nodes[listing->node],
                 (uint32_t)rf_sim_random(sim, sim->options.n_shards), &event);
 }

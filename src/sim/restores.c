@@ -81,8 +81,7 @@ static uint64_t make_backup(struct rf_sim *sim)
 static void send_row(struct rf_sim *sim, uint32_t node, uint32_t key)
 {
     struct rf_event event = {.kind = RF_EV_CLIENT,
-                             .as.client = {.kind = RF_CLIENT_PUT,
-                                           .backup = true,
+                             .as.client = {.kind = RF_CLIENT_RESTORE,
                                            .client = RF_SIM_RESTORER + key,
                                            .table = RF_SIM_TABLE,
                                            .row = sim->restore.rows[key]}};

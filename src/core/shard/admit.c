@@ -1,18 +1,13 @@
 /* A client's request gets a slot and is started, or is refused. */
 #include "core/shard/requests.h"
 
-static bool restores(const struct rf_client_op *op)
-{
-    return op->backup && op->kind == RF_CLIENT_PUT;
-}
-
 /* Why the table cannot take the request; RF_OK: it can. */
 static enum rf_rc table_refusal(const struct rf_table *table, const struct rf_client_op *op)
 {
     if (table == NULL) {
         return RF_TABLE_NOT_FOUND;
     }
-    if (table->restoring != restores(op)) {
+    if (table->restoring != (op->kind == RF_CLIENT_RESTORE)) {
         return table->restoring ? RF_TABLE_RESTORING : RF_CONFLICT;
     }
     return table->replicas == NULL ? RF_QUORUM_UNAVAILABLE : RF_OK;
@@ -22,14 +17,14 @@ static enum rf_rc table_refusal(const struct rf_table *table, const struct rf_cl
 static enum rf_rc refusal(const struct rf_shard *shard, const struct rf_table *table,
                           const struct rf_client_op *op)
 {
-    bool stamps =
-        op->kind != RF_CLIENT_GET && (op->timestamp_ms == 0 || op->keyed); /* a ballot is a stamp */
+    bool stamps = !rf_client_reads(op->kind) &&
+                  (op->timestamp_ms == 0 || op->keyed); /* a ballot is a stamp */
     enum rf_rc rc = shard->view == NULL ? RF_STARTING : table_refusal(table, op);
     if (rc != RF_OK) {
         return rc;
     }
-    bool refused = restores(op) ? rf_shard_clock(shard) != RF_CLOCK_RIGHT
-                                : stamps && rf_shard_clock(shard) == RF_CLOCK_OFF;
+    bool refused = op->kind == RF_CLIENT_RESTORE ? rf_shard_clock(shard) != RF_CLOCK_RIGHT
+                                                 : stamps && rf_shard_clock(shard) == RF_CLOCK_OFF;
     return refused ? RF_CLOCK_OFFSET : RF_OK;
 }
 
@@ -45,16 +40,14 @@ static void refuse(struct rf_shard *shard, const struct rf_client_op *op,
     }
 }
 
-/* A backup meets every write quorum, also where strong reads do not. A restored row needs all replicas: once the table is open, one
- * that has missed the row would refuse it as too old. */
-static uint32_t backup_quorum(const struct rf_slot *slot, uint32_t group)
+/* A backup meets every write quorum, also where strong reads do not. */
+static uint32_t backup_quorum(const struct rf_table *table, uint32_t group, uint32_t n)
 {
-    uint32_t n = slot->size.in[group];
-    uint32_t write = rf_write_quorum(slot->table, group);
-    uint32_t read = rf_read_quorum(slot->table, group);
+    uint32_t write = rf_write_quorum(table, group);
+    uint32_t read = rf_read_quorum(table, group);
     uint32_t meeting = write < n ? n - write + 1 : 1;
     uint32_t quorum = read > meeting ? read : meeting;
-    return restores(&slot->op) || quorum > n ? n : quorum;
+    return quorum > n ? n : quorum;
 }
 
 /* How many of n replicas must answer. With fewer than a majority, a retry with the same idempotency key could miss what
@@ -64,12 +57,16 @@ static uint8_t quorum_of(const struct rf_slot *slot, uint32_t group)
     const struct rf_client_op *op = &slot->op;
     uint32_t                   n = slot->size.in[group];
     uint32_t                   majority = n / 2 + 1;
+    if (op->kind == RF_CLIENT_RESTORE) {
+        return (uint8_t)n; /* once the table is open, a replica would refuse the row as too old */
+    }
+    if (op->kind == RF_CLIENT_LIST) {
+        return (uint8_t)(op->list.for_backup ? backup_quorum(slot->table, group, n)
+                                             : rf_read_quorum(slot->table, group));
+    }
     uint32_t quorum = op->kind != RF_CLIENT_GET ? rf_write_quorum(slot->table, group)
                       : op->strong              ? rf_read_quorum(slot->table, group)
                                                 : 1;
-    if (op->backup) {
-        return (uint8_t)backup_quorum(slot, group);
-    }
     if (op->quorum != 0) { /* the client has counted the copies before the change */
         quorum = group != 0 && op->quorum > n ? n : op->quorum;
     }
@@ -144,24 +141,26 @@ static enum rf_rc fill_replicas(struct rf_shard *shard, struct rf_slot *slot)
  * check this: other replicas refuse such a row, but its own store would take it. */
 static bool is_stamped_too_old(const struct rf_shard *shard, const struct rf_slot *slot)
 {
-    uint64_t stamp_ms = slot->op.kind == RF_CLIENT_GET ? 0 : slot->op.timestamp_ms;
+    uint64_t stamp_ms = rf_client_reads(slot->op.kind) ? 0 : slot->op.timestamp_ms;
     return stamp_ms != 0 && rf_shard_is_too_old(shard, slot->table, rf_hlc_make(stamp_ms, 0));
 }
 
 static const struct rf_slot_ops *ops_of(const struct rf_client_op *op, const struct rf_table *table)
 {
-    if (restores(op)) {
-        return &rf_write_ops;
-    }
-    if (op->kind != RF_CLIENT_GET) {
+    switch (op->kind) {
+    case RF_CLIENT_GET:
+        return op->strong || op->quorum > 1 ? &rf_read_quorum_ops : &rf_read_one_ops;
+    case RF_CLIENT_PUT:
+    case RF_CLIENT_DELETE:
         return op->keyed && (!table->keeps_siblings || table->performs_once) ? &rf_keyed_ops
                : table->keeps_siblings                                       ? &rf_update_ops
                                                                              : &rf_write_ops;
-    }
-    if (op->page.n_partitions != 0) {
+    case RF_CLIENT_LIST:
         return &rf_list_ops;
+    case RF_CLIENT_RESTORE:
+        return &rf_write_ops;
     }
-    return op->strong || op->quorum > 1 ? &rf_read_quorum_ops : &rf_read_one_ops;
+    rf_unreachable();
 }
 
 void rf_admit(struct rf_shard *shard, const struct rf_client_op *op)
@@ -170,8 +169,8 @@ void rf_admit(struct rf_shard *shard, const struct rf_client_op *op)
         shard->view == NULL ? NULL : rf_view_table_by_id(shard->view, op->table);
     enum rf_rc      refused = refusal(shard, table, op);
     struct rf_slot *slot = refused == RF_OK ? rf_slot_acquire(shard) : NULL;
-    shard->stats.reads += op->kind == RF_CLIENT_GET;
-    shard->stats.writes += op->kind == RF_CLIENT_PUT;
+    shard->stats.reads += rf_client_reads(op->kind);
+    shard->stats.writes += op->kind == RF_CLIENT_PUT || op->kind == RF_CLIENT_RESTORE;
     shard->stats.deletes += op->kind == RF_CLIENT_DELETE;
     if (slot == NULL) {
         refuse(shard, op, table, refused == RF_OK ? RF_OVERLOADED : refused);
@@ -183,7 +182,7 @@ void rf_admit(struct rf_shard *shard, const struct rf_client_op *op)
     rf_blob_take(op->row.blob);
     slot->view = rf_view_take(shard->view);
     slot->table = table;
-    slot->token = op->page.n_partitions != 0 ? op->page.token
+    slot->token = op->kind == RF_CLIENT_LIST ? op->list.page.token
                                              : rf_view_token(shard->view, table, op->row.key);
     slot->explain = op->explain ? rf_explain_new(shard, table, slot->token, slot) : NULL;
     enum rf_rc filled = fill_replicas(shard, slot);

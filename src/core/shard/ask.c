@@ -214,17 +214,17 @@ void rf_scan_set_keys(struct rf_scan_op *scan, struct rf_list_order order, struc
 
 void rf_ask_list(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica *replica)
 {
-    const struct rf_page *page = &slot->op.page;
+    const struct rf_page *page = &slot->op.list.page;
     struct rf_row         after = slot->op.row;
-    struct rf_slice       context = slot->op.context;
-    struct rf_list_order  order = page->order;
+    struct rf_slice context = page->order.ranged ? slot->op.list.end_key : slot->op.list.prefix;
+    struct rf_list_order order = page->order;
     if (order.reverse) { /* replicas get the lower bound first */
-        after.key = slot->op.context;
+        after.key = slot->op.list.end_key;
         context = slot->op.row.key;
         order.with_key = true;
     }
     rf_assert(page->partition < page->n_partitions && page->max_bytes != 0);
-    rf_assert(page->n_partitions != 0 && slot->as.list.last >= slot->token);
+    rf_assert(slot->op.kind == RF_CLIENT_LIST && slot->as.list.last >= slot->token);
     rf_blob_take(after.blob);
     if (replica->node == shard->config.node) {
         struct rf_store_op *op = store(shard, slot, RF_STORE_SCAN);

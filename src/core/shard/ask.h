@@ -14,7 +14,7 @@ void rf_ask_read(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica
 /* Sets the keys of a listing's scan, from the fields of a LIST. */
 void rf_scan_set_keys(struct rf_scan_op *scan, struct rf_list_order order, struct rf_slice key,
                       struct rf_slice context);
-/* For the rows of slot->op.page, up to slot->as.list.last. */
+/* For the rows of slot->op.list, up to slot->as.list.last. */
 void rf_ask_list(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica *replica);
 /* About the idempotency key: RF_STORE_PREPARE, RF_STORE_ACCEPT or RF_STORE_RECALL. */
 void rf_ask_agreement(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica *replica,

@@ -29,7 +29,7 @@ static int compare_places(const struct rf_slot *slot, struct place a, struct pla
     if (a.token != b.token) {
         return a.token < b.token ? -1 : 1;
     }
-    bool reverse = slot->op.page.order.reverse && a.key.size != 0 && b.key.size != 0;
+    bool reverse = slot->op.list.page.order.reverse && a.key.size != 0 && b.key.size != 0;
     return reverse ? rf_slice_cmp(b.key, a.key) : rf_slice_cmp(a.key, b.key);
 }
 
@@ -70,7 +70,7 @@ static bool are_same(struct rf_slot *slot, const struct rf_owners *owners)
 static uint64_t narrow_end(struct rf_slot *slot)
 {
     struct rf_owners owners;
-    if (slot->op.page.order.ranged) {
+    if (slot->op.list.page.order.ranged) {
         return slot->token;
     }
     if (slot->table->next == NULL && slot->n == slot->view->ring->n_owners) {
@@ -148,12 +148,13 @@ static void next_row(const struct rf_slot *slot, struct source *source)
         *row = (struct rf_row){0};
         return;
     }
-    if (slot->op.page.summaries && !source->replica->digest) {
+    if (slot->op.list.page.summaries && !source->replica->digest) {
         *row = rf_row_summary(row, source->room);
     }
     source->at.key = row->key;
-    source->at.token =
-        slot->op.page.order.ranged ? slot->token : rf_view_token(slot->view, slot->table, row->key);
+    source->at.token = slot->op.list.page.order.ranged
+                           ? slot->token
+                           : rf_view_token(slot->view, slot->table, row->key);
 }
 
 static bool is_at(const struct source *source, struct place at)
@@ -196,7 +197,7 @@ static enum rf_rc take_key(const struct rf_shard *shard, struct merge *merge, st
     struct rf_row    joined = {0};
     struct rf_owners owners = {0};
     enum rf_rc       rc = RF_OK;
-    if (!slot->op.page.order.ranged && !rf_slice_starts_with(at.key, slot->op.context)) {
+    if (!rf_slice_starts_with(at.key, slot->op.list.prefix)) {
         return RF_OK; /* earlier releases do not filter */
     }
     if (is_wide(slot)) {
@@ -208,7 +209,7 @@ static enum rf_rc take_key(const struct rf_shard *shard, struct merge *merge, st
         if (!is_at(source, at) || !is_owner(slot, &owners, source->replica)) {
             continue;
         }
-        if (slot->op.page.summaries && rf_summaries_clash(&joined, &source->row)) {
+        if (slot->op.list.page.summaries && rf_summaries_clash(&joined, &source->row)) {
             rc = RF_MORE;
         } else if (!rf_ok(rf_row_join(&joined, &source->row, &best))) {
             rc = RF_NO_MEMORY;
@@ -268,7 +269,8 @@ static size_t largest_answer(const struct rf_slot *slot)
 static void answer_client(struct rf_shard *shard, struct rf_slot *slot, struct place end,
                           enum rf_page_end why)
 {
-    if (slot->op.backup && rf_shard_clock(shard) != RF_CLOCK_RIGHT) { /* items might look expired */
+    if (slot->op.list.for_backup &&
+        rf_shard_clock(shard) != RF_CLOCK_RIGHT) { /* items might look expired */
         rf_slot_reply(shard, slot, RF_CLOCK_OFFSET, NULL);
         rf_slot_release(shard, slot);
         return;
@@ -278,7 +280,7 @@ static void answer_client(struct rf_shard *shard, struct rf_slot *slot, struct p
     (void)rf_buf_reserve(&merge.rows, largest_answer(slot)); /* growing would copy the rows again */
     enum rf_rc rc = merge.sources == NULL ? RF_NO_MEMORY
                                           : merge_up_to(shard, &merge, &end, why == RF_PAGE_WINDOW);
-    if (rc == RF_MORE && slot->op.page.order.with_key) {
+    if (rc == RF_MORE && slot->op.list.page.order.with_key) {
         /* A place cannot say whether the first key is still to come, so the whole step is repeated. */
         rf_buf_clear(&merge.rows);
         rf_blob_begin(&merge.rows);
@@ -293,7 +295,7 @@ static void answer_client(struct rf_shard *shard, struct rf_slot *slot, struct p
         page.key = rf_slice(page.blob->data + page.value.size, end.key.size);
     }
     why = rc == RF_MORE ? RF_PAGE_CLASH : why;
-    bool is_last = end.token == UINT64_MAX || slot->op.page.order.ranged;
+    bool is_last = end.token == UINT64_MAX || slot->op.list.page.order.ranged;
     why = why == RF_PAGE_WINDOW && is_last ? RF_PAGE_PARTITION : why;
     slot->as.list.end = why;
     slot->as.list.next = end.token + (why == RF_PAGE_WINDOW);
@@ -411,13 +413,13 @@ static void ask_replicas(struct rf_shard *shard, struct rf_slot *slot)
 
 static void start(struct rf_shard *shard, struct rf_slot *slot)
 {
-    uint64_t width = (((uint64_t)slot->op.page.cells + 1) << RF_PAGE_CELL_BITS) - 1;
+    uint64_t width = (((uint64_t)slot->op.list.page.cells + 1) << RF_PAGE_CELL_BITS) - 1;
     uint64_t wide_last = width > UINT64_MAX - slot->token ? UINT64_MAX : slot->token + width;
-    rf_assert(slot->op.page.n_partitions != 0 && !slot->may_apply && !is_wide(slot));
+    rf_assert(slot->op.kind == RF_CLIENT_LIST && !slot->may_apply && !is_wide(slot));
     slot->as.list = (struct rf_list){.last = narrow_end(slot), .covered = slot->token};
     /* A wide step may end at its first place without a quorum, which would pass the key of that place. */
-    bool may_widen = !slot->op.page.order.ranged && !slot->op.page.order.with_key;
-    if (may_widen && slot->op.page.cells != 0 && wide_last > slot->as.list.last &&
+    bool may_widen = !slot->op.list.page.order.ranged && !slot->op.list.page.order.with_key;
+    if (may_widen && slot->op.list.page.cells != 0 && wide_last > slot->as.list.last &&
         widen(shard, slot, wide_last)) {
         slot->as.list.last = wide_last;
     }

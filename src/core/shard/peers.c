@@ -198,7 +198,7 @@ void rf_peer_differs(struct rf_shard *shard, uint64_t node)
 
 bool rf_peer_takes(const struct rf_peer *peer, enum rf_client_kind kind)
 {
-    return kind == RF_CLIENT_GET || rf_storage_takes_values((enum rf_storage_state)peer->storage) ||
+    return rf_client_reads(kind) || rf_storage_takes_values((enum rf_storage_state)peer->storage) ||
            (kind == RF_CLIENT_DELETE && peer->storage == RF_STORAGE_FULL);
 }
 
@@ -248,7 +248,7 @@ uint64_t rf_peers_choose_writers(const struct rf_shard *shard, struct rf_slot *s
 static uint64_t score_of(const struct rf_shard *shard, const struct rf_slot *slot,
                          const struct rf_peer *peer)
 {
-    bool write = slot->op.kind != RF_CLIENT_GET;
+    bool write = !rf_client_reads(slot->op.kind);
     if (peer == NULL || peer->broken ||
         (write && !(rf_peer_takes(peer, slot->op.kind) && rf_peer_responds(shard, peer)))) {
         return UINT64_MAX;

@@ -236,11 +236,11 @@ void rf_slot_reply(struct rf_shard *shard, struct rf_slot *slot, enum rf_rc rc,
         .acked = slot->acks.in[group],
         .needed = slot->needed.in[group],
         .dot = slot->dot,
-        .next = slot->op.page.n_partitions == 0 ? 0 : slot->as.list.next,
-        .end = slot->op.page.n_partitions == 0 ? RF_PAGE_WINDOW : slot->as.list.end,
+        .next = slot->op.kind != RF_CLIENT_LIST ? 0 : slot->as.list.next,
+        .end = slot->op.kind != RF_CLIENT_LIST ? RF_PAGE_WINDOW : slot->as.list.end,
         .explain = slot->explain == NULL ? NULL : rf_explain_reply(shard, slot, rc),
     };
-    if (slot->op.backup && rc != RF_OK) {
+    if (rc != RF_OK && (slot->op.kind == RF_CLIENT_LIST || slot->op.kind == RF_CLIENT_RESTORE)) {
         name_lacking(slot, &effect->as.reply);
     }
     shard->stats.idempotency_replays += slot->replayed && rc == RF_OK;
@@ -267,7 +267,7 @@ bool rf_slot_wait(struct rf_shard *shard, const struct rf_slot *slot, uint64_t w
 
 void rf_slot_wait_clock(struct rf_shard *shard, struct rf_slot *slot)
 {
-    rf_assert(slot->state == RF_SLOT_RUNNING && slot->op.kind != RF_CLIENT_GET);
+    rf_assert(slot->state == RF_SLOT_RUNNING && !rf_client_reads(slot->op.kind));
     slot->state = RF_SLOT_WAIT_CLOCK;
     shard->clock_waits = true;
     rf_explain_clock_waited(slot);
@@ -389,10 +389,10 @@ static void check_slot(const struct rf_slot *slot)
     rf_assert(slot->n <= RF_REPLICAS_MAX || slot->replicas != slot->few);
     rf_assert(slot->acks.in[0] <= slot->size.in[0] && slot->acks.in[1] <= slot->size.in[1]);
     rf_assert(slot->size.in[0] <= slot->n && slot->size.in[1] <= slot->n);
-    rf_assert(slot->op.page.n_partitions != 0 ||
+    rf_assert(slot->op.kind == RF_CLIENT_LIST ||
               slot->token == rf_view_token(slot->view, slot->table, slot->op.row.key));
     rf_assert(!slot->storing || slot->may_apply);
-    rf_assert(slot->op.kind != RF_CLIENT_GET || !slot->may_apply);
+    rf_assert(!rf_client_reads(slot->op.kind) || !slot->may_apply);
 }
 
 uint32_t rf_slots_check(const struct rf_slots *slots)

@@ -179,7 +179,7 @@ static void send_row(struct rf_shard *shard, struct rf_slot *slot, enum rf_apply
 
 static void start(struct rf_shard *shard, struct rf_slot *slot)
 {
-    if (slot->op.backup) {
+    if (slot->op.kind == RF_CLIENT_RESTORE) {
         send_row(shard, slot, RF_APPLY_MERGE);
         return;
     }
@@ -294,7 +294,7 @@ static void hint_missing(struct rf_shard *shard, struct rf_slot *slot, bool here
 {
     uint32_t n_hints = 0;
     bool     any = slot->acks.in[0] + slot->acks.in[1] != 0;
-    bool     spreads = slot->storing && any && !slot->op.backup &&
+    bool     spreads = slot->storing && any && slot->op.kind != RF_CLIENT_RESTORE &&
                    (rf_reach(slot->acks, slot->needed) || !is_ahead(slot));
     rf_assert(!rf_slot_has(slot, RF_REPLICA_HINTING));
     rf_slot_extend(shard, slot);

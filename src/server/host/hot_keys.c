@@ -46,12 +46,14 @@ static void take_sample(struct rf_hot_keys *hot, const struct rf_view *view,
     const struct rf_message   *message = &event->as.message;
     const struct rf_table     *table =
         rf_view_table_by_id(view, op != NULL ? op->table : message->table);
-    bool lists = op != NULL ? op->page.n_partitions != 0 : message->kind == RF_MSG_LIST;
-    struct rf_list_order order = op != NULL ? op->page.order : message->order;
+    bool lists = op != NULL ? op->kind == RF_CLIENT_LIST : message->kind == RF_MSG_LIST;
+    struct rf_list_order order = !lists       ? (struct rf_list_order){0}
+                                 : op != NULL ? op->list.page.order
+                                              : message->order;
     /* Of a listing the lower bound: the upper one may lie outside the group. */
-    struct rf_slice key = op == NULL               ? message->row.key
-                          : lists && order.reverse ? op->context
-                                                   : op->row.key;
+    struct rf_slice key = op == NULL      ? message->row.key
+                          : order.reverse ? op->list.end_key
+                                          : op->row.key;
     hot->samples = hot->samples != NULL ? hot->samples : RF_NEW_ARRAY(struct rf_hot_key, SAMPLES);
     if (table == NULL || hot->samples == NULL || key.size == 0 || (lists && !order.ranged)) {
         return;

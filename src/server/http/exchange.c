@@ -97,7 +97,7 @@ void rf_exchange_drop_ops(struct rf_exchange *exchange)
         }
         rf_mem_free(op->then);
         rf_watch_forget(op);
-        rf_mem_free(op->list);
+        rf_mem_free(op->pager);
         rf_buf_fini(&op->result);
         op->magic = 0;
     }
@@ -169,7 +169,7 @@ static void start(struct rf_item_op *op)
     }
     op->state = RF_OP_RUNNING;
     op->entered_us = rf_crowd_enter(host);
-    if (op->exchange->conn != NULL && op->client.kind == RF_CLIENT_GET) {
+    if (op->exchange->conn != NULL && rf_client_reads(op->client.kind)) {
         op->exchange->conn->n_reads++;
     }
 }
@@ -182,7 +182,7 @@ static void wait(struct rf_item_op *op)
 
 static bool only_reads(const struct rf_item_op *op)
 {
-    return op->client.kind == RF_CLIENT_GET && op->then == NULL;
+    return rf_client_reads(op->client.kind) && op->then == NULL;
 }
 
 /* Returns whether the two operations must run one after the other: both concern the same item, and one writes. */
@@ -209,7 +209,7 @@ static bool must_wait(const struct rf_item_op *op)
 {
     const struct rf_exchange *before = op->exchange->conn->first;
     bool                      in_order = op->exchange->conn->protocol->in_order;
-    if (op->list != NULL) { /* of all items */
+    if (op->client.kind == RF_CLIENT_LIST) { /* of all items */
         return (in_order && before != op->exchange) || !read_fits(op);
     }
     if (only_reads(op) && !read_fits(op)) {
@@ -299,7 +299,7 @@ static uint64_t held_by(const struct rf_item_op *op)
     if (op->exchange->batch.is) {
         return sizeof(*op) + op->client.row.blob->size;
     }
-    if (op->list != NULL) {
+    if (op->client.kind == RF_CLIENT_LIST) {
         return RF_LIST_BYTES;
     }
     return op->then != NULL ? op->then->row.value.size : op->client.row.value.size;
@@ -345,7 +345,8 @@ void rf_exchange_run(struct rf_exchange *exchange)
 void rf_exchange_replace(struct rf_item_op *op, const struct rf_client_op *client)
 {
     rf_assert(op->state != RF_OP_RUNNING);
-    rf_assert(op->list != NULL || rf_slice_eq(op->client.row.key, client->row.key));
+    rf_assert(op->client.kind == RF_CLIENT_LIST ||
+              rf_slice_eq(op->client.row.key, client->row.key));
     rf_blob_take(client->row.blob);
     rf_blob_drop(op->client.row.blob);
     op->client = *client;
@@ -453,7 +454,7 @@ void rf_exchange_end(struct rf_exchange *exchange)
     for (uint32_t i = 0; i < exchange->n_ops; i++) {
         const struct rf_item_op *op = &exchange->ops[i];
         http->n_waiting -= op->state == RF_OP_WAITING && !exchange->batch.is;
-        http->n_reads -= op->state == RF_OP_RUNNING && op->client.kind == RF_CLIENT_GET;
+        http->n_reads -= op->state == RF_OP_RUNNING && rf_client_reads(op->client.kind);
     }
     detach(exchange);
     rf_assert((http->first == NULL) == (http->n_exchanges == 0));
@@ -523,7 +524,8 @@ static void note_time(const struct rf_item_op *op)
     const struct rf_client_op *client = &op->client;
     struct rf_shard_host      *host = op->exchange->host;
     bool                       read = client->kind == RF_CLIENT_GET;
-    if (op->list == NULL && op->watch == NULL && !client->backup && !(read && op->then != NULL)) {
+    if (client->kind != RF_CLIENT_LIST && client->kind != RF_CLIENT_RESTORE && op->watch == NULL &&
+        !(read && op->then != NULL)) {
         uint64_t now_us = rf_loop_now(&host->base.loop).mono_us;
         rf_histogram_record(&host->latencies, now_us - op->entered_us);
         rf_usage_time(&host->clients->usage, client->table, client->kind,
@@ -540,11 +542,11 @@ void rf_http_reply(struct rf_shard_host *host, const struct rf_reply *reply)
     bool batch = op->exchange->batch.is;
     rf_crowd_leave(host, op->entered_us);
     op->exchange->batch.n_running -= batch;
-    if (op->exchange->conn != NULL && op->client.kind == RF_CLIENT_GET) {
+    if (op->exchange->conn != NULL && rf_client_reads(op->client.kind)) {
         size_t size = rf_base64_size(reply->row.value.size);
         rf_assert(op->exchange->conn->n_reads != 0);
         op->exchange->conn->n_reads--;
-        bool one = only_reads(op) && !batch && op->list == NULL;
+        bool one = only_reads(op) && !batch && op->client.kind != RF_CLIENT_LIST;
         if ((reply->rc == RF_OK || reply->rc == RF_ITEM_NOT_FOUND) && one) {
             note_size(op->exchange->conn, size);
         }

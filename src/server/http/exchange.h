@@ -40,9 +40,9 @@ struct rf_item_op {
      * the write in turn. NULL: the operation is no conditional write. */
     struct rf_client_op *then;
     void (*on_reply)(struct rf_item_op *op, const struct rf_reply *reply);
-    void         *list; /* of a listing: api/items/list.c; one block of memory. NULL: it is none */
-    struct rf_buf result; /* of a listing: JSON */
-    /* In a batch: */
+    struct rf_pager *pager;         /* of a listing: api/pager.h; one block of memory */
+    struct rf_buf    result;        /* of a listing: the page so far */
+                                    /* In a batch: */
     const struct rf_item_op *after; /* an earlier one on the same item; NULL: there is none */
     size_t                   result_at, result_size; /* in batch.results of the exchange */
 };

@@ -1,7 +1,5 @@
 #include "server/api/admin/rows.h"
 
-#include <stdio.h>
-
 #include "server/api/table_lookup.h"
 #include "server/http/relay.h"
 
@@ -29,21 +27,19 @@ static const char *fault_of(enum rf_store_status status)
                                          : "does not answer";
 }
 
-enum rf_rc rf_api_rows_failure(const struct rf_exchange *exchange, const struct rf_reply *reply,
-                               char ret_detail[400])
+void rf_api_rows_failure(const struct rf_exchange *exchange, const struct rf_reply *reply,
+                         struct rf_err *error)
 {
     const struct rf_ring *ring = rf_shard_view(exchange->host->shard)->ring;
-    enum rf_rc            rc = reply->rc;
-    int                   size = snprintf(ret_detail, 400, "%s", rf_rc_text(rc));
+    rf_err_set(error, reply->rc, "%s", rf_rc_text(reply->rc));
     for (uint32_t i = 0; i < RF_LACKING_MAX && reply->lacking[i] != 0; i++) {
         uint16_t             member = rf_ring_by_node(ring, reply->lacking[i]);
         enum rf_store_status status = (enum rf_store_status)reply->lacking_status[i];
-        size += snprintf(
-            ret_detail + size, (size_t)(400 - size), "%s%.40s %s", i == 0 ? ": " : "; ",
-            member == RF_NO_MEMBER ? "a node" : ring->members[member].name, fault_of(status));
-        rc = status == RF_STORE_NO_TABLE ? RF_PLUGIN_OFF
-             : status == RF_STORE_FULL   ? RF_DISK_RESERVE
-                                         : rc;
+        enum rf_rc           rc = status == RF_STORE_NO_TABLE ? RF_PLUGIN_OFF
+                                  : status == RF_STORE_FULL   ? RF_DISK_RESERVE
+                                                              : error->rc;
+        rf_err_set(error, rc, "%s%s%s %s", error->text, i == 0 ? ": " : "; ",
+                   member == RF_NO_MEMBER ? "a node" : ring->members[member].name,
+                   fault_of(status));
     }
-    return rc;
 }

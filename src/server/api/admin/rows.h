@@ -2,12 +2,13 @@
 #ifndef RF_SERVER_API_ADMIN_ROWS_H
 #define RF_SERVER_API_ADMIN_ROWS_H
 
+#include "base/error.h"
 #include "server/http/exchange.h"
 
 /* The table that the path names. NULL: the exchange is answered, or another member performs it. */
 const struct rf_table *rf_api_rows_table(struct rf_exchange *exchange);
-/* Says why an operation has failed, and names the replicas that it lacked. Returns the code for the client. */
-enum rf_rc rf_api_rows_failure(const struct rf_exchange *exchange, const struct rf_reply *reply,
-                               char ret_detail[400]);
+/* Says why an operation has failed, and names the replicas that it lacked. The code is that for the client. */
+void rf_api_rows_failure(const struct rf_exchange *exchange, const struct rf_reply *reply,
+                         struct rf_err *error);
 
 #endif

@@ -23,9 +23,10 @@ static void on_stored(struct rf_item_op *op, const struct rf_reply *reply)
     struct rf_exchange *exchange = op->exchange;
     struct rf_buf      *detail = &exchange->batch.results;
     if (reply->rc != RF_OK && exchange->batch.failure == RF_OK) {
-        char text[400];
-        exchange->batch.failure = rf_api_rows_failure(exchange, reply, text);
-        rf_buf_append(detail, text, strlen(text) + 1);
+        struct rf_err error;
+        rf_api_rows_failure(exchange, reply, &error);
+        exchange->batch.failure = error.rc;
+        rf_buf_append(detail, error.text, strlen(error.text) + 1);
     }
     if (++exchange->batch.n_over != exchange->n_ops) {
         rf_exchange_run_more(exchange);
@@ -78,7 +79,7 @@ static bool make_ops(struct rf_exchange *exchange, uint64_t table, uint64_t wall
             continue;
         }
         struct rf_item_op *op = &exchange->ops[exchange->n_ops];
-        op->client = (struct rf_client_op){.kind = RF_CLIENT_PUT, .backup = true, .table = table};
+        op->client = (struct rf_client_op){.kind = RF_CLIENT_RESTORE, .table = table};
         op->on_reply = on_stored;
         if (!rf_ok(rf_row_copy(&row, &op->client.row))) {
             break;

@@ -184,7 +184,7 @@ static void answer_problem(struct rf_item_op *op, const struct rf_reply *reply, 
     struct rf_buf extra = {0};
     struct rf_buf context = {0};
     char          why[256] = "";
-    const char   *outcome = op->client.kind == RF_CLIENT_GET ? ""
+    const char   *outcome = rf_client_reads(op->client.kind) ? ""
                             : reply->outcome_unknown         ? RF_OUTCOME_UNKNOWN
                                                              : RF_NOT_APPLIED;
     const char   *of_engine = blame_engine(op, rc);
@@ -209,7 +209,7 @@ static void answer_problem(struct rf_item_op *op, const struct rf_reply *reply, 
         snprintf(why, sizeof(why), "%.*s", (int)reply->row.value.size,
                  (const char *)reply->row.value.data);
     }
-    if (op->client.kind != RF_CLIENT_GET) {
+    if (!rf_client_reads(op->client.kind)) {
         rf_json_text(&extra, "write_outcome", reply->outcome_unknown ? "unknown" : "not_applied");
     }
     if (op->client.explain) {
@@ -344,7 +344,7 @@ static enum rf_rc code_of(const struct rf_item_op *op, const struct rf_reply *re
 {
     const struct rf_server *server = op->exchange->host->base.server;
     bool unreached = reply->rc == RF_QUORUM_UNAVAILABLE || reply->rc == RF_CIRCUIT_OPEN ||
-                     (reply->rc == RF_REPLICA_TIMEOUT && op->client.kind == RF_CLIENT_GET);
+                     (reply->rc == RF_REPLICA_TIMEOUT && rf_client_reads(op->client.kind));
     rf_assert(op->exchange->magic == RF_EXCHANGE_MAGIC);
     return unreached && atomic_load(&server->draining) ? RF_DRAINING : reply->rc;
 }

@@ -2,12 +2,10 @@
  * partition after another, or within one key group. Whatever a client asks for, a page has at most PAGE_BYTES and one more item. */
 #include <stdio.h>
 
-#include "base/assert.h"
 #include "base/hash.h"
 #include "base/hex.h"
 #include "base/mem.h"
 #include "config/spelling.h"
-#include "core/listing.h"
 #include "format/summary.h"
 #include "http/json.h"
 #include "ring/features.h"
@@ -28,11 +26,12 @@
 #define LIMIT_DEFAULT 100u
 #define LIMIT_MAX 1000u
 #define PAGE_BYTES (1024u * 1024)
-#define PAGE_US 500000u /* after that, a page ends with what it has */
 #define NDJSON "application/x-ndjson"
-#define NO_ROOM "limits.client_memory is reached"
+#define TOO_MANY "too many items to wait for a change of them: they must fit on one page. "
 
 struct list {
+    struct rf_list_place place;
+
     uint32_t limit, n;
     bool     values, lines;
     /* When the client waits for a change: of all rows that were read. */
@@ -40,11 +39,14 @@ struct list {
     uint64_t tag;
     uint64_t expiry_ms;  /* of the one that expires first; 0: none does */
     bool     first_only; /* it waits for the first `limit` items of a range, however many follow */
-
-    struct rf_list_place place;
 };
 
 _Static_assert(sizeof(struct list) <= RF_LIST_BYTES, "all of it counts in the budget");
+
+static struct list *list_of(const struct rf_item_op *op)
+{
+    return (struct list *)op->pager;
+}
 
 /* ---- The request ---------------------------------------------------------------------------- */
 
@@ -125,50 +127,10 @@ static uint32_t *row_bytes_of(const struct rf_exchange *exchange, uint64_t table
 static void begin_steps(const struct rf_exchange *exchange, uint64_t table, struct list *list)
 {
     uint32_t row_bytes = *row_bytes_of(exchange, table, list->values);
-    rf_listing_begin(&list->place.at, list->place.at.step, list->values, list->limit);
-    if (list->place.at.step.order.ranged && row_bytes != 0) {
-        rf_listing_expect(&list->place.at, row_bytes, list->limit);
+    rf_listing_begin(&list->place.pager.at, list->place.pager.at.step, list->values, list->limit);
+    if (list->place.pager.at.step.order.ranged && row_bytes != 0) {
+        rf_listing_expect(&list->place.pager.at, row_bytes, list->limit);
     }
-}
-
-/* The question for the next rows. False: no memory. */
-static bool next_question(const struct list *list, uint64_t table, bool watched,
-                          struct rf_client_op *ret_op)
-{
-    struct rf_list_order order = list->place.at.step.order;
-    struct rf_slice      key = rf_list_key(&list->place.key);
-    struct rf_slice      context =
-        rf_list_key(order.ranged && !order.reverse ? &list->place.high : &list->place.low);
-    rf_assert(!rf_listing_is_over(&list->place.at));
-    struct rf_blob *blob =
-        rf_blob_new(key.size + context.size + 1); /* also without a key there is one */
-    if (blob == NULL) {
-        return false;
-    }
-    memcpy(blob->data, key.data, key.size);
-    memcpy(blob->data + key.size, context.data, context.size);
-    *ret_op = (struct rf_client_op){
-        .kind = RF_CLIENT_GET,
-        .strong = true,
-        .watched = watched,
-        .table = table,
-        .page = list->place.at.step,
-        .row = {.key = rf_slice(blob->data, key.size), .blob = blob},
-        .context = rf_slice(blob->data + key.size, context.size),
-    };
-    return true;
-}
-
-/* Goes on with the next question. False: no memory. */
-static bool prepare_next(struct rf_item_op *op)
-{
-    struct rf_client_op next;
-    if (!next_question(op->list, op->client.table, op->watch != NULL, &next)) {
-        return false;
-    }
-    rf_exchange_replace(op, &next);
-    rf_blob_drop(next.row.blob);
-    return true;
 }
 
 /* ---- The page ------------------------------------------------------------------------------- */
@@ -190,20 +152,20 @@ static void note_row(struct list *list, const struct rf_row *row)
 
 static bool is_full(const struct rf_item_op *op)
 {
-    const struct list *list = op->list;
+    const struct list *list = list_of(op);
     return list->n == list->limit || op->result.size >= PAGE_BYTES;
 }
 
 static bool needs_all(const struct rf_item_op *op)
 {
-    const struct list *list = op->list;
+    const struct list *list = list_of(op);
     return op->watch != NULL && !list->first_only;
 }
 
 /* About how many more items the page takes. A watched listing must find out whether there are more than that. */
 static uint32_t count_wanted(const struct rf_item_op *op)
 {
-    const struct list *list = op->list;
+    const struct list *list = list_of(op);
     uint64_t           left = list->limit - list->n;
     uint64_t           fit = list->n == 0 || is_full(op)
                                  ? left
@@ -215,7 +177,7 @@ static uint32_t count_wanted(const struct rf_item_op *op)
  * listing without it would look complete. */
 static enum rf_rc add_rows(struct rf_item_op *op, const struct rf_reply *reply)
 {
-    struct list    *list = op->list;
+    struct list    *list = list_of(op);
     struct rf_slice rows = reply->row.value;
     struct rf_slice passed = {0}; /* the key of the last row */
     struct rf_row   row;
@@ -223,9 +185,9 @@ static enum rf_rc add_rows(struct rf_item_op *op, const struct rf_reply *reply)
     const uint32_t  n_before = list->n;
     uint32_t        n_rows = 0;
     uint32_t       *row_bytes =
-        row_bytes_of(op->exchange, op->client.table, !list->place.at.step.summaries);
+        row_bytes_of(op->exchange, op->client.table, !list->place.pager.at.step.summaries);
     while (rows.size != 0 && rf_ok(rf_row_decode(&rows, &row))) {
-        if (list->place.at.step.order.ranged) {
+        if (list->place.pager.at.step.order.ranged) {
             *row_bytes = (uint32_t)(reply->row.value.size - rows.size) / ++n_rows;
         }
         if (!rf_role_has_key(&list->place.role, row.key)) {
@@ -238,7 +200,8 @@ static enum rf_rc add_rows(struct rf_item_op *op, const struct rf_reply *reply)
             }
             return RF_OK;
         }
-        bool summarizes = !list->place.at.step.summaries && (!list->values || op->watch != NULL);
+        bool summarizes =
+            !list->place.pager.at.step.summaries && (!list->values || op->watch != NULL);
         struct rf_row summary = summarizes ? rf_row_summary(&row, room) : row;
         size_t        size = op->result.size;
         rf_buf_append_str(&op->result, list->n == 0 ? "" : list->lines ? "\n" : ",");
@@ -262,9 +225,9 @@ static enum rf_rc add_rows(struct rf_item_op *op, const struct rf_reply *reply)
 
 /* How a listing has ended. */
 struct outcome {
+    enum rf_rc             rc;
     const struct rf_reply *failed; /* the step that has; else NULL */
-    enum rf_rc             rc;     /* RF_OK, or a problem of this node, with … */
-    const char            *why;
+    const char            *why;    /* the request is at fault; else NULL */
     struct rf_buf          body;
     char                   tag[17];
     uint64_t               expiry_ms;
@@ -272,8 +235,8 @@ struct outcome {
 
 static void put_page(struct rf_buf *body, const struct rf_item_op *op)
 {
-    const struct list *list = op->list;
-    bool               more = !rf_listing_is_over(&list->place.at);
+    const struct list *list = list_of(op);
+    bool               more = !rf_listing_is_over(&list->place.pager.at);
     rf_buf_append_str(body, list->lines ? "" : "{\"items\":[");
     rf_buf_append_slice(body, rf_buf_slice(&op->result));
     if (list->lines) {
@@ -282,7 +245,7 @@ static void put_page(struct rf_buf *body, const struct rf_item_op *op)
     } else {
         rf_json_close(body, "]");
     }
-    if (list->place.at.step.order.ranged && !list->lines) {
+    if (list->place.pager.at.step.order.ranged && !list->lines) {
         rf_json_bool(body, "ordered", true);
     }
     if (more) {
@@ -299,14 +262,16 @@ static void put_page(struct rf_buf *body, const struct rf_item_op *op)
 
 static void answer(struct rf_item_op *op, const struct outcome *outcome)
 {
-    const struct list   *list = op->list;
+    const struct list   *list = list_of(op);
     char                 quoted[20];
     struct rf_http_field etag = {"ETag", quoted};
     snprintf(quoted, sizeof(quoted), "\"%s\"", outcome->tag);
     if (outcome->failed != NULL) {
         rf_api_item_answer(op, outcome->failed);
-    } else if (outcome->rc != RF_OK) {
+    } else if (outcome->why != NULL) {
         rf_exchange_problem(op->exchange, outcome->rc, outcome->why, NULL);
+    } else if (outcome->rc != RF_OK) {
+        rf_pager_problem(op->exchange, outcome->rc);
     } else {
         rf_exchange_answer(op->exchange, 200, list->lines ? NDJSON : "application/json",
                            rf_buf_slice(&outcome->body), op->watch != NULL ? &etag : NULL);
@@ -318,8 +283,8 @@ static void answer(struct rf_item_op *op, const struct outcome *outcome)
 /* Would the two requests get the same answer? */
 static bool is_same_question(const struct rf_item_op *one, const struct rf_item_op *other)
 {
-    const struct list *a = one->list;
-    const struct list *b = other->list;
+    const struct list *a = list_of(one);
+    const struct list *b = list_of(other);
     return one->client.table == other->client.table &&
            one->exchange->method == other->exchange->method && a->limit == b->limit &&
            a->values == b->values && a->lines == b->lines && a->first_only == b->first_only &&
@@ -329,7 +294,7 @@ static bool is_same_question(const struct rf_item_op *one, const struct rf_item_
 /* Makes the request ready to read from the beginning again. False: no memory. */
 static bool rewind_list(struct rf_item_op *op)
 {
-    struct list *list = op->list;
+    struct list *list = list_of(op);
     list->n = 0;
     list->tag = 0;
     list->expiry_ms = 0;
@@ -338,20 +303,19 @@ static bool rewind_list(struct rf_item_op *op)
     begin_steps(op->exchange, op->client.table, list);
     rf_buf_fini(&op->result);
     rf_exchange_hold(op->exchange, RF_LIST_BYTES);
-    return prepare_next(op);
+    return rf_pager_prepare(op);
 }
 
 /* The request rests if its client knows the outcome already, or if the listing is to be tried again. Else it is answered. */
 static void take_outcome(struct rf_item_op *op, const void *result)
 {
     const struct outcome *outcome = result;
-    enum rf_rc            rc = outcome->failed != NULL ? outcome->failed->rc : outcome->rc;
     if (!rewind_list(op)) {
         rf_exchange_problem(op->exchange, RF_NO_MEMORY, NULL, NULL);
-    } else if (rf_api_watch_rests(op, rc, outcome->tag, outcome->expiry_ms)) {
+    } else if (rf_api_watch_rests(op, outcome->rc, outcome->tag, outcome->expiry_ms)) {
         return;
     } else if (!rf_admit_has_room(op->exchange->host, outcome->body.size)) {
-        rf_exchange_problem(op->exchange, RF_OVERLOADED, NO_ROOM, NULL);
+        rf_pager_problem(op->exchange, RF_OVERLOADED);
     } else {
         answer(op, outcome);
     }
@@ -359,10 +323,16 @@ static void take_outcome(struct rf_item_op *op, const void *result)
 
 /* ---- Steps ---------------------------------------------------------------------------------- */
 
-static void finish(struct rf_item_op *op, struct outcome outcome)
+static void finish(struct rf_item_op *op, enum rf_rc rc, const struct rf_reply *failed)
 {
-    const struct list *list = op->list;
-    if (outcome.failed == NULL && outcome.rc == RF_OK) {
+    const struct list *list = list_of(op);
+    struct outcome     outcome = {.rc = rc, .failed = failed};
+    if (rc == RF_OK && op->watch != NULL && list->too_many) {
+        outcome.rc = RF_INVALID_VALUE;
+        outcome.why = list->place.pager.at.step.order.ranged ? TOO_MANY
+                          "Use limit to wait for the first ones"
+                                                             : TOO_MANY "Use a longer prefix";
+    } else if (rc == RF_OK) {
         put_page(&outcome.body, op);
         outcome.rc = outcome.body.failed || op->result.failed ? RF_NO_MEMORY : RF_OK;
         outcome.expiry_ms = list->expiry_ms;
@@ -377,47 +347,15 @@ static void finish(struct rf_item_op *op, struct outcome outcome)
     rf_buf_fini(&outcome.body);
 }
 
-/* Is the listing over? One that waits for changes has all items on one page. */
-static bool is_over(const struct rf_item_op *op)
+/* A listing that waits for changes has all items on one page. */
+static bool is_complete(const struct rf_item_op *op)
 {
-    const struct list *list = op->list;
-    uint64_t           now_us = rf_loop_now(&op->exchange->host->base.loop).mono_us;
-    return rf_listing_is_over(&list->place.at) || list->too_many ||
-           (list->first_only && list->n == list->limit) ||
-           (op->watch == NULL && (is_full(op) || now_us - op->started_us > PAGE_US));
+    const struct list *list = list_of(op);
+    return list->too_many || (list->first_only && list->n == list->limit) ||
+           (op->watch == NULL && is_full(op));
 }
 
-static void on_rows(struct rf_item_op *op, const struct rf_reply *reply)
-{
-    struct list *list = op->list;
-    rf_assert(list != NULL && list->n <= list->limit);
-    if (reply->rc != RF_OK) {
-        finish(op, (struct outcome){.failed = reply});
-        return;
-    }
-    struct outcome outcome = {.rc = add_rows(op, reply)};
-    if (outcome.rc == RF_OK && !rf_admit_has_room(op->exchange->host, op->result.size)) {
-        outcome = (struct outcome){.rc = RF_OVERLOADED, .why = NO_ROOM};
-    } else if (outcome.rc == RF_OK && op->watch != NULL && list->too_many) {
-        outcome.rc = RF_INVALID_VALUE;
-        outcome.why =
-            list->place.at.step.order.ranged
-                ? "too many items to wait for a change of them: they must fit on one page. Use limit to wait for the first ones"
-                : "too many items to wait for a change of them: they must fit on one page. Use a longer prefix";
-    }
-    if (outcome.rc == RF_OK && !is_over(op)) {
-        rf_exchange_hold(op->exchange, RF_LIST_BYTES + op->result.size);
-        if (op->exchange->conn != NULL) {
-            rf_exchange_count(op->exchange->conn);
-        }
-        if (prepare_next(op)) {
-            rf_exchange_repeat(op);
-            return;
-        }
-        outcome.rc = RF_NO_MEMORY;
-    }
-    finish(op, outcome);
-}
+static const struct rf_page_writer item_writer = {add_rows, is_complete, finish};
 
 /* Prepares the first step. False: the table cannot be listed like that, and the item has the reason. */
 static bool begin_list(const struct rf_exchange *exchange, const struct rf_table *table,
@@ -425,17 +363,20 @@ static bool begin_list(const struct rf_exchange *exchange, const struct rf_table
                        struct list *list)
 {
     struct rf_list_place *place = &list->place;
+    place->pager.writer = &item_writer;
+    place->pager.table = table->id;
+    place->pager.watched = item->wait_ms != 0;
     place->role = *exchange->role;
     place->groups = table->groups;
     place->adds_check = rf_releases_have(exchange->host->releases, RF_FEATURE_CHECKS);
     place->seed = rf_shard_view(exchange->host->shard)->ring->seed;
-    place->at.step.n_partitions = rf_db_n_partitions(exchange->host->base.server->db);
+    place->pager.at.step.n_partitions = rf_db_n_partitions(exchange->host->base.server->db);
     const char *why = rf_list_place_init(place, keys);
     if (why != NULL) {
         snprintf(item->detail, sizeof(item->detail), "%s", why);
         return false;
     }
-    list->first_only = item->wait_ms != 0 && list->limit != 0 && place->at.step.order.ranged;
+    list->first_only = item->wait_ms != 0 && list->limit != 0 && place->pager.at.step.order.ranged;
     if (list->limit == 0) {
         list->limit = item->wait_ms != 0 ? LIMIT_MAX : LIMIT_DEFAULT;
     }
@@ -476,21 +417,14 @@ static enum rf_rc prepare(struct rf_exchange *exchange, struct rf_item_request *
     if (!begin_list(exchange, table, &keys, item, list)) {
         return RF_BAD_QUERY;
     }
-    *op = (struct rf_item_op){
-        .exchange = exchange,
-        .on_reply = on_rows,
-        .siblings = table->keeps_siblings,
-    };
-    if (!next_question(list, table->id, item->wait_ms != 0, &op->client)) {
+    if (!rf_pager_begin(&list->place.pager, exchange)) {
         return RF_NO_MEMORY;
     }
     op->conflict = rf_plugin_use_take(table->conflict);
-    op->list = list;
-    op->item = list->place.at.step.order.ranged
-                   ? list->place.at.step.token
-                   : rf_watch_prefix_token(table->id, rf_list_key(&list->place.low));
-    exchange->ops = op;
-    exchange->n_ops = 1;
+    op->siblings = table->keeps_siblings;
+    op->item = list->place.pager.at.step.order.ranged
+                   ? list->place.pager.at.step.token
+                   : rf_watch_prefix_token(table->id, rf_list_key(&list->place.pager.low));
     if (item->wait_ms != 0 && !rf_api_make_watch(op, item)) {
         return RF_NO_MEMORY;
     }
@@ -503,7 +437,7 @@ static enum rf_rc prepare(struct rf_exchange *exchange, struct rf_item_request *
 void rf_api_list(struct rf_exchange *exchange)
 {
     if (!rf_receive_has_room(exchange, RF_LIST_BYTES)) {
-        rf_exchange_problem(exchange, RF_OVERLOADED, NO_ROOM, NULL);
+        rf_pager_problem(exchange, RF_OVERLOADED);
         return;
     }
     struct rf_item_request item = {.kind = RF_CLIENT_GET};

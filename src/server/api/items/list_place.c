@@ -18,18 +18,6 @@
 #define HEAD_UNORDERED 10u /* bytes before the key */
 #define HEAD_ORDERED 11u
 
-bool rf_list_key_set(struct rf_list_key *key, struct rf_slice bytes)
-{
-    if (bytes.size > RF_KEY_MAX) {
-        return false;
-    }
-    key->size = bytes.size;
-    if (bytes.size != 0) {
-        memcpy(key->bytes, bytes.data, bytes.size);
-    }
-    return true;
-}
-
 static void set_key(struct rf_list_key *key, struct rf_slice bytes)
 {
     bool fits = rf_list_key_set(key, bytes);
@@ -60,7 +48,7 @@ static bool is_below(const struct rf_list_key *key, const struct rf_list_key *en
 /* Lengthens the prefix to what all keys with it share that the role may read, so that the replicas send no others. */
 static void narrow_prefix(struct rf_list_place *place)
 {
-    struct rf_slice asked = rf_list_key(&place->low);
+    struct rf_slice asked = rf_list_key(&place->pager.low);
     struct rf_slice shared = {0};
     for (const char *at = place->role.prefixes; *at != 0; at += strlen(at) + 1) {
         struct rf_slice allowed = rf_slice_str(at);
@@ -73,25 +61,26 @@ static void narrow_prefix(struct rf_list_place *place)
         }
     }
     if (shared.data != NULL) {
-        set_key(&place->low, shared);
+        set_key(&place->pager.low, shared);
     }
 }
 
 static bool is_hidden(const struct rf_list_place *place)
 {
-    return place->key.size != 0 && !rf_role_has_key(&place->role, rf_list_key(&place->key));
+    return place->pager.key.size != 0 &&
+           !rf_role_has_key(&place->role, rf_list_key(&place->pager.key));
 }
 
 /* Moves from a hidden key to where the role's next prefix begins, within the token. That place follows from the role, so it tells
  * the client nothing about the key. False: the listing has no such place. */
 static bool skip_hidden(struct rf_list_place *place)
 {
-    struct rf_list_order *order = &place->at.step.order;
+    struct rf_list_order *order = &place->pager.at.step.order;
     struct rf_list_key    next = {0};
     struct rf_list_key    edge;
     for (const char *at = place->role.prefixes; *at != 0; at += strlen(at) + 1) {
         set_key(&edge, rf_slice_str(at));
-        if ((compare(&edge, &place->key) < 0) != order->reverse) {
+        if ((compare(&edge, &place->pager.key) < 0) != order->reverse) {
             continue;
         }
         if (order->reverse) {
@@ -101,11 +90,11 @@ static bool skip_hidden(struct rf_list_place *place)
             set_key(&next, rf_list_key(&edge));
         }
     }
-    if (next.size == 0 ||
-        (order->reverse ? compare(&next, &place->low) <= 0 : !is_below(&next, &place->high))) {
+    if (next.size == 0 || (order->reverse ? compare(&next, &place->pager.low) <= 0
+                                          : !is_below(&next, &place->pager.high))) {
         return false;
     }
-    set_key(&place->key, rf_list_key(&next));
+    set_key(&place->pager.key, rf_list_key(&next));
     order->with_key = !order->reverse;
     return true;
 }
@@ -114,14 +103,15 @@ static bool skip_hidden(struct rf_list_place *place)
 
 void rf_list_place_rewind(struct rf_list_place *place)
 {
-    struct rf_page *step = &place->at.step;
+    struct rf_page *step = &place->pager.at.step;
     if (!step->order.ranged) {
         *step = (struct rf_page){.n_partitions = step->n_partitions};
-        place->key.size = 0;
+        place->pager.key.size = 0;
         return;
     }
     *step = rf_listing_of_group(step->n_partitions, step->token, step->order.reverse);
-    set_key(&place->key, rf_list_key(step->order.reverse ? &place->high : &place->low));
+    set_key(&place->pager.key,
+            rf_list_key(step->order.reverse ? &place->pager.high : &place->pager.low));
     if (is_hidden(place)) {
         (void)skip_hidden(place); /* else the first step finds nothing, and is the last */
     }
@@ -129,19 +119,19 @@ void rf_list_place_rewind(struct rf_list_place *place)
 
 void rf_list_place_pass_row(struct rf_list_place *place, struct rf_slice key)
 {
-    place->at.step.token = rf_key_token(&place->groups, place->seed, key);
-    place->at.step.order.with_key = false;
-    set_key(&place->key, key);
+    place->pager.at.step.token = rf_key_token(&place->groups, place->seed, key);
+    place->pager.at.step.order.with_key = false;
+    set_key(&place->pager.key, key);
 }
 
 void rf_list_place_pass_step(struct rf_list_place *place, const struct rf_reply *reply,
                              uint32_t found, uint32_t wanted)
 {
-    rf_listing_advance(&place->at, reply, found, wanted);
-    set_key(&place->key, reply->row.key);
+    rf_listing_advance(&place->pager.at, reply, found, wanted);
+    set_key(&place->pager.key, reply->row.key);
     if (is_hidden(place) && !(rf_has_groups(&place->groups) && skip_hidden(place))) {
-        rf_listing_skip_token(&place->at);
-        place->key.size = 0;
+        rf_listing_skip_token(&place->pager.at);
+        place->pager.key.size = 0;
     }
 }
 
@@ -164,7 +154,7 @@ static uint32_t order_check(const struct rf_list_place *place)
 
 void rf_list_place_put_cursor(struct rf_buf *body, const struct rf_list_place *place)
 {
-    const struct rf_page *step = &place->at.step;
+    const struct rf_page *step = &place->pager.at.step;
     uint8_t               head[HEAD_CHECKED];
     char                  digits[2 * (HEAD_CHECKED + RF_KEY_MAX) + 1];
     size_t                n_head = step->order.ranged  ? HEAD_ORDERED
@@ -173,9 +163,9 @@ void rf_list_place_put_cursor(struct rf_buf *body, const struct rf_list_place *p
     size_t                shared = 0;
     head[0] = (uint8_t)(cursor_kind(step) | (step->order.with_key ? CURSOR_WITH_KEY : 0));
     if (step->order.ranged) {
-        shared = rf_slice_shared(rf_list_key(&place->key), rf_list_key(&place->low));
+        shared = rf_slice_shared(rf_list_key(&place->pager.key), rf_list_key(&place->pager.low));
         rf_store_le(head + 1, shared, 2);
-        rf_store_le(head + 3, rf_hash64(rf_slice(place->low.bytes, shared), step->token), 8);
+        rf_store_le(head + 3, rf_hash64(rf_slice(place->pager.low.bytes, shared), step->token), 8);
     } else {
         head[1] = (uint8_t)step->partition;
         rf_store_le(head + 2, step->token, 8);
@@ -183,30 +173,31 @@ void rf_list_place_put_cursor(struct rf_buf *body, const struct rf_list_place *p
         head[0] |= place->adds_check ? CURSOR_CHECKED : 0;
     }
     rf_hex_write(head, n_head, digits);
-    rf_hex_write(place->key.bytes + shared, place->key.size - shared, digits + 2 * n_head);
+    rf_hex_write(place->pager.key.bytes + shared, place->pager.key.size - shared,
+                 digits + 2 * n_head);
     rf_json_text(body, "cursor", digits);
 }
 
 static bool take_ordered(struct rf_list_place *place, struct rf_reader *cursor)
 {
-    struct rf_list_key *key = &place->key;
-    struct rf_slice     shared = rf_slice(place->low.bytes, rf_get_u16(cursor));
+    struct rf_list_key *key = &place->pager.key;
+    struct rf_slice     shared = rf_slice(place->pager.low.bytes, rf_get_u16(cursor));
     uint64_t            hash = rf_get_u64(cursor);
-    if (shared.size > place->low.size || shared.size + cursor->rest.size > RF_KEY_MAX ||
-        hash != rf_hash64(shared, place->at.step.token)) {
+    if (shared.size > place->pager.low.size || shared.size + cursor->rest.size > RF_KEY_MAX ||
+        hash != rf_hash64(shared, place->pager.at.step.token)) {
         return false;
     }
     set_key(key, shared);
     memcpy(key->bytes + key->size, cursor->rest.data, cursor->rest.size);
     key->size += cursor->rest.size;
-    return compare(key, &place->high) == 0
-               ? place->at.step.order.reverse
-               : compare(key, &place->low) >= 0 && is_below(key, &place->high);
+    return compare(key, &place->pager.high) == 0
+               ? place->pager.at.step.order.reverse
+               : compare(key, &place->pager.low) >= 0 && is_below(key, &place->pager.high);
 }
 
 static bool take_cursor(struct rf_list_place *place, struct rf_slice bytes)
 {
-    struct rf_page  *step = &place->at.step;
+    struct rf_page  *step = &place->pager.at.step;
     struct rf_reader cursor = {.rest = bytes};
     uint8_t          first = rf_get_u8(&cursor);
     step->order.with_key = (first & CURSOR_WITH_KEY) != 0;
@@ -222,7 +213,7 @@ static bool take_cursor(struct rf_list_place *place, struct rf_slice bytes)
     step->partition = rf_get_u8(&cursor);
     step->token = rf_get_u64(&cursor);
     return ((first & CURSOR_CHECKED) == 0 || rf_get_u32(&cursor) == order_check(place)) &&
-           step->partition < step->n_partitions && rf_list_key_set(&place->key, cursor.rest);
+           step->partition < step->n_partitions && rf_list_key_set(&place->pager.key, cursor.rest);
 }
 
 /* ---- The query ------------------------------------------------------------------------------ */
@@ -231,34 +222,34 @@ static bool take_cursor(struct rf_list_place *place, struct rf_slice bytes)
 static void intersect(struct rf_list_place *place, const struct rf_list_query *query)
 {
     bool starts_later = compare(&query->start, &query->prefix) > 0;
-    set_key(&place->low, rf_list_key(starts_later ? &query->start : &query->prefix));
-    set_above(&place->high, rf_list_key(&query->prefix));
-    if (query->end.size != 0 && is_below(&query->end, &place->high)) {
-        set_key(&place->high, rf_list_key(&query->end));
+    set_key(&place->pager.low, rf_list_key(starts_later ? &query->start : &query->prefix));
+    set_above(&place->pager.high, rf_list_key(&query->prefix));
+    if (query->end.size != 0 && is_below(&query->end, &place->pager.high)) {
+        set_key(&place->pager.high, rf_list_key(&query->end));
     }
-    if (!is_below(&place->low, &place->high)) {
-        set_key(&place->high, rf_list_key(&place->low));
+    if (!is_below(&place->pager.low, &place->pager.high)) {
+        set_key(&place->pager.high, rf_list_key(&place->pager.low));
     }
 }
 
 /* Do all keys from `low` to `high` lie in one group? Between `ann` and `ann/` lie others, such as `ann-marie`. */
 static bool is_in_one_group(const struct rf_list_place *place)
 {
-    struct rf_slice    low = rf_list_key(&place->low);
+    struct rf_slice    low = rf_list_key(&place->pager.low);
     struct rf_list_key above;
     if (!rf_prefix_has_group(&place->groups, low)) {
         return false;
     }
     low.size = rf_key_group(&place->groups, low).size + place->groups.delimiter_size;
     set_above(&above, low);
-    return above.size == 0 || !is_below(&above, &place->high);
+    return above.size == 0 || !is_below(&above, &place->pager.high);
 }
 
 static const char *take_range(struct rf_list_place *place, const struct rf_list_query *query)
 {
     bool by_prefix = rf_prefix_has_group(&place->groups, rf_list_key(&query->prefix));
     if (!by_prefix && query->start.size == 0 && query->end.size == 0 && !query->reverse) {
-        set_key(&place->low, rf_list_key(&query->prefix));
+        set_key(&place->pager.low, rf_list_key(&query->prefix));
         narrow_prefix(place);
         return NULL;
     }
@@ -274,8 +265,9 @@ static const char *take_range(struct rf_list_place *place, const struct rf_list_
                "whole group and the delimiter behind it";
     }
     uint64_t token = rf_key_token(&place->groups, place->seed,
-                                  rf_list_key(by_prefix ? &query->prefix : &place->low));
-    place->at.step = rf_listing_of_group(place->at.step.n_partitions, token, query->reverse);
+                                  rf_list_key(by_prefix ? &query->prefix : &place->pager.low));
+    place->pager.at.step =
+        rf_listing_of_group(place->pager.at.step.n_partitions, token, query->reverse);
     return NULL;
 }
 
@@ -295,7 +287,8 @@ const char *rf_list_place_init(struct rf_list_place *place, const struct rf_list
 
 bool rf_list_place_same_keys(const struct rf_list_place *a, const struct rf_list_place *b)
 {
-    return cursor_kind(&a->at.step) == cursor_kind(&b->at.step) && compare(&a->low, &b->low) == 0 &&
-           compare(&a->high, &b->high) == 0 &&
+    return cursor_kind(&a->pager.at.step) == cursor_kind(&b->pager.at.step) &&
+           compare(&a->pager.low, &b->pager.low) == 0 &&
+           compare(&a->pager.high, &b->pager.high) == 0 &&
            memcmp(a->role.prefixes, b->role.prefixes, sizeof(a->role.prefixes)) == 0;
 }

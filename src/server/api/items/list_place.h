@@ -4,13 +4,7 @@
 #define RF_SERVER_API_ITEMS_LIST_PLACE_H
 
 #include "config/tokens.h"
-#include "core/listing.h"
-#include "ring/view.h"
-
-struct rf_list_key {
-    size_t  size;
-    uint8_t bytes[RF_KEY_MAX];
-};
+#include "server/api/pager.h"
 
 /* The parameters that choose keys. An empty one is not given. */
 struct rf_list_query {
@@ -21,29 +15,17 @@ struct rf_list_query {
 };
 
 struct rf_list_place {
+    struct rf_pager      pager;
     struct rf_role       role; /* of the client: it gets no other keys */
     struct rf_key_groups groups;
     uint64_t             seed;       /* of tokens */
     bool                 adds_check; /* to its cursors: all members can read that */
-    /* An ordered listing has the keys from `low` on, and below `high` unless that is empty. Any other has those with the prefix `low`. */
-    struct rf_list_key low, high;
-    /* It goes on at the place of the next step, behind this key. */
-    struct rf_listing  at;
-    struct rf_list_key key;
 };
 
 #define RF_LIST_BAD_CURSOR                                                                         \
     "cursor is the text that the page before had, and goes with the same prefix, start, end and reverse, and the same key_groups of the table"
 
-static inline struct rf_slice rf_list_key(const struct rf_list_key *key)
-{
-    return rf_slice(key->bytes, key->size);
-}
-
-/* False: it is too long for a key. */
-bool rf_list_key_set(struct rf_list_key *key, struct rf_slice bytes);
-
-/* Goes to the beginning or to the cursor. The caller has set role, groups, seed and at.step.n_partitions. Returns NULL, or why the
+/* Goes to the beginning or to the cursor. The caller has set role, groups, seed and pager.at.step.n_partitions. Returns NULL, or why the
  * query is refused. */
 const char *rf_list_place_init(struct rf_list_place *place, const struct rf_list_query *query);
 void        rf_list_place_rewind(struct rf_list_place *place);

@@ -108,7 +108,7 @@ bool rf_api_make_watch(struct rf_item_op *op, const struct rf_item_request *item
     rf_assert(item->wait_ms != 0 && op->watch == NULL);
     op->watch = watch;
     op->exchange->waits = true;
-    op->on_reply = op->list != NULL ? op->on_reply : on_reply;
+    op->on_reply = op->client.kind == RF_CLIENT_LIST ? op->on_reply : on_reply;
     op->client.strong = true; /* an older version would count as a change */
     op->client.watched = true;
     rf_watch_begin(op);

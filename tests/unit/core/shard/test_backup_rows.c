@@ -5,10 +5,9 @@
 #define GRACE_MS 10000u
 #define OLD_MS (NOW_MS - 10 * GRACE_MS)
 
-static const struct rf_client_op backup = {.kind = RF_CLIENT_GET,
-                                           .strong = true,
-                                           .backup = true,
-                                           .page = {.n_partitions = 1, .max_bytes = 1000}};
+static const struct rf_client_op backup = {
+    .kind = RF_CLIENT_LIST,
+    .list = {.page = {.n_partitions = 1, .max_bytes = 1000}, .for_backup = true}};
 
 static struct rf_table table_of(bool restoring)
 {
@@ -95,7 +94,7 @@ static void a_backup_meets_every_write_quorum(void **state)
     } cases[] = {{1, 1, 3}, {1, 2, 3}, {2, 1, 2}, {2, 2, 2}, {3, 1, 1}, {3, 2, 2}, {2, 3, 3}};
     struct bench       *bench = *state;
     struct rf_client_op listing = backup;
-    listing.backup = false;
+    listing.list.for_backup = false;
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         struct rf_table table = table_of(false);
         table.write_quorum = cases[i].write;
@@ -148,7 +147,7 @@ static void a_backup_needs_a_right_clock(void **state)
 static void restore(struct bench *bench, uint64_t version_ms)
 {
     struct rf_row       row = version_of("key", rf_hlc_make(version_ms, 0), 0, "value");
-    struct rf_client_op op = {.kind = RF_CLIENT_PUT, .backup = true, .table = TABLE};
+    struct rf_client_op op = {.kind = RF_CLIENT_RESTORE, .table = TABLE};
     assert_rc_ok(rf_row_copy(&row, &op.row));
     bench->n_asked = 0;
     bench->n_replies = 0;

@@ -189,8 +189,8 @@ static void listings_need_both_groups(void **state)
 {
     static const uint32_t order[] = {1, 2, 3};
     struct bench         *bench = *state;
-    struct rf_client_op   op = {
-          .kind = RF_CLIENT_GET, .strong = true, .page = {.n_partitions = 1, .max_bytes = 1000}};
+    struct rf_client_op   op = {.kind = RF_CLIENT_LIST,
+                                .list.page = {.n_partitions = 1, .max_bytes = 1000}};
     request(bench, op, "key", "");
     assert_int_equal(4, bench->n_asked);
     for (uint32_t i = 0; i < 3; i++) {
@@ -233,9 +233,9 @@ static void lists(struct bench *bench, uint32_t node, const char *value, bool as
 static void listings_of_keys_need_values_for_a_tie(void **state)
 {
     struct bench       *bench = *state;
-    struct rf_client_op op = {.kind = RF_CLIENT_GET,
-                              .strong = true,
-                              .page = {.n_partitions = 1, .max_bytes = 1000, .summaries = true}};
+    struct rf_client_op op = {
+        .kind = RF_CLIENT_LIST,
+        .list.page = {.n_partitions = 1, .max_bytes = 1000, .summaries = true}};
     for (uint32_t differ = 0; differ < 2; differ++) {
         request(bench, op, "!", "");
         lists(bench, 4, "arriving", true);
@@ -255,8 +255,7 @@ static void a_tie_does_not_pass_the_start_of_a_range(void **state)
     rf_listing_begin(&listing, rf_listing_of_group(1, 7, false), false, 10);
     for (uint32_t round = 0; round < 2; round++) {
         assert_true(listing.step.order.with_key && !rf_listing_is_over(&listing));
-        request(bench,
-                (struct rf_client_op){.kind = RF_CLIENT_GET, .strong = true, .page = listing.step},
+        request(bench, (struct rf_client_op){.kind = RF_CLIENT_LIST, .list.page = listing.step},
                 "k", "");
         lists(bench, 4, "arriving", false);
         lists(bench, 2, "one", false);
