@@ -11,6 +11,7 @@
 #include "server/api/admin/plugins.h"
 #include "server/api/admin/verdict.h"
 #include "server/api/item_request.h"
+#include "server/api/query.h"
 #include "server/api/table_lookup.h"
 #include "server/host/control_host.h"
 #include "server/host/releases.h"
@@ -284,17 +285,17 @@ static void put_replicas(struct rf_buf *body, const struct rf_ring *ring,
 /* Reads ?table=NAME; without it *ret_table is NULL. False: the exchange is answered. */
 static bool take_table(struct rf_exchange *exchange, const struct rf_table **ret_table)
 {
-    struct rf_slice        query = exchange->request->query;
+    struct rf_query        query;
     struct rf_item_request item = {0};
-    struct rf_buf          name = {0}, value = {0};
     bool                   valid = false;
-    if (query.size == 0) {
+    if (exchange->request->query.size == 0) {
         return true;
     }
-    if (rf_ok(rf_http_query_next(&query, &name, &value)) && query.size == 0 &&
-        rf_slice_is(rf_buf_slice(&name), "table") && value.size != 0 &&
-        value.size < sizeof(item.table)) {
-        memcpy(item.table, value.data, value.size);
+    bool parsed = rf_ok(rf_query_parse(&query, exchange->route->query, exchange->request->query));
+    struct rf_slice name = rf_query_text(&query, "table");
+    if (parsed && rf_query_count(&query, "table") == 1 && name.size != 0 &&
+        name.size < sizeof(item.table)) {
+        memcpy(item.table, name.data, name.size);
         bool may = (exchange->role->may & RF_MAY_MONITOR) != 0 ||
                    rf_role_has_table(exchange->role, item.table);
         *ret_table = may ? rf_api_table(exchange->host, &item) : NULL;
@@ -304,8 +305,6 @@ static bool take_table(struct rf_exchange *exchange, const struct rf_table **ret
         item.rc = RF_BAD_QUERY;
         snprintf(item.detail, sizeof(item.detail), "this route has no parameter but table=NAME");
     }
-    rf_buf_fini(&name);
-    rf_buf_fini(&value);
     bool relays = item.elsewhere && exchange->route->right == RF_RIGHT_ITEMS;
     if (!valid && !(relays && rf_relay(exchange, item.detail))) {
         rf_exchange_problem(exchange, item.rc, item.detail[0] == 0 ? NULL : item.detail, NULL);

@@ -4,9 +4,9 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "config/spelling.h"
 #include "http/json.h"
 #include "io/clock.h"
+#include "server/api/query.h"
 
 static void reply(struct rf_task *task, struct rf_thread *thread)
 {
@@ -63,18 +63,10 @@ void rf_api_ask_control(struct rf_exchange *exchange,
 
 bool rf_api_take_wait(struct rf_exchange *exchange, bool *ret_wait)
 {
-    struct rf_buf   name = {0};
-    struct rf_buf   value = {0};
-    struct rf_slice query = exchange->request->query;
-    bool            valid = true;
+    struct rf_query query;
     *ret_wait = false;
-    while (valid && query.size != 0) {
-        valid = rf_ok(rf_http_query_next(&query, &name, &value)) &&
-                rf_slice_is(rf_buf_slice(&name), "wait") &&
-                rf_spelling_bool(rf_buf_slice(&value), ret_wait);
-    }
-    rf_buf_fini(&name);
-    rf_buf_fini(&value);
+    bool valid = rf_ok(rf_query_parse(&query, "wait", exchange->request->query)) &&
+                 rf_query_bool(&query, "wait", ret_wait);
     if (!valid) {
         rf_exchange_problem(exchange, RF_BAD_QUERY, "this route has no parameters but wait=true",
                             NULL);

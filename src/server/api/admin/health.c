@@ -3,6 +3,7 @@
 #include "http/json.h"
 #include "server/api/admin/admin.h"
 #include "server/api/admin/verdict.h"
+#include "server/api/query.h"
 #include "server/catalog/degraded.h"
 #include "server/host/reload.h"
 #include "server/http/relay.h"
@@ -147,38 +148,30 @@ static const char *cluster_problem(struct rf_shard_host *host, struct rf_slice w
 
 void rf_api_health_cluster(struct rf_exchange *exchange)
 {
-    struct rf_buf   name = {0};
-    struct rf_buf   what = {0};
-    struct rf_buf   body = {0};
-    struct rf_slice query = exchange->request->query;
-    bool            valid =
-        rf_ok(rf_http_query_next(&query, &name, &what)) && query.size == 0 &&
-        rf_slice_is(rf_buf_slice(&name), "for") &&
-        (rf_slice_is(rf_buf_slice(&what), "read") || rf_slice_is(rf_buf_slice(&what), "write") ||
-         rf_slice_is(rf_buf_slice(&what), "strong"));
-    if (!valid) {
+    struct rf_query query;
+    bool parsed = rf_ok(rf_query_parse(&query, exchange->route->query, exchange->request->query));
+    struct rf_slice what = rf_query_text(&query, "for");
+    if (!parsed || rf_query_count(&query, "for") != 1 ||
+        !(rf_slice_is(what, "read") || rf_slice_is(what, "write") || rf_slice_is(what, "strong"))) {
         rf_exchange_problem(exchange, RF_BAD_QUERY, "use ?for=write, ?for=read or ?for=strong",
                             NULL);
-    } else {
-        bool        elsewhere = false;
-        const char *problem = cluster_problem(exchange->host, rf_buf_slice(&what), &elsewhere);
-        if (elsewhere &&
-            rf_relay_probe(exchange, "this node cannot use a table, and no other member has "
-                                     "answered")) {
-            rf_buf_fini(&name);
-            rf_buf_fini(&what);
-            return;
-        }
-        rf_json_open(&body, NULL, "{");
-        rf_json_text(&body, "status", problem == NULL ? "ok" : "unavailable");
-        if (problem != NULL) {
-            rf_json_text(&body, "reason", problem);
-        }
-        rf_json_close(&body, "}");
-        rf_exchange_json(exchange, problem == NULL ? 200 : 503, &body);
+        return;
     }
-    rf_buf_fini(&name);
-    rf_buf_fini(&what);
+    bool        elsewhere = false;
+    const char *problem = cluster_problem(exchange->host, what, &elsewhere);
+    if (elsewhere &&
+        rf_relay_probe(exchange,
+                       "this node cannot use a table, and no other member has answered")) {
+        return;
+    }
+    struct rf_buf body = {0};
+    rf_json_open(&body, NULL, "{");
+    rf_json_text(&body, "status", problem == NULL ? "ok" : "unavailable");
+    if (problem != NULL) {
+        rf_json_text(&body, "reason", problem);
+    }
+    rf_json_close(&body, "}");
+    rf_exchange_json(exchange, problem == NULL ? 200 : 503, &body);
 }
 
 void rf_api_health_verdict(struct rf_exchange *exchange)

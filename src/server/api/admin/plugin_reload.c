@@ -3,10 +3,10 @@
 #include <stdlib.h>
 
 #include "base/name.h"
-#include "config/spelling.h"
 #include "http/json.h"
 #include "server/api/admin/admin.h"
 #include "server/api/admin/plan_report.h"
+#include "server/api/query.h"
 #include "server/host/control_host.h"
 
 struct reload_ask {
@@ -77,44 +77,25 @@ static void release(struct rf_task *task)
 #define USAGE "use ?plugin=NAME, and perhaps &commit=CONTENT_HASH or &this_node=true"
 
 /* Returns NULL or the problem. */
-static const char *take_parameter(struct rf_slice name, struct rf_slice value,
-                                  struct rf_plugin_reload *reload)
+static const char *take_query(const struct rf_exchange *exchange, struct rf_plugin_reload *reload)
 {
-    char text[RF_NAME_MAX + 1] = "";
-    if (value.size != 0 && value.size < sizeof(text)) {
-        memcpy(text, value.data, value.size);
+    struct rf_query query;
+    if (!rf_ok(rf_query_parse(&query, exchange->route->query, exchange->request->query)) ||
+        rf_query_count(&query, "plugin") != 1 || rf_query_count(&query, "commit") > 1 ||
+        !rf_query_bool(&query, "this_node", &reload->this_node)) {
+        return USAGE;
     }
-    if (rf_slice_is(name, "plugin") && reload->plugin[0] == 0) {
-        memcpy(reload->plugin, text, sizeof(text));
-        bool valid = strlen(text) == value.size && rf_name_check(text) &&
-                     (value.size < 3 || strcmp(text + value.size - 3, ".so") != 0);
-        return valid
-                   ? NULL
-                   : "name the plugin as tables do, without a folder or .so; each node reads the file from its plugins.dir";
+    struct rf_slice plugin = rf_query_text(&query, "plugin");
+    const char     *name = (const char *)plugin.data;
+    if (plugin.size > RF_NAME_MAX || strlen(name) != plugin.size || !rf_name_check(name) ||
+        (plugin.size >= 3 && strcmp(name + plugin.size - 3, ".so") == 0)) {
+        return "name the plugin as tables do, without a folder or .so; each node reads the file from its plugins.dir";
     }
-    if (rf_slice_is(name, "commit") && !reload->commits) {
-        reload->commits = true;
-        reload->committed_hash = strtoull(text, NULL, 16);
-        return value.size == 16 && strspn(text, "0123456789abcdef") == 16
-                   ? NULL
-                   : "commit is the content_hash of the answer with the plan";
-    }
-    return rf_slice_is(name, "this_node") && rf_spelling_bool(value, &reload->this_node) ? NULL
-                                                                                         : USAGE;
-}
-
-static const char *take_query(struct rf_slice query, struct rf_plugin_reload *reload)
-{
-    struct rf_buf name = {0}, value = {0};
-    const char   *problem = NULL;
-    while (problem == NULL && query.size != 0) {
-        problem = rf_ok(rf_http_query_next(&query, &name, &value))
-                      ? take_parameter(rf_buf_slice(&name), rf_buf_slice(&value), reload)
-                      : USAGE;
-    }
-    rf_buf_fini(&name);
-    rf_buf_fini(&value);
-    return problem == NULL && reload->plugin[0] == 0 ? USAGE : problem;
+    memcpy(reload->plugin, name, plugin.size + 1);
+    reload->commits = rf_query_count(&query, "commit") != 0;
+    return rf_query_hex64(&query, "commit", &reload->committed_hash)
+               ? NULL
+               : "commit is the content_hash of the answer with the plan";
 }
 
 void rf_api_plugin_reload(struct rf_exchange *exchange)
@@ -125,7 +106,7 @@ void rf_api_plugin_reload(struct rf_exchange *exchange)
         return;
     }
     struct reload_ask *ask = RF_NEW(struct reload_ask);
-    const char *problem = ask == NULL ? NULL : take_query(exchange->request->query, &ask->reload);
+    const char        *problem = ask == NULL ? NULL : take_query(exchange, &ask->reload);
     if (ask == NULL || problem != NULL) {
         rf_exchange_problem(exchange, ask == NULL ? RF_NO_MEMORY : RF_BAD_QUERY, problem, NULL);
         rf_mem_free(ask);

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "http/json.h"
 #include "plugins/call/quarantine.h"
+#include "server/api/query.h"
 #include "server/host/control_host.h"
 
 enum { COMPACTION, CONFLICT, PLACEMENT, STORAGE, FORMER_STORAGE, KINDS, POLICIES = STORAGE };
@@ -209,42 +210,21 @@ void rf_api_put_plugin_metrics(struct rf_buf *body, const struct rf_server *serv
 
 /* ---- Enable ------------------------------------------------------------------------------- */
 
-struct wanted {
-    struct rf_buf plugin, table; /* table "": all */
-};
-
-static bool take_wanted(struct rf_slice query, struct wanted *wanted)
+static bool has_one(const struct rf_query *query, const char *name)
 {
-    struct rf_buf name = {0};
-    struct rf_buf value = {0};
-    bool          valid = true;
-    while (valid && query.size != 0) {
-        struct rf_buf *to = NULL;
-        valid = rf_ok(rf_http_query_next(&query, &name, &value));
-        if (valid && rf_slice_is(rf_buf_slice(&name), "plugin")) {
-            to = &wanted->plugin;
-        } else if (valid && rf_slice_is(rf_buf_slice(&name), "table")) {
-            to = &wanted->table;
-        }
-        valid = to != NULL && to->size == 0 && value.size != 0;
-        if (valid) {
-            rf_buf_append(to, value.data, value.size);
-        }
-    }
-    rf_buf_fini(&name);
-    rf_buf_fini(&value);
-    return valid && wanted->plugin.size != 0 && !wanted->plugin.failed && !wanted->table.failed;
+    return rf_query_count(query, name) == 1 && rf_query_text(query, name).size != 0;
 }
 
-/* Returns the number of tables that use the plugin. */
-static uint32_t enable(struct rf_server *server, const struct wanted *wanted, uint32_t *ret_enabled)
+/* Returns the number of tables that use the plugin. @param table empty: all */
+static uint32_t enable(struct rf_server *server, struct rf_slice plugin, struct rf_slice table,
+                       uint32_t *ret_enabled)
 {
     uint32_t n = 0;
     *ret_enabled = 0;
     for (uint32_t u = 0; u < server->catalog.tables.n * KINDS; u++) {
         struct rf_plugin_use *use = use_at(server, u);
-        if (use != NULL && rf_slice_is(rf_buf_slice(&wanted->plugin), use->plugin) &&
-            (wanted->table.size == 0 || rf_slice_is(rf_buf_slice(&wanted->table), use->table))) {
+        if (use != NULL && rf_slice_is(plugin, use->plugin) &&
+            (table.size == 0 || rf_slice_is(table, use->table))) {
             *ret_enabled += rf_quarantine_end(use);
             n++;
         }
@@ -255,16 +235,19 @@ static uint32_t enable(struct rf_server *server, const struct wanted *wanted, ui
 void rf_api_plugin_enable(struct rf_exchange *exchange)
 {
     struct rf_thread *thread = &exchange->host->base;
-    struct wanted     wanted = {0};
+    struct rf_query   query;
     struct rf_buf     body = {0};
     struct rf_task   *place = RF_NEW(struct rf_task);
     uint32_t          enabled = 0;
     if (place == NULL) {
         rf_exchange_problem(exchange, RF_NO_MEMORY, NULL, NULL);
-    } else if (!take_wanted(exchange->request->query, &wanted)) {
+    } else if (!rf_ok(rf_query_parse(&query, exchange->route->query, exchange->request->query)) ||
+               !has_one(&query, "plugin") ||
+               (rf_query_count(&query, "table") != 0 && !has_one(&query, "table"))) {
         rf_exchange_problem(exchange, RF_BAD_QUERY,
                             "use ?plugin=NAME and, for one table, &table=NAME", NULL);
-    } else if (enable(thread->server, &wanted, &enabled) == 0) {
+    } else if (enable(thread->server, rf_query_text(&query, "plugin"),
+                      rf_query_text(&query, "table"), &enabled) == 0) {
         rf_exchange_problem(exchange, RF_NOT_FOUND, "no such table uses a plugin of this name",
                             NULL);
     } else {
@@ -277,6 +260,4 @@ void rf_api_plugin_enable(struct rf_exchange *exchange)
         rf_exchange_json(exchange, 200, &body);
     }
     rf_mem_free(place);
-    rf_buf_fini(&wanted.plugin);
-    rf_buf_fini(&wanted.table);
 }

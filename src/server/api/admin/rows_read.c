@@ -1,11 +1,11 @@
 /* GET /admin/v1/tables/{name}/rows: a listing (core/listing.h) of a token interval in one partition, which answers with encoded rows. */
 
-#include "base/hex.h"
 #include "base/mem.h"
 #include "format/row_page.h"
 #include "server/api/admin/admin.h"
 #include "server/api/admin/rows.h"
 #include "server/api/pager.h"
+#include "server/api/query.h"
 #include "server/http/admit.h"
 
 /* A page ends with the step that reaches this size: clients wait behind larger ones. */
@@ -24,52 +24,23 @@ _Static_assert(sizeof(struct reading) <= RF_LIST_BYTES, "all of it counts in the
 
 /* ---- The request ---------------------------------------------------------------------------- */
 
-static bool take_hex64(struct rf_slice text, uint64_t *ret_number)
+static bool take_query(struct reading *reading, const struct rf_exchange *exchange)
 {
-    uint8_t bytes[8];
-    if (text.size != 16 || !rf_hex_read((const char *)text.data, 8, bytes)) {
-        return false;
-    }
-    *ret_number = __builtin_bswap64(rf_load_le(bytes, 8));
-    return true;
-}
-
-static bool take_parameter(struct reading *reading, struct rf_slice name, struct rf_slice value)
-{
-    struct rf_page *step = &reading->pager.at.step;
-    uint64_t        number = 0;
-    if (rf_slice_is(name, "partition") && rf_slice_number(value, &number)) {
-        step->partition = (uint32_t)number;
-        return number < step->n_partitions;
-    }
-    if (rf_slice_is(name, "partitions")) {
-        return rf_slice_number(value, &reading->n_partitions);
-    }
-    if (rf_slice_is(name, "behind_key") && value.size % 2 == 0 && value.size / 2 <= RF_KEY_MAX) {
-        reading->pager.key.size = value.size / 2;
-        return rf_hex_read((const char *)value.data, reading->pager.key.size,
-                           reading->pager.key.bytes);
-    }
-    uint64_t *to = rf_slice_is(name, "first_token")  ? &step->token
-                   : rf_slice_is(name, "last_token") ? &reading->last
-                   : rf_slice_is(name, "table_id")   ? &reading->pager.table
-                   : rf_slice_is(name, "cluster_id") ? &reading->cluster
-                                                     : NULL;
-    return to != NULL && take_hex64(value, to);
-}
-
-static bool take_query(struct reading *reading, struct rf_slice query)
-{
-    struct rf_buf name = {0};
-    struct rf_buf value = {0};
-    enum rf_rc    rc = RF_OK;
-    bool          good = true;
-    while (good && (rc = rf_http_query_next(&query, &name, &value).rc) == RF_OK) {
-        good = take_parameter(reading, rf_buf_slice(&name), rf_buf_slice(&value));
-    }
-    rf_buf_fini(&name);
-    rf_buf_fini(&value);
-    return good && rc == RF_NOT_FOUND && reading->pager.at.step.token <= reading->last;
+    struct rf_page     *step = &reading->pager.at.step;
+    struct rf_list_key *key = &reading->pager.key;
+    struct rf_query     query;
+    uint64_t            partition = 0;
+    bool                is_valid =
+        rf_ok(rf_query_parse(&query, exchange->route->query, exchange->request->query)) &&
+        rf_query_number(&query, "partition", &partition) &&
+        rf_query_number(&query, "partitions", &reading->n_partitions) &&
+        rf_query_hex(&query, "behind_key", sizeof(key->bytes), key->bytes, &key->size) &&
+        rf_query_hex64(&query, "first_token", &step->token) &&
+        rf_query_hex64(&query, "last_token", &reading->last) &&
+        rf_query_hex64(&query, "table_id", &reading->pager.table) &&
+        rf_query_hex64(&query, "cluster_id", &reading->cluster);
+    step->partition = (uint32_t)partition;
+    return is_valid && partition < step->n_partitions && step->token <= reading->last;
 }
 
 /* ---- The page ------------------------------------------------------------------------------- */
@@ -138,7 +109,7 @@ static enum rf_rc prepare(struct rf_exchange *exchange, const struct rf_table *t
     reading->groups = table->groups;
     uint64_t cluster = reading->cluster = atomic_load(&exchange->host->base.server->cluster);
     reading->n_partitions = reading->pager.at.step.n_partitions;
-    if (!take_query(reading, exchange->request->query)) {
+    if (!take_query(reading, exchange)) {
         *ret_why =
             "the parameters are partition, partitions, behind_key in hex, and cluster_id, table_id, first_token and "
             "last_token with 16 hex digits";

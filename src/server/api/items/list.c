@@ -3,12 +3,11 @@
 #include <stdio.h>
 
 #include "base/hash.h"
-#include "base/hex.h"
 #include "base/mem.h"
-#include "config/spelling.h"
 #include "format/summary.h"
 #include "http/json.h"
 #include "ring/features.h"
+#include "server/api/query.h"
 #include "server/host/releases.h"
 #include "server/api/item_request.h"
 #include "server/api/items/items.h"
@@ -50,72 +49,57 @@ static struct list *list_of(const struct rf_item_op *op)
 
 /* ---- The request ---------------------------------------------------------------------------- */
 
-static bool take_limit(struct list *list, struct rf_slice text)
+/* These two return NULL, or what is wrong with the query. */
+static const char *take_keys(struct rf_list_query *keys, const struct rf_query *query)
 {
-    uint64_t limit = 0;
-    bool     good = rf_slice_number(text, &limit) && limit >= 1 && limit <= LIMIT_MAX;
-    list->limit = good ? (uint32_t)limit : 0;
-    return good;
-}
-
-static bool take_cursor(struct rf_list_query *keys, struct rf_slice text)
-{
-    keys->cursor_size = text.size / 2;
-    return text.size != 0 && text.size % 2 == 0 && keys->cursor_size <= sizeof(keys->cursor) &&
-           rf_hex_read((const char *)text.data, keys->cursor_size, keys->cursor);
-}
-
-/* NULL, or what is wrong with the parameter. */
-static const char *take_parameter(struct list *list, struct rf_list_query *keys,
-                                  struct rf_item_request *item, struct rf_slice name,
-                                  struct rf_slice value)
-{
-    if (rf_slice_is(name, "wait") || rf_slice_is(name, "after")) {
-        rf_item_take(item, rf_slice_is(name, "wait") ? RF_FIELD_WAIT : RF_FIELD_AFTER, value);
-        return item->errors.size == 0
-                   ? NULL
-                   : "wait is a time from 1ms to 999s, and after the version of a listing";
+    if (!rf_query_hex(query, "cursor", sizeof(keys->cursor), keys->cursor, &keys->cursor_size) ||
+        (keys->cursor_size == 0 && rf_query_count(query, "cursor") != 0)) {
+        return RF_LIST_BAD_CURSOR;
     }
-    if (rf_slice_is(name, "limit")) {
-        return take_limit(list, value) ? NULL : "limit is a number from 1 to 1000";
+    if (!rf_list_key_set(&keys->prefix, rf_query_text(query, "prefix"))) {
+        return "prefix has at most 2048 bytes";
     }
-    if (rf_slice_is(name, "cursor")) {
-        return take_cursor(keys, value) ? NULL : RF_LIST_BAD_CURSOR;
+    if (!rf_list_key_set(&keys->start, rf_query_text(query, "start"))) {
+        return "start has at most 2048 bytes";
     }
-    if (rf_slice_is(name, "prefix")) {
-        return rf_list_key_set(&keys->prefix, value) ? NULL : "prefix has at most 2048 bytes";
+    if (!rf_list_key_set(&keys->end, rf_query_text(query, "end"))) {
+        return "end has at most 2048 bytes";
     }
-    if (rf_slice_is(name, "start")) {
-        return rf_list_key_set(&keys->start, value) ? NULL : "start has at most 2048 bytes";
-    }
-    if (rf_slice_is(name, "end")) {
-        return rf_list_key_set(&keys->end, value) ? NULL : "end has at most 2048 bytes";
-    }
-    if (rf_slice_is(name, "reverse")) {
-        return rf_spelling_bool(value, &keys->reverse) ? NULL : "reverse is true or false";
-    }
-    if (rf_slice_is(name, "values")) {
-        return rf_spelling_bool(value, &list->values) ? NULL : "values is true or false";
-    }
-    return "the parameters of a listing are limit, cursor, prefix, start, end, reverse, values, wait and after";
+    return rf_query_bool(query, "reverse", &keys->reverse) ? NULL : "reverse is true or false";
 }
 
 static const char *take_query(struct list *list, struct rf_list_query *keys,
-                              struct rf_item_request *item, struct rf_slice query)
+                              struct rf_item_request *item, const struct rf_exchange *exchange)
 {
-    struct rf_buf name = {0};
-    struct rf_buf value = {0};
-    const char   *why = NULL;
-    enum rf_rc    rc = RF_OK;
-    while (why == NULL && (rc = rf_http_query_next(&query, &name, &value).rc) == RF_OK) {
-        why = take_parameter(list, keys, item, rf_buf_slice(&name), rf_buf_slice(&value));
+    struct rf_query query;
+    uint64_t        limit = 0;
+    enum rf_rc rc = rf_query_parse(&query, exchange->route->query, exchange->request->query).rc;
+    if (rc != RF_OK) {
+        return rc == RF_NOT_FOUND
+                   ? "the parameters of a listing are limit, cursor, prefix, start, end, reverse, values, wait and after"
+                   : rf_rc_text(RF_BAD_QUERY);
     }
-    rf_buf_fini(&name);
-    rf_buf_fini(&value);
-    if (why == NULL && item->wait_ms != 0 && keys->cursor_size != 0) {
-        why = "a listing that waits for changes has one page: it takes no cursor";
+    if (rf_query_count(&query, "limit") != 0 &&
+        (!rf_query_number(&query, "limit", &limit) || limit < 1 || limit > LIMIT_MAX)) {
+        return "limit is a number from 1 to 1000";
     }
-    return why != NULL || rc == RF_NOT_FOUND ? why : rf_rc_text(RF_BAD_QUERY);
+    list->limit = (uint32_t)limit;
+    if (!rf_query_bool(&query, "values", &list->values)) {
+        return "values is true or false";
+    }
+    if (rf_query_count(&query, "wait") != 0) {
+        rf_item_take(item, RF_FIELD_WAIT, rf_query_text(&query, "wait"));
+    }
+    if (rf_query_count(&query, "after") != 0) {
+        rf_item_take(item, RF_FIELD_AFTER, rf_query_text(&query, "after"));
+    }
+    if (item->errors.size != 0) {
+        return "wait is a time from 1ms to 999s, and after the version of a listing";
+    }
+    const char *why = take_keys(keys, &query);
+    return why == NULL && item->wait_ms != 0 && keys->cursor_size != 0
+               ? "a listing that waits for changes has one page: it takes no cursor"
+               : why;
 }
 
 /* The size of the rows that this thread has last listed in the table. Tables may share an entry, which costs only time. */
@@ -396,7 +380,7 @@ static enum rf_rc prepare(struct rf_exchange *exchange, struct rf_item_request *
         snprintf(item->detail, sizeof(item->detail), "use application/json or " NDJSON);
         return RF_NOT_ACCEPTABLE;
     }
-    const char *why = take_query(list, &keys, item, request->query);
+    const char *why = take_query(list, &keys, item, exchange);
     if (why != NULL) {
         snprintf(item->detail, sizeof(item->detail), "%s", why);
         return RF_BAD_QUERY;
