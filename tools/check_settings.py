@@ -9,7 +9,7 @@ import sys
 root = pathlib.Path(__file__).resolve().parent.parent
 ROW = re.compile(r'\{"(?P<path>[a-z0-9_.]+)",\s*RF_SET_(?P<type>\w+),\s*AT\((?P<field>[\w.]+)\)(?P<rest>.*?)\b'
                  r'(?P<effect>START|LIVE|NO_EFFECT),\s*"', re.S)
-rooms = [p for p in (root / "src").rglob("*.c") if p.parent.name not in ("cli", "bench")]
+rooms = [p for p in (root / "src").rglob("*.c") if root / "src/cli" not in p.parents]
 code = "\n".join(re.sub(r'^.*\bAT\(.*$', "", p.read_text(), flags=re.M) for p in rooms)
 
 

@@ -232,23 +232,23 @@ class Command:
 def commands() -> list[Command]:
     asks = {"RF_NO_NODE": "", "RF_ONE_NODE": "one node", "RF_ANY_NODE": "any node"}
     return [Command(text(name), text(words), text(topic), asks[whom], text(options).split(), text(doc), text(example))
-            for name, words, _, _, topic, (whom,), options, _, doc, example in read_rows("src/cli/commands.c", "rf_commands", "src/cli/cli.h")]
+            for name, words, _, _, topic, (whom,), options, _, doc, example in read_rows("src/cli/commands.c", "rf_commands", "src/cli/command/cli.h")]
 
 
 def options() -> dict[str, tuple[str, str]]:
     """For each id, the option as it is written and its help."""
     return {text(name): (f"--{text(name).partition('/')[0]} {text(value)}".strip(), text(doc))
-            for name, value, doc, *_ in read_rows("src/cli/options.c", "rf_cli_options", "src/cli/cli.h")}
+            for name, value, doc, *_ in read_rows("src/cli/command/options.c", "rf_cli_options", "src/cli/command/cli.h")}
 
 
 def server_options() -> list[str]:
-    return str(re.findall(r'#define RF_SERVER_OPTIONS[\s\\]+"(.*)"', (ROOT / "src/cli/cli.h").read_text())[0]).split()
+    return str(re.findall(r'#define RF_SERVER_OPTIONS[\s\\]+"(.*)"', (ROOT / "src/cli/command/cli.h").read_text())[0]).split()
 
 
 def cli_page() -> str:
-    header = (ROOT / "src/cli/cli.h").read_text()
+    header = (ROOT / "src/cli/command/cli.h").read_text()
     if set(re.findall(r"#define RF_EXIT_\w+ +(\d+)", header)) != set(EXIT_CODES):
-        sys.exit("EXIT_CODES in tools/make_operator_reference.py does not match src/cli/cli.h")
+        sys.exit("EXIT_CODES in tools/make_operator_reference.py does not match src/cli/command/cli.h")
     known = options()
 
     def option_table(ids: Iterable[str]) -> str:

@@ -1,5 +1,5 @@
 /* All commands of `ringfort`. A new one is a row here, and a function in cli.h. */
-#include "cli/cli.h"
+#include "cli/command/cli.h"
 
 /* The headings of the help. Commands of one topic stand together. */
 #define SETUP "Setting up"

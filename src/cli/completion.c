@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "cli/help.h"
-#include "cli/options.h"
+#include "cli/command/options.h"
 
 static const struct {
     const char *shell, *script;

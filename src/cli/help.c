@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "cli/options.h"
+#include "cli/command/options.h"
 
 #define COLUMN 24 /* of names */
 

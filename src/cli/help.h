@@ -2,7 +2,7 @@
 #ifndef RF_CLI_HELP_H
 #define RF_CLI_HELP_H
 
-#include "cli/cli.h"
+#include "cli/command/cli.h"
 
 /* The completion scripts call the program with this first word. */
 #define RF_COMPLETE_WORD "__complete"

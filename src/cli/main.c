@@ -6,11 +6,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/cli.h"
+#include "cli/command/cli.h"
 #include "cli/help.h"
-#include "cli/options.h"
-#include "cli/output.h"
-#include "cli/profile.h"
+#include "cli/command/options.h"
+#include "cli/term/output.h"
+#include "cli/setup/profile.h"
 #include "config/tree.h"
 #include "http/json.h"
 

@@ -4,7 +4,7 @@
 
 #include "base/mem.h"
 #include "cli/backup/s3_credentials.h"
-#include "cli/output.h"
+#include "cli/term/output.h"
 #include "cli/client/pause.h"
 
 #define ATTEMPTS 12u      /* their pauses add up to about a minute */

@@ -1,6 +1,6 @@
 #include "cli/backup/choice.h"
 
-#include "cli/output.h"
+#include "cli/term/output.h"
 #include "config/spelling.h"
 #include "io/clock.h"
 

@@ -4,7 +4,7 @@
 #include <time.h>
 
 #include "base/mem.h"
-#include "cli/progress.h"
+#include "cli/term/progress.h"
 #include "io/clock.h"
 
 #define SECOND_US UINT64_C(1000000)

@@ -8,7 +8,7 @@
 
 #include "base/rng.h"
 #include "cli/backup/repository.h"
-#include "cli/output.h"
+#include "cli/term/output.h"
 
 struct rf_crew;
 

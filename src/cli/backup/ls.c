@@ -1,7 +1,7 @@
 /* The command backup ls. */
 #include "cli/backup/crew.h"
 #include "cli/backup/manifest.h"
-#include "cli/output.h"
+#include "cli/term/output.h"
 
 #define ROW "%-23s %-12s %-21s %10s %10s %10s  %s\n"
 #define TABLES_SHOWN 5u

@@ -10,7 +10,7 @@
 #include "cli/backup/bucket.h"
 #include "cli/backup/cipher.h"
 #include "cli/backup/id_set.h"
-#include "cli/cli.h"
+#include "cli/command/cli.h"
 
 #define RF_BACKUP_FORMAT 2
 #define RF_DATA "data/"

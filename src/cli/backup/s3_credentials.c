@@ -4,7 +4,7 @@
 #include <pthread.h>
 #include <sys/wait.h>
 
-#include "cli/output.h"
+#include "cli/term/output.h"
 #include "config/spelling.h"
 #include "http/client.h"
 #include "io/clock.h"

@@ -1,7 +1,7 @@
 #include "cli/backup/selection.h"
 
 #include "cli/backup/definition.h"
-#include "cli/output.h"
+#include "cli/term/output.h"
 
 static bool is_listed(const struct rf_table_names *names, const char *table)
 {

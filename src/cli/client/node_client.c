@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "base/assert.h"
-#include "cli/output.h"
+#include "cli/term/output.h"
 #include "http/scan.h"
 #include "io/clock.h"
 

@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "cli/placement_report.h"
+#include "cli/admin/placement_report.h"
 
 #define POSITIONS_MAX 64u
 

@@ -1,0 +1,496 @@
+/* The commands cluster …: who owns data, and how operators change that (docs/topology.md). Any node can be asked. */
+#include <jansson.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+#include "cli/command/cli.h"
+#include "cli/term/output.h"
+#include "cli/term/progress.h"
+#include "http/json.h"
+
+#define PATH "/admin/v1/plan"
+#define ROWS_MAX 20u /* of a table in a plan; the nodes that move least are left out */
+#define SOURCES_SHOWN 3u
+
+static bool is_state(json_t *plan, const char *state)
+{
+    return strcmp(rf_cli_text(plan, "state"), state) == 0;
+}
+
+/* Sends a request about the plan. Returns an exit code; with RF_EXIT_OK *ret_plan is the node's answer. */
+static int ask(struct rf_cli *cli, const char *method, const char *target, struct rf_slice body,
+               json_t **ret_plan)
+{
+    struct rf_http_result result = {0};
+    int                   code = rf_cli_request(cli, method, target, body, &result);
+    *ret_plan = NULL;
+    if (code == RF_EXIT_OK && result.status != 200 && result.status != 202) {
+        code = rf_cli_problem(cli, &result);
+    } else if (code == RF_EXIT_OK) {
+        *ret_plan = json_loadb((const char *)result.body.data, result.body.size, 0, NULL);
+        code = *ret_plan == NULL ? RF_EXIT_FAILED : RF_EXIT_OK;
+    }
+    rf_buf_fini(&result.body);
+    return code;
+}
+
+/* ---- Output ------------------------------------------------------------------------------- */
+
+static void print_changes(json_t *plan)
+{
+    size_t  i = 0;
+    json_t *change = NULL;
+    json_array_foreach (json_object_get(plan, "changes"), i, change) {
+        const char *node = rf_cli_text(change, "node"), *what = rf_cli_text(change, "change");
+        if (json_object_get(change, "table") != NULL) {
+            printf("  table %s gets another number of copies, placement or quorums\n",
+                   rf_cli_text(change, "table"));
+        } else if (strcmp(what, "replace") != 0) {
+            printf("  %s %s\n", node, strcmp(what, "join") == 0 ? "joins" : "leaves for good");
+        } else if (strcmp(node, rf_cli_text(change, "replaces")) == 0) {
+            printf("  %s has come back without its data, and gets it again\n", node);
+        } else {
+            printf("  %s replaces %s, which leaves for good\n", node,
+                   rf_cli_text(change, "replaces"));
+        }
+    }
+}
+
+static const char *size_of(json_t *object, const char *name, char ret_text[32])
+{
+    return rf_output_size(ret_text, (uint64_t)json_integer_value(json_object_get(object, name)));
+}
+
+/* One line for a node that gets data: "n4: 12.3 MiB of 50.0 MiB, 8.1 MiB/s, 5 s left". */
+static void print_move(FILE *to, json_t *move)
+{
+    json_t *progress = json_object_get(move, "progress"), *error = NULL;
+    json_t *eta = json_object_get(move, "eta_seconds");
+    size_t  i = 0;
+    char    done[32], total[32], rate[32];
+    fprintf(to, "  %s: ", rf_cli_text(move, "node"));
+    if (strcmp(rf_cli_text(move, "state"), "done") == 0) {
+        fprintf(to, "has all its data\n");
+        return;
+    }
+    fprintf(to, "has %s of %s, %s/s", size_of(progress, "done", done),
+            size_of(progress, "total", total), size_of(move, "rate", rate));
+    if (json_is_integer(eta)) {
+        fprintf(to, ", %lld s left", json_integer_value(eta));
+    }
+    json_array_foreach (json_object_get(move, "errors"), i, error) {
+        fprintf(to, "; %s", json_string_value(error));
+    }
+    fputc('\n', to);
+}
+
+static void print_moves(FILE *to, json_t *plan)
+{
+    size_t  i = 0;
+    json_t *move = NULL;
+    json_array_foreach (json_object_get(plan, "moves"), i, move) {
+        print_move(to, move);
+    }
+}
+
+static double number_of(json_t *object, const char *name)
+{
+    return (double)json_integer_value(json_object_get(object, name));
+}
+
+/* "n1 1.2 MiB, n2 1.1 MiB, n3 1.0 MiB and 20 more" */
+static void print_sources(json_t *node, bool sizes)
+{
+    json_t *from = json_object_get(node, "from");
+    size_t  n = json_array_size(from) < SOURCES_SHOWN ? json_array_size(from) : SOURCES_SHOWN;
+    double  more = number_of(node, "sources") - (double)n;
+    char    size[32];
+    for (size_t i = 0; i < n; i++) {
+        printf("%s%s", i == 0 ? "  " : ", ", rf_cli_text(json_array_get(from, i), "node"));
+        if (sizes) {
+            printf(" %s", size_of(json_array_get(from, i), "bytes", size));
+        }
+    }
+    if (more > 0) {
+        printf(" and %.0f more", more);
+    }
+}
+
+static void print_share(json_t *node, bool sizes)
+{
+    char gives[32], gets[32];
+    printf("  %-16s %6.1f %% %6.1f %% %11s %11s", rf_cli_text(node, "node"),
+           number_of(node, "permille_now") / 10, number_of(node, "permille_then") / 10,
+           sizes ? size_of(node, "gives_bytes", gives) : "?",
+           sizes ? size_of(node, "gets_bytes", gets) : "?");
+    print_sources(node, sizes);
+    putchar('\n');
+}
+
+/* Does the plan concern node `a` more than node `b`? Sources decide when the sizes are not known. */
+static bool moves_more(json_t *a, json_t *b)
+{
+    double of_a = number_of(a, "gets_bytes") + number_of(a, "gives_bytes");
+    double of_b = number_of(b, "gets_bytes") + number_of(b, "gives_bytes");
+    return of_a != of_b ? of_a > of_b : number_of(a, "sources") > number_of(b, "sources");
+}
+
+/* Is it one of the ROWS_MAX nodes that move most? Of equal ones the first counts. */
+static bool has_row(json_t *nodes, size_t index)
+{
+    json_t *node = json_array_get(nodes, index);
+    size_t  ahead = 0;
+    for (size_t i = 0; i < json_array_size(nodes) && ahead < ROWS_MAX; i++) {
+        json_t *other = json_array_get(nodes, i);
+        ahead += i < index ? !moves_more(node, other) : moves_more(other, node);
+    }
+    return ahead < ROWS_MAX;
+}
+
+/* What the plan means for one table: each node's share of the copies before and after, and what it gets from whom. */
+static void print_table(json_t *table)
+{
+    size_t  i = 0;
+    json_t *nodes = json_object_get(table, "nodes"), *node = NULL;
+    printf("\ntable %s: racks with copies of a key: at least %.0f (now %.0f)\n",
+           rf_cli_text(table, "table"), number_of(table, "racks_then"),
+           number_of(table, "racks_now"));
+    printf("  %-16s %8s %8s %11s %11s  %s\n", "NODE", "HAS NOW", "THEN", "GIVES", "GETS", "FROM");
+    json_array_foreach (nodes, i, node) {
+        if (has_row(nodes, i)) {
+            print_share(node, json_is_true(json_object_get(table, "sizes_known")));
+        }
+    }
+    if (json_array_size(nodes) > ROWS_MAX) {
+        printf("  and %zu more that move less; -o json lists all nodes\n",
+               json_array_size(nodes) - ROWS_MAX);
+    }
+}
+
+void rf_cli_print_report(json_t *plan)
+{
+    size_t  i = 0;
+    json_t *table = NULL;
+    json_array_foreach (json_object_get(plan, "tables"), i, table) {
+        print_table(table);
+    }
+    if (json_object_get(plan, "seconds") != NULL) {
+        printf("\nit takes about %.0f s at repair.bandwidth, and longer beside many clients\n",
+               number_of(plan, "seconds"));
+    }
+}
+
+/* What the node that was asked still has on its disk, and other nodes own now. */
+static void print_former(json_t *plan)
+{
+    char size[32];
+    if (json_integer_value(json_object_get(plan, "former_bytes")) != 0) {
+        printf("this node still has about %s that other nodes own now; merges delete that\n",
+               size_of(plan, "former_bytes", size));
+    }
+}
+
+static void print_plan(const struct rf_cli *cli, json_t *plan)
+{
+    if (cli->json) {
+        json_dumpf(plan, stdout, JSON_INDENT(2));
+        putchar('\n');
+        return;
+    }
+    if (json_is_true(json_object_get(plan, "left"))) {
+        printf(
+            "! the node that was asked has left the cluster, and does not see what happens there: ask "
+            "another one\n");
+    }
+    print_former(plan);
+    if (is_state(plan, "idle")) {
+        printf("nothing is planned, and no data moves\n");
+        return;
+    }
+    printf("%s\n", is_state(plan, "moving") ? "under way:" : "planned:");
+    print_changes(plan);
+    print_moves(stdout, plan);
+    if (json_object_get(plan, "no_majority") != NULL) {
+        printf("  ! %s\n", rf_cli_text(plan, "no_majority"));
+    }
+    if (json_object_get(plan, "problem") != NULL) {
+        printf("  ! %s\n", rf_cli_text(plan, "problem"));
+    }
+    if (is_state(plan, "planned")) {
+        rf_cli_print_report(plan);
+        printf(
+            "nothing moves before `ringfort cluster commit`; `ringfort cluster cancel` drops the "
+            "plan\n");
+    }
+}
+
+/* Nodes that could have data, and have none. */
+static void print_spares(json_t *plan)
+{
+    size_t  i = 0;
+    json_t *node = NULL;
+    json_array_foreach (json_object_get(plan, "nodes"), i, node) {
+        if (is_state(plan, "idle") && strcmp(rf_cli_text(node, "state"), "joining") == 0) {
+            printf("%s has no data: `ringfort cluster join %s` plans its share\n",
+                   rf_cli_text(node, "name"), rf_cli_text(node, "name"));
+        }
+    }
+}
+
+/* ---- Commands ----------------------------------------------------------------------------- */
+
+static int show(struct rf_cli *cli, const char *method, const char *target, struct rf_slice body)
+{
+    json_t *plan = NULL;
+    int     code = ask(cli, method, target, body, &plan);
+    if (code == RF_EXIT_OK) {
+        print_plan(cli, plan);
+    }
+    json_decref(plan);
+    return code;
+}
+
+int rf_cmd_cluster_plan(struct rf_cli *cli)
+{
+    return show(cli, "GET", PATH, rf_slice(NULL, 0));
+}
+
+int rf_cmd_cluster_status(struct rf_cli *cli)
+{
+    json_t *plan = NULL, *node = NULL;
+    size_t  i = 0;
+    int     code = ask(cli, "GET", PATH, rf_slice(NULL, 0), &plan);
+    if (code == RF_EXIT_OK && !cli->json) {
+        printf("%-16s %-10s %-6s %s\n", "NODE", "STATE", "ALIVE", "RACK");
+        json_array_foreach (json_object_get(plan, "nodes"), i, node) {
+            printf("%-16s %-10s %-6s %s\n", rf_cli_text(node, "name"), rf_cli_text(node, "state"),
+                   json_is_true(json_object_get(node, "alive")) ? "yes" : "no",
+                   rf_cli_text(node, "rack"));
+        }
+        putchar('\n');
+        print_spares(plan);
+    }
+    if (code == RF_EXIT_OK) {
+        print_plan(cli, plan);
+    }
+    json_decref(plan);
+    return code;
+}
+
+int rf_cmd_cluster_cancel(struct rf_cli *cli)
+{
+    return show(cli, "DELETE", PATH, rf_slice(NULL, 0));
+}
+
+/* @param silent the plan is not printed */
+static int plan_change(struct rf_cli *cli, const char *change, const char *node, bool silent)
+{
+    struct rf_buf body = {0};
+    json_t       *plan = NULL;
+    rf_json_open(&body, NULL, "{");
+    rf_json_open(&body, change, "[");
+    rf_json_string(&body, rf_slice_str(node));
+    rf_json_close(&body, "]");
+    rf_json_close(&body, "}");
+    int code = silent ? ask(cli, "POST", PATH, rf_buf_slice(&body), &plan)
+                      : show(cli, "POST", PATH, rf_buf_slice(&body));
+    json_decref(plan);
+    rf_buf_fini(&body);
+    return code;
+}
+
+int rf_cmd_cluster_join(struct rf_cli *cli)
+{
+    return plan_change(cli, "join", cli->words[0], false);
+}
+
+int rf_cmd_cluster_leave(struct rf_cli *cli)
+{
+    return plan_change(cli, "leave", cli->words[0], false);
+}
+
+int rf_cmd_cluster_replace(struct rf_cli *cli)
+{
+    struct rf_buf body = {0};
+    if (cli->with == NULL) {
+        fprintf(stderr, "ringfort: name the new node: `ringfort cluster replace %s --with NODE`\n",
+                cli->words[0]);
+        return RF_EXIT_USAGE;
+    }
+    rf_json_open(&body, NULL, "{");
+    rf_json_open(&body, "replace", "[");
+    rf_json_open(&body, NULL, "{");
+    rf_json_text(&body, "node", cli->words[0]);
+    rf_json_text(&body, "by", cli->with);
+    rf_json_close(&body, "}");
+    rf_json_close(&body, "]");
+    rf_json_close(&body, "}");
+    int code = show(cli, "POST", PATH, rf_buf_slice(&body));
+    rf_buf_fini(&body);
+    return code;
+}
+
+int rf_cmd_cluster_recover(struct rf_cli *cli)
+{
+    struct rf_buf body = {0};
+    json_t       *plan = NULL;
+    if (!rf_cli_confirm(cli, "Go on without all other nodes, and give up what only they have")) {
+        return RF_EXIT_FAILED;
+    }
+    rf_json_open(&body, NULL, "{");
+    rf_json_open(&body, "survivors", "[");
+    for (int i = 0; i < cli->n_words; i++) {
+        rf_json_item(&body, "");
+        rf_json_string(&body, rf_slice_str(cli->words[i]));
+    }
+    rf_json_close(&body, "]");
+    rf_json_close(&body, "}");
+    int code = ask(cli, "POST", PATH "/recover", rf_buf_slice(&body), &plan);
+    if (code == RF_EXIT_OK && !cli->json) {
+        printf(
+            "these nodes decide alone now. Replace or remove the lost ones: `ringfort cluster status`\n");
+    } else if (code == RF_EXIT_OK) {
+        print_plan(cli, plan);
+    }
+    json_decref(plan);
+    rf_buf_fini(&body);
+    return code;
+}
+
+/* One bar for all nodes that get data. False: there is no terminal for it. */
+static bool draw_moves(json_t *plan)
+{
+    size_t      i = 0;
+    json_t     *move = NULL;
+    double      done = 0, total = 0, left_s = 0;
+    const char *error = NULL;
+    json_array_foreach (json_object_get(plan, "moves"), i, move) {
+        done += number_of(json_object_get(move, "progress"), "done");
+        total += number_of(json_object_get(move, "progress"), "total");
+        left_s = number_of(move, "eta_seconds") > left_s ? number_of(move, "eta_seconds") : left_s;
+        error = error != NULL
+                    ? error
+                    : json_string_value(json_array_get(json_object_get(move, "errors"), 0));
+    }
+    return error != NULL ? rf_progress_draw((uint64_t)done, (uint64_t)total, "%s", error)
+           : left_s != 0 ? rf_progress_draw((uint64_t)done, (uint64_t)total,
+                                            "%.1f MiB moved, %.0f s left", done / 1048576, left_s)
+                         : rf_progress_draw((uint64_t)done, (uint64_t)total, "%.1f MiB moved",
+                                            done / 1048576);
+}
+
+static bool show_moves(json_t *plan, unsigned n)
+{
+    bool goes_on = is_state(plan, "moving") && json_object_get(plan, "problem") == NULL;
+    if (goes_on && !draw_moves(plan) && n % RF_POLLS_PER_LINE == 1) {
+        print_moves(stderr, plan);
+    }
+    return goes_on;
+}
+
+int rf_cli_follow(struct rf_cli *cli)
+{
+    struct rf_http_result result = {0};
+    int                   code = rf_cli_poll(cli, PATH, show_moves, &result);
+    json_t               *plan = rf_cli_parse(&result);
+    if (code == RF_EXIT_OK && result.status != 200) {
+        code = rf_cli_problem(cli, &result);
+    } else if (code == RF_EXIT_OK && is_state(plan, "moving")) {
+        print_moves(stderr, plan);
+        fprintf(stderr, "ringfort: %s. The change goes on by itself after that\n",
+                rf_cli_text(plan, "problem"));
+        code = RF_EXIT_FAILED;
+    }
+    json_decref(plan);
+    rf_buf_fini(&result.body);
+    return code;
+}
+
+/* Has the node the state that the change was to give it? */
+static bool is_carried_out(json_t *plan, json_t *change)
+{
+    size_t      i = 0;
+    json_t     *node = NULL;
+    const char *state = "left"; /* nodes that have left are not always listed */
+    json_array_foreach (json_object_get(plan, "nodes"), i, node) {
+        if (strcmp(rf_cli_text(node, "name"), rf_cli_text(change, "node")) == 0) {
+            state = rf_cli_text(node, "state");
+        }
+    }
+    bool leaves = strcmp(rf_cli_text(change, "change"), "leave") == 0;
+    return strcmp(state, leaves ? "left" : "normal") == 0;
+}
+
+/* Prints how the changes have ended. Returns the exit code. */
+static int print_end(struct rf_cli *cli, json_t *begun)
+{
+    json_t *plan = NULL, *change = NULL;
+    size_t  i = 0;
+    bool    done = true;
+    int     code = ask(cli, "GET", PATH, rf_slice(NULL, 0), &plan);
+    if (code != RF_EXIT_OK) {
+        return code;
+    }
+    json_array_foreach (json_object_get(begun, "changes"), i, change) {
+        done = done && is_carried_out(plan, change);
+    }
+    if (cli->json) {
+        print_plan(cli, plan);
+    } else {
+        printf("%s\n",
+               done ? "done" : "the change was cancelled: the same nodes as before have the data");
+    }
+    json_decref(plan);
+    return done ? RF_EXIT_OK : RF_EXIT_FAILED;
+}
+
+int rf_cmd_cluster_commit(struct rf_cli *cli)
+{
+    json_t *begun = NULL;
+    int     code = ask(cli, "POST", PATH "/commit", rf_slice(NULL, 0), &begun);
+    if (code != RF_EXIT_OK) {
+        return code;
+    }
+    if (!cli->json) {
+        print_plan(cli, begun);
+        printf("it goes on without this command; `ringfort cluster status` shows how far it is\n");
+        fflush(stdout);
+    }
+    (void)draw_moves(begun); /* the next answer may take a while */
+    code = rf_cli_follow(cli);
+    code = code == RF_EXIT_OK ? print_end(cli, begun) : code;
+    json_decref(begun);
+    return code;
+}
+
+int rf_cli_check_no_plan(struct rf_cli *cli)
+{
+    json_t *plan = NULL;
+    int     code = ask(cli, "GET", PATH, rf_slice(NULL, 0), &plan);
+    if (code == RF_EXIT_OK && is_state(plan, "planned")) {
+        fputs(
+            "ringfort: other changes are planned. Carry them out with `ringfort cluster commit`, or drop them with "
+            "`ringfort cluster cancel`\n",
+            stderr);
+        code = RF_EXIT_FAILED;
+    }
+    json_decref(plan);
+    return code;
+}
+
+int rf_cli_change(struct rf_cli *cli, const char *change, const char *node)
+{
+    json_t *plan = NULL;
+    int     code = plan_change(cli, change, node, cli->json);
+    if (code != RF_EXIT_OK) {
+        return code;
+    }
+    code = rf_cmd_cluster_commit(cli);
+    if (code != RF_EXIT_OK && ask(cli, "GET", PATH, rf_slice(NULL, 0), &plan) == RF_EXIT_OK &&
+        is_state(plan, "planned")) { /* else the next change would contain this one */
+        (void)rf_cmd_cluster_cancel(cli);
+    }
+    json_decref(plan);
+    return code;
+}

@@ -1,0 +1,134 @@
+/* The command plugin reload (docs/plugins/reload.md). */
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/command/cli.h"
+
+#define TIMEOUT_MS 60000u /* the node waits twice for all members, and then for the voters */
+
+static bool has(json_t *object, const char *name, const char *text)
+{
+    return strcmp(rf_cli_text(object, name), text) == 0;
+}
+
+/* Replaces *answer. Prints only errors, and returns an exit code. @param commit a content hash, or NULL */
+static int ask(struct rf_cli *cli, const char *commit, json_t **answer)
+{
+    struct rf_buf         target = {0};
+    struct rf_http_result result = {0};
+    rf_buf_append_str(&target, "/admin/v1/plugins/reload?plugin=");
+    rf_http_encode(&target, rf_slice_str(cli->words[0]));
+    rf_buf_append_str(&target, cli->this_node ? "&this_node=true" : "");
+    if (commit != NULL) {
+        rf_buf_append_str(&target, "&commit=");
+        rf_http_encode(&target, rf_slice_str(commit));
+    }
+    rf_buf_append(&target, "", 1);
+    int code = target.failed ? RF_EXIT_FAILED
+                             : rf_cli_request(cli, "POST", (const char *)target.data,
+                                              rf_slice(NULL, 0), &result);
+    json_decref(*answer);
+    *answer = code != RF_EXIT_OK
+                  ? NULL
+                  : json_loadb((const char *)result.body.data, result.body.size, 0, NULL);
+    if (code == RF_EXIT_OK && (result.status != 200 || *answer == NULL)) {
+        code = rf_cli_problem(cli, &result);
+    }
+    if (has(*answer, "code", "RF-ROUTE-NOT-FOUND")) {
+        fputs("  the node runs an earlier release, which takes a new version at a restart\n",
+              stderr);
+    }
+    rf_buf_fini(&target);
+    rf_buf_fini(&result.body);
+    return code;
+}
+
+static bool is_planned(json_t *answer, const char *table)
+{
+    size_t  i = 0;
+    json_t *one = NULL;
+    json_array_foreach (json_object_get(answer, "tables"), i, one) {
+        if (has(one, "table", table)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Waits for the table that moves, and asks what is left. */
+static int follow_table(struct rf_cli *cli, json_t **answer)
+{
+    char table[64];
+    snprintf(table, sizeof(table), "%s", rf_cli_text(*answer, "table"));
+    if (!cli->json) {
+        printf("table %s: rows are copied to their new nodes\n", table);
+        fflush(stdout);
+    }
+    int code = rf_cli_follow(cli);
+    code = code == RF_EXIT_OK ? ask(cli, NULL, answer) : code;
+    if (code == RF_EXIT_OK && is_planned(*answer, table)) {
+        fprintf(
+            stderr,
+            "ringfort: table %s does not use the installed file: the change was cancelled, or the file replaced\n",
+            table);
+        return RF_EXIT_FAILED;
+    }
+    return code;
+}
+
+static void print_done(json_t *answer, bool moved)
+{
+    size_t  i = 0;
+    json_t *node = NULL;
+    printf("%s %s (%.8s) is in use\n", rf_cli_text(answer, "plugin"),
+           rf_cli_text(answer, "version"), rf_cli_text(answer, "content_hash"));
+    json_array_foreach (json_object_get(answer, "nodes"), i, node) {
+        printf("  %s: %s\n", rf_cli_text(node, "node"),
+               has(node, "result", "down") ? "down; install the file there before it starts"
+               : moved                     ? "reloaded"
+                                           : rf_cli_text(node, "result"));
+    }
+}
+
+int rf_cmd_plugin_reload(struct rf_cli *cli)
+{
+    json_t *answer = NULL;
+    char    hash[24];
+    bool    moved = false;
+    if (cli->this_node && (cli->commit || cli->n_urls > 1)) {
+        fprintf(stderr, "ringfort: --this-node concerns one node: %s\n",
+                cli->commit ? "rows move only with all of them, so leave out --commit"
+                            : "name it with --node or --url");
+        return RF_EXIT_USAGE;
+    }
+    cli->timeout_ms = TIMEOUT_MS;
+    int code = ask(cli, NULL, &answer);
+    snprintf(hash, sizeof(hash), "%s", rf_cli_text(answer, "content_hash"));
+    if (code == RF_EXIT_OK && has(answer, "state", "planned") && !cli->json) {
+        printf("%s %s (%.8s) places these tables anew:\n", rf_cli_text(answer, "plugin"),
+               rf_cli_text(answer, "version"), hash);
+        rf_cli_print_report(answer);
+        printf("\n");
+    }
+    while (code == RF_EXIT_OK &&
+           (has(answer, "state", "moving") || (cli->commit && has(answer, "state", "planned")))) {
+        code =
+            has(answer, "state", "moving") ? follow_table(cli, &answer) : ask(cli, hash, &answer);
+        moved = true;
+    }
+    if (code == RF_EXIT_OK && cli->json) {
+        code = rf_cli_print_json(json_incref(answer));
+    }
+    if (code == RF_EXIT_OK && has(answer, "state", "planned")) {
+        fflush(stdout);
+        fprintf(
+            stderr,
+            "ringfort: the former version stays in use until you run `ringfort plugin reload %s --commit`\n",
+            rf_cli_text(answer, "plugin"));
+        code = RF_EXIT_FAILED;
+    } else if (code == RF_EXIT_OK && !cli->json) {
+        print_done(answer, moved);
+    }
+    json_decref(answer);
+    return code;
+}

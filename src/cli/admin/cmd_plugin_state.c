@@ -1,0 +1,183 @@
+/* The commands plugin ls and plugin enable, and what `status` says about plugins. */
+#include <jansson.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/command/cli.h"
+
+#define NODES_SHOWN 12u /* in a line; -o json has all */
+
+static void print_plugin(json_t *plugin)
+{
+    size_t  i = 0;
+    json_t *use = NULL;
+    json_array_foreach (json_object_get(plugin, "tables"), i, use) {
+        bool off = json_object_get(use, "why") != NULL;
+        printf("%-24s %-10s %-24s %-9lld %s\n", rf_cli_text(plugin, "name"),
+               rf_cli_text(plugin, "version"), rf_cli_text(use, "table"),
+               json_integer_value(json_object_get(use, "failures")), off ? "off" : "on");
+        if (json_integer_value(json_object_get(use, "lag_seconds")) > 1) {
+            printf("  ! the hook is %lld s behind\n",
+                   json_integer_value(json_object_get(use, "lag_seconds")));
+        }
+        if (off) {
+            printf("  ! its operation %s failed: %s\n", rf_cli_text(use, "operation"),
+                   rf_cli_text(use, "why"));
+        }
+    }
+}
+
+static void print_nodes(json_t *nodes)
+{
+    size_t n = json_array_size(nodes);
+    for (size_t i = 0; i < n && i < NODES_SHOWN; i++) {
+        const char *name = json_string_value(json_array_get(nodes, i));
+        printf("%s%s", i == 0 ? "" : ", ", name == NULL ? "?" : name);
+    }
+    if (n > NODES_SHOWN) {
+        printf(" and %zu more", n - NODES_SHOWN);
+    }
+}
+
+static bool is_same_plugin(json_t *a, json_t *b)
+{
+    return json_equal(json_object_get(a, "name"), json_object_get(b, "name")) != 0;
+}
+
+/* Nodes report no hash of a hook. */
+static const char *hash_of(json_t *version)
+{
+    return json_object_get(version, "content_hash") == NULL ? "-"
+                                                            : rf_cli_text(version, "content_hash");
+}
+
+static void print_unused_file(json_t *plugin)
+{
+    size_t  i = 0;
+    json_t *use = NULL;
+    json_array_foreach (json_object_get(plugin, "tables"), i, use) {
+        if (json_is_true(json_object_get(use, "file_differs"))) {
+            const char *name = rf_cli_text(plugin, "name");
+            printf(
+                "plugin %s: version %s is in use, and not the file in plugins.dir  ! `ringfort plugin reload %s` says why\n\n",
+                name, rf_cli_text(plugin, "version"), name);
+            return;
+        }
+    }
+}
+
+void rf_cli_print_plugin_differences(json_t *status)
+{
+    json_t *versions = json_object_get(status, "plugin_versions"), *one = NULL;
+    size_t  i = 0;
+    json_array_foreach (versions, i, one) {
+        if (!json_is_true(json_object_get(one, "differs"))) {
+            continue;
+        }
+        if (i == 0 || !is_same_plugin(one, json_array_get(versions, i - 1))) {
+            printf("plugin %s: versions differ: ", rf_cli_text(one, "name"));
+        }
+        printf("%s (%.8s) on ", rf_cli_text(one, "version"), hash_of(one));
+        print_nodes(json_object_get(one, "nodes"));
+        fputs(is_same_plugin(one, json_array_get(versions, i + 1))
+                  ? "; "
+                  : "  ! install one file everywhere, then `ringfort plugin reload`\n\n",
+              stdout);
+    }
+    json_array_foreach (json_object_get(status, "plugins"), i, one) {
+        print_unused_file(one);
+    }
+}
+
+static void print_versions(json_t *status)
+{
+    json_t *versions = json_object_get(status, "plugin_versions"), *one = NULL;
+    json_t *unknown = json_object_get(status, "plugin_versions_unknown");
+    size_t  i = 0;
+    if (versions == NULL) {
+        return; /* a node of an earlier release */
+    }
+    printf("\n");
+    rf_cli_print_plugin_differences(status);
+    printf("%-24s %-10s %-9s %s\n", "IN THE CLUSTER", "VERSION", "HASH", "NODES");
+    json_array_foreach (versions, i, one) {
+        printf("%-24s %-10s %-9.8s ", rf_cli_text(one, "name"), rf_cli_text(one, "version"),
+               hash_of(one));
+        print_nodes(json_object_get(one, "nodes"));
+        printf("\n");
+    }
+    if (json_array_size(unknown) != 0) {
+        printf("no report from ");
+        print_nodes(unknown);
+        printf(": down, just started, or of an earlier release\n");
+    }
+}
+
+/* Gives a plugin of the node that was asked the member "versions", with those of the whole cluster. */
+static void add_versions(json_t *plugin, json_t *status)
+{
+    json_t *versions = json_array(), *one = NULL;
+    size_t  i = 0;
+    json_array_foreach (json_object_get(status, "plugin_versions"), i, one) {
+        if (is_same_plugin(one, plugin)) {
+            json_array_append(versions, one);
+        }
+    }
+    json_object_set_new(plugin, "versions", versions);
+}
+
+int rf_cmd_plugin_ls(struct rf_cli *cli)
+{
+    struct rf_http_result result = {0};
+    int code = rf_cli_request(cli, "GET", "/admin/v1/status", rf_slice(NULL, 0), &result);
+    if (code == RF_EXIT_OK && result.status != 200) {
+        code = rf_cli_problem(cli, &result);
+    } else if (code == RF_EXIT_OK) {
+        json_t *root = json_loadb((const char *)result.body.data, result.body.size, 0, NULL);
+        json_t *plugins = json_object_get(root, "plugins");
+        size_t  i = 0;
+        json_t *plugin = NULL;
+        if (cli->json) {
+            json_array_foreach (plugins, i, plugin) {
+                add_versions(plugin, root);
+            }
+            json_dumpf(plugins, stdout, JSON_COMPACT);
+            printf("\n");
+        } else {
+            printf("%-24s %-10s %-24s %-9s %s\n", "PLUGIN", "VERSION", "TABLE", "FAILURES",
+                   "STATE");
+            json_array_foreach (plugins, i, plugin) {
+                print_plugin(plugin);
+            }
+            print_versions(root);
+        }
+        json_decref(root);
+    }
+    rf_buf_fini(&result.body);
+    return code;
+}
+
+int rf_cmd_plugin_enable(struct rf_cli *cli)
+{
+    struct rf_buf target = {0};
+    json_t       *root = NULL;
+    rf_buf_append_str(&target, "/admin/v1/plugins/enable?plugin=");
+    rf_http_encode(&target, rf_slice_str(cli->words[0]));
+    if (cli->table != NULL) {
+        rf_buf_append_str(&target, "&table=");
+        rf_http_encode(&target, rf_slice_str(cli->table));
+    }
+    rf_buf_append(&target, "", 1);
+    int        code = target.failed ? RF_EXIT_FAILED
+                                    : rf_cli_ask_to_print(cli, "POST", (const char *)target.data, &root);
+    json_int_t n = json_integer_value(json_object_get(root, "enabled"));
+    if (n != 0) {
+        printf("%s is switched on again for %lld table%s of this node\n", cli->words[0], n,
+               n == 1 ? "" : "s");
+    } else if (root != NULL) {
+        printf("%s was not switched off on this node\n", cli->words[0]);
+    }
+    json_decref(root);
+    rf_buf_fini(&target);
+    return code;
+}

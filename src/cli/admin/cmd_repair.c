@@ -1,0 +1,255 @@
+/* The commands repair status, start, pause, resume and history, for the comparisons of the node that is asked. */
+#include <jansson.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+#include "cli/command/cli.h"
+#include "cli/term/progress.h"
+#include "http/json.h"
+
+#define PATH "/admin/v1/repairs"
+
+static long long number_of(json_t *object, const char *name)
+{
+    return json_integer_value(json_object_get(object, name));
+}
+
+/* Ranges, rate, time left, and errors of a job or of all comparisons. */
+static void print_progress(FILE *to, json_t *job)
+{
+    json_t *progress = json_object_get(job, "progress");
+    json_t *eta = json_object_get(job, "eta_seconds");
+    size_t  i = 0;
+    json_t *error = NULL;
+    fprintf(to, "%lld of %lld %s, %.1f MiB/s", number_of(progress, "done"),
+            number_of(progress, "total"), rf_cli_text(progress, "unit"),
+            (double)number_of(job, "rate") / 1048576.0);
+    if (json_integer_value(eta) != 0) {
+        fprintf(to, ", %lld s left", json_integer_value(eta));
+    }
+    fprintf(to, "\n");
+    json_array_foreach (json_object_get(job, "errors"), i, error) {
+        fprintf(to, "  ! %s\n", json_string_value(error));
+    }
+}
+
+void rf_cli_age(char ret_text[32], long long then_ms)
+{
+    long long s = (long long)time(NULL) - then_ms / 1000;
+    if (then_ms == 0) {
+        snprintf(ret_text, 32, "never");
+    } else if (s < 120) {
+        snprintf(ret_text, 32, "%lld s ago", s < 0 ? 0 : s);
+    } else if (s < 7200) {
+        snprintf(ret_text, 32, "%lld min ago", s / 60);
+    } else {
+        snprintf(ret_text, 32, "%lld %s ago", s < 172800 ? s / 3600 : s / 86400,
+                 s < 172800 ? "h" : "d");
+    }
+}
+
+static void print_state(json_t *root)
+{
+    const char *state = rf_cli_text(root, "state");
+    printf("comparisons: %s%s\n", state,
+           strcmp(state, "paused") == 0 ? "  ! until `ringfort repair resume` or a restart of the "
+                                          "node; deletes stay on disk meanwhile"
+           : strcmp(state, "off") == 0
+               ? "  ! set repair.interval, and reload; deletes stay on disk meanwhile"
+               : "");
+}
+
+/* Nothing when no rows are lost. */
+static void print_rebuild(json_t *rebuild)
+{
+    json_t *why = json_object_get(rebuild, "why");
+    if (number_of(rebuild, "losses") != 0) {
+        printf("lost: %lld blocks, files or logs are being copied from other nodes%s%s\n",
+               number_of(rebuild, "losses"), why == NULL ? "" : "  ! ",
+               why == NULL ? "" : json_string_value(why));
+    }
+    json_t *copying = json_object_get(rebuild, "copying");
+    if (copying != NULL) {
+        printf("  the present one: %lld %%, %.1f MiB have come", number_of(copying, "percent"),
+               (double)number_of(copying, "bytes") / 1048576.0);
+        if (number_of(copying, "eta_seconds") != 0) {
+            printf(", %lld s left", number_of(copying, "eta_seconds"));
+        }
+        putchar('\n');
+    }
+    if (json_object_get(rebuild, "waits_for") != NULL) {
+        printf("  ! waits for %s; when its rows are gone for good: `ringfort repair start "
+               "--accept-loss`\n",
+               rf_cli_text(rebuild, "waits_for"));
+    }
+}
+
+/* Nothing when repairs may use all of it. */
+static void print_bandwidth(json_t *bandwidth)
+{
+    if (number_of(bandwidth, "allowed") < number_of(bandwidth, "configured")) {
+        printf(
+            "slowed down for clients: %.1f of %.1f MiB/s are allowed; `repair.yield: off` ends that\n",
+            (double)number_of(bandwidth, "allowed") / 1048576.0,
+            (double)number_of(bandwidth, "configured") / 1048576.0);
+    }
+}
+
+static void print_levels(json_t *questions)
+{
+    const char *level = NULL;
+    json_t     *count = NULL;
+    const char *before = "questions by level of the hash tree:";
+    json_object_foreach (questions, level, count) {
+        printf("%s %s %lld", before, level, json_integer_value(count));
+        before = ",";
+    }
+    printf("\n");
+}
+
+int rf_cmd_repair_status(struct rf_cli *cli)
+{
+    json_t *root = NULL;
+    json_t *item = NULL;
+    size_t  i = 0;
+    int     code = rf_cli_ask_to_print(cli, "GET", PATH, &root);
+    if (root == NULL) {
+        return code;
+    }
+    print_state(root);
+    print_rebuild(json_object_get(root, "rebuild"));
+    print_bandwidth(json_object_get(root, "bandwidth"));
+    printf("equal: ");
+    print_progress(stdout, root);
+    print_levels(json_object_get(root, "questions"));
+    printf("\n%-16s %-12s %-14s %-12s %10s %10s %10s %10s\n", "TABLE", "NODE", "BEHIND", "EQUAL",
+           "COMPARED", "DIFFERENT", "ROWS SENT", "RECEIVED");
+    json_array_foreach (json_object_get(root, "comparisons"), i, item) {
+        char age[32];
+        char behind[32];
+        rf_cli_age(age, number_of(item, "equal_until_ms"));
+        snprintf(behind, sizeof(behind), "%lld of %lld", number_of(item, "ranges_behind"),
+                 number_of(item, "ranges"));
+        printf("%-16s %-12s %-14s %-12s %10lld %10lld %10lld %10lld\n", rf_cli_text(item, "table"),
+               rf_cli_text(item, "node"), behind, age, number_of(item, "comparisons"),
+               number_of(item, "differences"), number_of(item, "rows_sent"),
+               number_of(item, "rows_received"));
+        if (json_object_get(item, "error") != NULL) {
+            printf("  ! %s: %s\n", rf_cli_text(item, "node"), rf_cli_text(item, "error"));
+        }
+    }
+    json_decref(root);
+    return RF_EXIT_OK;
+}
+
+static int switch_to(struct rf_cli *cli, const char *target)
+{
+    json_t *root = NULL;
+    int     code = rf_cli_ask_to_print(cli, "POST", target, &root);
+    if (root != NULL) {
+        print_state(root);
+        json_decref(root);
+    }
+    return code;
+}
+
+int rf_cmd_repair_pause(struct rf_cli *cli)
+{
+    return switch_to(cli, PATH "/pause");
+}
+
+int rf_cmd_repair_resume(struct rf_cli *cli)
+{
+    return switch_to(cli, PATH "/resume");
+}
+
+int rf_cmd_repair_history(struct rf_cli *cli)
+{
+    json_t *root = NULL;
+    json_t *item = NULL;
+    size_t  i = 0;
+    int     code = rf_cli_ask_to_print(cli, "GET", PATH, &root);
+    if (root == NULL) {
+        return code;
+    }
+    printf("%-6s %-16s %-6s %-10s %-12s %s\n", "REPAIR", "TABLE", "FULL", "STATE", "BEGUN",
+           "PROGRESS");
+    json_array_foreach (json_object_get(root, "repairs"), i, item) {
+        char age[32];
+        bool all = json_object_get(item, "table") == NULL;
+        rf_cli_age(age, number_of(item, "began_at_ms"));
+        printf("%-6s %-16s %-6s %-10s %-12s ", rf_cli_text(item, "id"),
+               all ? "all" : rf_cli_text(item, "table"),
+               json_is_true(json_object_get(item, "full")) ? "yes" : "no",
+               rf_cli_text(item, "state"), age);
+        print_progress(stdout, item);
+    }
+    json_decref(root);
+    return RF_EXIT_OK;
+}
+
+/* ---- Start -------------------------------------------------------------------------------- */
+
+static bool show_job(json_t *job, unsigned n)
+{
+    bool runs = strcmp(rf_cli_text(job, "state"), "running") == 0;
+    if (runs && !rf_progress_of_job("repair", job) && n % RF_POLLS_PER_LINE == 0) {
+        fprintf(stderr, "repair %s: ", rf_cli_text(job, "id"));
+        print_progress(stderr, job);
+    }
+    return runs;
+}
+
+static int print_outcome(const struct rf_cli *cli, const struct rf_http_result *result)
+{
+    json_t *root = json_loadb((const char *)result->body.data, result->body.size, 0, NULL);
+    bool    done = strcmp(rf_cli_text(root, "state"), "done") == 0;
+    if (cli->json) {
+        printf("%.*s\n", (int)result->body.size, (const char *)result->body.data);
+    } else {
+        printf("repair %s: %s, ", rf_cli_text(root, "id"), rf_cli_text(root, "state"));
+        print_progress(stdout, root);
+    }
+    json_decref(root);
+    return done ? RF_EXIT_OK : RF_EXIT_FAILED;
+}
+
+int rf_cmd_repair_start(struct rf_cli *cli)
+{
+    struct rf_http_result result = {0};
+    struct rf_buf         body = {0};
+    char                  target[64] = "";
+    if (cli->accept_loss &&
+        !rf_cli_confirm(cli, "Give up the rows that no replica can give back")) {
+        return RF_EXIT_FAILED;
+    }
+    if (cli->discard_engine &&
+        !rf_cli_confirm(cli, "Give up this node's rows in the closed storage engine")) {
+        return RF_EXIT_FAILED;
+    }
+    rf_json_open(&body, NULL, "{");
+    if (cli->table != NULL) {
+        rf_json_text(&body, "table", cli->table);
+    }
+    rf_json_bool(&body, "full", cli->full);
+    rf_json_bool(&body, "accept_loss", cli->accept_loss);
+    if (cli->discard_engine) { /* earlier releases refuse the member */
+        rf_json_bool(&body, "discard_engine", true);
+    }
+    rf_json_close(&body, "}");
+    int code = rf_cli_request(cli, "POST", PATH, rf_buf_slice(&body), &result);
+    rf_buf_fini(&body);
+    if (code == RF_EXIT_OK && result.status != 202) {
+        code = rf_cli_problem(cli, &result);
+    } else if (code == RF_EXIT_OK) {
+        json_t *root = json_loadb((const char *)result.body.data, result.body.size, 0, NULL);
+        snprintf(target, sizeof(target), PATH "/%.20s", rf_cli_text(root, "id"));
+        json_decref(root);
+        code = rf_cli_poll(cli, target, show_job, &result);
+        code = code == RF_EXIT_OK && result.status != 200 ? rf_cli_problem(cli, &result) : code;
+        code = code == RF_EXIT_OK ? print_outcome(cli, &result) : code;
+    }
+    rf_buf_fini(&result.body);
+    return code;
+}

@@ -1,0 +1,272 @@
+/* The commands role … and token …: who may use the cluster. Any node can be asked. */
+#include <jansson.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "base/name.h"
+#include "cli/command/cli.h"
+#include "cli/command/options.h"
+#include "cli/term/output.h"
+#include "cli/admin/role_diff.h"
+#include "config/spelling.h"
+#include "http/json.h"
+#include "ring/member.h"
+
+#define ROLES "/admin/v1/roles"
+#define TOKENS "/admin/v1/tokens"
+#define ROW "%-20s %-20s %-10s %-24s %s\n"
+
+static const char *text_of(json_t *object, const char *name)
+{
+    const char *text = json_string_value(json_object_get(object, name));
+    return text == NULL ? "" : text;
+}
+
+/* Sends a request. @param name of a role or token, behind the path; NULL: none. Returns an exit code; with RF_EXIT_OK *ret_root is the
+ * answer. */
+static int ask(struct rf_cli *cli, const char *method, const char *path, const char *name,
+               struct rf_slice body, json_t **ret_root)
+{
+    char target[128];
+    if (name != NULL && (name[0] == 0 || strlen(name) > RF_NAME_MAX || !rf_name_check(name))) {
+        fprintf(stderr, "ringfort: names have letters, digits and ._-, unlike '%s'\n", name);
+        return RF_EXIT_USAGE;
+    }
+    snprintf(target, sizeof(target), "%s%s%s", path, name == NULL ? "" : "/",
+             name == NULL ? "" : name);
+    return rf_cli_ask(cli, method, target, body, ret_root);
+}
+
+/* Prints the end of a change, and on standard error when not all nodes have it yet. */
+static int finish(const struct rf_cli *cli, int code, json_t *root, const char *what)
+{
+    if (code == RF_EXIT_OK && !cli->json) {
+        printf("%s", what);
+        fflush(stdout);
+        if (strcmp(text_of(root, "state"), "done") != 0) {
+            fputs("not every node has the change yet, but will get it\n", stderr);
+        }
+    }
+    json_decref(root);
+    return code;
+}
+
+/* ---- Roles -------------------------------------------------------------------------------- */
+
+/* Appends a list of texts as a member of an object. */
+static void put_list(struct rf_buf *body, const char *name, const char *const *list, int n)
+{
+    rf_json_open(body, name, "[");
+    for (int i = 0; i < n; i++) {
+        rf_buf_append_str(body, i == 0 ? "" : ",");
+        rf_json_string(body, rf_slice_str(list[i]));
+    }
+    rf_json_close(body, "]");
+}
+
+/* "read,write" as a list. */
+static void put_words(struct rf_buf *body, const char *name, const char *words)
+{
+    rf_json_open(body, name, "[");
+    for (const char *at = words; *at != 0;) {
+        size_t n = strcspn(at, ", ");
+        rf_buf_append_str(body, at == words ? "" : ",");
+        rf_json_string(body, rf_slice(at, n));
+        at += n + strspn(at + n, ", ");
+    }
+    rf_json_close(body, "]");
+}
+
+/* Appends the member of the role, unless the command line gives it. False: it does, or there is no role. */
+static bool keeps(struct rf_buf *body, const json_t *role, const char *name, bool is_given)
+{
+    if (is_given || role == NULL) {
+        return false;
+    }
+    char *text = json_dumps(json_object_get(role, name), JSON_COMPACT | JSON_ENCODE_ANY);
+    rf_json_name(body, name);
+    rf_buf_append_str(body, text == NULL ? "?" : text); /* which the node refuses */
+    free(text);
+    return true;
+}
+
+/* @param kept has what the command line leaves out; NULL: nothing */
+static void put_role(struct rf_buf *body, const struct rf_cli *cli, const json_t *kept)
+{
+    rf_json_open(body, NULL, "{");
+    if (!keeps(body, kept, "tables", cli->n_words > 1)) {
+        put_list(body, "tables", (const char *const *)cli->words + 1, cli->n_words - 1);
+    }
+    if (!keeps(body, kept, "prefixes", cli->n_prefixes != 0)) {
+        put_list(body, "prefixes", cli->prefixes, cli->n_prefixes);
+    }
+    if (!keeps(body, kept, "allow", cli->allow != NULL) && cli->allow != NULL) {
+        put_words(body, "allow", cli->allow);
+    }
+    if (!keeps(body, kept, "requests_per_second", rf_options_given(cli, "rate"))) {
+        rf_json_u64(body, "requests_per_second", (uint64_t)cli->rate);
+    }
+    rf_json_close(body, "}");
+}
+
+/* Returns the exit code. @param ret_role the caller releases it; NULL: there is none */
+static int get_role(struct rf_cli *cli, const char *name, json_t **ret_role)
+{
+    struct rf_http_result result = {0};
+    int                   code = rf_cli_request(cli, "GET", ROLES, rf_slice(NULL, 0), &result);
+    json_t               *root = rf_cli_parse(&result), *role = NULL;
+    size_t                i = 0;
+    code = code == RF_EXIT_OK && result.status != 200 ? rf_cli_problem(cli, &result) : code;
+    json_array_foreach (json_object_get(root, "roles"), i, role) {
+        if (*ret_role == NULL && strcmp(text_of(role, "name"), name) == 0) {
+            *ret_role = json_incref(role);
+        }
+    }
+    json_decref(root);
+    rf_buf_fini(&result.body);
+    return code;
+}
+
+int rf_cmd_role_set(struct rf_cli *cli)
+{
+    struct rf_buf body = {0};
+    json_t       *before = NULL, *after = NULL;
+    const char   *name = cli->words[0];
+    bool          is_whole = cli->n_words > 1 && cli->allow != NULL;
+    int           code = get_role(cli, name, &before);
+    if (code == RF_EXIT_OK && before == NULL && !is_whole) {
+        rf_notice(
+            "a new role needs its tables and what it may do: role set %s TABLE --allow read,write,delete",
+            name);
+        return RF_EXIT_USAGE;
+    }
+    if (code == RF_EXIT_OK) {
+        put_role(&body, cli, is_whole ? NULL : before);
+        code = ask(cli, "PUT", ROLES, name, rf_buf_slice(&body), &after);
+    }
+    if (code == RF_EXIT_OK && !cli->json) {
+        printf("role %s is set\n", name);
+    }
+    if (code == RF_EXIT_OK && before != NULL) {
+        if (!cli->json) {
+            rf_role_diff_print(before, after);
+        }
+        fflush(stdout);
+        rf_role_diff_warn(name, before, after);
+    }
+    json_decref(before);
+    rf_buf_fini(&body);
+    return finish(cli, code, after, "");
+}
+
+int rf_cmd_role_rm(struct rf_cli *cli)
+{
+    json_t *root = NULL;
+    int     code = ask(cli, "DELETE", ROLES, cli->words[0], rf_slice(NULL, 0), &root);
+    return finish(cli, code, root, "removed\n");
+}
+
+/* "carts,user_*"; "-" for an empty list. */
+static void join(json_t *list, char ret_text[256])
+{
+    size_t  i = 0;
+    json_t *item = NULL;
+    snprintf(ret_text, 256, "%s", json_array_size(list) == 0 ? "-" : "");
+    json_array_foreach (list, i, item) {
+        size_t used = strlen(ret_text);
+        snprintf(ret_text + used, 256 - used, "%s%s", i == 0 ? "" : ",", json_string_value(item));
+    }
+    for (char *at = ret_text;
+         (at = strchr(at, '\n')) != NULL;) { /* it would begin another role's row */
+        *at = '?';
+    }
+}
+
+int rf_cmd_role_ls(struct rf_cli *cli)
+{
+    json_t *root = NULL, *role = NULL;
+    size_t  i = 0;
+    char    tables[256], prefixes[256], allow[256], rate[24];
+    int     code = ask(cli, "GET", ROLES, NULL, rf_slice(NULL, 0), &root);
+    if (code == RF_EXIT_OK && !cli->json) {
+        printf(ROW, "ROLE", "MAY", "PER SECOND", "TABLES", "PREFIXES OF KEYS");
+        printf(ROW, "admin", "everything", "-", "*", "-");
+        printf(ROW, "monitor", "status, metrics", "-", "-", "-");
+        json_array_foreach (json_object_get(root, "roles"), i, role) {
+            join(json_object_get(role, "tables"), tables);
+            join(json_object_get(role, "prefixes"), prefixes);
+            join(json_object_get(role, "allow"), allow);
+            json_int_t limit = json_integer_value(json_object_get(role, "requests_per_second"));
+            snprintf(rate, sizeof(rate), "%lld", (long long)limit);
+            printf(ROW, text_of(role, "name"), allow, limit == 0 ? "-" : rate, tables, prefixes);
+        }
+    }
+    json_decref(root);
+    return code;
+}
+
+/* ---- Tokens ------------------------------------------------------------------------------- */
+
+/* The end of a token in UTC, for a date or for a time from now. Anything else goes to the node, which says what it expects. */
+static const char *end_of(const char *text, char space[32])
+{
+    int64_t ms = 0, now_ms = (int64_t)time(NULL) * 1000;
+    if (rf_spelling_duration(rf_slice_str(text), &ms) == RF_SPELLING_OK && ms > 0 &&
+        ms < INT64_MAX - now_ms) {
+        ms += now_ms;
+    } else if (!rf_spelling_instant(rf_slice_str(text), &ms)) {
+        return text;
+    }
+    rf_spelling_write_instant(ms, space);
+    return space;
+}
+
+int rf_cmd_token_create(struct rf_cli *cli)
+{
+    struct rf_buf body = {0};
+    json_t       *root = NULL;
+    char          text[128];
+    if (cli->role == NULL) {
+        fputs("ringfort: name the role that the token gets: --role ROLE\n", stderr);
+        return RF_EXIT_USAGE;
+    }
+    rf_json_open(&body, NULL, "{");
+    rf_json_text(&body, "id", cli->words[0]);
+    rf_json_text(&body, "role", cli->role);
+    if (cli->expires != NULL) {
+        rf_json_text(&body, "expires", end_of(cli->expires, text));
+    }
+    rf_json_close(&body, "}");
+    int code = ask(cli, "POST", TOKENS, NULL, rf_buf_slice(&body), &root);
+    snprintf(text, sizeof(text), "%s\n", text_of(root, "token"));
+    rf_buf_fini(&body);
+    return finish(cli, code, root, text);
+}
+
+int rf_cmd_token_revoke(struct rf_cli *cli)
+{
+    json_t *root = NULL;
+    int     code = ask(cli, "DELETE", TOKENS, cli->words[0], rf_slice(NULL, 0), &root);
+    return finish(cli, code, root, "revoked\n");
+}
+
+int rf_cmd_token_ls(struct rf_cli *cli)
+{
+    json_t *root = NULL, *token = NULL;
+    size_t  i = 0;
+    int     code = ask(cli, "GET", TOKENS, NULL, rf_slice(NULL, 0), &root);
+    if (code == RF_EXIT_OK && !cli->json) {
+        printf("%-24s %-20s %-22s %s\n", "TOKEN", "ROLE", "EXPIRES", "DEFINED BY");
+        json_array_foreach (json_object_get(root, "tokens"), i, token) {
+            const char *expires = text_of(token, "expires");
+            bool        file = strcmp(text_of(token, "source"), "file") == 0;
+            printf("%-24s %-20s %-22s %s\n", text_of(token, "id"), text_of(token, "role"),
+                   expires[0] == 0 ? "never" : expires,
+                   file ? "tokens file of the node" : "ringfort token create");
+        }
+    }
+    json_decref(root);
+    return code;
+}

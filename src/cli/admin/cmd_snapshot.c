@@ -1,0 +1,216 @@
+/* The commands snapshot create, ls and rm, for the snapshots of the node that is asked. */
+#include <jansson.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+#include "base/hash.h"
+#include "cli/command/cli.h"
+#include "cli/term/progress.h"
+#include "http/json.h"
+
+#define PATH "/admin/v1/snapshots"
+#define NAME_MAX_BYTES 63
+
+/* With -o json prints the answer unchanged. */
+static void print_json(const struct rf_cli *cli, const struct rf_http_result *result)
+{
+    if (cli->json) {
+        printf("%.*s\n", (int)result->body.size, (const char *)result->body.data);
+    }
+}
+
+/* Makes the path of a snapshot. False: no snapshot can have this name. */
+static bool target_of(const char *name, char ret_target[128])
+{
+    bool plain = strlen(name) < 64 && strpbrk(name, "/?#% ") == NULL && name[0] != 0;
+    snprintf(ret_target, 128, PATH "/%.63s", name);
+    return plain;
+}
+
+static void print_progress(json_t *root)
+{
+    json_t *progress = json_object_get(root, "progress");
+    fprintf(stderr, "%s: %s, %lld of %lld %s\n", rf_cli_text(root, "id"),
+            rf_cli_text(root, "state"), json_integer_value(json_object_get(progress, "done")),
+            json_integer_value(json_object_get(progress, "total")), rf_cli_text(progress, "unit"));
+}
+
+static void print_done(json_t *root)
+{
+    printf("%s: %lld rows, %lld files, %lld bytes, in %s%s\n", rf_cli_text(root, "id"),
+           json_integer_value(json_object_get(root, "rows")),
+           json_integer_value(json_object_get(root, "files")),
+           json_integer_value(json_object_get(root, "bytes")), rf_cli_text(root, "directory"),
+           json_is_true(json_object_get(root, "complete"))
+               ? ""
+               : "  ! not complete: this replica had lost rows before; take one on another node");
+}
+
+static bool show_job(json_t *job, unsigned n)
+{
+    const char *state = rf_cli_text(job, "state");
+    bool        runs = strcmp(state, "running") == 0 || strcmp(state, "removing") == 0;
+    if (runs && !rf_progress_of_job(rf_cli_text(job, "id"), job) && n % RF_POLLS_PER_LINE == 0) {
+        print_progress(job);
+    }
+    return runs;
+}
+
+/* Polls a job until it has ended. `result` then holds the last answer. @param gone wait until the answer is 404. */
+static int wait_for(struct rf_cli *cli, const char *target, bool gone,
+                    struct rf_http_result *result)
+{
+    int  code = rf_cli_poll(cli, target, show_job, result);
+    bool ended = result->status == 200 || (gone && result->status == 404);
+    return code == RF_EXIT_OK && !ended ? rf_cli_problem(cli, result) : code;
+}
+
+/* Prints the outcome of a job that has ended. */
+static int finish(struct rf_cli *cli, const struct rf_http_result *result)
+{
+    json_t *root = rf_cli_parse(result);
+    int     code = RF_EXIT_OK;
+    print_json(cli, result);
+    if (strcmp(rf_cli_text(root, "state"), "failed") == 0) {
+        const char *why = json_string_value(json_array_get(json_object_get(root, "errors"), 0));
+        fprintf(stderr, "ringfort: %s failed: %s\n", rf_cli_text(root, "id"),
+                why == NULL ? "?" : why);
+        code = RF_EXIT_FAILED;
+    } else if (!cli->json) {
+        print_done(root);
+    }
+    json_decref(root);
+    return code;
+}
+
+/* @param name of the snapshot; NULL: the server makes one */
+static int create(struct rf_cli *cli, const char *table, const char *name)
+{
+    struct rf_http_result result = {0};
+    struct rf_buf         body = {0};
+    char                  target[128] = "";
+    rf_json_open(&body, NULL, "{");
+    rf_json_text(&body, "table", table);
+    if (name != NULL) {
+        rf_json_text(&body, "name", name);
+    }
+    rf_json_close(&body, "}");
+    int code = rf_cli_request(cli, "POST", PATH, rf_buf_slice(&body), &result);
+    rf_buf_fini(&body);
+    if (code == RF_EXIT_OK && result.status != 202) {
+        code = rf_cli_problem(cli, &result);
+    } else if (code == RF_EXIT_OK) {
+        json_t *root = rf_cli_parse(&result);
+        bool    named = target_of(rf_cli_text(root, "id"), target);
+        json_decref(root);
+        code = named ? wait_for(cli, target, false, &result) : RF_EXIT_FAILED;
+        code = code == RF_EXIT_OK ? finish(cli, &result) : code;
+    }
+    rf_buf_fini(&result.body);
+    return code;
+}
+
+/* TABLE-NAME. A table's name that leaves no room for the rest is cut, and ends with its hash. */
+static void join_name(const char *table, const char *name, char ret_name[256])
+{
+    int room = NAME_MAX_BYTES - 1 - (int)strnlen(name, NAME_MAX_BYTES);
+    if ((int)strlen(table) <= room || room < 10) {
+        snprintf(ret_name, 256, "%s-%s", table, name);
+    } else {
+        snprintf(ret_name, 256, "%.*s.%08x-%s", room - 9, table,
+                 (unsigned)rf_hash64(rf_slice_str(table), 0), name);
+    }
+}
+
+/* One after the other, as a node takes one at a time. A table that fails does not stop the others. */
+static int create_all(struct rf_cli *cli)
+{
+    struct rf_http_result result = {0};
+    size_t                i = 0;
+    json_t               *table = NULL;
+    int code = rf_cli_request(cli, "GET", "/admin/v1/tables", rf_slice(NULL, 0), &result);
+    if (code == RF_EXIT_OK && result.status != 200) {
+        code = rf_cli_problem(cli, &result);
+    }
+    json_t *root = code == RF_EXIT_OK ? rf_cli_parse(&result) : NULL;
+    json_array_foreach (json_object_get(root, "tables"), i, table) {
+        char name[256];
+        join_name(rf_cli_text(table, "name"), cli->name == NULL ? "" : cli->name, name);
+        int one = create(cli, rf_cli_text(table, "name"), cli->name == NULL ? NULL : name);
+        code = one == RF_EXIT_OK ? code : one;
+    }
+    json_decref(root);
+    rf_buf_fini(&result.body);
+    return code;
+}
+
+int rf_cmd_snapshot_create(struct rf_cli *cli)
+{
+    return cli->n_words == 0 ? create_all(cli) : create(cli, cli->words[0], cli->name);
+}
+
+static void print_list(json_t *root)
+{
+    size_t  i = 0;
+    json_t *item = NULL;
+    printf("%-40s %-16s %-9s %10s %14s  %s\n", "SNAPSHOT", "TABLE", "STATE", "ROWS", "BYTES",
+           "TAKEN");
+    json_array_foreach (json_object_get(root, "snapshots"), i, item) {
+        char      when[32] = "?";
+        time_t    taken = (time_t)(json_integer_value(json_object_get(item, "taken_at_ms")) / 1000);
+        struct tm parts;
+        if (gmtime_r(&taken, &parts) != NULL) {
+            strftime(when, sizeof(when), "%Y-%m-%dT%H:%M:%SZ", &parts);
+        }
+        printf("%-40s %-16s %-9s %10lld %14lld  %s%s\n", rf_cli_text(item, "id"),
+               rf_cli_text(item, "table"), rf_cli_text(item, "state"),
+               json_integer_value(json_object_get(item, "rows")),
+               json_integer_value(json_object_get(item, "bytes")), when,
+               json_is_true(json_object_get(item, "complete")) ? "" : "  ! not complete");
+    }
+}
+
+int rf_cmd_snapshot_ls(struct rf_cli *cli)
+{
+    struct rf_http_result result = {0};
+    int                   code = rf_cli_request(cli, "GET", PATH, rf_slice(NULL, 0), &result);
+    if (code == RF_EXIT_OK && result.status != 200) {
+        code = rf_cli_problem(cli, &result);
+    } else if (code == RF_EXIT_OK && cli->json) {
+        print_json(cli, &result);
+    } else if (code == RF_EXIT_OK) {
+        json_t *root = rf_cli_parse(&result);
+        print_list(root);
+        json_decref(root);
+    }
+    rf_buf_fini(&result.body);
+    return code;
+}
+
+int rf_cmd_snapshot_rm(struct rf_cli *cli)
+{
+    struct rf_http_result result = {0};
+    char                  target[128];
+    if (!target_of(cli->words[0], target)) {
+        fprintf(stderr, "ringfort: '%s' is not the name of a snapshot\n", cli->words[0]);
+        return RF_EXIT_USAGE;
+    }
+    if (!rf_cli_confirm(cli, "Remove the snapshot %s", cli->words[0])) {
+        return RF_EXIT_FAILED;
+    }
+    int code = rf_cli_request(cli, "DELETE", target, rf_slice(NULL, 0), &result);
+    if (code == RF_EXIT_OK && result.status != 200 && result.status != 202) {
+        code = rf_cli_problem(cli, &result);
+    } else if (code == RF_EXIT_OK) {
+        bool waits = result.status == 202;
+        print_json(cli, &result);
+        code = waits ? wait_for(cli, target, true, &result) : code;
+        if (code == RF_EXIT_OK && waits &&
+            result.status != 404) { /* the snapshot could not be removed */
+            code = finish(cli, &result);
+        }
+    }
+    rf_buf_fini(&result.body);
+    return code;
+}

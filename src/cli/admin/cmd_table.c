@@ -1,0 +1,103 @@
+/* The commands table ls, show and drop: definitions of tables that the whole cluster shares. Any node can be asked. */
+#include <jansson.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/command/cli.h"
+#include "cli/term/output.h"
+#include "ring/member.h"
+
+#define PATH "/admin/v1/tables"
+
+/* Sends a request about a table; NULL: about all. Returns an exit code; with RF_EXIT_OK *ret_root is the answer. */
+static int ask(struct rf_cli *cli, const char *method, const char *name, struct rf_slice body,
+               json_t **ret_root)
+{
+    char target[128];
+    if (name != NULL && (strlen(name) > RF_NAME_MAX || strpbrk(name, "/?#% ") != NULL)) {
+        fprintf(stderr, "ringfort: no table can have the name '%s'\n", name);
+        return RF_EXIT_USAGE;
+    }
+    snprintf(target, sizeof(target), PATH "%s%s", name == NULL ? "" : "/",
+             name == NULL ? "" : name);
+    return rf_cli_ask(cli, method, target, body, ret_root);
+}
+
+/* Prints the end of a change. */
+static int finish(const struct rf_cli *cli, int code, json_t *root, const char *what)
+{
+    if (code == RF_EXIT_OK && !cli->json) {
+        printf("table %s %s%s\n", rf_cli_text(root, "name"), what,
+               strcmp(rf_cli_text(root, "state"), "done") == 0
+                   ? " on all nodes"
+                   : "; not every node has the change yet, but will get it");
+    }
+    json_decref(root);
+    return code;
+}
+
+int rf_cmd_table_drop(struct rf_cli *cli)
+{
+    json_t *root = NULL;
+    if (!rf_cli_confirm(cli, "Drop the table %s and delete its data on all nodes", cli->words[0])) {
+        return RF_EXIT_FAILED;
+    }
+    int code = ask(cli, "DELETE", cli->words[0], rf_slice(NULL, 0), &root);
+    return finish(cli, code, root, "is dropped");
+}
+
+static void print_key_groups(const json_t *groups)
+{
+    if (groups != NULL) {
+        fputs("  key_groups: ", stdout);
+        json_dumpf(groups, stdout, 0);
+        putchar('\n');
+    }
+}
+
+int rf_cmd_table_ls(struct rf_cli *cli)
+{
+    json_t *root = NULL, *table = NULL;
+    size_t  i = 0;
+    int     code = ask(cli, "GET", NULL, rf_slice(NULL, 0), &root);
+    if (code == RF_EXIT_OK && !cli->json) {
+        printf("%-24s %s\n", "TABLE", "DEFINED BY");
+        json_array_foreach (json_object_get(root, "tables"), i, table) {
+            bool file = strcmp(rf_cli_text(table, "source"), "file") == 0;
+            printf("%-24s %s\n", rf_cli_text(table, "name"),
+                   file ? "table files of the nodes" : "ringfort table apply");
+            print_key_groups(json_object_get(table, "key_groups"));
+            if (json_is_true(json_object_get(table, "file_ignored"))) {
+                printf("  ! the table file of this node has another definition, and is ignored\n");
+            }
+            if (json_object_get(table, "restoring") != NULL) {
+                printf("  ! being restored from the backup %s; closed until that is done\n",
+                       rf_cli_text(table, "restoring"));
+            }
+            if (json_object_get(table, "problem") != NULL) {
+                printf("  ! %s\n", rf_cli_text(table, "problem"));
+            }
+        }
+    }
+    json_decref(root);
+    return code;
+}
+
+int rf_cmd_table_show(struct rf_cli *cli)
+{
+    json_t *root = NULL;
+    int     code = ask(cli, "GET", cli->words[0], rf_slice(NULL, 0), &root);
+    if (code == RF_EXIT_OK && !cli->json) {
+        const char *text = json_string_value(json_object_get(root, "definition"));
+        bool        is_file = strcmp(rf_cli_text(root, "source"), "file") == 0;
+        rf_output_exact(false);
+        printf("%s%s",
+               !is_file ? ""
+               : json_is_false(json_object_get(root, "own_file"))
+                   ? "# from the table file of another node\n"
+                   : "# from the table file of the node that was asked\n",
+               text == NULL ? "" : text);
+    }
+    json_decref(root);
+    return code;
+}

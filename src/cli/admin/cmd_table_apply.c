@@ -1,0 +1,263 @@
+/* The commands table apply and table diff: table files against the definitions that the cluster uses. */
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/command/cli.h"
+#include "cli/admin/table_diff.h"
+#include "config/table_config.h"
+#include "ring/map_tables.h"
+
+struct loading {
+    json_t            *tables; /* a list of {name, definition} */
+    struct rf_problems problems;
+};
+
+static void keep_table(void *user, const struct rf_table_file *file)
+{
+    struct loading *loading = user;
+    struct rf_slice text = rf_document_text(file->document);
+    if (text.size > RF_TABLE_TEXT_MAX) {
+        rf_problem_in(&loading->problems, file->path,
+                      "the definition of the table %s has more than 16 KiB", file->config->table);
+    } else if (json_array_append_new(loading->tables,
+                                     json_pack("{s:s,s:s%}", "name", file->config->table,
+                                               "definition", (const char *)text.data, text.size)) !=
+               0) {
+        rf_problem_in(&loading->problems, file->path, "cannot take the file as UTF-8 text");
+    }
+}
+
+/* Loads all files, and checks what can be checked without a server. NULL: the problems are printed. */
+static json_t *load(const struct rf_cli *cli)
+{
+    struct loading      loading = {.tables = json_array()};
+    struct rf_problems *problems = &loading.problems;
+    bool                good =
+        rf_ok(rf_table_files_load(cli->words, cli->n_words, keep_table, &loading, problems));
+    if (problems->warnings.size != 0) {
+        fwrite(problems->warnings.data, 1, problems->warnings.size, stderr);
+    }
+    if (problems->text.size != 0) {
+        fwrite(problems->text.data, 1, problems->text.size, stderr);
+    }
+    rf_problems_fini(problems);
+    if (!good) {
+        json_decref(loading.tables);
+    }
+    return good ? loading.tables : NULL;
+}
+
+static struct rf_slice definition_of(json_t *table)
+{
+    json_t *text = json_object_get(table, "definition");
+    return text == NULL ? rf_slice_str("")
+                        : rf_slice(json_string_value(text), json_string_length(text));
+}
+
+/* Sends the definition with PUT, or asks for the one in use with GET. Prints only errors. Returns an exit code; with RF_EXIT_OK *ret_root
+ * is the answer. @param may_lack a table that does not exist is no error: *ret_root is NULL then */
+static int ask(struct rf_cli *cli, const char *method, json_t *table, bool may_lack,
+               json_t **ret_root)
+{
+    struct rf_http_result result = {0};
+    char                  target[128];
+    snprintf(target, sizeof(target), "/admin/v1/tables/%s", rf_cli_text(table, "name"));
+    int code = rf_cli_request(cli, method, target,
+                              strcmp(method, "PUT") == 0 ? definition_of(table) : rf_slice(NULL, 0),
+                              &result);
+    *ret_root = NULL;
+    if (code == RF_EXIT_OK && result.status / 100 == 2) {
+        *ret_root = json_loadb((const char *)result.body.data, result.body.size, 0, NULL);
+        code = *ret_root == NULL ? RF_EXIT_FAILED : RF_EXIT_OK;
+    } else if (code == RF_EXIT_OK && !(may_lack && result.status == 404)) {
+        code = rf_cli_problem(cli, &result);
+    }
+    rf_buf_fini(&result.body);
+    return code;
+}
+
+static void print_differences(json_t *differences)
+{
+    size_t  i = 0;
+    json_t *one = NULL;
+    json_array_foreach (differences, i, one) {
+        printf("  %s: %s -> %s\n", rf_cli_text(one, "setting"), rf_cli_text(one, "cluster"),
+               rf_cli_text(one, "file"));
+    }
+}
+
+/* Prints {"tables": [...]}. The members of a single table also stand at the top, where scripts of earlier releases look for them. */
+static int print_results(json_t *results)
+{
+    json_t *root =
+        json_array_size(results) == 1 ? json_copy(json_array_get(results, 0)) : json_object();
+    json_object_set(root, "tables", results);
+    return rf_cli_print_json(root);
+}
+
+/* The nodes copy rows for the new definition. Waits for the end, and checks that the change was not cancelled. */
+static int follow_copies(struct rf_cli *cli, json_t *table, json_t *answer)
+{
+    json_t *used = NULL;
+    if (!cli->json) {
+        printf(
+            "table %s: rows are copied for its new definition. This goes on without the command; "
+            "`ringfort cluster status` shows how far it is\n",
+            rf_cli_text(table, "name"));
+        fflush(stdout);
+    }
+    int code = rf_cli_follow(cli);
+    code = code == RF_EXIT_OK ? ask(cli, "GET", table, false, &used) : code;
+    if (code == RF_EXIT_OK && !rf_slice_eq(definition_of(table), definition_of(used))) {
+        fprintf(stderr, "ringfort: the change was cancelled: the table has another definition\n");
+        code = RF_EXIT_FAILED;
+    }
+    if (code == RF_EXIT_OK && !cli->json) {
+        printf("done\n");
+    }
+    json_object_set_new(answer, "state", json_string("done"));
+    json_decref(used);
+    return code;
+}
+
+/* A node may have fitted the definition to a small cluster. */
+static void take_fitted(json_t *table, json_t *answer)
+{
+    if (json_is_string(json_object_get(answer, "definition"))) {
+        json_object_set(table, "definition", json_object_get(answer, "definition"));
+    }
+}
+
+static void print_notice(json_t *table, json_t *answer)
+{
+    if (json_object_get(answer, "notice") != NULL) {
+        fprintf(stderr, "ringfort: warning: %s: %s\n", rf_cli_text(table, "name"),
+                rf_cli_text(answer, "notice"));
+    }
+}
+
+/* An unchanged definition is sent, too: it then goes before table files, and the answer says whether all nodes have it. */
+static int apply(struct rf_cli *cli, json_t *table, json_t *results)
+{
+    json_t *used = NULL, *answer = NULL;
+    int     code = ask(cli, "GET", table, true, &used);
+    code = code == RF_EXIT_OK ? ask(cli, "PUT", table, false, &answer) : code;
+    take_fitted(table, answer);
+    print_notice(table, answer);
+    if (code == RF_EXIT_OK && strcmp(rf_cli_text(answer, "state"), "moving") == 0) {
+        code = follow_copies(cli, table, answer);
+    }
+    if (code == RF_EXIT_OK) {
+        json_t *differences =
+            used == NULL ? json_array() : rf_table_diff(definition_of(used), definition_of(table));
+        const char *result = used == NULL                        ? "made"
+                             : json_array_size(differences) != 0 ? "changed"
+                                                                 : "unchanged";
+        if (!cli->json) {
+            printf("table %s %s: it is defined%s\n", rf_cli_text(table, "name"), result,
+                   strcmp(rf_cli_text(answer, "state"), "done") == 0
+                       ? " on all nodes"
+                       : "; not every node has the change yet, but will get it");
+            print_differences(differences);
+        }
+        json_object_set_new(answer, "result", json_string(result));
+        json_object_set_new(answer, "differences", differences);
+        json_array_append(results, answer);
+    }
+    json_decref(used);
+    json_decref(answer);
+    return code;
+}
+
+/* Only a node knows the plugins and the changes that a table allows, so it may refuse one table after it has taken others. */
+static void print_stop(json_t *tables, size_t at)
+{
+    for (size_t i = 0; i < json_array_size(tables) && json_array_size(tables) > 1; i++) {
+        fprintf(stderr, "ringfort: table %s %s\n", rf_cli_text(json_array_get(tables, i), "name"),
+                i < at    ? "was applied"
+                : i == at ? "has failed"
+                          : "was not applied");
+    }
+}
+
+int rf_cmd_table_apply(struct rf_cli *cli)
+{
+    json_t *tables = load(cli), *results = json_array();
+    int     code = tables == NULL ? RF_EXIT_INVALID : RF_EXIT_OK;
+    for (size_t i = 0; code == RF_EXIT_OK && i < json_array_size(tables); i++) {
+        code = apply(cli, json_array_get(tables, i), results);
+        if (code != RF_EXIT_OK) {
+            print_stop(tables, i);
+        }
+    }
+    code = code == RF_EXIT_OK && cli->json ? print_results(results) : code;
+    json_decref(tables);
+    json_decref(results);
+    return code;
+}
+
+/* Why `table apply` would refuse the definition. NULL: it would not, or the node cannot tell. */
+static json_t *find_refusal(struct rf_cli *cli, json_t *table)
+{
+    struct rf_http_result result = {0};
+    char                  target[128];
+    json_t               *answer = NULL;
+    snprintf(target, sizeof(target), "/admin/v1/tables/%s/check", rf_cli_text(table, "name"));
+    if (rf_cli_request(cli, "POST", target, definition_of(table), &result) == RF_EXIT_OK) {
+        answer = json_loadb((const char *)result.body.data, result.body.size, 0, NULL);
+    }
+    take_fitted(table, answer);
+    json_t *refusal = result.status == 409 || result.status == 422
+                          ? json_incref(json_object_get(answer, "detail"))
+                          : NULL;
+    json_decref(answer);
+    rf_buf_fini(&result.body);
+    return refusal;
+}
+
+/* @param used what the cluster says about the table, which becomes the result; NULL: it has no such table */
+static json_t *compare(struct rf_cli *cli, json_t *table, json_t *used)
+{
+    json_t     *refusal = find_refusal(cli, table);
+    const char *name = rf_cli_text(table, "name");
+    json_t     *differences =
+        used == NULL ? json_array() : rf_table_diff(definition_of(used), definition_of(table));
+    json_t *result = used == NULL ? json_pack("{s:s}", "name", name) : used;
+    bool    same = used != NULL && json_array_size(differences) == 0;
+    if (!cli->json) {
+        printf("table %s %s\n", name,
+               same           ? "has the same definition"
+               : used == NULL ? "does not exist"
+                              : "differs (cluster -> file):");
+        print_differences(differences);
+    }
+    if (json_is_string(refusal) && !cli->json) {
+        printf("  ! `table apply` will refuse this: %s\n", json_string_value(refusal));
+    }
+    json_object_set_new(result, "refusal", refusal);
+    json_object_set_new(result, "result",
+                        json_string(same           ? "same"
+                                    : used == NULL ? "missing"
+                                                   : "different"));
+    json_object_set_new(result, "differences", differences);
+    return result;
+}
+
+int rf_cmd_table_diff(struct rf_cli *cli)
+{
+    json_t *tables = load(cli), *results = json_array();
+    int     code = tables == NULL ? RF_EXIT_INVALID : RF_EXIT_OK;
+    bool    lacks = false;
+    for (size_t i = 0; code == RF_EXIT_OK && i < json_array_size(tables); i++) {
+        json_t *table = json_array_get(tables, i), *used = NULL;
+        code = ask(cli, "GET", table, json_array_size(tables) > 1, &used);
+        lacks = lacks || used == NULL;
+        if (code == RF_EXIT_OK) {
+            json_array_append_new(results, compare(cli, table, used));
+        }
+    }
+    code = code == RF_EXIT_OK && cli->json ? print_results(results) : code;
+    json_decref(tables);
+    json_decref(results);
+    return code == RF_EXIT_OK && lacks ? RF_EXIT_NOT_FOUND : code;
+}

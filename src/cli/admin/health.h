@@ -1,0 +1,12 @@
+/* What `status` and `health` print of the server's verdict and of the nodes. */
+#ifndef RF_CLI_ADMIN_HEALTH_H
+#define RF_CLI_ADMIN_HEALTH_H
+
+#include <jansson.h>
+
+/* The verdict, each problem with its remedy, and the tables that an outage affects. @param health as of GET /admin/v1/health */
+void rf_cli_print_health(json_t *health);
+/* A line for each node, with its release, disk and load. @param nodes as in GET /admin/v1/status */
+void rf_cli_print_nodes(json_t *nodes);
+
+#endif

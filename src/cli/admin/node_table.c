@@ -1,0 +1,106 @@
+/* The table of nodes in `status`. No cell has a blank, and new columns go to the end, because scripts split the lines. */
+#include <string.h>
+
+#include "cli/command/cli.h"
+#include "cli/admin/health.h"
+
+#define CELL 264u /* an address and its NUL */
+
+enum {
+    NODE,
+    ALIVE,
+    STATE,
+    STORAGE,
+    RACK,
+    CLIENT,
+    PEER,
+    RELEASE,
+    DISK,
+    READS,
+    WRITES,
+    P99,
+    CPU,
+    COLUMNS
+};
+
+static const char *const heads[COLUMNS] = {"NODE",     "ALIVE", "STATE",   "STORAGE", "RACK",
+                                           "CLIENT",   "PEER",  "RELEASE", "DISK",    "READS/S",
+                                           "WRITES/S", "P99",   "CPU"};
+
+static double number_of(json_t *object, const char *name)
+{
+    return json_number_value(json_object_get(object, name));
+}
+
+static void fill_figures(char cells[COLUMNS][CELL], json_t *figures)
+{
+    double total = number_of(figures, "disk_total_bytes");
+    double p99_ms = number_of(figures, "p99_us") / 1000;
+    double reads = number_of(figures, "reads_per_second");
+    double writes = number_of(figures, "writes_per_second");
+    if (total > 0) {
+        snprintf(cells[DISK], CELL, "%.0f%%",
+                 100 - 100 * number_of(figures, "disk_free_bytes") / total);
+    }
+    snprintf(cells[READS], CELL, "%.*f", reads > 0 && reads < 10, reads);
+    snprintf(cells[WRITES], CELL, "%.*f", writes > 0 && writes < 10, writes);
+    if (p99_ms > 0) {
+        snprintf(cells[P99], CELL, "%.*fms", p99_ms < 10, p99_ms);
+    }
+    snprintf(cells[CPU], CELL, "%.0f%%", 100 * number_of(figures, "cpu"));
+}
+
+/* What a dead node said last of its storage is no longer known to be true. */
+static void fill_row(char cells[COLUMNS][CELL], json_t *node)
+{
+    bool        alive = json_is_true(json_object_get(node, "alive"));
+    const char *state = rf_cli_text(node, "state");
+    const char *texts[COLUMNS] = {
+        [NODE] = rf_cli_text(node, "name"),
+        [ALIVE] = alive ? "yes" : "no",
+        [STATE] = !alive && strcmp(state, "normal") == 0 ? "down" : state,
+        [STORAGE] = alive ? rf_cli_text(node, "storage") : NULL,
+        [RACK] = rf_cli_text(node, "rack"),
+        [CLIENT] = rf_cli_text(node, "client"),
+        [PEER] = rf_cli_text(node, "peer"),
+        [RELEASE] = rf_cli_text(node, "release"),
+    };
+    for (int c = 0; c < COLUMNS; c++) {
+        snprintf(cells[c], CELL, "%s", texts[c] == NULL ? "-" : texts[c]);
+    }
+    if (json_object_get(node, "figures") != NULL) {
+        fill_figures(cells, json_object_get(node, "figures"));
+    }
+}
+
+static void print_cell(const char *text, const int widths[COLUMNS], int c)
+{
+    printf("%*s%s", c < DISK ? -widths[c] : widths[c], text, c + 1 == COLUMNS ? "\n" : "  ");
+}
+
+void rf_cli_print_nodes(json_t *nodes)
+{
+    char    cells[COLUMNS][CELL];
+    int     widths[COLUMNS];
+    size_t  i = 0;
+    json_t *node = NULL;
+    for (int c = 0; c < COLUMNS; c++) {
+        widths[c] = (int)strlen(heads[c]);
+    }
+    json_array_foreach (nodes, i, node) {
+        fill_row(cells, node);
+        for (int c = 0; c < COLUMNS; c++) {
+            int width = (int)strlen(cells[c]);
+            widths[c] = width > widths[c] ? width : widths[c];
+        }
+    }
+    for (int c = 0; c < COLUMNS; c++) {
+        print_cell(heads[c], widths, c);
+    }
+    json_array_foreach (nodes, i, node) {
+        fill_row(cells, node);
+        for (int c = 0; c < COLUMNS; c++) {
+            print_cell(cells[c], widths, c);
+        }
+    }
+}

@@ -1,0 +1,13 @@
+/* What differs between two definitions of a table. */
+#ifndef RF_CLI_ADMIN_TABLE_DIFF_H
+#define RF_CLI_ADMIN_TABLE_DIFF_H
+
+#include <jansson.h>
+
+#include "base/slice.h"
+
+/* Returns a list of {"setting", "cluster", "file"} with both values as a table file would have them; the caller releases it. Comments,
+ * order and spelling are no differences, except within the options of plugins, whose types are not known here. */
+json_t *rf_table_diff(struct rf_slice in_cluster, struct rf_slice in_file);
+
+#endif

@@ -1,0 +1,568 @@
+/* The commands dev …: a cluster of real processes on this machine. */
+#include <jansson.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "cli/command/cli.h"
+#include "cli/term/output.h"
+#include "cli/dev/certs.h"
+#include "cli/dev/devcluster.h"
+#include "cli/setup/save.h"
+#include "http/base64.h"
+#include "io/clock.h"
+
+#define READY_WITHIN_US 120000000u /* also on a busy machine */
+#define SAY_WHY_AFTER_US 3000000u  /* why a node is not ready; a usual start is faster */
+
+static void fill_dev(const struct rf_cli *cli, struct rf_devcluster *dev)
+{
+    *dev = (struct rf_devcluster){.n_nodes = (uint32_t)cli->nodes,
+                                  .base_port = (uint16_t)cli->port,
+                                  .n_threads = (uint32_t)cli->threads,
+                                  .settings = cli->settings,
+                                  .n_settings = cli->n_settings,
+                                  .rack = cli->rack};
+    rf_save_skip_syncs();
+    snprintf(dev->dir, sizeof(dev->dir), "%s", cli->dir);
+    snprintf(dev->ca, sizeof(dev->ca), "%s/ca.crt", dev->dir);
+    rf_cli_beside("ringfortd", dev->server);
+    rf_cli_beside("../lib/ringfort/plugins", dev->plugins);
+}
+
+static void refuse_directory(const struct rf_devcluster *dev)
+{
+    fprintf(stderr,
+            "ringfort: %s is not a directory that only you may write; choose another one with "
+            "--dir or RINGFORT_DEV_DIR\n",
+            dev->dir);
+}
+
+static bool open_dev(const struct rf_cli *cli, struct rf_devcluster *dev)
+{
+    fill_dev(cli, dev);
+    struct rf_result opened = rf_dev_open(dev);
+    if (opened.rc == RF_FORBIDDEN) {
+        refuse_directory(dev);
+        return false;
+    }
+    if (!rf_ok(opened)) {
+        fprintf(stderr,
+                "ringfort: there is no development cluster in %s; `ringfort dev` makes one\n",
+                dev->dir);
+        return false;
+    }
+    return true;
+}
+
+/* ---- Waiting and printing ----------------------------------------------------------------- */
+
+/* Copies the reason of /health/ready. */
+static void read_reason(struct rf_slice body, char ret_why[256])
+{
+    json_t     *root = json_loadb((const char *)body.data, body.size, 0, NULL);
+    const char *detail = json_string_value(json_object_get(root, "detail"));
+    snprintf(ret_why, 256, "%s", detail == NULL ? "the server gives no reason" : detail);
+    json_decref(root);
+}
+
+/* Is the node ready? If not, ret_why is a sentence.
+ * @param client zeroed at first, and kept between calls, because a TLS context and a handshake cost more than all else here */
+static bool is_ready(const struct rf_devcluster *dev, uint32_t node, struct rf_http_client *client,
+                     char ret_why[256])
+{
+    struct rf_http_result result = {0};
+    struct rf_http_call   ready = {.method = "GET", .target = "/health/ready"};
+    char                  url[64];
+    snprintf(url, sizeof(url), "https://127.0.0.1:%u", dev->base_port + 2 * node);
+    bool answered =
+        rf_ok(client->curl != NULL
+                  ? rf_http_client_point(client, url, ret_why)
+                  : rf_http_client_init(client, url, (struct rf_http_access){.ca = dev->ca}, 1000,
+                                        ret_why)) &&
+        rf_ok(rf_http_client_do(client, &ready, &result, ret_why));
+    if (answered && result.status != 200) {
+        read_reason(rf_buf_slice(&result.body), ret_why);
+    }
+    rf_buf_fini(&result.body);
+    return answered && result.status == 200;
+}
+
+/* Prints the last line of the node's log, which has the reason of its end. */
+static void print_last_line(const struct rf_devcluster *dev, uint32_t node)
+{
+    char  path[600];
+    char  line[1024] = "";
+    char  last[1024] = "it has no log";
+    FILE *file = NULL;
+    snprintf(path, sizeof(path), "%s/n%u/log", dev->dir, node + 1);
+    file = fopen(path, "re");
+    while (file != NULL && fgets(line, sizeof(line), file) != NULL) {
+        memcpy(last, line, sizeof(last));
+    }
+    if (file != NULL) {
+        fclose(file);
+    }
+    last[strcspn(last, "\n")] = 0;
+    fprintf(stderr, "  %s\n", last);
+}
+
+/* Signals that end the command. While they are blocked, it can still tidy up. */
+static sigset_t end_signals(void)
+{
+    sigset_t signals;
+    sigemptyset(&signals);
+    sigaddset(&signals, SIGINT);
+    sigaddset(&signals, SIGTERM);
+    return signals;
+}
+
+/* Waits until these nodes are ready, or a blocked signal comes. Watches all of them at once: one may never get ready because another one has
+ * ended. */
+static bool wait_ready(const struct rf_devcluster *dev, const uint32_t *nodes, uint32_t n,
+                       struct rf_http_client *client)
+{
+    char     why[256] = "";
+    char     said[256] = "";
+    uint64_t start_us = rf_clock_now().mono_us;
+    sigset_t signals = end_signals();
+    uint32_t ready = 0; /* number of nodes that are ready, counted from the first */
+    while (ready < n) {
+        for (uint32_t i = 0; i < n; i++) {
+            if (rf_dev_pid(dev, nodes[i]) == 0) {
+                fprintf(stderr, "ringfort: node n%u ended:\n", nodes[i] + 1);
+                print_last_line(dev, nodes[i]);
+                return false;
+            }
+        }
+        if (is_ready(dev, nodes[ready], client, why)) {
+            ready++;
+            continue;
+        }
+        uint64_t waited_us = rf_clock_now().mono_us - start_us;
+        if (waited_us > SAY_WHY_AFTER_US && strcmp(why, said) != 0) {
+            fprintf(stderr, "ringfort: node n%u is not ready yet: %s\n", nodes[ready] + 1, why);
+            memcpy(said, why, sizeof(said));
+        }
+        if (waited_us > READY_WITHIN_US) {
+            fprintf(stderr, "ringfort: node n%u is not ready after %u s:\n", nodes[ready] + 1,
+                    READY_WITHIN_US / 1000000u);
+            print_last_line(dev, nodes[ready]);
+            return false;
+        }
+        if (sigtimedwait(&signals, NULL, &(struct timespec){.tv_nsec = 10000000}) > 0) {
+            fprintf(stderr, "ringfort: stopped before all nodes were ready\n");
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Starts all of these nodes before it waits for any, since an empty node waits for its seeds. */
+static bool start_nodes(const struct rf_devcluster *dev, const uint32_t *nodes, uint32_t n)
+{
+    struct rf_http_client client = {0};
+    bool                  good = true;
+    for (uint32_t i = 0; good && i < n; i++) {
+        good = rf_dev_start(dev, nodes[i]);
+    }
+    good = good && wait_ready(dev, nodes, n, &client);
+    rf_http_client_fini(&client);
+    return good;
+}
+
+/* Starts the nodes that do not run. */
+static bool start_all(const struct rf_devcluster *dev)
+{
+    uint32_t nodes[RF_DEV_NODES_MAX];
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < dev->n_nodes; i++) {
+        if (rf_dev_exists(dev, i) && rf_dev_pid(dev, i) == 0) {
+            nodes[n++] = i;
+        }
+    }
+    return start_nodes(dev, nodes, n);
+}
+
+/* Prints an assignment for `eval`, with the value in quotes. */
+static void print_variable(const char *name, const char *value, const char *end)
+{
+    printf("export %s='", name);
+    for (const char *at = value; *at != 0; at++) {
+        fputs(*at == '\'' ? "'\\''" : (const char[]){*at, 0}, stdout);
+    }
+    printf("%s'\n", end);
+}
+
+/* The first node that serves requests, so none that has left; without one, the first that runs, or else n1.
+ * @param except number of a node that does not count; -1: all do  @param ret_runs does the node's process run? */
+static uint32_t choose_node(const struct rf_devcluster *dev, int except, bool *ret_runs)
+{
+    struct rf_http_client client = {0};
+    char                  why[256];
+    uint32_t              chosen = 0;
+    bool                  ready = false;
+    *ret_runs = false;
+    for (uint32_t i = 0; !ready && i < dev->n_nodes; i++) {
+        bool runs = (int)i != except && rf_dev_pid(dev, i) != 0;
+        ready = runs && is_ready(dev, i, &client, why);
+        chosen = ready || (runs && !*ret_runs) ? i : chosen;
+        *ret_runs = *ret_runs || runs;
+    }
+    rf_http_client_fini(&client);
+    return chosen;
+}
+
+static void print_env(const struct rf_cli *cli, const struct rf_devcluster *dev, uint32_t node)
+{
+    char  path[600];
+    char  token[128] = "";
+    char *dir = realpath(dev->dir, NULL); /* absolute: the shell may change its directory */
+    snprintf(path, sizeof(path), "%s/token", dev->dir);
+    FILE *file = fopen(path, "re");
+    if (file != NULL) {
+        (void)!fgets(token, sizeof(token), file);
+        fclose(file);
+    }
+    char        url[64];
+    const char *shown = dir == NULL ? dev->dir : dir;
+    snprintf(url, sizeof(url), "https://127.0.0.1:%u", dev->base_port + 2 * node);
+    rf_output_exact(false);
+    if (cli->json) {
+        (void)rf_cli_print_json(json_pack("{ss,ss+,ss,ss}", "url", url, "ca", shown, "/ca.crt",
+                                          "token", token, "dir", shown));
+    } else {
+        printf("export RINGFORT_URL=%s\n", url);
+        print_variable("RINGFORT_CA", shown, "/ca.crt");
+        print_variable("RINGFORT_TOKEN", token, "");
+        print_variable("RINGFORT_DEV_DIR", shown, "");
+    }
+    free(dir);
+}
+
+static void print_urls(const struct rf_devcluster *dev)
+{
+    for (uint32_t i = 0; i < dev->n_nodes; i++) {
+        fprintf(stderr, "  n%-3u https://127.0.0.1:%u\n", i + 1, dev->base_port + 2 * i);
+    }
+    fprintf(stderr,
+            "The web console is at https://127.0.0.1:%u/console; its token is in %s/token\n",
+            dev->base_port, dev->dir);
+}
+
+/* Prints what to try with the plugin's table. */
+static void print_plugin_lines(const struct rf_devcluster *dev)
+{
+    static const char curl[] =
+        "  curl --cacert $RINGFORT_CA -H \"Authorization: Bearer $RINGFORT_TOKEN\"";
+    struct rf_buf value = {0};
+    rf_base64_encode(&value, rf_slice_str(dev->plugin_example));
+    fprintf(stderr,
+            "The table '%s' uses the plugin. After eval \"$(ringfort dev env)\" try:\n"
+            "%s -d '{\"key\":\"k\",\"value\":\"%.*s\"}' \"$RINGFORT_URL/api/v1/item?table=%s\"\n"
+            "%s \"$RINGFORT_URL/api/v1/item?table=%s&key=k&consistency=strong\"\n",
+            dev->plugin_name, curl, (int)value.size, (const char *)value.data, dev->plugin_name,
+            curl, dev->plugin_name);
+    rf_buf_fini(&value);
+    if (strcmp(dev->plugin_kind, "hook") == 0) {
+        fprintf(stderr, "Files of the hook on n1: %s/n1/data/hooks/%s/%s/files\n", dev->dir,
+                dev->plugin_name, dev->plugin_name);
+    } else if (strcmp(dev->plugin_kind, "storage") == 0) {
+        fprintf(
+            stderr,
+            "New rows stay in a memtable at first; `ringfort flush` hands those of n1 to the engine.\n"
+            "Files of the engine on n1: %s/n1/data/p*/*.engine/data\n",
+            dev->dir);
+    }
+}
+
+/* ---- Commands ----------------------------------------------------------------------------- */
+
+/* Not the first one: the compiler decides the order of the examples in the file. */
+static const char *shortest_example(const struct rf_plugin_notes *notes)
+{
+    const char *text = "hello";
+    for (uint32_t i = 0; i < notes->n_examples; i++) {
+        if (i == 0 || strlen(notes->examples[i].text) < strlen(text)) {
+            text = notes->examples[i].text;
+        }
+    }
+    return text;
+}
+
+static int bring_up(struct rf_cli *cli, struct rf_devcluster *dev)
+{
+    static struct rf_plugin_file plugin;
+    uint64_t                     start_us = rf_clock_now().mono_us;
+    fill_dev(cli, dev);
+    if (cli->plugin != NULL) {
+        if (!rf_cli_plugin_file(cli->plugin, &plugin)) {
+            return RF_EXIT_INVALID;
+        }
+        dev->plugin = cli->plugin;
+        dev->plugin_name = plugin.name;
+        dev->plugin_kind = plugin.kind;
+        dev->plugin_example = shortest_example(&plugin.notes);
+    }
+    if (!rf_dev_check_settings(dev)) {
+        return RF_EXIT_USAGE;
+    }
+    struct rf_result opened = rf_dev_open(dev);
+    if (opened.rc == RF_FORBIDDEN) {
+        refuse_directory(dev);
+        return RF_EXIT_FAILED;
+    }
+    if (rf_ok(opened)) {
+        fprintf(stderr,
+                "ringfort: %s holds a development cluster; `ringfort dev down` ends it, `ringfort "
+                "dev env` points the client to it\n",
+                dev->dir);
+        return RF_EXIT_FAILED;
+    }
+    sigset_t signals = end_signals();
+    bool     ours = access(dev->dir, F_OK) != 0;
+    sigprocmask(SIG_BLOCK, &signals, NULL); /* no node is left running without its command */
+    if (!rf_dev_create(dev) || (!cli->no_start && !start_all(dev))) {
+        rf_dev_stop_all(dev);
+        if (ours && !cli->keep) { /* the next try needs the name */
+            rf_dev_remove(dev);
+        }
+        return RF_EXIT_FAILED;
+    }
+    if (cli->no_start) {
+        fprintf(stderr, "The files are in %s; `ringfort dev start` starts the nodes\n", dev->dir);
+    } else {
+        fprintf(stderr, "%u node%s ready after %llu ms\n", dev->n_nodes,
+                dev->n_nodes == 1 ? " is" : "s are",
+                (unsigned long long)((rf_clock_now().mono_us - start_us) / 1000));
+    }
+    print_urls(dev);
+    if (dev->plugin != NULL) {
+        print_plugin_lines(dev);
+    }
+    print_env(cli, dev, 0);
+    return RF_EXIT_OK;
+}
+
+int rf_cmd_dev_up(struct rf_cli *cli)
+{
+    struct rf_devcluster dev;
+    return bring_up(cli, &dev);
+}
+
+int rf_cmd_dev(struct rf_cli *cli)
+{
+    struct rf_devcluster dev;
+    sigset_t             signals = end_signals();
+    int                  number = 0;
+    int                  code = bring_up(cli, &dev);
+    if (code != RF_EXIT_OK) {
+        return code;
+    }
+    fputs("Ctrl-C stops the cluster\n", stderr);
+    fflush(stdout);
+    sigwait(&signals, &number);
+    rf_dev_stop_all(&dev);
+    if (!cli->keep) {
+        rf_dev_remove(&dev);
+    }
+    return RF_EXIT_OK;
+}
+
+int rf_cmd_dev_down(struct rf_cli *cli)
+{
+    struct rf_devcluster dev;
+    if (!open_dev(cli, &dev)) {
+        return RF_EXIT_NOT_FOUND;
+    }
+    rf_dev_stop_all(&dev);
+    if (!cli->keep) {
+        rf_dev_remove(&dev);
+    }
+    return RF_EXIT_OK;
+}
+
+static int signal_node(struct rf_cli *cli, int number)
+{
+    struct rf_devcluster dev;
+    if (!open_dev(cli, &dev)) {
+        return RF_EXIT_NOT_FOUND;
+    }
+    int node = rf_dev_node_number(&dev, cli->words[0]);
+    if (node < 0 || !rf_dev_signal(&dev, (uint32_t)node, number)) {
+        fprintf(stderr, "ringfort: no node '%s' runs here\n", cli->words[0]);
+        return RF_EXIT_NOT_FOUND;
+    }
+    return RF_EXIT_OK;
+}
+
+int rf_cmd_dev_kill(struct rf_cli *cli)
+{
+    return signal_node(cli, SIGKILL);
+}
+
+int rf_cmd_dev_stop(struct rf_cli *cli)
+{
+    return signal_node(cli, SIGTERM);
+}
+
+static int start_and_wait(const struct rf_devcluster *dev, uint32_t node)
+{
+    return start_nodes(dev, &node, 1) ? RF_EXIT_OK : RF_EXIT_FAILED;
+}
+
+int rf_cmd_dev_start(struct rf_cli *cli)
+{
+    struct rf_devcluster dev;
+    if (!open_dev(cli, &dev)) {
+        return RF_EXIT_NOT_FOUND;
+    }
+    if (cli->n_words == 0) {
+        return start_all(&dev) ? RF_EXIT_OK : RF_EXIT_FAILED;
+    }
+    int node = rf_dev_node_number(&dev, cli->words[0]);
+    if (node < 0) {
+        fprintf(stderr, "ringfort: there is no node '%s'\n", cli->words[0]);
+        return RF_EXIT_NOT_FOUND;
+    }
+    if (rf_dev_pid(&dev, (uint32_t)node) != 0) {
+        fprintf(stderr, "ringfort: node '%s' runs already\n", cli->words[0]);
+        return RF_EXIT_FAILED;
+    }
+    return start_and_wait(&dev, (uint32_t)node);
+}
+
+/* ---- Growing and shrinking ---------------------------------------------------------------- */
+
+/* Points the command line to a node that runs. False: none does. @param except number of a node that is not asked */
+static bool ask_node(struct rf_cli *cli, const struct rf_devcluster *dev, int except)
+{
+    static char ca[600], path[600];
+    bool        runs = false;
+    uint32_t    node = choose_node(dev, except, &runs);
+    if (!runs) {
+        fputs("ringfort: no other node of the cluster runs\n", stderr);
+        return false;
+    }
+    snprintf(cli->urls[0], RF_URL_SIZE, "https://127.0.0.1:%u", dev->base_port + 2 * node);
+    snprintf(ca, sizeof(ca), "%s/ca.crt", dev->dir);
+    snprintf(path, sizeof(path), "%s/token", dev->dir);
+    cli->n_urls = 1;
+    cli->ca = ca;
+    return rf_cli_take_token_file(cli, path);
+}
+
+int rf_cmd_dev_add(struct rf_cli *cli)
+{
+    struct rf_devcluster dev;
+    char                 name[16];
+    if (!open_dev(cli, &dev)) {
+        return RF_EXIT_NOT_FOUND;
+    }
+    if (!cli->spare && (!ask_node(cli, &dev, -1) || rf_cli_check_no_plan(cli) != RF_EXIT_OK)) {
+        return RF_EXIT_FAILED;
+    }
+    uint32_t node = dev.n_nodes;
+    snprintf(name, sizeof(name), "n%u", node + 1);
+    if (!rf_dev_add(&dev)) {
+        return RF_EXIT_FAILED;
+    }
+    int code = start_and_wait(&dev, node);
+    if (code != RF_EXIT_OK) {
+        return RF_EXIT_FAILED;
+    }
+    fprintf(stderr, "  %-4s https://127.0.0.1:%u\n", name, dev.base_port + 2 * node);
+    return cli->spare ? RF_EXIT_OK : rf_cli_change(cli, "join", name);
+}
+
+/* Opens the cluster, and finds the node that the command names. Returns an exit code. */
+static int open_node(struct rf_cli *cli, struct rf_devcluster *dev, uint32_t *ret_node)
+{
+    if (!open_dev(cli, dev)) {
+        return RF_EXIT_NOT_FOUND;
+    }
+    int node = rf_dev_node_number(dev, cli->words[0]);
+    if (node < 0) {
+        fprintf(stderr, "ringfort: there is no node '%s'\n", cli->words[0]);
+        return RF_EXIT_NOT_FOUND;
+    }
+    *ret_node = (uint32_t)node;
+    return ask_node(cli, dev, node) ? RF_EXIT_OK : RF_EXIT_FAILED;
+}
+
+int rf_cmd_dev_remove(struct rf_cli *cli)
+{
+    struct rf_devcluster dev;
+    uint32_t             node = 0;
+    int                  code = open_node(cli, &dev, &node);
+    code = code == RF_EXIT_OK ? rf_cli_check_no_plan(cli) : code;
+    code = code == RF_EXIT_OK ? rf_cli_change(cli, "leave", cli->words[0]) : code;
+    if (code == RF_EXIT_OK) {
+        (void)rf_dev_signal(&dev, node, SIGTERM);
+        rf_dev_forget(&dev, node);
+    }
+    return code;
+}
+
+int rf_cmd_dev_replace(struct rf_cli *cli)
+{
+    struct rf_devcluster dev;
+    uint32_t             node = 0;
+    int                  code = open_node(cli, &dev, &node);
+    if (code != RF_EXIT_OK) {
+        return code;
+    }
+    (void)rf_dev_signal(&dev, node, SIGKILL);
+    if (!rf_dev_wipe(&dev, node)) {
+        return RF_EXIT_FAILED;
+    }
+    fprintf(stderr, "%s is killed, and its disk is empty; it starts again\n", cli->words[0]);
+    code = start_and_wait(&dev, node);
+    code = code == RF_EXIT_OK ? rf_cli_follow(cli) : code;
+    if (code == RF_EXIT_OK) {
+        fprintf(stderr, "%s has its data again\n", cli->words[0]);
+    }
+    return code;
+}
+
+int rf_cmd_dev_env(struct rf_cli *cli)
+{
+    struct rf_devcluster dev;
+    if (!open_dev(cli, &dev)) {
+        return RF_EXIT_NOT_FOUND;
+    }
+    bool runs = false;
+    print_env(cli, &dev, choose_node(&dev, -1, &runs));
+    return RF_EXIT_OK;
+}
+
+int rf_cmd_dev_cert(struct rf_cli *cli)
+{
+    struct rf_devcluster dev;
+    char                 cert[1200];
+    char                 key[1200];
+    const char          *kind = cli->words[0];
+    const char          *name = cli->words[1];
+    bool                 known = strcmp(kind, "node") == 0 || strcmp(kind, "role") == 0;
+    if (!known || strchr(name, '/') != NULL || name[0] == '.' || strlen(name) > 63) {
+        fputs("ringfort: use `dev cert node NAME` or `dev cert role NAME`\n", stderr);
+        return RF_EXIT_USAGE;
+    }
+    if (!open_dev(cli, &dev)) {
+        return RF_EXIT_NOT_FOUND;
+    }
+    snprintf(cert, sizeof(cert), "%s/%s-%s.crt", dev.dir, kind, name);
+    snprintf(key, sizeof(key), "%s/%s-%s.key", dev.dir, kind, name);
+    if (!rf_ok(rf_certs_make(dev.dir, "dev", kind, name, cert, key))) {
+        fprintf(stderr, "ringfort: cannot write %s\n", cert);
+        return RF_EXIT_FAILED;
+    }
+    if (cli->json) {
+        return rf_cli_print_json(json_pack("{ss,ss}", "cert", cert, "key", key));
+    }
+    printf("%s\n%s\n", cert, key);
+    return RF_EXIT_OK;
+}

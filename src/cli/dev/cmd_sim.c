@@ -1,0 +1,15 @@
+/* The command sim: runs the simulator, which is a program of its own. */
+#include <errno.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/command/cli.h"
+
+int rf_cmd_sim(struct rf_cli *cli)
+{
+    char path[1024];
+    rf_cli_beside("ringfort-sim", path);
+    (void)execv(path, cli->words);
+    fprintf(stderr, "ringfort: cannot run %s: %s\n", path, strerror(errno));
+    return RF_EXIT_FAILED;
+}

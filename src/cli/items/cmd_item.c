@@ -1,0 +1,246 @@
+/* The commands put, get and del. */
+#include <errno.h>
+#include <jansson.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "cli/command/cli.h"
+#include "cli/term/output.h"
+#include "http/base64.h"
+#include "http/json.h"
+
+#define FILE_MAX (64u * 1024 * 1024) /* bytes: the highest limits.max_value */
+
+/* Appends all bytes of a file; "-" is standard input. False: a message was printed. */
+static bool read_file(const char *path, struct rf_buf *bytes)
+{
+    bool   standard = strcmp(path, "-") == 0;
+    FILE  *file = standard ? stdin : fopen(path, "re");
+    size_t got = 1;
+    while (file != NULL && got != 0 && bytes->size <= FILE_MAX &&
+           rf_buf_reserve(bytes, 65536) != NULL) {
+        got = fread(bytes->data + bytes->size, 1, 65536, file);
+        bytes->size += got;
+    }
+    bool good = got == 0 && ferror(file) == 0;
+    if (!good) {
+        fprintf(stderr, "ringfort: cannot read %s: %s\n", standard ? "standard input" : path,
+                bytes->size > FILE_MAX ? "it has more than 64 MiB" : strerror(errno));
+    }
+    if (file != NULL && !standard) {
+        fclose(file);
+    }
+    return good;
+}
+
+/* Appends the key as a request has it: as text when it is UTF-8, else as base64. Returns the name of its field; NULL: a message was
+ * printed. */
+static const char *take_key(const struct rf_cli *cli, struct rf_buf *text)
+{
+    struct rf_buf key = {0};
+    const char   *name = NULL;
+    if (cli->key_file == NULL) {
+        rf_buf_append_str(&key, cli->words[0]);
+    }
+    if (cli->key_file == NULL || read_file(cli->key_file, &key)) {
+        bool plain = rf_utf8_valid(rf_buf_slice(&key));
+        (plain ? rf_buf_append_slice : rf_base64_encode)(text, rf_buf_slice(&key));
+        name = plain ? "key" : "key_b64";
+    }
+    rf_buf_fini(&key);
+    return name;
+}
+
+bool rf_cli_add_key(const struct rf_cli *cli, struct rf_buf *target)
+{
+    struct rf_buf key = {0};
+    const char   *name = take_key(cli, &key);
+    if (name != NULL) {
+        rf_buf_append_str(target, name);
+        rf_buf_append_str(target, "=");
+        rf_http_encode(target, rf_buf_slice(&key));
+    }
+    rf_buf_fini(&key);
+    return name != NULL;
+}
+
+/* With several URLs a write gets an idempotency key, so that it counts once when a second node gets it. A write with a condition
+ * cannot have one, and one with --w gets none, because it would need a majority of the replicas. */
+static int send_write(struct rf_cli *cli, const char *method, const char *target,
+                      struct rf_slice body, struct rf_http_result *result)
+{
+    static char key[24];
+    uint64_t    random = 0;
+    if (cli->n_urls > 1 && cli->w == 0 && cli->idempotency_key == NULL && cli->if_match == NULL &&
+        cli->if_none_match == NULL) {
+        if (!rf_cli_random(&random)) {
+            return RF_EXIT_FAILED;
+        }
+        snprintf(key, sizeof(key), "cli-%016llx", (unsigned long long)random);
+        cli->idempotency_key = key;
+    }
+    return rf_cli_request(cli, method, target, body, result);
+}
+
+static int finish(struct rf_cli *cli, int code, uint16_t expected, struct rf_http_result *result,
+                  const char *text)
+{
+    if (code == RF_EXIT_OK && result->status != expected) {
+        code = rf_cli_problem(cli, result);
+    } else if (code == RF_EXIT_OK && cli->json) {
+        printf("%.*s\n", (int)result->body.size, (const char *)result->body.data);
+    } else if (code == RF_EXIT_OK && text != NULL) {
+        puts(text);
+    }
+    if (cli->explain && !cli->json && result->status != 0) {
+        fflush(stdout);
+        rf_cli_explain(stderr, result);
+    }
+    rf_buf_fini(&result->body);
+    return code;
+}
+
+int rf_cmd_put(struct rf_cli *cli)
+{
+    struct rf_http_result result = {0};
+    struct rf_buf         body = {0};
+    struct rf_buf         key = {0};
+    struct rf_buf         value = {0};
+    const char           *word = cli->value_file != NULL ? NULL : cli->words[cli->n_words - 1];
+    const char           *file = word != NULL && strcmp(word, "-") == 0 ? word : cli->value_file;
+    if (file != NULL && cli->key_file != NULL && strcmp(file, "-") == 0 &&
+        strcmp(cli->key_file, "-") == 0) {
+        fputs("ringfort: standard input can have the key or the value, not both\n", stderr);
+        return RF_EXIT_USAGE;
+    }
+    const char *name = take_key(cli, &key);
+    if (name == NULL || (file != NULL && !read_file(file, &value))) {
+        rf_buf_fini(&key);
+        rf_buf_fini(&value);
+        return RF_EXIT_FAILED;
+    }
+    rf_buf_append_str(&value, file == NULL ? word : "");
+    rf_json_open(&body, NULL, "{");
+    rf_json_name(&body, name);
+    rf_json_string(&body, rf_buf_slice(&key));
+    rf_json_name(&body, "value");
+    rf_buf_append_str(&body, "\"");
+    rf_base64_encode(&body, rf_buf_slice(&value));
+    rf_buf_append_str(&body, "\"");
+    if (cli->table != NULL) {
+        rf_json_text(&body, "table", cli->table);
+    }
+    if (cli->context != NULL) {
+        rf_json_text(&body, "context", cli->context);
+    }
+    if (cli->ttl_s != 0) {
+        rf_json_u64(&body, "ttl", (uint64_t)cli->ttl_s);
+    }
+    if (cli->w != 0) {
+        rf_json_u64(&body, "w", (uint64_t)cli->w);
+    }
+    rf_json_close(&body, "}");
+    int code = send_write(cli, "POST", cli->explain ? "/api/v1/item?explain=true" : "/api/v1/item",
+                          rf_buf_slice(&body), &result);
+    rf_buf_fini(&body);
+    rf_buf_fini(&key);
+    rf_buf_fini(&value);
+    return finish(cli, code, 201, &result, "stored");
+}
+
+/* False: a message was printed, and `target` is freed. */
+static bool item_target(const struct rf_cli *cli, struct rf_buf *target)
+{
+    rf_buf_append_str(target, "/api/v1/item?");
+    if (!rf_cli_add_key(cli, target)) {
+        rf_buf_fini(target);
+        return false;
+    }
+    if (cli->table != NULL) {
+        rf_buf_append_str(target, "&table=");
+        rf_http_encode(target, rf_slice_str(cli->table));
+    }
+    if (cli->context != NULL) {
+        rf_buf_append_str(target, "&context=");
+        rf_http_encode(target, rf_slice_str(cli->context));
+    }
+    if (cli->w != 0) {
+        rf_buf_append_str(target, "&w=");
+        rf_buf_append_u64(target, (uint64_t)cli->w);
+    }
+    if (cli->explain) {
+        rf_buf_append_str(target, "&explain=true");
+    }
+    return true;
+}
+
+static void print_value(const json_t *item, bool raw)
+{
+    json_t  *value = json_object_get(item, "value");
+    size_t   size = 0;
+    uint8_t *bytes = rf_mem_alloc(json_string_length(value) + 4);
+    if (bytes != NULL &&
+        rf_ok(rf_base64_decode(rf_slice(json_string_value(value), json_string_length(value)), bytes,
+                               &size))) {
+        fwrite(bytes, 1, size, stdout);
+        if (!raw && (size == 0 || bytes[size - 1] != '\n')) {
+            putchar('\n');
+        }
+    }
+    rf_mem_free(bytes);
+}
+
+/* One value, or all siblings; then how to replace them. Returns how many values there are. */
+static size_t print_item(const struct rf_http_result *result, bool raw)
+{
+    json_t *root =
+        json_loadb((const char *)result->body.data, result->body.size, JSON_ALLOW_NUL, NULL);
+    json_t *siblings = json_object_get(root, "siblings");
+    json_t *context = json_object_get(root, "context");
+    size_t  n = siblings == NULL ? 1 : json_array_size(siblings);
+    rf_output_exact(raw);
+    for (size_t i = 0; i < n; i++) {
+        print_value(siblings == NULL ? root : json_array_get(siblings, i), raw);
+    }
+    if (context != NULL) {
+        fflush(stdout);
+        fprintf(stderr, "ringfort: %s: put or del with --context %s\n",
+                n == 1 ? "to replace this value" : "several clients wrote; to replace these values",
+                json_string_value(context));
+    }
+    json_decref(root);
+    return n;
+}
+
+int rf_cmd_get(struct rf_cli *cli)
+{
+    struct rf_http_result result = {0};
+    struct rf_buf         target = {0};
+    if (!item_target(cli, &target)) {
+        return RF_EXIT_FAILED;
+    }
+    if (cli->strong) {
+        rf_buf_append_str(&target, "&consistency=strong");
+    }
+    rf_buf_append(&target, "", 1);
+    int code = rf_cli_request(cli, "GET", (const char *)target.data, rf_slice(NULL, 0), &result);
+    rf_buf_fini(&target);
+    bool   found = code == RF_EXIT_OK && (result.status == 200 || result.status == 300);
+    size_t n = found && !cli->json ? print_item(&result, cli->raw) : 1;
+    code = finish(cli, code, found ? result.status : 200, &result, NULL);
+    return code == RF_EXIT_OK && (n > 1 || result.status == 300) ? RF_EXIT_SIBLINGS : code;
+}
+
+int rf_cmd_del(struct rf_cli *cli)
+{
+    struct rf_http_result result = {0};
+    struct rf_buf         target = {0};
+    if (!item_target(cli, &target)) {
+        return RF_EXIT_FAILED;
+    }
+    rf_buf_append(&target, "", 1);
+    int code = send_write(cli, "DELETE", (const char *)target.data, rf_slice(NULL, 0), &result);
+    rf_buf_fini(&target);
+    return finish(cli, code, 200, &result, "deleted");
+}

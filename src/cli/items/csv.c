@@ -1,0 +1,210 @@
+#include "cli/items/csv.h"
+
+#include <stdio.h>
+
+#include "config/spelling.h"
+#include "http/base64.h"
+#include "http/json.h"
+
+#define COLUMNS "key or key_base64, value or value_base64, and perhaps ttl, expires_at and table"
+
+enum column {
+    UNNAMED,
+    KEY,
+    KEY_B64,
+    KEY_BASE64,
+    VALUE,
+    VALUE_BASE64,
+    TTL,
+    EXPIRES_AT,
+    TABLE,
+    N_COLUMNS
+};
+static const struct {
+    const char *name, *member;
+} columns[N_COLUMNS] = {
+    {"", ""},
+    {"key", "key"},
+    {"key_b64", "key_b64"},
+    {"key_base64", "key_b64"},
+    {"value", "value"},
+    {"value_base64", "value"},
+    {"ttl", "ttl"},
+    {"expires_at", "expires_at"},
+    {"table", "table"},
+};
+
+/* A quote counts only at the start of a field, as in spreadsheets: 5" is plain text. */
+bool rf_csv_ends_row(struct rf_csv *csv, uint8_t c)
+{
+    bool ends = c == '\r' || c == '\n';
+    if (csv->state == RF_CSV_QUOTED) {
+        csv->state = c == '"' ? RF_CSV_AFTER_QUOTE : RF_CSV_QUOTED;
+        return false;
+    }
+    if (csv->separator == 0 && (c == ',' || c == ';' || c == '\t')) {
+        csv->separator = c;
+    }
+    if (c == ' ' && csv->skips_blanks && csv->state == RF_CSV_START) {
+        return false;
+    }
+    csv->state = c == '"' && csv->state != RF_CSV_BARE ? RF_CSV_QUOTED
+                 : ends || c == csv->separator         ? RF_CSV_START
+                                                       : RF_CSV_BARE;
+    return ends;
+}
+
+/* Takes the field at *at into csv->field, and passes the separator behind it. Returns NULL, or what is wrong. */
+static const char *take_field(struct rf_csv *csv, struct rf_slice row, size_t *at)
+{
+    while (csv->skips_blanks && *at < row.size && row.data[*at] == ' ') {
+        ++*at;
+    }
+    bool quoted = *at < row.size && row.data[*at] == '"';
+    rf_buf_clear(&csv->field);
+    for (*at += quoted; *at < row.size && (quoted || row.data[*at] != csv->separator); ++*at) {
+        if (quoted && row.data[*at] == '"' && (++*at == row.size || row.data[*at] != '"')) {
+            bool ends = *at == row.size || row.data[*at] == csv->separator;
+            ++*at;
+            return ends ? NULL : "text follows a closing quote; within quotes, write a quote twice";
+        }
+        rf_buf_append(&csv->field, row.data + *at, 1);
+    }
+    ++*at;
+    return quoted ? "a quote is not closed" : NULL;
+}
+
+static struct rf_slice trim(struct rf_slice text)
+{
+    while (text.size != 0 && text.data[0] == ' ') {
+        text = rf_slice(text.data + 1, text.size - 1);
+    }
+    while (text.size != 0 && text.data[text.size - 1] == ' ') {
+        text.size--;
+    }
+    return text;
+}
+
+static bool refuse(char ret_why[RF_CSV_WHY], const char *why)
+{
+    snprintf(ret_why, RF_CSV_WHY, "%s", why);
+    return false;
+}
+
+static bool take_header(struct rf_csv *csv, struct rf_slice row, char ret_why[RF_CSV_WHY])
+{
+    uint32_t       seen = 0;
+    const uint8_t *first = memchr(row.data, csv->separator, row.size - 1);
+    csv->skips_blanks = first != NULL && first[1] == ' ';
+    for (size_t at = 0; at <= row.size;) {
+        const char     *why = take_field(csv, row, &at);
+        struct rf_slice name = trim(rf_buf_slice(&csv->field));
+        uint8_t         column = 0;
+        if (why != NULL || csv->n_columns == RF_CSV_COLUMNS_MAX) {
+            return refuse(ret_why, why != NULL ? why : "the header has more than 64 columns");
+        }
+        if (name.size != 0 && csv->field.data[0] == ' ') {
+            return refuse(
+                ret_why,
+                "a blank stands before the names of only some columns. In the rows it could be a part of the key or value, so remove these blanks");
+        }
+        while (column < N_COLUMNS && !rf_spelling_is(name, columns[column].name)) {
+            column++;
+        }
+        if (column == N_COLUMNS || (column != UNNAMED && (seen >> column & 1) != 0)) {
+            snprintf(
+                ret_why, RF_CSV_WHY,
+                "%s column '%.*s'. Input that begins with neither { nor [ is CSV, whose first row names the columns: " COLUMNS,
+                column == N_COLUMNS ? "unknown" : "a second", name.size > 60 ? 60 : (int)name.size,
+                (const char *)name.data);
+            return false;
+        }
+        seen |= 1u << column;
+        csv->columns[csv->n_columns++] = column;
+    }
+    if ((seen & (1u << KEY | 1u << KEY_B64 | 1u << KEY_BASE64)) == 0 ||
+        (seen >> VALUE & 1) == (seen >> VALUE_BASE64 & 1)) {
+        return refuse(ret_why, "the header needs the columns " COLUMNS);
+    }
+    return true;
+}
+
+/* Adds csv->field to the object. An empty field is an absent member, but an empty value is a value. Returns NULL, or what is wrong. */
+static const char *put_field(struct rf_csv *csv, enum column column)
+{
+    struct rf_buf  *object = &csv->object;
+    struct rf_slice text = rf_buf_slice(&csv->field);
+    uint64_t        number = 0;
+    text = column == KEY || column == VALUE ? text : trim(text);
+    if (text.size == 0 && column != VALUE && column != VALUE_BASE64) {
+        return NULL;
+    }
+    if (column == UNNAMED) {
+        return "it has text in a column that the header does not name; a value with a separator in it needs quotes";
+    }
+    if (!rf_utf8_valid(text)) {
+        return "it is not UTF-8; save the file as CSV UTF-8, or put other bytes into a column value_base64";
+    }
+    /* pandas writes whole numbers as 60.0 when their column has gaps. */
+    size_t point =
+        text.size > 2 && rf_spelling_is(rf_slice(text.data + text.size - 2, 2), ".0") ? 2 : 0;
+    if ((column == TTL || column == EXPIRES_AT) &&
+        rf_slice_number(rf_slice(text.data, text.size - point), &number)) {
+        rf_json_u64(object, columns[column].member, number);
+        return NULL;
+    }
+    rf_json_name(object, columns[column].member);
+    if (column == VALUE) {
+        rf_buf_append_str(object, "\"");
+        rf_base64_encode(object, text);
+        rf_buf_append_str(object, "\"");
+    } else {
+        rf_json_string(object, text);
+    }
+    return NULL;
+}
+
+/* Spreadsheets write an empty row as its separators, and Excel reads a first line such as sep=; */
+static bool is_empty(const struct rf_csv *csv, struct rf_slice row)
+{
+    size_t at = csv->n_columns == 0 && row.size == 5 && memcmp(row.data, "sep=", 4) == 0 ? 4 : 0;
+    while (at < row.size &&
+           (row.data[at] == ' ' || row.data[at] == '"' || row.data[at] == csv->separator)) {
+        if (row.data[at] == '"' && (++at == row.size || row.data[at] != '"' ||
+                                    (at + 1 < row.size && row.data[at + 1] == '"'))) {
+            return false; /* not the empty field "" */
+        }
+        at++;
+    }
+    return at == row.size;
+}
+
+bool rf_csv_take_row(struct rf_csv *csv, struct rf_slice row, char ret_why[RF_CSV_WHY])
+{
+    const char *why = NULL;
+    size_t      n = 0;
+    rf_buf_clear(&csv->object);
+    if (is_empty(csv, row)) {
+        return true;
+    }
+    if (csv->n_columns == 0) {
+        return take_header(csv, row, ret_why);
+    }
+    rf_json_open(&csv->object, NULL, "{");
+    for (size_t at = 0; why == NULL && at <= row.size; n++) {
+        why = take_field(csv, row, &at);
+        why = why != NULL ? why : put_field(csv, n < csv->n_columns ? csv->columns[n] : UNNAMED);
+    }
+    rf_json_close(&csv->object, "}");
+    for (; why == NULL && n < csv->n_columns; n++) {
+        why = csv->columns[n] == UNNAMED ? NULL : "it has fewer fields than the header";
+    }
+    why = csv->object.failed || csv->field.failed ? "there is not enough memory" : why;
+    return why == NULL || refuse(ret_why, why);
+}
+
+void rf_csv_fini(struct rf_csv *csv)
+{
+    rf_buf_fini(&csv->object);
+    rf_buf_fini(&csv->field);
+}

@@ -1,0 +1,149 @@
+/* Prints the `explain` object of an answer for people (docs/explain.md). */
+#include <jansson.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/command/cli.h"
+
+static long long number_of(json_t *object, const char *name)
+{
+    return json_integer_value(json_object_get(object, name));
+}
+
+static bool is_true(json_t *object, const char *name)
+{
+    return json_is_true(json_object_get(object, name));
+}
+
+static bool is_word(json_t *object, const char *name, const char *word)
+{
+    return strcmp(rf_cli_text(object, name), word) == 0;
+}
+
+static void print_head(FILE *to, json_t *explain)
+{
+    json_t *placement = json_object_get(explain, "placement");
+    bool    read = is_word(explain, "request", "read");
+    fprintf(to, "%s%s%s by %s: %lld of %lld answers, %lld us",
+            read ? rf_cli_text(explain, "consistency") : "", read ? " " : "",
+            rf_cli_text(explain, "request"), rf_cli_text(explain, "coordinator"),
+            number_of(explain, "answered"), number_of(explain, "required"),
+            number_of(explain, "latency_us"));
+    if (json_object_get(explain, "state") != NULL) {
+        fprintf(to, "; %s", rf_cli_text(explain, "state"));
+    }
+    if (json_object_get(explain, "version") != NULL) {
+        fprintf(to, ", version %s", rf_cli_text(explain, "version"));
+    }
+    if (number_of(explain, "attempts") > 1) {
+        fprintf(to, "; stamped %lld times", number_of(explain, "attempts"));
+    }
+    fprintf(to, "%s\n", is_true(explain, "waited_for_clock") ? "; waited for its clock" : "");
+    if (placement != NULL) {
+        fprintf(to, "  token %s, table %s: %lld copies by %s from vnode %s",
+                rf_cli_text(explain, "token"), rf_cli_text(explain, "table"),
+                number_of(placement, "n"), rf_cli_text(placement, "plugin"),
+                rf_cli_text(placement, "vnode"));
+        if (json_object_get(explain, "storage") != NULL) {
+            fprintf(to, ", in %s", rf_cli_text(explain, "storage"));
+        }
+        fputc('\n', to);
+    }
+}
+
+static void print_touched(FILE *to, json_t *touched)
+{
+    fprintf(to, "       found in %s", rf_cli_text(touched, "found_in"));
+    if (json_object_get(touched, "file") != NULL) {
+        fprintf(to, " %s", rf_cli_text(touched, "file"));
+    }
+    if (is_word(touched, "row_cache", "hit") || is_word(touched, "row_cache", "miss")) {
+        fprintf(to, ", row cache %s", rf_cli_text(touched, "row_cache"));
+    }
+    fprintf(to, ", %lld memtables, %lld files", number_of(touched, "memtables"),
+            number_of(touched, "files"));
+    if (number_of(touched, "files") != 0) {
+        fprintf(to, " (skipped %lld by version, %lld by range, %lld by Bloom; %lld read)",
+                number_of(touched, "skipped_by_version"), number_of(touched, "skipped_by_range"),
+                number_of(touched, "skipped_by_bloom"), number_of(touched, "files_read"));
+    }
+    fprintf(to, ", blocks: %lld from cache, %lld from memory, %lld from disk",
+            number_of(touched, "blocks_from_cache"), number_of(touched, "blocks_from_memory"),
+            number_of(touched, "blocks_from_disk"));
+    if (number_of(touched, "damaged") != 0) {
+        fprintf(to, ", %lld DAMAGED", number_of(touched, "damaged"));
+    }
+    if (is_true(touched, "queued")) {
+        fputs(", waited for an earlier operation on the key", to);
+    }
+    if (!is_word(touched, "waited_for", "nothing")) {
+        fprintf(to, ", waited for %s", rf_cli_text(touched, "waited_for"));
+    }
+    fputc('\n', to);
+    if (number_of(touched, "equal_until_ms") != 0) {
+        char age[32];
+        rf_cli_age(age, number_of(touched, "equal_until_ms"));
+        fprintf(to, "       all replicas of the key's range are proven equal up to %s\n", age);
+    }
+}
+
+static void print_replica(FILE *to, json_t *replica)
+{
+    json_t *touched = json_object_get(replica, "touched");
+    fprintf(to, "  #%lld  %s%s%s: ", number_of(replica, "rank"), rf_cli_text(replica, "node"),
+            is_true(replica, "local") ? " (this node)" : "",
+            is_true(replica, "arriving") ? " (is about to become an owner)" : "");
+    if (is_word(replica, "asked", "no")) {
+        fprintf(to, "not asked, %s", rf_cli_text(replica, "outcome"));
+    } else {
+        fprintf(to, "asked %s, %s", rf_cli_text(replica, "asked"), rf_cli_text(replica, "outcome"));
+    }
+    if (json_object_get(replica, "latency_us") != NULL) {
+        fprintf(to, " after %lld us", number_of(replica, "latency_us"));
+    }
+    if (json_object_get(replica, "version") != NULL) {
+        fprintf(to, ", version %s%s", rf_cli_text(replica, "version"),
+                is_true(replica, "tombstone") ? ", a delete" : "");
+    }
+    fprintf(to, "%s%s", is_true(replica, "alive") ? "" : ", believed dead",
+            is_true(replica, "linked") ? "" : ", no link");
+    if (!is_word(replica, "storage", "ok")) {
+        fprintf(to, ", storage %s", rf_cli_text(replica, "storage"));
+    }
+    fprintf(to, "\n       vnode %s, %lld nodes before it on the walk\n",
+            rf_cli_text(replica, "vnode"), number_of(replica, "walk"));
+    if (touched != NULL) {
+        print_touched(to, touched);
+    }
+}
+
+void rf_cli_explain(FILE *to, const struct rf_http_result *result)
+{
+    json_t *root =
+        json_loadb((const char *)result->body.data, result->body.size, JSON_ALLOW_NUL, NULL);
+    json_t *explain = json_object_get(root, "explain");
+    json_t *item = NULL;
+    size_t  i = 0;
+    if (explain == NULL) {
+        fputs("not explained: the request was refused before its replicas were known\n", to);
+    } else {
+        print_head(to, explain);
+    }
+    if (json_object_get(explain, "unavailable") != NULL) {
+        fprintf(to, "  %s\n", rf_cli_text(explain, "unavailable"));
+    }
+    json_array_foreach (json_object_get(explain, "replicas"), i, item) {
+        print_replica(to, item);
+    }
+    json_array_foreach (json_object_get(explain, "repairs"), i, item) {
+        fprintf(to, "  repair of %s to version %s: %s\n", rf_cli_text(item, "node"),
+                rf_cli_text(item, "version"), rf_cli_text(item, "state"));
+    }
+    json_array_foreach (json_object_get(explain, "hints"), i, item) {
+        const char *holder = json_string_value(json_object_get(item, "holder"));
+        fprintf(to, "  hint for %s%s%s: %s\n", rf_cli_text(item, "target"),
+                holder == NULL ? "" : ", holder ", holder == NULL ? "" : holder,
+                rf_cli_text(item, "state"));
+    }
+    json_decref(root);
+}

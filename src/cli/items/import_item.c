@@ -1,0 +1,181 @@
+#include "cli/items/import_item.h"
+
+#include <jansson.h>
+#include <stdio.h>
+
+#include "config/spelling.h"
+#include "http/scan.h"
+
+#define MS_MIN UINT64_C(100000000000) /* 1973 in milliseconds, the year 5138 in seconds */
+
+/* A sibling has those before KEY. An export prints VERSION, TIMESTAMP and CONTEXT, which mean nothing in another table. */
+enum {
+    VALUE,
+    EXPIRES_AT,
+    VERSION,
+    TIMESTAMP,
+    KEY,
+    KEY_B64,
+    TTL,
+    TABLE,
+    SIBLINGS,
+    CONTEXT,
+    N_MEMBERS
+};
+static const char *const names[N_MEMBERS] = {"value",    "expires_at", "version", "timestamp",
+                                             "key",      "key_b64",    "ttl",     "table",
+                                             "siblings", "context"};
+
+static bool refuse(char ret_why[RF_IMPORT_WHY], const char *why)
+{
+    snprintf(ret_why, RF_IMPORT_WHY, "%s", why);
+    return false;
+}
+
+/* The library knows why a text is no JSON. */
+static bool refuse_syntax(struct rf_slice object, char ret_why[RF_IMPORT_WHY])
+{
+    json_error_t error;
+    json_t      *root = json_loadb((const char *)object.data, object.size, JSON_DECODE_ANY, &error);
+    snprintf(ret_why, RF_IMPORT_WHY, "%s%s",
+             root == NULL ? "it is not JSON: " : "expected an object with \"key\" and \"value\"",
+             root == NULL ? error.text : "");
+    json_decref(root);
+    return false;
+}
+
+/* @param n so many of `names` are known */
+static bool take_members(struct rf_slice object, uint32_t n, struct rf_slice *members,
+                         char ret_why[RF_IMPORT_WHY])
+{
+    struct rf_scan  scan = rf_scan_of(object);
+    struct rf_slice name;
+    uint32_t        seen = 0;
+    bool            good = rf_scan_take(&scan, '{');
+    while (good && (seen == 0 || rf_scan_take(&scan, ','))) {
+        good = rf_scan_string(&scan, &name) && rf_scan_take(&scan, ':');
+        rf_scan_blanks(&scan);
+        const uint8_t *start = scan.at;
+        if (!good || !rf_scan_value(&scan)) {
+            return refuse_syntax(object, ret_why);
+        }
+        uint32_t i = 0;
+        while (i < n && (name.data[0] != (uint8_t)names[i][0] || !rf_slice_is(name, names[i]))) {
+            i++;
+        }
+        if (i == n || (seen >> i & 1) != 0) {
+            snprintf(ret_why, RF_IMPORT_WHY, "%s member '%.*s'%s", i == n ? "unknown" : "a second",
+                     name.size > 60 ? 60 : (int)name.size, (const char *)name.data,
+                     i < n ? ""
+                     : n == N_MEMBERS
+                         ? "; known are key, key_b64, value, ttl, expires_at, table and siblings"
+                         : " in a sibling");
+            return false;
+        }
+        struct rf_slice value = rf_slice(start, (size_t)(scan.at - start));
+        members[i] = rf_slice_is(value, "null") ? rf_slice(NULL, 0) : value;
+        seen |= 1u << i;
+    }
+    good = good && rf_scan_take(&scan, '}');
+    rf_scan_blanks(&scan);
+    return (good && scan.at == scan.end) || refuse_syntax(object, ret_why);
+}
+
+static bool is_string(struct rf_slice value)
+{
+    return value.size != 0 && value.data[0] == '"';
+}
+
+/* A time in seconds would lie in 1970, and the item would be left out as expired. */
+static bool take_expiry(struct rf_slice text, int64_t *ret_ms)
+{
+    uint64_t ms = 0;
+    if (is_string(text)) {
+        bool good = rf_spelling_instant(rf_slice(text.data + 1, text.size - 2), ret_ms);
+        *ret_ms = *ret_ms < 1 ? 1 : *ret_ms;
+        return good;
+    }
+    if (text.size > 2 && memcmp(text.data + text.size - 2, ".0", 2) == 0) {
+        text.size -= 2; /* pandas writes a column with gaps so */
+    }
+    bool good = text.size == 0 || (rf_slice_number(text, &ms) && (ms == 0 || ms >= MS_MIN));
+    *ret_ms = (int64_t)ms;
+    return good;
+}
+
+static bool take_value(const struct rf_slice *members, struct rf_import_value *one,
+                       char ret_why[RF_IMPORT_WHY])
+{
+    *one = (struct rf_import_value){.value = members[VALUE], .ttl = members[TTL]};
+    if (!is_string(one->value)) {
+        return refuse(ret_why, one->value.size == 0
+                                   ? "value is missing"
+                                   : "value must be a string: the base64 of the bytes");
+    }
+    if (!take_expiry(members[EXPIRES_AT], &one->expires_ms)) {
+        return refuse(
+            ret_why,
+            "expires_at must be milliseconds (not seconds) since 1970, or look like 2027-01-01T00:00:00Z");
+    }
+    return one->ttl.size == 0 || one->expires_ms == 0 ||
+           refuse(ret_why, "ttl and expires_at exclude each other");
+}
+
+static bool check_siblings(const struct rf_slice *members, struct rf_import_item *item,
+                           char ret_why[RF_IMPORT_WHY])
+{
+    struct rf_scan  siblings = rf_scan_of(item->siblings);
+    struct rf_slice sibling;
+    if (members[VALUE].size + members[TTL].size + members[EXPIRES_AT].size != 0) {
+        return refuse(ret_why, "with siblings, each of them has its own value and expires_at");
+    }
+    for (; rf_scan_element(&siblings, &sibling); item->n_values++) {
+        struct rf_slice        own[N_MEMBERS] = {0};
+        struct rf_import_value one;
+        if (!take_members(sibling, KEY, own, ret_why) || !take_value(own, &one, ret_why)) {
+            return false;
+        }
+    }
+    return (item->n_values >= 1 && item->n_values <= RF_IMPORT_VALUES_MAX &&
+            rf_scan_take(&siblings, ']')) ||
+           refuse(ret_why, "siblings must be a list of 1 to 1000 objects");
+}
+
+bool rf_import_item_parse(struct rf_slice record, struct rf_import_item *ret_item,
+                          char ret_why[RF_IMPORT_WHY])
+{
+    struct rf_slice members[N_MEMBERS] = {0};
+    if (!take_members(record, N_MEMBERS, members, ret_why)) {
+        return false;
+    }
+    int                   key = members[KEY].size != 0 ? KEY : KEY_B64;
+    struct rf_import_item item = {.key_name = names[key],
+                                  .key = members[key],
+                                  .table = members[TABLE],
+                                  .siblings = members[SIBLINGS]};
+    if (!is_string(item.key)) {
+        return refuse(ret_why, item.key.size == 0 ? "key is missing" : "key must be a string");
+    }
+    if (key == KEY && members[KEY_B64].size != 0) {
+        return refuse(ret_why, "key and key_b64 exclude each other");
+    }
+    if (item.table.size != 0 && (!is_string(item.table) || item.table.size > 63 + 2)) {
+        return refuse(ret_why, "table must be a string of at most 63 bytes");
+    }
+    item.n_values = item.siblings.size == 0;
+    if (!(item.siblings.size == 0 ? take_value(members, &item.one, ret_why)
+                                  : check_siblings(members, &item, ret_why))) {
+        return false;
+    }
+    *ret_item = item;
+    return true;
+}
+
+struct rf_import_value rf_import_item_sibling(struct rf_slice sibling)
+{
+    struct rf_slice        members[N_MEMBERS] = {0};
+    struct rf_import_value one = {0};
+    char                   why[RF_IMPORT_WHY];
+    (void)(take_members(sibling, KEY, members, why) && take_value(members, &one, why));
+    return one;
+}

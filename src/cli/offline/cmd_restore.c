@@ -1,0 +1,131 @@
+/* The command storage restore. The storage copies the files; what needs the cluster's map is decided here. */
+#include <stdio.h>
+
+#include "cli/command/cli.h"
+#include "cli/term/progress.h"
+#include "cli/offline/snapshot_map.h"
+#include "format/restored.h"
+#include "ring/map_tables.h"
+#include "storage/restore.h"
+
+/* What the maps in the snapshots say. */
+struct maps {
+    struct rf_map newest; /* epoch 0: no snapshot has one */
+    const char   *newest_dir;
+    struct rf_buf tables; /* rf_restored_put_table */
+    struct rf_buf definitions;
+};
+
+static void print_damage(void *argument, const struct rf_finding *finding)
+{
+    (void)argument;
+    printf("%s %s:%llu: %s\n", finding->damage ? "DAMAGED" : "note   ", finding->path,
+           (unsigned long long)finding->offset, finding->what);
+}
+
+static struct rf_result note_source(struct maps *maps, const struct rf_restore_source *source)
+{
+    struct rf_map map = {0};
+    RF_TRY(rf_snapshot_map_read(source, &map));
+    struct rf_restored_table table = {.table = source->manifest.table,
+                                      .layout = map.layout,
+                                      .taken_ms = source->manifest.wall_ms,
+                                      .kept_since_ms = source->manifest.kept_since_ms};
+    for (uint32_t i = 0; i < map.n; i++) {
+        table.n_gone += map.members[i].state == RF_MEMBER_LEFT;
+    }
+    rf_restored_put_table(&maps->tables, &table);
+    if (map.epoch > maps->newest.epoch) {
+        rf_map_fini(&maps->newest);
+        maps->newest = map;
+        maps->newest_dir = source->dir;
+    } else {
+        rf_map_fini(&map);
+    }
+    return rf_result(RF_OK);
+}
+
+/* For struct rf_restore: checks that the snapshots belong together. */
+static struct rf_result plan_restore(void *argument, const struct rf_restore_source *sources,
+                                     uint32_t n, struct rf_restore_plan *ret_plan,
+                                     char ret_why[RF_RESTORE_WHY])
+{
+    struct maps *maps = argument;
+    for (uint32_t i = 0; i < n; i++) {
+        struct rf_result noted = note_source(maps, &sources[i]);
+        if (!rf_ok(noted)) {
+            snprintf(ret_why, RF_RESTORE_WHY, "%.200s: its map of the cluster cannot be read: %s",
+                     sources[i].dir, rf_rc_text(noted.rc));
+            return noted;
+        }
+    }
+    for (uint32_t i = 0; i < n; i++) {
+        if (rf_map_has_dropped(&maps->newest, sources[i].manifest.table)) {
+            snprintf(
+                ret_why, RF_RESTORE_WHY,
+                "%.160s: its table was dropped before %.160s was taken, so the node would delete "
+                "these rows. Leave out one of the two",
+                sources[i].dir, maps->newest_dir);
+            return rf_result(RF_INVALID_VALUE);
+        }
+    }
+    if (maps->newest.n_tables != 0) {
+        rf_map_tables_write(&maps->definitions, &maps->newest);
+    }
+    bool alone = maps->newest.n == 1 && maps->newest.members[0].node == sources[0].manifest.node;
+    *ret_plan = (struct rf_restore_plan){.tables = rf_buf_slice(&maps->tables),
+                                         .definitions = rf_buf_slice(&maps->definitions),
+                                         .gathers = maps->newest.n != 0 && !alone};
+    return rf_result(maps->tables.failed || maps->definitions.failed ? RF_NO_MEMORY : RF_OK);
+}
+
+static void print_restored(const struct rf_cli *cli, const struct rf_restored *restored)
+{
+    if (cli->json) {
+        printf("{\"node\":\"%016llx\",\"cluster\":\"%016llx\",\"generation\":%llu,"
+               "\"files\":%llu,\"bytes\":%llu,\"rows\":%llu,\"whole_cluster\":%s}\n",
+               (unsigned long long)restored->node, (unsigned long long)restored->cluster,
+               (unsigned long long)restored->generation, (unsigned long long)restored->files,
+               (unsigned long long)restored->bytes, (unsigned long long)restored->rows,
+               cli->whole_cluster ? "true" : "false");
+        return;
+    }
+    printf("%s: node %016llx of cluster %016llx, %llu rows in %llu files, %llu bytes\n%s\n",
+           cli->data_dir, (unsigned long long)restored->node, (unsigned long long)restored->cluster,
+           (unsigned long long)restored->rows, (unsigned long long)restored->files,
+           (unsigned long long)restored->bytes,
+           cli->whole_cluster
+               ? "it answers from what the snapshots hold; restore every other node, too"
+               : "it takes writes, copies what it missed from the other nodes, and then answers");
+}
+
+int rf_cmd_storage_restore(struct rf_cli *cli)
+{
+    struct maps        maps = {0};
+    struct rf_restored restored;
+    struct rf_restore  restore = {
+         .fs = rf_progress_fs(cli->words, cli->n_words, 2), /* it copies, and verifies */
+         .snapshots = (const char *const *)cli->words,
+         .n = (uint32_t)cli->n_words,
+         .dir = cli->data_dir,
+         .whole_cluster = cli->whole_cluster,
+         .each = print_damage,
+         .plan = plan_restore,
+         .argument = &maps,
+    };
+    if (cli->data_dir == NULL) {
+        fputs("ringfort: storage restore needs --data-dir DIR, an empty directory\n", stderr);
+        return RF_EXIT_USAGE;
+    }
+    struct rf_result result = rf_restore_run(&restore, &restored);
+    rf_map_fini(&maps.newest);
+    rf_buf_fini(&maps.tables);
+    rf_buf_fini(&maps.definitions);
+    if (!rf_ok(result)) {
+        fprintf(stderr, "ringfort: %s\n",
+                restored.why[0] == 0 ? rf_rc_text(result.rc) : restored.why);
+        return result.rc == RF_NOT_FOUND ? RF_EXIT_NOT_FOUND : RF_EXIT_FAILED;
+    }
+    print_restored(cli, &restored);
+    return RF_EXIT_OK;
+}

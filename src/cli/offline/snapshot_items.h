@@ -1,0 +1,10 @@
+/* `storage dump --items`. Thread: that of main. Blocks: reads table files. */
+#ifndef RF_CLI_OFFLINE_SNAPSHOT_ITEMS_H
+#define RF_CLI_OFFLINE_SNAPSHOT_ITEMS_H
+
+#include "cli/command/cli.h"
+
+/* Prints the items of the snapshots in cli->words as `import` reads them. Returns the exit code. */
+int rf_snapshot_items_print(struct rf_cli *cli);
+
+#endif

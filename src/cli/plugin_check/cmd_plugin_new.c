@@ -1,0 +1,306 @@
+/* The command plugin new: makes the files of a plugin from the installed templates. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <sys/stat.h>
+
+#include "base/buf.h"
+#include "base/name.h"
+#include "cli/command/cli.h"
+#include "cli/term/output.h"
+
+#define FILES_MAX 4u
+
+struct kind {
+    const char *name;
+    bool        is_policy;
+};
+
+struct file {
+    const char *from, *to; /* both may have the placeholders of fill_text */
+    bool        only_policies;
+};
+
+struct language {
+    const char *name, *suffix; /* --language takes both */
+    bool        has_hooks;
+    const char *build; /* the commands that make build/my-plugin.so */
+    struct file files[FILES_MAX];
+};
+
+static const struct kind kinds[] = {
+    {"compaction", true}, {"conflict", true}, {"placement", true},
+    {"storage", false},   {"hook", false},
+};
+
+static const struct language languages[] = {
+    {"c",
+     "c",
+     true,
+     "cmake -B build && cmake --build build",
+     {{"@kind@.c", "my_plugin.c", false},
+      {"CMakeLists.txt", "CMakeLists.txt", false},
+      {"README.md", "README.md", false}}},
+    {"c++",
+     "cpp",
+     true,
+     "cmake -B build && cmake --build build",
+     {{"cxx/@kind@.cpp", "my_plugin.cpp", false},
+      {"cxx/CMakeLists.txt", "CMakeLists.txt", false},
+      {"cxx/README.md", "README.md", false}}},
+    /* The interface of hooks may still change with each release, so the crate does not offer it. */
+    {"rust",
+     "rs",
+     false,
+     "cargo build --release && install -D target/release/libplugin.so build/my-plugin.so",
+     {{"rust/@kind@.rs", "src/lib.rs", false},
+      {"rust/manifest.toml", "Cargo.toml", false},
+      {"rust/config.toml", ".cargo/config.toml", true},
+      {"rust/README.md", "README.md", false}}},
+};
+
+/* What is to be made. */
+struct order {
+    const struct kind     *kind;
+    const struct language *language;
+    const char            *name;
+    char                   plain[64];    /* the name with underscores */
+    char                   prefix[1024]; /* the directory of this installation */
+};
+
+/* ---- Templates ---------------------------------------------------------------------------- */
+
+static bool begins_with(const char *text, const char *word)
+{
+    return strncmp(text, word, strlen(word)) == 0;
+}
+
+/* A line that begins with @policy@, @io@ (storage and hook), @storage@ or @hook@ is only for such plugins. Returns the text
+ * behind the mark, or behind the line if that is for others. */
+static const char *pass_mark(const char *line, const struct kind *kind)
+{
+    const struct {
+        const char *mark;
+        bool        applies;
+    } marks[] = {{"@policy@", kind->is_policy},
+                 {"@io@", !kind->is_policy},
+                 {"@storage@", strcmp(kind->name, "storage") == 0},
+                 {"@hook@", strcmp(kind->name, "hook") == 0}};
+    for (size_t i = 0; i < sizeof(marks) / sizeof(marks[0]); i++) {
+        if (begins_with(line, marks[i].mark)) {
+            size_t size = strcspn(line, "\n");
+            return line + (marks[i].applies ? strlen(marks[i].mark) : size + (line[size] != 0));
+        }
+    }
+    return line;
+}
+
+/* Appends the text with its placeholders replaced, and a NUL. */
+static void fill_text(const char *text, const struct order *order, struct rf_buf *to)
+{
+    const char *const words[][2] = {{"my-plugin", order->name},
+                                    {"my_plugin", order->plain},
+                                    {"@kind@", order->kind->name},
+                                    {"@prefix@", order->prefix}};
+    const size_t      n_words = sizeof(words) / sizeof(words[0]);
+    while (*text != 0) {
+        size_t i = 0;
+        while (i < n_words && !begins_with(text, words[i][0])) {
+            i++;
+        }
+        const char *behind = pass_mark(text, order->kind);
+        if (behind != text) {
+            text = behind;
+        } else if (i == n_words) {
+            rf_buf_append(to, text++, 1);
+        } else {
+            rf_buf_append_str(to, words[i][1]);
+            text += strlen(words[i][0]);
+        }
+    }
+    rf_buf_append(to, "", 1);
+}
+
+static void fill_short(const char *text, const struct order *order, char ret_text[256])
+{
+    struct rf_buf filled = {0};
+    fill_text(text, order, &filled);
+    snprintf(ret_text, 256, "%s", filled.failed ? "" : (const char *)filled.data);
+    rf_buf_fini(&filled);
+}
+
+/* ---- Files -------------------------------------------------------------------------------- */
+
+static bool read_text(const char *path, struct rf_buf *to)
+{
+    FILE *file = fopen(path, "re");
+    char  part[4096];
+    for (size_t n = 1; file != NULL && n != 0;) {
+        n = fread(part, 1, sizeof(part), file);
+        rf_buf_append(to, part, n);
+    }
+    if (file == NULL || fclose(file) != 0 || to->failed) {
+        fprintf(stderr, "ringfort: cannot read %s: %s\n", path, strerror(errno));
+        return false;
+    }
+    rf_buf_append(to, "", 1);
+    return !to->failed;
+}
+
+/* Makes the file, and the folder that it lies in. It overwrites nothing. */
+static bool write_text(const char *path, const char *text)
+{
+    char folder[256];
+    snprintf(folder, sizeof(folder), "%.*s", (int)strcspn(path, "/"), path);
+    if (strcmp(folder, path) != 0) {
+        (void)mkdir(folder, 0777); /* if that fails, so does fopen */
+    }
+    FILE *file = fopen(path, "wxe");
+    bool  written = file != NULL && fputs(text, file) >= 0;
+    if (file == NULL || fclose(file) != 0 || !written) {
+        fprintf(stderr, "ringfort: cannot make %s: %s\n", path, strerror(errno));
+        return false;
+    }
+    return true;
+}
+
+static bool is_wanted(const struct file *file, const struct order *order)
+{
+    return file->from != NULL && (order->kind->is_policy || !file->only_policies);
+}
+
+/* Looks before the first file is made, so that no half of a plugin is left. False: it prints which file is in the way. */
+static bool has_room(const struct order *order)
+{
+    for (uint32_t i = 0; i < FILES_MAX; i++) {
+        const struct file *file = &order->language->files[i];
+        struct stat        found;
+        char               to[256];
+        if (!is_wanted(file, order)) {
+            continue;
+        }
+        fill_short(file->to, order, to);
+        if (lstat(to, &found) == 0) {
+            fprintf(stderr,
+                    "ringfort: cannot make %s: it exists; make the plugin in an empty directory\n",
+                    to);
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Makes a file of the working directory from a template, and adds its name to `files`. */
+static bool make_file(const struct file *file, const struct order *order, json_t *files)
+{
+    char template[256], share[320], from[1024], to[256];
+    struct rf_buf text = {0}, filled = {0};
+    fill_short(file->from, order, template);
+    fill_short(file->to, order, to);
+    snprintf(share, sizeof(share), "../share/ringfort/template/%s", template);
+    rf_cli_beside(share, from);
+    bool made = read_text(from, &text);
+    if (made) {
+        fill_text((const char *)text.data, order, &filled);
+        made = !filled.failed && write_text(to, (const char *)filled.data);
+    }
+    if (made) {
+        json_array_append_new(files, json_string(to));
+    }
+    rf_buf_fini(&text);
+    rf_buf_fini(&filled);
+    return made;
+}
+
+/* ---- The command -------------------------------------------------------------------------- */
+
+/* False: it prints what is wrong. */
+static bool choose_templates(const char *kind, const char *language, struct order *order)
+{
+    for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
+        order->kind = strcmp(kinds[i].name, kind) == 0 ? &kinds[i] : order->kind;
+    }
+    for (size_t i = 0; i < sizeof(languages) / sizeof(languages[0]); i++) {
+        if (strcasecmp(languages[i].name, language) == 0 ||
+            strcasecmp(languages[i].suffix, language) == 0) {
+            order->language = &languages[i];
+        }
+    }
+    if (order->kind == NULL) {
+        fprintf(stderr,
+                "ringfort: a plugin is of the kind compaction, conflict, placement, storage or "
+                "hook, not '%s'\n",
+                kind);
+        return false;
+    }
+    if (order->language == NULL) {
+        fprintf(stderr, "ringfort: --language is c, c++ or rust, not '%s'\n", language);
+        return false;
+    }
+    if (strcmp(kind, "hook") == 0 && !order->language->has_hooks) {
+        fprintf(stderr, "ringfort: there is no template for a hook in %s; take c or c++\n",
+                language);
+        return false;
+    }
+    return true;
+}
+
+/* False: it prints what is wrong. */
+static bool take_name(const char *name, struct order *order)
+{
+    if (name[0] == 0 || !rf_name_check(name) || strlen(name) > 50) {
+        fprintf(stderr,
+                "ringfort: '%s' is no name for a plugin: letters, digits, '.', '_' and '-', "
+                "at most 50\n",
+                name);
+        return false;
+    }
+    order->name = name;
+    snprintf(order->plain, sizeof(order->plain), "%s", name);
+    for (char *c = strpbrk(order->plain, "-."); c != NULL; c = strpbrk(c, "-.")) {
+        *c = '_';
+    }
+    return true;
+}
+
+static void find_prefix(struct order *order)
+{
+    rf_cli_beside("..", order->prefix);
+    char *path = realpath(order->prefix, NULL);
+    snprintf(order->prefix, sizeof(order->prefix), "%s", path != NULL ? path : "");
+    free(path);
+}
+
+int rf_cmd_plugin_new(struct rf_cli *cli)
+{
+    struct order order = {0};
+    char         build[256];
+    if (!choose_templates(cli->words[0], cli->language != NULL ? cli->language : "c", &order) ||
+        !take_name(cli->words[1], &order)) {
+        return RF_EXIT_USAGE;
+    }
+    find_prefix(&order);
+    json_t *files = json_array();
+    bool    made = has_room(&order);
+    for (uint32_t i = 0; made && i < FILES_MAX; i++) {
+        const struct file *file = &order.language->files[i];
+        if (is_wanted(file, &order)) {
+            made = make_file(file, &order, files);
+        }
+    }
+    if (made && cli->json) {
+        return rf_cli_print_json(json_pack("{so}", "files", files));
+    }
+    for (size_t i = 0; i < json_array_size(files) && !cli->json; i++) {
+        puts(json_string_value(json_array_get(files, i)));
+    }
+    json_decref(files);
+    if (!made) {
+        return RF_EXIT_FAILED;
+    }
+    fill_short(order.language->build, &order, build);
+    printf("\nBuild it, and check it:\n  %s\n  ringfort plugin check build/%s.so\n", build,
+           order.name);
+    return RF_EXIT_OK;
+}
