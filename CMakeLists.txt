@@ -191,9 +191,11 @@ install(FILES ${CMAKE_BINARY_DIR}/lib/pkgconfig/ringfort.pc DESTINATION lib/pkgc
 install(DIRECTORY plugins/template DESTINATION share/ringfort)
 install(DIRECTORY sdk DESTINATION share/ringfort PATTERN target EXCLUDE)
 # Documents refer to each other and to examples as in the sources.
-install(FILES README.md ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md SECURITY.md LICENSE DESTINATION share/doc/ringfort)
-install(DIRECTORY docs etc include plugins clients packaging DESTINATION share/doc/ringfort
+install(FILES README.md ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md SECURITY.md LICENSE DESTINATION share/doc/ringfort
+    COMPONENT manual)
+install(DIRECTORY docs etc include plugins clients packaging DESTINATION share/doc/ringfort COMPONENT manual
     PATTERN template EXCLUDE PATTERN debian EXCLUDE PATTERN __pycache__ EXCLUDE)
+install(SCRIPT cmake/unlink_sources.cmake COMPONENT manual)
 
 # Tests: each tests/unit/FOLDER/test_NAME.c is one cmocka program.
 pkg_check_modules(CMOCKA IMPORTED_TARGET cmocka)
