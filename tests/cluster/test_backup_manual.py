@@ -1,6 +1,5 @@
-"""The commands in docs/dropped-table.md and docs/backup.md work exactly as written there."""
+"""The commands in docs/backup.md, and those for a dropped table in docs/snapshots.md, work exactly as written there."""
 import os
-import pathlib
 import re
 import shutil
 import subprocess
@@ -9,12 +8,9 @@ import time
 import pytest
 from harness.backups import backup, listed
 from harness.cluster import BIN, Cluster, until
+from harness.manual import scripts
 
-DOCS = pathlib.Path(__file__).parents[2] / "docs"
-
-
-def blocks(page):
-    return re.findall(r"^```sh\n(.*?)^```", (DOCS / page).read_text(), re.S | re.M)
+DROPPED = scripts("backup.md", "I dropped a table")
 
 
 def shell(cluster, folder, script):
@@ -38,7 +34,8 @@ def test_i_dropped_a_table(site, tmp_path):
 
     def values():
         return {key: site.nodes[0].value(key, table="carts", consistency="strong") for key in listed(site.nodes[0], "carts")}
-    bring_back, beside, copy, replace, from_snapshots, practice = blocks("dropped-table.md")
+    practice, bring_back, beside, copy, replace = DROPPED
+    (from_snapshots,) = scripts("snapshots.md", "Bring back a dropped table")
     run(practice)
     ended = backup("ls", "--from", tmp_path / "backups")["backups"][0]["ended"]
     later = int(time.time()) + 1
@@ -63,7 +60,7 @@ def test_i_dropped_a_table(site, tmp_path):
 @pytest.mark.slow
 def test_backup_and_restore(site, tmp_path):
     """The lines for systemd run in tests/packages, and S3 has its own tests."""
-    make_token, *steps = [text for text in blocks("backup.md") if "systemctl" not in text and "s3://" not in text]
+    make_token, *steps = [text for text in scripts("backup.md") if text not in DROPPED and "systemctl" not in text and "s3://" not in text]
     (into_new,) = [text for text in steps if text == "ringfort backup restore --from backups\n"]
     assert site.nodes[0].put("greeting", "hello").status_code == 201
     shell(site, tmp_path, make_token)

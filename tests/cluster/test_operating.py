@@ -1,6 +1,5 @@
-"""The commands in docs/operating.md and docs/certificates.md create a cluster and keep it running, exactly as written there."""
+"""The commands in docs/production.md, access.md and snapshots.md create a cluster and keep it running, exactly as written there."""
 import os
-import pathlib
 import re
 import shutil
 import subprocess
@@ -8,8 +7,8 @@ import subprocess
 import pytest
 import requests
 from harness.cluster import BIN, free_ports, until
+from harness.manual import scripts
 
-ROOT = pathlib.Path(__file__).parents[2]
 NAMES = ("n1", "n2", "n3")
 
 
@@ -24,10 +23,10 @@ class ByHand:
     def __init__(self, folder):
         self.folder, self.port, self.nodes = folder, free_ports(6), {}
         self.urls = [f"https://127.0.0.{i}:{self.port}" for i in (1, 2, 3)]
-        text = (ROOT / "docs/operating.md").read_text()
-        (self.init, self.first, self.trial, self.rights, self.add, self.dead, self.snapshots, self.copy, self.all_lost,
-         self.one_lost) = re.findall(r"```sh\n(.*?)```", text, re.S)
-        self.client, self.renew, self.revoke = re.findall(r"```sh\n(.*?)```", (ROOT / "docs/certificates.md").read_text(), re.S)
+        self.init, self.first, self.app, self.backup, self.add, self.dead = scripts("production.md")
+        self.rights, self.client, self.renew, self.revoke = scripts("access.md")
+        self.snapshots, self.copy, self.all_lost, self.one_lost, _ = scripts("snapshots.md")
+        (self.trial,) = [text for text in scripts("install.md") if "init trial" in text]
         self.site = folder / "prod"
 
     def run(self, script, machine=".", check=True):
@@ -106,6 +105,9 @@ def test_by_hand_and_restored(by_hand):
     by_hand.run(CARTS)
     by_hand.run(by_hand.rights)
     assert by_hand.run("ringfort put cart:1 milk --token-file shop.token; ringfort token ls").count("shop-1") == 1
+    by_hand.run(by_hand.app + "ringfort put tea 1 --table carts --token-file app.token")
+    assert by_hand.run(by_hand.backup).endswith("hello\n")
+    by_hand.run("ringfort table drop rehearsal")
     by_hand.put("dg==")
     assert by_hand.values() == {"dg=="}
     assert by_hand.run(by_hand.snapshots).count("-monday: ") == 6

@@ -11,6 +11,7 @@ import timeit
 
 import pytest
 from harness.cluster import BIN, free_ports, until
+from harness.manual import dead_links, read
 from harness.plugins import run
 
 ROOT = pathlib.Path(__file__).parents[2]
@@ -204,19 +205,15 @@ def test_dev_suggests_an_example_of_the_plugin(installed, tmp_path):
 
 def test_installed_documents(installed):
     """Links of the installed documentation lead to installed files."""
-    documents = installed[0] / "share/doc/ringfort"
-    pages = [documents / "README.md", *documents.glob("docs/plugins/*.md")]
-    assert len(pages) > 10
-    for page in pages:
-        for link in re.findall(r"\]\(([^)#:]+)[^):]*\)", page.read_text()):
-            assert (page.parent / link).exists(), f"{page}: {link}"
+    assert not dead_links(installed[0] / "share/doc/ringfort")
 
 
 @pytest.mark.scenario
 @pytest.mark.parametrize("page", ["tutorial", "compaction", "placement"])
 def test_tutorial(page, installed, tmp_path):
     """C10: the commands of these pages work from an installed tree in another folder, and print what the pages show."""
-    blocks = re.findall(r"^```(\w+)\n(.*?)^```", (ROOT / f"docs/plugins/{page}.md").read_text(), re.S | re.M)
+    guide = read("plugins/tutorial.md") if page == "tutorial" else read("plugins/policies.md", page.capitalize())
+    blocks = re.findall(r"^```(\w+)\n(.*?)^```", guide, re.S | re.M)
     commands = [text for kind, text in blocks if kind == "sh"]
     env = {**installed[1], "RINGFORT_DEV_DIR": str(tmp_path / "cluster")}
     # Other clusters of this machine may use the usual ports.

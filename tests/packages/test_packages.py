@@ -6,6 +6,7 @@ import zipfile
 
 import pytest
 import yaml
+from harness.manual import dead_links
 from harness.roots import PACKAGES, ROOT, blocks, package, run
 
 
@@ -101,10 +102,7 @@ def test_shells_find_the_completion(script, expected, workplace):
 
 
 def test_links_of_the_manual(installed):
-    pages = list((installed.path / "usr/share/doc/ringfort/docs").glob("*.md"))
-    links = [(page, link) for page in pages for link in re.findall(r"\]\(([^)#:]+)[^):]*\)", page.read_text())]
-    installed_too = [(page, link) for page, link in links if not re.match(r"\.\./(src|tests|tools|bench|console)\b", link)]
-    assert len(installed_too) > 50 and not [f"{page.name}: {link}" for page, link in installed_too if not (page.parent / link).exists()]
+    assert not dead_links(installed.path / "usr/share/doc/ringfort")
 
 
 def test_tarball(base, scratch):
@@ -113,7 +111,7 @@ def test_tarball(base, scratch):
     root.install(*re.search(r"sudo apt install (libssl.*)", (ROOT / "docs/install.md").read_text())[1].split())
     shutil.copy(package("*.tar.gz"), root.path / "home/alice")
     (unpack,) = [text for text in blocks("docs/install.md", "sh") if "tar -x" in text]
-    (rehearse,) = [text for text in blocks("docs/operating.md", "sh") if "init trial" in text]
+    (rehearse,) = [text for text in blocks("docs/install.md", "sh") if "init trial" in text]
     said = root.run(f"""{unpack}{rehearse}
         ringfort profile use trial/profile.yaml
         timeout 100 sh -c 'until ringfort put k unpacked 2>/dev/null; do sleep 0.2; done' || cat trial/*/log

@@ -8,7 +8,7 @@ import subprocess
 import pytest
 from harness.roots import ROOT, Network, blocks, child_of, package, run, shell, until
 
-MANUAL = "docs/operating.md"
+MANUAL = "docs/production.md"
 KEYS = "ospke" in pathlib.Path("/proc/cpuinfo").read_text()
 CGROUPS = pathlib.Path("/sys/fs/cgroup")
 HIERARCHIES = [path for path in (CGROUPS, CGROUPS / "systemd", CGROUPS / "unified") if (path / "cgroup.procs").exists()]
@@ -53,8 +53,8 @@ class Machine:
         run("find", *self.groups, "-type", "d", "-delete")
 
 
-def block(words):
-    (found,) = [text for text in blocks(MANUAL, "sh") if words in text]
+def block(words, page=MANUAL):
+    (found,) = [text for text in blocks(page, "sh") if words in text]
     return found
 
 
@@ -88,9 +88,9 @@ def apply_table(operator, name, text):
 def test_manual(machines):
     """After the setup, the manual's roles, snapshots and console work."""
     operator, n1, *_ = machines
-    assert "shop-1" in operator.run(block("role set"), "alice")
-    operator.run(block("snapshot create"), "alice")
-    n1.run("ln -s /var/lib/ringfort data\n" + block("storage verify"))
+    assert "shop-1" in operator.run(block("role set", "docs/access.md"), "alice")
+    operator.run(block("snapshot create", "docs/snapshots.md"), "alice")
+    n1.run("ln -s /var/lib/ringfort data\n" + block("storage verify", "docs/snapshots.md"))
     assert "<html" in operator.run("curl -sSfL --cacert prod/ca.crt https://10.0.0.1:7443/console", "alice")
 
 
