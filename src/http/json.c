@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/text.h"
+#include "http/base64.h"
 #include "http/eight.h"
 
 /* ---- Strings ------------------------------------------------------------------------------ */
@@ -137,6 +138,24 @@ void rf_json_text(struct rf_buf *buf, const char *name, const char *text)
 {
     rf_json_name(buf, name);
     rf_json_string(buf, rf_slice_str(text));
+}
+
+void rf_json_base64(struct rf_buf *buf, const char *name, struct rf_slice bytes)
+{
+    rf_json_name(buf, name);
+    rf_buf_append_str(buf, "\"");
+    rf_base64_encode(buf, bytes);
+    rf_buf_append_str(buf, "\"");
+}
+
+void rf_json_key(struct rf_buf *buf, struct rf_slice key)
+{
+    if (rf_utf8_valid(key)) {
+        rf_json_name(buf, "key");
+        rf_json_string(buf, key);
+    } else {
+        rf_json_base64(buf, "key_b64", key);
+    }
 }
 
 void rf_json_u64(struct rf_buf *buf, const char *name, uint64_t value)

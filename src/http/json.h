@@ -20,6 +20,9 @@ void rf_json_text(struct rf_buf *buf, const char *name, const char *text);
 void rf_json_u64(struct rf_buf *buf, const char *name, uint64_t value);
 void rf_json_bool(struct rf_buf *buf, const char *name, bool value);
 void rf_json_hex(struct rf_buf *buf, const char *name, uint64_t value); /* a string of 16 digits */
+void rf_json_base64(struct rf_buf *buf, const char *name, struct rf_slice bytes);
+/* An item's key: "key" if it is UTF-8, else "key_b64". */
+void rf_json_key(struct rf_buf *buf, struct rf_slice key);
 
 /* Opens an object or a list, `bracket` "{" or "[", as a member; with NULL for the name, as an item of a list. */
 void rf_json_open(struct rf_buf *buf, const char *name, const char *bracket);

@@ -5,7 +5,6 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "config/storage_config.h"
-#include "http/base64.h"
 #include "http/json.h"
 #include "server/api/admin/engines.h"
 #include "server/host/large_groups.h"
@@ -66,13 +65,9 @@ static void open_entry(struct rf_buf *body, const struct size_ask *ask, uint64_t
     }
     /* Some JSON readers refuse a NUL, and one key must not make the whole answer unreadable. */
     if (rf_utf8_valid(text) && memchr(text.data, 0, text.size) == NULL) {
-        rf_json_name(body, "key");
-        rf_json_string(body, text);
+        rf_json_key(body, text);
     } else {
-        rf_json_name(body, "key_b64");
-        rf_buf_append_str(body, "\"");
-        rf_base64_encode(body, name);
-        rf_buf_append_str(body, "\"");
+        rf_json_base64(body, "key_b64", name);
     }
     if (cut) {
         rf_json_bool(body, "cut", true);

@@ -18,19 +18,6 @@
 
 /* ---- Parts of bodies ------------------------------------------------------------------------ */
 
-/* As text when it is UTF-8 (JSON keeps it exactly), else as base64. */
-static void put_key(struct rf_buf *body, struct rf_slice key)
-{
-    if (rf_utf8_valid(key)) {
-        rf_buf_append_str(body, "\"key\":");
-        rf_json_string(body, key);
-    } else {
-        rf_buf_append_str(body, "\"key_b64\":\"");
-        rf_base64_encode(body, key);
-        rf_buf_append_str(body, "\"");
-    }
-}
-
 /* An answer to HEAD sends only the length of the body. So for HEAD this counts the bytes of the encoded value, and writes none. */
 static void put_value(struct rf_buf *body, const struct rf_item_op *op, struct rf_slice value)
 {
@@ -316,7 +303,7 @@ enum rf_rc rf_api_put_listed(struct rf_buf *body, const struct rf_item_op *op,
         }
     }
     rf_buf_append_str(body, "{");
-    put_key(body, row->key);
+    rf_json_key(body, row->key);
     if (set && values) {
         put_shown(body, op, &shown);
     } else if (set) {
@@ -485,7 +472,7 @@ void rf_api_item_answer(struct rf_item_op *op, const struct rf_reply *reply)
     if (op->client.kind == RF_CLIENT_DELETE) {
         rf_buf_append_str(body, "\"deleted\":true");
     } else {
-        put_key(body, op->client.row.key);
+        rf_json_key(body, op->client.row.key);
     }
     if (rc != RF_OK || !put_result(body, op, reply, &context, &status, &rc)) {
         answer_problem(op, reply, rc);
