@@ -1,6 +1,5 @@
 #include "base/text.h"
 
-#define TOKEN_PREFIX "rft_"
 #define TOKEN_DIGITS_MIN 8u /* messages may cut a token short */
 
 size_t rf_utf8_length(const uint8_t *at, size_t left)
@@ -63,8 +62,8 @@ void rf_text_hide_secrets(void *text, size_t size)
 {
     uint8_t *bytes = text;
     for (size_t i = 0; i < size; i++) {
-        if (begins_with(bytes + i, size - i, TOKEN_PREFIX)) {
-            size_t from = i + strlen(TOKEN_PREFIX);
+        if (begins_with(bytes + i, size - i, RF_TOKEN_PREFIX)) {
+            size_t from = i + strlen(RF_TOKEN_PREFIX);
             memset(bytes + from, '*', token_size(bytes + from, size - from));
         } else if (begins_with(bytes + i, size - i, "://")) {
             size_t from = i + strlen("://");

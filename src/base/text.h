@@ -4,6 +4,8 @@
 
 #include "base/slice.h"
 
+#define RF_TOKEN_PREFIX "rft_" /* of bearer tokens, so that they can be found and hidden */
+
 /* Length of the valid UTF-8 sequence at the front (RFC 3629); 0 when there is none. @param left at least 1 */
 size_t rf_utf8_length(const uint8_t *at, size_t left);
 

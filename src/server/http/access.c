@@ -1,22 +1,11 @@
-#define OPENSSL_SUPPRESS_DEPRECATED /* SHA256_Init: see rf_access_hash */
 #include "server/http/access.h"
 
 #include <openssl/crypto.h>
-#include <openssl/sha.h>
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "io/crypto.h"
 #include "server/http/connection.h"
-
-/* SHA256() and EVP_Digest look the algorithm up, take a lock and allocate on each call, which costs several times as much as the hash. */
-void rf_access_hash(struct rf_slice token, uint8_t ret_hash[32])
-{
-    SHA256_CTX context;
-    bool       done = SHA256_Init(&context) == 1 &&
-                SHA256_Update(&context, token.data, token.size) == 1 &&
-                SHA256_Final(ret_hash, &context) == 1;
-    rf_assert(done);
-}
 
 struct rf_result rf_auth_check(const struct rf_auth *auth, struct rf_slice header, uint64_t wall_ms,
                                const struct rf_token **ret_token)
@@ -33,7 +22,7 @@ struct rf_result rf_auth_check(const struct rf_auth *auth, struct rf_slice heade
     if (header.size <= skip) {
         return rf_result(RF_UNAUTHENTICATED);
     }
-    rf_access_hash(rf_slice(header.data + skip, header.size - skip), hash);
+    rf_sha256(rf_slice(header.data + skip, header.size - skip), hash);
     *ret_token = rf_auth_find(auth, hash);
     return rf_result(*ret_token != NULL && (*ret_token)->expires_ms > wall_ms ? RF_OK
                                                                               : RF_UNAUTHENTICATED);

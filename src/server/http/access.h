@@ -7,8 +7,6 @@
 
 struct rf_exchange;
 
-/* The hash by which the server knows a token. Thread: any. */
-void rf_access_hash(struct rf_slice token, uint8_t ret_hash[32]);
 /* Checks the value of an Authorization header. RF_OK with the token, which `auth` owns, or
  * RF_UNAUTHENTICATED. Thread: any. */
 RF_CHECKED struct rf_result rf_auth_check(const struct rf_auth *auth, struct rf_slice header,

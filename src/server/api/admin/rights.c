@@ -2,20 +2,19 @@
 #include <jansson.h>
 #include <openssl/crypto.h>
 #include <stdio.h>
-#include <sys/random.h>
 
 #include "base/hex.h"
 #include "base/name.h"
 #include "config/spelling.h"
 #include "http/json.h"
 #include "io/clock.h"
+#include "io/crypto.h"
 #include "ring/map_rights.h"
 #include "server/api/admin/admin.h"
 #include "server/api/admin/body.h"
 #include "server/catalog/rights.h"
 #include "server/http/access.h"
 
-#define TOKEN_BYTES 20u /* random ones */
 #define BODY_MAX 4096u
 
 /* ---- Reading ------------------------------------------------------------------------------ */
@@ -215,13 +214,11 @@ static void put_token(struct rf_buf *text, const char *id, const char *role, con
 static bool make_token(const char *id, const char *role, const char *expires, struct rf_buf *text,
                        struct rf_buf *members)
 {
-    uint8_t bytes[TOKEN_BYTES], hash[32];
-    char    token[4 + 2 * TOKEN_BYTES + 1] = "rft_";
-    if (getrandom(bytes, sizeof(bytes), 0) != (ssize_t)sizeof(bytes)) {
+    uint8_t hash[RF_SHA256];
+    char    token[RF_TOKEN_SIZE];
+    if (!rf_token_make(token, hash)) {
         return false;
     }
-    rf_hex_write(bytes, sizeof(bytes), token + 4);
-    rf_access_hash(rf_slice_str(token), hash);
     rf_json_text(members, "id", id);
     rf_json_text(members, "role", role);
     rf_json_text(members, "token", token);
@@ -229,7 +226,6 @@ static bool make_token(const char *id, const char *role, const char *expires, st
         rf_json_text(members, "expires", expires);
     }
     put_token(text, id, role, hash, expires);
-    OPENSSL_cleanse(bytes, sizeof(bytes));
     OPENSSL_cleanse(token, sizeof(token));
     return !text->failed;
 }
