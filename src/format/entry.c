@@ -151,7 +151,7 @@ void rf_row_stats_remove(struct rf_row_stats *stats, const struct rf_row_entry *
     }
 }
 
-struct rf_slice rf_engine_state_key(void)
+struct rf_slice rf_instance_state_key(void)
 {
     static const uint8_t key[1] = {OF_INSTANCE};
     return rf_slice(key, sizeof(key));
@@ -160,7 +160,7 @@ struct rf_slice rf_engine_state_key(void)
 #define N_NUMBERS 17u
 
 /* The numbers of the state, in the order in which they are stored. */
-static void list_numbers(struct rf_engine_state *state, uint64_t *ret_numbers[N_NUMBERS])
+static void list_numbers(struct rf_instance_state *state, uint64_t *ret_numbers[N_NUMBERS])
 {
     struct rf_row_stats *stats = &state->stats;
     uint64_t *const      numbers[N_NUMBERS] = {
@@ -172,11 +172,11 @@ static void list_numbers(struct rf_engine_state *state, uint64_t *ret_numbers[N_
     memcpy((void *)ret_numbers, (const void *)numbers, sizeof(numbers));
 }
 
-void rf_engine_state_encode(struct rf_buf *buf, const struct rf_engine_state *state)
+void rf_instance_state_encode(struct rf_buf *buf, const struct rf_instance_state *state)
 {
-    struct rf_engine_state copy = *state;
-    uint64_t              *numbers[N_NUMBERS];
-    size_t                 start = buf->size;
+    struct rf_instance_state copy = *state;
+    uint64_t                *numbers[N_NUMBERS];
+    size_t                   start = buf->size;
     list_numbers(&copy, numbers);
     rf_put_u32(buf, 0);
     rf_put_u16(buf, FORMAT);
@@ -204,11 +204,12 @@ static struct rf_result take_head(struct rf_reader *reader)
     return rf_result(rf_get_u16(reader) == FORMAT ? RF_OK : RF_WRONG_VERSION);
 }
 
-struct rf_result rf_engine_state_decode(struct rf_slice value, struct rf_engine_state *ret_state)
+struct rf_result rf_instance_state_decode(struct rf_slice           value,
+                                          struct rf_instance_state *ret_state)
 {
-    struct rf_reader       reader = rf_reader(value);
-    struct rf_engine_state state = {0};
-    uint64_t              *numbers[N_NUMBERS];
+    struct rf_reader         reader = rf_reader(value);
+    struct rf_instance_state state = {0};
+    uint64_t                *numbers[N_NUMBERS];
     RF_TRY(take_head(&reader));
     state.n_lists = rf_get_u16(&reader);
     list_numbers(&state, numbers);

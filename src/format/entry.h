@@ -61,7 +61,7 @@ struct rf_list_info {
 };
 
 /* Every batch writes it. */
-struct rf_engine_state {
+struct rf_instance_state {
     uint64_t            node, table, instance; /* whose it is */
     uint64_t            batch;                 /* number of the last one; 0: the instance is new */
     uint64_t            bound;                 /* no row is newer, or ever was */
@@ -73,11 +73,11 @@ struct rf_engine_state {
     struct rf_list_info lists[RF_LISTS_MAX]; /* oldest first */
 };
 
-struct rf_slice rf_engine_state_key(void);
-void            rf_engine_state_encode(struct rf_buf *buf, const struct rf_engine_state *state);
+struct rf_slice rf_instance_state_key(void);
+void            rf_instance_state_encode(struct rf_buf *buf, const struct rf_instance_state *state);
 /* RF_OK, RF_CORRUPT, RF_WRONG_VERSION. */
-RF_CHECKED struct rf_result rf_engine_state_decode(struct rf_slice         value,
-                                                   struct rf_engine_state *ret_state);
+RF_CHECKED struct rf_result rf_instance_state_decode(struct rf_slice           value,
+                                                     struct rf_instance_state *ret_state);
 
 /* ---- The journal: each list is cut into pieces, which lie under the token of their last name */
 

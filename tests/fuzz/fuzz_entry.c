@@ -8,11 +8,11 @@
 
 static void read_entry(struct rf_slice key, struct rf_slice value)
 {
-    struct rf_row_entry    entry;
-    struct rf_piece_key    piece;
-    struct rf_slice        names;
-    struct rf_engine_state state;
-    struct rf_engine_about about;
+    struct rf_row_entry      entry;
+    struct rf_piece_key      piece;
+    struct rf_slice          names;
+    struct rf_instance_state state;
+    struct rf_engine_about   about;
     if (rf_ok(rf_entry_decode(0, key, value, &entry))) {
         uint8_t             room[RF_ENTRY_KEY_MAX];
         struct rf_row_stats stats = RF_ROW_STATS_EMPTY;
@@ -26,9 +26,9 @@ static void read_entry(struct rf_slice key, struct rf_slice value)
             require(rf_entry_token(rf_piece_next(&names)) <= piece.token);
         }
     }
-    if (rf_ok(rf_engine_state_decode(value, &state))) {
+    if (rf_ok(rf_instance_state_decode(value, &state))) {
         struct rf_buf again = {0};
-        rf_engine_state_encode(&again, &state);
+        rf_instance_state_encode(&again, &state);
         require(rf_slice_eq(value, rf_buf_slice(&again)));
         rf_buf_fini(&again);
     }

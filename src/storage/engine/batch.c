@@ -101,8 +101,8 @@ static struct rf_result write_entries(struct rf_engine_batch *batch, struct rf_s
 {
     const struct rf_instance *instance = batch->instance;
     struct rf_buf             state = {0}, array = {0};
-    rf_engine_state_encode(&state, &batch->next.state);
-    const struct rf_entry first = {{rf_engine_state_key().data, rf_engine_state_key().size},
+    rf_instance_state_encode(&state, &batch->next.state);
+    const struct rf_entry first = {{rf_instance_state_key().data, rf_instance_state_key().size},
                                    {state.data, state.size}};
     rf_buf_append(&array, &first, sizeof(first));
     list_entries(journal, &array);
@@ -137,9 +137,9 @@ static struct rf_result read_back(struct rf_engine_batch *batch)
 
 struct rf_result rf_engine_batch_write(struct rf_engine_batch *batch, enum rf_batch_purpose purpose)
 {
-    struct rf_engine_state *state = &batch->next.state;
-    struct rf_buf           journal = {0};
-    bool                    listed = purpose != RF_BATCH_OF_SWEEP;
+    struct rf_instance_state *state = &batch->next.state;
+    struct rf_buf             journal = {0};
+    bool                      listed = purpose != RF_BATCH_OF_SWEEP;
     rf_engine_batch_end_groups(batch);
     state->batch++;
     state->bound = batch->max_hlc > state->bound ? batch->max_hlc : state->bound;

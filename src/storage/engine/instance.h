@@ -1,5 +1,4 @@
-/* An instance of a storage engine: the rows of one table in one partition, beside the part's memtables and files.
- * This file has its directory, its life, and the reads that everything else is made of. */
+/* An instance of a storage engine: the rows of one table in one partition, beside the part's memtables and files. */
 #ifndef RF_STORAGE_ENGINE_INSTANCE_H
 #define RF_STORAGE_ENGINE_INSTANCE_H
 
@@ -27,9 +26,9 @@ struct rf_pass {
 /* The metadata that a writer keeps up to date. A job works on a copy, which the owner takes over at its end. */
 struct rf_instance_meta {
     /* Until the instance is open, it has only batch and bound, as the manifest knows them. A bound of UINT64_MAX is not known. */
-    struct rf_engine_state  state;
-    struct rf_pass          pass;
-    struct rf_storage_stats usage; /* as the engine reports it */
+    struct rf_instance_state state;
+    struct rf_pass           pass;
+    struct rf_storage_stats  usage; /* as the engine reports it */
 };
 
 struct rf_instance {
@@ -63,7 +62,7 @@ struct rf_instance {
     bool                outlasts_losses; /* its directory stays while the partition has any */
 };
 
-/* ---- Thread: owner. Blocks: no. */
+/* ---- instance.c. Thread: owner. Blocks: no. */
 
 /* An instance with one reference, as this edit of the manifest describes it. Takes a reference to the engine. NULL without memory. */
 struct rf_instance *rf_instance_new(const struct rf_home *home, uint32_t partition,
@@ -102,7 +101,7 @@ static inline bool rf_instance_is_full(const struct rf_instance *instance)
 
 bool rf_instance_is_volatile(const struct rf_instance *instance);
 
-/* ---- The directory. Thread: any one. Blocks. Results as of rf_fs, or RF_NO_MEMORY. */
+/* ---- directory.c. Thread: any one. Blocks. Results as of rf_fs, or RF_NO_MEMORY. */
 
 /* Does the name in a partition's directory belong to an instance? */
 bool rf_instance_parse_name(const char *name, uint64_t *ret_number);
@@ -114,7 +113,7 @@ RF_CHECKED struct rf_result rf_instance_read_about(struct rf_fs fs, const char *
                                                    struct rf_engine_about *ret_about);
 RF_CHECKED struct rf_result rf_instance_remove_dir(const struct rf_instance *instance);
 
-/* ---- Calls. Thread: any. Block. They return RF_OK, RF_NO_MEMORY, or the code of the error. */
+/* ---- read.c. Thread: any. Block. They return RF_OK, RF_NO_MEMORY, or the code of the error. */
 
 /* Opens the engine, and checks that its state is not older than that in `meta`, which it then replaces.
  * @param ret_opened there is a handle, also after a failure */

@@ -83,12 +83,12 @@ static uint64_t count_entries(struct rf_slice entries)
     return n;
 }
 
-static void leave_unlisted(struct rf_engine_state *state, uint64_t max_hlc)
+static void leave_unlisted(struct rf_instance_state *state, uint64_t max_hlc)
 {
     state->unlisted_hlc = max_hlc > state->unlisted_hlc ? max_hlc : state->unlisted_hlc;
 }
 
-struct rf_result rf_journal_extend(struct rf_instance *instance, struct rf_engine_state *state,
+struct rf_result rf_journal_extend(struct rf_instance *instance, struct rf_instance_state *state,
                                    struct rf_slice rows, uint64_t max_hlc, struct rf_buf *entries,
                                    struct rf_engine_error *error)
 {
@@ -125,7 +125,7 @@ struct rf_result rf_journal_extend(struct rf_instance *instance, struct rf_engin
 
 /* ---- Reading ------------------------------------------------------------------------------ */
 
-void rf_journal_init(struct rf_journal *journal, const struct rf_engine_state *state,
+void rf_journal_init(struct rf_journal *journal, const struct rf_instance_state *state,
                      uint64_t above)
 {
     *journal = (struct rf_journal){0};

@@ -9,8 +9,8 @@
 
 /* Appends the entries that a batch needs for the journal, in the order of their keys, and notes them in its state.
  * @param rows the batch's entries of rows; empty: it names none. @param max_hlc their highest version */
-RF_CHECKED struct rf_result rf_journal_extend(struct rf_instance     *instance,
-                                              struct rf_engine_state *state, struct rf_slice rows,
+RF_CHECKED struct rf_result rf_journal_extend(struct rf_instance       *instance,
+                                              struct rf_instance_state *state, struct rf_slice rows,
                                               uint64_t max_hlc, struct rf_buf *entries,
                                               struct rf_engine_error *error);
 
@@ -31,7 +31,7 @@ struct rf_journal {
 
 /* Chooses the lists that name all rows above a version. There are none if the journal does not reach back so far, or without memory.
  * Thread: owner. Blocks: no. */
-void rf_journal_init(struct rf_journal *journal, const struct rf_engine_state *state,
+void rf_journal_init(struct rf_journal *journal, const struct rf_instance_state *state,
                      uint64_t above);
 void rf_journal_fini(struct rf_journal *journal);
 /* Finds the first name at or behind a key, which must not be lower than at the last call. ret_name borrows the journal until the next

@@ -59,8 +59,8 @@ static struct rf_result sweep_row(struct sweep *self)
 /* The pass has counted the rows anew, with bounds that are tight again. */
 static struct rf_result end_pass(struct sweep *self)
 {
-    struct rf_engine_state *state = &self->batch.next.state;
-    struct rf_pass         *pass = &self->batch.next.pass;
+    struct rf_instance_state *state = &self->batch.next.state;
+    struct rf_pass           *pass = &self->batch.next.pass;
     if (pass->stats.rows != state->stats.rows || pass->stats.crc_sum != state->stats.crc_sum) {
         return rf_engine_error_set(
             &self->batch.error, RF_CORRUPT, "its %llu rows are not the %llu that were written",
@@ -143,7 +143,7 @@ static bool is_worth_it(const struct rf_part *part, uint64_t wall_ms)
 
 bool rf_sweep_cleans_up(const struct rf_part *part)
 {
-    const struct rf_engine_state *state = &part->instance->meta.state;
+    const struct rf_instance_state *state = &part->instance->meta.state;
     return rf_former_known(part) && state->swept_layout != part->former.layout &&
            state->stats.rows != 0 && !rf_marks_cover(part->marks, (struct rf_span){0, UINT64_MAX});
 }
@@ -152,9 +152,9 @@ bool rf_sweep_cleans_up(const struct rf_part *part)
  * compaction ends with when many rows are deleted, or space is short. */
 static void end_for_operator(const struct rf_jobs *jobs, struct rf_part *part)
 {
-    const struct rf_instance     *instance = part->instance;
-    const struct rf_engine_state *state = &instance->meta.state;
-    bool                          is_hollow = state->stats.dead * SHARE >= state->stats.rows;
+    const struct rf_instance       *instance = part->instance;
+    const struct rf_instance_state *state = &instance->meta.state;
+    bool                            is_hollow = state->stats.dead * SHARE >= state->stats.rows;
     bool renews = part->engine.sweep != RF_SWEEP_NONE && state->bound != 0 &&
                   !rf_instance_is_volatile(instance) &&
                   (is_hollow || !rf_space_is_ample(jobs->disk->space));

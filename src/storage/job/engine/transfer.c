@@ -181,8 +181,8 @@ static struct rf_job *new_transfer(struct rf_jobs *jobs, struct rf_part *part)
     if (job == NULL) {
         return NULL;
     }
-    struct transfer        *self = (struct transfer *)job->engine;
-    struct rf_engine_state *state = &self->batch.next.state;
+    struct transfer          *self = (struct transfer *)job->engine;
+    struct rf_instance_state *state = &self->batch.next.state;
     rf_engine_batch_init(&self->batch, part->instance, rf_has_groups(&part->table->policy.groups));
     self->marks = rf_former_known(part) ? rf_marks_copy(part->marks) : NULL;
     self->owned = (struct rf_span){1, 0}; /* none */

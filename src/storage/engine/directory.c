@@ -1,0 +1,100 @@
+/* The directory of an instance: the file `about`, and `data`, which is the engine's own. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "storage/engine/instance.h"
+#include "storage/file/whole_file.h"
+
+#define DEPTH_MAX 32u /* of the directories that an engine makes */
+
+bool rf_instance_parse_name(const char *name, uint64_t *ret_number)
+{
+    if (strspn(name, "0123456789abcdef") != 16 || strcmp(name + 16, ".engine") != 0) {
+        return false;
+    }
+    *ret_number = strtoull(name, NULL, 16);
+    return *ret_number != 0;
+}
+
+struct rf_result rf_instance_read_about(struct rf_fs fs, const char *partition_dir, uint64_t number,
+                                        struct rf_buf *buf, struct rf_engine_about *ret_about)
+{
+    char path[RF_MANIFEST_PATH];
+    snprintf(path, sizeof(path), "%.4136s/%016llx.engine/about", partition_dir,
+             (unsigned long long)number);
+    RF_TRY(rf_whole_file_read(fs, path, buf));
+    return rf_engine_about_decode(rf_buf_slice(buf), ret_about);
+}
+
+static struct rf_result write_about(const struct rf_instance *instance)
+{
+    char                   path[RF_MANIFEST_PATH];
+    struct rf_fs           fs = instance->home->config.fs;
+    struct rf_buf          wanted = {0}, present = {0};
+    struct rf_engine_about about = {.table = instance->table,
+                                    .max_key = instance->max_key,
+                                    .options = instance->engine->options};
+    memcpy(about.plugin, instance->engine->plugin, sizeof(about.plugin));
+    rf_engine_about_encode(&wanted, &about);
+    snprintf(path, sizeof(path), "%s/about", instance->dir);
+    bool same = rf_ok(rf_whole_file_read(fs, path, &present)) &&
+                rf_slice_eq(rf_buf_slice(&wanted), rf_buf_slice(&present));
+    struct rf_result result =
+        wanted.failed ? rf_result(RF_NO_MEMORY)
+        : same        ? fs.ops->sync_dir(fs.context, instance->dir)
+                      : rf_whole_file_write(fs, instance->dir, "about", rf_buf_slice(&wanted));
+    rf_buf_fini(&wanted);
+    rf_buf_fini(&present);
+    return result;
+}
+
+struct rf_result rf_instance_prepare(const struct rf_instance *instance)
+{
+    char         parent[RF_MANIFEST_PATH];
+    struct rf_fs fs = instance->home->config.fs;
+    snprintf(parent, sizeof(parent), "%s/p%03u", instance->home->config.dir, instance->partition);
+    RF_TRY(fs.ops->mkdir(fs.context, instance->dir));
+    RF_TRY(fs.ops->sync_dir(fs.context, parent));
+    RF_TRY(fs.ops->mkdir(fs.context, instance->data_dir));
+    return write_about(instance);
+}
+
+struct removal {
+    struct rf_fs fs;
+    const char  *dir;
+    uint32_t     depth;
+};
+
+static struct rf_result remove_tree(struct removal *removal);
+
+/* NOLINTNEXTLINE(misc-no-recursion): DEPTH_MAX bounds it */
+static void remove_name(void *argument, const char *name)
+{
+    const struct removal *parent = argument;
+    char                 *path = rf_mem_alloc(strlen(parent->dir) + strlen(name) + 2);
+    if (path == NULL) {
+        return; /* the directory is not empty then, and stays */
+    }
+    snprintf(path, strlen(parent->dir) + strlen(name) + 2, "%s/%s", parent->dir, name);
+    /* Only a directory is left after this, so a symbolic link is never followed. */
+    if (!rf_ok(parent->fs.ops->unlink(parent->fs.context, path)) && parent->depth < DEPTH_MAX) {
+        (void)remove_tree(&(struct removal){parent->fs, path, parent->depth + 1}).rc;
+    }
+    rf_mem_free(path);
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion) */
+static struct rf_result remove_tree(struct removal *removal)
+{
+    struct rf_fs fs = removal->fs;
+    RF_TRY(fs.ops->list(fs.context, removal->dir, remove_name, removal));
+    return fs.ops->rmdir(fs.context, removal->dir);
+}
+
+struct rf_result rf_instance_remove_dir(const struct rf_instance *instance)
+{
+    struct rf_result removed =
+        remove_tree(&(struct removal){instance->home->config.fs, instance->dir, 0});
+    return removed.rc == RF_NOT_FOUND ? rf_result(RF_OK) : removed;
+}
