@@ -128,9 +128,7 @@ void rf_store_expire_reads(struct rf_store *store, uint64_t timeout_ms)
     uint64_t now_ms = store->place.mono_ms;
     for (struct rf_cold_read *read = store->cold.engine_first; read != NULL; read = read->next) {
         if (waits_for_open(read) && is_overdue(read, now_ms, timeout_ms)) {
-            struct rf_engine_error error;
-            (void)rf_engine_error_set(&error, RF_IO_ERROR, "it takes long to open").rc;
-            rf_instance_note(read->engine.held.instance, &error, now_ms);
+            rf_instance_fail(read->engine.held.instance, "it takes long to open", now_ms);
             read->engine.seen_ms = 0;
         }
     }

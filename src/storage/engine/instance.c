@@ -124,6 +124,13 @@ void rf_instance_note(struct rf_instance *instance, const struct rf_engine_error
     }
 }
 
+void rf_instance_fail(struct rf_instance *instance, const char *why, uint64_t now_ms)
+{
+    struct rf_engine_error error;
+    (void)rf_engine_error_set(&error, RF_IO_ERROR, "%s", why).rc;
+    rf_instance_note(instance, &error, now_ms);
+}
+
 void rf_instance_read_begin(struct rf_instance *instance, struct rf_instance_read *ret_read)
 {
     instance->reads++;

@@ -75,6 +75,8 @@ struct rf_edit rf_instance_edit(const struct rf_instance *instance);
 /* A call or a job has gone wrong. Closes the instance or gives it up, as the error says, and logs that. */
 void rf_instance_note(struct rf_instance *instance, const struct rf_engine_error *error,
                       uint64_t now_ms);
+/* The same with RF_IO_ERROR. */
+void rf_instance_fail(struct rf_instance *instance, const char *why, uint64_t now_ms);
 /* Lets jobs wait a second before the next try, and twice as long after each further failure, up to a minute. */
 void rf_instance_back_off(struct rf_instance *instance, uint64_t now_ms);
 

@@ -120,7 +120,7 @@ void rf_jobs_keep_old_log(struct rf_jobs *jobs);
  * NULL: there is none that is worth it, or no memory. */
 struct rf_job *rf_jobs_flush_largest(struct rf_jobs *jobs, const struct rf_partition *partition);
 
-/* ---- engine/schedule.c: storage engines */
+/* ---- engine/: storage engines */
 /* The table has a new policy, or its parts have got instances at the start. */
 void rf_jobs_engine_changed(struct rf_jobs *jobs, const struct rf_store_table *table);
 /* Are the rows of the part's instance to move out of it? */

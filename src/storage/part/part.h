@@ -94,7 +94,7 @@ struct rf_part_former {
     atomic_bool stop; /* that merge must stop */
 };
 
-/* What jobs are to do with a part's instance. Only they write it. */
+/* What jobs note about a part's instance. Only they write it; rf_engine_state_of says what follows from it. */
 struct rf_part_engine {
     bool          takes_memtables; /* they wait for a transfer instead of a flush */
     enum rf_moved frozen;

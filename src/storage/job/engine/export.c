@@ -141,12 +141,13 @@ struct rf_job *rf_export_begin(struct rf_jobs *jobs, struct rf_part *part)
 {
     static const struct rf_job_ops ops = {.name = "export", .step = step, .end = end, .fini = fini};
     struct rf_instance            *instance = part->instance;
-    if (instance == NULL || part->engine.has_export || part->engine.spare_file == 0 ||
+    if (part->engine.has_export || part->engine.spare_file == 0 ||
         jobs->place->mono_ms < part->engine.retry_at_ms || !rf_engine_needs_export(jobs, part)) {
         return NULL;
     }
-    bool salvages = instance->status == RF_INSTANCE_DAMAGED && instance->has_handle;
-    bool may_wait = !salvages && part->work.hold != RF_HOLD_COPY && !jobs->engines.stopping;
+    enum rf_engine_state state = rf_engine_state_of(jobs, part);
+    bool                 salvages = state == RF_ENGINE_DAMAGED && instance->has_handle;
+    bool                 may_wait = state == RF_ENGINE_LEAVING && !jobs->engines.stopping;
     if ((instance->status != RF_INSTANCE_OPEN && !salvages) ||
         (may_wait && is_another_leaving(jobs, part))) {
         return NULL;

@@ -181,20 +181,16 @@ static struct rf_job *begin_retire(struct rf_jobs *jobs, struct rf_part *part)
 
 static bool must_retire(const struct rf_jobs *jobs, const struct rf_part *part)
 {
-    const struct rf_instance *instance = part->instance;
-    bool                      damaged = instance->status == RF_INSTANCE_DAMAGED;
+    enum rf_engine_state state = rf_engine_state_of(jobs, part);
+    bool is_saved = part->engine.has_export || part->instance->meta.state.bound == 0;
     if (part->work.hold == RF_HOLD_LINK || part->work.hold == RF_HOLD_COPY) {
         return false;
     }
-    if (part->table->policy.dropped || part->engine.discards) {
-        return true;
+    if (state == RF_ENGINE_DAMAGED) {
+        /* Without a handle nothing can be salvaged, unless the node has closed it because it stops. */
+        return is_saved || (!part->instance->has_handle && !jobs->engines.stopping);
     }
-    if (!damaged && !rf_jobs_is_leaving(jobs, part)) {
-        return false;
-    }
-    /* Without a handle nothing can be salvaged, unless the node has closed it because it stops. */
-    return part->engine.has_export || instance->meta.state.bound == 0 ||
-           (damaged && !instance->has_handle && !jobs->engines.stopping);
+    return state == RF_ENGINE_DISCARDED || (state == RF_ENGINE_LEAVING && is_saved);
 }
 
 /* ---- Its directory ------------------------------------------------------------------------ */

@@ -40,9 +40,10 @@ static void end_open(struct rf_jobs *jobs, struct rf_job *job, struct rf_result 
     instance->has_handle = self->opened;
     if (!rf_ok(result)) {
         if (self->error.rc == RF_OK) {
-            (void)rf_engine_error_set(&self->error, RF_IO_ERROR, "%s", rf_rc_text(result.rc)).rc;
+            rf_instance_fail(instance, rf_rc_text(result.rc), jobs->place->mono_ms);
+        } else {
+            rf_instance_note(instance, &self->error, jobs->place->mono_ms);
         }
-        rf_engine_job_failed(jobs, job, &self->error, result);
         return;
     }
     if (instance->error.rc != RF_OK) {
@@ -61,9 +62,7 @@ struct rf_job *rf_engine_open_begin(struct rf_jobs *jobs, struct rf_part *part)
 {
     static const struct rf_job_ops ops = {.name = "open", .step = step_open, .end = end_open};
     struct rf_instance            *instance = part->instance;
-    if (instance == NULL || instance->has_handle || instance->status == RF_INSTANCE_DAMAGED ||
-        !rf_engine_is_usable(instance->engine) || jobs->engines.stopping ||
-        part->table->policy.dropped || part->engine.discards ||
+    if (instance->has_handle || !rf_engine_is_usable(instance->engine) || jobs->engines.stopping ||
         (instance->status == RF_INSTANCE_CLOSED && jobs->place->mono_ms < instance->retry_at_ms)) {
         return NULL;
     }

@@ -10,119 +10,7 @@
 #define SPILL_BACKLOG 750u /* thousandths of the memory for memtables from which they do not wait */
 #define FULL_FLUSH_MS 5000u /* only deletes that reach a full engine make room in it */
 
-/* ---- Parts -------------------------------------------------------------------------------- */
-
-static bool has_engine(const struct rf_store_table *table)
-{
-    return table->policy.storage != NULL || table->engine.n_instances != 0 ||
-           table->engine.job != NULL;
-}
-
-struct rf_part *rf_engines_next(const struct rf_jobs *jobs, const struct rf_part *part)
-{
-    struct rf_part *next = rf_tables_next(jobs->tables, part);
-    while (next != NULL && !has_engine(next->table)) {
-        struct rf_store_table *table = next->table->next;
-        next = table == NULL ? NULL : &table->parts[jobs->place->shard];
-    }
-    return next;
-}
-
-void rf_jobs_engine_changed(struct rf_jobs *jobs, const struct rf_store_table *table)
-{
-    jobs->engines.used = jobs->engines.used || has_engine(table);
-    jobs->engines.due = true;
-}
-
-void rf_jobs_retire(struct rf_jobs *jobs, struct rf_instance *instance)
-{
-    instance->next_retired = jobs->engines.retired;
-    jobs->engines.retired = instance;
-    jobs->engines.used = jobs->engines.due = true;
-}
-
-/* Does the table name the instance's engine? One whose name is lost is tried with the table's. */
-static bool is_named(const struct rf_part *part)
-{
-    const struct rf_engine *wanted = part->table->policy.storage;
-    const char             *plugin = part->instance->engine->plugin;
-    return wanted != NULL && (plugin[0] == 0 || strcmp(plugin, wanted->plugin) == 0);
-}
-
-/* Is the instance open with other options than the table has now? */
-static bool is_outdated(const struct rf_part *part)
-{
-    const struct rf_engine *wanted = part->table->policy.storage;
-    const struct rf_engine *present = part->instance->engine;
-    return wanted != present && part->instance->has_handle && wanted->use != NULL &&
-           !rf_engine_equal(wanted, present);
-}
-
-/* A volatile instance cannot be closed and opened again, so its rows pass through a file instead. */
-bool rf_jobs_is_leaving(const struct rf_jobs *jobs, const struct rf_part *part)
-{
-    return !is_named(part) || part->engine.sweep == RF_SWEEP_RENEWING ||
-           (rf_instance_is_volatile(part->instance) &&
-            (jobs->engines.stopping || is_outdated(part)));
-}
-
-bool rf_engine_needs_export(const struct rf_jobs *jobs, const struct rf_part *part)
-{
-    const struct rf_instance *instance = part->instance;
-    if (part->table->policy.dropped || part->engine.discards) {
-        return false;
-    }
-    return instance->status == RF_INSTANCE_DAMAGED || part->work.hold == RF_HOLD_COPY ||
-           (rf_jobs_is_leaving(jobs, part) &&
-            (!jobs->engines.stopping || rf_instance_is_volatile(instance)));
-}
-
-bool rf_engine_takes_batches(const struct rf_jobs *jobs, const struct rf_part *part)
-{
-    return part->instance != NULL && part->instance->status == RF_INSTANCE_OPEN &&
-           part->table->engine.overdue == 0 && !part->table->policy.dropped &&
-           !jobs->engines.stopping && !part->engine.has_export && !part->engine.discards &&
-           part->work.hold != RF_HOLD_LINK && part->work.hold != RF_HOLD_COPY &&
-           !rf_jobs_is_leaving(jobs, part);
-}
-
 /* ---- Taking note -------------------------------------------------------------------------- */
-
-static void explain_closed(const struct rf_engine *engine, struct rf_engine_error *ret_error)
-{
-    if (engine->use != NULL) {
-        (void)rf_engine_error_set(ret_error, RF_IO_ERROR, "the plugin is switched off").rc;
-    } else if (engine->plugin[0] == 0) {
-        (void)rf_engine_error_set(ret_error, RF_IO_ERROR, "the file that names its plugin is lost")
-            .rc;
-    } else {
-        (void)rf_engine_error_set(ret_error, RF_IO_ERROR, "%s",
-                                  engine->why[0] != 0 ? engine->why : "its plugin is not loaded")
-            .rc;
-    }
-}
-
-/* Gives the instance the plugin and the options that its table names now. */
-static void follow_policy(struct rf_jobs *jobs, struct rf_part *part)
-{
-    struct rf_instance *instance = part->instance;
-    struct rf_engine   *wanted = part->table->policy.storage;
-    bool                idle = !instance->has_handle && instance->calls == 0;
-    if (is_named(part) && idle && wanted != instance->engine && !part->engine.recording) {
-        rf_engine_drop(instance->engine);
-        instance->engine = rf_engine_take(wanted);
-        instance->retry_at_ms = 0;
-    } else if (is_named(part) && is_outdated(part) && instance->status == RF_INSTANCE_OPEN &&
-               !rf_instance_is_volatile(instance) && !jobs->engines.stopping) {
-        instance->status = RF_INSTANCE_OPENING; /* it is closed first */
-    }
-    if (idle && instance->status == RF_INSTANCE_OPENING && !part->table->policy.dropped &&
-        !rf_engine_is_usable(instance->engine)) {
-        struct rf_engine_error error;
-        explain_closed(instance->engine, &error);
-        rf_instance_note(instance, &error, jobs->place->mono_ms);
-    }
-}
 
 static bool has_waiting_rows(const struct rf_part *part)
 {
@@ -172,11 +60,11 @@ static void look_at_part(struct rf_jobs *jobs, struct rf_part *part)
     struct rf_instance    *instance = part->instance;
     struct rf_part_engine *self = &part->engine;
     if (instance != NULL) {
-        follow_policy(jobs, part);
+        rf_engine_follow_policy(jobs, part);
         relieve_full(jobs, part);
         release_files(jobs, part);
         /* After a failed commit the manifest may name the copy. */
-        if (self->has_export && !self->recording && !self->note_due && !jobs->snapshot.linking &&
+        if (self->has_export && !self->note_due && !jobs->snapshot.linking &&
             !rf_engine_needs_export(jobs, part)) {
             rf_export_discard(jobs, part);
         }
@@ -188,7 +76,7 @@ static void look_at_part(struct rf_jobs *jobs, struct rf_part *part)
             self->sweep = RF_SWEEP_NONE;
         }
     }
-    bool takes = rf_engine_takes_batches(jobs, part) && !rf_instance_is_full(instance) &&
+    bool takes = instance != NULL && rf_engine_state_of(jobs, part) == RF_ENGINE_SERVING &&
                  jobs->place->mono_ms >= instance->retry_at_ms && !must_spill(jobs, part->table) &&
                  !rf_volatile_needs_file(part, jobs->place);
     jobs->flush.due = jobs->flush.due || takes != self->takes_memtables;
@@ -235,29 +123,42 @@ void rf_engines_advance(struct rf_jobs *jobs)
 
 /* ---- Begin and end ------------------------------------------------------------------------ */
 
+/* By priority: the first kind that has work in a part gets the job. */
+static const struct kind {
+    struct rf_job *(*begin)(struct rf_jobs *jobs, struct rf_part *part);
+    uint32_t states;
+} kinds[] = {
+    {rf_engine_close_begin, ~(uint32_t)RF_ENGINE_RECORDING},
+    {rf_engine_open_begin, RF_ENGINE_CLOSED | RF_ENGINE_EXPORTING | RF_ENGINE_LEAVING},
+    {rf_transfer_memtable_begin, RF_ENGINE_SERVING},
+    {rf_export_begin, RF_ENGINE_DAMAGED | RF_ENGINE_EXPORTING | RF_ENGINE_LEAVING},
+    {rf_transfer_files_begin, RF_ENGINE_SERVING | RF_ENGINE_FULL},
+    {rf_sweep_begin, RF_ENGINE_SERVING | RF_ENGINE_FULL}, /* last, so that it can be left out */
+};
+
 static struct rf_job *begin_in_table(struct rf_jobs *jobs, struct rf_store_table *table,
                                      bool may_sweep)
 {
-    /* By priority: the first kind that has work in a part gets the job. */
-    static struct rf_job *(*const kinds[])(struct rf_jobs * jobs, struct rf_part * part) = {
-        rf_engine_close_begin, rf_engine_open_begin,    rf_transfer_memtable_begin,
-        rf_export_begin,       rf_transfer_files_begin, rf_sweep_begin};
     const struct rf_home *home = jobs->place->home;
-    struct rf_job        *job = NULL;
-    for (size_t k = 0; job == NULL && k + !may_sweep < sizeof(kinds) / sizeof(kinds[0]); k++) {
-        for (uint32_t p = jobs->place->shard; job == NULL && p < home->identity.n_partitions;
+    size_t                n_kinds = sizeof(kinds) / sizeof(kinds[0]) - !may_sweep;
+    for (const struct kind *kind = kinds; kind < kinds + n_kinds; kind++) {
+        for (uint32_t p = jobs->place->shard; p < home->identity.n_partitions;
              p += home->config.n_shards) {
-            job = table->parts[p].engine.recording ? NULL : kinds[k](jobs, &table->parts[p]);
-            if (job == NULL && table->parts[p].frozen != NULL &&
-                kinds[k] == rf_transfer_memtable_begin && table->parts[p].engine.takes_memtables &&
-                table->parts[p].engine.frozen == RF_MOVED_NONE) {
-                jobs->engines.calls_due =
-                    true; /* it waits for the log, and nothing shall get before it */
+            struct rf_part *part = &table->parts[p];
+            bool            allowed = (kind->states & rf_engine_state_of(jobs, part)) != 0;
+            struct rf_job  *job = allowed ? kind->begin(jobs, part) : NULL;
+            if (job != NULL) {
+                return job;
+            }
+            /* Nothing gets before a memtable that only waits for the log. */
+            if (kind->begin == rf_transfer_memtable_begin && part->engine.takes_memtables &&
+                part->frozen != NULL && part->engine.frozen == RF_MOVED_NONE) {
+                jobs->engines.calls_due = true;
                 return NULL;
             }
         }
     }
-    return job;
+    return NULL;
 }
 
 struct rf_job *rf_jobs_engine_begin(struct rf_jobs *jobs, bool may_sweep)
@@ -269,12 +170,12 @@ struct rf_job *rf_jobs_engine_begin(struct rf_jobs *jobs, bool may_sweep)
     jobs->engines.calls_due = false;
     for (struct rf_store_table *table = jobs->tables->list[0]; table != NULL; table = table->next) {
         struct rf_job *job =
-            !has_engine(table) || table->engine.job != NULL || table->engine.overdue != 0
+            !rf_table_has_engine(table) || table->engine.job != NULL || table->engine.overdue != 0
                 ? NULL
                 : begin_in_table(jobs, table, may_sweep);
         if (job != NULL) {
-            jobs->engines.due =
-                true; /* other tables may have work, and memtables may have to spill */
+            /* Other tables may have work, and memtables may have to spill. */
+            jobs->engines.due = true;
             return job;
         }
     }

@@ -244,7 +244,7 @@ static bool can_decide(const struct rf_part *part)
 
 struct rf_job *rf_sweep_begin(struct rf_jobs *jobs, struct rf_part *part)
 {
-    if (!rf_engine_takes_batches(jobs, part) || !can_decide(part) || !is_due(jobs, part)) {
+    if (!can_decide(part) || !is_due(jobs, part)) {
         return NULL;
     }
     struct rf_job *job =

@@ -195,9 +195,8 @@ static struct rf_job *new_transfer(struct rf_jobs *jobs, struct rf_part *part)
 
 struct rf_job *rf_transfer_memtable_begin(struct rf_jobs *jobs, struct rf_part *part)
 {
-    if (!part->engine.takes_memtables || !rf_engine_takes_batches(jobs, part) ||
-        part->engine.frozen != RF_MOVED_NONE || !rf_flush_wanted(part) ||
-        !rf_flush_prepare(jobs, part)) {
+    if (!part->engine.takes_memtables || part->engine.frozen != RF_MOVED_NONE ||
+        !rf_flush_wanted(part) || !rf_flush_prepare(jobs, part)) {
         return NULL;
     }
     if (rf_volatile_needs_file(part, jobs->place)) {
@@ -217,10 +216,7 @@ struct rf_job *rf_transfer_files_begin(struct rf_jobs *jobs, struct rf_part *par
 {
     const struct rf_instance *instance = part->instance;
     struct rf_job            *job = NULL;
-    if (part->n_files == 0 || !rf_engine_takes_batches(jobs, part)) {
-        return NULL;
-    }
-    bool waits = jobs->place->mono_ms < instance->retry_at_ms;
+    bool                      waits = jobs->place->mono_ms < instance->retry_at_ms;
     bool only_shrinks = instance->meta.usage.full != 0 || (waits && rf_instance_is_full(instance));
     if (waits && instance->error.rc != RF_DISK_RESERVE) {
         return NULL;
