@@ -169,15 +169,6 @@ static struct rf_result next_stored(struct rf_cursor *cursor)
 
 /* ---- Backward ----------------------------------------------------------------------------- */
 
-static struct rf_result load_chunk_before(struct rf_cursor *cursor)
-{
-    const struct rf_entry_range range = {.first = rf_slice(cursor->from, RF_ENTRY_KEY_HEAD),
-                                         .last = from_of(cursor),
-                                         .max_entries = cursor->chunk_entries,
-                                         .reverse = true};
-    return read_chunk(cursor, &range);
-}
-
 /* Sets the position to the highest key that the engine can have below this one. The bounds of its scans are included, so
  * with the key itself a large entry would fill each chunk again. */
 static void set_before(struct rf_cursor *cursor, struct rf_slice key)
@@ -201,7 +192,11 @@ static struct rf_result previous_stored(struct rf_cursor *cursor)
 {
     struct rf_slice key, value;
     if (cursor->rest.size == 0 && !cursor->exhausted) {
-        RF_TRY(load_chunk_before(cursor));
+        const struct rf_entry_range range = {.first = rf_slice(cursor->from, RF_ENTRY_KEY_HEAD),
+                                             .last = from_of(cursor),
+                                             .max_entries = cursor->chunk_entries,
+                                             .reverse = true};
+        RF_TRY(read_chunk(cursor, &range));
     }
     cursor->end = !rf_entries_next(&cursor->rest, &key, &value);
     if (cursor->end) {

@@ -72,11 +72,12 @@ static struct rf_result remove_tree(struct removal *removal);
 static void remove_name(void *argument, const char *name)
 {
     const struct removal *parent = argument;
-    char                 *path = rf_mem_alloc(strlen(parent->dir) + strlen(name) + 2);
+    size_t                size = strlen(parent->dir) + strlen(name) + 2;
+    char                 *path = rf_mem_alloc(size);
     if (path == NULL) {
         return; /* the directory is not empty then, and stays */
     }
-    snprintf(path, strlen(parent->dir) + strlen(name) + 2, "%s/%s", parent->dir, name);
+    snprintf(path, size, "%s/%s", parent->dir, name);
     /* Only a directory is left after this, so a symbolic link is never followed. */
     if (!rf_ok(parent->fs.ops->unlink(parent->fs.context, path)) && parent->depth < DEPTH_MAX) {
         (void)remove_tree(&(struct removal){parent->fs, path, parent->depth + 1}).rc;

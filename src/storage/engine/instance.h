@@ -147,6 +147,10 @@ RF_CHECKED struct rf_result rf_instance_get(const struct rf_instance *instance, 
                                             bool at_once, struct rf_buf *buf,
                                             struct rf_row_entry    *ret_entry,
                                             struct rf_engine_error *error);
+/* Checks that a walk over all rows has found those that were written. */
+RF_CHECKED struct rf_result rf_instance_check_rows(const struct rf_row_stats *found,
+                                                   const struct rf_row_stats *written,
+                                                   struct rf_engine_error    *error);
 /* Checks an entry of a row, which ret_entry borrows. */
 RF_CHECKED struct rf_result rf_instance_decode(const struct rf_instance *instance,
                                                struct rf_slice key, struct rf_slice value,

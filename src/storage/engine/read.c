@@ -149,6 +149,18 @@ struct rf_result rf_instance_get(const struct rf_instance *instance, struct rf_s
                            : rf_instance_decode(instance, key, value, ret_entry, error);
 }
 
+struct rf_result rf_instance_check_rows(const struct rf_row_stats *found,
+                                        const struct rf_row_stats *written,
+                                        struct rf_engine_error    *error)
+{
+    if (found->rows != written->rows || found->crc_sum != written->crc_sum) {
+        return rf_engine_error_set(
+            error, RF_CORRUPT, "its %llu rows are not the %llu that were written",
+            (unsigned long long)found->rows, (unsigned long long)written->rows);
+    }
+    return rf_result(RF_OK);
+}
+
 /* ---- Opening ------------------------------------------------------------------------------ */
 
 /* Replaces `known` by the state that the engine has, if that is this instance's, and not older. */

@@ -70,25 +70,16 @@ static bool is_logged(const struct rf_jobs *jobs, const struct rf_part *part)
            rf_wal_waits(jobs->log->wal) || rf_wal_broken(jobs->log->wal);
 }
 
-/* Freezes the memtable and asks for a sync of the log, which runs while other parts are flushed. */
-static void prepare(struct rf_jobs *jobs, struct rf_part *part)
+bool rf_flush_prepare(struct rf_jobs *jobs, struct rf_part *part)
 {
     if (part->frozen == NULL) { /* so that no more rows come */
         rf_part_freeze(part);
     }
-    rf_log_queue_sync(jobs->log);
-}
-
-bool rf_flush_prepare(struct rf_jobs *jobs, struct rf_part *part)
-{
-    if (!is_logged(jobs, part)) {
-        prepare(jobs, part);
-        return false;
+    bool logged = is_logged(jobs, part);
+    if (!logged) {
+        rf_log_queue_sync(jobs->log); /* it runs while other parts are flushed */
     }
-    if (part->frozen == NULL) {
-        rf_part_freeze(part);
-    }
-    return true;
+    return logged;
 }
 
 /* One part is prepared at a time, and the others go on filling their memtables. If all were frozen at once, the new memtables would grow
@@ -110,7 +101,7 @@ struct rf_job *rf_flush_begin(struct rf_jobs *jobs)
         }
     }
     if (next != NULL) {
-        prepare(jobs, next);
+        (void)rf_flush_prepare(jobs, next);
     }
     jobs->flush.waits = ready == NULL && next != NULL;
     jobs->flush.next = next == NULL ? NULL : next->partition;

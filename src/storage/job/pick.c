@@ -15,16 +15,11 @@
 #define OWN_FILES_MAX                                                                              \
     4u /* files of one of the node's own tables are merged when there are so many */
 
-static bool may_merge(const struct rf_data_file *file, const struct rf_place *place)
+bool rf_pick_may_merge(const struct rf_data_file *file, const struct rf_place *place)
 {
     bool unread = file->unread_ms != 0 && place->mono_ms - file->unread_ms < UNREAD_MS;
     rf_assert(place->mono_ms >= file->unread_ms);
     return !file->busy && !file->damaged && !unread && file->moved != RF_MOVED_UNDER_WAY;
-}
-
-bool rf_pick_may_merge(const struct rf_data_file *file, const struct rf_place *place)
-{
-    return may_merge(file, place);
 }
 
 static uint64_t room_for(const struct rf_part *part, const struct rf_data_file *file)
@@ -107,7 +102,7 @@ static bool pick_dropped(const struct rf_part *part, const struct rf_place *plac
     *pick = (struct rf_pick){.drop = true};
     for (uint32_t i = 0; i < part->n_files && pick->n < RF_FILES_MAX; i++) {
         const struct rf_sst_info *info = rf_sst_info(part->files[i]->sst);
-        if (may_merge(part->files[i], place) &&
+        if (rf_pick_may_merge(part->files[i], place) &&
             (rf_former_whole(part, part->files[i]) || is_needless(part, info, place->wall_ms))) {
             pick->inputs[pick->n++] = i;
         }
@@ -122,7 +117,7 @@ bool rf_pick_moved(const struct rf_part *part, const struct rf_place *place,
     for (uint32_t i = 0; part->instance != NULL && i < part->n_files && ret_pick->n < RF_FILES_MAX;
          i++) {
         const struct rf_data_file *file = part->files[i];
-        if (rf_moved_is_done(file->moved) && may_merge(file, place) &&
+        if (rf_moved_is_done(file->moved) && rf_pick_may_merge(file, place) &&
             (ret_pick->n == 0 || ret_pick->moved == file->moved) &&
             !rf_volatile_keeps_file(part, place, file)) {
             ret_pick->inputs[ret_pick->n++] = i;
@@ -141,7 +136,7 @@ static bool pick_former(const struct rf_part *part, const struct rf_place *place
     uint32_t score = pick->score;
     for (uint32_t i = 0; i < part->n_files && rf_former_known(part); i++) {
         uint32_t share = rf_former_share(part, part->files[i]);
-        if (share > most && may_merge(part->files[i], place) &&
+        if (share > most && rf_pick_may_merge(part->files[i], place) &&
             room_for(part, part->files[i]) <= free_bytes) {
             most = share;
             *pick = (struct rf_pick){
@@ -168,7 +163,7 @@ static bool pick_all(const struct rf_part *part, const struct rf_place *place, s
 {
     *pick = (struct rf_pick){0};
     for (uint32_t i = 0; i < part->n_files && i < RF_FILES_MAX; i++) {
-        if (may_merge(part->files[i], place)) {
+        if (rf_pick_may_merge(part->files[i], place)) {
             uint32_t level = part->files[i]->level;
             pick->inputs[pick->n++] = i;
             pick->output_level = level > pick->output_level ? level : pick->output_level;
@@ -215,8 +210,8 @@ static bool pick_bad(const struct rf_part *part, const struct rf_place *place, u
 {
     for (uint32_t i = 0; i < part->n_files; i++) {
         const struct rf_data_file *file = part->files[i];
-        if ((file->unsound || is_bad(part, rf_sst_info(file->sst))) && may_merge(file, place) &&
-            room_for(part, file) <= free_bytes) {
+        if ((file->unsound || is_bad(part, rf_sst_info(file->sst))) &&
+            rf_pick_may_merge(file, place) && room_for(part, file) <= free_bytes) {
             *pick =
                 (struct rf_pick){.inputs = {i}, .n = 1, .bad = true, .output_level = file->level};
             return true;
@@ -256,7 +251,7 @@ static struct rf_run run_of(const struct rf_part *part, const struct rf_data_fil
         .max_stamp = info->max_hlc,
         .max_expiry_ms = rf_purge_immortal_rows(info) != 0 ? UINT64_MAX : info->max_expiry_ms,
         .level = file->level,
-        .busy = may_merge(file, place) ? 0 : 1,
+        .busy = rf_pick_may_merge(file, place) ? 0 : 1,
         .expired_rows = rf_purge_expired_rows(info, place->wall_ms),
         .purgeable_rows = purgeable_rows(part, info, place->wall_ms),
     };

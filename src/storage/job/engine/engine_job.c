@@ -36,9 +36,7 @@ void rf_engine_job_hold(struct rf_engine_job *job, struct rf_data_file *file)
 void rf_engine_job_cancel(struct rf_job *job)
 {
     struct rf_engine_job *self = job->engine;
-    if (job->ops->fini != NULL) {
-        job->ops->fini(job);
-    }
+    rf_job_cancel(job);
     for (uint32_t i = 0; i < self->n_files; i++) {
         rf_data_file_drop(self->files[i]);
     }
@@ -48,7 +46,6 @@ void rf_engine_job_cancel(struct rf_job *job)
     rf_instance_drop(self->instance);
     rf_mem_free((void *)self->files);
     rf_mem_free(self);
-    rf_mem_free(job);
 }
 
 uint64_t rf_job_engine_table(const struct rf_job *job)

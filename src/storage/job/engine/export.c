@@ -5,8 +5,7 @@
 
 #define RETRY_MS 10000u /* after a failure, which is mostly a lack of space */
 
-struct export
-{
+struct export_job {
     struct rf_engine_job   job;
     struct rf_table_policy policy;
     struct rf_cursor       cursor;
@@ -17,7 +16,7 @@ struct export
     struct rf_data_file   *file;
 };
 
-static struct rf_result start(struct rf_job *job, struct export *self)
+static struct rf_result start(struct rf_job *job, struct export_job *self)
 {
     self->started = true;
     self->reserved = self->expected.bytes;
@@ -25,7 +24,7 @@ static struct rf_result start(struct rf_job *job, struct export *self)
     return rf_cursor_seek(&self->cursor, 0, rf_slice(NULL, 0));
 }
 
-static struct rf_result copy_row(struct rf_job *job, struct export *self)
+static struct rf_result copy_row(struct rf_job *job, struct export_job *self)
 {
     const struct rf_row_entry *entry = &self->cursor.entry;
     if (self->writer == NULL) {
@@ -42,14 +41,11 @@ static struct rf_result copy_row(struct rf_job *job, struct export *self)
     return rf_sst_writer_add(self->writer, entry->token, &entry->row);
 }
 
-static struct rf_result finish(struct rf_job *job, struct export *self)
+static struct rf_result finish(struct rf_job *job, struct export_job *self)
 {
     job->done = true;
-    if (!self->cursor.salvages && (self->found.rows != self->expected.rows ||
-                                   self->found.crc_sum != self->expected.crc_sum)) {
-        return rf_engine_error_set(
-            &self->cursor.error, RF_CORRUPT, "its %llu rows are not the %llu that were written",
-            (unsigned long long)self->found.rows, (unsigned long long)self->expected.rows);
+    if (!self->cursor.salvages) {
+        RF_TRY(rf_instance_check_rows(&self->found, &self->expected, &self->cursor.error));
     }
     return self->writer == NULL
                ? rf_result(RF_OK)
@@ -58,8 +54,8 @@ static struct rf_result finish(struct rf_job *job, struct export *self)
 
 static struct rf_result step(struct rf_job *job)
 {
-    struct export *self = (struct export *)job->engine;
-    uint64_t       until = self->job.bytes + RF_ENGINE_STEP_BYTES;
+    struct export_job *self = (struct export_job *)job->engine;
+    uint64_t           until = self->job.bytes + RF_ENGINE_STEP_BYTES;
     RF_TRY(rf_engine_job_go_on(&self->job));
     if (!self->started) {
         return start(job, self);
@@ -76,8 +72,8 @@ static struct rf_result step(struct rf_job *job)
 
 static void end(struct rf_jobs *jobs, struct rf_job *job, struct rf_result result)
 {
-    struct export  *self = (struct export *)job->engine;
-    struct rf_part *part = self->job.part;
+    struct export_job *self = (struct export_job *)job->engine;
+    struct rf_part    *part = self->job.part;
     if (rf_ok(result) && part->instance == self->job.instance && !part->engine.recording) {
         part->engine.has_export = true;
         part->engine.export = self->file;
@@ -102,7 +98,7 @@ static void end(struct rf_jobs *jobs, struct rf_job *job, struct rf_result resul
 
 static void fini(struct rf_job *job)
 {
-    struct export *self = (struct export *)job->engine;
+    struct export_job *self = (struct export_job *)job->engine;
     rf_space_release(job->space, self->reserved);
     rf_cursor_fini(&self->cursor);
     rf_sst_writer_free(self->writer);
@@ -152,9 +148,9 @@ struct rf_job *rf_export_begin(struct rf_jobs *jobs, struct rf_part *part)
         (may_wait && is_another_leaving(jobs, part))) {
         return NULL;
     }
-    struct rf_job *job = rf_engine_job_new(jobs, &ops, part, instance, sizeof(struct export));
+    struct rf_job *job = rf_engine_job_new(jobs, &ops, part, instance, sizeof(struct export_job));
     if (job != NULL) {
-        struct export *self = (struct export *)job->engine;
+        struct export_job *self = (struct export_job *)job->engine;
         self->policy = part->table->policy;
         self->expected = instance->meta.state.stats;
         self->number = part->engine.spare_file;

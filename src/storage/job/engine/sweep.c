@@ -61,11 +61,7 @@ static struct rf_result end_pass(struct sweep *self)
 {
     struct rf_instance_state *state = &self->batch.next.state;
     struct rf_pass           *pass = &self->batch.next.pass;
-    if (pass->stats.rows != state->stats.rows || pass->stats.crc_sum != state->stats.crc_sum) {
-        return rf_engine_error_set(
-            &self->batch.error, RF_CORRUPT, "its %llu rows are not the %llu that were written",
-            (unsigned long long)pass->stats.rows, (unsigned long long)state->stats.rows);
-    }
+    RF_TRY(rf_instance_check_rows(&pass->stats, &state->stats, &self->batch.error));
     state->stats = pass->stats;
     state->swept_ms = pass->began_ms;
     state->swept_layout = pass->layout;
@@ -274,8 +270,8 @@ struct rf_job *rf_sweep_begin(struct rf_jobs *jobs, struct rf_part *part)
     pass->layout = pass->layout == layout ? layout : 0;
     if (part->engine.sweep == RF_SWEEP_WANTED) {
         part->engine.sweep = RF_SWEEP_RUNNING;
-        self->batch.written.pass.began_ms =
-            0; /* if this slice is given up, the former pass does not count for the operator */
+        /* If this slice is given up, the former pass does not count for the operator. */
+        self->batch.written.pass.began_ms = 0;
     }
     if (self->cleans_up) {
         rf_former_begin(part);
