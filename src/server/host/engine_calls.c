@@ -7,27 +7,26 @@
 #define TICK_MS 500u
 
 /* One read or one job. */
-struct rf_engine_errand {
+struct rf_work_item {
     struct rf_engine_work work; /* first */
     struct rf_shard_host *host;
-    uint64_t              table;
     struct rf_cold_read  *read;
     struct rf_job        *job;
 };
 
-static struct rf_engine_errand *errand_of(struct rf_engine_work *work)
+static struct rf_work_item *item_of(struct rf_engine_work *work)
 {
-    return (struct rf_engine_errand *)work;
+    return (struct rf_work_item *)work;
 }
 
 static void run_read(struct rf_engine_work *work)
 {
-    rf_cold_read_run(errand_of(work)->read, rf_clock_now().mono_us);
+    rf_cold_read_run(item_of(work)->read, rf_clock_now().mono_us);
 }
 
 static void run_job(struct rf_engine_work *work)
 {
-    struct rf_engine_errand *self = errand_of(work);
+    struct rf_work_item *self = item_of(work);
     for (bool done = false; !done;) {
         uint64_t before = rf_job_bytes(self->job);
         done = rf_job_step(self->job);
@@ -37,78 +36,54 @@ static void run_job(struct rf_engine_work *work)
 
 /* ---- Out ---------------------------------------------------------------------------------- */
 
-/* Sends errands of one table and one kind. The jobs of each shard have a thread of their own, so that none waits for reads. */
-static void send_list(struct rf_shard_host *host, struct rf_engine_errand *first)
-{
-    struct rf_engine_calls *self = &host->background.engines;
-    bool                    reads = first->read != NULL;
-    if (rf_engine_threads_run(first->table, reads ? 0 : host->base.number + 1,
-                              reads ? RF_ENGINE_READERS : 1, &first->work)) {
-        return;
-    }
-    while (first != NULL) {
-        struct rf_engine_errand *next = errand_of(first->work.next);
-        first->work.next = self->unsent == NULL ? NULL : &self->unsent->work;
-        self->unsent = first;
-        first = next;
-    }
-}
-
 static bool has_spare(struct rf_engine_calls *self)
 {
-    self->spare = self->spare != NULL ? self->spare : RF_NEW(struct rf_engine_errand);
+    self->spare = self->spare != NULL ? self->spare : RF_NEW(struct rf_work_item);
     return self->spare != NULL;
 }
 
-static struct rf_engine_errand *new_errand(struct rf_shard_host *host, struct rf_engine_errand what)
+static void add_item(struct rf_shard_host *host, struct rf_work_item what)
 {
-    struct rf_engine_calls  *self = &host->background.engines;
-    struct rf_engine_errand *errand = self->spare;
-    *errand = what;
-    errand->host = host;
-    errand->work.inbox = &self->inbox;
+    struct rf_engine_calls *self = &host->background.engines;
+    struct rf_work_item    *item = self->spare;
+    *item = what;
+    item->host = host;
+    item->work.inbox = &self->inbox;
+    *self->unsent_end = &item->work;
+    self->unsent_end = &item->work.next;
     self->spare = NULL;
     self->n_out++;
-    return errand;
+}
+
+static void send_items(struct rf_engine_calls *self)
+{
+    if (self->unsent != NULL) {
+        self->unsent = rf_engine_threads_run(self->unsent);
+        self->unsent_end = self->unsent == NULL ? &self->unsent : self->unsent_end;
+    }
 }
 
 static void begin_reads(struct rf_shard_host *host)
 {
-    struct rf_engine_errand *first = NULL, *last = NULL;
-    struct rf_cold_read     *read = NULL;
-    uint64_t                 table = 0;
+    struct rf_cold_read  *read = NULL;
+    struct rf_engine_work work = {.run = run_read};
     while (has_spare(&host->background.engines) &&
-           (read = rf_store_engine_read_begin(host->store, &table)) != NULL) {
-        struct rf_engine_errand *errand =
-            new_errand(host, (struct rf_engine_errand){
-                                 .work = {.run = run_read, .is_long = rf_cold_read_is_scan(read)},
-                                 .table = table,
-                                 .read = read});
-        if (first != NULL && first->table == table) {
-            last->work.next = &errand->work;
-        } else {
-            if (first != NULL) {
-                send_list(host, first);
-            }
-            first = errand;
-        }
-        last = errand;
-    }
-    if (first != NULL) {
-        send_list(host, first);
+           (read = rf_store_engine_read_begin(host->store, &work.table)) != NULL) {
+        work.is_long = rf_cold_read_is_scan(read);
+        add_item(host, (struct rf_work_item){.work = work, .read = read});
     }
 }
 
+/* The jobs of each shard have a thread of their own, so that none waits for reads. */
 static void begin_jobs(struct rf_shard_host *host)
 {
-    struct rf_job *job = NULL;
-    bool           may_sweep = uv_hrtime() / 1000 >= host->background.merge_at_us;
+    struct rf_job        *job = NULL;
+    struct rf_engine_work work = {.run = run_job, .pool = host->base.number + 1};
+    bool                  may_sweep = uv_hrtime() / 1000 >= host->background.merge_at_us;
     while (has_spare(&host->background.engines) &&
            (job = rf_store_engine_job_begin(host->store, may_sweep)) != NULL) {
-        send_list(host,
-                  new_errand(host, (struct rf_engine_errand){.work.run = run_job,
-                                                             .table = rf_job_engine_table(job),
-                                                             .job = job}));
+        work.table = rf_job_engine_table(job);
+        add_item(host, (struct rf_work_item){.work = work, .job = job});
     }
 }
 
@@ -129,17 +104,16 @@ static void on_back(uv_async_t *wake)
     rf_background_set_time(host);
     for (struct rf_engine_work *work = rf_engine_inbox_take(&self->inbox), *next; work != NULL;
          work = next) {
-        struct rf_engine_errand *errand = errand_of(work);
+        struct rf_work_item *item = item_of(work);
         next = work->next;
-        if (errand->read != NULL) {
-            rf_store_cold_end(host->store, errand->read);
+        if (item->read != NULL) {
+            rf_store_cold_end(host->store, item->read);
         } else {
-            rf_background_charge(host,
-                                 rf_job_is_merge(errand->job) ? rf_job_bytes(errand->job) : 0);
-            rf_store_engine_job_end(host->store, errand->job);
+            rf_background_charge(host, rf_job_is_merge(item->job) ? rf_job_bytes(item->job) : 0);
+            rf_store_engine_job_end(host->store, item->job);
         }
         self->n_out--;
-        rf_mem_free(errand);
+        rf_mem_free(item);
     }
     go_on(host);
 }
@@ -156,15 +130,8 @@ static void watch_volatile(struct rf_shard_host *host)
 
 static void on_tick(uv_timer_t *timer)
 {
-    struct rf_shard_host    *host = timer->data;
-    struct rf_engine_errand *unsent = host->background.engines.unsent;
-    host->background.engines.unsent = NULL;
-    while (unsent != NULL) {
-        struct rf_engine_errand *next = errand_of(unsent->work.next);
-        unsent->work.next = NULL;
-        send_list(host, unsent);
-        unsent = next;
-    }
+    struct rf_shard_host *host = timer->data;
+    send_items(&host->background.engines);
     rf_engine_threads_retry();
     watch_volatile(host);
     rf_background_set_time(host);
@@ -187,6 +154,7 @@ void rf_engine_calls_kick(struct rf_shard_host *host)
     }
     begin_jobs(host);
     begin_reads(host);
+    send_items(self);
 }
 
 void rf_engine_calls_open(struct rf_shard_host *host)
@@ -195,6 +163,7 @@ void rf_engine_calls_open(struct rf_shard_host *host)
     uv_async_init(&host->base.loop.uv, &self->inbox.wake, on_back);
     uv_timer_init(&host->base.loop.uv, &self->tick);
     self->inbox.wake.data = self->tick.data = host;
+    self->unsent_end = &self->unsent;
     self->is_refilling = rf_store_has_engines(host->store) && rf_store_awaits_refill(host->store);
     atomic_fetch_add(&host->base.server->n_refilling, self->is_refilling);
     rf_store_set_outage(host->store, true, 0); /* nobody knows what was missed before */

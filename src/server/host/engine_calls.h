@@ -6,15 +6,15 @@
 #include "server/host/engine_threads.h"
 
 struct rf_shard_host;
-struct rf_engine_errand;
+struct rf_work_item;
 
 struct rf_engine_calls {
-    bool                     is_refilling; /* the shard counts in n_refilling */
-    struct rf_engine_inbox   inbox;
-    uv_timer_t               tick;   /* runs from the store's first engine on */
-    struct rf_engine_errand *unsent; /* there was no memory for their threads */
-    struct rf_engine_errand *spare;  /* so that nothing is begun that cannot be handed over */
-    uint32_t                 n_out;  /* reads and jobs that have not come back */
+    bool                   is_refilling; /* the shard counts in n_refilling */
+    struct rf_engine_inbox inbox;
+    uv_timer_t             tick;                 /* runs from the store's first engine on */
+    struct rf_engine_work *unsent, **unsent_end; /* not handed to the threads yet */
+    struct rf_work_item   *spare; /* so that nothing is begun that cannot be handed over */
+    uint32_t               n_out; /* reads and jobs that have not come back */
 };
 
 void rf_engine_calls_open(struct rf_shard_host *host);

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "plugins/call/blame.h"
 
+#define READERS 8u /* threads in pool 0 of a table */
 #define IDLE_S 30
 #define QUICK_NS 100000u /* waking a thread costs about a fifth of this */
 #define STACK (8u << 20)
@@ -98,8 +99,8 @@ static void run_all(struct pool *pool)
         pool->is_slow = is_slow;
         work->next = work->inbox->done;
         work->inbox->done = work;
-        if (work->next ==
-            NULL) { /* under the lock, because the inbox may be closed as soon as it is taken */
+        /* Under the lock, because the inbox may be closed as soon as it is taken. */
+        if (work->next == NULL) {
             (void)uv_async_send(&work->inbox->wake);
         }
     }
@@ -123,15 +124,17 @@ static void *serve(void *argument)
     return NULL;
 }
 
-static struct pool *get_pool(uint64_t table, uint32_t number, uint32_t max_threads)
+static struct pool *get_pool(uint64_t table, uint32_t number)
 {
     struct pool *pool = pools;
     while (pool != NULL && (pool->table != table || pool->number != number)) {
         pool = pool->next;
     }
     if (pool == NULL && (pool = RF_NEW(struct pool)) != NULL) {
-        *pool = (struct pool){
-            .next = pools, .table = table, .number = number, .max_threads = max_threads};
+        *pool = (struct pool){.next = pools,
+                              .table = table,
+                              .number = number,
+                              .max_threads = number == 0 ? READERS : 1};
         pool->end = &pool->first;
         (void)pthread_cond_init(&pool->wake, NULL);
         pools = pool;
@@ -139,22 +142,20 @@ static struct pool *get_pool(uint64_t table, uint32_t number, uint32_t max_threa
     return pool;
 }
 
-bool rf_engine_threads_run(uint64_t table, uint32_t number, uint32_t max_threads,
-                           struct rf_engine_work *first)
+struct rf_engine_work *rf_engine_threads_run(struct rf_engine_work *list)
 {
-    struct rf_engine_work *last = first;
-    while (last->next != NULL) {
-        last = last->next;
-    }
     pthread_mutex_lock(&lock);
-    struct pool *pool = get_pool(table, number, max_threads);
-    if (pool != NULL) {
-        *pool->end = first;
-        pool->end = &last->next;
+    for (struct pool *pool; list != NULL && (pool = get_pool(list->table, list->pool)) != NULL;) {
+        for (; list != NULL && list->table == pool->table && list->pool == pool->number;
+             list = list->next) {
+            *pool->end = list;
+            pool->end = &list->next;
+        }
+        *pool->end = NULL;
         add_thread(pool);
     }
     pthread_mutex_unlock(&lock);
-    return pool != NULL;
+    return list;
 }
 
 void rf_engine_threads_retry(void)

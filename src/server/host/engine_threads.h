@@ -7,10 +7,6 @@
 #include <stdint.h>
 #include <uv.h>
 
-#define RF_ENGINE_READERS 8u /* threads for the reads of a table */
-
-struct rf_engine_work;
-
 /* Where work goes when it has run. */
 struct rf_engine_inbox {
     uv_async_t             wake;
@@ -20,14 +16,15 @@ struct rf_engine_inbox {
 struct rf_engine_work {
     struct rf_engine_work  *next;
     struct rf_engine_inbox *inbox;
+    uint64_t                table;
+    uint32_t pool; /* of the table. 0 has several threads, each other one a single thread */
     void (*run)(struct rf_engine_work *work); /* on a thread of the table */
     bool is_long;                             /* other work should not wait for it */
 };
 
-/* Has a list of work run by at most `max_threads` threads, which serve only this table and this number of theirs. If no thread can
- * be started, the work waits for the next call. False without memory. Thread: any. Blocks: no. */
-bool rf_engine_threads_run(uint64_t table, uint32_t pool, uint32_t max_threads,
-                           struct rf_engine_work *first);
+/* Hands each work item of a list to its pool. Returns the rest of the list if there is no memory for a pool, else NULL.
+ * Thread: any. Blocks: no. */
+struct rf_engine_work *rf_engine_threads_run(struct rf_engine_work *list);
 /* Starts the threads that could not be started before. Call it now and then. Thread: any. */
 void rf_engine_threads_retry(void);
 /* Takes the work that has run, oldest first. Thread: the inbox's. */
