@@ -99,7 +99,7 @@ struct rf_part_engine {
     bool          takes_memtables; /* they wait for a transfer instead of a flush */
     enum rf_moved frozen;
     bool          drained;   /* files can go, because the instance has their rows */
-    bool          recording; /* a job changes what the manifest says of the instance */
+    bool          recording; /* a commit decides between the instance and its copy */
     bool          note_due;  /* the manifest is to be written, even if nothing else needs that */
     bool          discards;  /* an operator has given the instance up */
     /* That of an operator. RENEWING: it is over, and the rows now pass through a file into a new instance. */

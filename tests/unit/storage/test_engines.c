@@ -725,6 +725,37 @@ static void rows_leave_an_engine_that_the_table_names_no_more(void **state)
     assert_int_equal(10, count_rows(rig, 0));
 }
 
+/* The commit that replaces the instance by its copy fails, but is in the manifest. Then the table takes its engine back, and the
+ * process is killed before the next commit. */
+static void a_copy_stays_while_the_manifest_may_name_it(void **state)
+{
+    struct rig *rig = *state;
+    write_many(rig, 0, 10, 1, "v");
+    rig_flush(rig);
+    rig_name(rig, NULL);
+    rig_jobs(rig);
+    assert_true(rig_engine_job(rig));
+    struct rf_job *commit = rf_store_job_begin(rig->store);
+    rf_disk_fail_syncs(rig->disk, 1);
+    assert_true(rf_job_step(commit));
+    assert_int_equal(RF_IO_ERROR, rf_store_job_end(rig->store, commit).rc);
+
+    rig_name(rig, rig->durable);
+    rig_pass(rig, 1000);
+    commit = rf_store_job_begin(rig->store);
+    assert_non_null(commit);
+    rig_pass(rig, 1000);
+    rig_jobs(rig);
+    assert_int_equal(RF_CONFLICT, rf_store_job_end(rig->store, commit).rc);
+    rf_db_close(rig->db);
+    rf_disk_kill(rig->disk);
+
+    rig_open(rig);
+    rig_settle(rig);
+    assert_string_equal("v", read_of(rig, "k1"));
+    assert_int_equal(0, only_loss(rig).id);
+}
+
 static void a_dropped_table_takes_its_instance_along(void **state)
 {
     struct rig *rig = *state;
@@ -824,6 +855,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(new_options_reach_the_engine_without_a_loss, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(rows_leave_an_engine_that_the_table_names_no_more, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_copy_stays_while_the_manifest_may_name_it, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_dropped_table_takes_its_instance_along, set_up,
                                         tear_down),

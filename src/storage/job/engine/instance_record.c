@@ -81,8 +81,7 @@ static struct rf_job *begin_create(struct rf_jobs *jobs, struct rf_part *part)
 
 static void end_note(struct rf_jobs *jobs, struct rf_job *job, struct rf_result result)
 {
-    if (!rf_ok(result)) {
-        (void)end_job(jobs, job->part, result);
+    if (!end_job(jobs, job->part, result)) {
         rf_snapshot_copy_failed(jobs, job->part, result);
     } else if (job->part->engine.spare_file == 0) {
         job->part->engine.spare_file = job->as.instance.spare_file;
@@ -97,6 +96,8 @@ static struct rf_job *begin_note(struct rf_jobs *jobs, struct rf_part *part)
     if (job != NULL) {
         job->as.instance.spare_file = part->partition->manifest.next_file++;
         part->engine.note_due = false;
+        /* After a failed commit the manifest may name the copy, until this one has succeeded. */
+        part->engine.recording = part->engine.has_export;
     }
     return job;
 }
