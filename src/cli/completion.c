@@ -3,6 +3,7 @@
 
 #include "cli/help.h"
 #include "cli/command/options.h"
+#include "cli/term/output.h"
 
 static const struct {
     const char *shell, *script;
@@ -46,8 +47,7 @@ int rf_cmd_completion(struct rf_cli *cli)
             return RF_EXIT_OK;
         }
     }
-    fprintf(stderr, "ringfort: there is no completion for '%s', but for bash, zsh and fish\n",
-            cli->words[0]);
+    rf_notice("there is no completion for '%s', but for bash, zsh and fish", cli->words[0]);
     return RF_EXIT_USAGE;
 }
 

@@ -29,14 +29,11 @@ static int refuse_command(char **words, int n_words)
         }
     }
     const char *meant = rf_did_you_mean(text, names, n);
-    fprintf(stderr, "ringfort: unknown command '%s'%s%s%s", text,
-            meant == NULL ? "" : "; did you mean '", meant == NULL ? "" : meant,
-            meant == NULL ? "" : "'?");
+    rf_notice("unknown command '%s'%s%s%s; %s", text, meant == NULL ? "" : "; did you mean '",
+              meant == NULL ? "" : meant, meant == NULL ? "" : "'?",
+              group ? "there are:" : "see ringfort --help");
     if (group) {
-        fputs("; there are:\n", stderr);
         rf_help_commands(stderr, words[0]);
-    } else {
-        fputs("; see ringfort --help\n", stderr);
     }
     return RF_EXIT_USAGE;
 }
@@ -74,19 +71,16 @@ static const struct rf_command *command_with_own_options(int argc, char **argv)
 static bool urls_fit(const struct rf_cli *cli, const struct rf_command *command)
 {
     if (cli->n_urls > 1 && cli->node == NULL && command->asks == RF_ONE_NODE) {
-        fprintf(
-            stderr,
-            "ringfort: '%s' concerns one node, and there are %u URLs; name the node with one --url, or with --node NAME\n",
+        rf_notice(
+            "'%s' concerns one node, and there are %u URLs; name the node with one --url, or with --node NAME",
             command->name, cli->n_urls);
         return false;
     }
     /* An idempotency key holds for one principal, and the socket has another one than a token. */
     for (uint32_t i = 0; cli->n_urls > 1 && i < cli->n_urls; i++) {
         if (strncmp(cli->urls[i], "unix:", 5) == 0) {
-            fputs(
-                "ringfort: a unix: URL must be the only one, because a write that is repeated with "
-                "another credential counts twice\n",
-                stderr);
+            rf_notice("a unix: URL must be the only one, because a write that is repeated with "
+                      "another credential counts twice");
             return false;
         }
     }
@@ -142,7 +136,7 @@ int rf_cli_end_output(int code)
         return code;
     }
     if (errno != EPIPE) { /* whoever ends the reader of a pipe has seen enough */
-        fprintf(stderr, "ringfort: cannot write the output: %s\n", strerror(errno));
+        rf_notice("cannot write the output: %s", strerror(errno));
     }
     return RF_EXIT_FAILED;
 }
@@ -219,7 +213,7 @@ int main(int argc, char **argv)
 {
     signal(SIGPIPE, SIG_IGN); /* a node may close its connection at any time */
     if (!rf_output_init()) {
-        fputs("ringfort: there is not enough memory\n", stderr);
+        rf_notice("there is not enough memory");
         return RF_EXIT_FAILED;
     }
     return rf_cli_end_output(run(argc, argv));

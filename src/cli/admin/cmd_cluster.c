@@ -314,8 +314,7 @@ int rf_cmd_cluster_replace(struct rf_cli *cli)
 {
     struct rf_buf body = {0};
     if (cli->with == NULL) {
-        fprintf(stderr, "ringfort: name the new node: `ringfort cluster replace %s --with NODE`\n",
-                cli->words[0]);
+        rf_notice("name the new node: `ringfort cluster replace %s --with NODE`", cli->words[0]);
         return RF_EXIT_USAGE;
     }
     rf_json_open(&body, NULL, "{");
@@ -398,8 +397,7 @@ int rf_cli_follow(struct rf_cli *cli)
         code = rf_cli_problem(cli, &result);
     } else if (code == RF_EXIT_OK && is_state(plan, "moving")) {
         print_moves(stderr, plan);
-        fprintf(stderr, "ringfort: %s. The change goes on by itself after that\n",
-                rf_cli_text(plan, "problem"));
+        rf_notice("%s. The change goes on by itself after that", rf_cli_text(plan, "problem"));
         code = RF_EXIT_FAILED;
     }
     json_decref(plan);
@@ -469,10 +467,9 @@ int rf_cli_check_no_plan(struct rf_cli *cli)
     json_t *plan = NULL;
     int     code = ask(cli, "GET", PATH, rf_slice(NULL, 0), &plan);
     if (code == RF_EXIT_OK && is_state(plan, "planned")) {
-        fputs(
-            "ringfort: other changes are planned. Carry them out with `ringfort cluster commit`, or drop them with "
-            "`ringfort cluster cancel`\n",
-            stderr);
+        rf_notice(
+            "other changes are planned. Carry them out with `ringfort cluster commit`, or drop them with "
+            "`ringfort cluster cancel`");
         code = RF_EXIT_FAILED;
     }
     json_decref(plan);

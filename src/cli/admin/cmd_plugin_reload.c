@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "cli/command/cli.h"
+#include "cli/term/output.h"
 
 #define TIMEOUT_MS 60000u /* the node waits twice for all members, and then for the voters */
 
@@ -67,9 +68,8 @@ static int follow_table(struct rf_cli *cli, json_t **answer)
     int code = rf_cli_follow(cli);
     code = code == RF_EXIT_OK ? ask(cli, NULL, answer) : code;
     if (code == RF_EXIT_OK && is_planned(*answer, table)) {
-        fprintf(
-            stderr,
-            "ringfort: table %s does not use the installed file: the change was cancelled, or the file replaced\n",
+        rf_notice(
+            "table %s does not use the installed file: the change was cancelled, or the file replaced",
             table);
         return RF_EXIT_FAILED;
     }
@@ -96,9 +96,9 @@ int rf_cmd_plugin_reload(struct rf_cli *cli)
     char    hash[24];
     bool    moved = false;
     if (cli->this_node && (cli->commit || cli->n_urls > 1)) {
-        fprintf(stderr, "ringfort: --this-node concerns one node: %s\n",
-                cli->commit ? "rows move only with all of them, so leave out --commit"
-                            : "name it with --node or --url");
+        rf_notice("--this-node concerns one node: %s",
+                  cli->commit ? "rows move only with all of them, so leave out --commit"
+                              : "name it with --node or --url");
         return RF_EXIT_USAGE;
     }
     cli->timeout_ms = TIMEOUT_MS;
@@ -121,9 +121,8 @@ int rf_cmd_plugin_reload(struct rf_cli *cli)
     }
     if (code == RF_EXIT_OK && has(answer, "state", "planned")) {
         fflush(stdout);
-        fprintf(
-            stderr,
-            "ringfort: the former version stays in use until you run `ringfort plugin reload %s --commit`\n",
+        rf_notice(
+            "the former version stays in use until you run `ringfort plugin reload %s --commit`",
             rf_cli_text(answer, "plugin"));
         code = RF_EXIT_FAILED;
     } else if (code == RF_EXIT_OK && !cli->json) {

@@ -31,7 +31,7 @@ static int ask(struct rf_cli *cli, const char *method, const char *path, const c
 {
     char target[128];
     if (name != NULL && (name[0] == 0 || strlen(name) > RF_NAME_MAX || !rf_name_check(name))) {
-        fprintf(stderr, "ringfort: names have letters, digits and ._-, unlike '%s'\n", name);
+        rf_notice("names have letters, digits and ._-, unlike '%s'", name);
         return RF_EXIT_USAGE;
     }
     snprintf(target, sizeof(target), "%s%s%s", path, name == NULL ? "" : "/",
@@ -229,7 +229,7 @@ int rf_cmd_token_create(struct rf_cli *cli)
     json_t       *root = NULL;
     char          text[128];
     if (cli->role == NULL) {
-        fputs("ringfort: name the role that the token gets: --role ROLE\n", stderr);
+        rf_notice("name the role that the token gets: --role ROLE");
         return RF_EXIT_USAGE;
     }
     rf_json_open(&body, NULL, "{");

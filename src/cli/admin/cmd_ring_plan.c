@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "cli/command/cli.h"
 #include "cli/admin/placement_report.h"
+#include "cli/term/output.h"
 #include "plugins/load/plugin_file.h"
 #include "plugins/load/loader.h"
 
@@ -51,7 +52,7 @@ static bool invent_ring(const char *sizes, struct plan *plan)
     valid = valid && n != 0 && rf_ok(rf_ring_build(members, n, 0, &plan->ring));
     rf_mem_free(members);
     if (!valid) {
-        fprintf(stderr, "ringfort: --racks has the number of nodes in each rack, such as 4,4,4\n");
+        rf_notice("--racks has the number of nodes in each rack, such as 4,4,4");
     }
     return valid;
 }
@@ -159,15 +160,12 @@ static int fetch_ring(struct rf_cli *cli, struct plan *plan)
     } else if (code == RF_EXIT_OK) {
         json_t *root = json_loadb((const char *)result.body.data, result.body.size, 0, NULL);
         if (is_moving(root)) {
-            fputs(
-                "ringfort: data moves to other nodes now; ask again when `ringfort cluster status` "
-                "shows the end\n",
-                stderr);
+            rf_notice("data moves to other nodes now; ask again when `ringfort cluster status` "
+                      "shows the end");
             code = RF_EXIT_FAILED;
         } else if (root == NULL || !rebuild_ring(root, plan) || !take_replicas(root, plan)) {
-            fprintf(stderr,
-                    "ringfort: the node's ring cannot be rebuilt here; use the command line of "
-                    "the node's release\n");
+            rf_notice("the node's ring cannot be rebuilt here; use the command line of "
+                      "the node's release");
             code = RF_EXIT_FAILED;
         }
         json_decref(root);
@@ -187,7 +185,7 @@ static bool find_plugin(const char *placement, struct rf_plugin_file *ret_file)
         rf_cli_beside("../lib/ringfort/plugins", ret_file->dir);
         snprintf(ret_file->name, sizeof(ret_file->name), "%s", placement);
     } else if (!rf_ok(rf_plugin_file_read(placement, ret_file, why))) {
-        fprintf(stderr, "ringfort: %s is refused: %s\n", placement, why);
+        rf_notice("%s is refused: %s", placement, why);
         return false;
     }
     return true;
@@ -203,7 +201,7 @@ static struct rf_plugin_use *load_plugin(const struct rf_cli *cli, struct rf_reg
     char                    why[512] = "";
     if (registry == NULL ||
         !rf_ok(rf_registry_get(registry, RF_KIND_PLACEMENT, name, &plugin, why))) {
-        fprintf(stderr, "ringfort: %s\n", why);
+        rf_notice("%s", why);
         return NULL;
     }
     bool given = cli->plugin_options[0] != 0;
@@ -228,7 +226,7 @@ static bool make_plan(const struct rf_cli *cli, struct rf_plugin_use *use, struc
     }
     plan->after = RF_NEW_ARRAY(uint16_t, (size_t)plan->ring->n_tokens * plan->copies);
     if (plan->after == NULL || !rf_ok(rf_ring_place(plan->ring, use, plan->copies, plan->after))) {
-        fprintf(stderr, "ringfort: the plugin gave no placement\n");
+        rf_notice("the plugin gave no placement");
         return false;
     }
     plan->copies = plan->copies < owners ? plan->copies : owners;

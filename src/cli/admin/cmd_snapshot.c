@@ -6,6 +6,7 @@
 
 #include "base/hash.h"
 #include "cli/command/cli.h"
+#include "cli/term/output.h"
 #include "cli/term/progress.h"
 #include "http/json.h"
 
@@ -74,8 +75,7 @@ static int finish(struct rf_cli *cli, const struct rf_http_result *result)
     print_json(cli, result);
     if (strcmp(rf_cli_text(root, "state"), "failed") == 0) {
         const char *why = json_string_value(json_array_get(json_object_get(root, "errors"), 0));
-        fprintf(stderr, "ringfort: %s failed: %s\n", rf_cli_text(root, "id"),
-                why == NULL ? "?" : why);
+        rf_notice("%s failed: %s", rf_cli_text(root, "id"), why == NULL ? "?" : why);
         code = RF_EXIT_FAILED;
     } else if (!cli->json) {
         print_done(root);
@@ -193,7 +193,7 @@ int rf_cmd_snapshot_rm(struct rf_cli *cli)
     struct rf_http_result result = {0};
     char                  target[128];
     if (!target_of(cli->words[0], target)) {
-        fprintf(stderr, "ringfort: '%s' is not the name of a snapshot\n", cli->words[0]);
+        rf_notice("'%s' is not the name of a snapshot", cli->words[0]);
         return RF_EXIT_USAGE;
     }
     if (!rf_cli_confirm(cli, "Remove the snapshot %s", cli->words[0])) {

@@ -15,7 +15,7 @@ static int ask(struct rf_cli *cli, const char *method, const char *name, struct 
 {
     char target[128];
     if (name != NULL && (strlen(name) > RF_NAME_MAX || strpbrk(name, "/?#% ") != NULL)) {
-        fprintf(stderr, "ringfort: no table can have the name '%s'\n", name);
+        rf_notice("no table can have the name '%s'", name);
         return RF_EXIT_USAGE;
     }
     snprintf(target, sizeof(target), PATH "%s%s", name == NULL ? "" : "/",

@@ -4,6 +4,7 @@
 
 #include "cli/command/cli.h"
 #include "cli/admin/table_diff.h"
+#include "cli/term/output.h"
 #include "config/table_config.h"
 #include "ring/map_tables.h"
 
@@ -109,7 +110,7 @@ static int follow_copies(struct rf_cli *cli, json_t *table, json_t *answer)
     int code = rf_cli_follow(cli);
     code = code == RF_EXIT_OK ? ask(cli, "GET", table, false, &used) : code;
     if (code == RF_EXIT_OK && !rf_slice_eq(definition_of(table), definition_of(used))) {
-        fprintf(stderr, "ringfort: the change was cancelled: the table has another definition\n");
+        rf_notice("the change was cancelled: the table has another definition");
         code = RF_EXIT_FAILED;
     }
     if (code == RF_EXIT_OK && !cli->json) {
@@ -131,8 +132,7 @@ static void take_fitted(json_t *table, json_t *answer)
 static void print_notice(json_t *table, json_t *answer)
 {
     if (json_object_get(answer, "notice") != NULL) {
-        fprintf(stderr, "ringfort: warning: %s: %s\n", rf_cli_text(table, "name"),
-                rf_cli_text(answer, "notice"));
+        rf_notice("warning: %s: %s", rf_cli_text(table, "name"), rf_cli_text(answer, "notice"));
     }
 }
 
@@ -173,10 +173,10 @@ static int apply(struct rf_cli *cli, json_t *table, json_t *results)
 static void print_stop(json_t *tables, size_t at)
 {
     for (size_t i = 0; i < json_array_size(tables) && json_array_size(tables) > 1; i++) {
-        fprintf(stderr, "ringfort: table %s %s\n", rf_cli_text(json_array_get(tables, i), "name"),
-                i < at    ? "was applied"
-                : i == at ? "has failed"
-                          : "was not applied");
+        rf_notice("table %s %s", rf_cli_text(json_array_get(tables, i), "name"),
+                  i < at    ? "was applied"
+                  : i == at ? "has failed"
+                            : "was not applied");
     }
 }
 

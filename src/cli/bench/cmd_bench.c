@@ -11,6 +11,7 @@
 #include "cli/command/cli.h"
 #include "cli/command/options.h"
 #include "cli/setup/profile.h"
+#include "cli/term/output.h"
 #include "http/base64.h"
 #include "http/chunked.h"
 #include "http/json.h"
@@ -552,16 +553,14 @@ static int take_options(struct bench *bench)
             return RF_EXIT_USAGE;
         }
         if (!(is_number(option) ? take_number(bench, option) : take_word(bench, option))) {
-            fprintf(stderr,
-                    "ringfort: '%s' is not a value for this option; see ringfort bench "
-                    "--help\n",
-                    optarg);
+            rf_notice("'%s' is not a value for this option; see ringfort bench "
+                      "--help",
+                      optarg);
             return RF_EXIT_USAGE;
         }
     }
     if (optind != bench->cli->n_words) {
-        fprintf(stderr, "ringfort: bench takes only options, not '%s'\n",
-                bench->cli->words[optind]);
+        rf_notice("bench takes only options, not '%s'", bench->cli->words[optind]);
         return RF_EXIT_USAGE;
     }
     return -1;
@@ -575,13 +574,12 @@ static int finish_options(struct bench *bench)
         return RF_EXIT_USAGE;
     }
     if (bench->cli->token_fault != NULL) {
-        fprintf(stderr, "ringfort: %s\n", bench->cli->token_fault);
+        rf_notice("%s", bench->cli->token_fault);
         return RF_EXIT_USAGE;
     }
     for (uint32_t i = 0; i < bench->cli->n_urls; i++) {
         if (!take_url(bench, bench->cli->urls[i])) {
-            fprintf(stderr, "ringfort: '%s' is not an address like https://host:7443\n",
-                    bench->cli->urls[i]);
+            rf_notice("'%s' is not an address like https://host:7443", bench->cli->urls[i]);
             return RF_EXIT_USAGE;
         }
     }
@@ -636,7 +634,7 @@ static int run(struct bench *bench, struct rf_load_result *result)
     bench->load.interrupted = &interrupted;
     struct rf_result ran = rf_load_run(&bench->load, result);
     if (!rf_ok(ran)) {
-        fprintf(stderr, "ringfort: %s\n", result->why[0] != 0 ? result->why : rf_rc_text(ran.rc));
+        rf_notice("%s", result->why[0] != 0 ? result->why : rf_rc_text(ran.rc));
         return RF_EXIT_UNAVAILABLE;
     }
     bench->row.cpu_us = rf_bench_cpu_us(&bench->pids) - bench->row.cpu_us;
@@ -648,12 +646,12 @@ static int run(struct bench *bench, struct rf_load_result *result)
     }
     if (result->errors != 0) {
         bool missing = strstr(result->why, "RF-ITEM-NOT-FOUND") != NULL;
-        fprintf(stderr, "ringfort: %llu requests failed; the first one: %s%s\n",
-                (unsigned long long)result->errors, result->why,
-                missing ? "\n  `ringfort bench --fill` puts the keys that reads ask for" : "");
+        rf_notice("%llu requests failed; the first one: %s%s", (unsigned long long)result->errors,
+                  result->why,
+                  missing ? "\n  `ringfort bench --fill` puts the keys that reads ask for" : "");
     }
     if (bench->json != NULL && !rf_ok(rf_bench_json(bench->json, &bench->row, result))) {
-        fprintf(stderr, "ringfort: cannot write %s: %m\n", bench->json);
+        rf_notice("cannot write %s: %m", bench->json);
         return RF_EXIT_FAILED;
     }
     return result->errors != 0 ? RF_EXIT_FAILED : RF_EXIT_OK;

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "cli/command/cli.h"
+#include "cli/term/output.h"
 
 bool rf_cli_confirm(const struct rf_cli *cli, const char *format, ...)
 {
@@ -23,7 +24,7 @@ bool rf_cli_confirm(const struct rf_cli *cli, const char *format, ...)
     answer[strcspn(answer, " \r\n")] = 0;
     bool agreed = strcasecmp(answer, "y") == 0 || strcasecmp(answer, "yes") == 0;
     if (!agreed) {
-        fputs("ringfort: nothing was changed\n", stderr);
+        rf_notice("nothing was changed");
     }
     return agreed;
 }

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "cli/term/output.h"
 #include "config/spelling.h"
 #include "config/tree.h"
 
@@ -418,15 +419,13 @@ static int refuse_option(int code, const char *word)
     }
     const char *meant = strncmp(name, "--", 2) == 0 ? rf_did_you_mean(name + 2, names, n) : NULL;
     if (code == ':') {
-        fprintf(stderr, "ringfort: %s needs a value\n", name);
+        rf_notice("%s needs a value", name);
     } else if (meant != NULL) {
-        fprintf(stderr, "ringfort: unknown option %s; did you mean --%s?\n", name, meant);
+        rf_notice("unknown option %s; did you mean --%s?", name, meant);
     } else if (name[1] != '-') {
-        fprintf(stderr,
-                "ringfort: unknown option %s; a key or value that begins with '-' goes behind --\n",
-                name);
+        rf_notice("unknown option %s; a key or value that begins with '-' goes behind --", name);
     } else {
-        fprintf(stderr, "ringfort: unknown option %s; see ringfort --help\n", name);
+        rf_notice("unknown option %s; see ringfort --help", name);
     }
     return RF_EXIT_USAGE;
 }
@@ -458,7 +457,7 @@ static int refuse_value(const struct rf_cli_option *option, const char *name, co
     } else if (option->take == take_visible) {
         snprintf(expected, sizeof(expected), "it takes printable ASCII without blanks");
     }
-    fprintf(stderr, "ringfort: '%s' is not a value for %s; %s\n", value, name, expected);
+    rf_notice("'%s' is not a value for %s; %s", value, name, expected);
     return RF_EXIT_USAGE;
 }
 
@@ -541,8 +540,8 @@ int rf_options_take(struct rf_cli *cli, int argc, char **argv)
         const char **value = &values[option - rf_cli_options];
         if (*value != NULL && optarg != NULL && strcmp(*value, optarg) != 0 &&
             !may_be_repeated(option)) {
-            fprintf(stderr, "ringfort: warning: --%.*s is given twice; the last one counts\n",
-                    rf_cli_option_name_size(option), option->id);
+            rf_notice("warning: --%.*s is given twice; the last one counts",
+                      rf_cli_option_name_size(option), option->id);
         }
         *value = optarg;
         cli->given[option - rf_cli_options] = true;
@@ -557,8 +556,8 @@ bool rf_options_fit(const struct rf_cli *cli, const struct rf_command *command)
 {
     for (size_t i = 0; i < N_OPTIONS; i++) {
         if (cli->given[i] && !lists(command, rf_cli_options[i].id, " /")) {
-            fprintf(stderr, "ringfort: '%s' has no option --%s; see ringfort %s --help\n",
-                    command->name, rf_cli_options[i].id, command->name);
+            rf_notice("'%s' has no option --%s; see ringfort %s --help", command->name,
+                      rf_cli_options[i].id, command->name);
             return false;
         }
     }

@@ -40,9 +40,8 @@ void rf_cli_set_token(struct rf_cli *cli, struct rf_slice text)
 
 void rf_cli_take_token(struct rf_cli *cli, const char *token)
 {
-    fputs("ringfort: warning: every local user can read --token in the list of processes; use "
-          "--token-file or RINGFORT_TOKEN\n",
-          stderr);
+    rf_notice("warning: every local user can read --token in the list of processes; use "
+              "--token-file or RINGFORT_TOKEN");
     rf_cli_set_token(cli, rf_slice_str(token));
 }
 
@@ -62,7 +61,7 @@ bool rf_cli_take_token_file(struct rf_cli *cli, const char *path)
         fclose(file);
     }
     if (cli->token == NULL) {
-        fprintf(stderr, "ringfort: cannot take a token from %s: %s\n", path, why);
+        rf_notice("cannot take a token from %s: %s", path, why);
     }
     return cli->token != NULL;
 }
@@ -71,7 +70,7 @@ bool rf_cli_random(uint64_t *ret_number)
 {
     bool got = getrandom(ret_number, sizeof(*ret_number), 0) == sizeof(*ret_number);
     if (!got) {
-        fputs("ringfort: the system gives no random numbers\n", stderr);
+        rf_notice("the system gives no random numbers");
     }
     return got;
 }
@@ -93,10 +92,10 @@ struct rf_result rf_cli_client(const struct rf_cli *cli, uint32_t url_at, uint32
 
 int rf_cli_no_answer(const struct rf_cli *cli, struct rf_result failure, const char *why)
 {
-    fprintf(stderr, "ringfort: %s%s\n", why,
-            cli->ca == NULL && strstr(why, "certificate") != NULL
-                ? "; name the cluster's authority with --ca or RINGFORT_CA"
-                : "");
+    rf_notice("%s%s", why,
+              cli->ca == NULL && strstr(why, "certificate") != NULL
+                  ? "; name the cluster's authority with --ca or RINGFORT_CA"
+                  : "");
     if (cli->json) { /* for programs that parse the output */
         struct rf_buf text = {0};
         rf_json_open(&text, NULL, "{");
@@ -127,15 +126,11 @@ static void mark_unknown(struct rf_http_result *result)
 static void warn_unknown(const char *key)
 {
     if (key == NULL) {
-        fputs(
-            "ringfort: a node may have performed the request; check the result before you repeat it\n",
-            stderr);
+        rf_notice("a node may have performed the request; check the result before you repeat it");
     } else {
-        fprintf(
-            stderr,
-            "ringfort: a node may have performed the request; to repeat it safely, use the same "
-            "credential and --idempotency-key %s\n",
-            key);
+        rf_notice("a node may have performed the request; to repeat it safely, use the same "
+                  "credential and --idempotency-key %s",
+                  key);
     }
 }
 
@@ -201,9 +196,9 @@ int rf_cli_problem(const struct rf_cli *cli, const struct rf_http_result *result
     const char *code = json_string_value(json_object_get(root, "code"));
     json_t     *errors = json_object_get(root, "errors");
     if (detail == NULL) {
-        fprintf(stderr, "ringfort: the server failed (HTTP status %u)\n", result->status);
+        rf_notice("the server failed (HTTP status %u)", result->status);
     } else {
-        fprintf(stderr, "ringfort: %s (%s)\n", detail, code == NULL ? "?" : code);
+        rf_notice("%s (%s)", detail, code == NULL ? "?" : code);
     }
     for (size_t i = 0; i < json_array_size(errors); i++) {
         json_t *error = json_array_get(errors, i);
@@ -279,7 +274,7 @@ int rf_cli_print_json(json_t *value)
     bool printed = json_dumpf(value, stdout, JSON_COMPACT) == 0;
     json_decref(value);
     if (!printed) {
-        fputs("ringfort: the result cannot be written as JSON\n", stderr);
+        rf_notice("the result cannot be written as JSON");
         return RF_EXIT_FAILED;
     }
     putchar('\n');

@@ -35,10 +35,9 @@ static void fill_dev(const struct rf_cli *cli, struct rf_devcluster *dev)
 
 static void refuse_directory(const struct rf_devcluster *dev)
 {
-    fprintf(stderr,
-            "ringfort: %s is not a directory that only you may write; choose another one with "
-            "--dir or RINGFORT_DEV_DIR\n",
-            dev->dir);
+    rf_notice("%s is not a directory that only you may write; choose another one with "
+              "--dir or RINGFORT_DEV_DIR",
+              dev->dir);
 }
 
 static bool open_dev(const struct rf_cli *cli, struct rf_devcluster *dev)
@@ -50,9 +49,7 @@ static bool open_dev(const struct rf_cli *cli, struct rf_devcluster *dev)
         return false;
     }
     if (!rf_ok(opened)) {
-        fprintf(stderr,
-                "ringfort: there is no development cluster in %s; `ringfort dev` makes one\n",
-                dev->dir);
+        rf_notice("there is no development cluster in %s; `ringfort dev` makes one", dev->dir);
         return false;
     }
     return true;
@@ -133,7 +130,7 @@ static bool wait_ready(const struct rf_devcluster *dev, const uint32_t *nodes, u
     while (ready < n) {
         for (uint32_t i = 0; i < n; i++) {
             if (rf_dev_pid(dev, nodes[i]) == 0) {
-                fprintf(stderr, "ringfort: node n%u ended:\n", nodes[i] + 1);
+                rf_notice("node n%u ended:", nodes[i] + 1);
                 print_last_line(dev, nodes[i]);
                 return false;
             }
@@ -144,17 +141,17 @@ static bool wait_ready(const struct rf_devcluster *dev, const uint32_t *nodes, u
         }
         uint64_t waited_us = rf_clock_now().mono_us - start_us;
         if (waited_us > SAY_WHY_AFTER_US && strcmp(why, said) != 0) {
-            fprintf(stderr, "ringfort: node n%u is not ready yet: %s\n", nodes[ready] + 1, why);
+            rf_notice("node n%u is not ready yet: %s", nodes[ready] + 1, why);
             memcpy(said, why, sizeof(said));
         }
         if (waited_us > READY_WITHIN_US) {
-            fprintf(stderr, "ringfort: node n%u is not ready after %u s:\n", nodes[ready] + 1,
-                    READY_WITHIN_US / 1000000u);
+            rf_notice("node n%u is not ready after %u s:", nodes[ready] + 1,
+                      READY_WITHIN_US / 1000000u);
             print_last_line(dev, nodes[ready]);
             return false;
         }
         if (sigtimedwait(&signals, NULL, &(struct timespec){.tv_nsec = 10000000}) > 0) {
-            fprintf(stderr, "ringfort: stopped before all nodes were ready\n");
+            rf_notice("stopped before all nodes were ready");
             return false;
         }
     }
@@ -316,10 +313,9 @@ static int bring_up(struct rf_cli *cli, struct rf_devcluster *dev)
         return RF_EXIT_FAILED;
     }
     if (rf_ok(opened)) {
-        fprintf(stderr,
-                "ringfort: %s holds a development cluster; `ringfort dev down` ends it, `ringfort "
-                "dev env` points the client to it\n",
-                dev->dir);
+        rf_notice("%s holds a development cluster; `ringfort dev down` ends it, `ringfort "
+                  "dev env` points the client to it",
+                  dev->dir);
         return RF_EXIT_FAILED;
     }
     sigset_t signals = end_signals();
@@ -393,7 +389,7 @@ static int signal_node(struct rf_cli *cli, int number)
     }
     int node = rf_dev_node_number(&dev, cli->words[0]);
     if (node < 0 || !rf_dev_signal(&dev, (uint32_t)node, number)) {
-        fprintf(stderr, "ringfort: no node '%s' runs here\n", cli->words[0]);
+        rf_notice("no node '%s' runs here", cli->words[0]);
         return RF_EXIT_NOT_FOUND;
     }
     return RF_EXIT_OK;
@@ -425,11 +421,11 @@ int rf_cmd_dev_start(struct rf_cli *cli)
     }
     int node = rf_dev_node_number(&dev, cli->words[0]);
     if (node < 0) {
-        fprintf(stderr, "ringfort: there is no node '%s'\n", cli->words[0]);
+        rf_notice("there is no node '%s'", cli->words[0]);
         return RF_EXIT_NOT_FOUND;
     }
     if (rf_dev_pid(&dev, (uint32_t)node) != 0) {
-        fprintf(stderr, "ringfort: node '%s' runs already\n", cli->words[0]);
+        rf_notice("node '%s' runs already", cli->words[0]);
         return RF_EXIT_FAILED;
     }
     return start_and_wait(&dev, (uint32_t)node);
@@ -444,7 +440,7 @@ static bool ask_node(struct rf_cli *cli, const struct rf_devcluster *dev, int ex
     bool        runs = false;
     uint32_t    node = choose_node(dev, except, &runs);
     if (!runs) {
-        fputs("ringfort: no other node of the cluster runs\n", stderr);
+        rf_notice("no other node of the cluster runs");
         return false;
     }
     snprintf(cli->urls[0], RF_URL_SIZE, "https://127.0.0.1:%u", dev->base_port + 2 * node);
@@ -486,7 +482,7 @@ static int open_node(struct rf_cli *cli, struct rf_devcluster *dev, uint32_t *re
     }
     int node = rf_dev_node_number(dev, cli->words[0]);
     if (node < 0) {
-        fprintf(stderr, "ringfort: there is no node '%s'\n", cli->words[0]);
+        rf_notice("there is no node '%s'", cli->words[0]);
         return RF_EXIT_NOT_FOUND;
     }
     *ret_node = (uint32_t)node;
@@ -548,7 +544,7 @@ int rf_cmd_dev_cert(struct rf_cli *cli)
     const char          *name = cli->words[1];
     bool                 known = strcmp(kind, "node") == 0 || strcmp(kind, "role") == 0;
     if (!known || strchr(name, '/') != NULL || name[0] == '.' || strlen(name) > 63) {
-        fputs("ringfort: use `dev cert node NAME` or `dev cert role NAME`\n", stderr);
+        rf_notice("use `dev cert node NAME` or `dev cert role NAME`");
         return RF_EXIT_USAGE;
     }
     if (!open_dev(cli, &dev)) {
@@ -557,7 +553,7 @@ int rf_cmd_dev_cert(struct rf_cli *cli)
     snprintf(cert, sizeof(cert), "%s/%s-%s.crt", dev.dir, kind, name);
     snprintf(key, sizeof(key), "%s/%s-%s.key", dev.dir, kind, name);
     if (!rf_ok(rf_certs_make(dev.dir, "dev", kind, name, cert, key))) {
-        fprintf(stderr, "ringfort: cannot write %s\n", cert);
+        rf_notice("cannot write %s", cert);
         return RF_EXIT_FAILED;
     }
     if (cli->json) {

@@ -20,6 +20,7 @@
 #include "cli/dev/plugin_copy.h"
 #include "cli/dev/settings.h"
 #include "cli/setup/site.h"
+#include "cli/term/output.h"
 
 #define STOP_WAIT_MS 60000
 #define SEEDS_MAX 16u /* of a node that is added */
@@ -28,7 +29,7 @@ extern char **environ;
 
 static bool fail(const char *what, const char *path)
 {
-    fprintf(stderr, "ringfort: %s %s: %s\n", what, path, strerror(errno));
+    rf_notice("%s %s: %s", what, path, strerror(errno));
     return false;
 }
 
@@ -145,10 +146,8 @@ bool rf_dev_create(const struct rf_devcluster *dev)
 {
     bool made = mkdir(dev->dir, 0700) == 0;
     if (!made && errno == EEXIST) {
-        fprintf(
-            stderr,
-            "ringfort: %s exists, and holds no cluster; delete it, or choose another one with --dir\n",
-            dev->dir);
+        rf_notice("%s exists, and holds no cluster; delete it, or choose another one with --dir",
+                  dev->dir);
         return false;
     }
     if (!made) {
@@ -196,7 +195,7 @@ bool rf_dev_add(struct rf_devcluster *dev)
         from++;
     }
     if (dev->n_nodes == RF_DEV_NODES_MAX) {
-        fprintf(stderr, "ringfort: a development cluster has at most %u nodes\n", RF_DEV_NODES_MAX);
+        rf_notice("a development cluster has at most %u nodes", RF_DEV_NODES_MAX);
         return false;
     }
     if (dev->rack != NULL && !rf_site_check_name("a rack", dev->rack)) {

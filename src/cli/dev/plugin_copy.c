@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "cli/setup/save.h"
+#include "cli/term/output.h"
 
 static bool copy_file(const char *from, const char *to)
 {
@@ -23,7 +24,7 @@ static bool copy_file(const char *from, const char *to)
         n = -1;
     }
     if (n < 0) {
-        fprintf(stderr, "ringfort: cannot copy %s: %s\n", from, strerror(errno));
+        rf_notice("cannot copy %s: %s", from, strerror(errno));
     }
     if (in >= 0) {
         close(in);
@@ -42,8 +43,7 @@ bool rf_dev_copy_plugins(const struct rf_devcluster *dev, const char *to)
     DIR *shipped = opendir(dev->plugins);
     bool copied = shipped != NULL && mkdir(to, 0755) == 0;
     if (!copied) {
-        fprintf(stderr, "ringfort: cannot copy the plugins of %s to %s: %s\n", dev->plugins, to,
-                strerror(errno));
+        rf_notice("cannot copy the plugins of %s to %s: %s", dev->plugins, to, strerror(errno));
     }
     for (struct dirent *entry; copied && (entry = readdir(shipped)) != NULL;) {
         copied = !is_plugin(entry->d_name) ||

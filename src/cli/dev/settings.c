@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "cli/term/output.h"
 #include "config/node_config.h"
 
 /* The entries of word i get the line FIRST_LINE + i, so the line of a problem tells its word. The other entries have lower ones. */
@@ -10,7 +11,7 @@
 
 static bool refuse(const char *word, const char *why)
 {
-    fprintf(stderr, "ringfort: --set %s: %s\n", word, why);
+    rf_notice("--set %s: %s", word, why);
     return false;
 }
 
@@ -106,7 +107,7 @@ bool rf_dev_settings_check(struct rf_node_file *file, const char *const *words, 
         if (!problem->warning && word < (uint32_t)n) {
             (void)refuse(words[word], problem->message);
         } else if (!problem->warning) {
-            fprintf(stderr, "ringfort: %s\n", problem->message);
+            rf_notice("%s", problem->message);
         }
     }
     rf_problems_fini(&problems);

@@ -19,7 +19,7 @@ static int print_page(struct rf_transfer *transfer, char **cursor)
                      ? strndup((const char *)members[1].data + 1, members[1].size - 2)
                      : NULL;
     if (!good || members[0].size == 0 || (members[1].size != 0 && next == NULL)) {
-        fputs("ringfort: the answer is not that of a listing\n", stderr);
+        rf_notice("the answer is not that of a listing");
         free(next);
         return RF_EXIT_FAILED;
     }
@@ -67,8 +67,8 @@ int rf_cmd_export(struct rf_cli *cli)
              ferror(stdout) == 0); /* main() prints an error of the output */
     rf_transfer_fini(&transfer);
     if (code != RF_EXIT_OK && cursor != NULL && fflush(stdout) == 0) {
-        fprintf(stderr, "ringfort: to go on%s: export --cursor %s\n",
-                rf_key_range_given(cli) ? ", with the same other options" : "", cursor);
+        rf_notice("to go on%s: export --cursor %s",
+                  rf_key_range_given(cli) ? ", with the same other options" : "", cursor);
     }
     free(cursor);
     rf_buf_fini(&target);

@@ -11,6 +11,7 @@
 #include "cli/items/import_item.h"
 #include "cli/items/records.h"
 #include "cli/items/transfer.h"
+#include "cli/term/output.h"
 #include "http/base64.h"
 #include "http/json.h"
 #include "http/scan.h"
@@ -79,7 +80,7 @@ static int take_cursor(const char *text, struct cursor *cursor)
     if (sscanf(text, "%18llu-%16llx-%12lld-%12llu%c", &cursor->line, &cursor->random,
                &cursor->time_s, &cursor->n_lines, &rest) != 4 ||
         text[0] < '1' || text[0] > '9') {
-        fprintf(stderr, "ringfort: '%s' is not a cursor that an import has printed\n", text);
+        rf_notice("'%s' is not a cursor that an import has printed", text);
         return RF_EXIT_USAGE;
     }
     /* The old time prolongs the life of items, so it stays only when a node may know the batch. */
@@ -136,8 +137,8 @@ static void print_failure(const struct import *import, const struct op *op, stru
     size_t  i = 0;
     char    place[64];
     name_place(import, op->number, op->line, place);
-    fprintf(stderr, "ringfort: the item of %s was not stored: %s (%s)\n", place,
-            rf_cli_text(root, "detail"), rf_cli_text(root, "code"));
+    rf_notice("the item of %s was not stored: %s (%s)", place, rf_cli_text(root, "detail"),
+              rf_cli_text(root, "code"));
     json_array_foreach (json_object_get(root, "errors"), i, error) {
         const char *field = rf_cli_text(error, "pointer"), *detail = rf_cli_text(error, "detail");
         fprintf(stderr, "  %s%s %s\n", field + (field[0] == '/'),
@@ -177,7 +178,7 @@ static int take_results(struct import *import, struct rf_retries *retries)
             continue;
         }
         if (!good) {
-            fputs("ringfort: the answer is not that of a batch\n", stderr);
+            rf_notice("the answer is not that of a batch");
             return RF_EXIT_FAILED;
         }
         if (rf_slice_is(one[0], "201")) {
@@ -244,7 +245,7 @@ static int send_batch(struct import *import, uint64_t line)
     }
     transfer->idempotency_key = NULL;
     if (import->text.failed || import->body.failed) {
-        fputs("ringfort: there is not enough memory\n", stderr);
+        rf_notice("there is not enough memory");
         code = RF_EXIT_FAILED;
     }
     if (code == RF_EXIT_OK) {
@@ -407,7 +408,7 @@ static int refuse_record(struct import *import, const char *why)
     int                      code =
         records->number < import->cursor.line ? RF_EXIT_OK : send_batch(import, records->number);
     name_place(import, records->number, records->line, place);
-    fprintf(stderr, "ringfort: %s is no item: %s\n", place, why);
+    rf_notice("%s is no item: %s", place, why);
     import->has_wrong_record = code == RF_EXIT_OK;
     return code == RF_EXIT_OK ? RF_EXIT_FAILED : code;
 }
@@ -464,10 +465,10 @@ static int read_input(struct import *import)
     ssize_t        got = to == NULL ? -1 : read(import->input, to, READ_BYTES);
     if (got < 0) {
         if (!rf_is_interrupted()) {
-            fprintf(stderr, "ringfort: cannot read %s: %s\n",
-                    import->input == STDIN_FILENO ? "standard input"
-                                                  : import->transfer.cli->words[0],
-                    strerror(to == NULL ? ENOMEM : errno));
+            rf_notice("cannot read %s: %s",
+                      import->input == STDIN_FILENO ? "standard input"
+                                                    : import->transfer.cli->words[0],
+                      strerror(to == NULL ? ENOMEM : errno));
         }
         return RF_EXIT_FAILED;
     }
@@ -509,7 +510,7 @@ static int take_input(struct import *import)
         return code != RF_EXIT_OK ? code : RF_EXIT_FAILED;
     }
     if (import->records.number + 1 < import->cursor.line) {
-        fputs("ringfort: the input ends before the line of the cursor\n", stderr);
+        rf_notice("the input ends before the line of the cursor");
         return RF_EXIT_FAILED;
     }
     return send_batch(import, import->records.number + 1);
@@ -521,7 +522,7 @@ static int open_input(const struct rf_cli *cli, struct import *import)
     bool named = cli->n_words == 1 && strcmp(cli->words[0], "-") != 0;
     import->input = named ? open(cli->words[0], O_RDONLY | O_CLOEXEC) : STDIN_FILENO;
     if (import->input < 0) {
-        fprintf(stderr, "ringfort: cannot open %s: %s\n", cli->words[0], strerror(errno));
+        rf_notice("cannot open %s: %s", cli->words[0], strerror(errno));
     }
     return import->input < 0 ? RF_EXIT_FAILED : RF_EXIT_OK;
 }
@@ -531,26 +532,23 @@ static void print_rest(const struct import *import, int code)
 {
     char cursor[64];
     if (import->expired != 0) {
-        fprintf(stderr, "ringfort: %llu items had expired, and were left out\n",
-                (unsigned long long)import->expired);
+        rf_notice("%llu items had expired, and were left out", (unsigned long long)import->expired);
     }
     if (import->failed != 0) {
-        fprintf(stderr, "ringfort: %llu items were refused\n", (unsigned long long)import->failed);
+        rf_notice("%llu items were refused", (unsigned long long)import->failed);
     }
     if (code == RF_EXIT_OK && import->transfer.items + import->failed + import->expired == 0 &&
         import->transfer.cli->cursor == NULL) {
-        fputs(
-            "ringfort: warning: the input was empty, or had no item; an export that fails leaves such a file\n",
-            stderr);
+        rf_notice(
+            "warning: the input was empty, or had no item; an export that fails leaves such a file");
     }
     write_cursor(&import->cursor, cursor);
     if (import->has_wrong_record && import->transfer.items + import->failed == 0 &&
         import->transfer.cli->cursor == NULL) {
-        fputs("ringfort: nothing was imported\n", stderr);
+        rf_notice("nothing was imported");
     } else if (code != RF_EXIT_OK) {
-        fprintf(
-            stderr,
-            "ringfort: stopped at %s %llu%s; to go on, with the same input and with the same credential: import --cursor %s\n",
+        rf_notice(
+            "stopped at %s %llu%s; to go on, with the same input and with the same credential: import --cursor %s",
             import->records.format <= RF_RECORDS_LINES ? "line" : "item", import->cursor.line,
             import->has_wrong_record ? ", and all before it is done. Mend it" : "", cursor);
     }

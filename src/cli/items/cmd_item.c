@@ -25,8 +25,8 @@ static bool read_file(const char *path, struct rf_buf *bytes)
     }
     bool good = got == 0 && ferror(file) == 0;
     if (!good) {
-        fprintf(stderr, "ringfort: cannot read %s: %s\n", standard ? "standard input" : path,
-                bytes->size > FILE_MAX ? "it has more than 64 MiB" : strerror(errno));
+        rf_notice("cannot read %s: %s", standard ? "standard input" : path,
+                  bytes->size > FILE_MAX ? "it has more than 64 MiB" : strerror(errno));
     }
     if (file != NULL && !standard) {
         fclose(file);
@@ -111,7 +111,7 @@ int rf_cmd_put(struct rf_cli *cli)
     const char           *file = word != NULL && strcmp(word, "-") == 0 ? word : cli->value_file;
     if (file != NULL && cli->key_file != NULL && strcmp(file, "-") == 0 &&
         strcmp(cli->key_file, "-") == 0) {
-        fputs("ringfort: standard input can have the key or the value, not both\n", stderr);
+        rf_notice("standard input can have the key or the value, not both");
         return RF_EXIT_USAGE;
     }
     const char *name = take_key(cli, &key);
@@ -205,9 +205,10 @@ static size_t print_item(const struct rf_http_result *result, bool raw)
     }
     if (context != NULL) {
         fflush(stdout);
-        fprintf(stderr, "ringfort: %s: put or del with --context %s\n",
-                n == 1 ? "to replace this value" : "several clients wrote; to replace these values",
-                json_string_value(context));
+        rf_notice("%s: put or del with --context %s",
+                  n == 1 ? "to replace this value"
+                         : "several clients wrote; to replace these values",
+                  json_string_value(context));
     }
     json_decref(root);
     return n;

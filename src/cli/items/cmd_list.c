@@ -5,6 +5,7 @@
 
 #include "cli/items/key_range.h"
 #include "cli/items/transfer.h"
+#include "cli/term/output.h"
 #include "http/base64.h"
 
 #define PAGE_MAX 1000L
@@ -231,7 +232,7 @@ static int take_answer(struct watch *watch, json_t *root)
         return RF_EXIT_OK;
     }
     if (absent && watch->after[0] == 0) {
-        fputs("ringfort: there is no such item yet\n", stderr);
+        rf_notice("there is no such item yet");
     }
     json_t *items = absent ? json_array() : json_pack("[O]", root);
     print_changes(watch, items);
@@ -262,9 +263,8 @@ int rf_cmd_watch(struct rf_cli *cli)
     struct rf_buf target = {0};
     if (cli->n_words + (cli->key_file != NULL) + rf_key_range_given(cli) != 1 ||
         cli->n_prefixes > 1) {
-        fputs(
-            "ringfort: watch takes either a KEY or one --prefix; --start, --end and --reverse are not for a KEY\n",
-            stderr);
+        rf_notice(
+            "watch takes either a KEY or one --prefix; --start, --end and --reverse are not for a KEY");
         return RF_EXIT_USAGE;
     }
     cli->values = cli->prints_lines = true;

@@ -1,5 +1,7 @@
 #include "cli/items/key_range.h"
 
+#include "cli/term/output.h"
+
 bool rf_key_range_given(const struct rf_cli *cli)
 {
     return cli->n_prefixes != 0 || cli->start != NULL || cli->end != NULL || cli->reverse;
@@ -8,7 +10,7 @@ bool rf_key_range_given(const struct rf_cli *cli)
 bool rf_key_range_check(const struct rf_cli *cli)
 {
     if (cli->n_prefixes > 1) {
-        fputs("ringfort: this command takes one --prefix\n", stderr);
+        rf_notice("this command takes one --prefix");
     }
     return cli->n_prefixes <= 1;
 }

@@ -8,6 +8,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "cli/command/cli.h"
+#include "cli/term/output.h"
 #include "config/fixed.h"
 #include "config/node_config.h"
 #include "config/table_config.h"
@@ -350,9 +351,8 @@ int rf_cmd_config_explain(struct rf_cli *cli)
         return RF_EXIT_OK;
     }
     const char *meant = rf_did_you_mean(key, names, n);
-    fprintf(stderr, "ringfort: there is no setting '%s'%s%s%s\n", key,
-            meant == NULL ? "" : "; did you mean '", meant == NULL ? "" : meant,
-            meant == NULL ? "" : "'?");
+    rf_notice("there is no setting '%s'%s%s%s", key, meant == NULL ? "" : "; did you mean '",
+              meant == NULL ? "" : meant, meant == NULL ? "" : "'?");
     return RF_EXIT_NOT_FOUND;
 }
 

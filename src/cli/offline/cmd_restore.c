@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "cli/command/cli.h"
+#include "cli/term/output.h"
 #include "cli/term/progress.h"
 #include "cli/offline/snapshot_map.h"
 #include "format/restored.h"
@@ -114,7 +115,7 @@ int rf_cmd_storage_restore(struct rf_cli *cli)
          .argument = &maps,
     };
     if (cli->data_dir == NULL) {
-        fputs("ringfort: storage restore needs --data-dir DIR, an empty directory\n", stderr);
+        rf_notice("storage restore needs --data-dir DIR, an empty directory");
         return RF_EXIT_USAGE;
     }
     struct rf_result result = rf_restore_run(&restore, &restored);
@@ -122,8 +123,7 @@ int rf_cmd_storage_restore(struct rf_cli *cli)
     rf_buf_fini(&maps.tables);
     rf_buf_fini(&maps.definitions);
     if (!rf_ok(result)) {
-        fprintf(stderr, "ringfort: %s\n",
-                restored.why[0] == 0 ? rf_rc_text(result.rc) : restored.why);
+        rf_notice("%s", restored.why[0] == 0 ? rf_rc_text(result.rc) : restored.why);
         return result.rc == RF_NOT_FOUND ? RF_EXIT_NOT_FOUND : RF_EXIT_FAILED;
     }
     print_restored(cli, &restored);

@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "cli/command/cli.h"
+#include "cli/term/output.h"
 #include "cli/term/progress.h"
 #include "cli/offline/snapshot_items.h"
 #include "format/set.h"
@@ -78,7 +79,7 @@ static int refuse(const char *path, struct rf_result result)
     const char *why = result.rc == RF_CONFLICT    ? "a server uses this directory; stop it first"
                       : result.rc == RF_NOT_FOUND ? "not there, or not a data directory or file"
                                                   : rf_rc_text(result.rc);
-    fprintf(stderr, "ringfort: %s: %s\n", path, why);
+    rf_notice("%s: %s", path, why);
     return result.rc == RF_NOT_FOUND ? RF_EXIT_NOT_FOUND : RF_EXIT_FAILED;
 }
 
@@ -196,7 +197,7 @@ static struct rf_result dump_segment(struct rf_fs fs, const char *path, const ch
     strncat(wal, "/..", sizeof(dir) - strlen(wal) - 1);
     struct rf_result read = rf_identity_read(fs, wal, &identity);
     if (!rf_ok(read)) {
-        fprintf(stderr, "ringfort: %s/identity: a log cannot be read without it\n", wal);
+        rf_notice("%s/identity: a log cannot be read without it", wal);
         return read;
     }
     history.secret = identity.log_secret;
@@ -412,9 +413,8 @@ static int dump_file(const struct rf_cli *cli)
     printf("%s", cli->json ? "]\n" : "");
     rf_buf_fini(&output.line);
     if (result.rc == RF_INVALID_VALUE) {
-        fprintf(
-            stderr,
-            "ringfort: %s: not a name of a data file (*.wal, *.sst, manifest, snapshot, identity); a snapshot's directory needs --items\n",
+        rf_notice(
+            "%s: not a name of a data file (*.wal, *.sst, manifest, snapshot, identity); a snapshot's directory needs --items",
             path);
         return RF_EXIT_USAGE;
     }
@@ -427,9 +427,8 @@ int rf_cmd_storage_dump(struct rf_cli *cli)
         return rf_snapshot_items_print(cli);
     }
     if (cli->n_words != 1 || cli->plugin != NULL || cli->backup.definition != NULL) {
-        fputs(
-            "ringfort: without --items, storage dump takes one file, and neither --plugin nor --definition\n",
-            stderr);
+        rf_notice(
+            "without --items, storage dump takes one file, and neither --plugin nor --definition");
         return RF_EXIT_USAGE;
     }
     return dump_file(cli);

@@ -55,7 +55,7 @@ __attribute__((format(printf, 1, 2))) static bool fail(const char *format, ...)
     va_start(arguments, format);
     vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
-    fprintf(stderr, "ringfort: %s\n", text);
+    rf_notice("%s", text);
     return false;
 }
 
@@ -135,8 +135,7 @@ static void tell_of_gaps(const struct dump *dump)
     for (uint32_t i = 0; i < dump->n_sources; i++) {
         const struct rf_snapshot_manifest *manifest = &dump->sources[i].manifest;
         if (memchr(manifest->incomplete, true, manifest->n_partitions) != NULL) {
-            fprintf(stderr, "ringfort: %s is not complete: its node had lost rows\n",
-                    dump->sources[i].dir);
+            rf_notice("%s is not complete: its node had lost rows", dump->sources[i].dir);
         }
     }
     for (uint32_t i = 0; i < dump->map.n; i++) {
@@ -147,12 +146,12 @@ static void tell_of_gaps(const struct dump *dump)
         }
     }
     if (absent != 0 && absent >= config->write_quorum) {
-        fprintf(stderr,
-                "ringfort: this is the data of %lld of %lld nodes, so %s. Give the snapshots of "
-                "all nodes at once\n",
-                (long long)(owners - absent), (long long)owners,
-                absent >= config->n ? "it may have only a part of the keys"
-                                    : "it may lack writes and deletes that these nodes had missed");
+        rf_notice("this is the data of %lld of %lld nodes, so %s. Give the snapshots of "
+                  "all nodes at once",
+                  (long long)(owners - absent), (long long)owners,
+                  absent >= config->n
+                      ? "it may have only a part of the keys"
+                      : "it may lack writes and deletes that these nodes had missed");
     }
 }
 

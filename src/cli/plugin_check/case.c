@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "cli/term/output.h"
 
 #define SHRINK_S 5       /* seconds */
 #define ELEMENT_DRAWS 3u /* an element of a list takes up to so many draws */
@@ -179,7 +180,7 @@ bool rf_case_save(const struct rf_case *one, const char *path, const char *plugi
 {
     FILE *file = fopen(path, "we");
     if (file == NULL) {
-        fprintf(stderr, "ringfort: cannot write %s: %s\n", path, strerror(errno));
+        rf_notice("cannot write %s: %s", path, strerror(errno));
         return false;
     }
     fprintf(file, "ringfort case 1 %s %" PRIu32 " %" PRIu32, plugin, one->property, one->n);
@@ -189,7 +190,7 @@ bool rf_case_save(const struct rf_case *one, const char *path, const char *plugi
     fputc('\n', file);
     bool written = ferror(file) == 0;
     if (fclose(file) != 0 || !written) {
-        fprintf(stderr, "ringfort: cannot write %s\n", path);
+        rf_notice("cannot write %s", path);
         return false;
     }
     return true;
@@ -210,7 +211,7 @@ bool rf_case_load(struct rf_case *one, const char *path, const char *plugin)
         fclose(file);
     }
     if (!good) {
-        fprintf(stderr, "ringfort: %s is no case of %s\n", path, plugin);
+        rf_notice("%s is no case of %s", path, plugin);
     }
     return good;
 }

@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "cli/plugin_check/closed.h"
 #include "cli/plugin_check/properties.h"
+#include "cli/term/output.h"
 #include "plugins/call/quarantine.h"
 
 struct run {
@@ -196,7 +197,7 @@ static bool run_apart(struct run *run, const struct rf_plugin *plugin,
         _exit(good ? 0 : 1);
     }
     if (child < 0 || waitpid(child, &status, 0) != child) {
-        fprintf(stderr, "ringfort: cannot run the check in a process of its own\n");
+        rf_notice("cannot run the check in a process of its own");
         return false;
     }
     if (!WIFEXITED(status)) {
@@ -221,7 +222,7 @@ bool rf_check_plugin(const struct rf_plugin *plugin, struct rf_plugin_use *use,
                                           : mmap(NULL, sizeof(*run.one), PROT_READ | PROT_WRITE,
                                                  MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     if (shared == MAP_FAILED) {
-        fprintf(stderr, "ringfort: out of memory\n");
+        rf_notice("out of memory");
         return false;
     }
     run.one = shared;

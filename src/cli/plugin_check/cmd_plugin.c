@@ -15,7 +15,7 @@ bool rf_cli_plugin_file(const char *path, struct rf_plugin_file *ret_file)
 {
     char why[512];
     if (!rf_ok(rf_plugin_file_read(path, ret_file, why))) {
-        fprintf(stderr, "ringfort: %s is refused: %s\n", path, why);
+        rf_notice("%s is refused: %s", path, why);
         return false;
     }
     return true;
@@ -101,7 +101,7 @@ static bool parse_options(const struct rf_cli *cli, struct rf_document *document
     for (int i = 1; i < cli->n_words; i++) {
         const char *value = strchr(cli->words[i], '=');
         if (value == NULL) {
-            fprintf(stderr, "ringfort: '%s' is no option; write NAME=VALUE\n", cli->words[i]);
+            rf_notice("'%s' is no option; write NAME=VALUE", cli->words[i]);
             rf_buf_fini(&text);
             return false;
         }
@@ -127,7 +127,7 @@ static struct rf_plugin_use *load(struct rf_registry *registry, const struct rf_
     bool                  given = cli->n_words > 1;
     if (!rf_ok(rf_registry_get(registry, (enum rf_kind)file->notes.note.kind, file->name,
                                ret_plugin, why))) {
-        fprintf(stderr, "ringfort: %s is refused: %s\n", cli->words[0], why);
+        rf_notice("%s is refused: %s", cli->words[0], why);
         return NULL;
     }
     if (!given || parse_options(cli, &document, &problems)) {
@@ -208,7 +208,7 @@ static int check_file(const struct rf_cli *cli)
     }
     struct rf_registry *registry = rf_registry_new(file.dir);
     if (registry == NULL) {
-        fprintf(stderr, "ringfort: out of memory\n");
+        rf_notice("out of memory");
         return RF_EXIT_FAILED;
     }
     bool                  is_engine = file.notes.note.kind == RF_KIND_STORAGE;
@@ -230,7 +230,7 @@ int rf_cmd_plugin_check(struct rf_cli *cli)
         return check_file(cli);
     }
     if (!rf_output_capture()) {
-        fprintf(stderr, "ringfort: cannot collect the report: %s\n", strerror(errno));
+        rf_notice("cannot collect the report: %s", strerror(errno));
         return RF_EXIT_FAILED;
     }
     int code = check_file(cli);

@@ -141,7 +141,7 @@ static bool read_text(const char *path, struct rf_buf *to)
         rf_buf_append(to, part, n);
     }
     if (file == NULL || fclose(file) != 0 || to->failed) {
-        fprintf(stderr, "ringfort: cannot read %s: %s\n", path, strerror(errno));
+        rf_notice("cannot read %s: %s", path, strerror(errno));
         return false;
     }
     rf_buf_append(to, "", 1);
@@ -159,7 +159,7 @@ static bool write_text(const char *path, const char *text)
     FILE *file = fopen(path, "wxe");
     bool  written = file != NULL && fputs(text, file) >= 0;
     if (file == NULL || fclose(file) != 0 || !written) {
-        fprintf(stderr, "ringfort: cannot make %s: %s\n", path, strerror(errno));
+        rf_notice("cannot make %s: %s", path, strerror(errno));
         return false;
     }
     return true;
@@ -182,9 +182,7 @@ static bool has_room(const struct order *order)
         }
         fill_short(file->to, order, to);
         if (lstat(to, &found) == 0) {
-            fprintf(stderr,
-                    "ringfort: cannot make %s: it exists; make the plugin in an empty directory\n",
-                    to);
+            rf_notice("cannot make %s: it exists; make the plugin in an empty directory", to);
             return false;
         }
     }
@@ -228,19 +226,17 @@ static bool choose_templates(const char *kind, const char *language, struct orde
         }
     }
     if (order->kind == NULL) {
-        fprintf(stderr,
-                "ringfort: a plugin is of the kind compaction, conflict, placement, storage or "
-                "hook, not '%s'\n",
-                kind);
+        rf_notice("a plugin is of the kind compaction, conflict, placement, storage or "
+                  "hook, not '%s'",
+                  kind);
         return false;
     }
     if (order->language == NULL) {
-        fprintf(stderr, "ringfort: --language is c, c++ or rust, not '%s'\n", language);
+        rf_notice("--language is c, c++ or rust, not '%s'", language);
         return false;
     }
     if (strcmp(kind, "hook") == 0 && !order->language->has_hooks) {
-        fprintf(stderr, "ringfort: there is no template for a hook in %s; take c or c++\n",
-                language);
+        rf_notice("there is no template for a hook in %s; take c or c++", language);
         return false;
     }
     return true;
@@ -250,10 +246,9 @@ static bool choose_templates(const char *kind, const char *language, struct orde
 static bool take_name(const char *name, struct order *order)
 {
     if (name[0] == 0 || !rf_name_check(name) || strlen(name) > 50) {
-        fprintf(stderr,
-                "ringfort: '%s' is no name for a plugin: letters, digits, '.', '_' and '-', "
-                "at most 50\n",
-                name);
+        rf_notice("'%s' is no name for a plugin: letters, digits, '.', '_' and '-', "
+                  "at most 50",
+                  name);
         return false;
     }
     order->name = name;

@@ -12,6 +12,7 @@
 #include "base/assert.h"
 #include "base/rng.h"
 #include "cli/plugin_check/check.h"
+#include "cli/term/output.h"
 #include "format/set.h"
 #include "hooks/hooks.h"
 #include "io/clock.h"
@@ -219,7 +220,7 @@ bool rf_check_hook(const char *dir, const struct rf_plugin_notes *notes, const v
         good = rf_ok(rf_hooks_start(checking.hooks, &log_run)) && check_rules(&checking);
         rf_hooks_stop(checking.hooks);
     } else {
-        fprintf(stderr, "ringfort: cannot make the files of the check in %s\n", checking.dir);
+        rf_notice("cannot make the files of the check in %s", checking.dir);
     }
     rf_hooks_free(checking.hooks);
     rf_wal_free(checking.wal);

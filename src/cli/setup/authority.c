@@ -5,6 +5,7 @@
 #include <openssl/pem.h>
 
 #include "base/file.h"
+#include "cli/term/output.h"
 
 #define CLOCK_SLACK_S 3600L /* a certificate is valid at once, also where the clock is behind */
 #define SERIAL_BITS 127
@@ -13,8 +14,7 @@ static bool report(bool done, const char *what)
 {
     if (!done) {
         const char *reason = ERR_reason_error_string(ERR_peek_last_error());
-        fprintf(stderr, "ringfort: cannot make %s: %s\n", what,
-                reason == NULL ? "OpenSSL gives no reason" : reason);
+        rf_notice("cannot make %s: %s", what, reason == NULL ? "OpenSSL gives no reason" : reason);
     }
     return done;
 }
@@ -58,7 +58,7 @@ static FILE *open_pem(const char *path, enum rf_file_content content)
     char  why[RF_FILE_WHY];
     FILE *file = rf_file_open(path, content, why);
     if (file == NULL) {
-        fprintf(stderr, "ringfort: cannot read %s: %s\n", path, why);
+        rf_notice("cannot read %s: %s", path, why);
     }
     return file;
 }
@@ -67,7 +67,7 @@ static void *close_pem(FILE *file, const char *path, void *read, const char *wha
 {
     fclose(file);
     if (read == NULL) {
-        fprintf(stderr, "ringfort: %s has no %s in PEM form\n", path, what);
+        rf_notice("%s has no %s in PEM form", path, what);
     }
     return read;
 }
@@ -163,7 +163,7 @@ bool rf_authority_load(struct rf_authority *authority, const char *dir)
     authority->key = authority->certificate == NULL ? NULL : load_key(key.text);
     if (authority->key != NULL &&
         X509_check_private_key(authority->certificate, authority->key) != 1) {
-        fprintf(stderr, "ringfort: %s is not the key of %s\n", key.text, certificate.text);
+        rf_notice("%s is not the key of %s", key.text, certificate.text);
         return false;
     }
     return authority->key != NULL;
@@ -206,7 +206,7 @@ static bool is_current(const struct rf_authority *authority)
 {
     bool current = X509_cmp_current_time(X509_get0_notAfter(authority->certificate)) > 0;
     if (!current) {
-        fputs("ringfort: the authority has expired; run `ringfort cert renew ca` first\n", stderr);
+        rf_notice("the authority has expired; run `ringfort cert renew ca` first");
     }
     return current;
 }

@@ -7,6 +7,7 @@
 #include "cli/command/cli.h"
 #include "cli/command/options.h"
 #include "cli/setup/site.h"
+#include "cli/term/output.h"
 
 #define AUTHORITY "ca" /* its name on the command line */
 
@@ -78,10 +79,8 @@ static void print_table(json_t *list)
 
 static int refuse_name(const struct rf_site *site, const char *name)
 {
-    fprintf(
-        stderr,
-        "ringfort: no certificate was issued for '%s'; `ringfort cert ls --dir %s` lists the names\n",
-        name, site->dir);
+    rf_notice("no certificate was issued for '%s'; `ringfort cert ls --dir %s` lists the names",
+              name, site->dir);
     return RF_EXIT_NOT_FOUND;
 }
 
@@ -179,9 +178,8 @@ static int add_node(const struct rf_cli *cli, struct rf_site *site, struct rf_si
         choose_port(site, node, neighbours);
     }
     if (access(rf_path("%s/%s/node.key", site->dir, node->name).text, F_OK) == 0) {
-        fprintf(
-            stderr,
-            "ringfort: %s/%s has the key of another node; move that folder away, or choose another name\n",
+        rf_notice(
+            "%s/%s has the key of another node; move that folder away, or choose another name",
             site->dir, node->name);
         return RF_EXIT_FAILED;
     }
@@ -209,8 +207,7 @@ static int make_node(const struct rf_cli *cli, struct rf_site *site, json_t *cha
     const char *name = known == NULL ? node.name : cli->words[0];
     known = rf_issued_newest(&site->issued, name);
     if (known != NULL && known->role[0] != 0) {
-        fprintf(stderr, "ringfort: '%s' is the name of a client; give the node another one\n",
-                name);
+        rf_notice("'%s' is the name of a client; give the node another one", name);
         return RF_EXIT_USAGE;
     }
     int code = known == NULL ? add_node(cli, site, &node)
@@ -230,9 +227,8 @@ static int make_client(const struct rf_cli *cli, struct rf_site *site, json_t *c
     }
     const struct rf_issued_certificate *one = rf_issued_newest(&site->issued, name);
     if (strcmp(name, AUTHORITY) == 0 || (one != NULL && (one->role[0] == 0 || !one->revoked))) {
-        fprintf(
-            stderr,
-            "ringfort: the name '%s' is taken; choose another one with --name, or see `ringfort cert renew` and `cert revoke`\n",
+        rf_notice(
+            "the name '%s' is taken; choose another one with --name, or see `ringfort cert renew` and `cert revoke`",
             name);
         return RF_EXIT_FAILED;
     }
@@ -273,9 +269,8 @@ static bool renew_authority(const struct rf_cli *cli, struct rf_site *site)
     }
     if (ASN1_TIME_compare(X509_get0_notAfter(renewed),
                           X509_get0_notAfter(site->authority.certificate)) < 0) {
-        fputs(
-            "ringfort: the authority would end earlier than it does, and all its certificates with it; give more --days\n",
-            stderr);
+        rf_notice(
+            "the authority would end earlier than it does, and all its certificates with it; give more --days");
         X509_free(renewed);
         return false;
     }
@@ -302,9 +297,8 @@ static int check_renewable(const struct rf_cli *cli, const struct rf_site *site)
             return refuse_name(site, cli->words[i]);
         }
         if (one != NULL && one->revoked) {
-            fprintf(
-                stderr,
-                "ringfort: the certificate of %s is revoked, and a renewal would let its key in again; `ringfort cert %s` makes a new key\n",
+            rf_notice(
+                "the certificate of %s is revoked, and a renewal would let its key in again; `ringfort cert %s` makes a new key",
                 one->name, one->role[0] == 0 ? "node" : "client");
             return RF_EXIT_FAILED;
         }

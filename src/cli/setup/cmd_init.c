@@ -6,6 +6,7 @@
 #include "cli/command/cli.h"
 #include "cli/command/options.h"
 #include "cli/setup/site.h"
+#include "cli/term/output.h"
 
 #define PACKAGE_PLUGINS "/usr/lib/ringfort/plugins"
 #define PLAIN_IN_SHELL "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-"
@@ -34,7 +35,7 @@ static bool take_nodes(const struct rf_cli *cli, struct rf_site_node *nodes, int
         }
         for (int other = 0; other < i; other++) {
             if (strcasecmp(nodes[i].name, nodes[other].name) == 0) {
-                fprintf(stderr, "ringfort: the node '%s' is named twice\n", nodes[i].name);
+                rf_notice("the node '%s' is named twice", nodes[i].name);
                 return false;
             }
             if (strcasecmp(nodes[i].host, nodes[other].host) == 0) {
@@ -50,9 +51,8 @@ static bool take_nodes(const struct rf_cli *cli, struct rf_site_node *nodes, int
         }
         const struct rf_site_node *other = find_collision(nodes, n, i);
         if (other != NULL) {
-            fprintf(
-                stderr,
-                "ringfort: %s and %s would use the same port of %s; each node needs its port and the next one\n",
+            rf_notice(
+                "%s and %s would use the same port of %s; each node needs its port and the next one",
                 nodes[i].name, other->name, other->host);
             return false;
         }
@@ -80,8 +80,7 @@ static bool take_settings(const struct rf_cli *cli, const struct rf_site_node *n
         return false;
     }
     if (data_dir[0] == 0 || strlen(data_dir) > RF_PATH_MAX - sizeof(nodes->name)) {
-        fprintf(stderr, "ringfort: --data-dir must have 1 to %zu bytes\n",
-                RF_PATH_MAX - sizeof(nodes->name));
+        rf_notice("--data-dir must have 1 to %zu bytes", RF_PATH_MAX - sizeof(nodes->name));
         return false;
     }
     *settings =
@@ -194,9 +193,8 @@ static int write_cluster(const struct rf_cli *cli, const struct rf_site_settings
         print_steps(&site, nodes, n);
     }
     if (code == RF_EXIT_OK && n < 3) {
-        fprintf(
-            stderr,
-            "ringfort: warning: with %s, requests fail while a node is down; three nodes survive the loss of one\n",
+        rf_notice(
+            "warning: with %s, requests fail while a node is down; three nodes survive the loss of one",
             n == 1 ? "one node" : "two nodes");
     }
     rf_site_close(&site);
@@ -208,9 +206,7 @@ int rf_cmd_init(struct rf_cli *cli)
     struct rf_site_settings settings;
     int                     n = cli->n_words - 1;
     if (strchr(cli->words[0], '=') != NULL) {
-        fputs(
-            "ringfort: the name of the cluster comes first, as in: ringfort init prod n1=10.0.0.1\n",
-            stderr);
+        rf_notice("the name of the cluster comes first, as in: ringfort init prod n1=10.0.0.1");
         return RF_EXIT_USAGE;
     }
     struct rf_site_node *nodes = calloc((size_t)n, sizeof(*nodes));

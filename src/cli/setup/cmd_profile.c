@@ -8,14 +8,14 @@
 
 #include "base/name.h"
 #include "cli/setup/profile.h"
+#include "cli/term/output.h"
 
 /* False: a message was printed. */
 static bool make_directory(void)
 {
     struct rf_path dir = rf_profile_directory();
     if (dir.text[0] == 0) {
-        fputs("ringfort: profiles are kept under $XDG_CONFIG_HOME or $HOME, and neither is set\n",
-              stderr);
+        rf_notice("profiles are kept under $XDG_CONFIG_HOME or $HOME, and neither is set");
         return false;
     }
     return rf_save_directory(dir);
@@ -29,7 +29,7 @@ static bool append_path(struct rf_buf *text, const char *key, const char *path)
         return true;
     }
     if (realpath(path, real) == NULL) {
-        fprintf(stderr, "ringfort: cannot find %s: %s\n", path, strerror(errno));
+        rf_notice("cannot find %s: %s", path, strerror(errno));
         return false;
     }
     rf_append(text, "%s: ", key);
@@ -76,9 +76,8 @@ int rf_cmd_profile_save(struct rf_cli *cli)
     const char           *name = cli->words[0];
     struct rf_path        path = rf_profile_path(name);
     if (name[0] == 0 || !rf_name_check(name) || strcmp(path.text, name) == 0) {
-        fprintf(
-            stderr,
-            "ringfort: '%s' cannot be the name of a profile: a name has letters, digits and ._-, and no ending such as .yaml\n",
+        rf_notice(
+            "'%s' cannot be the name of a profile: a name has letters, digits and ._-, and no ending such as .yaml",
             name);
         return RF_EXIT_USAGE;
     }
@@ -105,22 +104,19 @@ int rf_cmd_profile_use(struct rf_cli *cli)
     }
     bool exists = lstat(link.text, &found) == 0;
     if (exists && !S_ISLNK(found.st_mode) && strcmp(cli->words[0], RF_PROFILE_DEFAULT) != 0) {
-        fprintf(
-            stderr,
-            "ringfort: %s is a profile itself, and would be lost; give that file another name first\n",
-            link.text);
+        rf_notice("%s is a profile itself, and would be lost; give that file another name first",
+                  link.text);
         return RF_EXIT_FAILED;
     }
     if ((!exists || S_ISLNK(found.st_mode)) &&
         ((exists && unlink(link.text) != 0) || symlink(profile.path.text, link.text) != 0)) {
-        fprintf(stderr, "ringfort: cannot write %s: %s\n", link.text, strerror(errno));
+        rf_notice("cannot write %s: %s", link.text, strerror(errno));
         return RF_EXIT_FAILED;
     }
     if (getenv("RINGFORT_URL") != NULL || getenv("RINGFORT_CA") != NULL ||
         getenv("RINGFORT_TOKEN") != NULL || getenv("RINGFORT_PROFILE") != NULL) {
-        fputs(
-            "ringfort: warning: variables of this shell come before the profile: unset RINGFORT_URL RINGFORT_CA RINGFORT_TOKEN RINGFORT_PROFILE\n",
-            stderr);
+        rf_notice(
+            "warning: variables of this shell come before the profile: unset RINGFORT_URL RINGFORT_CA RINGFORT_TOKEN RINGFORT_PROFILE");
     }
     return print_file(cli, "the default profile is", profile.path.text);
 }

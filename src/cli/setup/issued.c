@@ -6,6 +6,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "cli/term/output.h"
+
 /* The files are numbered from 1, in the order of issue. */
 static struct rf_path path_of(const struct rf_issued *issued, size_t index)
 {
@@ -31,7 +33,7 @@ static bool append(struct rf_issued *issued, X509 *certificate)
     struct rf_issued_certificate *list = realloc(issued->list, (issued->n + 1) * sizeof(*list));
     X509_REVOKED                 *entry = NULL;
     if (list == NULL) {
-        fputs("ringfort: there is not enough memory\n", stderr);
+        rf_notice("there is not enough memory");
         X509_free(certificate);
         return false;
     }
@@ -63,9 +65,8 @@ static bool is_complete(const struct rf_issued *issued)
         closedir(dir);
     }
     if (dir == NULL || n != issued->n) {
-        fprintf(
-            stderr,
-            "ringfort: %s is missing, so the record of certificates is incomplete; restore it from a backup\n",
+        rf_notice(
+            "%s is missing, so the record of certificates is incomplete; restore it from a backup",
             path_of(issued, issued->n).text);
     }
     return dir != NULL && n == issued->n;

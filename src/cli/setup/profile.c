@@ -10,6 +10,7 @@
 
 #include "base/file.h"
 #include "cli/command/options.h"
+#include "cli/term/output.h"
 
 #define AT(field) (uint32_t) offsetof(struct rf_profile, field)
 #define START RF_EFFECT_AT_START
@@ -81,14 +82,11 @@ static void report_missing(const char *path)
     int     why = errno;
     ssize_t size = readlink(path, target, sizeof(target));
     if (size > 0) {
-        fprintf(
-            stderr,
-            "ringfort: the profile %s leads to %.*s: %s. Choose another one with `ringfort profile use`, or delete the link\n",
+        rf_notice(
+            "the profile %s leads to %.*s: %s. Choose another one with `ringfort profile use`, or delete the link",
             path, (int)size, target, strerror(why));
     } else {
-        fprintf(stderr,
-                "ringfort: there is no profile %s; `ringfort profile ls` lists the saved ones\n",
-                path);
+        rf_notice("there is no profile %s; `ringfort profile ls` lists the saved ones", path);
     }
 }
 
@@ -141,8 +139,7 @@ static bool fill_from(struct rf_cli *cli, struct source source)
 {
     if (cli->n_urls == 0 && or_null(source.urls) != NULL &&
         !rf_options_add_urls(cli, source.urls)) {
-        fprintf(stderr, "ringfort: %s must have 1 to %d URLs like https://host:7443\n", source.name,
-                RF_URLS_MAX);
+        rf_notice("%s must have 1 to %d URLs like https://host:7443", source.name, RF_URLS_MAX);
         return false;
     }
     cli->ca = cli->ca != NULL ? cli->ca : or_null(source.ca);
@@ -237,8 +234,7 @@ static bool fill_from_profile(struct rf_cli *cli, struct rf_path path)
 static bool finish(struct rf_cli *cli)
 {
     if (cli->client_key != NULL && cli->client_cert == NULL) {
-        fputs("ringfort: there is a client key, but no certificate; name it with --client-cert\n",
-              stderr);
+        rf_notice("there is a client key, but no certificate; name it with --client-cert");
         return false;
     }
     return (cli->n_urls != 0 || rf_options_add_urls(cli, "https://127.0.0.1:7443")) &&

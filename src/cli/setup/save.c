@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/term/output.h"
 #include "http/json.h"
 
 static bool skips_syncs;
@@ -53,7 +54,7 @@ bool rf_save(struct rf_path path, struct rf_slice content, unsigned mode)
     bool           saved =
         fd >= 0 && fill(fd, path.text, content, mode) && rename(temporary.text, path.text) == 0;
     if (!saved) {
-        fprintf(stderr, "ringfort: cannot write %s: %s\n", path.text, strerror(errno));
+        rf_notice("cannot write %s: %s", path.text, strerror(errno));
     }
     if (fd >= 0) {
         close(fd);
@@ -67,7 +68,7 @@ bool rf_save(struct rf_path path, struct rf_slice content, unsigned mode)
 bool rf_save_text(struct rf_path path, struct rf_buf *text, unsigned mode)
 {
     if (text->failed) {
-        fputs("ringfort: there is not enough memory\n", stderr);
+        rf_notice("there is not enough memory");
     }
     bool saved = !text->failed && rf_save(path, rf_buf_slice(text), mode);
     rf_buf_fini(text);
@@ -90,7 +91,7 @@ bool rf_save_directory(struct rf_path path)
     }
     if (mkdir(path.text, 0700) != 0 &&
         (errno != EEXIST || stat(path.text, &found) != 0 || !S_ISDIR(found.st_mode))) {
-        fprintf(stderr, "ringfort: cannot make the directory %s: %s\n", path.text, strerror(errno));
+        rf_notice("cannot make the directory %s: %s", path.text, strerror(errno));
         return false;
     }
     return true;

@@ -12,6 +12,7 @@
 #include "base/file.h"
 #include "base/hex.h"
 #include "base/name.h"
+#include "cli/term/output.h"
 #include "io/listener.h"
 
 #define AT(field) (uint32_t) offsetof(struct rf_site_settings, field)
@@ -41,9 +42,8 @@ bool rf_site_check_name(const char *what, const char *name)
 {
     bool good = name[0] != 0 && strlen(name) < 64 && rf_name_check(name);
     if (!good) {
-        fprintf(
-            stderr,
-            "ringfort: '%s' cannot be the name of %s: a name has 1 to 63 letters, digits and ._-, and begins with neither . nor -\n",
+        rf_notice(
+            "'%s' cannot be the name of %s: a name has 1 to 63 letters, digits and ._-, and begins with neither . nor -",
             name, what);
     }
     return good;
@@ -62,9 +62,7 @@ static bool check_host(const char *host, bool wildcard)
 {
     bool any = strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0;
     if (any || !is_host(wildcard && strncmp(host, "*.", 2) == 0 ? host + 2 : host)) {
-        fprintf(stderr,
-                "ringfort: '%s' is not a DNS name or IP address under which others reach a node\n",
-                host);
+        rf_notice("'%s' is not a DNS name or IP address under which others reach a node", host);
         return false;
     }
     return true;
@@ -73,7 +71,7 @@ static bool check_host(const char *host, bool wildcard)
 bool rf_site_check_hosts(const char *hosts)
 {
     if (strlen(hosts) > RF_PATH_MAX) {
-        fprintf(stderr, "ringfort: the list of hosts has more than %u bytes\n", RF_PATH_MAX);
+        rf_notice("the list of hosts has more than %u bytes", RF_PATH_MAX);
         return false;
     }
     bool good = true;
@@ -127,9 +125,8 @@ bool rf_site_node_parse(const char *word, struct rf_site_node *ret_node)
     }
     const char *host = address == NULL ? NULL : split_port(address, &node.port);
     if (host == NULL || (rack != NULL && rf_is_ip_address(rack))) { /* root@10.0.0.1, as for ssh */
-        fprintf(
-            stderr,
-            "ringfort: '%s' is not a node; write NAME=HOST, as in n1=10.0.0.1, n2=db2.example.com:7443 or n3=10.0.0.3@zone-b\n",
+        rf_notice(
+            "'%s' is not a node; write NAME=HOST, as in n1=10.0.0.1, n2=db2.example.com:7443 or n3=10.0.0.3@zone-b",
             word);
         return false;
     }
@@ -138,16 +135,13 @@ bool rf_site_node_parse(const char *word, struct rf_site_node *ret_node)
         return false;
     }
     if (strlen(host) >= sizeof(node.host)) {
-        fprintf(stderr, "ringfort: the host of a node has at most %zu characters\n",
-                sizeof(node.host) - 1);
+        rf_notice("the host of a node has at most %zu characters", sizeof(node.host) - 1);
         return false;
     }
     for (size_t i = 0; i < sizeof(taken) / sizeof(taken[0]); i++) {
         if (strcmp(name, taken[i]) == 0) {
-            fprintf(
-                stderr,
-                "ringfort: the directory needs the name '%s' for itself; give the node another one\n",
-                name);
+            rf_notice("the directory needs the name '%s' for itself; give the node another one",
+                      name);
             return false;
         }
     }
@@ -172,7 +166,7 @@ static bool lock(struct rf_site *site)
 {
     site->lock_fd = open(site->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (site->lock_fd < 0 || flock(site->lock_fd, LOCK_EX) != 0) {
-        fprintf(stderr, "ringfort: cannot open the directory %s: %s\n", site->dir, strerror(errno));
+        rf_notice("cannot open the directory %s: %s", site->dir, strerror(errno));
         return false;
     }
     return true;
@@ -190,9 +184,8 @@ static bool check_empty(const char *path)
         closedir(dir);
     }
     if (!empty) {
-        fprintf(
-            stderr,
-            "ringfort: %s is not empty, and nothing in it was changed. Name a new directory with --dir; `ringfort cert node` adds a node to an existing one\n",
+        rf_notice(
+            "%s is not empty, and nothing in it was changed. Name a new directory with --dir; `ringfort cert node` adds a node to an existing one",
             path);
     }
     return empty;
@@ -234,7 +227,7 @@ bool rf_site_save_token(const char *dir, const char *id, const char *end)
     struct rf_buf token = {0};
     struct rf_buf tokens = {0};
     if (RAND_priv_bytes(secret, sizeof(secret)) != 1) {
-        fputs("ringfort: the system gives no random numbers\n", stderr);
+        rf_notice("the system gives no random numbers");
         return false;
     }
     rf_hex_write(secret, sizeof(secret), digits);
@@ -273,10 +266,8 @@ static bool load_settings(struct rf_site *site)
     struct rf_problems problems = {0};
     struct rf_document document = {0};
     if (access(path.text, F_OK) != 0) {
-        fprintf(
-            stderr,
-            "ringfort: there is no %s; name the directory that `ringfort init` has written with --dir\n",
-            path.text);
+        rf_notice("there is no %s; name the directory that `ringfort init` has written with --dir",
+                  path.text);
         return false;
     }
     bool good =
@@ -432,7 +423,7 @@ static bool copy_tokens(const struct rf_site *site, const char *folder)
     char           why[RF_FILE_WHY];
     FILE          *file = rf_file_open(from.text, RF_FILE_SECRET, why);
     if (file == NULL) {
-        fprintf(stderr, "ringfort: cannot read %s: %s\n", from.text, why);
+        rf_notice("cannot read %s: %s", from.text, why);
         return false;
     }
     for (int c = 0; (c = getc(file)) != EOF;) {

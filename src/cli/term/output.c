@@ -1,4 +1,4 @@
-#define _GNU_SOURCE /* fopencookie, memfd_create */
+#define _GNU_SOURCE /* fopencookie, memfd_create, vasprintf */
 #include "cli/term/output.h"
 
 #include <errno.h>
@@ -256,10 +256,14 @@ const char *rf_output_size(char ret_text[32], uint64_t bytes)
 
 void rf_notice(const char *format, ...)
 {
-    char    text[4096];
+    char   *text = NULL;
     va_list arguments;
     va_start(arguments, format);
-    vsnprintf(text, sizeof(text), format, arguments);
+    if (vasprintf(&text, format, arguments) < 0) {
+        text = NULL;
+    }
     va_end(arguments);
-    fprintf(stderr, "ringfort: %s\n", text);
+    /* In one piece, so that threads do not mix their lines, and no secret is cut before it is hidden. */
+    fprintf(stderr, "ringfort: %s\n", text == NULL ? "there is not enough memory" : text);
+    free(text);
 }

@@ -27,7 +27,7 @@ void rf_output_captured(struct rf_buf *text);
 /* Writes the rest of standard output. False: some of it could not be written; errno says why. */
 bool rf_output_finish(void);
 
-/* Prints a sentence to standard error. Thread: any. */
+/* Prints a sentence to standard error, behind the program's name and with a newline. Thread: any. */
 void rf_notice(const char *format, ...) __attribute__((format(printf, 1, 2)));
 /* Writes "512 bytes", "1.5 KiB" …, and returns the text. Thread: any. */
 const char *rf_output_size(char ret_text[32], uint64_t bytes);
