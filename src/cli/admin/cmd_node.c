@@ -181,16 +181,16 @@ int rf_cmd_events(struct rf_cli *cli)
     int                   code = RF_EXIT_USAGE;
     cli->prints_lines = true;
     if (rf_ok(rf_cli_client(cli, cli->url_at, SILENCE_MS, &client))) {
-        snprintf(client.why, sizeof(client.why),
-                 "the node sends no further events: it stops, or rights have changed");
+        rf_err_set(&client.error, RF_IO_ERROR,
+                   "the node sends no further events: it stops, or rights have changed");
         bool answered = rf_ok(rf_http_client_follow(&client.http, "/admin/v1/events", print_events,
-                                                    &printer, &client.result, client.why));
+                                                    &printer, &client.result, &client.error));
         code = answered && client.result.status != 200 ? rf_cli_problem(cli, &client.result)
                                                        : RF_EXIT_UNAVAILABLE;
         rf_node_client_fini(&client);
     }
     if (code == RF_EXIT_USAGE || code == RF_EXIT_UNAVAILABLE) {
-        rf_notice("%s", client.why);
+        rf_notice("%s", client.error.text);
     }
     rf_buf_fini(&printer.kept);
     return code;

@@ -28,7 +28,7 @@ bool rf_ask(struct rf_worker *worker, struct rf_node_request request)
     struct rf_node_client *client = &worker->client;
     request.is_repeatable = true;
     return (rf_node_client_send(client, &request) && client->result.status / 100 == 2) ||
-           (rf_crew_goes_on(worker) && RF_FAIL(worker->why, "%s", client->why));
+           (rf_crew_goes_on(worker) && RF_FAIL(worker->why, "%s", client->error.text));
 }
 
 bool rf_ask_get(struct rf_worker *worker, const char *target)
@@ -64,7 +64,7 @@ json_t *rf_ask_connect(struct rf_worker *main_worker)
     for (uint32_t i = 0; i < crew->n_workers; i++) {
         struct rf_node_client *client = &crew->workers[i].client;
         if (!rf_ok(rf_cli_client(crew->cli, i, TIMEOUT_MS, client))) {
-            rf_why_write(main_worker->why, "%s", client->why);
+            rf_why_write(main_worker->why, "%s", client->error.text);
             crew->exit_code = RF_EXIT_USAGE;
             return NULL;
         }

@@ -29,7 +29,7 @@ struct exchange {
 };
 
 struct rf_result rf_http_client_point(struct rf_http_client *client, const char *url,
-                                      char ret_why[256])
+                                      struct rf_err *error)
 {
     client->socket_path = strncmp(url, "unix:", 5) == 0 ? url + 5 : NULL;
     if (client->socket_path != NULL) {
@@ -38,28 +38,31 @@ struct rf_result rf_http_client_point(struct rf_http_client *client, const char 
         char shown[1024];
         snprintf(shown, sizeof(shown), "%s", url);
         rf_text_hide_secrets(shown, strlen(shown));
-        snprintf(ret_why, 256, "'%.150s' is not an address like https://host:7443", shown);
-        return rf_result(RF_INVALID_VALUE);
+        return rf_err_set(error, RF_INVALID_VALUE,
+                          "'%.150s' is not an address like https://host:7443", shown);
     }
     return rf_result(RF_OK);
 }
 
 struct rf_result rf_http_client_init(struct rf_http_client *client, const char *url,
                                      struct rf_http_access access, uint32_t timeout_ms,
-                                     char ret_why[256])
+                                     struct rf_err *error)
 {
     SSL_CTX *context = NULL;
+    char     why[256];
     access.key = access.key == NULL ? access.cert : access.key;
     *client = (struct rf_http_client){.access = access, .timeout_ms = timeout_ms};
-    RF_TRY(rf_http_client_point(client, url, ret_why));
+    RF_TRY(rf_http_client_point(client, url, error));
     /* libcurl would find a bad file only when it connects, and would not say what is wrong with it. */
-    RF_TRY(
-        rf_tls_context(RF_TLS_HTTPS_CLIENT, access.ca, access.cert, access.key, &context, ret_why));
+    struct rf_result read =
+        rf_tls_context(RF_TLS_HTTPS_CLIENT, access.ca, access.cert, access.key, &context, why);
+    if (!rf_ok(read)) {
+        return rf_err_set(error, read.rc, "%s", why);
+    }
     SSL_CTX_free(context);
     client->curl = curl_easy_init();
     if (client->curl == NULL) {
-        snprintf(ret_why, 256, "libcurl does not start");
-        return rf_result(RF_NO_MEMORY);
+        return rf_err_set(error, RF_NO_MEMORY, "libcurl does not start");
     }
     return rf_result(RF_OK);
 }
@@ -223,7 +226,7 @@ static bool is_proxy_set(void)
     return false;
 }
 
-static void explain(const struct exchange *exchange, CURLcode code, char why[256])
+static void explain(const struct exchange *exchange, CURLcode code, struct rf_err *error)
 {
     const struct rf_http_client *client = exchange->client;
     const char *detail = exchange->error[0] != 0 ? exchange->error : curl_easy_strerror(code);
@@ -234,28 +237,29 @@ static void explain(const struct exchange *exchange, CURLcode code, char why[256
     curl_easy_getinfo(client->curl, CURLINFO_OS_ERRNO, &os_errno);
     os_errno = exchange->socket_errno != 0 ? exchange->socket_errno : os_errno;
     if (client->socket_path != NULL && code == CURLE_COULDNT_CONNECT && !exchange->result->sent) {
-        snprintf(why, 256, "cannot connect to %.180s: %s", client->socket_path,
-                 strerror((int)os_errno));
+        rf_err_set(error, RF_IO_ERROR, "cannot connect to %s: %s", client->socket_path,
+                   strerror((int)os_errno));
     } else if (tls) {
-        snprintf(why, 256, "TLS with %.80s failed: %.150s", client->address, detail);
+        rf_err_set(error, RF_IO_ERROR, "TLS with %s failed: %s", client->address, detail);
     } else if (exchange->has_head) {
-        snprintf(why, 256, "the answer of %.100s is incomplete", client->address);
+        rf_err_set(error, RF_IO_ERROR, "the answer of %s is incomplete", client->address);
     } else if (exchange->result->sent && exchange->timed_out) {
-        snprintf(why, 256, "%.100s has not answered within %u s", client->address,
-                 client->timeout_ms / 1000);
+        rf_err_set(error, RF_IO_ERROR, "%s has not answered within %u s", client->address,
+                   client->timeout_ms / 1000);
     } else if (exchange->result->sent) {
-        snprintf(why, 256, "%.100s closed the connection without an answer", client->address);
+        rf_err_set(error, RF_IO_ERROR, "%s closed the connection without an answer",
+                   client->address);
     } else if (proxied) {
-        snprintf(why, 256,
-                 "cannot connect to %.70s: %.110s; a proxy is set, see https_proxy and no_proxy",
-                 client->address, detail);
+        rf_err_set(error, RF_IO_ERROR,
+                   "cannot connect to %s: %s; a proxy is set, see https_proxy and no_proxy",
+                   client->address, detail);
     } else if (code == CURLE_COULDNT_RESOLVE_HOST) {
-        snprintf(why, 256, "cannot find the address of %.200s", client->address);
+        rf_err_set(error, RF_IO_ERROR, "cannot find the address of %s", client->address);
     } else {
-        snprintf(why, 256, "cannot connect to %.100s: %.120s", client->address,
-                 exchange->timed_out || code == CURLE_OPERATION_TIMEDOUT ? strerror(ETIMEDOUT)
-                 : os_errno != 0                                         ? strerror((int)os_errno)
-                                                                         : detail);
+        rf_err_set(error, RF_IO_ERROR, "cannot connect to %s: %s", client->address,
+                   exchange->timed_out || code == CURLE_OPERATION_TIMEDOUT ? strerror(ETIMEDOUT)
+                   : os_errno != 0                                         ? strerror((int)os_errno)
+                                                                           : detail);
     }
 }
 
@@ -300,7 +304,7 @@ static CURLcode perform(struct exchange *exchange, const struct rf_http_call *ca
 }
 
 static struct rf_result exchange_with(struct exchange *exchange, const struct rf_http_call *call,
-                                      char ret_why[256])
+                                      struct rf_err *error)
 {
     struct rf_http_result *result = exchange->result;
     curl_off_t             retry_after_s = 0;
@@ -310,7 +314,7 @@ static struct rf_result exchange_with(struct exchange *exchange, const struct rf
     CURLcode code = perform(exchange, call);
     long     status = status_of(exchange->client->curl);
     if (code != CURLE_OK && !(exchange->take != NULL && status == 200)) {
-        explain(exchange, code, ret_why);
+        explain(exchange, code, error);
         return rf_result(RF_IO_ERROR);
     }
     curl_easy_getinfo(exchange->client->curl, CURLINFO_RETRY_AFTER, &retry_after_s);
@@ -321,17 +325,17 @@ static struct rf_result exchange_with(struct exchange *exchange, const struct rf
 }
 
 struct rf_result rf_http_client_do(struct rf_http_client *client, const struct rf_http_call *call,
-                                   struct rf_http_result *result, char ret_why[256])
+                                   struct rf_http_result *result, struct rf_err *error)
 {
     struct exchange exchange = {.client = client, .result = result};
-    return exchange_with(&exchange, call, ret_why);
+    return exchange_with(&exchange, call, error);
 }
 
 struct rf_result rf_http_client_follow(struct rf_http_client *client, const char *target,
                                        bool (*take)(struct rf_slice bytes, void *user), void *user,
-                                       struct rf_http_result *result, char ret_why[256])
+                                       struct rf_http_result *result, struct rf_err *error)
 {
     struct exchange exchange = {.client = client, .result = result, .take = take, .user = user};
     return exchange_with(&exchange, &(struct rf_http_call){.method = "GET", .target = target},
-                         ret_why);
+                         error);
 }

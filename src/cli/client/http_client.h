@@ -3,7 +3,7 @@
 #define RF_CLI_CLIENT_HTTP_CLIENT_H
 
 #include "base/buf.h"
-#include "base/rc.h"
+#include "base/error.h"
 
 /* Whom the client trusts, and how it proves who it is. Each may be NULL; all are borrowed. */
 struct rf_http_access {
@@ -43,22 +43,22 @@ struct rf_http_result {
  * RF_OK; RF_INVALID_VALUE, RF_CONFIG_INVALID or RF_NO_MEMORY with a sentence. */
 RF_CHECKED struct rf_result rf_http_client_init(struct rf_http_client *client, const char *url,
                                                 struct rf_http_access access, uint32_t timeout_ms,
-                                                char ret_why[256]);
+                                                struct rf_err *error);
 void                        rf_http_client_fini(struct rf_http_client *client);
 /* Further requests go to `url`. RF_OK; RF_INVALID_VALUE with a sentence. */
 RF_CHECKED struct rf_result rf_http_client_point(struct rf_http_client *client, const char *url,
-                                                 char ret_why[256]);
+                                                 struct rf_err *error);
 
 /* RF_OK whatever the status; RF_IO_ERROR with a sentence when there was no answer. The result's body is cleared first; the caller frees it. */
 RF_CHECKED struct rf_result rf_http_client_do(struct rf_http_client     *client,
                                               const struct rf_http_call *call,
-                                              struct rf_http_result *result, char ret_why[256]);
+                                              struct rf_http_result *result, struct rf_err *error);
 
 /* A GET whose answer lasts until the server closes the connection. With status 200, `take` gets each piece of the body, and returns
  * whether it wants more. Another answer is in `result`. Results as of rf_http_client_do. */
 RF_CHECKED struct rf_result rf_http_client_follow(struct rf_http_client *client, const char *target,
                                                   bool (*take)(struct rf_slice bytes, void *user),
                                                   void *user, struct rf_http_result *result,
-                                                  char ret_why[256]);
+                                                  struct rf_err *error);
 
 #endif

@@ -28,7 +28,7 @@ struct attempt {
     struct rf_http_result result;
     enum ending           ending;
     uint32_t              patience_s; /* with this kind of failure */
-    char                  why[1024];
+    struct rf_err         error;
 };
 
 struct rf_result rf_node_client_init(struct rf_node_client *client, struct rf_http_access access,
@@ -36,10 +36,10 @@ struct rf_result rf_node_client_init(struct rf_node_client *client, struct rf_ht
 {
     /* A wrong URL must not stay unnoticed until a node fails. */
     for (uint32_t i = 0; i < client->n_urls; i++) {
-        RF_TRY(rf_http_client_point(&client->http, client->urls[i], client->why));
+        RF_TRY(rf_http_client_point(&client->http, client->urls[i], &client->error));
     }
     RF_TRY(rf_http_client_init(&client->http, client->urls[client->url_at], access, timeout_ms,
-                               client->why));
+                               &client->error));
     client->http.is_cancelled = rf_is_interrupted;
     return rf_result(RF_OK);
 }
@@ -83,11 +83,11 @@ static void judge_failure(struct rf_node_client *client, const struct rf_node_re
     bool lasts = status == 500 || status == 507 || has_code(problem, RF_PLUGIN_OFF) ||
                  has_code(problem, RF_TABLE_RESTORING);
     if (is_of_node) {
-        snprintf(attempt->why, sizeof(attempt->why), "%s (%s)", detail, code);
+        rf_err_set(&attempt->error, RF_IO_ERROR, "%s (%s)", detail, code);
     } else {
-        snprintf(attempt->why, sizeof(attempt->why),
-                 "the answer of %s (status %u) is not that of a node", client->http.address,
-                 status);
+        rf_err_set(&attempt->error, RF_IO_ERROR,
+                   "the answer of %s (status %u) is not that of a node", client->http.address,
+                   status);
     }
     if (status >= 500 || status == 408 || status == 429 || is_early) {
         attempt->ending = !is_of_node ? PROXY_FAILED : is_out ? NODE_IS_OUT : NODE_FAILED;
@@ -108,11 +108,11 @@ static void try_once(struct rf_node_client *client, const struct rf_node_request
     struct rf_http_result *result = &attempt->result;
     bool (*is_whole)(struct rf_slice body) =
         request->is_whole != NULL ? request->is_whole : is_json_object;
-    attempt->why[0] = 0;
-    if (rf_ok(rf_http_client_do(&client->http, &request->call, result, attempt->why)) &&
+    attempt->error.text[0] = 0;
+    if (rf_ok(rf_http_client_do(&client->http, &request->call, result, &attempt->error)) &&
         result->status <= 300 && !is_whole(rf_buf_slice(&result->body))) {
-        snprintf(attempt->why, sizeof(attempt->why),
-                 "the answer of %s is incomplete, or not that of a node", client->http.address);
+        rf_err_set(&attempt->error, RF_IO_ERROR,
+                   "the answer of %s is incomplete, or not that of a node", client->http.address);
         result->status = 0;
     }
     attempt->ending = result->status != 0 ? FINAL : result->sent ? NO_ANSWER : NOT_SENT;
@@ -130,17 +130,17 @@ static void keep(struct rf_node_client *client, struct attempt *attempt)
     struct rf_buf spare = client->result.body;
     client->result = attempt->result;
     attempt->result.body = spare;
-    memcpy(client->why, attempt->why, sizeof(client->why));
+    client->error = attempt->error;
 }
 
 /* ---- Between tries -------------------------------------------------------------------------- */
 
 static void go_to_next_node(struct rf_node_client *client)
 {
-    char why[256];
+    struct rf_err error;
     client->url_at = (client->url_at + 1) % client->n_urls;
     struct rf_result pointed =
-        rf_http_client_point(&client->http, client->urls[client->url_at], why);
+        rf_http_client_point(&client->http, client->urls[client->url_at], &error);
     rf_assert(rf_ok(pointed)); /* rf_node_client_init has checked it */
 }
 
@@ -184,8 +184,8 @@ static bool wait_for_round(struct rf_node_client *client, struct rf_retries *ret
     if (++retries->rounds >= client->policy.rounds && left_us == 0) {
         return false;
     }
-    if (client->why[0] != 0 && now_us >= retries->began_us + SILENT_US) {
-        tell_of_wait(client->why, left_us);
+    if (client->error.text[0] != 0 && now_us >= retries->began_us + SILENT_US) {
+        tell_of_wait(client->error.text, left_us);
     }
     uint64_t pause_us =
         rf_backoff_us(++retries->pauses, client->result.retry_after_s, BACKOFF_MAX_US);
@@ -229,7 +229,7 @@ bool rf_node_client_send(struct rf_node_client *client, const struct rf_node_req
         } else {
             go_to_next_node(client);
             if (!client->policy.is_quiet && retries.rounds == 0) {
-                rf_notice("%s; trying %s", attempt.why, client->http.address);
+                rf_notice("%s; trying %s", attempt.error.text, client->http.address);
             }
         }
     }

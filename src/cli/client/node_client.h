@@ -33,7 +33,7 @@ struct rf_node_client {
     bool     was_answered;   /* so the addresses are right */
     /* Of the last request. */
     struct rf_http_result result;      /* the best answer of all tries; status 0: none */
-    char                  why[1024];   /* unless that is a success */
+    struct rf_err         error;       /* unless that is a success */
     bool                  is_in_doubt; /* a node may have performed a try that failed */
 };
 
@@ -43,7 +43,7 @@ struct rf_retries {
     uint64_t began_us;
 };
 
-/* Checks all URLs and files, and asks no node. `client` has zeros but for the URLs, which are borrowed. RF_OK; else client->why has a
+/* Checks all URLs and files, and asks no node. `client` has zeros but for the URLs, which are borrowed. RF_OK; else client->error has a
  * sentence, and there is nothing to free. */
 RF_CHECKED struct rf_result rf_node_client_init(struct rf_node_client *client,
                                                 struct rf_http_access access, uint32_t timeout_ms);

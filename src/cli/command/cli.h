@@ -271,7 +271,7 @@ int rf_cli_find_node(struct rf_cli *cli);
 RF_CHECKED struct rf_result rf_cli_client(const struct rf_cli *cli, uint32_t url_at,
                                           uint32_t timeout_ms, struct rf_node_client *client);
 /* Prints why there is no answer, with -o json also as JSON. Returns the exit code. */
-int rf_cli_no_answer(const struct rf_cli *cli, struct rf_result failure, const char *why);
+int rf_cli_no_answer(const struct rf_cli *cli, const struct rf_err *error);
 /* Draws a number that no other run of the program has. False: a message was printed. */
 RF_CHECKED bool rf_cli_random(uint64_t *ret_number);
 /* Sends one request. Returns 0 with the result, or prints what went wrong and returns an exit code. */

@@ -81,8 +81,7 @@ struct rf_result rf_cli_client(const struct rf_cli *cli, uint32_t url_at, uint32
     *client = (struct rf_node_client){
         .urls = cli->urls, .n_urls = cli->n_urls, .url_at = url_at % cli->n_urls};
     if (cli->token_fault != NULL) {
-        snprintf(client->why, sizeof(client->why), "%s", cli->token_fault);
-        return rf_result(RF_INVALID_VALUE);
+        return rf_err_set(&client->error, RF_INVALID_VALUE, "%s", cli->token_fault);
     }
     struct rf_http_access access = {cli->ca, cli->token, cli->client_cert, cli->client_key};
     return rf_node_client_init(client, access, timeout_ms);
@@ -90,22 +89,22 @@ struct rf_result rf_cli_client(const struct rf_cli *cli, uint32_t url_at, uint32
 
 /* ---- One request -------------------------------------------------------------------------- */
 
-int rf_cli_no_answer(const struct rf_cli *cli, struct rf_result failure, const char *why)
+int rf_cli_no_answer(const struct rf_cli *cli, const struct rf_err *error)
 {
-    rf_notice("%s%s", why,
-              cli->ca == NULL && strstr(why, "certificate") != NULL
+    rf_notice("%s%s", error->text,
+              cli->ca == NULL && strstr(error->text, "certificate") != NULL
                   ? "; name the cluster's authority with --ca or RINGFORT_CA"
                   : "");
     if (cli->json) { /* for programs that parse the output */
         struct rf_buf text = {0};
         rf_json_open(&text, NULL, "{");
         rf_json_text(&text, "title", "No answer");
-        rf_json_text(&text, "detail", why);
+        rf_json_text(&text, "detail", error->text);
         rf_json_close(&text, "}");
         printf("%.*s\n", (int)text.size, (const char *)text.data);
         rf_buf_fini(&text);
     }
-    return failure.rc == RF_IO_ERROR ? RF_EXIT_UNAVAILABLE : RF_EXIT_USAGE;
+    return error->rc == RF_IO_ERROR ? RF_EXIT_UNAVAILABLE : RF_EXIT_USAGE;
 }
 
 /* The "not_applied" of one node does not hold for a write that another node may have performed. */
@@ -146,11 +145,10 @@ int rf_cli_request(struct rf_cli *cli, const char *method, const char *target, s
     struct rf_result made = rf_cli_client(
         cli, cli->url_at, cli->timeout_ms == 0 ? TIMEOUT_MS : cli->timeout_ms, &client);
     if (!rf_ok(made)) {
-        return rf_cli_no_answer(cli, made, client.why);
+        return rf_cli_no_answer(cli, &client.error);
     }
-    int                   code = rf_node_client_send(&client, &request)
-                                     ? RF_EXIT_OK
-                                     : rf_cli_no_answer(cli, rf_result(RF_IO_ERROR), client.why);
+    int code =
+        rf_node_client_send(&client, &request) ? RF_EXIT_OK : rf_cli_no_answer(cli, &client.error);
     struct rf_http_result former = *result;
     *result = client.result;
     client.result = former;

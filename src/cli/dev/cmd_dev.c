@@ -58,18 +58,18 @@ static bool open_dev(const struct rf_cli *cli, struct rf_devcluster *dev)
 /* ---- Waiting and printing ----------------------------------------------------------------- */
 
 /* Copies the reason of /health/ready. */
-static void read_reason(struct rf_slice body, char ret_why[256])
+static void read_reason(struct rf_slice body, struct rf_err *error)
 {
     json_t     *root = json_loadb((const char *)body.data, body.size, 0, NULL);
     const char *detail = json_string_value(json_object_get(root, "detail"));
-    snprintf(ret_why, 256, "%s", detail == NULL ? "the server gives no reason" : detail);
+    rf_err_set(error, RF_STARTING, "%s", detail == NULL ? "the server gives no reason" : detail);
     json_decref(root);
 }
 
-/* Is the node ready? If not, ret_why is a sentence.
+/* Is the node ready? If not, the error says why.
  * @param client zeroed at first, and kept between calls, because a TLS context and a handshake cost more than all else here */
 static bool is_ready(const struct rf_devcluster *dev, uint32_t node, struct rf_http_client *client,
-                     char ret_why[256])
+                     struct rf_err *error)
 {
     struct rf_http_result result = {0};
     struct rf_http_call   ready = {.method = "GET", .target = "/health/ready"};
@@ -77,12 +77,12 @@ static bool is_ready(const struct rf_devcluster *dev, uint32_t node, struct rf_h
     snprintf(url, sizeof(url), "https://127.0.0.1:%u", dev->base_port + 2 * node);
     bool answered =
         rf_ok(client->curl != NULL
-                  ? rf_http_client_point(client, url, ret_why)
+                  ? rf_http_client_point(client, url, error)
                   : rf_http_client_init(client, url, (struct rf_http_access){.ca = dev->ca}, 1000,
-                                        ret_why)) &&
-        rf_ok(rf_http_client_do(client, &ready, &result, ret_why));
+                                        error)) &&
+        rf_ok(rf_http_client_do(client, &ready, &result, error));
     if (answered && result.status != 200) {
-        read_reason(rf_buf_slice(&result.body), ret_why);
+        read_reason(rf_buf_slice(&result.body), error);
     }
     rf_buf_fini(&result.body);
     return answered && result.status == 200;
@@ -122,11 +122,10 @@ static sigset_t end_signals(void)
 static bool wait_ready(const struct rf_devcluster *dev, const uint32_t *nodes, uint32_t n,
                        struct rf_http_client *client)
 {
-    char     why[256] = "";
-    char     said[256] = "";
-    uint64_t start_us = rf_clock_now().mono_us;
-    sigset_t signals = end_signals();
-    uint32_t ready = 0; /* number of nodes that are ready, counted from the first */
+    struct rf_err error = {0}, said = {0};
+    uint64_t      start_us = rf_clock_now().mono_us;
+    sigset_t      signals = end_signals();
+    uint32_t      ready = 0; /* number of nodes that are ready, counted from the first */
     while (ready < n) {
         for (uint32_t i = 0; i < n; i++) {
             if (rf_dev_pid(dev, nodes[i]) == 0) {
@@ -135,14 +134,14 @@ static bool wait_ready(const struct rf_devcluster *dev, const uint32_t *nodes, u
                 return false;
             }
         }
-        if (is_ready(dev, nodes[ready], client, why)) {
+        if (is_ready(dev, nodes[ready], client, &error)) {
             ready++;
             continue;
         }
         uint64_t waited_us = rf_clock_now().mono_us - start_us;
-        if (waited_us > SAY_WHY_AFTER_US && strcmp(why, said) != 0) {
-            rf_notice("node n%u is not ready yet: %s", nodes[ready] + 1, why);
-            memcpy(said, why, sizeof(said));
+        if (waited_us > SAY_WHY_AFTER_US && strcmp(error.text, said.text) != 0) {
+            rf_notice("node n%u is not ready yet: %s", nodes[ready] + 1, error.text);
+            said = error;
         }
         if (waited_us > READY_WITHIN_US) {
             rf_notice("node n%u is not ready after %u s:", nodes[ready] + 1,
@@ -199,13 +198,13 @@ static void print_variable(const char *name, const char *value, const char *end)
 static uint32_t choose_node(const struct rf_devcluster *dev, int except, bool *ret_runs)
 {
     struct rf_http_client client = {0};
-    char                  why[256];
+    struct rf_err         error;
     uint32_t              chosen = 0;
     bool                  ready = false;
     *ret_runs = false;
     for (uint32_t i = 0; !ready && i < dev->n_nodes; i++) {
         bool runs = (int)i != except && rf_dev_pid(dev, i) != 0;
-        ready = runs && is_ready(dev, i, &client, why);
+        ready = runs && is_ready(dev, i, &client, &error);
         chosen = ready || (runs && !*ret_runs) ? i : chosen;
         *ret_runs = *ret_runs || runs;
     }

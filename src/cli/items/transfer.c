@@ -14,7 +14,7 @@ int rf_transfer_init(struct rf_transfer *transfer, struct rf_cli *cli, bool fini
     *transfer = (struct rf_transfer){.cli = cli, .input = -1};
     struct rf_result made = rf_cli_client(cli, cli->url_at, TIMEOUT_MS, &transfer->client);
     if (!rf_ok(made)) {
-        return rf_cli_no_answer(cli, made, transfer->client.why);
+        return rf_cli_no_answer(cli, &transfer->client.error);
     }
     transfer->client.policy = (struct rf_retry_policy){.rounds = ROUNDS, .waits_for_limits = true};
     rf_catch_signals(finish_io);
@@ -66,6 +66,5 @@ int rf_transfer_send(struct rf_transfer *transfer, const char *method, const cha
     if (rf_is_interrupted() && (!answered || client->result.status >= 400)) {
         return RF_EXIT_FAILED;
     }
-    return answered ? RF_EXIT_OK
-                    : rf_cli_no_answer(transfer->cli, rf_result(RF_IO_ERROR), client->why);
+    return answered ? RF_EXIT_OK : rf_cli_no_answer(transfer->cli, &client->error);
 }

@@ -84,7 +84,7 @@ int rf_cmd_profile_save(struct rf_cli *cli)
     struct rf_result usable =
         rf_cli_client(cli, 0, 0, &client); /* this checks URLs and files, and asks no node */
     if (!rf_ok(usable)) {
-        return rf_cli_no_answer(cli, usable, client.why);
+        return rf_cli_no_answer(cli, &client.error);
     }
     rf_node_client_fini(&client);
     return make_directory() && write_profile(cli, path) ? print_file(cli, "saved as", path.text)
