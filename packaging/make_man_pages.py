@@ -31,9 +31,8 @@ def entry(term: str, *lines: str) -> str:
     return f".TP\n\\fB{roff(term)}\\fR\n" + "\n.br\n".join(lines)
 
 
-def option_entries(ids: Iterable[str]) -> list[str]:
-    known = reference.options()
-    return [entry(known[one][0], prose(reference.sentence(known[one][1]))) for one in ids]
+def option_entries(options: Iterable[reference.Option]) -> list[str]:
+    return [entry(one.usage, prose(reference.sentence(one.help))) for one in options]
 
 
 def command_line_page() -> list[str]:

@@ -218,52 +218,80 @@ def configuration_page() -> str:
     return "\n".join(parts)
 
 
+@dataclasses.dataclass(frozen=True)
+class Option:
+    usage: str  # "--ttl SECONDS"
+    help: str
+
+
 @dataclasses.dataclass
 class Command:
     name: str
     words: str
     topic: str
     asks: str  # "any node", "one node" or ""
-    options: list[str]  # ids, without those of all commands that ask a node
+    options: list[Option]  # without those of all commands that ask a node
     help: str
     example: str
 
 
+def read_options(path: str, array: str) -> dict[str, Option]:
+    """A table of options, by the names that `takes` has for its rows."""
+    found = {}
+    for name, value, doc, *rest in read_rows(path, array, "src/cli/command/command.h")[:-1]:
+        key = next((member[3:] for member in rest if member[:2] == [".", "id"]), name)
+        found[text(key)] = Option(f"--{text(name)} {text(value)}".strip(), text(doc))
+    return found
+
+
+def shared_options() -> dict[str, Option]:
+    return read_options("src/cli/options.c", "cluster_options") | read_options("src/cli/options.c", "program_options")
+
+
+def server_options() -> list[Option]:
+    names = re.findall(r'#define SERVER_OPTIONS[\s\\]+"(.*)"', (ROOT / "src/cli/options.c").read_text())[0]
+    return [shared_options()[name] for name in names.split()]
+
+
+def read_command(path: str, members: str, topic: str) -> Command:
+    """From the arguments of an RF_COMMAND."""
+    texts = {name: text(re.findall(STRING, value)) for name, value in re.findall(rf"\.(\w+) =[\s{{]*((?:{STRING}\s*)+)", members)}
+    names = dict(re.findall(r"\.(\w+) =\s*(\w+)", members))
+    known = shared_options() | (read_options(path, names["options"]) if "options" in names else {})
+    takes = texts.get("takes", "").split()
+    if unknown := set(takes) - set(known):
+        sys.exit(f"{path}: '{texts['name']}' takes options that its table lacks: {' '.join(unknown)}")
+    asks = {"RF_NO_NODE": "", "RF_ONE_NODE": "one node", "RF_ANY_NODE": "any node"}[names.get("asks", "RF_NO_NODE")]
+    return Command(texts["name"], texts.get("words", ""), topic, asks, [known[name] for name in takes], texts["help"], texts["example"])
+
+
 def commands() -> list[Command]:
-    asks = {"RF_NO_NODE": "", "RF_ONE_NODE": "one node", "RF_ANY_NODE": "any node"}
-    return [Command(text(name), text(words), text(topic), asks[whom], text(options).split(), text(doc), text(example))
-            for name, words, _, _, topic, (whom,), options, _, doc, example in read_rows("src/cli/commands.c", "rf_commands", "src/cli/command/cli.h")]
-
-
-def options() -> dict[str, tuple[str, str]]:
-    """For each id, the option as it is written and its help."""
-    return {text(name): (f"--{text(name).partition('/')[0]} {text(value)}".strip(), text(doc))
-            for name, value, doc, *_ in read_rows("src/cli/command/options.c", "rf_cli_options", "src/cli/command/cli.h")}
-
-
-def server_options() -> list[str]:
-    return str(re.findall(r'#define RF_SERVER_OPTIONS[\s\\]+"(.*)"', (ROOT / "src/cli/command/cli.h").read_text())[0]).split()
+    listed = re.findall(r'(?m)^COMMAND\("(.*)", (\w+)\)', (ROOT / "src/cli/commands.def").read_text())
+    defined = {key: (str(path), members) for path in (ROOT / "src/cli").rglob("*.c")
+               for key, members in re.findall(r"(?ms)^RF_COMMAND\(\s*(\w+),(.*?)\);$", path.read_text())}
+    if lonely := set(defined) ^ {key for _, key in listed}:
+        sys.exit(f"a command needs both an RF_COMMAND and a line in src/cli/commands.def: {' '.join(lonely)}")
+    return [read_command(*defined[key], topic) for topic, key in listed]
 
 
 def cli_page() -> str:
     header = (ROOT / "src/cli/command/cli.h").read_text()
     if set(re.findall(r"#define RF_EXIT_\w+ +(\d+)", header)) != set(EXIT_CODES):
         sys.exit("EXIT_CODES in tools/make_operator_reference.py does not match src/cli/command/cli.h")
-    known = options()
 
-    def option_table(ids: Iterable[str]) -> str:
-        return table(["option", "meaning"], ([f"`{known[one][0]}`", sentence(known[one][1])] for one in dict.fromkeys(ids)))
+    def option_table(options: Iterable[Option]) -> str:
+        return table(["option", "meaning"], ([f"`{one.usage}`", sentence(one.help)] for one in dict.fromkeys(options)))
 
     def cells(command: Command) -> list[str]:
         return [f"`{command.name} {command.words}".strip().replace("|", "\\|") + "`", sentence(command.help), command.asks,
-                " ".join(f"`{known[one][0].split()[0]}`" for one in command.options)]
+                " ".join(f"`{one.usage.split()[0]}`" for one in command.options)]
 
     parts = [CLI, option_table(server_options()), PROFILES, "## Exit codes\n" + table(["code", "meaning"], map(list, EXIT_CODES.items())), "## Commands\n"]
     for topic, group in itertools.groupby(commands(), lambda command: command.topic):
         members = list(group)
         parts.append(f"### {topic}\n" + table(["command", "effect", "asks", "further options"], map(cells, members)))
-        ids = [one for command in members for one in command.options]
-        parts += [option_table(ids)] if ids else []
+        options = [one for command in members for one in command.options]
+        parts += [option_table(options)] if options else []
     return "\n".join(parts)
 
 

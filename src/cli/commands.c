@@ -1,262 +1,29 @@
-/* All commands of `ringfort`. A new one is a row here, and a function in cli.h. */
-#include "cli/command/cli.h"
+#include "cli/commands.h"
 
-/* The headings of the help. Commands of one topic stand together. */
-#define SETUP "Setting up"
-#define ITEMS "Items"
-#define TABLES "Tables"
-#define ACCESS "Roles and tokens"
-#define MONITORING "Monitoring"
-#define NODES "Adding and removing nodes"
-#define BACKUPS "Backups"
-#define STORAGE "Repair, storage and snapshots"
-#define PLUGINS "Plugins"
-#define DEVELOPMENT "Trying it out"
-#define PROGRAM "This program"
+#include <string.h>
 
-/* Options that several commands of `backup` have. */
-#define REPOSITORY " endpoint encryption-key "
-#define TRANSFER " share bandwidth jobs retry-for"
+#define COMMAND(topic, id) extern const struct rf_command rf_cmd_##id;
+#include "cli/commands.def"
+#undef COMMAND
 
-/* name, words, least and most words, topic, whom it asks, further options (options.c), function, help, example */
-const struct rf_command rf_commands[] = {
-    {"init", "CLUSTER NODE=HOST[:PORT][@RACK]...", 2, 1025, SETUP, RF_NO_NODE,
-     "dir/init data-dir/init port/init san days output", rf_cmd_init,
-     "write the certificates, token and configuration of a new cluster",
-     "init prod n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3@zone-b --dir prod"},
-    {"profile save", "NAME", 1, 1, SETUP, RF_ANY_NODE, "confirm", rf_cmd_profile_save,
-     "keep the URLs, authority and credential in force under a name",
-     "profile save prod --url https://10.0.0.1:7443 --ca ca.crt --token-file token"},
-    {"profile use", "NAME|FILE", 1, 1, SETUP, RF_NO_NODE, "output", rf_cmd_profile_use,
-     "make a profile the default", "profile use prod/profile.yaml"},
-    {"profile ls", "", 0, 0, SETUP, RF_NO_NODE, "output", rf_cmd_profile_ls,
-     "list the saved profiles", "profile ls"},
-    {"profile show", "", 0, 0, SETUP, RF_ANY_NODE, "", rf_cmd_profile_show,
-     "show the URLs, authority and credential in force", "profile show"},
-    {"cert node", "NODE[=HOST[:PORT][@RACK]]", 1, 1, SETUP, RF_NO_NODE, "dir/cert san days output",
-     rf_cmd_cert_node,
-     "make the folder of a new node, or a new key and certificate for a known one",
-     "cert node n4=10.0.0.4 --dir prod"},
-    {"cert client", "ROLE", 1, 1, SETUP, RF_NO_NODE, "dir/cert name/cert days output",
-     rf_cmd_cert_client, "make a key and a certificate that give a client a role",
-     "cert client shop --name shop-1 --dir prod"},
-    {"cert renew", "[NAME]...", 0, 1024, SETUP, RF_NO_NODE, "dir/cert days output",
-     rf_cmd_cert_renew,
-     "extend the certificates of all nodes and clients, or of these; 'ca' is the authority",
-     "cert renew --dir prod"},
-    {"cert revoke", "NAME|FILE", 1, 1, SETUP, RF_NO_NODE, "dir/cert output", rf_cmd_cert_revoke,
-     "lock out all certificates of a node or client, or the one in a file",
-     "cert revoke n2 --dir prod"},
-    {"cert ls", "", 0, 0, SETUP, RF_NO_NODE, "dir/cert output", rf_cmd_cert_ls,
-     "list the certificates, and when they expire", "cert ls --dir prod"},
-    {"config check", "FILE", 1, 1, SETUP, RF_NO_NODE, "output", rf_cmd_config_check,
-     "check a node's configuration, tables, tokens and certificates",
-     "config check n1/ringfort.yaml"},
-    {"config explain", "KEY", 1, 1, SETUP, RF_NO_NODE, "output", rf_cmd_config_explain,
-     "explain a setting, or a section such as limits", "config explain storage.durability"},
-    {"config defaults", "", 0, 0, SETUP, RF_NO_NODE, "output", rf_cmd_config_defaults,
-     "print all settings with their defaults", "config defaults"},
-    {"config show", "", 0, 0, SETUP, RF_ONE_NODE, "", rf_cmd_config_show,
-     "print the settings that are in force on a node", "config show --node n1"},
-    {"config reload", "", 0, 0, SETUP, RF_ONE_NODE, "", rf_cmd_config_reload,
-     "make a node read its configuration again", "config reload --node n1"},
-
-    {"put", "KEY VALUE", 2, 2, ITEMS, RF_ANY_NODE,
-     "table ttl w explain idempotency-key context if-match if-none-match key-file value-file",
-     rf_cmd_put, "store a value; '-' reads it from standard input",
-     "put greeting hello --ttl 3600"},
-    {"get", "KEY", 1, 1, ITEMS, RF_ANY_NODE, "table strong explain raw key-file", rf_cmd_get,
-     "print a value", "get greeting --strong"},
-    {"del", "KEY", 1, 1, ITEMS, RF_ANY_NODE,
-     "table w explain idempotency-key context if-match if-none-match key-file", rf_cmd_del,
-     "delete a key", "del greeting"},
-    {"ls", "", 0, 0, ITEMS, RF_ANY_NODE, "table prefix/items start end reverse limit values",
-     rf_cmd_ls, "list the keys of a table; they are in order only within a key group",
-     "ls --prefix user: --values"},
-    {"watch", "[KEY]", 0, 1, ITEMS, RF_ANY_NODE,
-     "table prefix/items start end reverse key-file limit/watch", rf_cmd_watch,
-     "print an item, or those with a prefix, and then each change, until Ctrl-C",
-     "watch --prefix config/"},
-    {"export", "", 0, 0, ITEMS, RF_ANY_NODE, "table prefix/items start end reverse cursor",
-     rf_cmd_export, "print the items of a table, one JSON object a line",
-     "export --table carts > carts.ndjson"},
-    {"import", "[FILE]", 0, 1, ITEMS, RF_ANY_NODE, "table cursor", rf_cmd_import,
-     "write the items of an export, a JSON array or CSV; without FILE, of standard input",
-     "import --table carts carts.ndjson"},
-
-    {"table apply", "FILE...", 1, 1024, TABLES, RF_ANY_NODE, "", rf_cmd_table_apply,
-     "make tables, or change them, on all nodes; '-' is standard input", "table apply carts.yaml"},
-    {"table diff", "FILE...", 1, 1024, TABLES, RF_ANY_NODE, "", rf_cmd_table_diff,
-     "compare table files with what the cluster uses", "table diff carts.yaml"},
-    {"table ls", "", 0, 0, TABLES, RF_ANY_NODE, "", rf_cmd_table_ls, "list the tables", "table ls"},
-    {"table show", "TABLE", 1, 1, TABLES, RF_ANY_NODE, "", rf_cmd_table_show,
-     "print the definition of a table", "table show carts"},
-    {"table stats", "TABLE", 1, 1, TABLES, RF_ONE_NODE, "", rf_cmd_table_stats,
-     "show a table's size, engine, hottest keys and largest groups on one node",
-     "table stats carts"},
-    {"table drop", "TABLE", 1, 1, TABLES, RF_ANY_NODE, "yes", rf_cmd_table_drop,
-     "drop a table and delete its data, on all nodes", "table drop carts"},
-
-    {"role set", "ROLE [TABLE...]", 1, 64, ACCESS, RF_ANY_NODE, "allow prefix rate",
-     rf_cmd_role_set,
-     "with tables and --allow, define the whole role; else change only what is given",
-     "role set shop carts --allow read,write"},
-    {"role ls", "", 0, 0, ACCESS, RF_ANY_NODE, "", rf_cmd_role_ls,
-     "list the roles, and what they may do", "role ls"},
-    {"role rm", "ROLE", 1, 1, ACCESS, RF_ANY_NODE, "", rf_cmd_role_rm,
-     "remove a role that no token has", "role rm shop"},
-    {"token create", "NAME", 1, 1, ACCESS, RF_ANY_NODE, "role expires", rf_cmd_token_create,
-     "make a token for a role, and print it once", "token create shop-1 --role shop"},
-    {"token ls", "", 0, 0, ACCESS, RF_ANY_NODE, "", rf_cmd_token_ls, "list the tokens", "token ls"},
-    {"token revoke", "NAME", 1, 1, ACCESS, RF_ANY_NODE, "", rf_cmd_token_revoke,
-     "end a token, on all nodes", "token revoke shop-1"},
-
-    {"status", "", 0, 0, MONITORING, RF_ANY_NODE, "", rf_cmd_status,
-     "show whether the cluster is healthy, its nodes with their load, and its tables", "status"},
-    {"health", "", 0, 0, MONITORING, RF_ANY_NODE, "", rf_cmd_health,
-     "say whether the cluster is healthy, and what to do if not; the exit code is the verdict",
-     "health -o json"},
-    {"events", "", 0, 0, MONITORING, RF_ONE_NODE, "", rf_cmd_events,
-     "print what happens on a node, until Ctrl-C", "events"},
-    {"hints", "", 0, 0, MONITORING, RF_ONE_NODE, "", rf_cmd_hints,
-     "show the writes that a node has kept for other nodes", "hints"},
-    {"ring", "", 0, 0, MONITORING, RF_ANY_NODE, "", rf_cmd_ring,
-     "show each node's share of the ring", "ring"},
-    {"ring locate", "KEY", 1, 1, MONITORING, RF_ANY_NODE, "table key-file", rf_cmd_ring_locate,
-     "show which nodes hold a key", "ring locate greeting"},
-    {"ring plan", "", 0, 0, MONITORING, RF_ANY_NODE, "table placement option copies racks",
-     rf_cmd_ring_plan, "show what another placement would mean: balance, racks, failures",
-     "ring plan --racks 4,4,4"},
-    {"log level", "LEVEL", 1, 1, MONITORING, RF_ONE_NODE, "", rf_cmd_log_level,
-     "set what a node logs, until its next reload: debug, info, warn or error", "log level debug"},
-
-    {"cluster status", "", 0, 0, NODES, RF_ANY_NODE, "", rf_cmd_cluster_status,
-     "show who owns data, and how far a change is", "cluster status"},
-    {"cluster join", "NODE", 1, 1, NODES, RF_ANY_NODE, "", rf_cmd_cluster_join,
-     "plan: a new node gets its share of the data", "cluster join n4"},
-    {"cluster leave", "NODE", 1, 1, NODES, RF_ANY_NODE, "", rf_cmd_cluster_leave,
-     "plan: a node gives up its data and leaves for good", "cluster leave n2"},
-    {"cluster remove", "NODE", 1, 1, NODES, RF_ANY_NODE, "", rf_cmd_cluster_leave,
-     "plan: a dead node leaves; the others copy what it had", "cluster remove n2"},
-    {"cluster replace", "NODE", 1, 1, NODES, RF_ANY_NODE, "with", rf_cmd_cluster_replace,
-     "plan: a new node takes the place of one, dead or alive", "cluster replace n2 --with n4"},
-    {"cluster plan", "", 0, 0, NODES, RF_ANY_NODE, "", rf_cmd_cluster_plan,
-     "show what is planned: which data moves, and how much", "cluster plan"},
-    {"cluster commit", "", 0, 0, NODES, RF_ANY_NODE, "", rf_cmd_cluster_commit,
-     "carry out the plan, and show how far it is", "cluster commit"},
-    {"cluster cancel", "", 0, 0, NODES, RF_ANY_NODE, "", rf_cmd_cluster_cancel,
-     "drop the change under way, or else the plan", "cluster cancel"},
-    {"cluster recover", "NODE...", 1, 64, NODES, RF_ONE_NODE, "yes", rf_cmd_cluster_recover,
-     "half of the nodes are lost for ever: go on with these, which are all that are left",
-     "cluster recover n1 n3"},
-    {"drain", "", 0, 0, NODES, RF_ONE_NODE, "", rf_cmd_drain,
-     "stop a node without a failed request, as SIGTERM does", "drain --node n2"},
-    {"clock accept", "", 0, 0, NODES, RF_ONE_NODE, "", rf_cmd_clock_accept,
-     "declare a node's clock right, whatever the others show", "clock accept --node n2"},
-
-    {"backup create", "", 0, 0, BACKUPS, RF_ANY_NODE,
-     "to" REPOSITORY "name/create table/create exclude full/backup metrics-file" TRANSFER,
-     rf_cmd_backup_create, "back up all tables, roles and tokens; stores only what has changed",
-     "backup create --to s3://backups/prod"},
-    {"backup ls", "", 0, 0, BACKUPS, RF_NO_NODE, "from" REPOSITORY "output", rf_cmd_backup_ls,
-     "list the backups of a repository", "backup ls --from s3://backups/prod"},
-    {"backup verify", "", 0, 0, BACKUPS, RF_NO_NODE, "from" REPOSITORY "name/backup at jobs output",
-     rf_cmd_backup_verify, "read every byte of all backups, or of one; needs no cluster",
-     "backup verify --from s3://backups/prod"},
-    {"backup restore", "", 0, 0, BACKUPS, RF_ANY_NODE,
-     "from" REPOSITORY
-     "name/backup at table/backup as replace yes copies/backup definition" TRANSFER,
-     rf_cmd_backup_restore, "bring back the newest backup, or one table of it",
-     "backup restore --from s3://backups/prod --table carts --as carts_old"},
-    {"backup prune", "", 0, 0, BACKUPS, RF_NO_NODE,
-     "from" REPOSITORY "keep/backup keep-last dry-run jobs output", rf_cmd_backup_prune,
-     "delete old backups, and what only they need",
-     "backup prune --from s3://backups/prod --keep 14d"},
-
-    {"repair status", "", 0, 0, STORAGE, RF_ONE_NODE, "", rf_cmd_repair_status,
-     "show how equal a node is with the other replicas", "repair status"},
-    {"repair start", "", 0, 0, STORAGE, RF_ONE_NODE, "table full accept-loss discard-engine yes",
-     rf_cmd_repair_start, "make the replicas equal now, and wait for that; default: all tables",
-     "repair start --table carts"},
-    {"repair pause", "", 0, 0, STORAGE, RF_ONE_NODE, "", rf_cmd_repair_pause,
-     "stop comparing replicas, on one node", "repair pause"},
-    {"repair resume", "", 0, 0, STORAGE, RF_ONE_NODE, "", rf_cmd_repair_resume,
-     "go on comparing replicas", "repair resume"},
-    {"repair history", "", 0, 0, STORAGE, RF_ONE_NODE, "", rf_cmd_repair_history,
-     "list the repairs that were started on one node", "repair history"},
-    {"flush", "", 0, 0, STORAGE, RF_ONE_NODE, "", rf_cmd_flush,
-     "write the memtables of a node to table files or storage engines", "flush"},
-    {"compaction start", "", 0, 0, STORAGE, RF_ONE_NODE, "", rf_cmd_compaction_start,
-     "merge all table files of a node, and wait for that", "compaction start"},
-    {"compaction ls", "", 0, 0, STORAGE, RF_ONE_NODE, "", rf_cmd_compaction_ls,
-     "list the compactions that were started on a node", "compaction ls"},
-    {"compaction cancel", "ID", 1, 1, STORAGE, RF_ONE_NODE, "", rf_cmd_compaction_cancel,
-     "cancel a compaction", "compaction cancel 3"},
-    {"snapshot create", "[TABLE]", 0, 1, STORAGE, RF_ONE_NODE, "name", rf_cmd_snapshot_create,
-     "take a snapshot of a table, or of each one, on one node", "snapshot create --name monday"},
-    {"snapshot ls", "", 0, 0, STORAGE, RF_ONE_NODE, "", rf_cmd_snapshot_ls,
-     "list the snapshots of one node", "snapshot ls"},
-    {"snapshot rm", "NAME", 1, 1, STORAGE, RF_ONE_NODE, "yes", rf_cmd_snapshot_rm,
-     "remove a snapshot from one node", "snapshot rm carts-monday"},
-    {"storage verify", "DIR", 1, 1, STORAGE, RF_NO_NODE, "output", rf_cmd_storage_verify,
-     "check every file of a snapshot, or of a node that does not run",
-     "storage verify backup/carts-monday"},
-    {"storage dump", "FILE...", 1, 65536, STORAGE, RF_NO_NODE,
-     "output items definition/dump plugin/dump", rf_cmd_storage_dump,
-     "print a log segment, table file, manifest, snapshot or identity",
-     "storage dump data/identity"},
-    {"storage restore", "DIR...", 1, 65536, STORAGE, RF_NO_NODE, "output data-dir whole-cluster",
-     rf_cmd_storage_restore, "make a data directory from one node's snapshots",
-     "storage restore backup/*-monday --data-dir data"},
-
-    {"plugin ls", "", 0, 0, PLUGINS, RF_ONE_NODE, "", rf_cmd_plugin_ls,
-     "show the state of plugins on one node, and their versions on all", "plugin ls"},
-    {"plugin reload", "NAME", 1, 1, PLUGINS, RF_ANY_NODE, "commit this-node", rf_cmd_plugin_reload,
-     "use a new version of a policy on all nodes, without a restart", "plugin reload largest"},
-    {"plugin enable", "NAME", 1, 1, PLUGINS, RF_ONE_NODE, "table", rf_cmd_plugin_enable,
-     "use a plugin again that was switched off, in one or all tables of one node",
-     "plugin enable largest --table bids"},
-    {"plugin new", "KIND NAME", 2, 2, PLUGINS, RF_NO_NODE, "language output", rf_cmd_plugin_new,
-     "make a new plugin in this directory: compaction, conflict, placement, storage or hook",
-     "plugin new conflict largest"},
-    {"plugin check", "FILE [NAME=VALUE]...", 1, 64, PLUGINS, RF_NO_NODE, "seed cases replay output",
-     rf_cmd_plugin_check, "test whether a plugin keeps the rules, with these options",
-     "plugin check largest.so"},
-    {"plugin info", "FILE", 1, 1, PLUGINS, RF_NO_NODE, "output", rf_cmd_plugin_info,
-     "print a plugin's kind, version and options", "plugin info largest.so"},
-
-    {"dev", "", 0, 0, DEVELOPMENT, RF_NO_NODE, "nodes threads set port dir keep plugin output",
-     rf_cmd_dev, "run a cluster on this machine until Ctrl-C", "dev --nodes 5"},
-    {"dev up", "", 0, 0, DEVELOPMENT, RF_NO_NODE,
-     "nodes threads set no-start port dir keep plugin output", rf_cmd_dev_up,
-     "start a cluster in the background", "dev up --set storage.memtable=1MiB"},
-    {"dev down", "", 0, 0, DEVELOPMENT, RF_NO_NODE, "dir keep output", rf_cmd_dev_down,
-     "stop the cluster and delete its directory", "dev down"},
-    {"dev kill", "NODE", 1, 1, DEVELOPMENT, RF_NO_NODE, "dir output", rf_cmd_dev_kill,
-     "kill a node (SIGKILL)", "dev kill n2"},
-    {"dev stop", "NODE", 1, 1, DEVELOPMENT, RF_NO_NODE, "dir output", rf_cmd_dev_stop,
-     "stop a node (SIGTERM)", "dev stop n2"},
-    {"dev start", "[NODE]", 0, 1, DEVELOPMENT, RF_NO_NODE, "dir output", rf_cmd_dev_start,
-     "start a node, or all nodes that do not run", "dev start n2"},
-    {"dev add", "", 0, 0, DEVELOPMENT, RF_NO_NODE, "dir threads/add rack spare output",
-     rf_cmd_dev_add, "start one more node, and give it its share of the data", "dev add --rack r2"},
-    {"dev remove", "NODE", 1, 1, DEVELOPMENT, RF_NO_NODE, "dir output", rf_cmd_dev_remove,
-     "let a node leave the cluster, and delete its files", "dev remove n2"},
-    {"dev replace", "NODE", 1, 1, DEVELOPMENT, RF_NO_NODE, "dir output", rf_cmd_dev_replace,
-     "give a node an empty disk, and watch it get its data again", "dev replace n2"},
-    {"dev env", "", 0, 0, DEVELOPMENT, RF_NO_NODE, "dir output", rf_cmd_dev_env,
-     "print shell variables that lead to the cluster", "dev env"},
-    {"dev cert", "KIND NAME", 2, 2, DEVELOPMENT, RF_NO_NODE, "dir output", rf_cmd_dev_cert,
-     "make a certificate: dev cert node n4, dev cert role app", "dev cert role app"},
-    {"bench", "[OPTIONS]", RF_OWN_OPTIONS, 0, DEVELOPMENT, RF_NO_NODE, "", rf_cmd_bench,
-     "measure a cluster; see ringfort bench --help", "bench --mix 90:10 --seconds 10"},
-    {"sim", "[OPTIONS]", RF_OWN_OPTIONS, 0, DEVELOPMENT, RF_NO_NODE, "", rf_cmd_sim,
-     "simulate clusters with faults; see ringfort sim --help", "sim --seeds 10"},
-
-    {"version", "", 0, 0, PROGRAM, RF_NO_NODE, "output", rf_cmd_version,
-     "print the release of this program", "version"},
-    {"completion", "bash|zsh|fish", 1, 1, PROGRAM, RF_NO_NODE, "", rf_cmd_completion,
-     "print a script that completes commands and options in a shell",
-     "completion bash > ~/.local/share/bash-completion/completions/ringfort"},
+const struct rf_command *const rf_commands[] = {
+#define COMMAND(topic, id) &rf_cmd_##id,
+#include "cli/commands.def"
+#undef COMMAND
 };
-const int rf_n_commands = sizeof(rf_commands) / sizeof(rf_commands[0]);
+
+const char *const rf_command_topics[] = {
+#define COMMAND(topic, id) topic,
+#include "cli/commands.def"
+#undef COMMAND
+};
+
+const int rf_n_commands = sizeof(rf_command_topics) / sizeof(rf_command_topics[0]);
+_Static_assert(sizeof(rf_command_topics) <= sizeof(char *[RF_COMMANDS_MAX]), "too many commands");
+
+bool rf_command_is_of(const struct rf_command *command, const char *group)
+{
+    size_t n = strlen(group);
+    return strncmp(command->name, group, n) == 0 &&
+           (command->name[n] == 0 || command->name[n] == ' ');
+}

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "cli/help.h"
-#include "cli/command/options.h"
+#include "cli/options.h"
 #include "cli/term/output.h"
 
 static const struct {
@@ -39,7 +39,7 @@ static const struct {
      "complete -c ringfort -f -n 'count (__ringfort_candidates) >/dev/null' -a '(__ringfort_candidates)'\n"},
 };
 
-int rf_cmd_completion(struct rf_cli *cli)
+static int run_completion(struct rf_cli *cli)
 {
     for (size_t i = 0; i < sizeof(scripts) / sizeof(scripts[0]); i++) {
         if (strcmp(cli->words[0], scripts[i].shell) == 0) {
@@ -50,6 +50,11 @@ int rf_cmd_completion(struct rf_cli *cli)
     rf_notice("there is no completion for '%s', but for bash, zsh and fish", cli->words[0]);
     return RF_EXIT_USAGE;
 }
+
+RF_COMMAND(completion, .name = "completion", .words = {"bash|zsh|fish", 1, 1},
+           .run = run_completion,
+           .help = "print a script that completes commands and options in a shell",
+           .example = "completion bash > ~/.local/share/bash-completion/completions/ringfort");
 
 static void offer(const char *begun, const char *dashes, const char *word, int size,
                   const char *description)
@@ -67,14 +72,15 @@ static void offer_commands(const char *before, const char *begun)
     size_t      skipped = strlen(before);
     const char *last = "";
     for (int i = 0; i < rf_n_commands; i++) {
-        const struct rf_command *command = &rf_commands[i];
+        const struct rf_command *command = rf_commands[i];
         if (strncmp(command->name, before, skipped) != 0) {
             continue;
         }
         const char *word = command->name + skipped;
         size_t      size = strcspn(word, " ");
         if (strcspn(last, " ") != size || strncmp(last, word, size) != 0) {
-            offer(begun, "", word, (int)size, word[size] == 0 ? command->help : command->topic);
+            offer(begun, "", word, (int)size,
+                  word[size] == 0 ? command->help : rf_command_topics[i]);
         }
         last = word;
     }
@@ -82,22 +88,23 @@ static void offer_commands(const char *before, const char *begun)
 
 static void offer_options(const struct rf_command *command, const char *begun)
 {
-    for (size_t i = 0; i < rf_cli_n_options; i++) {
-        const struct rf_cli_option *option = &rf_cli_options[i];
-        if (strcmp(option->id, "help") == 0 ||
-            (command != NULL && rf_command_takes(command, option->id))) {
-            offer(begun, "--", option->id, rf_cli_option_name_size(option), option->help);
-        }
+    struct rf_option_set set = rf_options_of(command);
+    for (int i = 0; i < set.n; i++) {
+        const struct rf_cli_option *option = set.rows[i];
+        offer(begun, "--", option->name, (int)strlen(option->name), option->help);
     }
 }
 
 /* The option whose value follows this word; NULL: it is none, or a flag. */
-static const struct rf_cli_option *option_before_value(const char *word)
+static const struct rf_cli_option *option_before_value(const struct rf_command *command,
+                                                       const char              *word)
 {
-    const struct rf_cli_option *option = strcmp(word, "-o") == 0       ? rf_options_find("output")
-                                         : strncmp(word, "--", 2) == 0 ? rf_options_find(word + 2)
-                                                                       : NULL;
-    return option != NULL && option->value != NULL ? option : NULL;
+    struct rf_option_set known = rf_options_known(command);
+    const char          *name = strcmp(word, "-o") == 0       ? "output"
+                                : strncmp(word, "--", 2) == 0 ? word + 2
+                                                              : "";
+    int                  row = rf_options_find(&known, name);
+    return row >= 0 && known.rows[row]->value != NULL ? known.rows[row] : NULL;
 }
 
 void rf_complete(char **words, int n_words)
@@ -106,9 +113,9 @@ void rf_complete(char **words, int n_words)
     char name[128] = ""; /* the words so far that are no options, each with a blank behind it */
     const char *begun = n_words == 0 ? "" : words[n_words - 1];
     for (int at = 0; at < n_words - 1; at++) {
-        const struct rf_cli_option *option = option_before_value(words[at]);
+        const struct rf_cli_option *option = option_before_value(command, words[at]);
         if (option != NULL && ++at == n_words - 1) {
-            if (strcmp(option->id, "output") == 0) {
+            if (strcmp(option->name, "output") == 0) {
                 offer(begun, "", "json", 4, option->help);
             }
             return;
@@ -120,12 +127,15 @@ void rf_complete(char **words, int n_words)
         size_t size = strlen(name);
         snprintf(name + size, sizeof(name) - size, "%s", words[at]);
         for (int i = 0; i < rf_n_commands; i++) {
-            command = strcmp(rf_commands[i].name, name) == 0 ? &rf_commands[i] : command;
+            command = strcmp(rf_commands[i]->name, name) == 0 ? rf_commands[i] : command;
         }
         strncat(name, " ", sizeof(name) - strlen(name) - 1);
     }
     if (begun[0] == '-') {
-        offer_options(command, begun);
+        if (command != NULL) {
+            offer_options(command, begun);
+        }
+        offer_options(&(struct rf_command){.takes = "help"}, begun);
     } else {
         offer_commands(name, begun);
     }

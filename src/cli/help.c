@@ -2,22 +2,16 @@
 
 #include <string.h>
 
-#include "cli/command/options.h"
+#include "cli/command/json.h"
+#include "cli/options.h"
 
 #define COLUMN 24 /* of names */
-
-bool rf_command_is_of(const struct rf_command *command, const char *group)
-{
-    size_t n = strlen(group);
-    return strncmp(command->name, group, n) == 0 &&
-           (command->name[n] == 0 || command->name[n] == ' ');
-}
 
 int rf_help_count(const char *group)
 {
     int n = 0;
     for (int i = 0; i < rf_n_commands; i++) {
-        n += rf_command_is_of(&rf_commands[i], group);
+        n += rf_command_is_of(rf_commands[i], group);
     }
     return n;
 }
@@ -32,39 +26,46 @@ static void print_entry(FILE *to, const char *name, const char *help)
     fprintf(to, "  %-*s %s\n", COLUMN, name, help);
 }
 
+/* Writes "put KEY VALUE", and returns it. */
+static const char *write_usage(const struct rf_command *command, char ret_text[96])
+{
+    const char *words = command->words.usage;
+    snprintf(ret_text, 96, "%s%s%s", command->name, words == NULL ? "" : " ",
+             words == NULL ? "" : words);
+    return ret_text;
+}
+
+void rf_help_usage(const struct rf_command *command)
+{
+    char usage[96];
+    fprintf(stderr, "usage: ringfort %s\n`ringfort %s --help` shows its options and an example\n",
+            write_usage(command, usage), command->name);
+}
+
 static void print_command(FILE *to, const struct rf_command *command)
 {
-    char name[96];
-    snprintf(name, sizeof(name), "%s%s%s", command->name, command->words[0] == 0 ? "" : " ",
-             command->words);
-    print_entry(to, name, command->help);
+    char usage[96];
+    print_entry(to, write_usage(command, usage), command->help);
 }
 
 void rf_help_commands(FILE *to, const char *group)
 {
     for (int i = 0; i < rf_n_commands; i++) {
-        if (rf_command_is_of(&rf_commands[i], group)) {
-            print_command(to, &rf_commands[i]);
+        if (rf_command_is_of(rf_commands[i], group)) {
+            print_command(to, rf_commands[i]);
         }
     }
 }
 
-static void print_option(FILE *to, const struct rf_cli_option *option)
+static void print_options(FILE *to, struct rf_option_set set)
 {
-    char name[64];
-    snprintf(name, sizeof(name), "--%.*s%s%s", rf_cli_option_name_size(option), option->id,
-             option->value == NULL ? "" : " ", option->value == NULL ? "" : option->value);
-    print_entry(to, name, option->help);
-}
-
-static bool group_takes(const char *group, const char *id)
-{
-    for (int i = 0; i < rf_n_commands; i++) {
-        if (rf_command_is_of(&rf_commands[i], group) && rf_command_takes(&rf_commands[i], id)) {
-            return true;
-        }
+    for (int i = 0; i < set.n; i++) {
+        const struct rf_cli_option *option = set.rows[i];
+        char                        name[64];
+        snprintf(name, sizeof(name), "--%s%s%s", option->name, option->value == NULL ? "" : " ",
+                 option->value == NULL ? "" : option->value);
+        print_entry(to, name, option->help);
     }
-    return false;
 }
 
 void rf_help_command(const char *group)
@@ -75,26 +76,25 @@ void rf_help_command(const char *group)
         rf_help_commands(stdout, group);
     }
     for (int i = 0; i < rf_n_commands && !several; i++) {
-        const struct rf_command *command = &rf_commands[i];
+        const struct rf_command *command = rf_commands[i];
         if (rf_command_is_of(command, group)) {
-            printf("usage: ringfort %s%s%s [OPTIONS]\n\n  %s\n", command->name,
-                   command->words[0] == 0 ? "" : " ", command->words, command->help);
+            char usage[96];
+            printf("usage: ringfort %s [OPTIONS]\n\n  %s\n", write_usage(command, usage),
+                   command->help);
+            if (command->details != NULL) {
+                printf("\n%s", command->details);
+            }
         }
     }
     puts(several ? "\nexamples:" : "\nexample:");
     for (int i = 0; i < rf_n_commands; i++) {
-        if (rf_command_is_of(&rf_commands[i], group)) {
-            printf("  ringfort %s\n", rf_commands[i].example);
+        if (rf_command_is_of(rf_commands[i], group)) {
+            printf("  ringfort %s\n", rf_commands[i]->example);
         }
     }
-    const char *heading = "\noptions:\n";
-    for (size_t i = 0; i < rf_cli_n_options; i++) {
-        if (group_takes(group, rf_cli_options[i].id)) {
-            fputs(heading, stdout);
-            heading = "";
-            print_option(stdout, &rf_cli_options[i]);
-        }
-    }
+    struct rf_option_set options = rf_options_of_group(group);
+    fputs(options.n == 0 ? "" : "\noptions:\n", stdout);
+    print_options(stdout, options);
 }
 
 void rf_help_overview(FILE *to)
@@ -104,18 +104,13 @@ void rf_help_overview(FILE *to)
           "       ringfort COMMAND --help    its options, and an example\n",
           to);
     for (int i = 0; i < rf_n_commands; i++) {
-        if (i == 0 || strcmp(rf_commands[i].topic, rf_commands[i - 1].topic) != 0) {
-            fprintf(to, "\n%s:\n", rf_commands[i].topic);
+        if (i == 0 || strcmp(rf_command_topics[i], rf_command_topics[i - 1]) != 0) {
+            fprintf(to, "\n%s:\n", rf_command_topics[i]);
         }
-        print_command(to, &rf_commands[i]);
+        print_command(to, rf_commands[i]);
     }
     fputs("\noptions of commands that ask a node:\n", to);
-    const struct rf_command asking = {.asks = RF_ANY_NODE, .options = ""};
-    for (size_t i = 0; i < rf_cli_n_options; i++) {
-        if (rf_command_takes(&asking, rf_cli_options[i].id)) {
-            print_option(to, &rf_cli_options[i]);
-        }
-    }
+    print_options(to, rf_options_of(&(struct rf_command){.asks = RF_ANY_NODE}));
     fputs(
         "\nenvironment:\n"
         "  RINGFORT_URL, RINGFORT_CA, RINGFORT_TOKEN, RINGFORT_CLIENT_CERT, RINGFORT_CLIENT_KEY and\n"
@@ -129,7 +124,7 @@ void rf_help_overview(FILE *to)
         to);
 }
 
-int rf_cmd_version(struct rf_cli *cli)
+int rf_help_version(struct rf_cli *cli)
 {
     if (cli->json) {
         return rf_cli_print_json(json_pack("{ss}", "version", RF_VERSION));
@@ -137,3 +132,6 @@ int rf_cmd_version(struct rf_cli *cli)
     puts("ringfort " RF_VERSION);
     return RF_EXIT_OK;
 }
+
+RF_COMMAND(version, .name = "version", .run = rf_help_version, .takes = "output",
+           .help = "print the release of this program", .example = "version");

@@ -1,14 +1,12 @@
 /* The program `ringfort`: finds the command, runs it, or prints help. */
-#include <errno.h>
-#include <getopt.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/command/cli.h"
+#include "cli/command/request.h"
 #include "cli/help.h"
-#include "cli/command/options.h"
+#include "cli/parse.h"
 #include "cli/term/output.h"
 #include "cli/setup/profile.h"
 #include "config/tree.h"
@@ -18,14 +16,14 @@
 static int refuse_command(char **words, int n_words)
 {
     char        text[128];
-    const char *names[256];
+    const char *names[RF_COMMANDS_MAX];
     uint32_t    n = 0;
     bool        group = rf_help_count(words[0]) > 1;
     snprintf(text, sizeof(text), "%.60s%s%.60s", words[0], n_words > 1 && group ? " " : "",
              n_words > 1 && group ? words[1] : "");
-    for (int i = 0; i < rf_n_commands && n < 256; i++) {
-        if (!group || rf_command_is_of(&rf_commands[i], words[0])) {
-            names[n++] = rf_commands[i].name;
+    for (int i = 0; i < rf_n_commands; i++) {
+        if (!group || rf_command_is_of(rf_commands[i], words[0])) {
+            names[n++] = rf_commands[i]->name;
         }
     }
     const char *meant = rf_did_you_mean(text, names, n);
@@ -36,35 +34,6 @@ static int refuse_command(char **words, int n_words)
         rf_help_commands(stderr, words[0]);
     }
     return RF_EXIT_USAGE;
-}
-
-/* Finds the command whose name the line begins with. Of "ring" and "ring locate" the longer one counts. */
-static const struct rf_command *find_command(struct rf_cli *cli)
-{
-    char two[64] = "";
-    if (cli->n_words >= 2) {
-        snprintf(two, sizeof(two), "%.30s %.30s", cli->words[0], cli->words[1]);
-    }
-    for (int pass = 2; pass >= 1; pass--) {
-        for (int i = 0; i < rf_n_commands && cli->n_words >= pass; i++) {
-            if (strcmp(rf_commands[i].name, pass == 2 ? two : cli->words[0]) == 0) {
-                cli->words += pass;
-                cli->n_words -= pass;
-                return &rf_commands[i];
-            }
-        }
-    }
-    return NULL;
-}
-
-static const struct rf_command *command_with_own_options(int argc, char **argv)
-{
-    for (int i = 0; i < rf_n_commands && argc >= 2; i++) {
-        if (rf_commands[i].min == RF_OWN_OPTIONS && strcmp(rf_commands[i].name, argv[1]) == 0) {
-            return &rf_commands[i];
-        }
-    }
-    return NULL;
 }
 
 /* Do the URLs suit the command? If not, a message was printed. */
@@ -96,49 +65,37 @@ static int start(struct rf_cli *cli, const struct rf_command *command)
     return code == RF_EXIT_OK ? command->run(cli) : code;
 }
 
-static int run_command(struct rf_cli *cli)
+static int run_command(struct rf_cli *cli, const struct rf_command_line *line)
 {
-    char                   **words = cli->words;
-    int                      n_words = cli->n_words;
-    const struct rf_command *command = find_command(cli);
+    const struct rf_command *command = line->command;
+    char                   **words = line->words;
     bool                     group = rf_help_count(words[0]) > 1;
+    int skipped = command != NULL && command->passes_on ? 0 : line->n_name_words;
+    cli->words = words + skipped;
+    cli->n_words = line->n_words - skipped;
     if (cli->help && (command != NULL || rf_help_count(words[0]) != 0)) {
         rf_help_command(command != NULL ? command->name : words[0]);
         return RF_EXIT_OK;
     }
     /* A command may have the name of its group. A word behind it is then a misspelled member. */
-    if (command == NULL ||
-        (group && strcmp(command->name, words[0]) == 0 && command->max == 0 && cli->n_words > 0)) {
-        return refuse_command(words, n_words);
+    if (command == NULL || (group && strcmp(command->name, words[0]) == 0 &&
+                            command->words.max == 0 && cli->n_words > 0)) {
+        return refuse_command(words, line->n_words);
     }
-    if (command->min == RF_OWN_OPTIONS) { /* its name stands behind an option */
-        cli->words--;
-        cli->n_words++;
+    if (command->passes_on) {
         return start(cli, command);
     }
-    if (!rf_options_fit(cli, command)) {
+    if (line->misplaced != NULL) {
+        rf_notice("'%s' has no option --%s; see ringfort %s --help", command->name, line->misplaced,
+                  command->name);
         return RF_EXIT_USAGE;
     }
-    int n = cli->n_words + (cli->key_file != NULL) +
-            (cli->value_file != NULL); /* files stand for words */
-    if (n < command->min || n > command->max) {
-        fprintf(stderr,
-                "usage: ringfort %s%s%s\n`ringfort %s --help` shows its options and an example\n",
-                command->name, command->words[0] == 0 ? "" : " ", command->words, command->name);
+    int n = cli->n_words + line->n_word_options;
+    if (n < command->words.min || n > command->words.max) {
+        rf_help_usage(command);
         return RF_EXIT_USAGE;
     }
     return start(cli, command);
-}
-
-int rf_cli_end_output(int code)
-{
-    if (rf_output_finish()) {
-        return code;
-    }
-    if (errno != EPIPE) { /* whoever ends the reader of a pipe has seen enough */
-        rf_notice("cannot write the output: %s", strerror(errno));
-    }
-    return RF_EXIT_FAILED;
 }
 
 /* With -o json, a command that has printed nothing still gives its outcome as an object. */
@@ -161,52 +118,25 @@ static int finish_json(const struct rf_cli *cli, int code)
 
 static int run(int argc, char **argv)
 {
-    const char   *dir = getenv("RINGFORT_DEV_DIR");
-    struct rf_cli cli = {
-        .dir = dir == NULL || dir[0] == 0 ? "/tmp/ringfort-dev" : dir,
-        .placement = "placement-rack",
-        .nodes = 3,
-        .port = 7443,
-        .seed = 1,
-        .backup = {.at_ms = RF_NOT_GIVEN,
-                   .keep_ms = RF_NOT_GIVEN,
-                   .bandwidth = 50 << 20,
-                   .share = 1,
-                   .shares = 1,
-                   .jobs = 4,
-                   .retry_s = 600},
-    };
-    const char *secret = getenv("RINGFORT_TOKEN");
+    struct rf_cli         *cli = &rf_cli;
+    struct rf_command_line line;
+    const char            *secret = getenv("RINGFORT_TOKEN");
     rf_output_hide(secret == NULL ? "" : secret); /* also where it is not used */
     if (argc >= 2 && strcmp(argv[1], RF_COMPLETE_WORD) == 0) {
         rf_complete(argv + 2, argc - 2);
         return RF_EXIT_OK;
     }
-    const struct rf_command *own = command_with_own_options(argc, argv);
-    if (own != NULL) {
-        cli.words = argv + 1;
-        cli.n_words = argc - 1;
-        return finish_json(&cli, start(&cli, own));
+    if (!rf_command_line_parse(argc, argv, &line)) {
+        return finish_json(cli, RF_EXIT_USAGE);
     }
-    int code = rf_options_take(&cli, argc, argv);
-    if (code >= 0) {
-        return finish_json(&cli, code);
+    if (cli->version) {
+        return rf_help_version(cli);
     }
-    if (cli.version) {
-        return rf_cmd_version(&cli);
+    if (line.n_words == 0) {
+        rf_help_overview(cli->help ? stdout : stderr);
+        return cli->help ? RF_EXIT_OK : RF_EXIT_USAGE;
     }
-    cli.words = argv + optind;
-    cli.n_words = argc - optind;
-    if (cli.n_words != 0 && strcmp(cli.words[0], "help") == 0) {
-        cli.help = true;
-        cli.words++;
-        cli.n_words--;
-    }
-    if (cli.n_words == 0) {
-        rf_help_overview(cli.help ? stdout : stderr);
-        return cli.help ? RF_EXIT_OK : RF_EXIT_USAGE;
-    }
-    return finish_json(&cli, run_command(&cli));
+    return finish_json(cli, run_command(cli, &line));
 }
 
 int main(int argc, char **argv)

@@ -38,7 +38,7 @@ def run(lonely):
 
 def test_help_lists_every_command(run):
     """The help text lists every command of the table, the environment variables and the exit codes."""
-    table = re.findall(r'^    \{"([a-z ]+)", "', (ROOT / "src/cli/commands.c").read_text(), re.M)
+    table = [key.replace("_", " ") for key in re.findall(r"(?m)^COMMAND\(.*, (\w+)\)", (ROOT / "src/cli/commands.def").read_text())]
     assert len(table) > 15
     for words in (("--help",), ("help",), ("-h",)):
         done = run(*words)
@@ -434,6 +434,15 @@ def test_wrong_options_are_named(shared):
         done = shared.cli(*words)
         assert done.stdout.startswith("usage: ringfort put KEY VALUE") and "--ttl SECONDS" in done.stdout
         assert "--strong" not in done.stdout
+
+
+def test_only_the_command_decides_what_an_option_means(run, tmp_path):
+    """Options may stand before and within a command's name. Keys and values that spell another command change nothing."""
+    assert run("put", "backup", "create", "--table", "default").returncode == 0
+    assert run("--strong", "--table", "default", "get", "backup").stdout == "create\n"
+    assert run("--prefix", "bench", "ls").returncode == 0
+    assert "name the repository" in run("backup", "--keep", "14d", "prune").stderr
+    assert "no development cluster" in run("dev", "--keep", "down", "--dir", tmp_path / "none").stderr
 
 
 def test_options_that_a_command_does_not_have(run):

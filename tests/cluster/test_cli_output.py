@@ -58,7 +58,7 @@ def test_every_command_prints_one_json_value(site, env, tmp_path):
                 pytest.fail(f"{line}: {done.stdout}")
             assert succeeds or value.get("detail") or value.get("problems") or value.get("complete") is False, (line, value)
             tried.append(line)
-    commands = re.findall(r'^    \{"([a-z ]+)", "', (ROOT / "src/cli/commands.c").read_text(), re.M)
+    commands = [key.replace("_", " ") for key in re.findall(r"(?m)^COMMAND\(.*, (\w+)\)", (ROOT / "src/cli/commands.def").read_text())]
     assert [name for name in commands if not any(f"{line} ".startswith(f"{name} ") for line in tried)] == ["sim", "completion"]
 
 

@@ -5,8 +5,21 @@
 #include <string.h>
 #include <time.h>
 
-#include "cli/command/cli.h"
 #include "cli/admin/health.h"
+#include "cli/command/command.h"
+#include "cli/command/request.h"
+#include "cli/items/cmd_item.h"
+
+static struct {
+    const char *table, *key_file;
+} options;
+
+static const struct rf_cli_option option_table[] = {
+    {"table", "NAME", "table; default 'default'", .text = &options.table},
+    {"key-file", "FILE", "in place of KEY: all bytes of this file; '-' is standard input",
+     .text = &options.key_file, .is_word = true},
+    {0},
+};
 
 static void print_scrub(json_t *scrub)
 {
@@ -123,7 +136,7 @@ static void print_tables(json_t *tables)
     }
 }
 
-int rf_cmd_status(struct rf_cli *cli)
+static int run_status(struct rf_cli *cli)
 {
     json_t *root = NULL;
     int     code = rf_cli_ask_to_print(cli, "GET", "/admin/v1/status", &root);
@@ -158,7 +171,11 @@ int rf_cmd_status(struct rf_cli *cli)
     return RF_EXIT_OK;
 }
 
-int rf_cmd_clock_accept(struct rf_cli *cli)
+RF_COMMAND(status, .name = "status", .asks = RF_ANY_NODE, .run = run_status,
+           .help = "show whether the cluster is healthy, its nodes with their load, and its tables",
+           .example = "status");
+
+static int run_clock_accept(struct rf_cli *cli)
 {
     struct rf_http_result result = {0};
     int code = rf_cli_request(cli, "POST", "/admin/v1/clock/accept", rf_slice(NULL, 0), &result);
@@ -170,6 +187,10 @@ int rf_cmd_clock_accept(struct rf_cli *cli)
     rf_buf_fini(&result.body);
     return code;
 }
+
+RF_COMMAND(clock_accept, .name = "clock accept", .asks = RF_ONE_NODE, .run = run_clock_accept,
+           .help = "declare a node's clock right, whatever the others show",
+           .example = "clock accept --node n2");
 
 /* Share of the ring of each node. A vnode owns the tokens from the one of the vnode before it up to its own. */
 static void print_shares(json_t *nodes, json_t *tokens)
@@ -194,7 +215,7 @@ static void print_shares(json_t *nodes, json_t *tokens)
     free(shares);
 }
 
-int rf_cmd_ring(struct rf_cli *cli)
+static int run_ring(struct rf_cli *cli)
 {
     json_t *root = NULL;
     int     code = rf_cli_ask_to_print(cli, "GET", "/admin/v1/ring", &root);
@@ -208,20 +229,23 @@ int rf_cmd_ring(struct rf_cli *cli)
     return RF_EXIT_OK;
 }
 
-int rf_cmd_ring_locate(struct rf_cli *cli)
+RF_COMMAND(ring, .name = "ring", .asks = RF_ANY_NODE, .run = run_ring,
+           .help = "show each node's share of the ring", .example = "ring");
+
+static int run_ring_locate(struct rf_cli *cli)
 {
     struct rf_buf target = {0};
     json_t       *root = NULL;
     size_t        i = 0;
     json_t       *item = NULL;
     rf_buf_append_str(&target, "/admin/v1/ring/locate?");
-    if (!rf_cli_add_key(cli, &target)) {
+    if (!rf_cli_add_key(cli, options.key_file, &target)) {
         rf_buf_fini(&target);
         return RF_EXIT_FAILED;
     }
-    if (cli->table != NULL) {
+    if (options.table != NULL) {
         rf_buf_append_str(&target, "&table=");
-        rf_http_encode(&target, rf_slice_str(cli->table));
+        rf_http_encode(&target, rf_slice_str(options.table));
     }
     rf_buf_append(&target, "", 1);
     int code = rf_cli_ask_to_print(cli, "GET", (const char *)target.data, &root);
@@ -239,3 +263,7 @@ int rf_cmd_ring_locate(struct rf_cli *cli)
     json_decref(root);
     return RF_EXIT_OK;
 }
+
+RF_COMMAND(ring_locate, .name = "ring locate", .words = {"KEY", 1, 1}, .asks = RF_ANY_NODE,
+           .run = run_ring_locate, .options = option_table, .takes = "table key-file",
+           .help = "show which nodes hold a key", .example = "ring locate greeting");

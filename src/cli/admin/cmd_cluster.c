@@ -4,7 +4,9 @@
 #include <string.h>
 #include <time.h>
 
-#include "cli/command/cli.h"
+#include "cli/admin/cmd_cluster.h"
+#include "cli/command/command.h"
+#include "cli/command/request.h"
 #include "cli/term/output.h"
 #include "cli/term/progress.h"
 #include "http/json.h"
@@ -12,6 +14,15 @@
 #define PATH "/admin/v1/plan"
 #define ROWS_MAX 20u /* of a table in a plan; the nodes that move least are left out */
 #define SOURCES_SHOWN 3u
+
+static struct {
+    const char *with;
+} options;
+
+static const struct rf_cli_option option_table[] = {
+    {"with", "NODE", "the node that takes its place", .text = &options.with},
+    {0},
+};
 
 static bool is_state(json_t *plan, const char *state)
 {
@@ -94,17 +105,12 @@ static void print_moves(FILE *to, json_t *plan)
     }
 }
 
-static double number_of(json_t *object, const char *name)
-{
-    return (double)json_integer_value(json_object_get(object, name));
-}
-
 /* "n1 1.2 MiB, n2 1.1 MiB, n3 1.0 MiB and 20 more" */
 static void print_sources(json_t *node, bool sizes)
 {
     json_t *from = json_object_get(node, "from");
     size_t  n = json_array_size(from) < SOURCES_SHOWN ? json_array_size(from) : SOURCES_SHOWN;
-    double  more = number_of(node, "sources") - (double)n;
+    double  more = rf_cli_real(node, "sources") - (double)n;
     char    size[32];
     for (size_t i = 0; i < n; i++) {
         printf("%s%s", i == 0 ? "  " : ", ", rf_cli_text(json_array_get(from, i), "node"));
@@ -121,7 +127,7 @@ static void print_share(json_t *node, bool sizes)
 {
     char gives[32], gets[32];
     printf("  %-16s %6.1f %% %6.1f %% %11s %11s", rf_cli_text(node, "node"),
-           number_of(node, "permille_now") / 10, number_of(node, "permille_then") / 10,
+           rf_cli_real(node, "permille_now") / 10, rf_cli_real(node, "permille_then") / 10,
            sizes ? size_of(node, "gives_bytes", gives) : "?",
            sizes ? size_of(node, "gets_bytes", gets) : "?");
     print_sources(node, sizes);
@@ -131,9 +137,9 @@ static void print_share(json_t *node, bool sizes)
 /* Does the plan concern node `a` more than node `b`? Sources decide when the sizes are not known. */
 static bool moves_more(json_t *a, json_t *b)
 {
-    double of_a = number_of(a, "gets_bytes") + number_of(a, "gives_bytes");
-    double of_b = number_of(b, "gets_bytes") + number_of(b, "gives_bytes");
-    return of_a != of_b ? of_a > of_b : number_of(a, "sources") > number_of(b, "sources");
+    double of_a = rf_cli_real(a, "gets_bytes") + rf_cli_real(a, "gives_bytes");
+    double of_b = rf_cli_real(b, "gets_bytes") + rf_cli_real(b, "gives_bytes");
+    return of_a != of_b ? of_a > of_b : rf_cli_real(a, "sources") > rf_cli_real(b, "sources");
 }
 
 /* Is it one of the ROWS_MAX nodes that move most? Of equal ones the first counts. */
@@ -154,8 +160,8 @@ static void print_table(json_t *table)
     size_t  i = 0;
     json_t *nodes = json_object_get(table, "nodes"), *node = NULL;
     printf("\ntable %s: racks with copies of a key: at least %.0f (now %.0f)\n",
-           rf_cli_text(table, "table"), number_of(table, "racks_then"),
-           number_of(table, "racks_now"));
+           rf_cli_text(table, "table"), rf_cli_real(table, "racks_then"),
+           rf_cli_real(table, "racks_now"));
     printf("  %-16s %8s %8s %11s %11s  %s\n", "NODE", "HAS NOW", "THEN", "GIVES", "GETS", "FROM");
     json_array_foreach (nodes, i, node) {
         if (has_row(nodes, i)) {
@@ -177,7 +183,7 @@ void rf_cli_print_report(json_t *plan)
     }
     if (json_object_get(plan, "seconds") != NULL) {
         printf("\nit takes about %.0f s at repair.bandwidth, and longer beside many clients\n",
-               number_of(plan, "seconds"));
+               rf_cli_real(plan, "seconds"));
     }
 }
 
@@ -251,12 +257,16 @@ static int show(struct rf_cli *cli, const char *method, const char *target, stru
     return code;
 }
 
-int rf_cmd_cluster_plan(struct rf_cli *cli)
+static int run_cluster_plan(struct rf_cli *cli)
 {
     return show(cli, "GET", PATH, rf_slice(NULL, 0));
 }
 
-int rf_cmd_cluster_status(struct rf_cli *cli)
+RF_COMMAND(cluster_plan, .name = "cluster plan", .asks = RF_ANY_NODE, .run = run_cluster_plan,
+           .help = "show what is planned: which data moves, and how much",
+           .example = "cluster plan");
+
+static int run_cluster_status(struct rf_cli *cli)
 {
     json_t *plan = NULL, *node = NULL;
     size_t  i = 0;
@@ -278,10 +288,16 @@ int rf_cmd_cluster_status(struct rf_cli *cli)
     return code;
 }
 
-int rf_cmd_cluster_cancel(struct rf_cli *cli)
+RF_COMMAND(cluster_status, .name = "cluster status", .asks = RF_ANY_NODE, .run = run_cluster_status,
+           .help = "show who owns data, and how far a change is", .example = "cluster status");
+
+static int run_cluster_cancel(struct rf_cli *cli)
 {
     return show(cli, "DELETE", PATH, rf_slice(NULL, 0));
 }
+
+RF_COMMAND(cluster_cancel, .name = "cluster cancel", .asks = RF_ANY_NODE, .run = run_cluster_cancel,
+           .help = "drop the change under way, or else the plan", .example = "cluster cancel");
 
 /* @param silent the plan is not printed */
 static int plan_change(struct rf_cli *cli, const char *change, const char *node, bool silent)
@@ -300,20 +316,33 @@ static int plan_change(struct rf_cli *cli, const char *change, const char *node,
     return code;
 }
 
-int rf_cmd_cluster_join(struct rf_cli *cli)
+static int run_cluster_join(struct rf_cli *cli)
 {
     return plan_change(cli, "join", cli->words[0], false);
 }
 
-int rf_cmd_cluster_leave(struct rf_cli *cli)
+RF_COMMAND(cluster_join, .name = "cluster join", .words = {"NODE", 1, 1}, .asks = RF_ANY_NODE,
+           .run = run_cluster_join, .help = "plan: a new node gets its share of the data",
+           .example = "cluster join n4");
+
+static int run_cluster_leave(struct rf_cli *cli)
 {
     return plan_change(cli, "leave", cli->words[0], false);
 }
 
-int rf_cmd_cluster_replace(struct rf_cli *cli)
+RF_COMMAND(cluster_leave, .name = "cluster leave", .words = {"NODE", 1, 1}, .asks = RF_ANY_NODE,
+           .run = run_cluster_leave, .help = "plan: a node gives up its data and leaves for good",
+           .example = "cluster leave n2");
+
+RF_COMMAND(cluster_remove, .name = "cluster remove", .words = {"NODE", 1, 1}, .asks = RF_ANY_NODE,
+           .run = run_cluster_leave,
+           .help = "plan: a dead node leaves; the others copy what it had",
+           .example = "cluster remove n2");
+
+static int run_cluster_replace(struct rf_cli *cli)
 {
     struct rf_buf body = {0};
-    if (cli->with == NULL) {
+    if (options.with == NULL) {
         rf_notice("name the new node: `ringfort cluster replace %s --with NODE`", cli->words[0]);
         return RF_EXIT_USAGE;
     }
@@ -321,7 +350,7 @@ int rf_cmd_cluster_replace(struct rf_cli *cli)
     rf_json_open(&body, "replace", "[");
     rf_json_open(&body, NULL, "{");
     rf_json_text(&body, "node", cli->words[0]);
-    rf_json_text(&body, "by", cli->with);
+    rf_json_text(&body, "by", options.with);
     rf_json_close(&body, "}");
     rf_json_close(&body, "]");
     rf_json_close(&body, "}");
@@ -330,7 +359,12 @@ int rf_cmd_cluster_replace(struct rf_cli *cli)
     return code;
 }
 
-int rf_cmd_cluster_recover(struct rf_cli *cli)
+RF_COMMAND(cluster_replace, .name = "cluster replace", .words = {"NODE", 1, 1}, .asks = RF_ANY_NODE,
+           .run = run_cluster_replace, .options = option_table, .takes = "with",
+           .help = "plan: a new node takes the place of one, dead or alive",
+           .example = "cluster replace n2 --with n4");
+
+static int run_cluster_recover(struct rf_cli *cli)
 {
     struct rf_buf body = {0};
     json_t       *plan = NULL;
@@ -357,6 +391,12 @@ int rf_cmd_cluster_recover(struct rf_cli *cli)
     return code;
 }
 
+RF_COMMAND(
+    cluster_recover, .name = "cluster recover", .words = {"NODE...", 1, 64}, .asks = RF_ONE_NODE,
+    .run = run_cluster_recover, .takes = "yes",
+    .help = "half of the nodes are lost for ever: go on with these, which are all that are left",
+    .example = "cluster recover n1 n3");
+
 /* One bar for all nodes that get data. False: there is no terminal for it. */
 static bool draw_moves(json_t *plan)
 {
@@ -365,9 +405,10 @@ static bool draw_moves(json_t *plan)
     double      done = 0, total = 0, left_s = 0;
     const char *error = NULL;
     json_array_foreach (json_object_get(plan, "moves"), i, move) {
-        done += number_of(json_object_get(move, "progress"), "done");
-        total += number_of(json_object_get(move, "progress"), "total");
-        left_s = number_of(move, "eta_seconds") > left_s ? number_of(move, "eta_seconds") : left_s;
+        done += rf_cli_real(json_object_get(move, "progress"), "done");
+        total += rf_cli_real(json_object_get(move, "progress"), "total");
+        left_s =
+            rf_cli_real(move, "eta_seconds") > left_s ? rf_cli_real(move, "eta_seconds") : left_s;
         error = error != NULL
                     ? error
                     : json_string_value(json_array_get(json_object_get(move, "errors"), 0));
@@ -443,7 +484,7 @@ static int print_end(struct rf_cli *cli, json_t *begun)
     return done ? RF_EXIT_OK : RF_EXIT_FAILED;
 }
 
-int rf_cmd_cluster_commit(struct rf_cli *cli)
+static int run_cluster_commit(struct rf_cli *cli)
 {
     json_t *begun = NULL;
     int     code = ask(cli, "POST", PATH "/commit", rf_slice(NULL, 0), &begun);
@@ -461,6 +502,9 @@ int rf_cmd_cluster_commit(struct rf_cli *cli)
     json_decref(begun);
     return code;
 }
+
+RF_COMMAND(cluster_commit, .name = "cluster commit", .asks = RF_ANY_NODE, .run = run_cluster_commit,
+           .help = "carry out the plan, and show how far it is", .example = "cluster commit");
 
 int rf_cli_check_no_plan(struct rf_cli *cli)
 {
@@ -483,10 +527,10 @@ int rf_cli_change(struct rf_cli *cli, const char *change, const char *node)
     if (code != RF_EXIT_OK) {
         return code;
     }
-    code = rf_cmd_cluster_commit(cli);
+    code = run_cluster_commit(cli);
     if (code != RF_EXIT_OK && ask(cli, "GET", PATH, rf_slice(NULL, 0), &plan) == RF_EXIT_OK &&
         is_state(plan, "planned")) { /* else the next change would contain this one */
-        (void)rf_cmd_cluster_cancel(cli);
+        (void)run_cluster_cancel(cli);
     }
     json_decref(plan);
     return code;

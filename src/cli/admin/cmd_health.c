@@ -1,8 +1,9 @@
 /* The command health, whose exit code is the server's verdict. */
 #include <string.h>
 
-#include "cli/command/cli.h"
 #include "cli/admin/health.h"
+#include "cli/command/command.h"
+#include "cli/command/request.h"
 
 /* Prints "; writes fail for 48 %". A share that is neither none nor all is not rounded to one of them. */
 static void print_share(const char **separator, const char *what, json_t *share)
@@ -56,7 +57,7 @@ void rf_cli_print_health(json_t *health)
     }
 }
 
-int rf_cmd_health(struct rf_cli *cli)
+static int run_health(struct rf_cli *cli)
 {
     json_t *root = NULL;
     int     code = rf_cli_ask(cli, "GET", "/admin/v1/health", rf_slice(NULL, 0), &root);
@@ -78,3 +79,9 @@ int rf_cmd_health(struct rf_cli *cli)
     json_decref(root);
     return code;
 }
+
+RF_COMMAND(
+    health, .name = "health", .asks = RF_ANY_NODE, .run = run_health,
+    .help =
+        "say whether the cluster is healthy, and what to do if not; the exit code is the verdict",
+    .example = "health -o json");

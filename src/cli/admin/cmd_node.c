@@ -1,9 +1,10 @@
-/* Commands that concern one running node: config show, table stats, hints, events, log level, drain, flush, compaction. */
+/* Commands that concern one running node: config show and reload, table stats, hints, events, log level, drain, flush, compaction. */
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/command/cli.h"
+#include "cli/command/command.h"
+#include "cli/command/request.h"
 #include "cli/term/output.h"
 #include "cli/term/progress.h"
 #include "http/json.h"
@@ -48,10 +49,59 @@ static const char *make_path(struct rf_buf *path, const char *before, const char
     return path->failed ? "" : (const char *)path->data;
 }
 
-int rf_cmd_config_show(struct rf_cli *cli)
+static int run_config_show(struct rf_cli *cli)
 {
     return print_members(cli, "GET", "/admin/v1/config", rf_slice(NULL, 0), "settings");
 }
+
+RF_COMMAND(config_show, .name = "config show", .asks = RF_ONE_NODE, .run = run_config_show,
+           .help = "print the settings that are in force on a node",
+           .example = "config show --node n1");
+
+static void print_list(const char *title, json_t *list)
+{
+    size_t  i = 0;
+    json_t *item = NULL;
+    json_array_foreach (list, i, item) {
+        printf("%s %s\n", title, json_string_value(item));
+    }
+}
+
+static int run_config_reload(struct rf_cli *cli)
+{
+    struct rf_http_result result = {0};
+    int code = rf_cli_request(cli, "POST", "/admin/v1/config/reload", rf_slice(NULL, 0), &result);
+    json_t     *root = code != RF_EXIT_OK
+                           ? NULL
+                           : json_loadb((const char *)result.body.data, result.body.size, 0, NULL);
+    const char *problems = json_string_value(json_object_get(root, "problems"));
+    const char *warnings = json_string_value(json_object_get(root, "warnings"));
+    if (code == RF_EXIT_OK && (problems == NULL || result.status >= 500)) {
+        code = rf_cli_problem(cli, &result);
+    } else if (code == RF_EXIT_OK) {
+        if (cli->json) {
+            printf("%.*s\n", (int)result.body.size, (const char *)result.body.data);
+        } else {
+            json_t *live = json_object_get(root, "reloaded");
+            json_t *restart = json_object_get(root, "restart_needed");
+            print_list("changed", live);
+            print_list("needs a restart:", restart);
+            if (result.status == 200 && json_array_size(live) + json_array_size(restart) == 0) {
+                puts("no setting has changed");
+            }
+        }
+        fputs(warnings == NULL ? "" : warnings, stderr);
+        fputs(problems, stderr);
+        code = result.status == 200 ? RF_EXIT_OK : RF_EXIT_INVALID;
+    }
+    json_decref(root);
+    rf_buf_fini(&result.body);
+    return code;
+}
+
+RF_COMMAND(config_reload, .name = "config reload", .asks = RF_ONE_NODE, .run = run_config_reload,
+           .help = "make a node read its configuration again",
+           .example = "config reload --node n1");
 
 static void print_section(const char *title, json_t *members)
 {
@@ -90,7 +140,7 @@ static void print_ranking(const char *title, json_t *entries)
     }
 }
 
-int rf_cmd_table_stats(struct rf_cli *cli)
+static int run_table_stats(struct rf_cli *cli)
 {
     struct rf_buf path = {0};
     json_t       *root = NULL, *value = NULL;
@@ -111,12 +161,20 @@ int rf_cmd_table_stats(struct rf_cli *cli)
     return code;
 }
 
-int rf_cmd_hints(struct rf_cli *cli)
+RF_COMMAND(table_stats, .name = "table stats", .words = {"TABLE", 1, 1}, .asks = RF_ONE_NODE,
+           .run = run_table_stats,
+           .help = "show a table's size, engine, hottest keys and largest groups on one node",
+           .example = "table stats carts");
+
+static int run_hints(struct rf_cli *cli)
 {
     return print_members(cli, "GET", "/admin/v1/hints", rf_slice(NULL, 0), NULL);
 }
 
-int rf_cmd_log_level(struct rf_cli *cli)
+RF_COMMAND(hints, .name = "hints", .asks = RF_ONE_NODE, .run = run_hints,
+           .help = "show the writes that a node has kept for other nodes", .example = "hints");
+
+static int run_log_level(struct rf_cli *cli)
 {
     struct rf_buf body = {0};
     rf_json_open(&body, NULL, "{");
@@ -127,16 +185,29 @@ int rf_cmd_log_level(struct rf_cli *cli)
     return code;
 }
 
-int rf_cmd_drain(struct rf_cli *cli)
+RF_COMMAND(log_level, .name = "log level", .words = {"LEVEL", 1, 1}, .asks = RF_ONE_NODE,
+           .run = run_log_level,
+           .help = "set what a node logs, until its next reload: debug, info, warn or error",
+           .example = "log level debug");
+
+static int run_drain(struct rf_cli *cli)
 {
     return print_members(cli, "POST", "/admin/v1/drain", rf_slice(NULL, 0), NULL);
 }
 
-int rf_cmd_flush(struct rf_cli *cli)
+RF_COMMAND(drain, .name = "drain", .asks = RF_ONE_NODE, .run = run_drain,
+           .help = "stop a node without a failed request, as SIGTERM does",
+           .example = "drain --node n2");
+
+static int run_flush(struct rf_cli *cli)
 {
     cli->timeout_ms = FLUSH_MS;
     return print_members(cli, "POST", "/admin/v1/flush", rf_slice(NULL, 0), NULL);
 }
+
+RF_COMMAND(flush, .name = "flush", .asks = RF_ONE_NODE, .run = run_flush,
+           .help = "write the memtables of a node to table files or storage engines",
+           .example = "flush");
 
 /* ---- Events ------------------------------------------------------------------------------- */
 
@@ -174,7 +245,7 @@ static bool print_events(struct rf_slice bytes, void *user)
     return fflush(stdout) == 0 && !kept->failed;
 }
 
-int rf_cmd_events(struct rf_cli *cli)
+static int run_events(struct rf_cli *cli)
 {
     struct rf_node_client client;
     struct printer        printer = {.json = cli->json};
@@ -195,6 +266,9 @@ int rf_cmd_events(struct rf_cli *cli)
     rf_buf_fini(&printer.kept);
     return code;
 }
+
+RF_COMMAND(events, .name = "events", .asks = RF_ONE_NODE, .run = run_events,
+           .help = "print what happens on a node, until Ctrl-C", .example = "events");
 
 /* ---- Compactions -------------------------------------------------------------------------- */
 
@@ -220,7 +294,7 @@ static bool show_compaction(json_t *job, unsigned n)
     return runs;
 }
 
-int rf_cmd_compaction_start(struct rf_cli *cli)
+static int run_compaction_start(struct rf_cli *cli)
 {
     struct rf_buf         path = {0};
     json_t               *job = NULL;
@@ -247,7 +321,12 @@ int rf_cmd_compaction_start(struct rf_cli *cli)
     return code;
 }
 
-int rf_cmd_compaction_ls(struct rf_cli *cli)
+RF_COMMAND(compaction_start, .name = "compaction start", .asks = RF_ONE_NODE,
+           .run = run_compaction_start,
+           .help = "merge all table files of a node, and wait for that",
+           .example = "compaction start");
+
+static int run_compaction_ls(struct rf_cli *cli)
 {
     json_t *root = NULL;
     json_t *job = NULL;
@@ -260,7 +339,10 @@ int rf_cmd_compaction_ls(struct rf_cli *cli)
     return code;
 }
 
-int rf_cmd_compaction_cancel(struct rf_cli *cli)
+RF_COMMAND(compaction_ls, .name = "compaction ls", .asks = RF_ONE_NODE, .run = run_compaction_ls,
+           .help = "list the compactions that were started on a node", .example = "compaction ls");
+
+static int run_compaction_cancel(struct rf_cli *cli)
 {
     struct rf_buf path = {0};
     json_t       *job = NULL;
@@ -273,3 +355,7 @@ int rf_cmd_compaction_cancel(struct rf_cli *cli)
     rf_buf_fini(&path);
     return code;
 }
+
+RF_COMMAND(compaction_cancel, .name = "compaction cancel", .words = {"ID", 1, 1},
+           .asks = RF_ONE_NODE, .run = run_compaction_cancel, .help = "cancel a compaction",
+           .example = "compaction cancel 3");

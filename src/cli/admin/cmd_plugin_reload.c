@@ -2,10 +2,23 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/command/cli.h"
+#include "cli/admin/cmd_cluster.h"
+#include "cli/command/command.h"
+#include "cli/command/request.h"
 #include "cli/term/output.h"
 
 #define TIMEOUT_MS 60000u /* the node waits twice for all members, and then for the voters */
+
+static struct {
+    bool commit, this_node;
+} options;
+
+static const struct rf_cli_option option_table[] = {
+    {"commit", NULL, "move the rows if the new version places them on other nodes",
+     .flag = &options.commit},
+    {"this-node", NULL, "only on the node that is asked", .flag = &options.this_node},
+    {0},
+};
 
 static bool has(json_t *object, const char *name, const char *text)
 {
@@ -19,7 +32,7 @@ static int ask(struct rf_cli *cli, const char *commit, json_t **answer)
     struct rf_http_result result = {0};
     rf_buf_append_str(&target, "/admin/v1/plugins/reload?plugin=");
     rf_http_encode(&target, rf_slice_str(cli->words[0]));
-    rf_buf_append_str(&target, cli->this_node ? "&this_node=true" : "");
+    rf_buf_append_str(&target, options.this_node ? "&this_node=true" : "");
     if (commit != NULL) {
         rf_buf_append_str(&target, "&commit=");
         rf_http_encode(&target, rf_slice_str(commit));
@@ -90,15 +103,15 @@ static void print_done(json_t *answer, bool moved)
     }
 }
 
-int rf_cmd_plugin_reload(struct rf_cli *cli)
+static int run_plugin_reload(struct rf_cli *cli)
 {
     json_t *answer = NULL;
     char    hash[24];
     bool    moved = false;
-    if (cli->this_node && (cli->commit || cli->n_urls > 1)) {
+    if (options.this_node && (options.commit || cli->n_urls > 1)) {
         rf_notice("--this-node concerns one node: %s",
-                  cli->commit ? "rows move only with all of them, so leave out --commit"
-                              : "name it with --node or --url");
+                  options.commit ? "rows move only with all of them, so leave out --commit"
+                                 : "name it with --node or --url");
         return RF_EXIT_USAGE;
     }
     cli->timeout_ms = TIMEOUT_MS;
@@ -110,8 +123,8 @@ int rf_cmd_plugin_reload(struct rf_cli *cli)
         rf_cli_print_report(answer);
         printf("\n");
     }
-    while (code == RF_EXIT_OK &&
-           (has(answer, "state", "moving") || (cli->commit && has(answer, "state", "planned")))) {
+    while (code == RF_EXIT_OK && (has(answer, "state", "moving") ||
+                                  (options.commit && has(answer, "state", "planned")))) {
         code =
             has(answer, "state", "moving") ? follow_table(cli, &answer) : ask(cli, hash, &answer);
         moved = true;
@@ -131,3 +144,8 @@ int rf_cmd_plugin_reload(struct rf_cli *cli)
     json_decref(answer);
     return code;
 }
+
+RF_COMMAND(plugin_reload, .name = "plugin reload", .words = {"NAME", 1, 1}, .asks = RF_ANY_NODE,
+           .run = run_plugin_reload, .options = option_table, .takes = "commit this-node",
+           .help = "use a new version of a policy on all nodes, without a restart",
+           .example = "plugin reload largest");

@@ -3,9 +3,20 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/command/cli.h"
+#include "cli/admin/health.h"
+#include "cli/command/command.h"
+#include "cli/command/request.h"
 
 #define NODES_SHOWN 12u /* in a line; -o json has all */
+
+static struct {
+    const char *table;
+} options;
+
+static const struct rf_cli_option option_table[] = {
+    {"table", "NAME", "table; default 'default'", .text = &options.table},
+    {0},
+};
 
 static void print_plugin(json_t *plugin)
 {
@@ -126,7 +137,7 @@ static void add_versions(json_t *plugin, json_t *status)
     json_object_set_new(plugin, "versions", versions);
 }
 
-int rf_cmd_plugin_ls(struct rf_cli *cli)
+static int run_plugin_ls(struct rf_cli *cli)
 {
     struct rf_http_result result = {0};
     int code = rf_cli_request(cli, "GET", "/admin/v1/status", rf_slice(NULL, 0), &result);
@@ -157,15 +168,19 @@ int rf_cmd_plugin_ls(struct rf_cli *cli)
     return code;
 }
 
-int rf_cmd_plugin_enable(struct rf_cli *cli)
+RF_COMMAND(plugin_ls, .name = "plugin ls", .asks = RF_ONE_NODE, .run = run_plugin_ls,
+           .help = "show the state of plugins on one node, and their versions on all",
+           .example = "plugin ls");
+
+static int run_plugin_enable(struct rf_cli *cli)
 {
     struct rf_buf target = {0};
     json_t       *root = NULL;
     rf_buf_append_str(&target, "/admin/v1/plugins/enable?plugin=");
     rf_http_encode(&target, rf_slice_str(cli->words[0]));
-    if (cli->table != NULL) {
+    if (options.table != NULL) {
         rf_buf_append_str(&target, "&table=");
-        rf_http_encode(&target, rf_slice_str(cli->table));
+        rf_http_encode(&target, rf_slice_str(options.table));
     }
     rf_buf_append(&target, "", 1);
     int        code = target.failed ? RF_EXIT_FAILED
@@ -181,3 +196,8 @@ int rf_cmd_plugin_enable(struct rf_cli *cli)
     rf_buf_fini(&target);
     return code;
 }
+
+RF_COMMAND(plugin_enable, .name = "plugin enable", .words = {"NAME", 1, 1}, .asks = RF_ONE_NODE,
+           .run = run_plugin_enable, .options = option_table, .takes = "table",
+           .help = "use a plugin again that was switched off, in one or all tables of one node",
+           .example = "plugin enable largest --table bids");

@@ -4,16 +4,28 @@
 #include <string.h>
 #include <time.h>
 
-#include "cli/command/cli.h"
+#include "cli/command/command.h"
+#include "cli/command/request.h"
 #include "cli/term/progress.h"
 #include "http/json.h"
 
 #define PATH "/admin/v1/repairs"
 
-static long long number_of(json_t *object, const char *name)
-{
-    return json_integer_value(json_object_get(object, name));
-}
+static struct {
+    const char *table;
+    bool        full, accept_loss, discard_engine;
+} options;
+
+static const struct rf_cli_option option_table[] = {
+    {"table", "NAME", "table; default 'default'", .text = &options.table},
+    {"full", NULL, "compare all rows, also those that were equal before", .flag = &options.full},
+    {"accept-loss", NULL, "give up rows that no replica can give back",
+     .flag = &options.accept_loss},
+    {"discard-engine", NULL,
+     "give up the table's closed storage engine, and copy its rows from other nodes",
+     .flag = &options.discard_engine},
+    {0},
+};
 
 /* Ranges, rate, time left, and errors of a job or of all comparisons. */
 static void print_progress(FILE *to, json_t *job)
@@ -22,30 +34,15 @@ static void print_progress(FILE *to, json_t *job)
     json_t *eta = json_object_get(job, "eta_seconds");
     size_t  i = 0;
     json_t *error = NULL;
-    fprintf(to, "%lld of %lld %s, %.1f MiB/s", number_of(progress, "done"),
-            number_of(progress, "total"), rf_cli_text(progress, "unit"),
-            (double)number_of(job, "rate") / 1048576.0);
+    fprintf(to, "%lld of %lld %s, %.1f MiB/s", rf_cli_integer(progress, "done"),
+            rf_cli_integer(progress, "total"), rf_cli_text(progress, "unit"),
+            (double)rf_cli_integer(job, "rate") / 1048576.0);
     if (json_integer_value(eta) != 0) {
         fprintf(to, ", %lld s left", json_integer_value(eta));
     }
     fprintf(to, "\n");
     json_array_foreach (json_object_get(job, "errors"), i, error) {
         fprintf(to, "  ! %s\n", json_string_value(error));
-    }
-}
-
-void rf_cli_age(char ret_text[32], long long then_ms)
-{
-    long long s = (long long)time(NULL) - then_ms / 1000;
-    if (then_ms == 0) {
-        snprintf(ret_text, 32, "never");
-    } else if (s < 120) {
-        snprintf(ret_text, 32, "%lld s ago", s < 0 ? 0 : s);
-    } else if (s < 7200) {
-        snprintf(ret_text, 32, "%lld min ago", s / 60);
-    } else {
-        snprintf(ret_text, 32, "%lld %s ago", s < 172800 ? s / 3600 : s / 86400,
-                 s < 172800 ? "h" : "d");
     }
 }
 
@@ -64,17 +61,17 @@ static void print_state(json_t *root)
 static void print_rebuild(json_t *rebuild)
 {
     json_t *why = json_object_get(rebuild, "why");
-    if (number_of(rebuild, "losses") != 0) {
+    if (rf_cli_integer(rebuild, "losses") != 0) {
         printf("lost: %lld blocks, files or logs are being copied from other nodes%s%s\n",
-               number_of(rebuild, "losses"), why == NULL ? "" : "  ! ",
+               rf_cli_integer(rebuild, "losses"), why == NULL ? "" : "  ! ",
                why == NULL ? "" : json_string_value(why));
     }
     json_t *copying = json_object_get(rebuild, "copying");
     if (copying != NULL) {
-        printf("  the present one: %lld %%, %.1f MiB have come", number_of(copying, "percent"),
-               (double)number_of(copying, "bytes") / 1048576.0);
-        if (number_of(copying, "eta_seconds") != 0) {
-            printf(", %lld s left", number_of(copying, "eta_seconds"));
+        printf("  the present one: %lld %%, %.1f MiB have come", rf_cli_integer(copying, "percent"),
+               (double)rf_cli_integer(copying, "bytes") / 1048576.0);
+        if (rf_cli_integer(copying, "eta_seconds") != 0) {
+            printf(", %lld s left", rf_cli_integer(copying, "eta_seconds"));
         }
         putchar('\n');
     }
@@ -88,11 +85,11 @@ static void print_rebuild(json_t *rebuild)
 /* Nothing when repairs may use all of it. */
 static void print_bandwidth(json_t *bandwidth)
 {
-    if (number_of(bandwidth, "allowed") < number_of(bandwidth, "configured")) {
+    if (rf_cli_integer(bandwidth, "allowed") < rf_cli_integer(bandwidth, "configured")) {
         printf(
             "slowed down for clients: %.1f of %.1f MiB/s are allowed; `repair.yield: off` ends that\n",
-            (double)number_of(bandwidth, "allowed") / 1048576.0,
-            (double)number_of(bandwidth, "configured") / 1048576.0);
+            (double)rf_cli_integer(bandwidth, "allowed") / 1048576.0,
+            (double)rf_cli_integer(bandwidth, "configured") / 1048576.0);
     }
 }
 
@@ -108,7 +105,7 @@ static void print_levels(json_t *questions)
     printf("\n");
 }
 
-int rf_cmd_repair_status(struct rf_cli *cli)
+static int run_repair_status(struct rf_cli *cli)
 {
     json_t *root = NULL;
     json_t *item = NULL;
@@ -128,13 +125,13 @@ int rf_cmd_repair_status(struct rf_cli *cli)
     json_array_foreach (json_object_get(root, "comparisons"), i, item) {
         char age[32];
         char behind[32];
-        rf_cli_age(age, number_of(item, "equal_until_ms"));
-        snprintf(behind, sizeof(behind), "%lld of %lld", number_of(item, "ranges_behind"),
-                 number_of(item, "ranges"));
+        rf_cli_age(age, rf_cli_integer(item, "equal_until_ms"));
+        snprintf(behind, sizeof(behind), "%lld of %lld", rf_cli_integer(item, "ranges_behind"),
+                 rf_cli_integer(item, "ranges"));
         printf("%-16s %-12s %-14s %-12s %10lld %10lld %10lld %10lld\n", rf_cli_text(item, "table"),
-               rf_cli_text(item, "node"), behind, age, number_of(item, "comparisons"),
-               number_of(item, "differences"), number_of(item, "rows_sent"),
-               number_of(item, "rows_received"));
+               rf_cli_text(item, "node"), behind, age, rf_cli_integer(item, "comparisons"),
+               rf_cli_integer(item, "differences"), rf_cli_integer(item, "rows_sent"),
+               rf_cli_integer(item, "rows_received"));
         if (json_object_get(item, "error") != NULL) {
             printf("  ! %s: %s\n", rf_cli_text(item, "node"), rf_cli_text(item, "error"));
         }
@@ -142,6 +139,9 @@ int rf_cmd_repair_status(struct rf_cli *cli)
     json_decref(root);
     return RF_EXIT_OK;
 }
+
+RF_COMMAND(repair_status, .name = "repair status", .asks = RF_ONE_NODE, .run = run_repair_status,
+           .help = "show how equal a node is with the other replicas", .example = "repair status");
 
 static int switch_to(struct rf_cli *cli, const char *target)
 {
@@ -154,17 +154,23 @@ static int switch_to(struct rf_cli *cli, const char *target)
     return code;
 }
 
-int rf_cmd_repair_pause(struct rf_cli *cli)
+static int run_repair_pause(struct rf_cli *cli)
 {
     return switch_to(cli, PATH "/pause");
 }
 
-int rf_cmd_repair_resume(struct rf_cli *cli)
+RF_COMMAND(repair_pause, .name = "repair pause", .asks = RF_ONE_NODE, .run = run_repair_pause,
+           .help = "stop comparing replicas, on one node", .example = "repair pause");
+
+static int run_repair_resume(struct rf_cli *cli)
 {
     return switch_to(cli, PATH "/resume");
 }
 
-int rf_cmd_repair_history(struct rf_cli *cli)
+RF_COMMAND(repair_resume, .name = "repair resume", .asks = RF_ONE_NODE, .run = run_repair_resume,
+           .help = "go on comparing replicas", .example = "repair resume");
+
+static int run_repair_history(struct rf_cli *cli)
 {
     json_t *root = NULL;
     json_t *item = NULL;
@@ -178,7 +184,7 @@ int rf_cmd_repair_history(struct rf_cli *cli)
     json_array_foreach (json_object_get(root, "repairs"), i, item) {
         char age[32];
         bool all = json_object_get(item, "table") == NULL;
-        rf_cli_age(age, number_of(item, "began_at_ms"));
+        rf_cli_age(age, rf_cli_integer(item, "began_at_ms"));
         printf("%-6s %-16s %-6s %-10s %-12s ", rf_cli_text(item, "id"),
                all ? "all" : rf_cli_text(item, "table"),
                json_is_true(json_object_get(item, "full")) ? "yes" : "no",
@@ -188,6 +194,9 @@ int rf_cmd_repair_history(struct rf_cli *cli)
     json_decref(root);
     return RF_EXIT_OK;
 }
+
+RF_COMMAND(repair_history, .name = "repair history", .asks = RF_ONE_NODE, .run = run_repair_history,
+           .help = "list the repairs that were started on one node", .example = "repair history");
 
 /* ---- Start -------------------------------------------------------------------------------- */
 
@@ -215,26 +224,26 @@ static int print_outcome(const struct rf_cli *cli, const struct rf_http_result *
     return done ? RF_EXIT_OK : RF_EXIT_FAILED;
 }
 
-int rf_cmd_repair_start(struct rf_cli *cli)
+static int run_repair_start(struct rf_cli *cli)
 {
     struct rf_http_result result = {0};
     struct rf_buf         body = {0};
     char                  target[64] = "";
-    if (cli->accept_loss &&
+    if (options.accept_loss &&
         !rf_cli_confirm(cli, "Give up the rows that no replica can give back")) {
         return RF_EXIT_FAILED;
     }
-    if (cli->discard_engine &&
+    if (options.discard_engine &&
         !rf_cli_confirm(cli, "Give up this node's rows in the closed storage engine")) {
         return RF_EXIT_FAILED;
     }
     rf_json_open(&body, NULL, "{");
-    if (cli->table != NULL) {
-        rf_json_text(&body, "table", cli->table);
+    if (options.table != NULL) {
+        rf_json_text(&body, "table", options.table);
     }
-    rf_json_bool(&body, "full", cli->full);
-    rf_json_bool(&body, "accept_loss", cli->accept_loss);
-    if (cli->discard_engine) { /* earlier releases refuse the member */
+    rf_json_bool(&body, "full", options.full);
+    rf_json_bool(&body, "accept_loss", options.accept_loss);
+    if (options.discard_engine) { /* earlier releases refuse the member */
         rf_json_bool(&body, "discard_engine", true);
     }
     rf_json_close(&body, "}");
@@ -253,3 +262,8 @@ int rf_cmd_repair_start(struct rf_cli *cli)
     rf_buf_fini(&result.body);
     return code;
 }
+
+RF_COMMAND(repair_start, .name = "repair start", .asks = RF_ONE_NODE, .run = run_repair_start,
+           .options = option_table, .takes = "table full accept-loss discard-engine yes",
+           .help = "make the replicas equal now, and wait for that; default: all tables",
+           .example = "repair start --table carts");

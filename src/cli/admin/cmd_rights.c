@@ -6,8 +6,8 @@
 #include <time.h>
 
 #include "base/name.h"
-#include "cli/command/cli.h"
-#include "cli/command/options.h"
+#include "cli/command/command.h"
+#include "cli/command/request.h"
 #include "cli/term/output.h"
 #include "cli/admin/role_diff.h"
 #include "config/spelling.h"
@@ -17,6 +17,28 @@
 #define ROLES "/admin/v1/roles"
 #define TOKENS "/admin/v1/tokens"
 #define ROW "%-20s %-20s %-10s %-24s %s\n"
+
+static struct {
+    const char        *allow, *role, *expires;
+    struct rf_cli_list prefixes;
+    long               rate;
+} options = {.rate = -1 /* not given */};
+
+static const struct rf_cli_option option_table[] = {
+    {"allow", "LIST",
+     "what the role may do with items: read,write,delete or some of them; or backup",
+     .text = &options.allow},
+    {"prefix", "TEXT", "only keys that begin with this; may be repeated", .list = &options.prefixes,
+     .max = 64},
+    {"rate", "N", "requests per second that the whole cluster takes from the role; 0: no limit",
+     .number = &options.rate, .max = 10000000},
+    {"role", "ROLE", "role of the token: admin, monitor, or one that `role set` has made",
+     .text = &options.role},
+    {"expires", "TIME",
+     "when the token ends, as 2040-01-01T00:00:00Z, or from now, as 30d; default never",
+     .text = &options.expires},
+    {0},
+};
 
 static const char *text_of(json_t *object, const char *name)
 {
@@ -99,14 +121,14 @@ static void put_role(struct rf_buf *body, const struct rf_cli *cli, const json_t
     if (!keeps(body, kept, "tables", cli->n_words > 1)) {
         put_list(body, "tables", (const char *const *)cli->words + 1, cli->n_words - 1);
     }
-    if (!keeps(body, kept, "prefixes", cli->n_prefixes != 0)) {
-        put_list(body, "prefixes", cli->prefixes, cli->n_prefixes);
+    if (!keeps(body, kept, "prefixes", options.prefixes.n != 0)) {
+        put_list(body, "prefixes", options.prefixes.items, options.prefixes.n);
     }
-    if (!keeps(body, kept, "allow", cli->allow != NULL) && cli->allow != NULL) {
-        put_words(body, "allow", cli->allow);
+    if (!keeps(body, kept, "allow", options.allow != NULL) && options.allow != NULL) {
+        put_words(body, "allow", options.allow);
     }
-    if (!keeps(body, kept, "requests_per_second", rf_options_given(cli, "rate"))) {
-        rf_json_u64(body, "requests_per_second", (uint64_t)cli->rate);
+    if (!keeps(body, kept, "requests_per_second", options.rate >= 0)) {
+        rf_json_u64(body, "requests_per_second", options.rate < 0 ? 0 : (uint64_t)options.rate);
     }
     rf_json_close(body, "}");
 }
@@ -129,12 +151,12 @@ static int get_role(struct rf_cli *cli, const char *name, json_t **ret_role)
     return code;
 }
 
-int rf_cmd_role_set(struct rf_cli *cli)
+static int run_role_set(struct rf_cli *cli)
 {
     struct rf_buf body = {0};
     json_t       *before = NULL, *after = NULL;
     const char   *name = cli->words[0];
-    bool          is_whole = cli->n_words > 1 && cli->allow != NULL;
+    bool          is_whole = cli->n_words > 1 && options.allow != NULL;
     int           code = get_role(cli, name, &before);
     if (code == RF_EXIT_OK && before == NULL && !is_whole) {
         rf_notice(
@@ -161,12 +183,21 @@ int rf_cmd_role_set(struct rf_cli *cli)
     return finish(cli, code, after, "");
 }
 
-int rf_cmd_role_rm(struct rf_cli *cli)
+RF_COMMAND(role_set, .name = "role set", .words = {"ROLE [TABLE...]", 1, 64}, .asks = RF_ANY_NODE,
+           .run = run_role_set, .options = option_table, .takes = "allow prefix rate",
+           .help = "with tables and --allow, define the whole role; else change only what is given",
+           .example = "role set shop carts --allow read,write");
+
+static int run_role_rm(struct rf_cli *cli)
 {
     json_t *root = NULL;
     int     code = ask(cli, "DELETE", ROLES, cli->words[0], rf_slice(NULL, 0), &root);
     return finish(cli, code, root, "removed\n");
 }
+
+RF_COMMAND(role_rm, .name = "role rm", .words = {"ROLE", 1, 1}, .asks = RF_ANY_NODE,
+           .run = run_role_rm, .help = "remove a role that no token has",
+           .example = "role rm shop");
 
 /* "carts,user_*"; "-" for an empty list. */
 static void join(json_t *list, char ret_text[256])
@@ -184,7 +215,7 @@ static void join(json_t *list, char ret_text[256])
     }
 }
 
-int rf_cmd_role_ls(struct rf_cli *cli)
+static int run_role_ls(struct rf_cli *cli)
 {
     json_t *root = NULL, *role = NULL;
     size_t  i = 0;
@@ -207,6 +238,9 @@ int rf_cmd_role_ls(struct rf_cli *cli)
     return code;
 }
 
+RF_COMMAND(role_ls, .name = "role ls", .asks = RF_ANY_NODE, .run = run_role_ls,
+           .help = "list the roles, and what they may do", .example = "role ls");
+
 /* ---- Tokens ------------------------------------------------------------------------------- */
 
 /* The end of a token in UTC, for a date or for a time from now. Anything else goes to the node, which says what it expects. */
@@ -223,20 +257,20 @@ static const char *end_of(const char *text, char space[32])
     return space;
 }
 
-int rf_cmd_token_create(struct rf_cli *cli)
+static int run_token_create(struct rf_cli *cli)
 {
     struct rf_buf body = {0};
     json_t       *root = NULL;
     char          text[128];
-    if (cli->role == NULL) {
+    if (options.role == NULL) {
         rf_notice("name the role that the token gets: --role ROLE");
         return RF_EXIT_USAGE;
     }
     rf_json_open(&body, NULL, "{");
     rf_json_text(&body, "id", cli->words[0]);
-    rf_json_text(&body, "role", cli->role);
-    if (cli->expires != NULL) {
-        rf_json_text(&body, "expires", end_of(cli->expires, text));
+    rf_json_text(&body, "role", options.role);
+    if (options.expires != NULL) {
+        rf_json_text(&body, "expires", end_of(options.expires, text));
     }
     rf_json_close(&body, "}");
     int code = ask(cli, "POST", TOKENS, NULL, rf_buf_slice(&body), &root);
@@ -245,14 +279,23 @@ int rf_cmd_token_create(struct rf_cli *cli)
     return finish(cli, code, root, text);
 }
 
-int rf_cmd_token_revoke(struct rf_cli *cli)
+RF_COMMAND(token_create, .name = "token create", .words = {"NAME", 1, 1}, .asks = RF_ANY_NODE,
+           .run = run_token_create, .options = option_table, .takes = "role expires",
+           .help = "make a token for a role, and print it once",
+           .example = "token create shop-1 --role shop");
+
+static int run_token_revoke(struct rf_cli *cli)
 {
     json_t *root = NULL;
     int     code = ask(cli, "DELETE", TOKENS, cli->words[0], rf_slice(NULL, 0), &root);
     return finish(cli, code, root, "revoked\n");
 }
 
-int rf_cmd_token_ls(struct rf_cli *cli)
+RF_COMMAND(token_revoke, .name = "token revoke", .words = {"NAME", 1, 1}, .asks = RF_ANY_NODE,
+           .run = run_token_revoke, .help = "end a token, on all nodes",
+           .example = "token revoke shop-1");
+
+static int run_token_ls(struct rf_cli *cli)
 {
     json_t *root = NULL, *token = NULL;
     size_t  i = 0;
@@ -270,3 +313,6 @@ int rf_cmd_token_ls(struct rf_cli *cli)
     json_decref(root);
     return code;
 }
+
+RF_COMMAND(token_ls, .name = "token ls", .asks = RF_ANY_NODE, .run = run_token_ls,
+           .help = "list the tokens", .example = "token ls");

@@ -6,13 +6,44 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
-#include "cli/command/cli.h"
 #include "cli/admin/placement_report.h"
+#include "cli/command/command.h"
+#include "cli/command/installed.h"
+#include "cli/command/request.h"
 #include "cli/term/output.h"
 #include "plugins/load/plugin_file.h"
 #include "plugins/load/loader.h"
 
 #define VNODES 256u /* of each node of a cluster that does not exist: the default */
+
+static struct {
+    const char *table, *placement, *racks;
+    long        copies;
+    char        plugin_options[1024]; /* YAML */
+} options = {.placement = "placement-rack"};
+
+/* Adds NAME=VALUE to the options as a line of YAML. */
+static bool take_plugin_option(const char *text)
+{
+    size_t      used = strlen(options.plugin_options), left = sizeof(options.plugin_options) - used;
+    const char *value = strchr(text, '=');
+    return value != NULL && value != text &&
+           snprintf(options.plugin_options + used, left, "%.*s: %s\n", (int)(value - text), text,
+                    value + 1) < (int)left;
+}
+
+static const struct rf_cli_option option_table[] = {
+    {"table", "NAME", "table; default 'default'", .text = &options.table},
+    {"placement", "NAME", "placement plugin, or its file X.so; default placement-rack",
+     .text = &options.placement},
+    {"option", "NAME=VALUE", "option of the plugin, as in a table file; may be repeated",
+     .take = take_plugin_option, .repeats = true},
+    {"copies", "N", "copies of each key; default those of the table, or 3",
+     .count = &options.copies, .max = 16},
+    {"racks", "N,N,...", "instead of asking a node: a cluster with so many nodes in each rack",
+     .text = &options.racks},
+    {0},
+};
 
 struct plan {
     struct rf_ring            *ring;
@@ -151,7 +182,7 @@ static int fetch_ring(struct rf_cli *cli, struct plan *plan)
     struct rf_http_result result = {0};
     struct rf_buf         target = {0};
     rf_buf_append_str(&target, "/admin/v1/ring?table=");
-    rf_http_encode(&target, rf_slice_str(cli->table == NULL ? "default" : cli->table));
+    rf_http_encode(&target, rf_slice_str(options.table == NULL ? "default" : options.table));
     rf_buf_append(&target, "", 1);
     int code = rf_cli_request(cli, "GET", (const char *)target.data, rf_slice(NULL, 0), &result);
     rf_buf_fini(&target);
@@ -191,8 +222,7 @@ static bool find_plugin(const char *placement, struct rf_plugin_file *ret_file)
     return true;
 }
 
-static struct rf_plugin_use *load_plugin(const struct rf_cli *cli, struct rf_registry *registry,
-                                         const char *name)
+static struct rf_plugin_use *load_plugin(struct rf_registry *registry, const char *name)
 {
     const struct rf_plugin *plugin = NULL;
     struct rf_plugin_use   *use = NULL;
@@ -204,9 +234,9 @@ static struct rf_plugin_use *load_plugin(const struct rf_cli *cli, struct rf_reg
         rf_notice("%s", why);
         return NULL;
     }
-    bool given = cli->plugin_options[0] != 0;
-    if (!given ||
-        rf_ok(rf_tree_parse("--option", rf_slice_str(cli->plugin_options), &document, &problems))) {
+    bool given = options.plugin_options[0] != 0;
+    if (!given || rf_ok(rf_tree_parse("--option", rf_slice_str(options.plugin_options), &document,
+                                      &problems))) {
         (void)rf_plugin_use_new(plugin, "plan", 1, given ? &document.root : NULL, &document, &use,
                                 &problems)
             .rc;
@@ -217,11 +247,11 @@ static struct rf_plugin_use *load_plugin(const struct rf_cli *cli, struct rf_reg
     return use;
 }
 
-static bool make_plan(const struct rf_cli *cli, struct rf_plugin_use *use, struct plan *plan)
+static bool make_plan(struct rf_plugin_use *use, struct plan *plan)
 {
     uint32_t owners = plan->ring->n_owners;
-    if (cli->copies != 0) {
-        plan->copies = (uint32_t)cli->copies;
+    if (options.copies != 0) {
+        plan->copies = (uint32_t)options.copies;
         plan->quorum = plan->copies / 2 + 1;
     }
     plan->after = RF_NEW_ARRAY(uint16_t, (size_t)plan->ring->n_tokens * plan->copies);
@@ -264,7 +294,7 @@ static void print_outage(const struct plan *plan, const char *what, const struct
     }
 }
 
-static void print_text(const struct rf_cli *cli, const struct plan *plan)
+static void print_text(const struct plan *plan)
 {
     const struct rf_placement_report *before = &plan->report_before, *after = &plan->report;
     char                              text[64];
@@ -273,7 +303,7 @@ static void print_text(const struct rf_cli *cli, const struct plan *plan)
     if (plan->before != NULL) {
         printf("%9s    ", "now");
     }
-    printf("%s\n", cli->placement);
+    printf("%s\n", options.placement);
     print_row(plan, "fullest node, of its share", before->fullest * 100, after->fullest * 100,
               " %");
     for (uint32_t n = RF_COPIES_MAX; n >= 1; n--) {
@@ -312,9 +342,9 @@ static json_t *json_of(const struct rf_placement_report *report)
                      report->rack.chance);
 }
 
-static void print_json(const struct rf_cli *cli, const struct plan *plan)
+static void print_json(const struct plan *plan)
 {
-    json_t *root = json_pack("{s:s,s:i,s:i,s:i,s:o}", "placement", cli->placement, "nodes",
+    json_t *root = json_pack("{s:s,s:i,s:i,s:i,s:o}", "placement", options.placement, "nodes",
                              (int)plan->ring->n_owners, "copies", (int)plan->copies, "quorum",
                              (int)plan->quorum, "planned", json_of(&plan->report));
     if (plan->before != NULL) {
@@ -326,29 +356,29 @@ static void print_json(const struct rf_cli *cli, const struct plan *plan)
     json_decref(root);
 }
 
-int rf_cmd_ring_plan(struct rf_cli *cli)
+static int run_ring_plan(struct rf_cli *cli)
 {
     struct plan                  plan = {.copies = 3, .quorum = 2};
     int                          code = RF_EXIT_OK;
     struct rf_registry          *registry = NULL;
     static struct rf_plugin_file file;
-    if (!find_plugin(cli->placement, &file)) {
+    if (!find_plugin(options.placement, &file)) {
         return RF_EXIT_FAILED;
     }
-    if (cli->racks != NULL) {
-        code = invent_ring(cli->racks, &plan) ? RF_EXIT_OK : RF_EXIT_USAGE;
+    if (options.racks != NULL) {
+        code = invent_ring(options.racks, &plan) ? RF_EXIT_OK : RF_EXIT_USAGE;
     } else {
         code = fetch_ring(cli, &plan);
     }
     if (code == RF_EXIT_OK) {
         registry = rf_registry_new(file.dir);
-        struct rf_plugin_use *use = load_plugin(cli, registry, file.name);
-        if (use == NULL || !make_plan(cli, use, &plan)) {
+        struct rf_plugin_use *use = load_plugin(registry, file.name);
+        if (use == NULL || !make_plan(use, &plan)) {
             code = RF_EXIT_FAILED;
         } else if (cli->json) {
-            print_json(cli, &plan);
+            print_json(&plan);
         } else {
-            print_text(cli, &plan);
+            print_text(&plan);
         }
         rf_mem_free(use);
     }
@@ -358,3 +388,8 @@ int rf_cmd_ring_plan(struct rf_cli *cli)
     rf_mem_free(plan.after);
     return code;
 }
+
+RF_COMMAND(ring_plan, .name = "ring plan", .asks = RF_ANY_NODE, .run = run_ring_plan,
+           .options = option_table, .takes = "table placement option copies racks",
+           .help = "show what another placement would mean: balance, racks, failures",
+           .example = "ring plan --racks 4,4,4");

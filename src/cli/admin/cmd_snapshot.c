@@ -5,13 +5,25 @@
 #include <time.h>
 
 #include "base/hash.h"
-#include "cli/command/cli.h"
+#include "cli/command/command.h"
+#include "cli/command/request.h"
 #include "cli/term/output.h"
 #include "cli/term/progress.h"
 #include "http/json.h"
 
 #define PATH "/admin/v1/snapshots"
 #define NAME_MAX_BYTES 63
+
+static struct {
+    const char *name;
+} options;
+
+static const struct rf_cli_option option_table[] = {
+    {"name", "NAME",
+     "name of the snapshot; default TABLE-TIME. Without TABLE: TABLE-NAME for each one",
+     .text = &options.name},
+    {0},
+};
 
 /* With -o json prints the answer unchanged. */
 static void print_json(const struct rf_cli *cli, const struct rf_http_result *result)
@@ -136,8 +148,8 @@ static int create_all(struct rf_cli *cli)
     json_t *root = code == RF_EXIT_OK ? rf_cli_parse(&result) : NULL;
     json_array_foreach (json_object_get(root, "tables"), i, table) {
         char name[256];
-        join_name(rf_cli_text(table, "name"), cli->name == NULL ? "" : cli->name, name);
-        int one = create(cli, rf_cli_text(table, "name"), cli->name == NULL ? NULL : name);
+        join_name(rf_cli_text(table, "name"), options.name == NULL ? "" : options.name, name);
+        int one = create(cli, rf_cli_text(table, "name"), options.name == NULL ? NULL : name);
         code = one == RF_EXIT_OK ? code : one;
     }
     json_decref(root);
@@ -145,10 +157,15 @@ static int create_all(struct rf_cli *cli)
     return code;
 }
 
-int rf_cmd_snapshot_create(struct rf_cli *cli)
+static int run_snapshot_create(struct rf_cli *cli)
 {
-    return cli->n_words == 0 ? create_all(cli) : create(cli, cli->words[0], cli->name);
+    return cli->n_words == 0 ? create_all(cli) : create(cli, cli->words[0], options.name);
 }
+
+RF_COMMAND(snapshot_create, .name = "snapshot create", .words = {"[TABLE]", 0, 1},
+           .asks = RF_ONE_NODE, .run = run_snapshot_create, .options = option_table,
+           .takes = "name", .help = "take a snapshot of a table, or of each one, on one node",
+           .example = "snapshot create --name monday");
 
 static void print_list(json_t *root)
 {
@@ -171,7 +188,7 @@ static void print_list(json_t *root)
     }
 }
 
-int rf_cmd_snapshot_ls(struct rf_cli *cli)
+static int run_snapshot_ls(struct rf_cli *cli)
 {
     struct rf_http_result result = {0};
     int                   code = rf_cli_request(cli, "GET", PATH, rf_slice(NULL, 0), &result);
@@ -188,7 +205,10 @@ int rf_cmd_snapshot_ls(struct rf_cli *cli)
     return code;
 }
 
-int rf_cmd_snapshot_rm(struct rf_cli *cli)
+RF_COMMAND(snapshot_ls, .name = "snapshot ls", .asks = RF_ONE_NODE, .run = run_snapshot_ls,
+           .help = "list the snapshots of one node", .example = "snapshot ls");
+
+static int run_snapshot_rm(struct rf_cli *cli)
 {
     struct rf_http_result result = {0};
     char                  target[128];
@@ -214,3 +234,7 @@ int rf_cmd_snapshot_rm(struct rf_cli *cli)
     rf_buf_fini(&result.body);
     return code;
 }
+
+RF_COMMAND(snapshot_rm, .name = "snapshot rm", .words = {"NAME", 1, 1}, .asks = RF_ONE_NODE,
+           .run = run_snapshot_rm, .takes = "yes", .help = "remove a snapshot from one node",
+           .example = "snapshot rm carts-monday");

@@ -3,7 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/command/cli.h"
+#include "cli/command/command.h"
+#include "cli/command/request.h"
 #include "cli/term/output.h"
 #include "ring/member.h"
 
@@ -36,7 +37,7 @@ static int finish(const struct rf_cli *cli, int code, json_t *root, const char *
     return code;
 }
 
-int rf_cmd_table_drop(struct rf_cli *cli)
+static int run_table_drop(struct rf_cli *cli)
 {
     json_t *root = NULL;
     if (!rf_cli_confirm(cli, "Drop the table %s and delete its data on all nodes", cli->words[0])) {
@@ -45,6 +46,10 @@ int rf_cmd_table_drop(struct rf_cli *cli)
     int code = ask(cli, "DELETE", cli->words[0], rf_slice(NULL, 0), &root);
     return finish(cli, code, root, "is dropped");
 }
+
+RF_COMMAND(table_drop, .name = "table drop", .words = {"TABLE", 1, 1}, .asks = RF_ANY_NODE,
+           .run = run_table_drop, .takes = "yes",
+           .help = "drop a table and delete its data, on all nodes", .example = "table drop carts");
 
 static void print_key_groups(const json_t *groups)
 {
@@ -55,7 +60,7 @@ static void print_key_groups(const json_t *groups)
     }
 }
 
-int rf_cmd_table_ls(struct rf_cli *cli)
+static int run_table_ls(struct rf_cli *cli)
 {
     json_t *root = NULL, *table = NULL;
     size_t  i = 0;
@@ -83,7 +88,10 @@ int rf_cmd_table_ls(struct rf_cli *cli)
     return code;
 }
 
-int rf_cmd_table_show(struct rf_cli *cli)
+RF_COMMAND(table_ls, .name = "table ls", .asks = RF_ANY_NODE, .run = run_table_ls,
+           .help = "list the tables", .example = "table ls");
+
+static int run_table_show(struct rf_cli *cli)
 {
     json_t *root = NULL;
     int     code = ask(cli, "GET", cli->words[0], rf_slice(NULL, 0), &root);
@@ -101,3 +109,7 @@ int rf_cmd_table_show(struct rf_cli *cli)
     json_decref(root);
     return code;
 }
+
+RF_COMMAND(table_show, .name = "table show", .words = {"TABLE", 1, 1}, .asks = RF_ANY_NODE,
+           .run = run_table_show, .help = "print the definition of a table",
+           .example = "table show carts");

@@ -2,8 +2,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/command/cli.h"
+#include "cli/admin/cmd_cluster.h"
 #include "cli/admin/table_diff.h"
+#include "cli/command/command.h"
+#include "cli/command/request.h"
 #include "cli/term/output.h"
 #include "config/table_config.h"
 #include "ring/map_tables.h"
@@ -180,7 +182,7 @@ static void print_stop(json_t *tables, size_t at)
     }
 }
 
-int rf_cmd_table_apply(struct rf_cli *cli)
+static int run_table_apply(struct rf_cli *cli)
 {
     json_t *tables = load(cli), *results = json_array();
     int     code = tables == NULL ? RF_EXIT_INVALID : RF_EXIT_OK;
@@ -195,6 +197,11 @@ int rf_cmd_table_apply(struct rf_cli *cli)
     json_decref(results);
     return code;
 }
+
+RF_COMMAND(table_apply, .name = "table apply", .words = {"FILE...", 1, 1024}, .asks = RF_ANY_NODE,
+           .run = run_table_apply,
+           .help = "make tables, or change them, on all nodes; '-' is standard input",
+           .example = "table apply carts.yaml");
 
 /* Why `table apply` would refuse the definition. NULL: it would not, or the node cannot tell. */
 static json_t *find_refusal(struct rf_cli *cli, json_t *table)
@@ -243,7 +250,7 @@ static json_t *compare(struct rf_cli *cli, json_t *table, json_t *used)
     return result;
 }
 
-int rf_cmd_table_diff(struct rf_cli *cli)
+static int run_table_diff(struct rf_cli *cli)
 {
     json_t *tables = load(cli), *results = json_array();
     int     code = tables == NULL ? RF_EXIT_INVALID : RF_EXIT_OK;
@@ -261,3 +268,7 @@ int rf_cmd_table_diff(struct rf_cli *cli)
     json_decref(results);
     return code == RF_EXIT_OK && lacks ? RF_EXIT_NOT_FOUND : code;
 }
+
+RF_COMMAND(table_diff, .name = "table diff", .words = {"FILE...", 1, 1024}, .asks = RF_ANY_NODE,
+           .run = run_table_diff, .help = "compare table files with what the cluster uses",
+           .example = "table diff carts.yaml");

@@ -1,4 +1,4 @@
-/* What `status` and `health` print of the server's verdict and of the nodes. */
+/* What `status` and `health` print of the server's verdict, of the nodes and of their plugins. */
 #ifndef RF_CLI_ADMIN_HEALTH_H
 #define RF_CLI_ADMIN_HEALTH_H
 
@@ -8,5 +8,7 @@
 void rf_cli_print_health(json_t *health);
 /* A line for each node, with its release, disk and load. @param nodes as in GET /admin/v1/status */
 void rf_cli_print_nodes(json_t *nodes);
+/* Prints which plugins have several versions in the cluster, or a file that is not in use. Nothing when all is well. */
+void rf_cli_print_plugin_differences(json_t *status);
 
 #endif

@@ -3,6 +3,7 @@
 
 #include "cli/command/cli.h"
 #include "cli/admin/health.h"
+#include "cli/command/json.h"
 
 #define CELL 264u /* an address and its NUL */
 
@@ -27,27 +28,22 @@ static const char *const heads[COLUMNS] = {"NODE",     "ALIVE", "STATE",   "STOR
                                            "CLIENT",   "PEER",  "RELEASE", "DISK",    "READS/S",
                                            "WRITES/S", "P99",   "CPU"};
 
-static double number_of(json_t *object, const char *name)
-{
-    return json_number_value(json_object_get(object, name));
-}
-
 static void fill_figures(char cells[COLUMNS][CELL], json_t *figures)
 {
-    double total = number_of(figures, "disk_total_bytes");
-    double p99_ms = number_of(figures, "p99_us") / 1000;
-    double reads = number_of(figures, "reads_per_second");
-    double writes = number_of(figures, "writes_per_second");
+    double total = rf_cli_real(figures, "disk_total_bytes");
+    double p99_ms = rf_cli_real(figures, "p99_us") / 1000;
+    double reads = rf_cli_real(figures, "reads_per_second");
+    double writes = rf_cli_real(figures, "writes_per_second");
     if (total > 0) {
         snprintf(cells[DISK], CELL, "%.0f%%",
-                 100 - 100 * number_of(figures, "disk_free_bytes") / total);
+                 100 - 100 * rf_cli_real(figures, "disk_free_bytes") / total);
     }
     snprintf(cells[READS], CELL, "%.*f", reads > 0 && reads < 10, reads);
     snprintf(cells[WRITES], CELL, "%.*f", writes > 0 && writes < 10, writes);
     if (p99_ms > 0) {
         snprintf(cells[P99], CELL, "%.*fms", p99_ms < 10, p99_ms);
     }
-    snprintf(cells[CPU], CELL, "%.0f%%", 100 * number_of(figures, "cpu"));
+    snprintf(cells[CPU], CELL, "%.0f%%", 100 * rf_cli_real(figures, "cpu"));
 }
 
 /* What a dead node said last of its storage is no longer known to be true. */

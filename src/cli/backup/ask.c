@@ -68,7 +68,7 @@ json_t *rf_ask_connect(struct rf_worker *main_worker)
             crew->exit_code = RF_EXIT_USAGE;
             return NULL;
         }
-        client->policy = (struct rf_retry_policy){.patience_s = (uint32_t)crew->cli->backup.retry_s,
+        client->policy = (struct rf_retry_policy){.patience_s = (uint32_t)crew->options->retry_s,
                                                   .waits_for_limits = true,
                                                   .is_quiet = true};
         client->stop = &crew->failed;

@@ -77,14 +77,15 @@ static json_t *default_name(struct rf_worker *worker, uint64_t now_ms)
 
 static json_t *make(struct rf_worker *worker, json_t *inventory)
 {
-    const struct rf_cli *cli = worker->crew->cli;
-    uint64_t             now_ms = rf_member_u64(inventory, "time_ms");
+    const struct rf_backup_options *options = worker->crew->options;
+    uint64_t                        now_ms = rf_member_u64(inventory, "time_ms");
     return json_pack(
         "{sOsosssssIsIsIsbsis{}}", "partitions", json_object_get(inventory, "partitions"), "name",
-        cli->name != NULL ? json_string(cli->name) : default_name(worker, now_ms), "cluster",
-        rf_cli_text(inventory, "cluster"), "cluster_id", rf_cli_text(inventory, "cluster_id"),
-        "started_ms", (json_int_t)now_ms, "share", (json_int_t)cli->backup.share, "shares",
-        (json_int_t)cli->backup.shares, "ended", false, "uploaded_bytes", 0, "slices");
+        options->name != NULL ? json_string(options->name) : default_name(worker, now_ms),
+        "cluster", rf_cli_text(inventory, "cluster"), "cluster_id",
+        rf_cli_text(inventory, "cluster_id"), "started_ms", (json_int_t)now_ms, "share",
+        (json_int_t)options->share, "shares", (json_int_t)options->shares, "ended", false,
+        "uploaded_bytes", 0, "slices");
 }
 
 /* The newest one of this cluster; NULL: there is none. */
@@ -122,7 +123,7 @@ static bool build_on_finished(struct rf_worker *worker, json_t *checkpoint, cons
         }
     }
     json_array_foreach (json_object_get(catalog, "left_out"), t, table) {
-        lacks = lacks || rf_selection_has(&worker->crew->cli->backup, table);
+        lacks = lacks || rf_selection_has(worker->crew->options, table);
     }
     json_decref(catalog);
     return lacks;
@@ -153,16 +154,16 @@ static void follow(json_t *checkpoint, const json_t *documents)
 static bool begin_new(struct rf_worker *worker, json_t *checkpoint, const json_t *manifests,
                       const json_t *checkpoints)
 {
-    const struct rf_cli *cli = worker->crew->cli;
-    json_t              *finished = cli->full ? NULL : newest_of(manifests, checkpoint);
-    json_t              *unfinished =
-        cli->full || cli->backup.shares != 1 ? NULL : newest_of(checkpoints, checkpoint);
+    const struct rf_backup_options *options = worker->crew->options;
+    json_t *finished = options->full ? NULL : newest_of(manifests, checkpoint);
+    json_t *unfinished =
+        options->full || options->shares != 1 ? NULL : newest_of(checkpoints, checkpoint);
     follow(checkpoint, manifests);
     follow(checkpoint, checkpoints);
     if (rf_document_sequence(unfinished) > rf_document_sequence(finished)) {
         build_on_unfinished(checkpoint, unfinished);
     }
-    bool lacks = !cli->full;
+    bool lacks = !options->full;
     for (size_t i = json_array_size(manifests); lacks && i-- > 0;) {
         const json_t *manifest = json_array_get(manifests, i);
         lacks = !rf_same_member(manifest, checkpoint, "cluster_id") ||

@@ -8,11 +8,11 @@
 #define SHRUNK 10u
 
 struct choice {
-    struct rf_repository *repository;
-    const struct rf_cli  *cli;
-    const json_t         *manifests;
-    uint64_t              now_ms;
-    char                 *why;
+    struct rf_repository           *repository;
+    const struct rf_backup_options *options;
+    const json_t                   *manifests;
+    uint64_t                        now_ms;
+    char                           *why;
 };
 
 /* The backup of one cluster that fits the options. */
@@ -40,16 +40,16 @@ static size_t find_cluster(const json_t *manifests, size_t from, const json_t *c
 /* RF_OK, RF_NOT_FOUND without a sentence, or RF_CORRUPT. */
 static enum rf_rc match(const struct choice *choice, const json_t *manifest, uint64_t *ret_items)
 {
-    const struct rf_cli *cli = choice->cli;
-    if (cli->backup.at_ms != RF_NOT_GIVEN && !rf_manifest_ended_by(manifest, cli->backup.at_ms)) {
+    const struct rf_backup_options *options = choice->options;
+    if (options->at_ms != RF_NOT_GIVEN && !rf_manifest_ended_by(manifest, options->at_ms)) {
         return RF_NOT_FOUND;
     }
-    if (cli->table == NULL) {
+    if (options->table == NULL) {
         *ret_items = rf_member_u64(manifest, "items");
         return RF_OK;
     }
     json_t    *catalog = rf_catalog_load(choice->repository, manifest, choice->why);
-    json_t    *table = rf_find_named(json_object_get(catalog, "tables"), cli->table);
+    json_t    *table = rf_find_named(json_object_get(catalog, "tables"), options->table);
     enum rf_rc rc = catalog == NULL ? RF_CORRUPT : table == NULL ? RF_NOT_FOUND : RF_OK;
     *ret_items = rf_member_u64(table, "items");
     json_decref(catalog);
@@ -62,7 +62,7 @@ static const char *objection(const struct choice *choice, const json_t *manifest
     if (rf_manifest_is_ahead(manifest, choice->now_ms)) {
         return "its time lies in the future, so a clock was wrong";
     }
-    return choice->cli->table == NULL && json_is_true(json_object_get(manifest, "selected"))
+    return choice->options->table == NULL && json_is_true(json_object_get(manifest, "selected"))
                ? "it has only some tables"
                : NULL;
 }
@@ -152,7 +152,7 @@ static bool find_for_cluster(const struct choice *choice, const json_t *inventor
 
 static json_t *choose(const struct choice *choice, const json_t *inventory)
 {
-    const char      *table = choice->cli->table;
+    const char      *table = choice->options->table;
     struct candidate found;
     char             at[32] = "";
     if (!(inventory == NULL ? find_newest(choice, NULL, &found)
@@ -163,8 +163,8 @@ static json_t *choose(const struct choice *choice, const json_t *inventory)
         rf_notice("the backup %s is passed over: %s", rf_cli_text(found.passed, "name"),
                   objection(choice, found.passed));
     }
-    if (choice->cli->backup.at_ms != RF_NOT_GIVEN) {
-        rf_spelling_write_instant(choice->cli->backup.at_ms, at);
+    if (choice->options->at_ms != RF_NOT_GIVEN) {
+        rf_spelling_write_instant(choice->options->at_ms, at);
     }
     if (found.manifest == NULL) {
         rf_why_write(choice->why, "%s has no backup%s%s%s%s%s; see `ringfort backup ls`",
@@ -175,15 +175,15 @@ static json_t *choose(const struct choice *choice, const json_t *inventory)
     return json_incref(found.manifest);
 }
 
-json_t *rf_backup_choose(struct rf_repository *repository, const struct rf_cli *cli,
+json_t *rf_backup_choose(struct rf_repository *repository, const struct rf_backup_options *options,
                          const json_t *inventory, char ret_why[RF_WHY])
 {
     struct rf_documents manifests;
     json_t             *chosen = NULL;
     /* The later of the two clocks: one that is behind must not make an old backup the newest. */
     uint64_t own_ms = rf_clock_now().wall_ms, cluster_ms = rf_member_u64(inventory, "time_ms");
-    if (cli->name != NULL) {
-        return rf_manifest_named(repository, cli->name, ret_why);
+    if (options->name != NULL) {
+        return rf_manifest_named(repository, options->name, ret_why);
     }
     if (!rf_documents_load(repository, RF_MANIFESTS, &manifests, ret_why)) {
         /* nothing is chosen */
@@ -191,7 +191,7 @@ json_t *rf_backup_choose(struct rf_repository *repository, const struct rf_cli *
         rf_why_write(ret_why, "%s. It may be the backup that is meant; --name takes another one",
                      json_string_value(json_array_get(manifests.damaged, 0)));
     } else {
-        struct choice choice = {repository, cli, manifests.list,
+        struct choice choice = {repository, options, manifests.list,
                                 own_ms > cluster_ms ? own_ms : cluster_ms, ret_why};
         chosen = choose(&choice, inventory);
     }

@@ -4,10 +4,10 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
-#include "base/name.h"
 #include "cli/backup/ask.h"
 #include "cli/backup/checkpoint.h"
 #include "cli/backup/index.h"
+#include "cli/backup/operations.h"
 #include "cli/backup/selection.h"
 #include "ring/member.h"
 
@@ -56,7 +56,7 @@ static bool choose_tables(struct rf_worker *worker, struct creation *creation, e
         json_t *table = json_array_get(all, t);
         bool    chosen =
             !json_is_true(json_object_get(table, "restoring")) &&
-            rf_selection_has(&worker->crew->cli->backup, table) &&
+            rf_selection_has(worker->crew->options, table) &&
             (choice == ALL_TABLES || is_finished(creation, table) == (choice == FINISHED_TABLES));
         if (chosen && json_array_append(creation->tables, table) != 0) {
             return RF_FAIL(worker->why, RF_WHY_NO_MEMORY);
@@ -104,7 +104,7 @@ static bool back_up_slice(struct rf_worker *worker, void *user, size_t i)
                                  .objects = &creation->objects,
                                  .save = save_slice,
                                  .user = creation};
-    if (creation->only_share && !is_own(&worker->crew->cli->backup, task.table, task.partition)) {
+    if (creation->only_share && !is_own(worker->crew->options, task.table, task.partition)) {
         return true;
     }
     task.copies = rf_member_u64(task.table, "copies");
@@ -118,7 +118,7 @@ static bool back_up_slice(struct rf_worker *worker, void *user, size_t i)
 static bool read_tables(struct rf_worker *worker, struct creation *creation)
 {
     size_t   n = json_array_size(creation->tables) * creation->n_slices;
-    uint64_t shares = creation->only_share ? (uint64_t)worker->crew->cli->backup.shares : 1;
+    uint64_t shares = creation->only_share ? (uint64_t)worker->crew->options->shares : 1;
     atomic_store(&worker->crew->total, n * RF_SLICE_STEPS / shares);
     return list_objects(worker, creation) &&
            rf_crew_run(worker, "backing up", n, back_up_slice, creation);
@@ -129,7 +129,7 @@ static bool read_tables(struct rf_worker *worker, struct creation *creation)
 static bool catch_up(struct rf_worker *worker, struct creation *creation)
 {
     creation->only_share = false;
-    if (worker->crew->cli->backup.shares != 1 && !read_tables(worker, creation)) {
+    if (worker->crew->options->shares != 1 && !read_tables(worker, creation)) {
         return false;
     }
     for (int pass = 0;; pass++) {
@@ -159,7 +159,7 @@ static bool check_tables(struct rf_worker *worker, const struct creation *creati
         const char *name = rf_cli_text(table, "name");
         json_t     *now = rf_find_named(json_object_get(creation->inventory, "tables"), name);
         if (rf_find_named(creation->tables, name) != NULL ||
-            !rf_selection_has(&worker->crew->cli->backup, table)) {
+            !rf_selection_has(worker->crew->options, table)) {
             continue;
         }
         if (json_is_true(json_object_get(now, "restoring"))) {
@@ -252,7 +252,7 @@ static bool store_catalog(struct rf_worker *worker, const struct creation *creat
 /* A reader of format 1 would take a backup of some tables for a whole one, and prune those before it. */
 static bool add_scope(struct rf_worker *worker, const json_t *checkpoint, json_t *manifest)
 {
-    const struct rf_backup_options *options = &worker->crew->cli->backup;
+    const struct rf_backup_options *options = worker->crew->options;
     int                             format =
         options->tables.n + options->excluded.n != 0 ? RF_BACKUP_FORMAT : worker->repository.format;
     json_t *scope =
@@ -334,17 +334,17 @@ static bool write_metrics(struct rf_worker *worker, json_t *manifest, const char
 }
 
 /* @param document a manifest, or the checkpoint of a share that is not the last one */
-static void report(const struct rf_cli *cli, json_t *document, bool finished)
+static void report(const struct rf_crew *crew, json_t *document, bool finished)
 {
     char bytes[32], uploaded[32];
-    if (cli->json) {
+    if (crew->cli->json) {
         json_t *summary = rf_manifest_summary(document);
         json_object_set_new(summary, "state", json_string(finished ? "finished" : "unfinished"));
         (void)rf_cli_print_json(summary);
     } else if (!finished) {
         printf(
             "share %ld/%ld of the backup %s is done; the last share to end finishes the backup\n",
-            cli->backup.share, cli->backup.shares, rf_cli_text(document, "name"));
+            crew->options->share, crew->options->shares, rf_cli_text(document, "name"));
     } else {
         unsigned long long items = rf_member_u64(document, "items"),
                            tables = rf_member_u64(document, "tables");
@@ -359,7 +359,7 @@ static void report(const struct rf_cli *cli, json_t *document, bool finished)
 static bool back_up(struct rf_worker *worker, struct creation *creation, json_t **ret_manifest)
 {
     struct rf_crew *crew = worker->crew;
-    bool            last = crew->cli->backup.shares == 1;
+    bool            last = crew->options->shares == 1;
     for (uint32_t i = 0; i < crew->n_workers; i++) {
         rf_owner_of(rf_cli_text(creation->checkpoint, "name"), crew->workers[i].repository.owner);
     }
@@ -390,26 +390,26 @@ static void suspend(struct rf_worker *worker, json_t *checkpoint)
 
 static bool conclude(struct rf_worker *worker, json_t *checkpoint, json_t *manifest)
 {
-    const struct rf_cli *cli = worker->crew->cli;
+    const struct rf_backup_options *options = worker->crew->options;
     if (manifest != NULL && !rf_checkpoint_remove(worker, checkpoint)) {
         rf_notice("%s", worker->why); /* a prune removes it */
     }
-    if (manifest != NULL && cli->backup.metrics_file != NULL &&
-        !write_metrics(worker, manifest, cli->backup.metrics_file)) {
+    if (manifest != NULL && options->metrics_file != NULL &&
+        !write_metrics(worker, manifest, options->metrics_file)) {
         return false;
     }
-    report(cli, manifest != NULL ? manifest : checkpoint, manifest != NULL);
+    report(worker->crew, manifest != NULL ? manifest : checkpoint, manifest != NULL);
     return true;
 }
 
-static bool create(struct rf_worker *worker)
+bool rf_backup_create(struct rf_worker *worker)
 {
     struct creation creation = {.first = rf_ask_connect(worker), .only_share = true};
     json_t         *manifest = NULL;
     creation.inventory = json_incref(creation.first);
     creation.n_slices = rf_member_u64(creation.first, "partitions");
     if (creation.first != NULL &&
-        rf_selection_check(&worker->crew->cli->backup, creation.first, worker->why)) {
+        rf_selection_check(worker->crew->options, creation.first, worker->why)) {
         creation.checkpoint = rf_checkpoint_begin(worker, creation.first);
     }
     bool good = creation.checkpoint != NULL && back_up(worker, &creation, &manifest);
@@ -425,18 +425,4 @@ static bool create(struct rf_worker *worker)
     rf_id_set_fini(&creation.objects);
     rf_mem_free(creation.totals);
     return good;
-}
-
-int rf_cmd_backup_create(struct rf_cli *cli)
-{
-    if (cli->name != NULL &&
-        (cli->name[0] == 0 || strlen(cli->name) > RF_NAME_MAX || !rf_name_check(cli->name))) {
-        rf_notice("names of backups have letters, digits and ._-, at most %u", RF_NAME_MAX);
-        return RF_EXIT_USAGE;
-    }
-    if (cli->backup.shares != 1 && cli->name == NULL) {
-        rf_notice("all shares of a backup need the same --name");
-        return RF_EXIT_USAGE;
-    }
-    return rf_crew_command(cli, RF_OPEN_OR_CREATE, create);
 }

@@ -24,7 +24,7 @@ bool rf_crew_sleep(struct rf_worker *worker, uint64_t us)
 
 void rf_crew_set_pace(struct rf_crew *crew, size_t n_nodes)
 {
-    const struct rf_backup_options *options = &crew->cli->backup;
+    const struct rf_backup_options *options = crew->options;
     uint64_t                        each = (uint64_t)options->bandwidth;
     crew->rate =
         each == 0 || each > UINT64_MAX >> 24 ? 0 : each * n_nodes / (uint64_t)options->shares + 1;
@@ -137,7 +137,7 @@ bool rf_crew_run(struct rf_worker *main_worker, const char *label, size_t n, rf_
 
 static bool hire(struct rf_crew *crew, enum rf_opening opening)
 {
-    const struct rf_backup_options *options = &crew->cli->backup;
+    const struct rf_backup_options *options = crew->options;
     struct rf_worker               *first = &crew->workers[0];
     for (uint32_t i = 0; i < crew->n_workers; i++) {
         struct rf_worker *worker = &crew->workers[i];
@@ -152,29 +152,30 @@ static bool hire(struct rf_crew *crew, enum rf_opening opening)
     return true;
 }
 
-static bool options_fit(const struct rf_cli *cli, enum rf_opening opening)
+static bool options_fit(const struct rf_backup_options *options, enum rf_opening opening)
 {
-    if (cli->backup.repository == NULL) {
+    if (options->repository == NULL) {
         rf_notice("name the repository: --%s DIR or s3://BUCKET/PREFIX",
                   opening == RF_OPEN_OR_CREATE ? "to" : "from");
         return false;
     }
-    if (cli->name != NULL && cli->backup.at_ms != RF_NOT_GIVEN) {
+    if (options->name != NULL && options->at_ms != RF_NOT_GIVEN) {
         rf_notice("--name and --at both choose a backup: give one of them");
         return false;
     }
     return true;
 }
 
-int rf_crew_command(struct rf_cli *cli, enum rf_opening opening,
-                    bool (*command)(struct rf_worker *worker))
+int rf_crew_command(struct rf_cli *cli, const struct rf_backup_options *options,
+                    enum rf_opening opening, bool (*command)(struct rf_worker *worker))
 {
-    if (!options_fit(cli, opening)) {
+    if (!options_fit(options, opening)) {
         return RF_EXIT_USAGE;
     }
     struct rf_crew crew = {.cli = cli,
-                           .workers = RF_NEW_ARRAY(struct rf_worker, (size_t)cli->backup.jobs),
-                           .n_workers = (uint32_t)cli->backup.jobs,
+                           .options = options,
+                           .workers = RF_NEW_ARRAY(struct rf_worker, (size_t)options->jobs),
+                           .n_workers = (uint32_t)options->jobs,
                            .began_us = rf_clock_now().mono_us,
                            .saved_us = rf_clock_now().mono_us,
                            .lock = PTHREAD_MUTEX_INITIALIZER,

@@ -25,12 +25,13 @@ struct rf_worker {
 typedef bool rf_crew_task_fn(struct rf_worker *worker, void *user, size_t i);
 
 struct rf_crew {
-    struct rf_cli    *cli;
-    struct rf_worker *workers;
-    uint32_t          n_workers;
-    uint64_t          began_us;
-    pthread_mutex_t   lock;      /* for what the tasks of a run share */
-    int               exit_code; /* after a failure */
+    struct rf_cli                  *cli;
+    const struct rf_backup_options *options;
+    struct rf_worker               *workers;
+    uint32_t                        n_workers;
+    uint64_t                        began_us;
+    pthread_mutex_t                 lock;      /* for what the tasks of a run share */
+    int                             exit_code; /* after a failure */
     /* For the progress bar. The tasks count. */
     _Atomic uint64_t done, total, items, bytes;
     atomic_bool      failed; /* a task of this run has */
@@ -48,8 +49,8 @@ struct rf_crew {
 };
 
 /* Opens the repository, runs `command` with the first worker, and prints why it fails. Returns the exit code. */
-int rf_crew_command(struct rf_cli *cli, enum rf_opening opening,
-                    bool (*command)(struct rf_worker *worker));
+int rf_crew_command(struct rf_cli *cli, const struct rf_backup_options *options,
+                    enum rf_opening opening, bool (*command)(struct rf_worker *worker));
 /* Does n tasks side by side. After a failure or a signal no further one begins; the sentence is then in `main_worker`.
  * @param label for the progress bar, which counts tasks unless crew->total is set */
 bool rf_crew_run(struct rf_worker *main_worker, const char *label, size_t n, rf_crew_task_fn *task,

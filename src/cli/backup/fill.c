@@ -116,7 +116,7 @@ static bool fill_units(struct batch *batch, const struct rf_index *index, size_t
 
 static bool fill_slice(struct rf_worker *worker, void *user, size_t i)
 {
-    const struct rf_backup_options *options = &worker->crew->cli->backup;
+    const struct rf_backup_options *options = worker->crew->options;
     struct filling                 *filling = user;
     struct batch                    batch = {
                            .worker = worker, .filling = filling, .target = &filling->targets[i / filling->n_slices]};
@@ -141,7 +141,7 @@ bool rf_fill(struct rf_worker *worker, struct rf_target *targets, size_t n, uint
     atomic_store(&crew->bytes, 0);
     for (size_t t = 0; t < n; t++) {
         atomic_fetch_add(&crew->total, rf_member_u64(targets[t].table, "bytes") /
-                                           (uint64_t)crew->cli->backup.shares);
+                                           (uint64_t)crew->options->shares);
     }
     bool good = rf_crew_run(worker, "restoring", n * filling.n_slices, fill_slice, &filling);
     *ret_expired = atomic_load(&filling.expired);

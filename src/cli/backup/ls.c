@@ -1,6 +1,7 @@
 /* The command backup ls. */
 #include "cli/backup/crew.h"
 #include "cli/backup/manifest.h"
+#include "cli/backup/operations.h"
 #include "cli/term/output.h"
 
 #define ROW "%-23s %-12s %-21s %10s %10s %10s  %s\n"
@@ -104,7 +105,7 @@ static bool show(struct rf_worker *worker, const struct rf_documents *manifests,
     return json_array_size(problems) == 0 || RF_FAIL(worker->why, "not all backups can be read");
 }
 
-static bool list(struct rf_worker *worker)
+bool rf_backup_list(struct rf_worker *worker)
 {
     struct rf_documents manifests = {0}, checkpoints = {0};
     bool good = rf_documents_load(&worker->repository, RF_CHECKPOINTS, &checkpoints, worker->why) &&
@@ -113,9 +114,4 @@ static bool list(struct rf_worker *worker)
     rf_documents_fini(&manifests);
     rf_documents_fini(&checkpoints);
     return good;
-}
-
-int rf_cmd_backup_ls(struct rf_cli *cli)
-{
-    return rf_crew_command(cli, RF_OPEN_TO_LIST, list);
 }

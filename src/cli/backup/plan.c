@@ -11,24 +11,27 @@
 
 /* ---- The backup ----------------------------------------------------------------------------- */
 
-static const char *name_in_cluster(const struct rf_cli *cli, const char *table)
+static const char *name_in_cluster(const struct rf_backup_options *options, const char *table)
 {
-    return cli->backup.as != NULL ? cli->backup.as : table;
+    return options->as != NULL ? options->as : table;
 }
 
 /* The backup of a restore that this command would continue: a newer one may have come since it began. "": there is none. */
-static void find_interrupted(const struct rf_cli *cli, const json_t *inventory, char ret_name[64])
+static void find_interrupted(const struct rf_backup_options *options, const json_t *inventory,
+                             char ret_name[64])
 {
     json_t *tables = json_object_get(inventory, "tables");
     char    why[RF_WHY];
     for (size_t t = 0; t < json_array_size(tables) && ret_name[0] == 0; t++) {
         json_t              *table = json_array_get(tables, t);
         struct rf_definition definition = {0};
-        bool                 meant = cli->table == NULL ||
-                     strcmp(rf_cli_text(table, "name"), name_in_cluster(cli, cli->table)) == 0;
+        bool                 meant =
+            options->table == NULL ||
+            strcmp(rf_cli_text(table, "name"), name_in_cluster(options, options->table)) == 0;
         if (meant && json_is_true(json_object_get(table, "restoring")) &&
             rf_definition_parse(rf_cli_text(table, "definition"), &definition, why) &&
-            (strncmp(definition.config.restoring.source, "all.", 4) == 0) == (cli->table == NULL)) {
+            (strncmp(definition.config.restoring.source, "all.", 4) == 0) ==
+                (options->table == NULL)) {
             memcpy(ret_name, definition.config.restoring.backup, 64);
         }
         rf_definition_fini(&definition);
@@ -37,16 +40,17 @@ static void find_interrupted(const struct rf_cli *cli, const json_t *inventory, 
 
 static bool choose_backup(struct rf_worker *worker, struct rf_restore_plan *plan)
 {
-    const struct rf_cli *cli = worker->crew->cli;
-    char                 interrupted[64] = "";
-    if (cli->name == NULL && cli->backup.at_ms == RF_NOT_GIVEN) {
-        find_interrupted(cli, plan->inventory, interrupted);
+    const struct rf_backup_options *options = worker->crew->options;
+    char                            interrupted[64] = "";
+    if (options->name == NULL && options->at_ms == RF_NOT_GIVEN) {
+        find_interrupted(options, plan->inventory, interrupted);
     }
     if (interrupted[0] != 0) {
         plan->manifest = rf_manifest_named(&worker->repository, interrupted, worker->why);
     }
     if (plan->manifest == NULL) {
-        plan->manifest = rf_backup_choose(&worker->repository, cli, plan->inventory, worker->why);
+        plan->manifest =
+            rf_backup_choose(&worker->repository, options, plan->inventory, worker->why);
     }
     plan->catalog = plan->manifest == NULL
                         ? NULL
@@ -75,10 +79,10 @@ static bool check_cluster(struct rf_worker *worker, const struct rf_restore_plan
                 rf_cli_text(owner, "name"));
         }
     }
-    if (worker->crew->cli->copies > (long)json_array_size(owners)) {
+    if (worker->crew->options->copies > (long)json_array_size(owners)) {
         return RF_FAIL(worker->why,
                        "--copies %ld needs so many nodes with data, and the cluster has %zu",
-                       worker->crew->cli->copies, json_array_size(owners));
+                       worker->crew->options->copies, json_array_size(owners));
     }
     rf_spelling_write_instant((int64_t)now_ms, now);
     rf_spelling_write_instant((int64_t)ended_ms, ended);
@@ -137,18 +141,18 @@ static bool take_definition(struct rf_worker *worker, struct rf_target *target, 
 static bool add_target(struct rf_worker *worker, struct rf_restore_plan *plan, json_t *table,
                        json_t *given)
 {
-    const struct rf_cli *cli = worker->crew->cli;
-    struct rf_target    *target = &plan->targets[plan->n_targets++];
+    const struct rf_backup_options *options = worker->crew->options;
+    struct rf_target               *target = &plan->targets[plan->n_targets++];
     int64_t n_owners = (int64_t)json_array_size(json_object_get(plan->inventory, "owners"));
     target->table = table;
     snprintf(target->name, sizeof(target->name), "%s",
-             name_in_cluster(cli, rf_cli_text(table, "name")));
+             name_in_cluster(options, rf_cli_text(table, "name")));
     if (!begin_restoring(worker, plan, target) ||
         !take_definition(worker, target, given, !plan->whole) || !rf_target_look(worker, target)) {
         return rf_fail_for_table(worker, target->name);
     }
     int64_t saved = target->definition.config.n;
-    target->copies = cli->copies != 0                  ? cli->copies
+    target->copies = options->copies != 0              ? options->copies
                      : target->state == RF_TARGET_OURS ? target->present_copies
                      : saved < n_owners                ? saved
                                                        : n_owners;
@@ -161,25 +165,25 @@ static bool add_target(struct rf_worker *worker, struct rf_restore_plan *plan, j
 
 static bool add_targets(struct rf_worker *worker, struct rf_restore_plan *plan)
 {
-    const struct rf_cli *cli = worker->crew->cli;
-    json_t              *tables = json_object_get(plan->catalog, "tables");
-    json_t              *given = cli->backup.definition == NULL
-                                     ? json_object()
-                                     : rf_definitions_load(cli->backup.definition, worker->why);
+    const struct rf_backup_options *options = worker->crew->options;
+    json_t                         *tables = json_object_get(plan->catalog, "tables");
+    json_t                         *given = options->definition == NULL
+                                                ? json_object()
+                                                : rf_definitions_load(options->definition, worker->why);
     plan->targets = RF_NEW_ARRAY(struct rf_target, json_array_size(tables) + 1);
     bool good = given != NULL && (plan->targets != NULL || RF_FAIL(worker->why, RF_WHY_NO_MEMORY));
     for (size_t t = 0; good && t < json_array_size(tables); t++) {
         json_t *table = json_array_get(tables, t);
-        if (plan->whole || strcmp(rf_cli_text(table, "name"), cli->table) == 0) {
+        if (plan->whole || strcmp(rf_cli_text(table, "name"), options->table) == 0) {
             good = add_target(worker, plan, table, given);
         }
     }
     if (good && !plan->whole && plan->n_targets == 0) {
         good = RF_FAIL(worker->why, "the backup %s has no table '%s'",
-                       rf_cli_text(plan->manifest, "name"), cli->table);
+                       rf_cli_text(plan->manifest, "name"), options->table);
     } else if (good && json_object_size(given) != 0) {
         good = RF_FAIL(worker->why, "%s defines a table '%s', which is not being restored",
-                       cli->backup.definition, json_object_iter_key(json_object_iter(given)));
+                       options->definition, json_object_iter_key(json_object_iter(given)));
     }
     json_decref(given);
     return good;
@@ -226,7 +230,7 @@ static bool check_name(struct rf_worker *worker, const struct rf_restore_plan *p
         return rf_fail_for_table(worker, target->name);
     }
     *ret_loses = *ret_loses || !empty;
-    if (empty || worker->crew->cli->backup.replace) {
+    if (empty || worker->crew->options->replace) {
         return true;
     }
     return target->state == RF_TARGET_STRANGER
@@ -279,11 +283,11 @@ static bool check_objects(struct rf_worker *worker, const struct rf_restore_plan
     return good;
 }
 
-static void tell_of_changes(const struct rf_cli *cli, const struct rf_target *target)
+static void tell_of_changes(const struct rf_backup_options *options, const struct rf_target *target)
 {
     const struct rf_table_config *config = &target->definition.config;
     struct rf_buf                 hooks = {0};
-    if (cli->copies == 0 && target->copies < config->n) {
+    if (options->copies == 0 && target->copies < config->n) {
         rf_notice("the table %s gets %lld %s of each item in place of %lld, one on each node",
                   target->name, (long long)target->copies, target->copies == 1 ? "copy" : "copies",
                   (long long)config->n);
@@ -298,8 +302,8 @@ static void tell_of_changes(const struct rf_cli *cli, const struct rf_target *ta
 
 static bool check_targets(struct rf_worker *worker, const struct rf_restore_plan *plan)
 {
-    const struct rf_cli *cli = worker->crew->cli;
-    bool                 loses = false;
+    const struct rf_backup_options *options = worker->crew->options;
+    bool                            loses = false;
     for (size_t t = 0; t < plan->n_targets; t++) {
         struct rf_target *target = &plan->targets[t];
         if (!check_name(worker, plan, target, &loses) ||
@@ -307,14 +311,15 @@ static bool check_targets(struct rf_worker *worker, const struct rf_restore_plan
             return false;
         }
     }
-    if (loses && !rf_cli_confirm(cli, "Drop %s%s and replace the data with that of the backup %s",
+    if (loses && !rf_cli_confirm(worker->crew->cli,
+                                 "Drop %s%s and replace the data with that of the backup %s",
                                  plan->whole ? "the tables of the same names" : "the table ",
                                  plan->whole ? "" : plan->targets[0].name,
                                  rf_cli_text(plan->manifest, "name"))) {
         return RF_FAIL(worker->why, "the restore was not confirmed");
     }
     for (size_t t = 0; t < plan->n_targets; t++) {
-        tell_of_changes(cli, &plan->targets[t]);
+        tell_of_changes(options, &plan->targets[t]);
     }
     return check_objects(worker, plan, loses);
 }
@@ -322,7 +327,7 @@ static bool check_targets(struct rf_worker *worker, const struct rf_restore_plan
 bool rf_restore_plan(struct rf_worker *worker, struct rf_restore_plan *ret_plan)
 {
     *ret_plan = (struct rf_restore_plan){.inventory = rf_ask_connect(worker),
-                                         .whole = worker->crew->cli->table == NULL};
+                                         .whole = worker->crew->options->table == NULL};
     if (ret_plan->inventory == NULL || !choose_backup(worker, ret_plan) ||
         !check_cluster(worker, ret_plan) || !add_targets(worker, ret_plan)) {
         return false;

@@ -6,6 +6,7 @@
 #include "cli/backup/crew.h"
 #include "cli/backup/index.h"
 #include "cli/backup/manifest.h"
+#include "cli/backup/operations.h"
 #include "cli/backup/retention.h"
 #include "io/clock.h"
 
@@ -215,7 +216,7 @@ static bool mark_all(struct pruning *pruning)
 static bool delete_name(struct rf_worker *worker, const char *name)
 {
     struct rf_bucket *bucket = worker->repository.bucket;
-    return worker->crew->cli->backup.dry_run || bucket->ops->remove(bucket, name, worker->why);
+    return worker->crew->options->dry_run || bucket->ops->remove(bucket, name, worker->why);
 }
 
 static bool delete_object(struct rf_worker *worker, void *user, size_t i)
@@ -267,25 +268,25 @@ static bool sweep(struct pruning *pruning)
 
 static void report(const struct pruning *pruning)
 {
-    const struct rf_cli *cli = pruning->worker->crew->cli;
-    char                 size[32];
-    if (cli->json) {
+    const struct rf_backup_options *options = pruning->worker->crew->options;
+    char                            size[32];
+    if (pruning->worker->crew->cli->json) {
         (void)rf_cli_print_json(json_pack("{sOsOsIsIsb}", "removed", pruning->removed, "kept",
                                           pruning->kept, "objects", (json_int_t)pruning->n_objects,
                                           "freed_bytes", (json_int_t)pruning->bytes, "dry_run",
-                                          cli->backup.dry_run));
+                                          options->dry_run));
         return;
     }
     for (size_t i = 0; i < json_array_size(pruning->removed); i++) {
         printf("backup %s %s\n", json_string_value(json_array_get(pruning->removed, i)),
-               cli->backup.dry_run ? "would be deleted" : "is deleted");
+               options->dry_run ? "would be deleted" : "is deleted");
     }
     printf("%s %s; %zu backup%s\n", rf_output_size(size, pruning->bytes),
-           cli->backup.dry_run ? "would be freed" : "freed", json_array_size(pruning->kept),
+           options->dry_run ? "would be freed" : "freed", json_array_size(pruning->kept),
            json_array_size(pruning->kept) == 1 ? " stays" : "s stay");
 }
 
-static bool prune(struct rf_worker *worker)
+bool rf_backup_prune(struct rf_worker *worker)
 {
     struct pruning pruning = {.worker = worker,
                               .kept = json_array(),
@@ -306,13 +307,4 @@ static bool prune(struct rf_worker *worker)
     json_decref(pruning.doomed);
     json_decref(pruning.reasons);
     return good;
-}
-
-int rf_cmd_backup_prune(struct rf_cli *cli)
-{
-    if (cli->backup.keep_ms == RF_NOT_GIVEN && cli->backup.keep_last == 0) {
-        rf_notice("say which backups stay: --keep 14d, --keep-last 7, or both");
-        return RF_EXIT_USAGE;
-    }
-    return rf_crew_command(cli, RF_OPEN_TO_READ, prune);
 }

@@ -10,7 +10,8 @@
 #include "cli/backup/bucket.h"
 #include "cli/backup/cipher.h"
 #include "cli/backup/id_set.h"
-#include "cli/command/cli.h"
+#include "cli/backup/options.h"
+#include "cli/command/request.h"
 
 #define RF_BACKUP_FORMAT 2
 #define RF_DATA "data/"

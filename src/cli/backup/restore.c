@@ -1,9 +1,9 @@
 /* The command backup restore: makes all tables, fills them, and only then opens them. */
 #include "base/hash.h"
-#include "base/name.h"
 #include "cli/backup/ask.h"
 #include "cli/backup/fill.h"
 #include "cli/backup/manifest.h"
+#include "cli/backup/operations.h"
 #include "cli/backup/plan.h"
 #include "cli/backup/rights.h"
 #include "io/clock.h"
@@ -61,7 +61,7 @@ static bool fill(struct rf_worker *worker, const struct rf_restore_plan *plan,
     }
     if (!rf_fill(worker, plan->targets, plan->n_targets, ret_expired) ||
         !for_each_target(worker, plan, rf_target_save) ||
-        (worker->crew->cli->backup.shares != 1 && !for_each_target(worker, plan, rf_target_save))) {
+        (worker->crew->options->shares != 1 && !for_each_target(worker, plan, rf_target_save))) {
         return false;
     }
     for (size_t t = 0; t < plan->n_targets; t++) {
@@ -69,7 +69,7 @@ static bool fill(struct rf_worker *worker, const struct rf_restore_plan *plan,
         *ret_complete = *ret_complete && (target->state == RF_TARGET_OPEN ||
                                           rf_restoring_is_complete(&target->restoring));
     }
-    return *ret_complete || worker->crew->cli->backup.shares != 1 ||
+    return *ret_complete || worker->crew->options->shares != 1 ||
            RF_FAIL(worker->why,
                    "the catalog of the backup counts other units than its indexes have");
 }
@@ -82,12 +82,12 @@ static void print_names(const char *before, const json_t *names, const char *aft
     printf("%s", json_array_size(names) == 0 ? "" : after);
 }
 
-static void print(const struct rf_cli *cli, json_t *report, bool complete)
+static void print(const struct rf_backup_options *options, json_t *report, bool complete)
 {
     json_t *tables = json_object_get(report, "tables");
     if (!complete) {
         printf("share %ld/%ld of the restore is done; the last share to end opens the tables\n",
-               cli->backup.share, cli->backup.shares);
+               options->share, options->shares);
         return;
     }
     for (size_t t = 0; t < json_array_size(tables); t++) {
@@ -136,11 +136,11 @@ static void hold_backup(struct rf_worker *worker, const struct rf_restore_plan *
 
 static bool carry_out(struct rf_worker *worker, const struct rf_restore_plan *plan)
 {
-    const struct rf_cli *cli = worker->crew->cli;
-    json_t              *report = describe(plan);
-    json_t              *backup = json_object_get(report, "backup");
-    uint64_t             expired = 0;
-    bool                 complete = true;
+    const struct rf_backup_options *options = worker->crew->options;
+    json_t                         *report = describe(plan);
+    json_t                         *backup = json_object_get(report, "backup");
+    uint64_t                        expired = 0;
+    bool                            complete = true;
     rf_notice("restoring from the backup %s of the cluster %s, which ended at %s",
               rf_cli_text(backup, "name"), rf_cli_text(backup, "cluster"),
               rf_cli_text(backup, "ended"));
@@ -155,38 +155,19 @@ static bool carry_out(struct rf_worker *worker, const struct rf_restore_plan *pl
     json_object_set_new(report, "state", json_string(complete ? "finished" : "unfinished"));
     if (!good) {
         suspend(worker, plan);
-    } else if (cli->json) {
+    } else if (worker->crew->cli->json) {
         (void)rf_cli_print_json(json_incref(report));
     } else {
-        print(cli, report, complete);
+        print(options, report, complete);
     }
     json_decref(report);
     return good;
 }
 
-static bool restore(struct rf_worker *worker)
+bool rf_backup_restore(struct rf_worker *worker)
 {
     struct rf_restore_plan plan;
     bool                   good = rf_restore_plan(worker, &plan) && carry_out(worker, &plan);
     rf_restore_plan_fini(&plan);
     return good;
-}
-
-int rf_cmd_backup_restore(struct rf_cli *cli)
-{
-    const char *as = cli->backup.as;
-    if (as != NULL && cli->table == NULL) {
-        rf_notice("--as renames one table: say which with --table");
-        return RF_EXIT_USAGE;
-    }
-    if (as != NULL && (as[0] == 0 || strlen(as) > RF_NAME_MAX || !rf_name_check(as))) {
-        rf_notice("names of tables have letters, digits and ._-, at most %u", RF_NAME_MAX);
-        return RF_EXIT_USAGE;
-    }
-    if (cli->backup.replace && cli->backup.shares != 1) {
-        rf_notice(
-            "with --replace, a share that runs again would drop the restored tables: drop the old ones first, and leave it out");
-        return RF_EXIT_USAGE;
-    }
-    return rf_crew_command(cli, RF_OPEN_TO_READ, restore);
 }

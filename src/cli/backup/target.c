@@ -124,7 +124,7 @@ static bool may_try_again(struct rf_worker *worker, uint32_t tries)
 /* Without --replace the plan has found the table empty, but clients may have come since. */
 static bool drop(struct rf_worker *worker, struct rf_target *target)
 {
-    bool empty = worker->crew->cli->backup.replace;
+    bool empty = worker->crew->options->replace;
     if (!empty && !rf_target_is_empty(worker, target, &empty)) {
         return false;
     }
@@ -141,7 +141,7 @@ bool rf_target_begin(struct rf_worker *worker, struct rf_target *target, bool re
     uint64_t in_the_way = replaces ? target->incarnation : 0;
     /* Shares that begin together take turns. One that drops the new table of another makes that one fail. */
     if (replaces &&
-        !rf_crew_sleep(worker, (uint64_t)(worker->crew->cli->backup.share - 1) * TURN_US)) {
+        !rf_crew_sleep(worker, (uint64_t)(worker->crew->options->share - 1) * TURN_US)) {
         return false;
     }
     for (uint32_t tries = 1; rf_target_look(worker, target); tries++) {

@@ -3,6 +3,7 @@
 
 #include "cli/backup/choice.h"
 #include "cli/backup/names.h"
+#include "cli/backup/operations.h"
 
 struct verification {
     json_t          *tables;
@@ -152,9 +153,9 @@ static bool report(struct rf_worker *worker, json_t *results, json_t *problems)
 
 static bool choose(struct rf_worker *worker, struct rf_documents *ret_manifests)
 {
-    const struct rf_cli *cli = worker->crew->cli;
-    if (cli->name != NULL || cli->backup.at_ms != RF_NOT_GIVEN) {
-        json_t *chosen = rf_backup_choose(&worker->repository, cli, NULL, worker->why);
+    const struct rf_backup_options *options = worker->crew->options;
+    if (options->name != NULL || options->at_ms != RF_NOT_GIVEN) {
+        json_t *chosen = rf_backup_choose(&worker->repository, options, NULL, worker->why);
         *ret_manifests =
             (struct rf_documents){.list = json_pack("[o]", chosen), .damaged = json_array()};
         return chosen != NULL;
@@ -164,7 +165,7 @@ static bool choose(struct rf_worker *worker, struct rf_documents *ret_manifests)
             RF_FAIL(worker->why, "%s has no finished backup", worker->repository.bucket->place));
 }
 
-static bool verify(struct rf_worker *worker)
+bool rf_backup_verify(struct rf_worker *worker)
 {
     struct rf_documents manifests = {0};
     json_t             *results = json_array();
@@ -176,9 +177,4 @@ static bool verify(struct rf_worker *worker)
     rf_documents_fini(&manifests);
     json_decref(results);
     return good;
-}
-
-int rf_cmd_backup_verify(struct rf_cli *cli)
-{
-    return rf_crew_command(cli, RF_OPEN_TO_READ, verify);
 }

@@ -1,6 +1,5 @@
 #define _GNU_SOURCE /* memmem */
 /* The command bench: sends requests to a cluster over HTTPS and prints rates, latencies and CPU time. */
-#include <getopt.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,8 +7,8 @@
 
 #include "base/mem.h"
 #include "cli/bench/bench_report.h"
-#include "cli/command/cli.h"
-#include "cli/command/options.h"
+#include "cli/command/command.h"
+#include "cli/command/request.h"
 #include "cli/setup/profile.h"
 #include "cli/term/output.h"
 #include "http/base64.h"
@@ -17,6 +16,97 @@
 #include "http/json.h"
 
 #define POOL_SIZE 65536u /* base64 digits that values are cut from */
+
+static struct {
+    const char *table, *json, *bench, *workload, *system;
+    long        connections, threads, value_bytes, keys, seed, batch, pipeline, rate, burst;
+    bool        fill, zipf, strong, keyed;
+    const char *path;
+    uint64_t    run_us, requests;
+    unsigned    put_percent;
+    struct rf_bench_pids pids;
+} options = {.bench = "cluster",
+             .system = "ringfort",
+             .connections = 64,
+             .threads = 1,
+             .value_bytes = 100,
+             .keys = 100000,
+             .pipeline = 1,
+             .run_us = 10000000,
+             .put_percent = 50};
+
+static bool take_seconds(const char *value)
+{
+    return rf_bench_seconds_parse(value, &options.run_us);
+}
+
+static bool take_requests(const char *value)
+{
+    options.run_us = 0;
+    return rf_slice_number(rf_slice_str(value), &options.requests) && options.requests >= 1 &&
+           options.requests <= UINT64_C(1) << 40;
+}
+
+static bool take_mix(const char *value)
+{
+    unsigned get = 0;
+    char     rest = 0;
+    return sscanf(value, "%3u:%3u%c", &get, &options.put_percent, &rest) == 2 &&
+           get + options.put_percent == 100;
+}
+
+static bool take_path(const char *value)
+{
+    options.path = value;
+    return value[0] == '/';
+}
+
+static bool take_pids(const char *value)
+{
+    return rf_ok(rf_bench_pids_parse(value, &options.pids));
+}
+
+static const struct rf_cli_option option_table[] = {
+    {"table", "NAME", "table; default 'default'", .text = &options.table},
+    {"connections", "N", "keep-alive connections; default 64", .count = &options.connections,
+     .max = RF_LOAD_CONNECTIONS_MAX},
+    {"threads", "N", "threads of this client; default 1", .count = &options.threads,
+     .max = RF_LOAD_THREADS_MAX},
+    {"seconds", "N", "how long, such as 0.5; default 10", .take = take_seconds,
+     .hint = "it takes a number from 0.001 to 86400"},
+    {"requests", "N", "how many, instead of how long", .take = take_requests,
+     .hint = "it takes a number from 1 on"},
+    {"mix", "GET:PUT", "percent of each; default 50:50", .take = take_mix,
+     .hint = "it takes two numbers whose sum is 100"},
+    {"fill", NULL, "put every key once, in order (with --keys)", .flag = &options.fill},
+    {"value-bytes", "N", "size of each value; default 100", .number = &options.value_bytes,
+     .max = 1L << 20},
+    {"keys", "N", "number of keys; default 100000", .count = &options.keys, .max = 1L << 36},
+    {"seed", "N", "seed of the random keys; default 0. Give each of several clients its own",
+     .number = &options.seed, .max = UINT32_MAX},
+    {"zipf", NULL, "keys by a Zipf distribution (0.99) instead of uniform", .flag = &options.zipf},
+    {"strong", NULL, "read with a quorum", .flag = &options.strong},
+    {"idempotency-keys", NULL,
+     "give each write or batch a key of its own, as the shipped clients do",
+     .flag = &options.keyed},
+    {"batch", "N", "N operations in each request; rates count operations, latencies requests",
+     .count = &options.batch, .max = 1000},
+    {"pipeline", "N", "requests under way per connection; default 1, at most 64",
+     .count = &options.pipeline, .max = RF_LOAD_PIPELINE_MAX},
+    {"rate", "N", "open loop: N requests per second, latency from when each was due",
+     .count = &options.rate, .max = 100000000},
+    {"burst", "N", "with --rate: N requests fall due together; default 1, at most 64",
+     .count = &options.burst, .max = RF_LOAD_PIPELINE_MAX},
+    {"path", "PATH", "get this path instead of items", .take = take_path,
+     .hint = "it begins with /"},
+    {"pids", "PID,PID", "also print the CPU time of these processes per operation",
+     .take = take_pids, .hint = "it takes 1 to 64 process ids"},
+    {"json", "FILE", "append the row as a line of JSON", .text = &options.json},
+    {"bench", "NAME", "what the row calls the benchmark", .text = &options.bench},
+    {"workload", "NAME", "what the row calls the workload", .text = &options.workload},
+    {"system", "NAME", "what the row calls the system", .text = &options.system},
+    {0},
+};
 
 /* The parts of which requests are composed. Read-only while the load runs. */
 struct items {
@@ -37,10 +127,7 @@ struct bench {
     struct rf_cli        *cli;
     struct rf_load_config load;
     struct rf_bench_row   row;
-    struct rf_bench_pids  pids;
-    const char           *json, *path;
     char                  addresses[RF_LOAD_ADDRESSES_MAX][272];
-    bool                  strong, fill;
     struct items          items;
 };
 
@@ -213,18 +300,12 @@ static void add_head_end(struct bench *bench, struct rf_buf *head, const char *t
     rf_buf_append_str(head, type);
 }
 
-static void add_table(struct bench *bench, struct rf_buf *to, const char *before)
-{
-    rf_buf_append_str(to, before);
-    rf_http_encode(to, rf_slice_str(bench->cli->table));
-}
-
 static void make_put(struct bench *bench)
 {
     static const uint8_t zeros[3];
     struct items        *items = &bench->items;
     size_t               bytes = bench->row.value_bytes;
-    const char          *table = bench->cli->table;
+    const char          *table = options.table;
     struct rf_buf        body = {0};
     rf_buf_append_str(&body, "{");
     if (table != NULL) {
@@ -252,10 +333,10 @@ static void make_batch(struct bench *bench, bool put, struct rf_buf *head)
     struct rf_buf                body = {0};
     struct rf_buf                one = {0};
     rf_json_open(&body, NULL, "{");
-    if (bench->cli->table != NULL) {
-        rf_json_text(&body, "table", bench->cli->table);
+    if (options.table != NULL) {
+        rf_json_text(&body, "table", options.table);
     }
-    if (bench->strong) {
+    if (options.strong) {
         rf_json_text(&body, "consistency", "strong");
     }
     rf_json_open(&body, "operations", "[");
@@ -278,16 +359,14 @@ static void make_requests(struct bench *bench)
         items->pool[i] = digits[rf_rng_below(&rng, 64)];
     }
     rf_buf_append_str(&items->get_head, "GET ");
-    if (bench->path != NULL) {
-        rf_buf_append_str(&items->get_head, bench->path);
+    if (options.path != NULL) {
+        rf_buf_append_str(&items->get_head, options.path);
     } else {
         rf_buf_append_str(&items->get_head, "/api/v1/item?key=");
-        if (bench->strong) {
+        if (options.strong) {
             rf_buf_append_str(&items->get_tail, "&consistency=strong");
         }
-        if (bench->cli->table != NULL) {
-            add_table(bench, &items->get_tail, "&table=");
-        }
+        rf_target_add(&items->get_tail, "&table=", options.table);
         make_put(bench);
     }
     add_head_end(bench, &items->get_tail, "\r\n\r\n");
@@ -300,127 +379,8 @@ static void make_requests(struct bench *bench)
 
 /* ---- Options ------------------------------------------------------------------------------ */
 
-static void print_help(FILE *to)
-{
-    fputs(
-        "usage: ringfort bench [OPTIONS]\n\n"
-        "Puts and gets items over HTTPS as fast as answers come (or at --rate), and prints\n"
-        "operations per second and latencies. It writes into the table that --table names.\n"
-        "Ctrl-C ends the run early and prints the results so far.\n\n"
-        "  --url URL            a node; more than once: connections are spread over all\n"
-        "  --ca, --token-file, --token, --table as for every command\n"
-        "  --connections N      keep-alive connections, default 64\n"
-        "  --threads N          threads of this client, default 1\n"
-        "  --seconds N          how long, such as 0.5; default 10\n"
-        "  --requests N         how many, instead of how long\n"
-        "  --mix GET:PUT        percent of each, default 50:50\n"
-        "  --fill               put every key once, in order (with --keys)\n"
-        "  --value-bytes N      default 100\n"
-        "  --keys N             default 100000\n"
-        "  --seed N             of the random keys, default 0; give each of several clients its own\n"
-        "  --zipf               keys by a Zipf distribution (0.99) instead of uniform\n"
-        "  --strong             read with a quorum\n"
-        "  --idempotency-keys   give each write or batch a key of its own, as the shipped clients do\n"
-        "  --batch N            N operations in each request; rates count operations, latencies requests\n"
-        "  --pipeline N         requests under way per connection, default 1, at most 64\n"
-        "  --rate N             open loop: N requests per second, latency from when each was due\n"
-        "  --burst N            with --rate: N requests fall due together, default 1, at most 64\n"
-        "  --path PATH          get this path instead of items\n"
-        "  --pids PID,PID       also print the CPU time of these processes per operation\n"
-        "  -o, --output json    print the row as JSON\n"
-        "  --json FILE          append the row as a line of JSON\n"
-        "  --bench, --workload, --system NAME   what the row is called\n",
-        to);
-}
-
-enum {
-    OPT_CONNECTIONS = 1000,
-    OPT_THREADS,
-    OPT_SECONDS,
-    OPT_REQUESTS,
-    OPT_MIX,
-    OPT_FILL,
-    OPT_BYTES,
-    OPT_KEYS,
-    OPT_SEED,
-    OPT_ZIPF,
-    OPT_STRONG,
-    OPT_KEYED,
-    OPT_PIPELINE,
-    OPT_BATCH,
-    OPT_BURST,
-    OPT_RATE,
-    OPT_PATH,
-    OPT_PIDS,
-    OPT_JSON,
-    OPT_BENCH,
-    OPT_WORKLOAD,
-    OPT_SYSTEM,
-    OPT_URL,
-    OPT_CA,
-    OPT_TOKEN,
-    OPT_TOKEN_FILE,
-    OPT_TABLE,
-};
-
-static const struct option options[] = {
-    {"connections", required_argument, NULL, OPT_CONNECTIONS},
-    {"threads", required_argument, NULL, OPT_THREADS},
-    {"seconds", required_argument, NULL, OPT_SECONDS},
-    {"requests", required_argument, NULL, OPT_REQUESTS},
-    {"mix", required_argument, NULL, OPT_MIX},
-    {"fill", no_argument, NULL, OPT_FILL},
-    {"value-bytes", required_argument, NULL, OPT_BYTES},
-    {"keys", required_argument, NULL, OPT_KEYS},
-    {"seed", required_argument, NULL, OPT_SEED},
-    {"zipf", no_argument, NULL, OPT_ZIPF},
-    {"strong", no_argument, NULL, OPT_STRONG},
-    {"idempotency-keys", no_argument, NULL, OPT_KEYED},
-    {"pipeline", required_argument, NULL, OPT_PIPELINE},
-    {"batch", required_argument, NULL, OPT_BATCH},
-    {"burst", required_argument, NULL, OPT_BURST},
-    {"rate", required_argument, NULL, OPT_RATE},
-    {"path", required_argument, NULL, OPT_PATH},
-    {"pids", required_argument, NULL, OPT_PIDS},
-    {"json", required_argument, NULL, OPT_JSON},
-    {"output", required_argument, NULL, 'o'},
-    {"bench", required_argument, NULL, OPT_BENCH},
-    {"workload", required_argument, NULL, OPT_WORKLOAD},
-    {"system", required_argument, NULL, OPT_SYSTEM},
-    {"url", required_argument, NULL, OPT_URL},
-    {"ca", required_argument, NULL, OPT_CA},
-    {"token", required_argument, NULL, OPT_TOKEN},
-    {"token-file", required_argument, NULL, OPT_TOKEN_FILE},
-    {"table", required_argument, NULL, OPT_TABLE},
-    {"help", no_argument, NULL, 'h'},
-    {NULL, 0, NULL, 0},
-};
-
-static bool take_count(const char *text, uint64_t min, uint64_t max, uint64_t *ret_value)
-{
-    char              *end = NULL;
-    unsigned long long value = strtoull(text, &end, 10);
-    if (text[0] < '0' || text[0] > '9' || *end != 0 || value < min || value > max) {
-        return false;
-    }
-    *ret_value = value;
-    return true;
-}
-
-static bool take_mix(struct bench *bench, const char *text)
-{
-    unsigned get = 0;
-    unsigned put = 0;
-    char     rest = 0;
-    if (sscanf(text, "%3u:%3u%c", &get, &put, &rest) != 2 || get + put != 100) {
-        return false;
-    }
-    bench->load.put_percent = put;
-    return true;
-}
-
 /* Accepts https:// and http:// (for another server or a proxy), but not both in one run. */
-static bool take_url(struct bench *bench, const char *url)
+static bool add_address(struct bench *bench, const char *url)
 {
     bool     plain = strncmp(url, "http://", 7) == 0;
     uint32_t n = bench->load.n_addresses;
@@ -434,138 +394,7 @@ static bool take_url(struct bench *bench, const char *url)
     return true;
 }
 
-/* Takes an option with a number. False: the number is not valid. */
-static bool take_number(struct bench *bench, int option)
-{
-    struct rf_load_config *load = &bench->load;
-    uint64_t               value = 0;
-    bool                   ok = false;
-    switch (option) {
-    case OPT_CONNECTIONS:
-        ok = take_count(optarg, 1, RF_LOAD_CONNECTIONS_MAX, &value);
-        load->connections = (uint32_t)value;
-        return ok;
-    case OPT_THREADS:
-        ok = take_count(optarg, 1, RF_LOAD_THREADS_MAX, &value);
-        load->threads = (uint32_t)value;
-        return ok;
-    case OPT_SECONDS:
-        return rf_bench_seconds_parse(optarg, &load->run_us);
-    case OPT_REQUESTS:
-        load->run_us = 0;
-        return take_count(optarg, 1, UINT64_C(1) << 40, &load->requests);
-    case OPT_BYTES:
-        return take_count(optarg, 0, 1u << 20, &bench->row.value_bytes);
-    case OPT_KEYS:
-        return take_count(optarg, 1, UINT64_C(1) << 36, &load->n_keys);
-    case OPT_SEED:
-        return take_count(optarg, 0, UINT32_MAX, &load->seed);
-    case OPT_BURST:
-        ok = take_count(optarg, 1, RF_LOAD_PIPELINE_MAX, &value);
-        load->burst = (uint32_t)value;
-        return ok;
-    case OPT_PIPELINE:
-        ok = take_count(optarg, 1, RF_LOAD_PIPELINE_MAX, &value);
-        load->pipeline = (uint32_t)value;
-        return ok;
-    case OPT_BATCH:
-        return take_count(optarg, 1, 1000, &bench->items.batch);
-    default: /* OPT_RATE */
-        return take_count(optarg, 1, 100000000, &load->rate);
-    }
-}
-
-/* Takes an option without a number. False: its value is not valid. */
-static bool take_word(struct bench *bench, int option)
-{
-    switch (option) {
-    case OPT_MIX:
-        return take_mix(bench, optarg);
-    case OPT_FILL:
-        bench->fill = true;
-        return true;
-    case OPT_ZIPF:
-        bench->load.keys = RF_LOAD_ZIPF;
-        return true;
-    case OPT_STRONG:
-        bench->strong = true;
-        return true;
-    case OPT_KEYED:
-        bench->items.keyed = true;
-        return true;
-    case OPT_PATH:
-        bench->path = optarg;
-        return optarg[0] == '/';
-    case OPT_PIDS:
-        bench->row.has_cpu = true;
-        return rf_ok(rf_bench_pids_parse(optarg, &bench->pids));
-    case 'o':
-        bench->cli->json = true;
-        return strcmp(optarg, "json") == 0;
-    case OPT_JSON:
-        bench->json = optarg;
-        return true;
-    case OPT_BENCH:
-        bench->row.bench = optarg;
-        return true;
-    case OPT_WORKLOAD:
-        bench->row.workload = optarg;
-        return true;
-    case OPT_SYSTEM:
-        bench->row.system = optarg;
-        return true;
-    case OPT_URL:
-        return rf_options_add_urls(bench->cli, optarg);
-    case OPT_CA:
-        bench->cli->ca = optarg;
-        return true;
-    case OPT_TOKEN:
-        rf_cli_take_token(bench->cli, optarg);
-        return true;
-    case OPT_TOKEN_FILE:
-        return rf_cli_take_token_file(bench->cli, optarg);
-    default: /* OPT_TABLE */
-        bench->cli->table = optarg;
-        return true;
-    }
-}
-
-static bool is_number(int option)
-{
-    return option == OPT_CONNECTIONS || option == OPT_THREADS || option == OPT_SECONDS ||
-           option == OPT_REQUESTS || option == OPT_BYTES || option == OPT_KEYS ||
-           option == OPT_SEED || option == OPT_PIPELINE || option == OPT_BATCH ||
-           option == OPT_BURST || option == OPT_RATE;
-}
-
-/* Returns -1 to go on, else the exit code. */
-static int take_options(struct bench *bench)
-{
-    int option = 0;
-    optind = 1;
-    while ((option = getopt_long(bench->cli->n_words, bench->cli->words, "ho:", options, NULL)) !=
-           -1) {
-        if (option == 'h') {
-            print_help(stdout);
-            return RF_EXIT_OK;
-        }
-        if (option == '?') {
-            return RF_EXIT_USAGE;
-        }
-        if (!(is_number(option) ? take_number(bench, option) : take_word(bench, option))) {
-            rf_notice("'%s' is not a value for this option; see ringfort bench "
-                      "--help",
-                      optarg);
-            return RF_EXIT_USAGE;
-        }
-    }
-    if (optind != bench->cli->n_words) {
-        rf_notice("bench takes only options, not '%s'", bench->cli->words[optind]);
-        return RF_EXIT_USAGE;
-    }
-    return -1;
-}
-
+/* Returns the exit code. */
 static int finish_options(struct bench *bench)
 {
     struct rf_load_config *load = &bench->load;
@@ -578,7 +407,7 @@ static int finish_options(struct bench *bench)
         return RF_EXIT_USAGE;
     }
     for (uint32_t i = 0; i < bench->cli->n_urls; i++) {
-        if (!take_url(bench, bench->cli->urls[i])) {
+        if (!add_address(bench, bench->cli->urls[i])) {
             rf_notice("'%s' is not an address like https://host:7443", bench->cli->urls[i]);
             return RF_EXIT_USAGE;
         }
@@ -586,28 +415,28 @@ static int finish_options(struct bench *bench)
     if (bench->items.keyed && !rf_cli_random(&bench->items.run)) {
         return RF_EXIT_FAILED;
     }
-    if (bench->fill) { /* the last batch goes on with the first keys */
+    if (options.fill) { /* the last batch goes on with the first keys */
         uint64_t batch = bench->items.batch == 0 ? 1 : bench->items.batch;
         load->keys = RF_LOAD_SEQUENTIAL;
         load->requests = load->n_keys / batch + (load->n_keys % batch != 0);
         load->run_us = 0;
         load->put_percent = 100;
     }
-    if (bench->path != NULL) {
+    if (options.path != NULL) {
         load->put_percent = 0;
     }
     load->threads = load->threads > load->connections ? load->connections : load->threads;
     if (bench->row.workload == NULL) {
-        bench->row.workload = bench->path != NULL        ? bench->path
-                              : bench->fill              ? "fill"
+        bench->row.workload = options.path != NULL       ? options.path
+                              : options.fill             ? "fill"
                               : load->put_percent == 100 ? "put"
                               : load->put_percent != 0   ? "mixed"
-                              : bench->strong            ? "get-strong"
+                              : options.strong           ? "get-strong"
                                                          : "get";
     }
     load->ca = bench->cli->ca;
     bench->row.threads = load->threads;
-    return -1;
+    return RF_EXIT_OK;
 }
 
 /* ---- The command -------------------------------------------------------------------------- */
@@ -615,7 +444,7 @@ static int finish_options(struct bench *bench)
 static void note_cpu(void *user)
 {
     struct bench *bench = user;
-    bench->row.cpu_us = rf_bench_cpu_us(&bench->pids);
+    bench->row.cpu_us = rf_bench_cpu_us(&options.pids);
 }
 
 static atomic_bool interrupted;
@@ -637,7 +466,7 @@ static int run(struct bench *bench, struct rf_load_result *result)
         rf_notice("%s", result->why[0] != 0 ? result->why : rf_rc_text(ran.rc));
         return RF_EXIT_UNAVAILABLE;
     }
-    bench->row.cpu_us = rf_bench_cpu_us(&bench->pids) - bench->row.cpu_us;
+    bench->row.cpu_us = rf_bench_cpu_us(&options.pids) - bench->row.cpu_us;
     result->ops *= bench->items.batch == 0 ? 1 : bench->items.batch;
     if (bench->cli->json) {
         rf_bench_print_json(stdout, &bench->row, result);
@@ -650,37 +479,46 @@ static int run(struct bench *bench, struct rf_load_result *result)
                   result->why,
                   missing ? "\n  `ringfort bench --fill` puts the keys that reads ask for" : "");
     }
-    if (bench->json != NULL && !rf_ok(rf_bench_json(bench->json, &bench->row, result))) {
-        rf_notice("cannot write %s: %m", bench->json);
+    if (options.json != NULL && !rf_ok(rf_bench_json(options.json, &bench->row, result))) {
+        rf_notice("cannot write %s: %m", options.json);
         return RF_EXIT_FAILED;
     }
     return result->errors != 0 ? RF_EXIT_FAILED : RF_EXIT_OK;
 }
 
-int rf_cmd_bench(struct rf_cli *cli)
+static int run_bench(struct rf_cli *cli)
 {
     struct bench          *bench = RF_NEW(struct bench);
     struct rf_load_result *result = RF_NEW(struct rf_load_result);
     int                    code = RF_EXIT_FAILED;
     if (bench != NULL && result != NULL) {
         bench->cli = cli;
-        bench->row =
-            (struct rf_bench_row){.bench = "cluster", .system = "ringfort", .value_bytes = 100};
+        bench->row = (struct rf_bench_row){.bench = options.bench,
+                                           .workload = options.workload,
+                                           .system = options.system,
+                                           .value_bytes = (uint64_t)options.value_bytes,
+                                           .has_cpu = options.pids.n != 0};
+        bench->items.batch = (uint64_t)options.batch;
+        bench->items.keyed = options.keyed;
         bench->load = (struct rf_load_config){
-            .threads = 1,
-            .connections = 64,
-            .pipeline = 1,
-            .run_us = 10000000,
-            .n_keys = 100000,
-            .put_percent = 50,
+            .threads = (uint32_t)options.threads,
+            .connections = (uint32_t)options.connections,
+            .pipeline = (uint32_t)options.pipeline,
+            .burst = (uint32_t)options.burst,
+            .run_us = options.run_us,
+            .requests = options.requests,
+            .rate = (uint64_t)options.rate,
+            .n_keys = (uint64_t)options.keys,
+            .seed = (uint64_t)options.seed,
+            .keys = options.zipf ? RF_LOAD_ZIPF : RF_LOAD_UNIFORM,
+            .put_percent = options.put_percent,
             .progress = isatty(2) == 1,
             .on_start = note_cpu,
             .user = bench,
             .protocol = {&bench->items, add_request, take_answer},
         };
-        code = take_options(bench);
-        code = code >= 0 ? code : finish_options(bench);
-        if (code < 0) {
+        code = finish_options(bench);
+        if (code == RF_EXIT_OK) {
             make_requests(bench);
             code = run(bench, result);
         }
@@ -695,3 +533,14 @@ int rf_cmd_bench(struct rf_cli *cli)
     rf_mem_free(result);
     return code;
 }
+
+RF_COMMAND(bench, .name = "bench", .run = run_bench, .options = option_table,
+           .takes = "url ca token-file token profile table connections threads seconds requests "
+                    "mix fill value-bytes keys seed zipf strong idempotency-keys batch pipeline "
+                    "rate burst path pids json bench workload system output",
+           .help = "measure the throughput and latency of a cluster",
+           .details = "  Puts and gets items over HTTPS as fast as answers come (or at --rate),\n"
+                      "  and prints operations per second and latencies. It writes into the table\n"
+                      "  that --table names. Connections are spread over all URLs. Ctrl-C ends\n"
+                      "  the run early and prints the results so far.\n",
+           .stands_apart = true, .example = "bench --mix 90:10 --seconds 10");

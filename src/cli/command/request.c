@@ -1,78 +1,20 @@
-/* Requests to a node, for all commands. */
-#include <ctype.h>
-#include <jansson.h>
-#include <stdio.h>
+#include "cli/command/request.h"
+
 #include <stdlib.h>
 #include <string.h>
-#include <sys/random.h>
 
-#include "base/file.h"
-#include "cli/command/cli.h"
 #include "cli/term/output.h"
 #include "http/json.h"
 
 #define TIMEOUT_MS 10000u
 #define POLL_US 200000u
 
-void rf_cli_set_token(struct rf_cli *cli, struct rf_slice text)
+void rf_target_add(struct rf_buf *target, const char *before, const char *value)
 {
-    size_t from = text.size >= 3 && memcmp(text.data, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
-    size_t end = text.size;
-    while (from < end && isspace(text.data[from])) {
-        from++;
+    if (value != NULL) {
+        rf_buf_append_str(target, before);
+        rf_http_encode(target, rf_slice_str(value));
     }
-    while (from < end && isspace(text.data[end - 1])) {
-        end--;
-    }
-    cli->token_fault =
-        end - from >= sizeof(cli->token_kept) ? "the token has more than 255 bytes" : NULL;
-    for (size_t i = from; i < end; i++) {
-        if (iscntrl(text.data[i])) {
-            cli->token_fault =
-                "the token has a line break or another control character in it, or is saved as UTF-16";
-        }
-    }
-    snprintf(cli->token_kept, sizeof(cli->token_kept), "%.*s", (int)(end - from),
-             (const char *)text.data + from);
-    cli->token = from == end ? NULL : cli->token_kept;
-    rf_output_hide(cli->token_kept);
-}
-
-void rf_cli_take_token(struct rf_cli *cli, const char *token)
-{
-    rf_notice("warning: every local user can read --token in the list of processes; use "
-              "--token-file or RINGFORT_TOKEN");
-    rf_cli_set_token(cli, rf_slice_str(token));
-}
-
-bool rf_cli_take_token_file(struct rf_cli *cli, const char *path)
-{
-    char    why[RF_FILE_WHY] = "it is empty";
-    FILE   *file = rf_file_open(path, RF_FILE_SECRET, why);
-    char   *line = NULL;
-    size_t  room = 0;
-    ssize_t size = 0;
-    cli->token = NULL;
-    while (file != NULL && cli->token == NULL && (size = getline(&line, &room, file)) > 0) {
-        rf_cli_set_token(cli, rf_slice(line, (size_t)size)); /* the first line that is not blank */
-    }
-    free(line);
-    if (file != NULL) {
-        fclose(file);
-    }
-    if (cli->token == NULL) {
-        rf_notice("cannot take a token from %s: %s", path, why);
-    }
-    return cli->token != NULL;
-}
-
-bool rf_cli_random(uint64_t *ret_number)
-{
-    bool got = getrandom(ret_number, sizeof(*ret_number), 0) == sizeof(*ret_number);
-    if (!got) {
-        rf_notice("the system gives no random numbers");
-    }
-    return got;
 }
 
 struct rf_result rf_cli_client(const struct rf_cli *cli, uint32_t url_at, uint32_t timeout_ms,
@@ -133,17 +75,14 @@ static void warn_unknown(const char *key)
     }
 }
 
-int rf_cli_request(struct rf_cli *cli, const char *method, const char *target, struct rf_slice body,
-                   struct rf_http_result *result)
+int rf_cli_send(struct rf_cli *cli, const struct rf_http_call *call, struct rf_http_result *result)
 {
     struct rf_node_client  client;
-    bool                   read = strcmp(method, "GET") == 0;
-    struct rf_node_request request = {
-        .call = {method, target, body, .idempotency_key = cli->idempotency_key,
-                 .if_match = cli->if_match, .if_none_match = cli->if_none_match},
-        .is_repeatable = read || cli->idempotency_key != NULL};
-    struct rf_result made = rf_cli_client(
-        cli, cli->url_at, cli->timeout_ms == 0 ? TIMEOUT_MS : cli->timeout_ms, &client);
+    bool                   read = strcmp(call->method, "GET") == 0;
+    struct rf_node_request request = {.call = *call,
+                                      .is_repeatable = read || call->idempotency_key != NULL};
+    struct rf_result       made = rf_cli_client(
+              cli, cli->url_at, cli->timeout_ms == 0 ? TIMEOUT_MS : cli->timeout_ms, &client);
     if (!rf_ok(made)) {
         return rf_cli_no_answer(cli, &client.error);
     }
@@ -153,12 +92,18 @@ int rf_cli_request(struct rf_cli *cli, const char *method, const char *target, s
     *result = client.result;
     client.result = former;
     if (client.is_in_doubt && !read && result->status / 100 != 2) {
-        warn_unknown(cli->idempotency_key);
+        warn_unknown(call->idempotency_key);
         mark_unknown(result);
     }
     cli->url_at = client.url_at;
     rf_node_client_fini(&client);
     return code;
+}
+
+int rf_cli_request(struct rf_cli *cli, const char *method, const char *target, struct rf_slice body,
+                   struct rf_http_result *result)
+{
+    return rf_cli_send(cli, &(struct rf_http_call){method, target, .body = body}, result);
 }
 
 json_t *rf_cli_parse(const struct rf_http_result *result)
@@ -246,12 +191,11 @@ int rf_cli_ask_to_print(struct rf_cli *cli, const char *method, const char *targ
 
 int rf_cli_find_node(struct rf_cli *cli)
 {
-    /* The command's conditions and output are not meant for this request. */
+    /* The command's output is not meant for this request. */
     struct rf_cli asking = *cli;
     struct rf_buf target = {0};
     json_t       *node = NULL;
     asking.json = false;
-    asking.if_match = asking.if_none_match = asking.idempotency_key = NULL;
     rf_buf_append_str(&target, "/admin/v1/nodes/");
     rf_http_encode(&target, rf_slice_str(cli->node));
     rf_buf_append(&target, "", 1);
@@ -265,22 +209,4 @@ int rf_cli_find_node(struct rf_cli *cli)
     json_decref(node);
     rf_buf_fini(&target);
     return code;
-}
-
-int rf_cli_print_json(json_t *value)
-{
-    bool printed = json_dumpf(value, stdout, JSON_COMPACT) == 0;
-    json_decref(value);
-    if (!printed) {
-        rf_notice("the result cannot be written as JSON");
-        return RF_EXIT_FAILED;
-    }
-    putchar('\n');
-    return RF_EXIT_OK;
-}
-
-const char *rf_cli_text(json_t *object, const char *name)
-{
-    const char *text = json_string_value(json_object_get(object, name));
-    return text == NULL ? "?" : text;
 }

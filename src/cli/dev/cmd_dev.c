@@ -7,7 +7,10 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "cli/command/cli.h"
+#include "cli/admin/cmd_cluster.h"
+#include "cli/command/command.h"
+#include "cli/command/installed.h"
+#include "cli/command/json.h"
 #include "cli/term/output.h"
 #include "cli/dev/certs.h"
 #include "cli/dev/devcluster.h"
@@ -18,16 +21,55 @@
 #define READY_WITHIN_US 120000000u /* also on a busy machine */
 #define SAY_WHY_AFTER_US 3000000u  /* why a node is not ready; a usual start is faster */
 
-static void fill_dev(const struct rf_cli *cli, struct rf_devcluster *dev)
+static struct {
+    long               nodes, threads, port;
+    struct rf_cli_list settings;
+    const char        *dir, *plugin, *rack;
+    bool               no_start, spare, keep;
+} options = {.nodes = 3, .port = 7443};
+
+static const struct rf_cli_option option_table[] = {
+    {"nodes", "N", "number of nodes; default 3", .count = &options.nodes, .max = 32},
+    {"threads", "N", "request threads of each node; default one fewer than cores",
+     .count = &options.threads, .max = 64},
+    {"threads", "N", "request threads of the new node; default as many as the first node",
+     .count = &options.threads, .max = 64, .id = "threads/add"},
+    {"set", "SETTING=VALUE",
+     "a setting of all nodes, as storage.memtable=1MiB; the value is YAML. May be repeated",
+     .list = &options.settings, .max = RF_CLI_LIST_MAX,
+     .hint = "it may be given at most 256 times"},
+    {"no-start", NULL, "only write the files; `dev start` starts the nodes",
+     .flag = &options.no_start},
+    {"port", "PORT", "first port; default 7443", .count = &options.port, .max = 65000},
+    {"dir", "DIR", "directory of the cluster; default $RINGFORT_DEV_DIR or /tmp/ringfort-dev",
+     .text = &options.dir},
+    {"plugin", "FILE", "also make a table that uses this plugin", .text = &options.plugin},
+    {"rack", "NAME", "rack of the new node; default one of its own", .text = &options.rack},
+    {"spare", NULL, "give it no data yet; that is for `cluster join` and `cluster replace`",
+     .flag = &options.spare},
+    {"keep", NULL, "keep the directory at the end", .flag = &options.keep},
+    {0},
+};
+
+static const char *choose_directory(void)
 {
-    *dev = (struct rf_devcluster){.n_nodes = (uint32_t)cli->nodes,
-                                  .base_port = (uint16_t)cli->port,
-                                  .n_threads = (uint32_t)cli->threads,
-                                  .settings = cli->settings,
-                                  .n_settings = cli->n_settings,
-                                  .rack = cli->rack};
+    const char *variable = getenv("RINGFORT_DEV_DIR");
+    if (options.dir != NULL) {
+        return options.dir;
+    }
+    return variable == NULL || variable[0] == 0 ? "/tmp/ringfort-dev" : variable;
+}
+
+static void fill_dev(struct rf_devcluster *dev)
+{
+    *dev = (struct rf_devcluster){.n_nodes = (uint32_t)options.nodes,
+                                  .base_port = (uint16_t)options.port,
+                                  .n_threads = (uint32_t)options.threads,
+                                  .settings = options.settings.items,
+                                  .n_settings = options.settings.n,
+                                  .rack = options.rack};
     rf_save_skip_syncs();
-    snprintf(dev->dir, sizeof(dev->dir), "%s", cli->dir);
+    snprintf(dev->dir, sizeof(dev->dir), "%s", choose_directory());
     snprintf(dev->ca, sizeof(dev->ca), "%s/ca.crt", dev->dir);
     rf_cli_beside("ringfortd", dev->server);
     rf_cli_beside("../lib/ringfort/plugins", dev->plugins);
@@ -40,9 +82,9 @@ static void refuse_directory(const struct rf_devcluster *dev)
               dev->dir);
 }
 
-static bool open_dev(const struct rf_cli *cli, struct rf_devcluster *dev)
+static bool open_dev(struct rf_devcluster *dev)
 {
-    fill_dev(cli, dev);
+    fill_dev(dev);
     struct rf_result opened = rf_dev_open(dev);
     if (opened.rc == RF_FORBIDDEN) {
         refuse_directory(dev);
@@ -293,12 +335,12 @@ static int bring_up(struct rf_cli *cli, struct rf_devcluster *dev)
 {
     static struct rf_plugin_file plugin;
     uint64_t                     start_us = rf_clock_now().mono_us;
-    fill_dev(cli, dev);
-    if (cli->plugin != NULL) {
-        if (!rf_cli_plugin_file(cli->plugin, &plugin)) {
+    fill_dev(dev);
+    if (options.plugin != NULL) {
+        if (!rf_cli_plugin_file(options.plugin, &plugin)) {
             return RF_EXIT_INVALID;
         }
-        dev->plugin = cli->plugin;
+        dev->plugin = options.plugin;
         dev->plugin_name = plugin.name;
         dev->plugin_kind = plugin.kind;
         dev->plugin_example = shortest_example(&plugin.notes);
@@ -320,14 +362,14 @@ static int bring_up(struct rf_cli *cli, struct rf_devcluster *dev)
     sigset_t signals = end_signals();
     bool     ours = access(dev->dir, F_OK) != 0;
     sigprocmask(SIG_BLOCK, &signals, NULL); /* no node is left running without its command */
-    if (!rf_dev_create(dev) || (!cli->no_start && !start_all(dev))) {
+    if (!rf_dev_create(dev) || (!options.no_start && !start_all(dev))) {
         rf_dev_stop_all(dev);
-        if (ours && !cli->keep) { /* the next try needs the name */
+        if (ours && !options.keep) { /* the next try needs the name */
             rf_dev_remove(dev);
         }
         return RF_EXIT_FAILED;
     }
-    if (cli->no_start) {
+    if (options.no_start) {
         fprintf(stderr, "The files are in %s; `ringfort dev start` starts the nodes\n", dev->dir);
     } else {
         fprintf(stderr, "%u node%s ready after %llu ms\n", dev->n_nodes,
@@ -342,13 +384,18 @@ static int bring_up(struct rf_cli *cli, struct rf_devcluster *dev)
     return RF_EXIT_OK;
 }
 
-int rf_cmd_dev_up(struct rf_cli *cli)
+static int run_dev_up(struct rf_cli *cli)
 {
     struct rf_devcluster dev;
     return bring_up(cli, &dev);
 }
 
-int rf_cmd_dev(struct rf_cli *cli)
+RF_COMMAND(dev_up, .name = "dev up", .run = run_dev_up, .options = option_table,
+           .takes = "nodes threads set no-start port dir keep plugin output",
+           .help = "start a cluster in the background",
+           .example = "dev up --set storage.memtable=1MiB");
+
+static int run_dev(struct rf_cli *cli)
 {
     struct rf_devcluster dev;
     sigset_t             signals = end_signals();
@@ -361,29 +408,38 @@ int rf_cmd_dev(struct rf_cli *cli)
     fflush(stdout);
     sigwait(&signals, &number);
     rf_dev_stop_all(&dev);
-    if (!cli->keep) {
+    if (!options.keep) {
         rf_dev_remove(&dev);
     }
     return RF_EXIT_OK;
 }
 
-int rf_cmd_dev_down(struct rf_cli *cli)
+RF_COMMAND(dev, .name = "dev", .run = run_dev, .options = option_table,
+           .takes = "nodes threads set port dir keep plugin output",
+           .help = "run a cluster on this machine until Ctrl-C", .example = "dev --nodes 5");
+
+static int run_dev_down(struct rf_cli *cli)
 {
+    (void)cli;
     struct rf_devcluster dev;
-    if (!open_dev(cli, &dev)) {
+    if (!open_dev(&dev)) {
         return RF_EXIT_NOT_FOUND;
     }
     rf_dev_stop_all(&dev);
-    if (!cli->keep) {
+    if (!options.keep) {
         rf_dev_remove(&dev);
     }
     return RF_EXIT_OK;
 }
+
+RF_COMMAND(dev_down, .name = "dev down", .run = run_dev_down, .options = option_table,
+           .takes = "dir keep output", .help = "stop the cluster and delete its directory",
+           .example = "dev down");
 
 static int signal_node(struct rf_cli *cli, int number)
 {
     struct rf_devcluster dev;
-    if (!open_dev(cli, &dev)) {
+    if (!open_dev(&dev)) {
         return RF_EXIT_NOT_FOUND;
     }
     int node = rf_dev_node_number(&dev, cli->words[0]);
@@ -394,25 +450,33 @@ static int signal_node(struct rf_cli *cli, int number)
     return RF_EXIT_OK;
 }
 
-int rf_cmd_dev_kill(struct rf_cli *cli)
+static int run_dev_kill(struct rf_cli *cli)
 {
     return signal_node(cli, SIGKILL);
 }
 
-int rf_cmd_dev_stop(struct rf_cli *cli)
+RF_COMMAND(dev_kill, .name = "dev kill", .words = {"NODE", 1, 1}, .run = run_dev_kill,
+           .options = option_table, .takes = "dir output", .help = "kill a node (SIGKILL)",
+           .example = "dev kill n2");
+
+static int run_dev_stop(struct rf_cli *cli)
 {
     return signal_node(cli, SIGTERM);
 }
+
+RF_COMMAND(dev_stop, .name = "dev stop", .words = {"NODE", 1, 1}, .run = run_dev_stop,
+           .options = option_table, .takes = "dir output", .help = "stop a node (SIGTERM)",
+           .example = "dev stop n2");
 
 static int start_and_wait(const struct rf_devcluster *dev, uint32_t node)
 {
     return start_nodes(dev, &node, 1) ? RF_EXIT_OK : RF_EXIT_FAILED;
 }
 
-int rf_cmd_dev_start(struct rf_cli *cli)
+static int run_dev_start(struct rf_cli *cli)
 {
     struct rf_devcluster dev;
-    if (!open_dev(cli, &dev)) {
+    if (!open_dev(&dev)) {
         return RF_EXIT_NOT_FOUND;
     }
     if (cli->n_words == 0) {
@@ -429,6 +493,10 @@ int rf_cmd_dev_start(struct rf_cli *cli)
     }
     return start_and_wait(&dev, (uint32_t)node);
 }
+
+RF_COMMAND(dev_start, .name = "dev start", .words = {"[NODE]", 0, 1}, .run = run_dev_start,
+           .options = option_table, .takes = "dir output",
+           .help = "start a node, or all nodes that do not run", .example = "dev start n2");
 
 /* ---- Growing and shrinking ---------------------------------------------------------------- */
 
@@ -450,14 +518,14 @@ static bool ask_node(struct rf_cli *cli, const struct rf_devcluster *dev, int ex
     return rf_cli_take_token_file(cli, path);
 }
 
-int rf_cmd_dev_add(struct rf_cli *cli)
+static int run_dev_add(struct rf_cli *cli)
 {
     struct rf_devcluster dev;
     char                 name[16];
-    if (!open_dev(cli, &dev)) {
+    if (!open_dev(&dev)) {
         return RF_EXIT_NOT_FOUND;
     }
-    if (!cli->spare && (!ask_node(cli, &dev, -1) || rf_cli_check_no_plan(cli) != RF_EXIT_OK)) {
+    if (!options.spare && (!ask_node(cli, &dev, -1) || rf_cli_check_no_plan(cli) != RF_EXIT_OK)) {
         return RF_EXIT_FAILED;
     }
     uint32_t node = dev.n_nodes;
@@ -470,13 +538,18 @@ int rf_cmd_dev_add(struct rf_cli *cli)
         return RF_EXIT_FAILED;
     }
     fprintf(stderr, "  %-4s https://127.0.0.1:%u\n", name, dev.base_port + 2 * node);
-    return cli->spare ? RF_EXIT_OK : rf_cli_change(cli, "join", name);
+    return options.spare ? RF_EXIT_OK : rf_cli_change(cli, "join", name);
 }
+
+RF_COMMAND(dev_add, .name = "dev add", .run = run_dev_add, .options = option_table,
+           .takes = "dir threads/add rack spare output",
+           .help = "start one more node, and give it its share of the data",
+           .example = "dev add --rack r2");
 
 /* Opens the cluster, and finds the node that the command names. Returns an exit code. */
 static int open_node(struct rf_cli *cli, struct rf_devcluster *dev, uint32_t *ret_node)
 {
-    if (!open_dev(cli, dev)) {
+    if (!open_dev(dev)) {
         return RF_EXIT_NOT_FOUND;
     }
     int node = rf_dev_node_number(dev, cli->words[0]);
@@ -488,7 +561,7 @@ static int open_node(struct rf_cli *cli, struct rf_devcluster *dev, uint32_t *re
     return ask_node(cli, dev, node) ? RF_EXIT_OK : RF_EXIT_FAILED;
 }
 
-int rf_cmd_dev_remove(struct rf_cli *cli)
+static int run_dev_remove(struct rf_cli *cli)
 {
     struct rf_devcluster dev;
     uint32_t             node = 0;
@@ -502,7 +575,12 @@ int rf_cmd_dev_remove(struct rf_cli *cli)
     return code;
 }
 
-int rf_cmd_dev_replace(struct rf_cli *cli)
+RF_COMMAND(dev_remove, .name = "dev remove", .words = {"NODE", 1, 1}, .run = run_dev_remove,
+           .options = option_table, .takes = "dir output",
+           .help = "let a node leave the cluster, and delete its files",
+           .example = "dev remove n2");
+
+static int run_dev_replace(struct rf_cli *cli)
 {
     struct rf_devcluster dev;
     uint32_t             node = 0;
@@ -523,10 +601,15 @@ int rf_cmd_dev_replace(struct rf_cli *cli)
     return code;
 }
 
-int rf_cmd_dev_env(struct rf_cli *cli)
+RF_COMMAND(dev_replace, .name = "dev replace", .words = {"NODE", 1, 1}, .run = run_dev_replace,
+           .options = option_table, .takes = "dir output",
+           .help = "give a node an empty disk, and watch it get its data again",
+           .example = "dev replace n2");
+
+static int run_dev_env(struct rf_cli *cli)
 {
     struct rf_devcluster dev;
-    if (!open_dev(cli, &dev)) {
+    if (!open_dev(&dev)) {
         return RF_EXIT_NOT_FOUND;
     }
     bool runs = false;
@@ -534,7 +617,11 @@ int rf_cmd_dev_env(struct rf_cli *cli)
     return RF_EXIT_OK;
 }
 
-int rf_cmd_dev_cert(struct rf_cli *cli)
+RF_COMMAND(dev_env, .name = "dev env", .run = run_dev_env, .options = option_table,
+           .takes = "dir output", .help = "print shell variables that lead to the cluster",
+           .example = "dev env");
+
+static int run_dev_cert(struct rf_cli *cli)
 {
     struct rf_devcluster dev;
     char                 cert[1200];
@@ -546,7 +633,7 @@ int rf_cmd_dev_cert(struct rf_cli *cli)
         rf_notice("use `dev cert node NAME` or `dev cert role NAME`");
         return RF_EXIT_USAGE;
     }
-    if (!open_dev(cli, &dev)) {
+    if (!open_dev(&dev)) {
         return RF_EXIT_NOT_FOUND;
     }
     snprintf(cert, sizeof(cert), "%s/%s-%s.crt", dev.dir, kind, name);
@@ -561,3 +648,8 @@ int rf_cmd_dev_cert(struct rf_cli *cli)
     printf("%s\n%s\n", cert, key);
     return RF_EXIT_OK;
 }
+
+RF_COMMAND(dev_cert, .name = "dev cert", .words = {"KIND NAME", 2, 2}, .run = run_dev_cert,
+           .options = option_table, .takes = "dir output",
+           .help = "make a certificate: dev cert node n4, dev cert role app",
+           .example = "dev cert role app");

@@ -3,10 +3,11 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/command/cli.h"
+#include "cli/command/command.h"
+#include "cli/command/installed.h"
 #include "cli/term/output.h"
 
-int rf_cmd_sim(struct rf_cli *cli)
+static int run_sim(struct rf_cli *cli)
 {
     char path[1024];
     rf_cli_beside("ringfort-sim", path);
@@ -14,3 +15,7 @@ int rf_cmd_sim(struct rf_cli *cli)
     rf_notice("cannot run %s: %s", path, strerror(errno));
     return RF_EXIT_FAILED;
 }
+
+RF_COMMAND(sim, .name = "sim", .words = {"[OPTIONS]", 0, 0}, .passes_on = true, .run = run_sim,
+           .help = "simulate clusters with faults; see ringfort sim --help",
+           .example = "sim --seeds 10");

@@ -8,6 +8,8 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "cli/command/command.h"
+#include "cli/command/request.h"
 #include "cli/items/import_item.h"
 #include "cli/items/records.h"
 #include "cli/items/transfer.h"
@@ -24,6 +26,16 @@
 #define READ_BYTES (256u * 1024)
 #define KEY_PLACES 2048u /* more than BATCH_OPS */
 #define FAILURES_SHOWN 10u
+
+static struct {
+    const char *table, *cursor;
+} options;
+
+static const struct rf_cli_option option_table[] = {
+    {"table", "NAME", "table; default 'default'", .text = &options.table},
+    {"cursor", "TEXT", "go on where an earlier run has stopped", .ascii = &options.cursor},
+    {0},
+};
 
 /* Where a batch begins and ends. The same cursor and input give the same operations, and the cursor is their idempotency key. */
 struct cursor {
@@ -97,7 +109,7 @@ static int take_cursor(const char *text, struct cursor *cursor)
 static uint32_t make_request(struct import *import)
 {
     struct rf_buf *body = &import->body;
-    const char    *table = import->transfer.cli->table;
+    const char    *table = options.table;
     uint32_t       n = 0, places = 0;
     size_t         bytes = 0;
     rf_buf_clear(body);
@@ -265,10 +277,9 @@ static uint64_t hash_of(const struct rf_import_item *item)
     return rf_hash64(item->key, 0) | UINT64_C(1) << 63;
 }
 
-static void name_table(const struct import *import, const struct rf_import_item *item,
-                       char ret_table[64])
+static void name_table(const struct rf_import_item *item, char ret_table[64])
 {
-    const char *given = import->transfer.cli->table;
+    const char *given = options.table;
     if (item->table.size != 0) {
         snprintf(ret_table, 64, "%.*s", (int)item->table.size - 2,
                  (const char *)item->table.data + 1);
@@ -418,7 +429,7 @@ static int take_record(struct import *import, struct rf_slice record)
 {
     struct rf_import_item item;
     uint64_t              number = import->records.number;
-    const char           *given = import->transfer.cli->table;
+    const char           *given = options.table;
     char                  why[RF_IMPORT_WHY], table[64];
     if (!rf_import_item_parse(record, &item, why)) {
         return refuse_record(import, why);
@@ -430,7 +441,7 @@ static int take_record(struct import *import, struct rf_slice record)
     }
     int code = has_room(import, &item) ? RF_EXIT_OK : send_batch(import, number);
     if (code == RF_EXIT_OK && may_be_set(item.one.value)) {
-        name_table(import, &item, table);
+        name_table(&item, table);
         code = strcmp(table, import->asked_table) == 0 ? RF_EXIT_OK : ask_for_plugin(import, table);
     }
     if (code != RF_EXIT_OK) {
@@ -538,13 +549,13 @@ static void print_rest(const struct import *import, int code)
         rf_notice("%llu items were refused", (unsigned long long)import->failed);
     }
     if (code == RF_EXIT_OK && import->transfer.items + import->failed + import->expired == 0 &&
-        import->transfer.cli->cursor == NULL) {
+        options.cursor == NULL) {
         rf_notice(
             "warning: the input was empty, or had no item; an export that fails leaves such a file");
     }
     write_cursor(&import->cursor, cursor);
     if (import->has_wrong_record && import->transfer.items + import->failed == 0 &&
-        import->transfer.cli->cursor == NULL) {
+        options.cursor == NULL) {
         rf_notice("nothing was imported");
     } else if (code != RF_EXIT_OK) {
         rf_notice(
@@ -554,10 +565,10 @@ static void print_rest(const struct import *import, int code)
     }
 }
 
-int rf_cmd_import(struct rf_cli *cli)
+static int run_import(struct rf_cli *cli)
 {
     struct import *import = RF_NEW(struct import);
-    int code = import == NULL ? RF_EXIT_FAILED : take_cursor(cli->cursor, &import->cursor);
+    int code = import == NULL ? RF_EXIT_FAILED : take_cursor(options.cursor, &import->cursor);
     code = code != RF_EXIT_OK ? code : open_input(cli, import);
     code = code != RF_EXIT_OK ? code : rf_transfer_init(&import->transfer, cli, false);
     if (code != RF_EXIT_OK) {
@@ -584,3 +595,9 @@ int rf_cmd_import(struct rf_cli *cli)
     rf_mem_free(import);
     return code;
 }
+
+RF_COMMAND(
+    import, .name = "import", .words = {"[FILE]", 0, 1}, .asks = RF_ANY_NODE, .run = run_import,
+    .options = option_table, .takes = "table cursor",
+    .help = "write the items of an export, a JSON array or CSV; without FILE, of standard input",
+    .example = "import --table carts carts.ndjson");

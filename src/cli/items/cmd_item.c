@@ -5,12 +5,47 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "cli/command/cli.h"
+#include "cli/command/command.h"
+#include "cli/command/request.h"
+#include "cli/items/cmd_item.h"
+#include "cli/items/explain.h"
 #include "cli/term/output.h"
 #include "http/base64.h"
 #include "http/json.h"
 
 #define FILE_MAX (64u * 1024 * 1024) /* bytes: the highest limits.max_value */
+
+static struct {
+    const char *table, *idempotency_key, *context, *if_match, *if_none_match, *key_file,
+        *value_file;
+    long ttl_s, w;
+    bool strong, raw, explain;
+} options;
+
+static const struct rf_cli_option option_table[] = {
+    {"table", "NAME", "table; default 'default'", .text = &options.table},
+    {"strong", NULL, "ask a quorum of replicas, not only one", .flag = &options.strong},
+    {"ttl", "SECONDS", "time to live of the item, also with a unit, as 1h or 30d",
+     .seconds = &options.ttl_s, .max = 315360000},
+    {"w", "N", "replicas that must acknowledge the write; default the table's write_quorum",
+     .count = &options.w, .max = 8},
+    {"raw", NULL, "print exactly the stored bytes, without a newline at the end",
+     .flag = &options.raw},
+    {"explain", NULL, "print to standard error which replicas did what, and when",
+     .flag = &options.explain},
+    {"idempotency-key", "KEY", "a retry with the same key is the same write",
+     .ascii = &options.idempotency_key},
+    {"context", "TEXT", "replace the values that `get` showed with this context",
+     .ascii = &options.context},
+    {"if-match", "VERSION", "only while the item has this version (`get -o json`); '*': any",
+     .ascii = &options.if_match},
+    {"if-none-match", "'*'", "only while there is no item", .ascii = &options.if_none_match},
+    {"key-file", "FILE", "in place of KEY: all bytes of this file; '-' is standard input",
+     .text = &options.key_file, .is_word = true},
+    {"value-file", "FILE", "in place of VALUE: all bytes of this file", .text = &options.value_file,
+     .is_word = true},
+    {0},
+};
 
 /* Appends all bytes of a file; "-" is standard input. False: a message was printed. */
 static bool read_file(const char *path, struct rf_buf *bytes)
@@ -36,14 +71,14 @@ static bool read_file(const char *path, struct rf_buf *bytes)
 
 /* Appends the key as a request has it: as text when it is UTF-8, else as base64. Returns the name of its field; NULL: a message was
  * printed. */
-static const char *take_key(const struct rf_cli *cli, struct rf_buf *text)
+static const char *take_key(const struct rf_cli *cli, const char *key_file, struct rf_buf *text)
 {
     struct rf_buf key = {0};
     const char   *name = NULL;
-    if (cli->key_file == NULL) {
+    if (key_file == NULL) {
         rf_buf_append_str(&key, cli->words[0]);
     }
-    if (cli->key_file == NULL || read_file(cli->key_file, &key)) {
+    if (key_file == NULL || read_file(key_file, &key)) {
         bool plain = rf_utf8_valid(rf_buf_slice(&key));
         (plain ? rf_buf_append_slice : rf_base64_encode)(text, rf_buf_slice(&key));
         name = plain ? "key" : "key_b64";
@@ -52,10 +87,10 @@ static const char *take_key(const struct rf_cli *cli, struct rf_buf *text)
     return name;
 }
 
-bool rf_cli_add_key(const struct rf_cli *cli, struct rf_buf *target)
+bool rf_cli_add_key(const struct rf_cli *cli, const char *key_file, struct rf_buf *target)
 {
     struct rf_buf key = {0};
-    const char   *name = take_key(cli, &key);
+    const char   *name = take_key(cli, key_file, &key);
     if (name != NULL) {
         rf_buf_append_str(target, name);
         rf_buf_append_str(target, "=");
@@ -70,17 +105,23 @@ bool rf_cli_add_key(const struct rf_cli *cli, struct rf_buf *target)
 static int send_write(struct rf_cli *cli, const char *method, const char *target,
                       struct rf_slice body, struct rf_http_result *result)
 {
-    static char key[24];
-    uint64_t    random = 0;
-    if (cli->n_urls > 1 && cli->w == 0 && cli->idempotency_key == NULL && cli->if_match == NULL &&
-        cli->if_none_match == NULL) {
+    struct rf_http_call call = {method,
+                                target,
+                                body,
+                                .idempotency_key = options.idempotency_key,
+                                .if_match = options.if_match,
+                                .if_none_match = options.if_none_match};
+    char                key[24];
+    uint64_t            random = 0;
+    if (cli->n_urls > 1 && options.w == 0 && options.idempotency_key == NULL &&
+        options.if_match == NULL && options.if_none_match == NULL) {
         if (!rf_cli_random(&random)) {
             return RF_EXIT_FAILED;
         }
         snprintf(key, sizeof(key), "cli-%016llx", (unsigned long long)random);
-        cli->idempotency_key = key;
+        call.idempotency_key = key;
     }
-    return rf_cli_request(cli, method, target, body, result);
+    return rf_cli_send(cli, &call, result);
 }
 
 static int finish(struct rf_cli *cli, int code, uint16_t expected, struct rf_http_result *result,
@@ -93,7 +134,7 @@ static int finish(struct rf_cli *cli, int code, uint16_t expected, struct rf_htt
     } else if (code == RF_EXIT_OK && text != NULL) {
         puts(text);
     }
-    if (cli->explain && !cli->json && result->status != 0) {
+    if (options.explain && !cli->json && result->status != 0) {
         fflush(stdout);
         rf_cli_explain(stderr, result);
     }
@@ -101,20 +142,20 @@ static int finish(struct rf_cli *cli, int code, uint16_t expected, struct rf_htt
     return code;
 }
 
-int rf_cmd_put(struct rf_cli *cli)
+static int run_put(struct rf_cli *cli)
 {
     struct rf_http_result result = {0};
     struct rf_buf         body = {0};
     struct rf_buf         key = {0};
     struct rf_buf         value = {0};
-    const char           *word = cli->value_file != NULL ? NULL : cli->words[cli->n_words - 1];
-    const char           *file = word != NULL && strcmp(word, "-") == 0 ? word : cli->value_file;
-    if (file != NULL && cli->key_file != NULL && strcmp(file, "-") == 0 &&
-        strcmp(cli->key_file, "-") == 0) {
+    const char           *word = options.value_file != NULL ? NULL : cli->words[cli->n_words - 1];
+    const char           *file = word != NULL && strcmp(word, "-") == 0 ? word : options.value_file;
+    if (file != NULL && options.key_file != NULL && strcmp(file, "-") == 0 &&
+        strcmp(options.key_file, "-") == 0) {
         rf_notice("standard input can have the key or the value, not both");
         return RF_EXIT_USAGE;
     }
-    const char *name = take_key(cli, &key);
+    const char *name = take_key(cli, options.key_file, &key);
     if (name == NULL || (file != NULL && !read_file(file, &value))) {
         rf_buf_fini(&key);
         rf_buf_fini(&value);
@@ -128,48 +169,56 @@ int rf_cmd_put(struct rf_cli *cli)
     rf_buf_append_str(&body, "\"");
     rf_base64_encode(&body, rf_buf_slice(&value));
     rf_buf_append_str(&body, "\"");
-    if (cli->table != NULL) {
-        rf_json_text(&body, "table", cli->table);
+    if (options.table != NULL) {
+        rf_json_text(&body, "table", options.table);
     }
-    if (cli->context != NULL) {
-        rf_json_text(&body, "context", cli->context);
+    if (options.context != NULL) {
+        rf_json_text(&body, "context", options.context);
     }
-    if (cli->ttl_s != 0) {
-        rf_json_u64(&body, "ttl", (uint64_t)cli->ttl_s);
+    if (options.ttl_s != 0) {
+        rf_json_u64(&body, "ttl", (uint64_t)options.ttl_s);
     }
-    if (cli->w != 0) {
-        rf_json_u64(&body, "w", (uint64_t)cli->w);
+    if (options.w != 0) {
+        rf_json_u64(&body, "w", (uint64_t)options.w);
     }
     rf_json_close(&body, "}");
-    int code = send_write(cli, "POST", cli->explain ? "/api/v1/item?explain=true" : "/api/v1/item",
-                          rf_buf_slice(&body), &result);
+    int code =
+        send_write(cli, "POST", options.explain ? "/api/v1/item?explain=true" : "/api/v1/item",
+                   rf_buf_slice(&body), &result);
     rf_buf_fini(&body);
     rf_buf_fini(&key);
     rf_buf_fini(&value);
     return finish(cli, code, 201, &result, "stored");
 }
 
+RF_COMMAND(put, .name = "put", .words = {"KEY VALUE", 2, 2}, .asks = RF_ANY_NODE, .run = run_put,
+           .options = option_table,
+           .takes = "table ttl w explain idempotency-key context if-match if-none-match key-file "
+                    "value-file",
+           .help = "store a value; '-' reads it from standard input",
+           .example = "put greeting hello --ttl 3600");
+
 /* False: a message was printed, and `target` is freed. */
 static bool item_target(const struct rf_cli *cli, struct rf_buf *target)
 {
     rf_buf_append_str(target, "/api/v1/item?");
-    if (!rf_cli_add_key(cli, target)) {
+    if (!rf_cli_add_key(cli, options.key_file, target)) {
         rf_buf_fini(target);
         return false;
     }
-    if (cli->table != NULL) {
+    if (options.table != NULL) {
         rf_buf_append_str(target, "&table=");
-        rf_http_encode(target, rf_slice_str(cli->table));
+        rf_http_encode(target, rf_slice_str(options.table));
     }
-    if (cli->context != NULL) {
+    if (options.context != NULL) {
         rf_buf_append_str(target, "&context=");
-        rf_http_encode(target, rf_slice_str(cli->context));
+        rf_http_encode(target, rf_slice_str(options.context));
     }
-    if (cli->w != 0) {
+    if (options.w != 0) {
         rf_buf_append_str(target, "&w=");
-        rf_buf_append_u64(target, (uint64_t)cli->w);
+        rf_buf_append_u64(target, (uint64_t)options.w);
     }
-    if (cli->explain) {
+    if (options.explain) {
         rf_buf_append_str(target, "&explain=true");
     }
     return true;
@@ -214,26 +263,30 @@ static size_t print_item(const struct rf_http_result *result, bool raw)
     return n;
 }
 
-int rf_cmd_get(struct rf_cli *cli)
+static int run_get(struct rf_cli *cli)
 {
     struct rf_http_result result = {0};
     struct rf_buf         target = {0};
     if (!item_target(cli, &target)) {
         return RF_EXIT_FAILED;
     }
-    if (cli->strong) {
+    if (options.strong) {
         rf_buf_append_str(&target, "&consistency=strong");
     }
     rf_buf_append(&target, "", 1);
     int code = rf_cli_request(cli, "GET", (const char *)target.data, rf_slice(NULL, 0), &result);
     rf_buf_fini(&target);
     bool   found = code == RF_EXIT_OK && (result.status == 200 || result.status == 300);
-    size_t n = found && !cli->json ? print_item(&result, cli->raw) : 1;
+    size_t n = found && !cli->json ? print_item(&result, options.raw) : 1;
     code = finish(cli, code, found ? result.status : 200, &result, NULL);
     return code == RF_EXIT_OK && (n > 1 || result.status == 300) ? RF_EXIT_SIBLINGS : code;
 }
 
-int rf_cmd_del(struct rf_cli *cli)
+RF_COMMAND(get, .name = "get", .words = {"KEY", 1, 1}, .asks = RF_ANY_NODE, .run = run_get,
+           .options = option_table, .takes = "table strong explain raw key-file",
+           .help = "print a value", .example = "get greeting --strong");
+
+static int run_del(struct rf_cli *cli)
 {
     struct rf_http_result result = {0};
     struct rf_buf         target = {0};
@@ -245,3 +298,8 @@ int rf_cmd_del(struct rf_cli *cli)
     rf_buf_fini(&target);
     return finish(cli, code, 200, &result, "deleted");
 }
+
+RF_COMMAND(del, .name = "del", .words = {"KEY", 1, 1}, .asks = RF_ANY_NODE, .run = run_del,
+           .options = option_table,
+           .takes = "table w explain idempotency-key context if-match if-none-match key-file",
+           .help = "delete a key", .example = "del greeting");

@@ -1,15 +1,43 @@
-/* The commands ls and watch. */
+/* The commands ls, watch and export, which list a table's items. */
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/items/key_range.h"
+#include "cli/command/command.h"
+#include "cli/command/request.h"
+#include "cli/items/cmd_item.h"
 #include "cli/items/transfer.h"
 #include "cli/term/output.h"
 #include "http/base64.h"
+#include "http/scan.h"
 
 #define PAGE_MAX 1000L
 #define WAIT "25s" /* less than a transfer waits for an answer */
+
+static struct {
+    const char        *table, *key_file, *start, *end, *cursor;
+    struct rf_cli_list prefixes;
+    long               limit;
+    bool               reverse, values;
+} options;
+
+static const struct rf_cli_option option_table[] = {
+    {"table", "NAME", "table; default 'default'", .text = &options.table},
+    {"key-file", "FILE", "in place of KEY: all bytes of this file; '-' is standard input",
+     .text = &options.key_file, .is_word = true},
+    {"prefix", "TEXT", "only keys that begin with this", .list = &options.prefixes, .max = 64},
+    {"start", "KEY", "within a key group: only this key and those above it",
+     .text = &options.start},
+    {"end", "KEY", "within a key group: only keys below this one", .text = &options.end},
+    {"reverse", NULL, "within a key group: from the last key to the first",
+     .flag = &options.reverse},
+    {"limit", "N", "print at most so many items", .count = &options.limit, .max = LONG_MAX},
+    {"limit", "N", "end after so many lines", .count = &options.limit, .max = LONG_MAX,
+     .id = "limit/watch"},
+    {"values", NULL, "print each value behind its key and a tab", .flag = &options.values},
+    {"cursor", "TEXT", "go on where an earlier run has stopped", .ascii = &options.cursor},
+    {0},
+};
 
 /* ---- Items as text ------------------------------------------------------------------------ */
 
@@ -63,6 +91,36 @@ static void print_item(const json_t *item)
 
 /* ---- Requests ----------------------------------------------------------------------------- */
 
+static bool has_range(void)
+{
+    return options.prefixes.n != 0 || options.start != NULL || options.end != NULL ||
+           options.reverse;
+}
+
+/* False: a message was printed. The node checks the rest, since it knows the table. */
+static bool check_range(void)
+{
+    if (options.prefixes.n > 1) {
+        rf_notice("this command takes one --prefix");
+    }
+    return options.prefixes.n <= 1;
+}
+
+/* Appends the path of the listing and a query, to which more parameters may be added. */
+static void add_range(struct rf_buf *target)
+{
+    rf_target_add(target, "/api/v1/tables/", options.table == NULL ? "default" : options.table);
+    rf_buf_append_str(target, options.values ? "/items?values=true" : "/items?values=false");
+    rf_target_add(target, "&prefix=",
+                  options.prefixes.n == 0 || options.prefixes.items[0][0] == 0
+                      ? NULL
+                      : options.prefixes.items[0]);
+    /* A node that cannot list in order refuses these, as does one that does not know them. */
+    rf_target_add(target, "&start=", options.start);
+    rf_target_add(target, "&end=", options.end);
+    rf_target_add(target, "&reverse=", options.reverse ? "true" : NULL);
+}
+
 /* Sends a GET, and takes the bytes from `from` on off the target again. Returns the exit code; with RF_EXIT_OK *ret_root is the body, or NULL
  * if there is none. */
 static int get(struct rf_transfer *transfer, struct rf_buf *target, size_t from, json_t **ret_root)
@@ -102,7 +160,7 @@ static int list_pages(struct rf_transfer *transfer, struct rf_buf *target)
     json_t        *page = NULL;
     const char    *cursor = NULL;
     int            code = RF_EXIT_OK;
-    long           left = cli->limit == 0 ? LONG_MAX : cli->limit;
+    long           left = options.limit == 0 ? LONG_MAX : options.limit;
     do {
         rf_buf_append_str(target, "&limit=");
         rf_buf_append_u64(target, (uint64_t)(left < PAGE_MAX ? left : PAGE_MAX));
@@ -129,21 +187,26 @@ static int list_pages(struct rf_transfer *transfer, struct rf_buf *target)
     return code;
 }
 
-int rf_cmd_ls(struct rf_cli *cli)
+static int run_ls(struct rf_cli *cli)
 {
     struct rf_transfer transfer;
     struct rf_buf      target = {0};
-    int code = rf_key_range_check(cli) ? rf_transfer_init(&transfer, cli, true) : RF_EXIT_USAGE;
+    int code = check_range() ? rf_transfer_init(&transfer, cli, true) : RF_EXIT_USAGE;
     if (code != RF_EXIT_OK) {
         return code;
     }
     rf_transfer_set_interactive(&transfer);
-    rf_key_range_target(cli, &target);
+    add_range(&target);
     code = list_pages(&transfer, &target);
     rf_transfer_fini(&transfer);
     rf_buf_fini(&target);
     return code;
 }
+
+RF_COMMAND(ls, .name = "ls", .asks = RF_ANY_NODE, .run = run_ls, .options = option_table,
+           .takes = "table prefix start end reverse limit values",
+           .help = "list the keys of a table; they are in order only within a key group",
+           .example = "ls --prefix user: --values");
 
 /* ---- watch -------------------------------------------------------------------------------- */
 
@@ -155,7 +218,7 @@ struct watch {
 
 static bool is_done(const struct watch *watch)
 {
-    long limit = watch->transfer.cli->limit;
+    long limit = options.limit;
     return (limit != 0 && watch->transfer.items >= (uint64_t)limit) || rf_is_interrupted() ||
            ferror(stdout) != 0;
 }
@@ -226,7 +289,7 @@ static int take_answer(struct watch *watch, json_t *root)
     if (result->status != 200 && result->status != 300 && !absent) {
         return rf_cli_problem(cli, result);
     }
-    if (rf_key_range_given(cli)) {
+    if (has_range()) {
         print_changes(watch, json_object_get(root, "items"));
         snprintf(watch->after, sizeof(watch->after), "%s", rf_cli_text(root, "version"));
         return RF_EXIT_OK;
@@ -257,26 +320,25 @@ static int follow(struct watch *watch, struct rf_buf *target)
     return rf_is_interrupted() ? RF_EXIT_OK : code;
 }
 
-int rf_cmd_watch(struct rf_cli *cli)
+static int run_watch(struct rf_cli *cli)
 {
     struct watch  watch = {0};
     struct rf_buf target = {0};
-    if (cli->n_words + (cli->key_file != NULL) + rf_key_range_given(cli) != 1 ||
-        cli->n_prefixes > 1) {
+    if (cli->n_words + (options.key_file != NULL) + has_range() != 1 || options.prefixes.n > 1) {
         rf_notice(
             "watch takes either a KEY or one --prefix; --start, --end and --reverse are not for a KEY");
         return RF_EXIT_USAGE;
     }
-    cli->values = cli->prints_lines = true;
-    if (rf_key_range_given(cli)) {
-        rf_key_range_target(cli, &target);
+    options.values = cli->prints_lines = true;
+    if (has_range()) {
+        add_range(&target);
     } else {
         rf_buf_append_str(&target, "/api/v1/item?");
-        if (!rf_cli_add_key(cli, &target)) {
+        if (!rf_cli_add_key(cli, options.key_file, &target)) {
             rf_buf_fini(&target);
             return RF_EXIT_FAILED;
         }
-        rf_target_add(&target, "&table=", cli->table);
+        rf_target_add(&target, "&table=", options.table);
     }
     rf_buf_append_str(&target, "&wait=" WAIT);
     int code = rf_transfer_init(&watch.transfer, cli, true);
@@ -289,3 +351,83 @@ int rf_cmd_watch(struct rf_cli *cli)
     rf_buf_fini(&target);
     return code;
 }
+
+RF_COMMAND(watch, .name = "watch", .words = {"[KEY]", 0, 1}, .asks = RF_ANY_NODE, .run = run_watch,
+           .options = option_table, .takes = "table prefix start end reverse key-file limit/watch",
+           .help = "print an item, or those with a prefix, and then each change, until Ctrl-C",
+           .example = "watch --prefix config/");
+
+/* ---- export --------------------------------------------------------------------------------- */
+
+/* Prints the items of a page, and replaces *cursor by that of the next page, or by NULL. Returns the exit code. Pages are JSON and not
+ * NDJSON, because then one that was cut short cannot look like the last one. */
+static int export_page(struct rf_transfer *transfer, char **cursor)
+{
+    static const char *const names[] = {"items", "cursor"};
+    struct rf_slice          members[2] = {0};
+    struct rf_slice          item;
+    bool  good = rf_scan_members(rf_buf_slice(&transfer->client.result.body), names, 2, members);
+    char *next = good && members[1].size > 2
+                     ? strndup((const char *)members[1].data + 1, members[1].size - 2)
+                     : NULL;
+    if (!good || members[0].size == 0 || (members[1].size != 0 && next == NULL)) {
+        rf_notice("the answer is not that of a listing");
+        free(next);
+        return RF_EXIT_FAILED;
+    }
+    for (struct rf_scan items = rf_scan_of(members[0]); rf_scan_element(&items, &item);) {
+        fwrite(item.data, 1, item.size, stdout);
+        putchar('\n');
+        transfer->items++;
+        transfer->bytes += item.size + 1;
+    }
+    free(*cursor);
+    *cursor = next;
+    return RF_EXIT_OK;
+}
+
+static void make_target(const char *cursor, struct rf_buf *target)
+{
+    rf_buf_clear(target);
+    add_range(target);
+    rf_buf_append_str(target, "&limit=1000");
+    rf_target_add(target, "&cursor=", cursor);
+    rf_buf_append(target, "", 1);
+}
+
+static int run_export(struct rf_cli *cli)
+{
+    struct rf_transfer transfer;
+    struct rf_buf      target = {0};
+    int code = check_range() ? rf_transfer_init(&transfer, cli, true) : RF_EXIT_USAGE;
+    if (code != RF_EXIT_OK) {
+        return code;
+    }
+    char *cursor = options.cursor == NULL ? NULL : strdup(options.cursor);
+    options.values = cli->prints_lines = true;
+    rf_output_exact(false);
+    do {
+        make_target(cursor, &target);
+        code = rf_transfer_send(&transfer, "GET", (const char *)target.data, rf_slice(NULL, 0));
+        if (code == RF_EXIT_OK) {
+            code = transfer.client.result.status == 200
+                       ? export_page(&transfer, &cursor)
+                       : rf_cli_problem(cli, &transfer.client.result);
+        }
+        rf_transfer_show(&transfer);
+    } while (code == RF_EXIT_OK && cursor != NULL &&
+             ferror(stdout) == 0); /* main() prints an error of the output */
+    rf_transfer_fini(&transfer);
+    if (code != RF_EXIT_OK && cursor != NULL && fflush(stdout) == 0) {
+        rf_notice("to go on%s: export --cursor %s",
+                  has_range() ? ", with the same other options" : "", cursor);
+    }
+    free(cursor);
+    rf_buf_fini(&target);
+    return code;
+}
+
+RF_COMMAND(export, .name = "export", .asks = RF_ANY_NODE, .run = run_export,
+           .options = option_table, .takes = "table prefix start end reverse cursor",
+           .help = "print the items of a table, one JSON object a line",
+           .example = "export --table carts > carts.ndjson");

@@ -4,11 +4,8 @@
 #include <string.h>
 
 #include "cli/command/cli.h"
-
-static long long number_of(json_t *object, const char *name)
-{
-    return json_integer_value(json_object_get(object, name));
-}
+#include "cli/command/json.h"
+#include "cli/items/explain.h"
 
 static bool is_true(json_t *object, const char *name)
 {
@@ -27,22 +24,22 @@ static void print_head(FILE *to, json_t *explain)
     fprintf(to, "%s%s%s by %s: %lld of %lld answers, %lld us",
             read ? rf_cli_text(explain, "consistency") : "", read ? " " : "",
             rf_cli_text(explain, "request"), rf_cli_text(explain, "coordinator"),
-            number_of(explain, "answered"), number_of(explain, "required"),
-            number_of(explain, "latency_us"));
+            rf_cli_integer(explain, "answered"), rf_cli_integer(explain, "required"),
+            rf_cli_integer(explain, "latency_us"));
     if (json_object_get(explain, "state") != NULL) {
         fprintf(to, "; %s", rf_cli_text(explain, "state"));
     }
     if (json_object_get(explain, "version") != NULL) {
         fprintf(to, ", version %s", rf_cli_text(explain, "version"));
     }
-    if (number_of(explain, "attempts") > 1) {
-        fprintf(to, "; stamped %lld times", number_of(explain, "attempts"));
+    if (rf_cli_integer(explain, "attempts") > 1) {
+        fprintf(to, "; stamped %lld times", rf_cli_integer(explain, "attempts"));
     }
     fprintf(to, "%s\n", is_true(explain, "waited_for_clock") ? "; waited for its clock" : "");
     if (placement != NULL) {
         fprintf(to, "  token %s, table %s: %lld copies by %s from vnode %s",
                 rf_cli_text(explain, "token"), rf_cli_text(explain, "table"),
-                number_of(placement, "n"), rf_cli_text(placement, "plugin"),
+                rf_cli_integer(placement, "n"), rf_cli_text(placement, "plugin"),
                 rf_cli_text(placement, "vnode"));
         if (json_object_get(explain, "storage") != NULL) {
             fprintf(to, ", in %s", rf_cli_text(explain, "storage"));
@@ -60,18 +57,20 @@ static void print_touched(FILE *to, json_t *touched)
     if (is_word(touched, "row_cache", "hit") || is_word(touched, "row_cache", "miss")) {
         fprintf(to, ", row cache %s", rf_cli_text(touched, "row_cache"));
     }
-    fprintf(to, ", %lld memtables, %lld files", number_of(touched, "memtables"),
-            number_of(touched, "files"));
-    if (number_of(touched, "files") != 0) {
+    fprintf(to, ", %lld memtables, %lld files", rf_cli_integer(touched, "memtables"),
+            rf_cli_integer(touched, "files"));
+    if (rf_cli_integer(touched, "files") != 0) {
         fprintf(to, " (skipped %lld by version, %lld by range, %lld by Bloom; %lld read)",
-                number_of(touched, "skipped_by_version"), number_of(touched, "skipped_by_range"),
-                number_of(touched, "skipped_by_bloom"), number_of(touched, "files_read"));
+                rf_cli_integer(touched, "skipped_by_version"),
+                rf_cli_integer(touched, "skipped_by_range"),
+                rf_cli_integer(touched, "skipped_by_bloom"), rf_cli_integer(touched, "files_read"));
     }
     fprintf(to, ", blocks: %lld from cache, %lld from memory, %lld from disk",
-            number_of(touched, "blocks_from_cache"), number_of(touched, "blocks_from_memory"),
-            number_of(touched, "blocks_from_disk"));
-    if (number_of(touched, "damaged") != 0) {
-        fprintf(to, ", %lld DAMAGED", number_of(touched, "damaged"));
+            rf_cli_integer(touched, "blocks_from_cache"),
+            rf_cli_integer(touched, "blocks_from_memory"),
+            rf_cli_integer(touched, "blocks_from_disk"));
+    if (rf_cli_integer(touched, "damaged") != 0) {
+        fprintf(to, ", %lld DAMAGED", rf_cli_integer(touched, "damaged"));
     }
     if (is_true(touched, "queued")) {
         fputs(", waited for an earlier operation on the key", to);
@@ -80,9 +79,9 @@ static void print_touched(FILE *to, json_t *touched)
         fprintf(to, ", waited for %s", rf_cli_text(touched, "waited_for"));
     }
     fputc('\n', to);
-    if (number_of(touched, "equal_until_ms") != 0) {
+    if (rf_cli_integer(touched, "equal_until_ms") != 0) {
         char age[32];
-        rf_cli_age(age, number_of(touched, "equal_until_ms"));
+        rf_cli_age(age, rf_cli_integer(touched, "equal_until_ms"));
         fprintf(to, "       all replicas of the key's range are proven equal up to %s\n", age);
     }
 }
@@ -90,7 +89,7 @@ static void print_touched(FILE *to, json_t *touched)
 static void print_replica(FILE *to, json_t *replica)
 {
     json_t *touched = json_object_get(replica, "touched");
-    fprintf(to, "  #%lld  %s%s%s: ", number_of(replica, "rank"), rf_cli_text(replica, "node"),
+    fprintf(to, "  #%lld  %s%s%s: ", rf_cli_integer(replica, "rank"), rf_cli_text(replica, "node"),
             is_true(replica, "local") ? " (this node)" : "",
             is_true(replica, "arriving") ? " (is about to become an owner)" : "");
     if (is_word(replica, "asked", "no")) {
@@ -99,7 +98,7 @@ static void print_replica(FILE *to, json_t *replica)
         fprintf(to, "asked %s, %s", rf_cli_text(replica, "asked"), rf_cli_text(replica, "outcome"));
     }
     if (json_object_get(replica, "latency_us") != NULL) {
-        fprintf(to, " after %lld us", number_of(replica, "latency_us"));
+        fprintf(to, " after %lld us", rf_cli_integer(replica, "latency_us"));
     }
     if (json_object_get(replica, "version") != NULL) {
         fprintf(to, ", version %s%s", rf_cli_text(replica, "version"),
@@ -111,7 +110,7 @@ static void print_replica(FILE *to, json_t *replica)
         fprintf(to, ", storage %s", rf_cli_text(replica, "storage"));
     }
     fprintf(to, "\n       vnode %s, %lld nodes before it on the walk\n",
-            rf_cli_text(replica, "vnode"), number_of(replica, "walk"));
+            rf_cli_text(replica, "vnode"), rf_cli_integer(replica, "walk"));
     if (touched != NULL) {
         print_touched(to, touched);
     }

@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/command/request.h"
 #include "cli/term/output.h"
 #include "cli/term/progress.h"
 

@@ -1,4 +1,4 @@
-/* The commands config check, explain, defaults and reload. */
+/* The commands config check, explain and defaults. */
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,7 +7,7 @@
 #include "base/assert.h"
 #include "base/file.h"
 #include "base/mem.h"
-#include "cli/command/cli.h"
+#include "cli/command/command.h"
 #include "cli/term/output.h"
 #include "config/fixed.h"
 #include "config/node_config.h"
@@ -206,7 +206,7 @@ static void put_problems(struct rf_buf *json, const char *name, const struct rf_
     rf_json_close(json, "]");
 }
 
-int rf_cmd_config_check(struct rf_cli *cli)
+static int run_config_check(struct rf_cli *cli)
 {
     struct rf_problems problems = {0};
     uint32_t           tables = check_all(cli->words[0], &problems);
@@ -233,6 +233,11 @@ int rf_cmd_config_check(struct rf_cli *cli)
     rf_problems_fini(&problems);
     return good ? RF_EXIT_OK : RF_EXIT_INVALID;
 }
+
+RF_COMMAND(config_check, .name = "config check", .words = {"FILE", 1, 1}, .run = run_config_check,
+           .takes = "output",
+           .help = "check a node's configuration, tables, tokens and certificates",
+           .example = "config check n1/ringfort.yaml");
 
 /* ---- explain and defaults ----------------------------------------------------------------- */
 
@@ -329,7 +334,7 @@ static uint32_t print_both(const char *key, bool json)
     return n;
 }
 
-int rf_cmd_config_explain(struct rf_cli *cli)
+static int run_config_explain(struct rf_cli *cli)
 {
     const char *key = cli->words[0];
     const char *names[256];
@@ -356,6 +361,11 @@ int rf_cmd_config_explain(struct rf_cli *cli)
     return RF_EXIT_NOT_FOUND;
 }
 
+RF_COMMAND(config_explain, .name = "config explain", .words = {"KEY", 1, 1},
+           .run = run_config_explain, .takes = "output",
+           .help = "explain a setting, or a section such as limits",
+           .example = "config explain storage.durability");
+
 /* Prints one line for each setting. */
 static void print_defaults(const struct rf_setting *rows, uint32_t n)
 {
@@ -367,7 +377,7 @@ static void print_defaults(const struct rf_setting *rows, uint32_t n)
     }
 }
 
-int rf_cmd_config_defaults(struct rf_cli *cli)
+static int run_config_defaults(struct rf_cli *cli)
 {
     if (cli->json) {
         (void)print_both(NULL, true);
@@ -380,45 +390,6 @@ int rf_cmd_config_defaults(struct rf_cli *cli)
     return RF_EXIT_OK;
 }
 
-/* ---- reload ------------------------------------------------------------------------------- */
-
-static void print_list(const char *title, json_t *list)
-{
-    size_t  i = 0;
-    json_t *item = NULL;
-    json_array_foreach (list, i, item) {
-        printf("%s %s\n", title, json_string_value(item));
-    }
-}
-
-int rf_cmd_config_reload(struct rf_cli *cli)
-{
-    struct rf_http_result result = {0};
-    int code = rf_cli_request(cli, "POST", "/admin/v1/config/reload", rf_slice(NULL, 0), &result);
-    json_t     *root = code != RF_EXIT_OK
-                           ? NULL
-                           : json_loadb((const char *)result.body.data, result.body.size, 0, NULL);
-    const char *problems = json_string_value(json_object_get(root, "problems"));
-    const char *warnings = json_string_value(json_object_get(root, "warnings"));
-    if (code == RF_EXIT_OK && (problems == NULL || result.status >= 500)) {
-        code = rf_cli_problem(cli, &result);
-    } else if (code == RF_EXIT_OK) {
-        if (cli->json) {
-            printf("%.*s\n", (int)result.body.size, (const char *)result.body.data);
-        } else {
-            json_t *live = json_object_get(root, "reloaded");
-            json_t *restart = json_object_get(root, "restart_needed");
-            print_list("changed", live);
-            print_list("needs a restart:", restart);
-            if (result.status == 200 && json_array_size(live) + json_array_size(restart) == 0) {
-                puts("no setting has changed");
-            }
-        }
-        fputs(warnings == NULL ? "" : warnings, stderr);
-        fputs(problems, stderr);
-        code = result.status == 200 ? RF_EXIT_OK : RF_EXIT_INVALID;
-    }
-    json_decref(root);
-    rf_buf_fini(&result.body);
-    return code;
-}
+RF_COMMAND(config_defaults, .name = "config defaults", .run = run_config_defaults,
+           .takes = "output", .help = "print all settings with their defaults",
+           .example = "config defaults");

@@ -1,13 +1,26 @@
 /* The command storage restore. The storage copies the files; what needs the cluster's map is decided here. */
 #include <stdio.h>
 
-#include "cli/command/cli.h"
+#include "cli/command/command.h"
 #include "cli/term/output.h"
 #include "cli/term/progress.h"
 #include "cli/offline/snapshot_map.h"
 #include "format/restored.h"
 #include "ring/map_tables.h"
 #include "storage/restore.h"
+
+static struct {
+    const char *data_dir;
+    bool        whole_cluster;
+} options;
+
+static const struct rf_cli_option option_table[] = {
+    {"data-dir", "DIR", "the new data directory; it must be empty or missing",
+     .text = &options.data_dir},
+    {"whole-cluster", NULL, "every node is restored: none has newer data",
+     .flag = &options.whole_cluster},
+    {0},
+};
 
 /* What the maps in the snapshots say. */
 struct maps {
@@ -88,19 +101,19 @@ static void print_restored(const struct rf_cli *cli, const struct rf_restored *r
                (unsigned long long)restored->node, (unsigned long long)restored->cluster,
                (unsigned long long)restored->generation, (unsigned long long)restored->files,
                (unsigned long long)restored->bytes, (unsigned long long)restored->rows,
-               cli->whole_cluster ? "true" : "false");
+               options.whole_cluster ? "true" : "false");
         return;
     }
     printf("%s: node %016llx of cluster %016llx, %llu rows in %llu files, %llu bytes\n%s\n",
-           cli->data_dir, (unsigned long long)restored->node, (unsigned long long)restored->cluster,
-           (unsigned long long)restored->rows, (unsigned long long)restored->files,
-           (unsigned long long)restored->bytes,
-           cli->whole_cluster
+           options.data_dir, (unsigned long long)restored->node,
+           (unsigned long long)restored->cluster, (unsigned long long)restored->rows,
+           (unsigned long long)restored->files, (unsigned long long)restored->bytes,
+           options.whole_cluster
                ? "it answers from what the snapshots hold; restore every other node, too"
                : "it takes writes, copies what it missed from the other nodes, and then answers");
 }
 
-int rf_cmd_storage_restore(struct rf_cli *cli)
+static int run_storage_restore(struct rf_cli *cli)
 {
     struct maps        maps = {0};
     struct rf_restored restored;
@@ -108,13 +121,13 @@ int rf_cmd_storage_restore(struct rf_cli *cli)
          .fs = rf_progress_fs(cli->words, cli->n_words, 2), /* it copies, and verifies */
          .snapshots = (const char *const *)cli->words,
          .n = (uint32_t)cli->n_words,
-         .dir = cli->data_dir,
-         .whole_cluster = cli->whole_cluster,
+         .dir = options.data_dir,
+         .whole_cluster = options.whole_cluster,
          .each = print_damage,
          .plan = plan_restore,
          .argument = &maps,
     };
-    if (cli->data_dir == NULL) {
+    if (options.data_dir == NULL) {
         rf_notice("storage restore needs --data-dir DIR, an empty directory");
         return RF_EXIT_USAGE;
     }
@@ -129,3 +142,9 @@ int rf_cmd_storage_restore(struct rf_cli *cli)
     print_restored(cli, &restored);
     return RF_EXIT_OK;
 }
+
+RF_COMMAND(storage_restore, .name = "storage restore", .words = {"DIR...", 1, 65536},
+           .run = run_storage_restore, .options = option_table,
+           .takes = "output data-dir whole-cluster",
+           .help = "make a data directory from one node's snapshots",
+           .example = "storage restore backup/*-monday --data-dir data");

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "cli/command/cli.h"
+#include "cli/command/command.h"
 #include "cli/term/output.h"
 #include "cli/term/progress.h"
 #include "cli/offline/snapshot_items.h"
@@ -20,6 +20,22 @@
 #include "storage/file/sst_reader.h"
 #include "storage/verify.h"
 #include "storage/wal/wal.h"
+
+static struct {
+    const char *plugin, *definition;
+    bool        items;
+} options;
+
+static const struct rf_cli_option option_table[] = {
+    {"items", NULL,
+     "print the items in directories of one table's snapshots, as `import` reads them",
+     .flag = &options.items},
+    {"plugin", "FILE", "with --items: the table's conflict plugin, if it is not installed here",
+     .text = &options.plugin},
+    {"definition", "FILE", "with --items: the table's file, if the snapshot lacks its definition",
+     .text = &options.definition},
+    {0},
+};
 
 /* Prints text lines, or the members of one JSON document. */
 struct output {
@@ -83,7 +99,7 @@ static int refuse(const char *path, struct rf_result result)
     return result.rc == RF_NOT_FOUND ? RF_EXIT_NOT_FOUND : RF_EXIT_FAILED;
 }
 
-int rf_cmd_storage_verify(struct rf_cli *cli)
+static int run_storage_verify(struct rf_cli *cli)
 {
     struct output           output = {.json = cli->json};
     struct rf_verify_counts counts;
@@ -116,6 +132,11 @@ int rf_cmd_storage_verify(struct rf_cli *cli)
     }
     return counts.damages == 0 ? RF_EXIT_OK : RF_EXIT_FAILED;
 }
+
+RF_COMMAND(storage_verify, .name = "storage verify", .words = {"DIR", 1, 1},
+           .run = run_storage_verify, .takes = "output",
+           .help = "check every file of a snapshot, or of a node that does not run",
+           .example = "storage verify backup/carts-monday");
 
 /* ---- dump: rows --------------------------------------------------------------------------- */
 
@@ -421,15 +442,21 @@ static int dump_file(const struct rf_cli *cli)
     return rf_ok(result) ? RF_EXIT_OK : refuse(path, result);
 }
 
-int rf_cmd_storage_dump(struct rf_cli *cli)
+static int run_storage_dump(struct rf_cli *cli)
 {
-    if (cli->items) {
-        return rf_snapshot_items_print(cli);
+    if (options.items) {
+        return rf_snapshot_items_print(cli, options.definition, options.plugin);
     }
-    if (cli->n_words != 1 || cli->plugin != NULL || cli->backup.definition != NULL) {
+    if (cli->n_words != 1 || options.plugin != NULL || options.definition != NULL) {
         rf_notice(
             "without --items, storage dump takes one file, and neither --plugin nor --definition");
         return RF_EXIT_USAGE;
     }
     return dump_file(cli);
 }
+
+RF_COMMAND(storage_dump, .name = "storage dump", .words = {"FILE...", 1, 65536},
+           .run = run_storage_dump, .options = option_table,
+           .takes = "output items definition plugin",
+           .help = "print a log segment, table file, manifest, snapshot or identity",
+           .example = "storage dump data/identity");

@@ -8,6 +8,7 @@
 
 #include "base/mem.h"
 #include "cli/backup/definition.h"
+#include "cli/command/installed.h"
 #include "cli/term/output.h"
 #include "cli/term/progress.h"
 #include "cli/offline/snapshot_map.h"
@@ -30,6 +31,7 @@ struct table_file {
 
 struct dump {
     const struct rf_cli      *cli;
+    const char               *definition_path, *plugin_path;
     struct rf_fs              fs;
     struct rf_restore_source *sources;
     uint32_t                  n_sources;
@@ -161,7 +163,7 @@ static void tell_of_gaps(const struct dump *dump)
 static bool read_definition(struct dump *dump, bool *ret_known)
 {
     const struct rf_map_table *table = rf_map_table(&dump->map, dump->table);
-    const char                *file = dump->cli->backup.definition;
+    const char                *file = dump->definition_path;
     char                       why[RF_WHY];
     json_t *texts = file == NULL ? json_object() : rf_definitions_load(file, why);
     if (texts == NULL) {
@@ -188,9 +190,9 @@ static bool load_plugin(struct dump *dump)
     const struct rf_plugin        *plugin = NULL;
     struct rf_problems             problems = {0};
     char                           why[512];
-    if (dump->cli->plugin == NULL) {
+    if (dump->plugin_path == NULL) {
         rf_cli_beside("../lib/ringfort/plugins", dump->plugin_file.dir);
-    } else if (!rf_cli_plugin_file(dump->cli->plugin, &dump->plugin_file)) {
+    } else if (!rf_cli_plugin_file(dump->plugin_path, &dump->plugin_file)) {
         return false;
     } else if (strcmp(dump->plugin_file.name, config->plugin) != 0) {
         return fail("the conflict plugin of the table %s is %s, not %s", dump->table,
@@ -359,9 +361,12 @@ static bool print_partition(struct dump *dump, uint32_t partition)
     return good;
 }
 
-int rf_snapshot_items_print(struct rf_cli *cli)
+int rf_snapshot_items_print(struct rf_cli *cli, const char *definition_path,
+                            const char *plugin_path)
 {
     struct dump dump = {.cli = cli,
+                        .definition_path = definition_path,
+                        .plugin_path = plugin_path,
                         .fs = rf_progress_fs(cli->words, cli->n_words, 1),
                         .code = RF_EXIT_FAILED,
                         .now_ms = rf_clock_now().wall_ms};

@@ -1,25 +1,30 @@
 /* The commands plugin check and info: what an author needs. The server is not involved. */
 #include <errno.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/buf.h"
 #include "base/mem.h"
+#include "cli/command/command.h"
+#include "cli/command/installed.h"
+#include "cli/command/json.h"
 #include "cli/plugin_check/check.h"
-#include "cli/command/cli.h"
 #include "cli/term/output.h"
 
-bool rf_cli_plugin_file(const char *path, struct rf_plugin_file *ret_file)
-{
-    char why[512];
-    if (!rf_ok(rf_plugin_file_read(path, ret_file, why))) {
-        rf_notice("%s is refused: %s", path, why);
-        return false;
-    }
-    return true;
-}
+static struct {
+    long        seed, cases;
+    const char *replay;
+} options = {.seed = 1};
+
+static const struct rf_cli_option option_table[] = {
+    {"seed", "N", "seed of the random cases; default 1", .count = &options.seed, .max = LONG_MAX},
+    {"cases", "N", "number of cases for each rule", .count = &options.cases, .max = 1000000000},
+    {"replay", "FILE", "run only the case in this file", .text = &options.replay},
+    {0},
+};
 
 /* ---- info --------------------------------------------------------------------------------- */
 
@@ -67,7 +72,7 @@ static json_t *option_as_json(const struct rf_option *option)
     return object;
 }
 
-int rf_cmd_plugin_info(struct rf_cli *cli)
+static int run_plugin_info(struct rf_cli *cli)
 {
     static struct rf_plugin_file file;
     if (!rf_cli_plugin_file(cli->words[0], &file)) {
@@ -75,13 +80,13 @@ int rf_cmd_plugin_info(struct rf_cli *cli)
     }
     const struct rf_plugin_note *note = &file.notes.note;
     if (cli->json) {
-        json_t *options = json_array();
+        json_t *list = json_array();
         for (uint32_t i = 0; i < file.notes.n_options; i++) {
-            json_array_append_new(options, option_as_json(&file.notes.options[i]));
+            json_array_append_new(list, option_as_json(&file.notes.options[i]));
         }
         return rf_cli_print_json(json_pack(
             "{ss,ss,ss,so,so}", "name", note->name, "version", note->version, "kind", file.kind,
-            "abi", json_sprintf("%u.%u", note->major, note->minor), "options", options));
+            "abi", json_sprintf("%u.%u", note->major, note->minor), "options", list));
     }
     printf("%s %s: a %s plugin for ABI %u.%u\n", note->name, note->version, file.kind, note->major,
            note->minor);
@@ -90,6 +95,10 @@ int rf_cmd_plugin_info(struct rf_cli *cli)
     }
     return rf_cli_end_output(RF_EXIT_OK);
 }
+
+RF_COMMAND(plugin_info, .name = "plugin info", .words = {"FILE", 1, 1}, .run = run_plugin_info,
+           .takes = "output", .help = "print a plugin's kind, version and options",
+           .example = "plugin info largest.so");
 
 /* ---- check -------------------------------------------------------------------------------- */
 
@@ -145,16 +154,16 @@ static struct rf_plugin_use *load(struct rf_registry *registry, const struct rf_
 
 static int check_hook(const struct rf_cli *cli, const struct rf_plugin_file *file)
 {
-    static uint64_t    options[RF_OPTIONS_SIZE / 8];
+    static uint64_t    values[RF_OPTIONS_SIZE / 8];
     struct rf_document document = {0};
     struct rf_problems problems = {0};
     bool               given = cli->n_words > 1;
     int                code = RF_EXIT_INVALID;
     if (!given || parse_options(cli, &document, &problems)) {
         rf_plugin_options_take(&file->notes, given ? &document.root : NULL,
-                               given ? &document : NULL, (uint8_t *)options, &problems);
+                               given ? &document : NULL, (uint8_t *)values, &problems);
         if (problems.count == 0) {
-            code = rf_check_hook(file->dir, &file->notes, options) ? RF_EXIT_OK : RF_EXIT_FAILED;
+            code = rf_check_hook(file->dir, &file->notes, values) ? RF_EXIT_OK : RF_EXIT_FAILED;
         }
     }
     fprintf(stderr, "%.*s", (int)problems.text.size, (const char *)problems.text.data);
@@ -165,10 +174,10 @@ static int check_hook(const struct rf_cli *cli, const struct rf_plugin_file *fil
     return rf_cli_end_output(code);
 }
 
-static struct rf_check_options options_of(const struct rf_cli *cli)
+static struct rf_check_options check_options(void)
 {
     return (struct rf_check_options){
-        .seed = (uint64_t)cli->seed, .cases = (uint32_t)cli->cases, .replay = cli->replay};
+        .seed = (uint64_t)options.seed, .cases = (uint32_t)options.cases, .replay = options.replay};
 }
 
 struct engine_source {
@@ -188,9 +197,9 @@ static int check_engine(struct rf_registry *registry, const struct rf_cli *cli,
                         const struct rf_plugin_file *file)
 {
     struct engine_source    source = {registry, cli, file};
-    struct rf_check_options options = options_of(cli);
+    struct rf_check_options check = check_options();
     enum rf_check_verdict   verdict = rf_check_storage(
-          file->name, (struct rf_check_loader){load_engine, &source, cli->words[0]}, &options);
+          file->name, (struct rf_check_loader){load_engine, &source, cli->words[0]}, &check);
     return verdict == RF_CHECK_PASSED    ? RF_EXIT_OK
            : verdict == RF_CHECK_REFUSED ? RF_EXIT_INVALID
                                          : RF_EXIT_FAILED;
@@ -215,15 +224,15 @@ static int check_file(const struct rf_cli *cli)
     struct rf_plugin_use *use = is_engine ? NULL : load(registry, cli, &file, &plugin);
     int                   code = is_engine ? check_engine(registry, cli, &file) : RF_EXIT_INVALID;
     if (use != NULL) {
-        struct rf_check_options options = options_of(cli);
-        code = rf_check_plugin(plugin, use, &options) ? RF_EXIT_OK : RF_EXIT_FAILED;
+        struct rf_check_options check = check_options();
+        code = rf_check_plugin(plugin, use, &check) ? RF_EXIT_OK : RF_EXIT_FAILED;
     }
     rf_mem_free(use);
     rf_registry_free(registry);
     return rf_cli_end_output(code);
 }
 
-int rf_cmd_plugin_check(struct rf_cli *cli)
+static int run_plugin_check(struct rf_cli *cli)
 {
     struct rf_buf report = {0};
     if (!cli->json) {
@@ -242,3 +251,8 @@ int rf_cmd_plugin_check(struct rf_cli *cli)
     rf_buf_fini(&report);
     return code;
 }
+
+RF_COMMAND(plugin_check, .name = "plugin check", .words = {"FILE [NAME=VALUE]...", 1, 64},
+           .run = run_plugin_check, .options = option_table, .takes = "seed cases replay output",
+           .help = "test whether a plugin keeps the rules, with these options",
+           .example = "plugin check largest.so");

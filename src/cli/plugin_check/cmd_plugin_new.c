@@ -7,10 +7,21 @@
 
 #include "base/buf.h"
 #include "base/name.h"
-#include "cli/command/cli.h"
+#include "cli/command/command.h"
+#include "cli/command/installed.h"
+#include "cli/command/json.h"
 #include "cli/term/output.h"
 
 #define FILES_MAX 4u
+
+static struct {
+    const char *language;
+} options = {.language = "c"};
+
+static const struct rf_cli_option option_table[] = {
+    {"language", "NAME", "c, c++ or rust; default c", .text = &options.language},
+    {0},
+};
 
 struct kind {
     const char *name;
@@ -267,11 +278,11 @@ static void find_prefix(struct order *order)
     free(path);
 }
 
-int rf_cmd_plugin_new(struct rf_cli *cli)
+static int run_plugin_new(struct rf_cli *cli)
 {
     struct order order = {0};
     char         build[256];
-    if (!choose_templates(cli->words[0], cli->language != NULL ? cli->language : "c", &order) ||
+    if (!choose_templates(cli->words[0], options.language, &order) ||
         !take_name(cli->words[1], &order)) {
         return RF_EXIT_USAGE;
     }
@@ -299,3 +310,9 @@ int rf_cmd_plugin_new(struct rf_cli *cli)
            order.name);
     return RF_EXIT_OK;
 }
+
+RF_COMMAND(
+    plugin_new, .name = "plugin new", .words = {"KIND NAME", 2, 2}, .run = run_plugin_new,
+    .options = option_table, .takes = "language output",
+    .help = "make a new plugin in this directory: compaction, conflict, placement, storage or hook",
+    .example = "plugin new conflict largest");

@@ -4,12 +4,29 @@
 #include <strings.h>
 #include <unistd.h>
 
-#include "cli/command/cli.h"
-#include "cli/command/options.h"
+#include "cli/command/command.h"
+#include "cli/command/json.h"
 #include "cli/setup/site.h"
 #include "cli/term/output.h"
 
 #define AUTHORITY "ca" /* its name on the command line */
+
+static struct {
+    const char *name, *dir, *san;
+    long        days;
+} options = {.dir = "."};
+
+static const struct rf_cli_option option_table[] = {
+    {"name", "NAME", "name of the client and its files; default the role", .text = &options.name},
+    {"dir", "DIR", "the directory that `init` has written; default the current one",
+     .text = &options.dir},
+    {"san", "HOST,...",
+     "further names or addresses under which clients reach the nodes, such as a load balancer's",
+     .text = &options.san},
+    {"days", "N", "how long the certificates are valid; default 825, and 3650 for the authority",
+     .count = &options.days, .max = 36500},
+    {0},
+};
 
 /* Opens the directory, runs the command, and prints the certificates that it has added to `changed` with -o json. */
 static int with_site(struct rf_cli *cli,
@@ -17,9 +34,7 @@ static int with_site(struct rf_cli *cli,
 {
     struct rf_site site;
     json_t        *changed = json_array();
-    int            code = rf_site_open(&site, rf_options_given(cli, "dir") ? cli->dir : ".")
-                              ? run(cli, &site, changed)
-                              : RF_EXIT_FAILED;
+    int code = rf_site_open(&site, options.dir) ? run(cli, &site, changed) : RF_EXIT_FAILED;
     if (code == RF_EXIT_OK && cli->json) {
         code = rf_cli_print_json(json_pack("{sO}", "certificates", changed));
     }
@@ -28,9 +43,9 @@ static int with_site(struct rf_cli *cli,
     return code;
 }
 
-static long days_of(const struct rf_cli *cli)
+static long days_of(void)
 {
-    return cli->days == 0 ? RF_SITE_DAYS : cli->days;
+    return options.days == 0 ? RF_SITE_DAYS : options.days;
 }
 
 static json_t *describe(const char *name, const char *kind, const X509 *certificate, bool revoked,
@@ -100,10 +115,11 @@ static int rekey_node(const struct rf_cli *cli, struct rf_site *site,
     } else {
         rf_certificate_hosts(known->certificate, &hosts);
     }
-    rf_append(&hosts, "%s%s", cli->san == NULL ? "" : ",", cli->san == NULL ? "" : cli->san);
+    rf_append(&hosts, "%s%s", options.san == NULL ? "" : ",",
+              options.san == NULL ? "" : options.san);
     rf_buf_append(&hosts, "", 1);
     struct rf_subject subject = {site->settings.name, "node", name, name, (const char *)hosts.data};
-    bool              made = !hosts.failed && rf_site_issue(site, &subject, days_of(cli));
+    bool              made = !hosts.failed && rf_site_issue(site, &subject, days_of());
     if (made && !cli->json) {
         printf(
             "%s has a new key, and a certificate for %s.\nCopy node.key and node.crt from %s/%s to the node; it loads them within two seconds.\n",
@@ -183,7 +199,7 @@ static int add_node(const struct rf_cli *cli, struct rf_site *site, struct rf_si
             site->dir, node->name);
         return RF_EXIT_FAILED;
     }
-    if (!rf_site_add_node(site, node, cli->san, days_of(cli))) {
+    if (!rf_site_add_node(site, node, options.san, days_of())) {
         return RF_EXIT_FAILED;
     }
     rf_site_node_address(node, 0, address);
@@ -200,7 +216,7 @@ static int make_node(const struct rf_cli *cli, struct rf_site *site, json_t *cha
 {
     struct rf_site_node                 node = {0};
     const struct rf_issued_certificate *known = rf_issued_newest(&site->issued, cli->words[0]);
-    if ((cli->san != NULL && !rf_site_check_hosts(cli->san)) ||
+    if ((options.san != NULL && !rf_site_check_hosts(options.san)) ||
         (known == NULL && !rf_site_node_parse(cli->words[0], &node))) {
         return RF_EXIT_USAGE;
     }
@@ -221,7 +237,7 @@ static int make_node(const struct rf_cli *cli, struct rf_site *site, json_t *cha
 static int make_client(const struct rf_cli *cli, struct rf_site *site, json_t *changed)
 {
     const char *role = cli->words[0];
-    const char *name = cli->name == NULL ? role : cli->name;
+    const char *name = options.name == NULL ? role : options.name;
     if (!rf_site_check_name("a role", role) || !rf_site_check_name("a client", name)) {
         return RF_EXIT_USAGE;
     }
@@ -233,7 +249,7 @@ static int make_client(const struct rf_cli *cli, struct rf_site *site, json_t *c
         return RF_EXIT_FAILED;
     }
     if (!rf_site_issue(site, &(struct rf_subject){site->settings.name, "role", role, name, ""},
-                       days_of(cli))) {
+                       days_of())) {
         return RF_EXIT_FAILED;
     }
     one = rf_issued_newest(&site->issued, name);
@@ -260,10 +276,10 @@ static bool replace_list(struct rf_site *site, X509 *const *revoked, size_t n)
 }
 
 /* Key and name stay, so all that the authority has signed stays valid. */
-static bool renew_authority(const struct rf_cli *cli, struct rf_site *site)
+static bool renew_authority(struct rf_site *site)
 {
     X509 *renewed = rf_authority_renew(&site->authority, site->authority.certificate,
-                                       cli->days == 0 ? RF_AUTHORITY_DAYS : cli->days);
+                                       options.days == 0 ? RF_AUTHORITY_DAYS : options.days);
     if (renewed == NULL) {
         return false;
     }
@@ -310,7 +326,7 @@ static int renew(const struct rf_cli *cli, struct rf_site *site, json_t *changed
 {
     int  code = check_renewable(cli, site);
     bool authority = is_named(cli, AUTHORITY);
-    if (code != RF_EXIT_OK || (authority && !renew_authority(cli, site))) {
+    if (code != RF_EXIT_OK || (authority && !renew_authority(site))) {
         return code != RF_EXIT_OK ? code : RF_EXIT_FAILED;
     }
     if (authority) {
@@ -321,7 +337,7 @@ static int renew(const struct rf_cli *cli, struct rf_site *site, json_t *changed
         if (!one->newest || one->revoked || (cli->n_words != 0 && !is_named(cli, one->name))) {
             continue;
         }
-        X509 *renewed = rf_authority_renew(&site->authority, one->certificate, days_of(cli));
+        X509 *renewed = rf_authority_renew(&site->authority, one->certificate, days_of());
         if (renewed == NULL || !rf_issued_add(&site->issued, renewed) ||
             !rf_site_save_certificate(site, &site->issued.list[site->issued.n - 1])) {
             return RF_EXIT_FAILED;
@@ -401,27 +417,52 @@ static int list(const struct rf_cli *cli, struct rf_site *site, json_t *all)
     return RF_EXIT_OK;
 }
 
-int rf_cmd_cert_node(struct rf_cli *cli)
+static int run_cert_node(struct rf_cli *cli)
 {
     return with_site(cli, make_node);
 }
 
-int rf_cmd_cert_client(struct rf_cli *cli)
+RF_COMMAND(cert_node, .name = "cert node", .words = {"NODE[=HOST[:PORT][@RACK]]", 1, 1},
+           .run = run_cert_node, .options = option_table, .takes = "dir san days output",
+           .help = "make the folder of a new node, or a new key and certificate for a known one",
+           .example = "cert node n4=10.0.0.4 --dir prod");
+
+static int run_cert_client(struct rf_cli *cli)
 {
     return with_site(cli, make_client);
 }
 
-int rf_cmd_cert_renew(struct rf_cli *cli)
+RF_COMMAND(cert_client, .name = "cert client", .words = {"ROLE", 1, 1}, .run = run_cert_client,
+           .options = option_table, .takes = "dir name days output",
+           .help = "make a key and a certificate that give a client a role",
+           .example = "cert client shop --name shop-1 --dir prod");
+
+static int run_cert_renew(struct rf_cli *cli)
 {
     return with_site(cli, renew);
 }
 
-int rf_cmd_cert_revoke(struct rf_cli *cli)
+RF_COMMAND(
+    cert_renew, .name = "cert renew", .words = {"[NAME]...", 0, 1024}, .run = run_cert_renew,
+    .options = option_table, .takes = "dir days output",
+    .help = "extend the certificates of all nodes and clients, or of these; 'ca' is the authority",
+    .example = "cert renew --dir prod");
+
+static int run_cert_revoke(struct rf_cli *cli)
 {
     return with_site(cli, revoke_certificates);
 }
 
-int rf_cmd_cert_ls(struct rf_cli *cli)
+RF_COMMAND(cert_revoke, .name = "cert revoke", .words = {"NAME|FILE", 1, 1}, .run = run_cert_revoke,
+           .options = option_table, .takes = "dir output",
+           .help = "lock out all certificates of a node or client, or the one in a file",
+           .example = "cert revoke n2 --dir prod");
+
+static int run_cert_ls(struct rf_cli *cli)
 {
     return with_site(cli, list);
 }
+
+RF_COMMAND(cert_ls, .name = "cert ls", .run = run_cert_ls, .options = option_table,
+           .takes = "dir output", .help = "list the certificates, and when they expire",
+           .example = "cert ls --dir prod");

@@ -3,13 +3,37 @@
 #include <string.h>
 #include <strings.h>
 
-#include "cli/command/cli.h"
-#include "cli/command/options.h"
+#include "cli/command/command.h"
+#include "cli/command/installed.h"
+#include "cli/command/json.h"
 #include "cli/setup/site.h"
 #include "cli/term/output.h"
 
 #define PACKAGE_PLUGINS "/usr/lib/ringfort/plugins"
 #define PLAIN_IN_SHELL "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-"
+
+static struct {
+    const char *data_dir, *dir, *san;
+    long        port, days;
+} options = {.data_dir = RF_SITE_DATA_DIR, .port = 7443, .days = RF_SITE_DAYS};
+
+static const struct rf_cli_option option_table[] = {
+    {"data-dir", "DIR",
+     "where each node keeps its data, absolute or within its folder; default /var/lib/ringfort",
+     .text = &options.data_dir},
+    {"port", "PORT",
+     "port for clients where a node names none; that for other nodes is the next one. Default 7443",
+     .count = &options.port, .max = 65000},
+    {"dir", "DIR",
+     "directory for the files; it must be empty or missing. Default: the name of the cluster",
+     .text = &options.dir},
+    {"san", "HOST,...",
+     "further names or addresses under which clients reach the nodes, such as a load balancer's",
+     .text = &options.san},
+    {"days", "N", "how long the certificates are valid; default 825, and 3650 for the authority",
+     .count = &options.days, .max = 36500},
+    {0},
+};
 
 static bool ports_collide(const struct rf_site_node *a, const struct rf_site_node *b)
 {
@@ -45,7 +69,7 @@ static bool take_nodes(const struct rf_cli *cli, struct rf_site_node *nodes, int
     }
     for (int i = 0; i < n; i++) {
         bool chosen = nodes[i].port == 0;
-        nodes[i].port = chosen ? cli->port : nodes[i].port;
+        nodes[i].port = chosen ? options.port : nodes[i].port;
         while (chosen && nodes[i].port < UINT16_MAX - 2 && find_collision(nodes, n, i) != NULL) {
             nodes[i].port += 2;
         }
@@ -75,8 +99,8 @@ static void find_plugins(char dir[RF_PATH_MAX + 1])
 static bool take_settings(const struct rf_cli *cli, const struct rf_site_node *nodes, int n,
                           struct rf_site_settings *settings)
 {
-    const char *data_dir = cli->data_dir == NULL ? RF_SITE_DATA_DIR : cli->data_dir;
-    if (cli->san != NULL && !rf_site_check_hosts(cli->san)) {
+    const char *data_dir = options.data_dir;
+    if (options.san != NULL && !rf_site_check_hosts(options.san)) {
         return false;
     }
     if (data_dir[0] == 0 || strlen(data_dir) > RF_PATH_MAX - sizeof(nodes->name)) {
@@ -84,10 +108,10 @@ static bool take_settings(const struct rf_cli *cli, const struct rf_site_node *n
         return false;
     }
     *settings =
-        (struct rf_site_settings){.version = 1, .port = cli->port, .replicas = n < 3 ? n : 3};
+        (struct rf_site_settings){.version = 1, .port = options.port, .replicas = n < 3 ? n : 3};
     snprintf(settings->name, sizeof(settings->name), "%s", cli->words[0]);
     snprintf(settings->data_dir, sizeof(settings->data_dir), "%s", data_dir);
-    snprintf(settings->san, sizeof(settings->san), "%s", cli->san == NULL ? "" : cli->san);
+    snprintf(settings->san, sizeof(settings->san), "%s", options.san == NULL ? "" : options.san);
     find_plugins(settings->plugins_dir);
     for (int i = 0; i < n && i < (int)RF_ADDRESSES_MAX; i++) {
         rf_site_node_address(&nodes[i], 1, settings->seeds.list[settings->seeds.n++]);
@@ -181,10 +205,9 @@ static int write_cluster(const struct rf_cli *cli, const struct rf_site_settings
                          const struct rf_site_node *nodes, int n)
 {
     struct rf_site site;
-    bool           made =
-        rf_site_create(&site, rf_options_given(cli, "dir") ? cli->dir : settings->name, settings);
+    bool made = rf_site_create(&site, options.dir != NULL ? options.dir : settings->name, settings);
     for (int i = 0; made && i < n; i++) {
-        made = rf_site_add_node(&site, &nodes[i], NULL, cli->days == 0 ? RF_SITE_DAYS : cli->days);
+        made = rf_site_add_node(&site, &nodes[i], NULL, options.days);
     }
     int code = made && save_profile(site.dir, nodes, n) ? RF_EXIT_OK : RF_EXIT_FAILED;
     if (code == RF_EXIT_OK && cli->json) {
@@ -201,7 +224,7 @@ static int write_cluster(const struct rf_cli *cli, const struct rf_site_settings
     return code;
 }
 
-int rf_cmd_init(struct rf_cli *cli)
+static int run_init(struct rf_cli *cli)
 {
     struct rf_site_settings settings;
     int                     n = cli->n_words - 1;
@@ -216,3 +239,8 @@ int rf_cmd_init(struct rf_cli *cli)
     free(nodes);
     return code;
 }
+
+RF_COMMAND(init, .name = "init", .words = {"CLUSTER NODE=HOST[:PORT][@RACK]...", 2, 1025},
+           .run = run_init, .options = option_table, .takes = "dir data-dir port san days output",
+           .help = "write the certificates, token and configuration of a new cluster",
+           .example = "init prod n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3@zone-b --dir prod");

@@ -7,6 +7,8 @@
 #include <unistd.h>
 
 #include "base/name.h"
+#include "cli/command/command.h"
+#include "cli/command/request.h"
 #include "cli/setup/profile.h"
 #include "cli/term/output.h"
 
@@ -70,7 +72,7 @@ static int print_file(const struct rf_cli *cli, const char *sentence, const char
     return RF_EXIT_OK;
 }
 
-int rf_cmd_profile_save(struct rf_cli *cli)
+static int run_profile_save(struct rf_cli *cli)
 {
     struct rf_node_client client;
     const char           *name = cli->words[0];
@@ -91,7 +93,13 @@ int rf_cmd_profile_save(struct rf_cli *cli)
                                                         : RF_EXIT_FAILED;
 }
 
-int rf_cmd_profile_use(struct rf_cli *cli)
+RF_COMMAND(
+    profile_save, .name = "profile save", .words = {"NAME", 1, 1}, .asks = RF_ANY_NODE,
+    .run = run_profile_save, .takes = "confirm",
+    .help = "keep the URLs, authority and credential in force under a name",
+    .example = "profile save prod --url https://10.0.0.1:7443 --ca ca.crt --token-file token");
+
+static int run_profile_use(struct rf_cli *cli)
 {
     static struct rf_profile profile;
     struct rf_path           link = rf_profile_path(RF_PROFILE_DEFAULT);
@@ -121,13 +129,17 @@ int rf_cmd_profile_use(struct rf_cli *cli)
     return print_file(cli, "the default profile is", profile.path.text);
 }
 
+RF_COMMAND(profile_use, .name = "profile use", .words = {"NAME|FILE", 1, 1}, .run = run_profile_use,
+           .takes = "output", .help = "make a profile the default",
+           .example = "profile use prod/profile.yaml");
+
 static int is_profile(const struct dirent *entry)
 {
     const char *dot = strrchr(entry->d_name, '.');
     return dot != NULL && dot != entry->d_name && strcmp(dot, ".yaml") == 0;
 }
 
-int rf_cmd_profile_ls(struct rf_cli *cli)
+static int run_profile_ls(struct rf_cli *cli)
 {
     static struct rf_profile profile;
     struct rf_path           dir = rf_profile_directory();
@@ -157,7 +169,10 @@ int rf_cmd_profile_ls(struct rf_cli *cli)
     return RF_EXIT_OK;
 }
 
-int rf_cmd_profile_show(struct rf_cli *cli)
+RF_COMMAND(profile_ls, .name = "profile ls", .run = run_profile_ls, .takes = "output",
+           .help = "list the saved profiles", .example = "profile ls");
+
+static int run_profile_show(struct rf_cli *cli)
 {
     const char *token = cli->token == NULL        ? "none"
                         : cli->token_file == NULL ? "given"
@@ -181,3 +196,6 @@ int rf_cmd_profile_show(struct rf_cli *cli)
            cli->client_cert == NULL ? "none" : cli->client_cert, cli->confirm ? "yes" : "no");
     return RF_EXIT_OK;
 }
+
+RF_COMMAND(profile_show, .name = "profile show", .asks = RF_ANY_NODE, .run = run_profile_show,
+           .help = "show the URLs, authority and credential in force", .example = "profile show");

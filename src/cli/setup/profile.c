@@ -9,7 +9,6 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "cli/command/options.h"
 #include "cli/term/output.h"
 
 #define AT(field) (uint32_t) offsetof(struct rf_profile, field)
@@ -137,14 +136,13 @@ static const char *or_null(const char *text)
 /* A credential is taken as a whole, since a token would overrule a certificate that was given before it. */
 static bool fill_from(struct rf_cli *cli, struct source source)
 {
-    if (cli->n_urls == 0 && or_null(source.urls) != NULL &&
-        !rf_options_add_urls(cli, source.urls)) {
+    if (cli->n_urls == 0 && or_null(source.urls) != NULL && !rf_cli_add_urls(cli, source.urls)) {
         rf_notice("%s must have 1 to %d URLs like https://host:7443", source.name, RF_URLS_MAX);
         return false;
     }
     cli->ca = cli->ca != NULL ? cli->ca : or_null(source.ca);
     if (cli->token == NULL && cli->token_file == NULL && cli->client_cert == NULL &&
-        !rf_options_given(cli, "token")) {
+        !cli->has_token_option) {
         rf_cli_set_token(cli, rf_slice_str(source.token == NULL ? "" : source.token));
         cli->token_file = cli->token == NULL ? or_null(source.token_file) : NULL;
         cli->client_cert = or_null(source.client_cert);
@@ -237,7 +235,7 @@ static bool finish(struct rf_cli *cli)
         rf_notice("there is a client key, but no certificate; name it with --client-cert");
         return false;
     }
-    return (cli->n_urls != 0 || rf_options_add_urls(cli, "https://127.0.0.1:7443")) &&
+    return (cli->n_urls != 0 || rf_cli_add_urls(cli, "https://127.0.0.1:7443")) &&
            (cli->token_file == NULL || rf_cli_take_token_file(cli, cli->token_file));
 }
 

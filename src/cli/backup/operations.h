@@ -1,0 +1,13 @@
+/* What the commands backup … do once the repository is open. Each is for rf_crew_command. */
+#ifndef RF_CLI_BACKUP_OPERATIONS_H
+#define RF_CLI_BACKUP_OPERATIONS_H
+
+#include "cli/backup/crew.h"
+
+bool rf_backup_create(struct rf_worker *worker);
+bool rf_backup_list(struct rf_worker *worker);
+bool rf_backup_verify(struct rf_worker *worker);
+bool rf_backup_restore(struct rf_worker *worker);
+bool rf_backup_prune(struct rf_worker *worker);
+
+#endif

@@ -1,0 +1,27 @@
+/* The options of the commands backup …. Thread: any, since nothing changes them once they are parsed. */
+#ifndef RF_CLI_BACKUP_OPTIONS_H
+#define RF_CLI_BACKUP_OPTIONS_H
+
+#include "base/buf.h"
+
+#define RF_NOT_GIVEN INT64_MIN
+
+#define RF_TABLE_NAMES_MAX 256
+
+struct rf_table_names {
+    struct rf_slice list[RF_TABLE_NAMES_MAX];
+    int             n;
+};
+
+struct rf_backup_options {
+    const char *repository, *endpoint, *key_file, *metrics_file;
+    const char *name, *table, *as, *definition;
+    int64_t     at_ms, keep_ms; /* or RF_NOT_GIVEN */
+    int64_t     bandwidth;      /* bytes per second and node; 0: no limit */
+    long        share, shares, jobs, retry_s, keep_last, copies;
+    bool        full, replace, dry_run;
+
+    struct rf_table_names tables, excluded; /* of create */
+};
+
+#endif

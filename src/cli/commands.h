@@ -1,0 +1,16 @@
+/* The list of all commands, which commands.def makes. */
+#ifndef RF_CLI_COMMANDS_H
+#define RF_CLI_COMMANDS_H
+
+#include "cli/command/command.h"
+
+#define RF_COMMANDS_MAX 256
+
+extern const struct rf_command *const rf_commands[];
+extern const char *const              rf_command_topics[]; /* the heading of each one in the help */
+extern const int                      rf_n_commands;
+
+/* Is `group` the name of the command, or its first word? */
+bool rf_command_is_of(const struct rf_command *command, const char *group);
+
+#endif

@@ -1,0 +1,12 @@
+/* The key of an item, for other commands that take one. */
+#ifndef RF_CLI_ITEMS_CMD_ITEM_H
+#define RF_CLI_ITEMS_CMD_ITEM_H
+
+#include "cli/command/cli.h"
+
+/* Appends the parameter "key" or "key_b64" to a query: the first word, or the bytes of `key_file`.
+ * False: a message was printed. */
+RF_CHECKED bool rf_cli_add_key(const struct rf_cli *cli, const char *key_file,
+                               struct rf_buf *target);
+
+#endif

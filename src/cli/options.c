@@ -1,0 +1,176 @@
+#include "cli/options.h"
+
+#include <string.h>
+
+#include "base/assert.h"
+#include "cli/term/output.h"
+
+/* Every command that asks a node takes these. */
+#define SERVER_OPTIONS "url ca token-file token client-cert client-key profile node output"
+
+struct rf_cli rf_cli;
+
+static bool take_urls(const char *value)
+{
+    return rf_cli_add_urls(&rf_cli, value);
+}
+
+static bool take_token(const char *value)
+{
+    rf_notice("warning: every local user can read --token in the list of processes; use "
+              "--token-file or RINGFORT_TOKEN");
+    rf_cli_set_token(&rf_cli, rf_slice_str(value));
+    rf_cli.has_token_option = true;
+    return true;
+}
+
+static bool take_output(const char *value)
+{
+    rf_cli.json = true;
+    return strcmp(value, "json") == 0;
+}
+
+static const struct rf_cli_option cluster_options[] = {
+    {"url", "URL",
+     "a node, several to try in turn, or unix:DATA_DIR/admin.sock; default $RINGFORT_URL or https://127.0.0.1:7443",
+     .take = take_urls, .repeats = true},
+    {"ca", "FILE", "certificate of the cluster's authority; default $RINGFORT_CA",
+     .text = &rf_cli.ca},
+    {"token-file", "FILE", "file that holds the bearer token", .text = &rf_cli.token_file},
+    {"token", "TOKEN", "the token itself, which every local user can see; default $RINGFORT_TOKEN",
+     .take = take_token},
+    {"client-cert", "FILE",
+     "certificate that gives a role, in place of a token; default $RINGFORT_CLIENT_CERT",
+     .text = &rf_cli.client_cert},
+    {"client-key", "FILE", "its key, unless that is in the same file; default $RINGFORT_CLIENT_KEY",
+     .text = &rf_cli.client_key},
+    {"profile", "NAME",
+     "take all of these from a saved profile, or from a profile's file; default $RINGFORT_PROFILE",
+     .text = &rf_cli.profile},
+    {"node", "NAME", "ask this member, at the address that the cluster has for it",
+     .text = &rf_cli.node},
+    {"confirm", NULL, "on a terminal, ask before a command destroys data", .flag = &rf_cli.confirm},
+    {"yes", NULL, "do not ask before data is destroyed", .flag = &rf_cli.yes},
+    {0},
+};
+
+static const struct rf_cli_option program_options[] = {
+    {"output", "json", "print JSON; -o json is the same", .take = take_output},
+    {"help", NULL, "print this text", .flag = &rf_cli.help},
+    {"version", NULL, "print the version", .flag = &rf_cli.version},
+    {0},
+};
+
+static bool has_word(const char *list, const char *word)
+{
+    size_t size = strlen(word);
+    for (const char *at = strstr(list, word); at != NULL; at = strstr(at + 1, word)) {
+        if ((at == list || at[-1] == ' ') && (at[size] == 0 || at[size] == ' ')) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool takes(const struct rf_command *command, const struct rf_cli_option *table,
+                  const struct rf_cli_option *row)
+{
+    const char *id = row->id != NULL ? row->id : row->name;
+    bool        is_listed = command->takes != NULL && has_word(command->takes, id);
+    if (table == cluster_options || table == program_options) {
+        return is_listed || (command->asks != RF_NO_NODE && has_word(SERVER_OPTIONS, id));
+    }
+    return is_listed && table == command->options;
+}
+
+/* Adds the rows of the table that one of the commands takes. Equal rows of several tables count once. */
+static void add_taken(struct rf_option_set *set, const struct rf_cli_option *table,
+                      const struct rf_command *const *commands, int n)
+{
+    for (const struct rf_cli_option *row = table; row != NULL && row->name != NULL; row++) {
+        bool is_wanted = false;
+        for (int i = 0; i < n && !is_wanted; i++) {
+            is_wanted = takes(commands[i], table, row);
+        }
+        for (int i = 0; i < set->n && is_wanted; i++) {
+            is_wanted = strcmp(set->rows[i]->name, row->name) != 0 ||
+                        strcmp(set->rows[i]->help, row->help) != 0;
+        }
+        if (is_wanted) {
+            rf_assert(set->n < RF_OPTION_SET_MAX);
+            set->rows[set->n++] = row;
+        }
+    }
+}
+
+static struct rf_option_set collect(const struct rf_command *const *commands, int n)
+{
+    struct rf_option_set set = {0};
+    add_taken(&set, cluster_options, commands, n);
+    for (int i = 0; i < n; i++) {
+        add_taken(&set, commands[i]->options, commands, n);
+    }
+    add_taken(&set, program_options, commands, n);
+    return set;
+}
+
+struct rf_option_set rf_options_of(const struct rf_command *command)
+{
+    return collect(&command, 1);
+}
+
+struct rf_option_set rf_options_of_group(const char *group)
+{
+    const struct rf_command *members[RF_COMMANDS_MAX];
+    int                      n = 0;
+    for (int i = 0; i < rf_n_commands; i++) {
+        if (rf_command_is_of(rf_commands[i], group)) {
+            members[n++] = rf_commands[i];
+        }
+    }
+    return collect(members, n);
+}
+
+int rf_options_find(const struct rf_option_set *set, const char *name)
+{
+    for (int i = 0; i < set->n; i++) {
+        if (strcmp(set->rows[i]->name, name) == 0) {
+            return i;
+        }
+    }
+    return -1;
+}
+
+/* Adds the options of the command. Those whose name the set has already count only with `replaces`, or if they are flags: a misplaced
+ * option must not swallow a word. */
+static void merge(struct rf_option_set *set, const struct rf_command *command, bool replaces)
+{
+    struct rf_option_set own = rf_options_of(command);
+    for (int i = 0; i < own.n; i++) {
+        int at = rf_options_find(set, own.rows[i]->name);
+        if (at < 0) {
+            rf_assert(set->n < RF_OPTION_SET_MAX);
+            set->rows[set->n++] = own.rows[i];
+        } else if (replaces || own.rows[i]->value == NULL) {
+            set->rows[at] = own.rows[i];
+        }
+    }
+}
+
+struct rf_option_set rf_options_known(const struct rf_command *command)
+{
+    static struct rf_option_set program, all;
+    if (all.n == 0) {
+        all = program = rf_options_of(&(struct rf_command){.takes = "output help version"});
+        for (int i = 0; i < rf_n_commands; i++) {
+            if (!rf_commands[i]->stands_apart) {
+                merge(&all, rf_commands[i], false);
+            }
+        }
+    }
+    struct rf_option_set set = command != NULL && command->stands_apart ? program : all;
+    if (command != NULL) {
+        merge(&set, command, true);
+    }
+    return set;
+}
