@@ -25,7 +25,7 @@ static void print_scrub(json_t *scrub)
 {
     char      when[32];
     struct tm parts;
-    time_t    ended = (time_t)(json_integer_value(json_object_get(scrub, "ended_ms")) / 1000);
+    time_t    ended = (time_t)(rf_cli_integer(scrub, "ended_ms") / 1000);
     if (ended != 0 && gmtime_r(&ended, &parts) != NULL) {
         strftime(when, sizeof(when), "%Y-%m-%dT%H:%M:%SZ", &parts);
         printf("scrub: last ended %s\n\n", when);
@@ -40,29 +40,29 @@ static void print_disk(json_t *disk)
     const char *advice = "";
     if (strcmp(storage, "read_only") == 0) {
         advice = "READ-ONLY: the write-ahead log has failed; check the disk, then restart the node";
-    } else if (json_is_true(json_object_get(disk, "full"))) {
+    } else if (rf_cli_is_true(disk, "full")) {
         advice = "FULL: new values are refused until there is space; reads and deletes work";
-    } else if (json_is_true(json_object_get(disk, "low"))) {
+    } else if (rf_cli_is_true(disk, "low")) {
         advice = "LOW: make room or add space before new values are refused";
     }
-    if (json_integer_value(json_object_get(disk, "total_bytes")) == 0) {
+    if (rf_cli_integer(disk, "total_bytes") == 0) {
         printf("disk: its file system reports no size%s%s\n\n", advice[0] == 0 ? "" : "  ! ",
                advice);
         return;
     }
     printf("disk: %.0f of %.0f MiB free, full below %.0f MiB%s%s\n\n",
-           (double)json_integer_value(json_object_get(disk, "free_bytes")) / mib,
-           (double)json_integer_value(json_object_get(disk, "total_bytes")) / mib,
-           (double)json_integer_value(json_object_get(disk, "needed_bytes")) / mib,
-           advice[0] == 0 ? "" : "  ! ", advice);
+           (double)rf_cli_integer(disk, "free_bytes") / mib,
+           (double)rf_cli_integer(disk, "total_bytes") / mib,
+           (double)rf_cli_integer(disk, "needed_bytes") / mib, advice[0] == 0 ? "" : "  ! ",
+           advice);
 }
 
 /* Nothing when all is well. */
 static void print_clock(json_t *clock)
 {
     const char *state = rf_cli_text(clock, "state");
-    long long   ahead_ms = json_integer_value(json_object_get(clock, "ahead_ms"));
-    long long   writes = json_integer_value(json_object_get(clock, "versions_ahead"));
+    long long   ahead_ms = rf_cli_integer(clock, "ahead_ms");
+    long long   writes = rf_cli_integer(clock, "versions_ahead");
     if (strcmp(state, "off") == 0) {
         printf(
             "clock: OFF  ! %lld ms %s the other nodes; this one refuses writes until it is right\n\n",
@@ -78,11 +78,11 @@ static void print_clock(json_t *clock)
 /* Nothing when all is well. */
 static void print_certificate(json_t *certificate)
 {
-    if (json_is_true(json_object_get(certificate, "renew"))) {
+    if (rf_cli_is_true(certificate, "renew")) {
         printf(
             "certificate: tls.%s has %lld days left  ! renew it: after that no new connection succeeds\n\n",
             rf_cli_text(certificate, "ends_first"),
-            json_integer_value(json_object_get(certificate, "seconds_left")) / 86400);
+            rf_cli_integer(certificate, "seconds_left") / 86400);
     }
 }
 
@@ -98,7 +98,7 @@ static void print_repair(json_t *repair)
     json_array_foreach (json_object_get(repair, "tombstones_blocked_by"), i, item) {
         printf(
             "repair: deletes of %lld tables stay on disk because of %s  ! start it again, or replace it\n\n",
-            json_integer_value(json_object_get(item, "tables")), rf_cli_text(item, "node"));
+            rf_cli_integer(item, "tables"), rf_cli_text(item, "node"));
     }
 }
 
@@ -121,12 +121,11 @@ static void print_tables(json_t *tables)
     json_array_foreach (tables, i, item) {
         json_t *engine = json_object_get(item, "engine");
         printf("%-16s %-3lld %-3lld %-3lld %-18s %-18s %-22s %s", rf_cli_text(item, "name"),
-               json_integer_value(json_object_get(item, "n")),
-               json_integer_value(json_object_get(item, "write_quorum")),
-               json_integer_value(json_object_get(item, "read_quorum")),
-               rf_cli_text(item, "conflict"), rf_cli_text(item, "placement"),
-               rf_cli_text(item, "compaction"), rf_cli_text(item, "storage"));
-        if (engine != NULL && strcmp(rf_cli_text(engine, "state"), "open") != 0) {
+               rf_cli_integer(item, "n"), rf_cli_integer(item, "write_quorum"),
+               rf_cli_integer(item, "read_quorum"), rf_cli_text(item, "conflict"),
+               rf_cli_text(item, "placement"), rf_cli_text(item, "compaction"),
+               rf_cli_text(item, "storage"));
+        if (engine != NULL && !rf_cli_is(engine, "state", "open")) {
             printf(" (%s)", rf_cli_text(engine, "state"));
         }
         printf("\n");
@@ -161,7 +160,7 @@ static int run_status(struct rf_cli *cli)
     rf_cli_print_plugin_differences(root);
     print_topology(json_object_get(root, "topology"));
     print_repair(json_object_get(root, "repair"));
-    if (strcmp(rf_cli_text(root, "compaction"), "off") == 0) {
+    if (rf_cli_is(root, "compaction", "off")) {
         printf(
             "compaction: off  ! the number of files grows; set storage.compaction to on, and reload\n\n");
     }
@@ -243,10 +242,7 @@ static int run_ring_locate(struct rf_cli *cli)
         rf_buf_fini(&target);
         return RF_EXIT_FAILED;
     }
-    if (options.table != NULL) {
-        rf_buf_append_str(&target, "&table=");
-        rf_http_encode(&target, rf_slice_str(options.table));
-    }
+    rf_target_add(&target, "&table=", options.table);
     rf_buf_append(&target, "", 1);
     int code = rf_cli_ask_to_print(cli, "GET", (const char *)target.data, &root);
     rf_buf_fini(&target);
@@ -257,8 +253,8 @@ static int run_ring_locate(struct rf_cli *cli)
            rf_cli_text(root, "table"), "NODE", "ALIVE", "RACK", "CLIENT");
     json_array_foreach (json_object_get(root, "replicas"), i, item) {
         printf("%-12s %-6s %-8s %s\n", rf_cli_text(item, "node"),
-               json_is_true(json_object_get(item, "alive")) ? "yes" : "no",
-               rf_cli_text(item, "rack"), rf_cli_text(item, "client"));
+               rf_cli_is_true(item, "alive") ? "yes" : "no", rf_cli_text(item, "rack"),
+               rf_cli_text(item, "client"));
     }
     json_decref(root);
     return RF_EXIT_OK;

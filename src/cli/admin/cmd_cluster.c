@@ -24,28 +24,6 @@ static const struct rf_cli_option option_table[] = {
     {0},
 };
 
-static bool is_state(json_t *plan, const char *state)
-{
-    return strcmp(rf_cli_text(plan, "state"), state) == 0;
-}
-
-/* Sends a request about the plan. Returns an exit code; with RF_EXIT_OK *ret_plan is the node's answer. */
-static int ask(struct rf_cli *cli, const char *method, const char *target, struct rf_slice body,
-               json_t **ret_plan)
-{
-    struct rf_http_result result = {0};
-    int                   code = rf_cli_request(cli, method, target, body, &result);
-    *ret_plan = NULL;
-    if (code == RF_EXIT_OK && result.status != 200 && result.status != 202) {
-        code = rf_cli_problem(cli, &result);
-    } else if (code == RF_EXIT_OK) {
-        *ret_plan = json_loadb((const char *)result.body.data, result.body.size, 0, NULL);
-        code = *ret_plan == NULL ? RF_EXIT_FAILED : RF_EXIT_OK;
-    }
-    rf_buf_fini(&result.body);
-    return code;
-}
-
 /* ---- Output ------------------------------------------------------------------------------- */
 
 static void print_changes(json_t *plan)
@@ -70,7 +48,7 @@ static void print_changes(json_t *plan)
 
 static const char *size_of(json_t *object, const char *name, char ret_text[32])
 {
-    return rf_output_size(ret_text, (uint64_t)json_integer_value(json_object_get(object, name)));
+    return rf_output_size(ret_text, (uint64_t)rf_cli_integer(object, name));
 }
 
 /* One line for a node that gets data: "n4: 12.3 MiB of 50.0 MiB, 8.1 MiB/s, 5 s left". */
@@ -81,7 +59,7 @@ static void print_move(FILE *to, json_t *move)
     size_t  i = 0;
     char    done[32], total[32], rate[32];
     fprintf(to, "  %s: ", rf_cli_text(move, "node"));
-    if (strcmp(rf_cli_text(move, "state"), "done") == 0) {
+    if (rf_cli_is(move, "state", "done")) {
         fprintf(to, "has all its data\n");
         return;
     }
@@ -165,7 +143,7 @@ static void print_table(json_t *table)
     printf("  %-16s %8s %8s %11s %11s  %s\n", "NODE", "HAS NOW", "THEN", "GIVES", "GETS", "FROM");
     json_array_foreach (nodes, i, node) {
         if (has_row(nodes, i)) {
-            print_share(node, json_is_true(json_object_get(table, "sizes_known")));
+            print_share(node, rf_cli_is_true(table, "sizes_known"));
         }
     }
     if (json_array_size(nodes) > ROWS_MAX) {
@@ -191,7 +169,7 @@ void rf_cli_print_report(json_t *plan)
 static void print_former(json_t *plan)
 {
     char size[32];
-    if (json_integer_value(json_object_get(plan, "former_bytes")) != 0) {
+    if (rf_cli_integer(plan, "former_bytes") != 0) {
         printf("this node still has about %s that other nodes own now; merges delete that\n",
                size_of(plan, "former_bytes", size));
     }
@@ -204,17 +182,17 @@ static void print_plan(const struct rf_cli *cli, json_t *plan)
         putchar('\n');
         return;
     }
-    if (json_is_true(json_object_get(plan, "left"))) {
+    if (rf_cli_is_true(plan, "left")) {
         printf(
             "! the node that was asked has left the cluster, and does not see what happens there: ask "
             "another one\n");
     }
     print_former(plan);
-    if (is_state(plan, "idle")) {
+    if (rf_cli_is(plan, "state", "idle")) {
         printf("nothing is planned, and no data moves\n");
         return;
     }
-    printf("%s\n", is_state(plan, "moving") ? "under way:" : "planned:");
+    printf("%s\n", rf_cli_is(plan, "state", "moving") ? "under way:" : "planned:");
     print_changes(plan);
     print_moves(stdout, plan);
     if (json_object_get(plan, "no_majority") != NULL) {
@@ -223,7 +201,7 @@ static void print_plan(const struct rf_cli *cli, json_t *plan)
     if (json_object_get(plan, "problem") != NULL) {
         printf("  ! %s\n", rf_cli_text(plan, "problem"));
     }
-    if (is_state(plan, "planned")) {
+    if (rf_cli_is(plan, "state", "planned")) {
         rf_cli_print_report(plan);
         printf(
             "nothing moves before `ringfort cluster commit`; `ringfort cluster cancel` drops the "
@@ -237,7 +215,7 @@ static void print_spares(json_t *plan)
     size_t  i = 0;
     json_t *node = NULL;
     json_array_foreach (json_object_get(plan, "nodes"), i, node) {
-        if (is_state(plan, "idle") && strcmp(rf_cli_text(node, "state"), "joining") == 0) {
+        if (rf_cli_is(plan, "state", "idle") && rf_cli_is(node, "state", "joining")) {
             printf("%s has no data: `ringfort cluster join %s` plans its share\n",
                    rf_cli_text(node, "name"), rf_cli_text(node, "name"));
         }
@@ -249,7 +227,7 @@ static void print_spares(json_t *plan)
 static int show(struct rf_cli *cli, const char *method, const char *target, struct rf_slice body)
 {
     json_t *plan = NULL;
-    int     code = ask(cli, method, target, body, &plan);
+    int     code = rf_cli_fetch(cli, method, target, body, &plan);
     if (code == RF_EXIT_OK) {
         print_plan(cli, plan);
     }
@@ -270,13 +248,12 @@ static int run_cluster_status(struct rf_cli *cli)
 {
     json_t *plan = NULL, *node = NULL;
     size_t  i = 0;
-    int     code = ask(cli, "GET", PATH, rf_slice(NULL, 0), &plan);
+    int     code = rf_cli_fetch(cli, "GET", PATH, rf_slice(NULL, 0), &plan);
     if (code == RF_EXIT_OK && !cli->json) {
         printf("%-16s %-10s %-6s %s\n", "NODE", "STATE", "ALIVE", "RACK");
         json_array_foreach (json_object_get(plan, "nodes"), i, node) {
             printf("%-16s %-10s %-6s %s\n", rf_cli_text(node, "name"), rf_cli_text(node, "state"),
-                   json_is_true(json_object_get(node, "alive")) ? "yes" : "no",
-                   rf_cli_text(node, "rack"));
+                   rf_cli_is_true(node, "alive") ? "yes" : "no", rf_cli_text(node, "rack"));
         }
         putchar('\n');
         print_spares(plan);
@@ -309,7 +286,7 @@ static int plan_change(struct rf_cli *cli, const char *change, const char *node,
     rf_json_string(&body, rf_slice_str(node));
     rf_json_close(&body, "]");
     rf_json_close(&body, "}");
-    int code = silent ? ask(cli, "POST", PATH, rf_buf_slice(&body), &plan)
+    int code = silent ? rf_cli_fetch(cli, "POST", PATH, rf_buf_slice(&body), &plan)
                       : show(cli, "POST", PATH, rf_buf_slice(&body));
     json_decref(plan);
     rf_buf_fini(&body);
@@ -379,7 +356,7 @@ static int run_cluster_recover(struct rf_cli *cli)
     }
     rf_json_close(&body, "]");
     rf_json_close(&body, "}");
-    int code = ask(cli, "POST", PATH "/recover", rf_buf_slice(&body), &plan);
+    int code = rf_cli_fetch(cli, "POST", PATH "/recover", rf_buf_slice(&body), &plan);
     if (code == RF_EXIT_OK && !cli->json) {
         printf(
             "these nodes decide alone now. Replace or remove the lost ones: `ringfort cluster status`\n");
@@ -422,7 +399,7 @@ static bool draw_moves(json_t *plan)
 
 static bool show_moves(json_t *plan, unsigned n)
 {
-    bool goes_on = is_state(plan, "moving") && json_object_get(plan, "problem") == NULL;
+    bool goes_on = rf_cli_is(plan, "state", "moving") && json_object_get(plan, "problem") == NULL;
     if (goes_on && !draw_moves(plan) && n % RF_POLLS_PER_LINE == 1) {
         print_moves(stderr, plan);
     }
@@ -436,7 +413,7 @@ int rf_cli_follow(struct rf_cli *cli)
     json_t               *plan = rf_cli_parse(&result);
     if (code == RF_EXIT_OK && result.status != 200) {
         code = rf_cli_problem(cli, &result);
-    } else if (code == RF_EXIT_OK && is_state(plan, "moving")) {
+    } else if (code == RF_EXIT_OK && rf_cli_is(plan, "state", "moving")) {
         print_moves(stderr, plan);
         rf_notice("%s. The change goes on by itself after that", rf_cli_text(plan, "problem"));
         code = RF_EXIT_FAILED;
@@ -457,7 +434,7 @@ static bool is_carried_out(json_t *plan, json_t *change)
             state = rf_cli_text(node, "state");
         }
     }
-    bool leaves = strcmp(rf_cli_text(change, "change"), "leave") == 0;
+    bool leaves = rf_cli_is(change, "change", "leave");
     return strcmp(state, leaves ? "left" : "normal") == 0;
 }
 
@@ -467,7 +444,7 @@ static int print_end(struct rf_cli *cli, json_t *begun)
     json_t *plan = NULL, *change = NULL;
     size_t  i = 0;
     bool    done = true;
-    int     code = ask(cli, "GET", PATH, rf_slice(NULL, 0), &plan);
+    int     code = rf_cli_fetch(cli, "GET", PATH, rf_slice(NULL, 0), &plan);
     if (code != RF_EXIT_OK) {
         return code;
     }
@@ -487,7 +464,7 @@ static int print_end(struct rf_cli *cli, json_t *begun)
 static int run_cluster_commit(struct rf_cli *cli)
 {
     json_t *begun = NULL;
-    int     code = ask(cli, "POST", PATH "/commit", rf_slice(NULL, 0), &begun);
+    int     code = rf_cli_fetch(cli, "POST", PATH "/commit", rf_slice(NULL, 0), &begun);
     if (code != RF_EXIT_OK) {
         return code;
     }
@@ -509,8 +486,8 @@ RF_COMMAND(cluster_commit, .name = "cluster commit", .asks = RF_ANY_NODE, .run =
 int rf_cli_check_no_plan(struct rf_cli *cli)
 {
     json_t *plan = NULL;
-    int     code = ask(cli, "GET", PATH, rf_slice(NULL, 0), &plan);
-    if (code == RF_EXIT_OK && is_state(plan, "planned")) {
+    int     code = rf_cli_fetch(cli, "GET", PATH, rf_slice(NULL, 0), &plan);
+    if (code == RF_EXIT_OK && rf_cli_is(plan, "state", "planned")) {
         rf_notice(
             "other changes are planned. Carry them out with `ringfort cluster commit`, or drop them with "
             "`ringfort cluster cancel`");
@@ -528,8 +505,9 @@ int rf_cli_change(struct rf_cli *cli, const char *change, const char *node)
         return code;
     }
     code = run_cluster_commit(cli);
-    if (code != RF_EXIT_OK && ask(cli, "GET", PATH, rf_slice(NULL, 0), &plan) == RF_EXIT_OK &&
-        is_state(plan, "planned")) { /* else the next change would contain this one */
+    if (code != RF_EXIT_OK &&
+        rf_cli_fetch(cli, "GET", PATH, rf_slice(NULL, 0), &plan) == RF_EXIT_OK &&
+        rf_cli_is(plan, "state", "planned")) { /* else the next change would contain this one */
         (void)run_cluster_cancel(cli);
     }
     json_decref(plan);

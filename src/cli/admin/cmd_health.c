@@ -40,14 +40,13 @@ void rf_cli_print_health(json_t *health)
 {
     size_t     i = 0;
     json_t    *item = NULL;
-    json_int_t total = json_integer_value(json_object_get(health, "nodes_total"));
+    json_int_t total = rf_cli_integer(health, "nodes_total");
     if (total == 0) {
         printf("%s: %s has not found the cluster %s yet\n", rf_cli_text(health, "verdict"),
                rf_cli_text(health, "seen_by"), rf_cli_text(health, "cluster"));
     } else {
         printf("%s: cluster %s has %lld of %lld nodes up\n", rf_cli_text(health, "verdict"),
-               rf_cli_text(health, "cluster"),
-               json_integer_value(json_object_get(health, "nodes_up")), total);
+               rf_cli_text(health, "cluster"), rf_cli_integer(health, "nodes_up"), total);
     }
     json_array_foreach (json_object_get(health, "problems"), i, item) {
         printf("  ! %s\n    %s\n", rf_cli_text(item, "text"), rf_cli_text(item, "advice"));

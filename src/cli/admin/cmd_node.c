@@ -43,8 +43,7 @@ static int print_members(struct rf_cli *cli, const char *method, const char *tar
 static const char *make_path(struct rf_buf *path, const char *before, const char *word,
                              const char *after)
 {
-    rf_buf_append_str(path, before);
-    rf_http_encode(path, rf_slice_str(word));
+    rf_target_add(path, before, word);
     rf_buf_append(path, after, strlen(after) + 1);
     return path->failed ? "" : (const char *)path->data;
 }
@@ -71,9 +70,7 @@ static int run_config_reload(struct rf_cli *cli)
 {
     struct rf_http_result result = {0};
     int code = rf_cli_request(cli, "POST", "/admin/v1/config/reload", rf_slice(NULL, 0), &result);
-    json_t     *root = code != RF_EXIT_OK
-                           ? NULL
-                           : json_loadb((const char *)result.body.data, result.body.size, 0, NULL);
+    json_t     *root = code != RF_EXIT_OK ? NULL : rf_cli_parse(&result);
     const char *problems = json_string_value(json_object_get(root, "problems"));
     const char *warnings = json_string_value(json_object_get(root, "warnings"));
     if (code == RF_EXIT_OK && (problems == NULL || result.status >= 500)) {
@@ -126,14 +123,14 @@ static void print_ranking(const char *title, json_t *entries)
         if (requests != NULL) {
             printf("  %lld requests in the last minute", json_integer_value(requests));
         } else {
-            printf("  %lld rows, %lld bytes%s", json_integer_value(json_object_get(entry, "rows")),
-                   json_integer_value(json_object_get(entry, "bytes")),
-                   json_is_true(json_object_get(entry, "too_large")) ? " (too large)" : "");
+            printf("  %lld rows, %lld bytes%s", rf_cli_integer(entry, "rows"),
+                   rf_cli_integer(entry, "bytes"),
+                   rf_cli_is_true(entry, "too_large") ? " (too large)" : "");
         }
         printf(", token %s", rf_cli_text(entry, "token"));
         if (name != NULL) {
             printf(": %s%s%s", binary != NULL ? "base64 " : "", name,
-                   json_is_true(json_object_get(entry, "cut")) ? "..." : "");
+                   rf_cli_is_true(entry, "cut") ? "..." : "");
         }
         printf("\n");
         free(name);
@@ -287,7 +284,7 @@ static void print_compaction(FILE *to, json_t *job)
 
 static bool show_compaction(json_t *job, unsigned n)
 {
-    bool runs = strcmp(rf_cli_text(job, "state"), "running") == 0;
+    bool runs = rf_cli_is(job, "state", "running");
     if (runs && !rf_progress_of_job("compaction", job) && n % RF_POLLS_PER_LINE == 1) {
         print_compaction(stderr, job);
     }
@@ -315,7 +312,7 @@ static int run_compaction_start(struct rf_cli *cli)
     } else if (job != NULL) {
         print_compaction(stdout, job);
     }
-    code = job != NULL && strcmp(rf_cli_text(job, "state"), "done") != 0 ? RF_EXIT_FAILED : code;
+    code = job != NULL && !rf_cli_is(job, "state", "done") ? RF_EXIT_FAILED : code;
     json_decref(job);
     rf_buf_fini(&path);
     return code;

@@ -20,35 +20,24 @@ static const struct rf_cli_option option_table[] = {
     {0},
 };
 
-static bool has(json_t *object, const char *name, const char *text)
-{
-    return strcmp(rf_cli_text(object, name), text) == 0;
-}
-
 /* Replaces *answer. Prints only errors, and returns an exit code. @param commit a content hash, or NULL */
 static int ask(struct rf_cli *cli, const char *commit, json_t **answer)
 {
     struct rf_buf         target = {0};
     struct rf_http_result result = {0};
-    rf_buf_append_str(&target, "/admin/v1/plugins/reload?plugin=");
-    rf_http_encode(&target, rf_slice_str(cli->words[0]));
+    rf_target_add(&target, "/admin/v1/plugins/reload?plugin=", cli->words[0]);
     rf_buf_append_str(&target, options.this_node ? "&this_node=true" : "");
-    if (commit != NULL) {
-        rf_buf_append_str(&target, "&commit=");
-        rf_http_encode(&target, rf_slice_str(commit));
-    }
+    rf_target_add(&target, "&commit=", commit);
     rf_buf_append(&target, "", 1);
     int code = target.failed ? RF_EXIT_FAILED
                              : rf_cli_request(cli, "POST", (const char *)target.data,
                                               rf_slice(NULL, 0), &result);
     json_decref(*answer);
-    *answer = code != RF_EXIT_OK
-                  ? NULL
-                  : json_loadb((const char *)result.body.data, result.body.size, 0, NULL);
+    *answer = code != RF_EXIT_OK ? NULL : rf_cli_parse(&result);
     if (code == RF_EXIT_OK && (result.status != 200 || *answer == NULL)) {
         code = rf_cli_problem(cli, &result);
     }
-    if (has(*answer, "code", "RF-ROUTE-NOT-FOUND")) {
+    if (rf_cli_is(*answer, "code", "RF-ROUTE-NOT-FOUND")) {
         fputs("  the node runs an earlier release, which takes a new version at a restart\n",
               stderr);
     }
@@ -62,7 +51,7 @@ static bool is_planned(json_t *answer, const char *table)
     size_t  i = 0;
     json_t *one = NULL;
     json_array_foreach (json_object_get(answer, "tables"), i, one) {
-        if (has(one, "table", table)) {
+        if (rf_cli_is(one, "table", table)) {
             return true;
         }
     }
@@ -97,9 +86,9 @@ static void print_done(json_t *answer, bool moved)
            rf_cli_text(answer, "version"), rf_cli_text(answer, "content_hash"));
     json_array_foreach (json_object_get(answer, "nodes"), i, node) {
         printf("  %s: %s\n", rf_cli_text(node, "node"),
-               has(node, "result", "down") ? "down; install the file there before it starts"
-               : moved                     ? "reloaded"
-                                           : rf_cli_text(node, "result"));
+               rf_cli_is(node, "result", "down") ? "down; install the file there before it starts"
+               : moved                           ? "reloaded"
+                                                 : rf_cli_text(node, "result"));
     }
 }
 
@@ -117,22 +106,22 @@ static int run_plugin_reload(struct rf_cli *cli)
     cli->timeout_ms = TIMEOUT_MS;
     int code = ask(cli, NULL, &answer);
     snprintf(hash, sizeof(hash), "%s", rf_cli_text(answer, "content_hash"));
-    if (code == RF_EXIT_OK && has(answer, "state", "planned") && !cli->json) {
+    if (code == RF_EXIT_OK && rf_cli_is(answer, "state", "planned") && !cli->json) {
         printf("%s %s (%.8s) places these tables anew:\n", rf_cli_text(answer, "plugin"),
                rf_cli_text(answer, "version"), hash);
         rf_cli_print_report(answer);
         printf("\n");
     }
-    while (code == RF_EXIT_OK && (has(answer, "state", "moving") ||
-                                  (options.commit && has(answer, "state", "planned")))) {
-        code =
-            has(answer, "state", "moving") ? follow_table(cli, &answer) : ask(cli, hash, &answer);
+    while (code == RF_EXIT_OK && (rf_cli_is(answer, "state", "moving") ||
+                                  (options.commit && rf_cli_is(answer, "state", "planned")))) {
+        code = rf_cli_is(answer, "state", "moving") ? follow_table(cli, &answer)
+                                                    : ask(cli, hash, &answer);
         moved = true;
     }
     if (code == RF_EXIT_OK && cli->json) {
         code = rf_cli_print_json(json_incref(answer));
     }
-    if (code == RF_EXIT_OK && has(answer, "state", "planned")) {
+    if (code == RF_EXIT_OK && rf_cli_is(answer, "state", "planned")) {
         fflush(stdout);
         rf_notice(
             "the former version stays in use until you run `ringfort plugin reload %s --commit`",

@@ -26,10 +26,9 @@ static void print_plugin(json_t *plugin)
         bool off = json_object_get(use, "why") != NULL;
         printf("%-24s %-10s %-24s %-9lld %s\n", rf_cli_text(plugin, "name"),
                rf_cli_text(plugin, "version"), rf_cli_text(use, "table"),
-               json_integer_value(json_object_get(use, "failures")), off ? "off" : "on");
-        if (json_integer_value(json_object_get(use, "lag_seconds")) > 1) {
-            printf("  ! the hook is %lld s behind\n",
-                   json_integer_value(json_object_get(use, "lag_seconds")));
+               rf_cli_integer(use, "failures"), off ? "off" : "on");
+        if (rf_cli_integer(use, "lag_seconds") > 1) {
+            printf("  ! the hook is %lld s behind\n", rf_cli_integer(use, "lag_seconds"));
         }
         if (off) {
             printf("  ! its operation %s failed: %s\n", rf_cli_text(use, "operation"),
@@ -67,7 +66,7 @@ static void print_unused_file(json_t *plugin)
     size_t  i = 0;
     json_t *use = NULL;
     json_array_foreach (json_object_get(plugin, "tables"), i, use) {
-        if (json_is_true(json_object_get(use, "file_differs"))) {
+        if (rf_cli_is_true(use, "file_differs")) {
             const char *name = rf_cli_text(plugin, "name");
             printf(
                 "plugin %s: version %s is in use, and not the file in plugins.dir  ! `ringfort plugin reload %s` says why\n\n",
@@ -82,7 +81,7 @@ void rf_cli_print_plugin_differences(json_t *status)
     json_t *versions = json_object_get(status, "plugin_versions"), *one = NULL;
     size_t  i = 0;
     json_array_foreach (versions, i, one) {
-        if (!json_is_true(json_object_get(one, "differs"))) {
+        if (!rf_cli_is_true(one, "differs")) {
             continue;
         }
         if (i == 0 || !is_same_plugin(one, json_array_get(versions, i - 1))) {
@@ -139,32 +138,24 @@ static void add_versions(json_t *plugin, json_t *status)
 
 static int run_plugin_ls(struct rf_cli *cli)
 {
-    struct rf_http_result result = {0};
-    int code = rf_cli_request(cli, "GET", "/admin/v1/status", rf_slice(NULL, 0), &result);
-    if (code == RF_EXIT_OK && result.status != 200) {
-        code = rf_cli_problem(cli, &result);
-    } else if (code == RF_EXIT_OK) {
-        json_t *root = json_loadb((const char *)result.body.data, result.body.size, 0, NULL);
-        json_t *plugins = json_object_get(root, "plugins");
-        size_t  i = 0;
-        json_t *plugin = NULL;
-        if (cli->json) {
-            json_array_foreach (plugins, i, plugin) {
-                add_versions(plugin, root);
-            }
-            json_dumpf(plugins, stdout, JSON_COMPACT);
-            printf("\n");
-        } else {
-            printf("%-24s %-10s %-24s %-9s %s\n", "PLUGIN", "VERSION", "TABLE", "FAILURES",
-                   "STATE");
-            json_array_foreach (plugins, i, plugin) {
-                print_plugin(plugin);
-            }
-            print_versions(root);
+    json_t *root = NULL, *plugin = NULL;
+    size_t  i = 0;
+    int     code = rf_cli_fetch(cli, "GET", "/admin/v1/status", rf_slice(NULL, 0), &root);
+    json_t *plugins = json_object_get(root, "plugins");
+    if (code == RF_EXIT_OK && cli->json) {
+        json_array_foreach (plugins, i, plugin) {
+            add_versions(plugin, root);
         }
-        json_decref(root);
+        json_dumpf(plugins, stdout, JSON_COMPACT);
+        printf("\n");
+    } else if (code == RF_EXIT_OK) {
+        printf("%-24s %-10s %-24s %-9s %s\n", "PLUGIN", "VERSION", "TABLE", "FAILURES", "STATE");
+        json_array_foreach (plugins, i, plugin) {
+            print_plugin(plugin);
+        }
+        print_versions(root);
     }
-    rf_buf_fini(&result.body);
+    json_decref(root);
     return code;
 }
 
@@ -176,16 +167,12 @@ static int run_plugin_enable(struct rf_cli *cli)
 {
     struct rf_buf target = {0};
     json_t       *root = NULL;
-    rf_buf_append_str(&target, "/admin/v1/plugins/enable?plugin=");
-    rf_http_encode(&target, rf_slice_str(cli->words[0]));
-    if (options.table != NULL) {
-        rf_buf_append_str(&target, "&table=");
-        rf_http_encode(&target, rf_slice_str(options.table));
-    }
+    rf_target_add(&target, "/admin/v1/plugins/enable?plugin=", cli->words[0]);
+    rf_target_add(&target, "&table=", options.table);
     rf_buf_append(&target, "", 1);
     int        code = target.failed ? RF_EXIT_FAILED
                                     : rf_cli_ask_to_print(cli, "POST", (const char *)target.data, &root);
-    json_int_t n = json_integer_value(json_object_get(root, "enabled"));
+    json_int_t n = rf_cli_integer(root, "enabled");
     if (n != 0) {
         printf("%s is switched on again for %lld table%s of this node\n", cli->words[0], n,
                n == 1 ? "" : "s");

@@ -187,8 +187,7 @@ static int run_repair_history(struct rf_cli *cli)
         rf_cli_age(age, rf_cli_integer(item, "began_at_ms"));
         printf("%-6s %-16s %-6s %-10s %-12s ", rf_cli_text(item, "id"),
                all ? "all" : rf_cli_text(item, "table"),
-               json_is_true(json_object_get(item, "full")) ? "yes" : "no",
-               rf_cli_text(item, "state"), age);
+               rf_cli_is_true(item, "full") ? "yes" : "no", rf_cli_text(item, "state"), age);
         print_progress(stdout, item);
     }
     json_decref(root);
@@ -202,7 +201,7 @@ RF_COMMAND(repair_history, .name = "repair history", .asks = RF_ONE_NODE, .run =
 
 static bool show_job(json_t *job, unsigned n)
 {
-    bool runs = strcmp(rf_cli_text(job, "state"), "running") == 0;
+    bool runs = rf_cli_is(job, "state", "running");
     if (runs && !rf_progress_of_job("repair", job) && n % RF_POLLS_PER_LINE == 0) {
         fprintf(stderr, "repair %s: ", rf_cli_text(job, "id"));
         print_progress(stderr, job);
@@ -212,8 +211,8 @@ static bool show_job(json_t *job, unsigned n)
 
 static int print_outcome(const struct rf_cli *cli, const struct rf_http_result *result)
 {
-    json_t *root = json_loadb((const char *)result->body.data, result->body.size, 0, NULL);
-    bool    done = strcmp(rf_cli_text(root, "state"), "done") == 0;
+    json_t *root = rf_cli_parse(result);
+    bool    done = rf_cli_is(root, "state", "done");
     if (cli->json) {
         printf("%.*s\n", (int)result->body.size, (const char *)result->body.data);
     } else {
@@ -252,7 +251,7 @@ static int run_repair_start(struct rf_cli *cli)
     if (code == RF_EXIT_OK && result.status != 202) {
         code = rf_cli_problem(cli, &result);
     } else if (code == RF_EXIT_OK) {
-        json_t *root = json_loadb((const char *)result.body.data, result.body.size, 0, NULL);
+        json_t *root = rf_cli_parse(&result);
         snprintf(target, sizeof(target), PATH "/%.20s", rf_cli_text(root, "id"));
         json_decref(root);
         code = rf_cli_poll(cli, target, show_job, &result);

@@ -40,12 +40,6 @@ static const struct rf_cli_option option_table[] = {
     {0},
 };
 
-static const char *text_of(json_t *object, const char *name)
-{
-    const char *text = json_string_value(json_object_get(object, name));
-    return text == NULL ? "" : text;
-}
-
 /* Sends a request. @param name of a role or token, behind the path; NULL: none. Returns an exit code; with RF_EXIT_OK *ret_root is the
  * answer. */
 static int ask(struct rf_cli *cli, const char *method, const char *path, const char *name,
@@ -67,7 +61,7 @@ static int finish(const struct rf_cli *cli, int code, json_t *root, const char *
     if (code == RF_EXIT_OK && !cli->json) {
         printf("%s", what);
         fflush(stdout);
-        if (strcmp(text_of(root, "state"), "done") != 0) {
+        if (!rf_cli_is(root, "state", "done")) {
             fputs("not every node has the change yet, but will get it\n", stderr);
         }
     }
@@ -136,18 +130,15 @@ static void put_role(struct rf_buf *body, const struct rf_cli *cli, const json_t
 /* Returns the exit code. @param ret_role the caller releases it; NULL: there is none */
 static int get_role(struct rf_cli *cli, const char *name, json_t **ret_role)
 {
-    struct rf_http_result result = {0};
-    int                   code = rf_cli_request(cli, "GET", ROLES, rf_slice(NULL, 0), &result);
-    json_t               *root = rf_cli_parse(&result), *role = NULL;
-    size_t                i = 0;
-    code = code == RF_EXIT_OK && result.status != 200 ? rf_cli_problem(cli, &result) : code;
+    json_t *root = NULL, *role = NULL;
+    size_t  i = 0;
+    int     code = rf_cli_fetch(cli, "GET", ROLES, rf_slice(NULL, 0), &root);
     json_array_foreach (json_object_get(root, "roles"), i, role) {
-        if (*ret_role == NULL && strcmp(text_of(role, "name"), name) == 0) {
+        if (*ret_role == NULL && strcmp(rf_cli_text_or_empty(role, "name"), name) == 0) {
             *ret_role = json_incref(role);
         }
     }
     json_decref(root);
-    rf_buf_fini(&result.body);
     return code;
 }
 
@@ -229,9 +220,10 @@ static int run_role_ls(struct rf_cli *cli)
             join(json_object_get(role, "tables"), tables);
             join(json_object_get(role, "prefixes"), prefixes);
             join(json_object_get(role, "allow"), allow);
-            json_int_t limit = json_integer_value(json_object_get(role, "requests_per_second"));
+            json_int_t limit = rf_cli_integer(role, "requests_per_second");
             snprintf(rate, sizeof(rate), "%lld", (long long)limit);
-            printf(ROW, text_of(role, "name"), allow, limit == 0 ? "-" : rate, tables, prefixes);
+            printf(ROW, rf_cli_text_or_empty(role, "name"), allow, limit == 0 ? "-" : rate, tables,
+                   prefixes);
         }
     }
     json_decref(root);
@@ -274,7 +266,7 @@ static int run_token_create(struct rf_cli *cli)
     }
     rf_json_close(&body, "}");
     int code = ask(cli, "POST", TOKENS, NULL, rf_buf_slice(&body), &root);
-    snprintf(text, sizeof(text), "%s\n", text_of(root, "token"));
+    snprintf(text, sizeof(text), "%s\n", rf_cli_text_or_empty(root, "token"));
     rf_buf_fini(&body);
     return finish(cli, code, root, text);
 }
@@ -303,10 +295,10 @@ static int run_token_ls(struct rf_cli *cli)
     if (code == RF_EXIT_OK && !cli->json) {
         printf("%-24s %-20s %-22s %s\n", "TOKEN", "ROLE", "EXPIRES", "DEFINED BY");
         json_array_foreach (json_object_get(root, "tokens"), i, token) {
-            const char *expires = text_of(token, "expires");
-            bool        file = strcmp(text_of(token, "source"), "file") == 0;
-            printf("%-24s %-20s %-22s %s\n", text_of(token, "id"), text_of(token, "role"),
-                   expires[0] == 0 ? "never" : expires,
+            const char *expires = rf_cli_text_or_empty(token, "expires");
+            bool        file = rf_cli_is(token, "source", "file");
+            printf("%-24s %-20s %-22s %s\n", rf_cli_text_or_empty(token, "id"),
+                   rf_cli_text_or_empty(token, "role"), expires[0] == 0 ? "never" : expires,
                    file ? "tokens file of the node" : "ringfort token create");
         }
     }

@@ -88,26 +88,21 @@ static bool invent_ring(const char *sizes, struct plan *plan)
     return valid;
 }
 
-static const char *text_of(json_t *object, const char *name)
-{
-    const char *text = json_string_value(json_object_get(object, name));
-    return text == NULL ? "" : text;
-}
-
 static uint64_t hex_of(json_t *object, const char *name)
 {
-    return strtoull(text_of(object, name), NULL, 16);
+    return strtoull(rf_cli_text_or_empty(object, name), NULL, 16);
 }
 
 static struct rf_member member_of(json_t *node)
 {
-    const char      *state = text_of(node, "state");
+    const char      *state = rf_cli_text_or_empty(node, "state");
     struct rf_member member = {.node = hex_of(node, "id"),
                                .state = strcmp(state, "normal") == 0 ? RF_MEMBER_NORMAL
                                                                      : RF_MEMBER_JOINING};
-    snprintf(member.name, sizeof(member.name), "%s", text_of(node, "name"));
-    snprintf(member.rack, sizeof(member.rack), "%s", text_of(node, "rack"));
-    snprintf(member.tokens_of, sizeof(member.tokens_of), "%s", text_of(node, "tokens_of"));
+    snprintf(member.name, sizeof(member.name), "%s", rf_cli_text_or_empty(node, "name"));
+    snprintf(member.rack, sizeof(member.rack), "%s", rf_cli_text_or_empty(node, "rack"));
+    snprintf(member.tokens_of, sizeof(member.tokens_of), "%s",
+             rf_cli_text_or_empty(node, "tokens_of"));
     return member;
 }
 
@@ -145,7 +140,7 @@ static bool is_moving(json_t *root)
     json_t *node = NULL;
     bool    moving = false;
     json_array_foreach (json_object_get(root, "nodes"), i, node) {
-        const char *state = text_of(node, "state");
+        const char *state = rf_cli_text_or_empty(node, "state");
         moving = moving || strcmp(state, "arriving") == 0 || strcmp(state, "leaving") == 0;
     }
     return moving;
@@ -157,8 +152,8 @@ static bool take_replicas(json_t *root, struct plan *plan)
     json_t *replicas = json_object_get(root, "replicas"), *row = NULL;
     size_t  i = 0;
     plan->n_before = (uint32_t)json_array_size(json_array_get(replicas, 0));
-    plan->copies = (uint32_t)json_integer_value(json_object_get(root, "n"));
-    plan->quorum = (uint32_t)json_integer_value(json_object_get(root, "write_quorum"));
+    plan->copies = (uint32_t)rf_cli_integer(root, "n");
+    plan->quorum = (uint32_t)rf_cli_integer(root, "write_quorum");
     plan->before = RF_NEW_ARRAY(uint16_t, (size_t)plan->ring->n_tokens * plan->n_before);
     if (plan->before == NULL || plan->n_before == 0 ||
         json_array_size(replicas) != plan->ring->n_tokens) {
@@ -179,29 +174,23 @@ static bool take_replicas(json_t *root, struct plan *plan)
 /* Asks the node for ring and table. Returns an exit code. */
 static int fetch_ring(struct rf_cli *cli, struct plan *plan)
 {
-    struct rf_http_result result = {0};
-    struct rf_buf         target = {0};
-    rf_buf_append_str(&target, "/admin/v1/ring?table=");
-    rf_http_encode(&target, rf_slice_str(options.table == NULL ? "default" : options.table));
+    json_t       *root = NULL;
+    struct rf_buf target = {0};
+    rf_target_add(&target,
+                  "/admin/v1/ring?table=", options.table == NULL ? "default" : options.table);
     rf_buf_append(&target, "", 1);
-    int code = rf_cli_request(cli, "GET", (const char *)target.data, rf_slice(NULL, 0), &result);
+    int code = rf_cli_fetch(cli, "GET", (const char *)target.data, rf_slice(NULL, 0), &root);
     rf_buf_fini(&target);
-    if (code == RF_EXIT_OK && result.status != 200) {
-        code = rf_cli_problem(cli, &result);
-    } else if (code == RF_EXIT_OK) {
-        json_t *root = json_loadb((const char *)result.body.data, result.body.size, 0, NULL);
-        if (is_moving(root)) {
-            rf_notice("data moves to other nodes now; ask again when `ringfort cluster status` "
-                      "shows the end");
-            code = RF_EXIT_FAILED;
-        } else if (root == NULL || !rebuild_ring(root, plan) || !take_replicas(root, plan)) {
-            rf_notice("the node's ring cannot be rebuilt here; use the command line of "
-                      "the node's release");
-            code = RF_EXIT_FAILED;
-        }
-        json_decref(root);
+    if (is_moving(root)) {
+        rf_notice("data moves to other nodes now; ask again when `ringfort cluster status` "
+                  "shows the end");
+        code = RF_EXIT_FAILED;
+    } else if (code == RF_EXIT_OK && !(rebuild_ring(root, plan) && take_replicas(root, plan))) {
+        rf_notice("the node's ring cannot be rebuilt here; use the command line of "
+                  "the node's release");
+        code = RF_EXIT_FAILED;
     }
-    rf_buf_fini(&result.body);
+    json_decref(root);
     return code;
 }
 
@@ -210,16 +199,13 @@ static int fetch_ring(struct rf_cli *cli, struct plan *plan)
 /* `--placement` names an installed plugin, or the file of any other. False: the file is refused; the reason is printed. */
 static bool find_plugin(const char *placement, struct rf_plugin_file *ret_file)
 {
-    char        why[512];
     const char *dot = strrchr(placement, '.');
     if (dot == NULL || strcmp(dot, ".so") != 0) {
         rf_cli_beside("../lib/ringfort/plugins", ret_file->dir);
         snprintf(ret_file->name, sizeof(ret_file->name), "%s", placement);
-    } else if (!rf_ok(rf_plugin_file_read(placement, ret_file, why))) {
-        rf_notice("%s is refused: %s", placement, why);
-        return false;
+        return true;
     }
-    return true;
+    return rf_cli_plugin_file(placement, ret_file);
 }
 
 static struct rf_plugin_use *load_plugin(struct rf_registry *registry, const char *name)

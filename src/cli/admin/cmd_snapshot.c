@@ -45,17 +45,16 @@ static void print_progress(json_t *root)
 {
     json_t *progress = json_object_get(root, "progress");
     fprintf(stderr, "%s: %s, %lld of %lld %s\n", rf_cli_text(root, "id"),
-            rf_cli_text(root, "state"), json_integer_value(json_object_get(progress, "done")),
-            json_integer_value(json_object_get(progress, "total")), rf_cli_text(progress, "unit"));
+            rf_cli_text(root, "state"), rf_cli_integer(progress, "done"),
+            rf_cli_integer(progress, "total"), rf_cli_text(progress, "unit"));
 }
 
 static void print_done(json_t *root)
 {
     printf("%s: %lld rows, %lld files, %lld bytes, in %s%s\n", rf_cli_text(root, "id"),
-           json_integer_value(json_object_get(root, "rows")),
-           json_integer_value(json_object_get(root, "files")),
-           json_integer_value(json_object_get(root, "bytes")), rf_cli_text(root, "directory"),
-           json_is_true(json_object_get(root, "complete"))
+           rf_cli_integer(root, "rows"), rf_cli_integer(root, "files"),
+           rf_cli_integer(root, "bytes"), rf_cli_text(root, "directory"),
+           rf_cli_is_true(root, "complete")
                ? ""
                : "  ! not complete: this replica had lost rows before; take one on another node");
 }
@@ -85,7 +84,7 @@ static int finish(struct rf_cli *cli, const struct rf_http_result *result)
     json_t *root = rf_cli_parse(result);
     int     code = RF_EXIT_OK;
     print_json(cli, result);
-    if (strcmp(rf_cli_text(root, "state"), "failed") == 0) {
+    if (rf_cli_is(root, "state", "failed")) {
         const char *why = json_string_value(json_array_get(json_object_get(root, "errors"), 0));
         rf_notice("%s failed: %s", rf_cli_text(root, "id"), why == NULL ? "?" : why);
         code = RF_EXIT_FAILED;
@@ -138,14 +137,9 @@ static void join_name(const char *table, const char *name, char ret_name[256])
 /* One after the other, as a node takes one at a time. A table that fails does not stop the others. */
 static int create_all(struct rf_cli *cli)
 {
-    struct rf_http_result result = {0};
-    size_t                i = 0;
-    json_t               *table = NULL;
-    int code = rf_cli_request(cli, "GET", "/admin/v1/tables", rf_slice(NULL, 0), &result);
-    if (code == RF_EXIT_OK && result.status != 200) {
-        code = rf_cli_problem(cli, &result);
-    }
-    json_t *root = code == RF_EXIT_OK ? rf_cli_parse(&result) : NULL;
+    size_t  i = 0;
+    json_t *root = NULL, *table = NULL;
+    int     code = rf_cli_fetch(cli, "GET", "/admin/v1/tables", rf_slice(NULL, 0), &root);
     json_array_foreach (json_object_get(root, "tables"), i, table) {
         char name[256];
         join_name(rf_cli_text(table, "name"), options.name == NULL ? "" : options.name, name);
@@ -153,7 +147,6 @@ static int create_all(struct rf_cli *cli)
         code = one == RF_EXIT_OK ? code : one;
     }
     json_decref(root);
-    rf_buf_fini(&result.body);
     return code;
 }
 
@@ -175,33 +168,26 @@ static void print_list(json_t *root)
            "TAKEN");
     json_array_foreach (json_object_get(root, "snapshots"), i, item) {
         char      when[32] = "?";
-        time_t    taken = (time_t)(json_integer_value(json_object_get(item, "taken_at_ms")) / 1000);
+        time_t    taken = (time_t)(rf_cli_integer(item, "taken_at_ms") / 1000);
         struct tm parts;
         if (gmtime_r(&taken, &parts) != NULL) {
             strftime(when, sizeof(when), "%Y-%m-%dT%H:%M:%SZ", &parts);
         }
         printf("%-40s %-16s %-9s %10lld %14lld  %s%s\n", rf_cli_text(item, "id"),
-               rf_cli_text(item, "table"), rf_cli_text(item, "state"),
-               json_integer_value(json_object_get(item, "rows")),
-               json_integer_value(json_object_get(item, "bytes")), when,
-               json_is_true(json_object_get(item, "complete")) ? "" : "  ! not complete");
+               rf_cli_text(item, "table"), rf_cli_text(item, "state"), rf_cli_integer(item, "rows"),
+               rf_cli_integer(item, "bytes"), when,
+               rf_cli_is_true(item, "complete") ? "" : "  ! not complete");
     }
 }
 
 static int run_snapshot_ls(struct rf_cli *cli)
 {
-    struct rf_http_result result = {0};
-    int                   code = rf_cli_request(cli, "GET", PATH, rf_slice(NULL, 0), &result);
-    if (code == RF_EXIT_OK && result.status != 200) {
-        code = rf_cli_problem(cli, &result);
-    } else if (code == RF_EXIT_OK && cli->json) {
-        print_json(cli, &result);
-    } else if (code == RF_EXIT_OK) {
-        json_t *root = rf_cli_parse(&result);
+    json_t *root = NULL;
+    int     code = rf_cli_ask_to_print(cli, "GET", PATH, &root);
+    if (root != NULL) {
         print_list(root);
-        json_decref(root);
     }
-    rf_buf_fini(&result.body);
+    json_decref(root);
     return code;
 }
 

@@ -11,8 +11,7 @@
 #define PATH "/admin/v1/tables"
 
 /* Sends a request about a table; NULL: about all. Returns an exit code; with RF_EXIT_OK *ret_root is the answer. */
-static int ask(struct rf_cli *cli, const char *method, const char *name, struct rf_slice body,
-               json_t **ret_root)
+static int ask(struct rf_cli *cli, const char *method, const char *name, json_t **ret_root)
 {
     char target[128];
     if (name != NULL && (strlen(name) > RF_NAME_MAX || strpbrk(name, "/?#% ") != NULL)) {
@@ -21,20 +20,7 @@ static int ask(struct rf_cli *cli, const char *method, const char *name, struct 
     }
     snprintf(target, sizeof(target), PATH "%s%s", name == NULL ? "" : "/",
              name == NULL ? "" : name);
-    return rf_cli_ask(cli, method, target, body, ret_root);
-}
-
-/* Prints the end of a change. */
-static int finish(const struct rf_cli *cli, int code, json_t *root, const char *what)
-{
-    if (code == RF_EXIT_OK && !cli->json) {
-        printf("table %s %s%s\n", rf_cli_text(root, "name"), what,
-               strcmp(rf_cli_text(root, "state"), "done") == 0
-                   ? " on all nodes"
-                   : "; not every node has the change yet, but will get it");
-    }
-    json_decref(root);
-    return code;
+    return rf_cli_ask(cli, method, target, rf_slice(NULL, 0), ret_root);
 }
 
 static int run_table_drop(struct rf_cli *cli)
@@ -43,8 +29,15 @@ static int run_table_drop(struct rf_cli *cli)
     if (!rf_cli_confirm(cli, "Drop the table %s and delete its data on all nodes", cli->words[0])) {
         return RF_EXIT_FAILED;
     }
-    int code = ask(cli, "DELETE", cli->words[0], rf_slice(NULL, 0), &root);
-    return finish(cli, code, root, "is dropped");
+    int code = ask(cli, "DELETE", cli->words[0], &root);
+    if (code == RF_EXIT_OK && !cli->json) {
+        printf("table %s is dropped%s\n", rf_cli_text(root, "name"),
+               rf_cli_is(root, "state", "done")
+                   ? " on all nodes"
+                   : "; not every node has the change yet, but will get it");
+    }
+    json_decref(root);
+    return code;
 }
 
 RF_COMMAND(table_drop, .name = "table drop", .words = {"TABLE", 1, 1}, .asks = RF_ANY_NODE,
@@ -64,15 +57,15 @@ static int run_table_ls(struct rf_cli *cli)
 {
     json_t *root = NULL, *table = NULL;
     size_t  i = 0;
-    int     code = ask(cli, "GET", NULL, rf_slice(NULL, 0), &root);
+    int     code = ask(cli, "GET", NULL, &root);
     if (code == RF_EXIT_OK && !cli->json) {
         printf("%-24s %s\n", "TABLE", "DEFINED BY");
         json_array_foreach (json_object_get(root, "tables"), i, table) {
-            bool file = strcmp(rf_cli_text(table, "source"), "file") == 0;
+            bool file = rf_cli_is(table, "source", "file");
             printf("%-24s %s\n", rf_cli_text(table, "name"),
                    file ? "table files of the nodes" : "ringfort table apply");
             print_key_groups(json_object_get(table, "key_groups"));
-            if (json_is_true(json_object_get(table, "file_ignored"))) {
+            if (rf_cli_is_true(table, "file_ignored")) {
                 printf("  ! the table file of this node has another definition, and is ignored\n");
             }
             if (json_object_get(table, "restoring") != NULL) {
@@ -94,10 +87,10 @@ RF_COMMAND(table_ls, .name = "table ls", .asks = RF_ANY_NODE, .run = run_table_l
 static int run_table_show(struct rf_cli *cli)
 {
     json_t *root = NULL;
-    int     code = ask(cli, "GET", cli->words[0], rf_slice(NULL, 0), &root);
+    int     code = ask(cli, "GET", cli->words[0], &root);
     if (code == RF_EXIT_OK && !cli->json) {
         const char *text = json_string_value(json_object_get(root, "definition"));
-        bool        is_file = strcmp(rf_cli_text(root, "source"), "file") == 0;
+        bool        is_file = rf_cli_is(root, "source", "file");
         rf_output_exact(false);
         printf("%s%s",
                !is_file ? ""

@@ -70,7 +70,7 @@ static int ask(struct rf_cli *cli, const char *method, json_t *table, bool may_l
                               &result);
     *ret_root = NULL;
     if (code == RF_EXIT_OK && result.status / 100 == 2) {
-        *ret_root = json_loadb((const char *)result.body.data, result.body.size, 0, NULL);
+        *ret_root = rf_cli_parse(&result);
         code = *ret_root == NULL ? RF_EXIT_FAILED : RF_EXIT_OK;
     } else if (code == RF_EXIT_OK && !(may_lack && result.status == 404)) {
         code = rf_cli_problem(cli, &result);
@@ -146,7 +146,7 @@ static int apply(struct rf_cli *cli, json_t *table, json_t *results)
     code = code == RF_EXIT_OK ? ask(cli, "PUT", table, false, &answer) : code;
     take_fitted(table, answer);
     print_notice(table, answer);
-    if (code == RF_EXIT_OK && strcmp(rf_cli_text(answer, "state"), "moving") == 0) {
+    if (code == RF_EXIT_OK && rf_cli_is(answer, "state", "moving")) {
         code = follow_copies(cli, table, answer);
     }
     if (code == RF_EXIT_OK) {
@@ -157,7 +157,7 @@ static int apply(struct rf_cli *cli, json_t *table, json_t *results)
                                                                  : "unchanged";
         if (!cli->json) {
             printf("table %s %s: it is defined%s\n", rf_cli_text(table, "name"), result,
-                   strcmp(rf_cli_text(answer, "state"), "done") == 0
+                   rf_cli_is(answer, "state", "done")
                        ? " on all nodes"
                        : "; not every node has the change yet, but will get it");
             print_differences(differences);
@@ -211,7 +211,7 @@ static json_t *find_refusal(struct rf_cli *cli, json_t *table)
     json_t               *answer = NULL;
     snprintf(target, sizeof(target), "/admin/v1/tables/%s/check", rf_cli_text(table, "name"));
     if (rf_cli_request(cli, "POST", target, definition_of(table), &result) == RF_EXIT_OK) {
-        answer = json_loadb((const char *)result.body.data, result.body.size, 0, NULL);
+        answer = rf_cli_parse(&result);
     }
     take_fitted(table, answer);
     json_t *refusal = result.status == 409 || result.status == 422

@@ -49,7 +49,7 @@ static void fill_figures(char cells[COLUMNS][CELL], json_t *figures)
 /* What a dead node said last of its storage is no longer known to be true. */
 static void fill_row(char cells[COLUMNS][CELL], json_t *node)
 {
-    bool        alive = json_is_true(json_object_get(node, "alive"));
+    bool        alive = rf_cli_is_true(node, "alive");
     const char *state = rf_cli_text(node, "state");
     const char *texts[COLUMNS] = {
         [NODE] = rf_cli_text(node, "name"),

@@ -1,5 +1,6 @@
 #include "cli/command/json.h"
 
+#include <string.h>
 #include <time.h>
 
 #include "cli/command/cli.h"
@@ -9,6 +10,22 @@ const char *rf_cli_text(json_t *object, const char *name)
 {
     const char *text = json_string_value(json_object_get(object, name));
     return text == NULL ? "?" : text;
+}
+
+const char *rf_cli_text_or_empty(json_t *object, const char *name)
+{
+    const char *text = json_string_value(json_object_get(object, name));
+    return text == NULL ? "" : text;
+}
+
+bool rf_cli_is(json_t *object, const char *name, const char *word)
+{
+    return strcmp(rf_cli_text(object, name), word) == 0;
+}
+
+bool rf_cli_is_true(json_t *object, const char *name)
+{
+    return json_is_true(json_object_get(object, name));
 }
 
 long long rf_cli_integer(json_t *object, const char *name)

@@ -3,9 +3,14 @@
 #define RF_CLI_COMMAND_JSON_H
 
 #include <jansson.h>
+#include <stdbool.h>
 
 /* The text of a member; "?": there is none. */
 const char *rf_cli_text(json_t *object, const char *name);
+const char *rf_cli_text_or_empty(json_t *object, const char *name);
+/* Is the member this text? */
+bool rf_cli_is(json_t *object, const char *name, const char *word);
+bool rf_cli_is_true(json_t *object, const char *name);
 /* 0: there is no such member. */
 long long rf_cli_integer(json_t *object, const char *name);
 /* The same for any number. */

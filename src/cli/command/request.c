@@ -159,8 +159,8 @@ int rf_cli_problem(const struct rf_cli *cli, const struct rf_http_result *result
     return result->status == 404 ? RF_EXIT_NOT_FOUND : RF_EXIT_FAILED;
 }
 
-int rf_cli_ask(struct rf_cli *cli, const char *method, const char *target, struct rf_slice body,
-               json_t **ret_root)
+static int ask(struct rf_cli *cli, const char *method, const char *target, struct rf_slice body,
+               bool prints, json_t **ret_root)
 {
     struct rf_http_result result = {0};
     int                   code = rf_cli_request(cli, method, target, body, &result);
@@ -171,11 +171,23 @@ int rf_cli_ask(struct rf_cli *cli, const char *method, const char *target, struc
         *ret_root = rf_cli_parse(&result);
         code = *ret_root == NULL ? RF_EXIT_FAILED : RF_EXIT_OK;
     }
-    if (code == RF_EXIT_OK && cli->json) {
+    if (code == RF_EXIT_OK && prints) {
         printf("%.*s\n", (int)result.body.size, (const char *)result.body.data);
     }
     rf_buf_fini(&result.body);
     return code;
+}
+
+int rf_cli_fetch(struct rf_cli *cli, const char *method, const char *target, struct rf_slice body,
+                 json_t **ret_root)
+{
+    return ask(cli, method, target, body, false, ret_root);
+}
+
+int rf_cli_ask(struct rf_cli *cli, const char *method, const char *target, struct rf_slice body,
+               json_t **ret_root)
+{
+    return ask(cli, method, target, body, cli->json, ret_root);
 }
 
 int rf_cli_ask_to_print(struct rf_cli *cli, const char *method, const char *target,
@@ -196,8 +208,7 @@ int rf_cli_find_node(struct rf_cli *cli)
     struct rf_buf target = {0};
     json_t       *node = NULL;
     asking.json = false;
-    rf_buf_append_str(&target, "/admin/v1/nodes/");
-    rf_http_encode(&target, rf_slice_str(cli->node));
+    rf_target_add(&target, "/admin/v1/nodes/", cli->node);
     rf_buf_append(&target, "", 1);
     int code = target.failed ? RF_EXIT_FAILED
                              : rf_cli_ask(&asking, "GET", (const char *)target.data,

@@ -31,8 +31,11 @@ json_t *rf_cli_parse(const struct rf_http_result *result);
 /* Prints an error answer as "detail (code)" to standard error, and with -o json the whole answer to standard
  * output. Returns the exit code for its status. */
 int rf_cli_problem(const struct rf_cli *cli, const struct rf_http_result *result);
-/* Sends one request, and prints the answer with -o json. Returns an exit code; with RF_EXIT_OK *ret_root is the answer, which the
- * caller releases, else NULL. An error is printed. */
+/* Sends one request, and prints only errors. Returns an exit code; with RF_EXIT_OK *ret_root is the answer, which the caller releases,
+ * else NULL. */
+int rf_cli_fetch(struct rf_cli *cli, const char *method, const char *target, struct rf_slice body,
+                 json_t **ret_root);
+/* The same, and with -o json it prints the answer. */
 int rf_cli_ask(struct rf_cli *cli, const char *method, const char *target, struct rf_slice body,
                json_t **ret_root);
 /* The same without a body, for commands that only print the answer: with -o json, too, *ret_root is NULL. */

@@ -503,18 +503,17 @@ RF_COMMAND(dev_start, .name = "dev start", .words = {"[NODE]", 0, 1}, .run = run
 /* Points the command line to a node that runs. False: none does. @param except number of a node that is not asked */
 static bool ask_node(struct rf_cli *cli, const struct rf_devcluster *dev, int except)
 {
-    static char ca[600], path[600];
-    bool        runs = false;
-    uint32_t    node = choose_node(dev, except, &runs);
+    char     path[600];
+    bool     runs = false;
+    uint32_t node = choose_node(dev, except, &runs);
     if (!runs) {
         rf_notice("no other node of the cluster runs");
         return false;
     }
     snprintf(cli->urls[0], RF_URL_SIZE, "https://127.0.0.1:%u", dev->base_port + 2 * node);
-    snprintf(ca, sizeof(ca), "%s/ca.crt", dev->dir);
     snprintf(path, sizeof(path), "%s/token", dev->dir);
     cli->n_urls = 1;
-    cli->ca = ca;
+    cli->ca = dev->ca;
     return rf_cli_take_token_file(cli, path);
 }
 

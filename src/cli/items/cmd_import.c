@@ -312,8 +312,7 @@ static int ask_for_plugin(struct import *import, const char table[64])
 {
     struct rf_transfer *transfer = &import->transfer;
     struct rf_buf       target = {0};
-    rf_buf_append_str(&target, "/api/v1/ring?table=");
-    rf_http_encode(&target, rf_slice_str(table));
+    rf_target_add(&target, "/api/v1/ring?table=", table);
     rf_buf_append(&target, "", 1);
     int code = target.failed ? RF_EXIT_FAILED
                              : rf_transfer_send(transfer, "GET", (const char *)target.data,

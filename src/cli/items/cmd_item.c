@@ -206,14 +206,8 @@ static bool item_target(const struct rf_cli *cli, struct rf_buf *target)
         rf_buf_fini(target);
         return false;
     }
-    if (options.table != NULL) {
-        rf_buf_append_str(target, "&table=");
-        rf_http_encode(target, rf_slice_str(options.table));
-    }
-    if (options.context != NULL) {
-        rf_buf_append_str(target, "&context=");
-        rf_http_encode(target, rf_slice_str(options.context));
-    }
+    rf_target_add(target, "&table=", options.table);
+    rf_target_add(target, "&context=", options.context);
     if (options.w != 0) {
         rf_buf_append_str(target, "&w=");
         rf_buf_append_u64(target, (uint64_t)options.w);
@@ -243,8 +237,7 @@ static void print_value(const json_t *item, bool raw)
 /* One value, or all siblings; then how to replace them. Returns how many values there are. */
 static size_t print_item(const struct rf_http_result *result, bool raw)
 {
-    json_t *root =
-        json_loadb((const char *)result->body.data, result->body.size, JSON_ALLOW_NUL, NULL);
+    json_t *root = rf_cli_parse(result);
     json_t *siblings = json_object_get(root, "siblings");
     json_t *context = json_object_get(root, "context");
     size_t  n = siblings == NULL ? 1 : json_array_size(siblings);

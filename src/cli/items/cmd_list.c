@@ -281,8 +281,7 @@ static int take_answer(struct watch *watch, json_t *root)
 {
     const struct rf_cli         *cli = watch->transfer.cli;
     const struct rf_http_result *result = &watch->transfer.client.result;
-    bool                         absent =
-        result->status == 404 && strcmp(rf_cli_text(root, "code"), "RF-ITEM-NOT-FOUND") == 0;
+    bool absent = result->status == 404 && rf_cli_is(root, "code", "RF-ITEM-NOT-FOUND");
     if (result->status == 304) {
         return RF_EXIT_OK;
     }

@@ -4,23 +4,13 @@
 #include <string.h>
 
 #include "cli/command/cli.h"
-#include "cli/command/json.h"
+#include "cli/command/request.h"
 #include "cli/items/explain.h"
-
-static bool is_true(json_t *object, const char *name)
-{
-    return json_is_true(json_object_get(object, name));
-}
-
-static bool is_word(json_t *object, const char *name, const char *word)
-{
-    return strcmp(rf_cli_text(object, name), word) == 0;
-}
 
 static void print_head(FILE *to, json_t *explain)
 {
     json_t *placement = json_object_get(explain, "placement");
-    bool    read = is_word(explain, "request", "read");
+    bool    read = rf_cli_is(explain, "request", "read");
     fprintf(to, "%s%s%s by %s: %lld of %lld answers, %lld us",
             read ? rf_cli_text(explain, "consistency") : "", read ? " " : "",
             rf_cli_text(explain, "request"), rf_cli_text(explain, "coordinator"),
@@ -35,7 +25,8 @@ static void print_head(FILE *to, json_t *explain)
     if (rf_cli_integer(explain, "attempts") > 1) {
         fprintf(to, "; stamped %lld times", rf_cli_integer(explain, "attempts"));
     }
-    fprintf(to, "%s\n", is_true(explain, "waited_for_clock") ? "; waited for its clock" : "");
+    fprintf(to, "%s\n",
+            rf_cli_is_true(explain, "waited_for_clock") ? "; waited for its clock" : "");
     if (placement != NULL) {
         fprintf(to, "  token %s, table %s: %lld copies by %s from vnode %s",
                 rf_cli_text(explain, "token"), rf_cli_text(explain, "table"),
@@ -54,7 +45,7 @@ static void print_touched(FILE *to, json_t *touched)
     if (json_object_get(touched, "file") != NULL) {
         fprintf(to, " %s", rf_cli_text(touched, "file"));
     }
-    if (is_word(touched, "row_cache", "hit") || is_word(touched, "row_cache", "miss")) {
+    if (rf_cli_is(touched, "row_cache", "hit") || rf_cli_is(touched, "row_cache", "miss")) {
         fprintf(to, ", row cache %s", rf_cli_text(touched, "row_cache"));
     }
     fprintf(to, ", %lld memtables, %lld files", rf_cli_integer(touched, "memtables"),
@@ -72,10 +63,10 @@ static void print_touched(FILE *to, json_t *touched)
     if (rf_cli_integer(touched, "damaged") != 0) {
         fprintf(to, ", %lld DAMAGED", rf_cli_integer(touched, "damaged"));
     }
-    if (is_true(touched, "queued")) {
+    if (rf_cli_is_true(touched, "queued")) {
         fputs(", waited for an earlier operation on the key", to);
     }
-    if (!is_word(touched, "waited_for", "nothing")) {
+    if (!rf_cli_is(touched, "waited_for", "nothing")) {
         fprintf(to, ", waited for %s", rf_cli_text(touched, "waited_for"));
     }
     fputc('\n', to);
@@ -90,9 +81,9 @@ static void print_replica(FILE *to, json_t *replica)
 {
     json_t *touched = json_object_get(replica, "touched");
     fprintf(to, "  #%lld  %s%s%s: ", rf_cli_integer(replica, "rank"), rf_cli_text(replica, "node"),
-            is_true(replica, "local") ? " (this node)" : "",
-            is_true(replica, "arriving") ? " (is about to become an owner)" : "");
-    if (is_word(replica, "asked", "no")) {
+            rf_cli_is_true(replica, "local") ? " (this node)" : "",
+            rf_cli_is_true(replica, "arriving") ? " (is about to become an owner)" : "");
+    if (rf_cli_is(replica, "asked", "no")) {
         fprintf(to, "not asked, %s", rf_cli_text(replica, "outcome"));
     } else {
         fprintf(to, "asked %s, %s", rf_cli_text(replica, "asked"), rf_cli_text(replica, "outcome"));
@@ -102,11 +93,11 @@ static void print_replica(FILE *to, json_t *replica)
     }
     if (json_object_get(replica, "version") != NULL) {
         fprintf(to, ", version %s%s", rf_cli_text(replica, "version"),
-                is_true(replica, "tombstone") ? ", a delete" : "");
+                rf_cli_is_true(replica, "tombstone") ? ", a delete" : "");
     }
-    fprintf(to, "%s%s", is_true(replica, "alive") ? "" : ", believed dead",
-            is_true(replica, "linked") ? "" : ", no link");
-    if (!is_word(replica, "storage", "ok")) {
+    fprintf(to, "%s%s", rf_cli_is_true(replica, "alive") ? "" : ", believed dead",
+            rf_cli_is_true(replica, "linked") ? "" : ", no link");
+    if (!rf_cli_is(replica, "storage", "ok")) {
         fprintf(to, ", storage %s", rf_cli_text(replica, "storage"));
     }
     fprintf(to, "\n       vnode %s, %lld nodes before it on the walk\n",
@@ -118,8 +109,7 @@ static void print_replica(FILE *to, json_t *replica)
 
 void rf_cli_explain(FILE *to, const struct rf_http_result *result)
 {
-    json_t *root =
-        json_loadb((const char *)result->body.data, result->body.size, JSON_ALLOW_NUL, NULL);
+    json_t *root = rf_cli_parse(result);
     json_t *explain = json_object_get(root, "explain");
     json_t *item = NULL;
     size_t  i = 0;

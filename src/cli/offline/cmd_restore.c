@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "cli/command/command.h"
+#include "cli/command/json.h"
 #include "cli/term/output.h"
 #include "cli/term/progress.h"
 #include "cli/offline/snapshot_map.h"
@@ -93,16 +94,16 @@ static struct rf_result plan_restore(void *argument, const struct rf_restore_sou
     return rf_result(maps->tables.failed || maps->definitions.failed ? RF_NO_MEMORY : RF_OK);
 }
 
-static void print_restored(const struct rf_cli *cli, const struct rf_restored *restored)
+static int print_restored(const struct rf_cli *cli, const struct rf_restored *restored)
 {
     if (cli->json) {
-        printf("{\"node\":\"%016llx\",\"cluster\":\"%016llx\",\"generation\":%llu,"
-               "\"files\":%llu,\"bytes\":%llu,\"rows\":%llu,\"whole_cluster\":%s}\n",
-               (unsigned long long)restored->node, (unsigned long long)restored->cluster,
-               (unsigned long long)restored->generation, (unsigned long long)restored->files,
-               (unsigned long long)restored->bytes, (unsigned long long)restored->rows,
-               options.whole_cluster ? "true" : "false");
-        return;
+        return rf_cli_print_json(
+            json_pack("{so,so,sI,sI,sI,sI,sb}", "node",
+                      json_sprintf("%016llx", (unsigned long long)restored->node), "cluster",
+                      json_sprintf("%016llx", (unsigned long long)restored->cluster), "generation",
+                      (json_int_t)restored->generation, "files", (json_int_t)restored->files,
+                      "bytes", (json_int_t)restored->bytes, "rows", (json_int_t)restored->rows,
+                      "whole_cluster", options.whole_cluster));
     }
     printf("%s: node %016llx of cluster %016llx, %llu rows in %llu files, %llu bytes\n%s\n",
            options.data_dir, (unsigned long long)restored->node,
@@ -111,6 +112,7 @@ static void print_restored(const struct rf_cli *cli, const struct rf_restored *r
            options.whole_cluster
                ? "it answers from what the snapshots hold; restore every other node, too"
                : "it takes writes, copies what it missed from the other nodes, and then answers");
+    return RF_EXIT_OK;
 }
 
 static int run_storage_restore(struct rf_cli *cli)
@@ -139,8 +141,7 @@ static int run_storage_restore(struct rf_cli *cli)
         rf_notice("%s", restored.why[0] == 0 ? rf_rc_text(result.rc) : restored.why);
         return result.rc == RF_NOT_FOUND ? RF_EXIT_NOT_FOUND : RF_EXIT_FAILED;
     }
-    print_restored(cli, &restored);
-    return RF_EXIT_OK;
+    return print_restored(cli, &restored);
 }
 
 RF_COMMAND(storage_restore, .name = "storage restore", .words = {"DIR...", 1, 65536},
