@@ -263,7 +263,7 @@ if(RF_FUZZ)
         add_dependencies(fuzzers ${name})
     endforeach()
     # One file of the command line, so that the others need not be compiled once more.
-    target_sources(fuzz_s3_xml PRIVATE src/cli/backup/s3_xml.c)
+    target_sources(fuzz_s3_xml PRIVATE src/cli/backup/s3/s3_xml.c)
     target_link_libraries(fuzz_s3_xml PRIVATE PkgConfig::EXPAT)
 endif()
 

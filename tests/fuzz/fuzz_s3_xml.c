@@ -1,7 +1,7 @@
 /* Parses an answer of an S3 server as an error and as a listing. An accepted listing has a key for each size. */
 #include "fuzz.h"
 
-#include "cli/backup/s3_xml.h"
+#include "cli/backup/s3/s3_xml.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {

@@ -28,7 +28,7 @@ bool rf_ask(struct rf_worker *worker, struct rf_node_request request)
     struct rf_node_client *client = &worker->client;
     request.is_repeatable = true;
     return (rf_node_client_send(client, &request) && client->result.status / 100 == 2) ||
-           (rf_crew_goes_on(worker) && RF_FAIL(worker->why, "%s", client->error.text));
+           (rf_pool_goes_on(worker) && RF_FAIL(worker->why, "%s", client->error.text));
 }
 
 bool rf_ask_get(struct rf_worker *worker, const char *target)
@@ -60,23 +60,23 @@ json_t *rf_ask_inventory(struct rf_worker *worker)
 
 json_t *rf_ask_connect(struct rf_worker *main_worker)
 {
-    struct rf_crew *crew = main_worker->crew;
-    for (uint32_t i = 0; i < crew->n_workers; i++) {
-        struct rf_node_client *client = &crew->workers[i].client;
-        if (!rf_ok(rf_cli_client(crew->cli, i, TIMEOUT_MS, client))) {
+    struct rf_pool *pool = main_worker->pool;
+    for (uint32_t i = 0; i < pool->n_workers; i++) {
+        struct rf_node_client *client = &pool->workers[i].client;
+        if (!rf_ok(rf_cli_client(pool->cli, i, TIMEOUT_MS, client))) {
             rf_why_write(main_worker->why, "%s", client->error.text);
-            crew->exit_code = RF_EXIT_USAGE;
+            pool->exit_code = RF_EXIT_USAGE;
             return NULL;
         }
-        client->policy = (struct rf_retry_policy){.patience_s = (uint32_t)crew->options->retry_s,
+        client->policy = (struct rf_retry_policy){.patience_s = (uint32_t)pool->options->retry_s,
                                                   .waits_for_limits = true,
                                                   .is_quiet = true};
-        client->stop = &crew->failed;
+        client->stop = &pool->failed;
         client->was_answered =
             i != 0; /* the others begin when the first one has got the inventory */
     }
     json_t *inventory = rf_ask_inventory(main_worker);
-    crew->exit_code = main_worker->client.was_answered ? crew->exit_code : RF_EXIT_UNAVAILABLE;
-    rf_crew_set_pace(crew, json_array_size(json_object_get(inventory, "owners")));
+    pool->exit_code = main_worker->client.was_answered ? pool->exit_code : RF_EXIT_UNAVAILABLE;
+    rf_pool_set_pace(pool, json_array_size(json_object_get(inventory, "owners")));
     return inventory;
 }

@@ -2,7 +2,7 @@
 #ifndef RF_CLI_BACKUP_ASK_H
 #define RF_CLI_BACKUP_ASK_H
 
-#include "cli/backup/crew.h"
+#include "cli/backup/pool.h"
 
 #define RF_TABLES_PATH "/admin/v1/tables/"
 

@@ -13,14 +13,14 @@ static void key_of(json_t *table, size_t partition, char ret_key[KEY_SIZE])
     snprintf(ret_key, KEY_SIZE, "%.16s/%zu", rf_cli_text(table, "id"), partition);
 }
 
-struct rf_slice_state rf_checkpoint_get(const json_t *checkpoint, json_t *table, size_t partition)
+struct rf_backup_slice rf_checkpoint_get(const json_t *checkpoint, json_t *table, size_t partition)
 {
-    char                  key[KEY_SIZE];
-    struct rf_slice_state state = {0};
+    char                   key[KEY_SIZE];
+    struct rf_backup_slice state = {0};
     key_of(table, partition, key);
     json_t *slice = json_object_get(json_object_get(checkpoint, "slices"), key);
     if (!rf_ref_of_json(json_object_get(slice, "index"), &state.index)) {
-        return (struct rf_slice_state){0};
+        return (struct rf_backup_slice){0};
     }
     state.done = json_is_true(json_object_get(slice, "done"));
     state.next = strtoull(rf_cli_text(slice, "next"), NULL, 16);
@@ -29,7 +29,7 @@ struct rf_slice_state rf_checkpoint_get(const json_t *checkpoint, json_t *table,
 }
 
 bool rf_checkpoint_set(json_t *checkpoint, json_t *table, size_t partition,
-                       const struct rf_slice_state *state)
+                       const struct rf_backup_slice *state)
 {
     char key[KEY_SIZE], next[17];
     key_of(table, partition, key);
@@ -77,7 +77,7 @@ static json_t *default_name(struct rf_worker *worker, uint64_t now_ms)
 
 static json_t *make(struct rf_worker *worker, json_t *inventory)
 {
-    const struct rf_backup_options *options = worker->crew->options;
+    const struct rf_backup_options *options = worker->pool->options;
     uint64_t                        now_ms = rf_member_u64(inventory, "time_ms");
     return json_pack(
         "{sOsosssssIsIsIsbsis{}}", "partitions", json_object_get(inventory, "partitions"), "name",
@@ -113,9 +113,9 @@ static bool build_on_finished(struct rf_worker *worker, json_t *checkpoint, cons
     }
     json_array_foreach (json_object_get(catalog, "tables"), t, table) {
         json_array_foreach (json_object_get(table, "slices"), s, slice) {
-            struct rf_slice_state state = {rf_catalog_index(table, s),
-                                           .age = rf_member_u64(slice, "age") + 1};
-            char                  key[KEY_SIZE];
+            struct rf_backup_slice state = {rf_catalog_index(table, s),
+                                            .age = rf_member_u64(slice, "age") + 1};
+            char                   key[KEY_SIZE];
             key_of(table, s, key);
             if (json_object_get(json_object_get(checkpoint, "slices"), key) == NULL) {
                 (void)rf_checkpoint_set(checkpoint, table, s, &state);
@@ -123,7 +123,7 @@ static bool build_on_finished(struct rf_worker *worker, json_t *checkpoint, cons
         }
     }
     json_array_foreach (json_object_get(catalog, "left_out"), t, table) {
-        lacks = lacks || rf_selection_has(worker->crew->options, table);
+        lacks = lacks || rf_selection_has(worker->pool->options, table);
     }
     json_decref(catalog);
     return lacks;
@@ -154,7 +154,7 @@ static void follow(json_t *checkpoint, const json_t *documents)
 static bool begin_new(struct rf_worker *worker, json_t *checkpoint, const json_t *manifests,
                       const json_t *checkpoints)
 {
-    const struct rf_backup_options *options = worker->crew->options;
+    const struct rf_backup_options *options = worker->pool->options;
     json_t *finished = options->full ? NULL : newest_of(manifests, checkpoint);
     json_t *unfinished =
         options->full || options->shares != 1 ? NULL : newest_of(checkpoints, checkpoint);

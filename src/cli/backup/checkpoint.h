@@ -12,10 +12,10 @@ json_t *rf_checkpoint_begin(struct rf_worker *worker, json_t *inventory);
 bool    rf_checkpoint_save(struct rf_worker *worker, json_t *checkpoint);
 
 /* @param table of an inventory or a catalog */
-struct rf_slice_state rf_checkpoint_get(const json_t *checkpoint, json_t *table, size_t partition);
+struct rf_backup_slice rf_checkpoint_get(const json_t *checkpoint, json_t *table, size_t partition);
 /* False: no memory. */
 bool rf_checkpoint_set(json_t *checkpoint, json_t *table, size_t partition,
-                       const struct rf_slice_state *state);
+                       const struct rf_backup_slice *state);
 
 /* Looks at the other shares. If all have ended, takes over their slices, and sets *ret_last. */
 bool rf_checkpoint_gather(struct rf_worker *worker, json_t *checkpoint, bool *ret_last);

@@ -127,7 +127,7 @@ static int run_backup_create(struct rf_cli *cli)
         rf_notice("all shares of a backup need the same --name");
         return RF_EXIT_USAGE;
     }
-    return rf_crew_command(cli, &options, RF_OPEN_OR_CREATE, rf_backup_create);
+    return rf_pool_command(cli, &options, RF_OPEN_OR_CREATE, rf_backup_create);
 }
 
 RF_COMMAND(backup_create, .name = "backup create", .asks = RF_ANY_NODE, .run = run_backup_create,
@@ -139,7 +139,7 @@ RF_COMMAND(backup_create, .name = "backup create", .asks = RF_ANY_NODE, .run = r
 
 static int run_backup_ls(struct rf_cli *cli)
 {
-    return rf_crew_command(cli, &options, RF_OPEN_TO_LIST, rf_backup_list);
+    return rf_pool_command(cli, &options, RF_OPEN_TO_LIST, rf_backup_list);
 }
 
 RF_COMMAND(backup_ls, .name = "backup ls", .run = run_backup_ls, .options = option_table,
@@ -149,7 +149,7 @@ RF_COMMAND(backup_ls, .name = "backup ls", .run = run_backup_ls, .options = opti
 
 static int run_backup_verify(struct rf_cli *cli)
 {
-    return rf_crew_command(cli, &options, RF_OPEN_TO_READ, rf_backup_verify);
+    return rf_pool_command(cli, &options, RF_OPEN_TO_READ, rf_backup_verify);
 }
 
 RF_COMMAND(backup_verify, .name = "backup verify", .run = run_backup_verify,
@@ -174,7 +174,7 @@ static int run_backup_restore(struct rf_cli *cli)
             "with --replace, a share that runs again would drop the restored tables: drop the old ones first, and leave it out");
         return RF_EXIT_USAGE;
     }
-    return rf_crew_command(cli, &options, RF_OPEN_TO_READ, rf_backup_restore);
+    return rf_pool_command(cli, &options, RF_OPEN_TO_READ, rf_backup_restore);
 }
 
 RF_COMMAND(backup_restore, .name = "backup restore", .asks = RF_ANY_NODE, .run = run_backup_restore,
@@ -190,7 +190,7 @@ static int run_backup_prune(struct rf_cli *cli)
         rf_notice("say which backups stay: --keep 14d, --keep-last 7, or both");
         return RF_EXIT_USAGE;
     }
-    return rf_crew_command(cli, &options, RF_OPEN_TO_READ, rf_backup_prune);
+    return rf_pool_command(cli, &options, RF_OPEN_TO_READ, rf_backup_prune);
 }
 
 RF_COMMAND(backup_prune, .name = "backup prune", .run = run_backup_prune, .options = option_table,

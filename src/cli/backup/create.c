@@ -24,7 +24,7 @@ struct creation {
     json_t          *tables;    /* those of it that a run is about */
     size_t           n_slices;  /* of each table */
     bool             only_share;
-    json_t          *checkpoint; /* during a run, under the crew's lock */
+    json_t          *checkpoint; /* during a run, under the pool's lock */
     struct rf_id_set objects;
     struct totals   *totals; /* of each slice of `tables` */
 };
@@ -56,7 +56,7 @@ static bool choose_tables(struct rf_worker *worker, struct creation *creation, e
         json_t *table = json_array_get(all, t);
         bool    chosen =
             !json_is_true(json_object_get(table, "restoring")) &&
-            rf_selection_has(worker->crew->options, table) &&
+            rf_selection_has(worker->pool->options, table) &&
             (choice == ALL_TABLES || is_finished(creation, table) == (choice == FINISHED_TABLES));
         if (chosen && json_array_append(creation->tables, table) != 0) {
             return RF_FAIL(worker->why, RF_WHY_NO_MEMORY);
@@ -74,16 +74,16 @@ static void count_upload(struct rf_worker *worker, json_t *checkpoint)
     json_object_set_new(checkpoint, "uploaded_bytes", json_integer((json_int_t)sum));
 }
 
-static bool save_slice(struct rf_worker *worker, const struct rf_slice_task *task)
+static bool save_slice(struct rf_worker *worker, const struct rf_backup_task *task)
 {
     json_t *checkpoint = ((const struct creation *)task->user)->checkpoint;
-    bool    due = rf_crew_time_to_save(worker->crew);
-    pthread_mutex_lock(&worker->crew->lock);
+    bool    due = rf_pool_time_to_save(worker->pool);
+    pthread_mutex_lock(&worker->pool->lock);
     count_upload(worker, checkpoint);
     bool good = (rf_checkpoint_set(checkpoint, task->table, task->partition, &task->state) ||
                  RF_FAIL(worker->why, RF_WHY_NO_MEMORY)) &&
                 (!due || rf_checkpoint_save(worker, checkpoint));
-    pthread_mutex_unlock(&worker->crew->lock);
+    pthread_mutex_unlock(&worker->pool->lock);
     return good;
 }
 
@@ -96,32 +96,32 @@ static bool is_own(const struct rf_backup_options *options, json_t *table, size_
 
 static bool back_up_slice(struct rf_worker *worker, void *user, size_t i)
 {
-    struct creation     *creation = user;
-    size_t               n_owners = json_array_size(json_object_get(creation->inventory, "owners"));
-    struct rf_slice_task task = {.table = json_array_get(creation->tables, i / creation->n_slices),
-                                 .partition = (uint32_t)(i % creation->n_slices),
-                                 .inventory = creation->first,
-                                 .objects = &creation->objects,
-                                 .save = save_slice,
-                                 .user = creation};
-    if (creation->only_share && !is_own(worker->crew->options, task.table, task.partition)) {
+    struct creation *creation = user;
+    size_t           n_owners = json_array_size(json_object_get(creation->inventory, "owners"));
+    struct rf_backup_task task = {.table = json_array_get(creation->tables, i / creation->n_slices),
+                                  .partition = (uint32_t)(i % creation->n_slices),
+                                  .inventory = creation->first,
+                                  .objects = &creation->objects,
+                                  .save = save_slice,
+                                  .user = creation};
+    if (creation->only_share && !is_own(worker->pool->options, task.table, task.partition)) {
         return true;
     }
     task.copies = rf_member_u64(task.table, "copies");
     task.copies = task.copies < n_owners ? task.copies : n_owners;
-    pthread_mutex_lock(&worker->crew->lock);
+    pthread_mutex_lock(&worker->pool->lock);
     task.state = rf_checkpoint_get(creation->checkpoint, task.table, task.partition);
-    pthread_mutex_unlock(&worker->crew->lock);
-    return rf_slice_back_up(worker, &task);
+    pthread_mutex_unlock(&worker->pool->lock);
+    return rf_back_up_slice(worker, &task);
 }
 
 static bool read_tables(struct rf_worker *worker, struct creation *creation)
 {
     size_t   n = json_array_size(creation->tables) * creation->n_slices;
-    uint64_t shares = creation->only_share ? (uint64_t)worker->crew->options->shares : 1;
-    atomic_store(&worker->crew->total, n * RF_SLICE_STEPS / shares);
+    uint64_t shares = creation->only_share ? (uint64_t)worker->pool->options->shares : 1;
+    atomic_store(&worker->pool->total, n * RF_SLICE_STEPS / shares);
     return list_objects(worker, creation) &&
-           rf_crew_run(worker, "backing up", n, back_up_slice, creation);
+           rf_pool_run(worker, "backing up", n, back_up_slice, creation);
 }
 
 /* Reads the definitions after the rows: one from before might have a shorter max_ttl than some of them. Then backs up tables that
@@ -129,7 +129,7 @@ static bool read_tables(struct rf_worker *worker, struct creation *creation)
 static bool catch_up(struct rf_worker *worker, struct creation *creation)
 {
     creation->only_share = false;
-    if (worker->crew->options->shares != 1 && !read_tables(worker, creation)) {
+    if (worker->pool->options->shares != 1 && !read_tables(worker, creation)) {
         return false;
     }
     for (int pass = 0;; pass++) {
@@ -159,7 +159,7 @@ static bool check_tables(struct rf_worker *worker, const struct creation *creati
         const char *name = rf_cli_text(table, "name");
         json_t     *now = rf_find_named(json_object_get(creation->inventory, "tables"), name);
         if (rf_find_named(creation->tables, name) != NULL ||
-            !rf_selection_has(worker->crew->options, table)) {
+            !rf_selection_has(worker->pool->options, table)) {
             continue;
         }
         if (json_is_true(json_object_get(now, "restoring"))) {
@@ -208,8 +208,8 @@ static json_t *describe_table(const struct creation *creation, size_t t, struct 
     json_t       *slices = json_array();
     struct totals before = *all;
     for (size_t s = 0; s < creation->n_slices; s++) {
-        const struct totals  *totals = &creation->totals[t * creation->n_slices + s];
-        struct rf_slice_state state = rf_checkpoint_get(creation->checkpoint, table, s);
+        const struct totals   *totals = &creation->totals[t * creation->n_slices + s];
+        struct rf_backup_slice state = rf_checkpoint_get(creation->checkpoint, table, s);
         json_t *slice = json_pack("{sosIsI}", "index", rf_ref_to_json(&state.index), "units",
                                   (json_int_t)totals->units, "age", (json_int_t)state.age);
         if (json_array_append_new(slices, slice) != 0) {
@@ -252,7 +252,7 @@ static bool store_catalog(struct rf_worker *worker, const struct creation *creat
 /* A reader of format 1 would take a backup of some tables for a whole one, and prune those before it. */
 static bool add_scope(struct rf_worker *worker, const json_t *checkpoint, json_t *manifest)
 {
-    const struct rf_backup_options *options = worker->crew->options;
+    const struct rf_backup_options *options = worker->pool->options;
     int                             format =
         options->tables.n + options->excluded.n != 0 ? RF_BACKUP_FORMAT : worker->repository.format;
     json_t *scope =
@@ -272,7 +272,7 @@ static json_t *write_manifest(struct rf_worker *worker, struct creation *creatio
     creation->totals = RF_NEW_ARRAY(struct totals, n + 1);
     if (!(creation->totals != NULL || RF_FAIL(worker->why, RF_WHY_NO_MEMORY)) ||
         !list_objects(worker, creation) ||
-        !rf_crew_run(worker, "checking", n, check_slice, creation) ||
+        !rf_pool_run(worker, "checking", n, check_slice, creation) ||
         !store_catalog(worker, creation, &all, &catalog)) {
         return NULL;
     }
@@ -334,17 +334,17 @@ static bool write_metrics(struct rf_worker *worker, json_t *manifest, const char
 }
 
 /* @param document a manifest, or the checkpoint of a share that is not the last one */
-static void report(const struct rf_crew *crew, json_t *document, bool finished)
+static void report(const struct rf_pool *pool, json_t *document, bool finished)
 {
     char bytes[32], uploaded[32];
-    if (crew->cli->json) {
+    if (pool->cli->json) {
         json_t *summary = rf_manifest_summary(document);
         json_object_set_new(summary, "state", json_string(finished ? "finished" : "unfinished"));
         (void)rf_cli_print_json(summary);
     } else if (!finished) {
         printf(
             "share %ld/%ld of the backup %s is done; the last share to end finishes the backup\n",
-            crew->options->share, crew->options->shares, rf_cli_text(document, "name"));
+            pool->options->share, pool->options->shares, rf_cli_text(document, "name"));
     } else {
         unsigned long long items = rf_member_u64(document, "items"),
                            tables = rf_member_u64(document, "tables");
@@ -358,10 +358,10 @@ static void report(const struct rf_crew *crew, json_t *document, bool finished)
 /* @param ret_manifest stays NULL while other shares have not ended */
 static bool back_up(struct rf_worker *worker, struct creation *creation, json_t **ret_manifest)
 {
-    struct rf_crew *crew = worker->crew;
-    bool            last = crew->options->shares == 1;
-    for (uint32_t i = 0; i < crew->n_workers; i++) {
-        rf_owner_of(rf_cli_text(creation->checkpoint, "name"), crew->workers[i].repository.owner);
+    struct rf_pool *pool = worker->pool;
+    bool            last = pool->options->shares == 1;
+    for (uint32_t i = 0; i < pool->n_workers; i++) {
+        rf_owner_of(rf_cli_text(creation->checkpoint, "name"), pool->workers[i].repository.owner);
     }
     if (!choose_tables(worker, creation, ALL_TABLES) || !read_tables(worker, creation)) {
         return false;
@@ -390,7 +390,7 @@ static void suspend(struct rf_worker *worker, json_t *checkpoint)
 
 static bool conclude(struct rf_worker *worker, json_t *checkpoint, json_t *manifest)
 {
-    const struct rf_backup_options *options = worker->crew->options;
+    const struct rf_backup_options *options = worker->pool->options;
     if (manifest != NULL && !rf_checkpoint_remove(worker, checkpoint)) {
         rf_notice("%s", worker->why); /* a prune removes it */
     }
@@ -398,7 +398,7 @@ static bool conclude(struct rf_worker *worker, json_t *checkpoint, json_t *manif
         !write_metrics(worker, manifest, options->metrics_file)) {
         return false;
     }
-    report(worker->crew, manifest != NULL ? manifest : checkpoint, manifest != NULL);
+    report(worker->pool, manifest != NULL ? manifest : checkpoint, manifest != NULL);
     return true;
 }
 
@@ -409,7 +409,7 @@ bool rf_backup_create(struct rf_worker *worker)
     creation.inventory = json_incref(creation.first);
     creation.n_slices = rf_member_u64(creation.first, "partitions");
     if (creation.first != NULL &&
-        rf_selection_check(worker->crew->options, creation.first, worker->why)) {
+        rf_selection_check(worker->pool->options, creation.first, worker->why)) {
         creation.checkpoint = rf_checkpoint_begin(worker, creation.first);
     }
     bool good = creation.checkpoint != NULL && back_up(worker, &creation, &manifest);

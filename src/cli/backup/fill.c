@@ -46,9 +46,9 @@ static bool send_batch(struct batch *batch)
     bool    good = json_is_integer(json_object_get(answer, "stored"));
     if (good) {
         atomic_fetch_add(&batch->filling->expired, batch->n - rf_member_u64(answer, "stored"));
-        atomic_fetch_add(&worker->crew->items, batch->n);
-        atomic_fetch_add(&worker->crew->bytes, size);
-        atomic_fetch_add(&worker->crew->done, size);
+        atomic_fetch_add(&worker->pool->items, batch->n);
+        atomic_fetch_add(&worker->pool->bytes, size);
+        atomic_fetch_add(&worker->pool->done, size);
     } else if (answer != NULL) {
         rf_why_write(worker->why, "the answer of %s is not that of a node",
                      worker->client.http.address);
@@ -56,7 +56,7 @@ static bool send_batch(struct batch *batch)
     json_decref(answer);
     rf_buf_clear(&batch->rows);
     batch->n = 0;
-    return good && rf_crew_pace(worker, size * (uint64_t)batch->target->copies);
+    return good && rf_pool_pace(worker, size * (uint64_t)batch->target->copies);
 }
 
 static bool add_row(void *user, struct rf_slice row, char ret_why[RF_WHY])
@@ -75,13 +75,13 @@ static bool add_row(void *user, struct rf_slice row, char ret_why[RF_WHY])
 /* One worker at a time does it. A failure only costs work that is done twice, and a lasting one ends the restore later. */
 static void save_progress(struct rf_worker *worker, struct filling *filling)
 {
-    if (!rf_crew_time_to_save(worker->crew) || atomic_flag_test_and_set(&filling->saving)) {
+    if (!rf_pool_time_to_save(worker->pool) || atomic_flag_test_and_set(&filling->saving)) {
         return;
     }
     for (size_t t = 0; t < filling->n; t++) {
-        pthread_mutex_lock(&worker->crew->lock);
+        pthread_mutex_lock(&worker->pool->lock);
         bool unsaved = filling->targets[t].unsaved;
-        pthread_mutex_unlock(&worker->crew->lock);
+        pthread_mutex_unlock(&worker->pool->lock);
         if (unsaved) {
             (void)rf_target_save(worker, &filling->targets[t]);
         }
@@ -93,22 +93,22 @@ static bool fill_units(struct batch *batch, const struct rf_index *index, size_t
 {
     struct rf_worker *worker = batch->worker;
     uint32_t         *done = &batch->target->restoring.done[slice];
-    pthread_mutex_lock(&worker->crew->lock);
+    pthread_mutex_lock(&worker->pool->lock);
     uint32_t first = *done;
-    pthread_mutex_unlock(&worker->crew->lock);
+    pthread_mutex_unlock(&worker->pool->lock);
     for (uint32_t u = 0; u < index->n; u++) {
         if (u < first) {
-            atomic_fetch_add(&worker->crew->done, index->units[u].tally.bytes);
+            atomic_fetch_add(&worker->pool->done, index->units[u].tally.bytes);
             continue;
         }
         if (!rf_unit_read(&worker->repository, &index->units[u], add_row, batch, worker->why) ||
             !send_batch(batch)) {
             return false;
         }
-        pthread_mutex_lock(&worker->crew->lock);
+        pthread_mutex_lock(&worker->pool->lock);
         *done = *done > u ? *done : u + 1;
         batch->target->unsaved = true;
-        pthread_mutex_unlock(&worker->crew->lock);
+        pthread_mutex_unlock(&worker->pool->lock);
         save_progress(worker, batch->filling);
     }
     return true;
@@ -116,7 +116,7 @@ static bool fill_units(struct batch *batch, const struct rf_index *index, size_t
 
 static bool fill_slice(struct rf_worker *worker, void *user, size_t i)
 {
-    const struct rf_backup_options *options = worker->crew->options;
+    const struct rf_backup_options *options = worker->pool->options;
     struct filling                 *filling = user;
     struct batch                    batch = {
                            .worker = worker, .filling = filling, .target = &filling->targets[i / filling->n_slices]};
@@ -134,16 +134,16 @@ static bool fill_slice(struct rf_worker *worker, void *user, size_t i)
 
 bool rf_fill(struct rf_worker *worker, struct rf_target *targets, size_t n, uint64_t *ret_expired)
 {
-    struct rf_crew *crew = worker->crew;
+    struct rf_pool *pool = worker->pool;
     struct filling  filling = {.targets = targets, .n = n, .saving = ATOMIC_FLAG_INIT};
     filling.n_slices = n == 0 ? 0 : targets[0].restoring.n_slices;
-    atomic_store(&crew->items, 0);
-    atomic_store(&crew->bytes, 0);
+    atomic_store(&pool->items, 0);
+    atomic_store(&pool->bytes, 0);
     for (size_t t = 0; t < n; t++) {
-        atomic_fetch_add(&crew->total, rf_member_u64(targets[t].table, "bytes") /
-                                           (uint64_t)crew->options->shares);
+        atomic_fetch_add(&pool->total, rf_member_u64(targets[t].table, "bytes") /
+                                           (uint64_t)pool->options->shares);
     }
-    bool good = rf_crew_run(worker, "restoring", n * filling.n_slices, fill_slice, &filling);
+    bool good = rf_pool_run(worker, "restoring", n * filling.n_slices, fill_slice, &filling);
     *ret_expired = atomic_load(&filling.expired);
     return good;
 }

@@ -1,5 +1,5 @@
 /* The command backup ls. */
-#include "cli/backup/crew.h"
+#include "cli/backup/pool.h"
 #include "cli/backup/manifest.h"
 #include "cli/backup/operations.h"
 #include "cli/term/output.h"
@@ -91,7 +91,7 @@ static bool show(struct rf_worker *worker, const struct rf_documents *manifests,
             json_array_append_new(unfinished, rf_manifest_summary(json_array_get(checkpoints, i)));
         }
     }
-    if (worker->crew->cli->json) {
+    if (worker->pool->cli->json) {
         (void)rf_cli_print_json(json_pack("{sOsOsO}", "backups", backups, "unfinished", unfinished,
                                           "problems", problems));
     } else {

@@ -1,8 +1,8 @@
-/* What the commands backup … do once the repository is open. Each is for rf_crew_command. */
+/* What the commands backup … do once the repository is open. Each is for rf_pool_command. */
 #ifndef RF_CLI_BACKUP_OPERATIONS_H
 #define RF_CLI_BACKUP_OPERATIONS_H
 
-#include "cli/backup/crew.h"
+#include "cli/backup/pool.h"
 
 bool rf_backup_create(struct rf_worker *worker);
 bool rf_backup_list(struct rf_worker *worker);

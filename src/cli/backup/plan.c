@@ -40,7 +40,7 @@ static void find_interrupted(const struct rf_backup_options *options, const json
 
 static bool choose_backup(struct rf_worker *worker, struct rf_restore_plan *plan)
 {
-    const struct rf_backup_options *options = worker->crew->options;
+    const struct rf_backup_options *options = worker->pool->options;
     char                            interrupted[64] = "";
     if (options->name == NULL && options->at_ms == RF_NOT_GIVEN) {
         find_interrupted(options, plan->inventory, interrupted);
@@ -79,10 +79,10 @@ static bool check_cluster(struct rf_worker *worker, const struct rf_restore_plan
                 rf_cli_text(owner, "name"));
         }
     }
-    if (worker->crew->options->copies > (long)json_array_size(owners)) {
+    if (worker->pool->options->copies > (long)json_array_size(owners)) {
         return RF_FAIL(worker->why,
                        "--copies %ld needs so many nodes with data, and the cluster has %zu",
-                       worker->crew->options->copies, json_array_size(owners));
+                       worker->pool->options->copies, json_array_size(owners));
     }
     rf_spelling_write_instant((int64_t)now_ms, now);
     rf_spelling_write_instant((int64_t)ended_ms, ended);
@@ -141,7 +141,7 @@ static bool take_definition(struct rf_worker *worker, struct rf_target *target, 
 static bool add_target(struct rf_worker *worker, struct rf_restore_plan *plan, json_t *table,
                        json_t *given)
 {
-    const struct rf_backup_options *options = worker->crew->options;
+    const struct rf_backup_options *options = worker->pool->options;
     struct rf_target               *target = &plan->targets[plan->n_targets++];
     int64_t n_owners = (int64_t)json_array_size(json_object_get(plan->inventory, "owners"));
     target->table = table;
@@ -165,7 +165,7 @@ static bool add_target(struct rf_worker *worker, struct rf_restore_plan *plan, j
 
 static bool add_targets(struct rf_worker *worker, struct rf_restore_plan *plan)
 {
-    const struct rf_backup_options *options = worker->crew->options;
+    const struct rf_backup_options *options = worker->pool->options;
     json_t                         *tables = json_object_get(plan->catalog, "tables");
     json_t                         *given = options->definition == NULL
                                                 ? json_object()
@@ -230,7 +230,7 @@ static bool check_name(struct rf_worker *worker, const struct rf_restore_plan *p
         return rf_fail_for_table(worker, target->name);
     }
     *ret_loses = *ret_loses || !empty;
-    if (empty || worker->crew->options->replace) {
+    if (empty || worker->pool->options->replace) {
         return true;
     }
     return target->state == RF_TARGET_STRANGER
@@ -277,7 +277,7 @@ static bool check_objects(struct rf_worker *worker, const struct rf_restore_plan
     good = good &&
            (every_byte ? rf_verify_tables(worker, tables)
                        : rf_objects_list(&worker->repository, &presence.objects, worker->why) &&
-                             rf_crew_run(worker, "checking", n, check_slice, &presence));
+                             rf_pool_run(worker, "checking", n, check_slice, &presence));
     rf_id_set_fini(&presence.objects);
     json_decref(tables);
     return good;
@@ -302,7 +302,7 @@ static void tell_of_changes(const struct rf_backup_options *options, const struc
 
 static bool check_targets(struct rf_worker *worker, const struct rf_restore_plan *plan)
 {
-    const struct rf_backup_options *options = worker->crew->options;
+    const struct rf_backup_options *options = worker->pool->options;
     bool                            loses = false;
     for (size_t t = 0; t < plan->n_targets; t++) {
         struct rf_target *target = &plan->targets[t];
@@ -311,7 +311,7 @@ static bool check_targets(struct rf_worker *worker, const struct rf_restore_plan
             return false;
         }
     }
-    if (loses && !rf_cli_confirm(worker->crew->cli,
+    if (loses && !rf_cli_confirm(worker->pool->cli,
                                  "Drop %s%s and replace the data with that of the backup %s",
                                  plan->whole ? "the tables of the same names" : "the table ",
                                  plan->whole ? "" : plan->targets[0].name,
@@ -327,7 +327,7 @@ static bool check_targets(struct rf_worker *worker, const struct rf_restore_plan
 bool rf_restore_plan(struct rf_worker *worker, struct rf_restore_plan *ret_plan)
 {
     *ret_plan = (struct rf_restore_plan){.inventory = rf_ask_connect(worker),
-                                         .whole = worker->crew->options->table == NULL};
+                                         .whole = worker->pool->options->table == NULL};
     if (ret_plan->inventory == NULL || !choose_backup(worker, ret_plan) ||
         !check_cluster(worker, ret_plan) || !add_targets(worker, ret_plan)) {
         return false;

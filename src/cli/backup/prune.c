@@ -3,7 +3,7 @@
  * object of the first listing has a checkpoint or a manifest when these are listed, in this order. Later objects are left alone. */
 #include "base/hash.h"
 #include "base/hex.h"
-#include "cli/backup/crew.h"
+#include "cli/backup/pool.h"
 #include "cli/backup/index.h"
 #include "cli/backup/manifest.h"
 #include "cli/backup/operations.h"
@@ -73,7 +73,7 @@ static bool mark_index(struct rf_worker *worker, void *user, size_t i)
     struct rf_index index;
     bool            good =
         rf_index_load(&worker->repository, rf_refs_at(&pruning->indexes, i), &index, worker->why);
-    pthread_mutex_lock(&worker->crew->lock);
+    pthread_mutex_lock(&worker->pool->lock);
     for (size_t u = 0; good && u < index.n; u++) {
         const struct rf_ref *ref = NULL;
         for (size_t o = 0; good && (ref = rf_unit_object(&index.units[u], o)) != NULL; o++) {
@@ -81,7 +81,7 @@ static bool mark_index(struct rf_worker *worker, void *user, size_t i)
                    RF_FAIL(worker->why, RF_WHY_NO_MEMORY);
         }
     }
-    pthread_mutex_unlock(&worker->crew->lock);
+    pthread_mutex_unlock(&worker->pool->lock);
     rf_index_fini(&index);
     return good;
 }
@@ -167,7 +167,7 @@ static bool mark(struct pruning *pruning, const json_t *manifests, const json_t 
         rf_checkpoint_name(checkpoint, name);
         good = stays ? keep_unfinished(pruning, checkpoint) : doom(pruning, name);
     }
-    return good && rf_crew_run(pruning->worker, "reading indexes", rf_refs_count(&pruning->indexes),
+    return good && rf_pool_run(pruning->worker, "reading indexes", rf_refs_count(&pruning->indexes),
                                mark_index, pruning);
 }
 
@@ -216,7 +216,7 @@ static bool mark_all(struct pruning *pruning)
 static bool delete_name(struct rf_worker *worker, const char *name)
 {
     struct rf_bucket *bucket = worker->repository.bucket;
-    return worker->crew->options->dry_run || bucket->ops->remove(bucket, name, worker->why);
+    return worker->pool->options->dry_run || bucket->ops->remove(bucket, name, worker->why);
 }
 
 static bool delete_object(struct rf_worker *worker, void *user, size_t i)
@@ -228,7 +228,7 @@ static bool delete_object(struct rf_worker *worker, void *user, size_t i)
 static bool delete_garbage(struct pruning *pruning)
 {
     bool good = (!pruning->garbage.failed || RF_FAIL(pruning->worker->why, RF_WHY_NO_MEMORY)) &&
-                rf_crew_run(pruning->worker, "deleting", pruning->garbage.size / RF_OBJECT_NAME,
+                rf_pool_run(pruning->worker, "deleting", pruning->garbage.size / RF_OBJECT_NAME,
                             delete_object, pruning);
     rf_buf_clear(&pruning->garbage);
     return good;
@@ -268,9 +268,9 @@ static bool sweep(struct pruning *pruning)
 
 static void report(const struct pruning *pruning)
 {
-    const struct rf_backup_options *options = pruning->worker->crew->options;
+    const struct rf_backup_options *options = pruning->worker->pool->options;
     char                            size[32];
-    if (pruning->worker->crew->cli->json) {
+    if (pruning->worker->pool->cli->json) {
         (void)rf_cli_print_json(json_pack("{sOsOsIsIsb}", "removed", pruning->removed, "kept",
                                           pruning->kept, "objects", (json_int_t)pruning->n_objects,
                                           "freed_bytes", (json_int_t)pruning->bytes, "dry_run",

@@ -22,7 +22,7 @@ static bool for_each_target(struct rf_worker *worker, const struct rf_restore_pl
 
 static bool begin(struct rf_worker *worker, struct rf_target *target)
 {
-    return rf_crew_goes_on(worker) &&
+    return rf_pool_goes_on(worker) &&
            rf_target_begin(worker, target,
                            target->state == RF_TARGET_OPEN || target->state == RF_TARGET_STRANGER);
 }
@@ -61,7 +61,7 @@ static bool fill(struct rf_worker *worker, const struct rf_restore_plan *plan,
     }
     if (!rf_fill(worker, plan->targets, plan->n_targets, ret_expired) ||
         !for_each_target(worker, plan, rf_target_save) ||
-        (worker->crew->options->shares != 1 && !for_each_target(worker, plan, rf_target_save))) {
+        (worker->pool->options->shares != 1 && !for_each_target(worker, plan, rf_target_save))) {
         return false;
     }
     for (size_t t = 0; t < plan->n_targets; t++) {
@@ -69,7 +69,7 @@ static bool fill(struct rf_worker *worker, const struct rf_restore_plan *plan,
         *ret_complete = *ret_complete && (target->state == RF_TARGET_OPEN ||
                                           rf_restoring_is_complete(&target->restoring));
     }
-    return *ret_complete || worker->crew->options->shares != 1 ||
+    return *ret_complete || worker->pool->options->shares != 1 ||
            RF_FAIL(worker->why,
                    "the catalog of the backup counts other units than its indexes have");
 }
@@ -136,7 +136,7 @@ static void hold_backup(struct rf_worker *worker, const struct rf_restore_plan *
 
 static bool carry_out(struct rf_worker *worker, const struct rf_restore_plan *plan)
 {
-    const struct rf_backup_options *options = worker->crew->options;
+    const struct rf_backup_options *options = worker->pool->options;
     json_t                         *report = describe(plan);
     json_t                         *backup = json_object_get(report, "backup");
     uint64_t                        expired = 0;
@@ -155,7 +155,7 @@ static bool carry_out(struct rf_worker *worker, const struct rf_restore_plan *pl
     json_object_set_new(report, "state", json_string(complete ? "finished" : "unfinished"));
     if (!good) {
         suspend(worker, plan);
-    } else if (worker->crew->cli->json) {
+    } else if (worker->pool->cli->json) {
         (void)rf_cli_print_json(json_incref(report));
     } else {
         print(options, report, complete);

@@ -77,7 +77,7 @@ static bool visit(struct walk *walk, json_t *manifest)
 
 static bool keep_last(struct rf_worker *worker, const json_t *of_cluster, json_t *kept)
 {
-    long        n = worker->crew->options->keep_last;
+    long        n = worker->pool->options->keep_last;
     struct walk walk = {worker, kept, .n_wanted = n == 0 ? 1 : (uint64_t)n,
                         .counts = json_object()};
     bool        good = true;
@@ -99,7 +99,7 @@ static bool add_to_cluster(json_t *clusters, json_t *manifest)
 
 bool rf_retention_choose(struct rf_worker *worker, const json_t *manifests, json_t *kept)
 {
-    int64_t     keep_ms = worker->crew->options->keep_ms;
+    int64_t     keep_ms = worker->pool->options->keep_ms;
     uint64_t    now_ms = rf_clock_now().wall_ms;
     json_t     *clusters = json_object(), *of_cluster = NULL;
     const char *id = NULL;

@@ -2,7 +2,7 @@
 #ifndef RF_CLI_BACKUP_RETENTION_H
 #define RF_CLI_BACKUP_RETENTION_H
 
-#include "cli/backup/crew.h"
+#include "cli/backup/pool.h"
 
 /* Adds a member to `kept` for each backup that stays: its name, and the reason if the options do not explain it, or else "". It may add
  * names that no backup has. @param manifests the oldest first */

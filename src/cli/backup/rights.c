@@ -154,7 +154,7 @@ bool rf_rights_restore(struct rf_worker *worker, const json_t *catalog, json_t *
         json_object_set_new(report, "tokens", tokens);
         json_decref(inventory);
         if (good || worker->client.result.status != 409 || tries == TRIES ||
-            !rf_crew_sleep(worker, rf_rng_below(&worker->rng, 1000000))) {
+            !rf_pool_sleep(worker, rf_rng_below(&worker->rng, 1000000))) {
             return good;
         }
     }

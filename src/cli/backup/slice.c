@@ -19,16 +19,16 @@
 
 /* A unit that is being read. */
 struct reading {
-    struct rf_worker     *worker;
-    struct rf_slice_task *task;
-    struct rf_unit        unit;
-    bool                  fresh;                   /* it builds on no earlier one */
-    struct rf_unit        base;                    /* a copy of the earlier one */
-    struct rf_names       known;                   /* of the earlier one */
-    struct rf_buf         came;                    /* names */
-    struct rf_buf         piece;                   /* their rows that are not stored yet */
-    uint64_t              token;                   /* the next page begins here, … */
-    char                  key[2 * RF_KEY_MAX + 1]; /* … behind this key, in hex */
+    struct rf_worker      *worker;
+    struct rf_backup_task *task;
+    struct rf_unit         unit;
+    bool                   fresh;                   /* it builds on no earlier one */
+    struct rf_unit         base;                    /* a copy of the earlier one */
+    struct rf_names        known;                   /* of the earlier one */
+    struct rf_buf          came;                    /* names */
+    struct rf_buf          piece;                   /* their rows that are not stored yet */
+    uint64_t               token;                   /* the next page begins here, … */
+    char                   key[2 * RF_KEY_MAX + 1]; /* … behind this key, in hex */
 };
 
 /* ---- A unit --------------------------------------------------------------------------------- */
@@ -123,7 +123,7 @@ static uint64_t steps_up_to(uint64_t token)
 
 static bool read_pages(struct reading *reading)
 {
-    struct rf_crew    *crew = reading->worker->crew;
+    struct rf_pool    *pool = reading->worker->pool;
     struct rf_row_page page = {.more = true};
     while (page.more) {
         uint64_t n_before = reading->unit.tally.rows;
@@ -131,15 +131,15 @@ static bool read_pages(struct reading *reading)
             return false;
         }
         uint64_t reached = page.more ? page.token : reading->unit.last;
-        atomic_fetch_add(&crew->done, steps_up_to(reached) - steps_up_to(reading->token));
-        atomic_fetch_add(&crew->items, reading->unit.tally.rows - n_before);
-        atomic_fetch_add(&crew->bytes, page.rows.size);
+        atomic_fetch_add(&pool->done, steps_up_to(reached) - steps_up_to(reading->token));
+        atomic_fetch_add(&pool->items, reading->unit.tally.rows - n_before);
+        atomic_fetch_add(&pool->bytes, page.rows.size);
         reading->token = reached;
         rf_hex_write(page.key.data, page.key.size, reading->key);
         if (is_full(reading)) {
             reading->unit.last = reached; /* the next page has the rest of this token */
         }
-        if (!rf_crew_pace(reading->worker, page.rows.size * reading->task->copies)) {
+        if (!rf_pool_pace(reading->worker, page.rows.size * reading->task->copies)) {
             return false;
         }
     }
@@ -200,12 +200,12 @@ static bool read_unit(struct reading *reading)
 /* ---- The slice ------------------------------------------------------------------------------ */
 
 struct walk {
-    struct rf_worker     *worker;
-    struct rf_slice_task *task;
-    struct rf_index       old, new;
-    size_t                at; /* the next unit of `old` */
-    bool                  changed;
-    bool                  has_groups;
+    struct rf_worker      *worker;
+    struct rf_backup_task *task;
+    struct rf_index        old, new;
+    size_t                 at; /* the next unit of `old` */
+    bool                   changed;
+    bool                   has_groups;
 };
 
 static bool has_groups(json_t *table)
@@ -235,7 +235,7 @@ static bool is_wasteful(const struct walk *walk, const struct rf_unit *unit)
     return unit->held > (walk->task->state.age % RENEWAL == 0 ? 1 : 2) * unit->tally.bytes;
 }
 
-static bool is_worn(const struct walk *walk, const struct rf_unit *unit)
+static bool needs_full_copy(const struct walk *walk, const struct rf_unit *unit)
 {
     return unit->tally.rows == 0 || rf_refs_count(&unit->changes) > CHANGES_MAX ||
            is_wasteful(walk, unit) || has_grown(walk, unit) ||
@@ -258,7 +258,7 @@ static void begin_unit(struct walk *walk, struct reading *reading)
     const struct rf_index *old = &walk->old;
     size_t                 at = walk->at;
     bool aligned = at < old->n && (at == 0 ? 0 : old->units[at - 1].last + 1) == reading->token;
-    if (aligned && !is_worn(walk, &old->units[at])) {
+    if (aligned && !needs_full_copy(walk, &old->units[at])) {
         const struct rf_unit *base = &old->units[at];
         reading->known.keeps_origins = true;
         if (rf_names_load(&walk->worker->repository, base, &reading->known, walk->worker->why)) {
@@ -271,7 +271,7 @@ static void begin_unit(struct walk *walk, struct reading *reading)
         rf_notice("%s; its rows are stored again", walk->worker->why);
         rf_names_fini(&reading->known);
     }
-    while (at + 1 < old->n && is_worn(walk, &old->units[at + 1])) {
+    while (at + 1 < old->n && needs_full_copy(walk, &old->units[at + 1])) {
         at++;
     }
     reading->fresh = true;
@@ -287,9 +287,9 @@ static bool add_unit(struct walk *walk)
     size_t   n_changes = rf_refs_count(&reading.base.changes);
     bool     good = read_unit(&reading);
     if (good && is_wasteful(walk, &reading.unit)) { /* only the reading has shown that */
-        atomic_fetch_sub(&walk->worker->crew->done,
+        atomic_fetch_sub(&walk->worker->pool->done,
                          steps_up_to(reading.token) - steps_up_to(next_token(walk)));
-        atomic_fetch_sub(&walk->worker->crew->items, reading.unit.tally.rows);
+        atomic_fetch_sub(&walk->worker->pool->items, reading.unit.tally.rows);
         rf_unit_fini(&reading.unit);
         reading = (struct reading){walk->worker, walk->task, .unit.last = last, .fresh = true,
                                    .token = next_token(walk)};
@@ -309,7 +309,7 @@ static bool add_unit(struct walk *walk)
 
 static bool save(struct walk *walk)
 {
-    struct rf_slice_state *state = &walk->task->state;
+    struct rf_backup_slice *state = &walk->task->state;
     if (walk->changed && !rf_index_store(&walk->worker->repository, &walk->new, &walk->old,
                                          walk->at, &state->index, walk->worker->why)) {
         return false;
@@ -323,7 +323,7 @@ static bool save(struct walk *walk)
 /* Takes over the units that an earlier run of this backup has read, as far as their objects are still there. */
 static bool resume(struct walk *walk)
 {
-    const struct rf_slice_state *state = &walk->task->state;
+    const struct rf_backup_slice *state = &walk->task->state;
     if (!rf_index_load(&walk->worker->repository, &state->index, &walk->old, walk->worker->why)) {
         rf_notice("%s; its rows are stored again", walk->worker->why);
         rf_index_fini(&walk->old);
@@ -340,12 +340,12 @@ static bool resume(struct walk *walk)
         }
         unit->last = last; /* begin_unit looks where the next one begins */
     }
-    atomic_fetch_add(&walk->worker->crew->done,
+    atomic_fetch_add(&walk->worker->pool->done,
                      is_over(walk) ? RF_SLICE_STEPS : steps_up_to(next_token(walk)));
     return true;
 }
 
-bool rf_slice_back_up(struct rf_worker *worker, struct rf_slice_task *task)
+bool rf_back_up_slice(struct rf_worker *worker, struct rf_backup_task *task)
 {
     struct walk walk = {.worker = worker, .task = task, .has_groups = has_groups(task->table)};
     uint64_t    saved_us = rf_clock_now().mono_us;

@@ -118,13 +118,13 @@ bool rf_target_is_empty(struct rf_worker *worker, struct rf_target *target, bool
 static bool may_try_again(struct rf_worker *worker, uint32_t tries)
 {
     return (worker->client.result.status == 409 || worker->client.result.status == 412) &&
-           tries < TRIES && rf_crew_sleep(worker, rf_backoff_us(tries, 0, PAUSE_MAX_US));
+           tries < TRIES && rf_pool_sleep(worker, rf_backoff_us(tries, 0, PAUSE_MAX_US));
 }
 
 /* Without --replace the plan has found the table empty, but clients may have come since. */
 static bool drop(struct rf_worker *worker, struct rf_target *target)
 {
-    bool empty = worker->crew->options->replace;
+    bool empty = worker->pool->options->replace;
     if (!empty && !rf_target_is_empty(worker, target, &empty)) {
         return false;
     }
@@ -141,7 +141,7 @@ bool rf_target_begin(struct rf_worker *worker, struct rf_target *target, bool re
     uint64_t in_the_way = replaces ? target->incarnation : 0;
     /* Shares that begin together take turns. One that drops the new table of another makes that one fail. */
     if (replaces &&
-        !rf_crew_sleep(worker, (uint64_t)(worker->crew->options->share - 1) * TURN_US)) {
+        !rf_pool_sleep(worker, (uint64_t)(worker->pool->options->share - 1) * TURN_US)) {
         return false;
     }
     for (uint32_t tries = 1; rf_target_look(worker, target); tries++) {
@@ -180,14 +180,14 @@ static bool join(struct rf_worker *worker, struct rf_target *target)
 {
     bool more = strcmp(target->restoring.tables, target->present.tables) != 0;
     memcpy(target->present.tables, target->restoring.tables, sizeof(target->present.tables));
-    pthread_mutex_lock(&worker->crew->lock);
+    pthread_mutex_lock(&worker->pool->lock);
     for (uint32_t s = 0; s < target->restoring.n_slices; s++) {
         uint32_t *own = &target->restoring.done[s], *present = &target->present.done[s];
         more = more || *own > *present;
         *own = *present = *own > *present ? *own : *present;
     }
     target->unsaved = false;
-    pthread_mutex_unlock(&worker->crew->lock);
+    pthread_mutex_unlock(&worker->pool->lock);
     return more;
 }
 

@@ -3,7 +3,7 @@
 #ifndef RF_CLI_BACKUP_TARGET_H
 #define RF_CLI_BACKUP_TARGET_H
 
-#include "cli/backup/crew.h"
+#include "cli/backup/pool.h"
 #include "cli/backup/definition.h"
 
 enum rf_target_state {
@@ -18,7 +18,7 @@ struct rf_target {
     char                 name[64];
     struct rf_definition definition;
     int64_t              copies;
-    struct rf_restoring  restoring; /* during a run, `done` is under the crew's lock */
+    struct rf_restoring  restoring; /* during a run, `done` is under the pool's lock */
     bool                 unsaved;   /* the cluster does not know all of `done` */
     /* As rf_target_look has found it: */
     enum rf_target_state state;

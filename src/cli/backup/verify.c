@@ -19,7 +19,7 @@ static bool note_problem(struct rf_worker *worker, struct verification *verifica
     if (worker->repository.bucket->unavailable) {
         return false;
     }
-    pthread_mutex_lock(&worker->crew->lock);
+    pthread_mutex_lock(&worker->pool->lock);
     for (size_t i = 0; i < json_array_size(verification->problems) && !known; i++) {
         known =
             strcmp(json_string_value(json_array_get(verification->problems, i)), worker->why) == 0;
@@ -28,7 +28,7 @@ static bool note_problem(struct rf_worker *worker, struct verification *verifica
         json_array_append_new(verification->problems, json_string_nocheck(worker->why));
     }
     verification->damaged = true;
-    pthread_mutex_unlock(&worker->crew->lock);
+    pthread_mutex_unlock(&worker->pool->lock);
     return true;
 }
 
@@ -36,10 +36,10 @@ static bool count_row(void *user, struct rf_slice row, char ret_why[RF_WHY])
 {
     struct rf_worker *worker = user;
     (void)ret_why; /* it is the worker's */
-    atomic_fetch_add(&worker->crew->items, 1);
-    atomic_fetch_add(&worker->crew->bytes, row.size);
-    atomic_fetch_add(&worker->crew->done, row.size);
-    return rf_crew_goes_on(worker);
+    atomic_fetch_add(&worker->pool->items, 1);
+    atomic_fetch_add(&worker->pool->bytes, row.size);
+    atomic_fetch_add(&worker->pool->done, row.size);
+    return rf_pool_goes_on(worker);
 }
 
 /* Backups share most of their objects, so a unit is read only if it has one that was not read yet. */
@@ -47,21 +47,21 @@ static bool verify_unit(struct rf_worker *worker, struct verification *verificat
                         const struct rf_unit *unit)
 {
     const struct rf_ref *ref = NULL;
-    pthread_mutex_lock(&worker->crew->lock);
+    pthread_mutex_lock(&worker->pool->lock);
     bool known = rf_unit_missing(unit, &verification->sound) == NULL;
-    pthread_mutex_unlock(&worker->crew->lock);
+    pthread_mutex_unlock(&worker->pool->lock);
     if (known) {
-        atomic_fetch_add(&worker->crew->done, unit->tally.bytes);
+        atomic_fetch_add(&worker->pool->done, unit->tally.bytes);
         return true;
     }
     if (!rf_unit_read(&worker->repository, unit, count_row, worker, worker->why)) {
         return false;
     }
-    pthread_mutex_lock(&worker->crew->lock);
+    pthread_mutex_lock(&worker->pool->lock);
     for (size_t i = 0; (ref = rf_unit_object(unit, i)) != NULL; i++) {
         (void)rf_id_set_add(&verification->sound, rf_ref_id(ref)); /* else it is read again */
     }
-    pthread_mutex_unlock(&worker->crew->lock);
+    pthread_mutex_unlock(&worker->pool->lock);
     return true;
 }
 
@@ -74,12 +74,12 @@ static bool verify_slice(struct rf_worker *worker, void *user, size_t i)
     struct rf_index index;
     bool loaded = rf_index_load_whole(&worker->repository, &ref, NULL, &index, worker->why);
     bool good = loaded || note_problem(worker, verification);
-    for (size_t u = 0; loaded && good && u < index.n && rf_crew_goes_on(worker); u++) {
+    for (size_t u = 0; loaded && good && u < index.n && rf_pool_goes_on(worker); u++) {
         good = verify_unit(worker, verification, &index.units[u]) ||
                note_problem(worker, verification);
     }
     rf_index_fini(&index);
-    return good && rf_crew_goes_on(worker);
+    return good && rf_pool_goes_on(worker);
 }
 
 /* False: it was interrupted, or the bucket is unavailable. */
@@ -89,9 +89,9 @@ static bool verify_tables(struct rf_worker *worker, struct verification *verific
     size_t n = json_array_size(tables) * rf_catalog_n_slices(json_array_get(tables, 0));
     verification->tables = tables;
     for (size_t t = 0; t < json_array_size(tables); t++) {
-        atomic_fetch_add(&worker->crew->total, rf_member_u64(json_array_get(tables, t), "bytes"));
+        atomic_fetch_add(&worker->pool->total, rf_member_u64(json_array_get(tables, t), "bytes"));
     }
-    return rf_crew_run(worker, "verifying", n, verify_slice, verification);
+    return rf_pool_run(worker, "verifying", n, verify_slice, verification);
 }
 
 bool rf_verify_tables(struct rf_worker *worker, json_t *tables)
@@ -133,7 +133,7 @@ static bool verify_backups(struct rf_worker *worker, struct verification *verifi
 
 static bool report(struct rf_worker *worker, json_t *results, json_t *problems)
 {
-    bool json = worker->crew->cli->json;
+    bool json = worker->pool->cli->json;
     if (json) {
         (void)rf_cli_print_json(json_pack("{sOsO}", "backups", results, "problems", problems));
     }
@@ -153,7 +153,7 @@ static bool report(struct rf_worker *worker, json_t *results, json_t *problems)
 
 static bool choose(struct rf_worker *worker, struct rf_documents *ret_manifests)
 {
-    const struct rf_backup_options *options = worker->crew->options;
+    const struct rf_backup_options *options = worker->pool->options;
     if (options->name != NULL || options->at_ms != RF_NOT_GIVEN) {
         json_t *chosen = rf_backup_choose(&worker->repository, options, NULL, worker->why);
         *ret_manifests =

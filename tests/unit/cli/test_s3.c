@@ -3,8 +3,8 @@
 
 #include <stdlib.h>
 
-#include "cli/backup/s3_signature.h"
-#include "cli/backup/s3_xml.h"
+#include "cli/backup/s3/s3_signature.h"
+#include "cli/backup/s3/s3_xml.h"
 
 static struct rf_s3_settings settings;
 static char                  why[RF_WHY];

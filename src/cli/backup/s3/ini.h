@@ -1,6 +1,6 @@
 /* The dialect of INI in which Amazon's tools keep their profiles. Other readers of INI take its nested keys for the rest of a value. */
-#ifndef RF_CLI_BACKUP_INI_H
-#define RF_CLI_BACKUP_INI_H
+#ifndef RF_CLI_BACKUP_S3_INI_H
+#define RF_CLI_BACKUP_S3_INI_H
 
 #include <jansson.h>
 

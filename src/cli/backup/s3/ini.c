@@ -1,4 +1,4 @@
-#include "cli/backup/ini.h"
+#include "cli/backup/s3/ini.h"
 
 #include <ctype.h>
 #include <errno.h>

@@ -3,7 +3,7 @@
 #include <stdatomic.h>
 
 #include "base/mem.h"
-#include "cli/backup/s3_credentials.h"
+#include "cli/backup/s3/s3_credentials.h"
 #include "cli/term/output.h"
 #include "cli/client/pause.h"
 

@@ -3,7 +3,7 @@
 #ifndef RF_CLI_BACKUP_S3_CREDENTIALS_H
 #define RF_CLI_BACKUP_S3_CREDENTIALS_H
 
-#include "cli/backup/s3_request.h"
+#include "cli/backup/s3/s3_request.h"
 
 /* Puts the present keys into the settings; fixed ones stay. False: there are none, and the outcome says whether another try may help. */
 bool rf_s3_credentials_get(struct rf_s3_settings *settings, struct rf_s3_outcome *ret_outcome);

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#include "cli/backup/s3_settings.h"
+#include "cli/backup/s3/s3_settings.h"
 
 #define PATH_SIZE 1024u
 #define WAY_OUT "run `eval \"$(aws configure export-credentials --format env)\"` first"

@@ -1,7 +1,7 @@
 /* The threads of a command. Each *worker* has its own connections to the repository and to the cluster. The main thread uses the first
  * worker between runs, and draws the progress during them. */
-#ifndef RF_CLI_BACKUP_CREW_H
-#define RF_CLI_BACKUP_CREW_H
+#ifndef RF_CLI_BACKUP_POOL_H
+#define RF_CLI_BACKUP_POOL_H
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -10,10 +10,10 @@
 #include "cli/backup/repository.h"
 #include "cli/term/output.h"
 
-struct rf_crew;
+struct rf_pool;
 
 struct rf_worker {
-    struct rf_crew       *crew;
+    struct rf_pool       *pool;
     struct rf_repository  repository;
     struct rf_node_client client;
     struct rf_rng         rng;
@@ -22,9 +22,9 @@ struct rf_worker {
 };
 
 /* Does task i. False: it has failed; see worker->why. */
-typedef bool rf_crew_task_fn(struct rf_worker *worker, void *user, size_t i);
+typedef bool rf_pool_task_fn(struct rf_worker *worker, void *user, size_t i);
 
-struct rf_crew {
+struct rf_pool {
     struct rf_cli                  *cli;
     const struct rf_backup_options *options;
     struct rf_worker               *workers;
@@ -36,34 +36,34 @@ struct rf_crew {
     _Atomic uint64_t done, total, items, bytes;
     atomic_bool      failed; /* a task of this run has */
 
-    /* Private to crew.c. */
+    /* Private to pool.c. */
     pthread_mutex_t  own_lock;
     pthread_cond_t   ended;
     uint32_t         n_running;
     uint64_t         rate, paced_us, saved_us;
     _Atomic size_t   next_task;
     size_t           n_tasks;
-    rf_crew_task_fn *task;
+    rf_pool_task_fn *task;
     void            *user;
     char             why[RF_WHY]; /* of the first failure of a run */
 };
 
 /* Opens the repository, runs `command` with the first worker, and prints why it fails. Returns the exit code. */
-int rf_crew_command(struct rf_cli *cli, const struct rf_backup_options *options,
+int rf_pool_command(struct rf_cli *cli, const struct rf_backup_options *options,
                     enum rf_opening opening, bool (*command)(struct rf_worker *worker));
 /* Does n tasks side by side. After a failure or a signal no further one begins; the sentence is then in `main_worker`.
- * @param label for the progress bar, which counts tasks unless crew->total is set */
-bool rf_crew_run(struct rf_worker *main_worker, const char *label, size_t n, rf_crew_task_fn *task,
+ * @param label for the progress bar, which counts tasks unless pool->total is set */
+bool rf_pool_run(struct rf_worker *main_worker, const char *label, size_t n, rf_pool_task_fn *task,
                  void *user);
 /* False when another task has failed or a signal has come. */
-bool rf_crew_goes_on(struct rf_worker *worker);
+bool rf_pool_goes_on(struct rf_worker *worker);
 /* False likewise. */
-bool rf_crew_sleep(struct rf_worker *worker, uint64_t us);
+bool rf_pool_sleep(struct rf_worker *worker, uint64_t us);
 /* Limits what all workers together make the cluster read or write, to --bandwidth for each node. */
-void rf_crew_set_pace(struct rf_crew *crew, size_t n_nodes);
-/* Waits as long as so many bytes take. False as rf_crew_goes_on. */
-bool rf_crew_pace(struct rf_worker *worker, uint64_t bytes);
+void rf_pool_set_pace(struct rf_pool *pool, size_t n_nodes);
+/* Waits as long as so many bytes take. False as rf_pool_goes_on. */
+bool rf_pool_pace(struct rf_worker *worker, uint64_t bytes);
 /* Should the caller save the progress now? That is after a tenth of the time so far, within a second and a minute. */
-bool rf_crew_time_to_save(struct rf_crew *crew);
+bool rf_pool_time_to_save(struct rf_pool *pool);
 
 #endif

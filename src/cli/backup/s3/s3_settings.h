@@ -4,7 +4,7 @@
 #define RF_CLI_BACKUP_S3_SETTINGS_H
 
 #include "cli/backup/bucket.h"
-#include "cli/backup/ini.h"
+#include "cli/backup/s3/ini.h"
 
 #define RF_S3_KEY_MAX 1024u /* bytes of an object's key */
 #define RF_S3_BUCKET_MAX 63u

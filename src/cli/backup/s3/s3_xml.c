@@ -1,4 +1,4 @@
-#include "cli/backup/s3_xml.h"
+#include "cli/backup/s3/s3_xml.h"
 
 #include <expat.h>
 #include <limits.h>

@@ -1,5 +1,5 @@
 /* What the errors of an S3 server mean: whether to try again, and what the user can do. */
-#include "cli/backup/s3_request.h"
+#include "cli/backup/s3/s3_request.h"
 
 #define FULL "The store is full, or a quota is used up"
 #define CLOCK "The clocks of this machine and of the server differ too much"

@@ -1,4 +1,4 @@
-#include "cli/backup/s3_credentials.h"
+#include "cli/backup/s3/s3_credentials.h"
 
 #include <errno.h>
 #include <pthread.h>

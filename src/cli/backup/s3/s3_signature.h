@@ -4,7 +4,7 @@
 
 #include <time.h>
 
-#include "cli/backup/s3_settings.h"
+#include "cli/backup/s3/s3_settings.h"
 
 /* Fills an empty buffer with the headers that sign a request, each with a newline. @param url in canonical form, with a path */
 void rf_s3_sign(const struct rf_s3_profile *profile, const char *method, const char *url,

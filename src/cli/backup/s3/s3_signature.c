@@ -1,4 +1,4 @@
-#include "cli/backup/s3_signature.h"
+#include "cli/backup/s3/s3_signature.h"
 
 #include "base/hex.h"
 #include "cli/backup/cipher.h"

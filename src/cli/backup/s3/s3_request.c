@@ -1,11 +1,11 @@
-#include "cli/backup/s3_request.h"
+#include "cli/backup/s3/s3_request.h"
 
 #include <curl/curl.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 #include <strings.h>
 
-#include "cli/backup/s3_signature.h"
+#include "cli/backup/s3/s3_signature.h"
 #include "cli/client/pause.h"
 #include "http/base64.h"
 

@@ -1,4 +1,4 @@
-#include "cli/backup/s3_settings.h"
+#include "cli/backup/s3/s3_settings.h"
 
 #include <ctype.h>
 #include <curl/curl.h>

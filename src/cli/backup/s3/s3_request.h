@@ -2,8 +2,8 @@
 #ifndef RF_CLI_BACKUP_S3_REQUEST_H
 #define RF_CLI_BACKUP_S3_REQUEST_H
 
-#include "cli/backup/s3_settings.h"
-#include "cli/backup/s3_xml.h"
+#include "cli/backup/s3/s3_settings.h"
+#include "cli/backup/s3/s3_xml.h"
 
 enum rf_s3_action { RF_S3_GET, RF_S3_PUT, RF_S3_DELETE, RF_S3_LIST, RF_S3_ASSUME_ROLE };
 

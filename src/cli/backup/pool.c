@@ -1,0 +1,201 @@
+#include "cli/backup/pool.h"
+
+#include <signal.h>
+#include <time.h>
+
+#include "base/mem.h"
+#include "cli/term/progress.h"
+#include "io/clock.h"
+
+#define SECOND_US UINT64_C(1000000)
+#define NAP_US 100000u /* between drawings */
+
+/* ---- Time ----------------------------------------------------------------------------------- */
+
+bool rf_pool_goes_on(struct rf_worker *worker)
+{
+    return rf_pool_sleep(worker, 0);
+}
+
+bool rf_pool_sleep(struct rf_worker *worker, uint64_t us)
+{
+    return rf_pause(us, &worker->pool->failed) || RF_FAIL(worker->why, "interrupted");
+}
+
+void rf_pool_set_pace(struct rf_pool *pool, size_t n_nodes)
+{
+    const struct rf_backup_options *options = pool->options;
+    uint64_t                        each = (uint64_t)options->bandwidth;
+    pool->rate =
+        each == 0 || each > UINT64_MAX >> 24 ? 0 : each * n_nodes / (uint64_t)options->shares + 1;
+}
+
+bool rf_pool_pace(struct rf_worker *worker, uint64_t bytes)
+{
+    struct rf_pool *pool = worker->pool;
+    uint64_t        now_us = rf_clock_now().mono_us;
+    if (pool->rate == 0) {
+        return rf_pool_goes_on(worker);
+    }
+    pthread_mutex_lock(&pool->own_lock);
+    /* Time that was not used stays available for a moment, or that of the requests themselves would come on top. */
+    uint64_t from_us = pool->paced_us + NAP_US > now_us ? pool->paced_us : now_us - NAP_US;
+    uint64_t until_us = pool->paced_us = from_us + bytes * SECOND_US / pool->rate;
+    pthread_mutex_unlock(&pool->own_lock);
+    return rf_pool_sleep(worker, until_us > now_us ? until_us - now_us : 0);
+}
+
+bool rf_pool_time_to_save(struct rf_pool *pool)
+{
+    pthread_mutex_lock(&pool->own_lock);
+    uint64_t now_us = rf_clock_now().mono_us;
+    uint64_t since_us = now_us - pool->saved_us;
+    bool     due = since_us >= 60 * SECOND_US ||
+               (since_us >= SECOND_US && since_us >= (now_us - pool->began_us) / 10);
+    pool->saved_us = due ? now_us : pool->saved_us;
+    pthread_mutex_unlock(&pool->own_lock);
+    return due;
+}
+
+/* ---- A run ---------------------------------------------------------------------------------- */
+
+static void *work(void *argument)
+{
+    struct rf_worker *worker = argument;
+    struct rf_pool   *pool = worker->pool;
+    bool              good = true;
+    for (size_t i = 0; good && (i = atomic_fetch_add(&pool->next_task, 1)) < pool->n_tasks;) {
+        good = rf_pool_goes_on(worker) && pool->task(worker, pool->user, i);
+    }
+    pthread_mutex_lock(&pool->own_lock);
+    if (!good && !atomic_exchange(&pool->failed, true)) {
+        memcpy(pool->why, worker->why, RF_WHY);
+    }
+    pool->n_running--;
+    pthread_cond_signal(&pool->ended);
+    pthread_mutex_unlock(&pool->own_lock);
+    return NULL;
+}
+
+static void draw(struct rf_pool *pool, const char *label)
+{
+    char     size[32];
+    uint64_t total = atomic_load(&pool->total);
+    flockfile(stderr);
+    if (total == 0) {
+        (void)rf_progress_draw(atomic_load(&pool->next_task), pool->n_tasks, "%s", label);
+    } else {
+        (void)rf_progress_draw(atomic_load(&pool->done), total, "%s: %llu items, %s", label,
+                               (unsigned long long)atomic_load(&pool->items),
+                               rf_output_size(size, atomic_load(&pool->bytes)));
+    }
+    funlockfile(stderr);
+}
+
+/* With own_lock. */
+static void watch(struct rf_pool *pool, const char *label)
+{
+    while (pool->n_running != 0) {
+        struct timespec until;
+        draw(pool, label);
+        clock_gettime(CLOCK_REALTIME, &until);
+        until.tv_sec += (until.tv_nsec + NAP_US * 1000L) / 1000000000;
+        until.tv_nsec = (until.tv_nsec + NAP_US * 1000L) % 1000000000;
+        (void)pthread_cond_timedwait(&pool->ended, &pool->own_lock, &until);
+    }
+}
+
+bool rf_pool_run(struct rf_worker *main_worker, const char *label, size_t n, rf_pool_task_fn *task,
+                 void *user)
+{
+    struct rf_pool *pool = main_worker->pool;
+    pool->task = task;
+    pool->user = user;
+    pool->n_tasks = n;
+    atomic_store(&pool->next_task, 0);
+    pthread_mutex_lock(&pool->own_lock);
+    while (pool->n_running < pool->n_workers &&
+           pthread_create(&pool->workers[pool->n_running].thread, NULL, work,
+                          &pool->workers[pool->n_running]) == 0) {
+        pool->n_running++;
+    }
+    uint32_t n_threads = pool->n_running;
+    watch(pool, label);
+    pthread_mutex_unlock(&pool->own_lock);
+    for (uint32_t i = 0; i < n_threads; i++) {
+        pthread_join(pool->workers[i].thread, NULL);
+    }
+    atomic_store(&pool->done, 0);
+    atomic_store(&pool->total, 0);
+    if (n_threads == 0) {
+        return RF_FAIL(main_worker->why, "cannot start a thread");
+    }
+    return !atomic_exchange(&pool->failed, false) || RF_FAIL(main_worker->why, "%s", pool->why);
+}
+
+/* ---- A command ------------------------------------------------------------------------------ */
+
+static bool open_repositories(struct rf_pool *pool, enum rf_opening opening)
+{
+    const struct rf_backup_options *options = pool->options;
+    struct rf_worker               *first = &pool->workers[0];
+    for (uint32_t i = 0; i < pool->n_workers; i++) {
+        struct rf_worker *worker = &pool->workers[i];
+        worker->pool = pool;
+        worker->rng.state = pool->began_us + i;
+        if (!(i == 0 ? rf_repository_open(options, opening, &first->repository, first->why)
+                     : rf_repository_clone(&first->repository, options, &worker->repository,
+                                           first->why))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool options_fit(const struct rf_backup_options *options, enum rf_opening opening)
+{
+    if (options->repository == NULL) {
+        rf_notice("name the repository: --%s DIR or s3://BUCKET/PREFIX",
+                  opening == RF_OPEN_OR_CREATE ? "to" : "from");
+        return false;
+    }
+    if (options->name != NULL && options->at_ms != RF_NOT_GIVEN) {
+        rf_notice("--name and --at both choose a backup: give one of them");
+        return false;
+    }
+    return true;
+}
+
+int rf_pool_command(struct rf_cli *cli, const struct rf_backup_options *options,
+                    enum rf_opening opening, bool (*command)(struct rf_worker *worker))
+{
+    if (!options_fit(options, opening)) {
+        return RF_EXIT_USAGE;
+    }
+    struct rf_pool pool = {.cli = cli,
+                           .options = options,
+                           .workers = RF_NEW_ARRAY(struct rf_worker, (size_t)options->jobs),
+                           .n_workers = (uint32_t)options->jobs,
+                           .began_us = rf_clock_now().mono_us,
+                           .saved_us = rf_clock_now().mono_us,
+                           .lock = PTHREAD_MUTEX_INITIALIZER,
+                           .own_lock = PTHREAD_MUTEX_INITIALIZER,
+                           .ended = PTHREAD_COND_INITIALIZER,
+                           .exit_code = RF_EXIT_FAILED};
+    if (pool.workers == NULL) {
+        rf_notice(RF_WHY_NO_MEMORY);
+        return RF_EXIT_FAILED;
+    }
+    rf_catch_signals(true);
+    signal(SIGXFSZ, SIG_IGN); /* the write fails then, with a sentence */
+    bool good = open_repositories(&pool, opening) && command(&pool.workers[0]);
+    if (!good) {
+        rf_notice("%s", pool.workers[0].why);
+    }
+    for (uint32_t i = 0; i < pool.n_workers; i++) {
+        rf_repository_close(&pool.workers[i].repository);
+        rf_node_client_fini(&pool.workers[i].client);
+    }
+    rf_mem_free(pool.workers);
+    return good ? RF_EXIT_OK : pool.exit_code;
+}
