@@ -9,8 +9,9 @@ json_t *rf_ask_answer(struct rf_worker *worker)
     json_t *root = rf_cli_parse(&worker->client.result);
     if (!json_is_object(root)) {
         json_decref(root);
-        rf_why_write(worker->why, "the answer of %s (status %u) is not that of a node",
-                     worker->client.http.address, worker->client.result.status);
+        rf_err_set(&worker->error, RF_IO_ERROR,
+                   "the answer of %s (status %u) is not that of a node",
+                   worker->client.http.address, worker->client.result.status);
         return NULL;
     }
     return root;
@@ -18,9 +19,8 @@ json_t *rf_ask_answer(struct rf_worker *worker)
 
 bool rf_fail_for_table(struct rf_worker *worker, const char *table)
 {
-    char why[RF_WHY];
-    memcpy(why, worker->why, RF_WHY);
-    return RF_FAIL(worker->why, "table %s: %s", table, why);
+    rf_err_wrap(&worker->error, "table %s", table);
+    return false;
 }
 
 bool rf_ask(struct rf_worker *worker, struct rf_node_request request)
@@ -28,7 +28,8 @@ bool rf_ask(struct rf_worker *worker, struct rf_node_request request)
     struct rf_node_client *client = &worker->client;
     request.is_repeatable = true;
     return (rf_node_client_send(client, &request) && client->result.status / 100 == 2) ||
-           (rf_pool_goes_on(worker) && RF_FAIL(worker->why, "%s", client->error.text));
+           (rf_pool_goes_on(worker) &&
+            RF_FAIL(&worker->error, client->error.rc, "%s", client->error.text));
 }
 
 bool rf_ask_get(struct rf_worker *worker, const char *target)
@@ -40,9 +41,9 @@ json_t *rf_ask_inventory(struct rf_worker *worker)
 {
     if (!rf_ask_get(worker, "/admin/v1/inventory")) {
         if (worker->client.result.status == 404) {
-            rf_why_write(worker->why,
-                         "%s runs a release without backups: upgrade it, or name another node",
-                         worker->client.http.address);
+            rf_err_set(&worker->error, RF_WRONG_VERSION,
+                       "%s runs a release without backups: upgrade it, or name another node",
+                       worker->client.http.address);
         }
         return NULL;
     }
@@ -51,8 +52,8 @@ json_t *rf_ask_inventory(struct rf_worker *worker)
     if (inventory != NULL && (n_partitions == 0 || n_partitions > RF_RESTORING_SLICES_MAX ||
                               !json_is_array(json_object_get(inventory, "tables")))) {
         json_decref(inventory);
-        rf_why_write(worker->why, "the answer of %s is not that of a node",
-                     worker->client.http.address);
+        rf_err_set(&worker->error, RF_IO_ERROR, "the answer of %s is not that of a node",
+                   worker->client.http.address);
         return NULL;
     }
     return inventory;
@@ -64,7 +65,7 @@ json_t *rf_ask_connect(struct rf_worker *main_worker)
     for (uint32_t i = 0; i < pool->n_workers; i++) {
         struct rf_node_client *client = &pool->workers[i].client;
         if (!rf_ok(rf_cli_client(pool->cli, i, TIMEOUT_MS, client))) {
-            rf_why_write(main_worker->why, "%s", client->error.text);
+            main_worker->error = client->error;
             pool->exit_code = RF_EXIT_USAGE;
             return NULL;
         }

@@ -6,7 +6,7 @@
 #include <sys/types.h>
 
 #include "base/buf.h"
-#include "cli/backup/why.h"
+#include "base/error.h"
 
 #define RF_OBJECT_MAX (256u << 20) /* bytes; the largest row with a piece before it has less */
 #define RF_OBJECT_NAME 160u
@@ -14,20 +14,20 @@
 struct rf_bucket;
 
 /* Gets each object of a listing. False ends the listing, which then fails with this sentence. */
-typedef bool rf_listed_fn(void *user, const char *name, uint64_t size, char ret_why[RF_WHY]);
+typedef bool rf_listed_fn(void *user, const char *name, uint64_t size, struct rf_err *error);
 
 struct rf_bucket_ops {
     /* Replaces the contents of the buffer. RF_OK; RF_NOT_FOUND without a sentence; RF_IO_ERROR, also above RF_OBJECT_MAX. */
     enum rf_rc (*get)(struct rf_bucket *bucket, const char *name, struct rf_buf *ret_bytes,
-                      char ret_why[RF_WHY]);
+                      struct rf_err *error);
     /* Durable when it returns. Readers see the former object or the new one. */
     bool (*put)(struct rf_bucket *bucket, const char *name, struct rf_slice bytes,
-                char ret_why[RF_WHY]);
+                struct rf_err *error);
     /* A missing object is no failure. */
-    bool (*remove)(struct rf_bucket *bucket, const char *name, char ret_why[RF_WHY]);
+    bool (*remove)(struct rf_bucket *bucket, const char *name, struct rf_err *error);
     /* All objects below a folder such as "data/", in any order. `take` may use the bucket, and remove the object. */
     bool (*list)(struct rf_bucket *bucket, const char *folder, rf_listed_fn *take, void *user,
-                 char ret_why[RF_WHY]);
+                 struct rf_err *error);
     void (*close)(struct rf_bucket *bucket);
 };
 
@@ -40,9 +40,9 @@ struct rf_bucket {
 };
 
 /* These touch nothing yet. NULL: the place or the settings are not valid. Thread: the main one. */
-struct rf_bucket *rf_bucket_of_directory(const char *path, char ret_why[RF_WHY]);
+struct rf_bucket *rf_bucket_of_directory(const char *path, struct rf_err *error);
 /* @param url s3://BUCKET[/PREFIX] @param endpoint NULL: from the environment */
-struct rf_bucket *rf_bucket_of_s3(const char *url, const char *endpoint, char ret_why[RF_WHY]);
+struct rf_bucket *rf_bucket_of_s3(const char *url, const char *endpoint, struct rf_err *error);
 
 /* Writes a file under another name, syncs it, and renames it. Returns 0 or an errno. */
 int rf_file_replace(const char *path, struct rf_slice bytes, mode_t mode);

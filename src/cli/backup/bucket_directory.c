@@ -2,6 +2,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -30,11 +31,11 @@ static int sync_parent(const char *path)
     char parent[PATH_SIZE];
     parent_of(path, parent);
     int fd = open(parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int error = fd < 0 || fsync(fd) != 0 ? errno : 0;
+    int failure = fd < 0 || fsync(fd) != 0 ? errno : 0;
     if (fd >= 0) {
         close(fd);
     }
-    return error == EINVAL || error == EACCES ? 0 : error;
+    return failure == EINVAL || failure == EACCES ? 0 : failure;
 }
 
 /* What root adds to a user's repository becomes that user's, who could not read it otherwise. Some file systems have no owners. */
@@ -63,13 +64,13 @@ static int make_folder(const struct rf_bucket *bucket, const char *path)
 static int make_parents(const struct rf_bucket *bucket, const char *path)
 {
     char dir[PATH_SIZE];
-    int  error = 0;
-    for (const char *at = strchr(path + 1, '/'); at != NULL && error == 0;
+    int  failure = 0;
+    for (const char *at = strchr(path + 1, '/'); at != NULL && failure == 0;
          at = strchr(at + 1, '/')) {
         snprintf(dir, sizeof(dir), "%.*s", (int)(at - path), path);
-        error = make_folder(bucket, dir);
+        failure = make_folder(bucket, dir);
     }
-    return error;
+    return failure;
 }
 
 static int write_all(int fd, struct rf_slice bytes)
@@ -98,13 +99,13 @@ static int replace(const struct rf_bucket *bucket, const char *path, struct rf_s
     }
     (void)fchmod(fd, mode); /* some file systems have no modes */
     give_to_owner(fd, bucket);
-    int error = write_all(fd, bytes);
-    error = close(fd) != 0 && error == 0 ? errno : error;
-    error = error == 0 && rename(draft, path) != 0 ? errno : error;
-    if (error != 0) {
+    int failure = write_all(fd, bytes);
+    failure = close(fd) != 0 && failure == 0 ? errno : failure;
+    failure = failure == 0 && rename(draft, path) != 0 ? errno : failure;
+    if (failure != 0) {
         (void)unlink(draft);
     }
-    return error != 0 ? error : sync_parent(path);
+    return failure != 0 ? failure : sync_parent(path);
 }
 
 int rf_file_replace(const char *path, struct rf_slice bytes, mode_t mode)
@@ -113,15 +114,16 @@ int rf_file_replace(const char *path, struct rf_slice bytes, mode_t mode)
 }
 
 static bool put(struct rf_bucket *bucket, const char *name, struct rf_slice bytes,
-                char ret_why[RF_WHY])
+                struct rf_err *error)
 {
     char path[PATH_SIZE];
     path_of(bucket, name, path);
-    int error = replace(bucket, path, bytes, 0600);
-    if (error == ENOENT && (error = make_parents(bucket, path)) == 0) {
-        error = replace(bucket, path, bytes, 0600);
+    int failure = replace(bucket, path, bytes, 0600);
+    if (failure == ENOENT && (failure = make_parents(bucket, path)) == 0) {
+        failure = replace(bucket, path, bytes, 0600);
     }
-    return error == 0 || RF_FAIL(ret_why, "cannot write %s: %s", path, strerror(error));
+    return failure == 0 ||
+           RF_FAIL(error, RF_IO_ERROR, "cannot write %s: %s", path, strerror(failure));
 }
 
 static int read_all(int fd, struct rf_buf *ret_bytes)
@@ -148,28 +150,28 @@ static int read_all(int fd, struct rf_buf *ret_bytes)
 }
 
 static enum rf_rc get(struct rf_bucket *bucket, const char *name, struct rf_buf *ret_bytes,
-                      char ret_why[RF_WHY])
+                      struct rf_err *error)
 {
     char path[PATH_SIZE];
     path_of(bucket, name, path);
     rf_buf_clear(ret_bytes);
     int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-    int error = fd < 0 ? errno : read_all(fd, ret_bytes);
+    int failure = fd < 0 ? errno : read_all(fd, ret_bytes);
     if (fd >= 0) {
         close(fd);
     }
-    if (error != 0 && error != ENOENT) {
-        rf_why_write(ret_why, "cannot read %s: %s", path, strerror(error));
+    if (failure != 0 && failure != ENOENT) {
+        rf_err_set(error, RF_IO_ERROR, "cannot read %s: %s", path, strerror(failure));
     }
-    return error == 0 ? RF_OK : error == ENOENT ? RF_NOT_FOUND : RF_IO_ERROR;
+    return failure == 0 ? RF_OK : failure == ENOENT ? RF_NOT_FOUND : RF_IO_ERROR;
 }
 
-static bool remove_object(struct rf_bucket *bucket, const char *name, char ret_why[RF_WHY])
+static bool remove_object(struct rf_bucket *bucket, const char *name, struct rf_err *error)
 {
     char path[PATH_SIZE], parent[PATH_SIZE];
     path_of(bucket, name, path);
     if (unlink(path) != 0 && errno != ENOENT) {
-        return RF_FAIL(ret_why, "cannot delete %s: %s", path, strerror(errno));
+        return RF_FAIL(error, RF_IO_ERROR, "cannot delete %s: %s", path, strerror(errno));
     }
     if (strchr(name, '/') !=
         strrchr(name, '/')) { /* the folder of one backup goes with its last file */
@@ -186,13 +188,14 @@ struct listing {
 };
 
 /* NOLINTNEXTLINE(misc-no-recursion): at most DEPTH_MAX deep. */
-static bool walk(const struct listing *listing, const char *folder, int depth, char ret_why[RF_WHY])
+static bool walk(const struct listing *listing, const char *folder, int depth, struct rf_err *error)
 {
     char path[PATH_SIZE];
     path_of(listing->bucket, folder, path);
     DIR *dir = opendir(path);
     if (dir == NULL) {
-        return errno == ENOENT || RF_FAIL(ret_why, "cannot list %s: %s", path, strerror(errno));
+        return errno == ENOENT ||
+               RF_FAIL(error, RF_IO_ERROR, "cannot list %s: %s", path, strerror(errno));
     }
     bool good = true;
     errno = 0;
@@ -204,24 +207,25 @@ static bool walk(const struct listing *listing, const char *folder, int depth, c
             continue; /* not of a repository */
         }
         if (fstatat(dirfd(dir), entry->d_name, &file, 0) != 0) {
-            good = errno == ENOENT ||
-                   RF_FAIL(ret_why, "cannot list %s%s: %s", path, entry->d_name, strerror(errno));
+            good = errno == ENOENT || RF_FAIL(error, RF_IO_ERROR, "cannot list %s%s: %s", path,
+                                              entry->d_name, strerror(errno));
         } else if (S_ISREG(file.st_mode)) {
-            good = listing->take(listing->user, name, (uint64_t)file.st_size, ret_why);
+            good = listing->take(listing->user, name, (uint64_t)file.st_size, error);
         } else if (S_ISDIR(file.st_mode) && depth < DEPTH_MAX) {
             memcpy(name + size, "/", 2);
-            good = walk(listing, name, depth + 1, ret_why);
+            good = walk(listing, name, depth + 1, error);
         }
     }
-    good = good && (errno == 0 || RF_FAIL(ret_why, "cannot list %s: %s", path, strerror(errno)));
+    good = good &&
+           (errno == 0 || RF_FAIL(error, RF_IO_ERROR, "cannot list %s: %s", path, strerror(errno)));
     closedir(dir);
     return good;
 }
 
 static bool list(struct rf_bucket *bucket, const char *folder, rf_listed_fn *take, void *user,
-                 char ret_why[RF_WHY])
+                 struct rf_err *error)
 {
-    return walk(&(struct listing){bucket, take, user}, folder, 1, ret_why);
+    return walk(&(struct listing){bucket, take, user}, folder, 1, error);
 }
 
 static void close_bucket(struct rf_bucket *bucket)
@@ -229,7 +233,7 @@ static void close_bucket(struct rf_bucket *bucket)
     rf_mem_free(bucket);
 }
 
-struct rf_bucket *rf_bucket_of_directory(const char *path, char ret_why[RF_WHY])
+struct rf_bucket *rf_bucket_of_directory(const char *path, struct rf_err *error)
 {
     static const struct rf_bucket_ops ops = {get, put, remove_object, list, close_bucket};
     struct rf_bucket                 *bucket = NULL;
@@ -238,9 +242,9 @@ struct rf_bucket *rf_bucket_of_directory(const char *path, char ret_why[RF_WHY])
         size--;
     }
     if (size == 0 || size >= sizeof(bucket->place)) {
-        rf_why_write(ret_why, "the path of the repository is empty or too long");
+        rf_err_set(error, RF_CONFIG_INVALID, "the path of the repository is empty or too long");
     } else if ((bucket = RF_NEW(struct rf_bucket)) == NULL) {
-        rf_why_write(ret_why, RF_WHY_NO_MEMORY);
+        rf_err_set(error, RF_NO_MEMORY, RF_NO_MEMORY_TEXT);
     } else {
         bucket->ops = &ops;
         memcpy(bucket->place, path, size);

@@ -44,7 +44,7 @@ bool rf_checkpoint_save(struct rf_worker *worker, json_t *checkpoint)
     char name[RF_OBJECT_NAME];
     rf_checkpoint_name(checkpoint, name);
     json_object_set_new(checkpoint, "saved_ms", json_integer((json_int_t)rf_clock_now().wall_ms));
-    return rf_document_put(&worker->repository, name, checkpoint, worker->why);
+    return rf_document_put(&worker->repository, name, checkpoint, &worker->error);
 }
 
 bool rf_checkpoint_remove(struct rf_worker *worker, json_t *checkpoint)
@@ -57,7 +57,7 @@ bool rf_checkpoint_remove(struct rf_worker *worker, json_t *checkpoint)
                                 (json_int_t)share);
         rf_checkpoint_name(one, name);
         json_decref(one);
-        good = bucket->ops->remove(bucket, name, worker->why);
+        good = bucket->ops->remove(bucket, name, &worker->error);
     }
     return good;
 }
@@ -104,12 +104,12 @@ static json_t *newest_of(const json_t *documents, const json_t *checkpoint)
  * wanted now. */
 static bool build_on_finished(struct rf_worker *worker, json_t *checkpoint, const json_t *manifest)
 {
-    json_t *catalog = rf_catalog_load(&worker->repository, manifest, worker->why), *table = NULL,
+    json_t *catalog = rf_catalog_load(&worker->repository, manifest, &worker->error), *table = NULL,
            *slice = NULL;
     size_t t = 0, s = 0;
     bool   lacks = false;
     if (catalog == NULL) {
-        rf_notice("%s; all rows are stored again", worker->why);
+        rf_notice("%s; all rows are stored again", worker->error.text);
     }
     json_array_foreach (json_object_get(catalog, "tables"), t, table) {
         json_array_foreach (json_object_get(table, "slices"), s, slice) {
@@ -182,13 +182,13 @@ static bool find_own(struct rf_worker *worker, json_t **checkpoint, const json_t
         }
         if (!rf_same_member(one, *checkpoint, "cluster_id") ||
             !rf_same_member(one, *checkpoint, "partitions")) {
-            return RF_FAIL(worker->why,
+            return RF_FAIL(&worker->error, RF_CONFLICT,
                            "the unfinished backup %s is of another cluster: give another --name",
                            rf_cli_text(one, "name"));
         }
         if (!rf_same_member(one, *checkpoint, "shares")) {
             return RF_FAIL(
-                worker->why,
+                &worker->error, RF_CONFLICT,
                 "the unfinished backup %s has %llu shares: go on with so many, or give another --name",
                 rf_cli_text(one, "name"), (unsigned long long)rf_member_u64(one, "shares"));
         }
@@ -210,11 +210,12 @@ static bool begin(struct rf_worker *worker, json_t **checkpoint,
         rf_notice("%s", json_string_value(json_array_get(manifests->damaged, i)));
     }
     if (manifests->later) {
-        return RF_FAIL(worker->why, "a later release writes to this repository");
+        return RF_FAIL(&worker->error, RF_WRONG_VERSION,
+                       "a later release writes to this repository");
     }
     if (rf_find_named(manifests->list, name) != NULL) {
-        return RF_FAIL(worker->why, "there is a finished backup %s already: give another --name",
-                       name);
+        return RF_FAIL(&worker->error, RF_CONFLICT,
+                       "there is a finished backup %s already: give another --name", name);
     }
     if (!find_own(worker, checkpoint, checkpoints->list)) {
         return false;
@@ -228,10 +229,11 @@ json_t *rf_checkpoint_begin(struct rf_worker *worker, json_t *inventory)
 {
     struct rf_documents manifests = {0}, checkpoints = {0};
     json_t             *checkpoint = make(worker, inventory);
-    bool                good = (checkpoint != NULL || RF_FAIL(worker->why, RF_WHY_NO_MEMORY)) &&
-                rf_documents_load(&worker->repository, RF_CHECKPOINTS, &checkpoints, worker->why) &&
-                rf_documents_load(&worker->repository, RF_MANIFESTS, &manifests, worker->why) &&
-                begin(worker, &checkpoint, &manifests, &checkpoints);
+    bool                good =
+        (checkpoint != NULL || RF_FAIL_NO_MEMORY(&worker->error)) &&
+        rf_documents_load(&worker->repository, RF_CHECKPOINTS, &checkpoints, &worker->error) &&
+        rf_documents_load(&worker->repository, RF_MANIFESTS, &manifests, &worker->error) &&
+        begin(worker, &checkpoint, &manifests, &checkpoints);
     rf_documents_fini(&manifests);
     rf_documents_fini(&checkpoints);
     if (!good) {
@@ -273,7 +275,7 @@ bool rf_checkpoint_gather(struct rf_worker *worker, json_t *checkpoint, bool *re
 {
     struct rf_documents all;
     uint64_t            n_ended = 1;
-    bool good = rf_documents_load(&worker->repository, RF_CHECKPOINTS, &all, worker->why);
+    bool good = rf_documents_load(&worker->repository, RF_CHECKPOINTS, &all, &worker->error);
     json_object_del(checkpoint, "uploaded_by_others");
     for (size_t i = 0; i < json_array_size(all.list); i++) {
         json_t *one = json_array_get(all.list, i);

@@ -12,7 +12,7 @@ struct choice {
     const struct rf_backup_options *options;
     const json_t                   *manifests;
     uint64_t                        now_ms;
-    char                           *why;
+    struct rf_err                  *error;
 };
 
 /* The backup of one cluster that fits the options. */
@@ -48,7 +48,7 @@ static enum rf_rc match(const struct choice *choice, const json_t *manifest, uin
         *ret_items = rf_member_u64(manifest, "items");
         return RF_OK;
     }
-    json_t    *catalog = rf_catalog_load(choice->repository, manifest, choice->why);
+    json_t    *catalog = rf_catalog_load(choice->repository, manifest, choice->error);
     json_t    *table = rf_find_named(json_object_get(catalog, "tables"), options->table);
     enum rf_rc rc = catalog == NULL ? RF_CORRUPT : table == NULL ? RF_NOT_FOUND : RF_OK;
     *ret_items = rf_member_u64(table, "items");
@@ -115,7 +115,7 @@ static bool find_rivals(const struct choice *choice, const json_t *cluster,
             rf_buf_append_str(rivals, text);
         }
     }
-    return !rivals->failed || RF_FAIL(choice->why, RF_WHY_NO_MEMORY);
+    return !rivals->failed || RF_FAIL_NO_MEMORY(choice->error);
 }
 
 static bool has_one_cluster(const json_t *manifests)
@@ -142,7 +142,7 @@ static bool find_for_cluster(const struct choice *choice, const json_t *inventor
     }
     if (good && rivals.size != 0) {
         good = RF_FAIL(
-            choice->why,
+            choice->error, RF_CONFLICT,
             "the repository has backups of several clusters: choose one with --name. %s%.*s", own,
             (int)rivals.size, (const char *)rivals.data);
     }
@@ -167,32 +167,34 @@ static json_t *choose(const struct choice *choice, const json_t *inventory)
         rf_spelling_write_instant(choice->options->at_ms, at);
     }
     if (found.manifest == NULL) {
-        rf_why_write(choice->why, "%s has no backup%s%s%s%s%s; see `ringfort backup ls`",
-                     choice->repository->bucket->place, table == NULL ? "" : " with a table '",
-                     table == NULL ? "" : table, table == NULL ? "" : "'",
-                     at[0] != 0 ? " that had ended by " : "", at);
+        rf_err_set(choice->error, RF_NOT_FOUND,
+                   "%s has no backup%s%s%s%s%s; see `ringfort backup ls`",
+                   choice->repository->bucket->place, table == NULL ? "" : " with a table '",
+                   table == NULL ? "" : table, table == NULL ? "" : "'",
+                   at[0] != 0 ? " that had ended by " : "", at);
     }
     return json_incref(found.manifest);
 }
 
 json_t *rf_backup_choose(struct rf_repository *repository, const struct rf_backup_options *options,
-                         const json_t *inventory, char ret_why[RF_WHY])
+                         const json_t *inventory, struct rf_err *error)
 {
     struct rf_documents manifests;
     json_t             *chosen = NULL;
     /* The later of the two clocks: one that is behind must not make an old backup the newest. */
     uint64_t own_ms = rf_clock_now().wall_ms, cluster_ms = rf_member_u64(inventory, "time_ms");
     if (options->name != NULL) {
-        return rf_manifest_named(repository, options->name, ret_why);
+        return rf_manifest_named(repository, options->name, error);
     }
-    if (!rf_documents_load(repository, RF_MANIFESTS, &manifests, ret_why)) {
+    if (!rf_documents_load(repository, RF_MANIFESTS, &manifests, error)) {
         /* nothing is chosen */
     } else if (json_array_size(manifests.damaged) != 0) {
-        rf_why_write(ret_why, "%s. It may be the backup that is meant; --name takes another one",
-                     json_string_value(json_array_get(manifests.damaged, 0)));
+        rf_err_set(error, RF_CONFLICT,
+                   "%s. It may be the backup that is meant; --name takes another one",
+                   json_string_value(json_array_get(manifests.damaged, 0)));
     } else {
         struct choice choice = {repository, options, manifests.list,
-                                own_ms > cluster_ms ? own_ms : cluster_ms, ret_why};
+                                own_ms > cluster_ms ? own_ms : cluster_ms, error};
         chosen = choose(&choice, inventory);
     }
     rf_documents_fini(&manifests);

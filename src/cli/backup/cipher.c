@@ -4,7 +4,7 @@
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 #include <openssl/rand.h>
-#include <pthread.h>
+#include <stdio.h>
 
 #include "base/assert.h"
 #include "base/file.h"
@@ -13,22 +13,6 @@
 
 #define TAG 16
 #define SECRET_MIN 16u
-
-static EVP_MD *sha256;
-
-static void fetch_sha256(void)
-{
-    sha256 = EVP_MD_fetch(NULL, "SHA256", NULL);
-}
-
-/* Each row is hashed, and SHA256() would look the algorithm up every time. */
-void rf_sha256(struct rf_slice bytes, uint8_t ret_hash[RF_SHA256])
-{
-    static pthread_once_t once = PTHREAD_ONCE_INIT;
-    pthread_once(&once, fetch_sha256);
-    int done = EVP_Digest(bytes.data, bytes.size, ret_hash, NULL, sha256, NULL);
-    rf_assert(done == 1);
-}
 
 void rf_hmac(struct rf_slice key, struct rf_slice bytes, uint8_t ret_hash[RF_SHA256])
 {
@@ -77,7 +61,7 @@ static size_t strip(uint8_t *bytes, size_t size)
 }
 
 bool rf_key_derive(const struct rf_secret *secret, const char *salt, struct rf_key *ret_key,
-                   char ret_why[RF_WHY])
+                   struct rf_err *error)
 {
     struct {
         uint8_t for_objects[32], id[16], for_documents[32];
@@ -88,12 +72,12 @@ bool rf_key_derive(const struct rf_secret *secret, const char *salt, struct rf_k
     } else if (RAND_bytes(random, sizeof(random)) == 1) {
         rf_hex_write(random, sizeof(random), ret_key->salt);
     } else {
-        return RF_FAIL(ret_why, "the system gives no random numbers");
+        return RF_FAIL(error, RF_IO_ERROR, "the system gives no random numbers");
     }
     if (EVP_PBE_scrypt((const char *)secret->bytes, secret->size, (const uint8_t *)ret_key->salt,
                        strlen(ret_key->salt), 1u << 15, 8, 1, 64u << 20, (uint8_t *)&made,
                        sizeof(made)) != 1) {
-        return RF_FAIL(ret_why, RF_WHY_NO_MEMORY);
+        return RF_FAIL_NO_MEMORY(error);
     }
     memcpy(ret_key->bytes, made.for_objects, sizeof(made.for_objects));
     memcpy(ret_key->for_documents, made.for_documents, sizeof(made.for_documents));
@@ -102,13 +86,14 @@ bool rf_key_derive(const struct rf_secret *secret, const char *salt, struct rf_k
     return true;
 }
 
-bool rf_secret_load(const char *path, struct rf_secret *ret_secret, char ret_why[RF_WHY])
+bool rf_secret_load(const char *path, struct rf_secret *ret_secret, struct rf_err *error)
 {
     char     why[RF_FILE_WHY];
     uint8_t *secret = ret_secret->bytes;
     FILE    *file = rf_file_open(path, RF_FILE_SECRET, why);
     if (file == NULL) {
-        return RF_FAIL(ret_why, "cannot take the encryption key from %s: %s", path, why);
+        return RF_FAIL(error, RF_CONFIG_INVALID, "cannot take the encryption key from %s: %s", path,
+                       why);
     }
     size_t read = fread(secret, 1, sizeof(ret_secret->bytes), file);
     bool   failed = ferror(file) != 0;
@@ -116,10 +101,10 @@ bool rf_secret_load(const char *path, struct rf_secret *ret_secret, char ret_why
     size_t size = strip(secret, narrow(secret, read));
     bool   good = false;
     if (failed) {
-        rf_why_write(ret_why, "cannot read the encryption key from %s", path);
+        rf_err_set(error, RF_IO_ERROR, "cannot read the encryption key from %s", path);
     } else if (read > RF_SECRET_MAX || size < SECRET_MIN) {
-        rf_why_write(
-            ret_why,
+        rf_err_set(
+            error, RF_CONFIG_INVALID,
             "the key in %s is too %s: it has %u to %u bytes. `openssl rand -hex 32` makes one",
             path, read > RF_SECRET_MAX ? "long" : "short", SECRET_MIN, RF_SECRET_MAX);
     } else {

@@ -32,7 +32,7 @@ struct creation {
 static bool list_objects(struct rf_worker *worker, struct creation *creation)
 {
     rf_id_set_fini(&creation->objects);
-    return rf_objects_list(&worker->repository, &creation->objects, worker->why);
+    return rf_objects_list(&worker->repository, &creation->objects, &worker->error);
 }
 
 static bool is_finished(const struct creation *creation, json_t *table)
@@ -59,7 +59,7 @@ static bool choose_tables(struct rf_worker *worker, struct creation *creation, e
             rf_selection_has(worker->pool->options, table) &&
             (choice == ALL_TABLES || is_finished(creation, table) == (choice == FINISHED_TABLES));
         if (chosen && json_array_append(creation->tables, table) != 0) {
-            return RF_FAIL(worker->why, RF_WHY_NO_MEMORY);
+            return RF_FAIL_NO_MEMORY(&worker->error);
         }
     }
     return true;
@@ -81,7 +81,7 @@ static bool save_slice(struct rf_worker *worker, const struct rf_backup_task *ta
     pthread_mutex_lock(&worker->pool->lock);
     count_upload(worker, checkpoint);
     bool good = (rf_checkpoint_set(checkpoint, task->table, task->partition, &task->state) ||
-                 RF_FAIL(worker->why, RF_WHY_NO_MEMORY)) &&
+                 RF_FAIL_NO_MEMORY(&worker->error)) &&
                 (!due || rf_checkpoint_save(worker, checkpoint));
     pthread_mutex_unlock(&worker->pool->lock);
     return good;
@@ -139,7 +139,8 @@ static bool catch_up(struct rf_worker *worker, struct creation *creation)
             return false;
         }
         if (!rf_same_member(creation->inventory, creation->first, "cluster_id")) {
-            return RF_FAIL(worker->why, "the URLs lead to nodes of different clusters");
+            return RF_FAIL(&worker->error, RF_CONFLICT,
+                           "the URLs lead to nodes of different clusters");
         }
         if (json_array_size(creation->tables) == 0 || pass == PASSES_MAX) {
             return choose_tables(worker, creation, FINISHED_TABLES);
@@ -167,7 +168,7 @@ static bool check_tables(struct rf_worker *worker, const struct creation *creati
         } else if (!rf_same_member(now, table, "id")) {
             rf_notice("the table %s was dropped meanwhile, and is not in this backup", name);
         } else {
-            return RF_FAIL(worker->why,
+            return RF_FAIL(&worker->error, RF_CONFLICT,
                            "table %s: some nodes have it, and others say that it does not exist",
                            name);
         }
@@ -187,7 +188,7 @@ static bool check_slice(struct rf_worker *worker, void *user, size_t i)
     struct rf_ref    ref =
         rf_checkpoint_get(creation->checkpoint, table, i % creation->n_slices).index;
     bool good =
-        rf_index_load_whole(&worker->repository, &ref, &creation->objects, &index, worker->why);
+        rf_index_load_whole(&worker->repository, &ref, &creation->objects, &index, &worker->error);
     *totals = (struct totals){.units = index.n, .stored = rf_ref_size(&ref)};
     for (size_t u = 0; u < index.n; u++) {
         const struct rf_ref *object = NULL;
@@ -239,11 +240,13 @@ static bool store_catalog(struct rf_worker *worker, const struct creation *creat
                                      describe_table(creation, t, ret_all)) == 0;
     }
     char *text = made ? json_dumps(catalog, JSON_COMPACT) : NULL;
-    bool  good = text == NULL ? RF_FAIL(worker->why, RF_WHY_NO_MEMORY)
-                 : !rf_json_fits(rf_slice_str(text))
-                     ? RF_FAIL(worker->why, "the catalog " RF_JSON_TOO_LARGE
-                                            ": back up fewer tables at a time, with --table")
-                     : rf_object_put(&worker->repository, rf_slice_str(text), ret_ref, worker->why);
+    bool  good =
+        text == NULL ? RF_FAIL_NO_MEMORY(&worker->error)
+         : !rf_json_fits(rf_slice_str(text))
+             ? RF_FAIL(&worker->error, RF_TOO_LARGE,
+                       "the catalog " RF_JSON_TOO_LARGE
+                       ": back up fewer tables at a time, with --table")
+             : rf_object_put(&worker->repository, rf_slice_str(text), ret_ref, &worker->error);
     free(text);
     json_decref(catalog);
     return good;
@@ -258,7 +261,7 @@ static bool add_scope(struct rf_worker *worker, const json_t *checkpoint, json_t
     json_t *scope =
         json_pack("{sisIsb}", "format", format, "sequence",
                   (json_int_t)rf_document_sequence(checkpoint), "selected", options->tables.n != 0);
-    return json_object_update_new(manifest, scope) == 0 || RF_FAIL(worker->why, RF_WHY_NO_MEMORY);
+    return json_object_update_new(manifest, scope) == 0 || RF_FAIL_NO_MEMORY(&worker->error);
 }
 
 /* NULL: it fails. */
@@ -270,7 +273,7 @@ static json_t *write_manifest(struct rf_worker *worker, struct creation *creatio
     struct rf_ref catalog;
     char          name[RF_OBJECT_NAME];
     creation->totals = RF_NEW_ARRAY(struct totals, n + 1);
-    if (!(creation->totals != NULL || RF_FAIL(worker->why, RF_WHY_NO_MEMORY)) ||
+    if (!(creation->totals != NULL || RF_FAIL_NO_MEMORY(&worker->error)) ||
         !list_objects(worker, creation) ||
         !rf_pool_run(worker, "checking", n, check_slice, creation) ||
         !store_catalog(worker, creation, &all, &catalog)) {
@@ -290,8 +293,8 @@ static json_t *write_manifest(struct rf_worker *worker, struct creation *creatio
         "catalog", rf_ref_to_json(&catalog));
     rf_manifest_name(rf_cli_text(checkpoint, "name"), name);
     if (!add_scope(worker, checkpoint, manifest) ||
-        !rf_repository_confirm(&worker->repository, worker->why) ||
-        !rf_document_put(&worker->repository, name, manifest, worker->why)) {
+        !rf_repository_confirm(&worker->repository, &worker->error) ||
+        !rf_document_put(&worker->repository, name, manifest, &worker->error)) {
         json_decref(manifest);
         return NULL;
     }
@@ -328,9 +331,9 @@ static bool write_metrics(struct rf_worker *worker, json_t *manifest, const char
               rf_member_u64(manifest, "uploaded_bytes"));
     int error = text.failed ? ENOMEM : rf_file_replace(path, rf_buf_slice(&text), 0644);
     rf_buf_fini(&text);
-    return error == 0 ||
-           RF_FAIL(worker->why, "the backup %s is finished, but %s cannot be written: %s",
-                   rf_cli_text(manifest, "name"), path, strerror(error));
+    return error == 0 || RF_FAIL(&worker->error, RF_IO_ERROR,
+                                 "the backup %s is finished, but %s cannot be written: %s",
+                                 rf_cli_text(manifest, "name"), path, strerror(error));
 }
 
 /* @param document a manifest, or the checkpoint of a share that is not the last one */
@@ -378,21 +381,20 @@ static bool back_up(struct rf_worker *worker, struct creation *creation, json_t 
 /* Saves what was done before a failure, and keeps the sentence. */
 static void suspend(struct rf_worker *worker, json_t *checkpoint)
 {
-    char why[RF_WHY];
-    memcpy(why, worker->why, RF_WHY);
+    struct rf_err cause = worker->error;
     (void)rf_checkpoint_save(worker, checkpoint); /* else the last one holds */
-    rf_why_write(worker->why, "%s. The backup is unfinished; `--name %s` continues it%s", why,
-                 rf_cli_text(checkpoint, "name"),
-                 strstr(why, rf_rc_code(RF_QUORUM_UNAVAILABLE)) != NULL
-                     ? ", and --exclude leaves a table out"
-                     : "");
+    rf_err_set(&worker->error, cause.rc, "%s. The backup is unfinished; `--name %s` continues it%s",
+               cause.text, rf_cli_text(checkpoint, "name"),
+               strstr(cause.text, rf_rc_code(RF_QUORUM_UNAVAILABLE)) != NULL
+                   ? ", and --exclude leaves a table out"
+                   : "");
 }
 
 static bool conclude(struct rf_worker *worker, json_t *checkpoint, json_t *manifest)
 {
     const struct rf_backup_options *options = worker->pool->options;
     if (manifest != NULL && !rf_checkpoint_remove(worker, checkpoint)) {
-        rf_notice("%s", worker->why); /* a prune removes it */
+        rf_notice("%s", worker->error.text); /* a prune removes it */
     }
     if (manifest != NULL && options->metrics_file != NULL &&
         !write_metrics(worker, manifest, options->metrics_file)) {
@@ -409,7 +411,7 @@ bool rf_backup_create(struct rf_worker *worker)
     creation.inventory = json_incref(creation.first);
     creation.n_slices = rf_member_u64(creation.first, "partitions");
     if (creation.first != NULL &&
-        rf_selection_check(worker->pool->options, creation.first, worker->why)) {
+        rf_selection_check(worker->pool->options, creation.first, &worker->error)) {
         creation.checkpoint = rf_checkpoint_begin(worker, creation.first);
     }
     bool good = creation.checkpoint != NULL && back_up(worker, &creation, &manifest);

@@ -1,26 +1,29 @@
 #include "cli/backup/definition.h"
 
+#include <stdio.h>
+
 #include "config/tree_text.h"
 
-static bool fail_with(const struct rf_problems *problems, char ret_why[RF_WHY])
+static bool fail_with(const struct rf_problems *problems, struct rf_err *error)
 {
     int size = (int)problems->text.size;
     while (size > 0 && problems->text.data[size - 1] == '\n') {
         size--;
     }
-    return size == 0 ? RF_FAIL(ret_why, RF_WHY_NO_MEMORY)
-                     : RF_FAIL(ret_why, "%.*s", size, (const char *)problems->text.data);
+    return size == 0
+               ? RF_FAIL_NO_MEMORY(error)
+               : RF_FAIL(error, RF_CONFIG_INVALID, "%.*s", size, (const char *)problems->text.data);
 }
 
 bool rf_definition_parse(const char *text, struct rf_definition *ret_definition,
-                         char ret_why[RF_WHY])
+                         struct rf_err *error)
 {
     struct rf_problems problems = {0};
     *ret_definition = (struct rf_definition){0};
     bool good =
         rf_ok(rf_table_config_parse("definition", rf_slice_str(text), &ret_definition->config,
                                     &ret_definition->document, &problems)) ||
-        fail_with(&problems, ret_why);
+        fail_with(&problems, error);
     rf_problems_fini(&problems);
     return good;
 }
@@ -38,7 +41,7 @@ static void take_file(void *user, const struct rf_table_file *file)
                         json_stringn((const char *)text.data, text.size));
 }
 
-json_t *rf_definitions_load(const char *path, char ret_why[RF_WHY])
+json_t *rf_definitions_load(const char *path, struct rf_err *error)
 {
     struct rf_problems problems = {0};
     json_t            *texts = json_object();
@@ -46,8 +49,9 @@ json_t *rf_definitions_load(const char *path, char ret_why[RF_WHY])
     char              *paths[] = {own};
     snprintf(own, sizeof(own), "%s", path);
     bool good = (rf_ok(rf_table_files_load(paths, 1, take_file, texts, &problems)) ||
-                 fail_with(&problems, ret_why)) &&
-                (json_object_size(texts) != 0 || RF_FAIL(ret_why, "%s defines no table", path));
+                 fail_with(&problems, error)) &&
+                (json_object_size(texts) != 0 ||
+                 RF_FAIL(error, RF_CONFIG_INVALID, "%s defines no table", path));
     rf_problems_fini(&problems);
     if (!good) {
         json_decref(texts);
@@ -56,7 +60,7 @@ json_t *rf_definitions_load(const char *path, char ret_why[RF_WHY])
 }
 
 bool rf_definition_fits(const struct rf_definition *saved, const struct rf_definition *other,
-                        char ret_why[RF_WHY])
+                        struct rf_err *error)
 {
     const struct rf_table_config *was = &saved->config, *is = &other->config;
     if (strcmp(was->conflict.plugin, is->conflict.plugin) != 0 ||
@@ -66,15 +70,16 @@ bool rf_definition_fits(const struct rf_definition *saved, const struct rf_defin
             rf_buf_append_str(&options, ", options: ");
             rf_tree_write(was->conflict.options, false, &options);
         }
-        rf_why_write(ret_why,
-                     "`conflict` decides how values are stored, and must stay {plugin: %s%.*s}",
-                     was->conflict.plugin, (int)options.size,
-                     options.size == 0 ? "" : (const char *)options.data);
+        rf_err_set(error, RF_CONFIG_INVALID,
+                   "`conflict` decides how values are stored, and must stay {plugin: %s%.*s}",
+                   was->conflict.plugin, (int)options.size,
+                   options.size == 0 ? "" : (const char *)options.data);
         rf_buf_fini(&options);
         return false;
     }
     return is->max_ttl_ms == 0 || (was->max_ttl_ms != 0 && is->max_ttl_ms >= was->max_ttl_ms) ||
-           RF_FAIL(ret_why, "max_ttl can only grow: items of the backup may live longer");
+           RF_FAIL(error, RF_CONFIG_INVALID,
+                   "max_ttl can only grow: items of the backup may live longer");
 }
 
 /* Quorums are majorities, unless the table was a weak one. */

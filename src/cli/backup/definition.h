@@ -4,7 +4,7 @@
 
 #include <jansson.h>
 
-#include "cli/backup/why.h"
+#include "base/error.h"
 #include "config/table_config.h"
 
 struct rf_definition {
@@ -14,13 +14,13 @@ struct rf_definition {
 
 /* It is to be freed in any case. */
 bool rf_definition_parse(const char *text, struct rf_definition *ret_definition,
-                         char ret_why[RF_WHY]);
+                         struct rf_err *error);
 void rf_definition_fini(struct rf_definition *definition);
 /* The texts of a table file by the names of their tables; the caller releases the object. NULL: it fails. */
-json_t *rf_definitions_load(const char *path, char ret_why[RF_WHY]);
+json_t *rf_definitions_load(const char *path, struct rf_err *error);
 /* Can a table with the other definition hold the saved rows? */
 bool rf_definition_fits(const struct rf_definition *saved, const struct rf_definition *other,
-                        char ret_why[RF_WHY]);
+                        struct rf_err *error);
 
 /* What a restore changes. It also leaves out all hooks, which would send the rows to their targets again. */
 struct rf_definition_edit {

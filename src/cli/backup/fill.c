@@ -37,7 +37,7 @@ static bool send_batch(struct batch *batch)
     struct rf_worker *worker = batch->worker;
     uint64_t          size = batch->rows.size;
     if (batch->rows.failed) {
-        return RF_FAIL(worker->why, RF_WHY_NO_MEMORY);
+        return RF_FAIL_NO_MEMORY(&worker->error);
     }
     if (batch->n == 0) {
         return true;
@@ -50,8 +50,8 @@ static bool send_batch(struct batch *batch)
         atomic_fetch_add(&worker->pool->bytes, size);
         atomic_fetch_add(&worker->pool->done, size);
     } else if (answer != NULL) {
-        rf_why_write(worker->why, "the answer of %s is not that of a node",
-                     worker->client.http.address);
+        rf_err_set(&worker->error, RF_IO_ERROR, "the answer of %s is not that of a node",
+                   worker->client.http.address);
     }
     json_decref(answer);
     rf_buf_clear(&batch->rows);
@@ -59,10 +59,10 @@ static bool send_batch(struct batch *batch)
     return good && rf_pool_pace(worker, size * (uint64_t)batch->target->copies);
 }
 
-static bool add_row(void *user, struct rf_slice row, char ret_why[RF_WHY])
+static bool add_row(void *user, struct rf_slice row, struct rf_err *error)
 {
     struct batch *batch = user;
-    (void)ret_why; /* it is the worker's */
+    (void)error; /* it is the worker's */
     if ((batch->n == RF_RESTORE_ROWS_MAX || batch->rows.size + row.size > BATCH_BYTES) &&
         !send_batch(batch)) {
         return false;
@@ -101,7 +101,7 @@ static bool fill_units(struct batch *batch, const struct rf_index *index, size_t
             atomic_fetch_add(&worker->pool->done, index->units[u].tally.bytes);
             continue;
         }
-        if (!rf_unit_read(&worker->repository, &index->units[u], add_row, batch, worker->why) ||
+        if (!rf_unit_read(&worker->repository, &index->units[u], add_row, batch, &worker->error) ||
             !send_batch(batch)) {
             return false;
         }
@@ -125,7 +125,7 @@ static bool fill_slice(struct rf_worker *worker, void *user, size_t i)
     if (i % (size_t)options->shares != (size_t)options->share - 1) {
         return true;
     }
-    bool good = rf_index_load_whole(&worker->repository, &ref, NULL, &index, worker->why) &&
+    bool good = rf_index_load_whole(&worker->repository, &ref, NULL, &index, &worker->error) &&
                 fill_units(&batch, &index, i % filling->n_slices);
     rf_index_fini(&index);
     rf_buf_fini(&batch.rows);

@@ -107,43 +107,43 @@ static bool decode(struct rf_slice bytes, struct rf_index *ret_index)
 }
 
 bool rf_index_load(struct rf_repository *repository, const struct rf_ref *ref,
-                   struct rf_index *ret_index, char ret_why[RF_WHY])
+                   struct rf_index *ret_index, struct rf_err *error)
 {
     struct rf_buf bytes = {0};
     *ret_index = (struct rf_index){0};
     if (rf_ref_size(ref) == 0) {
         return rf_index_add(ret_index, &(struct rf_unit){.last = UINT64_MAX}) ||
-               RF_FAIL(ret_why, RF_WHY_NO_MEMORY);
+               RF_FAIL_NO_MEMORY(error);
     }
     /* Hashes make up much of an index, and do not compress. */
     bool good = rf_object_get(repository, ref, 8 * (uint64_t)rf_ref_size(ref) + (1u << 20), &bytes,
-                              ret_why) &&
+                              error) &&
                 (decode(rf_buf_slice(&bytes), ret_index) ||
-                 rf_object_fault(repository, ref, "is not a valid index", ret_why));
+                 rf_object_fault(repository, ref, "is not a valid index", error));
     rf_buf_fini(&bytes);
     return good;
 }
 
 bool rf_index_load_whole(struct rf_repository *repository, const struct rf_ref *ref,
                          const struct rf_id_set *objects, struct rf_index *ret_index,
-                         char ret_why[RF_WHY])
+                         struct rf_err *error)
 {
-    if (!rf_index_load(repository, ref, ret_index, ret_why)) {
+    if (!rf_index_load(repository, ref, ret_index, error)) {
         return false;
     }
     for (size_t i = 0; objects != NULL && i < ret_index->n; i++) {
         const struct rf_ref *missing = rf_unit_missing(&ret_index->units[i], objects);
         if (missing != NULL) {
-            return rf_object_fault(repository, missing, "is missing, or has a wrong size", ret_why);
+            return rf_object_fault(repository, missing, "is missing, or has a wrong size", error);
         }
     }
     return ret_index->units[ret_index->n - 1].last == UINT64_MAX ||
-           rf_object_fault(repository, ref, "is the index of an unfinished backup", ret_why);
+           rf_object_fault(repository, ref, "is the index of an unfinished backup", error);
 }
 
 bool rf_index_store(struct rf_repository *repository, const struct rf_index *first,
                     const struct rf_index *second, size_t from, struct rf_ref *ret_ref,
-                    char ret_why[RF_WHY])
+                    struct rf_err *error)
 {
     struct rf_buf bytes = {0};
     if (first->n == 1 && first->units[0].last == UINT64_MAX && first->units[0].tally.rows == 0) {
@@ -156,8 +156,8 @@ bool rf_index_store(struct rf_repository *repository, const struct rf_index *fir
     for (size_t i = from; i < second->n; i++) {
         put_unit(&bytes, &second->units[i]);
     }
-    bool good = bytes.failed ? RF_FAIL(ret_why, RF_WHY_NO_MEMORY)
-                             : rf_object_put(repository, rf_buf_slice(&bytes), ret_ref, ret_why);
+    bool good = bytes.failed ? RF_FAIL_NO_MEMORY(error)
+                             : rf_object_put(repository, rf_buf_slice(&bytes), ret_ref, error);
     rf_buf_fini(&bytes);
     return good;
 }

@@ -47,11 +47,11 @@ void rf_index_fini(struct rf_index *index);
 
 /* Without an object, a slice is one empty unit. The index is to be freed in any case. */
 bool rf_index_load(struct rf_repository *repository, const struct rf_ref *ref,
-                   struct rf_index *ret_index, char ret_why[RF_WHY]);
+                   struct rf_index *ret_index, struct rf_err *error);
 /* Stores the units of the first index, followed by those of the second one from `from` on. */
 bool rf_index_store(struct rf_repository *repository, const struct rf_index *first,
                     const struct rf_index *second, size_t from, struct rf_ref *ret_ref,
-                    char ret_why[RF_WHY]);
+                    struct rf_err *error);
 
 /* The objects of a unit, for i from 0 on. NULL: there are no more. */
 const struct rf_ref *rf_unit_object(const struct rf_unit *unit, size_t i);
@@ -60,6 +60,6 @@ const struct rf_ref *rf_unit_missing(const struct rf_unit *unit, const struct rf
 /* Loads the index of a finished slice. @param objects it fails if this set lacks one that the index names; NULL: no such check */
 bool rf_index_load_whole(struct rf_repository *repository, const struct rf_ref *ref,
                          const struct rf_id_set *objects, struct rf_index *ret_index,
-                         char ret_why[RF_WHY]);
+                         struct rf_err *error);
 
 #endif

@@ -14,11 +14,11 @@ static json_t *describe(struct rf_worker *worker, json_t *manifest, json_t *prob
     if (worker->repository.locked) {
         return summary;
     }
-    json_t *catalog = rf_catalog_load(&worker->repository, manifest, worker->why);
+    json_t *catalog = rf_catalog_load(&worker->repository, manifest, &worker->error);
     json_t *tables = json_object_get(catalog, "tables");
     json_t *names = json_array();
     if (catalog == NULL) {
-        json_array_append_new(problems, json_string_nocheck(worker->why));
+        json_array_append_new(problems, json_string_nocheck(worker->error.text));
     }
     for (size_t t = 0; t < json_array_size(tables); t++) {
         json_array_append(names, json_object_get(json_array_get(tables, t), "name"));
@@ -102,15 +102,17 @@ static bool show(struct rf_worker *worker, const struct rf_documents *manifests,
     for (size_t i = 0; i < json_array_size(problems); i++) {
         rf_notice("%s", json_string_value(json_array_get(problems, i)));
     }
-    return json_array_size(problems) == 0 || RF_FAIL(worker->why, "not all backups can be read");
+    return json_array_size(problems) == 0 ||
+           RF_FAIL(&worker->error, RF_CORRUPT, "not all backups can be read");
 }
 
 bool rf_backup_list(struct rf_worker *worker)
 {
     struct rf_documents manifests = {0}, checkpoints = {0};
-    bool good = rf_documents_load(&worker->repository, RF_CHECKPOINTS, &checkpoints, worker->why) &&
-                rf_documents_load(&worker->repository, RF_MANIFESTS, &manifests, worker->why) &&
-                show(worker, &manifests, checkpoints.list);
+    bool                good =
+        rf_documents_load(&worker->repository, RF_CHECKPOINTS, &checkpoints, &worker->error) &&
+        rf_documents_load(&worker->repository, RF_MANIFESTS, &manifests, &worker->error) &&
+        show(worker, &manifests, checkpoints.list);
     rf_documents_fini(&manifests);
     rf_documents_fini(&checkpoints);
     return good;

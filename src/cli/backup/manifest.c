@@ -81,14 +81,14 @@ static bool lies_in_its_place(json_t *document, const char *name)
 
 /* Results as of rf_document_get. */
 static enum rf_rc get_from_place(struct rf_repository *repository, const char *name,
-                                 json_t **ret_document, char ret_why[RF_WHY])
+                                 json_t **ret_document, struct rf_err *error)
 {
-    enum rf_rc rc = rf_document_get(repository, name, ret_document, ret_why);
+    enum rf_rc rc = rf_document_get(repository, name, ret_document, error);
     if (rc != RF_OK || lies_in_its_place(*ret_document, name)) {
         return rc;
     }
-    rf_why_write(ret_why, "%s/%s was renamed: it belongs to the backup '%s'",
-                 repository->bucket->place, name, rf_cli_text(*ret_document, "name"));
+    rf_err_set(error, RF_CORRUPT, "%s/%s was renamed: it belongs to the backup '%s'",
+               repository->bucket->place, name, rf_cli_text(*ret_document, "name"));
     json_decref(*ret_document);
     *ret_document = NULL;
     return RF_CORRUPT;
@@ -104,7 +104,7 @@ static bool insert(json_t *list, json_t *document)
     return json_array_insert(list, at, document) == 0;
 }
 
-static bool load_document(void *user, const char *name, uint64_t size, char ret_why[RF_WHY])
+static bool load_document(void *user, const char *name, uint64_t size, struct rf_err *error)
 {
     const struct loading *loading = user;
     struct rf_documents  *documents = loading->documents;
@@ -114,24 +114,25 @@ static bool load_document(void *user, const char *name, uint64_t size, char ret_
         strcmp(name + strlen(name) - strlen(SUFFIX), SUFFIX) != 0) {
         return true; /* a file that is still being written */
     }
-    enum rf_rc rc = get_from_place(loading->repository, name, &document, ret_why);
+    enum rf_rc rc = get_from_place(loading->repository, name, &document, error);
     documents->vanished = documents->vanished || rc == RF_NOT_FOUND;
     documents->later = documents->later || rc == RF_WRONG_VERSION;
-    bool noted = rc == RF_OK ? insert(documents->list, document)
-                 : rc == RF_CORRUPT || rc == RF_WRONG_VERSION
-                     ? json_array_append_new(documents->damaged, json_string_nocheck(ret_why)) == 0
-                     : true;
+    bool noted =
+        rc == RF_OK ? insert(documents->list, document)
+        : rc == RF_CORRUPT || rc == RF_WRONG_VERSION
+            ? json_array_append_new(documents->damaged, json_string_nocheck(error->text)) == 0
+            : true;
     json_decref(document);
-    return rc != RF_IO_ERROR && (noted || RF_FAIL(ret_why, RF_WHY_NO_MEMORY));
+    return rc != RF_IO_ERROR && (noted || RF_FAIL_NO_MEMORY(error));
 }
 
 bool rf_documents_load(struct rf_repository *repository, const char *folder,
-                       struct rf_documents *ret_documents, char ret_why[RF_WHY])
+                       struct rf_documents *ret_documents, struct rf_err *error)
 {
     struct loading loading = {repository, ret_documents};
     *ret_documents = (struct rf_documents){.list = json_array(), .damaged = json_array()};
     return repository->bucket->ops->list(repository->bucket, folder, load_document, &loading,
-                                         ret_why);
+                                         error);
 }
 
 void rf_documents_fini(struct rf_documents *documents)
@@ -178,21 +179,21 @@ static bool is_catalog(const json_t *catalog, uint64_t n_slices)
 }
 
 json_t *rf_catalog_load(struct rf_repository *repository, const json_t *manifest,
-                        char ret_why[RF_WHY])
+                        struct rf_err *error)
 {
     struct rf_ref ref;
     struct rf_buf text = {0};
     json_t       *catalog = NULL;
     (void)rf_ref_of_json(json_object_get(manifest, "catalog"),
                          &ref); /* else no such object exists */
-    if (rf_object_get(repository, &ref, RF_JSON_BYTES_MAX, &text, ret_why) &&
+    if (rf_object_get(repository, &ref, RF_JSON_BYTES_MAX, &text, error) &&
         (rf_json_fits(rf_buf_slice(&text)) ||
-         rf_object_fault(repository, &ref, RF_JSON_TOO_LARGE, ret_why))) {
+         rf_object_fault(repository, &ref, RF_JSON_TOO_LARGE, error))) {
         catalog = json_loadb((const char *)text.data, text.size, 0, NULL);
         if (!is_catalog(catalog, rf_member_u64(manifest, "partitions"))) {
             json_decref(catalog);
             catalog = NULL;
-            (void)rf_object_fault(repository, &ref, "is not a valid catalog", ret_why);
+            (void)rf_object_fault(repository, &ref, "is not a valid catalog", error);
         }
     }
     rf_buf_fini(&text);
@@ -202,15 +203,15 @@ json_t *rf_catalog_load(struct rf_repository *repository, const json_t *manifest
 /* ---- One backup ----------------------------------------------------------------------------- */
 
 json_t *rf_manifest_named(struct rf_repository *repository, const char *backup,
-                          char ret_why[RF_WHY])
+                          struct rf_err *error)
 {
     char    name[RF_OBJECT_NAME];
     json_t *manifest = NULL;
     rf_manifest_name(backup, name);
     if (!rf_name_check(backup) || strlen(backup) > RF_NAME_MAX ||
-        get_from_place(repository, name, &manifest, ret_why) == RF_NOT_FOUND) {
-        rf_why_write(ret_why, "%s has no finished backup '%s'; see `ringfort backup ls`",
-                     repository->bucket->place, backup);
+        get_from_place(repository, name, &manifest, error) == RF_NOT_FOUND) {
+        rf_err_set(error, RF_NOT_FOUND, "%s has no finished backup '%s'; see `ringfort backup ls`",
+                   repository->bucket->place, backup);
     }
     return manifest;
 }

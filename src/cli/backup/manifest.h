@@ -20,7 +20,7 @@ struct rf_documents {
 
 /* They are to be freed in any case. */
 bool rf_documents_load(struct rf_repository *repository, const char *folder,
-                       struct rf_documents *ret_documents, char ret_why[RF_WHY]);
+                       struct rf_documents *ret_documents, struct rf_err *error);
 void rf_documents_fini(struct rf_documents *documents);
 /* The one with this "name"; NULL: there is none. */
 json_t *rf_find_named(const json_t *list, const char *name);
@@ -37,14 +37,14 @@ bool rf_manifest_ended_by(const json_t *manifest, int64_t at_ms);
 
 /* Loads and checks the catalog: each table has a name, a definition, and "slices" with a valid "index" each. NULL: it fails. */
 json_t *rf_catalog_load(struct rf_repository *repository, const json_t *manifest,
-                        char ret_why[RF_WHY]);
+                        struct rf_err *error);
 /* Of a table in such a catalog. */
 size_t        rf_catalog_n_slices(const json_t *table);
 struct rf_ref rf_catalog_index(const json_t *table, size_t slice);
 
 /* The caller releases it. NULL: it fails. */
 json_t *rf_manifest_named(struct rf_repository *repository, const char *backup,
-                          char ret_why[RF_WHY]);
+                          struct rf_err *error);
 /* The backup for programs, with its times as text. */
 json_t *rf_manifest_summary(json_t *manifest);
 

@@ -112,10 +112,10 @@ static bool add_new(struct rf_buf *sorted, struct rf_slice came)
 
 /* Names are hashes, which do not compress. So a set takes no more memory than twice the size of its objects. */
 static bool apply_change(struct rf_repository *repository, const struct rf_ref *ref,
-                         struct rf_buf *bytes, struct rf_names *names, char ret_why[RF_WHY])
+                         struct rf_buf *bytes, struct rf_names *names, struct rf_err *error)
 {
     uint64_t came_max = 2 * (uint64_t)rf_ref_size(ref);
-    if (!rf_object_get(repository, ref, came_max + count(&names->sorted), bytes, ret_why)) {
+    if (!rf_object_get(repository, ref, came_max + count(&names->sorted), bytes, error)) {
         return false;
     }
     struct rf_reader change = rf_reader(rf_buf_slice(bytes));
@@ -126,15 +126,15 @@ static bool apply_change(struct rf_repository *repository, const struct rf_ref *
         rf_buf_append_slice(&names->came, change.rest);
     }
     if (names->sorted.failed || names->came.failed) {
-        return RF_FAIL(ret_why, RF_WHY_NO_MEMORY);
+        return RF_FAIL_NO_MEMORY(error);
     }
-    return is_valid || rf_object_fault(repository, ref, "is not a valid list of rows", ret_why);
+    return is_valid || rf_object_fault(repository, ref, "is not a valid list of rows", error);
 }
 
 /* ---- The set -------------------------------------------------------------------------------- */
 
 static bool check_names(struct rf_repository *repository, const struct rf_unit *unit,
-                        const struct rf_names *names, char ret_why[RF_WHY])
+                        const struct rf_names *names, struct rf_err *error)
 {
     struct rf_tally tally = {0};
     for (size_t at = 0; at < names->sorted.size; at += RF_ROW_NAME) {
@@ -144,23 +144,23 @@ static bool check_names(struct rf_repository *repository, const struct rf_unit *
         return true;
     }
     size_t n = rf_refs_count(&unit->changes);
-    return n == 0 ? RF_FAIL(ret_why, "an index counts rows, and names no object for them")
+    return n == 0 ? RF_FAIL(error, RF_CORRUPT, "an index counts rows, and names no object for them")
                   : rf_object_fault(repository, rf_refs_at(&unit->changes, n - 1),
-                                    "names other rows than the backup has read", ret_why);
+                                    "names other rows than the backup has read", error);
 }
 
 bool rf_names_load(struct rf_repository *repository, const struct rf_unit *unit,
-                   struct rf_names *names, char ret_why[RF_WHY])
+                   struct rf_names *names, struct rf_err *error)
 {
     struct rf_buf bytes = {0};
     bool          good = true;
     for (size_t i = 0; good && i < rf_refs_count(&unit->changes); i++) {
-        good = apply_change(repository, rf_refs_at(&unit->changes, i), &bytes, names, ret_why);
+        good = apply_change(repository, rf_refs_at(&unit->changes, i), &bytes, names, error);
     }
     rf_buf_fini(&bytes);
     names->found = rf_mem_alloc(count(&names->sorted) + 1);
-    return good && (names->found != NULL || RF_FAIL(ret_why, RF_WHY_NO_MEMORY)) &&
-           check_names(repository, unit, names, ret_why);
+    return good && (names->found != NULL || RF_FAIL_NO_MEMORY(error)) &&
+           check_names(repository, unit, names, error);
 }
 
 /* NULL: the set lacks the name. */
@@ -245,9 +245,9 @@ struct reading {
     void                 *user;
 };
 
-static bool read_piece(struct reading *reading, const struct rf_ref *ref, char ret_why[RF_WHY])
+static bool read_piece(struct reading *reading, const struct rf_ref *ref, struct rf_err *error)
 {
-    if (!rf_object_get(reading->repository, ref, PIECE_MAX, &reading->piece, ret_why)) {
+    if (!rf_object_get(reading->repository, ref, PIECE_MAX, &reading->piece, error)) {
         return false;
     }
     for (struct rf_slice rest = rf_buf_slice(&reading->piece); rest.size != 0;) {
@@ -255,8 +255,7 @@ static bool read_piece(struct reading *reading, const struct rf_ref *ref, char r
         struct rf_row   row;
         uint8_t         name[RF_ROW_NAME];
         if (!rf_ok(rf_row_decode(&rest, &row))) {
-            return rf_object_fault(reading->repository, ref, "has a row that is not valid",
-                                   ret_why);
+            return rf_object_fault(reading->repository, ref, "has a row that is not valid", error);
         }
         bytes.size -= rest.size;
         rf_row_name(bytes, name);
@@ -264,7 +263,7 @@ static bool read_piece(struct reading *reading, const struct rf_ref *ref, char r
             continue;
         }
         rf_tally_add(&reading->tally, name, bytes.size);
-        if (!reading->take(reading->user, bytes, ret_why)) {
+        if (!reading->take(reading->user, bytes, error)) {
             return false;
         }
     }
@@ -272,16 +271,16 @@ static bool read_piece(struct reading *reading, const struct rf_ref *ref, char r
 }
 
 bool rf_unit_read(struct rf_repository *repository, const struct rf_unit *unit,
-                  rf_unit_row_fn *take, void *user, char ret_why[RF_WHY])
+                  rf_unit_row_fn *take, void *user, struct rf_err *error)
 {
     struct reading reading = {.repository = repository, .take = take, .user = user};
-    bool           good = rf_names_load(repository, unit, &reading.names, ret_why);
+    bool           good = rf_names_load(repository, unit, &reading.names, error);
     for (size_t i = 0; good && i < rf_refs_count(&unit->pieces); i++) {
-        good = read_piece(&reading, rf_refs_at(&unit->pieces, i), ret_why);
+        good = read_piece(&reading, rf_refs_at(&unit->pieces, i), error);
     }
     if (good && !have_same_names(&reading.tally, &unit->tally)) {
         good = rf_object_fault(repository, rf_unit_object(unit, 0), "names rows that no object has",
-                               ret_why);
+                               error);
     }
     rf_names_fini(&reading.names);
     rf_buf_fini(&reading.piece);

@@ -23,7 +23,7 @@ void rf_tally_add(struct rf_tally *tally, const uint8_t name[RF_ROW_NAME], size_
 
 /* Applies the unit's changes in turn to the empty set, and checks the result against its tally. The set is to be freed in any case. */
 bool          rf_names_load(struct rf_repository *repository, const struct rf_unit *unit,
-                            struct rf_names *names, char ret_why[RF_WHY]);
+                            struct rf_names *names, struct rf_err *error);
 enum rf_found rf_names_find(struct rf_names *names, const uint8_t name[RF_ROW_NAME]);
 /* Writes the change in which the names go that were not found, and those of `came` come. Sorts `came`. Writes nothing if that
  * changes nothing. */
@@ -35,9 +35,9 @@ void rf_names_drop_dead(struct rf_names *names, struct rf_unit *unit);
 void rf_names_fini(struct rf_names *names);
 
 /* Gets a row of a unit, encoded. False ends the reading. */
-typedef bool rf_unit_row_fn(void *user, struct rf_slice row, char ret_why[RF_WHY]);
+typedef bool rf_unit_row_fn(void *user, struct rf_slice row, struct rf_err *error);
 /* Gives `take` each row that the unit had at the time of the backup, once. Fails at the end if they are not all there. */
 bool rf_unit_read(struct rf_repository *repository, const struct rf_unit *unit,
-                  rf_unit_row_fn *take, void *user, char ret_why[RF_WHY]);
+                  rf_unit_row_fn *take, void *user, struct rf_err *error);
 
 #endif

@@ -20,8 +20,8 @@ static const char *name_in_cluster(const struct rf_backup_options *options, cons
 static void find_interrupted(const struct rf_backup_options *options, const json_t *inventory,
                              char ret_name[64])
 {
-    json_t *tables = json_object_get(inventory, "tables");
-    char    why[RF_WHY];
+    json_t       *tables = json_object_get(inventory, "tables");
+    struct rf_err ignored;
     for (size_t t = 0; t < json_array_size(tables) && ret_name[0] == 0; t++) {
         json_t              *table = json_array_get(tables, t);
         struct rf_definition definition = {0};
@@ -29,7 +29,7 @@ static void find_interrupted(const struct rf_backup_options *options, const json
             options->table == NULL ||
             strcmp(rf_cli_text(table, "name"), name_in_cluster(options, options->table)) == 0;
         if (meant && json_is_true(json_object_get(table, "restoring")) &&
-            rf_definition_parse(rf_cli_text(table, "definition"), &definition, why) &&
+            rf_definition_parse(rf_cli_text(table, "definition"), &definition, &ignored) &&
             (strncmp(definition.config.restoring.source, "all.", 4) == 0) ==
                 (options->table == NULL)) {
             memcpy(ret_name, definition.config.restoring.backup, 64);
@@ -46,15 +46,15 @@ static bool choose_backup(struct rf_worker *worker, struct rf_restore_plan *plan
         find_interrupted(options, plan->inventory, interrupted);
     }
     if (interrupted[0] != 0) {
-        plan->manifest = rf_manifest_named(&worker->repository, interrupted, worker->why);
+        plan->manifest = rf_manifest_named(&worker->repository, interrupted, &worker->error);
     }
     if (plan->manifest == NULL) {
         plan->manifest =
-            rf_backup_choose(&worker->repository, options, plan->inventory, worker->why);
+            rf_backup_choose(&worker->repository, options, plan->inventory, &worker->error);
     }
     plan->catalog = plan->manifest == NULL
                         ? NULL
-                        : rf_catalog_load(&worker->repository, plan->manifest, worker->why);
+                        : rf_catalog_load(&worker->repository, plan->manifest, &worker->error);
     json_t *left_out = plan->whole ? json_object_get(plan->catalog, "left_out") : NULL;
     for (size_t t = 0; t < json_array_size(left_out); t++) {
         const char *name = rf_cli_text(json_array_get(left_out, t), "name");
@@ -74,20 +74,20 @@ static bool check_cluster(struct rf_worker *worker, const struct rf_restore_plan
         json_t *owner = json_array_get(owners, i);
         if (!json_is_true(json_object_get(owner, "alive"))) {
             return RF_FAIL(
-                worker->why,
+                &worker->error, RF_QUORUM_UNAVAILABLE,
                 "a restore needs all nodes, and %s is down: start it, or take it out of the cluster",
                 rf_cli_text(owner, "name"));
         }
     }
     if (worker->pool->options->copies > (long)json_array_size(owners)) {
-        return RF_FAIL(worker->why,
+        return RF_FAIL(&worker->error, RF_CONFLICT,
                        "--copies %ld needs so many nodes with data, and the cluster has %zu",
                        worker->pool->options->copies, json_array_size(owners));
     }
     rf_spelling_write_instant((int64_t)now_ms, now);
     rf_spelling_write_instant((int64_t)ended_ms, ended);
     return !rf_manifest_is_ahead(plan->manifest, now_ms) ||
-           RF_FAIL(worker->why,
+           RF_FAIL(&worker->error, RF_CLOCK_OFFSET,
                    "the backup is from %s, and the clocks of the cluster say %s: set them right",
                    ended, now);
 }
@@ -113,7 +113,7 @@ static bool begin_restoring(struct rf_worker *worker, const struct rf_restore_pl
     }
     bool drawn = rf_cli_random(&id);
     snprintf(restoring->id, sizeof(restoring->id), "%016llx", (unsigned long long)id);
-    return drawn || RF_FAIL(worker->why, "the restore has no id");
+    return drawn || RF_FAIL(&worker->error, RF_IO_ERROR, "the restore has no id");
 }
 
 /* Takes the definition of --definition, if that has one for the table, out of `given`. */
@@ -127,12 +127,12 @@ static bool take_definition(struct rf_worker *worker, struct rf_target *target, 
     const char          *text = json_string_value(json_object_get(given, key));
     if (text == NULL) {
         return rf_definition_parse(rf_cli_text(target->table, "definition"), &target->definition,
-                                   worker->why);
+                                   &worker->error);
     }
     bool good =
-        rf_definition_parse(rf_cli_text(target->table, "definition"), &saved, worker->why) &&
-        rf_definition_parse(text, &target->definition, worker->why) &&
-        rf_definition_fits(&saved, &target->definition, worker->why);
+        rf_definition_parse(rf_cli_text(target->table, "definition"), &saved, &worker->error) &&
+        rf_definition_parse(text, &target->definition, &worker->error) &&
+        rf_definition_fits(&saved, &target->definition, &worker->error);
     rf_definition_fini(&saved);
     json_object_del(given, key);
     return good;
@@ -158,7 +158,7 @@ static bool add_target(struct rf_worker *worker, struct rf_restore_plan *plan, j
                                                        : n_owners;
     return target->state != RF_TARGET_OURS || rf_target_continues(target) ||
            RF_FAIL(
-               worker->why,
+               &worker->error, RF_CONFLICT,
                "the restore of the table %s has begun with another --definition or --copies: give the same again, or drop the table",
                target->name);
 }
@@ -169,9 +169,9 @@ static bool add_targets(struct rf_worker *worker, struct rf_restore_plan *plan)
     json_t                         *tables = json_object_get(plan->catalog, "tables");
     json_t                         *given = options->definition == NULL
                                                 ? json_object()
-                                                : rf_definitions_load(options->definition, worker->why);
+                                                : rf_definitions_load(options->definition, &worker->error);
     plan->targets = RF_NEW_ARRAY(struct rf_target, json_array_size(tables) + 1);
-    bool good = given != NULL && (plan->targets != NULL || RF_FAIL(worker->why, RF_WHY_NO_MEMORY));
+    bool good = given != NULL && (plan->targets != NULL || RF_FAIL_NO_MEMORY(&worker->error));
     for (size_t t = 0; good && t < json_array_size(tables); t++) {
         json_t *table = json_array_get(tables, t);
         if (plan->whole || strcmp(rf_cli_text(table, "name"), options->table) == 0) {
@@ -179,11 +179,12 @@ static bool add_targets(struct rf_worker *worker, struct rf_restore_plan *plan)
         }
     }
     if (good && !plan->whole && plan->n_targets == 0) {
-        good = RF_FAIL(worker->why, "the backup %s has no table '%s'",
+        good = RF_FAIL(&worker->error, RF_NOT_FOUND, "the backup %s has no table '%s'",
                        rf_cli_text(plan->manifest, "name"), options->table);
     } else if (good && json_object_size(given) != 0) {
-        good = RF_FAIL(worker->why, "%s defines a table '%s', which is not being restored",
-                       options->definition, json_object_iter_key(json_object_iter(given)));
+        good = RF_FAIL(&worker->error, RF_CONFLICT,
+                       "%s defines a table '%s', which is not being restored", options->definition,
+                       json_object_iter_key(json_object_iter(given)));
     }
     json_decref(given);
     return good;
@@ -235,11 +236,11 @@ static bool check_name(struct rf_worker *worker, const struct rf_restore_plan *p
     }
     return target->state == RF_TARGET_STRANGER
                ? RF_FAIL(
-                     worker->why,
+                     &worker->error, RF_CONFLICT,
                      "the table %s is being filled by another restore, from the backup %s: finish that, or give --replace to drop it",
                      target->name, target->present.backup)
                : RF_FAIL(
-                     worker->why,
+                     &worker->error, RF_CONFLICT,
                      "the cluster has a table %s already: restore beside it with --table %s --as NAME, or give --replace to drop it",
                      target->name, rf_cli_text(target->table, "name"));
 }
@@ -257,7 +258,7 @@ static bool check_slice(struct rf_worker *worker, void *user, size_t i)
         rf_catalog_index(json_array_get(presence->tables, i / n_slices), i % n_slices);
     struct rf_index index;
     bool            good =
-        rf_index_load_whole(&worker->repository, &ref, &presence->objects, &index, worker->why);
+        rf_index_load_whole(&worker->repository, &ref, &presence->objects, &index, &worker->error);
     rf_index_fini(&index);
     return good;
 }
@@ -271,12 +272,12 @@ static bool check_objects(struct rf_worker *worker, const struct rf_restore_plan
     bool            good = true;
     for (size_t t = 0; good && t < plan->n_targets; t++) {
         good = json_array_append(tables, plan->targets[t].table) == 0 ||
-               RF_FAIL(worker->why, RF_WHY_NO_MEMORY);
+               RF_FAIL_NO_MEMORY(&worker->error);
     }
     size_t n = plan->n_targets * rf_member_u64(plan->manifest, "partitions");
     good = good &&
            (every_byte ? rf_verify_tables(worker, tables)
-                       : rf_objects_list(&worker->repository, &presence.objects, worker->why) &&
+                       : rf_objects_list(&worker->repository, &presence.objects, &worker->error) &&
                              rf_pool_run(worker, "checking", n, check_slice, &presence));
     rf_id_set_fini(&presence.objects);
     json_decref(tables);
@@ -316,7 +317,7 @@ static bool check_targets(struct rf_worker *worker, const struct rf_restore_plan
                                  plan->whole ? "the tables of the same names" : "the table ",
                                  plan->whole ? "" : plan->targets[0].name,
                                  rf_cli_text(plan->manifest, "name"))) {
-        return RF_FAIL(worker->why, "the restore was not confirmed");
+        return RF_FAIL(&worker->error, RF_CONFLICT, "the restore was not confirmed");
     }
     for (size_t t = 0; t < plan->n_targets; t++) {
         tell_of_changes(options, &plan->targets[t]);

@@ -19,7 +19,8 @@ bool rf_pool_goes_on(struct rf_worker *worker)
 
 bool rf_pool_sleep(struct rf_worker *worker, uint64_t us)
 {
-    return rf_pause(us, &worker->pool->failed) || RF_FAIL(worker->why, "interrupted");
+    return rf_pause(us, &worker->pool->failed) ||
+           RF_FAIL(&worker->error, RF_IO_ERROR, "interrupted");
 }
 
 void rf_pool_set_pace(struct rf_pool *pool, size_t n_nodes)
@@ -69,7 +70,7 @@ static void *work(void *argument)
     }
     pthread_mutex_lock(&pool->own_lock);
     if (!good && !atomic_exchange(&pool->failed, true)) {
-        memcpy(pool->why, worker->why, RF_WHY);
+        pool->error = worker->error;
     }
     pool->n_running--;
     pthread_cond_signal(&pool->ended);
@@ -128,9 +129,10 @@ bool rf_pool_run(struct rf_worker *main_worker, const char *label, size_t n, rf_
     atomic_store(&pool->done, 0);
     atomic_store(&pool->total, 0);
     if (n_threads == 0) {
-        return RF_FAIL(main_worker->why, "cannot start a thread");
+        return RF_FAIL(&main_worker->error, RF_IO_ERROR, "cannot start a thread");
     }
-    return !atomic_exchange(&pool->failed, false) || RF_FAIL(main_worker->why, "%s", pool->why);
+    return !atomic_exchange(&pool->failed, false) ||
+           RF_FAIL(&main_worker->error, pool->error.rc, "%s", pool->error.text);
 }
 
 /* ---- A command ------------------------------------------------------------------------------ */
@@ -143,9 +145,9 @@ static bool open_repositories(struct rf_pool *pool, enum rf_opening opening)
         struct rf_worker *worker = &pool->workers[i];
         worker->pool = pool;
         worker->rng.state = pool->began_us + i;
-        if (!(i == 0 ? rf_repository_open(options, opening, &first->repository, first->why)
+        if (!(i == 0 ? rf_repository_open(options, opening, &first->repository, &first->error)
                      : rf_repository_clone(&first->repository, options, &worker->repository,
-                                           first->why))) {
+                                           &first->error))) {
             return false;
         }
     }
@@ -183,14 +185,14 @@ int rf_pool_command(struct rf_cli *cli, const struct rf_backup_options *options,
                            .ended = PTHREAD_COND_INITIALIZER,
                            .exit_code = RF_EXIT_FAILED};
     if (pool.workers == NULL) {
-        rf_notice(RF_WHY_NO_MEMORY);
+        rf_notice(RF_NO_MEMORY_TEXT);
         return RF_EXIT_FAILED;
     }
     rf_catch_signals(true);
     signal(SIGXFSZ, SIG_IGN); /* the write fails then, with a sentence */
     bool good = open_repositories(&pool, opening) && command(&pool.workers[0]);
     if (!good) {
-        rf_notice("%s", pool.workers[0].why);
+        rf_notice("%s", pool.workers[0].error.text);
     }
     for (uint32_t i = 0; i < pool.n_workers; i++) {
         rf_repository_close(&pool.workers[i].repository);

@@ -18,10 +18,10 @@ struct rf_worker {
     struct rf_node_client client;
     struct rf_rng         rng;
     pthread_t             thread;
-    char                  why[RF_WHY]; /* of its last failure */
+    struct rf_err         error; /* of its last failure */
 };
 
-/* Does task i. False: it has failed; see worker->why. */
+/* Does task i. False: it has failed; see worker->error. */
 typedef bool rf_pool_task_fn(struct rf_worker *worker, void *user, size_t i);
 
 struct rf_pool {
@@ -45,7 +45,7 @@ struct rf_pool {
     size_t           n_tasks;
     rf_pool_task_fn *task;
     void            *user;
-    char             why[RF_WHY]; /* of the first failure of a run */
+    struct rf_err    error; /* of the first failure of a run */
 };
 
 /* Opens the repository, runs `command` with the first worker, and prints why it fails. Returns the exit code. */

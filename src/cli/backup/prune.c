@@ -38,13 +38,13 @@ static bool owner_of(const char *name, uint64_t *ret_owner)
     return ours;
 }
 
-static bool note_object(void *user, const char *name, uint64_t size, char ret_why[RF_WHY])
+static bool note_object(void *user, const char *name, uint64_t size, struct rf_err *error)
 {
     struct pruning *pruning = user;
     uint64_t        owner = 0;
     (void)size;
     return !owner_of(name, &owner) || rf_id_set_add(&pruning->present, rf_object_id(name, 0)) ||
-           RF_FAIL(ret_why, RF_WHY_NO_MEMORY);
+           RF_FAIL_NO_MEMORY(error);
 }
 
 /* ---- Marking -------------------------------------------------------------------------------- */
@@ -64,21 +64,20 @@ static bool need_index(struct pruning *pruning, const struct rf_ref *ref)
     }
     rf_buf_append(&pruning->indexes.bytes, ref, sizeof(*ref));
     return (rf_id_set_add(&pruning->needed, id_of(ref)) && !pruning->indexes.bytes.failed) ||
-           RF_FAIL(pruning->worker->why, RF_WHY_NO_MEMORY);
+           RF_FAIL_NO_MEMORY(&pruning->worker->error);
 }
 
 static bool mark_index(struct rf_worker *worker, void *user, size_t i)
 {
     struct pruning *pruning = user;
     struct rf_index index;
-    bool            good =
-        rf_index_load(&worker->repository, rf_refs_at(&pruning->indexes, i), &index, worker->why);
+    bool good = rf_index_load(&worker->repository, rf_refs_at(&pruning->indexes, i), &index,
+                              &worker->error);
     pthread_mutex_lock(&worker->pool->lock);
     for (size_t u = 0; good && u < index.n; u++) {
         const struct rf_ref *ref = NULL;
         for (size_t o = 0; good && (ref = rf_unit_object(&index.units[u], o)) != NULL; o++) {
-            good = rf_id_set_add(&pruning->needed, id_of(ref)) ||
-                   RF_FAIL(worker->why, RF_WHY_NO_MEMORY);
+            good = rf_id_set_add(&pruning->needed, id_of(ref)) || RF_FAIL_NO_MEMORY(&worker->error);
         }
     }
     pthread_mutex_unlock(&worker->pool->lock);
@@ -90,11 +89,10 @@ static bool keep_finished(struct pruning *pruning, json_t *manifest)
 {
     struct rf_worker *worker = pruning->worker;
     struct rf_ref     ref;
-    json_t           *catalog = rf_catalog_load(&worker->repository, manifest, worker->why);
+    json_t           *catalog = rf_catalog_load(&worker->repository, manifest, &worker->error);
     json_t           *tables = json_object_get(catalog, "tables");
-    bool              good =
-        catalog != NULL && rf_ref_of_json(json_object_get(manifest, "catalog"), &ref) &&
-        (rf_id_set_add(&pruning->needed, id_of(&ref)) || RF_FAIL(worker->why, RF_WHY_NO_MEMORY));
+    bool good = catalog != NULL && rf_ref_of_json(json_object_get(manifest, "catalog"), &ref) &&
+                (rf_id_set_add(&pruning->needed, id_of(&ref)) || RF_FAIL_NO_MEMORY(&worker->error));
     for (size_t t = 0; good && t < json_array_size(tables); t++) {
         for (size_t s = 0; good && s < rf_catalog_n_slices(json_array_get(tables, t)); s++) {
             ref = rf_catalog_index(json_array_get(tables, t), s);
@@ -112,7 +110,7 @@ static bool keep_unfinished(struct pruning *pruning, json_t *checkpoint)
     uint8_t     owner[RF_OWNER];
     rf_owner_of(rf_cli_text(checkpoint, "name"), owner);
     bool good = rf_id_set_add(&pruning->unfinished, rf_hash64(rf_slice(owner, RF_OWNER), 0)) ||
-                RF_FAIL(pruning->worker->why, RF_WHY_NO_MEMORY);
+                RF_FAIL_NO_MEMORY(&pruning->worker->error);
     json_object_foreach (json_object_get(checkpoint, "slices"), key, slice) {
         struct rf_ref ref;
         good = good && (!rf_ref_of_json(json_object_get(slice, "index"), &ref) ||
@@ -124,7 +122,7 @@ static bool keep_unfinished(struct pruning *pruning, json_t *checkpoint)
 static bool doom(struct pruning *pruning, const char *document)
 {
     return json_array_append_new(pruning->doomed, json_string(document)) == 0 ||
-           RF_FAIL(pruning->worker->why, RF_WHY_NO_MEMORY);
+           RF_FAIL_NO_MEMORY(&pruning->worker->error);
 }
 
 static bool note_holds(struct pruning *pruning, const json_t *holds)
@@ -137,7 +135,7 @@ static bool note_holds(struct pruning *pruning, const json_t *holds)
         good = rf_member_u64(hold, "saved_ms") + ABANDONED_MS <= rf_clock_now().wall_ms
                    ? doom(pruning, name)
                    : rf_retention_hold(pruning->reasons, rf_cli_text(hold, "name")) ||
-                         RF_FAIL(pruning->worker->why, RF_WHY_NO_MEMORY);
+                         RF_FAIL_NO_MEMORY(&pruning->worker->error);
     }
     return good;
 }
@@ -177,19 +175,21 @@ static bool mark_all(struct pruning *pruning)
     struct rf_worker   *worker = pruning->worker;
     struct rf_bucket   *bucket = worker->repository.bucket;
     struct rf_documents manifests = {0}, checkpoints = {0}, holds = {0};
-    bool good = bucket->ops->list(bucket, RF_DATA, note_object, pruning, worker->why) &&
-                rf_documents_load(&worker->repository, RF_CHECKPOINTS, &checkpoints, worker->why) &&
-                rf_documents_load(&worker->repository, RF_MANIFESTS, &manifests, worker->why) &&
-                rf_documents_load(&worker->repository, RF_HOLDS, &holds, worker->why);
+    bool                good =
+        bucket->ops->list(bucket, RF_DATA, note_object, pruning, &worker->error) &&
+        rf_documents_load(&worker->repository, RF_CHECKPOINTS, &checkpoints, &worker->error) &&
+        rf_documents_load(&worker->repository, RF_MANIFESTS, &manifests, &worker->error) &&
+        rf_documents_load(&worker->repository, RF_HOLDS, &holds, &worker->error);
     json_array_extend(manifests.damaged, holds.damaged);
     json_array_extend(manifests.damaged, checkpoints.damaged);
     if (good && json_array_size(manifests.damaged) != 0) {
-        good = RF_FAIL(worker->why, "%s", json_string_value(json_array_get(manifests.damaged, 0)));
+        good = RF_FAIL(&worker->error, RF_CONFLICT, "%s",
+                       json_string_value(json_array_get(manifests.damaged, 0)));
     }
     bool none = json_array_size(manifests.list) + json_array_size(checkpoints.list) == 0;
     if (good && (manifests.vanished || (none && pruning->present.n != 0))) {
         good = RF_FAIL(
-            worker->why,
+            &worker->error, RF_CONFLICT,
             "%s/" RF_MANIFESTS
             " lacks a manifest: another prune may be running, or the repository is being copied",
             bucket->place);
@@ -197,13 +197,11 @@ static bool mark_all(struct pruning *pruning)
     good =
         good && note_holds(pruning, holds.list) && mark(pruning, manifests.list, checkpoints.list);
     if (!good) {
-        char why[RF_WHY];
-        memcpy(why, worker->why, RF_WHY);
-        rf_why_write(
-            worker->why,
+        rf_err_set(
+            &worker->error, worker->error.rc,
             "%s. Nothing was deleted. To give up a damaged backup, delete its file in " RF_MANIFESTS
             " or " RF_CHECKPOINTS,
-            why);
+            worker->error.text);
     }
     rf_documents_fini(&manifests);
     rf_documents_fini(&checkpoints);
@@ -216,7 +214,7 @@ static bool mark_all(struct pruning *pruning)
 static bool delete_name(struct rf_worker *worker, const char *name)
 {
     struct rf_bucket *bucket = worker->repository.bucket;
-    return worker->pool->options->dry_run || bucket->ops->remove(bucket, name, worker->why);
+    return worker->pool->options->dry_run || bucket->ops->remove(bucket, name, &worker->error);
 }
 
 static bool delete_object(struct rf_worker *worker, void *user, size_t i)
@@ -227,19 +225,19 @@ static bool delete_object(struct rf_worker *worker, void *user, size_t i)
 
 static bool delete_garbage(struct pruning *pruning)
 {
-    bool good = (!pruning->garbage.failed || RF_FAIL(pruning->worker->why, RF_WHY_NO_MEMORY)) &&
+    bool good = (!pruning->garbage.failed || RF_FAIL_NO_MEMORY(&pruning->worker->error)) &&
                 rf_pool_run(pruning->worker, "deleting", pruning->garbage.size / RF_OBJECT_NAME,
                             delete_object, pruning);
     rf_buf_clear(&pruning->garbage);
     return good;
 }
 
-static bool sweep_object(void *user, const char *name, uint64_t size, char ret_why[RF_WHY])
+static bool sweep_object(void *user, const char *name, uint64_t size, struct rf_err *error)
 {
     struct pruning *pruning = user;
     uint64_t        owner = 0;
     char            padded[RF_OBJECT_NAME] = "";
-    (void)ret_why; /* it is the worker's */
+    (void)error; /* it is the worker's */
     if (!owner_of(name, &owner) || !rf_id_set_has(&pruning->present, rf_object_id(name, 0)) ||
         rf_id_set_has(&pruning->unfinished, owner) ||
         rf_id_set_has(&pruning->needed, rf_object_id(name, 0))) {
@@ -262,7 +260,7 @@ static bool sweep(struct pruning *pruning)
             return false;
         }
     }
-    return bucket->ops->list(bucket, RF_DATA, sweep_object, pruning, worker->why) &&
+    return bucket->ops->list(bucket, RF_DATA, sweep_object, pruning, &worker->error) &&
            delete_garbage(pruning);
 }
 

@@ -109,31 +109,33 @@ static bool pack(struct rf_repository *repository, struct rf_slice bytes)
 }
 
 bool rf_object_put(struct rf_repository *repository, struct rf_slice bytes, struct rf_ref *ret_ref,
-                   char ret_why[RF_WHY])
+                   struct rf_err *error)
 {
     char name[RF_OBJECT_NAME];
     if (bytes.size > RF_OBJECT_MAX / 2) {
-        return RF_FAIL(ret_why, "an object of %zu bytes is too large for a backup", bytes.size);
+        return RF_FAIL(error, RF_TOO_LARGE, "an object of %zu bytes is too large for a backup",
+                       bytes.size);
     }
     if (!pack(repository, bytes)) {
-        return RF_FAIL(ret_why, RF_WHY_NO_MEMORY);
+        return RF_FAIL_NO_MEMORY(error);
     }
     struct rf_slice stored = rf_buf_slice(&repository->stored);
     memcpy(ret_ref->owner, repository->owner, RF_OWNER);
     rf_sha256(stored, ret_ref->hash);
     rf_store_le(ret_ref->size, stored.size, 4);
     rf_ref_name(ret_ref, name);
-    bool put = repository->bucket->ops->put(repository->bucket, name, stored, ret_why);
+    bool put = repository->bucket->ops->put(repository->bucket, name, stored, error);
     repository->written += put ? stored.size : 0;
     return put;
 }
 
 bool rf_object_fault(const struct rf_repository *repository, const struct rf_ref *ref,
-                     const char *fault, char ret_why[RF_WHY])
+                     const char *fault, struct rf_err *error)
 {
     char name[RF_OBJECT_NAME];
     rf_ref_name(ref, name);
-    return RF_FAIL(ret_why, "the object %s/%s %s", repository->bucket->place, name, fault);
+    return RF_FAIL(error, RF_CORRUPT, "the object %s/%s %s", repository->bucket->place, name,
+                   fault);
 }
 
 /* Returns what is wrong with the stored bytes; NULL: nothing is. */
@@ -170,30 +172,30 @@ static const char *unpack(struct rf_repository *repository, const struct rf_ref 
 }
 
 bool rf_object_get(struct rf_repository *repository, const struct rf_ref *ref, uint64_t most,
-                   struct rf_buf *ret_bytes, char ret_why[RF_WHY])
+                   struct rf_buf *ret_bytes, struct rf_err *error)
 {
     char name[RF_OBJECT_NAME];
     rf_ref_name(ref, name);
     enum rf_rc rc =
-        repository->bucket->ops->get(repository->bucket, name, &repository->stored, ret_why);
+        repository->bucket->ops->get(repository->bucket, name, &repository->stored, error);
     if (rc != RF_OK && rc != RF_NOT_FOUND) {
         return false;
     }
     const char *fault =
         rc == RF_NOT_FOUND ? "is missing" : unpack(repository, ref, most, ret_bytes);
-    return fault == NULL || rf_object_fault(repository, ref, fault, ret_why);
+    return fault == NULL || rf_object_fault(repository, ref, fault, error);
 }
 
-static bool note_object(void *user, const char *name, uint64_t size, char ret_why[RF_WHY])
+static bool note_object(void *user, const char *name, uint64_t size, struct rf_err *error)
 {
-    return rf_id_set_add(user, rf_object_id(name, size)) || RF_FAIL(ret_why, RF_WHY_NO_MEMORY);
+    return rf_id_set_add(user, rf_object_id(name, size)) || RF_FAIL_NO_MEMORY(error);
 }
 
 bool rf_objects_list(struct rf_repository *repository, struct rf_id_set *ret_objects,
-                     char ret_why[RF_WHY])
+                     struct rf_err *error)
 {
     return repository->bucket->ops->list(repository->bucket, RF_DATA, note_object, ret_objects,
-                                         ret_why);
+                                         error);
 }
 
 /* ---- Documents ------------------------------------------------------------------------------ */
@@ -237,7 +239,7 @@ static json_t *digest_of(const json_t *document, const struct rf_key *key, const
 
 /* Each document has the salt: if only the descriptor had it, the loss of that one file would cost all backups. */
 bool rf_document_put(struct rf_repository *repository, const char *name, json_t *document,
-                     char ret_why[RF_WHY])
+                     struct rf_err *error)
 {
     const struct rf_key *key = signing_key(repository);
     json_t              *stored =
@@ -248,10 +250,10 @@ bool rf_document_put(struct rf_repository *repository, const char *name, json_t 
         json_object_set_new(stored, "sha256", digest_of(stored, NULL, name)) == 0;
     char *text = made ? json_dumps(stored, JSON_COMPACT) : NULL;
     bool  put =
-        text == NULL ? RF_FAIL(ret_why, RF_WHY_NO_MEMORY)
+        text == NULL ? RF_FAIL_NO_MEMORY(error)
          : !rf_json_fits(rf_slice_str(text))
-             ? RF_FAIL(ret_why, "%s " RF_JSON_TOO_LARGE, name)
-             : repository->bucket->ops->put(repository->bucket, name, rf_slice_str(text), ret_why);
+             ? RF_FAIL(error, RF_TOO_LARGE, "%s " RF_JSON_TOO_LARGE, name)
+             : repository->bucket->ops->put(repository->bucket, name, rf_slice_str(text), error);
     free(text);
     json_decref(stored);
     return put;
@@ -271,41 +273,42 @@ static bool take_digest(json_t *document, const struct rf_key *key, const char *
 }
 
 static bool authenticate(const struct rf_repository *repository, json_t *document, const char *name,
-                         char ret_why[RF_WHY])
+                         struct rf_err *error)
 {
     const struct rf_key *key = signing_key(repository);
     return key == NULL || take_digest(document, key, name) ||
-           RF_FAIL(ret_why, "%s/%s is not authentic: it was changed or renamed without the key",
+           RF_FAIL(error, RF_CORRUPT,
+                   "%s/%s is not authentic: it was changed or renamed without the key",
                    repository->bucket->place, name);
 }
 
 enum rf_rc rf_document_get(struct rf_repository *repository, const char *name,
-                           json_t **ret_document, char ret_why[RF_WHY])
+                           json_t **ret_document, struct rf_err *error)
 {
     struct rf_bucket *bucket = repository->bucket;
-    enum rf_rc        rc = bucket->ops->get(bucket, name, &repository->stored, ret_why);
+    enum rf_rc        rc = bucket->ops->get(bucket, name, &repository->stored, error);
     *ret_document = NULL;
     if (rc != RF_OK) {
         return rc;
     }
     if (!rf_json_fits(rf_buf_slice(&repository->stored))) {
-        rf_why_write(ret_why, "%s/%s " RF_JSON_TOO_LARGE, bucket->place, name);
+        rf_err_set(error, RF_CORRUPT, "%s/%s " RF_JSON_TOO_LARGE, bucket->place, name);
         return RF_CORRUPT;
     }
     json_t *document =
         json_loadb((const char *)repository->stored.data, repository->stored.size, 0, NULL);
     uint64_t format = rf_member_u64(document, "format");
     if (format > RF_BACKUP_FORMAT) {
-        rf_why_write(
-            ret_why,
+        rf_err_set(
+            error, RF_WRONG_VERSION,
             "%s/%s has the format %llu, and this release reads up to %d: use a later release",
             bucket->place, name, (unsigned long long)format, RF_BACKUP_FORMAT);
         rc = RF_WRONG_VERSION;
     } else if (format == 0 || !take_digest(document, NULL, name)) {
-        rf_why_write(ret_why, "%s/%s is damaged: %s", bucket->place, name,
-                     document == NULL ? "it is not JSON" : "its checksum is wrong");
+        rf_err_set(error, RF_CORRUPT, "%s/%s is damaged: %s", bucket->place, name,
+                   document == NULL ? "it is not JSON" : "its checksum is wrong");
         rc = RF_CORRUPT;
-    } else if (!authenticate(repository, document, name, ret_why)) {
+    } else if (!authenticate(repository, document, name, error)) {
         rc = RF_CORRUPT;
     } else {
         *ret_document = json_incref(document);
@@ -317,132 +320,134 @@ enum rf_rc rf_document_get(struct rf_repository *repository, const char *name,
 /* ---- Opening -------------------------------------------------------------------------------- */
 
 static bool attach(const struct rf_backup_options *options, struct rf_repository *repository,
-                   char ret_why[RF_WHY])
+                   struct rf_err *error)
 {
     const char *place = options->repository;
     if (strncmp(place, "s3://", 5) == 0) {
-        repository->bucket = rf_bucket_of_s3(place, options->endpoint, ret_why);
+        repository->bucket = rf_bucket_of_s3(place, options->endpoint, error);
     } else if (strstr(place, "://") != NULL || strncmp(place, "s3:", 3) == 0) {
-        rf_why_write(ret_why, "'%s' is neither a directory nor s3://BUCKET/PREFIX", place);
+        rf_err_set(error, RF_CONFIG_INVALID, "'%s' is neither a directory nor s3://BUCKET/PREFIX",
+                   place);
     } else if (options->endpoint != NULL) {
-        rf_why_write(ret_why, "--endpoint is for s3://BUCKET/PREFIX, and '%s' is a directory",
-                     place);
+        rf_err_set(error, RF_CONFIG_INVALID,
+                   "--endpoint is for s3://BUCKET/PREFIX, and '%s' is a directory", place);
     } else {
-        repository->bucket = rf_bucket_of_directory(place, ret_why);
+        repository->bucket = rf_bucket_of_directory(place, error);
     }
     if (repository->bucket == NULL) {
         return false;
     }
     repository->packer = ZSTD_createCCtx();
     repository->unpacker = ZSTD_createDCtx();
-    return (repository->packer != NULL && repository->unpacker != NULL) ||
-           RF_FAIL(ret_why, RF_WHY_NO_MEMORY);
+    return (repository->packer != NULL && repository->unpacker != NULL) || RF_FAIL_NO_MEMORY(error);
 }
 
-static bool refuse_backup(void *user, const char *name, uint64_t size, char ret_why[RF_WHY])
+static bool refuse_backup(void *user, const char *name, uint64_t size, struct rf_err *error)
 {
     const struct rf_bucket *bucket = user;
     (void)size;
     return strstr(name, ".json") == NULL ||
-           RF_FAIL(ret_why, "%s/" DESCRIPTOR " is missing, although there is %s", bucket->place,
-                   name);
+           RF_FAIL(error, RF_CORRUPT, "%s/" DESCRIPTOR " is missing, although there is %s",
+                   bucket->place, name);
 }
 
 static bool may_create(struct rf_repository *repository, enum rf_opening opening,
-                       char ret_why[RF_WHY])
+                       struct rf_err *error)
 {
     struct rf_bucket *bucket = repository->bucket;
-    if (!bucket->ops->list(bucket, "backups/", refuse_backup, bucket, ret_why)) {
+    if (!bucket->ops->list(bucket, "backups/", refuse_backup, bucket, error)) {
         return false;
     }
     return opening == RF_OPEN_OR_CREATE ||
-           RF_FAIL(ret_why, "there is no repository at %s: it has no " DESCRIPTOR, bucket->place);
+           RF_FAIL(error, RF_NOT_FOUND, "there is no repository at %s: it has no " DESCRIPTOR,
+                   bucket->place);
 }
 
 /* Machines that begin a repository together draw different salts, and some stores have no conditional write. So each looks again just
  * before it writes, waits, and then takes the descriptor that has stayed. */
 static bool create(struct rf_repository *repository, const struct rf_secret *secret,
-                   char ret_why[RF_WHY])
+                   struct rf_err *error)
 {
     struct rf_bucket *bucket = repository->bucket;
-    if (secret->size != 0 && !rf_key_derive(secret, NULL, &repository->key, ret_why)) {
+    if (secret->size != 0 && !rf_key_derive(secret, NULL, &repository->key, error)) {
         return false;
     }
     json_t    *descriptor = is_encrypted(repository) ? json_pack("{ssss}", "encryption", CIPHER,
                                                                  "key_id", repository->key.id)
                                                      : json_pack("{ss}", "encryption", "none");
-    enum rf_rc rc = bucket->ops->get(bucket, DESCRIPTOR, &repository->stored, ret_why);
-    bool       good = rc == RF_OK || (rc == RF_NOT_FOUND &&
-                                rf_document_put(repository, DESCRIPTOR, descriptor, ret_why));
+    enum rf_rc rc = bucket->ops->get(bucket, DESCRIPTOR, &repository->stored, error);
+    bool       good = rc == RF_OK ||
+                (rc == RF_NOT_FOUND && rf_document_put(repository, DESCRIPTOR, descriptor, error));
     json_decref(descriptor);
     repository->key = (struct rf_key){0};
-    return good &&
-           (rf_pause(secret->size != 0 ? SETTLE_US : 0, NULL) || RF_FAIL(ret_why, "interrupted"));
+    return good && (rf_pause(secret->size != 0 ? SETTLE_US : 0, NULL) ||
+                    RF_FAIL(error, RF_IO_ERROR, "interrupted"));
 }
 
 static bool check_key(struct rf_repository *repository, json_t *descriptor, const char *key_file,
-                      const struct rf_secret *secret, enum rf_opening opening, char ret_why[RF_WHY])
+                      const struct rf_secret *secret, enum rf_opening opening, struct rf_err *error)
 {
     const char *place = repository->bucket->place;
     repository->format = (int)rf_member_u64(descriptor, "format");
     if (strcmp(rf_cli_text(descriptor, "encryption"), "none") == 0) {
         return key_file == NULL ||
                RF_FAIL(
-                   ret_why,
+                   error, RF_CONFIG_INVALID,
                    "the repository %s is not encrypted: leave out --encryption-key, or begin another one",
                    place);
     }
     repository->locked = key_file == NULL;
     if (repository->locked) {
         return opening == RF_OPEN_TO_LIST ||
-               RF_FAIL(ret_why,
+               RF_FAIL(error, RF_CONFIG_INVALID,
                        "the repository %s is encrypted: give its key with --encryption-key FILE",
                        place);
     }
     const char *salt = repository->format == 1 ? SALT_OF_FORMAT_1 : rf_cli_text(descriptor, "salt");
-    if (!rf_key_derive(secret, salt, &repository->key, ret_why)) {
+    if (!rf_key_derive(secret, salt, &repository->key, error)) {
         return false;
     }
     return strcmp(rf_cli_text(descriptor, "key_id"), repository->key.id) == 0
-               ? authenticate(repository, descriptor, DESCRIPTOR, ret_why)
-               : RF_FAIL(ret_why,
+               ? authenticate(repository, descriptor, DESCRIPTOR, error)
+               : RF_FAIL(error, RF_CONFIG_INVALID,
                          "wrong encryption key: %s/" DESCRIPTOR
                          " names another one than that in %s",
                          place, key_file);
 }
 
 /* NULL: it fails. */
-static json_t *get_descriptor(struct rf_repository *repository, char ret_why[RF_WHY])
+static json_t *get_descriptor(struct rf_repository *repository, struct rf_err *error)
 {
     json_t *descriptor = NULL;
-    if (rf_document_get(repository, DESCRIPTOR, &descriptor, ret_why) == RF_NOT_FOUND) {
-        rf_why_write(ret_why, "%s/" DESCRIPTOR " has vanished", repository->bucket->place);
+    if (rf_document_get(repository, DESCRIPTOR, &descriptor, error) == RF_NOT_FOUND) {
+        rf_err_set(error, RF_NOT_FOUND, "%s/" DESCRIPTOR " has vanished",
+                   repository->bucket->place);
     }
     return descriptor;
 }
 
 bool rf_repository_open(const struct rf_backup_options *options, enum rf_opening opening,
-                        struct rf_repository *ret_repository, char ret_why[RF_WHY])
+                        struct rf_repository *ret_repository, struct rf_err *error)
 {
     struct rf_secret secret = {0};
     json_t          *descriptor = NULL;
     *ret_repository = (struct rf_repository){.format = RF_BACKUP_FORMAT};
-    if (attach(options, ret_repository, ret_why) &&
-        (options->key_file == NULL || rf_secret_load(options->key_file, &secret, ret_why)) &&
-        rf_document_get(ret_repository, DESCRIPTOR, &descriptor, ret_why) == RF_NOT_FOUND &&
-        may_create(ret_repository, opening, ret_why) && create(ret_repository, &secret, ret_why)) {
-        descriptor = get_descriptor(ret_repository, ret_why);
+    if (attach(options, ret_repository, error) &&
+        (options->key_file == NULL || rf_secret_load(options->key_file, &secret, error)) &&
+        rf_document_get(ret_repository, DESCRIPTOR, &descriptor, error) == RF_NOT_FOUND &&
+        may_create(ret_repository, opening, error) && create(ret_repository, &secret, error)) {
+        descriptor = get_descriptor(ret_repository, error);
     }
     bool open = descriptor != NULL &&
-                check_key(ret_repository, descriptor, options->key_file, &secret, opening, ret_why);
+                check_key(ret_repository, descriptor, options->key_file, &secret, opening, error);
     json_decref(descriptor);
     OPENSSL_cleanse(&secret, sizeof(secret));
     return open;
 }
 
-bool rf_repository_confirm(struct rf_repository *repository, char ret_why[RF_WHY])
+bool rf_repository_confirm(struct rf_repository *repository, struct rf_err *error)
 {
-    json_t *descriptor = get_descriptor(repository, ret_why);
+    json_t *descriptor = get_descriptor(repository, error);
     bool    same = descriptor != NULL;
     json_decref(descriptor);
     return same;
@@ -450,10 +455,10 @@ bool rf_repository_confirm(struct rf_repository *repository, char ret_why[RF_WHY
 
 bool rf_repository_clone(const struct rf_repository     *repository,
                          const struct rf_backup_options *options, struct rf_repository *ret_clone,
-                         char ret_why[RF_WHY])
+                         struct rf_err *error)
 {
     *ret_clone = (struct rf_repository){.format = repository->format, .key = repository->key};
-    return attach(options, ret_clone, ret_why);
+    return attach(options, ret_clone, error);
 }
 
 void rf_repository_close(struct rf_repository *repository)

@@ -59,34 +59,34 @@ enum rf_opening {
 
 /* Checks format and key. It is to be closed in any case. Thread: the main one. */
 bool rf_repository_open(const struct rf_backup_options *options, enum rf_opening opening,
-                        struct rf_repository *ret_repository, char ret_why[RF_WHY]);
+                        struct rf_repository *ret_repository, struct rf_err *error);
 /* The same repository for another thread, likewise. */
 bool rf_repository_clone(const struct rf_repository     *repository,
                          const struct rf_backup_options *options, struct rf_repository *ret_clone,
-                         char ret_why[RF_WHY]);
+                         struct rf_err *error);
 /* Fails if the repository has got another key since it was opened. */
-bool rf_repository_confirm(struct rf_repository *repository, char ret_why[RF_WHY]);
+bool rf_repository_confirm(struct rf_repository *repository, struct rf_err *error);
 void rf_repository_close(struct rf_repository *repository);
 
 bool rf_object_put(struct rf_repository *repository, struct rf_slice bytes, struct rf_ref *ret_ref,
-                   char ret_why[RF_WHY]);
+                   struct rf_err *error);
 /* Replaces the contents of the buffer. @param most bytes, when it is decompressed */
 bool rf_object_get(struct rf_repository *repository, const struct rf_ref *ref, uint64_t most,
-                   struct rf_buf *ret_bytes, char ret_why[RF_WHY]);
+                   struct rf_buf *ret_bytes, struct rf_err *error);
 /* Fails with a sentence that names the object. @param fault such as "is missing" */
 bool rf_object_fault(const struct rf_repository *repository, const struct rf_ref *ref,
-                     const char *fault, char ret_why[RF_WHY]);
+                     const char *fault, struct rf_err *error);
 /* Adds the rf_object_id of all objects. */
 bool rf_objects_list(struct rf_repository *repository, struct rf_id_set *ret_objects,
-                     char ret_why[RF_WHY]);
+                     struct rf_err *error);
 
 bool rf_json_fits(struct rf_slice text);
 /* Adds "format" and the members that guard the document to what is stored. */
 bool rf_document_put(struct rf_repository *repository, const char *name, json_t *document,
-                     char ret_why[RF_WHY]);
+                     struct rf_err *error);
 /* RF_OK; RF_NOT_FOUND without a sentence; RF_CORRUPT, RF_WRONG_VERSION or RF_IO_ERROR. */
 enum rf_rc rf_document_get(struct rf_repository *repository, const char *name,
-                           json_t **ret_document, char ret_why[RF_WHY]);
+                           json_t **ret_document, struct rf_err *error);
 
 /* The number of a member; 0: there is none, or it is negative. */
 uint64_t rf_member_u64(const json_t *object, const char *name);

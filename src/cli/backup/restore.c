@@ -35,16 +35,15 @@ static bool save_if_changed(struct rf_worker *worker, struct rf_target *target)
 /* After a failure: notes what is done if the cluster takes that at once, and keeps the sentence. */
 static void suspend(struct rf_worker *worker, const struct rf_restore_plan *plan)
 {
-    char why[RF_WHY];
-    memcpy(why, worker->why, RF_WHY);
+    struct rf_err cause = worker->error;
     worker->client.policy = (struct rf_retry_policy){.is_quiet = true};
     worker->client.http.is_cancelled = NULL;
     (void)for_each_target(worker, plan, save_if_changed);
-    rf_why_write(
-        worker->why,
+    rf_err_set(
+        &worker->error, cause.rc,
         "%s. The restore is unfinished, and its tables stay closed: run the same command again to "
         "continue it, or drop them",
-        why);
+        cause.text);
 }
 
 /* Each share saves all its progress before it looks at that of the others, so the last one sees everything. */
@@ -70,7 +69,7 @@ static bool fill(struct rf_worker *worker, const struct rf_restore_plan *plan,
                                           rf_restoring_is_complete(&target->restoring));
     }
     return *ret_complete || worker->pool->options->shares != 1 ||
-           RF_FAIL(worker->why,
+           RF_FAIL(&worker->error, RF_CORRUPT,
                    "the catalog of the backup counts other units than its indexes have");
 }
 
@@ -122,15 +121,16 @@ static json_t *describe(const struct rf_restore_plan *plan)
 static void hold_backup(struct rf_worker *worker, const struct rf_restore_plan *plan, bool holds)
 {
     struct rf_bucket *bucket = worker->repository.bucket;
-    char              name[RF_OBJECT_NAME], why[RF_WHY];
+    char              name[RF_OBJECT_NAME];
+    struct rf_err     ignored;
     uint64_t cluster = rf_hash64(rf_slice_str(rf_cli_text(plan->inventory, "cluster_id")), 0);
     uint64_t target =
         rf_hash64(rf_slice_str(plan->whole ? "" : plan->targets[0].name), cluster) >> 32;
     json_t *hold = json_pack("{sssIsI}", "name", rf_cli_text(plan->manifest, "name"), "target",
                              (json_int_t)target, "saved_ms", (json_int_t)rf_clock_now().wall_ms);
     rf_hold_name(hold, name);
-    (void)(holds ? rf_document_put(&worker->repository, name, hold, why)
-                 : bucket->ops->remove(bucket, name, why));
+    (void)(holds ? rf_document_put(&worker->repository, name, hold, &ignored)
+                 : bucket->ops->remove(bucket, name, &ignored));
     json_decref(hold);
 }
 

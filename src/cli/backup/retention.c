@@ -63,7 +63,7 @@ static bool count_tables(struct walk *walk, const char *backup, const json_t *ca
 static bool visit(struct walk *walk, json_t *manifest)
 {
     const char *name = rf_cli_text(manifest, "name");
-    json_t     *catalog = rf_catalog_load(&walk->worker->repository, manifest, walk->worker->why);
+    json_t *catalog = rf_catalog_load(&walk->worker->repository, manifest, &walk->worker->error);
     if (catalog == NULL) {
         return false;
     }
@@ -72,7 +72,7 @@ static bool visit(struct walk *walk, json_t *manifest)
     good = good && (walk->n_seen++ >= walk->n_wanted || keep(walk->kept, name, json_string(""))) &&
            count_tables(walk, name, catalog);
     json_decref(catalog);
-    return good || RF_FAIL(walk->worker->why, RF_WHY_NO_MEMORY);
+    return good || RF_FAIL_NO_MEMORY(&walk->worker->error);
 }
 
 static bool keep_last(struct rf_worker *worker, const json_t *of_cluster, json_t *kept)
@@ -117,7 +117,7 @@ bool rf_retention_choose(struct rf_worker *worker, const json_t *manifests, json
                    (!is_young || keep(kept, name, json_string("")));
         }
     }
-    good = good || RF_FAIL(worker->why, RF_WHY_NO_MEMORY);
+    good = good || RF_FAIL_NO_MEMORY(&worker->error);
     json_object_foreach (clusters, id, of_cluster) {
         good = good && keep_last(worker, of_cluster, kept);
     }

@@ -53,17 +53,15 @@ static enum rf_rc put(struct rf_worker *worker, const char *kind, const char *na
     rf_buf_append(&path, "", 1);
     bool good =
         body == NULL || path.failed
-            ? RF_FAIL(worker->why, RF_WHY_NO_MEMORY)
+            ? RF_FAIL_NO_MEMORY(&worker->error)
             : rf_ask(worker, (struct rf_node_request){.call = {"PUT", (const char *)path.data,
                                                                .body = rf_slice_str(body)}});
     bool refused = !good && (worker->client.result.status == 422 ||
                              (worker->client.result.status == 409 && !insists));
     if (refused) {
-        rf_notice("the %s %s is not restored: %s", kind, name, worker->why);
+        rf_notice("the %s %s is not restored: %s", kind, name, worker->error.text);
     } else if (!good) {
-        char why[RF_WHY];
-        memcpy(why, worker->why, RF_WHY);
-        rf_why_write(worker->why, "%s %s: %s", kind, name, why);
+        rf_err_wrap(&worker->error, "%s %s", kind, name);
     }
     free(body);
     json_decref(content);

@@ -34,22 +34,24 @@ static bool find_unknown(const struct rf_table_names *names, const json_t *inven
 }
 
 bool rf_selection_check(const struct rf_backup_options *options, const json_t *inventory,
-                        char ret_why[RF_WHY])
+                        struct rf_err *error)
 {
     char name[128];
     if (find_unknown(&options->excluded, inventory, name)) {
         rf_notice("warning: --exclude names '%s', and the cluster has no such table", name);
     }
     return !find_unknown(&options->tables, inventory, name) ||
-           RF_FAIL(ret_why, "the cluster has no table '%s'; see `ringfort table ls`", name);
+           RF_FAIL(error, RF_NOT_FOUND, "the cluster has no table '%s'; see `ringfort table ls`",
+                   name);
 }
 
 static json_t *describe(json_t *table)
 {
     struct rf_definition definition = {0};
-    char                 why[RF_WHY];
-    bool                 is_restoring = json_is_true(json_object_get(table, "restoring")) &&
-                        rf_definition_parse(rf_cli_text(table, "definition"), &definition, why);
+    struct rf_err        ignored;
+    bool                 is_restoring =
+        json_is_true(json_object_get(table, "restoring")) &&
+        rf_definition_parse(rf_cli_text(table, "definition"), &definition, &ignored);
     json_t *made = json_pack("{ssss*}", "name", rf_cli_text(table, "name"), "restoring_from",
                              is_restoring ? definition.config.restoring.backup : NULL);
     rf_definition_fini(&definition);

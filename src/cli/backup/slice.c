@@ -38,12 +38,12 @@ static bool store(struct rf_worker *worker, struct rf_buf *bytes, struct rf_refs
 {
     struct rf_ref ref;
     if (bytes->failed) {
-        return RF_FAIL(worker->why, RF_WHY_NO_MEMORY);
+        return RF_FAIL_NO_MEMORY(&worker->error);
     }
     if (bytes->size == 0) {
         return true;
     }
-    if (!rf_object_put(&worker->repository, rf_buf_slice(bytes), &ref, worker->why)) {
+    if (!rf_object_put(&worker->repository, rf_buf_slice(bytes), &ref, &worker->error)) {
         return false;
     }
     rf_buf_append(&list->bytes, &ref, sizeof(ref));
@@ -59,7 +59,7 @@ static bool add_rows(struct reading *reading, struct rf_slice rest)
         struct rf_row   row;
         uint8_t         name[RF_ROW_NAME];
         if (!rf_ok(rf_row_decode(&rest, &row))) {
-            return RF_FAIL(worker->why, "%s has sent a row that is not valid",
+            return RF_FAIL(&worker->error, RF_IO_ERROR, "%s has sent a row that is not valid",
                            worker->client.http.address);
         }
         bytes.size -= rest.size;
@@ -105,7 +105,7 @@ static bool get_page(struct reading *reading, struct rf_row_page *ret_page)
     bool good = rf_row_page_decode(rf_buf_slice(&worker->client.result.body), ret_page) &&
                 (!ret_page->more ||
                  (ret_page->token >= reading->token && ret_page->token <= reading->unit.last));
-    return good || RF_FAIL(worker->why, "the answer of %s is not a page of rows",
+    return good || RF_FAIL(&worker->error, RF_IO_ERROR, "the answer of %s is not a page of rows",
                            worker->client.http.address);
 }
 
@@ -170,7 +170,7 @@ static bool inherit(struct reading *reading)
     struct rf_unit *base = &reading->base, *unit = &reading->unit;
     size_t          n_before = rf_refs_count(&base->pieces);
     if (base->changes.bytes.failed || base->pieces.bytes.failed) {
-        return RF_FAIL(reading->worker->why, RF_WHY_NO_MEMORY);
+        return RF_FAIL_NO_MEMORY(&reading->worker->error);
     }
     rf_names_drop_dead(&reading->known, base);
     size_t n = rf_refs_count(&base->pieces);
@@ -211,8 +211,8 @@ struct walk {
 static bool has_groups(json_t *table)
 {
     struct rf_definition definition;
-    char                 why[RF_WHY];
-    bool has = rf_definition_parse(rf_cli_text(table, "definition"), &definition, why) &&
+    struct rf_err        ignored;
+    bool has = rf_definition_parse(rf_cli_text(table, "definition"), &definition, &ignored) &&
                rf_has_groups(&definition.config.groups);
     rf_definition_fini(&definition);
     return has;
@@ -261,14 +261,14 @@ static void begin_unit(struct walk *walk, struct reading *reading)
     if (aligned && !needs_full_copy(walk, &old->units[at])) {
         const struct rf_unit *base = &old->units[at];
         reading->known.keeps_origins = true;
-        if (rf_names_load(&walk->worker->repository, base, &reading->known, walk->worker->why)) {
+        if (rf_names_load(&walk->worker->repository, base, &reading->known, &walk->worker->error)) {
             reading->unit.last = base->last;
             reading->base.held = base->held;
             rf_buf_append_slice(&reading->base.changes.bytes, rf_buf_slice(&base->changes.bytes));
             rf_buf_append_slice(&reading->base.pieces.bytes, rf_buf_slice(&base->pieces.bytes));
             return;
         }
-        rf_notice("%s; its rows are stored again", walk->worker->why);
+        rf_notice("%s; its rows are stored again", walk->worker->error.text);
         rf_names_fini(&reading->known);
     }
     while (at + 1 < old->n && needs_full_copy(walk, &old->units[at + 1])) {
@@ -304,14 +304,14 @@ static bool add_unit(struct walk *walk)
     while (walk->at < walk->old.n && walk->old.units[walk->at].last <= reading.unit.last) {
         walk->at++;
     }
-    return rf_index_add(&walk->new, &reading.unit) || RF_FAIL(walk->worker->why, RF_WHY_NO_MEMORY);
+    return rf_index_add(&walk->new, &reading.unit) || RF_FAIL_NO_MEMORY(&walk->worker->error);
 }
 
 static bool save(struct walk *walk)
 {
     struct rf_backup_slice *state = &walk->task->state;
     if (walk->changed && !rf_index_store(&walk->worker->repository, &walk->new, &walk->old,
-                                         walk->at, &state->index, walk->worker->why)) {
+                                         walk->at, &state->index, &walk->worker->error)) {
         return false;
     }
     walk->changed = false;
@@ -324,8 +324,9 @@ static bool save(struct walk *walk)
 static bool resume(struct walk *walk)
 {
     const struct rf_backup_slice *state = &walk->task->state;
-    if (!rf_index_load(&walk->worker->repository, &state->index, &walk->old, walk->worker->why)) {
-        rf_notice("%s; its rows are stored again", walk->worker->why);
+    if (!rf_index_load(&walk->worker->repository, &state->index, &walk->old,
+                       &walk->worker->error)) {
+        rf_notice("%s; its rows are stored again", walk->worker->error.text);
         rf_index_fini(&walk->old);
     }
     for (; walk->at < walk->old.n; walk->at++) {
@@ -336,7 +337,7 @@ static bool resume(struct walk *walk)
             break;
         }
         if (!rf_index_add(&walk->new, unit)) {
-            return RF_FAIL(walk->worker->why, RF_WHY_NO_MEMORY);
+            return RF_FAIL_NO_MEMORY(&walk->worker->error);
         }
         unit->last = last; /* begin_unit looks where the next one begins */
     }

@@ -27,8 +27,7 @@ static bool send_definition(struct rf_worker *worker, const struct rf_target *ta
     rf_definition_write(&target->definition, &edit, &text);
     worker->client.result.status = 0;
     call.body = rf_buf_slice(&text);
-    bool good =
-        text.failed ? RF_FAIL(worker->why, RF_WHY_NO_MEMORY) : ask_table(worker, name, call);
+    bool good = text.failed ? RF_FAIL_NO_MEMORY(&worker->error) : ask_table(worker, name, call);
     rf_buf_fini(&text);
     return good;
 }
@@ -44,7 +43,7 @@ bool rf_target_look(struct rf_worker *worker, struct rf_target *target)
     bool    restoring = json_object_get(table, "restoring") != NULL;
     bool    good = table != NULL &&
                 (!restoring ||
-                 rf_definition_parse(rf_cli_text(table, "definition"), &present, worker->why));
+                 rf_definition_parse(rf_cli_text(table, "definition"), &present, &worker->error));
     target->incarnation = rf_member_u64(table, "incarnation");
     target->present = present.config.restoring;
     target->present_text = rf_hash64(rf_slice_str(rf_cli_text(table, "definition")), 0);
@@ -90,7 +89,7 @@ static bool list_first_item(struct rf_worker *worker, const struct rf_target *ta
         rf_http_encode(&path, rf_slice_str(page == NULL ? "" : rf_cli_text(page, "cursor")));
         rf_buf_append(&path, "", 1);
         json_decref(page);
-        bool got = path.failed ? RF_FAIL(worker->why, RF_WHY_NO_MEMORY)
+        bool got = path.failed ? RF_FAIL_NO_MEMORY(&worker->error)
                                : rf_ask_get(worker, (const char *)path.data);
         page = got ? rf_ask_answer(worker) : NULL;
         rf_buf_fini(&path);
@@ -104,14 +103,14 @@ static bool list_first_item(struct rf_worker *worker, const struct rf_target *ta
 
 bool rf_target_is_empty(struct rf_worker *worker, struct rf_target *target, bool *ret_empty)
 {
-    char why[RF_WHY];
     if (list_first_item(worker, target, ret_empty)) {
         return true;
     }
-    memcpy(why, worker->why, RF_WHY);
+    struct rf_err cause = worker->error;
     *ret_empty = rf_target_look(worker, target) &&
                  (target->state == RF_TARGET_ABSENT || target->state == RF_TARGET_OURS);
-    return *ret_empty || RF_FAIL(worker->why, "%s", why);
+    worker->error = cause;
+    return *ret_empty;
 }
 
 /* Has the change lost against another one? Then waits a moment. */
@@ -129,7 +128,8 @@ static bool drop(struct rf_worker *worker, struct rf_target *target)
         return false;
     }
     if (!empty) {
-        return RF_FAIL(worker->why, "it has got items meanwhile; --replace drops them");
+        return RF_FAIL(&worker->error, RF_CONFLICT,
+                       "it has got items meanwhile; --replace drops them");
     }
     return target->state == RF_TARGET_ABSENT || target->state == RF_TARGET_OURS ||
            ask_table(worker, target->name, (struct rf_http_call){.method = "DELETE"}) ||
@@ -150,14 +150,16 @@ bool rf_target_begin(struct rf_worker *worker, struct rf_target *target, bool re
             return true;
         }
         if (target->state != RF_TARGET_ABSENT && target->incarnation != in_the_way) {
-            return RF_FAIL(worker->why, "somebody has just made a table of this name");
+            return RF_FAIL(&worker->error, RF_CONFLICT,
+                           "somebody has just made a table of this name");
         }
         bool done = target->state == RF_TARGET_ABSENT
                         ? send_definition(worker, target, target->name, &target->restoring,
                                           (struct rf_http_call){.method = "PUT"})
                         : drop(worker, target);
         if (done && tries >= TRIES) {
-            return RF_FAIL(worker->why, "the nodes do not agree on whether the table exists");
+            return RF_FAIL(&worker->error, RF_CONFLICT,
+                           "the nodes do not agree on whether the table exists");
         }
         if (!done && !may_try_again(worker, tries)) {
             return false;
@@ -172,7 +174,7 @@ static bool look_again(struct rf_worker *worker, struct rf_target *target)
     uint64_t incarnation = target->incarnation;
     return rf_target_look(worker, target) &&
            ((target->state != RF_TARGET_ABSENT && target->incarnation == incarnation) ||
-            RF_FAIL(worker->why, "it was dropped during its restore"));
+            RF_FAIL(&worker->error, RF_CONFLICT, "it was dropped during its restore"));
 }
 
 /* Returns whether this run knows of more than the cluster. */

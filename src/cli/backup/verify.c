@@ -21,21 +21,21 @@ static bool note_problem(struct rf_worker *worker, struct verification *verifica
     }
     pthread_mutex_lock(&worker->pool->lock);
     for (size_t i = 0; i < json_array_size(verification->problems) && !known; i++) {
-        known =
-            strcmp(json_string_value(json_array_get(verification->problems, i)), worker->why) == 0;
+        known = strcmp(json_string_value(json_array_get(verification->problems, i)),
+                       worker->error.text) == 0;
     }
     if (!known) {
-        json_array_append_new(verification->problems, json_string_nocheck(worker->why));
+        json_array_append_new(verification->problems, json_string_nocheck(worker->error.text));
     }
     verification->damaged = true;
     pthread_mutex_unlock(&worker->pool->lock);
     return true;
 }
 
-static bool count_row(void *user, struct rf_slice row, char ret_why[RF_WHY])
+static bool count_row(void *user, struct rf_slice row, struct rf_err *error)
 {
     struct rf_worker *worker = user;
-    (void)ret_why; /* it is the worker's */
+    (void)error; /* it is the worker's */
     atomic_fetch_add(&worker->pool->items, 1);
     atomic_fetch_add(&worker->pool->bytes, row.size);
     atomic_fetch_add(&worker->pool->done, row.size);
@@ -54,7 +54,7 @@ static bool verify_unit(struct rf_worker *worker, struct verification *verificat
         atomic_fetch_add(&worker->pool->done, unit->tally.bytes);
         return true;
     }
-    if (!rf_unit_read(&worker->repository, unit, count_row, worker, worker->why)) {
+    if (!rf_unit_read(&worker->repository, unit, count_row, worker, &worker->error)) {
         return false;
     }
     pthread_mutex_lock(&worker->pool->lock);
@@ -72,7 +72,7 @@ static bool verify_slice(struct rf_worker *worker, void *user, size_t i)
     struct rf_ref        ref =
         rf_catalog_index(json_array_get(verification->tables, i / n_slices), i % n_slices);
     struct rf_index index;
-    bool loaded = rf_index_load_whole(&worker->repository, &ref, NULL, &index, worker->why);
+    bool loaded = rf_index_load_whole(&worker->repository, &ref, NULL, &index, &worker->error);
     bool good = loaded || note_problem(worker, verification);
     for (size_t u = 0; loaded && good && u < index.n && rf_pool_goes_on(worker); u++) {
         good = verify_unit(worker, verification, &index.units[u]) ||
@@ -100,7 +100,7 @@ bool rf_verify_tables(struct rf_worker *worker, json_t *tables)
     bool                good = verify_tables(worker, &verification, tables);
     if (good && verification.damaged) {
         const char *first = json_string_value(json_array_get(verification.problems, 0));
-        good = RF_FAIL(worker->why, "%s", first == NULL ? RF_WHY_NO_MEMORY : first);
+        good = RF_FAIL(&worker->error, RF_CORRUPT, "%s", first == NULL ? RF_NO_MEMORY_TEXT : first);
     }
     json_decref(verification.problems);
     rf_id_set_fini(&verification.sound);
@@ -116,7 +116,7 @@ static bool verify_backups(struct rf_worker *worker, struct verification *verifi
     bool good = true;
     for (size_t i = json_array_size(manifests); good && i-- > 0;) {
         json_t *manifest = json_array_get(manifests, i);
-        json_t *catalog = rf_catalog_load(&worker->repository, manifest, worker->why);
+        json_t *catalog = rf_catalog_load(&worker->repository, manifest, &worker->error);
         json_t *result = rf_manifest_summary(manifest);
         verification->damaged = false;
         if (catalog == NULL) {
@@ -147,7 +147,7 @@ static bool report(struct rf_worker *worker, json_t *results, json_t *problems)
     }
     return json_array_size(problems) == 0 ||
            RF_FAIL(
-               worker->why,
+               &worker->error, RF_CORRUPT,
                "not all backups can be restored; `ringfort backup create --full` makes one that needs none of them");
 }
 
@@ -155,14 +155,15 @@ static bool choose(struct rf_worker *worker, struct rf_documents *ret_manifests)
 {
     const struct rf_backup_options *options = worker->pool->options;
     if (options->name != NULL || options->at_ms != RF_NOT_GIVEN) {
-        json_t *chosen = rf_backup_choose(&worker->repository, options, NULL, worker->why);
+        json_t *chosen = rf_backup_choose(&worker->repository, options, NULL, &worker->error);
         *ret_manifests =
             (struct rf_documents){.list = json_pack("[o]", chosen), .damaged = json_array()};
         return chosen != NULL;
     }
-    return rf_documents_load(&worker->repository, RF_MANIFESTS, ret_manifests, worker->why) &&
+    return rf_documents_load(&worker->repository, RF_MANIFESTS, ret_manifests, &worker->error) &&
            (json_array_size(ret_manifests->list) + json_array_size(ret_manifests->damaged) != 0 ||
-            RF_FAIL(worker->why, "%s has no finished backup", worker->repository.bucket->place));
+            RF_FAIL(&worker->error, RF_NOT_FOUND, "%s has no finished backup",
+                    worker->repository.bucket->place));
 }
 
 bool rf_backup_verify(struct rf_worker *worker)

@@ -52,7 +52,7 @@ struct dump {
 /* Prints a message, and returns false. */
 __attribute__((format(printf, 1, 2))) static bool fail(const char *format, ...)
 {
-    char    text[RF_WHY];
+    char    text[RF_ERR_TEXT_SIZE];
     va_list arguments;
     va_start(arguments, format);
     vsnprintf(text, sizeof(text), format, arguments);
@@ -100,7 +100,7 @@ static bool read_sources(struct dump *dump)
     size_t n_files = 0;
     dump->sources = RF_NEW_ARRAY(struct rf_restore_source, (size_t)dump->cli->n_words);
     if (dump->sources == NULL) {
-        return fail(RF_WHY_NO_MEMORY);
+        return fail(RF_NO_MEMORY_TEXT);
     }
     for (int i = 0; i < dump->cli->n_words; i++) {
         struct rf_restore_source *source = &dump->sources[dump->n_sources++];
@@ -113,7 +113,7 @@ static bool read_sources(struct dump *dump)
     struct rf_slice name = dump->sources[0].manifest.name;
     snprintf(dump->table, sizeof(dump->table), "%.*s", (int)name.size, (const char *)name.data);
     dump->files = RF_NEW_ARRAY(struct table_file, n_files + 1);
-    return dump->files != NULL || fail(RF_WHY_NO_MEMORY);
+    return dump->files != NULL || fail(RF_NO_MEMORY_TEXT);
 }
 
 /* Does one of the snapshots stand for this node's replicas? */
@@ -164,10 +164,10 @@ static bool read_definition(struct dump *dump, bool *ret_known)
 {
     const struct rf_map_table *table = rf_map_table(&dump->map, dump->table);
     const char                *file = dump->definition_path;
-    char                       why[RF_WHY];
-    json_t *texts = file == NULL ? json_object() : rf_definitions_load(file, why);
+    struct rf_err              error;
+    json_t *texts = file == NULL ? json_object() : rf_definitions_load(file, &error);
     if (texts == NULL) {
-        return fail("%s", file == NULL ? RF_WHY_NO_MEMORY : why);
+        return fail("%s", file == NULL ? RF_NO_MEMORY_TEXT : error.text);
     }
     if (file == NULL && table != NULL && table->text != NULL &&
         rf_table_id(table->name, table->incarnation) == dump->sources[0].manifest.table) {
@@ -176,9 +176,10 @@ static bool read_definition(struct dump *dump, bool *ret_known)
                             json_stringn_nocheck((const char *)saved.data, saved.size));
     }
     const char *text = json_string_value(json_object_get(texts, dump->table));
-    bool        good = text == NULL
-                           ? file == NULL || fail("%s does not define the table %s", file, dump->table)
-                           : rf_definition_parse(text, &dump->definition, why) || fail("%s", why);
+    bool        good =
+        text == NULL
+                   ? file == NULL || fail("%s does not define the table %s", file, dump->table)
+                   : rf_definition_parse(text, &dump->definition, &error) || fail("%s", error.text);
     *ret_known = text != NULL;
     json_decref(texts);
     return good;
@@ -200,7 +201,7 @@ static bool load_plugin(struct dump *dump)
     }
     dump->registry = rf_registry_new(dump->plugin_file.dir);
     if (dump->registry == NULL) {
-        return fail(RF_WHY_NO_MEMORY);
+        return fail(RF_NO_MEMORY_TEXT);
     }
     if (!rf_ok(rf_registry_get(dump->registry, RF_KIND_CONFLICT, config->plugin, &plugin, why))) {
         return fail("the values of the table %s need its conflict plugin; give its file with "
@@ -259,7 +260,7 @@ static bool print_item(struct rf_buf *line, struct rf_slice key, const struct rf
     }
     rf_buf_append_str(line, "}\n");
     if (line->failed) {
-        return fail(RF_WHY_NO_MEMORY);
+        return fail(RF_NO_MEMORY_TEXT);
     }
     fwrite(line->data, 1, line->size, stdout);
     return ferror(stdout) == 0; /* main() prints an error of the output */

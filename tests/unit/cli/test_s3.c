@@ -7,7 +7,7 @@
 #include "cli/backup/s3/s3_xml.h"
 
 static struct rf_s3_settings settings;
-static char                  why[RF_WHY];
+static struct rf_err         refusal;
 
 static int set_variables(void **state)
 {
@@ -19,7 +19,7 @@ static int set_variables(void **state)
 static void expect_url(const char *place, const char *endpoint, const char *expected)
 {
     struct rf_buf url = {0};
-    assert_true(rf_s3_settings_read(place, endpoint, &settings, why));
+    assert_true(rf_s3_settings_read(place, endpoint, &settings, &refusal));
     rf_s3_object_url(&settings, "a/b", &url);
     assert_string_equal((const char *)url.data, expected);
     rf_buf_fini(&url);
@@ -27,9 +27,9 @@ static void expect_url(const char *place, const char *endpoint, const char *expe
 
 static void expect_refusal(const char *place, const char *endpoint, const char *part)
 {
-    assert_false(rf_s3_settings_read(place, endpoint, &settings, why));
-    assert_non_null(strstr(why, part));
-    assert_null(strstr(why, "hidden"));
+    assert_false(rf_s3_settings_read(place, endpoint, &settings, &refusal));
+    assert_non_null(strstr(refusal.text, part));
+    assert_null(strstr(refusal.text, "hidden"));
 }
 
 static void amazon_gets_virtual_hosts(void **state)
@@ -75,7 +75,7 @@ static void bad_places_are_refused(void **state)
     expect_refusal("s3://b/\xff", NULL, "UTF-8");
     expect_refusal("s3://b/a\nb", NULL, "control");
     memset(place + strlen(place), 'x', RF_S3_KEY_MAX - RF_OBJECT_NAME - 1);
-    assert_true(rf_s3_settings_read(place, NULL, &settings, why));
+    assert_true(rf_s3_settings_read(place, NULL, &settings, &refusal));
     place[strlen(place)] = 'x';
     expect_refusal(place, NULL, "longer than 863 bytes");
 }

@@ -1,6 +1,7 @@
 /* A bucket on an S3 server. Objects are far below the 5 GB of one PUT, so there are no uploads in parts, and every request may be
  * repeated. */
 #include <stdatomic.h>
+#include <stdio.h>
 
 #include "base/mem.h"
 #include "cli/backup/s3/s3_credentials.h"
@@ -47,7 +48,7 @@ static bool may_try_again(struct s3 *s3, const struct rf_s3_outcome *outcome, ui
 
 /* Sends the request to s3->url. After a signal only a put gets a try: it may save a checkpoint. */
 static enum rf_rc ask(struct s3 *s3, const char *name, struct rf_s3_request request,
-                      char ret_why[RF_WHY])
+                      struct rf_err *error)
 {
     static const char *const verbs[] = {[RF_S3_GET] = "read",
                                         [RF_S3_PUT] = "write",
@@ -57,7 +58,7 @@ static enum rf_rc ask(struct s3 *s3, const char *name, struct rf_s3_request requ
     uint32_t                 tries = 0;
     char                     count[32] = "";
     if (s3->url.failed || (request.action != RF_S3_PUT && rf_is_interrupted())) {
-        rf_why_write(ret_why, "%s", s3->url.failed ? RF_WHY_NO_MEMORY : "interrupted");
+        rf_err_set(error, RF_IO_ERROR, "%s", s3->url.failed ? RF_NO_MEMORY_TEXT : "interrupted");
         return RF_IO_ERROR;
     }
     request.url = (const char *)s3->url.data;
@@ -78,30 +79,31 @@ static enum rf_rc ask(struct s3 *s3, const char *name, struct rf_s3_request requ
     if (tries > 1) {
         snprintf(count, sizeof(count), " in %u tries", tries);
     }
-    rf_why_write(ret_why, "%scannot %s %s/%s%s: %s",
-                 rf_is_interrupted() && strcmp(outcome.why, "interrupted") != 0 ? "interrupted; "
-                                                                                : "",
-                 verbs[request.action], s3->bucket.place, name, count, outcome.why);
+    rf_err_set(error, RF_IO_ERROR, "%scannot %s %s/%s%s: %s",
+               rf_is_interrupted() && strcmp(outcome.error.text, "interrupted") != 0
+                   ? "interrupted; "
+                   : "",
+               verbs[request.action], s3->bucket.place, name, count, outcome.error.text);
     return RF_IO_ERROR;
 }
 
 /* ---- Objects -------------------------------------------------------------------------------- */
 
 static enum rf_rc ask_object(struct rf_bucket *bucket, const char *name,
-                             struct rf_s3_request request, char ret_why[RF_WHY])
+                             struct rf_s3_request request, struct rf_err *error)
 {
     struct s3 *s3 = (struct s3 *)bucket;
     rf_buf_clear(&s3->url);
     rf_s3_object_url(&s3->client.settings, name, &s3->url);
     request.answer = request.answer == NULL ? &s3->answer : request.answer;
-    return ask(s3, name, request, ret_why);
+    return ask(s3, name, request, error);
 }
 
 static enum rf_rc get(struct rf_bucket *bucket, const char *name, struct rf_buf *ret_bytes,
-                      char ret_why[RF_WHY])
+                      struct rf_err *error)
 {
     struct rf_s3_request request = {.action = RF_S3_GET, .answer = ret_bytes};
-    enum rf_rc           rc = ask_object(bucket, name, request, ret_why);
+    enum rf_rc           rc = ask_object(bucket, name, request, error);
     if (rc != RF_OK) {
         rf_buf_clear(ret_bytes);
     }
@@ -109,30 +111,30 @@ static enum rf_rc get(struct rf_bucket *bucket, const char *name, struct rf_buf 
 }
 
 static bool put(struct rf_bucket *bucket, const char *name, struct rf_slice bytes,
-                char ret_why[RF_WHY])
+                struct rf_err *error)
 {
     struct rf_s3_request request = {.action = RF_S3_PUT, .body = bytes};
-    return ask_object(bucket, name, request, ret_why) == RF_OK;
+    return ask_object(bucket, name, request, error) == RF_OK;
 }
 
-static bool remove_object(struct rf_bucket *bucket, const char *name, char ret_why[RF_WHY])
+static bool remove_object(struct rf_bucket *bucket, const char *name, struct rf_err *error)
 {
     struct rf_s3_request request = {.action = RF_S3_DELETE};
-    return ask_object(bucket, name, request, ret_why) != RF_IO_ERROR;
+    return ask_object(bucket, name, request, error) != RF_IO_ERROR;
 }
 
 /* ---- Listings ------------------------------------------------------------------------------- */
 
 /* A listing that may lack objects fails: prune would delete what an unlisted backup needs. */
 static bool check_page(const struct s3 *s3, const char *folder, const struct rf_s3_page *page,
-                       struct rf_slice token, char ret_why[RF_WHY])
+                       struct rf_slice token, struct rf_err *error)
 {
     const char *prefix = s3->client.settings.prefix;
     for (size_t at = 0; at < page->keys.size;) {
         const char *key = (const char *)page->keys.data + at;
         if (strncmp(key, prefix, strlen(prefix)) != 0 ||
             strncmp(key + strlen(prefix), folder, strlen(folder)) != 0) {
-            return RF_FAIL(ret_why,
+            return RF_FAIL(error, RF_IO_ERROR,
                            "cannot list %s/%s: the server names '%s', which is not in there",
                            s3->bucket.place, folder, key);
         }
@@ -140,14 +142,14 @@ static bool check_page(const struct s3 *s3, const char *folder, const struct rf_
     }
     return !page->truncated ||
            (page->token.size != 0 && !rf_slice_eq(rf_buf_slice(&page->token), token)) ||
-           RF_FAIL(ret_why,
+           RF_FAIL(error, RF_IO_ERROR,
                    "cannot list %s/%s: the server does not say where the next page begins. "
                    "It must know ListObjectsV2",
                    s3->bucket.place, folder);
 }
 
 static bool hand_over(const struct s3 *s3, const struct rf_s3_page *page, rf_listed_fn *take,
-                      void *user, char ret_why[RF_WHY])
+                      void *user, struct rf_err *error)
 {
     const char *key = (const char *)page->keys.data;
     bool        good = true;
@@ -157,8 +159,7 @@ static bool hand_over(const struct s3 *s3, const struct rf_s3_page *page, rf_lis
         uint64_t    size = 0;
         memcpy(&size, page->sizes.data + at, sizeof(size));
         /* Consoles mark folders by empty objects. Neither those nor longer names are of a repository. */
-        good =
-            name[length - 1] == '/' || length >= RF_OBJECT_NAME || take(user, name, size, ret_why);
+        good = name[length - 1] == '/' || length >= RF_OBJECT_NAME || take(user, name, size, error);
         key = name + length + 1;
     }
     return good;
@@ -166,7 +167,7 @@ static bool hand_over(const struct s3 *s3, const struct rf_s3_page *page, rf_lis
 
 /* Only IsTruncated tells the end: a page may have any number of keys, also none. */
 static bool list(struct rf_bucket *bucket, const char *folder, rf_listed_fn *take, void *user,
-                 char ret_why[RF_WHY])
+                 struct rf_err *error)
 {
     struct s3           *s3 = (struct s3 *)bucket;
     struct rf_s3_page    page = {.truncated = true};
@@ -179,9 +180,9 @@ static bool list(struct rf_bucket *bucket, const char *folder, rf_listed_fn *tak
         page.token = used;
         rf_buf_clear(&s3->url);
         rf_s3_listing_url(&s3->client.settings, folder, rf_buf_slice(&token), &s3->url);
-        good = ask(s3, folder, request, ret_why) == RF_OK &&
-               check_page(s3, folder, &page, rf_buf_slice(&token), ret_why) &&
-               hand_over(s3, &page, take, user, ret_why);
+        good = ask(s3, folder, request, error) == RF_OK &&
+               check_page(s3, folder, &page, rf_buf_slice(&token), error) &&
+               hand_over(s3, &page, take, user, error);
     }
     rf_s3_page_fini(&page);
     rf_buf_fini(&token);
@@ -199,19 +200,19 @@ static void close_bucket(struct rf_bucket *bucket)
     rf_mem_free(s3);
 }
 
-struct rf_bucket *rf_bucket_of_s3(const char *url, const char *endpoint, char ret_why[RF_WHY])
+struct rf_bucket *rf_bucket_of_s3(const char *url, const char *endpoint, struct rf_err *error)
 {
     static const struct rf_bucket_ops ops = {get, put, remove_object, list, close_bucket};
     struct s3                        *s3 = RF_NEW(struct s3);
     if (s3 == NULL) {
-        rf_why_write(ret_why, RF_WHY_NO_MEMORY);
+        rf_err_set(error, RF_NO_MEMORY, RF_NO_MEMORY_TEXT);
         return NULL;
     }
     struct rf_s3_settings *settings = &s3->client.settings;
-    bool                   good = rf_s3_settings_read(url, endpoint, settings, ret_why);
+    bool                   good = rf_s3_settings_read(url, endpoint, settings, error);
     rf_output_hide(settings->profile.keys.secret);
     rf_output_hide(settings->profile.keys.token);
-    if (!good || !rf_s3_client_start(&s3->client, ret_why)) {
+    if (!good || !rf_s3_client_start(&s3->client, error)) {
         close_bucket(&s3->bucket);
         return NULL;
     }

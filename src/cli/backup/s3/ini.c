@@ -94,7 +94,7 @@ static const char *read_line(struct reading *reading, char *line, size_t size)
     if (line[0] == '[') {
         return strchr(line, ']') == NULL          ? "the name of the section lacks its ]"
                : begin_section(reading, line + 1) ? NULL
-                                                  : RF_WHY_NO_MEMORY;
+                                                  : RF_NO_MEMORY_TEXT;
     }
     size_t key_size = strcspn(line, "=:");
     if (line[key_size] == 0) {
@@ -106,10 +106,10 @@ static const char *read_line(struct reading *reading, char *line, size_t size)
     return add_key(reading, indent, rf_trim(rf_slice(line, key_size)),
                    rf_trim(rf_slice_str(line + key_size + 1)))
                ? NULL
-               : RF_WHY_NO_MEMORY;
+               : RF_NO_MEMORY_TEXT;
 }
 
-bool rf_ini_read(FILE *file, const char *path, json_t *sections, char ret_why[RF_WHY])
+bool rf_ini_read(FILE *file, const char *path, json_t *sections, struct rf_err *error)
 {
     struct reading reading = {.sections = sections};
     char          *line = NULL;
@@ -118,9 +118,9 @@ bool rf_ini_read(FILE *file, const char *path, json_t *sections, char ret_why[RF
     for (ssize_t size = 0; fault == NULL && (size = getline(&line, &room, file)) >= 0; number++) {
         fault = read_line(&reading, line, (size_t)size);
     }
-    bool good = fault != NULL ? RF_FAIL(ret_why, "%s:%zu: %s", path, number, fault)
-                              : !ferror(file) ||
-                                    RF_FAIL(ret_why, "cannot read %s: %s", path, strerror(errno));
+    bool good = fault != NULL ? RF_FAIL(error, RF_CONFIG_INVALID, "%s:%zu: %s", path, number, fault)
+                              : !ferror(file) || RF_FAIL(error, RF_IO_ERROR, "cannot read %s: %s",
+                                                         path, strerror(errno));
     if (line != NULL) {
         OPENSSL_cleanse(line, room);
     }

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <pthread.h>
+#include <stdio.h>
 #include <sys/wait.h>
 
 #include "cli/term/output.h"
@@ -24,13 +25,13 @@ static bool is_temporary(const struct rf_s3_profile *profile)
 }
 
 /* Each of the two sources returns its credentials as JSON, or NULL. No sentence shows what it has given. */
-static json_t *run_process(const char *command, char ret_why[RF_WHY])
+static json_t *run_process(const char *command, struct rf_err *error)
 {
     char  text[TEXT_MAX];
     FILE *output =
         popen(command, "re"); /* NOLINT(cert-env33-c): the user's own profile has the command */
     if (output == NULL) {
-        rf_why_write(ret_why, "credential_process does not start: %s", strerror(errno));
+        rf_err_set(error, RF_IO_ERROR, "credential_process does not start: %s", strerror(errno));
         return NULL;
     }
     json_t *made = json_loadb(text, fread(text, 1, sizeof(text), output), 0, NULL);
@@ -39,11 +40,11 @@ static json_t *run_process(const char *command, char ret_why[RF_WHY])
         return made;
     }
     if (WIFEXITED(status) && WEXITSTATUS(status) != 0) {
-        rf_why_write(ret_why, "credential_process has failed with the exit code %d",
-                     WEXITSTATUS(status));
+        rf_err_set(error, RF_IO_ERROR, "credential_process has failed with the exit code %d",
+                   WEXITSTATUS(status));
     } else {
-        rf_why_write(
-            ret_why,
+        rf_err_set(
+            error, RF_CONFIG_INVALID,
             "credential_process must end by itself, and print JSON of at most %u bytes with \"Version\": 1",
             TEXT_MAX);
     }
@@ -53,19 +54,20 @@ static json_t *run_process(const char *command, char ret_why[RF_WHY])
 
 /* Kubernetes replaces the token's file now and then, so it is read each time. */
 static bool write_form(const struct rf_s3_profile *profile, struct rf_buf *form,
-                       char ret_why[RF_WHY])
+                       struct rf_err *error)
 {
     char  text[TEXT_MAX + 1];
     FILE *file = fopen(profile->identity_file, "re");
     if (file == NULL) {
-        return RF_FAIL(ret_why, "cannot read the web identity token %s: %s", profile->identity_file,
-                       strerror(errno));
+        return RF_FAIL(error, RF_IO_ERROR, "cannot read the web identity token %s: %s",
+                       profile->identity_file, strerror(errno));
     }
     size_t          size = fread(text, 1, TEXT_MAX, file);
     struct rf_slice token = rf_trim(rf_slice(text, size));
     (void)fclose(file);
     if (token.size == 0 || size == TEXT_MAX) {
-        return RF_FAIL(ret_why, "the web identity token %s is empty, or has %u bytes or more",
+        return RF_FAIL(error, RF_CONFIG_INVALID,
+                       "the web identity token %s is empty, or has %u bytes or more",
                        profile->identity_file, TEXT_MAX);
     }
     text[(const char *)token.data + token.size - text] = 0;
@@ -77,7 +79,7 @@ static bool write_form(const struct rf_s3_profile *profile, struct rf_buf *form,
                    rf_slice_str(profile->session[0] != 0 ? profile->session : "ringfort-backup"));
     rf_buf_append_str(form, "&WebIdentityToken=");
     rf_http_encode(form, token);
-    return !form->failed || RF_FAIL(ret_why, RF_WHY_NO_MEMORY);
+    return !form->failed || RF_FAIL_NO_MEMORY(error);
 }
 
 static json_t *assume_role(const struct rf_s3_profile *profile, struct rf_s3_outcome *outcome)
@@ -85,9 +87,9 @@ static json_t *assume_role(const struct rf_s3_profile *profile, struct rf_s3_out
     struct rf_s3_client sts = {0};
     struct rf_buf       form = {0}, answer = {0};
     json_t             *made = json_object();
-    if (write_form(profile, &form, outcome->why) &&
-        rf_s3_settings_of_sts(profile, &sts.settings, outcome->why) &&
-        rf_s3_client_start(&sts, outcome->why)) {
+    if (write_form(profile, &form, &outcome->error) &&
+        rf_s3_settings_of_sts(profile, &sts.settings, &outcome->error) &&
+        rf_s3_client_start(&sts, &outcome->error)) {
         struct rf_s3_request request = {RF_S3_ASSUME_ROLE, sts.settings.server, rf_buf_slice(&form),
                                         &answer, .credentials = made};
         rf_s3_try(&sts, &request, outcome);
@@ -98,36 +100,34 @@ static json_t *assume_role(const struct rf_s3_profile *profile, struct rf_s3_out
     if (outcome->verdict == RF_S3_DONE) {
         return made;
     }
-    char why[RF_WHY];
-    memcpy(why, outcome->why, RF_WHY);
-    rf_why_write(outcome->why, "the web identity does not get the role %s: %s", profile->role, why);
+    rf_err_wrap(&outcome->error, "the web identity does not get the role %s", profile->role);
     outcome->verdict = outcome->verdict == RF_S3_NO_KEY ? RF_S3_REFUSED : outcome->verdict;
     json_decref(made);
     return NULL;
 }
 
 static bool take_member(const json_t *made, const char *name, char *to, size_t size,
-                        char ret_why[RF_WHY])
+                        struct rf_err *error)
 {
     const char *text = json_string_value(json_object_get(made, name));
-    return text == NULL || rf_s3_fill(to, size, rf_trim(rf_slice_str(text)), name, ret_why);
+    return text == NULL || rf_s3_fill(to, size, rf_trim(rf_slice_str(text)), name, error);
 }
 
-static bool share(const json_t *made, char ret_why[RF_WHY])
+static bool share(const json_t *made, struct rf_err *error)
 {
     struct rf_s3_keys keys = {0};
     char              end[64] = "";
     int64_t           end_ms = INT64_MAX, now_ms = (int64_t)rf_clock_now().wall_ms;
-    if (!take_member(made, "AccessKeyId", keys.id, sizeof(keys.id), ret_why) ||
-        !take_member(made, "SecretAccessKey", keys.secret, sizeof(keys.secret), ret_why) ||
-        !take_member(made, "SessionToken", keys.token, sizeof(keys.token), ret_why) ||
-        !take_member(made, "Expiration", end, sizeof(end), ret_why)) {
+    if (!take_member(made, "AccessKeyId", keys.id, sizeof(keys.id), error) ||
+        !take_member(made, "SecretAccessKey", keys.secret, sizeof(keys.secret), error) ||
+        !take_member(made, "SessionToken", keys.token, sizeof(keys.token), error) ||
+        !take_member(made, "Expiration", end, sizeof(end), error)) {
         return false;
     }
     if (keys.id[0] == 0 || keys.secret[0] == 0 ||
         (end[0] != 0 && !rf_spelling_instant(rf_slice_str(end), &end_ms))) {
         return RF_FAIL(
-            ret_why,
+            error, RF_CONFIG_INVALID,
             "temporary credentials need AccessKeyId and SecretAccessKey, and Expiration looks like 2040-01-01T00:00:00Z");
     }
     rf_output_hide(keys.secret);
@@ -148,10 +148,10 @@ bool rf_s3_credentials_get(struct rf_s3_settings *settings, struct rf_s3_outcome
     pthread_mutex_lock(&shared.lock);
     if (rf_clock_now().wall_ms >= shared.renew_ms) {
         *ret_outcome = (struct rf_s3_outcome){.verdict = RF_S3_REFUSED};
-        json_t *made = profile->process[0] != 0 ? run_process(profile->process, ret_outcome->why)
+        json_t *made = profile->process[0] != 0 ? run_process(profile->process, &ret_outcome->error)
                                                 : assume_role(profile, ret_outcome);
         ret_outcome->verdict = made != NULL ? RF_S3_REFUSED : ret_outcome->verdict;
-        good = made != NULL && share(made, ret_outcome->why);
+        good = made != NULL && share(made, &ret_outcome->error);
         json_decref(made);
     }
     profile->keys = shared.keys;

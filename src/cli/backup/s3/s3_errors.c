@@ -1,4 +1,6 @@
 /* What the errors of an S3 server mean: whether to try again, and what the user can do. */
+#include <stdio.h>
+
 #include "cli/backup/s3/s3_request.h"
 
 #define FULL "The store is full, or a quota is used up"
@@ -97,7 +99,7 @@ void rf_s3_judge_error(const struct rf_s3_settings *settings, enum rf_s3_action 
     size_t size = secret ? 0 : strlen(error->message);
     size -= size != 0 && error->message[size - 1] == '.' ? 1 : 0;
     ret_outcome->verdict = meaning.verdict;
-    rf_why_write(ret_outcome->why, "%s answers %ld%s%s%s%.*s%s%s", settings->server, status,
-                 error->code[0] != 0 ? " " : "", error->code, size != 0 ? ": " : "", (int)size,
-                 error->message, meaning.advice[0] != 0 ? ". " : "", meaning.advice);
+    rf_err_set(&ret_outcome->error, RF_IO_ERROR, "%s answers %ld%s%s%s%.*s%s%s", settings->server,
+               status, error->code[0] != 0 ? " " : "", error->code, size != 0 ? ": " : "",
+               (int)size, error->message, meaning.advice[0] != 0 ? ". " : "", meaning.advice);
 }

@@ -20,7 +20,7 @@ struct reading {
     char                  paths[FILES][PATH_SIZE];
     json_t               *files[FILES];
     json_t               *sections[FILES]; /* in which keys are looked up */
-    char                 *why;
+    struct rf_err        *error;
 };
 
 static struct rf_slice variable(const char *name)
@@ -46,25 +46,27 @@ static bool is_true(struct rf_slice value)
 }
 
 bool rf_s3_fill(char *to, size_t size, struct rf_slice value, const char *name,
-                char ret_why[RF_WHY])
+                struct rf_err *error)
 {
     if (to[0] != 0 || value.size == 0) {
         return true;
     }
     for (size_t i = 0; i < value.size; i++) {
         if (iscntrl(value.data[i])) {
-            return RF_FAIL(ret_why, "%s has a line break or another control character", name);
+            return RF_FAIL(error, RF_CONFIG_INVALID,
+                           "%s has a line break or another control character", name);
         }
     }
     snprintf(to, size, "%.*s", (int)value.size, (const char *)value.data);
-    return value.size < size || RF_FAIL(ret_why, "%s is longer than %zu bytes", name, size - 1);
+    return value.size < size ||
+           RF_FAIL(error, RF_CONFIG_INVALID, "%s is longer than %zu bytes", name, size - 1);
 }
 
 static bool take(const struct reading *reading, char *to, size_t size, const char *name,
                  const char *key)
 {
     return rf_s3_fill(to, size, look_up(reading, name, key), variable(name).size != 0 ? name : key,
-                      reading->why);
+                      reading->error);
 }
 
 /* ---- Files ---------------------------------------------------------------------------------- */
@@ -91,10 +93,11 @@ static bool read_file(struct reading *reading, enum file f, const char *name, co
                             variable("AWS_WEB_IDENTITY_TOKEN_FILE").size !=
                         0;
         return error == ENOENT || error == ENOTDIR || (has_keys && given.size == 0) ||
-               RF_FAIL(reading->why, "cannot read %s: %s", reading->paths[f], strerror(error));
+               RF_FAIL(reading->error, RF_IO_ERROR, "cannot read %s: %s", reading->paths[f],
+                       strerror(error));
     }
     reading->files[f] = json_object();
-    bool good = rf_ini_read(file, reading->paths[f], reading->files[f], reading->why);
+    bool good = rf_ini_read(file, reading->paths[f], reading->files[f], reading->error);
     (void)fclose(file);
     json_t *full = section_of(reading->files[f], "profile", rf_slice_str(reading->name));
     json_t *bare = json_object_get(reading->files[f], reading->name);
@@ -108,7 +111,7 @@ static bool read_files(struct reading *reading)
     const char *naming = variable("AWS_PROFILE").size != 0 ? "AWS_PROFILE" : "AWS_DEFAULT_PROFILE";
     struct rf_slice named = variable(naming);
     if (!rf_s3_fill(reading->name, sizeof(reading->name),
-                    named.size != 0 ? named : rf_slice_str("default"), naming, reading->why) ||
+                    named.size != 0 ? named : rf_slice_str("default"), naming, reading->error) ||
         !read_file(reading, CREDENTIALS, "AWS_SHARED_CREDENTIALS_FILE", "~/.aws/credentials") ||
         !read_file(reading, CONFIG, "AWS_CONFIG_FILE", "~/.aws/config")) {
         return false;
@@ -116,8 +119,9 @@ static bool read_files(struct reading *reading)
     /* It may have named another endpoint. */
     return named.size == 0 || reading->sections[CREDENTIALS] != NULL ||
            reading->sections[CONFIG] != NULL ||
-           RF_FAIL(reading->why, "%s is '%s', but neither %s nor %s has that profile", naming,
-                   reading->name, reading->paths[CREDENTIALS], reading->paths[CONFIG]);
+           RF_FAIL(reading->error, RF_CONFIG_INVALID,
+                   "%s is '%s', but neither %s nor %s has that profile", naming, reading->name,
+                   reading->paths[CREDENTIALS], reading->paths[CONFIG]);
 }
 
 /* ---- The store ------------------------------------------------------------------------------ */
@@ -127,17 +131,18 @@ static bool read_endpoints(const struct reading *reading)
     struct rf_slice name = look_up(reading, NULL, "services");
     struct reading  services = {reading->profile,
                                 .sections = {section_of(reading->files[CONFIG], "services", name)},
-                                .why = reading->why};
+                                .error = reading->error};
     if (is_true(look_up(reading, "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS",
                         "ignore_configured_endpoint_urls"))) {
         return true;
     }
     if (name.size != 0 && services.sections[0] == NULL) {
-        return RF_FAIL(reading->why, "the profile %s names [services %s], which %s lacks",
-                       reading->name, (const char *)name.data, reading->paths[CONFIG]);
+        return RF_FAIL(reading->error, RF_CONFIG_INVALID,
+                       "the profile %s names [services %s], which %s lacks", reading->name,
+                       (const char *)name.data, reading->paths[CONFIG]);
     }
     if (look_up(&services, NULL, "endpoint_url").size != 0) {
-        return RF_FAIL(reading->why,
+        return RF_FAIL(reading->error, RF_CONFIG_INVALID,
                        "in [services %s] of %s, endpoint_url must be indented below `s3 =`",
                        (const char *)name.data, reading->paths[CONFIG]);
     }
@@ -170,7 +175,8 @@ static bool read_store(const struct reading *reading)
          i++) {
         const char *name = other_hosts[i][0], *key = other_hosts[i][1];
         good = !is_true(look_up(reading, name, key)) ||
-               RF_FAIL(reading->why, "%s is not supported: name that server with --endpoint",
+               RF_FAIL(reading->error, RF_CONFIG_INVALID,
+                       "%s is not supported: name that server with --endpoint",
                        variable(name).size != 0 ? name : key);
     }
     return good;
@@ -194,14 +200,15 @@ static bool read_keys(const struct reading *reading, json_t *section)
 
     const char *const *names = section == NULL ? variables : none;
     const char *const *shown = section == NULL ? variables : keys;
-    struct reading     one = {reading->profile, .sections = {section}, .why = reading->why};
+    struct reading     one = {reading->profile, .sections = {section}, .error = reading->error};
     bool               has_id = look_up(&one, names[0], keys[0]).size != 0;
     bool               has_secret = look_up(&one, names[1], keys[1]).size != 0;
     if (has_source(reading->profile) || (!has_id && !has_secret)) {
         return true;
     }
     if (has_id != has_secret) {
-        return RF_FAIL(reading->why, "%s is set, but %s is not", shown[has_secret], shown[has_id]);
+        return RF_FAIL(reading->error, RF_CONFIG_INVALID, "%s is set, but %s is not",
+                       shown[has_secret], shown[has_id]);
     }
     return TAKE(&one, keys.id, names[0], keys[0]) && TAKE(&one, keys.secret, names[1], keys[1]) &&
            TAKE(&one, keys.token, names[2], keys[2]);
@@ -224,16 +231,17 @@ static bool read_role(const struct reading *reading)
                TAKE(reading, session, "AWS_ROLE_SESSION_NAME", "role_session_name") &&
                (profile->role[0] != 0 ||
                 RF_FAIL(
-                    reading->why,
+                    reading->error, RF_CONFIG_INVALID,
                     "a web identity needs a role: set AWS_ROLE_ARN, or role_arn in the profile"));
     }
     for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++) {
         /* Helpers for single sign-on stand beside its keys. */
         if (look_up(reading, NULL, others[i]).size != 0 &&
             (i == 0 || look_up(reading, NULL, "credential_process").size == 0)) {
-            return RF_FAIL(
-                reading->why, "the profile %s has %s, which is not supported%s: " WAY_OUT,
-                reading->name, others[i], i == 0 ? " without web_identity_token_file" : "");
+            return RF_FAIL(reading->error, RF_CONFIG_INVALID,
+                           "the profile %s has %s, which is not supported%s: " WAY_OUT,
+                           reading->name, others[i],
+                           i == 0 ? " without web_identity_token_file" : "");
         }
     }
     return true;
@@ -253,27 +261,28 @@ static bool read_credentials(const struct reading *reading)
     }
     for (size_t i = 0; i < 2; i++) {
         if (variable(of_containers[i]).size != 0) {
-            return RF_FAIL(reading->why, "%s is not supported: use a web identity, or " WAY_OUT,
+            return RF_FAIL(reading->error, RF_CONFIG_INVALID,
+                           "%s is not supported: use a web identity, or " WAY_OUT,
                            of_containers[i]);
         }
     }
     return RF_FAIL(
-        reading->why,
+        reading->error, RF_CONFIG_INVALID,
         "there are no credentials for S3: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or put both keys into the profile [%s] of %s. The role of a machine is not used",
         reading->name, reading->paths[CREDENTIALS]);
 }
 
 bool rf_s3_profile_read(const char *endpoint, struct rf_s3_profile *ret_profile,
-                        char ret_why[RF_WHY])
+                        struct rf_err *error)
 {
-    struct reading  reading = {.profile = ret_profile, .why = ret_why};
+    struct reading  reading = {.profile = ret_profile, .error = error};
     struct rf_slice given = rf_trim(rf_slice_str(endpoint == NULL ? "" : endpoint));
     *ret_profile = (struct rf_s3_profile){0};
     if (endpoint != NULL && given.size == 0) { /* a script's unset variable must not mean Amazon */
-        return RF_FAIL(ret_why, "--endpoint is empty");
+        return RF_FAIL(error, RF_CONFIG_INVALID, "--endpoint is empty");
     }
     bool good = rf_s3_fill(ret_profile->endpoint, sizeof(ret_profile->endpoint), given,
-                           "--endpoint", ret_why) &&
+                           "--endpoint", error) &&
                 read_files(&reading) && read_store(&reading) && read_credentials(&reading);
     json_decref(reading.files[CREDENTIALS]);
     json_decref(reading.files[CONFIG]);

@@ -26,10 +26,10 @@ struct exchange {
     char                        error[CURL_ERROR_SIZE];
 };
 
-bool rf_s3_client_start(struct rf_s3_client *client, char ret_why[RF_WHY])
+bool rf_s3_client_start(struct rf_s3_client *client, struct rf_err *error)
 {
     client->curl = curl_easy_init();
-    return client->curl != NULL || RF_FAIL(ret_why, "libcurl does not start");
+    return client->curl != NULL || RF_FAIL(error, RF_IO_ERROR, "libcurl does not start");
 }
 
 void rf_s3_client_fini(struct rf_s3_client *client)
@@ -213,39 +213,41 @@ static CURLcode perform(struct exchange *exchange)
 static void judge_broken(const struct exchange *exchange, CURLcode code,
                          struct rf_s3_outcome *ret_outcome)
 {
-    const char *server = exchange->client->settings.server;
-    const char *detail = exchange->error[0] != 0 ? exchange->error : curl_easy_strerror(code);
-    char       *why = ret_outcome->why;
-    long        sent = 0;
+    const char    *server = exchange->client->settings.server;
+    const char    *detail = exchange->error[0] != 0 ? exchange->error : curl_easy_strerror(code);
+    struct rf_err *error = &ret_outcome->error;
+    long           sent = 0;
     curl_easy_getinfo(exchange->client->curl, CURLINFO_REQUEST_SIZE, &sent);
     ret_outcome->verdict = RF_S3_REFUSED;
     if (code == CURLE_ABORTED_BY_CALLBACK) {
-        rf_why_write(why, "interrupted");
+        rf_err_set(error, RF_IO_ERROR, "interrupted");
     } else if (exchange->too_large) {
-        rf_why_write(why, "it is larger than anything that a backup has");
+        rf_err_set(error, RF_IO_ERROR, "it is larger than anything that a backup has");
     } else if (exchange->request->answer->failed || code == CURLE_OUT_OF_MEMORY) {
-        rf_why_write(why, RF_WHY_NO_MEMORY);
+        rf_err_set(error, RF_NO_MEMORY, RF_NO_MEMORY_TEXT);
     } else if (strncmp(detail, "Unsupported proxy", 17) == 0) { /* it goes on with the password */
-        rf_why_write(
-            why, "libcurl does not understand the proxy in https_proxy, http_proxy or all_proxy");
+        rf_err_set(error, RF_IO_ERROR,
+                   "libcurl does not understand the proxy in https_proxy, http_proxy or all_proxy");
     } else if (code == CURLE_FAILED_INIT) {
-        rf_why_write(why, "libcurl cannot make the request");
+        rf_err_set(error, RF_IO_ERROR, "libcurl cannot make the request");
     } else if (code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE) {
-        rf_why_write(why, "TLS with %s failed: %s. AWS_CA_BUNDLE names the authorities to trust",
-                     server, detail);
+        rf_err_set(error, RF_IO_ERROR,
+                   "TLS with %s failed: %s. AWS_CA_BUNDLE names the authorities to trust", server,
+                   detail);
     } else if (code == CURLE_SSL_CONNECT_ERROR) {
         ret_outcome->verdict = RF_S3_UNREACHABLE;
-        rf_why_write(why, "TLS with %s failed: %s. An endpoint without TLS begins with http://",
-                     server, detail);
+        rf_err_set(error, RF_IO_ERROR,
+                   "TLS with %s failed: %s. An endpoint without TLS begins with http://", server,
+                   detail);
     } else if (sent == 0) {
         ret_outcome->verdict = RF_S3_UNREACHABLE;
-        rf_why_write(why, "cannot connect to %s: %s", server, detail);
+        rf_err_set(error, RF_IO_ERROR, "cannot connect to %s: %s", server, detail);
     } else {
         ret_outcome->verdict = RF_S3_AGAIN;
-        rf_why_write(why, "%s gave no whole answer: %s", server,
-                     code == CURLE_OK                   ? "it ends within its headers"
-                     : code == CURLE_OPERATION_TIMEDOUT ? "the connection stands still"
-                                                        : detail);
+        rf_err_set(error, RF_IO_ERROR, "%s gave no whole answer: %s", server,
+                   code == CURLE_OK                   ? "it ends within its headers"
+                   : code == CURLE_OPERATION_TIMEDOUT ? "the connection stands still"
+                                                      : detail);
     }
 }
 
@@ -271,12 +273,12 @@ static void judge_success(const struct exchange *exchange, long status,
     ret_outcome->verdict = RF_S3_DONE;
     if (is_web_page(answer)) {
         ret_outcome->verdict = RF_S3_REFUSED;
-        rf_why_write(ret_outcome->why,
-                     "%s answers with a web page. Is the endpoint that of an S3 server?", server);
+        rf_err_set(&ret_outcome->error, RF_IO_ERROR,
+                   "%s answers with a web page. Is the endpoint that of an S3 server?", server);
     } else if (!whole) {
         ret_outcome->verdict = RF_S3_AGAIN;
-        rf_why_write(ret_outcome->why, "the answer %ld of %s is cut short, or not one of S3",
-                     status, server);
+        rf_err_set(&ret_outcome->error, RF_IO_ERROR,
+                   "the answer %ld of %s is cut short, or not one of S3", status, server);
     }
 }
 

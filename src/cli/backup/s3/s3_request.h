@@ -33,11 +33,11 @@ enum rf_s3_verdict {
 struct rf_s3_outcome {
     enum rf_s3_verdict verdict;
     uint32_t           retry_after_s;
-    char               why[RF_WHY]; /* of a failure, without the object's name */
+    struct rf_err      error; /* of a failure, without the object's name */
 };
 
 /* Thread: the main one starts the first client. */
-bool rf_s3_client_start(struct rf_s3_client *client, char ret_why[RF_WHY]);
+bool rf_s3_client_start(struct rf_s3_client *client, struct rf_err *error);
 void rf_s3_client_fini(struct rf_s3_client *client);
 /* A signal ends a request that began before it. One that begins later has less time to stand still. */
 void rf_s3_try(struct rf_s3_client *client, const struct rf_s3_request *request,

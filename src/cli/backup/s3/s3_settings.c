@@ -22,28 +22,28 @@ static bool has_only(const char *text, const char *letters)
 /* ---- Bucket and prefix ---------------------------------------------------------------------- */
 
 /* Listings in XML cannot show control characters, and servers and proxies differ on "//", "." and "..". */
-static bool check_prefix(const char *prefix, char ret_why[RF_WHY])
+static bool check_prefix(const char *prefix, struct rf_err *error)
 {
     const uint8_t *end = (const uint8_t *)prefix + strlen(prefix);
     for (const uint8_t *at = (const uint8_t *)prefix; at < end;) {
         size_t n = *at < 0x80 ? 1 : rf_utf8_length(at, (size_t)(end - at));
         if (n == 0 || iscntrl(*at)) {
-            return RF_FAIL(ret_why, "the prefix '%s' is not UTF-8, or has a control character",
-                           prefix);
+            return RF_FAIL(error, RF_CONFIG_INVALID,
+                           "the prefix '%s' is not UTF-8, or has a control character", prefix);
         }
         at += n;
     }
     for (const char *part = prefix; *part != 0; part += strcspn(part, "/") + 1) {
         size_t dots = strspn(part, ".");
         if (dots <= 2 && part[dots] == '/') {
-            return RF_FAIL(ret_why, "the prefix '%s' has a part that is empty, '.' or '..'",
-                           prefix);
+            return RF_FAIL(error, RF_CONFIG_INVALID,
+                           "the prefix '%s' has a part that is empty, '.' or '..'", prefix);
         }
     }
     return true;
 }
 
-static bool read_place(const char *url, struct rf_s3_settings *settings, char ret_why[RF_WHY])
+static bool read_place(const char *url, struct rf_s3_settings *settings, struct rf_err *error)
 {
     const char *bucket = url + strlen(SCHEME);
     size_t      size = strlen(bucket);
@@ -54,13 +54,13 @@ static bool read_place(const char *url, struct rf_s3_settings *settings, char re
     snprintf(settings->bucket, sizeof(settings->bucket), "%.*s", (int)n, bucket);
     if (n > RF_S3_BUCKET_MAX || !isalnum((unsigned char)bucket[0]) ||
         !has_only(settings->bucket, NAME_LETTERS)) { /* not shown: it may be KEY:SECRET@HOST */
-        return RF_FAIL(ret_why,
+        return RF_FAIL(error, RF_CONFIG_INVALID,
                        "the bucket in s3://BUCKET/PREFIX has a name of letters, digits and ._-, at "
                        "most %u; a server's address belongs in --endpoint",
                        RF_S3_BUCKET_MAX);
     }
     if (size - n >= sizeof(settings->prefix)) {
-        return RF_FAIL(ret_why,
+        return RF_FAIL(error, RF_CONFIG_INVALID,
                        "the prefix is longer than %zu bytes, and keys in S3 have at most %u",
                        sizeof(settings->prefix) - 2, RF_S3_KEY_MAX);
     }
@@ -68,7 +68,7 @@ static bool read_place(const char *url, struct rf_s3_settings *settings, char re
         snprintf(settings->prefix, sizeof(settings->prefix), "%.*s/", (int)(size - n - 1),
                  bucket + n + 1);
     }
-    return check_prefix(settings->prefix, ret_why);
+    return check_prefix(settings->prefix, error);
 }
 
 /* ---- The server ----------------------------------------------------------------------------- */
@@ -105,12 +105,13 @@ static void choose_virtual_host(struct rf_s3_settings *settings)
     }
 }
 
-static bool read_endpoint(struct rf_s3_settings *settings, const char *given, char ret_why[RF_WHY])
+static bool read_endpoint(struct rf_s3_settings *settings, const char *given, struct rf_err *error)
 {
     char *server = settings->server, *scheme = NULL, *host = NULL;
     if (strchr(given, '@') != NULL) {
-        return RF_FAIL(ret_why, "the endpoint of S3 takes no credentials: set AWS_ACCESS_KEY_ID "
-                                "and AWS_SECRET_ACCESS_KEY");
+        return RF_FAIL(error, RF_CONFIG_INVALID,
+                       "the endpoint of S3 takes no credentials: set AWS_ACCESS_KEY_ID "
+                       "and AWS_SECRET_ACCESS_KEY");
     }
     snprintf(server, sizeof(settings->server), "%s%s", strstr(given, "://") ? "" : "https://",
              given);
@@ -128,11 +129,12 @@ static bool read_endpoint(struct rf_s3_settings *settings, const char *given, ch
     curl_free(scheme);
     curl_free(host);
     curl_url_cleanup(url);
-    return good || RF_FAIL(ret_why, "the endpoint '%.*s' is not an address like https://host:9000",
+    return good || RF_FAIL(error, RF_CONFIG_INVALID,
+                           "the endpoint '%.*s' is not an address like https://host:9000",
                            (int)strcspn(given, "?"), given);
 }
 
-static bool check_profile(struct rf_s3_settings *settings, char ret_why[RF_WHY])
+static bool check_profile(struct rf_s3_settings *settings, struct rf_err *error)
 {
     struct rf_s3_profile *profile = &settings->profile;
     uint64_t              attempts = 0;
@@ -140,38 +142,40 @@ static bool check_profile(struct rf_s3_settings *settings, char ret_why[RF_WHY])
         snprintf(profile->region, sizeof(profile->region), "us-east-1");
     }
     if (!has_only(profile->region, NAME_LETTERS)) {
-        return RF_FAIL(ret_why, "AWS_REGION: '%s' is not a region like eu-central-1",
-                       profile->region);
+        return RF_FAIL(error, RF_CONFIG_INVALID,
+                       "AWS_REGION: '%s' is not a region like eu-central-1", profile->region);
     }
     if (profile->attempts[0] != 0 &&
         (!rf_slice_number(rf_slice_str(profile->attempts), &attempts) || attempts == 0 ||
          attempts > ATTEMPTS_MAX)) {
-        return RF_FAIL(ret_why, "AWS_MAX_ATTEMPTS: '%s' is not a number from 1 to %u",
-                       profile->attempts, ATTEMPTS_MAX);
+        return RF_FAIL(error, RF_CONFIG_INVALID,
+                       "AWS_MAX_ATTEMPTS: '%s' is not a number from 1 to %u", profile->attempts,
+                       ATTEMPTS_MAX);
     }
     const char *style = profile->addressing_style;
     if (style[0] != 0 && strcmp(style, "auto") != 0 && strcmp(style, "path") != 0 &&
         strcmp(style, "virtual") != 0) {
-        return RF_FAIL(ret_why, "addressing_style is auto, path or virtual, and not '%s'", style);
+        return RF_FAIL(error, RF_CONFIG_INVALID,
+                       "addressing_style is auto, path or virtual, and not '%s'", style);
     }
     settings->attempts = (uint32_t)attempts;
     return profile->ca_bundle[0] == 0 || access(profile->ca_bundle, R_OK) == 0 ||
-           RF_FAIL(ret_why, "AWS_CA_BUNDLE: cannot read %s: %s", profile->ca_bundle,
+           RF_FAIL(error, RF_IO_ERROR, "AWS_CA_BUNDLE: cannot read %s: %s", profile->ca_bundle,
                    strerror(errno));
 }
 
 bool rf_s3_settings_read(const char *url, const char *endpoint, struct rf_s3_settings *ret_settings,
-                         char ret_why[RF_WHY])
+                         struct rf_err *error)
 {
     *ret_settings = (struct rf_s3_settings){0};
-    if (!read_place(url, ret_settings, ret_why) ||
-        !rf_s3_profile_read(endpoint, &ret_settings->profile, ret_why) ||
-        !check_profile(ret_settings, ret_why)) {
+    if (!read_place(url, ret_settings, error) ||
+        !rf_s3_profile_read(endpoint, &ret_settings->profile, error) ||
+        !check_profile(ret_settings, error)) {
         return false;
     }
     if (ret_settings->profile.endpoint[0] == 0) {
         choose_amazon(ret_settings);
-    } else if (!read_endpoint(ret_settings, ret_settings->profile.endpoint, ret_why)) {
+    } else if (!read_endpoint(ret_settings, ret_settings->profile.endpoint, error)) {
         return false;
     } else if (strcmp(ret_settings->profile.addressing_style, "virtual") == 0) {
         choose_virtual_host(ret_settings);
@@ -180,14 +184,14 @@ bool rf_s3_settings_read(const char *url, const char *endpoint, struct rf_s3_set
 }
 
 bool rf_s3_settings_of_sts(const struct rf_s3_profile *profile, struct rf_s3_settings *ret_settings,
-                           char ret_why[RF_WHY])
+                           struct rf_err *error)
 {
     char amazon[128];
     snprintf(amazon, sizeof(amazon), "sts.%s.amazonaws.com%s", profile->region,
              strncmp(profile->region, "cn-", 3) == 0 ? ".cn" : "");
     *ret_settings = (struct rf_s3_settings){.profile = *profile};
     return read_endpoint(ret_settings,
-                         profile->sts_endpoint[0] != 0 ? profile->sts_endpoint : amazon, ret_why);
+                         profile->sts_endpoint[0] != 0 ? profile->sts_endpoint : amazon, error);
 }
 
 /* ---- URLs ----------------------------------------------------------------------------------- */

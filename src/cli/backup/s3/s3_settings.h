@@ -35,15 +35,15 @@ struct rf_s3_settings {
 
 /* Copies a setting, unless `to` has one. The sentence shows only its name, since the value may be a secret. */
 bool rf_s3_fill(char *to, size_t size, struct rf_slice value, const char *name,
-                char ret_why[RF_WHY]);
+                struct rf_err *error);
 /* Variables win over files. It fails without credentials. @param endpoint wins over both; may be NULL */
 bool rf_s3_profile_read(const char *endpoint, struct rf_s3_profile *ret_profile,
-                        char ret_why[RF_WHY]);
+                        struct rf_err *error);
 bool rf_s3_settings_read(const char *url, const char *endpoint, struct rf_s3_settings *ret_settings,
-                         char ret_why[RF_WHY]);
+                         struct rf_err *error);
 /* For requests to the service that gives a web identity its credentials. Thread: any. */
 bool rf_s3_settings_of_sts(const struct rf_s3_profile *profile, struct rf_s3_settings *ret_settings,
-                           char ret_why[RF_WHY]);
+                           struct rf_err *error);
 
 /* These append a URL and a 0, in the canonical form of Signature Version 4. */
 void rf_s3_object_url(const struct rf_s3_settings *settings, const char *name, struct rf_buf *url);

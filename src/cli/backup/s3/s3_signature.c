@@ -1,5 +1,7 @@
 #include "cli/backup/s3/s3_signature.h"
 
+#include <stdio.h>
+
 #include "base/hex.h"
 #include "cli/backup/cipher.h"
 
