@@ -1,14 +1,36 @@
 #include "cli/backup/pool.h"
 
 #include <signal.h>
-#include <time.h>
 
 #include "base/mem.h"
 #include "cli/term/progress.h"
 #include "io/clock.h"
+#include "io/parallel.h"
 
 #define SECOND_US UINT64_C(1000000)
 #define NAP_US 100000u /* between drawings */
+
+/* Whichever worker comes by first draws the progress bar. */
+static void draw(struct rf_pool *pool)
+{
+    uint64_t drawn_us = atomic_load(&pool->drawn_us);
+    uint64_t now_us = rf_clock_now().mono_us;
+    if (now_us - drawn_us < NAP_US ||
+        !atomic_compare_exchange_strong(&pool->drawn_us, &drawn_us, now_us)) {
+        return;
+    }
+    char     size[32];
+    uint64_t total = atomic_load(&pool->total);
+    flockfile(stderr);
+    if (total == 0) {
+        (void)rf_progress_draw(atomic_load(&pool->n_begun), pool->n_tasks, "%s", pool->label);
+    } else {
+        (void)rf_progress_draw(atomic_load(&pool->done), total, "%s: %llu items, %s", pool->label,
+                               (unsigned long long)atomic_load(&pool->items),
+                               rf_output_size(size, atomic_load(&pool->bytes)));
+    }
+    funlockfile(stderr);
+}
 
 /* ---- Time ----------------------------------------------------------------------------------- */
 
@@ -19,6 +41,9 @@ bool rf_pool_goes_on(struct rf_worker *worker)
 
 bool rf_pool_sleep(struct rf_worker *worker, uint64_t us)
 {
+    if (worker->pool->label != NULL) {
+        draw(worker->pool);
+    }
     return rf_pause(us, &worker->pool->failed) ||
            RF_FAIL(&worker->error, RF_IO_ERROR, "interrupted");
 }
@@ -60,49 +85,14 @@ bool rf_pool_time_to_save(struct rf_pool *pool)
 
 /* ---- A run ---------------------------------------------------------------------------------- */
 
-static void *work(void *argument)
+static void run_task(void *argument, uint32_t thread, size_t i)
 {
-    struct rf_worker *worker = argument;
-    struct rf_pool   *pool = worker->pool;
-    bool              good = true;
-    for (size_t i = 0; good && (i = atomic_fetch_add(&pool->next_task, 1)) < pool->n_tasks;) {
-        good = rf_pool_goes_on(worker) && pool->task(worker, pool->user, i);
-    }
-    pthread_mutex_lock(&pool->own_lock);
-    if (!good && !atomic_exchange(&pool->failed, true)) {
+    struct rf_pool   *pool = argument;
+    struct rf_worker *worker = &pool->workers[thread];
+    atomic_fetch_add(&pool->n_begun, 1);
+    if (!(rf_pool_goes_on(worker) && pool->task(worker, pool->user, i)) &&
+        !atomic_exchange(&pool->failed, true)) {
         pool->error = worker->error;
-    }
-    pool->n_running--;
-    pthread_cond_signal(&pool->ended);
-    pthread_mutex_unlock(&pool->own_lock);
-    return NULL;
-}
-
-static void draw(struct rf_pool *pool, const char *label)
-{
-    char     size[32];
-    uint64_t total = atomic_load(&pool->total);
-    flockfile(stderr);
-    if (total == 0) {
-        (void)rf_progress_draw(atomic_load(&pool->next_task), pool->n_tasks, "%s", label);
-    } else {
-        (void)rf_progress_draw(atomic_load(&pool->done), total, "%s: %llu items, %s", label,
-                               (unsigned long long)atomic_load(&pool->items),
-                               rf_output_size(size, atomic_load(&pool->bytes)));
-    }
-    funlockfile(stderr);
-}
-
-/* With own_lock. */
-static void watch(struct rf_pool *pool, const char *label)
-{
-    while (pool->n_running != 0) {
-        struct timespec until;
-        draw(pool, label);
-        clock_gettime(CLOCK_REALTIME, &until);
-        until.tv_sec += (until.tv_nsec + NAP_US * 1000L) / 1000000000;
-        until.tv_nsec = (until.tv_nsec + NAP_US * 1000L) % 1000000000;
-        (void)pthread_cond_timedwait(&pool->ended, &pool->own_lock, &until);
     }
 }
 
@@ -113,24 +103,13 @@ bool rf_pool_run(struct rf_worker *main_worker, const char *label, size_t n, rf_
     pool->task = task;
     pool->user = user;
     pool->n_tasks = n;
-    atomic_store(&pool->next_task, 0);
-    pthread_mutex_lock(&pool->own_lock);
-    while (pool->n_running < pool->n_workers &&
-           pthread_create(&pool->workers[pool->n_running].thread, NULL, work,
-                          &pool->workers[pool->n_running]) == 0) {
-        pool->n_running++;
-    }
-    uint32_t n_threads = pool->n_running;
-    watch(pool, label);
-    pthread_mutex_unlock(&pool->own_lock);
-    for (uint32_t i = 0; i < n_threads; i++) {
-        pthread_join(pool->workers[i].thread, NULL);
-    }
+    pool->label = rf_output_has_status() ? label : NULL;
+    atomic_store(&pool->n_begun, 0);
+    atomic_store(&pool->drawn_us, 0);
+    rf_parallel_for(pool->n_workers, n, run_task, pool);
+    pool->label = NULL;
     atomic_store(&pool->done, 0);
     atomic_store(&pool->total, 0);
-    if (n_threads == 0) {
-        return RF_FAIL(&main_worker->error, RF_IO_ERROR, "cannot start a thread");
-    }
     return !atomic_exchange(&pool->failed, false) ||
            RF_FAIL(&main_worker->error, pool->error.rc, "%s", pool->error.text);
 }
@@ -182,7 +161,6 @@ int rf_pool_command(struct rf_cli *cli, const struct rf_backup_options *options,
                            .saved_us = rf_clock_now().mono_us,
                            .lock = PTHREAD_MUTEX_INITIALIZER,
                            .own_lock = PTHREAD_MUTEX_INITIALIZER,
-                           .ended = PTHREAD_COND_INITIALIZER,
                            .exit_code = RF_EXIT_FAILED};
     if (pool.workers == NULL) {
         rf_notice(RF_NO_MEMORY_TEXT);

@@ -1,5 +1,5 @@
-/* The threads of a command. Each *worker* has its own connections to the repository and to the cluster. The main thread uses the first
- * worker between runs, and draws the progress during them. */
+/* The threads of a command. Each *worker* has its own connections to the repository and to the cluster. The first worker is
+ * that of the main thread. */
 #ifndef RF_CLI_BACKUP_POOL_H
 #define RF_CLI_BACKUP_POOL_H
 
@@ -17,7 +17,6 @@ struct rf_worker {
     struct rf_repository  repository;
     struct rf_node_client client;
     struct rf_rng         rng;
-    pthread_t             thread;
     struct rf_err         error; /* of its last failure */
 };
 
@@ -38,10 +37,10 @@ struct rf_pool {
 
     /* Private to pool.c. */
     pthread_mutex_t  own_lock;
-    pthread_cond_t   ended;
-    uint32_t         n_running;
     uint64_t         rate, paced_us, saved_us;
-    _Atomic size_t   next_task;
+    const char      *label; /* of the progress bar; NULL: there is none */
+    _Atomic uint64_t drawn_us;
+    _Atomic size_t   n_begun;
     size_t           n_tasks;
     rf_pool_task_fn *task;
     void            *user;
@@ -55,7 +54,7 @@ int rf_pool_command(struct rf_cli *cli, const struct rf_backup_options *options,
  * @param label for the progress bar, which counts tasks unless pool->total is set */
 bool rf_pool_run(struct rf_worker *main_worker, const char *label, size_t n, rf_pool_task_fn *task,
                  void *user);
-/* False when another task has failed or a signal has come. */
+/* False when another task has failed or a signal has come. It also keeps the progress bar up to date. */
 bool rf_pool_goes_on(struct rf_worker *worker);
 /* False likewise. */
 bool rf_pool_sleep(struct rf_worker *worker, uint64_t us);
