@@ -3,6 +3,9 @@
 #define RF_BASE_NAME_H
 
 #include <stdbool.h>
+#include <string.h>
+
+#define RF_NAME_MAX 63u /* bytes */
 
 /* Letters, digits, '.', '_' and '-', the first one no '.' or '-'. The empty text is one, too. */
 static inline bool rf_name_check(const char *text)
@@ -16,6 +19,12 @@ static inline bool rf_name_check(const char *text)
         }
     }
     return true;
+}
+
+/* The same, with 1 to RF_NAME_MAX bytes. */
+static inline bool rf_is_name(const char *text)
+{
+    return text[0] != 0 && strlen(text) <= RF_NAME_MAX && rf_name_check(text);
 }
 
 #endif

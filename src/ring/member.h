@@ -5,7 +5,8 @@
 
 #include <stdint.h>
 
-#define RF_NAME_MAX 63u /* bytes of node, rack, table and cluster names */
+#include "base/name.h"
+
 #define RF_ADDR_MAX 95u /* "host:port" */
 #define RF_MEMBERS_MAX 4096u
 #define RF_VNODES_MAX 4096u /* of a member */

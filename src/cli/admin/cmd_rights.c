@@ -12,7 +12,6 @@
 #include "cli/admin/role_diff.h"
 #include "config/spelling.h"
 #include "http/json.h"
-#include "ring/member.h"
 
 #define ROLES "/admin/v1/roles"
 #define TOKENS "/admin/v1/tokens"
@@ -46,7 +45,7 @@ static int ask(struct rf_cli *cli, const char *method, const char *path, const c
                struct rf_slice body, json_t **ret_root)
 {
     char target[128];
-    if (name != NULL && (name[0] == 0 || strlen(name) > RF_NAME_MAX || !rf_name_check(name))) {
+    if (name != NULL && !rf_is_name(name)) {
         rf_notice("names have letters, digits and ._-, unlike '%s'", name);
         return RF_EXIT_USAGE;
     }

@@ -42,7 +42,7 @@ bool rf_checkpoint_set(json_t *checkpoint, json_t *table, size_t partition,
 bool rf_checkpoint_save(struct rf_worker *worker, json_t *checkpoint)
 {
     char name[RF_OBJECT_NAME];
-    rf_checkpoint_name(checkpoint, name);
+    rf_document_name(RF_CHECKPOINTS, checkpoint, name);
     json_object_set_new(checkpoint, "saved_ms", json_integer((json_int_t)rf_clock_now().wall_ms));
     return rf_document_put(&worker->repository, name, checkpoint, &worker->error);
 }
@@ -55,7 +55,7 @@ bool rf_checkpoint_remove(struct rf_worker *worker, json_t *checkpoint)
         char    name[RF_OBJECT_NAME];
         json_t *one = json_pack("{sOsI}", "name", json_object_get(checkpoint, "name"), "share",
                                 (json_int_t)share);
-        rf_checkpoint_name(one, name);
+        rf_document_name(RF_CHECKPOINTS, one, name);
         json_decref(one);
         good = bucket->ops->remove(bucket, name, &worker->error);
     }

@@ -6,7 +6,6 @@
 #include "cli/command/command.h"
 #include "cli/term/output.h"
 #include "config/spelling.h"
-#include "ring/member.h"
 
 static struct rf_backup_options options = {
     .at_ms = RF_NOT_GIVEN,
@@ -118,8 +117,7 @@ static const struct rf_cli_option option_table[] = {
 
 static int run_backup_create(struct rf_cli *cli)
 {
-    if (options.name != NULL && (options.name[0] == 0 || strlen(options.name) > RF_NAME_MAX ||
-                                 !rf_name_check(options.name))) {
+    if (options.name != NULL && !rf_is_name(options.name)) {
         rf_notice("names of backups have letters, digits and ._-, at most %u", RF_NAME_MAX);
         return RF_EXIT_USAGE;
     }
@@ -165,7 +163,7 @@ static int run_backup_restore(struct rf_cli *cli)
         rf_notice("--as renames one table: say which with --table");
         return RF_EXIT_USAGE;
     }
-    if (as != NULL && (as[0] == 0 || strlen(as) > RF_NAME_MAX || !rf_name_check(as))) {
+    if (as != NULL && !rf_is_name(as)) {
         rf_notice("names of tables have letters, digits and ._-, at most %u", RF_NAME_MAX);
         return RF_EXIT_USAGE;
     }

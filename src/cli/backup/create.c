@@ -291,7 +291,7 @@ static json_t *write_manifest(struct rf_worker *worker, struct creation *creatio
         "items", (json_int_t)all.items, "bytes", (json_int_t)all.bytes, "stored_bytes",
         (json_int_t)all.stored + rf_ref_size(&catalog), "uploaded_bytes", (json_int_t)uploaded,
         "catalog", rf_ref_to_json(&catalog));
-    rf_manifest_name(rf_cli_text(checkpoint, "name"), name);
+    rf_document_name(RF_MANIFESTS, checkpoint, name);
     if (!add_scope(worker, checkpoint, manifest) ||
         !rf_repository_confirm(&worker->repository, &worker->error) ||
         !rf_document_put(&worker->repository, name, manifest, &worker->error)) {

@@ -3,7 +3,6 @@
 #include "base/name.h"
 #include "config/restoring.h"
 #include "config/spelling.h"
-#include "ring/member.h"
 
 #define SUFFIX ".json"
 #define CLOCKS_MS 60000u /* by which the clocks of two clusters may differ */
@@ -18,22 +17,16 @@ json_t *rf_find_named(const json_t *list, const char *name)
     return NULL;
 }
 
-void rf_manifest_name(const char *backup, char ret_name[RF_OBJECT_NAME])
+void rf_document_name(const char *folder, json_t *document, char ret_name[RF_OBJECT_NAME])
 {
-    snprintf(ret_name, RF_OBJECT_NAME, RF_MANIFESTS "%.63s" SUFFIX, backup);
-}
-
-void rf_checkpoint_name(json_t *checkpoint, char ret_name[RF_OBJECT_NAME])
-{
-    snprintf(ret_name, RF_OBJECT_NAME, RF_CHECKPOINTS "%.63s.%llu" SUFFIX,
-             rf_cli_text(checkpoint, "name"),
-             (unsigned long long)rf_member_u64(checkpoint, "share"));
-}
-
-void rf_hold_name(json_t *hold, char ret_name[RF_OBJECT_NAME])
-{
-    snprintf(ret_name, RF_OBJECT_NAME, RF_HOLDS "%.63s.%llu" SUFFIX, rf_cli_text(hold, "name"),
-             (unsigned long long)rf_member_u64(hold, "target"));
+    char number[24] = "";
+    if (strcmp(folder, RF_MANIFESTS) != 0) {
+        const char *member = strcmp(folder, RF_HOLDS) == 0 ? "target" : "share";
+        snprintf(number, sizeof(number), ".%llu",
+                 (unsigned long long)rf_member_u64(document, member));
+    }
+    snprintf(ret_name, RF_OBJECT_NAME, "%s%.63s%s" SUFFIX, folder, rf_cli_text(document, "name"),
+             number);
 }
 
 uint64_t rf_document_sequence(const json_t *document)
@@ -52,39 +45,28 @@ bool rf_manifest_ended_by(const json_t *manifest, int64_t at_ms)
     return (int64_t)rf_member_u64(manifest, "ended_ms") <= at_ms + (at_ms % 1000 == 0 ? 999 : 0);
 }
 
-static bool has_name(json_t *object)
-{
-    const char *name = rf_cli_text(object, "name");
-    return name[0] != 0 && strlen(name) <= RF_NAME_MAX && rf_name_check(name);
-}
-
 /* ---- Documents ------------------------------------------------------------------------------ */
 
 struct loading {
     struct rf_repository *repository;
+    const char           *folder;
     struct rf_documents  *documents;
 };
 
 /* Commands find a document by the name within it, so a renamed one would never be deleted. */
-static bool lies_in_its_place(json_t *document, const char *name)
+static bool lies_in_its_place(const char *folder, json_t *document, const char *name)
 {
     char place[RF_OBJECT_NAME];
-    if (strncmp(name, RF_MANIFESTS, strlen(RF_MANIFESTS)) == 0) {
-        rf_manifest_name(rf_cli_text(document, "name"), place);
-    } else if (strncmp(name, RF_HOLDS, strlen(RF_HOLDS)) == 0) {
-        rf_hold_name(document, place);
-    } else {
-        rf_checkpoint_name(document, place);
-    }
-    return has_name(document) && strcmp(name, place) == 0;
+    rf_document_name(folder, document, place);
+    return rf_is_name(rf_cli_text(document, "name")) && strcmp(name, place) == 0;
 }
 
 /* Results as of rf_document_get. */
-static enum rf_rc get_from_place(struct rf_repository *repository, const char *name,
-                                 json_t **ret_document, struct rf_err *error)
+static enum rf_rc get_from_place(struct rf_repository *repository, const char *folder,
+                                 const char *name, json_t **ret_document, struct rf_err *error)
 {
     enum rf_rc rc = rf_document_get(repository, name, ret_document, error);
-    if (rc != RF_OK || lies_in_its_place(*ret_document, name)) {
+    if (rc != RF_OK || lies_in_its_place(folder, *ret_document, name)) {
         return rc;
     }
     rf_err_set(error, RF_CORRUPT, "%s/%s was renamed: it belongs to the backup '%s'",
@@ -114,7 +96,7 @@ static bool load_document(void *user, const char *name, uint64_t size, struct rf
         strcmp(name + strlen(name) - strlen(SUFFIX), SUFFIX) != 0) {
         return true; /* a file that is still being written */
     }
-    enum rf_rc rc = get_from_place(loading->repository, name, &document, error);
+    enum rf_rc rc = get_from_place(loading->repository, loading->folder, name, &document, error);
     documents->vanished = documents->vanished || rc == RF_NOT_FOUND;
     documents->later = documents->later || rc == RF_WRONG_VERSION;
     bool noted =
@@ -129,7 +111,7 @@ static bool load_document(void *user, const char *name, uint64_t size, struct rf
 bool rf_documents_load(struct rf_repository *repository, const char *folder,
                        struct rf_documents *ret_documents, struct rf_err *error)
 {
-    struct loading loading = {repository, ret_documents};
+    struct loading loading = {repository, folder, ret_documents};
     *ret_documents = (struct rf_documents){.list = json_array(), .damaged = json_array()};
     return repository->bucket->ops->list(repository->bucket, folder, load_document, &loading,
                                          error);
@@ -169,7 +151,8 @@ static bool is_catalog(const json_t *catalog, uint64_t n_slices)
     for (size_t t = 0; good && t < json_array_size(tables); t++) {
         json_t       *table = json_array_get(tables, t);
         struct rf_ref ref;
-        good = has_name(table) && json_is_string(json_object_get(table, "definition")) &&
+        good = rf_is_name(rf_cli_text(table, "name")) &&
+               json_is_string(json_object_get(table, "definition")) &&
                rf_catalog_n_slices(table) == n_slices;
         for (size_t s = 0; good && s < n_slices; s++) {
             good = get_index(table, s, &ref);
@@ -207,9 +190,9 @@ json_t *rf_manifest_named(struct rf_repository *repository, const char *backup,
 {
     char    name[RF_OBJECT_NAME];
     json_t *manifest = NULL;
-    rf_manifest_name(backup, name);
-    if (!rf_name_check(backup) || strlen(backup) > RF_NAME_MAX ||
-        get_from_place(repository, name, &manifest, error) == RF_NOT_FOUND) {
+    snprintf(name, sizeof(name), RF_MANIFESTS "%.63s" SUFFIX, backup);
+    if (!rf_is_name(backup) ||
+        get_from_place(repository, RF_MANIFESTS, name, &manifest, error) == RF_NOT_FOUND) {
         rf_err_set(error, RF_NOT_FOUND, "%s has no finished backup '%s'; see `ringfort backup ls`",
                    repository->bucket->place, backup);
     }

@@ -25,9 +25,8 @@ void rf_documents_fini(struct rf_documents *documents);
 /* The one with this "name"; NULL: there is none. */
 json_t *rf_find_named(const json_t *list, const char *name);
 
-void rf_manifest_name(const char *backup, char ret_name[RF_OBJECT_NAME]);
-void rf_checkpoint_name(json_t *checkpoint, char ret_name[RF_OBJECT_NAME]);
-void rf_hold_name(json_t *hold, char ret_name[RF_OBJECT_NAME]);
+/* Where the document lies in the folder of its kind. */
+void rf_document_name(const char *folder, json_t *document, char ret_name[RF_OBJECT_NAME]);
 /* Orders backups by their starts, whatever the clocks said. */
 uint64_t rf_document_sequence(const json_t *document);
 /* Has it ended later than `now_ms`, by more than clocks usually differ? */

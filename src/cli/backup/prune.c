@@ -131,7 +131,7 @@ static bool note_holds(struct pruning *pruning, const json_t *holds)
     bool good = true;
     for (size_t i = 0; good && i < json_array_size(holds); i++) {
         json_t *hold = json_array_get(holds, i);
-        rf_hold_name(hold, name);
+        rf_document_name(RF_HOLDS, hold, name);
         good = rf_member_u64(hold, "saved_ms") + ABANDONED_MS <= rf_clock_now().wall_ms
                    ? doom(pruning, name)
                    : rf_retention_hold(pruning->reasons, rf_cli_text(hold, "name")) ||
@@ -155,14 +155,14 @@ static bool mark(struct pruning *pruning, const json_t *manifests, const json_t 
         }
         json_array_append(stays ? pruning->kept : pruning->removed,
                           json_object_get(manifest, "name"));
-        rf_manifest_name(rf_cli_text(manifest, "name"), name);
+        rf_document_name(RF_MANIFESTS, manifest, name);
         good = stays ? keep_finished(pruning, manifest) : doom(pruning, name);
     }
     for (size_t i = 0; good && i < json_array_size(checkpoints); i++) {
         json_t *checkpoint = json_array_get(checkpoints, i);
         bool    stays = rf_member_u64(checkpoint, "saved_ms") + ABANDONED_MS > now_ms &&
                      rf_find_named(manifests, rf_cli_text(checkpoint, "name")) == NULL;
-        rf_checkpoint_name(checkpoint, name);
+        rf_document_name(RF_CHECKPOINTS, checkpoint, name);
         good = stays ? keep_unfinished(pruning, checkpoint) : doom(pruning, name);
     }
     return good && rf_pool_run(pruning->worker, "reading indexes", rf_refs_count(&pruning->indexes),

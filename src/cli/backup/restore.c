@@ -20,13 +20,6 @@ static bool for_each_target(struct rf_worker *worker, const struct rf_restore_pl
     return true;
 }
 
-static bool begin(struct rf_worker *worker, struct rf_target *target)
-{
-    return rf_pool_goes_on(worker) &&
-           rf_target_begin(worker, target,
-                           target->state == RF_TARGET_OPEN || target->state == RF_TARGET_STRANGER);
-}
-
 static bool save_if_changed(struct rf_worker *worker, struct rf_target *target)
 {
     return !target->unsaved || rf_target_save(worker, target);
@@ -50,7 +43,7 @@ static void suspend(struct rf_worker *worker, const struct rf_restore_plan *plan
 static bool fill(struct rf_worker *worker, const struct rf_restore_plan *plan,
                  uint64_t *ret_expired, bool *ret_complete)
 {
-    if (!for_each_target(worker, plan, begin)) {
+    if (!for_each_target(worker, plan, rf_target_begin)) {
         return false;
     }
     char tables[17];
@@ -128,7 +121,7 @@ static void hold_backup(struct rf_worker *worker, const struct rf_restore_plan *
         rf_hash64(rf_slice_str(plan->whole ? "" : plan->targets[0].name), cluster) >> 32;
     json_t *hold = json_pack("{sssIsI}", "name", rf_cli_text(plan->manifest, "name"), "target",
                              (json_int_t)target, "saved_ms", (json_int_t)rf_clock_now().wall_ms);
-    rf_hold_name(hold, name);
+    rf_document_name(RF_HOLDS, hold, name);
     (void)(holds ? rf_document_put(&worker->repository, name, hold, &ignored)
                  : bucket->ops->remove(bucket, name, &ignored));
     json_decref(hold);

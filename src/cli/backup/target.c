@@ -136,12 +136,13 @@ static bool drop(struct rf_worker *worker, struct rf_target *target)
            worker->client.result.status == 404;
 }
 
-bool rf_target_begin(struct rf_worker *worker, struct rf_target *target, bool replaces)
+bool rf_target_begin(struct rf_worker *worker, struct rf_target *target)
 {
+    bool     replaces = target->state == RF_TARGET_OPEN || target->state == RF_TARGET_STRANGER;
     uint64_t in_the_way = replaces ? target->incarnation : 0;
     /* Shares that begin together take turns. One that drops the new table of another makes that one fail. */
-    if (replaces &&
-        !rf_pool_sleep(worker, (uint64_t)(worker->pool->options->share - 1) * TURN_US)) {
+    if (!rf_pool_sleep(worker,
+                       replaces ? (uint64_t)(worker->pool->options->share - 1) * TURN_US : 0)) {
         return false;
     }
     for (uint32_t tries = 1; rf_target_look(worker, target); tries++) {

@@ -37,8 +37,8 @@ bool rf_target_check(struct rf_worker *worker, const struct rf_target *target);
 /* Sets *ret_empty if the open table of that name has no item, or if another share has just replaced it; the state then says so. */
 bool rf_target_is_empty(struct rf_worker *worker, struct rf_target *target, bool *ret_empty);
 /* Makes the table, or goes on with the one that an earlier run or another share has made.
- * @param replaces drops the one that rf_target_look has found */
-bool rf_target_begin(struct rf_worker *worker, struct rf_target *target, bool replaces);
+ * Drops any other one that rf_target_look has found. */
+bool rf_target_begin(struct rf_worker *worker, struct rf_target *target);
 /* Joins the progress of this run with that in the cluster, in both places. */
 bool rf_target_save(struct rf_worker *worker, struct rf_target *target);
 bool rf_target_open(struct rf_worker *worker, struct rf_target *target);

@@ -165,10 +165,7 @@ static int run_put(struct rf_cli *cli)
     rf_json_open(&body, NULL, "{");
     rf_json_name(&body, name);
     rf_json_string(&body, rf_buf_slice(&key));
-    rf_json_name(&body, "value");
-    rf_buf_append_str(&body, "\"");
-    rf_base64_encode(&body, rf_buf_slice(&value));
-    rf_buf_append_str(&body, "\"");
+    rf_json_base64(&body, "value", rf_buf_slice(&value));
     if (options.table != NULL) {
         rf_json_text(&body, "table", options.table);
     }

@@ -11,7 +11,6 @@
 #include "cli/offline/snapshot_items.h"
 #include "format/set.h"
 #include "format/sst.h"
-#include "http/base64.h"
 #include "http/json.h"
 #include "io/fs_posix.h"
 #include "storage/file/manifest.h"
@@ -142,15 +141,8 @@ RF_COMMAND(storage_verify, .name = "storage verify", .words = {"DIR", 1, 1},
 
 static void put_key(struct output *output, struct rf_slice key)
 {
-    bool text = rf_utf8_valid(key);
     if (output->json) {
-        put(output, text ? "\"key\":" : "\"key_b64\":\"");
-        if (text) {
-            rf_json_string(&output->line, key);
-        } else {
-            rf_base64_encode(&output->line, key);
-            put(output, "\"");
-        }
+        rf_json_key(&output->line, key);
         return;
     }
     for (size_t i = 0; i < key.size; i++) { /* control characters would change the terminal */
@@ -164,7 +156,7 @@ static void put_siblings(struct output *output, const struct rf_row *row)
 {
     struct rf_set set;
     if ((row->flags & RF_ROW_SET) != 0 && rf_ok(rf_set_open(row, &set))) {
-        put(output, output->json ? "\"values\":%u,\"stores\":%u," : "values=%u stores=%u ",
+        put(output, output->json ? ",\"values\":%u,\"stores\":%u" : "values=%u stores=%u ",
             set.n_values, set.n_seen);
     }
 }
@@ -177,7 +169,7 @@ static void put_row(struct output *output, uint64_t token, const struct rf_row *
                                                             : "value";
     put(output,
         output->json ? "\"token\":\"%016llx\",\"version\":\"%016llx-%016llx\",\"kind\":\"%s\","
-                       "\"expires_at\":%llu,\"value_size\":%zu,"
+                       "\"expires_at\":%llu,\"value_size\":%zu"
                      : "token=%016llx version=%016llx-%016llx %s expires_at=%llu size=%zu ",
         (unsigned long long)token, (unsigned long long)row->version.hlc,
         (unsigned long long)row->version.writer, kind, (unsigned long long)row->expiry_ms,

@@ -12,7 +12,6 @@
 #include "cli/term/output.h"
 #include "cli/term/progress.h"
 #include "cli/offline/snapshot_map.h"
-#include "http/base64.h"
 #include "http/json.h"
 #include "io/clock.h"
 #include "plugins/call/conflict.h"
@@ -219,17 +218,9 @@ static bool load_plugin(struct dump *dump)
 
 /* ---- Items ---------------------------------------------------------------------------------- */
 
-static void put_base64(struct rf_buf *line, const char *name, struct rf_slice bytes)
-{
-    rf_json_name(line, name);
-    rf_buf_append_str(line, "\"");
-    rf_base64_encode(line, bytes);
-    rf_buf_append_str(line, "\"");
-}
-
 static void put_value(struct rf_buf *line, const struct rf_set_value *value)
 {
-    put_base64(line, "value", value->bytes);
+    rf_json_base64(line, "value", value->bytes);
     rf_json_u64(line, "timestamp", rf_hlc_ms(value->dot.hlc));
     if (value->expiry_ms != 0) {
         rf_json_u64(line, "expires_at", value->expiry_ms);
@@ -241,12 +232,7 @@ static bool print_item(struct rf_buf *line, struct rf_slice key, const struct rf
 {
     rf_buf_clear(line);
     rf_json_open(line, NULL, "{");
-    if (rf_utf8_valid(key)) {
-        rf_json_name(line, "key");
-        rf_json_string(line, key);
-    } else {
-        put_base64(line, "key_b64", key);
-    }
+    rf_json_key(line, key);
     if (n == 1) {
         put_value(line, &values[0].value);
     } else {

@@ -3,8 +3,6 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <openssl/rand.h>
-#include <openssl/sha.h>
 #include <stdlib.h>
 #include <sys/file.h>
 #include <unistd.h>
@@ -13,11 +11,11 @@
 #include "base/hex.h"
 #include "base/name.h"
 #include "cli/term/output.h"
+#include "io/crypto.h"
 #include "io/listener.h"
 
 #define AT(field) (uint32_t) offsetof(struct rf_site_settings, field)
 #define START RF_EFFECT_AT_START
-#define TOKEN_BYTES 20
 #define PORT_MAX 65534 /* the next one is needed, too */
 
 static const struct rf_setting site_settings[] = {
@@ -40,7 +38,7 @@ static const struct rf_setting site_settings[] = {
 
 bool rf_site_check_name(const char *what, const char *name)
 {
-    bool good = name[0] != 0 && strlen(name) < 64 && rf_name_check(name);
+    bool good = rf_is_name(name);
     if (!good) {
         rf_notice(
             "'%s' cannot be the name of %s: a name has 1 to 63 letters, digits and ._-, and begins with neither . nor -",
@@ -221,19 +219,16 @@ static bool save_settings(const struct rf_site *site)
 
 bool rf_site_save_token(const char *dir, const char *id, const char *end)
 {
-    uint8_t       secret[TOKEN_BYTES];
-    uint8_t       hash[SHA256_DIGEST_LENGTH];
+    char          secret[RF_TOKEN_SIZE];
+    uint8_t       hash[RF_SHA256];
     char          digits[2 * sizeof(hash) + 1];
     struct rf_buf token = {0};
     struct rf_buf tokens = {0};
-    if (RAND_priv_bytes(secret, sizeof(secret)) != 1) {
+    if (!rf_token_make(secret, hash)) {
         rf_notice("the system gives no random numbers");
         return false;
     }
-    rf_hex_write(secret, sizeof(secret), digits);
-    rf_append(&token, "rft_%s", digits);
-    SHA256(token.data, token.size, hash);
-    rf_append(&token, "%s", end);
+    rf_append(&token, "%s%s", secret, end);
     if (!rf_save_text(rf_path("%s/token", dir), &token, RF_MODE_SECRET)) {
         return false;
     }

@@ -81,13 +81,14 @@ static const char *take_query(const struct rf_exchange *exchange, struct rf_plug
 {
     struct rf_query query;
     if (!rf_ok(rf_query_parse(&query, exchange->route->query, exchange->request->query)) ||
-        rf_query_count(&query, "plugin") != 1 || rf_query_count(&query, "commit") > 1 ||
+        rf_query_count(&query, "plugin") != 1 || rf_query_text(&query, "plugin").size == 0 ||
+        rf_query_count(&query, "commit") > 1 ||
         !rf_query_bool(&query, "this_node", &reload->this_node)) {
         return USAGE;
     }
     struct rf_slice plugin = rf_query_text(&query, "plugin");
     const char     *name = (const char *)plugin.data;
-    if (plugin.size > RF_NAME_MAX || strlen(name) != plugin.size || !rf_name_check(name) ||
+    if (strlen(name) != plugin.size || !rf_is_name(name) ||
         (plugin.size >= 3 && strcmp(name + plugin.size - 3, ".so") == 0)) {
         return "name the plugin as tables do, without a folder or .so; each node reads the file from its plugins.dir";
     }

@@ -110,7 +110,7 @@ void rf_api_token_list(struct rf_exchange *exchange)
 
 static bool is_name(const char *text)
 {
-    return text != NULL && text[0] != 0 && strlen(text) <= RF_NAME_MAX && rf_name_check(text);
+    return text != NULL && rf_is_name(text);
 }
 
 /* The name in the path. False: no role or token can have it, and the exchange is answered. */
