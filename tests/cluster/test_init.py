@@ -7,6 +7,7 @@ import subprocess
 import pytest
 import yaml
 from harness.cluster import BIN
+from harness.preload import preloaded
 
 
 @pytest.fixture
@@ -140,3 +141,28 @@ def test_revocation_covers_renewals(run, tmp_path):
     assert {one["name"]: one["state"] for one in listed} == {"ca": "valid", "n1": "valid", "n2": "revoked"}
     (site / "issued/0002.crt").unlink()
     assert "0002.crt is missing" in run("cert", "revoke", "n1", "--dir", site, code=1).stderr
+
+
+NOTE_NAMES = r"""
+#define _GNU_SOURCE
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+static int note(int result, const char *path) { if (result == 0) dprintf(2, "made %s\n", path); return result; }
+int rename(const char *from, const char *to) { return note(renameat(AT_FDCWD, from, AT_FDCWD, to), to); }
+int mkdir(const char *path, mode_t mode) { return note(mkdirat(AT_FDCWD, path, mode), path); }
+int fsync(int fd) { struct stat file; fstat(fd, &file); dprintf(2, "synced %lu\n", file.st_ino); return 0; }
+"""
+
+
+def test_new_keys_outlast_a_power_cut(tmp_path):
+    """The name of each new file and folder is made durable, by a sync of the folder that has it."""
+    with preloaded(tmp_path, NOTE_NAMES):
+        done = subprocess.run([BIN / "ringfort", "init", "shop", "n1=db1", "--dir", "sites/shop"], cwd=tmp_path, text=True,
+                              capture_output=True, check=False)
+    assert done.returncode == 0, done.stderr
+    calls = done.stderr.splitlines()
+    made = {tmp_path / call.removeprefix("made "): at for at, call in enumerate(calls) if call.startswith("made ")}
+    assert {"sites", "ca.key", "token"} <= {path.name for path in made}
+    assert [path for path, at in made.items() if f"synced {path.parent.stat().st_ino}" not in calls[at:]] == []

@@ -3,8 +3,6 @@
 #ifndef RF_CLI_BACKUP_BUCKET_H
 #define RF_CLI_BACKUP_BUCKET_H
 
-#include <sys/types.h>
-
 #include "base/buf.h"
 #include "base/error.h"
 
@@ -43,8 +41,5 @@ struct rf_bucket {
 struct rf_bucket *rf_bucket_of_directory(const char *path, struct rf_err *error);
 /* @param url s3://BUCKET[/PREFIX] @param endpoint NULL: from the environment */
 struct rf_bucket *rf_bucket_of_s3(const char *url, const char *endpoint, struct rf_err *error);
-
-/* Writes a file under another name, syncs it, and renames it. Returns 0 or an errno. */
-int rf_file_replace(const char *path, struct rf_slice bytes, mode_t mode);
 
 #endif

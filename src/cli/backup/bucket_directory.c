@@ -2,13 +2,14 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/mem.h"
 #include "cli/backup/bucket.h"
+#include "io/durable.h"
 
 #define PATH_SIZE 1400u
 #define DEPTH_MAX 2 /* folders within each other */
@@ -18,109 +19,16 @@ static void path_of(const struct rf_bucket *bucket, const char *name, char ret_p
     snprintf(ret_path, PATH_SIZE, "%s/%s", bucket->place, name);
 }
 
-static void parent_of(const char *path, char ret_parent[PATH_SIZE])
-{
-    const char *slash = strrchr(path, '/');
-    int         size = slash == NULL || slash == path ? 1 : (int)(slash - path);
-    snprintf(ret_parent, PATH_SIZE, "%.*s", size, slash == NULL ? "." : path);
-}
-
-/* Makes the name of a file durable. Some network file systems refuse that, and need not be asked. */
-static int sync_parent(const char *path)
-{
-    char parent[PATH_SIZE];
-    parent_of(path, parent);
-    int fd = open(parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int failure = fd < 0 || fsync(fd) != 0 ? errno : 0;
-    if (fd >= 0) {
-        close(fd);
-    }
-    return failure == EINVAL || failure == EACCES ? 0 : failure;
-}
-
-/* What root adds to a user's repository becomes that user's, who could not read it otherwise. Some file systems have no owners. */
-static void give_to_owner(int fd, const struct rf_bucket *bucket)
-{
-    struct stat dir;
-    if (bucket != NULL && geteuid() == 0 && stat(bucket->place, &dir) == 0 && dir.st_uid != 0) {
-        int ignored = fchown(fd, dir.st_uid, dir.st_gid);
-        (void)ignored;
-    }
-}
-
-static int make_folder(const struct rf_bucket *bucket, const char *path)
-{
-    if (mkdir(path, 0700) != 0) {
-        return errno == EEXIST ? 0 : errno;
-    }
-    int fd = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-    if (fd >= 0) {
-        give_to_owner(fd, bucket);
-        close(fd);
-    }
-    return sync_parent(path);
-}
-
-static int make_parents(const struct rf_bucket *bucket, const char *path)
-{
-    char dir[PATH_SIZE];
-    int  failure = 0;
-    for (const char *at = strchr(path + 1, '/'); at != NULL && failure == 0;
-         at = strchr(at + 1, '/')) {
-        snprintf(dir, sizeof(dir), "%.*s", (int)(at - path), path);
-        failure = make_folder(bucket, dir);
-    }
-    return failure;
-}
-
-static int write_all(int fd, struct rf_slice bytes)
-{
-    for (size_t done = 0; done < bytes.size;) {
-        ssize_t n = write(fd, bytes.data + done, bytes.size - done);
-        if (n < 0 && errno != EINTR) {
-            return errno;
-        }
-        done += n < 0 ? 0 : (size_t)n;
-    }
-    return fsync(fd) == 0 ? 0 : errno;
-}
-
-/* @param bucket that has the file, or NULL */
-static int replace(const struct rf_bucket *bucket, const char *path, struct rf_slice bytes,
-                   mode_t mode)
-{
-    char draft[PATH_SIZE + 16];
-    if (snprintf(draft, sizeof(draft), "%s.XXXXXX", path) >= (int)PATH_SIZE) {
-        return ENAMETOOLONG;
-    }
-    int fd = mkstemp(draft);
-    if (fd < 0) {
-        return errno;
-    }
-    (void)fchmod(fd, mode); /* some file systems have no modes */
-    give_to_owner(fd, bucket);
-    int failure = write_all(fd, bytes);
-    failure = close(fd) != 0 && failure == 0 ? errno : failure;
-    failure = failure == 0 && rename(draft, path) != 0 ? errno : failure;
-    if (failure != 0) {
-        (void)unlink(draft);
-    }
-    return failure != 0 ? failure : sync_parent(path);
-}
-
-int rf_file_replace(const char *path, struct rf_slice bytes, mode_t mode)
-{
-    return replace(NULL, path, bytes, mode);
-}
-
 static bool put(struct rf_bucket *bucket, const char *name, struct rf_slice bytes,
                 struct rf_err *error)
 {
     char path[PATH_SIZE];
     path_of(bucket, name, path);
-    int failure = replace(bucket, path, bytes, 0600);
-    if (failure == ENOENT && (failure = make_parents(bucket, path)) == 0) {
-        failure = replace(bucket, path, bytes, 0600);
+    struct rf_durable_options file = {0600, .owner_of = bucket->place, .is_lenient = true};
+    struct rf_durable_options folder = {0700, .owner_of = bucket->place, .is_lenient = true};
+    int                       failure = rf_durable_replace(path, bytes, file);
+    if (failure == ENOENT && (failure = rf_durable_make_parents(path, folder)) == 0) {
+        failure = rf_durable_replace(path, bytes, file);
     }
     return failure == 0 ||
            RF_FAIL(error, RF_IO_ERROR, "cannot write %s: %s", path, strerror(failure));
@@ -168,15 +76,14 @@ static enum rf_rc get(struct rf_bucket *bucket, const char *name, struct rf_buf 
 
 static bool remove_object(struct rf_bucket *bucket, const char *name, struct rf_err *error)
 {
-    char path[PATH_SIZE], parent[PATH_SIZE];
+    char path[PATH_SIZE];
     path_of(bucket, name, path);
     if (unlink(path) != 0 && errno != ENOENT) {
         return RF_FAIL(error, RF_IO_ERROR, "cannot delete %s: %s", path, strerror(errno));
     }
     if (strchr(name, '/') !=
         strrchr(name, '/')) { /* the folder of one backup goes with its last file */
-        parent_of(path, parent);
-        (void)rmdir(parent);
+        (void)rmdir(dirname(path));
     }
     return true;
 }

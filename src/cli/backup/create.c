@@ -9,6 +9,7 @@
 #include "cli/backup/index.h"
 #include "cli/backup/operations.h"
 #include "cli/backup/selection.h"
+#include "io/durable.h"
 #include "ring/member.h"
 
 #define PASSES_MAX 3 /* over tables that were made while the backup ran */
@@ -329,7 +330,8 @@ static bool write_metrics(struct rf_worker *worker, json_t *manifest, const char
               rf_member_u64(manifest, "stored_bytes"));
     put_gauge(&text, manifest, "uploaded_bytes", "Size of those that it has added.",
               rf_member_u64(manifest, "uploaded_bytes"));
-    int error = text.failed ? ENOMEM : rf_file_replace(path, rf_buf_slice(&text), 0644);
+    struct rf_durable_options options = {.mode = 0644, .is_lenient = true};
+    int error = text.failed ? ENOMEM : rf_durable_replace(path, rf_buf_slice(&text), options);
     rf_buf_fini(&text);
     return error == 0 || RF_FAIL(&worker->error, RF_IO_ERROR,
                                  "the backup %s is finished, but %s cannot be written: %s",

@@ -3,12 +3,10 @@
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
-#include <stdlib.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include "cli/term/output.h"
 #include "http/json.h"
+#include "io/durable.h"
 
 static bool skips_syncs;
 
@@ -30,39 +28,14 @@ struct rf_path rf_path(const char *format, ...)
     return path;
 }
 
-static bool fill(int fd, const char *path, struct rf_slice content, unsigned mode)
-{
-    struct stat before;
-    if (geteuid() == 0 && stat(path, &before) == 0 &&
-        fchown(fd, before.st_uid, before.st_gid) != 0) {
-        return false;
-    }
-    for (size_t at = 0; at < content.size;) {
-        ssize_t n = write(fd, content.data + at, content.size - at);
-        if (n < 0) {
-            return false;
-        }
-        at += (size_t)n;
-    }
-    return fchmod(fd, mode) == 0 && (skips_syncs || fsync(fd) == 0);
-}
-
 bool rf_save(struct rf_path path, struct rf_slice content, unsigned mode)
 {
-    struct rf_path temporary = path.text[0] == 0 ? path : rf_path("%s.XXXXXX", path.text);
-    int            fd = mkstemp(temporary.text);
-    bool           saved =
-        fd >= 0 && fill(fd, path.text, content, mode) && rename(temporary.text, path.text) == 0;
-    if (!saved) {
-        rf_notice("cannot write %s: %s", path.text, strerror(errno));
+    struct rf_durable_options options = {mode, .owner_of = path.text, .skips_syncs = skips_syncs};
+    int error = path.text[0] == 0 ? ENAMETOOLONG : rf_durable_replace(path.text, content, options);
+    if (error != 0) {
+        rf_notice("cannot write %s: %s", path.text, strerror(error));
     }
-    if (fd >= 0) {
-        close(fd);
-    }
-    if (fd >= 0 && !saved) {
-        unlink(temporary.text);
-    }
-    return saved;
+    return error == 0;
 }
 
 bool rf_save_text(struct rf_path path, struct rf_buf *text, unsigned mode)
@@ -77,24 +50,14 @@ bool rf_save_text(struct rf_path path, struct rf_buf *text, unsigned mode)
 
 bool rf_save_directory(struct rf_path path)
 {
-    struct stat found;
-    size_t      size = strlen(path.text);
-    while (size > 1 && path.text[size - 1] == '/') {
-        path.text[--size] = 0;
+    struct rf_durable_options options = {.mode = 0755, .skips_syncs = skips_syncs};
+    int                       error = rf_durable_make_parents(path.text, options);
+    options.mode = 0700;
+    error = error != 0 ? error : rf_durable_mkdir(path.text, options);
+    if (error != 0) {
+        rf_notice("cannot make the directory %s: %s", path.text, strerror(error));
     }
-    for (size_t i = 1; i < size; i++) {
-        if (path.text[i] == '/') {
-            path.text[i] = 0;
-            (void)mkdir(path.text, 0755); /* the last one tells whether it has worked */
-            path.text[i] = '/';
-        }
-    }
-    if (mkdir(path.text, 0700) != 0 &&
-        (errno != EEXIST || stat(path.text, &found) != 0 || !S_ISDIR(found.st_mode))) {
-        rf_notice("cannot make the directory %s: %s", path.text, strerror(errno));
-        return false;
-    }
-    return true;
+    return error == 0;
 }
 
 void rf_append(struct rf_buf *text, const char *format, ...)
