@@ -64,11 +64,6 @@ struct rf_edit rf_instance_edit(const struct rf_instance *instance)
                             .max_hlc = instance->meta.state.bound};
 }
 
-bool rf_instance_is_volatile(const struct rf_instance *instance)
-{
-    return rf_engine_is_volatile(instance->engine);
-}
-
 void rf_instance_back_off(struct rf_instance *instance, uint64_t now_ms)
 {
     if (now_ms > instance->retry_at_ms + RETRY_MAX_MS) {

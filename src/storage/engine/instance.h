@@ -101,7 +101,10 @@ static inline bool rf_instance_is_full(const struct rf_instance *instance)
     return instance->meta.usage.full != 0 || instance->error.rc == RF_DISK_RESERVE;
 }
 
-bool rf_instance_is_volatile(const struct rf_instance *instance);
+static inline bool rf_instance_is_volatile(const struct rf_instance *instance)
+{
+    return rf_engine_is_volatile(instance->engine);
+}
 
 /* ---- directory.c. Thread: any one. Blocks. Results as of rf_fs, or RF_NO_MEMORY. */
 

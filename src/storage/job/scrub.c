@@ -191,11 +191,11 @@ struct rf_job *rf_scrub_begin(struct rf_jobs *jobs)
 void rf_jobs_set_scrub(struct rf_jobs *jobs, uint64_t interval_ms)
 {
     const struct rf_home *home = jobs->place->home;
+    /* The waits followed from the former interval. */
     for (uint32_t p = jobs->place->shard;
          interval_ms != jobs->scrub.interval_ms && p < home->identity.n_partitions;
          p += home->config.n_shards) {
-        jobs->tables->partitions[p].scrub_at_ms =
-            0; /* that wait followed from the former interval */
+        jobs->tables->partitions[p].scrub_at_ms = 0;
     }
     jobs->scrub.interval_ms = interval_ms;
 }

@@ -32,8 +32,8 @@ struct rf_engine_job {
     uint32_t               n_files;
     uint64_t               bytes; /* of rows handled so far */
     _Atomic bool           stop;  /* the next step gives up */
-    _Atomic uint64_t       steps;
-    /* The owner watches its progress. */
+    _Atomic uint64_t       steps; /* that have ended */
+                                  /* The owner watches its progress. */
     uint64_t began_ms, stepped_ms, seen_steps;
     bool     overdue;
 };

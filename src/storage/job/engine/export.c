@@ -9,7 +9,6 @@ struct export_job {
     struct rf_engine_job   job;
     struct rf_table_policy policy;
     struct rf_cursor       cursor;
-    bool                   started;
     struct rf_row_stats    expected, found;
     uint64_t               number, reserved;
     struct rf_sst_writer  *writer;
@@ -18,7 +17,6 @@ struct export_job {
 
 static struct rf_result start(struct rf_job *job, struct export_job *self)
 {
-    self->started = true;
     self->reserved = self->expected.bytes;
     RF_TRY(rf_space_reserve(job->space, self->reserved));
     return rf_cursor_seek(&self->cursor, 0, rf_slice(NULL, 0));
@@ -57,7 +55,7 @@ static struct rf_result step(struct rf_job *job)
     struct export_job *self = (struct export_job *)job->engine;
     uint64_t           until = self->job.bytes + RF_ENGINE_STEP_BYTES;
     RF_TRY(rf_engine_job_go_on(&self->job));
-    if (!self->started) {
+    if (self->job.steps == 0) {
         return start(job, self);
     }
     if (self->cursor.end) {

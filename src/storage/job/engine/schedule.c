@@ -169,10 +169,9 @@ struct rf_job *rf_jobs_engine_begin(struct rf_jobs *jobs, bool may_sweep)
     }
     jobs->engines.calls_due = false;
     for (struct rf_store_table *table = jobs->tables->list[0]; table != NULL; table = table->next) {
+        bool           is_idle = table->engine.job == NULL && table->engine.overdue == 0;
         struct rf_job *job =
-            !rf_table_has_engine(table) || table->engine.job != NULL || table->engine.overdue != 0
-                ? NULL
-                : begin_in_table(jobs, table, may_sweep);
+            is_idle && rf_table_has_engine(table) ? begin_in_table(jobs, table, may_sweep) : NULL;
         if (job != NULL) {
             /* Other tables may have work, and memtables may have to spill. */
             jobs->engines.due = true;

@@ -16,7 +16,7 @@ struct sweep {
     struct rf_cursor            cursor;
     struct rf_compaction_filter filter;
     struct rf_engine_batch      batch;
-    bool                        started, cleans_up, ended_pass;
+    bool                        cleans_up, ended_pass;
 };
 
 /* ---- Steps -------------------------------------------------------------------------------- */
@@ -24,7 +24,6 @@ struct sweep {
 static struct rf_result start(struct sweep *self)
 {
     const struct rf_pass *pass = &self->batch.next.pass;
-    self->started = true;
     if (pass->through_size == 0) {
         return rf_cursor_seek(&self->cursor, 0, rf_slice(NULL, 0));
     }
@@ -84,7 +83,7 @@ static struct rf_result step(struct rf_job *job)
     if (self->cleans_up && atomic_load(&self->job.part->former.stop)) {
         return rf_result(RF_CONFLICT);
     }
-    if (!self->started) {
+    if (self->job.steps == 0) {
         return start(self);
     }
     if (is_slice_over(self)) {

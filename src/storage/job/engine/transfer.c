@@ -11,7 +11,6 @@ struct transfer {
     struct rf_engine_job   job;      /* its files are the sources of a drain */
     struct rf_memtable    *memtable; /* one reference; NULL: it is a drain */
     struct rf_merge_rows   merge;
-    bool                   started;
     struct rf_engine_batch batch;
     struct rf_buf          present;
     bool                   only_shrinks; /* the engine is full, and gets only rows that make room */
@@ -33,7 +32,6 @@ static bool is_given_up(void *argument, uint32_t source, const struct rf_sst_ext
 
 static struct rf_result start(struct transfer *self)
 {
-    self->started = true;
     RF_TRY(rf_merge_rows_init(&self->merge, self->job.n_files + 1));
     self->merge.may_skip = is_given_up;
     self->merge.skip_argument = self;
@@ -92,7 +90,7 @@ static struct rf_result step(struct rf_job *job)
     struct transfer *self = (struct transfer *)job->engine;
     uint64_t         until = self->job.bytes + RF_ENGINE_STEP_BYTES;
     RF_TRY(rf_engine_job_go_on(&self->job));
-    if (!self->started) {
+    if (self->job.steps == 0) {
         return start(self);
     }
     if (self->batch.rows.size != 0 && (self->merge.end || rf_engine_batch_is_full(&self->batch))) {
