@@ -34,7 +34,7 @@ def test_i_dropped_a_table(site, tmp_path):
 
     def values():
         return {key: site.nodes[0].value(key, table="carts", consistency="strong") for key in listed(site.nodes[0], "carts")}
-    practice, bring_back, beside, copy, replace = DROPPED
+    bring_back, beside, copy, replace, practice = DROPPED
     (from_snapshots,) = scripts("snapshots.md", "Bring back a dropped table")
     run(practice)
     ended = backup("ls", "--from", tmp_path / "backups")["backups"][0]["ended"]
