@@ -1,4 +1,4 @@
-"""Roles and tokens: what a client may do, the same on every node (docs/operating.md)."""
+"""Roles and tokens: what a client may do, the same on every node (docs/access.md)."""
 import base64
 import calendar
 import concurrent.futures
@@ -298,6 +298,9 @@ def test_the_trail_says_what_was_done_at_every_level(configured):
     made, copied, enabled = re.findall('event=admin_call .* principal="dev" (.*)', node.log().replace('\\"', "'"))
     assert 'role="admin"' in made and "{'id':'second-key','role':'admin'}" in made and "monitor" in copied and "plugin=some" in enabled
     assert token not in node.log() and "abab" * 4 not in node.log()
+    for job in ("repairs", "snapshots"):
+        node.request("POST", f"/admin/v1/{job}", json={"table": f"no-{job}"})
+        node.wait_log(f'no-{job}\\"}}"')
 
 
 def test_a_role_changes_in_the_open(shared):

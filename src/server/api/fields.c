@@ -1,12 +1,14 @@
 #include "server/api/fields.h"
 
 #include "base/assert.h"
+#include "base/slice.h"
 
 #define TEXT "{\"type\":\"string\"}"
 #define SOME_TEXT "{\"type\":\"string\",\"minLength\":1}"
 #define NAMES "{\"type\":\"array\",\"items\":{\"type\":\"string\"}}"
 #define QUORUM "{\"type\":\"integer\",\"minimum\":1,\"maximum\":8}"
 #define HEX64 "{\"type\":\"string\",\"pattern\":\"^[0-9a-f]{16}$\"}"
+#define TABLE "{\"type\":\"string\",\"minLength\":1,\"maxLength\":63}"
 #define YES_NO "{\"type\":\"boolean\"}"
 
 static const struct rf_field fields[] = {
@@ -14,8 +16,7 @@ static const struct rf_field fields[] = {
     {"key", "{\"type\":\"string\",\"minLength\":1,\"maxLength\":2048}",
      "Key of the item: 1 to 2048 bytes of UTF-8."},
     {"key_b64", TEXT, "In place of `key`: the key as base64, for keys that are not text."},
-    {"table", "{\"type\":\"string\",\"minLength\":1,\"maxLength\":63}",
-     "Name of the table. Default: `default`."},
+    {"table", TABLE, "Name of the table. Default: `default`."},
     {"value", "{\"type\":\"string\",\"contentEncoding\":\"base64\"}",
      "The value, as base64; `\"\"` for an empty one. Line breaks, missing padding and the alphabet for URLs are accepted."},
     {"ttl", "{\"type\":\"integer\",\"minimum\":1,\"maximum\":315360000}",
@@ -72,11 +73,11 @@ static const struct rf_field fields[] = {
     {"commit", "{\"type\":\"string\",\"pattern\":\"^[0-9a-f]{16}$\"}",
      "Carry out the plan for the file with this `content_hash`."},
     {"this_node", YES_NO, "`true`: only the node that is asked."},
-    {"full", YES_NO, "Compare all rows, also those that were equal before."},
+    {"full", YES_NO, "Compare all items, also those that were equal before."},
     {"accept_loss", YES_NO,
-     "Go on without rows that all replicas have lost, or that only missing nodes have."},
+     "Go on without items that all replicas have lost, or that only missing nodes have."},
     {"discard_engine", YES_NO,
-     "Give up the table's closed storage engine on this node, and copy its rows from the other replicas."},
+     "Give up the table's closed storage engine on this node, and copy its items from the other replicas."},
     {"name", TEXT, "Name of the snapshot. Default: table and time."},
     {"tables", NAMES, "Names of tables. `user_*` stands for all that begin with `user_`."},
     {"prefixes", NAMES,
@@ -95,10 +96,10 @@ static const struct rf_field fields[] = {
     {"sha256", "{\"type\":\"string\",\"pattern\":\"^[0-9a-f]{64}$\"}", "SHA-256 of the token."},
     {"partition", "{\"type\":\"integer\",\"minimum\":0,\"maximum\":255}",
      "Number of the partition, below `partitions` of the inventory. Default: 0."},
-    {"first_token", HEX64, "Where the page begins. Default: with the lowest token."},
-    {"last_token", HEX64, "Where the rows end. Default: with the highest token."},
+    {"first_token", HEX64, "The position on the ring where the page begins. Default: the lowest."},
+    {"last_token", HEX64, "The position where the items end. Default: the highest."},
     {"behind_key", "{\"type\":\"string\",\"pattern\":\"^([0-9a-f]{2})*$\",\"maxLength\":4096}",
-     "Of the first token, only keys behind this one. In hex, from the page before."},
+     "At the first position, only keys behind this one. In hex, from the page before."},
     {"table_id", HEX64, "From the inventory. 404 if the table was dropped and made again."},
     {"cluster_id", HEX64, "From the inventory. 409 if this node is of another cluster."},
     {"partitions", "{\"type\":\"integer\",\"minimum\":1,\"maximum\":256}",
@@ -111,12 +112,33 @@ static const struct rf_field fields[] = {
      "Pairs of a node that leaves and one that takes its place."},
 };
 
-/* Requests for items wait for a change, and those about long jobs for their end. Lists of routes name the first one so. */
-#define WAIT_FOR_CHANGE "wait_for_change"
-static const struct rf_field wait_for_change = {
-    "wait", "{\"type\":\"string\",\"pattern\":\"^[0-9.]+ *[A-Za-z]\"}",
-    "A time from `1ms` to `999s`: while the item or listing is as `after` says, the answer waits for a change. 304: "
-    "it has not changed. Such a read is always `strong`."};
+/* Fields that mean something else on some routes. The lists of these routes have the `id`: the name, a colon and a word. */
+static const struct {
+    const char     *id;
+    struct rf_field field;
+} variants[] = {
+    {"wait:change",
+     {"wait", "{\"type\":\"string\",\"pattern\":\"^[0-9.]+ *[A-Za-z]\"}",
+      "A time from `1ms` to `999s`: while the item or listing is as `after` says, the answer waits for a change. 304: "
+      "it has not changed. Such a read is always `strong`."}},
+    {"table:one", {"table", TABLE, "Name of the table."}},
+    {"table:all", {"table", TABLE, "Only this table. Default: all tables."}},
+};
+
+static const struct rf_field *find_field(struct rf_slice id)
+{
+    for (size_t i = 0; i < sizeof(variants) / sizeof(variants[0]); i++) {
+        if (rf_slice_is(id, variants[i].id)) {
+            return &variants[i].field;
+        }
+    }
+    for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
+        if (rf_slice_is(id, fields[i].name)) {
+            return &fields[i];
+        }
+    }
+    rf_unreachable();
+}
 
 bool rf_field_next(const char **list, const struct rf_field **ret_field, bool *ret_needed)
 {
@@ -124,20 +146,9 @@ bool rf_field_next(const char **list, const struct rf_field **ret_field, bool *r
         return false;
     }
     size_t n = strcspn(*list, " !");
-    if (n == strlen(WAIT_FOR_CHANGE) && memcmp(WAIT_FOR_CHANGE, *list, n) == 0) {
-        *ret_field = &wait_for_change;
-        *ret_needed = false;
-        *list += n + strspn(*list + n, " ");
-        return true;
-    }
-    for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
-        if (strlen(fields[i].name) == n && memcmp(fields[i].name, *list, n) == 0) {
-            *ret_field = &fields[i];
-            *list += n;
-            *ret_needed = **list == '!';
-            *list += strspn(*list, " !");
-            return true;
-        }
-    }
-    rf_unreachable();
+    *ret_field = find_field(rf_slice(*list, n));
+    *list += n;
+    *ret_needed = **list == '!';
+    *list += strspn(*list, " !");
+    return true;
 }

@@ -116,7 +116,7 @@ static const struct rf_route list[] = {
     {RF_HTTP_GET, ITEM_PATH, RF_RIGHT_ITEMS, RF_CLASS_ITEM, JSON, rf_api_item_get, .id = "getItem",
      .shape = "Item", .summary = "Read an item",
      .text = "A table with siblings answers 300 when several values live at the same time.",
-     .query = "key! key_b64 table consistency r wait_for_change after explain",
+     .query = "key! key_b64 table consistency r wait:change after explain",
      .headers = "If-None-Match If-Match",
      .answer = "{\"key\":\"user:123\",\"value\":\"SGVsbG8=\",\"timestamp\":1713400000000," VERSION
                ",\"expires_at\":1713486400000}",
@@ -144,7 +144,7 @@ static const struct rf_route list[] = {
      .text =
          "304 without a body when the client has this version already. Several values at the same time (a table with "
          "siblings) come as JSON, with 300.",
-     .query = "consistency r wait_for_change after", .headers = "If-None-Match If-Match",
+     .query = "consistency r wait:change after", .headers = "If-None-Match If-Match",
      .answer = "Hello", .errors = read_errors},
     {RF_HTTP_PUT, RAW_PATH, RF_RIGHT_ITEMS, RF_CLASS_ITEM, JSON, rf_api_raw_put, .id = "putRawItem",
      .shape = "Written", .summary = "Write an item: the body is the value",
@@ -165,7 +165,7 @@ static const struct rf_route list[] = {
          "may have fewer items than `limit`, also none. With `Accept: application/x-ndjson` each line is an item, and the "
          "last one has the cursor. With `wait`, all items must fit on the page, which then has a `version`. "
          "An ordered listing with a `limit` waits for a change of its first page instead.",
-     .query = "limit cursor prefix start end reverse values wait_for_change after",
+     .query = "limit cursor prefix start end reverse values wait:change after",
      .answer = "{\"items\":[{\"key\":\"user:123\",\"timestamp\":1713400000000," VERSION
                "}],\"cursor\":\"0403a1b2c3d4e5f60718\"}",
      .errors = list_errors},
@@ -186,10 +186,11 @@ static const struct rf_route list[] = {
          "\"RF-ITEM-NOT-FOUND\"}}],\"siblings\":false}",
      .errors = batch_errors},
     {RF_HTTP_GET, "/api/v1/ring", RF_RIGHT_ITEMS, RF_CLASS_SMALL, JSON, rf_api_ring,
-     .id = "getRing", .shape = "Ring", .summary = "Nodes, tokens and replicas",
+     .id = "getRing", .shape = "Ring",
+     .summary = "Nodes, their positions on the ring, and replicas",
      .text =
-         "With it a client can send a request to a node that has the key. With `table` the answer names its `conflict_plugin`, too, and its `key_groups` if it has any: then only a key's group is hashed.",
-     .query = "table",
+         "With it a client can send a request to a node that has the key. With `table` the answer has its `replicas` and `conflict_plugin`, and its `key_groups` if it has any: then only a key's group is hashed.",
+     .query = "table:one",
      .answer = "{\"digest\":\"6ce5b2d6b0a0f1c3\",\"hash_seed\":\"0000000000000000\",\"hash\":"
                "\"xxh3-64\",\"nodes\":[],\"tokens\":[]}",
      .errors = of_table},
@@ -233,7 +234,7 @@ static const struct rf_route list[] = {
      .id = "listNodes", .shape = "NodeList",
      .summary = "The members of the cluster, as this node sees them",
      .text =
-         "A member that is down or runs release 0.1 has no `figures`. Rates and latencies are those of five seconds, "
+         "A member that is down has no `figures`. Rates and latencies are those of five seconds, "
          "and the latencies are null when there was no request. `cpu` counts processors.",
      .answer = "{\"nodes\":[" NODE "]}"},
     {RF_HTTP_GET, "/admin/v1/nodes/{name}", RF_RIGHT_MONITOR, RF_CLASS_SMALL, JSON, rf_api_node_get,
@@ -256,7 +257,7 @@ static const struct rf_route list[] = {
      .answer =
          "{\"window_ms\":10800000,\"bytes\":4096,\"sent\":12,\"stored\":12,\"dropped\":0,\"replayed\":10,\"expired\":0,\"failed\":0,\"damaged\":0}"},
     {RF_HTTP_GET, "/admin/v1/ring", RF_RIGHT_MONITOR, RF_CLASS_SMALL, JSON, rf_api_ring,
-     .id = "getAdminRing", .shape = "Ring", .summary = "As /api/v1/ring", .query = "table",
+     .id = "getAdminRing", .shape = "Ring", .summary = "As /api/v1/ring", .query = "table:one",
      .answer = "{\"digest\":\"6ce5b2d6b0a0f1c3\",\"nodes\":[],\"tokens\":[]}", .errors = of_table},
     {RF_HTTP_GET, "/admin/v1/ring/locate", RF_RIGHT_ADMIN, RF_CLASS_SMALL, JSON, rf_api_locate,
      .id = "locateKey", .shape = "Location", .summary = "The replicas of a key",
@@ -309,8 +310,8 @@ static const struct rf_route list[] = {
      .answer = "{\"clock\":{\"state\":\"accepted\"}}", .errors = of_query},
     {RF_HTTP_POST, "/admin/v1/plugins/enable", RF_RIGHT_ADMIN, RF_CLASS_SMALL, JSON,
      rf_api_plugin_enable, .id = "enablePlugin", .shape = "PluginsEnabled",
-     .summary = "Ask a plugin again that was switched off after failures", .query = "plugin! table",
-     .answer = "{\"enabled\":1}", .errors = of_plugin},
+     .summary = "Ask a plugin again that was switched off after failures",
+     .query = "plugin! table:all", .answer = "{\"enabled\":1}", .errors = of_plugin},
     {RF_HTTP_POST, "/admin/v1/plugins/reload", RF_RIGHT_ADMIN, RF_CLASS_SMALL, JSON,
      rf_api_plugin_reload, .id = "reloadPlugin", .shape = "PluginReload",
      .summary = "Use a new version of a conflict, compaction or placement plugin on all nodes",
@@ -324,7 +325,7 @@ static const struct rf_route list[] = {
      .errors = of_version},
     {RF_HTTP_POST, "/admin/v1/flush", RF_RIGHT_ADMIN, RF_CLASS_SMALL, JSON, rf_api_flush,
      .id = "flush", .shape = "State",
-     .summary = "Write the memtables of this node to table files or storage engines",
+     .summary = "Write the memtables of this node to data files or storage engines",
      .text = "The answer always comes when that is done.", .query = "wait",
      .answer = "{\"state\":\"done\"}", .errors = of_work},
     {RF_HTTP_GET, "/admin/v1/compactions", RF_RIGHT_ADMIN, RF_CLASS_SMALL, JSON,
@@ -333,7 +334,7 @@ static const struct rf_route list[] = {
      .answer = "{\"compactions\":[" COMPACTION("running") "]}", .errors = of_query},
     {RF_HTTP_POST, "/admin/v1/compactions", RF_RIGHT_ADMIN, RF_CLASS_SMALL, JSON,
      rf_api_compaction_start, .id = "startCompaction", .shape = "Compaction",
-     .summary = "Merge all table files of this node",
+     .summary = "Merge all data files of this node",
      .text = "One compaction runs at a time. `Location` has the path of the job.", .query = "wait",
      .answer = COMPACTION("running"), .status = 202, .errors = of_compactions},
     {RF_HTTP_GET, "/admin/v1/compactions/{id}", RF_RIGHT_ADMIN, RF_CLASS_SMALL, JSON,
@@ -351,7 +352,7 @@ static const struct rf_route list[] = {
     {RF_HTTP_POST, "/admin/v1/repairs", RF_RIGHT_ADMIN, RF_CLASS_SMALL, JSON, rf_api_repair_start,
      .id = "startRepair", .shape = "Repair",
      .summary = "Compare this node's replicas with the others now", .query = "wait",
-     .body = "table full accept_loss discard_engine", .example = "{\"table\":\"carts\"}",
+     .body = "table:all full accept_loss discard_engine", .example = "{\"table\":\"carts\"}",
      .answer = JOB, .status = 202, .errors = of_repairs},
     {RF_HTTP_POST, "/admin/v1/repairs/pause", RF_RIGHT_ADMIN, RF_CLASS_SMALL, JSON,
      rf_api_repair_pause, .id = "pauseRepairs", .shape = "RepairList",
@@ -404,7 +405,7 @@ static const struct rf_route list[] = {
     {RF_HTTP_GET, "/admin/v1/tables/{name}/stats", RF_RIGHT_MONITOR, RF_CLASS_SMALL, JSON,
      rf_api_table_stats, .id = "getTableStats", .shape = "TableStats",
      .summary = "What a table has on this node",
-     .text = "A key counts as a row once in each file and memtable that has it.",
+     .text = "An item counts once in each file and memtable that has it.",
      .answer =
          "{\"name\":\"carts\",\"files\":16,\"file_bytes\":1048576,\"file_rows\":9000,\"file_tombstones\":40,\"memtable_bytes\":65536,\"memtable_rows\":120}",
      .errors = of_stats},
@@ -463,7 +464,7 @@ static const struct rf_route list[] = {
      .summary = "Revoke a token, on all nodes", .answer = "{\"id\":\"ci\",\"state\":\"done\"}",
      .errors = of_right},
     {RF_HTTP_GET, "/admin/v1/inventory", RF_RIGHT_BACKUP, RF_CLASS_SMALL, JSON, rf_api_inventory,
-     .id = "getInventory", .shape = "Inventory", .summary = "What a backup has beside the rows",
+     .id = "getInventory", .shape = "Inventory", .summary = "What a backup has beside the items",
      .text =
          "For `ringfort backup`: the definitions of all tables, the roles, and the hashes of the tokens.",
      .answer =
@@ -471,16 +472,16 @@ static const struct rf_route list[] = {
          "\"partitions\":16,\"owners\":[{\"name\":\"n1\",\"alive\":true}],\"tables\":[],\"roles\":[],\"tokens\":[]}",
      .errors = of_inventory, .audited = true},
     {RF_HTTP_GET, "/admin/v1/tables/{name}/rows", RF_RIGHT_BACKUP, RF_CLASS_SMALL, RAW,
-     rf_api_rows_read, .id = "readRows", .summary = "A page of a table's rows, as they are stored",
+     rf_api_rows_read, .id = "readRows", .summary = "A page of a table's items, as they are stored",
      .text = "For `ringfort backup create`. The pages of a partition have every write that a write "
              "quorum acknowledged before they were read. The format of backups describes them.",
      .query = "partition first_token last_token behind_key table_id cluster_id partitions",
      .errors = of_rows},
     {RF_HTTP_POST, "/admin/v1/tables/{name}/rows", RF_RIGHT_ADMIN, RF_CLASS_ROWS, JSON,
      rf_api_rows_write, .id = "restoreRows", .shape = "RowsStored",
-     .summary = "Store rows in a table that is being restored",
+     .summary = "Store items in a table that is being restored",
      .text =
-         "For `ringfort backup restore`. The body has up to 2000 encoded rows, which keep their "
+         "For `ringfort backup restore`. The body has up to 2000 encoded items, which keep their "
          "versions. The answer comes when all replicas have them.",
      .query = "restore!", .body = RAW, .example = "ROWS", .answer = "{\"stored\":1000}",
      .errors = of_restore},
@@ -489,8 +490,9 @@ static const struct rf_route list[] = {
      .answer = "{\"snapshots\":[" SNAPSHOT "]}", .errors = of_query},
     {RF_HTTP_POST, "/admin/v1/snapshots", RF_RIGHT_ADMIN, RF_CLASS_SMALL, JSON,
      rf_api_snapshot_create, .id = "createSnapshot", .shape = "Snapshot",
-     .summary = "Make a snapshot of a table on this node", .query = "wait", .body = "table! name",
-     .example = "{\"table\":\"carts\"}", .answer = SNAPSHOT, .status = 202, .errors = of_snapshots},
+     .summary = "Make a snapshot of a table on this node", .query = "wait",
+     .body = "table:one! name", .example = "{\"table\":\"carts\"}", .answer = SNAPSHOT,
+     .status = 202, .errors = of_snapshots},
     {RF_HTTP_GET, "/admin/v1/snapshots/{name}", RF_RIGHT_ADMIN, RF_CLASS_SMALL, JSON,
      rf_api_snapshot_get, .id = "getSnapshot", .shape = "Snapshot",
      .summary = "A snapshot and its progress", .query = "wait", .answer = SNAPSHOT,

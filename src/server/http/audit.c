@@ -20,9 +20,10 @@ static char *members_of(struct rf_slice body, const char *fields)
     json_t *all = json_loadb((const char *)body.data, body.size, 0, NULL), *taken = json_object();
     for (size_t size = 0; *fields != 0; fields += size + strspn(fields + size, "! ")) {
         size = strcspn(fields, "! ");
-        json_t *member = json_object_getn(all, fields, size);
-        if (member != NULL && !rf_slice_is(rf_slice(fields, size), "sha256")) {
-            json_object_setn(taken, fields, size, member);
+        size_t  name_size = strcspn(fields, ":! ");
+        json_t *member = json_object_getn(all, fields, name_size);
+        if (member != NULL && !rf_slice_is(rf_slice(fields, name_size), "sha256")) {
+            json_object_setn(taken, fields, name_size, member);
         }
     }
     char *text = all == NULL ? NULL : json_dumps(taken, JSON_COMPACT);

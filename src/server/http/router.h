@@ -34,7 +34,8 @@ struct rf_route {
     void (*handler)(struct rf_exchange *exchange);
 
     /* What GET /openapi.json and docs/rest.md contain about it. Fields are names out of the table in
-     * server/api/fields.c, with a space between them, and with '!' behind those that a request must have. */
+     * server/api/fields.c, with a space between them, and with '!' behind those that a request must have.
+     * NAME:WORD chooses one of several meanings of a name. */
     const char
         *id; /* operationId. Generated clients name their functions after it, so it never changes */
     const char
