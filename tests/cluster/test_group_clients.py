@@ -7,6 +7,7 @@ import subprocess
 
 import pytest
 import ringfort
+from harness import manual
 from harness.clients import answering, options, run as run_js
 from harness.cluster import BIN, ROOT, Cluster, until
 from harness.tables import apply
@@ -201,13 +202,7 @@ def test_readmes_of_the_clients(site, store, capsys):
     assert run_js(site, example("js").replace("console.log", "show")) == [*ANN[:-21:-1], ANN[:-21:-1]]
 
 
-@pytest.mark.parametrize("page", ["key-groups.md", "modelling.md"])
+@pytest.mark.parametrize("page", ["key-groups.md", "modelling.md", "conditional.md"])
 def test_manual(site, tmp_path, page):
     """The page's commands succeed in one shell, and print what stands below them."""
-    text = (ROOT / "docs" / page).read_text()
-    blocks = re.findall(r"^```sh\n(.*?)^```\n(?:```text\n(.*?)^```)?", text, re.S | re.M)
-    done = subprocess.run(["bash", "-euo", "pipefail", "-c", "printf '\\f'\n".join(commands for commands, _ in blocks)], cwd=tmp_path,
-                          env=environment(site), text=True, capture_output=True, timeout=600)
-    assert done.returncode == 0, done.stdout + done.stderr
-    printed = [one for one, (_, expected) in zip(done.stdout.split("\f"), blocks, strict=True) if expected]
-    assert printed and printed == re.findall(r"^```text\n(.*?)^```", text, re.S | re.M)
+    manual.follow(manual.read(page), tmp_path, environment(site))

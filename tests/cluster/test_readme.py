@@ -1,4 +1,4 @@
-"""The commands in the README and in the demonstration work exactly as written there."""
+"""The commands in the README, in docs/getting-started.md and in the demonstration work exactly as written there."""
 import json
 import os
 import pathlib
@@ -6,6 +6,7 @@ import re
 import subprocess
 
 import pytest
+from harness import manual
 from harness.cluster import BIN, free_ports
 
 ROOT = pathlib.Path(__file__).parents[2]
@@ -109,3 +110,13 @@ def test_first_steps_and_plugin(tmp_path):
         assert done.returncode == 0 and line in done.stdout.splitlines(), done.stdout + done.stderr
         assert script is plugin or done.stdout.splitlines().count("hello") == 2
         assert script is plugin or done.stdout.endswith("ann/2027-02-11\nann/2027-01-05\n")
+
+
+@pytest.mark.scenario
+def test_getting_started(tmp_path):
+    """The manual's first page works from its first command to its last, and prints what it shows."""
+    env = {**os.environ, "PATH": f"{BIN}:{os.environ['PATH']}", "RINGFORT_DEV_DIR": str(tmp_path / "cluster")}
+    try:
+        manual.follow(manual.read("getting-started.md").replace("dev up", f"dev up --port {free_ports(8)} --set limits.request_timeout=20s"), tmp_path, env)
+    finally:
+        subprocess.run([BIN / "ringfort", "dev", "down"], env=env, capture_output=True, check=False)
