@@ -9,7 +9,8 @@
 #include "plugins/call/conflict.h"
 #include "sim/sim_private.h"
 
-#define LATE_US 6000000u /* so long after its beginning a request reads nothing any more */
+#define LATE_US 6000000u  /* so long after its beginning a request reads nothing any more */
+#define MAX_SIBLINGS 100u /* the default of conflict-siblings */
 
 static void append_number(struct rf_buf *list, uint64_t number)
 {
@@ -302,6 +303,13 @@ static void check_written(struct rf_sim *sim, struct rf_sim_op *op, const struct
             note_seen(sim, op, first_of(sim, op));
         }
     }
+}
+
+bool rf_sim_has_most_siblings(const struct rf_reply *reply)
+{
+    struct rf_set set;
+    return reply->rc == RF_TOO_MANY_SIBLINGS && rf_ok(rf_set_open(&reply->row, &set)) &&
+           set.n_values >= MAX_SIBLINGS;
 }
 
 void rf_sim_check_siblings(struct rf_sim *sim, struct rf_sim_op *op, const struct rf_reply *reply)

@@ -457,6 +457,8 @@ void rf_sim_begin_update(struct rf_sim *sim, const struct rf_sim_node *node,
 void rf_sim_end_update(struct rf_sim *sim, const struct rf_sim_node *node, uint64_t tag);
 /* An owner has performed a write. */
 void rf_sim_performed(struct rf_sim *sim, const struct rf_store_done *done);
+/* Is the write refused because its key has as many values as the plugin allows? Writers without a context may get it there. */
+bool rf_sim_has_most_siblings(const struct rf_reply *reply);
 /* An answer from a table with siblings. */
 void rf_sim_check_siblings(struct rf_sim *sim, struct rf_sim_op *op, const struct rf_reply *reply);
 /* A backup's row of the key must pass as the answer to `read`, a strong read that is not in the history. No version: it has none. */

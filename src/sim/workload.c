@@ -725,7 +725,7 @@ static bool may_fail(const struct rf_sim *sim, const struct rf_sim_node *node,
     /* Rivals may overtake a conditional write in all its tries (docs/conditional.md), but hardly ever. */
     bool met = op->conditional && reply->rc == RF_REPLICA_TIMEOUT && reply->outcome_unknown &&
                sim->result.unknown <= 1 + sim->result.acked / 1000;
-    return !rf_sim_is_calm(sim) || left || met || op->misuse ||
+    return !rf_sim_is_calm(sim) || left || met || op->misuse || rf_sim_has_most_siblings(reply) ||
            reply->rc == RF_PRECONDITION_FAILED || rf_sim_has_left(sim, node);
 }
 
