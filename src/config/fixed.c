@@ -125,16 +125,12 @@ static struct line next_line(struct rf_slice *text)
     return line;
 }
 
-static bool is_equal(struct rf_slice a, struct rf_slice b)
-{
-    return a.size == b.size && (a.size == 0 || memcmp(a.data, b.data, a.size) == 0);
-}
-
 static bool find_line(struct rf_slice text, const struct line *wanted, struct line *ret_line)
 {
     while (text.size != 0) {
         struct line line = next_line(&text);
-        if (is_equal(line.subject, wanted->subject) && is_equal(line.setting, wanted->setting)) {
+        if (rf_slice_eq(line.subject, wanted->subject) &&
+            rf_slice_eq(line.setting, wanted->setting)) {
             *ret_line = line;
             return true;
         }
@@ -237,7 +233,7 @@ bool rf_fixed_agree(struct rf_slice before, struct rf_slice after)
             return false;
         }
         if (find_line(after, &old, &line) && !rf_slice_is(old.setting, PLACES) &&
-            !is_longer_life(&old, &line) && !is_equal(old.value, line.value)) {
+            !is_longer_life(&old, &line) && !rf_slice_eq(old.value, line.value)) {
             return false;
         }
     }
@@ -311,7 +307,7 @@ bool rf_fixed_compare(const struct rf_node_config *config, struct rf_buf *text,
             memcpy(text->data + (line.value.data - text->data), old.value.data, old.value.size);
         } else if (is_longer_life(&old, &line)) {
             is_new = true;
-        } else if (!is_equal(old.value, line.value)) {
+        } else if (!rf_slice_eq(old.value, line.value)) {
             report(config, &old, &line, problems);
         }
     }

@@ -1,7 +1,6 @@
 #include "config/restoring.h"
 
 #include <stddef.h>
-#include <stdio.h>
 
 #include "config/schema.h"
 
@@ -67,11 +66,9 @@ void rf_restoring_take(const struct rf_tree *tree, const struct rf_document *doc
 
 void rf_restoring_write(const struct rf_restoring *restoring, struct rf_buf *text)
 {
-    char head[320];
-    snprintf(head, sizeof(head),
-             "restoring: {backup: \"%s\", source: \"%s\", id: \"%s\", units: %lld, done: [",
-             restoring->backup, restoring->source, restoring->id, (long long)restoring->units);
-    rf_buf_append_str(text, head);
+    rf_buf_printf(text,
+                  "restoring: {backup: \"%s\", source: \"%s\", id: \"%s\", units: %lld, done: [",
+                  restoring->backup, restoring->source, restoring->id, (long long)restoring->units);
     for (uint32_t i = 0; i < restoring->n_slices; i++) {
         rf_buf_append_str(text, i == 0 ? "" : ", ");
         rf_buf_append_u64(text, restoring->done[i]);

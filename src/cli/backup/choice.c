@@ -99,7 +99,6 @@ static bool find_rivals(const struct choice *choice, const json_t *cluster,
     for (size_t i = own->items == 0 ? n : first; i-- > 0;) {
         const json_t    *other = json_array_get(choice->manifests, i);
         struct candidate rival;
-        char             text[256];
         if (same_cluster(other, cluster) || find_cluster(choice->manifests, i + 1, other) != n) {
             continue;
         }
@@ -108,11 +107,9 @@ static bool find_rivals(const struct choice *choice, const json_t *cluster,
         }
         if (rival.manifest != NULL &&
             (own->manifest == NULL || rival.items > SHRUNK * own->items)) {
-            snprintf(text, sizeof(text),
-                     " The last one of another cluster is %s, with %llu (%.63s).",
-                     rf_cli_text(rival.manifest, "name"), (unsigned long long)rival.items,
-                     rf_cli_text(rival.manifest, "cluster"));
-            rf_buf_append_str(rivals, text);
+            rf_buf_printf(rivals, " The last one of another cluster is %s, with %llu (%.63s).",
+                          rf_cli_text(rival.manifest, "name"), (unsigned long long)rival.items,
+                          rf_cli_text(rival.manifest, "cluster"));
         }
     }
     return !rivals->failed || RF_FAIL_NO_MEMORY(choice->error);

@@ -307,12 +307,10 @@ static json_t *write_manifest(struct rf_worker *worker, struct creation *creatio
 static void put_gauge(struct rf_buf *text, json_t *manifest, const char *name, const char *help,
                       uint64_t value)
 {
-    char lines[512];
-    snprintf(
-        lines, sizeof(lines),
+    rf_buf_printf(
+        text,
         "# HELP ringfort_backup_%s %s\n# TYPE ringfort_backup_%s gauge\nringfort_backup_%s{cluster=\"%.63s\"} %llu\n",
         name, help, name, name, rf_cli_text(manifest, "cluster"), (unsigned long long)value);
-    rf_buf_append_str(text, lines);
 }
 
 /* For the textfile collector of Prometheus' node exporter, which runs as another user. */

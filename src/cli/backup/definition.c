@@ -85,15 +85,12 @@ bool rf_definition_fits(const struct rf_definition *saved, const struct rf_defin
 /* Quorums are majorities, unless the table was a weak one. */
 static void write_replication(const struct rf_table_config *config, int64_t n, struct rf_buf *text)
 {
-    char      line[160];
     long long write = !config->weak              ? n / 2 + 1
                       : config->write_quorum < n ? config->write_quorum
                                                  : n;
     long long read = !config->weak ? n / 2 + 1 : config->read_quorum < n ? config->read_quorum : n;
-    snprintf(line, sizeof(line),
-             "replication: {n: %lld, write_quorum: %lld, read_quorum: %lld%s}\n", (long long)n,
-             write, read, config->weak ? ", weak: true" : "");
-    rf_buf_append_str(text, line);
+    rf_buf_printf(text, "replication: {n: %lld, write_quorum: %lld, read_quorum: %lld%s}\n",
+                  (long long)n, write, read, config->weak ? ", weak: true" : "");
 }
 
 void rf_definition_write(const struct rf_definition      *definition,

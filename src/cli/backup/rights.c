@@ -46,9 +46,7 @@ static enum rf_rc put(struct rf_worker *worker, const char *kind, const char *na
     struct rf_buf path = {0};
     json_t       *content = content_of(right);
     char         *body = json_dumps(content, JSON_COMPACT);
-    rf_buf_append_str(&path, "/admin/v1/");
-    rf_buf_append_str(&path, kind);
-    rf_buf_append_str(&path, "s/");
+    rf_buf_printf(&path, "/admin/v1/%ss/", kind);
     rf_http_encode(&path, rf_slice_str(name));
     rf_buf_append(&path, "", 1);
     bool good =

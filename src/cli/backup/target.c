@@ -83,9 +83,8 @@ static bool list_first_item(struct rf_worker *worker, const struct rf_target *ta
     json_t *page = NULL;
     do {
         struct rf_buf path = {0};
-        rf_buf_append_str(&path, "/api/v1/tables/");
-        rf_buf_append_str(&path, target->name);
-        rf_buf_append_str(&path, page == NULL ? "/items?limit=1" : "/items?limit=1&cursor=");
+        rf_buf_printf(&path, "/api/v1/tables/%s/items?limit=1%s", target->name,
+                      page == NULL ? "" : "&cursor=");
         rf_http_encode(&path, rf_slice_str(page == NULL ? "" : rf_cli_text(page, "cursor")));
         rf_buf_append(&path, "", 1);
         json_decref(page);

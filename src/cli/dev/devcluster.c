@@ -138,7 +138,7 @@ static bool save_tables(const struct rf_devcluster *dev)
 static bool save_cluster(const struct rf_devcluster *dev)
 {
     struct rf_buf text = {0};
-    rf_append(&text, "%u %u\n", dev->n_nodes, dev->base_port);
+    rf_buf_printf(&text, "%u %u\n", dev->n_nodes, dev->base_port);
     return rf_save_text(rf_path("%s/cluster", dev->dir), &text, RF_MODE_PUBLIC);
 }
 
@@ -355,7 +355,7 @@ bool rf_dev_start(const struct rf_devcluster *dev, uint32_t node)
     if (errno != 0) {
         return fail("cannot start", dev->server);
     }
-    rf_append(&text, "%d\n", (int)pid);
+    rf_buf_printf(&text, "%d\n", (int)pid);
     return rf_save_text(path_of(dev, node, "pid"), &text, RF_MODE_PUBLIC);
 }
 

@@ -60,17 +60,6 @@ static void print_line(struct output *output)
     rf_buf_clear(&output->line);
 }
 
-__attribute__((format(printf, 2, 3))) static void put(struct output *output, const char *format,
-                                                      ...)
-{
-    char    text[512];
-    va_list args;
-    va_start(args, format);
-    int n = vsnprintf(text, sizeof(text), format, args);
-    va_end(args);
-    rf_buf_append(&output->line, text, n < (int)sizeof(text) ? (size_t)n : sizeof(text) - 1);
-}
-
 /* ---- verify ------------------------------------------------------------------------------- */
 
 static void print_finding(void *argument, const struct rf_finding *finding)
@@ -78,13 +67,14 @@ static void print_finding(void *argument, const struct rf_finding *finding)
     struct output     *output = argument;
     unsigned long long offset = finding->offset;
     if (!output->json) {
-        put(output, "%s ", finding->damage ? "DAMAGED" : "note   ");
+        rf_buf_printf(&output->line, "%s ", finding->damage ? "DAMAGED" : "note   ");
         rf_buf_append_str(&output->line, finding->path);
-        put(output, ":%llu: %s", offset, finding->what);
+        rf_buf_printf(&output->line, ":%llu: %s", offset, finding->what);
     } else {
-        put(output, "{\"damage\":%s,\"file\":", finding->damage ? "true" : "false");
+        rf_buf_printf(&output->line,
+                      "{\"damage\":%s,\"file\":", finding->damage ? "true" : "false");
         rf_json_string(&output->line, rf_slice_str(finding->path));
-        put(output, ",\"offset\":%llu,\"what\":\"%s\"}", offset, finding->what);
+        rf_buf_printf(&output->line, ",\"offset\":%llu,\"what\":\"%s\"}", offset, finding->what);
     }
     print_line(output);
 }
@@ -147,7 +137,7 @@ static void put_key(struct output *output, struct rf_slice key)
     }
     for (size_t i = 0; i < key.size; i++) { /* control characters would change the terminal */
         bool plain = key.data[i] > 0x20 && key.data[i] < 0x7f && key.data[i] != '\\';
-        put(output, plain ? "%c" : "\\x%02x", key.data[i]);
+        rf_buf_printf(&output->line, plain ? "%c" : "\\x%02x", key.data[i]);
     }
 }
 
@@ -156,8 +146,9 @@ static void put_siblings(struct output *output, const struct rf_row *row)
 {
     struct rf_set set;
     if ((row->flags & RF_ROW_SET) != 0 && rf_ok(rf_set_open(row, &set))) {
-        put(output, output->json ? ",\"values\":%u,\"stores\":%u" : "values=%u stores=%u ",
-            set.n_values, set.n_seen);
+        rf_buf_printf(&output->line,
+                      output->json ? ",\"values\":%u,\"stores\":%u" : "values=%u stores=%u ",
+                      set.n_values, set.n_seen);
     }
 }
 
@@ -167,15 +158,16 @@ static void put_row(struct output *output, uint64_t token, const struct rf_row *
                        : (row->flags & RF_ROW_MARKER) != 0  ? "marker"
                        : (row->flags & RF_ROW_SET) != 0     ? "siblings"
                                                             : "value";
-    put(output,
-        output->json ? "\"token\":\"%016llx\",\"version\":\"%016llx-%016llx\",\"kind\":\"%s\","
-                       "\"expires_at\":%llu,\"value_size\":%zu"
-                     : "token=%016llx version=%016llx-%016llx %s expires_at=%llu size=%zu ",
-        (unsigned long long)token, (unsigned long long)row->version.hlc,
-        (unsigned long long)row->version.writer, kind, (unsigned long long)row->expiry_ms,
-        row->value.size);
+    rf_buf_printf(&output->line,
+                  output->json
+                      ? "\"token\":\"%016llx\",\"version\":\"%016llx-%016llx\",\"kind\":\"%s\","
+                        "\"expires_at\":%llu,\"value_size\":%zu"
+                      : "token=%016llx version=%016llx-%016llx %s expires_at=%llu size=%zu ",
+                  (unsigned long long)token, (unsigned long long)row->version.hlc,
+                  (unsigned long long)row->version.writer, kind, (unsigned long long)row->expiry_ms,
+                  row->value.size);
     put_siblings(output, row);
-    put(output, "%s", output->json ? "" : "key=");
+    rf_buf_printf(&output->line, "%s", output->json ? "" : "key=");
     put_key(output, row->key);
 }
 
@@ -184,12 +176,12 @@ static void put_row(struct output *output, uint64_t token, const struct rf_row *
 static void print_record(void *argument, const struct rf_wal_record *record, uint64_t seq)
 {
     struct output *output = argument;
-    put(output,
-        output->json ? "{\"seq\":%llu,\"table\":\"%016llx\",\"partition\":%u,"
-                     : "seq=%llu table=%016llx partition=%u ",
-        (unsigned long long)seq, (unsigned long long)record->table, record->partition);
+    rf_buf_printf(&output->line,
+                  output->json ? "{\"seq\":%llu,\"table\":\"%016llx\",\"partition\":%u,"
+                               : "seq=%llu table=%016llx partition=%u ",
+                  (unsigned long long)seq, (unsigned long long)record->table, record->partition);
     put_row(output, record->token, &record->row);
-    put(output, "%s", output->json ? "}" : "");
+    rf_buf_printf(&output->line, "%s", output->json ? "}" : "");
     print_line(output);
 }
 
@@ -222,9 +214,9 @@ static struct rf_result dump_rows(const struct rf_sst *sst, struct output *outpu
     struct rf_sst_iter iter;
     struct rf_result   result = rf_sst_seek(sst, 0, rf_slice(NULL, 0), false, &iter);
     while (rf_ok(result) && !iter.end) {
-        put(output, "%s", output->json ? "{" : "");
+        rf_buf_printf(&output->line, "%s", output->json ? "{" : "");
         put_row(output, iter.token, &iter.row);
-        put(output, "%s", output->json ? "}" : "");
+        rf_buf_printf(&output->line, "%s", output->json ? "}" : "");
         print_line(output);
         result = rf_sst_next(&iter);
     }
@@ -238,7 +230,8 @@ static struct rf_result dump_table_file(struct rf_fs fs, const char *path, const
     struct rf_sst *sst = NULL;
     RF_TRY(rf_sst_open(fs, path, strtoull(name, NULL, 16), &sst));
     const struct rf_sst_info *info = rf_sst_info(sst);
-    put(output,
+    rf_buf_printf(
+        &output->line,
         output->json
             ? "{\"file\":\"%016llx\",\"table\":\"%016llx\",\"partition\":%u,\"level\":%u,"
               "\"rows\":%llu,\"blocks\":%llu,\"size\":%llu,\"first_token\":\"%016llx\","
@@ -259,10 +252,12 @@ static struct rf_result dump_table_file(struct rf_fs fs, const char *path, const
 static void put_positions(struct output *output, const struct rf_edit *edit)
 {
     if (edit->kind == RF_EDIT_FLUSHED) {
-        put(output, output->json ? ",\"run\":%llu,\"seq\":%llu" : " run=%llu seq=%llu",
-            (unsigned long long)edit->flushed.run, (unsigned long long)edit->flushed.seq);
+        rf_buf_printf(&output->line,
+                      output->json ? ",\"run\":%llu,\"seq\":%llu" : " run=%llu seq=%llu",
+                      (unsigned long long)edit->flushed.run, (unsigned long long)edit->flushed.seq);
     } else if (edit->kind == RF_EDIT_SCRUB) {
-        put(output,
+        rf_buf_printf(
+            &output->line,
             output->json
                 ? ",\"began_ms\":%llu,\"ended_ms\":%llu,\"next_file\":\"%016llx\",\"next_block\":%llu"
                 : " began_ms=%llu ended_ms=%llu next_file=%016llx next_block=%llu",
@@ -276,7 +271,8 @@ static void print_edit(struct output *output, const struct rf_manifest_record *r
 {
     static const char *const kinds[] = {"?",     "add",     "remove", "loss",
                                         "whole", "flushed", "scrub",  "instance"};
-    put(output,
+    rf_buf_printf(
+        &output->line,
         output->json
             ? "{\"record\":%llu,\"edit\":\"%s\",\"file\":\"%016llx\",\"table\":\"%016llx\","
               "\"level\":%u,\"size\":%llu,\"first_token\":\"%016llx\","
@@ -288,7 +284,7 @@ static void print_edit(struct output *output, const struct rf_manifest_record *r
         (unsigned long long)edit->first_token, (unsigned long long)edit->last_token,
         (unsigned long long)edit->loss);
     put_positions(output, edit);
-    put(output, "%s", output->json ? "}" : "");
+    rf_buf_printf(&output->line, "%s", output->json ? "}" : "");
     print_line(output);
 }
 
@@ -316,40 +312,42 @@ static struct rf_result dump_identity(struct rf_fs fs, const char *dir, struct o
 {
     struct rf_identity identity;
     RF_TRY(rf_identity_read(fs, dir, &identity));
-    put(output,
-        output->json ? "{\"node\":\"%016llx\",\"generation\":%llu,\"cluster\":\"%016llx\","
-                       "\"partitions\":%u}"
-                     : "node=%016llx generation=%llu cluster=%016llx partitions=%u",
-        (unsigned long long)identity.node, (unsigned long long)identity.generation,
-        (unsigned long long)identity.cluster, identity.n_partitions);
+    rf_buf_printf(&output->line,
+                  output->json
+                      ? "{\"node\":\"%016llx\",\"generation\":%llu,\"cluster\":\"%016llx\","
+                        "\"partitions\":%u}"
+                      : "node=%016llx generation=%llu cluster=%016llx partitions=%u",
+                  (unsigned long long)identity.node, (unsigned long long)identity.generation,
+                  (unsigned long long)identity.cluster, identity.n_partitions);
     print_line(output);
     return rf_result(RF_OK);
 }
 
 static void put_footer(struct output *output, const struct rf_sst_info *info)
 {
-    put(output,
-        output->json ? "{\"file\":\"%016llx\",\"table\":\"%016llx\",\"partition\":%u,"
-                       "\"rows\":%llu,\"size\":%llu,\"min_version\":\"%016llx\","
-                       "\"max_version\":\"%016llx\"}"
-                     : "file=%016llx table=%016llx partition=%u rows=%llu size=%llu "
-                       "min_version=%016llx max_version=%016llx",
-        (unsigned long long)info->file, (unsigned long long)info->table, info->partition,
-        (unsigned long long)info->rows, (unsigned long long)info->file_size,
-        (unsigned long long)info->min_hlc, (unsigned long long)info->max_hlc);
+    rf_buf_printf(&output->line,
+                  output->json ? "{\"file\":\"%016llx\",\"table\":\"%016llx\",\"partition\":%u,"
+                                 "\"rows\":%llu,\"size\":%llu,\"min_version\":\"%016llx\","
+                                 "\"max_version\":\"%016llx\"}"
+                               : "file=%016llx table=%016llx partition=%u rows=%llu size=%llu "
+                                 "min_version=%016llx max_version=%016llx",
+                  (unsigned long long)info->file, (unsigned long long)info->table, info->partition,
+                  (unsigned long long)info->rows, (unsigned long long)info->file_size,
+                  (unsigned long long)info->min_hlc, (unsigned long long)info->max_hlc);
     print_line(output);
 }
 
 static void put_snapshot(struct output *output, const struct rf_snapshot_manifest *manifest)
 {
     bool json = output->json;
-    put(output, json ? "{\"table\":" : "table=");
+    rf_buf_printf(&output->line, json ? "{\"table\":" : "table=");
     if (json) {
         rf_json_string(&output->line, manifest->name);
     } else {
         put_key(output, manifest->name);
     }
-    put(output,
+    rf_buf_printf(
+        &output->line,
         json ? ",\"id\":\"%016llx\",\"definition\":\"%016llx\",\"node\":\"%016llx\","
                "\"generation\":%llu,\"cluster\":\"%016llx\",\"taken_at_ms\":%llu,"
                "\"partitions\":%u,\"files\":%u,\"log_sequences\":["
@@ -360,17 +358,18 @@ static void put_snapshot(struct output *output, const struct rf_snapshot_manifes
         (unsigned long long)manifest->cluster, (unsigned long long)manifest->wall_ms,
         manifest->n_partitions, manifest->n_files);
     for (uint32_t s = 0; s < manifest->n_shards; s++) {
-        put(output, "%s%llu", s == 0 ? "" : ",", (unsigned long long)rf_snapshot_lsn(manifest, s));
+        rf_buf_printf(&output->line, "%s%llu", s == 0 ? "" : ",",
+                      (unsigned long long)rf_snapshot_lsn(manifest, s));
     }
-    put(output, json ? "],\"incomplete\":[" : " incomplete=");
+    rf_buf_printf(&output->line, json ? "],\"incomplete\":[" : " incomplete=");
     bool any = false;
     for (uint32_t p = 0; p < manifest->n_partitions; p++) {
         if (manifest->incomplete[p]) {
-            put(output, "%s%u", any ? "," : "", p);
+            rf_buf_printf(&output->line, "%s%u", any ? "," : "", p);
             any = true;
         }
     }
-    put(output, "%s", json ? "]}" : any ? "" : "none");
+    rf_buf_printf(&output->line, "%s", json ? "]}" : any ? "" : "none");
     print_line(output);
 }
 

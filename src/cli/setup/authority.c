@@ -185,13 +185,13 @@ bool rf_is_ip_address(const char *host)
 static bool add_names(X509 *certificate, X509 *issuer, const struct rf_subject *subject)
 {
     struct rf_buf names = {0};
-    rf_append(&names, "URI:ringfort://%s/%s/%s", subject->cluster, subject->kind,
-              subject->identity);
+    rf_buf_printf(&names, "URI:ringfort://%s/%s/%s", subject->cluster, subject->kind,
+                  subject->identity);
     for (const char *at = subject->hosts; *at != 0; at += *at == ',') {
         char   host[256];
         size_t size = strcspn(at, ",");
         snprintf(host, sizeof(host), "%.*s", (int)size, at);
-        rf_append(&names, ",%s:%s", rf_is_ip_address(host) ? "IP" : "DNS", host);
+        rf_buf_printf(&names, ",%s:%s", rf_is_ip_address(host) ? "IP" : "DNS", host);
         at += size;
     }
     rf_buf_append(&names, "", 1);

@@ -110,14 +110,13 @@ static int rekey_node(const struct rf_cli *cli, struct rf_site *site,
     bool          was_valid = !known->revoked;
     memcpy(name, known->name, sizeof(name));
     if (moved != NULL) {
-        rf_append(&hosts, "%s%s%s", moved->host, site->settings.san[0] == 0 ? "" : ",",
-                  site->settings.san);
+        rf_buf_printf(&hosts, "%s%s%s", moved->host, site->settings.san[0] == 0 ? "" : ",",
+                      site->settings.san);
     } else {
         rf_certificate_hosts(known->certificate, &hosts);
     }
-    rf_append(&hosts, "%s%s", options.san == NULL ? "" : ",",
-              options.san == NULL ? "" : options.san);
-    rf_buf_append(&hosts, "", 1);
+    rf_buf_printf(&hosts, "%s%s", options.san == NULL ? "" : ",",
+                  options.san == NULL ? "" : options.san);
     struct rf_subject subject = {site->settings.name, "node", name, name, (const char *)hosts.data};
     bool              made = !hosts.failed && rf_site_issue(site, &subject, days_of());
     if (made && !cli->json) {

@@ -122,15 +122,15 @@ static bool take_settings(const struct rf_cli *cli, const struct rf_site_node *n
 static bool save_profile(const char *dir, const struct rf_site_node *nodes, int n)
 {
     struct rf_buf text = {0};
-    rf_append(
+    rf_buf_printf(
         &text,
         "# How the command line reaches this cluster: ringfort profile use FILE\nversion: 1\nurl:\n");
     for (int i = 0; i < n && i < RF_URLS_MAX; i++) {
         char address[RF_ADDRESS_MAX + 1];
         rf_site_node_address(&nodes[i], 0, address);
-        rf_append(&text, "  - \"https://%s\"\n", address);
+        rf_buf_printf(&text, "  - \"https://%s\"\n", address);
     }
-    rf_append(
+    rf_buf_printf(
         &text,
         "ca: ca.crt\ntoken_file: token\nconfirm: true # ask before a command destroys data\n");
     return rf_save_text(rf_path("%s/profile.yaml", dir), &text, RF_MODE_PUBLIC);
@@ -145,9 +145,9 @@ static struct rf_path shell_word(const char *dir)
     }
     struct rf_buf word = {0};
     bool          plain = strspn(dir, PLAIN_IN_SHELL) >= size;
-    rf_append(&word, "%s%s", dir[0] == '-' ? "./" : "", plain ? "" : "'");
+    rf_buf_printf(&word, "%s%s", dir[0] == '-' ? "./" : "", plain ? "" : "'");
     for (size_t i = 0; i < size; i++) {
-        rf_append(&word, dir[i] == '\'' ? "'\\'%c" : "%c", dir[i]);
+        rf_buf_printf(&word, dir[i] == '\'' ? "'\\'%c" : "%c", dir[i]);
     }
     struct rf_path path =
         rf_path("%.*s%s", (int)word.size, (const char *)word.data, plain ? "" : "'");

@@ -34,25 +34,25 @@ static bool append_path(struct rf_buf *text, const char *key, const char *path)
         rf_notice("cannot find %s: %s", path, strerror(errno));
         return false;
     }
-    rf_append(text, "%s: ", key);
+    rf_buf_printf(text, "%s: ", key);
     rf_append_quoted(text, real);
-    rf_append(text, "\n");
+    rf_buf_printf(text, "\n");
     return true;
 }
 
 static bool write_profile(const struct rf_cli *cli, struct rf_path path)
 {
     struct rf_buf text = {0};
-    rf_append(&text, "version: 1\nconfirm: %s\nurl:\n", cli->confirm ? "true" : "false");
+    rf_buf_printf(&text, "version: 1\nconfirm: %s\nurl:\n", cli->confirm ? "true" : "false");
     for (uint32_t i = 0; i < cli->n_urls; i++) {
-        rf_append(&text, "  - ");
+        rf_buf_printf(&text, "  - ");
         rf_append_quoted(&text, cli->urls[i]);
-        rf_append(&text, "\n");
+        rf_buf_printf(&text, "\n");
     }
     if (cli->token != NULL && cli->token_file == NULL) {
-        rf_append(&text, "token: ");
+        rf_buf_printf(&text, "token: ");
         rf_append_quoted(&text, cli->token);
-        rf_append(&text, "\n");
+        rf_buf_printf(&text, "\n");
     }
     bool saved = append_path(&text, "ca", cli->ca) &&
                  append_path(&text, "token_file", cli->token_file) &&

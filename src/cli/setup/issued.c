@@ -132,7 +132,7 @@ void rf_certificate_hosts(const X509 *certificate, struct rf_buf *hosts)
                              sizeof(address));
         }
         if (host != NULL) {
-            rf_append(hosts, "%s%s", hosts->size == 0 ? "" : ",", host);
+            rf_buf_printf(hosts, "%s%s", hosts->size == 0 ? "" : ",", host);
         }
     }
     GENERAL_NAMES_free(names);

@@ -60,20 +60,6 @@ bool rf_save_directory(struct rf_path path)
     return error == 0;
 }
 
-void rf_append(struct rf_buf *text, const char *format, ...)
-{
-    va_list arguments;
-    va_start(arguments, format);
-    int size = vsnprintf(NULL, 0, format, arguments);
-    va_end(arguments);
-    char *to = size < 0 ? NULL : (char *)rf_buf_reserve(text, (size_t)size + 1);
-    if (to != NULL) {
-        va_start(arguments, format);
-        text->size += (size_t)vsnprintf(to, (size_t)size + 1, format, arguments);
-        va_end(arguments);
-    }
-}
-
 void rf_append_quoted(struct rf_buf *text, const char *value)
 {
     rf_json_string(text, rf_slice_str(value)); /* YAML reads the strings of JSON */

@@ -25,8 +25,6 @@ RF_CHECKED bool rf_save_directory(struct rf_path path);
 /* From now on this process does not wait for the disk. For scratch files, which a power cut may destroy. */
 void rf_save_skip_syncs(void);
 
-/* Appends as printf would write. */
-void rf_append(struct rf_buf *text, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Appends a YAML scalar in double quotes. */
 void rf_append_quoted(struct rf_buf *text, const char *value);
 

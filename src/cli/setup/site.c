@@ -192,9 +192,9 @@ static bool check_empty(const char *path)
 static void append_text(struct rf_buf *text, const char *key, const char *value)
 {
     if (value[0] != 0) {
-        rf_append(text, "%s: ", key);
+        rf_buf_printf(text, "%s: ", key);
         rf_append_quoted(text, value);
-        rf_append(text, "\n");
+        rf_buf_printf(text, "\n");
     }
 }
 
@@ -202,15 +202,15 @@ static bool save_settings(const struct rf_site *site)
 {
     const struct rf_site_settings *settings = &site->settings;
     struct rf_buf                  text = {0};
-    rf_append(
+    rf_buf_printf(
         &text,
         "# What `ringfort cert node` writes into the folder of a new node. No node reads this file.\nversion: 1\nname: \"%s\"\nseeds: ",
         settings->name);
     for (uint32_t i = 0; i < settings->seeds.n; i++) {
-        rf_append(&text, "%s\"%s\"", i == 0 ? "[" : ", ", settings->seeds.list[i]);
+        rf_buf_printf(&text, "%s\"%s\"", i == 0 ? "[" : ", ", settings->seeds.list[i]);
     }
-    rf_append(&text, "]\nport: %lld\nreplicas: %lld\n", (long long)settings->port,
-              (long long)settings->replicas);
+    rf_buf_printf(&text, "]\nport: %lld\nreplicas: %lld\n", (long long)settings->port,
+                  (long long)settings->replicas);
     append_text(&text, "data_dir", settings->data_dir);
     append_text(&text, "plugins_dir", settings->plugins_dir);
     append_text(&text, "san", settings->san);
@@ -228,15 +228,15 @@ bool rf_site_save_token(const char *dir, const char *id, const char *end)
         rf_notice("the system gives no random numbers");
         return false;
     }
-    rf_append(&token, "%s%s", secret, end);
+    rf_buf_printf(&token, "%s%s", secret, end);
     if (!rf_save_text(rf_path("%s/token", dir), &token, RF_MODE_SECRET)) {
         return false;
     }
     rf_hex_write(hash, sizeof(hash), digits);
-    rf_append(&tokens,
-              "# The hash of the operator's token. `ringfort token create` makes all others.\n"
-              "version: 1\ntokens:\n  - {id: %s, role: admin, sha256: \"%s\"}\n",
-              id, digits);
+    rf_buf_printf(&tokens,
+                  "# The hash of the operator's token. `ringfort token create` makes all others.\n"
+                  "version: 1\ntokens:\n  - {id: %s, role: admin, sha256: \"%s\"}\n",
+                  id, digits);
     return rf_save_text(rf_path("%s/tokens.yaml", dir), &tokens, RF_MODE_SECRET);
 }
 
@@ -403,11 +403,11 @@ bool rf_site_save_table(const char *dir, const char *table, uint32_t replicas, b
 {
     struct rf_buf text = {0};
     uint32_t      quorum = replicas / 2 + 1;
-    rf_append(&text, "version: 1\ntable: %s\nreplication: {n: %u", table, replicas);
+    rf_buf_printf(&text, "version: 1\ntable: %s\nreplication: {n: %u", table, replicas);
     if (with_quorums) {
-        rf_append(&text, ", write_quorum: %u, read_quorum: %u", quorum, quorum);
+        rf_buf_printf(&text, ", write_quorum: %u, read_quorum: %u", quorum, quorum);
     }
-    rf_append(&text, "}\n%s", policies);
+    rf_buf_printf(&text, "}\n%s", policies);
     return rf_save_text(rf_path("%s/tables.d/%s.yaml", dir, table), &text, RF_MODE_PUBLIC);
 }
 

@@ -101,11 +101,9 @@ static const struct {
 static void add_sample(struct rf_buf *families, uint32_t metric,
                        const struct rf_server_table *table, const char *call, double value)
 {
-    char line[320];
-    snprintf(line, sizeof(line), "%s{plugin=\"%s\",table=\"%s%s%s\"} %.15g\n", metrics[metric].name,
-             rf_storage_name(&table->config), table->config.table, call == NULL ? "" : "\",call=\"",
-             call == NULL ? "" : call, value);
-    rf_buf_append_str(&families[metric], line);
+    rf_buf_printf(&families[metric], "%s{plugin=\"%s\",table=\"%s%s%s\"} %.15g\n",
+                  metrics[metric].name, rf_storage_name(&table->config), table->config.table,
+                  call == NULL ? "" : "\",call=\"", call == NULL ? "" : call, value);
 }
 
 static void add_table(struct rf_buf *families, const struct rf_server_table *table,

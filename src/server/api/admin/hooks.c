@@ -1,28 +1,27 @@
 /* The metrics of hooks. */
 #include <stddef.h>
-#include <stdio.h>
 
+#include "server/api/admin/admin.h"
 #include "server/api/admin/plugins.h"
 
 #define AT(member) offsetof(struct rf_hook_status, member)
 static const struct metric {
-    const char *name, *type, *help;
+    const char *name, *help;
     size_t      offset; /* of a uint64_t in struct rf_hook_status */
 } metrics[] = {
-    {"ringfort_hook_running", "gauge", "1 when the hook's process runs.", AT(running)},
-    {"ringfort_hook_changes_total", "counter", "Changes that the hook has acknowledged.",
-     AT(changes)},
-    {"ringfort_hook_lag_seconds", "gauge",
+    {"ringfort_hook_running", "1 when the hook's process runs.", AT(running)},
+    {"ringfort_hook_changes_total", "Changes that the hook has acknowledged.", AT(changes)},
+    {"ringfort_hook_lag_seconds",
      "Time since the hook had last acknowledged all that was in the log.", AT(lag_seconds)},
-    {"ringfort_hook_backlog_bytes", "gauge", "Parts of the log that the hook has not read yet.",
+    {"ringfort_hook_backlog_bytes", "Parts of the log that the hook has not read yet.",
      AT(backlog_bytes)},
-    {"ringfort_hook_position", "gauge",
+    {"ringfort_hook_position",
      "Records of the log that the hook has passed; grows as long as it works.", AT(position)},
-    {"ringfort_hook_restarts_total", "counter", "Times that the hook's process was started again.",
+    {"ringfort_hook_restarts_total", "Times that the hook's process was started again.",
      AT(restarts)},
-    {"ringfort_hook_gaps_total", "counter",
+    {"ringfort_hook_gaps_total",
      "Places of the log where changes may be missing; the hook was shown them.", AT(gaps)},
-    {"ringfort_hook_lost_segments_total", "counter",
+    {"ringfort_hook_lost_segments_total",
      "Parts of the log that were lost to the hook, because its backlog was full.",
      AT(lost_segments)},
 };
@@ -32,10 +31,7 @@ void rf_api_put_hook_metrics(struct rf_buf *body, const struct rf_server *server
 {
     uint32_t n = rf_hooks_count(server->catalog.hooks);
     for (size_t m = 0; m < sizeof(metrics) / sizeof(metrics[0]) && n != 0; m++) {
-        char line[256];
-        snprintf(line, sizeof(line), "# HELP %s %s\n# TYPE %s %s\n", metrics[m].name,
-                 metrics[m].help, metrics[m].name, metrics[m].type);
-        rf_buf_append_str(body, line);
+        rf_api_metric_family(body, metrics[m].name, metrics[m].help);
         for (uint32_t i = 0; i < n; i++) {
             struct rf_hook_status status = rf_hooks_status(server->catalog.hooks, i);
             uint64_t              value = 0;
@@ -43,9 +39,8 @@ void rf_api_put_hook_metrics(struct rf_buf *body, const struct rf_server *server
                 continue;
             }
             memcpy(&value, (const uint8_t *)&status + metrics[m].offset, sizeof(value));
-            snprintf(line, sizeof(line), "%s{plugin=\"%s\",table=\"%s\"} %llu\n", metrics[m].name,
-                     status.plugin, status.table, (unsigned long long)value);
-            rf_buf_append_str(body, line);
+            rf_buf_printf(body, "%s{plugin=\"%s\",table=\"%s\"} %llu\n", metrics[m].name,
+                          status.plugin, status.table, (unsigned long long)value);
         }
     }
 }

@@ -14,15 +14,7 @@
 
 static void family(struct rf_buf *body, const char *name, const char *type, const char *help)
 {
-    rf_buf_append_str(body, "# HELP ");
-    rf_buf_append_str(body, name);
-    rf_buf_append_str(body, " ");
-    rf_buf_append_str(body, help);
-    rf_buf_append_str(body, "\n# TYPE ");
-    rf_buf_append_str(body, name);
-    rf_buf_append_str(body, " ");
-    rf_buf_append_str(body, type);
-    rf_buf_append_str(body, "\n");
+    rf_buf_printf(body, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, type);
 }
 
 static void sample(struct rf_buf *body, const char *name, const char *labels, uint64_t value)
@@ -297,10 +289,8 @@ static void put_label(struct rf_buf *body, const char *name, const char *value)
 /* Microseconds as seconds. */
 static void put_seconds(struct rf_buf *body, uint64_t us)
 {
-    char text[32];
-    snprintf(text, sizeof(text), "%llu.%06llu", (unsigned long long)(us / 1000000),
-             (unsigned long long)(us % 1000000));
-    rf_buf_append_str(body, text);
+    rf_buf_printf(body, "%llu.%06llu", (unsigned long long)(us / 1000000),
+                  (unsigned long long)(us % 1000000));
 }
 
 /* One histogram: the times of one table, operation and consistency, on all threads. */

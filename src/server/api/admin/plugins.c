@@ -176,10 +176,8 @@ static const enum rf_operation main_operations[KINDS] = {RF_OP_PICK, RF_OP_MERGE
 /* Names of plugins and tables need no escapes: the loader and the table files allow only letters, digits and -_. */
 void rf_api_put_plugin_metrics(struct rf_buf *body, const struct rf_server *server)
 {
-    char line[384];
-    rf_buf_append_str(body, "# HELP ringfort_plugin_failures_total Calls into plugins that ended "
-                            "badly: faults, time-outs, wrong answers.\n"
-                            "# TYPE ringfort_plugin_failures_total counter\n");
+    rf_api_metric_family(body, "ringfort_plugin_failures_total",
+                         "Calls into plugins that ended badly: faults, time-outs, wrong answers.");
     for (uint32_t i = 0; i < server->catalog.tables.n * KINDS * RF_OPERATIONS; i++) {
         uint32_t                    u = i / RF_OPERATIONS;
         enum rf_operation           operation = (enum rf_operation)(i % RF_OPERATIONS);
@@ -187,23 +185,20 @@ void rf_api_put_plugin_metrics(struct rf_buf *body, const struct rf_server *serv
         uint64_t failures = use == NULL ? 0 : atomic_load(&use->failures[operation]);
         bool     shown = use != NULL && (failures != 0 || operation == main_operations[u % KINDS]);
         if (shown) {
-            snprintf(
-                line, sizeof(line),
+            rf_buf_printf(
+                body,
                 "ringfort_plugin_failures_total{plugin=\"%s\",table=\"%s\",operation=\"%s\"} %llu\n",
                 use->plugin, use->table, rf_operation_name(operation),
                 (unsigned long long)failures);
-            rf_buf_append_str(body, line);
         }
     }
-    rf_buf_append_str(body,
-                      "# HELP ringfort_plugin_off 1 when a plugin is switched off for a table "
-                      "because it has failed.\n# TYPE ringfort_plugin_off gauge\n");
+    rf_api_metric_family(body, "ringfort_plugin_off",
+                         "1 when a plugin is switched off for a table because it has failed.");
     for (uint32_t u = 0; u < server->catalog.tables.n * KINDS; u++) {
         const struct rf_plugin_use *use = listed_at(server, u);
         if (use != NULL) {
-            snprintf(line, sizeof(line), "ringfort_plugin_off{plugin=\"%s\",table=\"%s\"} %u\n",
-                     use->plugin, use->table, atomic_load(&use->off));
-            rf_buf_append_str(body, line);
+            rf_buf_printf(body, "ringfort_plugin_off{plugin=\"%s\",table=\"%s\"} %u\n", use->plugin,
+                          use->table, atomic_load(&use->off));
         }
     }
 }

@@ -12,14 +12,12 @@
 static void put_cpu(struct rf_buf *body)
 {
     struct timespec used;
-    char            text[256];
     if (clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &used) == 0) {
-        snprintf(text, sizeof(text),
-                 "# HELP process_cpu_seconds_total Processor time, of user and system.\n"
-                 "# TYPE process_cpu_seconds_total counter\n"
-                 "process_cpu_seconds_total %lld.%03ld\n",
-                 (long long)used.tv_sec, used.tv_nsec / 1000000);
-        rf_buf_append_str(body, text);
+        rf_buf_printf(body,
+                      "# HELP process_cpu_seconds_total Processor time, of user and system.\n"
+                      "# TYPE process_cpu_seconds_total counter\n"
+                      "process_cpu_seconds_total %lld.%03ld\n",
+                      (long long)used.tv_sec, used.tv_nsec / 1000000);
     }
 }
 

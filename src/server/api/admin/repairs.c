@@ -487,15 +487,11 @@ static void put_sums(struct rf_buf *body, const struct rf_control_host *host)
 static void put_levels(struct rf_buf *body, const struct rf_control_host *host)
 {
     struct rf_control_stats stats = rf_control_stats(host->control);
-    char                    line[120];
-    rf_buf_append_str(body,
-                      "# HELP ringfort_repair_questions_total Questions to other replicas, by "
-                      "the level of the hash tree.\n"
-                      "# TYPE ringfort_repair_questions_total counter\n");
+    rf_api_metric_family(body, "ringfort_repair_questions_total",
+                         "Questions to other replicas, by the level of the hash tree.");
     for (uint32_t i = 0; i < RF_LEVELS; i++) {
-        snprintf(line, sizeof(line), "ringfort_repair_questions_total{level=\"%s\"} %llu\n",
-                 level_names[i], (unsigned long long)stats.questions[i]);
-        rf_buf_append_str(body, line);
+        rf_buf_printf(body, "ringfort_repair_questions_total{level=\"%s\"} %llu\n", level_names[i],
+                      (unsigned long long)stats.questions[i]);
     }
     rf_api_metric(
         body, "ringfort_repair_message_sent_bytes_total",
@@ -510,7 +506,6 @@ static enum rf_rc write_metrics(struct rf_control_host *host, struct repair_ask 
 {
     struct rf_repair_partner *partners = NULL;
     uint32_t                  n = rf_repairs_partners(host, &partners);
-    char                      line[160];
     rf_api_put_process_metrics(&ask->body, host->base.server);
     rf_topology_put_metrics(host, &ask->body);
     put_sums(&ask->body, host);
@@ -523,15 +518,13 @@ static enum rf_rc write_metrics(struct rf_control_host *host, struct repair_ask 
         "Rate of repairs and copies: repair.bandwidth, or less while they delay clients. 0: no limit.",
         host->repairs.throttle.rate);
     if (n != 0) {
-        rf_buf_append_str(&ask->body,
-                          "# HELP ringfort_tombstones_blocked Tables whose deletes stay on disk "
-                          "because this node was not compared for longer than tombstone_grace.\n"
-                          "# TYPE ringfort_tombstones_blocked gauge\n");
+        rf_api_metric_family(
+            &ask->body, "ringfort_tombstones_blocked",
+            "Tables whose deletes stay on disk because this node was not compared for longer than tombstone_grace.");
     }
     for (uint32_t i = 0; i < n; i++) {
-        snprintf(line, sizeof(line), "ringfort_tombstones_blocked{node=\"%s\"} %u\n",
-                 rf_control_host_name(host, partners[i].node), partners[i].tables_blocked);
-        rf_buf_append_str(&ask->body, line);
+        rf_buf_printf(&ask->body, "ringfort_tombstones_blocked{node=\"%s\"} %u\n",
+                      rf_control_host_name(host, partners[i].node), partners[i].tables_blocked);
     }
     rf_mem_free(partners);
     return RF_OK;

@@ -24,46 +24,30 @@ static const char *state_name(enum rf_snapshot_state state)
     }
 }
 
-__attribute__((format(printf, 2, 3))) static void put(struct rf_buf *body, const char *format, ...)
-{
-    char    text[256];
-    va_list args;
-    va_start(args, format);
-    int n = vsnprintf(text, sizeof(text), format, args);
-    va_end(args);
-    rf_assert(n >= 0 && n < (int)sizeof(text));
-    rf_buf_append(body, text, (size_t)n);
-}
-
-static void put_text(struct rf_buf *body, const char *name, const char *text)
-{
-    put(body, ",\"%s\":", name);
-    rf_json_string(body, rf_slice_str(text));
-}
-
 static void put_job(struct rf_buf *body, const struct rf_shard_host *host,
                     const struct rf_snapshot_info *info)
 {
-    put(body, "{\"id\":\"%s\",\"state\":\"%s\"", info->name, state_name(info->state));
-    put_text(body, "table", info->table);
+    rf_buf_printf(body, "{\"id\":\"%s\",\"state\":\"%s\"", info->name, state_name(info->state));
+    rf_json_text(body, "table", info->table);
     rf_api_put_progress(body, info->done, info->total, info->wall_ms,
                         info->state == RF_SNAPSHOT_TAKING);
-    put(body, ",\"taken_at_ms\":%llu,\"files\":%llu,\"bytes\":%llu,\"rows\":%llu,\"complete\":%s",
+    rf_buf_printf(
+        body, ",\"taken_at_ms\":%llu,\"files\":%llu,\"bytes\":%llu,\"rows\":%llu,\"complete\":%s",
         (unsigned long long)info->wall_ms, (unsigned long long)info->files,
         (unsigned long long)info->bytes, (unsigned long long)info->rows,
         info->incomplete == 0 ? "true" : "false");
-    put(body, ",\"directory\":");
+    rf_buf_printf(body, ",\"directory\":");
     struct rf_buf path = {0};
     rf_buf_append_str(&path, host->base.server->config.node.data_dir);
     rf_buf_append_str(&path, "/snapshots/");
     rf_buf_append_str(&path, info->name);
     rf_json_string(body, rf_buf_slice(&path));
     rf_buf_fini(&path);
-    put(body, ",\"errors\":[");
+    rf_buf_printf(body, ",\"errors\":[");
     if (info->state == RF_SNAPSHOT_FAILED) {
         rf_json_string(body, rf_slice_str(rf_rc_text(info->rc)));
     }
-    put(body, "]}");
+    rf_buf_printf(body, "]}");
 }
 
 static void put_list(struct rf_buf *body, const struct rf_shard_host *host)
@@ -71,12 +55,12 @@ static void put_list(struct rf_buf *body, const struct rf_shard_host *host)
     struct rf_db                  *db = host->base.server->db;
     const struct rf_snapshot_info *list = NULL;
     uint32_t                       n = rf_snapshot_list(rf_db_snapshots(db), &list);
-    put(body, "{\"snapshots\":[");
+    rf_buf_printf(body, "{\"snapshots\":[");
     for (uint32_t i = 0; i < n; i++) {
-        put(body, "%s", i == 0 ? "" : ",");
+        rf_buf_printf(body, "%s", i == 0 ? "" : ",");
         put_job(body, host, rf_snapshot_find(rf_db_snapshots(db), list[i].name));
     }
-    put(body, "]}");
+    rf_buf_printf(body, "]}");
 }
 
 /* ---- Answers: each function that gives one returns true ----------------------------------- */
@@ -111,7 +95,7 @@ static bool answer_job(struct rf_shard_host *host, struct rf_snapshot_ask *ask, 
     if (info != NULL) {
         put_job(&ask->base.body, host, info);
     } else {
-        put(&ask->base.body, "{\"id\":\"%s\",\"state\":\"removed\"}", ask->name);
+        rf_buf_printf(&ask->base.body, "{\"id\":\"%s\",\"state\":\"removed\"}", ask->name);
     }
     return true;
 }

@@ -197,13 +197,10 @@ static void put_family(struct rf_buf *body, const struct rf_control_host *host, 
 {
     const struct rf_map  *map = rf_control_map(host->control);
     struct rf_move_status move = {0};
-    char                  line[240];
-    snprintf(line, sizeof(line), "# HELP %s %s\n# TYPE %s gauge\n", name, help, name);
-    rf_buf_append_str(body, line);
+    rf_api_metric_family(body, name, help);
     for (uint32_t i = 0; rf_control_move(host->control, i, &move); i++) {
-        snprintf(line, sizeof(line), "%s{node=\"%s\"} %llu\n", name, name_of(map, move.node),
-                 (unsigned long long)(total ? move.total : move.done));
-        rf_buf_append_str(body, line);
+        rf_buf_printf(body, "%s{node=\"%s\"} %llu\n", name, name_of(map, move.node),
+                      (unsigned long long)(total ? move.total : move.done));
     }
 }
 

@@ -1,6 +1,5 @@
 #include "server/api/admin/verdict.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "base/mem.h"
@@ -431,9 +430,7 @@ static const char *const level_names[] = {"healthy", "degraded", "unavailable"};
 /* With significant digits, so that no share above 0 is written as 0. */
 static void put_share(struct rf_buf *body, double share)
 {
-    char text[32];
-    snprintf(text, sizeof(text), "%.4g", share);
-    rf_buf_append_str(body, text);
+    rf_buf_printf(body, "%.4g", share);
 }
 
 static void put_affected_tables(struct rf_buf *body, const struct verdict *verdict)
@@ -499,23 +496,20 @@ void rf_verdict_put_metrics(struct rf_buf *body, struct rf_shard_host *host)
     rf_api_metric(body, "ringfort_cluster_health",
                   "The verdict of `ringfort health`: 0 healthy, 1 degraded, 2 unavailable.",
                   verdict.level);
-    rf_buf_append_str(body,
-                      "# HELP ringfort_member_up 1 when this node believes the member alive.\n"
-                      "# TYPE ringfort_member_up gauge\n");
+    rf_api_metric_family(body, "ringfort_member_up", "1 when this node believes the member alive.");
     for (uint32_t m = 0; m < verdict.n_members; m++) {
         const struct rf_member *member = &verdict.view->ring->members[m];
-        snprintf(line, sizeof(line), "ringfort_member_up{member=\"%s\"} %d\n", member->name,
-                 (verdict.troubles[m] & DOWN) == 0);
-        rf_buf_append_str(body, member->state == RF_MEMBER_LEFT ? "" : line);
+        if (member->state != RF_MEMBER_LEFT) {
+            rf_buf_printf(body, "ringfort_member_up{member=\"%s\"} %d\n", member->name,
+                          (verdict.troubles[m] & DOWN) == 0);
+        }
     }
-    rf_buf_append_str(body, "# HELP ringfort_table_unavailable_ratio Share of a table's keys with "
-                            "too few replicas for such requests.\n"
-                            "# TYPE ringfort_table_unavailable_ratio gauge\n");
+    rf_api_metric_family(body, "ringfort_table_unavailable_ratio",
+                         "Share of a table's keys with too few replicas for such requests.");
     for (uint32_t i = 0; i < verdict.n_tables * RF_OUTAGE_COPY; i++) {
-        snprintf(line, sizeof(line),
-                 "ringfort_table_unavailable_ratio{table=\"%s\",request=\"%s\"} ",
-                 verdict.view->tables[i / RF_OUTAGE_COPY].name, kinds[i % RF_OUTAGE_COPY].name);
-        rf_buf_append_str(body, line);
+        rf_buf_printf(body, "ringfort_table_unavailable_ratio{table=\"%s\",request=\"%s\"} ",
+                      verdict.view->tables[i / RF_OUTAGE_COPY].name,
+                      kinds[i % RF_OUTAGE_COPY].name);
         put_share(body, verdict.tables[i / RF_OUTAGE_COPY].lost[i % RF_OUTAGE_COPY]);
         rf_buf_append_str(body, "\n");
     }
