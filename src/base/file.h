@@ -22,4 +22,7 @@ FILE *rf_file_open(const char *path, enum rf_file_content content, char ret_why[
 /* Would rf_file_open succeed? For libraries that open a file by its name. */
 bool rf_file_check(const char *path, enum rf_file_content content, char ret_why[RF_FILE_WHY]);
 
+/* Deletes as much of a directory as it can. It follows no symbolic link. */
+void rf_remove_tree(const char *dir);
+
 #endif

@@ -61,6 +61,12 @@ static struct rf_map_member *find(struct rf_map *map, uint64_t node)
     return NULL;
 }
 
+const char *rf_map_name(const struct rf_map *map, uint64_t node)
+{
+    const struct rf_map_member *member = rf_map_find(map, node);
+    return member == NULL ? "?" : member->name;
+}
+
 const struct rf_map_member *rf_map_find(const struct rf_map *map, uint64_t node)
 {
     struct rf_map all = *map;

@@ -57,6 +57,8 @@ uint64_t                    rf_map_digest(const struct rf_map *map);
 
 const struct rf_map_member *rf_map_find(const struct rf_map *map,
                                         uint64_t             node); /* NULL: not there */
+/* "?": the map has no such member. */
+const char *rf_map_name(const struct rf_map *map, uint64_t node);
 /* An owner as the map has it, with the member's id, name, rack and vnodes. */
 struct rf_map_member rf_map_owner(const struct rf_member *member);
 /* Can the node never return? It has left for good, or another one has its name now, because its disk was lost. */

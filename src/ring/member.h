@@ -34,4 +34,10 @@ struct rf_member {
     char     client_addr[RF_ADDR_MAX + 1];
 };
 
+static inline bool rf_member_has_tokens(const struct rf_member *member)
+{
+    return member->state == RF_MEMBER_NORMAL || member->state == RF_MEMBER_ARRIVING ||
+           member->state == RF_MEMBER_LEAVING;
+}
+
 #endif

@@ -130,18 +130,12 @@ static void token_swap(void *context, uint32_t a, uint32_t b)
     ring->owners[b] = owner;
 }
 
-static bool has_tokens(const struct rf_member *member)
-{
-    return member->state == RF_MEMBER_NORMAL || member->state == RF_MEMBER_ARRIVING ||
-           member->state == RF_MEMBER_LEAVING;
-}
-
 /* One pass of a counting sort by the top bits of the tokens. The first pass counts the tokens of each bucket in `starts`.
  * For the second one, `starts` has the ends of the buckets; it places each token before the end, and lowers the end. */
 static void spread_tokens(struct rf_ring *ring, bool place)
 {
     for (uint32_t m = 0; m < ring->n_members; m++) {
-        uint16_t n = has_tokens(&ring->members[m]) ? ring->members[m].vnodes : 0;
+        uint16_t n = rf_member_has_tokens(&ring->members[m]) ? ring->members[m].vnodes : 0;
         for (uint16_t v = 0; v < n; v++) {
             uint64_t  token = vnode_token(ring->seed, &ring->members[m], v);
             uint32_t *start = &ring->starts[token >> ring->shift];
@@ -223,7 +217,7 @@ struct rf_result rf_ring_build(const struct rf_member *members, uint32_t n_membe
     ring->seed = seed;
     ring->n_members = n_members;
     for (uint32_t m = 0; m < n_members; m++) {
-        if (has_tokens(&members[m])) {
+        if (rf_member_has_tokens(&members[m])) {
             ring->n_owners++;
             ring->n_tokens += members[m].vnodes;
             ring->moves = ring->moves || members[m].state != RF_MEMBER_NORMAL;
@@ -304,4 +298,11 @@ uint16_t rf_ring_by_node(const struct rf_ring *ring, uint64_t node)
         }
     }
     return RF_NO_MEMBER;
+}
+
+double rf_ring_width(const struct rf_ring *ring, uint32_t position)
+{
+    uint64_t before = ring->tokens[position == 0 ? ring->n_tokens - 1 : position - 1];
+    return ring->n_tokens == 1 ? 1
+                               : (double)(ring->tokens[position] - before) / 18446744073709551616.0;
 }

@@ -50,6 +50,8 @@ void                        rf_ring_drop(struct rf_ring *ring);
 
 /* Position of the vnode that owns a token: 0 … n_tokens - 1. The ring must have tokens. */
 uint32_t rf_ring_find(const struct rf_ring *ring, uint64_t token);
+/* The share of the ring that belongs to a position. */
+double rf_ring_width(const struct rf_ring *ring, uint32_t position);
 
 /* The distinct members met on the walk from a position, at most max; returns how many. */
 uint32_t rf_ring_walk(const struct rf_ring *ring, uint32_t position, uint16_t *ret_members,

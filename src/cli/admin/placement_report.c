@@ -21,14 +21,6 @@ struct reporting {
     struct member        *members; /* as in the ring */
 };
 
-/* The share of the ring that belongs to a position. */
-static double width_of(const struct rf_ring *ring, uint32_t position)
-{
-    uint64_t before = ring->tokens[position == 0 ? ring->n_tokens - 1 : position - 1];
-    return ring->n_tokens == 1 ? 1
-                               : (double)(ring->tokens[position] - before) / 18446744073709551616.0;
-}
-
 static void number_racks(struct reporting *self)
 {
     const struct rf_ring *ring = self->ring;
@@ -59,7 +51,7 @@ static void report_data(const struct reporting *self, struct rf_placement_report
     const struct rf_ring *ring = self->ring;
     for (uint32_t p = 0; p < ring->n_tokens; p++) {
         const uint16_t *replicas = self->replicas + (size_t)p * self->copies;
-        double          width = width_of(ring, p);
+        double          width = rf_ring_width(ring, p);
         report->in_racks[racks_of(self, replicas)] += width;
         for (uint32_t i = 0; i < self->copies; i++) {
             self->members[replicas[i]].held += width;
@@ -85,7 +77,7 @@ static double lost_data(const struct reporting *self)
         for (uint32_t i = 0; i < self->copies; i++) {
             left += !self->members[self->replicas[(size_t)p * self->copies + i]].failed;
         }
-        lost += left < self->quorum ? width_of(self->ring, p) : 0;
+        lost += left < self->quorum ? rf_ring_width(self->ring, p) : 0;
     }
     return lost;
 }
@@ -163,7 +155,7 @@ double rf_placement_moved(const struct rf_ring *ring, const uint16_t *before, ui
                    before[(size_t)p * n_before + j] != after[(size_t)p * n_after + i]) {
                 j++;
             }
-            moved += j == n_before ? width_of(ring, p) / n_after : 0;
+            moved += j == n_before ? rf_ring_width(ring, p) / n_after : 0;
         }
     }
     return moved;

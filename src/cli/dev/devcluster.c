@@ -1,9 +1,8 @@
-#define _GNU_SOURCE /* nftw */
+#define _GNU_SOURCE /* memmem, O_PATH, POSIX_SPAWN_SETSID */
 #include "cli/dev/devcluster.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
 #include <poll.h>
 #include <signal.h>
 #include <spawn.h>
@@ -16,6 +15,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "cli/dev/certs.h"
 #include "cli/dev/plugin_copy.h"
 #include "cli/dev/settings.h"
@@ -242,17 +242,9 @@ struct rf_result rf_dev_open(struct rf_devcluster *dev)
     return rf_result(RF_OK);
 }
 
-static int remove_entry(const char *path, const struct stat *status, int type, struct FTW *walk)
-{
-    (void)status;
-    (void)type;
-    (void)walk;
-    return remove(path);
-}
-
 void rf_dev_remove(const struct rf_devcluster *dev)
 {
-    nftw(dev->dir, remove_entry, 16, FTW_DEPTH | FTW_PHYS);
+    rf_remove_tree(dev->dir);
 }
 
 bool rf_dev_wipe(const struct rf_devcluster *dev, uint32_t node)
@@ -262,14 +254,14 @@ bool rf_dev_wipe(const struct rf_devcluster *dev, uint32_t node)
                  rf_node_file_save(&file, path_of(dev, node, "ringfort.yaml"), "");
     rf_document_free(&file.document);
     if (saved) {
-        nftw(path_of(dev, node, "data").text, remove_entry, 16, FTW_DEPTH | FTW_PHYS);
+        rf_remove_tree(path_of(dev, node, "data").text);
     }
     return saved;
 }
 
 void rf_dev_forget(const struct rf_devcluster *dev, uint32_t node)
 {
-    nftw(rf_path("%s/n%u", dev->dir, node + 1).text, remove_entry, 16, FTW_DEPTH | FTW_PHYS);
+    rf_remove_tree(rf_path("%s/n%u", dev->dir, node + 1).text);
 }
 
 /* ---- Processes ---------------------------------------------------------------------------- */

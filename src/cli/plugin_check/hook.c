@@ -1,6 +1,4 @@
 /* The check of hooks: a log with changes of all kinds, which the plugin gets in a process of its own, as in the server. */
-#define _GNU_SOURCE /* nftw */
-#include <ftw.h>
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
@@ -10,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/file.h"
 #include "base/rng.h"
 #include "cli/plugin_check/check.h"
 #include "cli/term/output.h"
@@ -93,14 +92,6 @@ static bool add_changes(struct checking *checking, uint32_t n)
         }
     }
     return true;
-}
-
-static int remove_entry(const char *path, const struct stat *status, int kind, struct FTW *walk)
-{
-    (void)status;
-    (void)kind;
-    (void)walk;
-    return remove(path);
 }
 
 static bool begin_log(struct checking *checking)
@@ -224,6 +215,6 @@ bool rf_check_hook(const char *dir, const struct rf_plugin_notes *notes, const v
     }
     rf_hooks_free(checking.hooks);
     rf_wal_free(checking.wal);
-    (void)nftw(checking.dir, remove_entry, 16, FTW_DEPTH | FTW_PHYS);
+    rf_remove_tree(checking.dir);
     return good;
 }

@@ -21,6 +21,23 @@ const struct rf_member *rf_control_member(const struct rf_control *control, uint
     return rf_entry_member(&control->members.entries[index]);
 }
 
+bool rf_control_find(const struct rf_control *control, uint64_t node, uint32_t *ret_index)
+{
+    for (uint32_t i = 0; i < rf_control_n_members(control); i++) {
+        if (rf_control_member(control, i)->node == node) {
+            *ret_index = i;
+            return true;
+        }
+    }
+    return false;
+}
+
+bool rf_control_has_alive(const struct rf_control *control, uint64_t node)
+{
+    uint32_t i = 0;
+    return rf_control_find(control, node, &i) && rf_control_alive(control, i);
+}
+
 bool rf_control_alive(const struct rf_control *control, uint32_t index)
 {
     rf_assert(index < control->members.n);

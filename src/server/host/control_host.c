@@ -227,12 +227,8 @@ bool rf_control_host_place_again(struct rf_task *task, struct rf_thread *thread)
 static const struct rf_member *member_of(const struct rf_control_host *host, uint64_t node)
 {
     static const struct rf_member nobody = {.name = "?", .peer_addr = "?"};
-    for (uint32_t i = 0; i < rf_control_n_members(host->control); i++) {
-        if (rf_control_member(host->control, i)->node == node) {
-            return rf_control_member(host->control, i);
-        }
-    }
-    return &nobody;
+    uint32_t                      i = 0;
+    return rf_control_find(host->control, node, &i) ? rf_control_member(host->control, i) : &nobody;
 }
 
 /* Gossip forgets a node as soon as its successor has its name; the map keeps it while it is being replaced. */

@@ -101,16 +101,6 @@ void rf_repairs_cancel(struct rf_control_host *host, struct rf_repair_job *job)
     }
 }
 
-static bool is_alive(const struct rf_control_host *host, uint64_t node)
-{
-    for (uint32_t i = 0; i < rf_control_n_members(host->control); i++) {
-        if (rf_control_member(host->control, i)->node == node) {
-            return rf_control_alive(host->control, i);
-        }
-    }
-    return false;
-}
-
 /* Counts the ranges that are equal since the job began. Those with dead partners cannot be. */
 static void watch_job(struct rf_control_host *host, struct rf_repair_job *job)
 {
@@ -127,7 +117,7 @@ static void watch_job(struct rf_control_host *host, struct rf_repair_job *job)
         job->total += status.ranges;
         if (status.oldest_equal_ms >= job->began_ms && !status.full) {
             job->done += status.ranges;
-        } else if (!is_alive(host, status.partner)) {
+        } else if (!rf_control_has_alive(host->control, status.partner)) {
             absent += status.ranges;
             snprintf(job->error, sizeof(job->error), "%s does not answer: it was not compared",
                      rf_control_host_name(host, status.partner));

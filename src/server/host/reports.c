@@ -122,24 +122,12 @@ static void keep_figures(struct rf_reports *reports, const struct rf_member *mem
     uv_mutex_unlock(&reports->lock);
 }
 
-/* Its index; false: no member has this id. */
-static bool find_member(const struct rf_control *control, uint64_t node, uint32_t *ret_index)
-{
-    for (uint32_t i = 0; i < rf_control_n_members(control); i++) {
-        if (rf_control_member(control, i)->node == node) {
-            *ret_index = i;
-            return true;
-        }
-    }
-    return false;
-}
-
 void rf_reports_take(struct rf_control_host *host, const struct rf_message *message)
 {
     struct rf_figures figures;
     uint32_t          i = 0;
     struct rf_slice   rest = message->body;
-    if (find_member(host->control, message->from, &i) &&
+    if (rf_control_find(host->control, message->from, &i) &&
         rf_member_name_hash(rf_control_member(host->control, i)->name) == message->from_name &&
         rf_figures_decode(&rest, &figures) && rest.size <= PLUGINS_MAX) {
         keep_figures(&host->reports, rf_control_member(host->control, i), &figures, rest);
@@ -166,7 +154,7 @@ void rf_reports_hurry(struct rf_control_host *host, uint64_t node)
     uint64_t      own = rf_db_node(host->base.server->db);
     uint32_t      self = 0;
     struct rf_buf body = {0};
-    if (find_member(host->control, own, &self)) {
+    if (rf_control_find(host->control, own, &self)) {
         struct rf_message message = make_report(host, self, &body);
         if (node != own && !body.failed) {
             rf_control_host_send(host, node, &message);
@@ -204,7 +192,7 @@ static void add_point(struct rf_reports *reports, const struct rf_control *contr
         struct rf_reporter *reporter = reports->reporters[r];
         uint32_t            i = 0;
         clear_points(&reporter->values[at], 1);
-        if (is_fresh(reports, reporter) && find_member(control, reporter->node, &i) &&
+        if (is_fresh(reports, reporter) && rf_control_find(control, reporter->node, &i) &&
             rf_control_alive(control, i)) {
             fill_point(reporter->values[at], reporter->figures.of);
         }
@@ -231,7 +219,7 @@ void rf_reports_tick(struct rf_control_host *host, const struct rf_histogram *la
     bool               window_ended = rf_meter_tick(&reports->meter, host, latencies);
     uint32_t           self = 0;
     if (host->view != NULL &&
-        find_member(host->control, rf_db_node(host->base.server->db), &self)) {
+        rf_control_find(host->control, rf_db_node(host->base.server->db), &self)) {
         tell_members(host, self);
     }
     if (window_ended) {

@@ -36,16 +36,6 @@ static uint64_t find_node(const struct rf_control_host *host, const char *name)
     return 0;
 }
 
-static bool is_alive(const struct rf_control_host *host, uint64_t node)
-{
-    for (uint32_t i = 0; i < rf_control_n_members(host->control); i++) {
-        if (rf_control_member(host->control, i)->node == node) {
-            return rf_control_alive(host->control, i);
-        }
-    }
-    return false;
-}
-
 /* ---- Copies without a node ---------------------------------------------------------------- */
 
 /* Owners when all planned changes, and those under way, are done. */
@@ -101,22 +91,16 @@ bool rf_topology_lacks_owners(const struct rf_control_host *host, char ret_why[3
 
 #define STUCK_TIMES 3u /* cluster.dead_after */
 
-static const char *name_of(const struct rf_map *map, uint64_t node)
-{
-    const struct rf_map_member *member = rf_map_find(map, node);
-    return member == NULL ? "?" : member->name;
-}
-
 /* Does the step wait for a node that is down right now? */
 static bool is_waiting(const struct rf_control_host *host, char ret_why[320])
 {
     struct rf_move_status move = {0};
     for (uint32_t i = 0; rf_control_move(host->control, i, &move); i++) {
-        const char *name = name_of(rf_control_map(host->control), move.node);
+        const char *name = rf_map_name(rf_control_map(host->control), move.node);
         if (move.ended) {
             continue;
         }
-        if (!is_alive(host, move.node)) {
+        if (!rf_control_has_alive(host->control, move.node)) {
             snprintf(ret_why, 320,
                      "%s is to get data, and is down: start it, or drop the change with `ringfort "
                      "cluster cancel`",
@@ -166,7 +150,7 @@ static bool take_node(struct rf_control_host *host, struct rf_topology_ask *ask,
             "its cluster.seeds",
             name);
         refuse(ask, RF_NODE_NOT_FOUND, why);
-    } else if (arrives && !is_alive(host, *ret_node)) {
+    } else if (arrives && !rf_control_has_alive(host->control, *ret_node)) {
         snprintf(why, sizeof(why), "the node '%s' does not answer: start it first", name);
         refuse(ask, RF_CONFLICT, why);
     }
@@ -386,9 +370,9 @@ static uint32_t name_voters(const struct rf_control_host *host, bool up, struct 
     uint64_t             voters[RF_VOTERS_MAX];
     uint32_t             n = rf_map_voters(map, voters), n_named = 0;
     for (uint32_t i = 0; i < n; i++) {
-        if (is_alive(host, voters[i]) == up) {
+        if (rf_control_has_alive(host->control, voters[i]) == up) {
             rf_buf_append_str(text, n_named++ == 0 ? "" : ", ");
-            rf_buf_append_str(text, name_of(map, voters[i]));
+            rf_buf_append_str(text, rf_map_name(map, voters[i]));
         }
     }
     rf_buf_append_str(text, n_named == 0 ? "none" : "");
@@ -530,7 +514,7 @@ static void describe(const struct rf_map *map, struct rf_buf *text)
     bool moving = rf_map_is_moving(map);
     for (uint32_t i = 0; i < map->n; i++) {
         const struct rf_map_member *member = &map->members[i];
-        const char *former = member->instead_of == 0 ? "" : name_of(map, member->instead_of);
+        const char *former = member->instead_of == 0 ? "" : rf_map_name(map, member->instead_of);
         bool        comes = moving ? member->state == RF_MEMBER_ARRIVING
                                    : member->plan == RF_PLAN_JOIN || member->plan == RF_PLAN_REPLACE;
         bool goes = moving ? member->state == RF_MEMBER_LEAVING : member->plan == RF_PLAN_LEAVE;

@@ -1,8 +1,7 @@
 #include "server/http/precondition.h"
 
-#include <strings.h>
-
 #include "base/mem.h"
+#include "config/spelling.h"
 
 #define TAGS_MAX                                                                                   \
     64u /* a waiting request keeps them, and they do not count in the clients' budget */
@@ -99,20 +98,14 @@ static const char *take_line(struct parser *parser, enum header header, struct r
     return NULL;
 }
 
-static inline bool is_named(struct rf_slice name, const char *wanted)
-{
-    return name.size == strlen(wanted) &&
-           strncasecmp((const char *)name.data, wanted, name.size) == 0;
-}
-
 static const char *take_headers(struct parser *parser, const struct rf_http_request *request)
 {
     const char *why = NULL;
     for (uint32_t i = 0; i < request->n_headers && why == NULL; i++) {
         const struct rf_http_header *header = &request->headers[i];
-        if (is_named(header->name, "if-match")) {
+        if (rf_spelling_is(header->name, "if-match")) {
             why = take_line(parser, IF_MATCH, header->value);
-        } else if (is_named(header->name, "if-none-match")) {
+        } else if (rf_spelling_is(header->name, "if-none-match")) {
             why = take_line(parser, IF_NONE_MATCH, header->value);
         }
     }

@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "config/spelling.h"
 #include "io/tls.h"
 #include "server/http/admit.h"
 #include "server/http/connection.h"
@@ -49,12 +50,6 @@ static bool ask(struct rf_shard_host *host, struct task *task);
 
 /* ---- The request ---------------------------------------------------------------------------- */
 
-static bool is_named(struct rf_slice name, const char *wanted)
-{
-    return name.size == strlen(wanted) &&
-           strncasecmp((const char *)name.data, wanted, name.size) == 0;
-}
-
 /* Fields that concern the client's connection, or the form of the body. A client of the unix socket has its role without a token,
  * and the other member would ignore that role beside Authorization or Origin (http/access.c). */
 static bool is_left_out(const struct rf_http_conn *http, struct rf_slice name)
@@ -63,11 +58,12 @@ static bool is_left_out(const struct rf_http_conn *http, struct rf_slice name)
         "connection", "content-length",    "expect",  "keep-alive",   "host", "te",
         "trailer",    "transfer-encoding", "upgrade", "ringfort-role"};
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-        if (is_named(name, names[i])) {
+        if (rf_spelling_is(name, names[i])) {
             return true;
         }
     }
-    return http->is_local && (is_named(name, "authorization") || is_named(name, "origin"));
+    return http->is_local &&
+           (rf_spelling_is(name, "authorization") || rf_spelling_is(name, "origin"));
 }
 
 static void write_request(const struct rf_exchange *exchange, struct rf_buf *to)

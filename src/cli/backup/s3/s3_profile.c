@@ -2,9 +2,9 @@
 #include <ctype.h>
 #include <errno.h>
 #include <stdlib.h>
-#include <strings.h>
 
 #include "cli/backup/s3/s3_settings.h"
+#include "config/spelling.h"
 
 #define PATH_SIZE 1024u
 #define WAY_OUT "run `eval \"$(aws configure export-credentials --format env)\"` first"
@@ -42,7 +42,7 @@ static struct rf_slice look_up(const struct reading *reading, const char *name, 
 
 static bool is_true(struct rf_slice value)
 {
-    return value.size == 4 && strncasecmp((const char *)value.data, "true", 4) == 0;
+    return rf_spelling_is(value, "true");
 }
 
 bool rf_s3_fill(char *to, size_t size, struct rf_slice value, const char *name,

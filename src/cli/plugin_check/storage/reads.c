@@ -114,7 +114,7 @@ void rf_try_directories(struct rf_trial *trial)
             rf_trial_fail(trial, RF_RULE_DIRECTORY,
                           "The engine keeps a file outside its directory: %s.", stray);
         }
-        rf_trial_remove(trial->dir);
+        rf_remove_tree(trial->dir);
         rf_trial_need(trial, mkdir(trial->dir, 0700) == 0, "make a directory");
     }
     rf_case_note(&trial->found->one, "Two instances are open, and take turns.");

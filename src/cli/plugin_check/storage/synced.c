@@ -288,6 +288,6 @@ void rf_synced_restore(const struct rf_trial *trial)
 {
     char left[PATH_MAX];
     snprintf(left, sizeof(left), "%s/case/left", trial->root);
-    rf_trial_remove(trial->dir);
+    rf_remove_tree(trial->dir);
     (void)rename(left, trial->dir); /* the next child notices a failure */
 }

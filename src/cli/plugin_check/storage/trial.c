@@ -1,9 +1,7 @@
-#define _GNU_SOURCE /* nftw */
 #include "cli/plugin_check/storage/trial.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
 #include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -12,6 +10,7 @@
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/log.h"
@@ -24,20 +23,6 @@
 static sigset_t awaited, mask_before;
 
 /* ---- Files -------------------------------------------------------------------------------- */
-
-static int remove_entry(const char *path, const struct stat *status, int kind, struct FTW *walk)
-{
-    (void)status;
-    (void)kind;
-    (void)walk;
-    (void)remove(path);
-    return 0;
-}
-
-void rf_trial_remove(const char *dir)
-{
-    (void)nftw(dir, remove_entry, 16, FTW_DEPTH | FTW_PHYS);
-}
 
 static bool make_root(struct rf_trial *trial, const char *parent)
 {
@@ -90,7 +75,7 @@ bool rf_trial_init(struct rf_trial *trial, struct rf_check_loader loader)
 
 void rf_trial_fini(struct rf_trial *trial)
 {
-    rf_trial_remove(trial->root);
+    rf_remove_tree(trial->root);
     (void)munmap(trial->found, sizeof(*trial->found));
     sigprocmask(SIG_SETMASK, &mask_before, NULL);
 }
@@ -99,7 +84,7 @@ void rf_trial_begin(struct rf_trial *trial, uint64_t seed, uint32_t number)
 {
     struct rf_findings *found = trial->found;
     snprintf(trial->dir, sizeof(trial->dir), "%s/case", trial->root);
-    rf_trial_remove(trial->dir);
+    rf_remove_tree(trial->dir);
     (void)mkdir(trial->dir, 0700); /* the child notices a failure */
     snprintf(trial->dir, sizeof(trial->dir), "%s/case/data", trial->root);
     (void)mkdir(trial->dir, 0700);

@@ -5,6 +5,7 @@
 
 #include <limits.h>
 
+#include "base/file.h"
 #include "base/histogram.h"
 #include "cli/plugin_check/case.h"
 #include "cli/plugin_check/check.h"
@@ -106,7 +107,5 @@ static inline void rf_trial_need(struct rf_trial *trial, bool done, const char *
 
 /* Zeroed memory, or the child ends. */
 void *rf_trial_alloc(struct rf_trial *trial, size_t size);
-/* Removes a directory with all that it holds, if it exists. Also for the parent. */
-void rf_trial_remove(const char *dir);
 
 #endif

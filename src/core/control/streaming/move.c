@@ -321,12 +321,6 @@ static void update_own(struct rf_control *control, struct rf_move_report *report
     describe(control, report->why, &report->blocked);
 }
 
-static bool is_owner(const struct rf_member *member)
-{
-    return member->state == RF_MEMBER_NORMAL || member->state == RF_MEMBER_ARRIVING ||
-           member->state == RF_MEMBER_LEAVING;
-}
-
 /* The live owners with the smallest ids, ascending. Returns their number. */
 static uint32_t first_owners(struct rf_control *control, uint64_t ret_nodes[SOME])
 {
@@ -335,7 +329,8 @@ static uint32_t first_owners(struct rf_control *control, uint64_t ret_nodes[SOME
     for (uint32_t i = 0; i < ring->n_members; i++) {
         uint64_t node = ring->members[i].node;
         uint32_t at = n;
-        if (!is_owner(&ring->members[i]) || !rf_members_can_answer(&control->members, node)) {
+        if (!rf_member_has_tokens(&ring->members[i]) ||
+            !rf_members_can_answer(&control->members, node)) {
             continue;
         }
         while (at != 0 && ret_nodes[at - 1] > node) {

@@ -49,14 +49,6 @@ static struct rf_view *view_of_plan(struct rf_control_host *host)
     return view;
 }
 
-/* The share of the ring that belongs to a position. */
-static double width_of(const struct rf_ring *ring, uint32_t position)
-{
-    uint64_t before = ring->tokens[position == 0 ? ring->n_tokens - 1 : position - 1];
-    return ring->n_tokens == 1 ? 1
-                               : (double)(ring->tokens[position] - before) / 18446744073709551616.0;
-}
-
 /* Racks of the owners in a group. */
 static uint32_t count_racks(const struct rf_ring *ring, const struct rf_owners *owners,
                             uint8_t group)
@@ -114,7 +106,7 @@ static bool measure(struct report *report, const struct rf_table *table)
     struct rf_owners      owners;
     report->racks_now = report->racks_then = UINT32_MAX;
     for (uint32_t p = 0; p < ring->n_tokens; p++) {
-        double width = width_of(ring, p);
+        double width = rf_ring_width(ring, p);
         rf_view_owners(table, p, &owners);
         rf_assert(owners.n != 0 && owners.n_before != 0 && owners.n <= RF_REPLICAS_MAX);
         for (uint32_t i = 0; i < owners.n; i++) {

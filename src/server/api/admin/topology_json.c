@@ -13,12 +13,6 @@
 
 /* ---- The map ------------------------------------------------------------------------------ */
 
-static const char *name_of(const struct rf_map *map, uint64_t node)
-{
-    const struct rf_map_member *member = rf_map_find(map, node);
-    return member == NULL ? "?" : member->name;
-}
-
 static const char *state_of(const struct rf_map *map)
 {
     for (uint32_t i = 0; i < map->n; i++) {
@@ -75,7 +69,7 @@ static void put_changes(struct rf_buf *body, const struct rf_map *map)
         rf_json_text(body, "node", member->name);
         rf_json_text(body, "change", change);
         if (member->instead_of != 0) {
-            rf_json_text(body, "replaces", name_of(map, member->instead_of));
+            rf_json_text(body, "replaces", rf_map_name(map, member->instead_of));
         }
         rf_json_close(body, "}");
     }
@@ -99,7 +93,7 @@ static void put_move(struct rf_buf *body, const struct rf_map *map,
     rf_assert(move->node != 0);
     uint64_t left = move->total > move->done ? move->total - move->done : 0;
     rf_json_open(body, NULL, "{");
-    rf_json_text(body, "node", name_of(map, move->node));
+    rf_json_text(body, "node", rf_map_name(map, move->node));
     rf_json_text(body, "state", move->ended ? "done" : "running");
     rf_json_open(body, "progress", "{");
     rf_json_u64(body, "done", move->done);
@@ -164,12 +158,9 @@ void rf_topology_json(struct rf_control_host *host, struct rf_buf *body)
 /* Is it an owner that does not answer, and that nobody replaces yet? */
 static bool is_missing(const struct rf_control_host *host, const struct rf_map_member *member)
 {
-    for (uint32_t i = 0; i < rf_control_n_members(host->control); i++) {
-        if (rf_control_member(host->control, i)->node == member->node) {
-            return member->state == RF_MEMBER_NORMAL && !rf_control_alive(host->control, i);
-        }
-    }
-    return false;
+    uint32_t i = 0;
+    return member->state == RF_MEMBER_NORMAL && rf_control_find(host->control, member->node, &i) &&
+           !rf_control_alive(host->control, i);
 }
 
 void rf_topology_put_status(struct rf_control_host *host, struct rf_buf *body)
@@ -199,7 +190,7 @@ static void put_family(struct rf_buf *body, const struct rf_control_host *host, 
     struct rf_move_status move = {0};
     rf_api_metric_family(body, name, help);
     for (uint32_t i = 0; rf_control_move(host->control, i, &move); i++) {
-        rf_buf_printf(body, "%s{node=\"%s\"} %llu\n", name, name_of(map, move.node),
+        rf_buf_printf(body, "%s{node=\"%s\"} %llu\n", name, rf_map_name(map, move.node),
                       (unsigned long long)(total ? move.total : move.done));
     }
 }

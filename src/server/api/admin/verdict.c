@@ -486,7 +486,6 @@ void rf_verdict_put_json(struct rf_buf *body, const char *name, struct rf_shard_
 void rf_verdict_put_metrics(struct rf_buf *body, struct rf_shard_host *host)
 {
     struct verdict verdict;
-    char           line[RF_NAME_MAX + 80];
     if (!init_verdict(&verdict, host)) {
         body->failed = true;
         return;
