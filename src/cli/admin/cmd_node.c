@@ -203,7 +203,7 @@ static int run_flush(struct rf_cli *cli)
 }
 
 RF_COMMAND(flush, .name = "flush", .asks = RF_ONE_NODE, .run = run_flush,
-           .help = "write the memtables of a node to table files or storage engines",
+           .help = "write the memtables of a node to data files or storage engines",
            .example = "flush");
 
 /* ---- Events ------------------------------------------------------------------------------- */
@@ -319,8 +319,7 @@ static int run_compaction_start(struct rf_cli *cli)
 }
 
 RF_COMMAND(compaction_start, .name = "compaction start", .asks = RF_ONE_NODE,
-           .run = run_compaction_start,
-           .help = "merge all table files of a node, and wait for that",
+           .run = run_compaction_start, .help = "merge all data files of a node, and wait for that",
            .example = "compaction start");
 
 static int run_compaction_ls(struct rf_cli *cli)

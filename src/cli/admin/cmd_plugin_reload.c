@@ -14,7 +14,7 @@ static struct {
 } options;
 
 static const struct rf_cli_option option_table[] = {
-    {"commit", NULL, "move the rows if the new version places them on other nodes",
+    {"commit", NULL, "move the items if the new version places them on other nodes",
      .flag = &options.commit},
     {"this-node", NULL, "only on the node that is asked", .flag = &options.this_node},
     {0},

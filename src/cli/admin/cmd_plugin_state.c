@@ -14,7 +14,7 @@ static struct {
 } options;
 
 static const struct rf_cli_option option_table[] = {
-    {"table", "NAME", "table; default 'default'", .text = &options.table},
+    {"table", "NAME", "only this table; default all", .text = &options.table},
     {0},
 };
 

@@ -17,12 +17,12 @@ static struct {
 } options;
 
 static const struct rf_cli_option option_table[] = {
-    {"table", "NAME", "table; default 'default'", .text = &options.table},
-    {"full", NULL, "compare all rows, also those that were equal before", .flag = &options.full},
-    {"accept-loss", NULL, "give up rows that no replica can give back",
+    {"table", "NAME", "only this table; default all", .text = &options.table},
+    {"full", NULL, "compare all items, also those that were equal before", .flag = &options.full},
+    {"accept-loss", NULL, "give up items that no replica can give back",
      .flag = &options.accept_loss},
     {"discard-engine", NULL,
-     "give up the table's closed storage engine, and copy its rows from other nodes",
+     "give up the table's closed storage engine, and copy its items from other nodes",
      .flag = &options.discard_engine},
     {0},
 };

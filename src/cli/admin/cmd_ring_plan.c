@@ -38,7 +38,7 @@ static const struct rf_cli_option option_table[] = {
      .text = &options.placement},
     {"option", "NAME=VALUE", "option of the plugin, as in a table file; may be repeated",
      .take = take_plugin_option, .repeats = true},
-    {"copies", "N", "copies of each key; default those of the table, or 3",
+    {"copies", "N", "replicas of each item; default those of the table, or 3",
      .count = &options.copies, .max = 16},
     {"racks", "N,N,...", "instead of asking a node: a cluster with so many nodes in each rack",
      .text = &options.racks},

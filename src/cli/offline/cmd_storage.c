@@ -449,5 +449,5 @@ static int run_storage_dump(struct rf_cli *cli)
 RF_COMMAND(storage_dump, .name = "storage dump", .words = {"FILE...", 1, 65536},
            .run = run_storage_dump, .options = option_table,
            .takes = "output items definition plugin",
-           .help = "print a log segment, table file, manifest, snapshot or identity",
+           .help = "print a log segment, data file, manifest, snapshot or identity",
            .example = "storage dump data/identity");

@@ -258,7 +258,7 @@ static struct rf_run run_of(const struct rf_part *part, const struct rf_data_fil
 }
 
 /* Asks the strategy about the newest files of the part. The default one is asked when that fails, or plans nothing
- * although there are RF_FILES_MAX files: each file stays open, and reads look into all of them. False: there is no
+ * although there are RF_FILES_MAX files: reads look into all of them. False: there is no
  * plan. @param ret_by_plugin the plan is that of the table's plugin */
 static bool ask_strategy(const struct rf_part *part, const struct rf_place *place,
                          uint64_t free_bytes, struct rf_compaction_out *ret_plan,

@@ -33,7 +33,8 @@ struct rf_engine_job {
     uint64_t               bytes; /* of rows handled so far */
     _Atomic bool           stop;  /* the next step gives up */
     _Atomic uint64_t       steps; /* that have ended */
-                                  /* The owner watches its progress. */
+
+    /* The owner watches its progress. */
     uint64_t began_ms, stepped_ms, seen_steps;
     bool     overdue;
 };
