@@ -161,7 +161,8 @@ struct rf_option_set rf_options_known(const struct rf_command *command)
 {
     static struct rf_option_set program, all;
     if (all.n == 0) {
-        all = program = rf_options_of(&(struct rf_command){.takes = "output help version"});
+        program = rf_options_of(&(struct rf_command){.takes = "output help"});
+        all = rf_options_of(&(struct rf_command){.takes = "output help version"});
         for (int i = 0; i < rf_n_commands; i++) {
             if (!rf_commands[i]->stands_apart) {
                 merge(&all, rf_commands[i], false);
