@@ -22,6 +22,11 @@ static inline int rf_hex_digit(char c)
     return c >= '0' && c <= '9' ? c - '0' : c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 }
 
+static inline int rf_hex_digit_any_case(uint8_t c)
+{
+    return c >= 'A' && c <= 'F' ? c - 'A' + 10 : rf_hex_digit((char)c);
+}
+
 /* Reads 2 * n digits. False: one of the characters is no digit, as the 0 behind a shorter text; ret_bytes then has any values. */
 static inline bool rf_hex_read(const char *text, size_t n, uint8_t *ret_bytes)
 {

@@ -1,15 +1,7 @@
 #include "http/chunked.h"
 
 #include "base/assert.h"
-
-static int hex_value(uint8_t c)
-{
-    if (c >= '0' && c <= '9') {
-        return c - '0';
-    }
-    c |= 0x20;
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
+#include "base/hex.h"
 
 /* Extensions and trailers hold text only; a bare LF would end the line for some readers and not for others. */
 static bool is_text(uint8_t c)
@@ -20,7 +12,7 @@ static bool is_text(uint8_t c)
 /* A digit of the size, or what ends it. At least one digit, at most 15. */
 static bool take_size(struct rf_chunked *chunked, uint8_t c)
 {
-    int digit = hex_value(c);
+    int digit = rf_hex_digit_any_case(c);
     if (digit >= 0) {
         chunked->left = chunked->left << 4 | (uint64_t)digit;
         return ++chunked->n_line <= 15;

@@ -48,30 +48,19 @@ static const char *field_in(const char *head, size_t size, const char *name)
     return "";
 }
 
-static bool begins_with(const char *value, const char *word)
-{
-    return strncasecmp(value, word, strlen(word)) == 0;
-}
-
 /* @param text ends with its empty line */
 static void take_fields(const char *text, size_t size, struct rf_http_head *head)
 {
     const char *length = field_in(text, size, "content-length:");
     bool        has_length = length[0] >= '0' && length[0] <= '9';
-    const char *after = field_in(text, size, "retry-after:");
     if (head->status == 204 || head->status == 304) {
         head->framing = RF_HTTP_LENGTH;
     } else if (!has_length || field_in(text, size, "transfer-encoding:")[0] != 0) {
-        bool chunked = begins_with(field_in(text, size, "transfer-encoding:"), "chunked");
+        bool chunked = strncasecmp(field_in(text, size, "transfer-encoding:"), "chunked", 7) == 0;
         head->framing = chunked ? RF_HTTP_CHUNKED : RF_HTTP_UNTIL_CLOSE;
     } else {
         head->length = strtoull(length, NULL, 10);
     }
-    head->retry_after_s =
-        after[0] >= '0' && after[0] <= '9' ? (uint32_t)strtoul(after, NULL, 10) : 0;
-    const char *connection = field_in(text, size, "connection:");
-    head->closes = head->framing == RF_HTTP_UNTIL_CLOSE || begins_with(connection, "close") ||
-                   (text[7] == '0' && !begins_with(connection, "keep-alive"));
 }
 
 struct rf_result rf_http_parse_head(struct rf_slice bytes, struct rf_http_head *ret_head)

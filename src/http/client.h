@@ -18,8 +18,6 @@ struct rf_http_head {
     uint16_t             status;
     enum rf_http_framing framing;
     uint64_t             length; /* with RF_HTTP_LENGTH */
-    uint32_t             retry_after_s;
-    bool                 closes; /* the connection ends behind this answer */
 };
 
 /* Parses the head of the answer at the front of the bytes. RF_OK, RF_MORE, or RF_CORRUPT: they are no answer of HTTP/1. Thread: any. */

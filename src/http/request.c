@@ -1,6 +1,7 @@
 #include "http/request.h"
 
 #include "base/assert.h"
+#include "base/hex.h"
 #include "http/eight.h"
 
 #define REQUEST_LINE_MAX                                                                           \
@@ -35,15 +36,6 @@ static uint8_t lower(uint8_t c)
     return c >= 'A' && c <= 'Z' ? (uint8_t)(c + 32) : c;
 }
 
-static int hex_value(uint8_t c)
-{
-    if (c >= '0' && c <= '9') {
-        return c - '0';
-    }
-    c = lower(c);
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
 /* "name", "10.0.0.1" or "[::1]", and perhaps ":port" (RFC 3986, 3.2.2 and 3.2.3). Empty where the target has
  * no authority. */
 static bool is_host(struct rf_slice text)
@@ -51,7 +43,8 @@ static bool is_host(struct rf_slice text)
     size_t at = 0;
     if (text.size != 0 && text.data[0] == '[') {
         for (at = 1; at < text.size && text.data[at] != ']'; at++) {
-            if (hex_value(text.data[at]) < 0 && text.data[at] != ':' && text.data[at] != '.') {
+            if (rf_hex_digit_any_case(text.data[at]) < 0 && text.data[at] != ':' &&
+                text.data[at] != '.') {
                 return false;
             }
         }
@@ -489,11 +482,12 @@ struct rf_result rf_http_decode(struct rf_slice text, bool plus, struct rf_buf *
     for (size_t i = 0; i < text.size; i++) {
         uint8_t c = text.data[i];
         if (c == '%') {
-            if (text.size - i < 3 || hex_value(text.data[i + 1]) < 0 ||
-                hex_value(text.data[i + 2]) < 0) {
+            if (text.size - i < 3 || rf_hex_digit_any_case(text.data[i + 1]) < 0 ||
+                rf_hex_digit_any_case(text.data[i + 2]) < 0) {
                 return rf_result(RF_BAD_QUERY);
             }
-            c = (uint8_t)(hex_value(text.data[i + 1]) << 4 | hex_value(text.data[i + 2]));
+            c = (uint8_t)(rf_hex_digit_any_case(text.data[i + 1]) << 4 |
+                          rf_hex_digit_any_case(text.data[i + 2]));
             i += 2;
         } else if (c == '+' && plus) {
             c = ' ';

@@ -271,7 +271,7 @@ struct rf_sim {
     struct rf_plugin_use  *conflict;   /* with --siblings */
     struct rf_plugin_use  *shown; /* the user's conflict plugin: has an answer for every reader */
     struct rf_sim_view    *views;
-    uint32_t               n_views, cap_views;
+    uint32_t               n_views;
     struct rf_effect       effects[RF_SIM_EFFECTS];
     struct rf_buf          frame;                           /* the one that was encoded last */
     struct rf_event_queue  idle_queues[RF_SIM_IDLE_QUEUES]; /* empty, with their memory; node.c */

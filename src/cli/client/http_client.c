@@ -149,8 +149,7 @@ static bool add_header(struct curl_slist **headers, const char *start, const cha
         return true;
     }
     struct rf_buf line = {0};
-    rf_buf_append_str(&line, start);
-    rf_buf_append(&line, value, strlen(value) + 1);
+    rf_buf_printf(&line, "%s%s", start, value);
     struct curl_slist *longer =
         line.failed ? NULL : curl_slist_append(*headers, (const char *)line.data);
     rf_buf_fini(&line);
