@@ -403,6 +403,7 @@ static void read_all(struct rf_sim *sim)
 struct copies {
     uint32_t      n, silent;             /* replicas, and those that cannot say */
     uint32_t      dead;                  /* that have a row which all may forget */
+    uint64_t      dead_ms;               /* the oldest version of these rows */
     struct rf_row rows[RF_REPLICAS_MAX]; /* durable; version 0: absent */
 };
 
@@ -443,7 +444,11 @@ static struct copies copies_of(struct rf_sim *sim, const struct rf_view *view, u
         }
         bool exists = rf_row_exists(&row);
         copies.rows[copies.n] = without_dead(sim, row);
-        copies.dead += exists && !rf_row_exists(&copies.rows[copies.n]);
+        if (exists && !rf_row_exists(&copies.rows[copies.n])) {
+            uint64_t version_ms = rf_hlc_ms(row.version.hlc);
+            copies.dead_ms =
+                copies.dead++ == 0 || version_ms < copies.dead_ms ? version_ms : copies.dead_ms;
+        }
         copies.n++;
     }
     return copies;
@@ -742,6 +747,8 @@ static void check_purged(struct rf_sim *sim)
     if (!rf_sim_purges(sim)) {
         return;
     }
+    /* A clock that was ahead may have made later versions, whose grace period has not begun. */
+    uint64_t began_ms = RF_SIM_EPOCH_MS + sim->now_us / 1000;
     /* The first merges of real databases flush what the second ones leave out, and may find damages: then owners are compared again. */
     for (uint32_t round = 0; round < (sim->options.engine ? 2 : 1); round++) {
         rf_sim_until(sim, sim->now_us + PURGE_US);
@@ -749,7 +756,7 @@ static void check_purged(struct rf_sim *sim)
     }
     for (uint32_t k = 0; k < sim->n_keys && !sim->result.violated; k++) {
         struct copies copies = copies_of(sim, view, k);
-        if (copies.dead != 0) {
+        if (copies.dead != 0 && copies.dead_ms <= began_ms) {
             print_comparisons(sim);
             rf_sim_violation(sim, "key %u: %u replicas keep a dead row for ever (S61)", k,
                              copies.dead);
