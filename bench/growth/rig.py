@@ -1,5 +1,6 @@
 """What the measurements of `./dev bench growth` share: development clusters, and the figures that they report."""
 import http.client
+import json
 import os
 import pathlib
 import re
@@ -65,6 +66,21 @@ class Cluster:
             config.write_text(edit(config.read_text()))
             self.cli("dev", "stop", config.parent.name)
             self.cli("dev", "start", config.parent.name)
+
+    def slow_syncs(self, ms: int) -> None:
+        """Makes each sync of all nodes take so much longer. The first call restarts them."""
+        if "RINGFORT_SLOW" not in self.env:
+            source = pathlib.Path(__file__).parents[2] / "tests/fault/slow_disk.c"
+            subprocess.run(["cc", "-shared", "-fPIC", "-o", self.folder / "slow.so", source, "-ldl"], check=True)
+            self.env.update(LD_PRELOAD=str(self.folder / "slow.so"), RINGFORT_SLOW=str(self.folder / "slow"))
+            self.configure(lambda text: text)
+        (self.folder / "slow").write_text(str(ms))
+
+    def bench(self, *options: str) -> dict[str, float]:
+        """Runs `ringfort bench` against all nodes, and returns its figures."""
+        pids = self.pids()
+        urls = ",".join(self.url(node) for node in range(len(pids)))
+        return dict(json.loads(self.cli("bench", "--url", urls, "--pids", ",".join(map(str, pids)), "-o", "json", *options)))
 
     def pids(self) -> list[int]:
         return [int(path.read_text()) for path in sorted(self.folder.glob("n*/pid"), key=lambda path: int(path.parent.name[1:]))]

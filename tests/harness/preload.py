@@ -1,6 +1,7 @@
 """Replacing functions of the C library in a node, to make its system fail or be slow."""
 import contextlib
 import os
+import pathlib
 import subprocess
 
 import pytest
@@ -18,9 +19,22 @@ def preloaded(folder, source, **variables):
         yield
 
 
+def slow_disks(folder):
+    """For `with`: the nodes that start meanwhile obey the file folder/slow. While it exists, each of their syncs takes so many milliseconds
+    longer as it says."""
+    return preloaded(folder, (ROOT / "tests/fault/slow_disk.c").read_text(), RINGFORT_SLOW=folder / "slow")
+
+
 def restart_with_slow_disk(node, folder):
-    """Returns a file. While it exists, each sync of the node takes so many milliseconds longer as it says."""
+    """Returns the file of `slow_disks`."""
     node.stop()
-    with preloaded(folder, (ROOT / "tests/fault/slow_disk.c").read_text(), RINGFORT_SLOW=folder / "slow"):
+    with slow_disks(folder):
         node.start()
     return folder / "slow"
+
+
+def log_syncs(node, folder):
+    """The name of the segment for each sync of a log that the node has begun since the file of `slow_disks` was written, also with "0".
+    A coordinator syncs its clock's ceiling four times in `clock.max_ahead`, so a test that counts sets that to 60s."""
+    paths = map(pathlib.Path, (folder / "slow").read_text().splitlines()[1:])
+    return [path.name for path in paths if path.suffix == ".wal" and path.is_relative_to(node.dir.resolve())]
