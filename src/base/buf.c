@@ -35,10 +35,10 @@ uint8_t *rf_buf_reserve(struct rf_buf *buf, size_t n)
     return data + buf->size;
 }
 
-void rf_buf_append_u64(struct rf_buf *buf, uint64_t value)
+const char *rf_decimal(char digits[RF_DECIMAL_SIZE], uint64_t value)
 {
-    char digits[20];
-    int  at = 20;
+    int at = RF_DECIMAL_SIZE - 1;
+    digits[at] = 0;
     for (; value >= 10000; value /= 10000) { /* each division waits for the one before */
         uint32_t four = (uint32_t)(value % 10000);
         digits[--at] = (char)('0' + four % 10);
@@ -50,7 +50,14 @@ void rf_buf_append_u64(struct rf_buf *buf, uint64_t value)
         digits[--at] = (char)('0' + value % 10);
         value /= 10;
     } while (value != 0);
-    rf_buf_append(buf, digits + at, (size_t)(20 - at));
+    return digits + at;
+}
+
+void rf_buf_append_u64(struct rf_buf *buf, uint64_t value)
+{
+    char        digits[RF_DECIMAL_SIZE];
+    const char *first = rf_decimal(digits, value);
+    rf_buf_append(buf, first, (size_t)(digits + RF_DECIMAL_SIZE - 1 - first));
 }
 
 void rf_buf_consume(struct rf_buf *buf, size_t n)

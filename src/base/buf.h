@@ -19,6 +19,9 @@ void rf_buf_clear(struct rf_buf *buf);
 /* Room for n more bytes; returns where they go (size is unchanged), or NULL without memory. */
 uint8_t *rf_buf_reserve(struct rf_buf *buf, size_t n);
 void     rf_buf_append_u64(struct rf_buf *buf, uint64_t value); /* decimal */
+#define RF_DECIMAL_SIZE 21
+/* Writes the number as a string at the end of `digits`, and returns where it begins. */
+const char *rf_decimal(char digits[RF_DECIMAL_SIZE], uint64_t value);
 /* Leaves a 0 behind the text, which `size` does not count. Not for the core. */
 void rf_buf_printf(struct rf_buf *buf, const char *format, ...)
     __attribute__((format(printf, 2, 3)));

@@ -67,6 +67,7 @@ struct rf_client_op {
     bool                explain; /* the reply is to contain an explanation */
     bool                watched; /* GET, LIST: RF_FX_CHANGED is to follow when a key is written */
     bool                keyed;   /* a write with an idempotency key (D17), or a conditional one */
+    bool                stamped; /* with `keyed`: row.version is fixed, and `idem` is not set */
     uint8_t             quorum;  /* overrides R or W of the table; 0: the table's */
     uint64_t            client;  /* the host's handle; comes back in the reply */
     uint64_t            table;   /* id, looked up in the shard's current view */

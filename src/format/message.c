@@ -76,6 +76,7 @@ static void put_request(uint8_t **to, const struct rf_message *message)
     if (message->kind == RF_MSG_READ) {
         put(to, message->digest, 1);
         put(to, message->watched, 1);
+        put_option(to, message->mode == RF_READ_EVENTUAL);
     } else if (message->kind == RF_MSG_HINT) {
         put(to, message->hint_target, 8);
     } else if (message->kind == RF_MSG_LIST) {
@@ -395,6 +396,7 @@ static void get_request(struct rf_reader *reader, struct rf_message *message)
     if (message->kind == RF_MSG_READ) {
         message->digest = get_flag(reader);
         message->watched = get_flag(reader);
+        message->mode = reader->rest.size != 0 && get_flag(reader) ? RF_READ_EVENTUAL : 0;
     } else if (message->kind == RF_MSG_HINT) {
         message->hint_target = rf_get_u64(reader);
     } else if (message->kind == RF_MSG_LIST) {

@@ -57,6 +57,8 @@ enum rf_message_kind {
 /* Mode of a WRITE that delivers a hint: RF_APPLY_REPAIR, but a row that is too old (A4 of core/control/repair/README.md) is dropped,
  * and the answer is STORED: comparisons bring what is missing. */
 #define RF_WRITE_HINTED 7u
+/* Mode of a READ: see `eventual` of struct rf_read_op. */
+#define RF_READ_EVENTUAL 1u
 
 /* The protocol gives numbers from 32 on to the control machine, so a release also routes the kinds that it does not know. */
 static inline bool rf_message_is_control(enum rf_message_kind kind)
@@ -95,9 +97,9 @@ struct rf_message {
     uint32_t sent_ms;   /* the sender's monotonic clock, modulo 2^32 */
     uint32_t waited_ms; /* not sent: since then, by the receiver's host (core/lag.h) */
     uint64_t table;
-    uint64_t layout;      /* struct rf_table: how the requester places the table */
-    bool     traced;      /* WRITE, UPDATE, READ: the answer is to contain what the store touched */
-    uint8_t  mode;        /* WRITE: enum rf_apply_mode, or RF_WRITE_… */
+    uint64_t layout; /* struct rf_table: how the requester places the table */
+    bool     traced; /* WRITE, UPDATE, READ: the answer is to contain what the store touched */
+    uint8_t  mode;   /* WRITE: enum rf_apply_mode, or RF_WRITE_…; READ: 0 or RF_READ_EVENTUAL */
     uint64_t hint_target; /* HINT: the node that misses the row */
     bool
         digest; /* READ: a digest is enough; READ_ACK: the row is without its value. LIST, LIST_ACK: the same for summaries */

@@ -24,20 +24,44 @@ static inline uint64_t rf_hlc_ms(uint64_t hlc)
 {
     return hlc >> RF_HLC_COUNTER_BITS;
 }
-/* Is a stamp further ahead of a clock than any stamp of a member whose own clock is right? @param max_ahead_ms clock.max_ahead */
+/* No stamp of a member whose own clock is right is further ahead of another such clock. @param max_ahead_ms clock.max_ahead */
+static inline uint64_t rf_hlc_lead_max_ms(uint64_t max_ahead_ms)
+{
+    return 4 * max_ahead_ms + 1000;
+}
 static inline bool rf_hlc_is_ahead(uint64_t hlc, uint64_t wall_ms, uint64_t max_ahead_ms)
 {
-    return rf_hlc_ms(hlc) > wall_ms + 4 * max_ahead_ms + 1000;
+    return rf_hlc_ms(hlc) > wall_ms + rf_hlc_lead_max_ms(max_ahead_ms);
 }
 /* No clock gets here (year 6429): such a value is an error of whoever sent it. */
 #define RF_HLC_END ((uint64_t)1 << 63)
 
 /* No writer ever issues one version twice. Writer = node id with the shard in its low 8 bits;
- * 0 for client-stamped writes. hlc 0 means "no version". */
+ * 0 for writes with a client's `timestamp`. hlc 0 means "no version". */
 struct rf_version {
     uint64_t hlc;
     uint64_t writer;
 };
+
+/* A stamped write has its time from the client, in microseconds, which are spread over the counter. Its writer is a hash of the
+ * request, with a low byte that no shard has. */
+#define RF_WRITER_STAMPED 0xfeu
+#define RF_HLC_PER_US 64u
+static inline struct rf_version rf_version_of_stamp(uint64_t time_us, uint64_t hash)
+{
+    return (struct rf_version){
+        rf_hlc_make(time_us / 1000, (uint16_t)(time_us % 1000 * RF_HLC_PER_US)),
+        (hash & ~(uint64_t)0xff) | RF_WRITER_STAMPED};
+}
+static inline bool rf_version_is_stamped(struct rf_version version)
+{
+    return (version.writer & 0xff) == RF_WRITER_STAMPED;
+}
+/* A time whose stamps are above the value. */
+static inline uint64_t rf_hlc_us_above(uint64_t hlc)
+{
+    return rf_hlc_ms(hlc) * 1000 + (uint16_t)hlc / RF_HLC_PER_US + 1;
+}
 
 enum rf_row_flags {
     RF_ROW_TOMBSTONE = 1, /* a delete; no value */

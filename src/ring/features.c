@@ -15,6 +15,7 @@ static const struct {
     {RF_FEATURE_RELOAD, "reloads of plugins"},
     {RF_FEATURE_KEY_GROUPS, "`key_groups`"},
     {RF_FEATURE_CHECKS, "checks of definitions and cursors"},
+    {RF_FEATURE_STAMPS, "stamped writes"},
 };
 
 #define N_FEATURES (sizeof(features) / sizeof(features[0]))

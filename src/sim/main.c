@@ -306,6 +306,8 @@ static void add_up(struct rf_sim_result *sum, const struct rf_sim_result *one)
     sum->late_requests += one->late_requests;
     sum->restamps += one->restamps;
     sum->keyed += one->keyed;
+    sum->stamped += one->stamped;
+    sum->passed += one->passed;
     sum->keyed_retries += one->keyed_retries;
     sum->replays += one->replays;
     sum->conflicts += one->conflicts;
@@ -362,21 +364,22 @@ static void print_sum(const struct arguments *arguments, const struct rf_sim_res
            " renewed=%" PRIu64 " late=%" PRIu64 " flushes=%" PRIu64 " cold_reads=%" PRIu64
            " damages=%" PRIu64 " rebuilt_losses=%" PRIu64 " batches=%" PRIu64 " rollbacks=%" PRIu64
            " hedges=%" PRIu64 " fetches=%" PRIu64 " restamps=%" PRIu64 " keyed=%" PRIu64
-           " keyed_retries=%" PRIu64 " replays=%" PRIu64 " conflicts=%" PRIu64 " unsure=%" PRIu64
-           " too_hard=%" PRIu64 " read_repairs=%" PRIu64 " hints_stored=%" PRIu64
-           " hints_replayed=%" PRIu64 " hints_expired=%" PRIu64 " compared=%" PRIu64
-           " repaired=%" PRIu64 " purged=%" PRIu64 " given_up=%" PRIu64 " backups=%" PRIu64
-           " restores=%" PRIu64 " explained=%" PRIu64 " events=%" PRIu64 " messages=%" PRIu64
-           " digest=%016" PRIx64 " simulated=%.0fs time=%.1fs real_time_factor=%.1f\n",
+           " keyed_retries=%" PRIu64 " replays=%" PRIu64 " conflicts=%" PRIu64 " stamped=%" PRIu64
+           " passed=%" PRIu64 " unsure=%" PRIu64 " too_hard=%" PRIu64 " read_repairs=%" PRIu64
+           " hints_stored=%" PRIu64 " hints_replayed=%" PRIu64 " hints_expired=%" PRIu64
+           " compared=%" PRIu64 " repaired=%" PRIu64 " purged=%" PRIu64 " given_up=%" PRIu64
+           " backups=%" PRIu64 " restores=%" PRIu64 " explained=%" PRIu64 " events=%" PRIu64
+           " messages=%" PRIu64 " digest=%016" PRIx64
+           " simulated=%.0fs time=%.1fs real_time_factor=%.1f\n",
            seeds, arguments->seed, sum->requests, sum->acked, sum->failed, sum->unknown,
            sum->reads_checked, sum->crashes, sum->partitions, sum->layouts, sum->commands,
            sum->disks_lost, sum->renewed, sum->late_requests, sum->flushes, sum->cold_reads,
            sum->damages, sum->rebuilt_losses, sum->batches, sum->rollbacks, sum->hedges,
            sum->fetches, sum->restamps, sum->keyed, sum->keyed_retries, sum->replays,
-           sum->conflicts, sum->unsure, sum->too_hard, sum->read_repairs, sum->hints_stored,
-           sum->hints_replayed, sum->hints_expired, sum->compared, sum->repaired, sum->purged,
-           sum->given_up, sum->backups, sum->restores, sum->explained, sum->events, sum->messages,
-           sum->digest, (double)sum->simulated_us / 1e6, seconds,
+           sum->conflicts, sum->stamped, sum->passed, sum->unsure, sum->too_hard, sum->read_repairs,
+           sum->hints_stored, sum->hints_replayed, sum->hints_expired, sum->compared, sum->repaired,
+           sum->purged, sum->given_up, sum->backups, sum->restores, sum->explained, sum->events,
+           sum->messages, sum->digest, (double)sum->simulated_us / 1e6, seconds,
            (double)sum->simulated_us / 1e6 / seconds);
     FILE *file = arguments->json == NULL ? NULL : fopen(arguments->json, "w");
     if (file != NULL) {

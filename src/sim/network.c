@@ -25,7 +25,7 @@ static uint64_t draw_delay(struct rf_sim *sim, const struct rf_sim_node *from,
     return BASE_DELAY_US + rf_sim_random(sim, sim->delay_us + 1) + from->slow_us + to->slow_us;
 }
 
-/* Messages are doubled, though TLS over TCP does not do that: machines must not depend on it. Except for writes that may
+/* Messages are doubled, though TLS over TCP does not do that: machines must not depend on it. Except for plain writes that may
  * be refused: a replica that stored one, and then a newer row, would refuse the copy, and the coordinator would take that
  * for the answer to the first. */
 static bool is_doubled(const struct rf_message *message)
@@ -33,7 +33,8 @@ static bool is_doubled(const struct rf_message *message)
     if (message->kind == RF_MSG_UPDATE) {
         return false; /* the owner would perform the write twice */
     }
-    return message->kind != RF_MSG_WRITE || message->mode != RF_APPLY_REFUSE_IF_NEWER;
+    return message->kind != RF_MSG_WRITE || message->mode != RF_APPLY_REFUSE_IF_NEWER ||
+           rf_version_is_stamped(message->row.version);
 }
 
 static void post(struct rf_sim *sim, struct rf_sim_node *from, struct rf_sim_node *to,

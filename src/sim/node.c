@@ -99,7 +99,8 @@ void rf_sim_take_mail(struct rf_sim *sim, struct rf_sim_node *node, uint32_t mac
 {
     for (uint32_t t = 0; event->kind == RF_EV_VIEW && t < event->as.view->n_tables; t++) {
         const struct rf_table *table = &event->as.view->tables[t];
-        rf_sim_store_set_layout(node->store, machine, table->id, table->layout);
+        rf_sim_store_set_layout(node->store, machine, table->id, table->layout,
+                                table->next != NULL);
     }
     rf_sim_push(sim, node, machine, event);
 }
@@ -761,7 +762,7 @@ static void stop_machines(struct rf_sim *sim, struct rf_sim_node *node)
         if (node->shards[s] != NULL) {
             struct rf_shard_stats stats = rf_shard_stats(node->shards[s]);
             sim->result.restamps += stats.restamps;
-            sim->result.unsure += stats.restamps_unsure;
+            sim->result.unsure += stats.restamps_unsure + stats.stamped_unsure;
             sim->result.read_repairs += stats.read_repairs;
             sim->result.hedges += stats.hedges;
             sim->result.late_requests += stats.late_requests;

@@ -54,6 +54,7 @@ void rf_sim_note_map(struct rf_sim *sim, struct rf_sim_node *node)
                          (unsigned long long)node->epoch, (unsigned long long)map->epoch);
         return;
     }
+    sim->map_taken_us = map->epoch > node->epoch ? sim->now_us : sim->map_taken_us;
     node->epoch = map->epoch;
     check_equal(sim, node, map);
     if (map->epoch > sim->map.epoch) {

@@ -53,6 +53,7 @@ struct rf_sim_result {
         conflicts; /* writes with an idempotency key; completed under the version of
                                            a former request; refused for another content */
     uint64_t keyed_retries;
+    uint64_t stamped, passed; /* stamped writes; those whose client heard that it may fall back */
     uint64_t crashes, partitions;
     uint64_t layouts, commands,
         disks_lost;         /* changes of owners; commands that were carried out; owners' disks */

@@ -203,6 +203,11 @@ struct rf_sim_op {
     bool                 misuse;       /* … but another content */
     bool                 repeated;     /* it is the source of another one */
     struct rf_version    only;         /* of a source with a key: its version, when that is known */
+    /* Stamped writes; stamped.c. */
+    struct rf_version stamp; /* 0: this try has none */
+    bool              passed,
+        stamp_shown; /* first try: its client has heard RF_STAMP_PASSED; a strong read has shown it */
+    bool falls_back; /* the next try has the key alone */
     /* Conditional writes; conditional.c. `only` is the version of one that is in effect. */
     bool              conditional;
     bool              lasts; /* `expects` is that of an item that does not expire */
@@ -309,6 +314,7 @@ struct rf_sim {
     struct rf_map map;               /* the newest that any node has used */
     struct rf_buf maps;              /* digest of the map of each epoch */
     struct rf_buf answers;           /* to commands */
+    uint64_t      map_taken_us;      /* when a node last began to use a newer map */
     uint64_t      known_epoch;       /* of the newest map, when all nodes used it; else 0 */
     /* Gossip at scale. */
     uint64_t deaths; /* RF_FX_ALIVE false about nodes that are up */
@@ -479,6 +485,17 @@ void rf_sim_check_saved_counter(struct rf_sim *sim, const struct rf_sim_op *read
 /* --- schedules.c */
 /* Plays options.schedule in a cluster that has formed, in place of random clients and faults. */
 void rf_sim_play(struct rf_sim *sim);
+
+/* --- stamped.c */
+/* Makes a new write a stamped one. */
+void rf_sim_choose_stamp(struct rf_sim *sim, struct rf_sim_op *op);
+/* A strong read has shown this version, of any kind of write. */
+void rf_sim_stamp_shown(struct rf_sim *sim, struct rf_version version);
+/* Checks the answer to a try with a stamp. True: it is a success. */
+bool rf_sim_check_stamped(struct rf_sim *sim, struct rf_sim_op *op, const struct rf_reply *reply);
+/* May the request fail in this way without any fault, because of its stamp? */
+bool rf_sim_may_refuse_stamp(const struct rf_sim *sim, const struct rf_sim_op *op,
+                             const struct rf_reply *reply);
 
 /* --- conditional.c */
 /* A strong read was answered: the client's next request replaces what it has found. */

@@ -298,12 +298,12 @@ void rf_sim_store_set_outage(struct rf_sim_store *store, uint32_t shard, bool la
 }
 
 void rf_sim_store_set_layout(struct rf_sim_store *store, uint32_t shard, uint64_t table,
-                             uint64_t layout)
+                             uint64_t layout, bool moves)
 {
     if (store->config.engine) {
-        rf_store_set_layout(rf_db_store(store->db, shard), table, layout);
+        rf_store_set_layout(rf_db_store(store->db, shard), table, layout, moves);
     } else {
-        rf_model_set_layout(store->models[shard], layout);
+        rf_model_set_layout(store->models[shard], layout, moves);
     }
 }
 

@@ -81,7 +81,7 @@ void rf_sim_store_set_outage(struct rf_sim_store *store, uint32_t shard, bool la
                              uint64_t wall_ms);
 /* As rf_store_set_layout. */
 void rf_sim_store_set_layout(struct rf_sim_store *store, uint32_t shard, uint64_t table,
-                             uint64_t layout);
+                             uint64_t layout, bool moves);
 /* As rf_db_set_token_seed. */
 void rf_sim_store_set_token_seed(struct rf_sim_store *store, uint64_t seed);
 

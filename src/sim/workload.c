@@ -134,7 +134,8 @@ static void check_one_version(struct rf_sim *sim, const struct rf_row *row, uint
         rf_sim_check_next(sim, &sim->ops[number - 1], row->version, false);
         return;
     }
-    if (number == 0 || !sim->ops[number - 1].keyed) {
+    if (number == 0 || !sim->ops[number - 1].keyed ||
+        rf_ballot_compare(row->version, sim->ops[number - 1].stamp) == 0) {
         return;
     }
     struct rf_sim_op *op = &sim->ops[number - 1];
@@ -380,19 +381,21 @@ static void submit_op(struct rf_sim *sim, uint64_t number)
         .ttl_s = op->ttl_s,
         .timestamp_ms = op->timestamp_ms,
         .keyed = op->keyed || op->conditional,
+        .stamped = op->stamp.hlc != 0,
         .conditional = op->conditional,
         .expects = op->expects,
         .lasts = op->lasts,
-        .row = {.key = rf_slice(blob->data, name.size),
+        .row = {.version = op->stamp,
+                .key = rf_slice(blob->data, name.size),
                 .value = rf_slice(blob->data + name.size, size),
                 .blob = blob},
         .context = rf_slice(blob->data + name.size + size, op->saw.size),
     };
-    if (op->keyed) {
+    if (op->keyed && op->stamp.hlc == 0) {
         fill_idem(sim, op, &event.as.client.idem);
+        sim->result.keyed++;
     }
     sim->result.requests++;
-    sim->result.keyed += op->keyed;
     rf_sim_push(sim, &sim->nodes[op->node], (uint32_t)rf_sim_random(sim, sim->options.n_shards),
                 &event);
 }
@@ -416,6 +419,9 @@ uint64_t rf_sim_start_op(struct rf_sim *sim, uint32_t client, uint32_t node,
     bool stamps = write && !sim->options.siblings;
     op->timestamp_ms = stamps && rf_sim_chance(sim, 100000) ? client_stamp(sim) : 0;
     op->keyed = write && !rf_sim_is_forgetful(sim) && rf_sim_chance(sim, 200000);
+    if (stamps && !op->keyed && rf_sim_chance(sim, 400000)) {
+        rf_sim_choose_stamp(sim, op);
+    }
     if (sim->options.conditional && kind != RF_CLIENT_GET) {
         rf_sim_use_expected(sim, op);
     }
@@ -448,7 +454,12 @@ static uint64_t try_again(struct rf_sim *sim, uint32_t client, uint32_t node, ui
     op->maybe = false;
     struct rf_sim_op *source = &sim->ops[op->source - 1];
     source->repeated = true;
-    op->misuse = op->keyed && source->only.hlc != 0 && rf_sim_chance(sim, 100000);
+    if (op->falls_back) {
+        op->stamp = (struct rf_version){0, 0};
+        op->falls_back = sim->ops[former - 1].falls_back = false;
+    }
+    op->misuse =
+        op->keyed && op->stamp.hlc == 0 && source->only.hlc != 0 && rf_sim_chance(sim, 100000);
     if (sim->options.siblings) {
         rf_sim_use_context(sim, op);
     }
@@ -476,6 +487,16 @@ static bool is_open(const struct rf_sim *sim, uint32_t node)
 {
     return !rf_sim_is_calm(sim) ||
            (sim->nodes[node].open_at_us <= sim->now_us && !rf_sim_has_left(sim, &sim->nodes[node]));
+}
+
+/* A proxy doubles the request: a client that is idle sends a copy through any node at once. */
+static void double_try(struct rf_sim *sim, uint64_t number)
+{
+    uint32_t client = (uint32_t)rf_sim_random(sim, sim->n_clients);
+    if (sim->clients[client].op == 0 && sim->clients[client].again == 0) {
+        sim->clients[client].again = number;
+        client_later(sim, client, rf_sim_random(sim, 2000));
+    }
 }
 
 void rf_sim_client_run(struct rf_sim *sim, uint32_t client)
@@ -518,13 +539,19 @@ void rf_sim_client_run(struct rf_sim *sim, uint32_t client)
     }
     bool strong = dice < 85 && sim->options.scenario != RF_SIM_HINTS &&
                   sim->options.scenario != RF_SIM_REPAIR;
-    sim->clients[client].op =
-        rf_sim_start_op(sim, client, node, kind, choose_key(sim, kind), strong);
+    uint64_t number = rf_sim_start_op(sim, client, node, kind, choose_key(sim, kind), strong);
+    sim->clients[client].op = number;
+    if (sim->ops[number - 1].stamp.hlc != 0 && rf_sim_chance(sim, 150000)) {
+        double_try(sim, number);
+    }
 }
 
 static void client_done(struct rf_sim *sim, const struct rf_sim_op *op)
 {
     bool again = op->state == RF_SIM_OP_UNKNOWN && (op->timestamp_ms != 0 || op->keyed);
+    if (op->stamp.hlc != 0) { /* its outcome may stay unknown for good */
+        again = op->falls_back || (again && rf_sim_chance(sim, 700000));
+    }
     sim->clients[op->client].op = 0;
     sim->clients[op->client].again = again ? (uint64_t)(op - sim->ops) + 1 : 0;
 }
@@ -581,6 +608,12 @@ static void check_keyed(struct rf_sim *sim, struct rf_sim_op *op, const struct r
 
 static void check_written(struct rf_sim *sim, struct rf_sim_op *op, const struct rf_reply *reply)
 {
+    if (op->stamp.hlc != 0) {
+        if (rf_sim_check_stamped(sim, op, reply)) {
+            raise_floor(sim, op->key, &reply->row);
+        }
+        return;
+    }
     rf_sim_note_written(sim, op, reply);
     bool conflict = reply->rc == RF_IDEMPOTENCY_CONFLICT;
     sim->result.conflicts += conflict;
@@ -679,6 +712,7 @@ static void check_read(struct rf_sim *sim, struct rf_sim_op *op, const struct rf
                          (unsigned long long)op->floor.version.hlc);
     }
     raise_floor(sim, op->key, &stamp);
+    rf_sim_stamp_shown(sim, stamp.version);
     if (sim->options.conditional && op->client < sim->n_clients) {
         rf_sim_note_expected(sim, op, reply);
     }
@@ -698,7 +732,8 @@ static void check_explain(struct rf_sim *sim, const struct rf_sim_op *op,
     for (uint32_t r = 0; explain != NULL && r < explain->n; r++) {
         const struct rf_explain_replica *replica = &explain->replicas[r];
         bool                             answered = replica->outcome == RF_EXPLAIN_ANSWERED;
-        n += answered && (read || replica->status == RF_STORE_STORED);
+        n += answered && (read || replica->status == RF_STORE_STORED ||
+                          replica->status == RF_STORE_HELD || replica->status == RF_STORE_UNREAD);
         has_row = has_row || (answered && replica->version.hlc == reply->row.version.hlc);
         bool asked = replica->role != RF_EXPLAIN_UNASKED;
         bool unasked = replica->outcome >= RF_EXPLAIN_DEAD;
@@ -725,7 +760,8 @@ static bool may_fail(const struct rf_sim *sim, const struct rf_sim_node *node,
     /* Rivals may overtake a conditional write in all its tries (docs/conditional.md), but hardly ever. */
     bool met = op->conditional && reply->rc == RF_REPLICA_TIMEOUT && reply->outcome_unknown &&
                sim->result.unknown <= 1 + sim->result.acked / 1000;
-    return !rf_sim_is_calm(sim) || left || met || op->misuse || rf_sim_has_most_siblings(reply) ||
+    return !rf_sim_is_calm(sim) || left || met || op->misuse ||
+           rf_sim_may_refuse_stamp(sim, op, reply) || rf_sim_has_most_siblings(reply) ||
            reply->rc == RF_PRECONDITION_FAILED || rf_sim_has_left(sim, node);
 }
 
@@ -781,7 +817,8 @@ void rf_sim_reply(struct rf_sim *sim, struct rf_sim_node *node, const struct rf_
     sim->trace = rf_hash64(rf_slice(facts, sizeof(facts)), sim->trace);
     client_done(sim, op);
     /* One who tries again waits, or a cluster without a quorum would see nothing else. */
-    uint64_t rest_us = sim->clients[op->client].again != 0 && op->keyed ? 300000 : 40000;
+    uint64_t rest_us =
+        sim->clients[op->client].again != 0 && op->keyed && !op->falls_back ? 300000 : 40000;
     client_later(sim, op->client, rf_sim_random(sim, rest_us));
 }
 

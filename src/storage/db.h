@@ -97,8 +97,10 @@ RF_CHECKED struct rf_result rf_store_tune(struct rf_store              *store,
  * next; it keeps them meanwhile. Changes nothing. Thread: owner. Blocks: no. */
 void rf_store_prefetch(struct rf_store *store, const struct rf_store_op *const *ops, uint32_t n);
 /* The owners of the table have changed: from now on operations with another layout are refused, also those that wait for the
- * disk. Thread: owner. Blocks: no. */
-void rf_store_set_layout(struct rf_store *store, uint64_t table, uint64_t layout);
+ * disk. Thread: owner. Blocks: no. @param moves under this layout, owners or quorums are changing */
+void rf_store_set_layout(struct rf_store *store, uint64_t table, uint64_t layout, bool moves);
+/* The store may be unsure about stamped writes up to this version. Thread: owner. Blocks: no. */
+uint64_t rf_store_stamp_horizon(const struct rf_store *store);
 /* All tables begin anew as after a restore (RF_LOSS_RESTORED), also those that come until that is over. Thread: owner. */
 void rf_store_gather_again(struct rf_store *store);
 /* The table's settings; NULL: the store does not know the table. Thread: owner. */
@@ -272,7 +274,9 @@ struct rf_store_stats {
     uint64_t block_cache_bytes, block_cache_blocks; /* gauges */
     uint64_t cold_reads, cold_waits; /* read from the disk; waited for such a read of their key */
     uint64_t cannot_say, damaged_blocks;
-    uint64_t healed;         /* rows that repairs have brought into token ranges with a loss */
+    uint64_t healed; /* rows that repairs have brought into token ranges with a loss */
+    uint64_t
+             memo_reach_ms; /* age of rf_store_stamp_horizon, divided so that the sum of all stores is their mean */
     uint64_t rebuilt_losses; /* that other nodes' rows have ended */
     uint64_t unread_blocks;  /* times that the disk did not give a block to a look-up */
     uint64_t damages;        /* gauge: token intervals in which rows are lost */

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/rng.h"
 #include "store_api/repair_memo.h"
+#include "store_api/stamp_memo.h"
 #include "storage/db.h"
 #include "storage/job/jobs.h"
 #include "storage/wal/follower.h"
@@ -58,6 +59,12 @@ struct rf_marks_log {
     uint64_t version;  /* of the row that was written last */
 };
 
+/* stamps.c */
+struct rf_stamps {
+    struct rf_stamp_memo memo;
+    uint64_t n_losses, losses_ms; /* so many losses were known at this time; 0: no time is known */
+};
+
 struct rf_store {
     uint32_t              magic;
     struct rf_place       place;
@@ -67,6 +74,7 @@ struct rf_store {
     struct rf_jobs        jobs;
     struct rf_cold_queue  cold;
     struct rf_repair_memo repairs;
+    struct rf_stamps      stamps;
 
     struct rf_promises  promises;
     struct rf_promised *promised; /* of the node, by partition */
@@ -245,5 +253,17 @@ RF_CHECKED struct rf_result rf_cold_start(struct rf_store *store, const struct r
 RF_CHECKED struct rf_result rf_cold_start_scan(struct rf_store *store, const struct rf_store_op *op,
                                                struct rf_part_scan *scan);
 void                        rf_cold_fini(struct rf_store *store);
+
+/* ---- stamps.c */
+void rf_stamps_init(struct rf_store *store);
+/* The store's time has been set. */
+void rf_stamps_set_time(struct rf_store *store);
+/* As rf_stamp_memo_forget. */
+void rf_stamps_forget(struct rf_store *store, struct rf_part *part, uint64_t hlc);
+/* As rf_stamp_memo_vote and rf_stamp_memo_note. @param search has looked for the key's newest row */
+enum rf_store_status rf_stamps_vote(struct rf_store *store, struct rf_part *part,
+                                    const struct rf_row *row, const struct rf_search *search);
+void rf_stamps_note(struct rf_store *store, struct rf_part *part, const struct rf_row *row,
+                    const struct rf_search *search);
 
 #endif

@@ -122,6 +122,7 @@ static void add_log(struct rf_store_stats *stats, const struct rf_store *store)
 
 struct rf_store_stats rf_store_stats(const struct rf_store *store)
 {
+    uint64_t now_ms = store->place.wall_ms, horizon_ms = rf_hlc_ms(rf_store_stamp_horizon(store));
     struct rf_store_stats stats = {
         .applies = store->applies,
         .reads = store->reads,
@@ -132,6 +133,8 @@ struct rf_store_stats rf_store_stats(const struct rf_store *store)
         .cold_waits = store->cold.waits,
         .cannot_say = store->cannot_say,
         .healed = store->healed,
+        .memo_reach_ms =
+            now_ms < horizon_ms ? 0 : (now_ms - horizon_ms) / store->place.home->config.n_shards,
     };
     add_caches(&stats, &store->tables);
     add_tables(&stats, &store->tables);

@@ -18,6 +18,7 @@ struct rf_result rf_store_init(struct rf_store *store, struct rf_db *db, uint32_
                                .disk = {.space = &db->space, .shard = shard},
                                .promised = db->promised};
     rf_dots_init(&store->dots, db->home.config.random, db->home.identity.generation, shard);
+    rf_stamps_init(store);
     store->cold.end = &store->cold.first;
     store->cold.engine_end = &store->cold.engine_first;
     rf_log_queue_init(&store->log, &store->place, &store->disk);
@@ -30,6 +31,7 @@ struct rf_result rf_store_init(struct rf_store *store, struct rf_db *db, uint32_
 void rf_store_fini(struct rf_store *store)
 {
     rf_cold_fini(store);
+    rf_stamp_memo_fini(&store->stamps.memo);
     rf_jobs_fini(&store->jobs);
     rf_tables_fini(&store->tables);
     rf_log_queue_fini(&store->log);
@@ -90,7 +92,7 @@ struct rf_result rf_store_set_policy(struct rf_store *store, const struct rf_tab
     return rf_store_tune(store, policy);
 }
 
-void rf_store_set_layout(struct rf_store *store, uint64_t table, uint64_t layout)
+void rf_store_set_layout(struct rf_store *store, uint64_t table, uint64_t layout, bool moves)
 {
     struct rf_store_table *found = rf_tables_find(&store->tables, table);
     if (found == NULL || found->layout == layout) {
@@ -103,7 +105,12 @@ void rf_store_set_layout(struct rf_store *store, uint64_t table, uint64_t layout
     for (uint32_t p = store->place.shard; p < store->place.home->identity.n_partitions;
          p += store->place.home->config.n_shards) {
         rf_former_stop(&found->parts[p]);
+        /* After a move, other replicas or other quorums have decided about the rows so far. */
+        const struct rf_recent *recent = &found->parts[p].recent;
+        rf_stamps_forget(store, &found->parts[p],
+                         found->moves ? recent->highest : recent->stamp_floor);
     }
+    found->moves = moves;
 }
 
 static bool is_refused(const struct rf_store *store, const struct rf_store_table *table,
@@ -123,6 +130,7 @@ void rf_store_set_time(struct rf_store *store, struct rf_time now)
     rf_assert(now.mono_us / 1000 >= store->place.mono_ms);
     store->place.mono_ms = now.mono_us / 1000;
     store->place.wall_ms = now.wall_ms;
+    rf_stamps_set_time(store);
 }
 
 /* ---- Apply -------------------------------------------------------------------------------- */
@@ -299,6 +307,21 @@ static bool apply_row(struct rf_store *store, struct rf_store_table *table,
     return done->status == RF_STORE_STORED;
 }
 
+/* Votes on a try of a stamped write, and stores it if the mode says so. Parameters and result as for apply_row. */
+static bool apply_vote(struct rf_store *store, struct rf_part *part, const struct rf_store_op *op,
+                       const struct rf_search *search, struct rf_store_done *done, uint64_t *seq)
+{
+    const struct rf_row *row = &op->as.apply.row;
+    done->status = rf_stamps_vote(store, part, row, search);
+    done->as.apply.version = rf_store_has_newer(done->status) ? search->best.version : row->version;
+    store->newer += rf_store_has_newer(done->status);
+    if (done->status == RF_STORE_ABSENT && op->as.apply.mode != RF_APPLY_COMPARE) {
+        done->status = rf_store_put_new(store, part->table, op, NULL,
+                                        rf_row_compare(row, &search->best) > 0, seq);
+    }
+    return done->status == RF_STORE_STORED || rf_store_has_newer(done->status);
+}
+
 /* May the set contain an old value that this replica lacks? A set that was joined from several replicas can; one that a
  * single owner has made has older values only beside its newest one. The store must then search all files for the key, and
  * lower the marks below the oldest value that it lacked (rule A2 of core/control/repair/README.md). */
@@ -352,12 +375,19 @@ static bool apply(struct rf_store *store, struct rf_store_table *table,
                   const struct rf_store_op *op, const struct rf_search *search,
                   const struct rf_lookup *record, struct rf_store_done *done, uint64_t *seq)
 {
+    const struct rf_row *row = &op->as.apply.row;
+    struct rf_part      *part = rf_table_part(&store->tables, table, op->token);
+    bool wins = rf_row_compare(row, &search->best) > 0; /* before a put overwrites that row */
     *seq = search->seq;
-    bool waits = (op->as.apply.row.flags & RF_ROW_SET) != 0
-                     ? apply_set(store, table, op, search, record, done, seq)
-                     : apply_row(store, table, op, search, record, done, seq);
+    bool waits =
+        (row->flags & RF_ROW_SET) != 0    ? apply_set(store, table, op, search, record, done, seq)
+        : rf_apply_is_vote(&op->as.apply) ? apply_vote(store, part, op, search, done, seq)
+                                          : apply_row(store, table, op, search, record, done, seq);
+    if (wins && done->status == RF_STORE_STORED && op->table >= RF_TABLE_FIRST_USER) {
+        rf_stamps_note(store, part, row, search);
+    }
     if (op->as.apply.mode == RF_APPLY_REPAIR && done->status == RF_STORE_STORED) {
-        const struct rf_part *part = rf_table_part(&store->tables, table, op->token);
+        rf_stamp_memo_mark(&store->stamps.memo, done->as.apply.version);
         store->healed += rf_losses_in_range(&part->losses, op->token, op->token);
     }
     return waits;
@@ -378,6 +408,14 @@ static struct rf_result finish_apply(struct rf_store *store, struct rf_store_tab
 
 /* ---- Read --------------------------------------------------------------------------------- */
 
+static void mark_read(struct rf_store *store, const struct rf_store_op *op,
+                      const struct rf_row *row)
+{
+    if (!op->as.read.eventual) {
+        rf_stamp_memo_mark(&store->stamps.memo, row->version);
+    }
+}
+
 /* The row cache comes first: a hit reads no memtable and no SSTable. */
 static bool read_cached(struct rf_store *store, struct rf_store_table *table,
                         const struct rf_store_op *op, struct rf_store_done *done,
@@ -391,6 +429,7 @@ static bool read_cached(struct rf_store *store, struct rf_store_table *table,
         return false;
     }
     store->reads++;
+    mark_read(store, op, &done->as.read.row);
     rf_blob_take(done->as.read.row.blob);
     done->status = RF_STORE_FOUND;
     if (op->as.read.trace != RF_TRACE_OFF) {
@@ -414,6 +453,7 @@ static struct rf_result finish_read(struct rf_store *store, struct rf_store_tabl
         return rf_result(RF_OK);
     }
     store->memtable_hits += search->seq != 0;
+    mark_read(store, op, &search->best);
     if (op->as.read.digest && search->best.value.size > RF_DIGEST_ABOVE && table->cache == NULL &&
         op->as.read.trace == RF_TRACE_OFF &&
         op->as.read.blob != NULL) { /* nothing needs a copy of the row */

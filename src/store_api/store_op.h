@@ -72,7 +72,7 @@ enum rf_store_status {
     /* The idempotency key belongs to another request. */
     RF_STORE_OTHER_BODY = 16,
 
-    /* A replica (core/shard/replica.c) gives the rest without asking its store. A store gives them
+    /* A replica (core/shard/replica.c) gives the next five without asking its store. A store gives them
      * only where a contract says so. */
 
     /* Too many requests; nothing was done. */
@@ -85,7 +85,22 @@ enum rf_store_status {
     RF_STORE_TOO_OLD = 20,
     /* The replica does not know the table yet, or lacks its plugin. */
     RF_STORE_NO_TABLE = 21,
+
+    /* Votes of a store on a stamped write whose key has a newer row; NEWER is the fourth, and says that it never held the write. */
+
+    /* It held the write, and a strong read may have found it. */
+    RF_STORE_HELD = 22,
+    /* It held the write, and no strong read has found it. */
+    RF_STORE_UNREAD = 23,
+    /* It does not know. */
+    RF_STORE_UNSURE = 24,
 };
+
+static inline bool rf_store_has_newer(enum rf_store_status status)
+{
+    return status == RF_STORE_NEWER || status == RF_STORE_HELD || status == RF_STORE_UNREAD ||
+           status == RF_STORE_UNSURE;
+}
 
 /* Whether the completion contains a trace (format/trace.h). */
 enum rf_trace_wish {
@@ -109,7 +124,7 @@ struct rf_store_watch {
 enum rf_apply_mode {
     /* Keep the newest row, in whatever order rows arrive. */
     RF_APPLY_MERGE = 0,
-    /* A server-stamped write: NEWER when the key has a newer row. */
+    /* NEWER when the key has a newer row. */
     RF_APPLY_REFUSE_IF_NEWER = 1,
     /* MERGE of a row that the cluster has acknowledged before. It may use the disk's reserve. */
     RF_APPLY_REPAIR = 2,
@@ -121,7 +136,10 @@ enum rf_apply_mode {
 
 /* Stores a row, or refuses it as `mode` says. STORED comes when the row, or the newer one that it
  * lost against, is as durable as the table asks for. NEWER also waits for the newer row, except in
- * mode COMPARE. Other statuses: ABSENT (see the modes), FULL, TOO_OLD (see `late`). */
+ * mode COMPARE. Other statuses: ABSENT (see the modes), FULL, TOO_OLD (see `late`).
+ *
+ * For a stamped row, REFUSE_IF_NEWER and COMPARE ask for a vote. With a newer row, that is NEWER, HELD, UNREAD or UNSURE, and
+ * waits until the newer row is durable. CANNOT_SAY: a newer row may be lost. */
 struct rf_apply_op {
     struct rf_row row;
     /* If set, its record is logged with the row, so that a crash leaves both or neither. */
@@ -136,6 +154,12 @@ struct rf_apply_op {
     /* Likewise, for watches of the key: its rf_item_hash. */
     uint64_t item;
 };
+
+static inline bool rf_apply_is_vote(const struct rf_apply_op *op)
+{
+    return (op->mode == RF_APPLY_REFUSE_IF_NEWER || op->mode == RF_APPLY_COMPARE) &&
+           rf_version_is_stamped(op->row.version);
+}
 
 struct rf_apply_done {
     /* The row's own version if it won; else the one that it lost against (rf_store_winner). */
@@ -158,7 +182,9 @@ struct rf_read_op {
     uint64_t           deadline_us;
     enum rf_trace_wish trace;
     /* The store may answer with a digest (rf_store_make_digest). */
-    bool                  digest;
+    bool digest;
+    /* It is no part of a strong read, and so marks no stamped row (store_api/stamp_memo.h). */
+    bool                  eventual;
     struct rf_store_watch watch;
 };
 

@@ -152,6 +152,9 @@ static const struct rf_slot_ops *ops_of(const struct rf_client_op *op, const str
         return op->strong || op->quorum > 1 ? &rf_read_quorum_ops : &rf_read_one_ops;
     case RF_CLIENT_PUT:
     case RF_CLIENT_DELETE:
+        if (op->stamped) {
+            return &rf_stamped_ops;
+        }
         return op->keyed && (!table->keeps_siblings || table->performs_once) ? &rf_keyed_ops
                : table->keeps_siblings                                       ? &rf_update_ops
                                                                              : &rf_write_ops;
@@ -172,6 +175,7 @@ void rf_admit(struct rf_shard *shard, const struct rf_client_op *op)
     shard->stats.reads += rf_client_reads(op->kind);
     shard->stats.writes += op->kind == RF_CLIENT_PUT || op->kind == RF_CLIENT_RESTORE;
     shard->stats.deletes += op->kind == RF_CLIENT_DELETE;
+    shard->stats.stamped += op->stamped;
     if (slot == NULL) {
         refuse(shard, op, table, refused == RF_OK ? RF_OVERLOADED : refused);
         return;

@@ -55,7 +55,7 @@ void rf_ask_write(struct rf_shard *shard, struct rf_slot *slot, struct rf_replic
                   const struct rf_row *row, enum rf_apply_mode mode)
 {
     rf_assert(rf_row_exists(row));
-    rf_assert(slot->table->keeps_siblings ||
+    rf_assert(slot->table->keeps_siblings || slot->op.stamped ||
               (slot->op.kind == RF_CLIENT_GET) == (mode == RF_APPLY_REPAIR));
     bool          traced = rf_explains(slot) && mode != RF_APPLY_REPAIR;
     struct rf_row sent = *row;
@@ -174,10 +174,11 @@ void rf_ask_hint(struct rf_shard *shard, struct rf_slot *slot, uint64_t holder, 
 void rf_ask_read(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica *replica,
                  bool digest)
 {
-    rf_assert(slot->op.kind == RF_CLIENT_GET || slot->table->keeps_siblings);
+    rf_assert(slot->op.kind == RF_CLIENT_GET || slot->table->keeps_siblings || slot->op.stamped);
     rf_assert(replica->state == RF_REPLICA_ASKED || replica->state == RF_REPLICA_FETCHING);
     struct rf_row key = {.key = slot->op.row.key, .blob = rf_blob_take(slot->op.row.blob)};
     bool          traced = rf_explains(slot);
+    bool eventual = slot->op.kind == RF_CLIENT_GET && !slot->op.strong && slot->op.quorum <= 1;
     rf_explain_asked_read(shard, slot, replica, digest);
     if (replica->node == shard->config.node) {
         struct rf_store_op *op = store(shard, slot, RF_STORE_READ);
@@ -185,6 +186,7 @@ void rf_ask_read(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica
             .key = key.key,
             .blob = key.blob,
             .deadline_us = slot->deadline_us,
+            .eventual = eventual,
             .trace = traced ? RF_TRACE_ON : RF_TRACE_OFF,
             .watch = {.wanted = slot->op.watched, .id = op->tag},
         };
@@ -193,6 +195,7 @@ void rf_ask_read(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica
     rf_peer_asked_read(shard, replica);
     struct rf_message *message = send(shard, slot, replica->node, RF_MSG_READ);
     message->digest = digest;
+    message->mode = eventual ? RF_READ_EVENTUAL : 0;
     message->watched = slot->op.watched;
     message->traced = traced;
     message->row = key;

@@ -248,8 +248,7 @@ void rf_explain_answered(struct rf_shard *shard, struct rf_slot *slot,
         record->digest = answer->digest;
     }
     record->outcome = RF_EXPLAIN_ANSWERED;
-    record->status =
-        (uint8_t)(answer->status > RF_STORE_NO_TABLE ? RF_STORE_FAILED : answer->status);
+    record->status = (uint8_t)(answer->status > RF_STORE_UNSURE ? RF_STORE_FAILED : answer->status);
     record->version = answer->row.version;
     record->expiry_ms = answer->row.expiry_ms;
     record->row_flags = answer->row.flags;

@@ -141,7 +141,7 @@ static uint64_t remembered_until_ms(const struct rf_shard *shard, const struct r
 {
     uint64_t ballot_ms = rf_hlc_ms(slot->op.idem.ballot.hlc);
     uint64_t version_ms = rf_hlc_ms(slot->op.row.version.hlc);
-    uint64_t longest_ms = ballot_ms + rf_idem_window_ms(shard, slot);
+    uint64_t longest_ms = ballot_ms + rf_idem_window_ms(shard, slot->table);
     uint64_t over_ms = (version_ms > ballot_ms ? version_ms : ballot_ms) +
                        2 * shard->config.request_timeout_us / 1000 + shard->config.max_ahead_ms;
     return (slot->op.lasts || inquires(slot)) && over_ms < longest_ms ? over_ms : longest_ms;

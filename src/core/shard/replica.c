@@ -295,6 +295,7 @@ static void set_payload(const struct rf_shard *shard, const struct rf_message *m
                                 .deadline_us = rf_message_deadline_us(message, shard->now),
                                 .trace = trace,
                                 .digest = message->digest,
+                                .eventual = message->mode == RF_READ_EVENTUAL,
                                 .watch = watch};
         break;
     case RF_STORE_PREPARE:
@@ -371,7 +372,8 @@ static enum age judge_age(struct rf_shard *shard, const struct rf_table *table,
     }
     shard->stats.hints_too_old += hint;
     shard->stats.rows_too_old += !hint;
-    return is_first_stamp(message) ? AGE_STAMP : AGE_REFUSED;
+    return is_first_stamp(message) && !rf_version_is_stamped(message->row.version) ? AGE_STAMP
+                                                                                   : AGE_REFUSED;
 }
 
 /* Refuses the request, and returns true, if the sender has another layout or its stamp is too far ahead of this node's

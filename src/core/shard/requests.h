@@ -15,7 +15,8 @@ extern const struct rf_slot_ops
 extern const struct rf_slot_ops
     rf_update_ops; /* writes to tables with siblings, until one owner has
                                                   performed them */
-extern const struct rf_slot_ops rf_read_one_ops;    /* eventual */
+extern const struct rf_slot_ops rf_stamped_ops;  /* stamped writes, until the replicas have voted */
+extern const struct rf_slot_ops rf_read_one_ops; /* eventual */
 extern const struct rf_slot_ops rf_read_quorum_ops; /* strong */
 extern const struct rf_slot_ops rf_list_ops;        /* a page of a listing */
 
@@ -36,13 +37,28 @@ bool rf_stamp_next(struct rf_shard *shard, struct rf_slot *slot, struct rf_versi
 struct rf_version rf_stamp_above(struct rf_shard *shard, struct rf_version stamp,
                                  uint64_t newest_hlc);
 /* How long the record of an idempotency key is kept. */
-uint64_t rf_idem_window_ms(const struct rf_shard *shard, const struct rf_slot *slot);
+uint64_t rf_idem_window_ms(const struct rf_shard *shard, const struct rf_table *table);
 
 /* --- write.c, for keyed.c */
 /* Gives a write its version, and what follows from it: expiry and flags. */
 void rf_write_stamp(const struct rf_shard *shard, struct rf_slot *slot, struct rf_version version);
 /* The row is decided: from now on it is a write like any other, which no replica refuses. */
 void rf_write_decided(struct rf_shard *shard, struct rf_slot *slot);
+
+/* --- write.c, for stamped.c */
+/* Does the latest write win in the table, and are its strong reads in order, also after a change that is under way? */
+bool rf_table_takes_stamps(const struct rf_table *table);
+bool rf_write_may_store_at_once(const struct rf_shard *shard, const struct rf_slot *slot);
+/* Begins a round: forgets all answers, and asks every replica that is not down. */
+void rf_write_send(struct rf_shard *shard, struct rf_slot *slot, enum rf_apply_mode mode);
+/* Counts an answer of that round in slot->acks or among the refusals, and sets the replica's state. */
+void rf_write_note_answer(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica *replica,
+                          const struct rf_answer *answer);
+/* Waits a little for answers that are useful but not needed. False: none is open, or the time is over. */
+bool rf_write_waits(struct rf_shard *shard, struct rf_slot *slot);
+/* These two answer the client, and see to hints and to the end of the slot. */
+void rf_write_succeed(struct rf_shard *shard, struct rf_slot *slot);
+void rf_write_fail(struct rf_shard *shard, struct rf_slot *slot);
 
 /* --- update.c, for keyed.c */
 /* The owners have agreed which of them performs the write: slot->performer. */

@@ -45,7 +45,7 @@ struct rf_result rf_shard_new(const struct rf_shard_config *config, struct rf_sh
 {
     rf_assert(config->max_requests >= 1 && config->max_requests <= 65536);
     rf_assert(config->max_replica_ops >= 1 && config->max_replica_ops <= 65536);
-    rf_assert(config->shard < RF_CONTROL_SHARD);
+    rf_assert(config->shard < RF_WRITER_STAMPED);
     rf_assert((config->node & 0xff) == 0 && config->node != 0);
     struct rf_shard *shard = RF_NEW(struct rf_shard);
     if (shard == NULL) {

@@ -13,7 +13,7 @@ struct rf_shard;
 
 struct rf_shard_config {
     uint64_t node;            /* this node's id; low 8 bits 0 */
-    uint8_t  shard;           /* 0 … 254 */
+    uint8_t  shard;           /* 0 … 253 */
     uint32_t max_requests;    /* coordinated at a time, 1 … 65,536; more get RF_OVERLOADED */
     uint32_t n_partitions;    /* of the node's store */
     uint32_t max_replica_ops; /* served for peers at a time, 1 … 65,536 */
@@ -54,6 +54,9 @@ bool rf_shard_misses_owner(const struct rf_shard *shard);
 bool rf_shard_circuit_open(const struct rf_shard *shard, uint16_t member);
 /* `now` with the wall time that other members confirm, for rf_store_set_time. @param now this node's clocks */
 struct rf_time rf_shard_confirmed_time(const struct rf_shard *shard, struct rf_time now);
+/* The time from which clients may make stamps for the table, in microseconds; 0: they should make none now. */
+uint64_t rf_shard_stamp_time_us(const struct rf_shard *shard, const struct rf_table *table,
+                                uint64_t wall_us);
 /* What the member's storage takes, as gossip says. */
 enum rf_storage_state rf_shard_storage(const struct rf_shard *shard, uint16_t member);
 
@@ -75,6 +78,9 @@ struct rf_shard_stats {
     uint64_t
              layout_refusals; /* as a replica: from nodes that have another map, or place the table in another way */
     uint64_t started_again;         /* requests: their replicas had another map, or got one */
+    uint64_t stamped;               /* tries of stamped writes */
+    uint64_t stamped_passed;        /* those whose client may fall back */
+    uint64_t stamped_unsure;        /* those that met a newer row, and ended as unknown */
     uint64_t idempotency_replays;   /* writes completed under the version of a former request */
     uint64_t idempotency_conflicts; /* refused: another content under the same key */
     uint64_t idempotency_retries;   /* agreement begun again: another coordinator, a lost replica */

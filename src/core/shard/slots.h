@@ -170,7 +170,7 @@ struct rf_slot {
     struct rf_counts acks;   /* answers that count */
     bool may_start_again;    /* a replica has another map, has left, or is busy during a change */
     uint64_t
-        rests_until_us; /* end of the wait in RF_SLOT_WAIT_VIEW, or of the wait in waits_for_others (write.c) */
+        rests_until_us; /* end of the wait in RF_SLOT_WAIT_VIEW, or of the wait in rf_write_waits */
 
     /* Writes */
     bool may_apply; /* some replica may have stored it, or will */
@@ -181,7 +181,7 @@ struct rf_slot {
     bool replayed;   /* completed under the version of a former request */
     bool yields;     /* conditional: it completes another client's write, which came first */
     uint8_t
-        tries; /* earlier stamps that replicas were asked to store; in keyed.c: failed tries to agree */
+        tries; /* earlier stamps that replicas were asked to store; in keyed.c: failed tries to agree; in stamped.c: fences */
     union {
         struct rf_write  write;
         struct rf_keyed  keyed;

@@ -71,9 +71,9 @@ struct rf_version rf_stamp_above(struct rf_shard *shard, struct rf_version stamp
 
 /* How long the write may be tried again. Not beyond half of what tombstones are kept: it would bring back
  * what was deleted meanwhile (S114). */
-uint64_t rf_idem_window_ms(const struct rf_shard *shard, const struct rf_slot *slot)
+uint64_t rf_idem_window_ms(const struct rf_shard *shard, const struct rf_table *table)
 {
-    uint64_t half_ms = slot->table->tombstone_grace_ms / 2;
+    uint64_t half_ms = table->tombstone_grace_ms / 2;
     uint64_t most_ms = shard->config.idempotency_window_ms;
     return half_ms != 0 && half_ms < most_ms ? half_ms : most_ms;
 }

@@ -58,7 +58,7 @@ static void recall(struct rf_shard *shard, struct rf_slot *slot)
         return;
     }
     slot->op.idem.ballot = stamp;
-    slot->op.idem.until_ms = rf_hlc_ms(stamp.hlc) + rf_idem_window_ms(shard, slot);
+    slot->op.idem.until_ms = rf_hlc_ms(stamp.hlc) + rf_idem_window_ms(shard, slot->table);
     slot->as.update.round = RF_UPDATE_RECALLING;
     slot->attempt++;
     for (uint32_t r = 0; r < slot->n; r++) {
@@ -374,7 +374,7 @@ static void take_row(struct rf_shard *shard, struct rf_slot *slot, const struct 
     slot->dot = answer->dot;
     if (op->keyed) { /* the others keep the record, too */
         op->idem.ballot = answer->dot;
-        op->idem.until_ms = rf_hlc_ms(answer->dot.hlc) + rf_idem_window_ms(shard, slot);
+        op->idem.until_ms = rf_hlc_ms(answer->dot.hlc) + rf_idem_window_ms(shard, slot->table);
     }
     rf_blob_take(answer->row.blob);
     rf_blob_drop(op->row.blob);

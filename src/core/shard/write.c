@@ -33,7 +33,7 @@ void rf_write_stamp(const struct rf_shard *shard, struct rf_slot *slot, struct r
     rf_assert(version.hlc != 0);
     /* If the version is ahead of this node's clock, the time to live counts from the clock. That needs a clock that was
      * compared with other members: one that is behind would make the item expire at once. */
-    if (slot->op.timestamp_ms == 0 && version.hlc > shard->clock.last &&
+    if (slot->op.timestamp_ms == 0 && !slot->op.stamped && version.hlc > shard->clock.last &&
         shard->clock_verdict.compared) {
         time_ms = rf_hlc_ms(shard->clock.last);
     }
@@ -72,6 +72,12 @@ static bool is_ordered(const struct rf_slot *slot)
            (slot->size.in[1] != 0 && is_ordered_among(slot->table, 1, slot->size.in[1]));
 }
 
+bool rf_table_takes_stamps(const struct rf_table *table)
+{
+    return !table->keeps_siblings && is_ordered_among(table, 0, table->n_placed) &&
+           (table->next == NULL || is_ordered_among(table, 1, table->n_next));
+}
+
 /* Can a strong read have shown the first stamp? Only if rf_shown_by replicas may hold it, among the owners before a change or
  * among those after it. A replica that was not asked, is full or finds the stamp too old did not get it from this node. But a strong
  * read that found the stamp elsewhere may have written it there. */
@@ -106,7 +112,7 @@ static bool is_acknowledged_if_shown(const struct rf_slot *slot)
 /* May replicas store the first stamp without a round of comparison? They may if their answers will prove whether a read can
  * have seen a refused stamp. The answers cannot prove that while owners change or are about to, or while a replica is down,
  * not yet reached or unable to take the write. */
-static bool may_store_at_once(const struct rf_shard *shard, const struct rf_slot *slot)
+bool rf_write_may_store_at_once(const struct rf_shard *shard, const struct rf_slot *slot)
 {
     bool all_there =
         is_acknowledged_if_shown(slot) && shard->now.mono_us >= shard->changes_until_us;
@@ -160,7 +166,7 @@ static bool enough(const struct rf_slot *slot)
 
 /* ---- Sending -------------------------------------------------------------------------------- */
 
-static void send_row(struct rf_shard *shard, struct rf_slot *slot, enum rf_apply_mode mode)
+void rf_write_send(struct rf_shard *shard, struct rf_slot *slot, enum rf_apply_mode mode)
 {
     slot->acks = (struct rf_counts){{0, 0}};
     slot->as.write = (struct rf_write){.mode = (uint8_t)mode};
@@ -180,7 +186,7 @@ static void send_row(struct rf_shard *shard, struct rf_slot *slot, enum rf_apply
 static void start(struct rf_shard *shard, struct rf_slot *slot)
 {
     if (slot->op.kind == RF_CLIENT_RESTORE) {
-        send_row(shard, slot, RF_APPLY_MERGE);
+        rf_write_send(shard, slot, RF_APPLY_MERGE);
         return;
     }
     if (!stamp(shard, slot)) {
@@ -190,10 +196,11 @@ static void start(struct rf_shard *shard, struct rf_slot *slot)
      * was acknowledged before this write began: neither is refused. Were a second stamp refused, two
      * coordinators that each store their own first could overtake each other for ever. */
     bool first = slot->op.timestamp_ms == 0 && slot->attempt == 0;
-    send_row(shard, slot,
-             !first                                                ? RF_APPLY_MERGE
-             : is_ordered(slot) && !may_store_at_once(shard, slot) ? RF_APPLY_COMPARE
-                                                                   : RF_APPLY_REFUSE_IF_NEWER);
+    rf_write_send(shard, slot,
+                  !first ? RF_APPLY_MERGE
+                  : is_ordered(slot) && !rf_write_may_store_at_once(shard, slot)
+                      ? RF_APPLY_COMPARE
+                      : RF_APPLY_REFUSE_IF_NEWER);
 }
 
 /* Starts the write again after replicas had another map. If a replica may have stored the row, it keeps its version:
@@ -202,7 +209,7 @@ static void start(struct rf_shard *shard, struct rf_slot *slot)
 static void start_again(struct rf_shard *shard, struct rf_slot *slot)
 {
     if (slot->resent) {
-        send_row(shard, slot, (enum rf_apply_mode)slot->as.write.mode);
+        rf_write_send(shard, slot, (enum rf_apply_mode)slot->as.write.mode);
     } else {
         slot->storing = false;
         slot->may_apply = false;
@@ -229,7 +236,7 @@ void rf_write_decided(struct rf_shard *shard, struct rf_slot *slot)
     rf_assert((slot->op.keyed || slot->table->keeps_siblings) && rf_row_exists(&slot->op.row));
     slot->ops = &rf_write_ops;
     slot->attempt++;
-    send_row(shard, slot, RF_APPLY_MERGE);
+    rf_write_send(shard, slot, RF_APPLY_MERGE);
 }
 
 /* ---- Hints ---------------------------------------------------------------------------------- */
@@ -369,7 +376,8 @@ static void fail(struct rf_shard *shard, struct rf_slot *slot)
         busy = busy || slot->replicas[r].status == RF_STORE_BUSY;
     }
     bool             comparing = slot->as.write.mode == RF_APPLY_COMPARE;
-    bool             few = comparing && !rf_slot_has(slot, RF_REPLICA_ASKED);
+    bool             unsure = slot->op.stamped && has_refusals(slot);
+    bool             few = comparing && !unsure && !rf_slot_has(slot, RF_REPLICA_ASKED);
     bool             too_old = slot->op.timestamp_ms != 0 && is_refused(slot, RF_STORE_TOO_OLD);
     struct rf_counts compared = rf_sum(slot->acks, slot->as.write.refusals);
     rf_assert(rf_reach(slot->size, compared));
@@ -380,7 +388,8 @@ static void fail(struct rf_shard *shard, struct rf_slot *slot)
         slot->acks = (struct rf_counts){{0, 0}}; /* the answers so far acknowledge nothing */
     }
     shard->stats.quorum_failures += few;
-    shard->stats.restamps_unsure += slot->storing && has_refusals(slot);
+    shard->stats.stamped_unsure += unsure;
+    shard->stats.restamps_unsure += !unsure && slot->storing && has_refusals(slot);
     slot->may_apply = slot->op.keyed || (slot->may_apply && may_be_stored(slot));
     bool no_room = rf_slot_found_no_room(slot) && !may_be_stored(slot) && !slot->op.conditional;
     rf_slot_reply(shard, slot,
@@ -395,8 +404,7 @@ static void fail(struct rf_shard *shard, struct rf_slot *slot)
 
 #define OTHERS_WAIT_US 10000u
 
-/* Waits a little for answers that are useful but not needed. False: none is open, or the time is over. */
-static bool waits_for_others(struct rf_shard *shard, struct rf_slot *slot)
+bool rf_write_waits(struct rf_shard *shard, struct rf_slot *slot)
 {
     if (!rf_slot_has(slot, RF_REPLICA_ASKED)) {
         return false;
@@ -415,7 +423,7 @@ static bool is_compared_enough(struct rf_shard *shard, struct rf_slot *slot)
     return is_compared(slot) ||
            (rf_slot_is_weak(slot) &&
             rf_reach(rf_sum(slot->acks, slot->as.write.refusals), slot->needed) &&
-            !waits_for_others(shard, slot));
+            !rf_write_waits(shard, slot));
 }
 
 /* No replica has stored anything. Goes on when enough of them have compared. */
@@ -427,7 +435,7 @@ static void advance_comparing(struct rf_shard *shard, struct rf_slot *slot)
         restamp(shard, slot);
     } else if (compared) {
         slot->attempt++;
-        send_row(shard, slot, RF_APPLY_MERGE);
+        rf_write_send(shard, slot, RF_APPLY_MERGE);
     } else if (!rf_slot_start_again(shard, slot) && !rf_slot_has(slot, RF_REPLICA_ASKED)) {
         fail(shard, slot);
         rf_slot_release(shard, slot);
@@ -463,7 +471,7 @@ static void advance(struct rf_shard *shard, struct rf_slot *slot)
                       slot->table->keeps_siblings ? &slot->op.row : &stamp_only);
     }
     /* When the open answers show that no replica has stored the write, it can get a new stamp. */
-    if (rf_slot_must_start_again(slot) && waits_for_others(shard, slot)) {
+    if (rf_slot_must_start_again(slot) && rf_write_waits(shard, slot)) {
         return;
     }
     if (rf_slot_must_start_again(slot)) {
@@ -480,8 +488,23 @@ static void advance(struct rf_shard *shard, struct rf_slot *slot)
     hint_missing(shard, slot, false);
 }
 
-static void note_answer(struct rf_slot *slot, struct rf_replica *replica,
-                        const struct rf_answer *answer)
+void rf_write_succeed(struct rf_shard *shard, struct rf_slot *slot)
+{
+    rf_assert(slot->storing && enough(slot));
+    slot->ops = &rf_write_ops;
+    advance(shard, slot);
+}
+
+void rf_write_fail(struct rf_shard *shard, struct rf_slot *slot)
+{
+    slot->ops = &rf_write_ops;
+    slot->attempt++;
+    fail(shard, slot);
+    hint_missing(shard, slot, false);
+}
+
+void rf_write_note_answer(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica *replica,
+                          const struct rf_answer *answer)
 {
     struct rf_write         *write = &slot->as.write;
     struct rf_version        version = answer->row.version;
@@ -491,9 +514,12 @@ static void note_answer(struct rf_slot *slot, struct rf_replica *replica,
     bool                     other = version.hlc != ours->hlc || version.writer != ours->writer;
     /* After the client's answer, a replica with something newer has what it needs. Nobody refuses a row that is to be merged:
      * a replica that does has failed. */
-    bool newer = answer->status == RF_STORE_NEWER && slot->state == RF_SLOT_RUNNING && refusable;
+    bool refuses = answer->status == RF_STORE_NEWER || answer->status == RF_STORE_UNSURE;
+    bool newer = refuses && slot->state == RF_SLOT_RUNNING && refusable;
     bool ok = answer->status == (comparing ? RF_STORE_ABSENT : RF_STORE_STORED) ||
-              (answer->status == RF_STORE_NEWER && slot->state != RF_SLOT_RUNNING);
+              (refuses ? slot->state != RF_SLOT_RUNNING
+                       : slot->op.stamped && rf_store_has_newer(answer->status));
+    rf_explain_answered(shard, slot, replica, answer);
     replica->state = (uint8_t)(ok ? RF_REPLICA_OK : newer ? RF_REPLICA_NEWER : RF_REPLICA_FAILED);
     /* A replica with one of these answers gets the row by a later repair (core/control/repair/README.md), or by a hint after DIFFERS.
      * A replica that is starting also answers DIFFERS. An overloaded one (BUSY) has not refused, and gets a hint.
@@ -511,18 +537,17 @@ static void note_answer(struct rf_slot *slot, struct rf_replica *replica,
     /* Asked to merge, a replica names another version only when that one wins. */
     bool names_winner =
         !slot->table->keeps_siblings && (slot->op.timestamp_ms != 0 || slot->op.keyed);
-    slot->superseded = slot->superseded || (ok && other && names_winner);
+    slot->superseded = slot->superseded || ((ok || newer) && other && names_winner);
 }
 
 static void on_answer(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica *replica,
                       const struct rf_answer *answer)
 {
     if (answer->to_write && answer->current && replica->state == RF_REPLICA_ASKED) {
-        rf_explain_answered(shard, slot, replica, answer);
-        if (slot->op.keyed && answer->status == RF_STORE_STORED) {
+        if (slot->op.keyed && !slot->op.stamped && answer->status == RF_STORE_STORED) {
             rf_peer_stored(shard, slot, replica);
         }
-        note_answer(slot, replica, answer);
+        rf_write_note_answer(shard, slot, replica, answer);
         advance(shard, slot);
     }
 }

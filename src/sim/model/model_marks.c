@@ -186,6 +186,7 @@ void rf_model_work(struct rf_model_store *store, struct rf_time now)
 {
     uint64_t mono_ms = now.mono_us / 1000;
     store->confirmed_ms = now.wall_ms;
+    rf_stamp_memo_set_time(&store->stamps, now.wall_ms);
     if (mono_ms >= store->settled_ms + store->config.mark_interval_ms) {
         store->settled_ms = mono_ms;
         store->seq++;

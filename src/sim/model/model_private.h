@@ -6,6 +6,7 @@
 #include "store_api/marks.h"
 #include "store_api/repair_memo.h"
 #include "sim/model/model_store.h"
+#include "store_api/stamp_memo.h"
 
 #define MODEL_PARTITIONS_MAX 64u
 
@@ -51,6 +52,9 @@ struct rf_model_store {
     uint64_t              purged;
     uint64_t              given_up; /* rows of ranges that other nodes own now */
     struct rf_repair_memo repairs;
+    struct rf_stamp_memo  stamps;
+    uint64_t              stamp_floor;
+    bool                  moves; /* under the present layout */
 };
 
 /* --- model_store.c */

@@ -8,6 +8,7 @@
 #include "plugins/call/conflict.h"
 
 #define MODEL_MAGIC 0x4d4f444cu
+#define MEMO_BYTES 8192u /* so small that runs fill it */
 
 /* ---- Map ---------------------------------------------------------------------------------- */
 
@@ -87,6 +88,7 @@ struct rf_model_store *rf_model_new(const struct rf_model_config *config)
     if (store != NULL) {
         store->magic = MODEL_MAGIC;
         store->config = *config;
+        rf_stamp_memo_init(&store->stamps, MEMO_BYTES);
     }
     return store;
 }
@@ -119,6 +121,7 @@ void rf_model_free(struct rf_model_store *store)
     rf_mem_free(store->waiting);
     rf_mem_free(store->ready);
     rf_mem_free(store->promises);
+    rf_stamp_memo_fini(&store->stamps);
     store->magic = 0;
     rf_mem_free(store);
 }
@@ -133,9 +136,23 @@ void rf_model_begin(struct rf_model_store *store, uint64_t id)
     memset(store->kept, 0, sizeof(store->kept));
 }
 
-void rf_model_set_layout(struct rf_model_store *store, uint64_t layout)
+static void raise_stamp_floor(struct rf_model_store *store)
 {
+    for (uint32_t i = 0; i < store->live.n; i++) {
+        const struct rf_model_row *one = &store->live.rows[i];
+        if (one->table >= RF_TABLE_FIRST_USER && one->row.version.hlc > store->stamp_floor) {
+            store->stamp_floor = one->row.version.hlc;
+        }
+    }
+}
+
+void rf_model_set_layout(struct rf_model_store *store, uint64_t layout, bool moves)
+{
+    if (store->moves && layout != store->layout) {
+        raise_stamp_floor(store);
+    }
     store->layout = layout;
+    store->moves = moves;
 }
 
 void rf_model_set_full(struct rf_model_store *store, bool full)
@@ -261,7 +278,12 @@ static bool may_apply(struct rf_model_store *store, const struct rf_store_op *op
         return true;
     }
     done->as.apply.version = rf_store_winner(&op->as.apply.row, &old->row);
-    if (op->as.apply.mode == RF_APPLY_COMPARE) {
+    if (rf_apply_is_vote(&op->as.apply)) {
+        enum rf_store_status vote = rf_stamp_memo_vote(&store->stamps, &store->stamp_floor,
+                                                       &op->as.apply.row, &old->row, 0);
+        done->status = vote == RF_STORE_ABSENT ? RF_STORE_STORED : vote;
+        done->as.apply.version = old->row.version;
+    } else if (op->as.apply.mode == RF_APPLY_COMPARE) {
         done->status = RF_STORE_NEWER;
     } else if (op->as.apply.mode == RF_APPLY_REFUSE_IF_NEWER ||
                op->as.apply.mode == RF_APPLY_REFUSE) {
@@ -299,20 +321,28 @@ static uint64_t apply(struct rf_model_store *store, const struct rf_store_op *op
         return 0;
     }
     if (!may_apply(store, op, old, done)) { /* a refusal waits until the newer row is durable */
-        bool waits = done->status == RF_STORE_NEWER && op->as.apply.mode != RF_APPLY_COMPARE;
+        bool waits = rf_apply_is_vote(&op->as.apply) ||
+                     (done->status == RF_STORE_NEWER && op->as.apply.mode != RF_APPLY_COMPARE);
         return waits ? rf_model_pending_seq(store, old) : 0;
     }
     if (op->as.apply.mode == RF_APPLY_COMPARE || (op->as.apply.mode == RF_APPLY_REFUSE && newer)) {
         done->status = RF_STORE_ABSENT;
         return 0;
     }
-    if (!newer && !rf_idem_is_set(&op->as.apply.idem)) {
-        return rf_model_pending_seq(store, old);
-    }
+
     if (newer && op->as.apply.mode != RF_APPLY_REPAIR &&
         refuses_full(store, op->table, &op->as.apply.row)) {
         done->status = RF_STORE_FULL;
         return 0;
+    }
+    if (newer && op->table >= RF_TABLE_FIRST_USER) {
+        rf_stamp_memo_note(&store->stamps, &store->stamp_floor, op->as.apply.row.version, 0);
+    }
+    if (op->as.apply.mode == RF_APPLY_REPAIR) {
+        rf_stamp_memo_mark(&store->stamps, done->as.apply.version);
+    }
+    if (!newer && !rf_idem_is_set(&op->as.apply.idem)) {
+        return rf_model_pending_seq(store, old);
     }
     if (op->as.apply.mode == RF_APPLY_REPAIR) {
         rf_repair_memo_note(&store->repairs, op->as.apply.row.version);
@@ -492,6 +522,9 @@ static struct rf_result read_row(struct rf_model_store *store, const struct rf_s
     }
     done->status = RF_STORE_FOUND;
     done->as.read.row = found->row;
+    if (!op->as.read.eventual) {
+        rf_stamp_memo_mark(&store->stamps, found->row.version);
+    }
     rf_blob_take(found->row.blob);
     return rf_model_answer_after(store, rf_model_pending_seq(store, found), done);
 }
@@ -634,6 +667,9 @@ void rf_model_crash(struct rf_model_store *store, struct rf_rng *rng)
     for (uint32_t i = 0; i < store->durable.n; i++) {
         map_merge(&store->live, &store->durable.rows[i]);
     }
+    rf_stamp_memo_fini(&store->stamps);
+    rf_stamp_memo_init(&store->stamps, MEMO_BYTES);
+    raise_stamp_floor(store);
     rf_model_load_marks(store);
 }
 

@@ -44,7 +44,7 @@ void rf_model_sync_end(struct rf_model_store *store);
 void rf_model_crash(struct rf_model_store *store, struct rf_rng *rng);
 
 /* As rf_store_set_layout, for the table of users. */
-void rf_model_set_layout(struct rf_model_store *store, uint64_t layout);
+void rf_model_set_layout(struct rf_model_store *store, uint64_t layout, bool moves);
 /* While set, applies to tables of users answer RF_STORE_FULL. */
 void rf_model_set_full(struct rf_model_store *store, bool full);
 

@@ -147,6 +147,7 @@ struct rf_part {
 struct rf_store_table {
     uint64_t                      id;
     uint64_t                      layout; /* rf_store_set_layout */
+    bool                          moves;  /* likewise */
     const struct rf_table_traits *traits;
     struct rf_table_policy        policy;
     struct rf_part        *parts; /* by partition; only those of the store's shard are used */

@@ -42,7 +42,8 @@ static bool make_room(struct rf_recent *recent, uint64_t hlc)
         grow(recent);
     }
     if (recent->cap != 0 && recent->end - recent->first == recent->cap) {
-        rf_recent_miss(recent, rf_recent_at(recent, recent->first++)->hlc);
+        uint64_t oldest = rf_recent_at(recent, recent->first++)->hlc;
+        recent->since = oldest > recent->since ? oldest : recent->since;
     }
     return recent->cap != 0;
 }
@@ -91,6 +92,7 @@ void rf_recent_add(struct rf_recent *recent, uint64_t token, uint64_t item,
 {
     rf_assert(rf_row_exists(row));
     recent->seq = seq > recent->seq ? seq : recent->seq;
+    recent->highest = row->version.hlc > recent->highest ? row->version.hlc : recent->highest;
     if ((row->flags & RF_ROW_SET) != 0) {
         add_set(recent, token, item, row, before);
     } else {

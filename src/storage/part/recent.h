@@ -16,8 +16,10 @@ struct rf_recent {
     struct rf_recent_version *ring;       /* number n is at n % cap */
     uint32_t                  cap;        /* a power of two; 0: no memory yet */
     uint64_t                  first, end; /* numbers of those in the ring, without `end` */
-    uint64_t                  since; /* all versions above it that the part has are in the ring */
-    uint64_t                  seq;   /* of the log: highest sequence that has one of them */
+    uint64_t                  since;   /* all versions above it that the part has are in the ring */
+    uint64_t                  seq;     /* of the log: highest sequence that has one of them */
+    uint64_t                  highest; /* of all versions that the part has had */
+    uint64_t                  stamp_floor; /* see store_api/stamp_memo.h */
 };
 
 void rf_recent_fini(struct rf_recent *recent);
@@ -26,10 +28,12 @@ void rf_recent_fini(struct rf_recent *recent);
  * @param item rf_item_hash. @param before what the memtable had of the key; version 0: nothing. @param seq the row's sequence in the log. */
 void rf_recent_add(struct rf_recent *recent, uint64_t token, uint64_t item,
                    const struct rf_row *row, const struct rf_row *before, uint64_t seq);
-/* The part has rows up to this version that are not in the ring. */
+/* The part has rows up to this version that are neither in the ring nor in the memo of stamps. */
 static inline void rf_recent_miss(struct rf_recent *recent, uint64_t hlc)
 {
     recent->since = hlc > recent->since ? hlc : recent->since;
+    recent->highest = hlc > recent->highest ? hlc : recent->highest;
+    recent->stamp_floor = hlc > recent->stamp_floor ? hlc : recent->stamp_floor;
 }
 /* Does the ring have all versions that count in this window? A window from 0 on asks for the rows themselves, as rebuilds and
  * full comparisons do: the ring also has versions that are replaced or lost. */

@@ -304,10 +304,10 @@ static void former_layouts_are_refused(void **state)
     struct cold         *cold = *state;
     struct rf_store_done done;
     store_flushed(cold, "k", 20, "v");
-    rf_store_set_layout(store_of(cold), TEST_TABLE, 7);
+    rf_store_set_layout(store_of(cold), TEST_TABLE, 7, false);
     cold->layout = 7;
     assert_int_equal(RF_PENDING, submit_apply(cold, "k", 10, "old", 1, &done).rc);
-    rf_store_set_layout(store_of(cold), TEST_TABLE, 8);
+    rf_store_set_layout(store_of(cold), TEST_TABLE, 8, false);
     assert_true(run_read(cold));
     expect(cold, 1, RF_STORE_DIFFERS, NULL);
     assert_rc_ok(submit_apply(cold, "k", 21, "new", 2, &done));

@@ -30,7 +30,7 @@ static int set_up(void **state)
     const struct rf_table_policy cached = {
         .id = TEST_TABLE, .sync = RF_SYNC_GROUP, .row_cache_bytes = 1 << 20};
     assert_rc_ok(rf_store_tune(store_of(&fixture), &cached));
-    rf_store_set_layout(store_of(&fixture), TEST_TABLE, BEFORE);
+    rf_store_set_layout(store_of(&fixture), TEST_TABLE, BEFORE, false);
     for (uint32_t i = 0; i < KEYS; i++) {
         snprintf(key, sizeof(key), "key%u", i);
         assert_int_equal(RF_STORE_STORED, put(store_of(&fixture), key, 100 + i, "value"));
@@ -103,7 +103,7 @@ static void given_up_rows_go(void **state)
     struct rf_store *store = store_of(*state);
     uint32_t         kept = count(store, false);
     assert_int_equal(KEYS, kept + count(store, true));
-    rf_store_set_layout(store, TEST_TABLE, AFTER);
+    rf_store_set_layout(store, TEST_TABLE, AFTER, false);
     give_ranges(store, AFTER, HALF - 1);
     rf_store_request_compaction(store);
     assert_int_equal(0, run_store_jobs(store, 2000));
@@ -138,12 +138,12 @@ static void few_rows_go_on_demand(void **state)
     uint64_t             token = middle_token();
     const struct rf_span all[] = {{0, token - 1}, {token, UINT64_MAX}};
     const struct rf_span others[] = {{0, token - 1}, {token + 1, UINT64_MAX}};
-    rf_store_set_layout(store, TEST_TABLE, AFTER);
+    rf_store_set_layout(store, TEST_TABLE, AFTER, false);
     give_spans(store, AFTER, all, 2);
     rf_store_request_compaction(store);
     assert_int_equal(0, run_store_jobs(store, 2000));
     assert_int_equal(0, rf_store_stats(store).compactions);
-    rf_store_set_layout(store, TEST_TABLE, LATER);
+    rf_store_set_layout(store, TEST_TABLE, LATER, false);
     give_spans(store, LATER, others, 2);
     assert_int_equal(0, rf_store_stats(store).former_bytes);
     rf_store_request_compaction(store);
@@ -171,7 +171,7 @@ static void few_rows_go_with_any_merge(void **state)
     struct rf_store             *store = store_of(*state);
     uint64_t                     token = middle_token();
     const struct rf_span         kept[] = {{0, token - 1}, {token + 1, UINT64_MAX}};
-    rf_store_set_layout(store, TEST_TABLE, AFTER);
+    rf_store_set_layout(store, TEST_TABLE, AFTER, false);
     give_spans(store, AFTER, kept, 2);
     for (uint32_t i = 0; i < KEYS; i++) {
         char key[16];
@@ -193,7 +193,7 @@ static void few_rows_go_with_any_merge(void **state)
 static void unknown_ranges_stay(void **state)
 {
     struct rf_store *store = store_of(*state);
-    rf_store_set_layout(store, TEST_TABLE, AFTER);
+    rf_store_set_layout(store, TEST_TABLE, AFTER, false);
     give_ranges(store, BEFORE, HALF - 1);
     rf_store_request_compaction(store);
     assert_int_equal(0, run_store_jobs(store, 2000));
@@ -227,13 +227,13 @@ static void ranges_come_back(void **state)
 {
     struct rf_store *store = store_of(*state);
     uint32_t         n_refused = 0;
-    rf_store_set_layout(store, TEST_TABLE, AFTER);
+    rf_store_set_layout(store, TEST_TABLE, AFTER, false);
     give_ranges(store, AFTER, HALF - 1);
     set_store_time(store, 2000);
     struct rf_job *job = rf_store_job_begin(store);
     assert_non_null(job);
     assert_false(rf_job_step(job));
-    rf_store_set_layout(store, TEST_TABLE, LATER);
+    rf_store_set_layout(store, TEST_TABLE, LATER, false);
     for (uint32_t p = 0; p < 4; p++) {
         n_refused += !serves(store, p, LATER);
     }
@@ -259,7 +259,7 @@ static void stopped_merges_are_repeated(void **state)
         const struct rf_span kept[] = {{0, token - 1}, {token + 1, UINT64_MAX}};
         uint64_t             layout = LATER + 2 * cancels;
         struct rf_job       *job = NULL;
-        rf_store_set_layout(store, TEST_TABLE, layout);
+        rf_store_set_layout(store, TEST_TABLE, layout, false);
         give_spans(store, layout, kept, 2);
         assert_int_equal(0, run_store_jobs(store, 10000 * layout));
         rf_store_request_compaction(store);
@@ -268,7 +268,7 @@ static void stopped_merges_are_repeated(void **state)
         if (cancels != 0) {
             rf_store_cancel_compaction(store);
         }
-        rf_store_set_layout(store, TEST_TABLE, layout + 1);
+        rf_store_set_layout(store, TEST_TABLE, layout + 1, false);
         give_spans(store, layout + 1, kept, 2);
         assert_true(rf_job_step(job));
         assert_rc(RF_CONFLICT, rf_store_job_end(store, job));
@@ -283,7 +283,7 @@ static void former_rows_wait_for_space(void **state)
 {
     struct store_fixture *fixture = *state;
     struct rf_store      *store = store_of(fixture);
-    rf_store_set_layout(store, TEST_TABLE, AFTER);
+    rf_store_set_layout(store, TEST_TABLE, AFTER, false);
     give_ranges(store, AFTER, HALF - 1);
     leave_free(fixture->db, disk, 100);
     assert_int_equal(0, run_store_jobs(store, 100000));

@@ -44,7 +44,7 @@ static void a_new_table_serves_when_it_has_a_layout(void **state)
     assert_int_equal(RF_STORE_STORED, put(store, "other", 1, "in use"));
     assert_int_equal(RF_STORE_DIFFERS, put_with(store, 7));
     assert_rc_ok(rf_store_set_policy(store, &policy));
-    rf_store_set_layout(store, NEW_TABLE, 7);
+    rf_store_set_layout(store, NEW_TABLE, 7, false);
     assert_int_equal(RF_STORE_STORED, put_with(store, 7));
     assert_int_equal(RF_SST_LZ4, rf_store_policy(store, NEW_TABLE)->codec);
     drop(&fixture);

@@ -1,0 +1,75 @@
+/* A replica's part in stamped writes: it tells the memo (store_api/stamp_memo.h) what the store cannot vouch for. */
+#include "storage/db_private.h"
+
+#define MEMO_SHARE 32u    /* of the memory for memtables: by default half a million versions */
+#define MEMO_BYTES 65536u /* where that has no limit */
+
+void rf_stamps_init(struct rf_store *store)
+{
+    const struct rf_db_config *config = &store->place.home->config;
+    uint64_t                   total = config->memtable_total_max;
+    rf_stamp_memo_init(&store->stamps.memo,
+                       total == 0 ? MEMO_BYTES : total / MEMO_SHARE / config->n_shards);
+}
+
+void rf_stamps_forget(struct rf_store *store, struct rf_part *part, uint64_t hlc)
+{
+    if (part->table->id >= RF_TABLE_FIRST_USER) {
+        rf_stamp_memo_forget(&store->stamps.memo, &part->recent.stamp_floor, hlc);
+    }
+}
+
+static bool are_losses_dated(const struct rf_store *store)
+{
+    return store->stamps.losses_ms != 0 && store->stamps.n_losses == store->tables.losses.known;
+}
+
+void rf_stamps_set_time(struct rf_store *store)
+{
+    rf_stamp_memo_set_time(&store->stamps.memo, store->place.wall_ms);
+    if (store->stamps.losses_ms == 0 &&
+        store->place.wall_ms != 0) { /* the first time of this run limits the floors */
+        for (struct rf_part *part = NULL; (part = rf_tables_next(&store->tables, part)) != NULL;) {
+            rf_stamps_forget(store, part, part->recent.stamp_floor);
+        }
+    }
+    if (!are_losses_dated(store) || store->stamps.losses_ms > store->place.wall_ms) {
+        store->stamps.n_losses = store->tables.losses.known;
+        store->stamps.losses_ms = store->place.wall_ms;
+    }
+}
+
+/* The highest version of the key that the store may have lost, or cannot read now; 0: none. Where nothing records that, the time of
+ * the loss bounds it. Otherwise a replica would take no stamped write until it is rebuilt. */
+static uint64_t unseen_hlc(const struct rf_store *store, const struct rf_part *part,
+                           const struct rf_search *search)
+{
+    uint64_t known = rf_tables_lost_hlc(&store->tables, part->table, search, 0);
+    if (search->unreadable_hlc == UINT64_MAX) {
+        known = known > part->recent.highest ? known : part->recent.highest;
+    } else if (!rf_losses_hide(&part->losses, search->token, RF_HLC_END)) {
+        return known;
+    }
+    uint64_t dated = rf_hlc_make(
+        store->stamps.losses_ms + rf_hlc_lead_max_ms(part->table->policy.max_ahead_ms), 0);
+    return !are_losses_dated(store) ? UINT64_MAX : dated > known ? dated : known;
+}
+
+enum rf_store_status rf_stamps_vote(struct rf_store *store, struct rf_part *part,
+                                    const struct rf_row *row, const struct rf_search *search)
+{
+    return rf_stamp_memo_vote(&store->stamps.memo, &part->recent.stamp_floor, row, &search->best,
+                              unseen_hlc(store, part, search));
+}
+
+void rf_stamps_note(struct rf_store *store, struct rf_part *part, const struct rf_row *row,
+                    const struct rf_search *search)
+{
+    rf_stamp_memo_note(&store->stamps.memo, &part->recent.stamp_floor, row->version,
+                       unseen_hlc(store, part, search));
+}
+
+uint64_t rf_store_stamp_horizon(const struct rf_store *store)
+{
+    return store->stamps.memo.horizon;
+}
