@@ -28,6 +28,7 @@ ones get 413. A write with `Content-Range` gets 400. All routes evaluate [`If-Ma
 | `ETag` | the version of the item |
 | `Cache-Control` | `no-store`: a stored answer would be a stale read. Use `If-None-Match` to avoid fetching a value again |
 | `Ringfort-Replicas` | the nodes that have the item; a request to one of them is faster |
+| `Ringfort-Time` | the node's time in microseconds, if writes to the table may have a [stamp](clients.md#stamps) |
 | `Ringfort-Coordinator` | the node that has performed the request, because the one that got it lacks a plugin of the table |
 | `Allow` | with 405: the methods that the path has |
 | `Retry-After` | with 429 and 503: seconds |

@@ -22,3 +22,11 @@ struct rf_time rf_clock_now(void)
         .wall_ms = (uint64_t)((int64_t)wall.tv_sec * 1000 + wall.tv_nsec / 1000000 + offset_ms),
     };
 }
+
+uint64_t rf_clock_wall_us(void)
+{
+    struct timespec wall;
+    int64_t         offset_ms = atomic_load_explicit(&wall_offset_ms, memory_order_relaxed);
+    clock_gettime(CLOCK_REALTIME, &wall);
+    return (uint64_t)((int64_t)wall.tv_sec * 1000000 + wall.tv_nsec / 1000 + offset_ms * 1000);
+}

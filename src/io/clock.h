@@ -6,5 +6,6 @@
 
 void           rf_clock_set_offset(int64_t offset_ms); /* before threads start */
 struct rf_time rf_clock_now(void);                     /* thread: any */
+uint64_t       rf_clock_wall_us(void);                 /* thread: any */
 
 #endif

@@ -39,6 +39,8 @@ static const struct rf_field fields[] = {
     {"explain", YES_NO, "`true` adds an object that explains the answer."},
     {"Idempotency-Key", "{\"type\":\"string\",\"minLength\":1,\"maxLength\":255}",
      "All writes of an item with the same key are one write, through whichever nodes they come."},
+    {"Ringfort-Stamp", "{\"type\":\"string\",\"pattern\":\"^[1-9][0-9]{0,16}$\"}",
+     "With `Idempotency-Key`: the time of the write's version in microseconds, counted on from `Ringfort-Time`, and the same in all tries."},
     {"Ringfort-Context", TEXT, "As `context`."},
     {"If-None-Match", SOME_TEXT,
      "On a read: versions that the client has; with one of them the answer is 304 without the item. A write succeeds "

@@ -17,7 +17,8 @@
 #define OF_WRITES                                                                                  \
     RF_BAD_JSON, RF_UNSUPPORTED_MEDIA, RF_TIMESTAMP_TOO_OLD, RF_PRECONDITION_FAILED,               \
         RF_IDEMPOTENCY_CONFLICT, RF_CONTEXT_INVALID, RF_VALUE_REFUSED, RF_TOO_MANY_SIBLINGS,       \
-        RF_CLOCK_OFFSET, RF_DISK_RESERVE
+        RF_CLOCK_OFFSET, RF_DISK_RESERVE, RF_STAMP_PASSED, RF_STAMP_AHEAD, RF_STAMP_TOO_OLD,       \
+        RF_STAMP_UNSUPPORTED
 
 static const uint8_t read_errors[] = {OF_ITEMS, RF_ITEM_NOT_FOUND, RF_PRECONDITION_FAILED,
                                       RF_DATA_CORRUPT, 0};
@@ -106,7 +107,9 @@ static const uint8_t of_snapshots[] = {
     "\"progress\":{\"done\":4,\"total\":16,\"unit\":\"partitions\"},\"rate\":0.5,\"eta_seconds\":24,\"errors\":[]}"
 #define ROLE                                                                                       \
     "\"tables\":[\"carts\",\"user_*\"],\"prefixes\":[],\"allow\":[\"read\",\"write\"],\"requests_per_second\":0"
-#define WRITE_HEADERS "Idempotency-Key If-Match If-None-Match Ringfort-Context"
+/* Generated clients may take headers by position, so a new one comes last. */
+#define FIRST_HEADERS "Idempotency-Key If-Match If-None-Match Ringfort-Context"
+#define WRITE_HEADERS FIRST_HEADERS " Ringfort-Stamp"
 #define RAW_PATH "/api/v1/tables/{table}/items/{key}"
 #define RAW "application/octet-stream"
 
@@ -148,7 +151,7 @@ static const struct rf_route list[] = {
      .answer = "Hello", .errors = read_errors},
     {RF_HTTP_PUT, RAW_PATH, RF_RIGHT_ITEMS, RF_CLASS_ITEM, JSON, rf_api_raw_put, .id = "putRawItem",
      .shape = "Written", .summary = "Write an item: the body is the value",
-     .query = "w ttl explain", .headers = WRITE_HEADERS " Ringfort-TTL", .body = RAW,
+     .query = "w ttl explain", .headers = FIRST_HEADERS " Ringfort-TTL Ringfort-Stamp", .body = RAW,
      .example = "Hello", .answer = WRITTEN, .status = 201, .errors = write_errors},
     {RF_HTTP_DELETE, RAW_PATH, RF_RIGHT_ITEMS, RF_CLASS_ITEM, JSON, rf_api_raw_delete,
      .id = "deleteRawItem", .shape = "Written", .summary = "Delete an item",
@@ -176,7 +179,7 @@ static const struct rf_route list[] = {
          "that request, in the same order. One that fails does not stop the others. Operations on one item run one after "
          "another, all others side by side. `siblings` is true when an operation was performed in a table that keeps "
          "siblings or merges values; there a batch that may be repeated needs an idempotency key.",
-     .headers = "Idempotency-Key", .body = "operations! table consistency",
+     .headers = "Idempotency-Key Ringfort-Stamp", .body = "operations! table consistency",
      .example =
          "{\"operations\":[{\"op\":\"put\",\"key\":\"a\",\"value\":\"SGVsbG8=\"},{\"op\":\"get\",\"key\":"
          "\"b\"}]}",

@@ -4,10 +4,10 @@
 
 #define REQUEST_HEADERS                                                                              \
     "Accept, Authorization, Cache-Control, Content-Type, Idempotency-Key, If-Match, If-None-Match, " \
-    "Last-Event-ID, Pragma, Ringfort-Context, Ringfort-TTL, baggage, traceparent, tracestate"
+    "Last-Event-ID, Pragma, Ringfort-Context, Ringfort-Stamp, Ringfort-TTL, baggage, traceparent, tracestate"
 #define ANSWER_HEADERS                                                                             \
     "Allow, Date, ETag, Location, RateLimit, RateLimit-Policy, Retry-After, Ringfort-Context, "    \
-    "Ringfort-Coordinator, Ringfort-Replicas, Ringfort-TTL, WWW-Authenticate"
+    "Ringfort-Coordinator, Ringfort-Replicas, Ringfort-Time, Ringfort-TTL, WWW-Authenticate"
 #define AGE_S "600" /* for which a browser remembers the permission */
 
 void rf_cors_note(struct rf_exchange *exchange)

@@ -680,6 +680,10 @@ void rf_exchange_answer(struct rf_exchange *exchange, uint16_t status, const cha
     if (field != NULL) {
         rf_response_add(&response, field->name, field->value);
     }
+    char time[RF_DECIMAL_SIZE];
+    if (exchange->time_us != 0) {
+        rf_response_add(&response, "Ringfort-Time", rf_decimal(time, exchange->time_us));
+    }
     add_fields(exchange, &response);
     host->clients->by_class[status / 100 % 6]++;
     if (status >= 400) {

@@ -106,6 +106,7 @@ struct rf_exchange {
     uint64_t held;       /* bytes that count for the connection until it is answered */
     struct rf_item_op one;
     char              replicas[256]; /* names, for Ringfort-Replicas; "": not known */
+    uint64_t          time_us;       /* for Ringfort-Time; 0: none */
     const char *context; /* for Ringfort-Context, until rf_exchange_answer returns; NULL: none */
     const char *ttl;     /* for Ringfort-TTL, likewise */
     const char

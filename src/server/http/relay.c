@@ -130,6 +130,7 @@ static void answer(struct rf_relay *relay, struct task *task, const struct rf_bu
     struct rf_exchange      *exchange = task->exchange;
     struct rf_http_field     field = {0};
     const char              *replicas = field_of(head, "Ringfort-Replicas");
+    const char              *time = field_of(head, "Ringfort-Time");
     uint16_t status = (uint16_t)atoi((const char *)head->data + strlen("HTTP/1.1 "));
     for (size_t i = 0; i < sizeof(others) / sizeof(others[0]) && field.value == NULL; i++) {
         field = (struct rf_http_field){others[i], field_of(head, others[i])};
@@ -137,6 +138,7 @@ static void answer(struct rf_relay *relay, struct task *task, const struct rf_bu
     snprintf(exchange->replicas, sizeof(exchange->replicas), "%s",
              replicas == NULL ? "" : replicas);
     exchange->context = field_of(head, "Ringfort-Context");
+    exchange->time_us = time == NULL ? 0 : strtoull(time, NULL, 10);
     exchange->ttl = field_of(head, "Ringfort-TTL");
     exchange->coordinator = relay->name;
     rf_quota_relay(exchange, field_of(head, "RateLimit-Policy"), field_of(head, "RateLimit"),

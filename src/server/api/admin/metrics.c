@@ -83,6 +83,12 @@ static const struct metric {
     {"ringfort_hints_too_old_total",
      "Hints that this replica dropped: they came later than tombstone_grace after their version.",
      AT(shard.hints_too_old)},
+    {"ringfort_stamped_writes_total", "Tries of writes with a Ringfort-Stamp.", AT(shard.stamped)},
+    {"ringfort_stamped_passed_total",
+     "Such tries that met a newer version, so that the client falls back to its key.",
+     AT(shard.stamped_passed)},
+    {"ringfort_stamped_unsure_total", "Such tries that met a newer version, and ended as unknown.",
+     AT(shard.stamped_unsure)},
     {"ringfort_idempotent_replays_total",
      "Writes completed under the version of a former request with their Idempotency-Key.",
      AT(shard.idempotency_replays)},
@@ -249,6 +255,10 @@ static void put_metrics(struct rf_buf *body, const struct rf_shard_host_stats *s
         memcpy(&value, (const uint8_t *)stats + metrics[i].offset, sizeof(value));
         rf_api_metric(body, metrics[i].name, metrics[i].help, value);
     }
+    rf_api_metric(
+        body, "ringfort_stamp_memo_reach_seconds",
+        "How far back this replica remembers all stamped writes, as the mean of its threads.",
+        stats->store.memo_reach_ms / 1000);
 }
 
 static void put_requests(struct rf_buf *body, const struct rf_shard_host_stats *stats)

@@ -7,7 +7,6 @@
 #include "http/json.h"
 #include "server/api/item_request.h"
 #include "server/api/items/batch_request.h"
-#include "server/api/items/idempotency.h"
 #include "server/api/items/items.h"
 #include "server/http/admit.h"
 #include "server/http/connection.h"
@@ -18,6 +17,19 @@
 #define PLACES 2048u                   /* a power of two above RF_BATCH_MAX */
 
 /* ---- Results -------------------------------------------------------------------------------- */
+
+/* Clients may stamp the next batch if all tables of this one allow that. */
+static void offer_time(struct rf_exchange *exchange)
+{
+    uint64_t last = 0;
+    for (uint32_t i = 0; i < exchange->n_ops && (last == 0 || exchange->time_us != 0); i++) {
+        uint64_t table = exchange->ops[i].client.table; /* 0: the operation was refused */
+        if (table != 0 && table != last) {
+            rf_api_offer_time(exchange, table);
+            last = table;
+        }
+    }
+}
 
 static void finish(struct rf_exchange *exchange)
 {
@@ -44,6 +56,7 @@ static void finish(struct rf_exchange *exchange)
         rf_buf_fini(&body);
         rf_exchange_problem(exchange, RF_NO_MEMORY, NULL, RF_OUTCOME_UNKNOWN);
     } else {
+        offer_time(exchange);
         rf_exchange_json(exchange, 200, &body);
     }
 }
@@ -137,6 +150,21 @@ static void chain(struct rf_item_op *ops, uint32_t n)
     }
 }
 
+/* With one stamp, two writes of an item would have no order. A read would miss a write before it that is passed. */
+static bool has_item_twice(const struct rf_item_op *ops, uint32_t n)
+{
+    for (uint32_t i = 0; i < n; i++) {
+        for (const struct rf_item_op *other = ops[i].after;
+             other != NULL && ops[i].client.table != 0; other = other->after) {
+            if (other->client.table == ops[i].client.table &&
+                rf_slice_eq(other->client.row.key, ops[i].client.row.key)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 static bool take_kind(struct rf_slice verb, enum rf_client_kind *ret_kind)
 {
     *ret_kind = rf_slice_is(verb, "put")   ? RF_CLIENT_PUT
@@ -146,7 +174,7 @@ static bool take_kind(struct rf_slice verb, enum rf_client_kind *ret_kind)
 }
 
 static void make_op(struct rf_exchange *exchange, struct rf_item_op *op, uint32_t number,
-                    const struct rf_batch_request *batch, struct rf_slice keyed)
+                    const struct rf_batch_request *batch, struct rf_retry_headers retry)
 {
     struct rf_item_request item = {
         .batch = true, .max_value_bytes = (uint64_t)exchange->host->live.max_value_bytes};
@@ -165,19 +193,19 @@ static void make_op(struct rf_exchange *exchange, struct rf_item_op *op, uint32_
         !rf_item_given(&item, RF_FIELD_CONSISTENCY)) {
         rf_item_take(&item, RF_FIELD_CONSISTENCY, batch->consistency);
     }
-    rf_api_make_op(exchange, op, &item, keyed, number);
+    rf_api_make_op(exchange, op, &item, retry, number);
     rf_item_fini(&item);
 }
 
 /* RF_OK, or RF_BAD_REQUEST with a sentence. */
-static enum rf_rc take_headers(const struct rf_exchange *exchange, struct rf_slice *ret_keyed,
-                               const char **ret_why)
+static enum rf_rc take_headers(const struct rf_exchange *exchange,
+                               struct rf_retry_headers *ret_retry, const char **ret_why)
 {
     if (exchange->precondition != NULL) {
         *ret_why = "a batch has no conditions: send a write with If-Match or If-None-Match alone";
         return RF_BAD_REQUEST;
     }
-    return rf_idem_header(exchange->request, ret_keyed, ret_why).rc;
+    return rf_api_take_retry(exchange, ret_retry, ret_why);
 }
 
 /* Another member performs the whole batch, when it need not wait for earlier requests of the connection. */
@@ -192,7 +220,7 @@ void rf_api_batch(struct rf_exchange *exchange)
 {
     char                     text[128];
     const char              *why = NULL;
-    struct rf_slice          keyed = rf_slice(NULL, 0);
+    struct rf_retry_headers  retry = {0};
     struct rf_batch_request *batch = RF_NEW(struct rf_batch_request);
     enum rf_rc               rc = rf_api_check_json(exchange, &why);
     if (rc == RF_OK && exchange->request->query.size != 0) {
@@ -200,7 +228,7 @@ void rf_api_batch(struct rf_exchange *exchange)
         why = "a batch has no parameters; \"table\" and \"consistency\" belong into the body";
     }
     if (rc == RF_OK) {
-        rc = take_headers(exchange, &keyed, &why);
+        rc = take_headers(exchange, &retry, &why);
     }
     if (rc == RF_OK && batch != NULL) {
         why = text;
@@ -217,7 +245,7 @@ void rf_api_batch(struct rf_exchange *exchange)
     exchange->batch.is = true;
     rf_quota_batch(exchange, n - 1);
     for (uint32_t i = 0; i < n; i++) {
-        make_op(exchange, &ops[i], i, batch, keyed);
+        make_op(exchange, &ops[i], i, batch, retry);
     }
     rf_mem_free(batch);
     bool relayed = exchange->batch.elsewhere && relay(exchange);
@@ -228,7 +256,11 @@ void rf_api_batch(struct rf_exchange *exchange)
         rf_exchange_drop_ops(exchange);
         return;
     }
-    if (exchange->batch.n_over == n) {
+    if (retry.stamp_us != 0 && has_item_twice(ops, n)) {
+        rf_exchange_drop_ops(exchange);
+        rf_exchange_problem(exchange, RF_BAD_REQUEST,
+                            "a batch with Ringfort-Stamp names no item twice", RF_NOT_APPLIED);
+    } else if (exchange->batch.n_over == n) {
         finish(exchange);
     } else {
         rf_exchange_run(exchange);

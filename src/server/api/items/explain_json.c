@@ -137,10 +137,11 @@ static const char *outcome_of(const struct rf_explain_replica *replica)
     static const char *const outcomes[] = {"pending", "",           "timed_out", "link_broke",
                                            "dead",    "not_needed", "refused",   "circuit_open"};
     static const char *const statuses[] = {
-        "stored",    "newer",     "found",         "absent",     "cannot_say", "full",
-        "failed",    "promised",  "seen",          "overtaken",  "updated",    "too_many",
-        "bad_value", "needs_all", "plugin_failed", "plugin_off", "other_body", "busy",
-        "ahead",     "differs",   "too_old",       "no_table"};
+        "stored",     "newer",      "found",     "absent",    "cannot_say",
+        "full",       "failed",     "promised",  "seen",      "overtaken",
+        "updated",    "too_many",   "bad_value", "needs_all", "plugin_failed",
+        "plugin_off", "other_body", "busy",      "ahead",     "differs",
+        "too_old",    "no_table",   "held",      "unread",    "unsure"};
     return replica->outcome == RF_EXPLAIN_ANSWERED ? WORD(statuses, replica->status)
                                                    : WORD(outcomes, replica->outcome);
 }

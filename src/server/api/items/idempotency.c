@@ -5,6 +5,7 @@
 #include "format/codec.h"
 
 #define PRINCIPAL_MAX 255u
+#define STAMP_DIGITS_MAX 17u /* such a time is below RF_HLC_END */
 
 static bool is_name(struct rf_slice name)
 {
@@ -56,6 +57,26 @@ struct rf_result rf_idem_header(const struct rf_http_request *request, struct rf
     return rf_result(RF_OK);
 }
 
+struct rf_result rf_idem_stamp_header(const struct rf_http_request *request, struct rf_slice key,
+                                      uint64_t *ret_stamp_us, const char **ret_why)
+{
+    struct rf_slice text = rf_http_header(request, "ringfort-stamp");
+    uint64_t        stamp_us = 0;
+    if (text.data != NULL && (text.size > STAMP_DIGITS_MAX || !rf_slice_number(text, &stamp_us) ||
+                              stamp_us == 0 || rf_http_repeats(request, "ringfort-stamp"))) {
+        *ret_why =
+            "Ringfort-Stamp is one whole number: microseconds since 1970, as in Ringfort-Time";
+        return rf_result(RF_BAD_REQUEST);
+    }
+    if (text.data != NULL && key.data == NULL) {
+        *ret_why =
+            "a write with Ringfort-Stamp needs an Idempotency-Key, and cannot have a condition";
+        return rf_result(RF_BAD_REQUEST);
+    }
+    *ret_stamp_us = stamp_us;
+    return rf_result(RF_OK);
+}
+
 /* ---- Hashes -------------------------------------------------------------------------------- */
 
 static size_t put_number(uint8_t *to, uint64_t number)
@@ -103,4 +124,13 @@ void rf_idem_fill(struct rf_client_op *op, struct rf_slice principal, struct rf_
     memmove(facts + at + 8, facts + at, RF_IDEM_HASH);
     (void)put_number(facts + at, rf_hash64(op->context, seed));
     rf_hash128(rf_slice(facts, sizeof(facts)), seed, op->idem.body);
+}
+
+void rf_idem_stamp(struct rf_client_op *op, uint64_t stamp_us)
+{
+    rf_assert(op->keyed && stamp_us != 0);
+    op->stamped = true;
+    op->row.version = rf_version_of_stamp(
+        stamp_us, rf_hash64(rf_slice(op->idem.hash, RF_IDEM_HASH), rf_load_le(op->idem.body, 8)));
+    op->idem = (struct rf_idem){0};
 }

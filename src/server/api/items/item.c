@@ -7,11 +7,13 @@
 #include "http/json.h"
 #include "io/clock.h"
 #include "plugins/call/conflict.h"
+#include "ring/features.h"
 #include "server/api/item_request.h"
 #include "server/api/items/context.h"
 #include "server/api/items/idempotency.h"
 #include "server/api/items/items.h"
 #include "server/api/table_lookup.h"
+#include "server/host/releases.h"
 #include "server/http/access.h"
 #include "server/http/quota.h"
 #include "server/http/relay.h"
@@ -245,19 +247,23 @@ static bool add_context(struct rf_item_request *item, struct rf_row *row,
 
 /* What a request has besides its fields. */
 struct extras {
-    struct rf_slice context; /* entries, in the row's blob */
-    struct rf_slice keyed;   /* Idempotency-Key; data NULL: none */
-    uint32_t        number;  /* in its batch, from 1 on: each operation has a key of its own */
-    bool            raw;     /* the value travels as it is */
+    struct rf_slice         context; /* entries, in the row's blob */
+    struct rf_retry_headers retry;
+    uint32_t number; /* in its batch, from 1 on: each operation has a key of its own */
+    bool     raw;    /* the value travels as it is */
 };
 
 static void add_key(const struct rf_exchange *exchange, struct rf_client_op *op,
                     const struct extras *extras)
 {
     struct rf_slice principal = rf_slice_str(rf_access_writer(exchange));
-    rf_idem_fill(op, principal, extras->keyed, rf_shard_view(exchange->host->shard)->ring->seed);
+    rf_idem_fill(op, principal, extras->retry.key,
+                 rf_shard_view(exchange->host->shard)->ring->seed);
     for (uint32_t i = 0; i < 4; i++) {
         op->idem.hash[i] ^= (uint8_t)(extras->number >> (8 * i));
+    }
+    if (extras->retry.stamp_us != 0) {
+        rf_idem_stamp(op, extras->retry.stamp_us);
     }
 }
 
@@ -292,7 +298,7 @@ static bool fill_op(struct rf_exchange *exchange, struct rf_item_op *op,
                    .context = extras->context},
     };
     op->item = rf_item_hash(&table->groups, op->token, row->key);
-    if (extras->keyed.data != NULL) {
+    if (extras->retry.key.data != NULL) {
         add_key(exchange, &op->client, extras);
     }
     return (read || exchange->precondition == NULL || rf_api_make_conditional(op)) &&
@@ -324,6 +330,22 @@ static bool check_condition(const struct rf_table *table, struct rf_item_request
     return item->rc == RF_OK && item->errors.size == 0;
 }
 
+/* The shard machine checks the table and the time. */
+static bool check_stamp(const struct rf_exchange *exchange, struct rf_item_request *item)
+{
+    if (item->timestamp_ms != 0) {
+        item->rc = RF_BAD_REQUEST;
+        snprintf(item->detail, sizeof(item->detail),
+                 "a write has a timestamp or Ringfort-Stamp, not both");
+    } else if (!rf_releases_have(exchange->host->releases, RF_FEATURE_STAMPS)) {
+        item->rc = RF_STARTING; /* another node may know better already */
+        snprintf(
+            item->detail, sizeof(item->detail),
+            "this node takes Ringfort-Stamp once it knows that all members run release 0.3.0 or later");
+    }
+    return item->rc == RF_OK;
+}
+
 /* Makes the operation of a request that has been taken apart. False: it is refused, and has its answer. */
 static bool make_op(struct rf_exchange *exchange, struct rf_item_op *op,
                     struct rf_item_request *item, struct extras *extras)
@@ -332,6 +354,7 @@ static bool make_op(struct rf_exchange *exchange, struct rf_item_op *op,
     struct rf_row          row = {0};
     op->exchange = exchange;
     if (!check_item(exchange, item, &table) ||
+        (extras->retry.stamp_us != 0 && !check_stamp(exchange, item)) ||
         !check_condition(table, item, exchange->precondition) || !make_row(item, &row) ||
         (item->context.size != 0 && !add_context(item, &row, &extras->context))) {
         refuse_item(op, item);
@@ -349,10 +372,11 @@ static bool make_op(struct rf_exchange *exchange, struct rf_item_op *op,
 }
 
 void rf_api_make_op(struct rf_exchange *exchange, struct rf_item_op *op,
-                    struct rf_item_request *item, struct rf_slice keyed, uint32_t number)
+                    struct rf_item_request *item, struct rf_retry_headers retry, uint32_t number)
 {
-    struct extras extras = {.keyed = item->kind == RF_CLIENT_GET ? rf_slice(NULL, 0) : keyed,
-                            .number = number + 1};
+    struct extras extras = {
+        .retry = item->kind == RF_CLIENT_GET ? (struct rf_retry_headers){.stamp_us = 0} : retry,
+        .number = number + 1};
     (void)make_op(exchange, op, item, &extras);
 }
 
@@ -364,6 +388,16 @@ enum rf_rc rf_api_check_json(const struct rf_exchange *exchange, const char **re
     return media && encoding_ok(exchange) ? RF_OK : RF_UNSUPPORTED_MEDIA;
 }
 
+enum rf_rc rf_api_take_retry(const struct rf_exchange *exchange, struct rf_retry_headers *ret_retry,
+                             const char **ret_why)
+{
+    enum rf_rc rc = rf_idem_header(exchange->request, &ret_retry->key, ret_why).rc;
+    return rc != RF_OK ? rc
+                       : rf_idem_stamp_header(exchange->request, ret_retry->key,
+                                              &ret_retry->stamp_us, ret_why)
+                             .rc;
+}
+
 /* Takes what the headers have. RF_OK, or the problem with its detail, a constant. */
 static enum rf_rc take_headers(const struct rf_exchange *exchange, struct rf_item_request *item,
                                struct extras *extras, const char **ret_why)
@@ -373,10 +407,10 @@ static enum rf_rc take_headers(const struct rf_exchange *exchange, struct rf_ite
     bool                          write = item->kind != RF_CLIENT_GET;
     bool has_body = item->kind == RF_CLIENT_PUT || (write && exchange->body.size != 0);
     /* Reads are idempotent as they are. */
-    if (write && !rf_ok(rf_idem_header(request, &extras->keyed, ret_why))) {
+    if (write && rf_api_take_retry(exchange, &extras->retry, ret_why) != RF_OK) {
         return RF_BAD_REQUEST;
     }
-    if (write && extras->keyed.data != NULL && exchange->precondition != NULL) {
+    if (write && extras->retry.key.data != NULL && exchange->precondition != NULL) {
         *ret_why = "a write has an Idempotency-Key or a condition, not both";
         return RF_BAD_REQUEST;
     }

@@ -5,16 +5,27 @@
 #include "server/api/item_request.h"
 #include "server/http/exchange.h"
 
+/* What makes all tries of a request one write. */
+struct rf_retry_headers {
+    struct rf_slice key;      /* Idempotency-Key; data NULL: none */
+    uint64_t        stamp_us; /* Ringfort-Stamp; 0: none */
+};
+
 /* item.c */
-void rf_api_item_get(struct rf_exchange *exchange);
-void rf_api_item_put(struct rf_exchange *exchange);
-void rf_api_item_delete(struct rf_exchange *exchange);
+/* RF_OK, or RF_BAD_REQUEST with a sentence. */
+enum rf_rc rf_api_take_retry(const struct rf_exchange *exchange, struct rf_retry_headers *ret_retry,
+                             const char **ret_why);
+void       rf_api_item_get(struct rf_exchange *exchange);
+void       rf_api_item_put(struct rf_exchange *exchange);
+void       rf_api_item_delete(struct rf_exchange *exchange);
 /* /api/v1/tables/{table}/items/{key}: values travel as they are. */
 void rf_api_raw_get(struct rf_exchange *exchange);
 void rf_api_raw_put(struct rf_exchange *exchange);
 void rf_api_raw_delete(struct rf_exchange *exchange);
 /* item_answer.c: the reply to an operation of item.c. */
 void rf_api_item_answer(struct rf_item_op *op, const struct rf_reply *reply);
+/* Gives the next answer the header Ringfort-Time if clients may stamp their writes to the table, and takes it away otherwise. */
+void rf_api_offer_time(struct rf_exchange *exchange, uint64_t table);
 /* batch.c defines these two for all operations. They answer the request, or store the operation's result if it belongs to a
  * batch. @param extra further members as JSON text; NULL: none @param etag NULL: none */
 void rf_api_item_result(struct rf_item_op *op, uint16_t status, struct rf_slice body,
@@ -31,10 +42,10 @@ enum rf_rc rf_api_put_listed(struct rf_buf *body, const struct rf_item_op *op,
 void rf_api_list(struct rf_exchange *exchange);
 /* batch.c */
 void rf_api_batch(struct rf_exchange *exchange);
-/* For it: makes an operation of a request, or its result when that is refused. @param keyed Idempotency-Key of the batch; data NULL:
- * none @param number of the operation in it */
+/* For it: makes an operation of a request, or its result when that is refused. @param retry of the batch
+ * @param number of the operation in it */
 void rf_api_make_op(struct rf_exchange *exchange, struct rf_item_op *op,
-                    struct rf_item_request *item, struct rf_slice keyed, uint32_t number);
+                    struct rf_item_request *item, struct rf_retry_headers retry, uint32_t number);
 /* Is the body JSON by its headers? RF_OK, or RF_UNSUPPORTED_MEDIA with a sentence. */
 enum rf_rc rf_api_check_json(const struct rf_exchange *exchange, const char **ret_why);
 /* The condition of a write does not hold. @param tag of the item; "": there is none */

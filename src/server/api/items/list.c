@@ -257,6 +257,7 @@ static void answer(struct rf_item_op *op, const struct outcome *outcome)
     } else if (outcome->rc != RF_OK) {
         rf_pager_problem(op->exchange, outcome->rc);
     } else {
+        rf_api_offer_time(op->exchange, op->client.table);
         rf_exchange_answer(op->exchange, 200, list->lines ? NDJSON : "application/json",
                            rf_buf_slice(&outcome->body), op->watch != NULL ? &etag : NULL);
     }
