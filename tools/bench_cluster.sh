@@ -54,16 +54,19 @@ ask_nginx() { # ARGS...: it answers with a fixed body
 }
 
 # The machine's speed changes within seconds. So turns are short, and the loads that are compared follow each other.
-loads=(ringfort-6-nodes:{get,get-strong,put,put-keyed} ringfort:put-keyed ringfort:put redis-tls-fsync:put ringfort-interval:put-interval redis-tls:put redis-tls:get ringfort:get nginx:get ringfort:get-strong
+loads=(ringfort-6-nodes:{get,get-strong,put-plain,put-keyed,put} ringfort:{put-keyed,put-plain,put} redis-tls-fsync:{put,put-lone} ringfort:put-lone
+       ringfort-interval:put-interval redis-tls:put redis-tls:get ringfort:get nginx:get ringfort:get-strong
        "ringfort-$(nproc)-threads:"{get-strong,get,put} redis-plain:{put,get} redis-plain-fsync:put)
 measure() { # SYSTEM WORKLOAD: one turn
     local row=(--system "${1%-interval}" --workload "$2" --pids "${pids[$1]}" --json "$keep" --seconds "$seconds")
+    [[ $2 != *-lone ]] || row+=(--connections 1)
     case $1:$2 in
     ringfort*:put-keyed) ask_ringfort "$1" "${row[@]}" --mix 0:100 --idempotency-keys ;;
-    ringfort*:put*) ask_ringfort "$1" "${row[@]}" --mix 0:100 ;;
+    ringfort*:put-plain) ask_ringfort "$1" "${row[@]}" --mix 0:100 ;;
+    ringfort*:put*) ask_ringfort "$1" "${row[@]}" --mix 0:100 --stamps ;; # as the shipped clients write
     ringfort*:get) ask_ringfort "$1" "${row[@]}" --mix 100:0 ;;
     ringfort*:get-strong) ask_ringfort "$1" "${row[@]}" --mix 100:0 --strong ;;
-    redis*:put) ask_redis "$1" "${row[@]}" --put --wait 1 ;;
+    redis*:put*) ask_redis "$1" "${row[@]}" --put --wait 1 ;;
     redis*:get) ask_redis "$1" "${row[@]}" ;;
     nginx:get) ask_nginx "${row[@]}" ;;
     esac | grep -E '^[a-z]'

@@ -28,7 +28,7 @@ for (*kind, system), all_turns in turns.items():
     groups.setdefault(tuple(kind), []).append({"system": system, "turns": all_turns, **row})
 # The other systems have no strong reads, no idempotency keys and no choice of durability, so these rows are compared with their plain ones.
 for (bench, size, workload), group in list(groups.items()):
-    plain = {"get-strong": "get", "put-interval": "put", "put-keyed": "put"}.get(workload)
+    plain = {"get-strong": "get", "put-interval": "put", "put-keyed": "put", "put-plain": "put"}.get(workload)
     if plain:
         group += [r for r in groups.get((bench, size, plain), []) if not r["system"].startswith("ringfort")]
 

@@ -1,11 +1,13 @@
-"""Writes with an idempotency key, as the shipped clients send them: processor time of the servers"""
+"""Writes that can be repeated, with a stamp as the shipped clients send them or with a key alone: processor time of the servers"""
 import json
 import statistics
 from collections.abc import Iterator
 
 from rig import Cluster, Figure, Rig
 
-LOADS = {"single, 64 connections": ["--connections", "64"], "batches of 100": ["--batch", "100", "--connections", "6"]}
+LOADS = [("a stamped write", [], "--stamps", "1.15 times"), ("a stamped write with Zipf keys", ["--zipf"], "--stamps", "1.3 times"),
+         ("a write with a key alone", [], "--idempotency-keys", ""),
+         ("the same in batches of 100", ["--batch", "100", "--connections", "6"], "--idempotency-keys", "")]
 
 
 def cost_us(cluster: Cluster, options: list[str]) -> float:
@@ -18,8 +20,8 @@ def cost_us(cluster: Cluster, options: list[str]) -> float:
 def measure(rig: Rig) -> Iterator[Figure]:
     for nodes in (3, 6):
         with rig.cluster(nodes) as cluster:
-            for name, options in LOADS.items():
+            for name, options, safety, aim in LOADS:
                 # The machine's speed changes, so the two take turns.
-                turns = [(cost_us(cluster, [*options, "--idempotency-keys"]), cost_us(cluster, options)) for _ in range(9 if rig.full else 3)]
-                keyed, plain = (statistics.median(costs) for costs in zip(*turns, strict=True))
-                yield Figure(f"a write with a key on {nodes} nodes, {name}", keyed, "us", plain, "a plain write", "1.3 times")
+                turns = [(cost_us(cluster, [*options, safety]), cost_us(cluster, options)) for _ in range(9 if rig.full else 3)]
+                safe, plain = (statistics.median(costs) for costs in zip(*turns, strict=True))
+                yield Figure(f"{name}, on {nodes} nodes", safe, "us", plain, "a plain write", aim)

@@ -14,13 +14,14 @@
 #include "http/base64.h"
 #include "http/chunked.h"
 #include "http/json.h"
+#include "io/clock.h"
 
 #define POOL_SIZE 65536u /* base64 digits that values are cut from */
 
 static struct {
     const char *table, *json, *bench, *workload, *system;
     long        connections, threads, value_bytes, keys, seed, batch, pipeline, rate, burst;
-    bool        fill, zipf, strong, keyed;
+    bool        fill, zipf, strong, keyed, stamps;
     const char *path;
     uint64_t    run_us, requests;
     unsigned    put_percent;
@@ -86,9 +87,9 @@ static const struct rf_cli_option option_table[] = {
      .number = &options.seed, .max = UINT32_MAX},
     {"zipf", NULL, "keys by a Zipf distribution (0.99) instead of uniform", .flag = &options.zipf},
     {"strong", NULL, "read with a quorum", .flag = &options.strong},
-    {"idempotency-keys", NULL,
-     "give each write or batch a key of its own, as the shipped clients do",
-     .flag = &options.keyed},
+    {"idempotency-keys", NULL, "give each write or batch a key of its own", .flag = &options.keyed},
+    {"stamps", NULL, "give each write a key and a stamp, as the shipped clients do",
+     .flag = &options.stamps},
     {"batch", "N", "N operations in each request; rates count operations, latencies requests",
      .count = &options.batch, .max = 1000},
     {"pipeline", "N", "requests under way per connection; default 1, at most 64",
@@ -156,7 +157,18 @@ static void add_value(const struct items *items, uint64_t random, struct rf_buf 
     rf_buf_append_slice(out, rf_buf_slice(&items->value_end));
 }
 
-/* The idempotency key goes behind the request line. */
+/* The last Ringfort-Time that this thread has got, minus its monotonic time then; 0: none. */
+static _Thread_local uint64_t time_base_us;
+
+static void note_time(struct rf_slice head)
+{
+    static const char name[] = "\r\nRingfort-Time:";
+    const char       *at = memmem(head.data, head.size, name, sizeof(name) - 1);
+    time_base_us =
+        at == NULL ? 0 : strtoull(at + sizeof(name) - 1, NULL, 10) - rf_clock_now().mono_us;
+}
+
+/* Idempotency key and stamp go behind the request line. */
 static void add_head(const struct items *items, const struct rf_load_request *request,
                      const struct rf_buf *head, struct rf_buf *out)
 {
@@ -168,6 +180,11 @@ static void add_head(const struct items *items, const struct rf_load_request *re
                  (unsigned long long)items->run, (unsigned long long)request->random);
         rf_buf_append(out, head->data, line);
         rf_buf_append_str(out, field);
+    }
+    if (line != 0 && time_base_us != 0 && !request->again) {
+        rf_buf_append_str(out, "Ringfort-Stamp: ");
+        rf_buf_append_u64(out, time_base_us + rf_clock_now().mono_us);
+        rf_buf_append_str(out, "\r\n");
     }
     rf_buf_append(out, head->data + line, head->size - line);
 }
@@ -249,6 +266,10 @@ static enum rf_load_answer judge(const struct items *items, const char *status,
     }
     snprintf(ret_why, 256, "HTTP %.3s: %.*s", status, end - text < 200 ? (int)(end - text) : 200,
              text);
+    const char *passed = rf_rc_code(RF_STAMP_PASSED);
+    if (memmem(text, (size_t)(end - text), passed, strlen(passed)) != NULL) {
+        return RF_LOAD_AGAIN;
+    }
     return memcmp(status, "503", 3) == 0 || memcmp(status, "429", 3) == 0 ? RF_LOAD_REFUSED
                                                                           : RF_LOAD_FAILED;
 }
@@ -274,6 +295,9 @@ static size_t take_answer(const void *context, struct rf_slice bytes, enum rf_lo
         rc = rf_chunked_take(&chunked, rest, UINT32_MAX, &content, &used).rc;
     } else if (rest.size < used) {
         rc = RF_MORE;
+    }
+    if (rc == RF_OK && options.stamps && head.status < 400) {
+        note_time(rf_slice(bytes.data, head.size));
     }
     if (rc == RF_OK) {
         *ret_kind = judge(context, status,
@@ -412,6 +436,10 @@ static int finish_options(struct bench *bench)
             return RF_EXIT_USAGE;
         }
     }
+    if (options.stamps && options.batch != 0) {
+        rf_notice("--stamps is for single writes, and does not go with --batch");
+        return RF_EXIT_USAGE;
+    }
     if (bench->items.keyed && !rf_cli_random(&bench->items.run)) {
         return RF_EXIT_FAILED;
     }
@@ -499,7 +527,7 @@ static int run_bench(struct rf_cli *cli)
                                            .value_bytes = (uint64_t)options.value_bytes,
                                            .has_cpu = options.pids.n != 0};
         bench->items.batch = (uint64_t)options.batch;
-        bench->items.keyed = options.keyed;
+        bench->items.keyed = options.keyed || options.stamps;
         bench->load = (struct rf_load_config){
             .threads = (uint32_t)options.threads,
             .connections = (uint32_t)options.connections,
@@ -535,9 +563,10 @@ static int run_bench(struct rf_cli *cli)
 }
 
 RF_COMMAND(bench, .name = "bench", .run = run_bench, .options = option_table,
-           .takes = "url ca token-file token profile table connections threads seconds requests "
-                    "mix fill value-bytes keys seed zipf strong idempotency-keys batch pipeline "
-                    "rate burst path pids json bench workload system output",
+           .takes =
+               "url ca token-file token profile table connections threads seconds requests "
+               "mix fill value-bytes keys seed zipf strong idempotency-keys stamps batch pipeline "
+               "rate burst path pids json bench workload system output",
            .help = "measure the throughput and latency of a cluster",
            .details = "  Puts and gets items over HTTPS as fast as answers come (or at --rate),\n"
                       "  and prints operations per second and latencies. It writes into the table\n"

@@ -36,15 +36,19 @@ struct load {
     double                       zipf_zeta, zipf_alpha, zipf_eta;
 };
 
+struct sent_request {
+    struct rf_load_request request;
+    uint64_t               from_ns; /* when it was sent; in an open loop, when it was due */
+};
+
 struct load_conn {
     struct load_thread *thread;
     struct rf_conn     *conn; /* NULL when it broke */
     uint32_t            first, n;
     struct load_conn   *next_free; /* open loop: in the thread's queue of connections with room */
     bool                queued;
-    /* Times at which the requests under way were sent (open loop: were due), in a ring whose oldest entry is at
-     * `first`. */
-    uint64_t from_ns[RF_LOAD_PIPELINE_MAX];
+    /* The requests under way, in a ring whose oldest entry is at `first`. */
+    struct sent_request sent[RF_LOAD_PIPELINE_MAX];
 };
 
 struct load_thread {
@@ -143,13 +147,13 @@ static bool may_send(struct load_thread *thread, uint64_t now_ns)
                load->config->requests;
 }
 
-static void send_request(struct load_conn *conn, uint64_t from_ns)
+static void send_request(struct load_conn *conn, struct rf_load_request request, uint64_t from_ns)
 {
     struct load_thread            *thread = conn->thread;
     const struct rf_load_protocol *protocol = &thread->load->config->protocol;
-    struct rf_load_request         request = choose_request(thread);
     rf_assert(conn->n < thread->load->config->pipeline);
-    conn->from_ns[(conn->first + conn->n) % RF_LOAD_PIPELINE_MAX] = from_ns;
+    conn->sent[(conn->first + conn->n) % RF_LOAD_PIPELINE_MAX] =
+        (struct sent_request){request, from_ns};
     conn->n++;
     thread->n_under_way++;
     protocol->request(protocol->context, &request, rf_conn_out(conn->conn));
@@ -168,7 +172,7 @@ static void refill(struct load_conn *conn, uint64_t now_ns)
             conn->thread->over = true;
             return;
         }
-        send_request(conn, now_ns);
+        send_request(conn, choose_request(conn->thread), now_ns);
     }
 }
 
@@ -220,7 +224,7 @@ static void send_due(struct load_thread *thread, uint64_t now_ns)
                 thread->over = true;
                 return;
             }
-            send_request(conn, thread->due_ns);
+            send_request(conn, choose_request(thread), thread->due_ns);
             if (++thread->n_of_burst >= thread->burst) {
                 thread->due_ns += thread->interval_ns;
                 thread->n_of_burst = 0;
@@ -260,13 +264,16 @@ static void take_answer(struct load_conn *conn, enum rf_load_answer kind, const 
                         uint64_t now_ns)
 {
     struct load_thread *thread = conn->thread;
-    uint64_t            from_ns = conn->from_ns[conn->first];
+    struct sent_request sent = conn->sent[conn->first];
     conn->first = (conn->first + 1) % RF_LOAD_PIPELINE_MAX;
     conn->n--;
     thread->n_under_way--;
     thread->last_ns = now_ns;
-    if (kind == RF_LOAD_DONE) {
-        uint64_t latency_ns = now_ns > from_ns ? now_ns - from_ns : 0;
+    if (kind == RF_LOAD_AGAIN && !sent.request.again) {
+        sent.request.again = true;
+        send_request(conn, sent.request, sent.from_ns);
+    } else if (kind == RF_LOAD_DONE) {
+        uint64_t latency_ns = now_ns > sent.from_ns ? now_ns - sent.from_ns : 0;
         rf_histogram_record(&thread->result.latency_ns, latency_ns);
         thread->result.ops++;
         thread->result.prompt += latency_ns <= RF_LOAD_PATIENCE_NS;

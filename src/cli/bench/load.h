@@ -25,12 +25,14 @@ struct rf_load_request {
     uint64_t key;    /* 0 … n_keys - 1 */
     uint64_t random; /* the value is chosen by this */
     bool     put;
+    bool     again; /* after RF_LOAD_AGAIN */
 };
 
 enum rf_load_answer {
     RF_LOAD_DONE,
     RF_LOAD_REFUSED, /* the server has too much to do, and has done nothing */
     RF_LOAD_FAILED,
+    RF_LOAD_AGAIN, /* the operation needs a second request */
 };
 
 struct rf_load_protocol {
