@@ -34,8 +34,11 @@ export interface Options {
   timeout?: number;
   /** Send requests to the nodes that have the key, at the addresses that the cluster names. The URLs are then for the start, and for when they fail. */
   route?: boolean;
-  /** Default: true. Without keys, writes are cheaper, but one that may have been applied is not repeated: it is rejected. */
+  /** Default: true. Without keys, a write that may have been applied is not repeated: it is rejected. */
   idempotencyKeys?: boolean;
+  /** Default: true. Without stamps, the replicas agree on each write by its key alone. That costs twice as much, and a write to a busy
+   * item then learns its outcome even if a replica fails during it. */
+  stamps?: boolean;
 }
 
 export interface WriteOptions {
@@ -48,6 +51,8 @@ export interface WriteOptions {
   ifVersion?: string;
   /** Replicas that must acknowledge. Default: the table's quorum. Such a write is not repeated when its outcome is unknown. */
   w?: number;
+  /** All calls with this key are one write, also those of other processes, for `limits.idempotency_window`. */
+  idempotencyKey?: string;
 }
 
 export interface ListOptions {
@@ -105,7 +110,7 @@ export class Client {
   /** The item, and then again whenever it has changed; null: there is none. Of quick changes the last one is seen. */
   watch(key: Key, options?: { table?: string }): AsyncGenerator<Item | null, void>;
   /** Up to 1,000 operations, without conditions. Each has a result: an item, or an error that is returned, not thrown. */
-  batch(operations: Operation[], options?: { table?: string; consistency?: "eventual" | "strong" }): Promise<(Item | RingfortError)[]>;
+  batch(operations: Operation[], options?: { table?: string; consistency?: "eventual" | "strong"; idempotencyKey?: string }): Promise<(Item | RingfortError)[]>;
   /** Within one key group, items come in the order of their keys' bytes. Any other listing has no particular order, and fails with `start`, `end` or `reverse`. */
   items(options?: ListOptions): AsyncGenerator<Item, void>;
   /** What `items` finds, and then again whenever that has changed: at most 1,000 items and 1 MiB. With `limit`, which needs a key group, the group may have any size. */

@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import https from "node:https";
 import { setImmediate as nextPass } from "node:timers/promises";
 import { Ring } from "./ring.js";
+import { Stamps, mayFallBack } from "./stamps.js";
 
 const PAGE_MAX = 1000; // items
 const WAIT_S = 30; // for one request of `watch`
@@ -142,7 +143,8 @@ function authorizationOf(given) {
 }
 
 /** A key makes repeated requests one write. It needs a majority of the replicas, so writes with a `w` of their own get none. */
-function idempotencyOf(wanted, writes) {
+function idempotencyOf(wanted, own, writes) {
+  if (isGiven(own)) return { "Idempotency-Key": String(own) };
   return !wanted || writes.some(({ w }) => w !== undefined && w !== null) ? {} : { "Idempotency-Key": randomUUID() };
 }
 
@@ -207,12 +209,13 @@ export class Client {
   // Both hold the token. They are private, so that a printed client does not show it.
   #headers;
   #agent;
+  #times = new Stamps();
   #opened = new Map(); // URL -> number of connections so far
 
   constructor(urls, options) {
     if (urls?.constructor === Object) [urls, options] = [undefined, urls];
     const { token, tokenFile, clientCert, clientKey, ca = variable("CA"), table = "default", tries = 5, timeout = 10000, route = false,
-      idempotencyKeys = true, ...others } =
+      idempotencyKeys = true, stamps = true, ...others } =
       optionsOf("Client", options);
     warnOfOthers("Client", others);
     if (token !== undefined && tokenFile !== undefined) throw new TypeError("give a token or a tokenFile, not both");
@@ -225,7 +228,7 @@ export class Client {
     this.#headers = authorizationOf(tokenFile !== undefined ? readFileSync(tokenFile) : given ? token : variable("TOKEN"));
     this.#agent = new Agent({ keepAlive: true, scheduling: "lifo", maxFreeSockets: Infinity, ca: pemOf(ca), cert, key });
     Object.assign(this, { table, tries: Number(tries), timeout: Math.min(timeout, TIMEOUT_MAX_MS), route: flagOf(route),
-      idempotencyKeys: flagOf(idempotencyKeys), closed: false, rings: new Map(), ringDue: new Map(), avoid: new Map() });
+      idempotencyKeys: flagOf(idempotencyKeys), stamps: flagOf(stamps), closed: false, rings: new Map(), ringDue: new Map(), avoid: new Map() });
   }
 
   close() {
@@ -359,6 +362,16 @@ export class Client {
     return [...nodes.slice(first), ...nodes.slice(0, first)];
   }
 
+  /** Sends a request about items. All its tries have the same stamp, and its answer has the time for the next one. */
+  async #ofTables(tables, request, nodes) {
+    const stamp = request.mayStamp && this.stamps && !isOnce(request) && this.#times.next(tables);
+    const began = performance.now();
+    const answer = await this.#send(stamp ? { ...request, headers: { ...request.headers, "Ringfort-Stamp": stamp } } : request, nodes);
+    const time = answer.headers["ringfort-time"];
+    if (time || answer.status < 300 || /^RF-STAMP-/.test(answer.body.code)) this.#times.note(tables, time, performance.now() - began);
+    return answer;
+  }
+
   /** To a node that has the key, when the client routes. */
   async #ofKey(table, key, request) {
     const urlsOf = (nodes) => nodes.filter((node) => node.alive).map((node) => `https://${node.client}`);
@@ -372,17 +385,35 @@ export class Client {
       }
     }
     const nodes = this.#nodesOf(table, key);
-    const answer = await this.#send(request, urlsOf(nodes));
+    const answer = await this.#ofTables([table], request, urlsOf(nodes));
     const names = answer.headers["ringfort-replicas"]?.split(",") ?? [];
     const moved = nodes.length !== 0 && !names.every((name) => nodes.some((node) => node.name === name)); // others have the key now
     if (moved) this.ringDue.set(table, Math.min(this.ringDue.get(table), Date.now() + 1000));
     return answer;
   }
 
-  #write(method, table, key, members, condition) {
-    const json = { ...keyOf(key), ...members, table };
-    const headers = condition ?? idempotencyOf(this.idempotencyKeys, [members]);
-    return this.#checked(this.#ofKey(table, key, { method, path: "/api/v1/item", json, headers }));
+  async #write(method, table, key, members, condition, ownKey) {
+    const headers = { ...condition, ...idempotencyOf(this.idempotencyKeys && !condition, ownKey, [members]) };
+    const request = { method, path: "/api/v1/item", json: { ...keyOf(key), ...members, table }, headers };
+    const answer = await this.#ofKey(table, key, { ...request, mayStamp: !isGiven(ownKey) });
+    return this.#checked(mayFallBack(answer.body, answer.inDoubt) ? this.#ofKey(table, key, request) : answer);
+  }
+
+  /** `keys` are those of `list`, as the caller gave them. */
+  async #batch(table, list, keys, consistency, ownKey) {
+    const tables = list.map((one) => one.table ?? table);
+    // A batch has one stamp, which cannot order two operations on one item.
+    const mayStamp = !isGiven(ownKey) && new Set(keys.map((key, i) => `${toBase64(key)} ${tables[i]}`)).size === list.length;
+    const headers = idempotencyOf(this.idempotencyKeys, ownKey, list);
+    const json = { operations: list, table, consistency };
+    const answer = await this.#ofTables([...new Set(tables)], { method: "POST", path: "/api/v1/batch", json, headers, mayStamp });
+    const { results } = await this.#checked(answer);
+    const isPassed = (_, i) => mayStamp && mayFallBack(results[i].body, answer.inDoubt);
+    const passed = list.filter(isPassed);
+    const again = passed.length === 0 ? [] : await this.#batch(table, passed, keys.filter(isPassed), undefined, headers["Idempotency-Key"])
+      .catch((error) => passed.map(() => error)); // the other operations have their results
+    return results.map(({ status, body }, i) =>
+      (status < 400 ? itemOf({ ...list[i], ...body }, keys[i]) : isPassed(body, i) ? again.shift() : errorOf(status, body, answer.inDoubt)));
   }
 
   #list(table, params, waitMs) {
@@ -394,10 +425,10 @@ export class Client {
   // ---- Methods
 
   async put(key, value, options) {
-    const { table, ttl, context, ifVersion, w, ...others } = optionsOf("put", options);
+    const { table, ttl, context, ifVersion, w, idempotencyKey, ...others } = optionsOf("put", options);
     warnOfOthers("put", others);
     const members = { value: toBase64(value), ttl: ttlOf(ttl), context, w: numberOf("w", w) };
-    const written = await this.#write("POST", table ?? this.table, key, members, conditionOf(ifVersion));
+    const written = await this.#write("POST", table ?? this.table, key, members, conditionOf(ifVersion), idempotencyKey);
     return { ...itemOf(written, key), value: toBytes(written.merged ? "" : value) };
   }
 
@@ -410,9 +441,9 @@ export class Client {
   }
 
   async delete(key, options) {
-    const { table, context, ifVersion, w, ...others } = optionsOf("delete", options);
+    const { table, context, ifVersion, w, idempotencyKey, ...others } = optionsOf("delete", options);
     warnOfOthers("delete", others);
-    await this.#write("DELETE", table ?? this.table, key, { context, w: numberOf("w", w) }, conditionOf(ifVersion));
+    await this.#write("DELETE", table ?? this.table, key, { context, w: numberOf("w", w) }, conditionOf(ifVersion), idempotencyKey);
   }
 
   async update(key, change, options) {
@@ -444,13 +475,9 @@ export class Client {
   }
 
   async batch(operations, options) {
-    const { table, consistency, ...others } = optionsOf("batch", options);
+    const { table, consistency, idempotencyKey, ...others } = optionsOf("batch", options);
     warnOfOthers("batch", others);
-    const list = operations.map(operationOf);
-    const json = { operations: list, table: table ?? this.table, consistency };
-    const answer = await this.#send({ method: "POST", path: "/api/v1/batch", json, headers: idempotencyOf(this.idempotencyKeys, list) });
-    const { results } = await this.#checked(answer);
-    return results.map(({ status, body }, i) => (status < 400 ? itemOf({ ...list[i], ...body }, operations[i].key) : errorOf(status, body, answer.inDoubt)));
+    return this.#batch(table ?? this.table, operations.map(operationOf), operations.map(({ key }) => key), consistency, idempotencyKey);
   }
 
   async *items(options) {

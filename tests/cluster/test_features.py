@@ -1,12 +1,14 @@
 """A cluster uses a feature only when all members have it (src/ring/features.h; src/format/doc/frame.md, section Features)."""
 import re
 import shutil
+import time
 import uuid
 
 import pytest
 from harness.cluster import ROOT, Cluster, until
 from harness.mishaps import launch, readiness, wait_ready, wipe
 from harness.plugins import PLUGINS, run
+from harness.shipped import offered_time
 from harness.tables import apply, make_table
 
 BITS = {name: int(bit, 0) for name, bit in re.findall(r"#define RF_FEATURE_(\w+) (\w+)u\b", (ROOT / "src/ring/features.h").read_text())}
@@ -116,8 +118,16 @@ def checks(cluster, lacks):
     until(lambda: first.request("GET", "/api/v1/tables/default/items?limit=1").json()["cursor"][0] == ("0" if lacks else "1"), "the cursor has its form")
 
 
+def stamps(cluster, lacks):
+    """An earlier release would ignore the header. So no client gets a time, and a stamp from elsewhere is refused."""
+    first = cluster.nodes[0]
+    until(lambda: bool(offered_time(first)) != lacks, "n1 offers its time")
+    answer = first.request("DELETE", "/api/v1/item?key=stamped", headers={"Idempotency-Key": "k", "Ringfort-Stamp": str(time.time_ns() // 1000)})
+    assert answer.status_code == (503 if lacks else 200), answer.text
+
+
 CASES = {"FULL_MAP": full_map, "ACCEPTED_LOSS": accepted_loss, "BACKUP": backup, "KEYED_BUNDLES": keyed_bundles, "ZSTD": zstd,
-         "ENGINES": engines, "RELOAD": reload, "KEY_GROUPS": key_groups, "CHECKS": checks}
+         "ENGINES": engines, "RELOAD": reload, "KEY_GROUPS": key_groups, "CHECKS": checks, "STAMPS": stamps}
 
 
 # The settings of tables that all releases know.

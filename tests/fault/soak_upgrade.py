@@ -16,9 +16,10 @@ import threading
 import time
 import uuid
 
-from harness.cluster import BIN, Cluster, Node, Threads, attempt, until
+from harness.cluster import BIN, ROOT, Cluster, Node, Threads, attempt, until
 from harness.faultlib import ConditionalLoad, RetryingLoad, check_history, final_reads, settled
 from harness.settings import SHORT_DEATH, SHORT_TIMEOUT
+from harness.shipped import ShippedLoad
 
 OLD = pathlib.Path(os.environ["RINGFORT_OLD_BIN"]).resolve()
 TABLES = {"carts": "conflict: {plugin: conflict-siblings}", "counts": "conflict: {plugin: conflict-crdt, options: {type: counter}}"}
@@ -222,10 +223,18 @@ def main():
             plain = running.enter_context(RetryingLoad(cluster, clients=3, keys=30))
             conditional = running.enter_context(ConditionalLoad(cluster, clients=2, keys=4, prefix="conditional"))
             adder = running.enter_context(Adder(cluster, seed))
-            roll(cluster, random.Random(seed), (plain, conditional), token)
+            # The clients of both releases meet the nodes of both.
+            shipped = running.enter_context(ShippedLoad(cluster, sources=(ROOT, OLD.parents[2]), keys=4, prefix="shipped"))
+            shipped.progress(200)
+            assert all(op.outcome == "ok" for op in shipped.history)
+            roll(cluster, random.Random(seed), (plain, conditional, shipped), token)
+            until(lambda: sum(node.metric("ringfort_stamped_writes_total") for node in cluster.nodes), "the new clients stamp their writes")
+            for client in shipped.clients:
+                shipped.progress(60, nodes=[client.name])
             cluster.programs = BIN
             cluster.add()
             plain.progress(60)
+        shipped.check(cluster)
         assert not plain.unserved, plain.unserved[:3]
         for load in (plain, conditional):
             final_reads(cluster, load.history, load.keys)

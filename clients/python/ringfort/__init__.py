@@ -16,12 +16,13 @@ import sys
 import time
 import urllib.parse
 import uuid
-from typing import TYPE_CHECKING, Any, AsyncIterator, Callable, Generator, Iterable, Iterator, Optional, Sequence, TypeVar, Union
+from typing import TYPE_CHECKING, Any, AsyncIterator, Callable, Collection, Generator, Iterable, Iterator, Optional, Sequence, TypeVar, Union
 
 from ._access import Path, authorization, tls_context, url_list
 from ._http import ConnectError, Response, TransportError, encode
 from ._pool import AsyncPool, Pool
 from ._ring import Ring
+from ._stamps import Stamps, may_fall_back, may_stamp
 
 if TYPE_CHECKING:
     from ._trio import TrioPool
@@ -115,6 +116,7 @@ class Request:
     nodes: Sequence[str] = ()  # URLs that are tried first
     wait_s: int = 0  # the answer may come so much later
     prepares_write: bool = False  # if it fails, that write has not been sent
+    may_stamp: bool = False  # it gets a Ringfort-Stamp if the client has a time
 
     @property
     def once(self) -> bool:
@@ -162,8 +164,10 @@ def _condition(version: Optional[str]) -> dict[str, str]:
     return {} if version is None else {"If-Match": f'"{version}"'} if version else {"If-None-Match": "*"}
 
 
-def _idempotency(wanted: bool, *writes: dict[str, Any]) -> dict[str, str]:
+def _idempotency(wanted: bool, own: Optional[str], *writes: dict[str, Any]) -> dict[str, str]:
     """A key makes repeated requests one write. It needs a majority of the replicas, so writes with a `w` of their own get none."""
+    if own is not None:
+        return {"Idempotency-Key": str(own)}
     return {} if not wanted or any("w" in write for write in writes) else {"Idempotency-Key": uuid.uuid4().hex}
 
 
@@ -286,7 +290,7 @@ class _Methods:
     def __init__(self, urls: Union[str, Sequence[str], None] = None, token: Optional[str] = None, ca: Optional[Path] = None,
                  table: str = "default", tries: int = 5, timeout: Duration = 10, route: bool = False, *,
                  token_file: Optional[Path] = None, client_cert: Optional[Path] = None, client_key: Optional[Path] = None,
-                 idempotency_keys: bool = True) -> None:
+                 idempotency_keys: bool = True, stamps: bool = True) -> None:
         """Prepares a client. It connects with its first request.
 
         Args:
@@ -301,7 +305,9 @@ class _Methods:
             token_file: A file with the token, in place of `token`.
             client_cert: File of a certificate that gives a role. Default: $RINGFORT_CLIENT_CERT, unless another credential is given.
             client_key: File of its key, unless that is in the same file. Default: $RINGFORT_CLIENT_KEY.
-            idempotency_keys: False makes writes cheaper, but one that may have been applied is not repeated: it raises `Error`.
+            idempotency_keys: With False, a write that may have been applied is not repeated: it raises `Error`.
+            stamps: With False, the replicas agree on each write by its key alone. That costs twice as much, and a write to a busy
+                item then learns its outcome even if a replica fails during it.
         """
         if not isinstance(tries, int) or tries < 1:
             raise ValueError("tries is a whole number from 1 on")
@@ -310,7 +316,7 @@ class _Methods:
         self._urls = url_list(urls)
         random.shuffle(self._urls)
         self._table, self._tries, self._timeout, self._route = table, tries, min(_seconds(timeout), TIMEOUT_MAX_S), route
-        self._keyed = idempotency_keys
+        self._keyed, self._stamped, self._stamps = idempotency_keys, stamps, Stamps()
         self._closed = False
         self._rings: dict[str, Ring] = {}  # by table
         self._ring_due: dict[str, float] = {}  # table -> its ring is not asked for before
@@ -343,10 +349,22 @@ class _Methods:
         random.shuffle(nodes)
         return nodes
 
+    def _of_tables(self, tables: Collection[str], request: Request) -> Steps[Response]:
+        """Sends a request about items. All its tries have the same stamp, and its answer has the time for the next one."""
+        stamp = self._stamps.next(tables) if request.may_stamp and self._stamped else 0
+        if stamp:
+            request = dataclasses.replace(request, headers={**request.headers, "Ringfort-Stamp": str(stamp)})
+        began = time.monotonic()
+        response = yield request
+        offered = response.header("Ringfort-Time")
+        if offered or response.status_code < 300 or str(_body(response).get("code")).startswith("RF-STAMP-"):
+            self._stamps.note(tables, offered, time.monotonic() - began)
+        return response
+
     def _of_key(self, table: str, key: Key, request: Request) -> Steps[Response]:
         """Sends the request to a node that has the key, when the client routes."""
         if not self._route:
-            return (yield request)
+            return (yield from self._of_tables([table], request))
         if time.monotonic() >= self._ring_due.get(table, 0):
             self._ring_due[table] = time.monotonic() + 1
             # The nodes of `urls` may be gone.
@@ -355,7 +373,7 @@ class _Methods:
             if answer.status_code == 200:
                 self._rings[table], self._ring_due[table] = Ring(_checked(answer)), time.monotonic() + RING_S
         nodes = self._nodes_of(table, key)
-        response = yield dataclasses.replace(request, nodes=_urls_of(nodes))
+        response = yield from self._of_tables([table], dataclasses.replace(request, nodes=_urls_of(nodes)))
         names = response.header("Ringfort-Replicas")
         if nodes and names and not set(names.split(",")) <= {node["name"] for node in nodes}:
             self._ring_due[table] = min(self._ring_due[table], time.monotonic() + 1)  # other nodes have the key now
@@ -379,20 +397,26 @@ class _Methods:
 
     # ---- Methods
 
-    def _write(self, method: str, table: Optional[str], key: Key, body: dict[str, Any], condition: dict[str, str]) -> Steps[dict[str, Any]]:
+    def _write(self, method: str, table: Optional[str], key: Key, body: dict[str, Any], condition: dict[str, str],
+               own_key: Optional[str]) -> Steps[dict[str, Any]]:
         table = self._table_or_default(table)
-        headers = condition or _idempotency(self._keyed, body)
-        request = Request(method, "/api/v1/item", json={**_key(key), **body, "table": table}, headers=headers)
-        return _checked((yield from self._of_key(table, key, request)))
+        keyed = _idempotency(self._keyed and not condition, own_key, body)
+        request = Request(method, "/api/v1/item", json={**_key(key), **body, "table": table}, headers={**condition, **keyed},
+                          may_stamp=bool(keyed) and own_key is None)
+        response = yield from self._of_key(table, key, request)
+        if response.status_code >= 400 and may_fall_back(_body(response), response.in_doubt):
+            response = yield from self._of_key(table, key, dataclasses.replace(request, may_stamp=False))
+        return _checked(response)
 
     def _put(self, table: Optional[str], key: Key, value: Value, ttl: Optional[Duration], context: Optional[str], condition: dict[str, str],
-             w: Optional[int] = None) -> Steps[Item]:
+             w: Optional[int] = None, own_key: Optional[str] = None) -> Steps[Item]:
         body = {"value": _base64(value), **_some(ttl=_ttl(ttl), context=context, w=w)}
-        written = yield from self._write("POST", table, key, body, condition)
+        written = yield from self._write("POST", table, key, body, condition, own_key)
         return dataclasses.replace(_item(written, key), value=b"" if written.get("merged") else _bytes(value))
 
-    def _delete(self, table: Optional[str], key: Key, context: Optional[str], condition: dict[str, str], w: Optional[int]) -> Steps[None]:
-        yield from self._write("DELETE", table, key, _some(context=context, w=w), condition)
+    def _delete(self, table: Optional[str], key: Key, context: Optional[str], condition: dict[str, str], w: Optional[int],
+                own_key: Optional[str]) -> Steps[None]:
+        yield from self._write("DELETE", table, key, _some(context=context, w=w), condition, own_key)
 
     def _get(self, table: Optional[str], key: Key, consistency: Optional[str]) -> Steps[Optional[Item]]:
         table = self._table_or_default(table)
@@ -422,12 +446,24 @@ class _Methods:
             return [None], "none"
         return [_item(_checked(response), key)], response.header("ETag")
 
-    def _batch(self, table: Optional[str], operations: Iterable[dict[str, Any]], consistency: Optional[str]) -> Steps[list[Union[Item, Error]]]:
-        body: dict[str, Any] = {"operations": list(operations), "table": self._table_or_default(table), **_some(consistency=consistency)}
-        response = yield Request("POST", "/api/v1/batch", json=body, headers=_idempotency(self._keyed, *body["operations"]))
-        results = _checked(response)["results"]
-        return [_item({**operation, **one["body"]}) if one["status"] < 400 else _error(response, one["status"], one["body"])
-                for operation, one in zip(body["operations"], results)]
+    def _batch(self, table: Optional[str], operations: Iterable[dict[str, Any]], consistency: Optional[str],
+               own_key: Optional[str]) -> Steps[list[Union[Item, Error]]]:
+        table, listed = self._table_or_default(table), list(operations)
+        keyed = _idempotency(self._keyed, own_key, *listed)
+        request = Request("POST", "/api/v1/batch", json={"operations": listed, "table": table, **_some(consistency=consistency)},
+                          headers=keyed, may_stamp=bool(keyed) and own_key is None and may_stamp(listed, table))
+        response = yield from self._of_tables({str(one.get("table") or table) for one in listed}, request)
+        results = [_item({**operation, **one["body"]}) if one["status"] < 400 else _error(response, one["status"], one["body"])
+                   for operation, one in zip(listed, _checked(response)["results"])]
+        passed = [i for i, one in enumerate(results) if isinstance(one, Error) and may_fall_back(one.problem, response.in_doubt)]
+        if passed and request.may_stamp:
+            try:
+                again = yield from self._batch(table, [listed[i] for i in passed], None, keyed["Idempotency-Key"])
+            except Error as error:  # the other operations have their results
+                again = [error] * len(passed)
+            for i, one in zip(passed, again):
+                results[i] = one
+        return results
 
     def _list(self, listing: _Listing, params: dict[str, Any], wait_s: int = 0) -> Steps[Response]:
         path = f"/api/v1/tables/{urllib.parse.quote(listing.table, safe='')}/items"
@@ -496,13 +532,19 @@ class Client(_Methods):
         try:
             request = next(steps)
             while True:
-                request = steps.send(self._send(request))
+                try:
+                    response = self._send(request)
+                except Error as error:
+                    request = steps.throw(error)
+                else:
+                    request = steps.send(response)
         except StopIteration as end:
             result: T = end.value
             return result
 
     def put(self, key: Key, value: Value, ttl: Optional[Duration] = None, context: Optional[str] = None,
-            if_version: Optional[str] = None, w: Optional[int] = None, *, table: Optional[str] = None) -> Item:
+            if_version: Optional[str] = None, w: Optional[int] = None, *, table: Optional[str] = None,
+            idempotency_key: Optional[str] = None) -> Item:
         """Stores a value, and returns the item with its new version.
 
         Where a plugin merges writes, as for a counter, the item's value is empty: `get` reads it.
@@ -512,8 +554,9 @@ class Client(_Methods):
             context: In a table with siblings, that of the item whose values this one replaces.
             if_version: Write only while the item has this version; "": only while there is none. Otherwise `Conflict` is raised.
             w: How many replicas must acknowledge. Default: the table's write quorum.
+            idempotency_key: All calls with this key are one write, also those of other processes, for `limits.idempotency_window`.
         """
-        return self._run(self._put(table, key, value, ttl, context, _condition(if_version), w))
+        return self._run(self._put(table, key, value, ttl, context, _condition(if_version), w, idempotency_key))
 
     def get(self, key: Key, consistency: Optional[str] = None, *, table: Optional[str] = None) -> Optional[Item]:
         """Returns the item, or None if there is none.
@@ -524,9 +567,9 @@ class Client(_Methods):
         return self._run(self._get(table, key, consistency))
 
     def delete(self, key: Key, context: Optional[str] = None, if_version: Optional[str] = None, w: Optional[int] = None,
-               *, table: Optional[str] = None) -> None:
+               *, table: Optional[str] = None, idempotency_key: Optional[str] = None) -> None:
         """Deletes the item, if there is one. The other arguments are those of `put`."""
-        self._run(self._delete(table, key, context, _condition(if_version), w))
+        self._run(self._delete(table, key, context, _condition(if_version), w, idempotency_key))
 
     def update(self, key: Key, change: Change, ttl: Optional[Duration] = None, *, table: Optional[str] = None) -> Item:
         """Replaces the value by change(value), again until nobody else was faster.
@@ -545,9 +588,9 @@ class Client(_Methods):
             yield from items
 
     def batch(self, operations: Iterable[dict[str, Any]], consistency: Optional[str] = None,
-              *, table: Optional[str] = None) -> list[Union[Item, Error]]:
+              *, table: Optional[str] = None, idempotency_key: Optional[str] = None) -> list[Union[Item, Error]]:
         """Up to 1,000 of Put, Get and Delete. Each has a result: an item, or an error that is returned, not raised."""
-        return self._run(self._batch(table, operations, consistency))
+        return self._run(self._batch(table, operations, consistency, idempotency_key))
 
     def items(self, prefix: Key = "", values: bool = False, *, start: Optional[Key] = None, end: Optional[Key] = None,
               reverse: bool = False, limit: Optional[int] = None, table: Optional[str] = None) -> Iterator[Item]:
@@ -634,24 +677,30 @@ class AsyncClient(_Methods):
         try:
             request = next(steps)
             while True:
-                request = steps.send(await self._send(request))
+                try:
+                    response = await self._send(request)
+                except Error as error:
+                    request = steps.throw(error)
+                else:
+                    request = steps.send(response)
         except StopIteration as end:
             result: T = end.value
             return result
 
     async def put(self, key: Key, value: Value, ttl: Optional[Duration] = None, context: Optional[str] = None,
-                  if_version: Optional[str] = None, w: Optional[int] = None, *, table: Optional[str] = None) -> Item:
+                  if_version: Optional[str] = None, w: Optional[int] = None, *, table: Optional[str] = None,
+                  idempotency_key: Optional[str] = None) -> Item:
         """Stores a value, and returns the item with its new version. See `Client.put`."""
-        return await self._run(self._put(table, key, value, ttl, context, _condition(if_version), w))
+        return await self._run(self._put(table, key, value, ttl, context, _condition(if_version), w, idempotency_key))
 
     async def get(self, key: Key, consistency: Optional[str] = None, *, table: Optional[str] = None) -> Optional[Item]:
         """Returns the item, or None if there is none. See `Client.get`."""
         return await self._run(self._get(table, key, consistency))
 
     async def delete(self, key: Key, context: Optional[str] = None, if_version: Optional[str] = None, w: Optional[int] = None,
-                     *, table: Optional[str] = None) -> None:
+                     *, table: Optional[str] = None, idempotency_key: Optional[str] = None) -> None:
         """Deletes the item, if there is one. The other arguments are those of `put`."""
-        await self._run(self._delete(table, key, context, _condition(if_version), w))
+        await self._run(self._delete(table, key, context, _condition(if_version), w, idempotency_key))
 
     async def update(self, key: Key, change: Change, ttl: Optional[Duration] = None, *, table: Optional[str] = None) -> Item:
         """Replaces the value by change(value), again until nobody else was faster. See `Client.update`."""
@@ -666,9 +715,9 @@ class AsyncClient(_Methods):
                 yield item
 
     async def batch(self, operations: Iterable[dict[str, Any]], consistency: Optional[str] = None,
-                    *, table: Optional[str] = None) -> list[Union[Item, Error]]:
+                    *, table: Optional[str] = None, idempotency_key: Optional[str] = None) -> list[Union[Item, Error]]:
         """Up to 1,000 of Put, Get and Delete. Each has a result: an item, or an error that is returned, not raised."""
-        return await self._run(self._batch(table, operations, consistency))
+        return await self._run(self._batch(table, operations, consistency, idempotency_key))
 
     async def items(self, prefix: Key = "", values: bool = False, *, start: Optional[Key] = None, end: Optional[Key] = None,
                     reverse: bool = False, limit: Optional[int] = None, table: Optional[str] = None) -> AsyncIterator[Item]:
