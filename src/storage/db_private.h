@@ -62,6 +62,7 @@ struct rf_marks_log {
 /* stamps.c */
 struct rf_stamps {
     struct rf_stamp_memo memo;
+    _Atomic uint64_t    *horizon; /* of the node */
     uint64_t n_losses, losses_ms; /* so many losses were known at this time; 0: no time is known */
 };
 
@@ -87,8 +88,9 @@ struct rf_db {
     struct rf_home home;
     struct rf_file lock;
     bool           locked;
-    uint64_t       raised;         /* the generation of rf_db_raise; 0: it was not called */
-    char unread[RF_MANIFEST_PATH]; /* a file that the start needs, and the disk did not give */
+    uint64_t       raised;              /* the generation of rf_db_raise; 0: it was not called */
+    char unread[RF_MANIFEST_PATH];      /* a file that the start needs, and the disk did not give */
+    _Atomic uint64_t     stamp_horizon; /* the highest one of a memo that lay in the future */
     struct rf_recovery   recovery;
     struct rf_partition *partitions; /* n_partitions */
     struct rf_promised  *promised;   /* n_partitions */
@@ -255,7 +257,7 @@ RF_CHECKED struct rf_result rf_cold_start_scan(struct rf_store *store, const str
 void                        rf_cold_fini(struct rf_store *store);
 
 /* ---- stamps.c */
-void rf_stamps_init(struct rf_store *store);
+void rf_stamps_init(struct rf_store *store, struct rf_db *db);
 /* The store's time has been set. */
 void rf_stamps_set_time(struct rf_store *store);
 /* As rf_stamp_memo_forget. */

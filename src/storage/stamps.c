@@ -4,10 +4,11 @@
 #define MEMO_SHARE 32u    /* of the memory for memtables: by default half a million versions */
 #define MEMO_BYTES 65536u /* where that has no limit */
 
-void rf_stamps_init(struct rf_store *store)
+void rf_stamps_init(struct rf_store *store, struct rf_db *db)
 {
-    const struct rf_db_config *config = &store->place.home->config;
+    const struct rf_db_config *config = &db->home.config;
     uint64_t                   total = config->memtable_total_max;
+    store->stamps.horizon = &db->stamp_horizon;
     rf_stamp_memo_init(&store->stamps.memo,
                        total == 0 ? MEMO_BYTES : total / MEMO_SHARE / config->n_shards);
 }
@@ -24,6 +25,17 @@ static bool are_losses_dated(const struct rf_store *store)
     return store->stamps.losses_ms != 0 && store->stamps.n_losses == store->tables.losses.known;
 }
 
+/* Any thread answers requests for this store's keys. Of two that write at once, the loser writes again at its next call. */
+static void share_horizon(const struct rf_store *store)
+{
+    const struct rf_stamp_memo *memo = &store->stamps.memo;
+    uint64_t                    shared = atomic_load(store->stamps.horizon);
+    bool ahead = store->place.wall_ms != 0 && rf_hlc_ms(memo->horizon) > store->place.wall_ms;
+    if ((ahead && memo->horizon > shared) || shared > memo->limit) {
+        atomic_store(store->stamps.horizon, shared > memo->limit ? memo->limit : memo->horizon);
+    }
+}
+
 void rf_stamps_set_time(struct rf_store *store)
 {
     rf_stamp_memo_set_time(&store->stamps.memo, store->place.wall_ms);
@@ -37,6 +49,7 @@ void rf_stamps_set_time(struct rf_store *store)
         store->stamps.n_losses = store->tables.losses.known;
         store->stamps.losses_ms = store->place.wall_ms;
     }
+    share_horizon(store);
 }
 
 /* The highest version of the key that the store may have lost, or cannot read now; 0: none. Where nothing records that, the time of
@@ -71,5 +84,6 @@ void rf_stamps_note(struct rf_store *store, struct rf_part *part, const struct r
 
 uint64_t rf_store_stamp_horizon(const struct rf_store *store)
 {
-    return store->stamps.memo.horizon;
+    uint64_t shared = atomic_load(store->stamps.horizon);
+    return shared > store->stamps.memo.horizon ? shared : store->stamps.memo.horizon;
 }

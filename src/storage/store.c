@@ -18,7 +18,7 @@ struct rf_result rf_store_init(struct rf_store *store, struct rf_db *db, uint32_
                                .disk = {.space = &db->space, .shard = shard},
                                .promised = db->promised};
     rf_dots_init(&store->dots, db->home.config.random, db->home.identity.generation, shard);
-    rf_stamps_init(store);
+    rf_stamps_init(store, db);
     store->cold.end = &store->cold.first;
     store->cold.engine_end = &store->cold.engine_first;
     rf_log_queue_init(&store->log, &store->place, &store->disk);
@@ -106,9 +106,9 @@ void rf_store_set_layout(struct rf_store *store, uint64_t table, uint64_t layout
          p += store->place.home->config.n_shards) {
         rf_former_stop(&found->parts[p]);
         /* After a move, other replicas or other quorums have decided about the rows so far. */
-        const struct rf_recent *recent = &found->parts[p].recent;
-        rf_stamps_forget(store, &found->parts[p],
-                         found->moves ? recent->highest : recent->stamp_floor);
+        if (found->moves) {
+            rf_stamps_forget(store, &found->parts[p], found->parts[p].recent.highest);
+        }
     }
     found->moves = moves;
 }

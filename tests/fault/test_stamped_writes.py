@@ -73,6 +73,7 @@ def test_versions_from_the_future_can_be_replaced(configured):
     until(lambda: all(map(offered_time, cluster.nodes)), "all nodes offer their time")
     assert cluster.nodes[0].put("a", "future", w=3).ok
     cluster.restart({"clock.test_offset": "0ms"})
+    until(lambda: not any(map(offered_time, cluster.nodes)), "all threads know their floors")
     with ringfort.Client(**options(cluster, timeout=60)) as store:
         for value in (b"1", b"2", b"3"):
             assert store.get("a", "strong").value != value

@@ -42,8 +42,7 @@ static bool make_room(struct rf_recent *recent, uint64_t hlc)
         grow(recent);
     }
     if (recent->cap != 0 && recent->end - recent->first == recent->cap) {
-        uint64_t oldest = rf_recent_at(recent, recent->first++)->hlc;
-        recent->since = oldest > recent->since ? oldest : recent->since;
+        rf_recent_cut(recent, rf_recent_at(recent, recent->first++)->hlc);
     }
     return recent->cap != 0;
 }
@@ -57,7 +56,7 @@ static void add_version(struct rf_recent *recent, uint64_t token, uint64_t item,
         return;
     }
     if (!make_room(recent, hlc)) {
-        rf_recent_miss(recent, hlc);
+        rf_recent_cut(recent, hlc);
         return;
     }
     uint64_t check = rf_row_check(item, row, (struct rf_window){hlc - 1, hlc});
@@ -72,7 +71,7 @@ static void add_set(struct rf_recent *recent, uint64_t token, uint64_t item,
     struct rf_set set, known;
     uint32_t      k = 0;
     if (!rf_ok(rf_set_open(row, &set)) || !rf_ok(rf_set_open(before, &known))) {
-        rf_recent_miss(recent, row->version.hlc);
+        rf_recent_cut(recent, row->version.hlc);
         return;
     }
     for (uint32_t i = 0; i < set.n_seen; i++) { /* both are in the order of stores */

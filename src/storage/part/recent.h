@@ -28,10 +28,15 @@ void rf_recent_fini(struct rf_recent *recent);
  * @param item rf_item_hash. @param before what the memtable had of the key; version 0: nothing. @param seq the row's sequence in the log. */
 void rf_recent_add(struct rf_recent *recent, uint64_t token, uint64_t item,
                    const struct rf_row *row, const struct rf_row *before, uint64_t seq);
+/* The ring no longer speaks for versions up to this one. */
+static inline void rf_recent_cut(struct rf_recent *recent, uint64_t hlc)
+{
+    recent->since = hlc > recent->since ? hlc : recent->since;
+}
 /* The part has rows up to this version that are neither in the ring nor in the memo of stamps. */
 static inline void rf_recent_miss(struct rf_recent *recent, uint64_t hlc)
 {
-    recent->since = hlc > recent->since ? hlc : recent->since;
+    rf_recent_cut(recent, hlc);
     recent->highest = hlc > recent->highest ? hlc : recent->highest;
     recent->stamp_floor = hlc > recent->stamp_floor ? hlc : recent->stamp_floor;
 }

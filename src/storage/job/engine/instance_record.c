@@ -128,7 +128,7 @@ static void end_retire(struct rf_jobs *jobs, struct rf_job *job, struct rf_resul
     }
     if (part->engine.export != NULL) {
         rf_part_insert(part, part->engine.export);
-        rf_recent_miss(&part->recent, rf_sst_max_hlc(part->engine.export->sst));
+        rf_recent_cut(&part->recent, rf_sst_max_hlc(part->engine.export->sst));
     }
     for (uint32_t i = 0; i < part->n_files; i++) {
         part->files[i]->moved = RF_MOVED_NONE;
