@@ -350,12 +350,12 @@ static void on_worked(uv_work_t *request, int status)
 
 static void begin_jobs(struct rf_shard_host *host)
 {
+    rf_background_set_time(host); /* votes on stamps need it, also while no slot is free */
     for (uint32_t i = 0; i < RF_WORK_SLOTS; i++) {
         struct rf_work_slot *slot = &host->background.slots[i];
         if (slot->job != NULL) {
             continue;
         }
-        rf_background_set_time(host);
         slot->job = rf_store_job_begin(host->store);
         if (slot->job == NULL) {
             return;
