@@ -10,9 +10,15 @@ void rf_sim_choose_stamp(struct rf_sim *sim, struct rf_sim_op *op)
     uint64_t number = (uint64_t)(op - sim->ops);
     uint64_t time_us =
         RF_SIM_EPOCH_MS * 1000 + sim->now_us + (uint64_t)(sim->nodes[op->node].skew_ms * 1000);
+    const struct rf_shard *shard = sim->nodes[op->node].shards[0];
+    const struct rf_view  *view = shard == NULL ? NULL : rf_shard_view(shard);
+    const struct rf_table *table = view == NULL ? NULL : rf_view_table_by_id(view, RF_SIM_TABLE);
+    uint64_t offered_us = table == NULL ? 0 : rf_shard_stamp_time_us(shard, table, time_us);
+    time_us = offered_us != 0 ? offered_us : time_us; /* without an offer it stamps all the same */
     uint64_t dice = rf_sim_random(sim, 100);
-    time_us = dice < 2 ? time_us + rf_sim_random(sim, 1400 * (uint64_t)RF_SIM_MAX_AHEAD_MS)
-                       : time_us - rf_sim_random(sim, dice < 30 ? 1000000 : 2000);
+    time_us = dice < 1    ? time_us + rf_sim_random(sim, 1400 * (uint64_t)RF_SIM_MAX_AHEAD_MS)
+              : dice < 25 ? time_us - rf_sim_random(sim, 1000000)
+                          : time_us + rf_sim_random(sim, 2000) - 500;
     rf_assert(number >> NUMBER_BITS == 0);
     op->stamp =
         rf_version_of_stamp(time_us, (rf_sim_random(sim, UINT32_MAX) << NUMBER_BITS | number) << 8);
