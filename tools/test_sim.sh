@@ -110,8 +110,8 @@ echo "The first seed is $first."
 output=$(runs | tools/side_by_side.sh) || { printf '%s\n' "$output"; exit 1; }
 printf '%s\n' "$output"
 # The runs must reach what they are for: expired hints (S44), rows that comparisons brought, purged rows, rebuilt losses, backups, restores,
-# storage engines that roll back, and stamps that are passed.
-for counter in hints_expired repaired purged rebuilt_losses backups restores rollbacks passed; do
+# storage engines that roll back, stamps that are passed, and digests of listings that match and that do not.
+for counter in hints_expired repaired purged rebuilt_losses backups restores rollbacks passed list_digests list_fetches; do
     if [ "$seeds" -ge 30 ] && ! grep -q " $counter=[1-9]" <<<"$output"; then
         echo "$counter is 0 in all runs: the scenarios do not reach what they are for" >&2
         exit 1

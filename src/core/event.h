@@ -40,6 +40,7 @@ struct rf_page {
     uint32_t max_bytes; /* from each node */
     uint32_t cells; /* width of the window. It goes at least as far as the owners stay the same */
     bool     summaries; /* in place of whole rows: format/summary.h */
+    bool     digests;   /* only one owner of each range sends its rows: core/shard/list_digest.h */
     struct rf_list_order order;
 };
 
@@ -49,7 +50,7 @@ enum rf_page_end {
     RF_PAGE_PARTITION, /* and that was the rest of the partition, or of the range of keys */
     RF_PAGE_CUT,       /* replicas have sent or read as much as they may */
     RF_PAGE_BLOCKED, /* the next range lacks answers: a step for it alone succeeds, or says why not */
-    RF_PAGE_CLASH, /* the summaries of the next key cannot be joined: the next step needs whole rows */
+    RF_PAGE_CLASH, /* summaries or digests do not decide the next rows: the next step needs whole rows */
 };
 
 struct rf_list_op {

@@ -7,6 +7,7 @@
 #define BYTES_MAX (256u * 1024)
 #define KEY_BYTES 80u /* first guesses for a row without its value, and with it */
 #define ITEM_BYTES 256u
+#define LEAP 16u /* a window with values is sized for at most so many times the items found */
 
 static uint64_t clamp(uint64_t value, uint64_t least, uint64_t most)
 {
@@ -46,6 +47,7 @@ void rf_listing_begin(struct rf_listing *listing, struct rf_page from, bool valu
     listing->step.max_bytes = (uint32_t)clamp(bytes, BYTES_MIN, BYTES_FIRST);
     listing->step.cells = 0;
     listing->step.summaries = !values;
+    listing->step.digests = values;
 }
 
 void rf_listing_expect(struct rf_listing *listing, uint32_t row_bytes, uint32_t wanted)
@@ -85,11 +87,15 @@ void rf_listing_advance(struct rf_listing *listing, const struct rf_reply *reply
     } else {
         listing->widest = clamp(2 * listing->widest, cells, RF_PAGE_ALL_CELLS);
     }
+    if (listing->values) { /* few items tell little, and values beyond the page travel in vain */
+        wanted = (uint32_t)clamp(wanted, 0, LEAP * (listing->found + 1));
+    }
     uint64_t wide = clamp(extrapolate(listing->cells, listing->found, wanted), 0, listing->widest);
     step->cells = reply->end == RF_PAGE_BLOCKED ? 0 : (uint32_t)clamp(wide, 0, RF_PAGE_ALL_CELLS);
     if (reply->end != RF_PAGE_BLOCKED) { /* else a clash may still lie ahead */
         step->summaries = !listing->values && reply->end != RF_PAGE_CLASH;
     }
+    step->digests = step->digests && reply->end != RF_PAGE_CLASH; /* its cause usually lasts */
     step->order.with_key = step->order.with_key && reply->end == RF_PAGE_CLASH;
     if (over) {
         end_partition(step);

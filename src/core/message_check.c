@@ -95,7 +95,8 @@ bool rf_message_check(const struct rf_message *message)
     case RF_MSG_LIST:
         return check_list(message);
     case RF_MSG_LIST_ACK: /* its rows are checked where they are merged */
-        return message->context.size <= RF_KEY_MAX;
+        return message->context.size <= RF_KEY_MAX &&
+               message->digest_bytes <= message->row.value.size;
     case RF_MSG_HINT:
         return rf_item_check(&message->row) && is_node(message->hint_target);
     case RF_MSG_WRITE_ACK:

@@ -46,13 +46,17 @@ static void put_option(uint8_t **to, bool set)
 
 static void put_list_options(uint8_t **to, const struct rf_message *message)
 {
-    if (message->order.ranged || message->order.with_key) {
+    if (message->order.ranged || message->order.with_key || message->digests != RF_DIGESTS_NONE) {
         put(to, message->digest, 1);
         put(to, message->order.ranged, 1);
         put(to, message->order.with_key, 1);
         put(to, message->order.reverse, 1);
     } else {
         put_option(to, message->digest);
+    }
+    if (message->digests != RF_DIGESTS_NONE) {
+        put(to, message->digests, 1);
+        put(to, message->shunned, 8);
     }
 }
 
@@ -116,7 +120,12 @@ static void put_answer(uint8_t **to, const struct rf_message *message)
         put(to, message->token, 8);
         put(to, message->more, 1);
         put_slice16(to, message->context);
-        put_option(to, message->digest);
+        if (message->digest_bytes != 0) {
+            put(to, message->digest, 1);
+            put(to, message->digest_bytes, 4);
+        } else {
+            put_option(to, message->digest);
+        }
     }
     rf_assert(message->trace.size == 0 || message->trace.size == RF_TRACE_SIZE);
     put_bytes(to, message->trace);
@@ -413,6 +422,11 @@ static void get_request(struct rf_reader *reader, struct rf_message *message)
             message->order.with_key = get_flag(reader);
             message->order.reverse = get_flag(reader) && message->order.ranged;
         }
+        if (reader->rest.size >= 9) {
+            uint8_t digests = rf_get_u8(reader); /* whole rows also answer a later release's wish */
+            message->digests = digests <= RF_DIGESTS_BY_RANGE ? digests : RF_DIGESTS_NONE;
+            message->shunned = message->digests == RF_DIGESTS_NONE ? 0 : rf_get_u64(reader);
+        }
     } else {
         if (message->kind == RF_MSG_UPDATE) {
             message->sees_all = get_flag(reader);
@@ -442,6 +456,7 @@ static void get_answer(struct rf_reader *reader, struct rf_message *message)
         message->more = get_flag(reader);
         message->context = rf_get_slice16(reader);
         message->digest = reader->rest.size != 0 && get_flag(reader);
+        message->digest_bytes = reader->rest.size >= 4 ? rf_get_u32(reader) : 0;
         return; /* it has no trace */
     }
     if (reader->rest.size >= RF_TRACE_SIZE) {

@@ -82,6 +82,13 @@ struct rf_list_order {
     bool reverse;  /* with `ranged`: from the last key to the first */
 };
 
+/* Which live rows a replica may replace by digests in its answer to a listing (core/shard/list_digest.h). */
+enum rf_list_digests {
+    RF_DIGESTS_NONE,
+    RF_DIGESTS_ALL,
+    RF_DIGESTS_BY_RANGE, /* those of the ranges that have another sender */
+};
+
 /* Every field has one meaning; the kinds that carry it are named. Others leave it 0. */
 struct rf_message {
     enum rf_message_kind kind;
@@ -97,10 +104,15 @@ struct rf_message {
     uint32_t sent_ms;   /* the sender's monotonic clock, modulo 2^32 */
     uint32_t waited_ms; /* not sent: since then, by the receiver's host (core/lag.h) */
     uint64_t table;
-    uint64_t layout; /* struct rf_table: how the requester places the table */
-    bool     traced; /* WRITE, UPDATE, READ: the answer is to contain what the store touched */
-    uint8_t  mode;   /* WRITE: enum rf_apply_mode, or RF_WRITE_…; READ: 0 or RF_READ_EVENTUAL */
-    uint64_t hint_target; /* HINT: the node that misses the row */
+    uint64_t layout;  /* struct rf_table: how the requester places the table */
+    bool     traced;  /* WRITE, UPDATE, READ: the answer is to contain what the store touched */
+    uint8_t  mode;    /* WRITE: enum rf_apply_mode, or RF_WRITE_…; READ: 0 or RF_READ_EVENTUAL */
+    uint8_t  digests; /* LIST: enum rf_list_digests */
+    uint32_t digest_bytes; /* LIST_ACK: so many at the end of row.value are digests */
+    union {
+        uint64_t hint_target; /* HINT: the node that misses the row */
+        uint64_t shunned;     /* LIST: a bit for each node that should be no sender */
+    };
     bool
         digest; /* READ: a digest is enough; READ_ACK: the row is without its value. LIST, LIST_ACK: the same for summaries */
     bool

@@ -21,6 +21,9 @@ void rf_sim_ask_page(struct rf_sim *sim, struct rf_sim_listing *listing, uint64_
     if (step->cells != 0) {
         step->cells = RF_PAGE_ALL_CELLS >> rf_sim_random(sim, 3);
     }
+    if (listing->at.values && rf_sim_random(sim, 4) == 0) {
+        step->digests = true; /* as on a new page */
+    }
     struct rf_slice     low = step->order.ranged ? rf_slice_str(listing->low) : listing->prefix;
     struct rf_client_op op = rf_listing_op(&listing->at, after, low, rf_slice_str(listing->high));
     rf_assert(op.row.blob != NULL);

@@ -767,6 +767,8 @@ static void stop_machines(struct rf_sim *sim, struct rf_sim_node *node)
             sim->result.hedges += stats.hedges;
             sim->result.late_requests += stats.late_requests;
             sim->result.fetches += stats.fetches;
+            sim->result.list_digests += stats.list_digests;
+            sim->result.list_fetches += stats.list_fetches;
             sim->result.hints_stored += stats.hints_stored;
             sim->result.keyed_retries += stats.idempotency_retries;
         }

@@ -59,7 +59,7 @@ struct rf_sim_result {
         disks_lost;         /* changes of owners; commands that were carried out; owners' disks */
     uint64_t renewed;       /* runs after which no first owner was left */
     uint64_t late_requests; /* of peers, dropped because nobody waited any more */
-    uint64_t hedges, fetches, explained;
+    uint64_t hedges, fetches, list_digests, list_fetches, explained;
     uint64_t flushes, cold_reads, damages, rebuilt_losses; /* of the real database */
     uint64_t batches, rollbacks;                           /* of storage engines */
     uint64_t compared, repaired; /* comparisons of replicas, and rows that these sent */

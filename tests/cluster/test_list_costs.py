@@ -7,6 +7,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor, as_completed, wait
 
 import pytest
+from harness.backups import stored_rows, write
 from harness.cluster import Cluster, until
 from harness.edge import Raw
 from harness.listings import fill, pages, steps
@@ -21,9 +22,9 @@ def five():
         yield cluster
 
 
-def make_table(cluster, name):
+def make_table(cluster, name, more=""):
     definition = cluster.dir / f"{name}.yaml"
-    definition.write_text(f"version: 1\ntable: {name}\n")
+    definition.write_text(f"version: 1\ntable: {name}\n{more}")
     cluster.ask(cluster.nodes[0], "table", "apply", definition)
     return f"/api/v1/tables/{name}/items"
 
@@ -57,6 +58,19 @@ def test_values_stay_at_the_replicas(five):
     assert [base64.b64decode(item["value"]) for item in items] == [b"\x3f" * 65536]
     assert link_bytes(ports) - before < 2 << 20
     assert {item["key"]: item["version"] for item in pages(node, path, values="true")[0]} == versions
+
+
+def test_values_travel_once(five):
+    """Whole rows from all replicas would be 2.4 times the values. With R = 3 no answer is late, however busy the machine is."""
+    path, node = make_table(five, "once", "replication: {n: 3, read_quorum: 3, write_quorum: 3}\n"), five.nodes[2]
+    values = {f"k{i}": bytes([i % 256]) * 4096 for i in range(1000)}
+    write(node, "once", values)
+    ports = [one.peer_port for one in five.nodes]
+    before = link_bytes(ports)
+    assert {item["key"]: base64.b64decode(item["value"]) for item in pages(node, path, values="true")[0]} == values
+    between = link_bytes(ports)
+    assert len(stored_rows(node, "once")) == 1000
+    assert max(between - before, link_bytes(ports) - between) < 1.2 * 4096 * 1000
 
 
 def test_watchers_share_their_reads(five):

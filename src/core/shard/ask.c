@@ -215,7 +215,8 @@ void rf_scan_set_keys(struct rf_scan_op *scan, struct rf_list_order order, struc
     }
 }
 
-void rf_ask_list(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica *replica)
+void rf_ask_list(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica *replica,
+                 enum rf_list_digests digests)
 {
     const struct rf_page *page = &slot->op.list.page;
     struct rf_row         after = slot->op.row;
@@ -250,6 +251,8 @@ void rf_ask_list(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica
     message->token_last = slot->as.list.last;
     message->max_bytes = page->max_bytes;
     message->digest = page->summaries;
+    message->digests = (uint8_t)digests;
+    message->shunned = slot->as.list.shunned;
     message->watched = slot->op.watched;
     message->order = order;
     message->context = context;

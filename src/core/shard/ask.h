@@ -15,7 +15,8 @@ void rf_ask_read(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica
 void rf_scan_set_keys(struct rf_scan_op *scan, struct rf_list_order order, struct rf_slice key,
                       struct rf_slice context);
 /* For the rows of slot->op.list, up to slot->as.list.last. */
-void rf_ask_list(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica *replica);
+void rf_ask_list(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica *replica,
+                 enum rf_list_digests digests);
 /* About the idempotency key: RF_STORE_PREPARE, RF_STORE_ACCEPT or RF_STORE_RECALL. */
 void rf_ask_agreement(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica *replica,
                       enum rf_store_kind kind);

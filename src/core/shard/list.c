@@ -8,15 +8,19 @@
  * A window whose ranges all have the same owners is narrow: they are the slot's replicas, as for any request. A wide one has a
  * replica for each member. It never fails for lack of answers: it ends before that range, and a narrow step tries there.
  *
+ * An answer with digests counts for a range as far as another owner has sent the same rows. So the merge needs to know nothing of them.
+ *
  * The window of a range of keys is the one token of their group. In reverse, "before" and "behind" go by the order of the listing. */
 #include "base/mem.h"
 #include "core/message_check.h"
 #include "core/shard/ask.h"
+#include "core/shard/list_digest.h"
 #include "core/shard/requests.h"
 #include "format/set.h"
 #include "format/summary.h"
 
 #define ASKS_MAX (3u * RF_REPLICAS_MAX) /* for one event; a step of the machine has no more room */
+#define PATIENCE_US 20000u              /* with a replica for which others could stand in */
 
 /* A place between rows: behind this token and key. An empty key is before all rows of the token. */
 struct place {
@@ -87,6 +91,21 @@ static uint64_t narrow_end(struct rf_slot *slot)
     return last;
 }
 
+static uint64_t token_of(const struct rf_slot *slot, struct rf_slice key)
+{
+    return slot->op.list.page.order.ranged ? slot->token
+                                           : rf_view_token(slot->view, slot->table, key);
+}
+
+/* Notes an owner of the window that would probably keep the step waiting for its rows. */
+static void shun_if_silent(const struct rf_shard *shard, struct rf_slot *slot, uint32_t member)
+{
+    const struct rf_peer *peer = &shard->peers.list[member];
+    if (!rf_peer_responds(shard, peer) || !rf_circuit_passes(&peer->circuit, shard->now.mono_us)) {
+        slot->as.list.shunned |= rf_list_node_bit(slot->view->ring->members[member].node);
+    }
+}
+
 /* Gives the slot a replica for each member. The live owners of the window are to be asked. False: no memory. */
 static bool widen(const struct rf_shard *shard, struct rf_slot *slot, uint64_t last)
 {
@@ -113,6 +132,9 @@ static bool widen(const struct rf_shard *shard, struct rf_slot *slot, uint64_t l
         const struct rf_peer *peer = &shard->peers.list[member];
         replicas[member].node = ring->members[member].node;
         replicas[member].member = (uint16_t)member;
+        if (replicas[member].state == RF_REPLICA_UNASKED) {
+            shun_if_silent(shard, slot, member);
+        }
         if (peer->dead || !rf_circuit_passes(&peer->circuit, shard->now.mono_us)) {
             replicas[member].state = RF_REPLICA_DOWN;
         }
@@ -152,9 +174,7 @@ static void next_row(const struct rf_slot *slot, struct source *source)
         *row = rf_row_summary(row, source->room);
     }
     source->at.key = row->key;
-    source->at.token = slot->op.list.page.order.ranged
-                           ? slot->token
-                           : rf_view_token(slot->view, slot->table, row->key);
+    source->at.token = token_of(slot, row->key);
 }
 
 static bool is_at(const struct source *source, struct place at)
@@ -280,7 +300,8 @@ static void answer_client(struct rf_shard *shard, struct rf_slot *slot, struct p
     (void)rf_buf_reserve(&merge.rows, largest_answer(slot)); /* growing would copy the rows again */
     enum rf_rc rc = merge.sources == NULL ? RF_NO_MEMORY
                                           : merge_up_to(shard, &merge, &end, why == RF_PAGE_WINDOW);
-    if (rc == RF_MORE && slot->op.list.page.order.with_key) {
+    why = rc == RF_MORE ? RF_PAGE_CLASH : why;
+    if (why == RF_PAGE_CLASH && slot->op.list.page.order.with_key) {
         /* A place cannot say whether the first key is still to come, so the whole step is repeated. */
         rf_buf_clear(&merge.rows);
         rf_blob_begin(&merge.rows);
@@ -294,7 +315,6 @@ static void answer_client(struct rf_shard *shard, struct rf_slot *slot, struct p
         page.value = rf_slice(page.blob->data, page.blob->size - end.key.size);
         page.key = rf_slice(page.blob->data + page.value.size, end.key.size);
     }
-    why = rc == RF_MORE ? RF_PAGE_CLASH : why;
     bool is_last = end.token == UINT64_MAX || slot->op.list.page.order.ranged;
     why = why == RF_PAGE_WINDOW && is_last ? RF_PAGE_PARTITION : why;
     slot->as.list.end = why;
@@ -304,54 +324,160 @@ static void answer_client(struct rf_shard *shard, struct rf_slot *slot, struct p
     rf_slot_release(shard, slot);
 }
 
-/* ---- Quorums -------------------------------------------------------------------------------- */
+/* ---- What the answers say of a range -------------------------------------------------------- */
 
-static struct place end_of(const struct rf_replica *replica)
+/* How far an owner's answer counts. */
+struct extent {
+    bool         doubted; /* not at all: no rows match its digests */
+    bool         more;    /* only up to `end` */
+    struct place end;
+};
+
+/* The first range that is not covered yet. A narrow window counts as one. */
+struct range {
+    struct place     first, last;
+    struct rf_owners owners;
+    struct extent    extents[RF_REPLICAS_MAX];
+};
+
+/* False: they are of no use, since the replica has other ranges. */
+static bool find_digests(const struct rf_slot *slot, const struct range *range,
+                         const struct rf_replica *replica, struct rf_slice *ret_digests)
 {
-    return (struct place){replica->end_token, replica->row.key};
+    struct rf_slice rows = replica->row.value;
+    struct rf_slice all =
+        rf_slice(replica->digest_bytes == 0 ? NULL : rows.data + rows.size, replica->digest_bytes);
+    struct rf_span span = {range->first.token, range->last.token};
+    return rf_list_digests_find(all, is_wide(slot) ? span : (struct rf_span){0, UINT64_MAX},
+                                ret_digests);
 }
 
-/* Counts the owners whose answers reach the place, or behind all keys of its token. @param open also those that may still answer */
-static struct rf_counts count_owners(struct rf_slot *slot, const struct rf_owners *owners,
-                                     struct place place, bool whole_token, bool open)
+/* The replica's rows from the range on. */
+static struct rf_slice find_rows(const struct rf_slot *slot, const struct range *range,
+                                 struct rf_replica *replica)
+{
+    struct rf_slice all = replica->row.value;
+    while (replica->passed_bytes < all.size) {
+        struct rf_slice rows =
+            rf_slice(all.data + replica->passed_bytes, all.size - replica->passed_bytes);
+        struct rf_slice rest = rows;
+        struct rf_row   row;
+        if (!rf_ok(rf_row_decode(&rest, &row)) || token_of(slot, row.key) >= range->first.token) {
+            return rows;
+        }
+        replica->passed_bytes += (uint32_t)(rows.size - rest.size);
+    }
+    return rf_slice(NULL, 0);
+}
+
+static struct extent find_extent(struct rf_shard *shard, struct rf_slot *slot,
+                                 const struct range *range, uint32_t owner)
+{
+    const struct rf_replica *replica = replica_of(slot, range->owners.members[owner]);
+    struct extent   whole = {.more = replica->more, .end = {replica->end_token, replica->row.key}};
+    struct extent   best = {.doubted = true};
+    struct rf_slice digests, others, key;
+    if (range->owners.groups[owner] == RF_OWNER_AFTER) {
+        return (struct extent){0};
+    }
+    if (!find_digests(slot, range, replica, &digests)) {
+        return best;
+    }
+    for (uint32_t i = 0; i < range->owners.n_before && digests.size != 0; i++) {
+        struct rf_replica *sender = replica_of(slot, range->owners.members[i]);
+        if (sender->state != RF_REPLICA_OK || !find_digests(slot, range, sender, &others) ||
+            others.size != 0) {
+            continue;
+        }
+        enum rf_list_match match =
+            rf_list_digests_match(shard, digests, find_rows(slot, range, sender), &key);
+        if (match == RF_LIST_EQUAL) {
+            shard->stats.list_digests++;
+            return whole;
+        }
+        /* The step may end where the sender was cut short, unless it would then have got nowhere. */
+        if (match == RF_LIST_SHORT && sender->more && key.size != 0) {
+            best = (struct extent){.more = true, .end = {token_of(slot, key), key}};
+        } else if (match == RF_LIST_SHORT && sender->more && best.doubted &&
+                   range->first.token != slot->token) {
+            best = (struct extent){.more = true, .end = range->first};
+        }
+    }
+    return digests.size == 0 ? whole : best;
+}
+
+static void find_next_range(struct rf_shard *shard, struct rf_slot *slot, struct range *ret_range)
+{
+    const struct rf_list *list = &slot->as.list;
+    uint64_t              last = find_range(slot, list->covered, &ret_range->owners);
+    ret_range->first = (struct place){
+        list->covered, list->covered == slot->token ? slot->op.row.key : rf_slice(NULL, 0)};
+    ret_range->last =
+        (struct place){.token = is_wide(slot) && last < list->last ? last : list->last};
+    for (uint32_t i = 0; i < ret_range->owners.n; i++) {
+        ret_range->extents[i] = find_extent(shard, slot, ret_range, i);
+    }
+}
+
+/* ---- Quorums -------------------------------------------------------------------------------- */
+
+/* Do the answers of a quorum reach the place, or behind all keys of its token? */
+static bool is_covered(struct rf_slot *slot, const struct range *range, struct place place,
+                       bool whole_token)
 {
     struct rf_counts counts = {{0, 0}};
-    for (uint32_t i = 0; i < owners->n; i++) {
-        const struct rf_replica *replica = replica_of(slot, owners->members[i]);
-        bool                     reaches = !replica->more || owners->groups[i] == RF_OWNER_AFTER ||
-                       (whole_token ? replica->end_token > place.token
-                                    : compare_places(slot, end_of(replica), place) >= 0);
-        bool is_open = replica->state == RF_REPLICA_ASKED || replica->state == RF_REPLICA_UNASKED;
-        if ((replica->state == RF_REPLICA_OK && reaches) || (open && is_open)) {
-            rf_count_groups(&counts, owners->groups[i]);
+    for (uint32_t i = 0; i < range->owners.n; i++) {
+        const struct extent *extent = &range->extents[i];
+        bool                 reaches =
+            !extent->more || (whole_token ? extent->end.token > place.token
+                                          : compare_places(slot, extent->end, place) >= 0);
+        if (replica_of(slot, range->owners.members[i])->state == RF_REPLICA_OK &&
+            !extent->doubted && reaches) {
+            rf_count_groups(&counts, range->owners.groups[i]);
+        }
+    }
+    return rf_reach(counts, slot->needed);
+}
+
+static struct rf_counts count_owners(struct rf_slot *slot, const struct range *range,
+                                     enum rf_replica_state state)
+{
+    struct rf_counts counts = {{0, 0}};
+    for (uint32_t i = 0; i < range->owners.n; i++) {
+        if (replica_of(slot, range->owners.members[i])->state == state) {
+            rf_count_groups(&counts, range->owners.groups[i]);
         }
     }
     return counts;
 }
 
-/* The furthest place from `first` on that a quorum of the owners has reached. */
-static struct place find_cut(struct rf_slot *slot, const struct rf_owners *owners,
-                             struct place first)
+/* The owners whose answers are expected. Those that a narrow step has not asked are spares. */
+static struct rf_counts count_open(struct rf_slot *slot, const struct range *range)
 {
-    struct place cut = first;
-    for (uint32_t i = 0; i < owners->n; i++) {
-        const struct rf_replica *replica = replica_of(slot, owners->members[i]);
-        if (replica->more && compare_places(slot, end_of(replica), cut) > 0 &&
-            rf_reach(count_owners(slot, owners, end_of(replica), false, false), slot->needed)) {
-            cut = end_of(replica);
+    struct rf_counts asked = count_owners(slot, range, RF_REPLICA_ASKED);
+    return is_wide(slot) ? rf_sum(asked, count_owners(slot, range, RF_REPLICA_UNASKED)) : asked;
+}
+
+/* The furthest place of the range that a quorum of the owners has reached. */
+static struct place find_cut(struct rf_slot *slot, const struct range *range)
+{
+    struct place cut = range->first;
+    for (uint32_t i = 0; i < range->owners.n; i++) {
+        const struct extent *extent = &range->extents[i];
+        if (extent->more && compare_places(slot, extent->end, cut) > 0 &&
+            is_covered(slot, range, extent->end, false)) {
+            cut = extent->end;
         }
     }
     return cut;
 }
 
-/* The range that begins at `first` has too few answers so far. */
-static void lack_answers(struct rf_shard *shard, struct rf_slot *slot,
-                         const struct rf_owners *owners, struct place first)
+/* The range has too few answers so far. */
+static void lack_answers(struct rf_shard *shard, struct rf_slot *slot, const struct range *range)
 {
-    const struct place anywhere = {0};
     if (is_wide(slot)) {
-        if (!rf_reach(count_owners(slot, owners, anywhere, false, true), slot->needed)) {
-            answer_client(shard, slot, first, RF_PAGE_BLOCKED);
+        if (!rf_reach(rf_sum(slot->acks, count_open(slot, range)), slot->needed)) {
+            answer_client(shard, slot, range->first, RF_PAGE_BLOCKED);
         }
     } else if (!rf_slot_start_again(shard, slot) && !rf_slot_has(slot, RF_REPLICA_ASKED)) {
         rf_slot_reply(shard, slot, rf_read_failure(slot, slot->acks, slot->needed), NULL);
@@ -359,35 +485,62 @@ static void lack_answers(struct rf_shard *shard, struct rf_slot *slot,
     }
 }
 
+/* The range has enough answers, but not the rows that their digests stand for. */
+static void lack_rows(struct rf_shard *shard, struct rf_slot *slot, const struct range *range)
+{
+    struct rf_list *list = &slot->as.list;
+    bool            may_come = count_open(slot, range).in[0] != 0;
+    if (may_come && list->waits_until_us == 0 && rf_slot_wait(shard, slot, PATIENCE_US)) {
+        list->waits_until_us = shard->now.mono_us + PATIENCE_US;
+    }
+    if (!may_come || shard->now.mono_us >= list->waits_until_us) {
+        shard->stats.list_fetches++;
+        answer_client(shard, slot, range->first, RF_PAGE_CLASH);
+    }
+}
+
 /* Passes the ranges that a quorum has covered, and replies when further answers are not worth the wait. */
 static void advance(struct rf_shard *shard, struct rf_slot *slot)
 {
-    struct rf_list    *list = &slot->as.list;
     const struct place anywhere = {0};
-    for (;;) {
-        struct rf_owners owners;
-        struct place     first = {list->covered, {0}};
-        struct place     last = {find_range(slot, list->covered, &owners), {0}};
-        first.key = list->covered == slot->token ? slot->op.row.key : first.key;
-        last.token = is_wide(slot) && last.token < list->last ? last.token : list->last;
-        if (!rf_reach(count_owners(slot, &owners, last, true, false), slot->needed)) {
-            slot->acks = count_owners(slot, &owners, anywhere, false, false);
-            if (rf_reach(slot->acks, slot->needed)) {
-                answer_client(shard, slot, find_cut(slot, &owners, first), RF_PAGE_CUT);
-            } else {
-                lack_answers(shard, slot, &owners, first);
-            }
+    struct range       range;
+    find_next_range(shard, slot, &range);
+    while (is_covered(slot, &range, range.last, true)) {
+        if (range.last.token == slot->as.list.last) {
+            answer_client(shard, slot, range.last, RF_PAGE_WINDOW);
             return;
         }
-        if (last.token == list->last) {
-            answer_client(shard, slot, last, RF_PAGE_WINDOW);
-            return;
-        }
-        list->covered = last.token + 1;
+        slot->as.list.covered = range.last.token + 1;
+        find_next_range(shard, slot, &range);
+    }
+    slot->acks = count_owners(slot, &range, RF_REPLICA_OK);
+    if (is_covered(slot, &range, anywhere, false)) {
+        answer_client(shard, slot, find_cut(slot, &range), RF_PAGE_CUT);
+    } else if (rf_reach(slot->acks, slot->needed)) {
+        lack_rows(shard, slot, &range);
+    } else {
+        lack_answers(shard, slot, &range);
     }
 }
 
 /* ---- Events --------------------------------------------------------------------------------- */
+
+/* A watched listing is read just when a write is on its way to the replicas, so their digests would differ. */
+static bool takes_digests(const struct rf_slot *slot)
+{
+    return slot->op.list.page.digests && !slot->op.watched;
+}
+
+static void ask(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica *replica)
+{
+    bool sends = replica == replica_of(slot, slot->as.list.sender);
+    replica->state = RF_REPLICA_ASKED;
+    rf_ask_list(shard, slot, replica,
+                !takes_digests(slot) ? RF_DIGESTS_NONE
+                : is_wide(slot)      ? RF_DIGESTS_BY_RANGE
+                : sends              ? RF_DIGESTS_NONE
+                                     : RF_DIGESTS_ALL);
+}
 
 /* Asks the next replicas, and comes back by a timer for the others. */
 static void ask_replicas(struct rf_shard *shard, struct rf_slot *slot)
@@ -400,8 +553,7 @@ static void ask_replicas(struct rf_shard *shard, struct rf_slot *slot)
         }
         if (n_asked < ASKS_MAX) {
             n_asked++;
-            replica->state = RF_REPLICA_ASKED;
-            rf_ask_list(shard, slot, replica);
+            ask(shard, slot, replica);
         } else if (rf_slot_wait(shard, slot, 0)) {
             break;
         } else {
@@ -411,19 +563,58 @@ static void ask_replicas(struct rf_shard *shard, struct rf_slot *slot)
     advance(shard, slot);
 }
 
+/* Asks the sender of a narrow window, and as many others that respond as the quorum needs. The timer asks the spares. False: that
+ * must not wait. */
+static bool ask_quorum(struct rf_shard *shard, struct rf_slot *slot)
+{
+    struct rf_replica *sender = replica_of(slot, slot->as.list.sender);
+    struct rf_counts   asked = {{0, 0}};
+    if (sender->state != RF_REPLICA_UNASKED) {
+        return false;
+    }
+    ask(shard, slot, sender);
+    rf_count(&asked, sender);
+    for (uint32_t r = 0; r < slot->n && !rf_reach(asked, slot->needed); r++) {
+        struct rf_replica *replica = &slot->replicas[r];
+        if (replica->state == RF_REPLICA_UNASKED &&
+            (slot->as.list.shunned & rf_list_node_bit(replica->node)) == 0) {
+            ask(shard, slot, replica);
+            rf_count(&asked, replica);
+        }
+    }
+    return rf_reach(asked, slot->needed) && rf_slot_wait(shard, slot, PATIENCE_US);
+}
+
+static void choose_sender(const struct rf_shard *shard, struct rf_slot *slot)
+{
+    const struct rf_ring *ring = slot->view->ring;
+    struct rf_owners      owners;
+    (void)find_range(slot, slot->token, &owners);
+    for (uint32_t i = 0; i < owners.n; i++) {
+        shun_if_silent(shard, slot, owners.members[i]);
+    }
+    slot->as.list.sender = rf_list_sender(ring, &owners, rf_ring_by_node(ring, shard->config.node),
+                                          slot->as.list.shunned);
+}
+
 static void start(struct rf_shard *shard, struct rf_slot *slot)
 {
     uint64_t width = (((uint64_t)slot->op.list.page.cells + 1) << RF_PAGE_CELL_BITS) - 1;
     uint64_t wide_last = width > UINT64_MAX - slot->token ? UINT64_MAX : slot->token + width;
     rf_assert(slot->op.kind == RF_CLIENT_LIST && !slot->may_apply && !is_wide(slot));
     slot->as.list = (struct rf_list){.last = narrow_end(slot), .covered = slot->token};
+    choose_sender(shard, slot);
     /* A wide step may end at its first place without a quorum, which would pass the key of that place. */
     bool may_widen = !slot->op.list.page.order.ranged && !slot->op.list.page.order.with_key;
     if (may_widen && slot->op.list.page.cells != 0 && wide_last > slot->as.list.last &&
         widen(shard, slot, wide_last)) {
         slot->as.list.last = wide_last;
     }
-    ask_replicas(shard, slot);
+    /* A client gets the fastest quorum. To a backup, a scan saved is worth more. */
+    bool spares = slot->op.list.for_backup && takes_digests(slot) && !is_wide(slot);
+    if (!spares || !ask_quorum(shard, slot)) {
+        ask_replicas(shard, slot);
+    }
 }
 
 /* An answer with a wrong row counts for no quorum: the rows behind that one would be missing from it. */
@@ -438,31 +629,45 @@ static bool are_items(struct rf_slice rows)
     return true;
 }
 
-static void on_answer(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica *replica,
-                      const struct rf_answer *answer)
-{
-    bool inside =
-        !answer->more || (answer->token >= slot->token && answer->token <= slot->as.list.last);
-    bool ok = inside && (answer->status == RF_STORE_FOUND || answer->status == RF_STORE_ABSENT) &&
-              are_items(answer->row.value);
-    if (replica->state != RF_REPLICA_ASKED) {
-        return;
-    }
-    replica->state = ok ? RF_REPLICA_OK : RF_REPLICA_FAILED;
-    replica->status = (uint8_t)answer->status;
-    if (ok) {
-        rf_blob_take(answer->row.blob);
-        replica->row = answer->row;
-        replica->digest = answer->digest || replica->node == shard->config.node;
-        replica->more = answer->more;
-        replica->end_token = answer->token;
-    }
-    advance(shard, slot);
-}
-
 static void on_broken(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica *replica)
 {
     replica->state = RF_REPLICA_FAILED;
+    if (is_wide(slot)) {
+        advance(shard, slot);
+    } else {
+        ask_replicas(shard, slot); /* the spares, if there are any */
+    }
+}
+
+static void on_answer(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica *replica,
+                      const struct rf_answer *answer)
+{
+    struct rf_slice rows =
+        rf_slice(answer->row.value.data, answer->row.value.size - answer->digest_bytes);
+    bool inside =
+        !answer->more || (answer->token >= slot->token && answer->token <= slot->as.list.last);
+    bool digests_ok =
+        answer->digest_bytes == 0 ||
+        (takes_digests(slot) &&
+         rf_list_digests_check(rf_slice(rows.data + rows.size, answer->digest_bytes)));
+    bool ok = inside && (answer->status == RF_STORE_FOUND || answer->status == RF_STORE_ABSENT) &&
+              digests_ok && are_items(rows);
+    if (replica->state != RF_REPLICA_ASKED) {
+        return;
+    }
+    replica->status = (uint8_t)answer->status;
+    if (!ok) {
+        on_broken(shard, slot, replica);
+        return;
+    }
+    rf_blob_take(answer->row.blob);
+    replica->state = RF_REPLICA_OK;
+    replica->row = answer->row;
+    replica->row.value = rows;
+    replica->digest_bytes = answer->digest_bytes;
+    replica->digest = answer->digest || replica->node == shard->config.node;
+    replica->more = answer->more;
+    replica->end_token = answer->token;
     advance(shard, slot);
 }
 

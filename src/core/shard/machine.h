@@ -26,9 +26,16 @@ struct rf_service {
     uint64_t link;
     uint64_t request_id;
     uint64_t began_us;
-    struct rf_version
-        old_stamp; /* of a write that came too late, and must be stamped again; hlc 0: it is none */
+    union {
+        /* Of a write that came too late, and must be stamped again; hlc 0: it is none. */
+        struct rf_version old_stamp;
+        struct {
+            uint64_t table, shunned;
+        } list;
+    };
     uint32_t next;
+    uint16_t coordinator; /* of a listing: its member */
+    uint8_t  digests;     /* of a listing: enum rf_list_digests */
 };
 
 struct rf_shard {

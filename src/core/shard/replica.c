@@ -3,6 +3,7 @@
 #include "core/lag.h"
 #include "core/message_check.h"
 #include "core/shard/ask.h"
+#include "core/shard/list_digest.h"
 #include "core/shard/requests.h"
 
 #define LIST_MAX (1u << 20) /* bytes of rows for one question of a listing */
@@ -168,6 +169,12 @@ static struct rf_service *take_service(struct rf_shard *shard, const struct rf_m
     service->request_id = message->request_id;
     service->began_us = shard->now.mono_us;
     service->old_stamp = (struct rf_version){0, 0};
+    if (message->kind == RF_MSG_LIST) {
+        service->list.table = message->table;
+        service->list.shunned = message->shunned;
+        service->coordinator = rf_ring_by_node(shard->view->ring, message->from);
+        service->digests = message->digests;
+    }
     return service;
 }
 
@@ -496,8 +503,8 @@ void rf_replica_stored(struct rf_shard *shard, const struct rf_store_done *done)
     message->dot = stored.dot;
     if (service->kind == RF_MSG_LIST) {
         name_rows(message, &done->as.scan);
-    }
-    if (service->old_stamp.hlc != 0 && done->status == RF_STORE_ABSENT) {
+        rf_list_digests_make(shard, service, message);
+    } else if (service->old_stamp.hlc != 0 && done->status == RF_STORE_ABSENT) {
         message->status = RF_STORE_NEWER;
         message->row.version = service->old_stamp;
     }

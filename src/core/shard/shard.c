@@ -318,6 +318,7 @@ static void on_message_answer(struct rf_shard *shard, const struct rf_message *m
     };
     if (message->kind == RF_MSG_LIST_ACK) {
         answer.row.key = message->context;
+        answer.digest_bytes = message->digest_bytes;
     }
     /* An answer with a row of another key counts as a failure. Two kinds are exempt: a WRITE_ACK may carry the record of an
      * idempotency key, and a LIST_ACK carries the key where the listing goes on. */

@@ -87,6 +87,8 @@ struct rf_shard_stats {
     uint64_t read_repairs;          /* stale replicas written to */
     uint64_t hedges;                /* eventual reads that asked a second replica */
     uint64_t fetches;               /* strong reads whose winner was a digest at first */
+    uint64_t list_digests;          /* times that a replica's digests of a range have matched */
+    uint64_t list_fetches;          /* steps of listings that have ended for want of whole rows */
     uint64_t hints_sent;            /* rows given to a stand-in, this node included */
     uint64_t hints_stored;  /* hints that this node holds for others, written since the start */
     uint64_t hints_dropped; /* over the limit of their target: its range needs repair */

@@ -60,8 +60,14 @@ struct rf_replica {
     };
 
     /* Reads: its answer */
-    bool          digest; /* row is without its value, which has the hash `value_hash` */
-    uint64_t      value_hash;
+    bool digest; /* row is without its value, which has the hash `value_hash` */
+    union {
+        uint64_t value_hash;
+        struct {                   /* listings */
+            uint32_t digest_bytes; /* they lie behind row.value */
+            uint32_t passed_bytes; /* of row.value: rows of ranges that are covered */
+        };
+    };
     struct rf_row row; /* holds a blob reference */
 };
 
@@ -76,6 +82,7 @@ struct rf_answer {
     struct rf_version    dot;   /* UPDATED, SEEN */
     uint64_t      token; /* of a listing, with `more`: up to there; row.key: and up to that key */
     bool          more;
+    uint32_t      digest_bytes; /* of a listing: at the end of row.value */
     struct rf_row row;
 };
 
@@ -128,10 +135,13 @@ struct rf_update {
 
 /* A step of a listing; list.c. */
 struct rf_list {
-    uint64_t         last;    /* token of the window */
-    uint64_t         covered; /* the tokens below it have their quorum of answers */
-    uint64_t         next;    /* for struct rf_reply */
+    uint64_t         last;           /* token of the window */
+    uint64_t         covered;        /* the tokens below it have their quorum of answers */
+    uint64_t         next;           /* for struct rf_reply */
+    uint64_t         shunned;        /* see struct rf_message */
+    uint64_t         waits_until_us; /* for rows that match the digests; 0: it has not had to */
     enum rf_page_end end;
+    uint16_t         sender; /* member, of a narrow window */
 };
 
 enum rf_round { RF_ROUND_PREPARING, RF_ROUND_ACCEPTING, RF_ROUND_RESTING };

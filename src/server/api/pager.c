@@ -33,12 +33,13 @@ bool rf_pager_prepare(struct rf_item_op *op)
     return true;
 }
 
-static bool goes_on(const struct rf_item_op *op)
+/* Time does not end a page at a clash: the next page would begin with the same one. */
+static bool goes_on(const struct rf_item_op *op, const struct rf_reply *reply)
 {
     const struct rf_pager *pager = op->pager;
     uint64_t               now_us = rf_loop_now(&op->exchange->host->base.loop).mono_us;
     return !rf_listing_is_over(&pager->at) && !pager->writer->is_complete(op) &&
-           (pager->watched || now_us - op->started_us <= PAGE_US);
+           (pager->watched || reply->end == RF_PAGE_CLASH || now_us - op->started_us <= PAGE_US);
 }
 
 static void on_step(struct rf_item_op *op, const struct rf_reply *reply)
@@ -53,7 +54,7 @@ static void on_step(struct rf_item_op *op, const struct rf_reply *reply)
     if (rc == RF_OK && !rf_admit_has_room(exchange->host, op->result.size)) {
         rc = RF_OVERLOADED;
     }
-    if (rc == RF_OK && goes_on(op)) {
+    if (rc == RF_OK && goes_on(op, reply)) {
         rf_exchange_hold(exchange, RF_LIST_BYTES + op->result.size);
         rf_exchange_count(exchange->conn);
         if (rf_pager_prepare(op)) {

@@ -18,6 +18,7 @@ struct reading {
     uint64_t             last;                  /* token */
     uint64_t             cluster, n_partitions; /* as the client expects them */
     bool                 more;                  /* the interval goes on behind the page */
+    bool                 clashed;               /* in the last step; a new page would do so again */
 };
 
 _Static_assert(sizeof(struct reading) <= RF_LIST_BYTES, "all of it counts in the budget");
@@ -63,13 +64,15 @@ static enum rf_rc add_rows(struct rf_item_op *op, const struct rf_reply *reply)
     rf_buf_append(&op->result, reply->row.value.data, size);
     rf_listing_advance(&reading->pager.at, reply, found, WANTED);
     reading->more = more;
+    reading->clashed = reply->end == RF_PAGE_CLASH;
     return rf_list_key_set(&op->pager->key, reply->row.key) ? RF_OK : RF_INTERNAL;
 }
 
 static bool is_complete(const struct rf_item_op *op)
 {
     const struct reading *reading = (struct reading *)op->pager;
-    return !reading->more || op->result.size >= PAGE_BYTES || rf_admit_is_tight(op->exchange->host);
+    return !reading->more || op->result.size >= PAGE_BYTES ||
+           (!reading->clashed && rf_admit_is_tight(op->exchange->host));
 }
 
 static void finish(struct rf_item_op *op, enum rf_rc rc, const struct rf_reply *failed)
