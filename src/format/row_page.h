@@ -7,6 +7,8 @@
 
 #define RF_RESTORE_ROWS_MAX 2000u /* in one request of a restore */
 
+#define RF_ROW_NAME 16u /* the first bytes of the SHA-256 of an encoded row */
+
 struct rf_row_page {
     struct rf_slice rows;
     bool            more;  /* the interval has further rows, or may have */
@@ -15,6 +17,43 @@ struct rf_row_page {
 };
 
 #define RF_ROW_PAGE_TAIL 11u /* bytes behind the key */
+
+/* A row of a page, or only its name. Borrows the page. */
+struct rf_page_entry {
+    bool            is_name;
+    struct rf_slice bytes; /* the encoded row, or the name */
+    size_t          row_size;
+};
+
+/* No encoded row begins with 0. */
+static inline void rf_row_page_put_name(struct rf_buf *rows, const uint8_t name[RF_ROW_NAME],
+                                        size_t row_size)
+{
+    rf_put_u8(rows, 0);
+    rf_put_u32(rows, (uint32_t)row_size);
+    rf_buf_append(rows, name, RF_ROW_NAME);
+}
+
+/* Takes the first entry of the rows. False: there is no valid one. */
+static inline bool rf_row_page_next(struct rf_slice *rows, struct rf_page_entry *ret_entry)
+{
+    struct rf_reader     reader = rf_reader(*rows);
+    struct rf_page_entry entry = {.is_name = rf_get_u8(&reader) == 0, .bytes = *rows};
+    struct rf_row        row;
+    if (entry.is_name) {
+        entry.row_size = rf_get_u32(&reader);
+        entry.bytes = rf_get_bytes(&reader, RF_ROW_NAME);
+    } else {
+        reader.rest = *rows;
+        reader.bad = !rf_ok(rf_row_decode(&reader.rest, &row));
+        entry.row_size = entry.bytes.size = rows->size - reader.rest.size;
+    }
+    if (!reader.bad) {
+        *rows = reader.rest;
+        *ret_entry = entry;
+    }
+    return !reader.bad;
+}
 
 /* Appends the end of a page to its rows. */
 static inline void rf_row_page_end(struct rf_buf *rows, const struct rf_row_page *page)

@@ -7,6 +7,7 @@ import re
 import socketserver
 import subprocess
 import threading
+import time
 
 import pytest
 import requests
@@ -88,8 +89,9 @@ class Relay(socketserver.ThreadingUnixStreamServer):
             headers = {name: value for name, value in self.headers.items() if name in ("If-Match", "Content-Type")}
             with requests.Session() as session:
                 session.trust_env = False
-                answer = session.request(self.command, node.url + self.path, data=body, verify=node.session.verify, timeout=60,
+                answer = session.request(self.command, node.url + self.server.edit(self.path), data=body, verify=node.session.verify, timeout=60,
                                          headers={**node.session.headers, **headers})
+            self.server.sizes.append(len(answer.content))
             self.server.after(f"{self.command} {self.path.partition('?')[0]}" + (" restoring" if b"restoring: " in body else ""))
             self.wfile.write(b"HTTP/1.1 %d X\r\nContent-Length: %d\r\n\r\n%s" % (answer.status_code, len(answer.content), answer.content))
         do_GET = do_PUT = do_POST = do_DELETE = relay
@@ -97,6 +99,7 @@ class Relay(socketserver.ThreadingUnixStreamServer):
     def __init__(self, path, node):
         super().__init__(str(path), self.Handler)
         self.node, self.url, self.after = node, f"unix:{path}", lambda request: None
+        self.edit, self.sizes = lambda target: target, []
         threading.Thread(target=self.serve_forever, args=[0.01], daemon=True).start()
 
     def server_close(self):
@@ -164,6 +167,28 @@ def test_create_is_killed_at_each_stage(site, relay, tmp_path):
     run("restore", "--from", tmp_path, "--table", "default", "--as", "copy", cluster=site)
     assert stored_rows(site.nodes[0], "copy") == stored_rows(site.nodes[0], "default")
     site.ask(site.nodes[0], "table", "drop", "copy")
+
+
+def test_known_rows_come_as_names(site, relay, tmp_path):
+    """A later backup gets little more than the changes, and all rows from a node that refuses the parameter for that, as release 0.2 does."""
+    node = site.nodes[0]
+
+    def create():
+        relay.sizes.clear()
+        report = backup("create", "--to", tmp_path, "--table", "named", "--url", relay.url)
+        assert report["items"] == 400
+        return sum(relay.sizes) / report["bytes"]
+    make_table(node, "named")
+    write(node, "named", {f"key-{i}": bytes(2000) for i in range(400)}, timestamp=int(time.time() - 60) * 1000)
+    assert create() > 1
+    write(node, "named", {f"key-{i}": b"new" for i in range(40)})
+    assert create() < 0.1
+    run("restore", "--from", tmp_path, "--table", "named", "--as", "copy", cluster=site)
+    assert stored_rows(node, "copy") == stored_rows(node, "named")
+    relay.edit = lambda target: target.replace("known_ms", "unknown")
+    assert create() > 1
+    for table in ("named", "copy"):
+        site.ask(node, "table", "drop", table)
 
 
 @pytest.mark.parametrize("named", [True, False])

@@ -111,6 +111,7 @@ static bool build_on_finished(struct rf_worker *worker, json_t *checkpoint, cons
     if (catalog == NULL) {
         rf_notice("%s; all rows are stored again", worker->error.text);
     }
+    json_object_set(checkpoint, "base_ms", json_object_get(manifest, "started_ms"));
     json_array_foreach (json_object_get(catalog, "tables"), t, table) {
         json_array_foreach (json_object_get(table, "slices"), s, slice) {
             struct rf_backup_slice state = {rf_catalog_index(table, s),

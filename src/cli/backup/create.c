@@ -111,6 +111,7 @@ static bool back_up_slice(struct rf_worker *worker, void *user, size_t i)
     task.copies = rf_member_u64(task.table, "copies");
     task.copies = task.copies < n_owners ? task.copies : n_owners;
     pthread_mutex_lock(&worker->pool->lock);
+    task.base_ms = rf_member_u64(creation->checkpoint, "base_ms");
     task.state = rf_checkpoint_get(creation->checkpoint, task.table, task.partition);
     pthread_mutex_unlock(&worker->pool->lock);
     return rf_back_up_slice(worker, &task);

@@ -28,9 +28,11 @@ static bool have_same_names(const struct rf_tally *one, const struct rf_tally *o
     return one->rows == other->rows && one->sum[0] == other->sum[0] && one->sum[1] == other->sum[1];
 }
 
+/* As memcmp, whose call costs more than the comparison that nearly always decides. */
 static int compare_names(const void *one, const void *other)
 {
-    return memcmp(one, other, RF_ROW_NAME);
+    uint64_t a = __builtin_bswap64(rf_load_le(one, 8)), b = __builtin_bswap64(rf_load_le(other, 8));
+    return a == b ? memcmp(one, other, RF_ROW_NAME) : a < b ? -1 : 1;
 }
 
 static size_t count(const struct rf_buf *names)
@@ -171,6 +173,11 @@ static uint8_t *found_flag(const struct rf_names *names, const uint8_t name[RF_R
             ? NULL
             : bsearch(name, names->sorted.data, count(&names->sorted), RF_ROW_NAME, compare_names);
     return at == NULL ? NULL : &names->found[(size_t)(at - names->sorted.data) / RF_ROW_NAME];
+}
+
+bool rf_names_have(const struct rf_names *names, const uint8_t name[RF_ROW_NAME])
+{
+    return found_flag(names, name) != NULL;
 }
 
 enum rf_found rf_names_find(struct rf_names *names, const uint8_t name[RF_ROW_NAME])

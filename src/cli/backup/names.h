@@ -4,8 +4,7 @@
 #define RF_CLI_BACKUP_NAMES_H
 
 #include "cli/backup/index.h"
-
-#define RF_ROW_NAME 16u
+#include "format/row_page.h"
 
 /* All zero is the empty set. */
 struct rf_names {
@@ -24,6 +23,7 @@ void rf_tally_add(struct rf_tally *tally, const uint8_t name[RF_ROW_NAME], size_
 /* Applies the unit's changes in turn to the empty set, and checks the result against its tally. The set is to be freed in any case. */
 bool          rf_names_load(struct rf_repository *repository, const struct rf_unit *unit,
                             struct rf_names *names, struct rf_err *error);
+bool          rf_names_have(const struct rf_names *names, const uint8_t name[RF_ROW_NAME]);
 enum rf_found rf_names_find(struct rf_names *names, const uint8_t name[RF_ROW_NAME]);
 /* Writes the change in which the names go that were not found, and those of `came` come. Sorts `came`. Writes nothing if that
  * changes nothing. */

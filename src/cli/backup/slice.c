@@ -1,5 +1,6 @@
 #include "cli/backup/slice.h"
 
+#include "base/assert.h"
 #include "base/hex.h"
 #include "cli/backup/ask.h"
 #include "cli/backup/definition.h"
@@ -22,12 +23,13 @@ struct reading {
     struct rf_worker      *worker;
     struct rf_backup_task *task;
     struct rf_unit         unit;
-    bool                   fresh;                   /* it builds on no earlier one */
-    struct rf_unit         base;                    /* a copy of the earlier one */
-    struct rf_names        known;                   /* of the earlier one */
-    struct rf_buf          came;                    /* names */
-    struct rf_buf          piece;                   /* their rows that are not stored yet */
-    uint64_t               token;                   /* the next page begins here, … */
+    bool                   fresh;    /* it builds on no earlier one */
+    struct rf_unit         base;     /* a copy of the earlier one */
+    struct rf_names        known;    /* of the earlier one */
+    uint64_t               known_ms; /* names are enough for older rows; 0: for none */
+    struct rf_buf          came;     /* names */
+    struct rf_buf          piece;    /* their rows that are not stored yet */
+    uint64_t               token;    /* the next page begins here, … */
     char                   key[2 * RF_KEY_MAX + 1]; /* … behind this key, in hex */
 };
 
@@ -55,20 +57,23 @@ static bool add_rows(struct reading *reading, struct rf_slice rest)
 {
     struct rf_worker *worker = reading->worker;
     while (rest.size != 0) {
-        struct rf_slice bytes = rest;
-        struct rf_row   row;
-        uint8_t         name[RF_ROW_NAME];
-        if (!rf_ok(rf_row_decode(&rest, &row))) {
+        struct rf_page_entry entry;
+        uint8_t              name[RF_ROW_NAME];
+        if (!rf_row_page_next(&rest, &entry) || (entry.is_name && reading->known_ms == 0)) {
             return RF_FAIL(&worker->error, RF_IO_ERROR, "%s has sent a row that is not valid",
                            worker->client.http.address);
         }
-        bytes.size -= rest.size;
-        rf_row_name(bytes, name);
-        rf_tally_add(&reading->unit.tally, name, bytes.size);
+        if (entry.is_name) {
+            memcpy(name, entry.bytes.data, RF_ROW_NAME);
+        } else {
+            rf_row_name(entry.bytes, name);
+        }
+        rf_tally_add(&reading->unit.tally, name, entry.row_size);
         if (rf_names_find(&reading->known, name) == RF_NAME_UNKNOWN) {
+            rf_assert(!entry.is_name);
             rf_buf_append(&reading->came, name, RF_ROW_NAME);
-            rf_buf_append_slice(&reading->piece, bytes);
-            reading->unit.held += bytes.size;
+            rf_buf_append_slice(&reading->piece, entry.bytes);
+            reading->unit.held += entry.row_size;
         }
         if (reading->piece.size >= PIECE_BYTES &&
             !store(worker, &reading->piece, &reading->unit.pieces)) {
@@ -84,20 +89,24 @@ static bool is_page(struct rf_slice body)
     return rf_row_page_decode(body, &page);
 }
 
-static bool get_page(struct reading *reading, struct rf_row_page *ret_page)
+static bool ask_page(struct reading *reading, struct rf_row_page *ret_page)
 {
     struct rf_worker *worker = reading->worker;
     json_t           *table = reading->task->table;
-    char              target[320 + sizeof(reading->key)];
+    char              known[32] = "";
+    char              target[320 + sizeof(known) + sizeof(reading->key)];
+    if (reading->known_ms != 0) {
+        snprintf(known, sizeof(known), "&known_ms=%llu", (unsigned long long)reading->known_ms);
+    }
     snprintf(target, sizeof(target),
              RF_TABLES_PATH
              "%.63s/rows?cluster_id=%.16s&table_id=%.16s&partitions=%llu&partition=%u"
-             "&first_token=%016llx&last_token=%016llx&behind_key=%s",
+             "&first_token=%016llx&last_token=%016llx&behind_key=%s%s",
              rf_cli_text(table, "name"), rf_cli_text(reading->task->inventory, "cluster_id"),
              rf_cli_text(table, "id"),
              (unsigned long long)rf_member_u64(reading->task->inventory, "partitions"),
              reading->task->partition, (unsigned long long)reading->token,
-             (unsigned long long)reading->unit.last, reading->key);
+             (unsigned long long)reading->unit.last, reading->key, known);
     if (!rf_ask(worker, (struct rf_node_request){{.method = "GET", .target = target},
                                                  .is_whole = is_page})) {
         return false;
@@ -107,6 +116,29 @@ static bool get_page(struct reading *reading, struct rf_row_page *ret_page)
                  (ret_page->token >= reading->token && ret_page->token <= reading->unit.last));
     return good || RF_FAIL(&worker->error, RF_IO_ERROR, "the answer of %s is not a page of rows",
                            worker->client.http.address);
+}
+
+static bool knows_names(const struct reading *reading, struct rf_slice rows)
+{
+    struct rf_page_entry entry;
+    while (rf_row_page_next(&rows, &entry)) {
+        if (entry.is_name && !rf_names_have(&reading->known, entry.bytes.data)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The rest of the unit comes in whole rows once an old row is new to it, or a node of release 0.2 has refused the parameter. */
+static bool get_page(struct reading *reading, struct rf_row_page *ret_page)
+{
+    bool good = ask_page(reading, ret_page);
+    if (reading->known_ms == 0 || (good ? knows_names(reading, ret_page->rows)
+                                        : reading->worker->client.result.status != 400)) {
+        return good;
+    }
+    reading->known_ms = 0;
+    return ask_page(reading, ret_page);
 }
 
 static bool is_full(const struct reading *reading)
@@ -126,20 +158,21 @@ static bool read_pages(struct reading *reading)
     struct rf_pool    *pool = reading->worker->pool;
     struct rf_row_page page = {.more = true};
     while (page.more) {
-        uint64_t n_before = reading->unit.tally.rows;
+        struct rf_tally before = reading->unit.tally;
         if (!get_page(reading, &page) || !add_rows(reading, page.rows)) {
             return false;
         }
+        uint64_t bytes = reading->unit.tally.bytes - before.bytes;
         uint64_t reached = page.more ? page.token : reading->unit.last;
         atomic_fetch_add(&pool->done, steps_up_to(reached) - steps_up_to(reading->token));
-        atomic_fetch_add(&pool->items, reading->unit.tally.rows - n_before);
-        atomic_fetch_add(&pool->bytes, page.rows.size);
+        atomic_fetch_add(&pool->items, reading->unit.tally.rows - before.rows);
+        atomic_fetch_add(&pool->bytes, bytes);
         reading->token = reached;
         rf_hex_write(page.key.data, page.key.size, reading->key);
         if (is_full(reading)) {
             reading->unit.last = reached; /* the next page has the rest of this token */
         }
-        if (!rf_pool_pace(reading->worker, page.rows.size * reading->task->copies)) {
+        if (!rf_pool_pace(reading->worker, bytes * reading->task->copies)) {
             return false;
         }
     }
@@ -263,6 +296,7 @@ static void begin_unit(struct walk *walk, struct reading *reading)
         reading->known.keeps_origins = true;
         if (rf_names_load(&walk->worker->repository, base, &reading->known, &walk->worker->error)) {
             reading->unit.last = base->last;
+            reading->known_ms = walk->task->base_ms;
             reading->base.held = base->held;
             rf_buf_append_slice(&reading->base.changes.bytes, rf_buf_slice(&base->changes.bytes));
             rf_buf_append_slice(&reading->base.pieces.bytes, rf_buf_slice(&base->pieces.bytes));

@@ -18,7 +18,8 @@ struct rf_backup_task {
     json_t                 *inventory;
     json_t                 *table; /* of an inventory */
     uint32_t                partition;
-    uint64_t                copies;  /* nodes that read each row */
+    uint64_t                copies;  /* nodes that read each row, at most */
+    uint64_t                base_ms; /* when the backup began that this one builds on; 0: unknown */
     const struct rf_id_set *objects; /* of the repository, when the run began */
     struct rf_backup_slice  state;
     /* Called now and then with a new state, and at the end. False: it has failed. */

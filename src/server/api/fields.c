@@ -102,6 +102,8 @@ static const struct rf_field fields[] = {
     {"last_token", HEX64, "The position where the items end. Default: the highest."},
     {"behind_key", "{\"type\":\"string\",\"pattern\":\"^([0-9a-f]{2})*$\",\"maxLength\":4096}",
      "At the first position, only keys behind this one. In hex, from the page before."},
+    {"known_ms", "{\"type\":\"integer\",\"minimum\":0}",
+     "Items with a timestamp before this one come as hashes. Default: none does."},
     {"table_id", HEX64, "From the inventory. 404 if the table was dropped and made again."},
     {"cluster_id", HEX64, "From the inventory. 409 if this node is of another cluster."},
     {"partitions", "{\"type\":\"integer\",\"minimum\":1,\"maximum\":256}",

@@ -478,7 +478,7 @@ static const struct rf_route list[] = {
      rf_api_rows_read, .id = "readRows", .summary = "A page of a table's items, as they are stored",
      .text = "For `ringfort backup create`. The pages of a partition have every write that a write "
              "quorum acknowledged before they were read. The format of backups describes them.",
-     .query = "partition first_token last_token behind_key table_id cluster_id partitions",
+     .query = "partition first_token last_token behind_key table_id cluster_id partitions known_ms",
      .errors = of_rows},
     {RF_HTTP_POST, "/admin/v1/tables/{name}/rows", RF_RIGHT_ADMIN, RF_CLASS_ROWS, JSON,
      rf_api_rows_write, .id = "restoreRows", .shape = "RowsStored",

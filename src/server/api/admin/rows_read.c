@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "format/row_page.h"
+#include "io/crypto.h"
 #include "server/api/admin/admin.h"
 #include "server/api/admin/rows.h"
 #include "server/api/pager.h"
@@ -10,6 +11,9 @@
 
 /* A page ends with the step that reaches this size: clients wait behind larger ones. */
 #define PAGE_BYTES (192u * 1024)
+#define READ_BYTES                                                                                 \
+    (1u                                                                                            \
+     << 20) /* or this size of rows, if it has their names: the client sets its pace between pages */
 #define WANTED 1000u /* rows for which each step is sized */
 
 struct reading {
@@ -17,8 +21,10 @@ struct reading {
     struct rf_key_groups groups;
     uint64_t             last;                  /* token */
     uint64_t             cluster, n_partitions; /* as the client expects them */
-    bool                 more;                  /* the interval goes on behind the page */
-    bool                 clashed;               /* in the last step; a new page would do so again */
+    uint64_t             known_ms;              /* older rows are given by their names */
+    size_t               read_bytes;
+    bool                 more;    /* the interval goes on behind the page */
+    bool                 clashed; /* in the last step; a new page would do so again */
 };
 
 _Static_assert(sizeof(struct reading) <= RF_LIST_BYTES, "all of it counts in the budget");
@@ -35,6 +41,7 @@ static bool take_query(struct reading *reading, const struct rf_exchange *exchan
         rf_ok(rf_query_parse(&query, exchange->route->query, exchange->request->query)) &&
         rf_query_number(&query, "partition", &partition) &&
         rf_query_number(&query, "partitions", &reading->n_partitions) &&
+        rf_query_number(&query, "known_ms", &reading->known_ms) &&
         rf_query_hex(&query, "behind_key", sizeof(key->bytes), key->bytes, &key->size) &&
         rf_query_hex64(&query, "first_token", &step->token) &&
         rf_query_hex64(&query, "last_token", &reading->last) &&
@@ -54,14 +61,23 @@ static enum rf_rc add_rows(struct rf_item_op *op, const struct rf_reply *reply)
     bool            more = reply->end != RF_PAGE_PARTITION && reply->next <= reading->last;
     struct rf_slice rest = reply->row.value;
     struct rf_row   row;
-    size_t          size = 0;
     uint32_t        found = 0;
+    if (reading->known_ms == 0) {
+        (void)rf_buf_reserve(&op->result, rest.size); /* growing would copy the rows again */
+    }
     while (rest.size != 0 && rf_ok(rf_row_decode(&rest, &row)) &&
            (more || rf_key_token(&reading->groups, seed, row.key) <= reading->last)) {
-        size = reply->row.value.size - rest.size;
+        struct rf_slice encoded = rf_slice(rest.data - rf_row_size(&row), rf_row_size(&row));
+        if (rf_hlc_ms(row.version.hlc) < reading->known_ms) {
+            uint8_t hash[RF_SHA256];
+            rf_sha256(encoded, hash);
+            rf_row_page_put_name(&op->result, hash, encoded.size);
+        } else {
+            rf_buf_append_slice(&op->result, encoded);
+        }
+        reading->read_bytes += encoded.size;
         found++;
     }
-    rf_buf_append(&op->result, reply->row.value.data, size);
     rf_listing_advance(&reading->pager.at, reply, found, WANTED);
     reading->more = more;
     reading->clashed = reply->end == RF_PAGE_CLASH;
@@ -71,7 +87,7 @@ static enum rf_rc add_rows(struct rf_item_op *op, const struct rf_reply *reply)
 static bool is_complete(const struct rf_item_op *op)
 {
     const struct reading *reading = (struct reading *)op->pager;
-    return !reading->more || op->result.size >= PAGE_BYTES ||
+    return !reading->more || op->result.size >= PAGE_BYTES || reading->read_bytes >= READ_BYTES ||
            (!reading->clashed && rf_admit_is_tight(op->exchange->host));
 }
 
@@ -114,7 +130,7 @@ static enum rf_rc prepare(struct rf_exchange *exchange, const struct rf_table *t
     reading->n_partitions = reading->pager.at.step.n_partitions;
     if (!take_query(reading, exchange)) {
         *ret_why =
-            "the parameters are partition, partitions, behind_key in hex, and cluster_id, table_id, first_token and "
+            "the parameters are partition, partitions, known_ms, behind_key in hex, and cluster_id, table_id, first_token and "
             "last_token with 16 hex digits";
         return RF_BAD_QUERY;
     }
