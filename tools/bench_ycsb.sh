@@ -21,6 +21,8 @@ printf 'version: 1\ntable: usertable\n' >"$work/usertable.yaml"
 "$bin/ringfort" table apply "$work/usertable.yaml" >/dev/null
 printf 'version: 1\ntable: grouped\nkey_groups: {delimiter: "/"}\n' >"$work/grouped.yaml"
 "$bin/ringfort" table apply "$work/grouped.yaml" >/dev/null
+printf 'version: 1\ntable: merged\nconflict: {plugin: conflict-json-merge}\n' >"$work/merged.yaml"
+"$bin/ringfort" table apply "$work/merged.yaml" >/dev/null
 beside=()
 if [ -z "$only" ]; then
     bench_redis_servers redis $((port + 10)) always "$RINGFORT_DEV_DIR/n1/node"

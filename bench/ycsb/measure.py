@@ -15,7 +15,11 @@ MIXES = {"A": ["readproportion=0.5", "updateproportion=0.5"],
          "B": ["readproportion=0.95", "updateproportion=0.05"],
          "C": ["readproportion=1", "updateproportion=0"],
          "F": ["readproportion=0.5", "updateproportion=0", "readmodifywriteproportion=0.5"]}
-WORKLOADS = {**MIXES, **{f"{name}, all fields": [*MIXES[name], "writeallfields=true"] for name in "ABF"}}
+MERGED = ["table=merged", "ringfort.merge=true"]  # Redis ignores both
+WORKLOADS = {**{name: mix + MERGED for name, mix in MIXES.items()},
+             "A, no keys": [*MIXES["A"], *MERGED, "ringfort.idempotency=false"],
+             "A, If-Match": MIXES["A"],
+             **{f"{name}, all fields": [*MIXES[name], "writeallfields=true"] for name in "ABF"}}
 SCANS = ["readproportion=0", "updateproportion=0", "scanproportion=0.95", "insertproportion=0.05", "maxscanlength=100"]
 GROUPS = ["table=grouped", "ringfort.groups=10"]
 # In runs this short, the optimizing compiler would take a core from the servers the whole time.
@@ -110,7 +114,7 @@ def heading(read: str, write: str) -> str:
 
 def compare(options: argparse.Namespace, ringfort: System, redis: System) -> int:
     """Runs the workloads without scans on both systems. Returns the number of failed operations."""
-    for system in (ringfort, redis):
+    for system in (ringfort, ringfort._replace(properties=ringfort.properties + MERGED), redis):
         load(options.classpath, system)
     print(f"{heading('read', 'update')} {'CPU ratio':>10} {'ops ratio':>10}", flush=True)
     errors = 0

@@ -8,6 +8,7 @@ import java.util.Base64;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.Set;
+import java.util.UUID;
 import java.util.Vector;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -39,6 +40,7 @@ import site.ycsb.workloads.CoreWorkload;
 public final class RingfortClient extends DB {
     private static final int TIMEOUT_SECONDS = 30;
     private static final int REPORTED_FAILURES = 10;
+    private static final int TIME_KEPT_SECONDS = 60;
     private static final int PAGE_MAX = 1000;
     private static final ObjectMapper JSON = new ObjectMapper();
     private static final LongAdder SCANNED = new LongAdder();
@@ -50,7 +52,12 @@ public final class RingfortClient extends DB {
     private String token;
     private String readQuery;
     private boolean writesAllFields;
+    private boolean merges;
+    private boolean sendsKeys;
     private int groups;
+    private long nodeMicros; // the last Ringfort-Time, or 0. A run of YCSB has one table
+    private long notedNanos;
+    private long lastStamp;
 
     private record Answer(int code, String etag, byte[] body) {}
 
@@ -78,6 +85,8 @@ public final class RingfortClient extends DB {
         token = setting("ringfort.token", "RINGFORT_TOKEN");
         readQuery = consistency == null ? "" : "?consistency=" + consistency;
         writesAllFields = Boolean.parseBoolean(getProperties().getProperty(CoreWorkload.WRITE_ALL_FIELDS_PROPERTY));
+        merges = flag("ringfort.merge", false);
+        sendsKeys = flag("ringfort.idempotency", true);
         http = HttpClients.createMinimal(PoolingHttpClientConnectionManagerBuilder.create()
                 .setTlsSocketStrategy(new DefaultClientTlsStrategy(Tls.trusting(setting("ringfort.ca", "RINGFORT_CA"))))
                 .setDefaultConnectionConfig(ConnectionConfig.custom()
@@ -113,17 +122,17 @@ public final class RingfortClient extends DB {
 
     @Override
     public Status insert(String table, String key, Map<String, ByteIterator> values) {
-        return perform(() -> status(send(put(item(table, key), bytesOf(values)))));
+        return perform(() -> status(write(put(item(table, key), bytesOf(values)))));
     }
 
     @Override
     public Status update(String table, String key, Map<String, ByteIterator> values) {
-        return writesAllFields ? insert(table, key, values) : perform(() -> change(item(table, key), bytesOf(values)));
+        return writesAllFields || merges ? insert(table, key, values) : perform(() -> change(item(table, key), bytesOf(values)));
     }
 
     @Override
     public Status delete(String table, String key) {
-        return perform(() -> status(send(ClassicRequestBuilder.delete(item(table, key)))));
+        return perform(() -> status(write(ClassicRequestBuilder.delete(item(table, key)))));
     }
 
     @Override
@@ -182,6 +191,14 @@ public final class RingfortClient extends DB {
         return getProperties().getProperty(property, System.getenv(variable));
     }
 
+    private boolean flag(String property, boolean fallback) throws DBException {
+        String value = getProperties().getProperty(property, String.valueOf(fallback));
+        if (!value.matches("true|false")) {
+            throw new DBException(property + " must be true or false");
+        }
+        return Boolean.parseBoolean(value);
+    }
+
     private String item(String table, String key) {
         return items(table) + "/" + escape(prefixOf(key) + key);
     }
@@ -209,11 +226,34 @@ public final class RingfortClient extends DB {
         return ClassicRequestBuilder.put(item).setEntity(Records.encode(fields), ContentType.APPLICATION_OCTET_STREAM);
     }
 
+    /** Writes as the shipped clients do: with an idempotency key, and with a stamp if the table has offered its time. */
+    private Answer write(ClassicRequestBuilder request) throws IOException {
+        if (!sendsKeys) {
+            return send(request);
+        }
+        request.addHeader("Idempotency-Key", UUID.randomUUID().toString());
+        long sinceMicros = (System.nanoTime() - notedNanos) / 1000;
+        if (nodeMicros != 0 && sinceMicros < TimeUnit.SECONDS.toMicros(TIME_KEPT_SECONDS)) {
+            lastStamp = Math.max(nodeMicros + sinceMicros, lastStamp + 1);
+            Answer answer = send(request.addHeader("Ringfort-Stamp", Long.toString(lastStamp)));
+            if (answer.code() != HttpStatus.SC_CONFLICT || !new String(answer.body(), UTF_8).contains("\"RF-STAMP-PASSED\"")) {
+                return answer;
+            }
+            request.removeHeaders("Ringfort-Stamp");
+        }
+        return send(request);
+    }
+
     private Answer send(ClassicRequestBuilder request) throws IOException {
         if (token != null) {
-            request.addHeader("Authorization", "Bearer " + token);
+            request.setHeader("Authorization", "Bearer " + token);
         }
         return http.execute(request.build(), response -> {
+            Header time = response.getFirstHeader("Ringfort-Time");
+            if (time != null) {
+                nodeMicros = Long.parseLong(time.getValue());
+                notedNanos = System.nanoTime();
+            }
             Header etag = response.getFirstHeader("ETag");
             byte[] body = response.getEntity() == null ? new byte[0] : EntityUtils.toByteArray(response.getEntity());
             return new Answer(response.getCode(), etag == null ? null : etag.getValue(), body);
