@@ -134,7 +134,9 @@ void rf_list_digests_make(const struct rf_shard *shard, const struct rf_service 
         }
     }
     end_digest(&making);
-    rf_buf_append_slice(&making.rows, rf_buf_slice(&making.digests));
+    if (making.digests.data != NULL) {
+        rf_buf_append_slice(&making.rows, rf_buf_slice(&making.digests));
+    }
     rf_buf_append_slice(&making.rows, answer->context);
     making.rows.failed = making.rows.failed || making.digests.failed || !good;
     struct rf_blob *blob = rf_blob_end(&making.rows);
