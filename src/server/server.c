@@ -279,9 +279,7 @@ static bool start_threads(struct rf_server *server)
     char why[256];
     server->shard_hosts = RF_NEW_ARRAY(struct rf_shard_host, server->n_shards);
     server->control = RF_NEW(struct rf_control_host);
-    server->n_log_threads = (server->n_shards + RF_LOGS_PER_THREAD - 1) / RF_LOGS_PER_THREAD;
-    server->log_threads = RF_NEW_ARRAY(struct rf_log_thread, server->n_log_threads);
-    if (server->shard_hosts == NULL || server->control == NULL || server->log_threads == NULL) {
+    if (server->shard_hosts == NULL || server->control == NULL) {
         return fail_start("out of memory");
     }
     if (!can_listen(server)) {
@@ -294,12 +292,6 @@ static bool start_threads(struct rf_server *server)
     }
     if (!rf_ok(rf_control_host_init(server->control, server, why))) {
         return fail_start(why);
-    }
-    rf_assert(server->n_log_threads * RF_LOGS_PER_THREAD >= server->n_shards);
-    for (uint32_t i = 0; i < server->n_log_threads; i++) {
-        if (!rf_ok(rf_log_thread_start(&server->log_threads[i]))) {
-            return fail_start(NO_THREAD);
-        }
     }
     for (uint32_t s = 0; s < server->n_shards; s++) {
         if (!rf_ok(rf_shard_host_start(&server->shard_hosts[s]))) {
@@ -352,9 +344,7 @@ static void stop(struct rf_server *server)
 {
     for (uint32_t s = 0; s < server->n_shards; s++) {
         uv_thread_join(&server->shard_hosts[s].base.thread);
-    }
-    for (uint32_t i = 0; i < server->n_log_threads; i++) {
-        rf_log_thread_stop(&server->log_threads[i]);
+        rf_shard_log_stop(&server->shard_hosts[s].log);
     }
     end_if_engines_hang(server);
     server->ended = true;
@@ -365,7 +355,6 @@ static void stop(struct rf_server *server)
     take_signals(); /* libuv has put the default handlers back */
     rf_mem_free(server->shard_hosts);
     rf_mem_free(server->control);
-    rf_mem_free(server->log_threads);
     rf_hooks_stop(server->catalog.hooks);
     rf_db_close(server->db);
     rf_catalog_fini(&server->catalog);

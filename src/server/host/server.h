@@ -77,8 +77,6 @@ struct rf_server {
     struct rf_tls_end           tls_end; /* of the files in use */
     uint32_t                    n_shards;
     struct rf_shard_host       *shard_hosts; /* n_shards */
-    struct rf_log_thread       *log_threads; /* n_log_threads */
-    uint32_t                    n_log_threads;
     struct rf_control_host     *control;
     const struct rf_client_ops *client_ops;
     const struct rf_routes     *routes; /* server/http/router.h */

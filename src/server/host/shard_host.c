@@ -703,9 +703,7 @@ struct rf_result rf_shard_host_init(struct rf_shard_host *host, struct rf_server
     RF_TRY(make_machine(host));
     RF_TRY(make_contexts(host, ret_why));
     uv_mutex_init(&host->published_lock);
-    RF_TRY(rf_shard_log_init(&host->log, &host->base.loop.uv, host->store,
-                             &server->log_threads[number / RF_LOGS_PER_THREAD], on_log_written,
-                             host));
+    RF_TRY(rf_shard_log_init(&host->log, &host->base.loop.uv, host->store, on_log_written, host));
     rf_background_open(host);
     RF_TRY(rf_links_init(host, ret_why));
     return server->client_ops->open(host, ret_why);
@@ -739,6 +737,7 @@ static void thread_main(void *argument)
 
 struct rf_result rf_shard_host_start(struct rf_shard_host *host)
 {
+    RF_TRY(rf_shard_log_start(&host->log));
     if (uv_thread_create(&host->base.thread, thread_main, host) != 0) {
         return rf_result(RF_NO_MEMORY);
     }

@@ -10,39 +10,32 @@
 
 static void log_main(void *argument)
 {
-    struct rf_log_thread *thread = argument;
+    struct rf_shard_log *log = argument;
     rf_blame_own_thread();
     for (;;) {
-        uv_sem_wait(&thread->work);
-        if (atomic_load(&thread->stop)) {
+        uv_sem_wait(&log->work);
+        if (atomic_load(&log->stop)) {
             return;
         }
-        for (uint32_t i = 0; i < thread->n_logs; i++) {
-            struct rf_shard_log *log = thread->logs[i];
-            if (atomic_exchange(&log->wanted, false)) {
-                rf_assert(!atomic_load(&log->ended));
-                rf_store_log_run(log->store);
-                atomic_store(&log->ended, true);
-                rf_bell_ring(&log->done);
-            }
-        }
+        rf_assert(!atomic_load(&log->ended));
+        rf_store_log_run(log->store);
+        atomic_store(&log->ended, true);
+        rf_bell_ring(&log->done);
     }
 }
 
-struct rf_result rf_log_thread_start(struct rf_log_thread *thread)
+struct rf_result rf_shard_log_start(struct rf_shard_log *log)
 {
-    rf_assert(thread->n_logs != 0);
-    uv_sem_init(&thread->work, 0);
-    return rf_result(uv_thread_create(&thread->thread, log_main, thread) == 0 ? RF_OK
-                                                                              : RF_NO_MEMORY);
+    uv_sem_init(&log->work, 0);
+    return rf_result(uv_thread_create(&log->thread, log_main, log) == 0 ? RF_OK : RF_NO_MEMORY);
 }
 
-void rf_log_thread_stop(struct rf_log_thread *thread)
+void rf_shard_log_stop(struct rf_shard_log *log)
 {
-    atomic_store(&thread->stop, true);
-    uv_sem_post(&thread->work);
-    uv_thread_join(&thread->thread);
-    uv_sem_destroy(&thread->work);
+    atomic_store(&log->stop, true);
+    uv_sem_post(&log->work);
+    uv_thread_join(&log->thread);
+    uv_sem_destroy(&log->work);
 }
 
 /* ---- The shard's side --------------------------------------------------------------------- */
@@ -114,10 +107,9 @@ uint64_t rf_shard_log_kick(struct rf_shard_log *log, uint64_t now_us)
         write_inline(log);
         return rf_store_log_wake_us(log->store);
     }
-    rf_assert(!atomic_load(&log->wanted) && !atomic_load(&log->ended));
+    rf_assert(!atomic_load(&log->ended));
     log->busy = true;
-    atomic_store(&log->wanted, true);
-    uv_sem_post(&log->thread->work);
+    uv_sem_post(&log->work);
     return UINT64_MAX;
 }
 
@@ -144,17 +136,14 @@ void rf_shard_log_finish(struct rf_shard_log *log, uv_loop_t *loop)
 /* ---- Life --------------------------------------------------------------------------------- */
 
 struct rf_result rf_shard_log_init(struct rf_shard_log *log, uv_loop_t *loop,
-                                   struct rf_store *store, struct rf_log_thread *thread,
-                                   void (*on_written)(void *user), void         *user)
+                                   struct rf_store *store, void (*on_written)(void *user),
+                                   void            *user)
 {
-    rf_assert(thread->n_logs < RF_LOGS_PER_THREAD);
     log->store = store;
-    log->thread = thread;
     log->on_written = on_written;
     log->user = user;
     uv_timer_init(loop, &log->rest);
     log->rest.data = log;
-    thread->logs[thread->n_logs++] = log;
     return rf_bell_init(&log->done, loop, on_done, log);
 }
 

@@ -42,7 +42,6 @@ static void slow_disk_is_avoided(void **state)
     struct store_fixture   fixture = {0};
     struct rf_fs_ops       ops = *rf_fs_posix().ops;
     struct rf_table_policy policy = {.id = TEST_TABLE, .sync = RF_SYNC_NONE};
-    struct rf_log_thread   thread = {0};
     struct rf_shard_log    log = {0};
     uv_loop_t              loop;
     (void)state;
@@ -53,8 +52,8 @@ static void slow_disk_is_avoided(void **state)
     assert_rc_ok(rf_db_open(&fixture.config, &fixture.db, &fixture.error));
     assert_rc_ok(rf_db_add_table(fixture.db, &policy));
     assert_int_equal(0, uv_loop_init(&loop));
-    assert_rc_ok(rf_shard_log_init(&log, &loop, rf_db_store(fixture.db, 0), &thread, ignore, NULL));
-    assert_rc_ok(rf_log_thread_start(&thread));
+    assert_rc_ok(rf_shard_log_init(&log, &loop, rf_db_store(fixture.db, 0), ignore, NULL));
+    assert_rc_ok(rf_shard_log_start(&log));
     (void)needs_log_thread(&log, &loop, 1); /* creates the segment */
 
     disk_is_slow = true;
@@ -64,7 +63,7 @@ static void slow_disk_is_avoided(void **state)
     assert_false(needs_log_thread(&log, &loop, slow_us + 2000000));
 
     rf_shard_log_finish(&log, &loop);
-    rf_log_thread_stop(&thread);
+    rf_shard_log_stop(&log);
     rf_shard_log_close(&log);
     uv_run(&loop, UV_RUN_DEFAULT);
     assert_int_equal(0, uv_loop_close(&loop));
