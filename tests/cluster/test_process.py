@@ -128,6 +128,20 @@ def batch_threads(pid):
     return count
 
 
+def test_request_threads_use_sched_batch_only_under_load(node):
+    """It saves processor time there, but would make a lone client wait for other programs."""
+    process, folder = start(node), node.cluster.dir
+    until(lambda: is_ready(node), "it is ready")
+    with subprocess.Popen([BIN / "ringfort", "bench", "--url", node.url, "--ca", folder / "ca.crt", "--token-file", folder / "token",
+                           "--mix", "100:0", "--batch", "100", "--seconds", "600"], stdout=subprocess.DEVNULL) as clients:
+        try:
+            until(lambda: batch_threads(process.pid) >= 2, "both request threads use SCHED_BATCH")
+        finally:
+            clients.kill()
+    until(lambda: node.value("absent") is None and batch_threads(process.pid) == 0, "no thread uses SCHED_BATCH")
+    end(process)
+
+
 def test_threads_follow_the_processors(node):
     """With node.threads 0 the server has one request thread fewer than the processors that the process may use, at
     least one, whatever /proc/stat contains."""
@@ -141,6 +155,5 @@ def test_threads_follow_the_processors(node):
         size = len(node.log())
         process = start(node, prefix=prefix)
         assert processors_and_threads(node, size) == (expected, max(1, expected - 1))
-        until(lambda: batch_threads(process.pid) >= max(1, expected - 1), "request threads use SCHED_BATCH")
         end(process)
     config.write_text(before)

@@ -250,6 +250,17 @@ void rf_background_init(uint32_t n_shards)
     (void)uv_os_setenv("UV_THREADPOOL_SIZE", threads); /* if this fails, reads may wait for jobs */
 }
 
+static void do_nothing(uv_work_t *request)
+{
+    (void)request;
+}
+
+void rf_background_start(struct rf_shard_host *host)
+{
+    int queued = uv_queue_work(&host->base.loop.uv, &host->background.first_work, do_nothing, NULL);
+    rf_assert(queued == 0);
+}
+
 static void on_read(uv_work_t *request)
 {
     struct rf_read_slot *slot = request->data;

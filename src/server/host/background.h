@@ -77,6 +77,7 @@ struct rf_background {
     struct rf_work_slot    slots[RF_WORK_SLOTS];
     struct rf_read_slot    reads[RF_READ_SLOTS];
     struct rf_engine_calls engines;
+    uv_work_t              first_work;
     uint32_t               n_reads; /* under way */
     _Atomic bool           stop;    /* the thread ends: jobs give up */
     struct rf_store_wait  *waits;
@@ -96,6 +97,8 @@ struct rf_background {
 #define RF_POOL_READERS 16u
 /* Sizes libuv's pool of threads; before anything uses it. Thread: the starting one. */
 void rf_background_init(uint32_t n_shards);
+/* Has libuv start the threads of its pool now. Later they might inherit SCHED_BATCH, and keep it. Thread: the host's. */
+void rf_background_start(struct rf_shard_host *host);
 /* Opens and closes the handles of a host's jobs. */
 void rf_background_open(struct rf_shard_host *host);
 void rf_background_close(struct rf_shard_host *host); /* after the thread has ended */

@@ -1,7 +1,5 @@
-#define _GNU_SOURCE /* SCHED_BATCH */
 #include "server/host/shard_host.h"
 
-#include <sched.h>
 #include <stdio.h>
 
 #include "plugins/call/blame.h"
@@ -327,6 +325,7 @@ static void step_machine(struct rf_shard_host *host)
     rf_assert(rc == RF_OK || rc == RF_MORE);
     rf_queue_consume(&host->queue, effects.consumed);
     host->n_sampled = host->queue.n;
+    host->turn_events += effects.consumed;
     bool sent[EFFECTS_MAX] = {0};
     for (uint32_t i = 0, seen = 0; i < effects.n; i++) {
         enum rf_effect_kind kind = effects.list[i].kind;
@@ -396,6 +395,9 @@ static void end_turn(void *user)
         rf_links_greet(host);
     }
     rf_background_kick(host);
+    rf_scheduling_note_turn(&host->scheduling, rf_loop_now(&host->base.loop).mono_us,
+                            host->turn_events);
+    host->turn_events = 0;
     rf_thread_wake_others(&host->base);
 }
 
@@ -497,6 +499,7 @@ static void on_mail(struct rf_thread *thread, struct rf_mail *mail)
 {
     struct rf_shard_host *host = rf_shard_host_of(thread);
     struct rf_event       event = {.kind = RF_EV_STORED};
+    host->turn_events++;
     switch (mail->kind) {
     case RF_MAIL_STORE:
         submit(host, &mail->as.store);
@@ -709,20 +712,12 @@ struct rf_result rf_shard_host_init(struct rf_shard_host *host, struct rf_server
     return server->client_ops->open(host, ret_why);
 }
 
-/* With SCHED_BATCH this thread does not preempt the one that wakes it, so each turn of the loop finds more work. With
- * two request threads a PUT costs half as much CPU. */
-static void prefer_batches(void)
-{
-    struct sched_param none = {0};
-    (void)sched_setscheduler(0, SCHED_BATCH, &none); /* a failure only costs CPU time */
-}
-
 static void thread_main(void *argument)
 {
     struct rf_shard_host *host = argument;
     struct rf_event       tick = {.kind = RF_EV_TICK};
-    prefer_batches();
     rf_blame_own_thread();
+    rf_background_start(host);
     rf_shard_host_event(host, &tick);
     uv_run(&host->base.loop.uv, UV_RUN_DEFAULT);
     /* The machine has run for the last time. What the store has taken in goes to disk before the

@@ -11,6 +11,7 @@
 #include "server/host/hot_keys.h"
 #include "server/host/large_groups.h"
 #include "server/host/large_writes.h"
+#include "server/host/scheduling.h"
 #include "server/host/shard_log.h"
 #include "server/host/server.h"
 
@@ -53,6 +54,8 @@ struct rf_shard_host {
     struct rf_effect      *effects;
     struct rf_shard_log    log;
     struct rf_large_writes large_writes;
+    struct rf_scheduling   scheduling;
+    uint32_t               turn_events; /* events and mail in this turn of the loop */
     struct rf_hot_keys     hot_keys;
     uint32_t               n_sampled; /* events at the front of the queue that hot_keys has seen */
     struct rf_large_groups large_groups;
