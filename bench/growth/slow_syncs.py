@@ -1,4 +1,5 @@
 """Writes on disks whose syncs are slow"""
+import random
 import statistics
 import time
 import uuid
@@ -12,7 +13,7 @@ SYNC_MS = 10
 def lone_write_ms(cluster: Cluster, pause: float, count: int, keyed: bool) -> float:
     link, times = cluster.connect(), []
     for _ in range(count):
-        time.sleep(pause)
+        time.sleep(pause * random.uniform(0.7, 1.3))  # not in step with the timers of the nodes
         key, began = uuid.uuid4().hex, time.monotonic()
         status, body = cluster.request(link, "PUT", f"/api/v1/tables/default/items/{key}", b"v", {"Idempotency-Key": key} if keyed else {})
         times.append(time.monotonic() - began)

@@ -135,7 +135,7 @@ extern const struct rf_store_ops rf_lsm_ops;
 /* The log: as rf_wal_begin/run/end; `end` turns waiting operations into completions for `poll`. */
 bool rf_store_log_begin(struct rf_store *store);
 /* Sets the time of a clock that never jumps, before log_begin: for syncs of tables with `interval`,
- * and for marks when the log is idle. Without it there are none. Thread: owner. */
+ * for marks when the log is idle, and for renewals of promises. Without it there are none. Thread: owner. */
 void rf_store_set_log_time(struct rf_store *store, uint64_t mono_us);
 /* When log_begin must be called although no operation has come; UINT64_MAX: never. Thread: owner. */
 uint64_t rf_store_log_wake_us(const struct rf_store *store);

@@ -31,6 +31,11 @@ struct rf_cold_queue {
     uint64_t             reads, waits; /* since the start */
 };
 
+/* This run may promise up to `hlc` when the log is durable up to `seq`. */
+struct rf_ballot_ceiling {
+    uint64_t hlc, seq;
+};
+
 /* What a partition promised to coordinators of writes with an idempotency key (keyed.c): hybrid clock values. */
 struct rf_promised {
     uint64_t floor;   /* earlier runs may have promised up to this */
@@ -38,9 +43,15 @@ struct rf_promised {
     uint64_t
         doubt; /* after damage: anything up to this may have been promised; UINT64_MAX: set by the first
                          request, from its time */
+    struct rf_ballot_ceiling ceiling, previous;
+};
+
+/* When a store raises the ceilings of its partitions (keyed.c). Microseconds are by the clock of the log. */
+struct rf_renewal {
     uint64_t
-        ceiling;  /* this run may promise up to this value when the log is durable up to `seq` */
-    uint64_t seq; /* sequence of the row in the log that announces the ceiling */
+        ballot_ms; /* the time of the last promise that had to be durable; 0: that was long ago */
+    uint64_t ballot_us; /* when it was given; 0: just now */
+    uint64_t renewed_us;
 };
 
 /* How the store names its writes to tables with siblings (update.c). */
@@ -79,6 +90,7 @@ struct rf_store {
 
     struct rf_promises  promises;
     struct rf_promised *promised; /* of the node, by partition */
+    struct rf_renewal   renewal;
     struct rf_dots      dots;
     struct rf_marks_log marks;
     uint64_t applies, reads, scans, newer, memtable_hits, cannot_say, healed; /* since the start */
@@ -220,6 +232,10 @@ RF_CHECKED struct rf_result rf_store_update(struct rf_store *store, struct rf_st
 /* ---- keyed.c: operations with an idempotency key (D17). Thread: owner. */
 /* Finds out what earlier runs may have promised, when the logs are replayed. Blocks: may read files. */
 void rf_promises_recover(struct rf_db *db);
+/* Before a group of the log begins: while promises are being given, raises the ceilings that will soon be reached. */
+void rf_promises_renew(struct rf_store *store);
+/* When that is due although no group begins, by the clock of the log; UINT64_MAX: never. */
+uint64_t rf_promises_due_us(const struct rf_store *store);
 /* PREPARE: promises to follow the ballot, and answers what is known. As rf_store_finish. */
 RF_CHECKED struct rf_result rf_store_prepare(struct rf_store *store, const struct rf_store_op *op,
                                              const struct rf_lookup *row,

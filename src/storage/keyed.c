@@ -3,10 +3,13 @@
  * operations run in order (cold.c).
  *
  * Promises are kept in memory, and bind later runs as well: a row of RF_TABLE_META holds for each partition a
- * version above which no ballot was promised. It is written ahead, not for each promise. */
+ * version above which no ballot was promised. This ceiling is written ahead, so that promises need not wait for a sync. */
 #include "storage/db_private.h"
 
 #define AHEAD (UINT64_C(500) << RF_HLC_COUNTER_BITS) /* half a second of ballots with one row */
+#define SHARE_US 200000u   /* ceilings of this age are renewed with the next sync */
+#define RENEW_US 300000u   /* and at this age with a sync of their own */
+#define IN_USE_US 2000000u /* for so long after the last promise */
 #define CEILING_KEY "promises"
 /* No ballot that a replica promises to follow is so far ahead of its clock (core/shard/replica.c: 4 x 60 s + 1 s at
  * the most), also when that has been set back a little. */
@@ -28,7 +31,7 @@ void rf_promises_recover(struct rf_db *db)
         bool lost = found == RF_FIND_CANNOT_SAY ||
                     rf_losses_hide(&table->parts[p].losses, p, floor) || rf_losses_has_all(records);
         db->promised[p] = (struct rf_promised){
-            .floor = floor, .highest = floor, .ceiling = floor, .doubt = lost ? UINT64_MAX : 0};
+            .floor = floor, .highest = floor, .ceiling.hlc = floor, .doubt = lost ? UINT64_MAX : 0};
     }
 }
 
@@ -51,28 +54,72 @@ static bool is_doubtful(const struct rf_store *store, const struct rf_idem *idem
     return idem->ballot.hlc <= doubtful_until(promised_of(store, token), idem->now_ms);
 }
 
+static bool raise_ceiling(struct rf_store *store, uint32_t partition, uint64_t hlc)
+{
+    struct rf_promised *self = &store->promised[partition];
+    struct rf_store_op  put = {
+         .kind = RF_STORE_APPLY,
+         .table = RF_TABLE_META,
+         .token = partition,
+         .as.apply.row = {.version = {hlc, 1}, .key = rf_slice_str(CEILING_KEY)}};
+    struct rf_store_table *table = rf_tables_find(&store->tables, RF_TABLE_META);
+    uint64_t               seq = 0;
+    rf_assert(hlc > self->ceiling.hlc);
+    if (rf_store_put(store, table, &put, &seq) != RF_STORE_STORED) {
+        return false;
+    }
+    self->previous = self->ceiling;
+    self->ceiling = (struct rf_ballot_ceiling){hlc, seq};
+    return true;
+}
+
 /* Makes the promise valid for later runs, too, as soon as the log is durable up to *seq.
  * @param ahead so much more is promised, so that not every promise writes a row */
 static bool announce(struct rf_store *store, uint32_t partition, uint64_t hlc, uint64_t ahead,
                      uint64_t *seq)
 {
     struct rf_promised *self = &store->promised[partition];
-    rf_assert(hlc != 0 && self->floor <= self->ceiling);
-    if (hlc > self->ceiling) {
-        struct rf_store_op put = {
-            .kind = RF_STORE_APPLY,
-            .table = RF_TABLE_META,
-            .token = partition,
-            .as.apply.row = {.version = {hlc + ahead, 1}, .key = rf_slice_str(CEILING_KEY)}};
-        struct rf_store_table *table = rf_tables_find(&store->tables, RF_TABLE_META);
-        if (hlc + ahead < hlc || rf_store_put(store, table, &put, &self->seq) != RF_STORE_STORED) {
-            return false;
-        }
-        self->ceiling = hlc + ahead;
+    rf_assert(hlc != 0 && self->floor <= self->ceiling.hlc);
+    if (hlc > self->ceiling.hlc &&
+        (hlc + ahead < hlc || !raise_ceiling(store, partition, hlc + ahead))) {
+        return false;
     }
+    uint64_t needed = hlc <= self->previous.hlc ? self->previous.seq : self->ceiling.seq;
     self->highest = hlc > self->highest ? hlc : self->highest;
-    *seq = self->seq > *seq ? self->seq : *seq;
+    *seq = needed > *seq ? needed : *seq;
     return true;
+}
+
+uint64_t rf_promises_due_us(const struct rf_store *store)
+{
+    return store->renewal.ballot_ms == 0 ? UINT64_MAX : store->renewal.renewed_us + RENEW_US;
+}
+
+void rf_promises_renew(struct rf_store *store)
+{
+    const struct rf_home *home = store->place.home;
+    struct rf_renewal    *self = &store->renewal;
+    uint64_t              now_us = store->log.now_us;
+    if (self->ballot_us == 0) {
+        self->ballot_us = now_us;
+    } else if (now_us - self->ballot_us > IN_USE_US) {
+        self->ballot_ms = 0;
+    }
+    if (self->ballot_ms == 0 ||
+        now_us < self->renewed_us + (store->log.sync_open ? SHARE_US : RENEW_US)) {
+        return;
+    }
+    self->renewed_us = now_us;
+    /* Not by the wall clock: if that jumped ahead, the next run would refuse all ballots. */
+    uint64_t hlc = rf_hlc_make(self->ballot_ms + (now_us - self->ballot_us) / 1000, 0) + AHEAD;
+    for (uint32_t p = store->place.shard; p < home->identity.n_partitions;
+         p += home->config.n_shards) {
+        const struct rf_promised *promised = &store->promised[p];
+        /* After damage, a lower ceiling would tell the next run that nothing above it was promised. */
+        if (hlc > promised->ceiling.hlc && hlc > promised->doubt) {
+            (void)raise_ceiling(store, p, hlc); /* else the next promise tries */
+        }
+    }
 }
 
 struct rf_result rf_store_fence_ballots(struct rf_store *store, const struct rf_store_op *op,
@@ -154,8 +201,12 @@ static struct rf_result promise(struct rf_store *store, const struct rf_store_op
     }
     rf_promise_give(&store->promises, &op->as.paxos.idem);
     done->status = status;
-    return rf_log_queue_wait(&store->log, rf_tables_find(&store->tables, op->table)->policy.sync,
-                             seq, done);
+    enum rf_sync_mode sync = rf_tables_find(&store->tables, op->table)->policy.sync;
+    if (sync == RF_SYNC_GROUP) {
+        store->renewal.ballot_ms = op->as.paxos.idem.now_ms;
+        store->renewal.ballot_us = 0;
+    }
+    return rf_log_queue_wait(&store->log, sync, seq, done);
 }
 
 struct rf_result rf_store_prepare(struct rf_store *store, const struct rf_store_op *op,

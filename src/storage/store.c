@@ -787,6 +787,7 @@ bool rf_store_log_begin(struct rf_store *store)
 {
     rf_space_set_unflushed(&store->disk, store->tables.memory);
     rf_store_save_marks(store);
+    rf_promises_renew(store);
     return rf_log_queue_begin(&store->log);
 }
 
@@ -797,7 +798,9 @@ void rf_store_set_log_time(struct rf_store *store, uint64_t mono_us)
 
 uint64_t rf_store_log_wake_us(const struct rf_store *store)
 {
-    return rf_log_queue_wake_us(&store->log);
+    uint64_t log_us = rf_log_queue_wake_us(&store->log);
+    uint64_t promises_us = rf_promises_due_us(store);
+    return log_us < promises_us ? log_us : promises_us;
 }
 
 void rf_store_log_close(struct rf_store *store)

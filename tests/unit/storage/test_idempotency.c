@@ -21,14 +21,19 @@ static struct rf_store *store_of(struct replica *replica)
     return rf_db_store(replica->base.db, 0);
 }
 
-static void make(struct replica *replica, uint64_t seed)
+static void make_with(struct replica *replica, uint64_t seed, uint32_t n_partitions)
 {
     *replica = (struct replica){.disk = rf_disk_new(seed)};
     rf_log_setup((enum rf_log_level)(RF_LOG_ERROR + 1), NULL);
     replica->base.config = small_config(rf_disk_fs(replica->disk), "/node");
-    replica->base.config.n_partitions = 1;
+    replica->base.config.n_partitions = n_partitions;
     replica->base.config.idempotency_window_ms = WINDOW_MS;
     open_db(&replica->base);
+}
+
+static void make(struct replica *replica, uint64_t seed)
+{
+    make_with(replica, seed, 1);
 }
 
 static int set_up(void **state)
@@ -244,6 +249,77 @@ static void a_restart_keeps_to_promises(void **state)
     }
 }
 
+/* Writes the groups that the log wants by itself up to this time. Returns their number. */
+static uint64_t rest_until(struct replica *replica, uint64_t ms)
+{
+    struct rf_store *store = store_of(replica);
+    uint64_t         before = rf_store_stats(store).wal_groups;
+    for (uint64_t at_us = 0; (at_us = rf_store_log_wake_us(store)) <= ms * 1000;) {
+        rf_store_set_log_time(store, at_us);
+        if (rf_store_log_begin(store)) {
+            rf_store_log_run(store);
+            rf_store_log_end(store);
+        }
+    }
+    rf_store_set_log_time(store, ms * 1000);
+    return rf_store_stats(store).wal_groups - before;
+}
+
+static struct rf_store_op prepare_in(uint32_t partition, uint64_t ballot_ms)
+{
+    struct rf_store_op op = op_at(RF_STORE_PREPARE, ballot_ms, ballot_ms);
+    op.token = partition;
+    return op;
+}
+
+static bool promises_at_once(struct replica *replica, struct rf_store_op op)
+{
+    struct rf_store_done done;
+    return rf_ok(rf_lsm_ops.submit(store_of(replica), &op, &done)) &&
+           done.status == RF_STORE_PROMISED;
+}
+
+/* With a write every second, only the first promise waits for a sync, whatever their partitions. The others outlast a power failure
+ * all the same. Soon after the last one the log rests. */
+static void promises_are_renewed_ahead(void **state)
+{
+    struct replica replica;
+    (void)state;
+    make_with(&replica, 7, 4);
+    rest_until(&replica, 1000);
+    assert_int_equal(RF_STORE_PROMISED, status_of(&replica, prepare_in(0, 1000)));
+    for (uint32_t second = 2; second <= 9; second++) {
+        assert_in_range(rest_until(&replica, second * UINT64_C(1000)), 0, 4);
+        assert_true(promises_at_once(&replica, prepare_in(second % 4, second * UINT64_C(1000))));
+        assert_false(rf_store_log_begin(store_of(&replica)));
+    }
+    crash(&replica);
+    assert_int_equal(RF_STORE_NEWER, status_of(&replica, prepare_in(9 % 4, 9000)));
+    rest_until(&replica, 9000 + AHEAD_MS);
+    assert_int_equal(RF_STORE_PROMISED, status_of(&replica, prepare_in(0, 9000 + AHEAD_MS)));
+    assert_in_range(rest_until(&replica, 60000), 0, 7);
+    assert_int_equal(UINT64_MAX, rf_store_log_wake_us(store_of(&replica)));
+    drop(&replica);
+}
+
+/* While a renewal is being synced, only the ballots above the previous ceiling wait for it. */
+static void a_renewal_counts_when_it_is_durable(void **state)
+{
+    struct replica      *replica = *state;
+    struct rf_store     *store = store_of(replica);
+    struct rf_store_done done;
+    rest_until(replica, 1000);
+    assert_int_equal(RF_STORE_PROMISED, prepare(replica, 1000));
+    rf_store_set_log_time(store, rf_store_log_wake_us(store));
+    assert_true(rf_store_log_begin(store));
+    assert_true(promises_at_once(replica, prepare_in(0, 1500)));
+    assert_false(promises_at_once(replica, prepare_in(0, 1501)));
+    rf_store_log_run(store);
+    rf_store_log_end(store);
+    assert_int_equal(1, rf_lsm_ops.poll(store, &done, 1));
+    assert_int_equal(RF_STORE_PROMISED, done.status);
+}
+
 /* A new owner learns which ballots the former ones may have promised, and follows none of them, also after a crash. It promises
  * no more than that: two owners that learn from each other would go on raising their promises, far ahead of all clocks. */
 static void promises_can_be_taken_over(void **state)
@@ -446,6 +522,23 @@ static void lost_promises_are_not_guessed(void **state)
     assert_int_equal(RF_STORE_PROMISED, prepare(replica, 305001 + AHEAD_MS));
 }
 
+/* Promises of one partition do not make the next run forget that another has lost its own. */
+static void lost_promises_are_not_renewed(void **state)
+{
+    struct replica replica;
+    (void)state;
+    make_with(&replica, 7, 2);
+    assert_int_equal(RF_STORE_PROMISED, status_of(&replica, prepare_in(1, 100)));
+    flush(&replica, 101);
+    assert_true(rf_disk_flip_some(replica.disk, ".sst", is_of_the_node));
+    reopen_db(&replica.base);
+    rest_until(&replica, 5000);
+    assert_int_equal(RF_STORE_PROMISED, status_of(&replica, prepare_in(0, 5000)));
+    reopen_db(&replica.base);
+    assert_int_equal(RF_STORE_CANNOT_SAY, status_of(&replica, prepare_in(1, 7000)));
+    drop(&replica);
+}
+
 /* The wait for lost promises also ends where no write has an idempotency key. Else no new owner could ever copy from the replica. */
 static void lost_promises_run_out_without_writes(void **state)
 {
@@ -622,6 +715,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(older_files_are_not_read, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_restart_keeps_to_promises, set_up, tear_down),
         cmocka_unit_test_setup_teardown(promises_can_be_taken_over, set_up, tear_down),
+        cmocka_unit_test(promises_are_renewed_ahead),
+        cmocka_unit_test_setup_teardown(a_renewal_counts_when_it_is_durable, set_up, tear_down),
+        cmocka_unit_test(lost_promises_are_not_renewed),
         cmocka_unit_test(forgotten_promises_bind),
         cmocka_unit_test_setup_teardown(records_survive, set_up, tear_down),
         cmocka_unit_test(row_and_record_are_one),
