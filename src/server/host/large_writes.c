@@ -2,6 +2,8 @@
 
 #include "base/assert.h"
 
+#define PAUSE_MAX_US 50000u /* a disk that has stalled must not rest as well */
+
 uint64_t rf_large_writes_size(const struct rf_store_op *op)
 {
     return op->kind == RF_STORE_APPLY    ? op->as.apply.row.value.size
@@ -41,4 +43,31 @@ struct rf_store_op rf_large_writes_take(struct rf_large_writes *writes)
     writes->n--;
     writes->bytes -= rf_large_writes_size(&op);
     return op;
+}
+
+void rf_large_writes_note_other(struct rf_large_writes *writes, const struct rf_store_op *op)
+{
+    /* Large writes cause clock ceilings and Paxos records themselves. */
+    if ((op->kind == RF_STORE_APPLY || op->kind == RF_STORE_UPDATE) &&
+        op->table >= RF_TABLE_FIRST_USER) {
+        writes->has_rivals = true;
+    }
+}
+
+enum rf_log_turn rf_large_writes_next_turn(struct rf_large_writes *writes, uint64_t now_us)
+{
+    if (writes->turn == RF_TURN_LARGE) {
+        uint64_t pause_us = writes->has_rivals ? (now_us - writes->began_us) / 2 : 0;
+        writes->due_us = now_us + (pause_us < PAUSE_MAX_US ? pause_us : PAUSE_MAX_US);
+        writes->turn = RF_TURN_SMALL;
+    } else if (writes->n == 0 || now_us < writes->due_us) {
+        writes->turn = RF_TURN_SMALL;
+    } else if (writes->turn == RF_TURN_SMALL) {
+        writes->turn = RF_TURN_NOBODY;
+    } else {
+        writes->turn = RF_TURN_LARGE;
+        writes->began_us = now_us;
+        writes->has_rivals = false;
+    }
+    return writes->turn;
 }

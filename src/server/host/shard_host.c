@@ -173,6 +173,7 @@ static void submit_large(struct rf_shard_host *host, uint64_t max_bytes)
 static void submit(struct rf_shard_host *host, struct rf_store_op *op)
 {
     if (!rf_large_writes_wants(&host->large_writes, op) || host->base.loop.on_turn == NULL) {
+        rf_large_writes_note_other(&host->large_writes, op);
         submit_now(host, op);
         return;
     }
@@ -349,25 +350,28 @@ void rf_shard_host_catch_up(struct rf_shard_host *host)
 }
 
 /* Begins the next group of the log. While input keeps coming, the group waits for further turns of
- * the loop, so that more writes share its sync. After a group with large writes, the small ones that
- * have come meanwhile get a group of their own. */
+ * the loop, so that more writes share its sync. */
 static void kick_log(struct rf_shard_host *host)
 {
-    if (host->log_has_more && rf_loop_gathers(&host->base.loop)) {
+    struct rf_large_writes *large = &host->large_writes;
+    bool                    has_more = host->log_has_more || (large->n != 0 && !host->log.busy);
+    if (has_more && rf_loop_gathers(&host->base.loop)) {
         return;
     }
     host->log_has_more = false;
-    uint64_t now_us = rf_loop_now(&host->base.loop).mono_us;
-    while (!host->log.busy) {
-        bool large = host->large_writes.n != 0 && !host->large_writes.had_turn;
-        host->large_writes.had_turn = large;
-        if (large) {
-            submit_large(host, LARGE_TURN_BYTES);
-        }
+    if (host->log.busy) {
+        return;
+    }
+    uint64_t         now_us = rf_loop_now(&host->base.loop).mono_us;
+    enum rf_log_turn turn = rf_large_writes_next_turn(large, now_us);
+    if (turn == RF_TURN_LARGE) {
+        submit_large(host, LARGE_TURN_BYTES);
+    }
+    if (turn != RF_TURN_NOBODY) {
         rf_thread_wake_at(&host->base, rf_shard_log_kick(&host->log, now_us));
-        if (host->large_writes.n == 0) {
-            break;
-        }
+    }
+    if (large->n != 0 && !host->log.busy) {
+        rf_thread_wake_at(&host->base, large->due_us);
     }
 }
 
