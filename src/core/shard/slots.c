@@ -40,14 +40,12 @@ void rf_slot_prefetch(const struct rf_shard *shard, uint64_t id)
 bool rf_slots_init(struct rf_slots *slots, uint32_t max)
 {
     *slots = (struct rf_slots){.max = max,
+                               .free = RF_NO_SLOT,
                                .oldest = RF_NO_SLOT,
                                .youngest = RF_NO_SLOT,
                                .late_first = RF_NO_SLOT,
                                .late_last = RF_NO_SLOT};
     slots->list = RF_NEW_ARRAY(struct rf_slot, max);
-    for (uint32_t i = 0; slots->list != NULL && i < max; i++) {
-        slots->list[i].next = i + 1 < max ? i + 1 : RF_NO_SLOT;
-    }
     return slots->list != NULL;
 }
 
@@ -72,7 +70,7 @@ static void drop_references(struct rf_slot *slot)
 
 void rf_slots_fini(struct rf_slots *slots)
 {
-    for (uint32_t i = 0; slots->list != NULL && i < slots->max; i++) {
+    for (uint32_t i = 0; i < slots->n_touched; i++) {
         drop_references(&slots->list[i]);
     }
     rf_mem_free(slots->list);
@@ -154,7 +152,10 @@ static void give_up_oldest(struct rf_shard *shard)
 struct rf_slot *rf_slot_acquire(struct rf_shard *shard)
 {
     struct rf_slots *slots = &shard->slots;
-    if (slots->free == RF_NO_SLOT) {
+    if (slots->free == RF_NO_SLOT && slots->n_touched < slots->max) {
+        slots->free = slots->n_touched++;
+        slots->list[slots->free].next = RF_NO_SLOT;
+    } else if (slots->free == RF_NO_SLOT) {
         give_up_oldest(shard);
     }
     if (slots->free == RF_NO_SLOT) {
@@ -421,6 +422,6 @@ uint32_t rf_slots_check(const struct rf_slots *slots)
         n++;
         rf_assert(n <= slots->max);
     }
-    rf_assert(n == slots->max);
+    rf_assert(n == slots->n_touched);
     return n_used;
 }

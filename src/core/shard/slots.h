@@ -273,9 +273,10 @@ static inline bool rf_replica_waits(const struct rf_replica *replica)
 struct rf_slots {
     struct rf_slot *list;
     uint32_t        max;
-    uint32_t        free;
-    uint32_t        oldest, youngest;      /* by deadline: all that are in use */
-    uint32_t        late_first, late_last; /* by the time of their answer */
+    uint32_t n_touched; /* later ones are in no list yet, so that their pages take no memory */
+    uint32_t free;
+    uint32_t oldest, youngest;      /* by deadline: all that are in use */
+    uint32_t late_first, late_last; /* by the time of their answer */
 };
 
 bool rf_slots_init(struct rf_slots *slots, uint32_t max);

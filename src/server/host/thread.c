@@ -87,7 +87,7 @@ static void on_wake(void *user)
     struct rf_task   *tasks = take_tasks(thread);
     struct rf_mail    mail;
     for (uint32_t from = 0; from <= thread->server->n_shards; from++) {
-        while (rf_mailbox_pop(thread->inbox[from], &mail)) {
+        while (rf_mailbox_pop(thread->inbox[from].box, &mail)) {
             thread->on_mail(thread, &mail);
         }
     }
@@ -106,6 +106,16 @@ static void end_turn(void *user)
     rf_thread_wake_others(user);
 }
 
+/* A thread's mail is spread over all others, so more threads need smaller boxes. */
+static uint32_t box_capacity(const struct rf_server *server)
+{
+    uint32_t capacity = RF_MAILBOX_SIZE;
+    while (capacity * server->n_shards > RF_MAILBOX_SIZE) {
+        capacity /= 2;
+    }
+    return capacity;
+}
+
 struct rf_result rf_thread_init(struct rf_thread *thread, struct rf_server *server, uint32_t number)
 {
     rf_assert(number <= server->n_shards);
@@ -118,11 +128,11 @@ struct rf_result rf_thread_init(struct rf_thread *thread, struct rf_server *serv
     RF_TRY(rf_bell_init(&thread->wake, &thread->loop.uv, on_wake, thread));
     uv_timer_init(&thread->loop.uv, &thread->timer);
     thread->timer.data = thread;
-    thread->inbox = RF_NEW_ARRAY(struct rf_mailbox *, server->n_shards + 1);
+    thread->inbox = RF_NEW_ARRAY(struct rf_inbox, server->n_shards + 1);
     thread->to_wake = RF_NEW_ARRAY(bool, server->n_shards + 1);
     for (uint32_t i = 0; thread->inbox != NULL && i <= server->n_shards; i++) {
-        thread->inbox[i] = rf_mailbox_new(RF_MAILBOX_SIZE, sizeof(struct rf_mail));
-        if (thread->inbox[i] == NULL) {
+        thread->inbox[i].box = rf_mailbox_new(box_capacity(server), sizeof(struct rf_mail));
+        if (thread->inbox[i].box == NULL) {
             return rf_result(RF_NO_MEMORY);
         }
     }
@@ -145,10 +155,10 @@ void rf_thread_fini(struct rf_thread *thread)
     uv_run(&thread->loop.uv, UV_RUN_DEFAULT);
     rf_loop_fini(&thread->loop);
     for (uint32_t i = 0; i <= thread->server->n_shards; i++) {
-        while (rf_mailbox_pop(thread->inbox[i], &mail)) {
+        while (rf_mailbox_pop(thread->inbox[i].box, &mail)) {
             rf_blob_drop(blob_of(&mail));
         }
-        rf_mailbox_free(thread->inbox[i]);
+        rf_mailbox_free(thread->inbox[i].box);
     }
     struct rf_task *next = NULL;
     for (struct rf_task *task = take_tasks(thread); task != NULL; task = next) {
@@ -173,6 +183,7 @@ static bool deliver_letter(struct rf_task *task, struct rf_thread *thread)
     struct letter *letter = (struct letter *)task;
     thread->on_mail(thread, &letter->mail);
     atomic_fetch_sub(&thread->overflow_bytes, letter->bytes);
+    atomic_fetch_sub(&thread->inbox[task->from].n_letters, 1);
     letter->bytes = 0;
     return true;
 }
@@ -206,6 +217,7 @@ static bool overflow(struct rf_thread *from, struct rf_thread *target, const str
                               .mail = *mail,
                               .bytes = sizeof(*letter) + payload_size(mail)};
     atomic_fetch_add(&target->overflow_bytes, letter->bytes);
+    atomic_fetch_add(&target->inbox[from->number].n_letters, 1);
     rf_task_send(from, target->number, &letter->task);
     return true;
 }
@@ -217,9 +229,9 @@ bool rf_thread_mail(struct rf_thread *from, uint32_t to, const struct rf_mail *m
     }
     rf_assert(to != from->number);
     struct rf_thread *target = rf_server_thread(from->server, to);
+    struct rf_inbox  *inbox = &target->inbox[from->number];
     /* Mail in the box would overtake letters. */
-    if (atomic_load(&target->overflow_bytes) != 0 ||
-        !rf_mailbox_push(target->inbox[from->number], mail)) {
+    if (atomic_load(&inbox->n_letters) != 0 || !rf_mailbox_push(inbox->box, mail)) {
         return overflow(from, target, mail);
     }
     from->to_wake[to] = true;

@@ -11,7 +11,7 @@
 #include "io/conn.h"
 #include "io/mailbox.h"
 
-#define RF_MAILBOX_SIZE 4096u                /* messages between two threads */
+#define RF_MAILBOX_SIZE 4096u /* messages that all shards together can put into a thread's boxes */
 #define RF_OVERFLOW_MAX (UINT64_C(64) << 20) /* bytes of mail that wait beside a thread's boxes */
 
 struct rf_server;
@@ -71,6 +71,12 @@ struct rf_mail {
 
 /* ---- Threads ------------------------------------------------------------------------------ */
 
+/* What one thread gets from one other. */
+struct rf_inbox {
+    struct rf_mailbox *box;
+    _Atomic uint32_t   n_letters; /* mail that is on its way as tasks */
+};
+
 struct rf_thread {
     struct rf_server       *server;
     uint32_t                number;
@@ -79,7 +85,7 @@ struct rf_thread {
     bool                   *to_wake; /* by number of the thread: it has got mail in this turn */
     uv_timer_t              timer;   /* for the machine's wake_at */
     uint64_t                timer_at_us;
-    struct rf_mailbox     **inbox;          /* by number of the sending thread */
+    struct rf_inbox        *inbox;          /* by number of the sending thread */
     _Atomic uint64_t        overflow_bytes; /* of mail that is on its way here as tasks */
     uv_thread_t             thread;
     struct rf_task *_Atomic tasks; /* sent to this thread, newest first */

@@ -1,0 +1,44 @@
+"""Nodes with many request threads: their memory, and how evenly the threads share the work."""
+import json
+import pathlib
+from collections.abc import Iterator
+
+from rig import Cluster, Figure, Rig
+
+KEYS = 10_000
+
+
+def thread_seconds(pid: int) -> dict[str, float]:
+    """The processor time of each thread."""
+    return {task.name: int((task / "schedstat").read_text().split()[0]) / 1e9 for task in pathlib.Path(f"/proc/{pid}/task").iterdir()}
+
+
+def load(cluster: Cluster, *options: str) -> None:
+    urls = [word for node in range(len(cluster.pids())) for word in ("--url", cluster.url(node))]
+    row = json.loads(cluster.cli("bench", *urls, "--keys", str(KEYS), "--strong", "-o", "json", *options))
+    if row["errors"]:
+        raise SystemExit(f"requests have failed: {row}")
+
+
+def resident_mb(rig: Rig, threads: int) -> float:
+    """After enough requests to have used all mailboxes."""
+    with rig.cluster(nodes=1, threads=threads) as cluster:
+        cluster.fill("default", KEYS, 100)
+        load(cluster, "--mix", "100:0", "--connections", "128", "--batch", "20", "--requests", str(5000 + 100 * threads * threads))
+        return cluster.metric("process_resident_memory_bytes") / 1e6
+
+
+def measure(rig: Rig) -> Iterator[Figure]:
+    one = resident_mb(rig, 1)
+    requests = 400_000 if rig.full else 100_000
+    for threads in (15, 31, 63) if rig.full else (15, 31):
+        yield Figure(f"{threads} threads: a nearly empty node", resident_mb(rig, threads), "MB", one, "one thread", "5 times" if threads == 15 else "")
+        with rig.cluster(threads=threads) as cluster:
+            cluster.fill("default", KEYS, 100)
+            before = {pid: thread_seconds(pid) for pid in cluster.pids()}
+            load(cluster, "--connections", str(3 * 8 * threads), "--requests", str(requests))
+            # The request threads are taken to be the busiest ones.
+            nodes = [sorted(seconds - old.get(task, 0) for task, seconds in thread_seconds(pid).items())[-threads:] for pid, old in before.items()]
+        worst = max(nodes, key=lambda node: node[-1] / sum(node))
+        yield Figure("  the busiest thread of three nodes", worst[-1], "s of CPU", sum(worst) / threads, "its node's mean", "1.5 times")
+        yield Figure("  a request, on these threads", sum(map(sum, nodes)) * 1e6 / requests, "µs of CPU")
