@@ -110,7 +110,7 @@ const struct rf_setting rf_node_settings[] = {
     {"storage.wal_max", RF_SET_SIZE, AT(storage.wal_max_bytes), 1 << 20, 64 * GIB, "1GiB", NULL,
      START, "size of the write-ahead log"},
     {"storage.partitions", RF_SET_INT, AT(storage.partitions), 1, 256, "16", NULL, START,
-     "number of parts that the data is divided into, a power of two; fixed at the first start"},
+     "number of parts that the data is divided into, a power of two; fixed when the cluster is founded. Unless set, a new node takes that of its cluster, and a new cluster gets at least two for each request thread"},
     {"storage.durability", RF_SET_CHOICE, AT(storage.durability), 0, 0, "group",
      "group|interval|none", LIVE,
      "of tables without a durability of their own. group: acknowledged writes are on disk (fdatasync). interval (10ms) or {interval: TIME}: a power cut loses at most the writes of that time. none: the system decides when to write"},
@@ -296,6 +296,7 @@ struct rf_result rf_node_config_read(struct rf_document    *document,
         config.given.memtable = gives(document, "storage", "memtable");
         config.given.memtable_total = gives(document, "storage", "memtable_total");
         config.given.block_cache = gives(document, "storage", "block_cache");
+        config.given.partitions = gives(document, "storage", "partitions");
     }
     fill_advertise(&config);
     *ret_config = config;

@@ -90,8 +90,8 @@ struct rf_node_config {
     } plugins;
     char tables_dir[RF_PATH_MAX + 1];
     struct {
-        bool client_memory, memtable, memtable_total, block_cache;
-    } given; /* the file sets these budgets itself */
+        bool client_memory, memtable, memtable_total, block_cache, partitions;
+    } given; /* the file sets these itself */
 };
 
 enum rf_durability { RF_DURABLE_GROUP, RF_DURABLE_INTERVAL, RF_DURABLE_NONE };

@@ -237,7 +237,7 @@ static bool open_db(struct rf_server *server)
         return false;
     }
     log_recovery(server->db);
-    if (rf_db_n_partitions(server->db) != db.n_partitions) {
+    if (config->given.partitions && rf_db_n_partitions(server->db) != db.n_partitions) {
         rf_log(RF_LOG_WARN, "setting_fixed",
                "key=storage.partitions configured=%u in_force=%u text=\"it is fixed when the data "
                "directory is made\"",
@@ -383,7 +383,8 @@ static uint32_t count_threads(const struct rf_node_config *config)
 static struct rf_server *volatile unfinished;
 
 /* Starts the node, serves, and stops it. rf_server_run calls it again only when the data directory
- * was older than the cluster's record of this node (raise_generation in host/control_host.c). */
+ * was older than the cluster's record of this node, or a new one needs other partitions
+ * (raise_generation and watch_partitions in host/control_host.c). */
 static int run_once(const char *config_path, const struct rf_process *process, enum rf_end *ret_end)
 {
     struct rf_server *server = RF_NEW(struct rf_server);
@@ -458,6 +459,7 @@ int rf_server_run(const char *config_path)
     while (end == RF_END_AGAIN) {
         end = RF_END_STOPPED;
         code = run_once(config_path, &process, &end);
+        process.n_restarts++;
     }
     rf_quarantine_close();
     rf_blame_close();

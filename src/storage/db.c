@@ -116,6 +116,22 @@ static struct rf_result find_identity(struct rf_db *db, struct log_dir *log, str
     return rf_result(RF_OK);
 }
 
+/* Carries out rf_db_repartition. The flag stays on the disk until begin_generation, so a crash only repeats this. The log stays, too:
+ * its records find their partitions by their tokens. */
+static struct rf_result renew_partitions(struct rf_db *db, struct rf_err *error)
+{
+    const struct rf_db_config *config = &db->home.config;
+    struct rf_result           made = rf_partitions_remove(db);
+    made = rf_ok(made) ? rf_partitions_create(db) : made;
+    made = rf_ok(made) ? config->fs.ops->sync_dir(config->fs.context, config->dir) : made;
+    if (!rf_ok(made)) {
+        return rf_err_set(error, made.rc, "cannot make the partitions in %s: %s", config->dir,
+                          rf_rc_text(made.rc));
+    }
+    db->home.identity.blank = false;
+    return made;
+}
+
 /* Records that the node starts once more. */
 static struct rf_result begin_generation(struct rf_db *db, struct rf_err *error)
 {
@@ -160,6 +176,9 @@ static struct rf_result open_db(struct rf_db *db, struct rf_err *error)
     struct log_dir log = {0};
     RF_TRY(lock_directory(db, error));
     RF_TRY(find_identity(db, &log, error));
+    if (db->home.identity.blank) {
+        RF_TRY(renew_partitions(db, error));
+    }
     RF_TRY(begin_generation(db, error));
     if (db->home.identity.doubt && !log.has_readme) { /* only now that the doubt is durable */
         RF_TRY(rf_wal_make_dir(db->home.config.fs, log.path));
@@ -316,6 +335,15 @@ struct rf_result rf_db_raise(struct rf_db *db, uint64_t generation)
     rf_assert(generation >= db->home.identity.generation);
     db->raised = generation;
     return rewrite_identity(db, db->home.identity);
+}
+
+struct rf_result rf_db_repartition(struct rf_db *db, uint32_t n_partitions)
+{
+    struct rf_identity identity = db->home.identity;
+    rf_assert(identity.cluster == 0 && !identity.unsure);
+    identity.n_partitions = n_partitions;
+    identity.blank = true;
+    return rewrite_identity(db, identity);
 }
 
 const struct rf_log_run *rf_db_log_run(const struct rf_db *db)

@@ -48,6 +48,10 @@ uint64_t rf_db_secret(const struct rf_db *db);
  * acknowledged writes may be missing (D10). Later writes of the identity keep both. The process
  * begins anew. RF_OK, RF_IO_ERROR, RF_DISK_RESERVE. Thread: that of rf_db_keep_cluster. Blocks: yes. */
 RF_CHECKED struct rf_result rf_db_raise(struct rf_db *db, uint64_t generation);
+/* Has the next start delete all partitions, and make so many empty ones. Only for a directory that has never belonged to a
+ * cluster, and so has no items. The node keeps its id. RF_OK, RF_IO_ERROR, RF_DISK_RESERVE. Thread: that of rf_db_keep_cluster,
+ * which must not follow. Blocks: yes. */
+RF_CHECKED struct rf_result rf_db_repartition(struct rf_db *db, uint32_t n_partitions);
 /* For who reads the logs from outside (storage/wal/stream.h). Valid until the database is closed. Thread: any. */
 const struct rf_log_run *rf_db_log_run(const struct rf_db *db);
 uint32_t                 rf_db_n_partitions(const struct rf_db *db);

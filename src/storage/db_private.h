@@ -131,6 +131,8 @@ RF_CHECKED struct rf_result rf_partitions_new(struct rf_db *db);
 /* At the first start: gives each partition a directory and an empty manifest, so that a missing one means damage later. The caller
  * syncs the data directory. RF_CONFLICT: a partition has table files; or as rf_fs. Blocks. */
 RF_CHECKED struct rf_result rf_partitions_create(struct rf_db *db);
+/* Deletes the directories of all partitions, also those that the identity no longer counts. */
+RF_CHECKED struct rf_result rf_partitions_remove(struct rf_db *db);
 /* Reads all manifests and opens all files; deletes files that no manifest names. Blocks. */
 RF_CHECKED struct rf_result rf_partitions_open(struct rf_db *db);
 void                        rf_partitions_close(struct rf_db *db);

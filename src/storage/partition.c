@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "storage/db_private.h"
+#include "storage/file/whole_file.h"
 
 #define FILES_SEEN_MAX (RF_MANIFEST_EDITS_MAX / 2) /* one record must hold them, and the losses */
 
@@ -375,7 +376,7 @@ struct rf_result rf_partitions_new(struct rf_db *db)
 struct rf_result rf_partitions_create(struct rf_db *db)
 {
     struct rf_fs fs = db->home.config.fs;
-    rf_assert(db->home.identity.generation == 0);
+    rf_assert(db->home.identity.generation == 0 || db->home.identity.blank);
     for (uint32_t p = 0; p < db->home.identity.n_partitions; p++) {
         struct seen_files seen = {0};
         struct rf_result  listed =
@@ -395,6 +396,17 @@ struct rf_result rf_partitions_create(struct rf_db *db)
         RF_TRY(written);
     }
     return rf_result(RF_OK);
+}
+
+struct rf_result rf_partitions_remove(struct rf_db *db)
+{
+    char dir[RF_PATH_SIZE + 8];
+    rf_assert(db->home.identity.blank && db->home.identity.cluster == 0);
+    for (uint32_t p = 0; p < RF_WAL_PARTS_MAX; p++) {
+        snprintf(dir, sizeof(dir), "%s/p%03u", db->home.config.dir, p);
+        RF_TRY(rf_remove_dir_tree(db->home.config.fs, dir));
+    }
+    return db->home.config.fs.ops->sync_dir(db->home.config.fs.context, db->home.config.dir);
 }
 
 struct rf_result rf_partitions_open(struct rf_db *db)

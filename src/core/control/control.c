@@ -511,6 +511,11 @@ bool rf_control_wants_seeds(const struct rf_control *control)
     return control->cluster == 0 || rf_forming_is_alone(control);
 }
 
+uint32_t rf_control_needed_partitions(const struct rf_control *control)
+{
+    return control->forming.needed_partitions;
+}
+
 struct rf_control_stats rf_control_stats(const struct rf_control *control)
 {
     return control->stats;

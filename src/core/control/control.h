@@ -30,10 +30,12 @@ struct rf_control_config {
     uint32_t    n_seeds;
     uint64_t    gossip_interval_us;
     uint64_t    dead_after_us;
-    uint64_t    max_ahead_ms;       /* clock.max_ahead */
-    uint32_t    n_partitions;       /* of the store, for hints; 0: no handoff */
-    uint64_t    hint_interval_us;   /* between two walks over the stored hints */
-    uint64_t    repair_interval_us; /* between two comparisons with a partner; 0: no comparisons */
+    uint64_t    max_ahead_ms; /* clock.max_ahead */
+    uint32_t    n_partitions; /* of the store, for hints; 0: no handoff */
+    uint32_t
+        wished_partitions; /* for a cluster that this node helps to found; 0: n_partitions cannot change */
+    uint64_t hint_interval_us;   /* between two walks over the stored hints */
+    uint64_t repair_interval_us; /* between two comparisons with a partner; 0: no comparisons */
     uint64_t
         repair_bandwidth; /* bytes of rows per second that comparisons and copies may move; 0: no limit */
     /* The simulator lowers the bytes of rows and the number of ids in a message of these. 0: the usual ones. */
@@ -104,6 +106,8 @@ const char *rf_control_rival(const struct rf_control *control);
 
 /* Does the machine ask its seeds, so that the addresses behind their names are wanted? */
 bool rf_control_wants_seeds(const struct rf_control *control);
+/* Not 0: the node must start again with so many partitions. This machine then enters no cluster. */
+uint32_t rf_control_needed_partitions(const struct rf_control *control);
 
 /* Levels of the hash tree by which replicas are compared (core/control/repair/README.md). */
 enum rf_repair_level {

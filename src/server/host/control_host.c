@@ -444,6 +444,29 @@ static void watch_rival(struct rf_control_host *host)
     }
 }
 
+static void watch_partitions(struct rf_control_host *host)
+{
+    struct rf_server *server = host->base.server;
+    uint32_t          needed = rf_control_needed_partitions(host->control);
+    if (needed == 0 || host->stopping) {
+        return;
+    }
+    struct rf_result written = rf_db_repartition(server->db, needed);
+    if (rf_ok(written)) {
+        rf_log(
+            RF_LOG_INFO, "partitions_taken",
+            "partitions=%u text=\"this new node starts again, with the partitions of its cluster\"",
+            needed);
+    } else {
+        rf_log(
+            RF_LOG_ERROR, "identity_not_written",
+            "why=\"%s\" text=\"the node cannot take the partitions of its cluster, so it ends; check the disk\"",
+            rf_rc_text(written.rc));
+    }
+    server->end = rf_ok(written) ? RF_END_AGAIN : RF_END_REFUSED;
+    begin_stop(host, 0);
+}
+
 static void log_forgotten(struct rf_control_host *host)
 {
     uint64_t rows = rf_control_stats(host->control).rows_forgotten;
@@ -477,6 +500,7 @@ static void run_machine(struct rf_control_host *host)
     atomic_store(&host->hints_damaged, stats.hints_damaged);
     log_damaged_hints(host, stats.hints_damaged);
     watch_rival(host);
+    watch_partitions(host);
     rf_repairs_watch_volatile(host);
     rf_releases_publish(host);
     rf_topology_watch(host);
@@ -738,6 +762,21 @@ static void log_lost_state(struct rf_server *server, const struct rf_control_con
         (unsigned long long)control->cluster);
 }
 
+/* For a node without a stored cluster state. With two partitions for each thread, none has more than 1.5 times the mean. Further
+ * ones would only make files smaller and listings longer. Seeds that disagree must not restart the node for ever. */
+static uint32_t wish_partitions(const struct rf_server *server)
+{
+    uint32_t n = (uint32_t)server->config.storage.partitions;
+    if (server->config.given.partitions || rf_db_cluster(server->db) != 0 ||
+        rf_db_cluster_unsure(server->db) || server->process.n_restarts >= 2) {
+        return 0;
+    }
+    while (n < 2 * server->n_shards) {
+        n *= 2;
+    }
+    return n;
+}
+
 static struct rf_result make_machine(struct rf_control_host *host)
 {
     struct rf_server            *server = host->base.server;
@@ -787,6 +826,7 @@ static struct rf_result make_machine(struct rf_control_host *host)
     control.state_hlc = state.hlc;
     if (state.value.size == 0) {
         log_lost_state(server, &control);
+        control.wished_partitions = wish_partitions(server);
     }
     return rf_control_new(&control, &host->control);
 }

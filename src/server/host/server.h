@@ -59,11 +59,12 @@ enum rf_end {
     RF_END_AGAIN,   /* start again in this process, with the identity that was written */
 };
 
-/* What stays the same when the server starts again in its process. */
+/* What is kept when the server starts again in its process. */
 struct rf_process {
     uint64_t number; /* random */
     uint64_t began_us;
     uint64_t began_wall_ms;
+    uint32_t n_restarts;
 };
 
 struct rf_server {

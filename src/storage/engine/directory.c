@@ -2,11 +2,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/mem.h"
 #include "storage/engine/instance.h"
 #include "storage/file/whole_file.h"
-
-#define DEPTH_MAX 32u /* of the directories that an engine makes */
 
 bool rf_instance_parse_name(const char *name, uint64_t *ret_number)
 {
@@ -60,42 +57,7 @@ struct rf_result rf_instance_prepare(const struct rf_instance *instance)
     return write_about(instance);
 }
 
-struct removal {
-    struct rf_fs fs;
-    const char  *dir;
-    uint32_t     depth;
-};
-
-static struct rf_result remove_tree(struct removal *removal);
-
-/* NOLINTNEXTLINE(misc-no-recursion): DEPTH_MAX bounds it */
-static void remove_name(void *argument, const char *name)
-{
-    const struct removal *parent = argument;
-    size_t                size = strlen(parent->dir) + strlen(name) + 2;
-    char                 *path = rf_mem_alloc(size);
-    if (path == NULL) {
-        return; /* the directory is not empty then, and stays */
-    }
-    snprintf(path, size, "%s/%s", parent->dir, name);
-    /* Only a directory is left after this, so a symbolic link is never followed. */
-    if (!rf_ok(parent->fs.ops->unlink(parent->fs.context, path)) && parent->depth < DEPTH_MAX) {
-        (void)remove_tree(&(struct removal){parent->fs, path, parent->depth + 1}).rc;
-    }
-    rf_mem_free(path);
-}
-
-/* NOLINTNEXTLINE(misc-no-recursion) */
-static struct rf_result remove_tree(struct removal *removal)
-{
-    struct rf_fs fs = removal->fs;
-    RF_TRY(fs.ops->list(fs.context, removal->dir, remove_name, removal));
-    return fs.ops->rmdir(fs.context, removal->dir);
-}
-
 struct rf_result rf_instance_remove_dir(const struct rf_instance *instance)
 {
-    struct rf_result removed =
-        remove_tree(&(struct removal){instance->home->config.fs, instance->dir, 0});
-    return removed.rc == RF_NOT_FOUND ? rf_result(RF_OK) : removed;
+    return rf_remove_dir_tree(instance->home->config.fs, instance->dir);
 }

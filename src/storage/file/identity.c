@@ -17,6 +17,7 @@
 #define IDENTITY_SIZE_MAX 256u /* of later formats, which a checksum distinguishes from damage */
 #define FLAG_UNSURE 1u
 #define FLAG_DOUBT 2u
+#define FLAG_BLANK 4u
 #define PATH_SIZE 4096u
 
 _Static_assert(IDENTITY_SIZE <= RF_SECTOR, "it can be written over in place");
@@ -52,11 +53,12 @@ static struct rf_result decode(struct rf_slice bytes, struct rf_identity *ret_id
         identity.cluster = rf_load_le(data + 32, 8);
         identity.unsure = (rf_load_le(data + 40, 4) & FLAG_UNSURE) != 0;
         identity.doubt = (rf_load_le(data + 40, 4) & FLAG_DOUBT) != 0;
+        identity.blank = (rf_load_le(data + 40, 4) & FLAG_BLANK) != 0;
     }
     identity.log_secret = format < 3 ? 0 : rf_load_le(data + 48, 8);
     uint32_t n = identity.n_partitions;
     bool     fits = n >= 1 && n <= 256 && (n & (n - 1)) == 0 && (identity.node & 0xff) == 0 &&
-                (identity.cluster == 0 || !identity.unsure);
+                (identity.cluster == 0 || !(identity.unsure || identity.blank));
     if (!fits) {
         return rf_result(RF_CORRUPT);
     }
@@ -95,7 +97,7 @@ struct rf_result rf_identity_write(struct rf_fs fs, const char *dir,
     rf_assert(identity->n_partitions >= 1 && identity->n_partitions <= 256);
     rf_assert((identity->n_partitions & (identity->n_partitions - 1)) == 0);
     rf_assert((identity->node & 0xff) == 0);
-    rf_assert(identity->cluster == 0 || !identity->unsure);
+    rf_assert(identity->cluster == 0 || !(identity->unsure || identity->blank));
     rf_store_le(bytes, IDENTITY_MAGIC, 4);
     rf_store_le(bytes + 8, IDENTITY_FORMAT, 4);
     rf_store_le(bytes + 12, identity->n_partitions, 4);
@@ -103,7 +105,9 @@ struct rf_result rf_identity_write(struct rf_fs fs, const char *dir,
     rf_store_le(bytes + 24, identity->generation, 8);
     rf_store_le(bytes + 32, identity->cluster, 8);
     rf_store_le(bytes + 40,
-                (identity->unsure ? FLAG_UNSURE : 0) | (identity->doubt ? FLAG_DOUBT : 0), 4);
+                (identity->unsure ? FLAG_UNSURE : 0) | (identity->doubt ? FLAG_DOUBT : 0) |
+                    (identity->blank ? FLAG_BLANK : 0),
+                4);
     rf_store_le(bytes + 48, identity->log_secret, 8);
     rf_store_le(bytes + 4, rf_crc32c(0, rf_slice(bytes + 8, sizeof(bytes) - 8)), 4);
     struct rf_slice  content = rf_slice(bytes, sizeof(bytes));

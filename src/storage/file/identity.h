@@ -13,6 +13,7 @@ struct rf_identity {
     uint32_t n_partitions;
     bool     doubt;  /* what was acknowledged may be missing: all rows count as lost */
     bool     unsure; /* cluster 0, but it may have belonged to one: it must not form another */
+    bool     blank; /* cluster 0: n_partitions has changed, and the partitions must be made again */
 };
 
 /* Reads formats 1 to 3; format 1 does not contain the cluster: it is unsure.

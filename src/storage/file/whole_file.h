@@ -23,5 +23,7 @@ RF_CHECKED struct rf_result rf_whole_file_overwrite(struct rf_fs fs, const char 
 /* Makes the name of a directory durable that may be new. Its parent may belong to somebody else and not be readable:
  * then the directory existed before, and nothing is to be done. Blocks. */
 void rf_sync_parent(struct rf_fs fs, const char *dir);
+/* Deletes a directory with all that is in it, not durably. RF_OK also if it is missing. Blocks. */
+RF_CHECKED struct rf_result rf_remove_dir_tree(struct rf_fs fs, const char *dir);
 
 #endif

@@ -252,6 +252,45 @@ static void unnamed_file_is_not_given(void **state)
     drop(&start);
 }
 
+/* Wherever the power fails while a new node changes its partitions, it comes up with its id, the new number and no loss. Later starts
+ * delete nothing. */
+static void crash_while_partitions_change(void **state)
+{
+    (void)state;
+    bool stopped = true;
+    for (uint64_t n = 2; stopped || n % 2 == 1; n++) {
+        uint32_t     wanted = n % 2 == 0 ? 2 : 8;
+        struct start start = {.disk = rf_disk_new(n)};
+        start.base.config = small_config(rf_disk_fs(start.disk), "/node");
+        open_db(&start.base);
+        uint64_t      node = rf_db_node(start.base.db);
+        struct rf_row ceiling = row_of("ceiling", 9, "");
+        assert_int_equal(RF_STORE_STORED, apply_row(rf_db_store(start.base.db, 0), RF_TABLE_META,
+                                                    &ceiling, RF_APPLY_MERGE));
+        assert_rc_ok(rf_db_repartition(start.base.db, wanted));
+        rf_store_request_flush(rf_db_store(start.base.db, 0));
+        assert_int_equal(0, run_store_jobs(rf_db_store(start.base.db, 0), 1));
+        rf_db_close(start.base.db);
+        rf_disk_stop_after(start.disk, n / 2);
+        if (rf_ok(rf_db_open(&start.base.config, &start.base.db, &start.base.error))) {
+            rf_db_close(start.base.db);
+        }
+        stopped = rf_disk_stopped(start.disk);
+        rf_disk_crash(start.disk);
+        open_db(&start.base);
+        assert_int_equal(node, rf_db_node(start.base.db));
+        assert_int_equal(wanted, rf_db_n_partitions(start.base.db));
+        assert_int_equal(RF_STORE_STORED, put(rf_db_store(start.base.db, 0), "k", 9, "v"));
+        rf_store_request_flush(rf_db_store(start.base.db, 0));
+        assert_int_equal(0, run_store_jobs(rf_db_store(start.base.db, 0), 1));
+        reopen_db(&start.base);
+        assert_int_not_equal(0, rf_db_recovery(start.base.db).files);
+        assert_false(rf_db_cluster_unsure(start.base.db));
+        assert_value(rf_db_store(start.base.db, 0), "k", "v");
+        drop(&start);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -260,6 +299,7 @@ int main(void)
         cmocka_unit_test(files_are_missing),
         cmocka_unit_test(identity_is_missing),
         cmocka_unit_test(crash_while_a_manifest_is_repaired),
+        cmocka_unit_test(crash_while_partitions_change),
         cmocka_unit_test(unnamed_file_is_not_given),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

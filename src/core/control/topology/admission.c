@@ -54,8 +54,41 @@ static const char *check_table(struct rf_control *control, const struct rf_table
                     self, "; give all nodes the same files");
 }
 
+void rf_partitioning_put(const struct rf_control *control, struct rf_buf *body)
+{
+    rf_put_varint(body, control->config.n_partitions);
+    rf_put_varint(body, control->cluster == 0 ? control->config.wished_partitions : 0);
+}
+
+static uint32_t get_count(struct rf_reader *reader)
+{
+    uint64_t n = reader->rest.size == 0 ? 0 : rf_get_varint(reader);
+    return !reader->bad && n <= RF_PARTITIONS_MAX && (n & (n - 1)) == 0 ? (uint32_t)n : 0;
+}
+
+struct rf_partitioning rf_partitioning_get(struct rf_reader *reader)
+{
+    uint32_t n = get_count(reader);
+    return (struct rf_partitioning){.n = n, .wished = get_count(reader)};
+}
+
+/* A node that can change its number learns the cluster's from this refusal. Founders may differ until one has chosen. */
+static const char *check_partitions(struct rf_control *control, struct rf_partitioning asker)
+{
+    bool is_open =
+        control->cluster == 0 && (asker.wished != 0 || control->config.wished_partitions != 0);
+    if (asker.n == 0 || asker.n == control->config.n_partitions || is_open) {
+        return NULL;
+    }
+    return SENTENCE(
+        control,
+        "storage.partitions must be the same on all nodes, or no table could be listed or backed up, and ",
+        control->config.self.name,
+        " has another number; remove the setting from the new node, and restart it");
+}
+
 const char *rf_admission_misfit(struct rf_control *control, const struct rf_member *asker,
-                                struct rf_reader *settings)
+                                bool known, struct rf_reader *settings)
 {
     const struct rf_control_config *config = &control->config;
     uint64_t                        n = rf_get_varint(settings);
@@ -63,28 +96,23 @@ const char *rf_admission_misfit(struct rf_control *control, const struct rf_memb
         rf_get_bytes(settings, n > settings->rest.size ? SIZE_MAX : n * TABLE_SIZE);
     bool     says_more = !settings->bad && settings->rest.size != 0; /* release 0.1 does not */
     uint32_t features = says_more ? rf_get_u32(settings) : 0;
+    uint64_t secret_check = says_more ? rf_get_u64(settings) : 0;
+    struct rf_partitioning partitions = rf_partitioning_get(settings);
+    if (known) {
+        return partitions.wished == 0 ? NULL : check_partitions(control, partitions);
+    }
     if ((control->maps.map.features & ~features) != 0) {
         return SENTENCE(control, asker->name,
                         " runs an earlier release than all members, and would misread their map; "
                         "upgrade it");
     }
-    if (says_more && rf_get_u64(settings) != config->secret_check) {
+    if (says_more && secret_check != config->secret_check) {
         return SENTENCE(control, "cluster.hash_secret_file decides where rows lie, and ",
                         config->self.name, " has another hash secret; give all nodes the same one");
     }
-    if (says_more && settings->rest.size != 0 &&
-        rf_get_varint(settings) != config->n_partitions) { /* from 0.3 on */
-        return SENTENCE(
-            control,
-            "storage.partitions must be the same on all nodes, or no table could be listed or backed up, and ",
-            config->self.name,
-            " has another number; give the new node that one, and empty its data directory");
+    const char *why = check_partitions(control, partitions);
+    for (uint32_t t = 0; why == NULL && t < config->n_tables; t++) {
+        why = check_table(control, &config->tables[t], tables, says_more);
     }
-    for (uint32_t t = 0; t < config->n_tables; t++) {
-        const char *why = check_table(control, &config->tables[t], tables, says_more);
-        if (why != NULL) {
-            return why;
-        }
-    }
-    return NULL;
+    return why;
 }

@@ -92,7 +92,7 @@ static void put_settings(const struct rf_control *control, struct rf_buf *body)
     }
     rf_put_u32(body, control->config.features);
     rf_put_u64(body, control->config.secret_check);
-    rf_put_varint(body, control->config.n_partitions);
+    rf_partitioning_put(control, body);
 }
 
 /* Begins the body of a question. */
@@ -190,12 +190,42 @@ static bool may_make(const struct rf_control *control)
     return found != 0 && (others || meant) && !lost_members(control) && rf_calls_are_over(control);
 }
 
+/* The number of a founder that cannot change it, or else the highest wish. Beside an earlier release, which does not tell its
+ * number, the default stays. */
+static uint32_t choose_partitions(const struct rf_control *control)
+{
+    uint32_t most = control->config.wished_partitions;
+    bool     all_tell = true;
+    for (uint32_t i = 0; i < control->forming.n_seeds; i++) {
+        struct rf_partitioning other = control->forming.seeds[i].partitions;
+        if (!is_new_node(control, i)) {
+            continue;
+        }
+        if (other.n != 0 && other.wished == 0) {
+            return other.n;
+        }
+        all_tell = all_tell && other.n != 0;
+        most = other.wished > most ? other.wished : most;
+    }
+    return all_tell ? most : control->config.n_partitions;
+}
+
+/* Asks the host for a start with so many partitions, if this node has another number and can change it. True: one is due. */
+static bool take_partitions(struct rf_control *control, uint32_t n)
+{
+    if (control->cluster == 0 && control->config.wished_partitions != 0 && n != 0 &&
+        n != control->config.n_partitions) {
+        control->forming.needed_partitions = n;
+    }
+    return control->forming.needed_partitions != 0;
+}
+
 /* All nodes that were found own tokens in the first map. */
 static void make_cluster(struct rf_control *control)
 {
     struct rf_map map = {.epoch = 1, .layout = 1};
     rf_assert(control->cluster == 0);
-    if (!may_make(control)) {
+    if (!may_make(control) || take_partitions(control, choose_partitions(control))) {
         return;
     }
     map.members = RF_NEW_ARRAY(struct rf_map_member, control->forming.n_seeds + 1);
@@ -282,7 +312,7 @@ void rf_forming_look_for_others(struct rf_control *control)
 /* ---- Questions ---------------------------------------------------------------------------- */
 
 /* Answer: cluster id, a refusal or nothing, own entry, which nodes we found; from a member all members and the map, from
- * others their features. */
+ * others their features and partitions. */
 static void say(struct rf_control *control, const struct rf_message *request, const char *refusal)
 {
     struct rf_buf *body = rf_control_body(control);
@@ -302,6 +332,7 @@ static void say(struct rf_control *control, const struct rf_message *request, co
         rf_map_encode(body, &control->maps.map);
     } else {
         rf_put_u32(body, control->config.features);
+        rf_partitioning_put(control, body);
     }
     struct rf_message *message = rf_control_answer(control, request, RF_MSG_FORM_SAY, body);
     message->request_id = request->request_id;
@@ -399,7 +430,7 @@ void rf_forming_ask(struct rf_control *control, const struct rf_message *message
     }
     bool        introduces = reader.rest.size == 0;
     bool        known = rf_members_by_node(&control->members, asker.node) != NULL;
-    const char *misfit = introduces || known ? NULL : rf_admission_misfit(control, &asker, &reader);
+    const char *misfit = introduces ? NULL : rf_admission_misfit(control, &asker, known, &reader);
     if (misfit != NULL) {
         say(control, message, misfit);
     } else if (control->cluster == 0 || (cluster != 0 && cluster != control->cluster)) {
@@ -478,8 +509,14 @@ void rf_forming_say(struct rf_control *control, const struct rf_message *message
     }
     uint64_t found = rf_get_u64(&reader);
     uint64_t own = control->cluster != 0 ? control->cluster : control->config.cluster;
+    if (control->forming.needed_partitions != 0) {
+        return; /* the next start asks again */
+    }
     if (refusal.size != 0) {
-        refused(control, refusal);
+        (void)rf_get_u32(&reader); /* features */
+        if (cluster == 0 || !take_partitions(control, rf_partitioning_get(&reader).n)) {
+            refused(control, refusal);
+        }
     } else if (cluster != 0 && own != 0 && cluster != own) {
         refused(
             control,
@@ -494,6 +531,7 @@ void rf_forming_say(struct rf_control *control, const struct rf_message *message
         seed->found = found;
         seed->member = sayer;
         seed->features = reader.rest.size == 0 ? 0 : rf_get_u32(&reader);
+        seed->partitions = rf_partitioning_get(&reader);
         make_cluster(control);
     }
 }

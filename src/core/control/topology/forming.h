@@ -3,6 +3,7 @@
 #define RF_CORE_CONTROL_TOPOLOGY_FORMING_H
 
 #include "core/control/gossip/members.h"
+#include "core/control/topology/admission.h"
 
 struct rf_control;
 
@@ -11,20 +12,22 @@ struct rf_control;
 
 /* An address to ask at the first start, and what it answered. */
 struct rf_seed {
-    const char      *address;
-    uint8_t          setting; /* which of cluster.seeds it belongs to */
-    bool             named;   /* that is a name, and this one of the addresses behind it */
-    bool             answered;
-    uint8_t          rounds; /* in which it was asked, up to RF_SEED_ROUNDS */
-    uint64_t         found;  /* which nodes it found itself; 0: it still looks for some */
-    uint32_t         features;
-    struct rf_member member;
+    const char            *address;
+    uint8_t                setting; /* which of cluster.seeds it belongs to */
+    bool                   named;   /* that is a name, and this one of the addresses behind it */
+    bool                   answered;
+    uint8_t                rounds; /* in which it was asked, up to RF_SEED_ROUNDS */
+    uint64_t               found;  /* which nodes it found itself; 0: it still looks for some */
+    uint32_t               features;
+    struct rf_partitioning partitions;
+    struct rf_member       member;
 };
 
 struct rf_forming {
     uint32_t       n_seeds;
-    uint64_t       question;        /* request id of our questions to the seeds; random */
-    uint64_t       last_message_us; /* from another member */
+    uint32_t       needed_partitions; /* rf_control_needed_partitions */
+    uint64_t       question;          /* request id of our questions to the seeds; random */
+    uint64_t       last_message_us;   /* from another member */
     char           refused[256];
     struct rf_seed seeds[RF_SEED_ADDRESSES_MAX];
 };
