@@ -15,6 +15,7 @@
 #include "io/listener.h"
 #include "io/tls.h"
 
+#define KEEPALIVE_S 30u
 #define CONN_MAGIC 0x434f4e4eu
 #define READ_SIZE (64u * 1024)
 #define WAITING_MAX (16u * 1024) /* bytes that were read, and wait for the reads of other sockets */
@@ -858,6 +859,7 @@ void rf_conn_give_up_after(struct rf_conn *conn, uint32_t timeout_ms)
     if (uv_fileno((uv_handle_t *)&conn->tcp, &fd) == 0) {
         (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, sizeof(timeout_ms));
     }
+    (void)uv_tcp_keepalive(&conn->tcp, 1, KEEPALIVE_S);
 }
 
 /* uv_strerror makes up a text for codes that it does not know, 0 among them, and leaks it. */

@@ -133,7 +133,8 @@ void rf_conn_gather(struct rf_conn *conn);
  * other side may lose our last answer. */
 void rf_conn_linger(struct rf_conn *conn);
 /* Bytes that the other side's kernel does not take for so long end the connection: a partition drops
- * packets without a word, and TCP alone would wait for a quarter of an hour. */
+ * packets without a word, and TCP alone would wait for a quarter of an hour. An idle connection is probed, so that
+ * no firewall forgets it. */
 void rf_conn_give_up_after(struct rf_conn *conn, uint32_t timeout_ms);
 /* Closes now and drops output that waits. */
 void rf_conn_abort(struct rf_conn *conn, const char *why);

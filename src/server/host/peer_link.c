@@ -2,6 +2,8 @@
  * dialed bring their requests. One shared link for each pair would need a rule for simultaneous dials, and would have to move
  * between threads.
  *
+ * One thread has the main link to a peer. In a small cluster the others dial side links while that is up (README.md).
+ *
  * Out: rf_link_send for requests, rf_link_answer for answers. In: on_data, take_frames, route_frame. shard_host.h
  * declares the public functions. */
 #include <stdio.h>
@@ -31,6 +33,7 @@
 #define FOREIGN_CLUSTER "it belongs to a cluster of another name"
 #define FOREIGN_ID "it speaks with the node id of another member"
 #define GREETED_MAX 64u /* members; a larger cluster dials links on demand */
+#define SIDE_THREADS 3u /* for each member; a node with fewer has no side links */
 #define SEED_ATTEMPTS                                                                              \
     5u /* failed dials (about a second) before a warning; seeds may still be starting */
 #define RETRY_MIN_US 50000u /* the longest pause after one failure; it doubles */
@@ -45,8 +48,9 @@ struct rf_link {
     struct rf_conn       *conn; /* NULL while idle */
     enum link_state       state;
     bool                  dialed;
-    bool                  of_member; /* `address` is that of a member */
-    bool                  refused;   /* being closed: further frames are ignored */
+    bool                  of_member;  /* `address` is that of a member */
+    bool                  refused;    /* being closed: further frames are ignored */
+    bool                  main_is_up; /* of a side link */
     uint32_t              slot;
     uint64_t        node; /* dialed: the node that was asked for; accepted: the one of its hello */
     const char     *address;   /* dialed by address (first contact), else NULL */
@@ -123,7 +127,22 @@ static struct rf_link *dialed_link(struct rf_shard_host *host, uint64_t node, co
 
 /* ---- Link state for the machines ---------------------------------------------------------- */
 
-/* Reports the link's state to all shards. The control thread gets only "down", because its open requests to the peer are
+static bool is_side(const struct rf_link *link)
+{
+    return link->dialed && link->address == NULL &&
+           rf_link_thread(link->host->base.server, link->node) != link->host->base.number;
+}
+
+/* Requests on a side link are lost with it, but the next ones can take the main link. */
+static void report_side_broken(struct rf_link *link)
+{
+    struct rf_event event = {.kind = RF_EV_LINK, .as.peer = {.node = link->node, .up = false}};
+    rf_shard_host_event(link->host, &event);
+    event.as.peer.up = true;
+    rf_shard_host_event(link->host, &event);
+}
+
+/* Reports a main link's state to all shards. The control thread gets only "down", because its open requests to the peer are
  * lost with the link. */
 static void report_link(struct rf_link *link, bool up)
 {
@@ -229,7 +248,7 @@ static bool check_hello(struct rf_link *link, const struct rf_hello *hello)
 void rf_link_seen(struct rf_shard_host *host, uint64_t node)
 {
     struct rf_link *link = find_dialed(host, node);
-    if (link != NULL && link->conn == NULL) {
+    if (link != NULL && link->conn == NULL && !is_side(link)) {
         link->retry_at_us = 0;
         link->failures = 0;
         (void)dialed_link(host, node, NULL);
@@ -285,7 +304,7 @@ static void on_hello(struct rf_link *link, const struct rf_message *message)
     if (link->dialed) {
         rf_buf_append_slice(rf_conn_out(link->conn), rf_buf_slice(&link->pending));
         rf_buf_fini(&link->pending);
-        if (link->address == NULL) {
+        if (link->address == NULL && !is_side(link)) {
             report_link(link, true);
         }
     } else {
@@ -489,12 +508,16 @@ static void on_close(struct rf_conn *conn, const char *why)
     link->retry_at_us = rf_clock_now().mono_us + rf_rng_backoff(&host->peers.rng, RETRY_MIN_US,
                                                                 RETRY_MAX_US, link->failures);
     if (!host->drained) {
-        rf_log(before == LINK_UP ? RF_LOG_INFO : RF_LOG_DEBUG, "peer_link_down",
+        rf_log(before == LINK_UP && !is_side(link) ? RF_LOG_INFO : RF_LOG_DEBUG, "peer_link_down",
                "peer=%s remote=%s text=\"%s\"", link->name[0] != 0 ? link->name : "?",
                rf_conn_remote(conn), why);
     }
     link->attempt += before != LINK_UP;
-    if (link->address == NULL && !host->drained) {
+    if (is_side(link)) {
+        if (before == LINK_UP && link->main_is_up && !host->drained) {
+            report_side_broken(link);
+        }
+    } else if (link->address == NULL && !host->drained) {
         report_link(link, false);
     } else if (link->attempt == SEED_ATTEMPTS && !link->of_member && !host->drained) {
         rf_log(RF_LOG_WARN, "seed_fails", "seed=%s why=\"%s\" text=\"this node goes on asking it\"",
@@ -560,10 +583,9 @@ void rf_links_sweep(struct rf_shard_host *host)
     }
 }
 
-static void on_peer(void *user, int fd)
+static void accept_link(struct rf_shard_host *host, int fd)
 {
-    struct rf_shard_host *host = user;
-    struct rf_link       *link = may_accept(host) ? new_link(host) : NULL;
+    struct rf_link *link = may_accept(host) ? new_link(host) : NULL;
     if (link == NULL) {
         close(fd);
         return;
@@ -573,6 +595,45 @@ static void on_peer(void *user, int fd)
     if (link->conn == NULL) {
         free_link(link);
     }
+}
+
+struct accept_task {
+    struct rf_task task;
+    int            fd; /* -1: a link has it */
+};
+
+static bool run_accept(struct rf_task *task, struct rf_thread *thread)
+{
+    struct accept_task *accepted = (struct accept_task *)task;
+    if (!thread->server->ended) {
+        accept_link(rf_shard_host_of(thread), accepted->fd);
+        accepted->fd = -1;
+    }
+    return true;
+}
+
+static void release_accept(struct rf_task *task)
+{
+    struct accept_task *accepted = (struct accept_task *)task;
+    if (accepted->fd >= 0) {
+        close(accepted->fd);
+    }
+}
+
+/* The threads take links in turn. The kernel chooses by a hash, which gives some of them three times their share. */
+static void on_peer(void *user, int fd)
+{
+    struct rf_shard_host *host = user;
+    struct rf_server     *server = host->base.server;
+    uint32_t              to = atomic_fetch_add(&server->n_accepted, 1) % server->n_shards;
+    struct accept_task   *accepted = to == host->base.number ? NULL : RF_NEW(struct accept_task);
+    if (accepted == NULL) {
+        accept_link(host, fd);
+        return;
+    }
+    *accepted =
+        (struct accept_task){.task = {.run = run_accept, .release = release_accept}, .fd = fd};
+    rf_task_send(&host->base, to, &accepted->task);
 }
 
 static void dial(struct rf_link *link, const char *address)
@@ -675,6 +736,43 @@ void rf_links_greet(struct rf_shard_host *host)
             (void)dialed_link(host, node, NULL);
         }
     }
+}
+
+/* With fewer threads the main links spread well enough, and cost less: they gather more messages in a TLS record. */
+static bool wants_side_links(const struct rf_shard_host *host)
+{
+    const struct rf_view *view = rf_shard_view(host->shard);
+    return view != NULL && !host->drained &&
+           host->base.server->n_shards >= SIDE_THREADS * view->ring->n_members;
+}
+
+void rf_link_follow_main(struct rf_shard_host *host, uint64_t node, bool up)
+{
+    bool            wanted = up && wants_side_links(host);
+    struct rf_link *link = wanted ? dialed_link(host, node, NULL) : find_dialed(host, node);
+    if (link == NULL) {
+        return;
+    }
+    rf_assert(is_side(link));
+    link->main_is_up = up;
+    if (!up &&
+        link->conn != NULL) { /* without gossip on it, it would not notice that its peer is gone */
+        rf_conn_abort(link->conn, "the main link broke");
+    }
+}
+
+uint32_t rf_link_choose_thread(struct rf_shard_host *host, uint64_t node)
+{
+    struct rf_link *link = find_dialed(host, node);
+    if (link != NULL && link->main_is_up) {
+        if (link->state == LINK_UP) {
+            return host->base.number;
+        }
+        if (wants_side_links(host)) {
+            (void)dialed_link(host, node, NULL);
+        }
+    }
+    return rf_link_thread(host->base.server, node);
 }
 
 /* Returns whether the link has broken, or could not be dialed, and it is not yet time for the next dial. A link that was

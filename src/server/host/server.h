@@ -96,6 +96,7 @@ struct rf_server {
     _Atomic uint8_t  clock;          /* enum rf_clock_state: are writes stamped (D7)? */
     _Atomic int64_t  clock_ahead_ms; /* this clock minus another member's, when this one is off */
     _Atomic uint32_t n_clients;      /* connections */
+    _Atomic uint32_t n_accepted;     /* links of peers so far; the threads take them in turn */
     _Atomic uint64_t client_bytes;   /* what they make the node hold (server/http/admit.h) */
     _Atomic uint64_t cluster;        /* id; 0 before admission */
     uint64_t         hash_secret;

@@ -244,8 +244,8 @@ static void send_bundle(struct rf_shard_host *host, const struct rf_effects *eff
         }
     }
     bool     asks = first->kind == RF_FX_SEND;
-    uint32_t owner = asks ? rf_link_thread(host->base.server, first->node)
-                          : rf_link_handle_thread(message->link);
+    uint32_t owner =
+        asks ? rf_link_choose_thread(host, first->node) : rf_link_handle_thread(message->link);
     if (owner != host->base.number) {
         mail_frame(host, owner, asks ? RF_MAIL_SEND : RF_MAIL_ANSWER, first->node, &bundle);
     } else if (asks) {
@@ -449,6 +449,8 @@ static bool run_event(struct rf_task *task, struct rf_thread *thread)
     }
     if (event->kind == RF_EV_ALIVE && event->as.peer.up) {
         rf_link_seen(host, event->as.peer.node);
+    } else if (event->kind == RF_EV_LINK) {
+        rf_link_follow_main(host, event->as.peer.node, event->as.peer.up);
     }
     rf_shard_host_event(host, event);
     event->kind = RF_EV_TICK; /* the queue has its references now */

@@ -136,7 +136,11 @@ void rf_link_send_addr(struct rf_shard_host *host, uint64_t node, const char *ad
                        struct rf_slice frame);
 void rf_link_answer(struct rf_shard_host *host, uint64_t link, const struct rf_bundle *bundle);
 void rf_link_answer_frame(struct rf_shard_host *host, uint64_t link, struct rf_slice frame);
-/* The thread that owns the dialed link to a node, and the thread that owns a link handle. */
+/* Another thread's main link to the node has come up or broken: dials or closes this thread's side link. */
+void rf_link_follow_main(struct rf_shard_host *host, uint64_t node, bool up);
+/* The thread that sends this one's requests to the node: itself while its side link is up. Dials one that has broken. */
+uint32_t rf_link_choose_thread(struct rf_shard_host *host, uint64_t node);
+/* The thread that owns the main link to a node, and the thread that owns a link handle. */
 uint32_t rf_link_thread(const struct rf_server *server, uint64_t node);
 uint32_t rf_link_handle_thread(uint64_t link);
 

@@ -1,0 +1,109 @@
+"""Nodes with many request threads, and members that differ in them: partitions, links and memory."""
+import re
+import subprocess
+
+import pytest
+from harness.cluster import SANITIZED, Cluster, until
+from harness.mishaps import assert_served, fill, launch, readiness, wait_ready, wipe
+from harness.settings import SHORT_DEATH
+
+
+def partitions(node):
+    """The number in force, which the directory must have, too."""
+    number = node.request("GET", "/admin/v1/config").json()["settings"]["storage.partitions"]
+    assert len(list(node.dir.glob("data/p[0-9]*"))) == number
+    return number
+
+
+def assert_whole(cluster, keys):
+    for node in cluster.nodes:
+        assert_served(node, "default", keys)
+        assert sorted(item["key"] for item in node.request("GET", "/api/v1/tables/default/items").json()["items"]) == sorted(keys)
+        assert "level=error" not in node.log() and "setting_fixed" not in node.log()
+
+
+@pytest.mark.parametrize("settings, expected", [
+    ([{}, {"node.threads": 9}, {}], 32),
+    ([{"node.threads": 9}, {}, {"storage.partitions": 4}], 4),
+    ([{"storage.partitions": 16}, {"node.threads": 9}, {}], 16),
+], ids=["the largest", "set on the last", "set on the first"])
+def test_founders_agree_on_partitions(settings, expected):
+    """The node with the most threads decides, unless the operator has set a number on any of them."""
+    with Cluster(start=False) as cluster:
+        for node, own in zip(cluster.nodes, settings):
+            node.configure(own)
+        cluster.start_all()
+        assert [partitions(node) for node in cluster.nodes] == [expected] * 3
+        assert_whole(cluster, fill(cluster.nodes[1], "default", 10))
+
+
+def move_to_larger_machine(node):
+    """Gives it more threads, and takes storage.partitions out of its file."""
+    config = node.dir / "ringfort.yaml"
+    config.write_text(re.sub(r"(?m)^storage:.*\n", "", config.read_text()))
+    node.configure({"node.threads": 9})
+
+
+def test_a_cluster_keeps_its_partitions():
+    """Also on larger machines and without the setting, and a new node takes them over."""
+    with Cluster(1, {"storage.partitions": 4}) as cluster:
+        keys = fill(cluster.nodes[0], "default", 10)
+        move_to_larger_machine(cluster.nodes[0])
+        cluster.restart()
+        assert "partitions_taken" in cluster.add("--spare").log()
+        assert [partitions(node) for node in cluster.nodes] == [4, 4]
+        assert_whole(cluster, keys)
+
+
+@pytest.mark.slow
+def test_the_remedy_for_a_wrong_number():
+    """A node that has lost its disk is refused with a wrong setting. Without it, it gets its data, and need not be emptied again."""
+    with Cluster(3, {**SHORT_DEATH, "storage.partitions": 4}) as cluster:
+        node = cluster.nodes[2]
+        keys = fill(node, "default", 10)
+        node.stop()
+        wipe(node)
+        node.configure({"storage.partitions": 8})
+        process = launch(node)
+        node.wait_log("remove the setting from the new node")
+        assert readiness(node) != "ready"
+        process.kill()
+        process.wait()
+        move_to_larger_machine(node)
+        launch(node)
+        wait_ready(node)
+        assert partitions(node) == 4
+        cluster.nodes[0].sees("n1", "n2", "n3")
+        assert_served(node, "default", keys)
+
+
+def received(cluster, number):
+    """The bytes that have arrived on each link that a node has accepted."""
+    sockets = subprocess.check_output(["ss", "-Htin", "state", "established", f"sport = :{cluster.port + 2 * number + 1}"], text=True)
+    return [int(size) for size in re.findall(r"bytes_received:(\d+)", sockets)]
+
+
+def test_each_thread_has_its_own_link():
+    """Also after the peer has died and returned."""
+    with Cluster(2, {"node.threads": 6}) as cluster:
+        first, second = cluster.nodes
+
+        def all_carry_values():
+            first.session.close()  # the next connection may reach another thread
+            first.put("k", b"x" * 200_000)
+            return sum(size > 200_000 for size in received(cluster, 1)) == 6
+        until(all_carry_values, lambda: received(cluster, 1))
+        second.kill()
+        second.start()
+        until(all_carry_values, lambda: received(cluster, 1))
+
+
+def test_a_thread_takes_little_memory():
+    """Neither its mailboxes nor its unused places for requests count much, after traffic between all threads."""
+    def resident(threads):
+        with Cluster(1, {"node.threads": threads, "storage.partitions": 16}) as cluster:
+            cluster.ask(cluster.nodes[0], "bench", "--keys", "200", "--fill")
+            cluster.ask(cluster.nodes[0], "bench", "--keys", "200", "--mix", "100:0", "--batch", "20", "--requests", str(800 * threads))
+            return cluster.nodes[0].memory()
+    more = resident(15) - resident(1)
+    assert more < 14 * (4 << 20) or SANITIZED
