@@ -13,11 +13,14 @@
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #define KEY_MAX 511u                  /* LMDB's limit */
 #define FIRST_MAP_BYTES (64ul << 20u) /* address space only; it doubles as the file grows */
 #define LOCK_FILE_BYTES 8192          /* for LMDB's default of 126 readers at a time */
+#define FETCH_BYTES                                                                                \
+    (128ul << 10u) /* Linux reads no more for one advice, unless the disk is set to */
 
 struct options {
     int64_t max_size;
@@ -122,8 +125,9 @@ static int open_env(struct instance *self, const char *dir)
     /* LMDB raises this to the size of the data. */
     rc = rc != 0 ? rc : mdb_env_set_mapsize(self->env, FIRST_MAP_BYTES);
     /* Without MDB_NOTLS, each instance would take one of the process's 1,024 thread-local keys,
-     * and each thread that has ever read would keep a reader's slot. */
-    rc = rc != 0 ? rc : mdb_env_open(self->env, dir, MDB_NOTLS, 0600);
+     * and each thread that has ever read would keep a reader's slot. Without MDB_NORDAHEAD, each
+     * page that is not in memory would be read with up to megabytes of unrelated ones. */
+    rc = rc != 0 ? rc : mdb_env_open(self->env, dir, MDB_NOTLS | MDB_NORDAHEAD, 0600);
     /* LMDB leaves this descriptor to child processes, and the server starts some. */
     rc = rc != 0 ? rc : mdb_env_get_fd(self->env, &fd);
     rc = rc != 0 || fcntl(fd, F_SETFD, FD_CLOEXEC) == 0 ? rc : errno;
@@ -281,6 +285,19 @@ static int32_t end_read(struct instance *self, MDB_txn *txn, int rc, struct rf_e
     return report(rc == MDB_NOTFOUND ? 0 : rc, error);
 }
 
+/* Asks for all pages of a large value at once. Else each would be a read of the disk that waits for the one before. */
+static struct rf_bytes fetch(MDB_val value)
+{
+    size_t page = (size_t)getpagesize();
+    size_t before = (uintptr_t)value.mv_data % page;
+    size_t size = before + value.mv_size;
+    for (size_t at = 0; size > page && at < size; at += FETCH_BYTES) {
+        size_t n = size - at < FETCH_BYTES ? size - at : FETCH_BYTES;
+        (void)madvise((char *)value.mv_data - before + at, n, MADV_WILLNEED); /* only a hint */
+    }
+    return to_bytes(value);
+}
+
 /* Goes to the entry of `from`, or else to the next one in the direction of the scan. */
 static int seek(MDB_cursor *cursor, struct rf_bytes from, bool reverse, MDB_val *key,
                 MDB_val *value)
@@ -311,7 +328,7 @@ static int32_t lmdb_scan(void *instance, struct rf_bytes first, struct rf_bytes 
     while (rc == 0) {
         struct rf_bytes at = to_bytes(key);
         bool            beyond = reverse ? rf_compare(at, first) < 0 : rf_compare(at, last) > 0;
-        if (beyond || !sink->take(sink, at, to_bytes(value))) {
+        if (beyond || !sink->take(sink, at, fetch(value))) {
             break;
         }
         rc = mdb_cursor_get(cursor, &key, &value, reverse ? MDB_PREV : MDB_NEXT);
@@ -331,7 +348,7 @@ static int32_t lmdb_get(void *instance, struct rf_bytes key, uint32_t flags, str
     int              rc = begin_read(self, &txn);
     rc = rc != 0 ? rc : mdb_get(txn, self->dbi, &wanted, &value);
     if (rc == 0) {
-        sink->take(sink, key, to_bytes(value));
+        sink->take(sink, key, fetch(value));
     }
     return end_read(self, txn, rc, error);
 }
