@@ -14,6 +14,7 @@
 #include "config/fixed.h"
 #include "io/clock.h"
 #include "io/fs_posix.h"
+#include "io/heap.h"
 #include "io/parallel.h"
 #include "io/processors.h"
 #include "plugins/call/blame.h"
@@ -379,6 +380,17 @@ static uint32_t count_threads(const struct rf_node_config *config)
                                      : rf_request_threads(rf_processors(""), rf_memory_limit(""));
 }
 
+static void warn_of_little_memory(void)
+{
+    uint64_t bytes = rf_memory_limit("");
+    if (bytes < RF_MEMORY_MIN) {
+        rf_log(
+            RF_LOG_WARN, "little_memory",
+            "memory_bytes=%llu text=\"the system may kill this node under load; give it at least %u MiB\"",
+            (unsigned long long)bytes, (unsigned)(RF_MEMORY_MIN >> 20));
+    }
+}
+
 /* A server whose start failed. The process ends without freeing it; the pointer keeps leak checks quiet. */
 static struct rf_server *volatile unfinished;
 
@@ -409,6 +421,7 @@ static int run_once(const char *config_path, const struct rf_process *process, e
     rf_clock_set_offset(server->config.clock.test_offset_ms);
     rf_log_setup((enum rf_log_level)server->config.log.level, server->config.node.name);
     rf_log_keep();
+    warn_of_little_memory();
     server->n_shards = count_threads(&server->config);
     rf_assert(server->n_shards >= 1 && server->n_shards <= RF_REQUEST_THREADS_MAX);
     if (!get_random(&server->run, sizeof(server->run))) {
@@ -452,6 +465,7 @@ int rf_server_run(const char *config_path)
                                  .began_wall_ms = rf_clock_now().wall_ms};
     enum rf_end       end = RF_END_AGAIN;
     int               code = 0;
+    rf_heap_fit(rf_memory_limit(""));
     rf_blame_own_thread();
     if (!get_random(&process.number, sizeof(process.number))) {
         return 1;

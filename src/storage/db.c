@@ -356,6 +356,19 @@ uint32_t rf_db_n_partitions(const struct rf_db *db)
     return db->home.identity.n_partitions;
 }
 
+void rf_store_release_idle(struct rf_store *store)
+{
+    rf_wal_release_idle(store->log.wal);
+    for (struct rf_part *part = NULL; (part = rf_tables_next(&store->tables, part)) != NULL;) {
+        rf_recent_rest(&part->recent, store->place.wall_ms);
+    }
+}
+
+uint64_t rf_store_share(const struct rf_store *store, uint64_t limit)
+{
+    return rf_place_share(&store->place, limit);
+}
+
 uint32_t rf_db_shard_of(const struct rf_db *db, uint64_t token)
 {
     return rf_shard_of(&db->home, rf_partition_of(&db->home, token));

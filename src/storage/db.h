@@ -55,6 +55,10 @@ RF_CHECKED struct rf_result rf_db_repartition(struct rf_db *db, uint32_t n_parti
 /* For who reads the logs from outside (storage/wal/stream.h). Valid until the database is closed. Thread: any. */
 const struct rf_log_run *rf_db_log_run(const struct rf_db *db);
 uint32_t                 rf_db_n_partitions(const struct rf_db *db);
+/* Frees memory that the log and the tables need only while they are written. Call it now and then. Thread: owner. */
+void rf_store_release_idle(struct rf_store *store);
+/* The store's part of a limit of the node, in proportion to its partitions. Thread: any. */
+uint64_t rf_store_share(const struct rf_store *store, uint64_t limit);
 /* The shard that owns a token's partition. Thread: any. */
 uint32_t rf_db_shard_of(const struct rf_db *db, uint64_t token);
 

@@ -59,13 +59,15 @@ def test_budgets_follow_the_limit(node, version):
         reload = node.request("POST", "/admin/v1/config/reload")
         assert reload.ok and not any(name in reload.text for name in BUDGETS), reload.text
         assert budgets(node) == ["64MiB", "64MiB", "16MiB", "16MiB"]
+    with running(node, limited(node, version, 128 * MIB)):
+        assert budgets(node) == ["16MiB", "32MiB", "8MiB", "8MiB"] and "little_memory" not in node.log()
     with running(node, limited(node, version, 1024 * MIB)):
         assert budgets(node) == ["256MiB", "256MiB", "64MiB", "64MiB"]
 
 
 def test_set_budgets_stay_and_the_largest_value_fits(node):
     with running(node, limited(node, "v2", 32 * MIB), "storage: {block_cache: 64MiB}\n"):
-        assert budgets(node) == ["13MiB", "8MiB", "2MiB", "64MiB"]
+        assert budgets(node) == ["13MiB", "8MiB", "2MiB", "64MiB"] and "give it at least 128 MiB" in node.log()
         assert node.put("k", b"x" * 8 * MIB).status_code == 201 and len(node.value("k")) == 8 * MIB
 
 

@@ -107,3 +107,21 @@ def test_a_thread_takes_little_memory():
             return cluster.nodes[0].memory()
     more = resident(15) - resident(1)
     assert more < 14 * (4 << 20) or SANITIZED
+
+
+def test_tables_of_files_survive_new_partitions():
+    """Their engines and hooks have started before the node knows its cluster. The hook sees no gap."""
+    with Cluster(1, {"node.threads": 9, "plugins.allow_io": "true"}, start=False) as cluster:
+        node = cluster.nodes[0]
+        (cluster.dir / "tables.d/t.yaml").write_text(
+            "version: 1\ntable: t\nreplication: {n: 1}\nstorage: {plugin: storage-lmdb}\nhooks: [{plugin: hook-changelog}]\n")
+        cluster.start_all()
+        keys = fill(node, "t", 1)
+
+        def feed():
+            return "".join(file.read_text() for file in node.dir.glob("data/hooks/t/hook-changelog/files/changes-*"))
+        until(lambda: keys[0] in feed(), "the hook has the change")
+        assert len(feed().splitlines()) == 1
+        cluster.restart()
+        assert_served(node, "t", keys)
+        assert partitions(node) == 32 and "level=error" not in node.log()

@@ -36,7 +36,7 @@ static void end_pauses(struct rf_shard_host *host)
 /* Whether merges begin, and how fast they are. Both may change while the server runs (S131). */
 static void tune_merges(struct rf_shard_host *host, bool on, int64_t bandwidth)
 {
-    uint64_t rate = (uint64_t)bandwidth / host->base.server->n_shards;
+    uint64_t rate = rf_store_share(host->store, (uint64_t)bandwidth);
     rate = bandwidth != 0 && rate == 0 ? 1 : rate;
     if (rate != host->background.merge_rate) {
         host->background.merge_rate = rate;

@@ -692,6 +692,7 @@ static void on_watch(uv_timer_t *timer)
     rf_quarantine_ready();
     rf_quarantine_save();
     rf_blame_tick();
+    rf_heap_trim_at_rest(&host->heap, rf_clock_now().mono_us);
     rf_hooks_pause(host->base.server->catalog.hooks, rf_db_disk(host->base.server->db).low);
     struct rf_histogram latencies = {0};
     rf_shard_host_take_latencies(host->base.server, &latencies);

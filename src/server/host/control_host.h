@@ -2,6 +2,7 @@
 #ifndef RF_SERVER_HOST_CONTROL_HOST_H
 #define RF_SERVER_HOST_CONTROL_HOST_H
 
+#include "io/heap.h"
 #include "server/host/plugin_reload.h"
 #include "server/host/repairs.h"
 #include "server/host/reports.h"
@@ -15,6 +16,7 @@ struct rf_control_host {
     struct rf_seed_names     seed_names;
     struct rf_repairs        repairs;
     struct rf_reports        reports;
+    struct rf_heap_watch     heap;
     struct rf_topology       topology;
     struct rf_plugin_reloads reloads;
     struct rf_event_queue    queue;

@@ -414,6 +414,7 @@ static void on_sweep(uv_timer_t *timer)
     struct rf_http_conn  *next = NULL;
     rf_shard_host_publish_stats(host);
     rf_links_sweep(host);
+    rf_store_release_idle(host->store);
     rf_relay_sweep(host);
     for (struct rf_http_conn *http = host->clients->conns; http != NULL; http = next) {
         next = http->next;

@@ -30,7 +30,7 @@ struct rf_db_config {
         wal_allocate; /* the log takes disk space in steps of so many bytes; 0: as it is written */
     uint64_t random;  /* the host's; becomes the node id at the first start */
     uint64_t secret;  /* the host's, independent of `random`; becomes the secret of the logs */
-    /* Limits of the node, shared evenly by the stores; 0: none. */
+    /* Limits of the node, shared by the stores (rf_place_share); 0: none. */
     uint64_t memtable_max; /* bytes of one table's memtables; above it they are flushed */
     uint64_t
         memtable_total_max; /* bytes of all memtables; above it the largest table is flushed, at
@@ -95,6 +95,15 @@ static inline uint32_t rf_partition_of(const struct rf_home *home, uint64_t toke
 static inline uint32_t rf_shard_of(const struct rf_home *home, uint32_t partition)
 {
     return partition % home->config.n_shards;
+}
+
+/* A store's part of a limit of the node, in proportion to its partitions. One without any uses nothing, and counts as having one. */
+static inline uint64_t rf_place_share(const struct rf_place *place, uint64_t limit)
+{
+    uint32_t all = place->home->identity.n_partitions;
+    uint32_t own =
+        place->shard < all ? (all - 1 - place->shard) / place->home->config.n_shards + 1 : 1;
+    return limit * own / all;
 }
 
 #endif

@@ -9,7 +9,7 @@
 
 static uint64_t share_of(const struct rf_jobs *jobs, uint64_t limit)
 {
-    return limit == 0 ? UINT64_MAX : limit / jobs->place->home->config.n_shards;
+    return limit == 0 ? UINT64_MAX : rf_place_share(jobs->place, limit);
 }
 
 static void want_flush(struct rf_jobs *jobs, const struct rf_store_table *table)
@@ -101,8 +101,8 @@ void rf_jobs_check_limits(struct rf_jobs *jobs, struct rf_store_table *table)
     if (jobs->flush.due) {
         return; /* flushes that an earlier call asked for can go on */
     }
-    uint64_t log =
-        rf_wal_live_bytes(jobs->log->wal) + atomic_load(&jobs->old_log->bytes) / config->n_shards;
+    uint64_t log = rf_wal_live_bytes(jobs->log->wal) +
+                   rf_place_share(jobs->place, atomic_load(&jobs->old_log->bytes));
     if (table->growing_bytes > share_of(jobs, config->memtable_max)) {
         want_flush(jobs, table);
     } else if (!check_total(jobs) && log > share_of(jobs, config->wal_max)) {

@@ -7,11 +7,37 @@
 #define CAP_MIN 64u
 /* Comparisons ask every few seconds for what came since the last one. */
 #define KEEP_MS 20000u
+#define REST_MS 60000u  /* by then all partners have asked, also in a large cluster */
+#define CAP_SMALL 1024u /* not worth saving */
 
 void rf_recent_fini(struct rf_recent *recent)
 {
     rf_mem_free(recent->ring);
     *recent = (struct rf_recent){0};
+}
+
+uint32_t rf_recent_max(uint64_t bytes)
+{
+    uint32_t max = RF_RECENT_MAX;
+    while (bytes != 0 && max > CAP_SMALL && max * sizeof(struct rf_recent_version) > bytes) {
+        max /= 2;
+    }
+    return max;
+}
+
+void rf_recent_rest(struct rf_recent *recent, uint64_t wall_ms)
+{
+    if (recent->cap <= CAP_SMALL ||
+        wall_ms < rf_hlc_ms(rf_recent_at(recent, recent->end - 1)->hlc) + REST_MS) {
+        return;
+    }
+    while (recent->first != recent->end) {
+        uint64_t hlc = rf_recent_at(recent, recent->first++)->hlc;
+        recent->since = hlc > recent->since ? hlc : recent->since;
+    }
+    rf_mem_free(recent->ring);
+    recent->ring = NULL;
+    recent->cap = 0;
 }
 
 /* Twice the room, if there is memory. */
@@ -38,7 +64,7 @@ static bool make_room(struct rf_recent *recent, uint64_t hlc)
     }
     bool young = recent->cap == 0 ||
                  rf_hlc_ms(hlc) < rf_hlc_ms(rf_recent_at(recent, recent->first)->hlc) + KEEP_MS;
-    if (young && recent->cap < RF_RECENT_MAX) {
+    if (young && recent->cap < recent->max) {
         grow(recent);
     }
     if (recent->cap != 0 && recent->end - recent->first == recent->cap) {

@@ -13,6 +13,7 @@ struct rf_recent_version {
 };
 
 struct rf_recent {
+    uint32_t                  max;        /* of cap: rf_recent_max */
     struct rf_recent_version *ring;       /* number n is at n % cap */
     uint32_t                  cap;        /* a power of two; 0: no memory yet */
     uint64_t                  first, end; /* numbers of those in the ring, without `end` */
@@ -23,6 +24,10 @@ struct rf_recent {
 };
 
 void rf_recent_fini(struct rf_recent *recent);
+/* How many versions a part may keep, if it should take no more than these bytes; 0: no limit. */
+uint32_t rf_recent_max(uint64_t bytes);
+/* Frees a large ring that has got nothing for a minute. */
+void rf_recent_rest(struct rf_recent *recent, uint64_t wall_ms);
 /* The part has received a row. Of a set, each write counts that the part had not seen. Without memory, and when there are too
  * many, the oldest versions go.
  * @param item rf_item_hash. @param before what the memtable had of the key; version 0: nothing. @param seq the row's sequence in the log. */

@@ -44,6 +44,8 @@ static struct rf_store_table *new_table(struct rf_tables *tables, uint64_t id)
         struct rf_partition *partition = &tables->partitions[p];
         table->parts[p].table = table;
         table->parts[p].partition = partition;
+        table->parts[p].recent.max =
+            rf_recent_max(tables->place->home->config.memtable_total_max / 8 / n);
         table->parts[p].losses = (struct rf_losses){.table = id,
                                                     .traits = table->traits,
                                                     .partition = p,
@@ -114,7 +116,7 @@ struct rf_result rf_tables_init(struct rf_tables *tables, const struct rf_place 
                                 struct rf_partition *partitions, struct rf_old_log *old_log)
 {
     const struct rf_db_config *config = &place->home->config;
-    uint64_t                   cache = config->block_cache / config->n_shards;
+    uint64_t                   cache = rf_place_share(place, config->block_cache);
     *tables = (struct rf_tables){
         .place = place, .partitions = partitions, .old_log = old_log, .losses = {.place = place}};
     if (cache >= RF_BLOCK_CACHE_MIN) {
@@ -189,7 +191,7 @@ static void drop_cache(struct rf_tables *tables, struct rf_store_table *table)
 struct rf_result rf_tables_resize_cache(struct rf_tables *tables, struct rf_store_table *table,
                                         uint64_t node_bytes)
 {
-    uint64_t bytes = node_bytes / tables->place->home->config.n_shards;
+    uint64_t bytes = rf_place_share(tables->place, node_bytes);
     if (table->cache != NULL) {
         drop_cache(tables, table);
     }

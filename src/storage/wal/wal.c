@@ -9,6 +9,7 @@
 #include "storage/file/whole_file.h"
 
 #define WAL_MAGIC 0x57414c00u
+#define KEPT_BYTES (1u << 20)           /* of buffers, while nothing is written */
 #define GROUP_LIMIT (32u * 1024 * 1024) /* an open group beyond this pushes back */
 #define SMALL_GROUP (256u * 1024)       /* its checksum and copy take less than waking a thread */
 #define ZEROS (64u * 1024)              /* bytes that are written ahead of small groups */
@@ -213,6 +214,15 @@ static void note_part(struct rf_wal *wal, struct group *group, uint32_t partitio
         group->parts[group->n_parts++] = (struct rf_wal_part){partition, wal->part_seq[partition]};
     }
     wal->part_seq[partition] = wal->next_seq;
+}
+
+void rf_wal_release_idle(struct rf_wal *wal)
+{
+    if (wal->open.n == 0 && !wal->writing_busy && !wal->again &&
+        wal->open.buf.cap + wal->writing.buf.cap > KEPT_BYTES) {
+        rf_buf_fini(&wal->open.buf);
+        rf_buf_fini(&wal->writing.buf);
+    }
 }
 
 bool rf_wal_has_room(struct rf_wal *wal, size_t first, size_t second)

@@ -234,6 +234,11 @@ void rf_api_batch(struct rf_exchange *exchange)
         why = text;
         rc = rf_batch_parse(exchange->body, batch, text).rc;
     }
+    if (rc == RF_OK && batch != NULL &&
+        !rf_admit_has_room(exchange->host, batch->n * sizeof(struct rf_item_op))) {
+        rc = RF_OVERLOADED; /* small operations take several times the bytes of their text */
+        why = "limits.client_memory is reached";
+    }
     uint32_t           n = rc == RF_OK && batch != NULL ? batch->n : 0;
     struct rf_item_op *ops = n == 0 ? NULL : RF_NEW_ARRAY(struct rf_item_op, n);
     if (ops == NULL) {

@@ -1,0 +1,58 @@
+/* How the stores divide the node's memory, and what they keep beside memtables and caches. */
+#include "store_util.h"
+
+#include "sim/disk.h"
+#include "storage/db_private.h"
+
+/* The stores with partitions get all of a limit, each as much as it has of the data. */
+static void shares_follow_partitions(void **state)
+{
+    (void)state;
+    for (uint32_t n_shards = 1; n_shards <= 64; n_shards++) {
+        struct rf_home home = {.config.n_shards = n_shards, .identity.n_partitions = 16};
+        uint64_t       expected[16] = {0};
+        for (uint32_t p = 0; p < 16; p++) {
+            expected[rf_shard_of(&home, p)] += 100;
+        }
+        for (uint32_t s = 0; s < n_shards && s < 16; s++) {
+            assert_int_equal(expected[s],
+                             rf_place_share(&(struct rf_place){.home = &home, .shard = s}, 1600));
+        }
+    }
+}
+
+/* The list of recent versions stays within an eighth of the memtables' memory, and goes when the table rests. It then claims none of
+ * the versions that it had. */
+static void recent_versions_are_bounded(void **state)
+{
+    (void)state;
+    struct rf_disk      *disk = rf_disk_new(1);
+    struct store_fixture fixture = {.config = small_config(rf_disk_fs(disk), "/node")};
+    fixture.config.n_partitions = 1;
+    fixture.config.memtable_total_max = sizeof(struct rf_recent_version) * 2048 * 8;
+    open_db(&fixture);
+    struct rf_store *store = rf_db_store(fixture.db, 0);
+    for (uint64_t ms = 1; ms <= 3000; ms++) {
+        assert_int_equal(RF_STORE_STORED, put(store, "k", rf_hlc_make(ms, 0), "v"));
+    }
+    assert_int_equal(RF_STORE_STORED, put(store, "late", rf_hlc_make(2500, 1), "v"));
+    const struct rf_recent *recent = &rf_tables_find(&store->tables, TEST_TABLE)->parts[0].recent;
+    set_store_time(store, 30000);
+    rf_store_release_idle(store);
+    assert_int_equal(2048, recent->cap);
+    set_store_time(store, 70000);
+    rf_store_release_idle(store);
+    assert_null(recent->ring);
+    assert_int_equal(rf_hlc_make(3000, 0), recent->since);
+    assert_int_equal(RF_STORE_STORED, put(store, "k", rf_hlc_make(70000, 0), "v"));
+    assert_int_equal(rf_hlc_make(70000, 0), rf_recent_at(recent, recent->first)->hlc);
+    rf_db_close(fixture.db);
+    rf_disk_free(disk);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(shares_follow_partitions),
+                                       cmocka_unit_test(recent_versions_are_bounded)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
