@@ -41,4 +41,4 @@ def measure(rig: Rig) -> Iterator[Figure]:
             nodes = [sorted(seconds - old.get(task, 0) for task, seconds in thread_seconds(pid).items())[-threads:] for pid, old in before.items()]
         worst = max(nodes, key=lambda node: node[-1] / sum(node))
         yield Figure("  the busiest thread of three nodes", worst[-1], "s of CPU", sum(worst) / threads, "its node's mean", "1.5 times")
-        yield Figure("  a request, on these threads", sum(map(sum, nodes)) * 1e6 / requests, "µs of CPU")
+        yield Figure("  a request, on these threads", sum(seconds for node in nodes for seconds in node) * 1e6 / requests, "µs of CPU")

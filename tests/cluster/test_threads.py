@@ -30,7 +30,7 @@ def assert_whole(cluster, keys):
 def test_founders_agree_on_partitions(settings, expected):
     """The node with the most threads decides, unless the operator has set a number on any of them."""
     with Cluster(start=False) as cluster:
-        for node, own in zip(cluster.nodes, settings):
+        for node, own in zip(cluster.nodes, settings, strict=True):
             node.configure(own)
         cluster.start_all()
         assert [partitions(node) for node in cluster.nodes] == [expected] * 3
