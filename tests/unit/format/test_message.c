@@ -86,6 +86,7 @@ static uint32_t all_kinds(struct rf_message list[24])
             one->budget_ms = 17;
             one->table = 18;
             one->traced = one->digest = one->kind == RF_MSG_READ;
+            one->mode = one->kind == RF_MSG_READ ? RF_READ_EVENTUAL : 0;
             one->hint_target = one->kind == RF_MSG_HINT ? 19 : 0;
             one->row = write.row;
         } else if (rf_message_is_answer(one->kind) && one->kind != RF_MSG_UNKNOWN_KIND) {
