@@ -6,11 +6,10 @@
 
 void rf_stamps_init(struct rf_store *store, struct rf_db *db)
 {
-    const struct rf_db_config *config = &db->home.config;
-    uint64_t                   total = config->memtable_total_max;
+    uint64_t total = db->home.config.memtable_total_max;
     store->stamps.horizon = &db->stamp_horizon;
     rf_stamp_memo_init(&store->stamps.memo,
-                       total == 0 ? MEMO_BYTES : total / MEMO_SHARE / config->n_shards);
+                       total == 0 ? MEMO_BYTES : rf_place_share(&store->place, total / MEMO_SHARE));
 }
 
 void rf_stamps_forget(struct rf_store *store, struct rf_part *part, uint64_t hlc)
