@@ -149,7 +149,7 @@ def test_restored_directory_with_siblings(cluster):
     Method: owners forget a deleted value only after minutes. Here they never get it, which leaves them in the same state: n3 stores
     it while they are stopped, and continues with a copy of its directory from before."""
     n1, n2, n3 = cluster.nodes
-    grace_s = 5
+    grace_s = 8  # four request time-outs, the least that counts; until then the hints of the backup are taken
 
     def put(key, value, **members):
         return until(lambda: (answer := n3.put(key, value, table="carts", **members)).status_code == 201 and answer.json(),
