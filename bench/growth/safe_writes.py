@@ -5,9 +5,11 @@ from collections.abc import Iterator
 
 from rig import Cluster, Figure, Rig
 
-LOADS = [("a stamped write", [], "--stamps", "1.15 times"), ("a stamped write with Zipf keys", ["--zipf"], "--stamps", "1.3 times"),
-         ("a write with a key alone", [], "--idempotency-keys", ""),
-         ("the same in batches of 100", ["--batch", "100", "--connections", "6"], "--idempotency-keys", "")]
+LOADS: list[tuple[str, list[str], str, str]] = [
+    ("a stamped write", [], "--stamps", "1.15 times"),
+    ("a stamped write with Zipf keys", ["--zipf"], "--stamps", "1.3 times"),
+    ("a write with a key alone", [], "--idempotency-keys", ""),
+    ("the same in batches of 100", ["--batch", "100", "--connections", "6"], "--idempotency-keys", "")]
 
 
 def cost_us(cluster: Cluster, options: list[str]) -> float:

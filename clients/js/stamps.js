@@ -1,5 +1,4 @@
 // The times from which a client stamps its writes. Wrong times cost a second request or an error, and never the order of writes.
-import { performance } from "node:perf_hooks";
 
 const FRESH_MS = 1000; // an answer that took longer has too old a time
 const KEEP_MS = 60000;

@@ -32,8 +32,7 @@ void rf_recent_rest(struct rf_recent *recent, uint64_t wall_ms)
         return;
     }
     while (recent->first != recent->end) {
-        uint64_t hlc = rf_recent_at(recent, recent->first++)->hlc;
-        recent->since = hlc > recent->since ? hlc : recent->since;
+        rf_recent_cut(recent, rf_recent_at(recent, recent->first++)->hlc);
     }
     rf_mem_free(recent->ring);
     recent->ring = NULL;

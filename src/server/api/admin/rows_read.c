@@ -11,9 +11,8 @@
 
 /* A page ends with the step that reaches this size: clients wait behind larger ones. */
 #define PAGE_BYTES (192u * 1024)
-#define READ_BYTES                                                                                 \
-    (1u                                                                                            \
-     << 20) /* or this size of rows, if it has their names: the client sets its pace between pages */
+/* Or this size of rows, if it has their names: the client sets its pace between pages. */
+#define READ_BYTES (1u << 20)
 #define WANTED 1000u /* rows for which each step is sized */
 
 struct reading {
