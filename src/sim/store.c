@@ -56,12 +56,15 @@ struct rf_sim_store *rf_sim_store_new(const struct rf_sim_store_config *config)
         store->engines = config->storage ? rf_sim_engines_new(config->seed, config->table) : NULL;
         return store;
     }
+    /* Runs with faults fill the memo. In a calm one, a write that it has forgotten would fail. */
+    uint64_t memo_bytes = config->ample_memory ? 256u << 10 : 8u << 10;
     for (uint32_t s = 0; s < config->n_shards; s++) {
         store->models[s] =
             rf_model_new(&(struct rf_model_config){.partition_mask = config->n_partitions - 1,
                                                    .table = config->table,
                                                    .groups = config->groups,
                                                    .grace_ms = config->grace_ms,
+                                                   .memo_bytes = memo_bytes,
                                                    .mark_interval_ms = MARK_INTERVAL_MS,
                                                    .checking = config->checking,
                                                    .conflict = config->conflict});
@@ -174,7 +177,7 @@ static bool open_store(struct rf_sim_store *store, char why[512])
     struct rf_fs fs = rf_disk_fs(store->disk);
     store->fs_ops = *fs.ops;
     fs.ops = &store->fs_ops;
-    uint64_t            memory = (uint64_t)MEMTABLE_BYTES * (store->config.ample_memory ? 8 : 2);
+    uint64_t            memory = (uint64_t)MEMTABLE_BYTES * (store->config.ample_memory ? 32 : 2);
     struct rf_db_config config = {
         .fs = fs,
         .dir = "/data",

@@ -8,7 +8,6 @@
 #include "plugins/call/conflict.h"
 
 #define MODEL_MAGIC 0x4d4f444cu
-#define MEMO_BYTES 8192u /* so small that runs fill it */
 
 /* ---- Map ---------------------------------------------------------------------------------- */
 
@@ -88,7 +87,7 @@ struct rf_model_store *rf_model_new(const struct rf_model_config *config)
     if (store != NULL) {
         store->magic = MODEL_MAGIC;
         store->config = *config;
-        rf_stamp_memo_init(&store->stamps, MEMO_BYTES);
+        rf_stamp_memo_init(&store->stamps, store->config.memo_bytes);
     }
     return store;
 }
@@ -668,7 +667,7 @@ void rf_model_crash(struct rf_model_store *store, struct rf_rng *rng)
         map_merge(&store->live, &store->durable.rows[i]);
     }
     rf_stamp_memo_fini(&store->stamps);
-    rf_stamp_memo_init(&store->stamps, MEMO_BYTES);
+    rf_stamp_memo_init(&store->stamps, store->config.memo_bytes);
     raise_stamp_floor(store);
     rf_model_load_marks(store);
 }

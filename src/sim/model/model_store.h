@@ -25,6 +25,7 @@ struct rf_model_config {
     struct rf_key_groups  groups;           /* of that table */
     uint64_t              grace_ms;         /* its tombstone_grace */
     uint64_t              mark_interval_ms; /* between two saves of the marks */
+    uint64_t              memo_bytes;       /* of the memo of stamps */
     bool                  checking;         /* the marks after each change */
     struct rf_plugin_use *conflict;         /* of a table with siblings; NULL: all siblings stay */
 };
