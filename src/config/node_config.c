@@ -82,7 +82,7 @@ const struct rf_setting rf_node_settings[] = {
      "connections from one IP address; 0: no limit, because all clients behind a load balancer have its address"},
     {"limits.client_memory", RF_SET_SIZE, AT(limits.client_memory_bytes), 1 << 20, 1024 * GIB,
      "256MiB", NULL, LIVE,
-     "memory for the requests of all clients: bodies that arrive, values that are being stored, and answers that a slow client has not read yet. Unless set, at most a quarter of the process's memory, and an eighth below 256 MiB"},
+     "memory for the requests of all clients: bodies that arrive, values that are being stored, and answers that a slow client has not read yet. Unless set, at most a quarter of the process's memory"},
     {"limits.max_requests", RF_SET_INT, AT(limits.max_requests), 1, 65536, "4096", NULL, START,
      "item requests under way at a time, per thread"},
     {"limits.header_timeout", RF_SET_TIME, AT(limits.header_timeout_ms), 100, 3600000, "10s", NULL,
@@ -327,10 +327,8 @@ static void lower_budget(int64_t *budget, bool is_given, uint64_t share, int64_t
 void rf_node_config_fit(struct rf_node_config *config, uint64_t memory_bytes)
 {
     const int64_t mib = 1 << 20;
-    /* The log has a copy of what clients write. A small process needs that room for what does not shrink, such as slots for requests. */
-    uint64_t share = memory_bytes / (memory_bytes < 2 * RF_MEMORY_MIN ? 8 : 4);
     /* The largest value must fit as base64, or no client could ever write it. */
-    lower_budget(&config->limits.client_memory_bytes, config->given.client_memory, share,
+    lower_budget(&config->limits.client_memory_bytes, config->given.client_memory, memory_bytes / 4,
                  config->limits.max_value_bytes / 2 * 3 + mib);
     lower_budget(&config->storage.memtable_total_bytes, config->given.memtable_total,
                  memory_bytes / 4, 4 * mib);

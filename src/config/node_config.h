@@ -115,8 +115,6 @@ RF_CHECKED struct rf_result rf_node_config_read(struct rf_document    *document,
                                                 struct rf_node_config *ret_config,
                                                 struct rf_problems    *problems);
 
-#define RF_MEMORY_MIN (UINT64_C(128) << 20) /* with less, the budgets cannot shrink far enough */
-
 /* Lowers the memory budgets that the file does not set, so that together they take about half of the memory. From 1 GiB
  * on they keep their defaults. @param memory_bytes what the process may use: rf_memory_limit */
 void rf_node_config_fit(struct rf_node_config *config, uint64_t memory_bytes);

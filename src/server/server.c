@@ -14,6 +14,7 @@
 #include "config/fixed.h"
 #include "io/clock.h"
 #include "io/fs_posix.h"
+#include "io/headroom.h"
 #include "io/heap.h"
 #include "io/parallel.h"
 #include "io/processors.h"
@@ -30,6 +31,7 @@
 #include "storage/file/whole_file.h"
 
 #define EXIT_ROWS_DROPPED 3
+#define MEMORY_MIN_MIB 64u
 
 #define SEGMENT_MAX (16u * 1024 * 1024) /* bytes of a WAL segment */
 /* The WAL allocates this much ahead, because syncing a file that has grown also commits the file system's journal. Allocating whole
@@ -380,15 +382,15 @@ static uint32_t count_threads(const struct rf_node_config *config)
                                      : rf_request_threads(rf_processors(""), rf_memory_limit(""));
 }
 
-static void warn_of_little_memory(void)
+static bool has_enough_memory(void)
 {
-    uint64_t bytes = rf_memory_limit("");
-    if (bytes < RF_MEMORY_MIN) {
-        rf_log(
-            RF_LOG_WARN, "little_memory",
-            "memory_bytes=%llu text=\"the system may kill this node under load; give it at least %u MiB\"",
-            (unsigned long long)bytes, (unsigned)(RF_MEMORY_MIN >> 20));
-    }
+    char     why[200];
+    uint64_t mib = rf_memory_limit("") >> 20;
+    snprintf(why, sizeof(why),
+             "the machine or its control group allows %llu MiB of memory, and a node needs %u: "
+             "with less, the system would kill it under load",
+             (unsigned long long)mib, MEMORY_MIN_MIB);
+    return mib >= MEMORY_MIN_MIB || fail_start(why);
 }
 
 /* A server whose start failed. The process ends without freeing it; the pointer keeps leak checks quiet. */
@@ -421,10 +423,10 @@ static int run_once(const char *config_path, const struct rf_process *process, e
     rf_clock_set_offset(server->config.clock.test_offset_ms);
     rf_log_setup((enum rf_log_level)server->config.log.level, server->config.node.name);
     rf_log_keep();
-    warn_of_little_memory();
     server->n_shards = count_threads(&server->config);
     rf_assert(server->n_shards >= 1 && server->n_shards <= RF_REQUEST_THREADS_MAX);
-    if (!get_random(&server->run, sizeof(server->run))) {
+    if (!has_enough_memory() || !get_random(&server->run, sizeof(server->run))) {
+        rf_quarantine_undo_start();
         unfinished = server;
         return 1;
     }
@@ -466,6 +468,7 @@ int rf_server_run(const char *config_path)
     enum rf_end       end = RF_END_AGAIN;
     int               code = 0;
     rf_heap_fit(rf_memory_limit(""));
+    rf_headroom_init(rf_memory_limit(""));
     rf_blame_own_thread();
     if (!get_random(&process.number, sizeof(process.number))) {
         return 1;

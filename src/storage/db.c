@@ -364,6 +364,14 @@ void rf_store_release_idle(struct rf_store *store)
     }
 }
 
+void rf_store_set_headroom(struct rf_store *store, uint64_t bytes)
+{
+    rf_jobs_set_headroom(&store->jobs, bytes);
+    if (bytes == 0) {
+        rf_wal_release_idle(store->log.wal);
+    }
+}
+
 uint64_t rf_store_share(const struct rf_store *store, uint64_t limit)
 {
     return rf_place_share(&store->place, limit);

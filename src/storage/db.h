@@ -57,6 +57,8 @@ const struct rf_log_run *rf_db_log_run(const struct rf_db *db);
 uint32_t                 rf_db_n_partitions(const struct rf_db *db);
 /* Frees memory that the log and the tables need only while they are written. Call it now and then. Thread: owner. */
 void rf_store_release_idle(struct rf_store *store);
+/* The process may take so many more bytes. If that is little, the memtables get less than their budget. Thread: owner. */
+void rf_store_set_headroom(struct rf_store *store, uint64_t bytes);
 /* The store's part of a limit of the node, in proportion to its partitions. Thread: any. */
 uint64_t rf_store_share(const struct rf_store *store, uint64_t limit);
 /* The shard that owns a token's partition. Thread: any. */

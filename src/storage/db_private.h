@@ -173,7 +173,7 @@ RF_CHECKED struct rf_result rf_store_finish(struct rf_store *store, const struct
 /* The answer to a scan that is over. */
 RF_CHECKED struct rf_result rf_store_finish_scan(struct rf_store *store, struct rf_part_scan *scan,
                                                  struct rf_store_done *done);
-/* Logs the row of an APPLY and puts it into its memtable. STORED, FULL or FAILED; its sequence in *ret_seq. */
+/* Logs the row of an APPLY and puts it into its memtable. STORED, FULL, BUSY or FAILED; its sequence in *ret_seq. */
 enum rf_store_status rf_store_put(struct rf_store *store, struct rf_store_table *table,
                                   const struct rf_store_op *op, uint64_t *ret_seq);
 

@@ -155,7 +155,7 @@ bool rf_store_is_full(const struct rf_store *store, const struct rf_store_op *op
 static enum rf_store_status check_room(const struct rf_store *store, const struct rf_store_op *op)
 {
     return rf_store_is_full(store, op, &op->as.apply.row, op->as.apply.mode) ? RF_STORE_FULL
-           : !rf_jobs_have_room(&store->jobs)                                ? RF_STORE_FAILED
+           : !rf_jobs_have_room(&store->jobs)                                ? RF_STORE_BUSY
                                                                              : RF_STORE_STORED;
 }
 

@@ -136,7 +136,7 @@ enum rf_apply_mode {
 
 /* Stores a row, or refuses it as `mode` says. STORED comes when the row, or the newer one that it
  * lost against, is as durable as the table asks for. NEWER also waits for the newer row, except in
- * mode COMPARE. Other statuses: ABSENT (see the modes), FULL, TOO_OLD (see `late`).
+ * mode COMPARE. Other statuses: ABSENT (see the modes), FULL, BUSY (the memtables are full), TOO_OLD (see `late`).
  *
  * For a stamped row, REFUSE_IF_NEWER and COMPARE ask for a vote. With a newer row, that is NEWER, HELD, UNREAD or UNSURE, and
  * waits until the newer row is durable. CANNOT_SAY: a newer row may be lost. */
@@ -234,7 +234,7 @@ struct rf_prepare_done {
  * key. The coordinator then has all owners APPLY it, this one included. SEEN: the write was
  * performed before. NEEDS_ALL: the coordinator must store here what a quorum holds, and ask again
  * with `sees_all`. These change nothing either: OTHER_BODY, TOO_MANY, BAD_VALUE, PLUGIN_FAILED,
- * PLUGIN_OFF, FULL and CANNOT_SAY. */
+ * PLUGIN_OFF, FULL, BUSY and CANNOT_SAY. */
 struct rf_update_op {
     /* Key, stamp and expiry, with the value or the flag of a delete. */
     struct rf_row row;

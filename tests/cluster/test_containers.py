@@ -1,9 +1,10 @@
 """A node in a container: little memory, and a file system that reports no size. Mount namespaces stand in for the container."""
 import contextlib
+import json
 import subprocess
 
 import pytest
-from harness.cluster import BIN, Cluster, attempt, until, user_files
+from harness.cluster import BIN, SANITIZED, Cluster, attempt, until, user_files
 
 pytestmark = pytest.mark.skipif(subprocess.run(["unshare", "-m", "true"], capture_output=True).returncode != 0, reason="mount namespaces need root")
 
@@ -21,14 +22,20 @@ def node():
         yield cluster.nodes[0]
 
 
-@contextlib.contextmanager
-def running(node, prepare, more=""):
-    """Runs the node in a mount namespace of its own, after the shell commands `prepare`, with `more` in its configuration."""
+def contained(node, prepare, more=""):
+    """Starts the node in a mount namespace of its own, after the shell commands `prepare`, with `more` in its configuration."""
     config = node.dir / "contained.yaml"
     config.write_text((node.dir / "ringfort.yaml").read_text() + more)
     script = f"mount --make-rprivate /proc; mount --make-rprivate /sys; {prepare} && exec {BIN}/ringfortd --config {config}"
     with open(node.dir / "log", "ab") as log:  # unshare's own change of propagation fails in a chroot
         process = subprocess.Popen(["unshare", "--mount", "--propagation", "unchanged", "sh", "-c", script], stdin=subprocess.DEVNULL, stderr=log)
+    (node.dir / "pid").write_text(f"{process.pid}\n")
+    return process
+
+
+@contextlib.contextmanager
+def running(node, prepare, more=""):
+    process = contained(node, prepare, more)
     try:
         until(lambda: process.poll() is not None or attempt(node.request, "GET", "/health/ready"), "the node is ready")
         assert process.poll() is None, node.log()[-2000:]
@@ -60,15 +67,44 @@ def test_budgets_follow_the_limit(node, version):
         assert reload.ok and not any(name in reload.text for name in BUDGETS), reload.text
         assert budgets(node) == ["64MiB", "64MiB", "16MiB", "16MiB"]
     with running(node, limited(node, version, 128 * MIB)):
-        assert budgets(node) == ["16MiB", "32MiB", "8MiB", "8MiB"] and "little_memory" not in node.log()
+        assert budgets(node) == ["32MiB", "32MiB", "8MiB", "8MiB"]
     with running(node, limited(node, version, 1024 * MIB)):
         assert budgets(node) == ["256MiB", "256MiB", "64MiB", "64MiB"]
 
 
 def test_set_budgets_stay_and_the_largest_value_fits(node):
-    with running(node, limited(node, "v2", 32 * MIB), "storage: {block_cache: 64MiB}\n"):
-        assert budgets(node) == ["13MiB", "8MiB", "2MiB", "64MiB"] and "give it at least 128 MiB" in node.log()
+    """A sanitizer's own memory leaves no headroom for it."""
+    with running(node, limited(node, "v2", (1024 if SANITIZED else 128) * MIB)):
         assert node.put("k", b"x" * 8 * MIB).status_code == 201 and len(node.value("k")) == 8 * MIB
+    node.configure({"limits.max_value": "48MiB"})
+    with running(node, limited(node, "v2", 256 * MIB), "storage: {block_cache: 64MiB}\n"):
+        assert budgets(node) == ["73MiB", "64MiB", "16MiB", "64MiB"]
+
+
+def test_too_little_memory_is_refused(node):
+    assert contained(node, limited(node, "v2", 63 * MIB)).wait(60) == 1
+    assert "allows 63 MiB of memory, and a node needs 64" in node.log()
+
+
+def test_a_value_that_would_not_fit_is_refused(node):
+    """It is within all budgets, but its copies are not within the memory."""
+    with running(node, limited(node, "v2", 64 * MIB)):
+        assert node.metric("ringfort_memory_headroom_bytes") < 48 * MIB
+        refusal = node.put("k", b"x" * 8 * MIB)
+        assert refusal.status_code == 503 and "short of memory" in refusal.text
+        assert node.put("k", "small").ok
+
+
+@pytest.mark.parametrize("size, connections", [(65536, 300), pytest.param(1_000_000, 64, marks=pytest.mark.slow),
+                                               pytest.param(16_000, 900, marks=pytest.mark.slow)])
+def test_writers_cannot_drive_a_node_over_its_limit(node, size, connections):
+    """The limit is only told, not enforced, so the peak shows whether the system would have killed the node."""
+    folder = node.cluster.dir
+    with running(node, limited(node, "v2", 128 * MIB)):
+        load = node.cluster.cli("bench", "--url", node.url, "--ca", folder / "ca.crt", "--token-file", folder / "token", "--mix", "0:100", "-o", "json",
+                                "--value-bytes", str(size), "--connections", str(connections), "--requests", str(400_000_000 // size), check=False)
+        assert SANITIZED or (node.memory("VmHWM") < 128 * MIB and json.loads(load.stdout)["ops_per_s"] > 0)
+        until(lambda: node.put("k", "later").ok, "it takes writes again")
 
 
 def test_merges_run_where_the_disk_reports_no_size(node):

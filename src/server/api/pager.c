@@ -80,6 +80,6 @@ bool rf_pager_begin(struct rf_pager *pager, struct rf_exchange *exchange)
 
 void rf_pager_problem(struct rf_exchange *exchange, enum rf_rc rc)
 {
-    rf_exchange_problem(exchange, rc,
-                        rc == RF_OVERLOADED ? "limits.client_memory is reached" : NULL, NULL);
+    rf_exchange_problem(exchange, rc, rc == RF_OVERLOADED ? rf_admit_refusal(exchange->host) : NULL,
+                        NULL);
 }

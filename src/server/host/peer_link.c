@@ -19,6 +19,7 @@
 #include "core/control/gossip/member_pool.h"
 #include "core/lag.h"
 #include "io/clock.h"
+#include "io/headroom.h"
 #include "io/tls.h"
 #include "server/host/shard_host.h"
 
@@ -791,7 +792,10 @@ static struct rf_buf *room_on(struct rf_link *link)
         return NULL;
     }
     if (link->state == LINK_UP) {
-        return rf_conn_backlog(link->conn) > BACKLOG_MAX ? NULL : rf_conn_out(link->conn);
+        size_t backlog = rf_conn_backlog(link->conn);
+        bool   full =
+            backlog > BACKLOG_MAX || (backlog > PENDING_MAX && rf_headroom_for_requests() == 0);
+        return full ? NULL : rf_conn_out(link->conn);
     }
     return link->pending.size > PENDING_MAX ? NULL : &link->pending;
 }

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "io/headroom.h"
 #include "plugins/call/blame.h"
 #include "base/assert.h"
 #include "base/hash.h"
@@ -21,6 +22,7 @@
 /* Step once this many events are queued. A longer queue falls out of the CPU cache before it is processed. */
 #define CATCH_UP_EVENTS 32u
 #define EFFECTS_MAX 160u
+#define WATCHED_BYTES 4096u /* for smaller values, one look at the memory in each turn is enough */
 #define LARGE_TURN_BYTES (UINT64_C(4) << 20) /* of large writes that share a group of the log */
 #define BUNDLE_GAP 24u /* effects that are searched for the next message of a bundle */
 
@@ -169,9 +171,22 @@ static void submit_large(struct rf_shard_host *host, uint64_t max_bytes)
     }
 }
 
+/* Without headroom, large writes wait no longer: the store takes them or refuses them. */
+static void watch_memory(struct rf_shard_host *host)
+{
+    uint64_t headroom = rf_headroom_for_buffers();
+    rf_store_set_headroom(host->store, headroom);
+    if (headroom == 0) {
+        submit_large(host, UINT64_MAX);
+    }
+}
+
 /* A large write waits for kick_log, unless the thread is ending. */
 static void submit(struct rf_shard_host *host, struct rf_store_op *op)
 {
+    if (rf_large_writes_size(op) >= WATCHED_BYTES) {
+        watch_memory(host);
+    }
     if (!rf_large_writes_wants(&host->large_writes, op) || host->base.loop.on_turn == NULL) {
         rf_large_writes_note_other(&host->large_writes, op);
         submit_now(host, op);
@@ -381,6 +396,7 @@ static void kick_log(struct rf_shard_host *host)
 static void end_turn(void *user)
 {
     struct rf_shard_host *host = user;
+    watch_memory(host);
     for (uint32_t round = 0; round < ROUNDS_MAX; round++) {
         if (host->queue.n == 0) {
             kick_log(host);

@@ -1,8 +1,11 @@
 #include "server/http/admit.h"
 
 #include "base/assert.h"
+#include "io/headroom.h"
+#include "server/http/clients.h"
 
 #define SMALL_BODY_MAX (64u * 1024)
+#define COPIES 4u /* of a value that is written: body, row, log and memtable */
 
 uint64_t rf_admit_body_max(const struct rf_shard_host *host, const struct rf_route *route)
 {
@@ -19,8 +22,23 @@ uint64_t rf_admit_body_max(const struct rf_shard_host *host, const struct rf_rou
 
 bool rf_admit_has_room(const struct rf_shard_host *host, uint64_t more)
 {
+    if (more <= RF_HOLD_FREE) {
+        return true;
+    }
+    /* What was admitted may not have arrived yet, so it counts against the headroom, too. */
     uint64_t used = atomic_load_explicit(&host->base.server->client_bytes, memory_order_relaxed);
-    return more <= RF_HOLD_FREE || used + more <= (uint64_t)host->live.client_memory_bytes;
+    bool     in_budget = used + more <= (uint64_t)host->live.client_memory_bytes;
+    if (in_budget && used + COPIES * more <= rf_headroom_for_requests()) {
+        return true;
+    }
+    host->clients->lacked_headroom = in_budget;
+    return false;
+}
+
+const char *rf_admit_refusal(const struct rf_shard_host *host)
+{
+    return host->clients->lacked_headroom ? "the node is short of memory"
+                                          : "limits.client_memory is reached";
 }
 
 bool rf_admit_is_tight(const struct rf_shard_host *host)

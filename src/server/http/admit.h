@@ -19,8 +19,10 @@
 
 /* Bytes that the body of a request may have. */
 uint64_t rf_admit_body_max(const struct rf_shard_host *host, const struct rf_route *route);
-/* Returns whether the budget has room for `more` bytes. */
+/* Returns whether the budget and the process have room for `more` bytes. */
 bool rf_admit_has_room(const struct rf_shard_host *host, uint64_t more);
+/* Returns what a client is told after that has said no. */
+const char *rf_admit_refusal(const struct rf_shard_host *host);
 /* Returns whether more than half of the budget is used. The server then disconnects slow readers sooner. */
 bool rf_admit_is_tight(const struct rf_shard_host *host);
 /* Updates the share of one connection in the budget. @param counted its share so far; is set to the new one. */

@@ -84,6 +84,7 @@ struct rf_clients {
 
     /* Of api/items/list.c: the mean size of a row in the last ordered listing, without and with its value. */
     uint32_t listed_row_bytes[RF_LISTED_TABLES][2];
+    bool     lacked_headroom; /* the cause of the last refusal of admit.c */
 };
 
 #endif

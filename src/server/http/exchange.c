@@ -478,7 +478,7 @@ static void refuse_all(struct rf_exchange *exchange)
     http->n_reads = 0;
     http->n_refusals = exchange->n_refusals;
     rf_http1_end(exchange);
-    rf_exchange_problem(exchange, RF_OVERLOADED, "limits.client_memory is reached", NULL);
+    rf_exchange_problem(exchange, RF_OVERLOADED, rf_admit_refusal(exchange->host), NULL);
 }
 
 /* Updates the expected size of answers. A new connection runs one read at a time, and each small answer doubles
@@ -510,7 +510,7 @@ static bool has_room(struct rf_item_op *op, uint64_t size)
         if (next && in_order) {
             refuse_all(exchange);
         } else {
-            rf_exchange_problem(exchange, RF_OVERLOADED, "limits.client_memory is reached", NULL);
+            rf_exchange_problem(exchange, RF_OVERLOADED, rf_admit_refusal(exchange->host), NULL);
         }
         return false;
     }

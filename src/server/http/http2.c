@@ -363,7 +363,7 @@ static int take_request(struct rf_http_conn *http, int32_t id, bool whole)
     if (rc == RF_OK && !whole) {
         rc = rf_receive_begin(exchange, rf_buf_slice(&http2->head));
         if (rc == RF_OVERLOADED) {
-            snprintf(detail, 200, "limits.client_memory is reached");
+            snprintf(detail, 200, "%s", rf_admit_refusal(exchange->host));
         }
         rf_exchange_count(http); /* the next request of these bytes may have a body, too */
     }
@@ -429,7 +429,7 @@ static int on_body(nghttp2_session *session, uint8_t flags, int32_t id, const ui
     if (incoming->body.failed) {
         refuse(exchange, RF_NO_MEMORY, NULL);
     } else if (rf_receive_grow(exchange) != RF_OK) {
-        refuse(exchange, RF_OVERLOADED, "limits.client_memory is reached");
+        refuse(exchange, RF_OVERLOADED, rf_admit_refusal(exchange->host));
     }
     return 0;
 }

@@ -77,7 +77,7 @@ static enum rf_rc accept_head(struct rf_exchange *exchange, char ret_detail[200]
         return RF_TOO_LARGE;
     }
     if (!rf_receive_has_room(exchange, request->content_length)) {
-        snprintf(ret_detail, 200, "limits.client_memory is reached");
+        snprintf(ret_detail, 200, "%s", rf_admit_refusal(host));
         return RF_OVERLOADED;
     }
     return RF_OK;

@@ -229,7 +229,7 @@ static size_t on_data(struct rf_conn *conn, struct rf_slice bytes)
             relay->task = NULL;
             relay->ended = true;
             rf_conn_abort(conn, "");
-            fail(task, true, RF_OVERLOADED, "limits.client_memory is reached");
+            fail(task, true, RF_OVERLOADED, rf_admit_refusal(relay->host));
         }
         return fits ? 0 : bytes.size;
     }

@@ -27,6 +27,7 @@ struct rf_jobs {
     struct rf_old_log     *old_log;
     struct rf_space_user  *disk;
     uint64_t               retry_at_ms; /* after a failed flush or record */
+    uint64_t               memory_cap;  /* rf_jobs_set_headroom; 0: none */
     struct {
         bool     due;      /* one may be possible */
         uint32_t running;  /* one; during recovery one per partition */
@@ -135,11 +136,13 @@ bool           rf_jobs_engines_stopped(const struct rf_jobs *jobs);
 /* May the instance have rows of ranges that the node has given up? */
 bool rf_sweep_cleans_up(const struct rf_part *part);
 
-/* ---- limits.c: memory and log. The node's limits are shared evenly by its stores. */
+/* ---- limits.c: memory and log. The node's limits are shared by its stores. */
 /* After a row went into a memtable of the table: are limits reached? Marks what must be flushed. */
 void rf_jobs_check_limits(struct rf_jobs *jobs, struct rf_store_table *table);
 /* Bytes that the store's memtables may take; UINT64_MAX: no bound. */
 uint64_t rf_jobs_memory_max(const struct rf_jobs *jobs);
+/* As rf_store_set_headroom in db.h. */
+void rf_jobs_set_headroom(struct rf_jobs *jobs, uint64_t bytes);
 /* May another row be taken in? */
 bool rf_jobs_have_room(const struct rf_jobs *jobs);
 /* May a row of a copy or a comparison? These leave the last eighth of the room to clients. */

@@ -6,6 +6,7 @@
 #define DELAY_MAX_US 200000u  /* a group of writes waits so long at most */
 #define DELAY_FULL_OVER 1500u /* it does from this score on, in thousandths above 1000 */
 #define FLUSH_MIN 4096u       /* bytes: smaller tables are not worth a file when memory is short */
+#define LEAST_PART 8u         /* of their budget: memtables keep so much, however short memory is */
 
 static uint64_t share_of(const struct rf_jobs *jobs, uint64_t limit)
 {
@@ -112,7 +113,19 @@ void rf_jobs_check_limits(struct rf_jobs *jobs, struct rf_store_table *table)
 
 uint64_t rf_jobs_memory_max(const struct rf_jobs *jobs)
 {
-    return share_of(jobs, jobs->place->home->config.memtable_total_max);
+    uint64_t share = share_of(jobs, jobs->place->home->config.memtable_total_max);
+    return jobs->memory_cap != 0 && jobs->memory_cap < share ? jobs->memory_cap : share;
+}
+
+/* Rows are refused at twice the cap, which is then just where the headroom ends. Flushes begin half-way. */
+void rf_jobs_set_headroom(struct rf_jobs *jobs, uint64_t bytes)
+{
+    uint64_t least = share_of(jobs, jobs->place->home->config.memtable_total_max) / LEAST_PART;
+    uint64_t cap = bytes == 0 ? 0 : (jobs->tables->memory + rf_place_share(jobs->place, bytes)) / 2;
+    jobs->memory_cap = cap > least ? cap : least;
+    if (!jobs->flush.due) {
+        (void)check_total(jobs);
+    }
 }
 
 bool rf_jobs_have_room(const struct rf_jobs *jobs)
@@ -216,9 +229,10 @@ bool rf_jobs_merge_wanted(const struct rf_jobs *jobs)
 
 /* ---- Delay -------------------------------------------------------------------------------- */
 
+/* By the budget, not by the cap: writes that wait hold memory, so a delay would make a shortage worse. */
 uint64_t rf_jobs_backlog(const struct rf_jobs *jobs)
 {
-    uint64_t limit = rf_jobs_memory_max(jobs);
+    uint64_t limit = share_of(jobs, jobs->place->home->config.memtable_total_max);
     uint64_t memory = limit / 1000 == 0 ? 0 : jobs->tables->memory / (limit / 1000);
     uint64_t files = jobs->merge.off ? 0 : rf_jobs_merge_backlog(jobs);
     return memory > files ? memory : files;

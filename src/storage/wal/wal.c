@@ -9,7 +9,7 @@
 #include "storage/file/whole_file.h"
 
 #define WAL_MAGIC 0x57414c00u
-#define KEPT_BYTES (1u << 20)           /* of buffers, while nothing is written */
+#define KEPT_BYTES (1u << 20)           /* of a buffer that is not in use */
 #define GROUP_LIMIT (32u * 1024 * 1024) /* an open group beyond this pushes back */
 #define SMALL_GROUP (256u * 1024)       /* its checksum and copy take less than waking a thread */
 #define ZEROS (64u * 1024)              /* bytes that are written ahead of small groups */
@@ -218,9 +218,10 @@ static void note_part(struct rf_wal *wal, struct group *group, uint32_t partitio
 
 void rf_wal_release_idle(struct rf_wal *wal)
 {
-    if (wal->open.n == 0 && !wal->writing_busy && !wal->again &&
-        wal->open.buf.cap + wal->writing.buf.cap > KEPT_BYTES) {
+    if (wal->open.n == 0 && wal->open.buf.cap > KEPT_BYTES) {
         rf_buf_fini(&wal->open.buf);
+    }
+    if (!wal->writing_busy && !wal->again && wal->writing.buf.cap > KEPT_BYTES) {
         rf_buf_fini(&wal->writing.buf);
     }
 }

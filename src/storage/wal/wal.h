@@ -34,7 +34,7 @@ void rf_wal_limit_allocation(struct rf_wal *wal, uint64_t bytes);
 
 /* Will the open group take two records? @param first, second their bytes. Thread: owner. */
 bool rf_wal_has_room(struct rf_wal *wal, size_t first, size_t second);
-/* Frees large buffers, if no group is open or under way. */
+/* Frees the large buffers that hold no group. */
 void rf_wal_release_idle(struct rf_wal *wal);
 /* Adds a record to the open group. Returns RF_OK with its sequence, RF_IO_ERROR after a failed
  * write or a closing mark, RF_LIMIT when the open group is full (32 MiB wait already), RF_NO_MEMORY. Thread: owner. */

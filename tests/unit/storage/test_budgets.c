@@ -50,9 +50,47 @@ static void recent_versions_are_bounded(void **state)
     rf_disk_free(disk);
 }
 
+/* Writes new rows until one is refused. Returns the size of the memtables then. */
+static uint64_t fill_memtables(struct rf_store *store, unsigned *number)
+{
+    char                 key[16], value[1000] = "";
+    enum rf_store_status status = RF_STORE_STORED;
+    memset(value, 'v', sizeof(value) - 1);
+    while (status == RF_STORE_STORED) {
+        snprintf(key, sizeof(key), "k%u", (*number)++);
+        status = put(store, key, 1, value);
+    }
+    assert_int_equal(RF_STORE_BUSY, status);
+    return rf_store_stats(store).memtable_bytes;
+}
+
+/* Memtables grow only by the process's headroom. Without any they keep a little room, so writes go on. Method: no job runs. */
+static void memtables_stay_within_the_headroom(void **state)
+{
+    (void)state;
+    const uint64_t       mib = 1 << 20;
+    struct rf_disk      *disk = rf_disk_new(1);
+    struct store_fixture fixture = {.config = small_config(rf_disk_fs(disk), "/node")};
+    unsigned             number = 0;
+    fixture.config.memtable_max = fixture.config.wal_max = 0;
+    fixture.config.memtable_total_max = 4 * mib;
+    open_db(&fixture);
+    struct rf_store *store = rf_db_store(fixture.db, 0);
+    rf_store_set_headroom(store, 0);
+    assert_in_range(fill_memtables(store, &number), mib, mib + mib / 4);
+    assert_true(rf_store_flush_wanted(store));
+    rf_store_set_headroom(store, 2 * mib);
+    assert_in_range(fill_memtables(store, &number), 3 * mib, 4 * mib);
+    rf_store_set_headroom(store, 1024 * mib);
+    assert_in_range(fill_memtables(store, &number), 8 * mib, 9 * mib);
+    rf_db_close(fixture.db);
+    rf_disk_free(disk);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(shares_follow_partitions),
-                                       cmocka_unit_test(recent_versions_are_bounded)};
+                                       cmocka_unit_test(recent_versions_are_bounded),
+                                       cmocka_unit_test(memtables_stay_within_the_headroom)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -85,7 +85,7 @@ static void limits_flush(void **state)
         char key[16];
         snprintf(key, sizeof(key), "m%u", i);
         refused +=
-            put(store, key, 1, "no job runs, so memory is never given back") == RF_STORE_FAILED;
+            put(store, key, 1, "no job runs, so memory is never given back") == RF_STORE_BUSY;
     }
     assert_int_equal(1, refused);
     assert_in_range(rf_store_stats(store).memtable_bytes, 60000, 200000);

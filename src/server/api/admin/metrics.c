@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "io/clock.h"
+#include "io/headroom.h"
 #include "server/host/control_host.h"
 #include "server/host/reload.h"
 #include "server/api/admin/engines.h"
@@ -495,6 +496,10 @@ static void put_cluster(struct rf_buf *body, struct rf_shard_host *host, uint64_
         body, "ringfort_client_memory_bytes",
         "What clients make the node hold, but for small amounts: limits.client_memory bounds it.",
         atomic_load(&host->base.server->client_bytes));
+    rf_api_metric(
+        body, "ringfort_memory_headroom_bytes",
+        "Memory that the process may still take for requests. Near 0, it refuses writes and large requests.",
+        rf_headroom_for_requests());
     rf_api_metric(body, "ringfort_uptime_seconds", "Seconds since the start.",
                   (rf_clock_now().mono_us / 1000 - host->base.server->started_ms) / 1000);
 }

@@ -125,7 +125,7 @@ void rf_api_item_result(struct rf_item_op *op, uint16_t status, struct rf_slice 
         rf_api_item_problem(op, full ? RF_TOO_LARGE : RF_OVERLOADED,
                             full ? "the answers of a batch have at most 16 MiB together; read this "
                                    "item in another request"
-                                 : "limits.client_memory is reached",
+                                 : rf_admit_refusal(exchange->host),
                             NULL);
         return;
     }
@@ -237,7 +237,7 @@ void rf_api_batch(struct rf_exchange *exchange)
     if (rc == RF_OK && batch != NULL &&
         !rf_admit_has_room(exchange->host, batch->n * sizeof(struct rf_item_op))) {
         rc = RF_OVERLOADED; /* small operations take several times the bytes of their text */
-        why = "limits.client_memory is reached";
+        why = rf_admit_refusal(exchange->host);
     }
     uint32_t           n = rc == RF_OK && batch != NULL ? batch->n : 0;
     struct rf_item_op *ops = n == 0 ? NULL : RF_NEW_ARRAY(struct rf_item_op, n);

@@ -1,0 +1,82 @@
+#include "io/headroom.h"
+
+#include <fcntl.h>
+#include <malloc.h>
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "io/clock.h"
+
+#define RESERVE_MIN (UINT64_C(16) << 20)
+#define RESERVE_MAX (UINT64_C(64) << 20)
+#define GROWTH_PER_US 8192u /* bytes; no process grows faster, so it needs no look until then */
+#define LOOK_MIN_US 500u
+#define LOOK_MAX_US 100000u
+#define TRIM_US 100000u
+
+static struct {
+    int              statm;
+    uint64_t         limit, reserve; /* the limit is without the reserve */
+    _Atomic uint64_t room, look_at_us, trim_at_us;
+} self = {.statm = -1, .room = UINT64_C(1) << 48};
+
+static uint64_t less(uint64_t bytes, uint64_t taken)
+{
+    return bytes > taken ? bytes - taken : 0;
+}
+
+static uint64_t clamp(uint64_t value, uint64_t least, uint64_t most)
+{
+    return value < least ? least : value > most ? most : value;
+}
+
+void rf_headroom_init(uint64_t memory_bytes)
+{
+    self.reserve = clamp(memory_bytes / 8, RESERVE_MIN, RESERVE_MAX);
+    self.limit = less(memory_bytes, self.reserve);
+    self.statm = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
+}
+
+/* The file begins with the pages of the address space, the resident ones, and those of them that are shared (proc(5)). */
+static uint64_t measure_room(void)
+{
+    char  text[128] = "";
+    char *at = text;
+    if (pread(self.statm, text, sizeof(text) - 1, 0) <= 0) {
+        return self.limit;
+    }
+    (void)strtoull(at, &at, 10);
+    uint64_t resident = strtoull(at, &at, 10);
+    return less(self.limit, less(resident, strtoull(at, NULL, 10)) * (uint64_t)getpagesize());
+}
+
+/* True for one of the threads that find the time come. */
+static bool claim(_Atomic uint64_t *at_us, uint64_t now_us, uint64_t pause_us)
+{
+    uint64_t due_us = atomic_load_explicit(at_us, memory_order_relaxed);
+    return now_us >= due_us && atomic_compare_exchange_strong(at_us, &due_us, now_us + pause_us);
+}
+
+uint64_t rf_headroom_for_requests(void)
+{
+    uint64_t now_us = rf_clock_now().mono_us;
+    if (self.statm >= 0 && claim(&self.look_at_us, now_us, LOOK_MIN_US)) {
+        uint64_t room = measure_room();
+        /* What the allocator has kept is resident, too. */
+        if (room < 2 * self.reserve && claim(&self.trim_at_us, now_us, TRIM_US)) {
+            (void)malloc_trim(0);
+            room = measure_room();
+        }
+        atomic_store(&self.room, room);
+        atomic_store(&self.look_at_us, now_us + clamp(less(room, self.reserve) / GROWTH_PER_US,
+                                                      LOOK_MIN_US, LOOK_MAX_US));
+    }
+    return atomic_load_explicit(&self.room, memory_order_relaxed);
+}
+
+uint64_t rf_headroom_for_buffers(void)
+{
+    return less(rf_headroom_for_requests(), self.reserve);
+}
