@@ -52,27 +52,36 @@ def limited(cluster: Cluster) -> Iterator[None]:
             group.rmdir()
 
 
+def overload(cluster: Cluster, *options: str) -> None:
+    """Runs `ringfort bench`, whose requests may be refused."""
+    subprocess.run([cluster.programs / "ringfort", "bench", *options], env=cluster.env, capture_output=True, check=False)
+    cluster.cli("status")  # fails if the node was killed
+
+
 def fill(cluster: Cluster, keys: int) -> None:
-    """First with more operations at a time than the node takes, so that it refuses some; then with few."""
-    words = ["bench", "--fill", "--keys", str(keys), "--batch", "1000"]
+    """First with more operations at a time than the node takes; then with few."""
     for connections in "64", "3":
-        subprocess.run([cluster.programs / "ringfort", *words, "--connections", connections], env=cluster.env, capture_output=True, check=False)
-    cluster.cli("status")  # fails if it was killed
+        overload(cluster, "--fill", "--keys", str(keys), "--batch", "1000", "--connections", connections)
 
 
 def at_rest(rig: Rig, keys: int) -> Iterator[Figure]:
     with rig.cluster(nodes=1) as cluster:
+        empty = proc_field(cluster, "status", "VmRSS") * 1024
         fill(cluster, keys)
         cluster.cli("compaction", "start")
         time.sleep(70 if rig.full else 10)  # the lists of recent versions go after a minute
+        in_use = empty + sum(cluster.metric(f"ringfort_{name}_bytes") for name in ("memtable", "block_cache", "row_cache", "sstable_memory"))
         yield Figure(f"memory at rest after {keys:,} writes", proc_field(cluster, "status", "VmRSS") / 1024, "MiB",
-                     proc_field(cluster, "status", "VmHWM") / 1024, "the peak")
+                     in_use / MIB, "an empty node and what the metrics count", "3 times")
 
 
 def filled(rig: Rig, keys: int) -> Iterator[Figure]:
     with rig.cluster(nodes=1) as cluster, limited(cluster):
         fill(cluster, keys)
         yield Figure("the peak of the same writes with a limit", proc_field(cluster, "status", "VmHWM") / 1024, "MiB", LIMIT / MIB, "the limit", "not killed")
+    with rig.cluster(nodes=1) as cluster, limited(cluster):
+        overload(cluster, "--mix", "0:100", "--value-bytes", "1000000", "--keys", "1000", "--seconds", "10" if rig.full else "3")
+        yield Figure("the peak with 64 writers of 1 MB", proc_field(cluster, "status", "VmHWM") / 1024, "MiB", LIMIT / MIB, "the limit", "not killed")
 
 
 def cold_reads(rig: Rig, engine: str, size: int, times: int) -> Iterator[Figure]:

@@ -1,5 +1,4 @@
 """The shipped storage engines through three nodes, each compared with the built-in one."""
-import json
 import os
 import pathlib
 import statistics
@@ -44,9 +43,7 @@ def settle(cluster: Cluster) -> None:
 
 
 def load(cluster: Cluster, table: str, keys: int, *options: str) -> dict[str, float]:
-    urls = [word for node in range(3) for word in ("--url", cluster.url(node))]
-    row: dict[str, float] = json.loads(cluster.cli("bench", *urls, "--table", table, "--keys", str(keys), "--pids", ",".join(map(str, cluster.pids())),
-                                                   "-o", "json", *options))
+    row = cluster.bench("--table", table, "--keys", str(keys), *options)
     if row["errors"] or row["refused"]:
         raise SystemExit(f"requests have failed: {row}")
     return row

@@ -77,7 +77,7 @@ class Cluster:
         (self.folder / "slow").write_text(str(ms))
 
     def bench(self, *options: str) -> dict[str, float]:
-        """Runs `ringfort bench` against all nodes, and returns its figures."""
+        """Runs `ringfort bench` against all nodes, and returns its figures. A request that fails ends the benchmark."""
         pids = self.pids()
         urls = ",".join(self.url(node) for node in range(len(pids)))
         return dict(json.loads(self.cli("bench", "--url", urls, "--pids", ",".join(map(str, pids)), "-o", "json", *options)))

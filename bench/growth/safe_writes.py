@@ -1,5 +1,4 @@
 """Writes that can be repeated, with a stamp as the shipped clients send them or with a key alone: processor time of the servers"""
-import json
 import statistics
 from collections.abc import Iterator
 
@@ -13,10 +12,7 @@ LOADS: list[tuple[str, list[str], str, str]] = [
 
 
 def cost_us(cluster: Cluster, options: list[str]) -> float:
-    pids = cluster.pids()
-    urls = ",".join(cluster.url(node) for node in range(len(pids)))
-    row = cluster.cli("bench", "--url", urls, "--mix", "0:100", "--seconds", "0.5", "--pids", ",".join(map(str, pids)), "-o", "json", *options)
-    return float(json.loads(row)["cpu_us_per_op"])
+    return cluster.bench("--mix", "0:100", "--seconds", "0.5", *options)["cpu_us_per_op"]
 
 
 def measure(rig: Rig) -> Iterator[Figure]:

@@ -1,11 +1,11 @@
 """Nodes with many request threads: their memory, and how evenly the threads share the work."""
-import json
 import pathlib
 from collections.abc import Iterator
 
-from rig import Cluster, Figure, Rig
+from rig import Figure, Rig
 
 KEYS = 10_000
+LOAD = ("--keys", str(KEYS), "--strong")
 
 
 def thread_seconds(pid: int) -> dict[str, float]:
@@ -13,18 +13,11 @@ def thread_seconds(pid: int) -> dict[str, float]:
     return {task.name: int((task / "schedstat").read_text().split()[0]) / 1e9 for task in pathlib.Path(f"/proc/{pid}/task").iterdir()}
 
 
-def load(cluster: Cluster, *options: str) -> None:
-    urls = [word for node in range(len(cluster.pids())) for word in ("--url", cluster.url(node))]
-    row = json.loads(cluster.cli("bench", *urls, "--keys", str(KEYS), "--strong", "-o", "json", *options))
-    if row["errors"]:
-        raise SystemExit(f"requests have failed: {row}")
-
-
 def resident_mb(rig: Rig, threads: int) -> float:
     """After enough requests to have used all mailboxes."""
     with rig.cluster(nodes=1, threads=threads) as cluster:
         cluster.fill("default", KEYS, 100)
-        load(cluster, "--mix", "100:0", "--connections", "128", "--batch", "20", "--requests", str(5000 + 100 * threads * threads))
+        cluster.bench(*LOAD, "--mix", "100:0", "--connections", "128", "--batch", "20", "--requests", str(5000 + 100 * threads * threads))
         return cluster.metric("process_resident_memory_bytes") / 1e6
 
 
@@ -36,7 +29,7 @@ def measure(rig: Rig) -> Iterator[Figure]:
         with rig.cluster(threads=threads) as cluster:
             cluster.fill("default", KEYS, 100)
             before = {pid: thread_seconds(pid) for pid in cluster.pids()}
-            load(cluster, "--connections", str(3 * 8 * threads), "--requests", str(requests))
+            cluster.bench(*LOAD, "--connections", str(3 * 8 * threads), "--requests", str(requests))
             # The request threads are taken to be the busiest ones.
             nodes = [sorted(seconds - old.get(task, 0) for task, seconds in thread_seconds(pid).items())[-threads:] for pid, old in before.items()]
         worst = max(nodes, key=lambda node: node[-1] / sum(node))
