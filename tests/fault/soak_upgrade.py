@@ -16,6 +16,7 @@ import threading
 import time
 import uuid
 
+from harness.clients import run
 from harness.cluster import BIN, ROOT, Cluster, Node, Threads, attempt, until
 from harness.faultlib import ConditionalLoad, RetryingLoad, check_history, final_reads, settled
 from harness.settings import SHORT_DEATH, SHORT_TIMEOUT
@@ -214,11 +215,24 @@ def roll(cluster, rng, loads, token):
         print(f"{node.name} runs the new build, {other.name} has crashed and returned; {sum(len(one.history) for one in loads)} operations", flush=True)
 
 
+def check_js_clients(cluster):
+    """The JavaScript clients of both releases, with their defaults."""
+    for sources in (ROOT, OLD.parents[2]):
+        assert run(cluster, """const strong = { consistency: "strong" };
+            for (const value of ["1", "2"]) await store.put("js", value);
+            await store.update("js", (value) => `${value}3`);
+            await store.batch([{ op: "put", key: "js-batch", value: "4" }]);
+            show(`${(await store.get("js", strong)).value}`, `${(await store.get("js-batch", strong)).value}`);
+            for (const key of ["js", "js-batch"]) await store.delete(key);
+            show(await store.get("js", strong));""", sources) == ["23", "4", None]
+
+
 def main():
     nodes, seed = int(sys.argv[1]), int(sys.argv[2]) if len(sys.argv) > 2 else int(time.time())
     print(f"upgrade of {nodes} nodes from {release_of(OLD)} to {release_of(BIN)}, seed {seed}", flush=True)
     with Upgrading(nodes) as cluster:
         token = prepare(cluster)
+        check_js_clients(cluster)
         with contextlib.ExitStack() as running:
             plain = running.enter_context(RetryingLoad(cluster, clients=3, keys=30))
             conditional = running.enter_context(ConditionalLoad(cluster, clients=2, keys=4, prefix="conditional"))
@@ -231,6 +245,7 @@ def main():
             until(lambda: sum(node.metric("ringfort_stamped_writes_total") for node in cluster.nodes), "the new clients stamp their writes")
             for client in shipped.clients:
                 shipped.progress(60, nodes=[client.name])
+            check_js_clients(cluster)
             cluster.programs = BIN
             cluster.add()
             plain.progress(60)

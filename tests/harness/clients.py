@@ -14,10 +14,10 @@ from harness.cluster import ROOT
 from harness.edge import make_cert
 
 
-def run(cluster, code, **options):
-    """Runs the code in Node with a client named `store`. Returns what it gives to `show`."""
+def run(cluster, code, sources=ROOT, **options):
+    """Runs the code in Node with a client of these sources, named `store`. Returns what it gives to `show`."""
     urls = json.dumps([node.url for node in cluster.nodes])
-    script = f"""import {{ Client, Conflict, RingfortError }} from {json.dumps(str(ROOT / "clients/js/ringfort.js"))};
+    script = f"""import {{ Client, Conflict, RingfortError }} from {json.dumps(str(sources / "clients/js/ringfort.js"))};
 import {{ readFileSync }} from "node:fs";
 const options = {{ token: "{cluster.token}", ca: readFileSync("{cluster.dir}/ca.crt"), ...{json.dumps(options)} }};
 const store = new Client({urls}, options);
