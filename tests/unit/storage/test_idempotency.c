@@ -673,7 +673,7 @@ static void row_and_record_need_room(void **state)
             op.token = token = token_of(key);
             memcpy(op.as.apply.idem.hash, &n, sizeof(n));
         } while (rf_lsm_ops.submit(store_of(&replica), &op, &done).rc == RF_PENDING);
-        assert_int_equal(RF_STORE_FAILED, done.status);
+        assert_int_equal(RF_STORE_BUSY, done.status);
         assert_true(rf_store_log_begin(store_of(&replica)));
         rf_store_log_run(store_of(&replica));
         rf_store_log_end(store_of(&replica));
