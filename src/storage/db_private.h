@@ -155,9 +155,6 @@ RF_CHECKED struct rf_result rf_instances_load(struct rf_db *db, uint32_t partiti
                                               struct rf_seen_instances seen);
 
 /* ---- store.c */
-/* Is the row refused because the disk or the table's engine is full? */
-bool rf_store_is_full(const struct rf_store *store, const struct rf_store_op *op,
-                      const struct rf_row *row, enum rf_apply_mode mode);
 RF_CHECKED struct rf_result rf_store_init(struct rf_store *store, struct rf_db *db, uint32_t shard);
 void                        rf_store_fini(struct rf_store *store);
 /* Runs an operation to its end, or until it waits. Does not take over its blob: a read of the disk that begins takes a
@@ -173,6 +170,23 @@ RF_CHECKED struct rf_result rf_store_finish(struct rf_store *store, const struct
 /* The answer to a scan that is over. */
 RF_CHECKED struct rf_result rf_store_finish_scan(struct rf_store *store, struct rf_part_scan *scan,
                                                  struct rf_store_done *done);
+
+/* ---- apply.c */
+/* APPLY, after the look-ups. As rf_store_finish. @param search has looked for the key's newest row */
+RF_CHECKED struct rf_result rf_store_finish_apply(
+    struct rf_store *store, struct rf_store_table *table, const struct rf_store_op *op,
+    const struct rf_search *search, const struct rf_lookup *record, struct rf_store_done *done);
+/* The same without the wait, for rows with or without siblings. True: the answer must wait until that is durable up to *seq. */
+bool rf_store_apply(struct rf_store *store, struct rf_store_table *table,
+                    const struct rf_store_op *op, const struct rf_search *search,
+                    const struct rf_lookup *record, struct rf_store_done *done, uint64_t *seq);
+/* May the set contain an old value that this replica lacks? A set that was joined from several replicas can; one that a
+ * single owner has made has older values only beside its newest one. The store must then search all files for the key, and
+ * lower the marks below the oldest value that it lacked (rule A2 of core/control/repair/README.md). */
+bool rf_store_may_bring_old(const struct rf_part *part, const struct rf_store_op *op);
+/* Is the row refused because the disk or the table's engine is full? */
+bool rf_store_is_full(const struct rf_store *store, const struct rf_store_op *op,
+                      const struct rf_row *row, enum rf_apply_mode mode);
 /* Logs the row of an APPLY and puts it into its memtable. STORED, FULL, BUSY or FAILED; its sequence in *ret_seq. */
 enum rf_store_status rf_store_put(struct rf_store *store, struct rf_store_table *table,
                                   const struct rf_store_op *op, uint64_t *ret_seq);

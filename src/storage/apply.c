@@ -1,0 +1,273 @@
+/* Stores rows: decides what an APPLY does beside the key's present row, and puts the result into the log and a memtable. */
+#include "format/set.h"
+#include "storage/db_private.h"
+
+#define RECORD_ROOM                                                                                \
+    512u /* bytes of the log for the record of an idempotency key, without a value */
+
+bool rf_store_is_full(const struct rf_store *store, const struct rf_store_op *op,
+                      const struct rf_row *row, enum rf_apply_mode mode)
+{
+    if (store->jobs.engines.used && (row->flags & RF_ROW_TOMBSTONE) == 0 &&
+        mode != RF_APPLY_REPAIR) {
+        const struct rf_store_table *table = rf_tables_find(&store->tables, op->table);
+        const struct rf_part        *part = rf_table_part(&store->tables, table, op->token);
+        /* An instance that is being left takes no more rows, and they go to files. */
+        if (part->instance != NULL && rf_instance_is_full(part->instance) &&
+            !rf_jobs_is_leaving(&store->jobs, part)) {
+            return true;
+        }
+    }
+    uint64_t unwritten = store->tables.memory + rf_wal_unwritten_bytes(store->log.wal);
+    return rf_space_refuses(&store->disk, unwritten, op->table, row, mode);
+}
+
+static enum rf_store_status check_room(const struct rf_store *store, const struct rf_store_op *op)
+{
+    return rf_store_is_full(store, op, &op->as.apply.row, op->as.apply.mode) ? RF_STORE_FULL
+           : !rf_jobs_have_room(&store->jobs)                                ? RF_STORE_BUSY
+                                                                             : RF_STORE_STORED;
+}
+
+/* Does the steps that may fail before the row goes into the log: a refused row must not appear after a restart. */
+static enum rf_store_status make_ready(struct rf_store *store, struct rf_part *part,
+                                       const struct rf_store_op *op)
+{
+    rf_assert(part->table->id == op->table);
+    return rf_part_make_room(&store->tables, part, &op->as.apply.row)
+               ? rf_store_note_late(store, part, op->token, op->as.apply.row.version.hlc)
+               : RF_STORE_FAILED;
+}
+
+/* The caller has checked that there is room. */
+static enum rf_store_status put(struct rf_store *store, struct rf_store_table *table,
+                                const struct rf_store_op *op, uint64_t *ret_seq)
+{
+    struct rf_part      *part = rf_table_part(&store->tables, table, op->token);
+    struct rf_wal_record record = {op->table, part->partition->number, op->token, op->as.apply.row};
+    rf_assert(table->id == op->table);
+    enum rf_store_status ready = make_ready(store, part, op);
+    if (ready != RF_STORE_STORED) {
+        return ready;
+    }
+    struct rf_result logged = rf_log_queue_append(&store->log, &record, table->policy.sync,
+                                                  table->policy.sync_interval_ms, ret_seq);
+    if (rf_ok(logged)) {
+        logged = rf_part_put(&store->tables, part, op->token, &op->as.apply.row, *ret_seq);
+    }
+    rf_jobs_check_limits(&store->jobs, table);
+    return rf_ok(logged) ? RF_STORE_STORED : RF_STORE_FAILED;
+}
+
+enum rf_store_status rf_store_put(struct rf_store *store, struct rf_store_table *table,
+                                  const struct rf_store_op *op, uint64_t *ret_seq)
+{
+    enum rf_store_status room = check_room(store, op);
+    return room == RF_STORE_STORED ? put(store, table, op, ret_seq) : room;
+}
+
+/* Stores the record of the idempotency key and the row, if there is room for both. A record without its row would claim
+ * that the write was performed. */
+static enum rf_store_status put_both(struct rf_store *store, struct rf_store_table *table,
+                                     const struct rf_store_op *op, const struct rf_lookup *record,
+                                     uint64_t *seq)
+{
+    size_t               row_bytes = rf_row_size(&op->as.apply.row) + RECORD_ROOM;
+    size_t               record_bytes = op->as.apply.idem.whole ? row_bytes : RECORD_ROOM;
+    enum rf_store_status room = check_room(store, op);
+    if (room != RF_STORE_STORED) {
+        return room;
+    }
+    struct rf_part      *part = rf_table_part(&store->tables, table, op->token);
+    enum rf_store_status stored = make_ready(store, part, op);
+    if (stored == RF_STORE_STORED) {
+        stored = rf_wal_has_room(store->log.wal, record_bytes, row_bytes) &&
+                         rf_log_queue_reserve(&store->log)
+                     ? rf_store_put_record(store, op, record, seq)
+                     : RF_STORE_FAILED;
+    }
+    return stored == RF_STORE_STORED ? put(store, table, op, seq) : stored;
+}
+
+/* Remembers a version that a repair has brought (store_api/repair_memo.h). Versions from the future are left out: no first
+ * stamp can equal them, and after a wrong clock they would fill the memo. */
+static void note_repair(struct rf_store *store, const struct rf_store_table *table,
+                        struct rf_version version)
+{
+    uint64_t now_ms = store->place.wall_ms;
+    if (now_ms == 0 || !rf_hlc_is_ahead(version.hlc, now_ms, table->policy.max_ahead_ms)) {
+        rf_repair_memo_note(&store->repairs, version);
+    }
+}
+
+enum rf_store_status rf_store_put_new(struct rf_store *store, struct rf_store_table *table,
+                                      const struct rf_store_op *op, const struct rf_lookup *record,
+                                      bool newer, uint64_t *seq)
+{
+    enum rf_store_status stored = newer && record != NULL ? put_both(store, table, op, record, seq)
+                                  : newer                 ? rf_store_put(store, table, op, seq)
+                                  : record != NULL ? rf_store_put_record(store, op, record, seq)
+                                                   : RF_STORE_STORED;
+    if (newer && op->as.apply.mode == RF_APPLY_REPAIR && stored == RF_STORE_STORED) {
+        note_repair(store, table, op->as.apply.row.version);
+    }
+    return stored;
+}
+
+/* Does the coordinator want a refusal when the key has a newer row? */
+static bool refuses_newer(const struct rf_store_op *op)
+{
+    return op->as.apply.mode == RF_APPLY_REFUSE_IF_NEWER || op->as.apply.mode == RF_APPLY_COMPARE ||
+           op->as.apply.mode == RF_APPLY_REFUSE;
+}
+
+/* Compares the row with the newest one of its key, and stores or refuses it as its mode says. A damaged file hinders no write (D10):
+ * the row is compared with what can be read.
+ * @param search found the key's newest row @param record found the record of the write's idempotency key; NULL: it has none
+ * @param seq of the key's row, then of what was stored. True: the answer waits until that is durable. */
+static bool apply_row(struct rf_store *store, struct rf_store_table *table,
+                      const struct rf_store_op *op, const struct rf_search *search,
+                      const struct rf_lookup *record, struct rf_store_done *done, uint64_t *seq)
+{
+    bool newer = true;
+    rf_assert(rf_row_exists(&op->as.apply.row) && search->token == op->token);
+    done->as.apply.version = op->as.apply.row.version;
+    if (rf_row_exists(&search->best)) {
+        int order = rf_row_compare(&op->as.apply.row, &search->best);
+        if (order < 0) {
+            done->as.apply.version = rf_store_winner(&op->as.apply.row, &search->best);
+        }
+        if (order < 0 && op->as.apply.mode == RF_APPLY_COMPARE) {
+            store->newer++;
+            done->status = RF_STORE_NEWER;
+            return false;
+        }
+        /* A refusal also means that no reader will ever get the refused row here. So the newer row must be durable:
+         * after a crash without it, a read could repair the refused one into its place. */
+        if (order < 0 && refuses_newer(op)) {
+            store->newer++;
+            done->status = rf_repair_memo_refusal(&store->repairs, op->as.apply.row.version);
+            return done->status != RF_STORE_FAILED;
+        }
+        newer =
+            order > 0 || (search->best.flags & RF_ROW_SET) !=
+                             0; /* a row beside siblings is joined with them, also an older one */
+    }
+    /* A newer version may be lost: the coordinator stamps above all versions that may be (D7). */
+    uint64_t lost =
+        op->as.apply.mode == RF_APPLY_REPAIR
+            ? 0
+            : rf_tables_lost_hlc(&store->tables, table, search, op->as.apply.row.version.hlc);
+    if (lost != 0 && newer && refuses_newer(op)) {
+        store->newer++;
+        done->as.apply.version = (struct rf_version){.hlc = lost, .writer = UINT64_MAX};
+        done->status = RF_STORE_NEWER;
+        return false;
+    }
+    if (op->as.apply.mode == RF_APPLY_COMPARE || (op->as.apply.mode == RF_APPLY_REFUSE && newer)) {
+        done->status = RF_STORE_ABSENT;
+        return false;
+    }
+    if (lost >
+        done->as.apply.version.hlc) { /* a write that keeps its version may be superseded (D17) */
+        done->as.apply.version = (struct rf_version){.hlc = lost, .writer = UINT64_MAX};
+    }
+    /* When the key's row wins, the answer waits until that is durable. */
+    done->status = rf_store_put_new(store, table, op, record, newer, seq);
+    return done->status == RF_STORE_STORED;
+}
+
+/* Votes on a try of a stamped write, and stores it if the mode says so. Parameters and result as for apply_row. */
+static bool apply_vote(struct rf_store *store, struct rf_part *part, const struct rf_store_op *op,
+                       const struct rf_search *search, struct rf_store_done *done, uint64_t *seq)
+{
+    const struct rf_row *row = &op->as.apply.row;
+    done->status = rf_stamps_vote(store, part, row, search);
+    done->as.apply.version = rf_store_has_newer(done->status) ? search->best.version : row->version;
+    store->newer += rf_store_has_newer(done->status);
+    if (done->status == RF_STORE_ABSENT && op->as.apply.mode != RF_APPLY_COMPARE) {
+        done->status = rf_store_put_new(store, part->table, op, NULL,
+                                        rf_row_compare(row, &search->best) > 0, seq);
+    }
+    return done->status == RF_STORE_STORED || rf_store_has_newer(done->status);
+}
+
+bool rf_store_may_bring_old(const struct rf_part *part, const struct rf_store_op *op)
+{
+    return part->marks != NULL && (op->as.apply.mode == RF_APPLY_REPAIR ||
+                                   rf_marks_watch(part->marks, op->as.apply.row.version.hlc));
+}
+
+static enum rf_store_status note_old_siblings(struct rf_store *store, struct rf_part *part,
+                                              const struct rf_store_op *op,
+                                              const struct rf_row      *present)
+{
+    uint64_t floor = rf_store_common_floor(part, op->token);
+    rf_assert((op->as.apply.row.flags & RF_ROW_SET) != 0);
+    uint64_t news = rf_row_oldest_news(present, &op->as.apply.row, floor);
+    return news == 0 ? RF_STORE_STORED : rf_store_note_late(store, part, op->token, news);
+}
+
+/* Stores a row with siblings. Reads join it with the key's other rows, so this usually searches no file. A row that adds
+ * nothing, as after an update by this store, is not logged again. Parameters and result as for apply_row. */
+static bool apply_set(struct rf_store *store, struct rf_store_table *table,
+                      const struct rf_store_op *op, const struct rf_search *search,
+                      const struct rf_lookup *record, struct rf_store_done *done, uint64_t *seq)
+{
+    bool          adds = true;
+    struct rf_row sum;
+    done->as.apply.version = op->as.apply.row.version;
+    if (op->as.apply.late &&
+        rf_row_brings_value(&search->best, &op->as.apply.row, store->place.wall_ms)) {
+        done->status = RF_STORE_TOO_OLD;
+        return false;
+    }
+    if (rf_row_exists(&search->best) &&
+        rf_ok(rf_row_join(&search->best, &op->as.apply.row, &sum))) {
+        adds = sum.key.data != search->best.key.data;
+        rf_blob_drop(sum.blob);
+    }
+    struct rf_part *part = rf_table_part(&store->tables, table, op->token);
+    done->status = adds && rf_store_may_bring_old(part, op)
+                       ? note_old_siblings(store, part, op, &search->best)
+                       : RF_STORE_STORED;
+    if (done->status == RF_STORE_STORED) {
+        done->status = rf_store_put_new(store, table, op, record, adds, seq);
+    }
+    return done->status == RF_STORE_STORED;
+}
+
+bool rf_store_apply(struct rf_store *store, struct rf_store_table *table,
+                    const struct rf_store_op *op, const struct rf_search *search,
+                    const struct rf_lookup *record, struct rf_store_done *done, uint64_t *seq)
+{
+    const struct rf_row *row = &op->as.apply.row;
+    struct rf_part      *part = rf_table_part(&store->tables, table, op->token);
+    bool wins = rf_row_compare(row, &search->best) > 0; /* before a put overwrites that row */
+    *seq = search->seq;
+    bool waits =
+        (row->flags & RF_ROW_SET) != 0    ? apply_set(store, table, op, search, record, done, seq)
+        : rf_apply_is_vote(&op->as.apply) ? apply_vote(store, part, op, search, done, seq)
+                                          : apply_row(store, table, op, search, record, done, seq);
+    if (wins && done->status == RF_STORE_STORED && op->table >= RF_TABLE_FIRST_USER) {
+        rf_stamps_note(store, part, row, search);
+    }
+    if (op->as.apply.mode == RF_APPLY_REPAIR && done->status == RF_STORE_STORED) {
+        rf_stamp_memo_mark(&store->stamps.memo, done->as.apply.version);
+        store->healed += rf_losses_in_range(&part->losses, op->token, op->token);
+    }
+    return waits;
+}
+
+struct rf_result rf_store_finish_apply(struct rf_store *store, struct rf_store_table *table,
+                                       const struct rf_store_op *op, const struct rf_search *search,
+                                       const struct rf_lookup *record, struct rf_store_done *done)
+{
+    uint64_t seq = 0;
+    if (op->as.apply.trace != RF_TRACE_OFF) {
+        rf_trace_attach(done, op, rf_table_part(&store->tables, table, op->token), search);
+    }
+    return rf_store_apply(store, table, op, search, record, done, &seq)
+               ? rf_log_queue_wait(&store->log, table->policy.sync, seq, done)
+               : rf_result(RF_OK);
+}
