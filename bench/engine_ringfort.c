@@ -373,7 +373,7 @@ static void submit_put(struct handle *handle, const char key[BENCH_KEY], struct 
             return;
         }
         /* Memory is full: writers wait for a flush. */
-        bench_check(done.status != RF_STORE_FAILED, "ringfort", "a write was not taken");
+        bench_check(done.status != RF_STORE_BUSY, "ringfort", "a write was not taken");
         wait_turn(handle);
     }
 }
