@@ -26,7 +26,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(prog="./dev bench growth", description=__doc__)
     parser.add_argument("programs", type=pathlib.Path, help=argparse.SUPPRESS)
     parser.add_argument("--only", action="append", choices=SUBJECTS, help="this subject; may be repeated")
-    parser.add_argument("--full", action="store_true", help="use the sizes of docs/benchmarks.md")
+    parser.add_argument("--full", action="store_true", help="use larger sizes, and measure for longer")
     parser.add_argument("--json", type=argparse.FileType("w"), metavar="FILE", help="also write one JSON object per figure")
     options = parser.parse_args()
     for subject in options.only or SUBJECTS:

@@ -120,7 +120,7 @@ class Cluster:
 
 class Rig(NamedTuple):
     programs: pathlib.Path
-    full: bool  # the sizes for docs/benchmarks.md, instead of those for a quick look
+    full: bool  # larger sizes, instead of those for a quick look
 
     @contextmanager
     def cluster(self, nodes: int = 3, threads: int = 1) -> Iterator[Cluster]:
