@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Runs clang-tidy, ruff, shellcheck, ESLint and clippy on all sources that tools/lint/exempt.txt does not list, and mypy or tsc on those of them
-that are no tests. Usage: lint_new.py [FILE...]; without files it takes all."""
+that are no tests. Usage: lint_new.py [FILE...]; without files it takes all.
+RF_ANALYZER=off leaves out the static analyzer, which takes nine tenths of clang-tidy's time."""
 import functools
 import hashlib
 import json
@@ -17,6 +18,7 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 EXEMPT = "tools/lint/exempt.txt"
 RUFF = "build/ruff/bin/ruff"
 TIDY = ["clang-tidy", "--quiet", "-p", "build/quick", "--extra-arg=-w"]  # the builds report the compiler's warnings
+TIDY += ["--checks=-clang-analyzer-*"] if os.environ.get("RF_ANALYZER") == "off" else []
 INCLUDE_PATH = [pathlib.Path(folder) for folder in ("src", "include", "tests/unit", "tests/fuzz")]
 ESLINT = ["eslint", "--no-eslintrc", "--config", "tools/lint/eslintrc.json", "--format", "unix"]
 MYPY = ["mypy", "--strict", "--allow-untyped-calls", "--follow-imports=silent", "--ignore-missing-imports", "--cache-dir=build/mypy-cache"]

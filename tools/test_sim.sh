@@ -3,8 +3,8 @@
 # power failures. Equal seeds must give equal digests. tools/test_sim.sh MODE:
 #   few        a few seeds of each kind
 #   default    a third of the seeds of each sweep, from seed 1, so that the result depends on the code alone
-#   full       all seeds, from one that the commit gives, a quarter of them with sanitizers; and clusters of up to 1,200 nodes
-#   sanitized  the sweeps of `full`, all with sanitizers
+#   full       all seeds, from one that the commit gives; and clusters of up to 1,200 nodes
+#   sanitized  the sweeps of `full`, for a build with sanitizers
 # RF_SIM_SEED sets the first seed, and RF_SIM_SEEDS the number of seeds in the largest sweep.
 #
 # A seed takes another course whenever the code changes. So a fault that one has found gets a unit test or a schedule, and no line here.
@@ -35,18 +35,12 @@ $sim --seed $first --seeds 2 --seconds 5 --restore
 END
 fi
 
-# SEEDS OPTION...: in `full` the first quarter of the seeds runs with sanitizers, the rest in the release build, which is much faster.
-sweep() {
-    local all=$1 at=0 n program
+sweep() { # SEEDS OPTION...
+    local all=$1 at
     [ "$mode" != default ] || all=$(((all + 2) / 3))
-    local sanitized=$all
-    [ "$mode" != full ] || sanitized=$(((all + 3) / 4))
     shift
-    while ((at < all)); do
-        if ((at < sanitized)); then program=$sim n=$((sanitized - at)); else program=$fast n=$((all - at)); fi
-        n=$((n < 20 ? n : 20))
-        echo "$program --seed $((first + at)) --seeds $n $*"
-        at=$((at + n))
+    for ((at = 0; at < all; at += 20)); do
+        echo "$sim --seed $((first + at)) --seeds $((all - at < 20 ? all - at : 20)) $*"
     done
 }
 

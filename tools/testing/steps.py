@@ -65,22 +65,22 @@ CONTAINERS, ELSEWHERE = "tests/packages/test_containers.py", "tests/packages/tes
 KUBERNETES = "tests/packages/test_kubernetes.py"
 STRUCTURE = Step("structure", "tools/check_structure.sh", ("quick programs",))
 UNIT_QUICK = unit("unit-quick", "quick")
-LINT = Step("lint", "./dev lint", ("quick programs",), LINTERS)
+LINT = Step("lint-all", "./dev lint", ("quick programs",), LINTERS)
 
 DEFAULT = [STRUCTURE, UNIT_QUICK, Step("sim-quick", "tools/test_sim.sh default", ("quick programs",)),
            suite("processes", FOLDERS, IN_DEFAULT, "quick")]
 ADDED_BY_FULL = {
-    "lint": [LINT],
+    "lint": [Step("lint-quick", "RF_ANALYZER=off ./dev lint", ("quick programs",), LINTERS)],
     "unit": [unit("unit", "dev")],
     "abi": [suite("abi", ("abi",), IN_FULL, tools=("clang", "c++"), workers=0)],
-    "sim": [Step("sim", "tools/test_sim.sh full", ("dev programs", "release"))],
+    "sim": [Step("sim", "tools/test_sim.sh full", ("release",))],
     "fuzz": [Step("fuzz", "tools/test_fuzz.sh", ("fuzz fuzzers",), ("clang",))],
     "cluster": [*in_parts(2, "cluster", ("cluster",), IN_FULL, "dev", "", CLUSTER_TOOLS),
                 *(on_engine(f"sample-{engine}", engine, "sample", "dev") for engine in ENGINES)],
     "fault": [suite("fault", ("fault",), IN_FULL, tools=("release-build",))],
 }
 ADDED_BY_RELEASE = {
-    "clang": [Step("clang", "./dev build clang", tools=("clang",))],
+    "clang": [Step("clang", "./dev build clang", tools=("clang",)), LINT],
     "s3": [suite("s3", ("cluster",), "s3", tools=("rclone", "moto"), workers=0)],
     "engines": [on_engine(f"on-{engine}", engine, "all", "dev") for engine in ENGINES],
     "large": [suite("large-cluster", ("cluster",), "large", tools=("clang", "c++", "rust")),
