@@ -7,7 +7,7 @@ import time
 import pytest
 from harness.cluster import free_ports, until
 from harness.edge import Process, Raw
-from harness.settings import SHORT_DEATH, SHORT_TIMEOUT
+from harness.settings import SHORT_DEATH, SHORT_TIMEOUT, with_settings
 
 
 def copy_node(node, folder):
@@ -41,6 +41,8 @@ def test_copied_directory(cluster):
     n1, _, n3 = cluster.nodes
     put_all(n1, ["k"], "before")
     config = copy_node(n3, cluster.dir.parent / "twin")
+    # The copy waits three gossip intervals for n3's answer, and then takes n3 for stopped.
+    config.write_text(with_settings(config.read_text(), {"cluster.gossip_interval": "5s"}))
     with Process(config, cluster.dir.parent / "twin.log") as twin:
         assert twin.process.wait(timeout=60) == 1, twin.log()
         assert "event=twin " in twin.log() and f"127.0.0.1:{n3.peer_port}" in twin.log()
