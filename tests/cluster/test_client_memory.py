@@ -7,7 +7,7 @@ import ssl
 import statistics
 
 import pytest
-from harness.cluster import until
+from harness.cluster import attempt, until
 from harness.edge import Raw, one_node
 from harness.metrics import scrape
 
@@ -152,7 +152,8 @@ def test_many_clients_that_do_not_read(node, connect):
     for one in many:
         one.send(get(node, "large") * 60)
     # Above half of the budget, the node cuts such clients off after 2 s. Its refusals still show then that the budget was used up.
-    until(lambda: node.metric("ringfort_client_memory_bytes") > BUDGET / 2 or refusals(node) > before, "answers wait")
+    # With a sanitizer on a busy machine, encoding the first answers can take longer than one request waits.
+    until(lambda: attempt(lambda: node.metric("ringfort_client_memory_bytes") > BUDGET / 2 or refusals(node) > before), "answers wait")
     until(lambda: node.put("small", "v").status_code == 201 and node.value("small") == b"v", "others are served")
     until(lambda: node.metric("ringfort_client_memory_bytes") < BUDGET / 2, "slow readers are cut off")
     assert growth.bytes() < len(many) * 60 * 2 * MB / 10
