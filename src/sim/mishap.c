@@ -76,6 +76,23 @@ static uint64_t break_disks(struct rf_sim *sim)
     return keys;
 }
 
+/* A server that starts dials all members (rf_links_greet), so it learns at once which ids are gone. Simulated links open only with a
+ * message. Without this report a voter that has just started would call too late, and the erased seeds would found a cluster. */
+static void report_erased(struct rf_sim *sim)
+{
+    for (uint32_t m = 0; m < sim->map.n; m++) {
+        struct rf_event event = {.kind = RF_EV_LINK, .as.peer.node = sim->map.members[m].node};
+        if (rf_sim_node_by_id(sim, event.as.peer.node) != sim->n_nodes) {
+            continue;
+        }
+        for (uint32_t i = 0; i < sim->n_nodes; i++) {
+            if (sim->nodes[i].up) {
+                rf_sim_push(sim, &sim->nodes[i], sim->options.n_shards, &event);
+            }
+        }
+    }
+}
+
 void rf_sim_play_mishap(struct rf_sim *sim)
 {
     if (sim->n_nodes > 64) {
@@ -88,6 +105,7 @@ void rf_sim_play_mishap(struct rf_sim *sim)
     }
     rf_sim_until(sim, sim->now_us + FLUSH_US);
     uint64_t keys = break_disks(sim);
+    report_erased(sim);
     rf_sim_accept_loss(sim);
     rf_sim_settle(sim);
     for (uint32_t round = 0; round < ROUNDS; round++) {
