@@ -30,6 +30,25 @@ def test_it_rejoins(grown):
     assert_served(first, "orders", keys)
 
 
+@pytest.mark.slow
+def test_it_rejoins_when_it_starts_with_one_member(grown):
+    """As after a power failure: n2 has lost no link, has met nobody, and counts nobody as dead yet."""
+    cluster, keys = grown
+    first, second, third = cluster.nodes
+    cluster_id = second.status()["cluster_id"]
+    each(lambda node: node.kill(), cluster.nodes)
+    wipe(first)
+    for node in cluster.nodes:
+        node.configure({"cluster.gossip_interval": "2s", "cluster.dead_after": "10s"})
+    before = len(first.log())
+    each(launch, [second, first])
+    until(lambda: "event=map " in first.log()[before:] or "of this name is alive" in first.log()[before:], "n1 founds a cluster, or n2 has called")
+    launch(third)
+    wait_ready(first)
+    assert first.status()["cluster_id"] == cluster_id
+    assert_served(first, "orders", keys)
+
+
 def test_it_becomes_a_spare_after_it_has_left():
     """A node that has left advises an empty directory."""
     with Cluster(nodes=1) as cluster:

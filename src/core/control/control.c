@@ -211,6 +211,7 @@ static void on_message(struct rf_control *control, const struct rf_message *mess
     }
     if (!may_send(control, message)) {
         rf_compare_stranger(control, message);
+        rf_calls_note_stranger(control, message);
         return;
     }
     note_clock(control, message);

@@ -73,6 +73,13 @@ void rf_calls_link_broke(struct rf_control *control, uint64_t node)
     }
 }
 
+void rf_calls_note_stranger(struct rf_control *control, const struct rf_message *message)
+{
+    if (control->cluster == 0 && message->kind == RF_MSG_GOSSIP_SYN) {
+        control->calls.gossip_us = control->now.mono_us;
+    }
+}
+
 /* A forgotten machine of a former cluster may call, too. It must not stop one that has long been in use. */
 static bool may_be_founded_in_error(const struct rf_control *control)
 {
@@ -103,7 +110,9 @@ const char *rf_calls_caller(const struct rf_control *control)
 
 static bool has_waited(const struct rf_control *control)
 {
-    return control->now.mono_us - control->calls.began_us >=
+    const struct rf_calls *self = &control->calls;
+    uint64_t since_us = self->gossip_us > self->began_us ? self->gossip_us : self->began_us;
+    return control->now.mono_us - since_us >=
            WAIT_ROUNDS * control->config.gossip_interval_us + RF_FORM_INTERVAL_US;
 }
 

@@ -11,6 +11,7 @@
 #include "ring/member.h"
 
 struct rf_control;
+struct rf_message;
 
 #define RF_DEPARTED_MAX 4u
 
@@ -24,6 +25,7 @@ struct rf_calls {
     uint32_t           n_departed; /* ever; modulo RF_DEPARTED_MAX, the place of the next one */
     uint32_t           next;       /* the member with which the next round begins */
     uint64_t           began_us;   /* the machine's first step */
+    uint64_t           gossip_us;  /* when gossip last came before it had a cluster; 0: none has */
     uint64_t           called_us;  /* when the last call came; 0: none has */
     char               caller[RF_ADDR_MAX + 1]; /* its address */
     char rival[RF_NAME_MAX + 1]; /* it came after this node had got a cluster; else empty */
@@ -38,6 +40,9 @@ void rf_calls_round(struct rf_control *control, rf_introduction *introduction);
 /* A new map is in use, and the member table still has those that leave with it. */
 void rf_calls_note_departed(struct rf_control *control);
 void rf_calls_link_broke(struct rf_control *control, uint64_t node);
+/* A message has come from a node that is no member. A voter that has just started calls only when it has met another member, or has
+ * waited in vain. Until then its gossip tells a node without a cluster to wait for that call. */
+void rf_calls_note_stranger(struct rf_control *control, const struct rf_message *message);
 /* A member of a cluster that is not this node's calls it by its name. */
 void rf_calls_answer(struct rf_control *control, const struct rf_member *caller);
 /* The address of a member that has called lately, and is to be asked for admission. NULL: there is none. */
