@@ -14,10 +14,11 @@ def test_memtables_and_the_logs_buffers_go_back_to_the_system(load):
     with Cluster(1) as cluster:
         node = cluster.nodes[0]
         empty = node.memory()
-        cluster.ask(node, "bench", "--fill", *load.split())
-        assert node.memory() > empty + 35e6 or SANITIZED
-        assert node.request("POST", "/admin/v1/flush").ok
-        until(lambda: node.memory() < empty + 15e6 or SANITIZED, lambda: f"{node.memory()} bytes, {empty} at first")
+        for _ in range(2):  # what the allocator keeps depends on what was freed before
+            cluster.ask(node, "bench", "--fill", *load.split())
+            assert node.memory() > empty + 35e6 or SANITIZED
+            assert node.request("POST", "/admin/v1/flush").ok
+            until(lambda: node.memory() < empty + 15e6 or SANITIZED, lambda: f"{node.memory()} bytes, {empty} at first")
 
 
 def test_a_batch_needs_room_for_its_operations():

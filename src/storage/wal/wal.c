@@ -216,13 +216,24 @@ static void note_part(struct rf_wal *wal, struct group *group, uint32_t partitio
     wal->part_seq[partition] = wal->next_seq;
 }
 
+/* Once glibc has unmapped a large block, every thread's heap keeps twice that size of free memory for good (mallopt(3),
+ * M_MMAP_THRESHOLD). It takes no notice of a block that has shrunk first. */
+static void release(struct rf_buf *buf)
+{
+    uint8_t *shrunk = buf->data != NULL ? rf_mem_realloc(buf->data, 1) : NULL;
+    if (shrunk != NULL) {
+        buf->data = shrunk;
+    }
+    rf_buf_fini(buf);
+}
+
 void rf_wal_release_idle(struct rf_wal *wal)
 {
     if (wal->open.n == 0 && wal->open.buf.cap > KEPT_BYTES) {
-        rf_buf_fini(&wal->open.buf);
+        release(&wal->open.buf);
     }
     if (!wal->writing_busy && !wal->again && wal->writing.buf.cap > KEPT_BYTES) {
-        rf_buf_fini(&wal->writing.buf);
+        release(&wal->writing.buf);
     }
 }
 
