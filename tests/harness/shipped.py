@@ -34,7 +34,7 @@ class ShippedLoad(Load):
         kind, key = rng.choice(self.kinds), rng.choice(self.keys)
         op = Op(kind, key, f"{client.name}-{next(client.counter)}" if kind == "put" else None, client.name)
         try:
-            item = client.store.put(key, op.value) if kind == "put" else client.store.get(key, "strong") if kind == "get" else client.store.delete(key)
+            item = client.store.put(key, op.value.encode()) if kind == "put" else client.store.get(key, "strong") if kind == "get" else client.store.delete(key)
             op.outcome, op.value, op.version = "ok", item and item.value.decode(), item and rank(item.version, False)
         except client.module.Error as error:
             op.status, op.outcome, op.why = error.status, error.write_outcome or "failed", str(error)
