@@ -77,6 +77,22 @@ export type Operation =
   | { op: "get"; key: Key; consistency?: "eventual" | "strong"; table?: string }
   | { op: "delete"; key: Key; context?: string; w?: number; table?: string };
 
+/** An operation of a JSON Patch (RFC 6902). A path is a JSON Pointer, such as "/stock"; "" is the whole value. */
+export type PatchOperation =
+  | { op: "add" | "replace" | "test" | "init"; path: string; value: unknown }
+  | { op: "remove" | "absent"; path: string }
+  | { op: "move" | "copy"; path: string; from: string }
+  | { op: "incr"; path: string; value?: number; min?: number; max?: number };
+
+export interface UpdateOptions {
+  /** Default: the client's. */
+  table?: string;
+  /** Seconds. Default: the item keeps its expiry. */
+  ttl?: number;
+  /** Seconds, only for an item that this call makes. Default: the table's. */
+  newTtl?: number;
+}
+
 /** A request has failed. */
 export class RingfortError extends Error {
   /** 0: no node has answered. */
@@ -89,6 +105,9 @@ export class RingfortError extends Error {
 
 /** The item has another version than the request expects. */
 export class Conflict extends RingfortError {}
+
+/** An update does not fit the item's present value: a test has failed, or a number would pass its bound. */
+export class Refused extends RingfortError {}
 
 /** The item has several values, and so no `value`. */
 export class SiblingsError extends RingfortError {}
@@ -107,6 +126,14 @@ export class Client {
   delete(key: Key, options?: Omit<WriteOptions, "ttl">): Promise<void>;
   /** Replaces the value by change(value), again until nobody else was faster. Without `ttl` the item gets that of the table, not what is left of the old one's. */
   update(key: Key, change: (value: Buffer | null) => Value | Promise<Value>, options?: { table?: string; ttl?: number }): Promise<Item>;
+  /** Changes the item atomically, and returns its new value; null if it has none. Throws Refused if the patch does not fit the value.
+   * Text and bytes are sent as they are. An update that may have taken effect is not repeated: its error has the writeOutcome "unknown". */
+  patch(key: Key, patch: PatchOperation[] | Value, options?: UpdateOptions & { ifVersion?: string; returns?: "new" | "old" | "none" }): Promise<Buffer | null>;
+  /** Adds to the number at `path` atomically; a missing one counts as 0. Throws Refused if the result would be below `min` or above `max`.
+   * Nodes count with 64 bits, but what this returns is exact only up to Number.MAX_SAFE_INTEGER. */
+  incr(key: Key, by?: number | bigint, options?: UpdateOptions & { path?: string; min?: number | bigint; max?: number | bigint }): Promise<number>;
+  /** Gives the item a new time to live in seconds, and keeps its value. false: there is no item. */
+  touch(key: Key, ttl: number, options?: { table?: string }): Promise<boolean>;
   /** The item, and then again whenever it has changed; null: there is none. Of quick changes the last one is seen. */
   watch(key: Key, options?: { table?: string }): AsyncGenerator<Item | null, void>;
   /** Up to 1,000 operations, without conditions. Each has a result: an item, or an error that is returned, not thrown. */

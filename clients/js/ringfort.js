@@ -49,7 +49,7 @@ function toBytes(given) {
 function optionsOf(method, given) {
   const options = given ?? {};
   if (typeof options !== "object" || Array.isArray(options) || ArrayBuffer.isView(options) || options instanceof Date) {
-    const example = { put: "ttl", update: "ttl", items: "prefix", watchItems: "prefix" }[method] ?? "table";
+    const example = { put: "ttl", update: "ttl", patch: "ttl", incr: "min", items: "prefix", watchItems: "prefix" }[method] ?? "table";
     throw new TypeError(`${method} takes its options as an object, such as { ${example}: … }`);
   }
   return options;
@@ -87,12 +87,14 @@ export class RingfortError extends Error {
 
 export class Conflict extends RingfortError {}
 
+export class Refused extends RingfortError {}
+
 export class SiblingsError extends RingfortError {}
 
 /** inDoubt: an earlier try of the request may have been applied. */
 function errorOf(status, problem, inDoubt) {
   const outcome = inDoubt && problem.write_outcome ? { write_outcome: "unknown" } : {};
-  return new (status === 412 ? Conflict : RingfortError)(status, { ...problem, ...outcome });
+  return new (status === 412 ? Conflict : problem.code === "RF-UPDATE-REFUSED" ? Refused : RingfortError)(status, { ...problem, ...outcome });
 }
 
 function noAnswer({ method, preparesWrite }, why, inDoubt) {
@@ -160,6 +162,21 @@ function conditionOf(version) {
   if (version === undefined) return undefined; // null, as from `item && item.version`, must not make the write unconditional
   if (version === null) throw new TypeError('ifVersion is a version, or "" for an item that must not exist');
   return version === "" ? { "If-None-Match": "*" } : { "If-Match": `"${version}"` };
+}
+
+/** For JSON.stringify, which would store NaN as null. */
+const finite = (name, given) => (typeof given === "number" ? numberOf(name, given) : given);
+
+/** JSON.stringify refuses a BigInt, and writes null for NaN. */
+function integerOf(name, given) {
+  if (typeof given !== "bigint" && !Number.isSafeInteger(given)) throw new TypeError(`${name} is a whole number`);
+  return `"${name === "by" ? "value" : name}":${given}`;
+}
+
+/** Follows a JSON Pointer that a node has accepted. "-" is the element that the update has appended. */
+function memberOf(whole, pointer) {
+  const step = (value, name) => (Array.isArray(value) && name === "-" ? value.at(-1) : value[name.replaceAll("~1", "/").replaceAll("~0", "~")]);
+  return pointer.split("/").slice(1).reduce(step, whole);
 }
 
 /** URLSearchParams would replace the bytes of a key that are not UTF-8. */
@@ -250,9 +267,9 @@ export class Client {
   }
 
   /** One try. Rejects when no whole answer comes; error.isSent: the node may have got the request. */
-  #once(url, { method, path, params = {}, json, headers = {}, waitMs = 0 }) {
+  #once(url, { method, path, params = {}, json, bytes, headers = {}, waitMs = 0 }) {
     const query = queryOf(params);
-    const body = json && Buffer.from(JSON.stringify(json));
+    const body = bytes ?? (json && Buffer.from(JSON.stringify(json)));
     const type = body && { "Content-Type": "application/json", "Content-Length": body.length };
     return new Promise((resolve, reject) => {
       let connected = false;
@@ -283,8 +300,9 @@ export class Client {
         response.on("error", fail);
         response.on("end", () => {
           clearTimeout(limit);
-          const text = Buffer.concat(parts).toString();
-          resolve({ status: response.statusCode, headers: response.headers, body: this.#parse(text, response.statusCode) });
+          const { statusCode: status, headers } = response, content = Buffer.concat(parts);
+          const isRaw = bytes && (status === 204 || (status === 200 && headers["content-type"] === "application/octet-stream"));
+          resolve({ status, headers, content: isRaw ? content : undefined, body: isRaw ? {} : this.#parse(content.toString(), status) });
         });
       });
       request.end(body);
@@ -355,10 +373,10 @@ export class Client {
     return body;
   }
 
-  /** The nodes that have the key, in any order. None: the client does not route. */
-  #nodesOf(table, key) {
+  /** The nodes that have the key. None: the client does not route. */
+  #nodesOf(table, key, inOrder = false) {
     const nodes = this.rings.get(table)?.nodes(toBytes(key)) ?? [];
-    const first = Math.floor(Math.random() * nodes.length);
+    const first = inOrder ? 0 : Math.floor(Math.random() * nodes.length);
     return [...nodes.slice(first), ...nodes.slice(0, first)];
   }
 
@@ -384,7 +402,7 @@ export class Client {
         this.ringDue.set(table, Date.now() + RING_MS);
       }
     }
-    const nodes = this.#nodesOf(table, key);
+    const nodes = this.#nodesOf(table, key, request.method === "PATCH"); // updates at one node share their writes
     const answer = await this.#ofTables([table], request, urlsOf(nodes));
     const names = answer.headers["ringfort-replicas"]?.split(",") ?? [];
     const moved = nodes.length !== 0 && !names.every((name) => nodes.some((node) => node.name === name)); // others have the key now
@@ -397,6 +415,13 @@ export class Client {
     const request = { method, path: "/api/v1/item", json: { ...keyOf(key), ...members, table }, headers };
     const answer = await this.#ofKey(table, key, { ...request, mayStamp: !isGiven(ownKey) });
     return this.#checked(mayFallBack(answer.body, answer.inDoubt) ? this.#ofKey(table, key, request) : answer);
+  }
+
+  async #patch(table, key, bytes, params, headers) {
+    const request = { method: "PATCH", path: "/api/v1/item", params: { ...keyOf(key), table, ...params }, bytes, headers };
+    const { status, body, content, inDoubt } = await this.#ofKey(table, key, request);
+    if (!content) throw errorOf(status, body, inDoubt);
+    return status === 204 ? null : content;
   }
 
   /** `keys` are those of `list`, as the caller gave them. */
@@ -457,6 +482,36 @@ export class Client {
       } catch (error) {
         if (!(error instanceof Conflict)) throw error;
       }
+    }
+  }
+
+  async patch(key, patch, options) {
+    const { table, ttl, newTtl, ifVersion, returns, ...others } = optionsOf("patch", options);
+    warnOfOthers("patch", others);
+    const bytes = toBytes(Array.isArray(patch) || patch?.constructor === Object ? JSON.stringify(patch, finite) : patch);
+    if (bytes.length === 0) throw new TypeError("the patch is empty; touch() changes only the expiry");
+    return this.#patch(table ?? this.table, key, bytes, { ttl: ttlOf(ttl), new_ttl: ttlOf(newTtl), return: returns }, conditionOf(ifVersion));
+  }
+
+  async incr(key, by = 1, options = undefined) {
+    const { table, path = "", min, max, ttl, newTtl, ...others } = optionsOf("incr", options);
+    // A mistyped bound would oversell.
+    if (Object.keys(others).length !== 0) throw new TypeError(printable(`incr has no option "${Object.keys(others)[0]}"`));
+    const numbers = Object.entries({ by, min, max }).filter(([, given]) => given !== undefined).map(([name, given]) => integerOf(name, given));
+    const value = await this.patch(key, `[{"op":"incr","path":${JSON.stringify(path)},${numbers.join()}}]`, { table, ttl, newTtl });
+    return memberOf(JSON.parse(value), path);
+  }
+
+  async touch(key, ttl, options) {
+    const { table, ...others } = optionsOf("touch", options);
+    warnOfOthers("touch", others);
+    if (ttl?.constructor === Object) throw new TypeError("touch takes the ttl as its second argument, in seconds");
+    try {
+      await this.#patch(table ?? this.table, key, Buffer.alloc(0), { ttl: ttlOf(ttl) });
+      return true;
+    } catch (error) {
+      if (error.code === "RF-ITEM-NOT-FOUND") return false;
+      throw error;
     }
   }
 

@@ -1,4 +1,4 @@
-/* Ringfort plugin ABI 2.1: policies. C11 and C++17; the only header that a policy plugin needs.
+/* Ringfort plugin ABI 2.2: policies. C11 and C++17; the only header that a policy plugin needs.
  *
  * A policy answers one question for one table: which files to merge (compaction), what becomes of
  * concurrent values (conflict), which nodes hold copies (placement). The core acts on the answer after
@@ -31,7 +31,7 @@
  *
  * Versions. Structs grow at their end only, so an old plugin runs on every later 2.x server. A new
  * plugin that needs nothing new is built with `#define RF_MINOR 0` before the #include: the header then hides
- * all that came after 2.0, and a 2.0 server loads the plugin. */
+ * all that came after 2.0, and a 2.0 server loads the plugin. Likewise `#define RF_MINOR 1` for 2.1. */
 #ifndef RINGFORT_PLUGIN_H
 #define RINGFORT_PLUGIN_H
 
@@ -45,7 +45,7 @@ extern "C" {
 
 #define RF_MAJOR 2u
 #ifndef RF_MINOR
-#define RF_MINOR 1u /* the newest minor version that this plugin uses */
+#define RF_MINOR 2u /* the newest minor version that this plugin uses */
 #endif
 
 enum rf_kind {
@@ -65,7 +65,11 @@ enum rf_plugin_rc {
     RF_NEEDS_ALL =
         4, /* conflict: `change` must see every acknowledged write; the core reads a quorum
                          and calls again with RF_SEES_ALL */
-    RF_BAD_OPTIONS = 5
+    RF_BAD_OPTIONS = 5,
+#if RF_MINOR >= 2
+    RF_REFUSED =
+        6 /* update: it does not fit the present value; the client gets 409 with the text */
+#endif
 };
 
 struct rf_error {
@@ -164,11 +168,14 @@ struct rf_conflict_in {
     uint32_t               n_values;
     uint32_t               flags;
     struct rf_bytes        key;
-    struct rf_bytes        sent;    /* change: what the client sent */
+    struct rf_bytes        sent;    /* change, update: what the client sent */
     struct rf_dot          dot;     /* change: of this write */
     void                  *scratch; /* zeroed, 64 bytes for each value */
 #if RF_MINOR >= 1
     const struct rf_call_arena *arena; /* for rf_alloc(); since 2.1 */
+#endif
+#if RF_MINOR >= 2
+    uint64_t now_ms; /* update: the node's clock, since the epoch; since 2.2 */
 #endif
 };
 
@@ -181,6 +188,11 @@ struct rf_conflict_out {
     uint64_t        put;       /* above capacity: the core calls again with as much room */
     uint32_t        has_value; /* the buffer holds the answer */
     struct rf_error error;
+#if RF_MINOR >= 2
+    uint32_t removes; /* update: 1 deletes the item; since 2.2 */
+    uint64_t
+        ttl_s; /* update: the item expires so many seconds from now, whatever the client has asked for; since 2.2 */
+#endif
 };
 
 static inline const struct rf_value *rf_value(const struct rf_conflict_in *in, uint32_t i)
@@ -228,6 +240,11 @@ static inline int32_t rf_put_number(struct rf_conflict_out *out, int64_t number)
  * A table with data keeps the plugin and its options; only RF_SIZE and RF_TIME, which are limits, may change. */
 #define RF_MERGES 2u
 
+#if RF_MINOR >= 2
+/* Bytes of the value that `update` gets or puts, and of what the client sends to it. */
+#define RF_UPDATE_MAX (128u << 10)
+#endif
+
 struct rf_conflict_ops {
     uint32_t size;
     uint32_t reserved;
@@ -241,6 +258,12 @@ struct rf_conflict_ops {
     int32_t (*change)(const struct rf_conflict_in *in, struct rf_conflict_out *out);
     /* Puts what a client gets for one value. NULL: the value itself. */
     int32_t (*show)(const struct rf_conflict_in *in, struct rf_conflict_out *out);
+#if RF_MINOR >= 2
+    /* Since 2.2, with RF_LATEST_WINS: performs a PATCH. It gets the item's value, without a dot, or none if there is no item. It puts
+     * the new value, or sets out->removes; with neither, the value stays. The core stores the answer only if the item has not changed
+     * meanwhile, and else calls again. NULL: the table takes no updates. */
+    int32_t (*update)(const struct rf_conflict_in *in, struct rf_conflict_out *out);
+#endif
 };
 
 /* ---- Compaction ---------------------------------------------------------------------------------- */
@@ -443,7 +466,7 @@ struct rf_plugin_note {
     RF_OPTION_(name, RF_OPTION_TEXT, def, 0, 0, (int64_t)sizeof(((struct options *)0)->name), doc)
 
 /* Something that a client may send to a table with this plugin. `ringfort plugin check` makes its cases of
- * these; a conflict plugin with `change` needs at least two. */
+ * these; a conflict plugin with `change` or `update` needs at least two. */
 #define RF_EXAMPLE(name, text)                                                                     \
     RF_NOTE_(rf_example_##name, RF_NOTE_EXAMPLE, struct rf_example, {text})
 
@@ -473,6 +496,18 @@ struct rf_plugin_note {
     RF_PLUGIN_(RF_KIND_COMPACTION, rf_compaction_ops, name, version, __VA_ARGS__)
 #define RF_PLACEMENT_PLUGIN(name, version, ...)                                                    \
     RF_PLUGIN_(RF_KIND_PLACEMENT, rf_placement_ops, name, version, __VA_ARGS__)
+
+#if RF_MINOR >= 2
+static inline int32_t rf_keep_latest_(const struct rf_conflict_in *in, struct rf_conflict_out *out)
+{
+    return rf_keep(out, in->n_values - 1);
+}
+
+/* A conflict plugin in which the latest write wins, and that has only an `update` of its own. */
+#define RF_UPDATE_PLUGIN(name, version, function)                                                  \
+    RF_CONFLICT_PLUGIN(name, version, .capabilities = RF_LATEST_WINS, .merge = rf_keep_latest_,    \
+                       .update = function)
+#endif
 
 #ifdef __cplusplus
 }

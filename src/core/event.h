@@ -61,6 +61,8 @@ struct rf_list_op {
     bool            for_backup; /* it misses nothing that a write quorum has */
 };
 
+#define RF_NEVER_EXPIRES UINT64_MAX
+
 /* A client's request, parsed and authorized. Its slices lie in row.blob. */
 struct rf_client_op {
     enum rf_client_kind kind;
@@ -74,11 +76,12 @@ struct rf_client_op {
     uint64_t            table;   /* id, looked up in the shard's current view */
     struct rf_row       row;     /* key; PUT: and value; RESTORE: the whole row */
     union {
-        struct rf_list_op list;          /* LIST */
-        struct {                         /* PUT, DELETE; all 0 for RESTORE */
-            uint64_t       ttl_s;        /* PUT; 0: the table's default */
-            uint64_t       timestamp_ms; /* client-stamped writes (D17); 0: the server stamps */
-            struct rf_idem idem;         /* with an idempotency key: hash and body; else 0 */
+        struct rf_list_op list; /* LIST */
+        struct {                /* PUT, DELETE; all 0 for RESTORE */
+            uint64_t ttl_s;     /* PUT; 0: the table's default */
+            uint64_t expiry_ms; /* PUT, in place of that: exact, or RF_NEVER_EXPIRES; 0: by ttl_s */
+            uint64_t timestamp_ms; /* client-stamped writes (D17); 0: the server stamps */
+            struct rf_idem idem;   /* with an idempotency key: hash and body; else 0 */
             /* idem.body as commit 6b3692d made it, for records from before an upgrade. */
             uint8_t early_body[RF_IDEM_HASH];
             bool    conditional; /* it succeeds only as the next write after `expects` */

@@ -11,8 +11,9 @@
 #define RF_ROW_KEY_PREFIX 24u /* what a node's own tables put before a client's key */
 #define RF_ROW_KEY_MAX (RF_KEY_MAX + RF_ROW_KEY_PREFIX) /* the format's bound */
 #define RF_VALUE_MAX                                                                               \
-    (64u * 1024 * 1024)   /* bytes; the format's bound, the configured one is lower */
-#define RF_ROW_HEADER 32u /* bytes before key and value */
+    (64u * 1024 * 1024)         /* bytes; the format's bound, the configured one is lower */
+#define RF_TTL_MAX_S 315360000u /* ten years */
+#define RF_ROW_HEADER 32u       /* bytes before key and value */
 
 /* Hybrid logical clock: 48 bits of milliseconds, 16 bits of counter. */
 #define RF_HLC_COUNTER_BITS 16

@@ -119,7 +119,7 @@ static struct rf_result take_line(struct rf_slice *rest, struct rf_slice *ret_li
 
 static enum rf_http_method method_of(struct rf_slice text)
 {
-    static const char *const names[] = {"GET", "HEAD", "POST", "PUT", "DELETE", "OPTIONS"};
+    static const char *const names[] = {"GET", "HEAD", "POST", "PUT", "DELETE", "PATCH", "OPTIONS"};
     for (int i = 0; i < RF_HTTP_OTHER; i++) {
         if (rf_slice_is(text, names[i])) {
             return (enum rf_http_method)i;

@@ -15,6 +15,7 @@ enum rf_http_method {
     RF_HTTP_POST,
     RF_HTTP_PUT,
     RF_HTTP_DELETE,
+    RF_HTTP_PATCH,
     RF_HTTP_OPTIONS,
     RF_HTTP_OTHER,
 };

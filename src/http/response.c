@@ -86,8 +86,8 @@ void rf_http_write(struct rf_buf *buf, const struct rf_http_response *response)
         rf_buf_append_str(buf, "\r\nCache-Control: ");
         rf_buf_append_str(buf, response->cache_control);
     }
-    /* With 304 it would be the length of the item (RFC 9110, 8.6). */
-    if (response->status != 304 && !response->flows) {
+    /* With 304 it would be the length of the item, and 204 has none (RFC 9110, 8.6). */
+    if (response->status != 304 && response->status != 204 && !response->flows) {
         rf_buf_append_str(buf, "\r\nContent-Length: ");
         rf_buf_append_u64(buf, response->body.size);
     }

@@ -1,5 +1,5 @@
 /* A plugin whose table of operations ends earlier or later than that of the present header (LATER), as after a change
- * of the ABI. With RF_MINOR above 1 it has code that runs when it is loaded, and ends the process. */
+ * of the ABI. With RF_MINOR above 2 it has code that runs when it is loaded, and ends the process. */
 #include <ringfort/plugin.h>
 
 struct table {
@@ -11,11 +11,14 @@ struct table {
 #ifdef LATER
     int32_t (*change)(const struct rf_conflict_in *in, struct rf_conflict_out *out);
     int32_t (*show)(const struct rf_conflict_in *in, struct rf_conflict_out *out);
+#if RF_MINOR >= 2
+    int32_t (*update)(const struct rf_conflict_in *in, struct rf_conflict_out *out);
+#endif
     int32_t (*later[16])(void);
 #endif
 };
 
-#if RF_MINOR > 1
+#if RF_MINOR > 2
 __attribute__((constructor)) static void run_when_loaded(void)
 {
     __builtin_trap();

@@ -10,7 +10,7 @@
 #define AT(type, field, offset) PIN(offsetof(struct type, field) == offset)
 #define SIZE(type, size) PIN(sizeof(struct type) == size)
 
-PIN(RF_MAJOR == 2 && RF_MINOR <= 1);
+PIN(RF_MAJOR == 2 && RF_MINOR <= 2);
 PIN(RF_KIND_COMPACTION == 1 && RF_KIND_CONFLICT == 2 && RF_KIND_PLACEMENT == 3);
 PIN(RF_OK == 0 && RF_FAILED == 1 && RF_BAD_VALUE == 2 && RF_TOO_MANY == 3);
 PIN(RF_NEEDS_ALL == 4 && RF_BAD_OPTIONS == 5);
@@ -36,7 +36,7 @@ AT(rf_value, bytes, 0);
 AT(rf_value, dot, 16);
 AT(rf_value, expiry_ms, 32);
 
-SIZE(rf_conflict_in, (RF_MINOR == 0 ? 88 : 96));
+SIZE(rf_conflict_in, (RF_MINOR == 0 ? 88 : RF_MINOR == 1 ? 96 : 104));
 AT(rf_conflict_in, size, 0);
 AT(rf_conflict_in, value_size, 4);
 AT(rf_conflict_in, options, 8);
@@ -48,7 +48,7 @@ AT(rf_conflict_in, sent, 48);
 AT(rf_conflict_in, dot, 64);
 AT(rf_conflict_in, scratch, 80);
 
-SIZE(rf_conflict_out, 288);
+SIZE(rf_conflict_out, (RF_MINOR < 2 ? 288 : 296));
 AT(rf_conflict_out, size, 0);
 AT(rf_conflict_out, n_kept, 4);
 AT(rf_conflict_out, kept, 8);
@@ -58,7 +58,7 @@ AT(rf_conflict_out, put, 32);
 AT(rf_conflict_out, has_value, 40);
 AT(rf_conflict_out, error, 44);
 
-SIZE(rf_conflict_ops, 48);
+SIZE(rf_conflict_ops, (RF_MINOR < 2 ? 48 : 56));
 AT(rf_conflict_ops, size, 0);
 AT(rf_conflict_ops, reserved, 4);
 AT(rf_conflict_ops, capabilities, 8);
@@ -162,6 +162,14 @@ AT(rf_plugin_note, ops_size, 8);
 AT(rf_plugin_note, reserved2, 12);
 AT(rf_plugin_note, name, 16);
 AT(rf_plugin_note, version, 80);
+
+#if RF_MINOR >= 2
+PIN(RF_REFUSED == 6 && RF_UPDATE_MAX == 131072);
+AT(rf_conflict_in, now_ms, 96);
+AT(rf_conflict_out, removes, 284);
+AT(rf_conflict_out, ttl_s, 288);
+AT(rf_conflict_ops, update, 48);
+#endif
 
 #if RF_MINOR >= 1
 #include "ringfort/storage_plugin.h"

@@ -43,6 +43,13 @@ def test_minor_0_hides_what_is_new():
     assert "storage engines need ABI 2.1" in compile_for_2_0("#include <ringfort/storage_plugin.h>").stderr
 
 
+def test_minor_1_hides_updates():
+    assert subprocess.run(["gcc", "-std=c11", *STRICT, "-DRF_MINOR=1", "-fsyntax-only", ROOT / "tests/abi/layout.c"]).returncode == 0
+    done = subprocess.run(["gcc", "-std=c11", *STRICT, "-DRF_MINOR=1", "-fsyntax-only", "-x", "c", "-"], capture_output=True, text=True,
+                          input="#include <ringfort/plugin.h>\nint code = RF_REFUSED;")
+    assert "undeclared" in done.stderr
+
+
 def test_header_includes_only_the_standard_library():
     """C4: the plugin header includes only headers of the C standard library."""
     text = (ROOT / "include/ringfort/plugin.h").read_text()
@@ -171,16 +178,16 @@ def build(folder, *flags):
 
 def test_a_newer_plugin(tmp_path):
     """C4: a plugin for a later minor version is refused before any of its code runs: it would end the process. Built from
-    the same source for 2.0 or 2.1, it is loaded."""
-    code, text = check(build(tmp_path, "-DRF_MINOR=2"))
+    the same source for 2.0 to 2.2, it is loaded."""
+    code, text = check(build(tmp_path, "-DRF_MINOR=3"))
     assert code == 2, text
-    assert "was built for ABI 2.2, this server has 2.1: update the server, or build it with an older RF_MINOR" in text
-    for minor in (0, 1):
+    assert "was built for ABI 2.3, this server has 2.2: update the server, or build it with an older RF_MINOR" in text
+    for minor in (0, 1, 2):
         code, text = check(build(tmp_path, f"-DRF_MINOR={minor}"))
         assert code == 0 and "FAILED" not in text, text
 
 
-@pytest.mark.parametrize("flags", [[], ["-DLATER"]], ids=["smaller", "larger"])
+@pytest.mark.parametrize("flags", [[], ["-DLATER"], ["-DLATER", "-DRF_MINOR=1"]], ids=["smaller", "larger", "larger in 2.1"])
 def test_operations_of_another_size(flags, tmp_path):
     """C4: a plugin's table of operations may be smaller or larger than the server's."""
     code, text = check(build(tmp_path, *flags))

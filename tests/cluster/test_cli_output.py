@@ -39,6 +39,7 @@ def test_every_command_prints_one_json_value(site, env, tmp_path):
         flush; compaction start; compaction ls; repair pause; repair resume; repair start; repair status; repair history; snapshot create t --name s
         snapshot ls; storage verify {data}/snapshots/s; storage restore {data}/snapshots/s --data-dir restored; storage dump restored/identity; snapshot rm s
         backup create --to b; backup ls --from b; backup verify --from b; backup restore --from b --table t --as u; backup prune --from b --keep 1d
+        incr n --table t; patch n [] --table t; touch n --ttl 1h --table t
         del k --table t; table drop t; plugin ls; plugin reload conflict-lww; plugin new conflict mine; plugin info {PLUGINS}/compaction-stl.so
         plugin check {PLUGINS}/conflict-siblings.so --cases 5; dev env; dev cert role app; dev add; cluster status; cluster leave n4; cluster plan
         cluster cancel; bench --fill --keys 10 --connections 2; dev remove n4; dev stop n3; dev start n3; dev kill n3; dev start n3"""

@@ -74,7 +74,7 @@ def test_the_template_syncs_what_it_finds(env, tmp_path):
 
 
 def test_info(env):
-    assert "storage-lmdb 1.0.0: a storage plugin for ABI 2.1" in shell("ringfort plugin info storage-lmdb.so", LIB / "plugins", env)
+    assert "storage-lmdb 1.0.0: a storage plugin for ABI 2.2" in shell("ringfort plugin info storage-lmdb.so", LIB / "plugins", env)
     info = json.loads(shell("ringfort plugin info storage-memory.so -o json", LIB / "plugins", env))
     assert info["kind"] == "storage" and [option["name"] for option in info["options"]] == ["max_size"]
 

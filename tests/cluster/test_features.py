@@ -7,7 +7,7 @@ import uuid
 import pytest
 from harness.cluster import ROOT, Cluster, until
 from harness.mishaps import launch, readiness, wait_ready, wipe
-from harness.plugins import PLUGINS, run
+from harness.plugins import PLUGINS, add_test_plugin, run
 from harness.shipped import offered_time
 from harness.tables import apply, make_table
 
@@ -126,8 +126,17 @@ def stamps(cluster, lacks):
     assert answer.status_code == (503 if lacks else 200), answer.text
 
 
+def updates(cluster, lacks):
+    """An update itself needs no feature. The table must exist before the definition that changes its plugin."""
+    first = cluster.nodes[0]
+    assert first.request("PATCH", "/api/v1/item?key=counted", json=[{"op": "incr", "path": ""}]).ok
+    if not has_table(first, "rising"):
+        make_table(cluster, "rising")
+    check_answer(apply(first, definition("rising", "conflict: {plugin: conflict-rising}"), "rising"), lacks, "conflict plugin")
+
+
 CASES = {"FULL_MAP": full_map, "ACCEPTED_LOSS": accepted_loss, "BACKUP": backup, "KEYED_BUNDLES": keyed_bundles, "ZSTD": zstd,
-         "ENGINES": engines, "RELOAD": reload, "KEY_GROUPS": key_groups, "CHECKS": checks, "STAMPS": stamps}
+         "ENGINES": engines, "RELOAD": reload, "KEY_GROUPS": key_groups, "CHECKS": checks, "STAMPS": stamps, "UPDATES": updates}
 
 
 # The settings of tables that all releases know.
@@ -172,6 +181,7 @@ def test_features_wait_for_the_last_member():
     node that lacks them is not admitted."""
     with Cluster(start=False) as cluster:
         first, second, third = cluster.nodes
+        add_test_plugin(cluster, "conflict-rising")
         launch(first)
         launch(second)
         launch_with(third, 0)

@@ -335,9 +335,9 @@ def test_expect_continue(raw):
 
 def test_methods(shared, raw):
     """405 lists the allowed methods, and the connection stays open."""
-    for method, path, allow in (("PATCH", "/api/v1/item", {"GET", "HEAD", "POST", "PUT", "DELETE"}),
-                                ("OPTIONS", "/api/v1/item", {"GET", "HEAD", "POST", "PUT", "DELETE"}),
-                                ("OPTIONS", "*", {"GET", "HEAD", "POST", "PUT", "DELETE"}),
+    for method, path, allow in (("TRACE", "/api/v1/item", {"GET", "HEAD", "POST", "PUT", "DELETE", "PATCH"}),
+                                ("OPTIONS", "/api/v1/item", {"GET", "HEAD", "POST", "PUT", "DELETE", "PATCH"}),
+                                ("OPTIONS", "*", {"GET", "HEAD", "POST", "PUT", "DELETE", "PATCH"}),
                                 ("PUT", "/api/v1/ring", {"GET", "HEAD"}), ("POST", "/admin/v1/ring/locate", {"GET", "HEAD"}),
                                 ("PUT", "/admin/v1/repairs", {"GET", "HEAD", "POST"}),
                                 *((method, "/admin/v1/flush", {"POST"}) for method in ("HEAD", "PUT", "DELETE")),

@@ -44,6 +44,10 @@ class Checked(Probe):
                   if method.lower() in methods and re.fullmatch(re.sub(r"{\w+}", "[^/]+", template), path)]
         if not routes or answer.status_code == 304:
             return answer
+        if answer.status_code == 204:
+            assert "204" in routes[0]["responses"] and not answer.content
+            self.succeeded.add(routes[0]["operationId"])
+            return answer
         media = answer.headers["Content-Type"].partition(";")[0]
         content = routes[0]["responses"].get(str(answer.status_code), {"content": {}})["content"]
         described = content.get(media, content.get("text/*") if media.startswith("text/") else None)
@@ -67,6 +71,8 @@ def the_other_calls(probe):
                                                                {"op": "put", "key": "", "value": ""}]})
     ask("GET /api/v1/tables/carts/items/c?r=3")
     ask(f"POST {ITEM}?w=1", {"key": "weak", "value": ""})
+    for path in (f"{ITEM}?key=count", "/api/v1/tables/default/items/count?return=none"):
+        ask(f"PATCH {path}", [{"op": "incr", "path": ""}])
     ask(f"POST {ADMIN}/plugins/enable?plugin=conflict-lww")
     for kind, body in (("compactions", None), ("repairs", {})):
         job = ask(f"POST {ADMIN}/{kind}", body).json()["id"]
@@ -105,7 +111,7 @@ def test_real_answers_fit_their_schemas():
     assert len(set(ids)) == len(ids)
     assert set(ids) - probe.succeeded == {"followEvents", "decommission"}  # one has no end, and the other answers as commitPlan
     for status, answer in ((status, answer) for route in operations for status, answer in route["responses"].items()):
-        assert status == "304" or all(content["schema"] for content in answer["content"].values())
+        assert status in ("204", "304") or all(content["schema"] for content in answer["content"].values())
 
 
 def run(*words, cwd, **env):

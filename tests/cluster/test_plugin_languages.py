@@ -177,3 +177,44 @@ def test_new_refuses_without_leaving_files(tmp_path):
     assert "no name for a plugin" in complaint("new", "conflict", "", cwd=tmp_path, code=64)
     assert "README.md: it exists" in complaint("new", "conflict", "x", "--language", "Rust", cwd=tmp_path, code=1)
     assert {path.name: path.read_text() for path in tmp_path.iterdir()} == {"README.md": "mine"}
+
+
+UPDATES = {"cpp": """#include <ringfort/plugin.h>
+#include <algorithm>
+#include <vector>
+static int32_t reverse(const rf_conflict_in *in, rf_conflict_out *out)
+{
+    std::vector<uint8_t> bytes(in->sent.data, in->sent.data + in->sent.size);
+    std::reverse(bytes.begin(), bytes.end());
+    out->ttl_s = 600;
+    return in->n_values != 0 ? rf_fail(&out->error, RF_REFUSED, "taken") : rf_put(out, bytes.data(), bytes.size());
+}
+RF_UPDATE_PLUGIN("my-plugin", "1", reverse);
+RF_EXAMPLE(one, "ab");
+RF_EXAMPLE(other, "c");
+""", "rust": """#![no_std]
+use ringfort::conflict::{Call, Update, Updated};
+struct Plugin;
+impl Update for Plugin {
+    type Options = ();
+    fn update(call: &Call<()>, sent: &[u8], _now_ms: u64) -> ringfort::Result<Updated> {
+        match call.values.first() {
+            Some(_) => Err(ringfort::Error::Refused("taken".into())),
+            None => Ok(Updated::Expiring(sent.iter().rev().copied().collect(), 600)),
+        }
+    }
+}
+ringfort::update_plugin!("my-plugin", Plugin);
+ringfort::examples!("ab", "c");
+"""}
+
+
+@pytest.mark.needs("c++", "rust")
+@pytest.mark.parametrize("language", UPDATES)
+def test_an_update_serves(language, world, tmp_path):
+    plugin = build(tmp_path, "conflict", f"once-{language}", language, UPDATES[language])
+    check(plugin)
+    serve(world, "conflict", plugin, plugin.stem)
+    first, second = (world.node.request("PATCH", f"/api/v1/tables/{plugin.stem}/items/k", data="abc") for _ in range(2))
+    assert first.text == "cba" and 500 < int(first.headers["Ringfort-TTL"]) <= 600
+    assert (second.status_code, second.json()["detail"]) == (409, "taken")

@@ -30,7 +30,7 @@ def test_foreign_abi_runs_no_code(world):
 __attribute__((constructor)) static void run(void) {{ (void)open("{witness}", O_CREAT | O_WRONLY, 0600); }}
 """)
     world.start("conflict: {plugin: conflict-alien}\n")
-    world.only_bad_suffers("it was built for ABI 3.1, this server has 2.1", "update the server")
+    world.only_bad_suffers("it was built for ABI 3.2, this server has 2.2", "update the server")
     assert not witness.exists()
 
 

@@ -44,7 +44,7 @@ def test_fields_are_known(shared, document):
         for name in [*query, "surprise"]:
             answer = node.request(method, "/api/v1/item", params={name: "?"}, data="{}" if "requestBody" in route else None)
             assert ("unknown parameter" in answer.text) == (name == "surprise"), (method, name, answer.text)
-        if "requestBody" in route:
+        if "requestBody" in route and method != "patch":  # the body of that is the plugin's
             members = route["requestBody"]["content"]["application/json"]["schema"]["properties"]
             problem = node.request(method, "/api/v1/item", json={**dict.fromkeys(members, []), "surprise": 1}).json()
             unknown = [error["pointer"] for error in problem["errors"] if "unknown member" in error["detail"]]

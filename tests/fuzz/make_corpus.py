@@ -56,6 +56,9 @@ row_cache: off
 seeds("yaml", "\0" + node, "\1" + table, "\0a: &x 1\nb: *x\n", "\1a: [[[[1]]]]\n? k\n: v\n", "\0\"\\x1b\": |\n  x\n")
 seeds("crdt", b"\0003\0-5\0002", b"\1{\"add\":[\"a\",\"\\u00e9\\ud83d\\ude00\"]}\0{\"remove\":[\"a\"],\"add\":[\"\xc3\xa9\"]}",
       b"\2{\"a\":[1.5e3,{\"x\":true}],\"b\":\"\\n\"}\0{\"a\":null,\"b\":false}", b"\0037\0-7")
+seeds("patch", '{"a":[1,2.50,{"b":"\\u00e9"}],"~/":null}\0[{"op":"test","path":"/a/1","value":25e-1},{"op":"move","from":"/~0~1","path":"/a/-"}]',
+      '\0[{"op":"init","path":"","value":{}},{"op":"incr","path":"/n","value":-1,"min":-2,"max":2},{"op":"absent","path":"/m/0"}]',
+      '[[],{}]\0[{"op":"copy","from":"","path":"/0/0"},{"op":"replace","path":"/1","value":1},{"op":"add","path":"/2","value":2},{"op":"remove","path":""}]')
 seeds("json", r'{"a": [1, -2.5e-3, true, false, null, {}], "\u00e9\n": "\ud83d\ude00 é€😀", "a": null, "b": -9223372036854775808}',
       "[" * 64 + "0" + "]" * 64, '{"c":1,"b":2,"a":3,"":0.1234567890123456789012E+300}')
 def row(key, value):

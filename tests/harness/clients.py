@@ -17,7 +17,8 @@ from harness.edge import make_cert
 def run(cluster, code, sources=ROOT, **options):
     """Runs the code in Node with a client of these sources, named `store`. Returns what it gives to `show`."""
     urls = json.dumps([node.url for node in cluster.nodes])
-    script = f"""import {{ Client, Conflict, RingfortError }} from {json.dumps(str(sources / "clients/js/ringfort.js"))};
+    script = f"""import * as ringfort from {json.dumps(str(sources / "clients/js/ringfort.js"))};
+const {{ Client, Conflict, RingfortError }} = ringfort;
 import {{ readFileSync }} from "node:fs";
 const options = {{ token: "{cluster.token}", ca: readFileSync("{cluster.dir}/ca.crt"), ...{json.dumps(options)} }};
 const store = new Client({urls}, options);
@@ -67,7 +68,7 @@ def answering(cluster, folder, answers):
                 self.send_header(name, str(value))
             self.end_headers()
             self.wfile.write(text)
-        do_GET = do_POST
+        do_GET = do_PATCH = do_POST
 
         def log_message(self, *_):
             pass

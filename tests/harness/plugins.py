@@ -79,6 +79,15 @@ def world():
     one.cluster.close()
 
 
+def add_test_plugin(cluster, name):
+    """For a cluster that has not started: its nodes get the shipped plugins, and this one of tests/plugins."""
+    plugins = shutil.copytree(PLUGINS, cluster.dir / "plugins")
+    shutil.copy(PLUGINS.parent / f"test-plugins/{name}.so", plugins)
+    plugins.chmod(0o755)
+    for node in cluster.nodes:
+        node.configure({"plugins.dir": f'"{plugins}"'})
+
+
 def take_plugins(node, *missing):
     """Starts the node again without these plugins."""
     node.stop()

@@ -84,7 +84,7 @@ def proxy(cluster, folder, treat):
                 self.send_header(name, value)
             self.end_headers()
             self.wfile.write(answer.content)
-        do_GET = do_DELETE = do_POST
+        do_GET = do_DELETE = do_PATCH = do_POST
 
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(*make_cert(cluster.dir, "ringfort://dev/role/site", folder / "site"))

@@ -94,7 +94,7 @@ def items_of_6b3692d(probe):
     probe.ask(f"POST {ITEM}", {"key": "k", "value": "?", "surprise": 1})
     probe.ask(f"POST {ITEM}", "a", {"Content-Type": "text/html"})
     probe.ask(f"GET {ITEM}?key=k", headers={"Authorization": "Bearer wrong"})
-    probe.ask(f"PATCH {ITEM}")
+    probe.ask(f"OPTIONS {ITEM}")
     probe.ask("GET /nowhere")
 
 

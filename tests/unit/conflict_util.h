@@ -13,16 +13,16 @@ struct answer {
     int32_t         rc;
     uint32_t        n_kept;
     uint32_t        kept[64]; /* so many values at most */
-    bool            has_value;
+    bool            has_value, removes;
     struct rf_bytes bytes;
     char            error[240];
 };
 
 /* The blocks of the present call. They come from the heap, where the sanitizers know their ends. */
 static struct {
-    void    *list[16];
+    void    *list[1 << 17];
     uint32_t n, n_allowed;
-} arena_blocks = {.n_allowed = 16};
+} arena_blocks = {.n_allowed = 1 << 17};
 
 static inline void *alloc_arena_block(uint64_t size)
 {
@@ -54,6 +54,7 @@ static inline struct answer call_conflict(int32_t (*operation)(const struct rf_c
         }
         answer.n_kept = out.n_kept;
         answer.has_value = out.has_value != 0;
+        answer.removes = out.removes != 0;
         answer.bytes = (struct rf_bytes){out.buffer, out.put};
         memcpy(answer.error, out.error.text, sizeof(answer.error));
         if (answer.rc != RF_OK || out.put <= room) {

@@ -27,13 +27,14 @@ from ._stamps import Stamps, may_fall_back, may_stamp
 if TYPE_CHECKING:
     from ._trio import TrioPool
 
-__all__ = ["Client", "AsyncClient", "Item", "Error", "Conflict", "SiblingsError"]
+__all__ = ["Client", "AsyncClient", "Item", "Error", "Conflict", "Refused", "SiblingsError"]
 
 Key = Union[str, bytes]
 Value = Union[str, bytes, bytearray, memoryview]  # text is stored as UTF-8
 Duration = Union[float, datetime.timedelta]  # a number counts seconds
 T = TypeVar("T")
 Steps = Generator["Request", Response, T]
+Patch = Union[Sequence[dict[str, Any]], Value]
 Change = Callable[[Optional[bytes]], Value]
 
 PAGE_MAX = 1000  # items
@@ -68,6 +69,10 @@ class Error(Exception):
 
 class Conflict(Error):
     """The item has another version than the request expects."""
+
+
+class Refused(Error):
+    """An update does not fit the item's present value: a test has failed, or a number would pass its bound."""
 
 
 class SiblingsError(Error):
@@ -197,7 +202,7 @@ def _body(response: Response) -> dict[str, Any]:
 def _error(response: Response, status: int, problem: dict[str, Any]) -> Error:
     if problem.get("write_outcome") and response.in_doubt:
         problem = {**problem, "write_outcome": "unknown"}
-    return (Conflict if status == 412 else Error)(status, problem)
+    return (Conflict if status == 412 else Refused if problem.get("code") == "RF-UPDATE-REFUSED" else Error)(status, problem)
 
 
 class _Tries:
@@ -246,6 +251,13 @@ def _checked(response: Response) -> dict[str, Any]:
     if response.status_code >= 400 or "retryable" in body:
         raise _error(response, response.status_code, body)
     return body
+
+
+def _member(value: Any, pointer: str) -> Any:
+    """Follows a JSON Pointer that a node has accepted. "-" is the element that the update has appended."""
+    for name in pointer.split("/")[1:]:
+        value = value[-1 if name == "-" else int(name)] if isinstance(value, list) else value[name.replace("~1", "/").replace("~0", "~")]
+    return value
 
 
 class _Listing:
@@ -343,10 +355,11 @@ class _Methods:
     def _table_or_default(self, table: Optional[str]) -> str:
         return self._table if table is None else table
 
-    def _nodes_of(self, table: str, key: Key) -> list[dict[str, Any]]:
-        """The nodes that have the key, in any order. None: the client does not route."""
+    def _nodes_of(self, table: str, key: Key, in_order: bool = False) -> list[dict[str, Any]]:
+        """The nodes that have the key. None: the client does not route."""
         nodes = list(self._rings[table].nodes(_bytes(key))) if table in self._rings else []
-        random.shuffle(nodes)
+        if not in_order:
+            random.shuffle(nodes)
         return nodes
 
     def _of_tables(self, tables: Collection[str], request: Request) -> Steps[Response]:
@@ -372,7 +385,7 @@ class _Methods:
                                    prepares_write=request.method != "GET")
             if answer.status_code == 200:
                 self._rings[table], self._ring_due[table] = Ring(_checked(answer)), time.monotonic() + RING_S
-        nodes = self._nodes_of(table, key)
+        nodes = self._nodes_of(table, key, in_order=request.method == "PATCH")  # updates at one node share their writes
         response = yield from self._of_tables([table], dataclasses.replace(request, nodes=_urls_of(nodes)))
         names = response.header("Ringfort-Replicas")
         if nodes and names and not set(names.split(",")) <= {node["name"] for node in nodes}:
@@ -434,6 +447,37 @@ class _Methods:
                 return (yield from self._put(table, key, value, ttl, None, _condition(old.version if old else "")))
             except Conflict:
                 continue
+
+    def _patch(self, table: Optional[str], key: Key, body: bytes, condition: dict[str, str], **params: Any) -> Steps[Optional[bytes]]:
+        table = self._table_or_default(table)
+        request = Request("PATCH", "/api/v1/item", {**_key(key), "table": table, **_some(**params)}, body, condition)
+        response = yield from self._of_key(table, key, request)
+        if response.status_code == 204:
+            return None
+        if response.status_code != 200 or response.header("Content-Type") != "application/octet-stream":
+            raise _error(response, response.status_code, _body(response))
+        return response.content
+
+    def _apply(self, table: Optional[str], key: Key, patch: Patch, ttl: Optional[Duration], new_ttl: Optional[Duration],
+               if_version: Optional[str], returns: Optional[str] = None) -> Steps[Optional[bytes]]:
+        body = _bytes(patch) if isinstance(patch, (str, bytes, bytearray, memoryview)) else json.dumps(patch, allow_nan=False).encode()
+        if not body:
+            raise ValueError("the patch is empty; touch() changes only the expiry")
+        return (yield from self._patch(table, key, body, _condition(if_version), ttl=_ttl(ttl), new_ttl=_ttl(new_ttl), **{"return": returns}))
+
+    def _incr(self, table: Optional[str], key: Key, operation: dict[str, Any], ttl: Optional[Duration],
+              new_ttl: Optional[Duration]) -> Steps[int]:
+        value = yield from self._apply(table, key, [{"op": "incr", **operation}], ttl, new_ttl, None)
+        return int(_member(json.loads(value or b""), operation["path"]))
+
+    def _touch(self, table: Optional[str], key: Key, ttl: Duration) -> Steps[bool]:
+        try:
+            yield from self._patch(table, key, b"", {}, ttl=_ttl(ttl))
+        except Error as error:
+            if error.code != "RF-ITEM-NOT-FOUND":
+                raise
+            return False
+        return True
 
     def _next(self, table: Optional[str], key: Key, after: Optional[str]) -> Steps[tuple[list[Optional[Item]], Optional[str]]]:
         """Waits for another version than `after`. Returns [the item or None], or [] when nothing has changed; and the version."""
@@ -580,6 +624,37 @@ class Client(_Methods):
         """
         return self._run(self._update(table, key, change, ttl))
 
+    def patch(self, key: Key, patch: Patch, *, ttl: Optional[Duration] = None, new_ttl: Optional[Duration] = None,
+              if_version: Optional[str] = None, returns: str = "new", table: Optional[str] = None) -> Optional[bytes]:
+        """Changes the item atomically, and returns its new value; None if it has none.
+
+        Raises `Refused` if the patch does not fit the value. An update is never repeated once it may have taken effect: it raises an
+        `Error` whose `write_outcome` is "unknown".
+
+        Args:
+            patch: The operations of a JSON Patch, which may also be "incr", "init" and "absent". Text and bytes are sent as they are.
+            ttl: Replaces the item's expiry. Default: that stays.
+            new_ttl: Only for an item that this call makes. Default: the table's.
+            if_version: As for `put`.
+            returns: "old" returns the value before, and "none" nothing.
+        """
+        return self._run(self._apply(table, key, patch, ttl, new_ttl, if_version, returns))
+
+    def incr(self, key: Key, by: int = 1, *, path: str = "", min: Optional[int] = None, max: Optional[int] = None,
+             ttl: Optional[Duration] = None, new_ttl: Optional[Duration] = None, table: Optional[str] = None) -> int:
+        """Adds to a number atomically, and returns the result. A missing number counts as 0.
+
+        Args:
+            path: A JSON Pointer to the number, such as "/stock". Default: the whole value.
+            min: A result below this raises `Refused`, and changes nothing.
+            max: So does a result above this. The other arguments are those of `patch`.
+        """
+        return self._run(self._incr(table, key, {"path": path, "value": by, **_some(min=min, max=max)}, ttl, new_ttl))
+
+    def touch(self, key: Key, ttl: Duration, *, table: Optional[str] = None) -> bool:
+        """Gives the item a new time to live, and keeps its value. False: there is no item."""
+        return self._run(self._touch(table, key, ttl))
+
     def watch(self, key: Key, *, table: Optional[str] = None) -> Iterator[Optional[Item]]:
         """The item, and then again whenever it has changed; None: there is none. Of quick changes the last one is seen."""
         after: Optional[str] = None
@@ -705,6 +780,20 @@ class AsyncClient(_Methods):
     async def update(self, key: Key, change: Change, ttl: Optional[Duration] = None, *, table: Optional[str] = None) -> Item:
         """Replaces the value by change(value), again until nobody else was faster. See `Client.update`."""
         return await self._run(self._update(table, key, change, ttl))
+
+    async def patch(self, key: Key, patch: Patch, *, ttl: Optional[Duration] = None, new_ttl: Optional[Duration] = None,
+                    if_version: Optional[str] = None, returns: str = "new", table: Optional[str] = None) -> Optional[bytes]:
+        """Changes the item atomically, and returns its new value; None if it has none. See `Client.patch`."""
+        return await self._run(self._apply(table, key, patch, ttl, new_ttl, if_version, returns))
+
+    async def incr(self, key: Key, by: int = 1, *, path: str = "", min: Optional[int] = None, max: Optional[int] = None,
+                   ttl: Optional[Duration] = None, new_ttl: Optional[Duration] = None, table: Optional[str] = None) -> int:
+        """Adds to a number atomically, and returns the result. A missing number counts as 0. See `Client.incr`."""
+        return await self._run(self._incr(table, key, {"path": path, "value": by, **_some(min=min, max=max)}, ttl, new_ttl))
+
+    async def touch(self, key: Key, ttl: Duration, *, table: Optional[str] = None) -> bool:
+        """Gives the item a new time to live, and keeps its value. False: there is no item. See `Client.touch`."""
+        return await self._run(self._touch(table, key, ttl))
 
     async def watch(self, key: Key, *, table: Optional[str] = None) -> AsyncIterator[Optional[Item]]:
         """The item, and then again whenever it has changed; None: there is none. Of quick changes the last one is seen."""

@@ -45,14 +45,14 @@ def origin(url: str) -> Origin:
 
 
 def encode(url: str, method: str, path: str, params: dict[str, Any], body: Any, headers: dict[str, str]) -> bytes:
-    """A request as it is sent. `body` becomes JSON, unless it is None."""
+    """A request as it is sent. `body` becomes JSON, unless it is None or bytes."""
     node = origin(url)
     headers = {**headers, **node.headers}
     if not "".join(headers.values()).isprintable():
         raise ConnectError("a header has a line break or another control character")
     content = b""
     if body is not None:
-        content = json.dumps(body).encode()
+        content = body if isinstance(body, bytes) else json.dumps(body).encode()
         headers.update({"Content-Type": "application/json", "Content-Length": str(len(content))})
     query = "&".join([f"{name}={urllib.parse.quote(value if isinstance(value, bytes) else str(value).encode(), safe='')}"
                       for name, value in params.items()])

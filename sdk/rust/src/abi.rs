@@ -5,7 +5,7 @@ use core::ffi::c_void;
 use core::slice;
 
 pub const RF_MAJOR: u16 = 2;
-pub const RF_MINOR: u16 = 1;
+pub const RF_MINOR: u16 = 2;
 
 #[repr(C)]
 pub struct rf_error {
@@ -61,6 +61,7 @@ pub struct rf_conflict_in {
     pub dot: rf_dot,
     pub scratch: *mut c_void,
     pub arena: *const rf_call_arena,
+    pub now_ms: u64,
 }
 
 #[repr(C)]
@@ -73,6 +74,8 @@ pub struct rf_conflict_out {
     pub put: u64,
     pub has_value: u32,
     pub error: rf_error,
+    pub removes: u32,
+    pub ttl_s: u64,
 }
 
 #[repr(C)]
@@ -84,6 +87,7 @@ pub struct rf_conflict_ops {
     pub merge: Operation<rf_conflict_in, rf_conflict_out>,
     pub change: Option<Operation<rf_conflict_in, rf_conflict_out>>,
     pub show: Option<Operation<rf_conflict_in, rf_conflict_out>>,
+    pub update: Option<Operation<rf_conflict_in, rf_conflict_out>>,
 }
 
 /// One file of a partition.

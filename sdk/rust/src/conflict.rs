@@ -3,6 +3,7 @@ use crate::abi::{self, rf_conflict_in, rf_conflict_ops, rf_conflict_out, rf_erro
 use crate::error::code_of;
 use crate::{Error, Options, Result};
 use alloc::vec::Vec;
+use core::marker::PhantomData;
 use core::mem::size_of;
 
 pub use crate::abi::rf_dot as Dot;
@@ -25,7 +26,7 @@ pub struct Call<'a, O> {
     pub options: O,
     /// The key of the item.
     pub key: &'a [u8],
-    /// In the order of their dots. `merge` gets at least one, `change` at most one, `show` one.
+    /// In the order of their dots. `merge` gets at least one, `show` one, the others at most one.
     pub values: Vec<Value<'a>>,
     /// `merge`: for a write, whose value is the last one; otherwise for a reader.
     pub writing: bool,
@@ -72,6 +73,47 @@ pub trait Show: Conflict {
     fn show(call: &Call<Self::Options>) -> Result<Vec<u8>>;
 }
 
+/// What an update makes of an item.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Updated {
+    /// It stays as it is.
+    Same,
+    /// It gets this value, and keeps its expiry unless the client has asked for another.
+    Value(Vec<u8>),
+    /// It gets this value, and expires so many seconds from now.
+    Expiring(Vec<u8>, u64),
+    /// It is deleted.
+    Removed,
+}
+
+/// A conflict plugin in which the latest write wins, and that performs `PATCH` in its own way.
+pub trait Update {
+    /// From [`options!`](crate::options), or `()`.
+    type Options: Options;
+
+    /// Do the options fit together? If not, [`Error::BadOptions`].
+    fn check(_options: &Self::Options) -> Result {
+        Ok(())
+    }
+
+    /// The call has the item's value, or none if there is no item. The server stores the answer only
+    /// if the item has not changed meanwhile, and else calls again. `now_ms` is the node's clock.
+    fn update(call: &Call<Self::Options>, sent: &[u8], now_ms: u64) -> Result<Updated>;
+}
+
+/// Makes a type that implements [`Update`] the plugin of this crate: `update_plugin!("my-rule", Plugin)`.
+#[macro_export]
+macro_rules! update_plugin {
+    ($name:expr, $plugin:ty $(,)?) => {
+        $crate::plugin!(
+            2,
+            $name,
+            rf_conflict_ops,
+            $crate::abi::rf_conflict_ops::of_update::<$plugin>()
+        );
+    };
+}
+
 /// Makes a type the plugin of this crate, with the crate's version:
 /// `conflict_plugin!("my-merge", Plugin)`. Add `change` or `show` if it implements [`Change`] or
 /// [`Show`]: `conflict_plugin!("my-counter", Plugin, change, show)`.
@@ -87,7 +129,23 @@ macro_rules! conflict_plugin {
     };
 }
 
+const RF_LATEST_WINS: u64 = 1;
 const RF_MERGES: u64 = 2;
+
+/// The conflict plugin around an [`Update`].
+struct LatestWins<P>(PhantomData<P>);
+
+impl<P: Update> Conflict for LatestWins<P> {
+    type Options = P::Options;
+
+    fn check(options: &Self::Options) -> Result {
+        P::check(options)
+    }
+
+    fn merge(call: &Call<Self::Options>) -> Result<Merged> {
+        Ok(Merged::Keep(alloc::vec![call.values.len() - 1]))
+    }
+}
 
 #[doc(hidden)]
 impl rf_conflict_ops {
@@ -100,7 +158,13 @@ impl rf_conflict_ops {
             merge: merge::<P>,
             change: None,
             show: None,
+            update: None,
         }
+    }
+
+    pub const fn of_update<P: Update>() -> Self {
+        let ops = Self::of::<LatestWins<P>>();
+        rf_conflict_ops { capabilities: RF_LATEST_WINS, update: Some(update::<P>), ..ops }
     }
 
     pub const fn change<P: Change>(self) -> Self {
@@ -175,4 +239,19 @@ unsafe extern "C" fn change<P: Change>(input: &rf_conflict_in, out: *mut rf_conf
 unsafe extern "C" fn show<P: Show>(input: &rf_conflict_in, out: *mut rf_conflict_out) -> i32 {
     let out = &mut *out;
     code_of(P::show(&call_of(input)).map(|value| put(out, &value)), &mut out.error)
+}
+
+unsafe extern "C" fn update<P: Update>(input: &rf_conflict_in, out: *mut rf_conflict_out) -> i32 {
+    let out = &mut *out;
+    let updated = P::update(&call_of(input), abi::bytes_of(input.sent), input.now_ms);
+    let result = updated.map(|updated| match updated {
+        Updated::Same => {}
+        Updated::Value(value) => put(out, &value),
+        Updated::Expiring(value, ttl_s) => {
+            put(out, &value);
+            out.ttl_s = ttl_s;
+        }
+        Updated::Removed => out.removes = 1,
+    });
+    code_of(result, &mut out.error)
 }

@@ -18,6 +18,8 @@ pub enum Error {
     NeedsAll,
     /// `check`: the options do not fit together.
     BadOptions(String),
+    /// `update`: it does not fit the present value. The client gets 409 with the text.
+    Refused(String),
     /// Storage: entries are lost for good. The server gets them from other nodes.
     Damaged(String),
     /// Storage, `open` and `write`: nothing has changed, and the server tries again later.
@@ -70,6 +72,7 @@ pub(crate) fn code_of(result: Result, error: &mut rf_error) -> i32 {
         Err(Error::TooMany) => (3, "too many values"),
         Err(Error::NeedsAll) => (4, "it needs all writes"),
         Err(Error::BadOptions(text)) => (5, text.as_str()),
+        Err(Error::Refused(text)) => (6, text.as_str()),
         Err(Error::Damaged(text)) => (16, text.as_str()),
         Err(Error::NoSpace(text)) => (17, text.as_str()),
         Err(Error::WouldWait) => (18, "it would wait"),

@@ -5,11 +5,12 @@
 //! | kind | trait | macro |
 //! |---|---|---|
 //! | conflict | [`conflict::Conflict`] | [`conflict_plugin!`] |
+//! | conflict, only to replace JSON Patch | [`conflict::Update`] | [`update_plugin!`] |
 //! | compaction | [`compaction::Compaction`] | [`compaction_plugin!`] |
 //! | placement | [`placement::Placement`] | [`placement_plugin!`] |
 //! | storage, with the feature `std` | `storage::Engine` | `storage_plugin!` |
 //!
-//! The first three are policies. A policy is a `no_std` crate that is built with `panic = "abort"`.
+//! All but the last are policies. A policy is a `no_std` crate that is built with `panic = "abort"`.
 //! It may use `alloc`, whose memory comes from the arena of the call and ends with it. A panic ends
 //! the call as a failure of the plugin. `ringfort plugin new KIND NAME --language rust` makes a
 //! whole plugin, and the C headers state the rules of each kind.

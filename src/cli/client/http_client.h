@@ -27,6 +27,7 @@ struct rf_http_call {
     const char     *method, *target;
     struct rf_slice body;        /* data NULL: none */
     bool            sends_bytes; /* the body is application/octet-stream, not JSON */
+    bool            gets_bytes;  /* so may that of a successful answer be */
     /* Headers, or NULL. They have only visible characters. */
     const char *idempotency_key, *if_match, *if_none_match;
 };

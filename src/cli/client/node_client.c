@@ -110,7 +110,8 @@ static void try_once(struct rf_node_client *client, const struct rf_node_request
         request->is_whole != NULL ? request->is_whole : is_json_object;
     attempt->error.text[0] = 0;
     if (rf_ok(rf_http_client_do(&client->http, &request->call, result, &attempt->error)) &&
-        result->status <= 300 && !is_whole(rf_buf_slice(&result->body))) {
+        result->status <= 300 && !request->call.gets_bytes &&
+        !is_whole(rf_buf_slice(&result->body))) {
         rf_err_set(&attempt->error, RF_IO_ERROR,
                    "the answer of %s is incomplete, or not that of a node", client->http.address);
         result->status = 0;

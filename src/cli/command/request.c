@@ -64,9 +64,13 @@ static void mark_unknown(struct rf_http_result *result)
     json_decref(root);
 }
 
-static void warn_unknown(const char *key)
+static void warn_unknown(const struct rf_http_call *call)
 {
-    if (key == NULL) {
+    const char *key = call->idempotency_key;
+    if (strcmp(call->method, "PATCH") == 0) {
+        rf_notice(
+            "the update may have taken effect, or may still do so although a read does not show it; a repeat may count twice");
+    } else if (key == NULL) {
         rf_notice("a node may have performed the request; check the result before you repeat it");
     } else {
         rf_notice("a node may have performed the request; to repeat it safely, use the same "
@@ -92,7 +96,7 @@ int rf_cli_send(struct rf_cli *cli, const struct rf_http_call *call, struct rf_h
     *result = client.result;
     client.result = former;
     if (client.is_in_doubt && !read && result->status / 100 != 2) {
-        warn_unknown(call->idempotency_key);
+        warn_unknown(call);
         mark_unknown(result);
     }
     cli->url_at = client.url_at;

@@ -47,8 +47,7 @@ static const struct rf_cli_option option_table[] = {
     {0},
 };
 
-/* Appends all bytes of a file; "-" is standard input. False: a message was printed. */
-static bool read_file(const char *path, struct rf_buf *bytes)
+bool rf_cli_read_file(const char *path, struct rf_buf *bytes)
 {
     bool   standard = strcmp(path, "-") == 0;
     FILE  *file = standard ? stdin : fopen(path, "re");
@@ -78,7 +77,7 @@ static const char *take_key(const struct rf_cli *cli, const char *key_file, stru
     if (key_file == NULL) {
         rf_buf_append_str(&key, cli->words[0]);
     }
-    if (key_file == NULL || read_file(key_file, &key)) {
+    if (key_file == NULL || rf_cli_read_file(key_file, &key)) {
         bool plain = rf_utf8_valid(rf_buf_slice(&key));
         (plain ? rf_buf_append_slice : rf_base64_encode)(text, rf_buf_slice(&key));
         name = plain ? "key" : "key_b64";
@@ -156,7 +155,7 @@ static int run_put(struct rf_cli *cli)
         return RF_EXIT_USAGE;
     }
     const char *name = take_key(cli, options.key_file, &key);
-    if (name == NULL || (file != NULL && !read_file(file, &value))) {
+    if (name == NULL || (file != NULL && !rf_cli_read_file(file, &value))) {
         rf_buf_fini(&key);
         rf_buf_fini(&value);
         return RF_EXIT_FAILED;

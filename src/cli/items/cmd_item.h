@@ -8,5 +8,7 @@
  * False: a message was printed. */
 RF_CHECKED bool rf_cli_add_key(const struct rf_cli *cli, const char *key_file,
                                struct rf_buf *target);
+/* Appends all bytes of a file; "-" is standard input. False: a message was printed. */
+RF_CHECKED bool rf_cli_read_file(const char *path, struct rf_buf *bytes);
 
 #endif

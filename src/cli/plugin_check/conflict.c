@@ -53,9 +53,11 @@ static void change_what_is_behind(const struct values *values)
 struct call {
     enum rf_operation operation;
     uint32_t          flags;
-    struct rf_bytes   sent; /* to `change` */
+    struct rf_bytes   sent; /* to `change` or `update` */
     struct rf_dot     dot;
+    uint64_t          now_ms;  /* to `update` */
     bool              refused; /* answer: a client that writes would get 409 or 422 */
+    uint64_t          ttl_s;   /* answer of `update` */
 };
 
 /* Survivors, in the order of their dots, or one new value, which gets the newest dot. */
@@ -65,7 +67,7 @@ static bool take_reply(struct rf_case *one, const struct call *call,
 {
     struct values to = {0};
     for (uint32_t i = 0; reply->value == NULL && i < from->n; i++) {
-        if (reply->keeps[i]) {
+        if (call->operation == RF_OP_UPDATE ? !reply->removes : reply->keeps[i]) {
             to.list[to.n++] = from->list[i];
         }
     }
@@ -75,14 +77,16 @@ static bool take_reply(struct rf_case *one, const struct call *call,
                                 rf_operation_name(call->operation));
         }
         to.n = 1;
-        to.list[0].dot = call->operation == RF_OP_CHANGE ? call->dot : from->list[from->n - 1].dot;
+        to.list[0].dot = call->operation == RF_OP_CHANGE || call->operation == RF_OP_UPDATE
+                             ? call->dot
+                             : from->list[from->n - 1].dot;
         to.list[0].bytes = keep(reply->value->data, reply->value->size);
     }
     *ret_to = to;
     return true;
 }
 
-/* Calls merge, change or show. True: it has kept the rules; unless it refuses a write, *ret_to is its answer. */
+/* Calls merge, change, show or update. True: it has kept the rules; unless it refuses a write, *ret_to is its answer. */
 static bool ask(struct rf_checked *checked, struct rf_case *one, struct call *call,
                 const struct values *from, struct values *ret_to)
 {
@@ -95,7 +99,8 @@ static bool ask(struct rf_checked *checked, struct rf_case *one, struct call *ca
                                    .flags = call->flags,
                                    .key = {(const uint8_t *)"key", 3},
                                    .sent = call->sent,
-                                   .dot = call->dot};
+                                   .dot = call->dot,
+                                   .now_ms = call->now_ms};
     change_what_is_behind(from);
     rf_closed_begin(memory, MEMORY);
     rf_check_call_begin(checked);
@@ -103,6 +108,7 @@ static bool ask(struct rf_checked *checked, struct rf_case *one, struct call *ca
     rf_check_call_end(checked);
     rf_closed_end(memory, MEMORY);
     call->refused = status == RF_STORE_BAD_VALUE || status == RF_STORE_TOO_MANY;
+    call->ttl_s = reply.ttl_s;
     bool good =
         call->refused || (status == RF_STORE_FOUND
                               ? take_reply(one, call, &reply, from, ret_to)
@@ -400,12 +406,84 @@ static bool examples_work(struct rf_checked *checked, struct rf_case *one)
                                          accepted);
 }
 
+/* ---- Plugins with `update` ---------------------------------------------------------------- */
+
+#define SOME_TIME_MS UINT64_C(1800000000000)
+
+/* After a conflict the server calls again, and nobody knows on which node. */
+static bool updates_repeat(struct rf_checked *checked, struct rf_case *one)
+{
+    struct values item = {0};
+    start_case();
+    if (rf_case_draw(one, 4) == 3) { /* a plain write can store anything */
+        item = (struct values){1, {{.bytes = draw_bytes(checked, one, false)}}};
+    }
+    for (uint32_t step = 0, n = 1 + rf_case_draw(one, 8); step < n; step++) {
+        struct rf_bytes sent = draw_bytes(checked, one, rf_case_draw(one, 4) != 3);
+        struct values   body = {1, {{.bytes = sent}}}, first = item, second = item;
+        struct call     call = {.operation = RF_OP_UPDATE,
+                                .flags = RF_SEES_ALL,
+                                .sent = sent,
+                                .now_ms = SOME_TIME_MS + 1000 * step};
+        struct call     again = call;
+        if (sent.size == 0) { /* a PATCH without a body does not reach the plugin */
+            continue;
+        }
+        note_values(one, "the item", &item);
+        note_values(one, "a client sends", &body);
+        change_what_is_behind(&body);
+        if (!ask(checked, one, &call, &item, &first)) {
+            return false;
+        }
+        change_what_is_behind(&body);
+        if (!ask(checked, one, &again, &item, &second)) {
+            return false;
+        }
+        if (!are_equal(&first, &second) || call.refused != again.refused ||
+            call.ttl_s != again.ttl_s) {
+            note_values(one, "the first call leaves", &first);
+            note_values(one, "the second call leaves", &second);
+            return rf_case_fail(one,
+                                "the same call gives another answer; does the plugin read behind "
+                                "the end of a value, or of what was sent? No NUL is there");
+        }
+        item = first.n != 0 && first.list[0].bytes.size > RF_UPDATE_MAX ? item : first;
+    }
+    return true;
+}
+
+/* An example may need an item that another one makes, so all are sent twice. */
+static bool updates_accept_examples(struct rf_checked *checked, struct rf_case *one)
+{
+    struct values item = {0};
+    uint32_t      n = checked->notes->n_examples, accepted = 0;
+    start_case();
+    for (uint32_t i = 0; i < 2 * n; i++) {
+        const char *example = checked->notes->examples[i % n].text;
+        struct call call = {.operation = RF_OP_UPDATE,
+                            .flags = RF_SEES_ALL,
+                            .sent = keep(example, strlen(example)),
+                            .now_ms = SOME_TIME_MS};
+        if (!ask(checked, one, &call, &item, &item)) {
+            return false;
+        }
+        rf_case_note(one, "\"%s\" is %s", example, call.refused ? "refused" : "accepted");
+        accepted += !call.refused;
+    }
+    return (n >= 2 && accepted != 0) ||
+           rf_case_fail(one,
+                        n < 2 ? "declare at least two things that clients may send, with RF_EXAMPLE"
+                              : "with these options the plugin accepts none of its examples");
+}
+
 const struct rf_property *rf_check_conflict(const struct rf_checked *checked, uint32_t *ret_n)
 {
     static const struct rf_property survivors[] = {
         {"merging again changes nothing", 10000, merging_again_changes_nothing},
         {"what remains does not depend on how the values were grouped", 10000, parts_give_the_same},
         {"a write gets an answer", 10000, writes_get_an_answer},
+        {"examples are accepted", 1, updates_accept_examples}, /* these two only with `update` */
+        {"the same update gives the same answer", 10000, updates_repeat},
     };
     static const struct rf_property merged[] = {
         {"examples are accepted", 1, examples_work},
@@ -423,6 +501,6 @@ const struct rf_property *rf_check_conflict(const struct rf_checked *checked, ui
     }
     const struct rf_conflict_ops *ops = checked->use->ops;
     bool                          merges = (ops->capabilities & RF_MERGES) != 0;
-    *ret_n = merges ? 4 : 3;
+    *ret_n = merges ? 4 : ops->update != NULL ? 5 : 3;
     return merges ? merged : survivors;
 }

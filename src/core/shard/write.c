@@ -20,6 +20,11 @@ static uint64_t expiry_of(const struct rf_slot *slot, uint64_t version_ms)
     if (op->kind == RF_CLIENT_DELETE) {
         return 0;
     }
+    if (op->expiry_ms != 0) {
+        uint64_t latest_ms = max_ms != 0 ? version_ms + max_ms : RF_NEVER_EXPIRES;
+        uint64_t expiry_ms = op->expiry_ms < latest_ms ? op->expiry_ms : latest_ms;
+        return expiry_ms == RF_NEVER_EXPIRES ? 0 : expiry_ms;
+    }
     if (max_ms != 0 && (ttl_ms == 0 || ttl_ms > max_ms)) {
         ttl_ms = max_ms;
     }

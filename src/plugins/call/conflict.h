@@ -6,7 +6,7 @@
 
 #include "format/set.h"
 #include "store_api/store_op.h"
-#include "plugins/call/guard.h"
+#include "plugins/call/conflict_ask.h"
 
 /* Does the plugin keep one merged value instead of siblings (RF_MERGES)? @param use NULL: no. */
 bool rf_conflict_merges(const struct rf_plugin_use *use);
@@ -22,6 +22,14 @@ bool rf_conflict_keeps_siblings(const struct rf_plugin_use *use);
 enum rf_store_status rf_conflict_update(struct rf_plugin_use *use, const struct rf_row *row,
                                         const struct rf_set_write *write, bool sees_all,
                                         uint64_t now_ms, struct rf_row *ret_row);
+
+/* Does the plugin have `update`? @param use NULL: no. */
+bool rf_conflict_has_update(const struct rf_plugin_use *use);
+/* Asks what a PATCH makes of an item. Results as of rf_conflict_ask.
+ * @param sent the key, and the client's body as the value. @param present NULL: there is no item */
+enum rf_store_status rf_conflict_patch(struct rf_plugin_use *use, const struct rf_row *sent,
+                                       const struct rf_set_value *present, uint64_t now_ms,
+                                       struct rf_conflict_reply *ret_reply);
 
 /* One of the values that a reader gets. */
 struct rf_shown {

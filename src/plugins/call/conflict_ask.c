@@ -33,7 +33,9 @@ static enum rf_store_status take_refusal(const struct question *question, int32_
     if (rc == RF_TOO_MANY && writes) {
         return RF_STORE_TOO_MANY;
     }
-    if (rc == RF_BAD_VALUE && writes) {
+    reply->is_refused = rc == RF_REFUSED && question->operation == RF_OP_UPDATE;
+    if (reply->is_refused ||
+        (rc == RF_BAD_VALUE && (writes || question->operation == RF_OP_UPDATE))) {
         reply->value = rf_blob_copy(rf_slice_str(error->text));
         return reply->value == NULL ? RF_STORE_FAILED : RF_STORE_BAD_VALUE;
     }
@@ -67,11 +69,26 @@ static enum rf_store_status take_kept(const struct question *question, const uin
     return RF_STORE_FOUND;
 }
 
+/* What `update` has answered besides a value. */
+static enum rf_store_status take_fate(const struct question        *question,
+                                      const struct rf_conflict_out *out, bool has_value,
+                                      struct rf_conflict_reply *reply)
+{
+    reply->removes = out->removes != 0;
+    reply->ttl_s = out->ttl_s;
+    if (reply->removes && has_value) {
+        return blame(question, "it gave a new value, and removes the item");
+    }
+    return reply->ttl_s > RF_TTL_MAX_S ? blame(question, "its ttl_s is more than ten years")
+                                       : RF_STORE_FOUND;
+}
+
 static const void *function_of(const struct question *question)
 {
     const struct rf_conflict_ops *ops = question->use->ops;
     return question->operation == RF_OP_MERGE    ? (const void *)(uintptr_t)ops->merge
            : question->operation == RF_OP_CHANGE ? (const void *)(uintptr_t)ops->change
+           : question->operation == RF_OP_UPDATE ? (const void *)(uintptr_t)ops->update
                                                  : (const void *)(uintptr_t)ops->show;
 }
 
@@ -105,6 +122,12 @@ static enum rf_store_status ask_once(struct question *question, uint64_t *capaci
     if (rc != RF_OK) {
         return take_refusal(question, rc, &out->error, reply);
     }
+    if (question->operation == RF_OP_UPDATE) {
+        enum rf_store_status status = take_fate(question, out, has_value, reply);
+        if (status != RF_STORE_FOUND || !has_value) {
+            return status;
+        }
+    }
     if (!has_value && question->operation == RF_OP_MERGE) {
         return take_kept(question, kept, n_kept, reply);
     }
@@ -128,7 +151,8 @@ enum rf_store_status rf_conflict_ask(struct rf_plugin_use *use, enum rf_operatio
     struct question question = {use, operation, in};
     uint64_t        capacity = ROOM_MIN + in->sent.size;
     bool            again = false;
-    rf_assert(operation == RF_OP_MERGE || operation == RF_OP_CHANGE || operation == RF_OP_SHOW);
+    rf_assert(operation == RF_OP_MERGE || operation == RF_OP_CHANGE || operation == RF_OP_SHOW ||
+              operation == RF_OP_UPDATE);
     *ret_reply = (struct rf_conflict_reply){0};
     for (uint32_t i = 0; i < in->n_values; i++) {
         capacity += in->values[i].bytes.size;

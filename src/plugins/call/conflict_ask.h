@@ -10,10 +10,13 @@
 struct rf_conflict_reply {
     bool           *keeps; /* one for each value */
     uint32_t        n_kept;
-    struct rf_blob *value; /* NULL: `keeps` counts. After BAD_VALUE: the plugin's text */
+    struct rf_blob *value;      /* NULL: `keeps` counts. After BAD_VALUE: the plugin's text */
+    bool            is_refused; /* BAD_VALUE was RF_REFUSED */
+    bool     removes; /* of `update`, whose `value` is NULL also when the item stays as it is */
+    uint64_t ttl_s;
 };
 
-/* Calls `merge`, `change` or `show`; again with more room when the answer needs it. A wrong answer counts as a failure of
+/* Calls `merge`, `change`, `show` or `update`; again with more room when the answer needs it. A wrong answer counts as a failure of
  * the plugin (rf_guard_blame). @param in `scratch` and `arena` are set by this function.
  * FOUND: the reply counts. Others: BAD_VALUE (with a text), TOO_MANY, NEEDS_ALL, PLUGIN_FAILED, PLUGIN_OFF, FAILED (no
  * memory). ret_reply is to be freed with rf_conflict_reply_fini in any case. */

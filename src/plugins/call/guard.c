@@ -63,10 +63,10 @@ static const struct {
     const char *name;
     uint32_t    budget_ms; /* processor time; a call is ended at one of the next two looks */
 } operations[RF_OPERATIONS] = {
-    [RF_OP_CHECK] = {"check", 20},    [RF_OP_MERGE] = {"merge", 20},
-    [RF_OP_CHANGE] = {"change", 20},  [RF_OP_SHOW] = {"show", 20},
-    [RF_OP_PICK] = {"pick", 20},      [RF_OP_PLACE] = {"place", 1000},
-    [RF_OP_STORAGE] = {"storage", 0},
+    [RF_OP_CHECK] = {"check", 20},   [RF_OP_MERGE] = {"merge", 20},
+    [RF_OP_CHANGE] = {"change", 20}, [RF_OP_SHOW] = {"show", 20},
+    [RF_OP_PICK] = {"pick", 20},     [RF_OP_PLACE] = {"place", 1000},
+    [RF_OP_UPDATE] = {"update", 20}, [RF_OP_STORAGE] = {"storage", 0},
 };
 
 /* What a thread needs for calls into plugins. Made by its first call, freed when it ends. */

@@ -9,7 +9,8 @@
 #include "base/mem.h"
 #include "plugins/call/abi.h"
 
-/* What plugins are called for. Name and processor time of each operation are in guard.c. */
+/* What plugins are called for. Name and processor time of each operation are in guard.c. quarantine.c stores their
+ * numbers, so a new one comes last. */
 enum rf_operation {
     RF_OP_CHECK,
     RF_OP_MERGE,
@@ -18,6 +19,7 @@ enum rf_operation {
     RF_OP_PICK,
     RF_OP_PLACE,
     RF_OP_STORAGE, /* any function of a storage engine, which the guard never calls */
+    RF_OP_UPDATE,
     RF_OPERATIONS
 };
 

@@ -208,6 +208,24 @@ static struct rf_result check_engine(const struct rf_storage_ops *ops, char why[
     return rf_result(RF_OK);
 }
 
+static struct rf_result check_conflict(struct rf_plugin *plugin, char why[512])
+{
+    struct rf_conflict_ops *ops = &plugin->ops.conflict;
+    if (plugin->notes.note.minor < 2) {
+        ops->update = NULL; /* whatever its table has there */
+    }
+    if (ops->change != NULL && (ops->capabilities & RF_MERGES) == 0) {
+        return refuse(why, "it has the operation `change`, which is called only for plugins with "
+                           ".capabilities = RF_MERGES");
+    }
+    if (ops->update != NULL &&
+        (ops->capabilities & (RF_LATEST_WINS | RF_MERGES)) != RF_LATEST_WINS) {
+        return refuse(why, "it has the operation `update`, which is called only for plugins with "
+                           ".capabilities = RF_LATEST_WINS");
+    }
+    return rf_result(RF_OK);
+}
+
 /* Copies the table of operations: what a newer plugin has at its end is left out, what an older one lacks is NULL. */
 static struct rf_result take_ops(void *handle, struct rf_plugin *plugin, char why[512])
 {
@@ -247,12 +265,7 @@ static struct rf_result take_ops(void *handle, struct rf_plugin *plugin, char wh
                       : kind == RF_KIND_PLACEMENT ? "place"
                                                   : "pick");
     }
-    if (kind == RF_KIND_CONFLICT && plugin->ops.conflict.change != NULL &&
-        (plugin->ops.conflict.capabilities & RF_MERGES) == 0) {
-        return refuse(why, "it has the operation `change`, which is called only for plugins with "
-                           ".capabilities = RF_MERGES");
-    }
-    return rf_result(RF_OK);
+    return kind == RF_KIND_CONFLICT ? check_conflict(plugin, why) : rf_result(RF_OK);
 }
 
 static struct rf_result check_note(const struct rf_plugin *plugin, enum rf_kind kind,

@@ -9,6 +9,7 @@
 #define QUORUM "{\"type\":\"integer\",\"minimum\":1,\"maximum\":8}"
 #define HEX64 "{\"type\":\"string\",\"pattern\":\"^[0-9a-f]{16}$\"}"
 #define TABLE "{\"type\":\"string\",\"minLength\":1,\"maxLength\":63}"
+#define SECONDS "{\"type\":\"integer\",\"minimum\":1,\"maximum\":315360000}"
 #define YES_NO "{\"type\":\"boolean\"}"
 
 static const struct rf_field fields[] = {
@@ -19,8 +20,12 @@ static const struct rf_field fields[] = {
     {"table", TABLE, "Name of the table. Default: `default`."},
     {"value", "{\"type\":\"string\",\"contentEncoding\":\"base64\"}",
      "The value, as base64; `\"\"` for an empty one. Line breaks, missing padding and the alphabet for URLs are accepted."},
-    {"ttl", "{\"type\":\"integer\",\"minimum\":1,\"maximum\":315360000}",
+    {"ttl", SECONDS,
      "Seconds until the item expires; a text such as `1h30m` is accepted, too. Default: the table's `ttl`."},
+    {"new_ttl", SECONDS,
+     "As `ttl`, but only for an item that the update makes. Default: the table's `ttl`."},
+    {"return", "{\"type\":\"string\",\"enum\":[\"new\",\"old\",\"none\"]}",
+     "The value that the answer has. Default: `new`; without a body, `none`."},
     {"consistency", "{\"type\":\"string\",\"enum\":[\"eventual\",\"strong\"]}",
      "`strong` sees every write that was acknowledged before; `eventual` asks one replica. Default: "
      "the table's `default_consistency`."},
@@ -47,8 +52,7 @@ static const struct rf_field fields[] = {
      "only if the item has none of them; with `*`, only if there is no item."},
     {"If-Match", SOME_TEXT,
      "The `ETag` of an earlier answer: the request succeeds only while the item has this version. `*`: while there is one."},
-    {"Ringfort-TTL", "{\"type\":\"integer\",\"minimum\":1,\"maximum\":315360000}",
-     "Seconds until the item expires. Reads return what is left."},
+    {"Ringfort-TTL", SECONDS, "Seconds until the item expires. Reads return what is left."},
     {"limit", "{\"type\":\"integer\",\"minimum\":1,\"maximum\":1000}",
      "Items on a page, at most 1000. Default: 100."},
     {"cursor", TEXT,
@@ -125,6 +129,9 @@ static const struct {
      {"wait", "{\"type\":\"string\",\"pattern\":\"^[0-9.]+ *[A-Za-z]\"}",
       "A time from `1ms` to `999s`: while the item or listing is as `after` says, the answer waits for a change. 304: "
       "it has not changed. Such a read is always `strong`."}},
+    {"ttl:update",
+     {"ttl", SECONDS,
+      "Seconds until the item expires; a text such as `1h30m` is accepted, too. Default: it keeps its expiry."}},
     {"table:one", {"table", TABLE, "Name of the table."}},
     {"table:all", {"table", TABLE, "Only this table. Default: all tables."}},
 };

@@ -20,7 +20,12 @@ struct written {
     uint64_t        number;
 };
 
-enum { GET = 1u << RF_CLIENT_GET, PUT = 1u << RF_CLIENT_PUT, DELETE = 1u << RF_CLIENT_DELETE };
+enum {
+    GET = 1u << RF_CLIENT_GET,
+    PUT = 1u << RF_CLIENT_PUT,
+    DELETE = 1u << RF_CLIENT_DELETE,
+    PATCH = 0x80
+};
 
 struct field {
     const char *name;
@@ -163,17 +168,38 @@ void rf_item_take_raw(struct rf_item_request *item, struct rf_slice value)
 }
 
 /* In JSON a number in quotes is a mistake, so a text needs a unit. */
-static void take_ttl(struct rf_item_request *item, const struct written *value)
+static void take_seconds(struct rf_item_request *item, const char *field,
+                         const struct written *value, uint64_t *ret_seconds)
 {
     uint64_t seconds = value->number;
     bool     good = value->is_number || (!rf_slice_number(value->text, &seconds) &&
                                      rf_spelling_seconds(value->text, &seconds));
     if (!good || seconds < 1 || seconds > RF_TTL_MAX_S) {
-        rf_item_error(item, "ttl",
+        rf_item_error(item, field,
                       "must be a number of seconds from 1 to 315360000, or a time such as 1h");
         return;
     }
-    item->ttl_s = seconds;
+    *ret_seconds = seconds;
+}
+
+static void take_ttl(struct rf_item_request *item, const struct written *value)
+{
+    take_seconds(item, "ttl", value, &item->ttl_s);
+}
+
+static void take_new_ttl(struct rf_item_request *item, const struct written *value)
+{
+    take_seconds(item, "new_ttl", value, &item->new_ttl_s);
+}
+
+static void take_return(struct rf_item_request *item, const struct written *value)
+{
+    item->returns = rf_slice_is(value->text, "old")    ? RF_RETURN_OLD
+                    : rf_slice_is(value->text, "none") ? RF_RETURN_NONE
+                                                       : RF_RETURN_NEW;
+    if (item->returns == RF_RETURN_NEW && !rf_slice_is(value->text, "new")) {
+        rf_item_error(item, "return", "must be 'new', 'old' or 'none'");
+    }
 }
 
 static void take_quorum(struct rf_item_request *item, const char *field,
@@ -269,11 +295,11 @@ static void take_op(struct rf_item_request *item, const struct written *value)
 
 #define NAME(text) text, sizeof(text) - 1
 static const struct field fields[] = {
-    [RF_FIELD_KEY] = {NAME("key"), GET | DELETE, PUT | DELETE, take_key},
-    [RF_FIELD_KEY_B64] = {NAME("key_b64"), GET | DELETE, PUT | DELETE, take_key_b64},
-    [RF_FIELD_TABLE] = {NAME("table"), GET | PUT | DELETE, PUT | DELETE, take_table},
+    [RF_FIELD_KEY] = {NAME("key"), GET | DELETE | PATCH, PUT | DELETE, take_key},
+    [RF_FIELD_KEY_B64] = {NAME("key_b64"), GET | DELETE | PATCH, PUT | DELETE, take_key_b64},
+    [RF_FIELD_TABLE] = {NAME("table"), GET | PUT | DELETE | PATCH, PUT | DELETE, take_table},
     [RF_FIELD_VALUE] = {NAME("value"), 0, PUT, take_value},
-    [RF_FIELD_TTL] = {NAME("ttl"), PUT, PUT, take_ttl},
+    [RF_FIELD_TTL] = {NAME("ttl"), PUT | PATCH, PUT, take_ttl},
     [RF_FIELD_W] = {NAME("w"), PUT | DELETE, PUT | DELETE, take_w},
     [RF_FIELD_R] = {NAME("r"), GET, 0, take_r},
     [RF_FIELD_CONSISTENCY] = {NAME("consistency"), GET, 0, take_consistency},
@@ -283,6 +309,8 @@ static const struct field fields[] = {
     [RF_FIELD_WAIT] = {NAME("wait"), GET, 0, take_wait},
     [RF_FIELD_AFTER] = {NAME("after"), GET, 0, take_after},
     [RF_FIELD_OP] = {NAME("op"), 0, 0, take_op},
+    [RF_FIELD_NEW_TTL] = {NAME("new_ttl"), PATCH, 0, take_new_ttl},
+    [RF_FIELD_RETURN] = {NAME("return"), PATCH, 0, take_return},
 };
 #define N_FIELDS (sizeof(fields) / sizeof(fields[0]))
 
@@ -297,7 +325,7 @@ static bool is_known(const struct rf_item_request *item, const struct field *fie
                 ? 0
                 : field->in_query | field->in_body;
     }
-    return (kinds & 1u << item->kind) != 0;
+    return (kinds & (item->update ? PATCH : 1u << item->kind)) != 0;
 }
 
 /* Names are too short for a call of the library. */

@@ -10,8 +10,7 @@
 
 #define RF_JSON_DEPTH_MAX 16u
 #define RF_JSON_COMMAS_MAX 100u
-#define RF_ITEM_ERRORS_MAX 16u  /* further ones are left out */
-#define RF_TTL_MAX_S 315360000u /* ten years */
+#define RF_ITEM_ERRORS_MAX 16u /* further ones are left out */
 
 enum rf_item_field {
     RF_FIELD_KEY,
@@ -28,7 +27,12 @@ enum rf_item_field {
     RF_FIELD_WAIT,
     RF_FIELD_AFTER,
     RF_FIELD_OP,
+    RF_FIELD_NEW_TTL,
+    RF_FIELD_RETURN,
 };
+
+/* The value that the answer to an update has. */
+enum rf_item_return { RF_RETURN_NEW, RF_RETURN_OLD, RF_RETURN_NONE };
 
 /* Collects the problems of a request, so that one answer can name them together. */
 struct rf_item_request {
@@ -47,13 +51,16 @@ struct rf_item_request {
     char            after[34];    /* the version that it knows; "": none */
     bool            batch;        /* one operation of a batch: all fields are in the body */
     bool            raw;          /* the value came as it is: there is no JSON body */
-    bool            library_only; /* for tests: no short cut around the JSON library */
-    uint32_t        given;        /* a bit for each enum rf_item_field */
-    uint32_t        from_query;   /* those of them that the query gave */
-    uint32_t        n_errors;
-    struct rf_buf   errors;      /* JSON array items: {"pointer", "detail"} */
-    enum rf_rc      rc;          /* RF_OK while nothing else than `errors` is wrong */
-    char            detail[256]; /* "" : the code's text */
+    bool            update;       /* a PATCH: a PUT whose raw value goes to the table's plugin */
+    uint64_t        new_ttl_s;    /* of an item that the update makes; 0: the table's */
+    enum rf_item_return returns;
+    bool                library_only; /* for tests: no short cut around the JSON library */
+    uint32_t            given;        /* a bit for each enum rf_item_field */
+    uint32_t            from_query;   /* those of them that the query gave */
+    uint32_t            n_errors;
+    struct rf_buf       errors;      /* JSON array items: {"pointer", "detail"} */
+    enum rf_rc          rc;          /* RF_OK while nothing else than `errors` is wrong */
+    char                detail[256]; /* "" : the code's text */
     bool elsewhere; /* this node cannot use the table; others may (server/http/relay.h) */
 };
 

@@ -159,9 +159,10 @@ static void put_plain_schema(struct rf_buf *body, const char *media)
 static void put_request_body(struct rf_buf *body, const struct rf_route *route)
 {
     bool        json = strchr(route->body, '/') == NULL;
+    bool        patches = route->method == RF_HTTP_PATCH;
     const char *media = json ? JSON : route->body;
     rf_json_open(body, "requestBody", "{");
-    if (!json || strchr(route->body, '!') != NULL) {
+    if (!patches && (!json || strchr(route->body, '!') != NULL)) {
         rf_json_bool(body, "required", true);
     }
     rf_json_open(body, "content", "{");
@@ -170,6 +171,8 @@ static void put_request_body(struct rf_buf *body, const struct rf_route *route)
         rf_json_open(body, "schema", "{");
         put_members(body, route->body);
         rf_json_close(body, "}");
+    } else if (patches) {
+        put_schema(body, "[PatchOperation]");
     } else {
         put_plain_schema(body, media);
     }
@@ -211,7 +214,10 @@ static void put_answer(struct rf_buf *body, uint16_t code, const char *text, con
 static void put_success(struct rf_buf *body, const struct rf_route *route, uint16_t code)
 {
     const char *console = strchr(route->path, '{') == NULL ? "text/html" : "text/*";
-    const char *media = route->shape != NULL ? JSON : route->media != NULL ? route->media : console;
+    const char *media = route->shape != NULL             ? JSON
+                        : route->media != NULL           ? route->media
+                        : route->method == RF_HTTP_PATCH ? "application/octet-stream"
+                                                         : console;
     put_answer(body, code, code == 202 ? "Accepted; the work goes on" : "Success", media,
                route->shape, route->answer);
 }
@@ -229,6 +235,10 @@ static void put_successes(struct rf_buf *body, const struct rf_route *route)
     put_success(body, route, route->status == 0 ? 200 : route->status);
     if (jobs || route->spreads) { /* 202 while the work goes on */
         put_success(body, route, route->status == 202 ? 200 : 202);
+    }
+    if (route->method == RF_HTTP_PATCH) {
+        rf_json_name(body, "204");
+        rf_buf_append_str(body, "{\"description\":\"Success, without a value\"}");
     }
     if (reads && has(route->headers, "If-None-Match")) {
         put_answer(body, 300, "Several values live at the same time", JSON, "Item", NULL);
@@ -285,7 +295,7 @@ static const char *tag_of(const struct rf_route *route)
 
 static void put_route(struct rf_buf *body, const struct rf_route *route)
 {
-    static const char *const names[] = {"get", "head", "post", "put", "delete"};
+    static const char *const names[] = {"get", "head", "post", "put", "delete", "patch"};
     rf_assert(route->method < sizeof(names) / sizeof(names[0]));
     rf_json_open(body, names[route->method], "{");
     rf_json_text(body, "operationId", route->id == NULL ? "" : route->id);

@@ -23,6 +23,16 @@
 static const uint8_t read_errors[] = {OF_ITEMS, RF_ITEM_NOT_FOUND, RF_PRECONDITION_FAILED,
                                       RF_DATA_CORRUPT, 0};
 static const uint8_t write_errors[] = {OF_ITEMS, OF_WRITES, 0};
+static const uint8_t update_errors[] = {OF_ITEMS,
+                                        RF_ITEM_NOT_FOUND,
+                                        RF_PRECONDITION_FAILED,
+                                        RF_UPDATE_REFUSED,
+                                        RF_VALUE_REFUSED,
+                                        RF_UNSUPPORTED_MEDIA,
+                                        RF_CLOCK_OFFSET,
+                                        RF_DISK_RESERVE,
+                                        RF_DATA_CORRUPT,
+                                        0};
 static const uint8_t list_errors[] = {OF_ITEMS, RF_NOT_ACCEPTABLE, RF_DATA_CORRUPT, 0};
 static const uint8_t batch_errors[] = {RF_BAD_QUERY, RF_BAD_JSON, RF_INVALID_VALUE,
                                        RF_UNSUPPORTED_MEDIA, 0};
@@ -112,6 +122,8 @@ static const uint8_t of_snapshots[] = {
 #define WRITE_HEADERS FIRST_HEADERS " Ringfort-Stamp"
 #define RAW_PATH "/api/v1/tables/{table}/items/{key}"
 #define RAW "application/octet-stream"
+#define JSON_PATCH "application/json-patch+json"
+#define SALE "[{\"op\":\"incr\",\"path\":\"/stock\",\"value\":-1,\"min\":0}]"
 
 /* ---- The table ------------------------------------------------------------------------------ */
 
@@ -142,6 +154,14 @@ static const struct rf_route list[] = {
      .query = "key! key_b64 table w timestamp context explain", .headers = WRITE_HEADERS,
      .answer = "{\"deleted\":true,\"timestamp\":1713400000000," VERSION "}",
      .errors = write_errors},
+    {RF_HTTP_PATCH, ITEM_PATH, RF_RIGHT_ITEMS, RF_CLASS_ITEM, NULL, rf_api_item_patch,
+     .id = "patchItem", .summary = "Update an item atomically",
+     .text =
+         "The body is a JSON Patch (RFC 6902), which may also have `incr`, `init` and `absent`; or what the `update` of the table's "
+         "own plugin takes. Without a body, only the expiry changes. The answer has the bytes of the new value, and no version. "
+         "It is 204 when there is no value to return.",
+     .query = "key! key_b64 table ttl:update new_ttl return", .headers = "If-Match If-None-Match",
+     .body = JSON_PATCH, .example = SALE, .answer = "{\"stock\":9}", .errors = update_errors},
     {RF_HTTP_GET, RAW_PATH, RF_RIGHT_ITEMS, RF_CLASS_ITEM, RAW, rf_api_raw_get, .id = "getRawItem",
      .summary = "Read the bytes of an item",
      .text =
@@ -158,6 +178,10 @@ static const struct rf_route list[] = {
      .query = "w timestamp explain", .headers = WRITE_HEADERS,
      .answer = "{\"deleted\":true,\"timestamp\":1713400000000," VERSION "}",
      .errors = write_errors},
+    {RF_HTTP_PATCH, RAW_PATH, RF_RIGHT_ITEMS, RF_CLASS_ITEM, NULL, rf_api_raw_patch,
+     .id = "patchRawItem", .summary = "Update an item atomically, as with `PATCH /api/v1/item`",
+     .query = "ttl:update new_ttl return", .headers = "If-Match If-None-Match", .body = JSON_PATCH,
+     .example = SALE, .answer = "{\"stock\":9}", .errors = update_errors},
     {RF_HTTP_GET, "/api/v1/tables/{table}/items", RF_RIGHT_ITEMS, RF_CLASS_ITEM, NULL, rf_api_list,
      .id = "listItems", .shape = "ItemPage", .summary = "List the items of a table",
      .text =

@@ -16,7 +16,7 @@
     "detail write_outcome required:int alive:int answering:int with_space:int acknowledged:int errors:[FieldError] reloaded:[text] restart_needed:[text] problems warnings "
 
 /* Members are written NAME:TYPE, with ! behind the name of one that is always there. Without a type it is text. The types are text, base64,
- * int, number, bool, object (any), null, the name of a shape, [TYPE] for a list, and TYPE|TYPE for either.
+ * int, number, bool, object (any), null, any, the name of a shape, [TYPE] for a list, and TYPE|TYPE for either.
  *
  * Words such as states are text and not enumerations, because a generated client would fail on a word that a later release adds. */
 static const struct shape {
@@ -37,6 +37,8 @@ static const struct shape {
     {"Operation",
      "op! " KEY "value:base64 table ttl:int consistency r:int w:int timestamp:int context",
      "An operation of a batch: `op` is `put`, `get` or `delete`, and the other members are those of that request."},
+    {"PatchOperation", "op! path! from value:any min:int max:int",
+     "An operation of a JSON Patch: `op` is `add`, `remove`, `replace`, `move`, `copy`, `test`, `incr`, `init` or `absent`."},
     {"BatchAnswer", "results!:[BatchResult] siblings!:bool",
      "The results of a batch, in the order of its operations."},
     {"BatchResult", "status!:int body!:Outcome", "Status and body of one operation."},
@@ -208,6 +210,7 @@ static const struct {
     {"bool", "\"type\":\"boolean\""},
     {"object", "\"type\":\"object\",\"additionalProperties\":true"},
     {"null", "\"type\":\"null\""},
+    {"any", "\"description\":\"Any JSON value.\""},
 };
 
 static void put_named_type(struct rf_buf *body, struct rf_slice name)

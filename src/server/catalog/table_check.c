@@ -5,6 +5,7 @@
 #include "config/fixed.h"
 #include "config/hook_config.h"
 #include "plugins/load/check.h"
+#include "ring/features.h"
 #include "server/catalog/defined.h"
 #include "server/catalog/engines.h"
 #include "server/catalog/tables.h"
@@ -38,6 +39,11 @@ static const char *problem_of(const struct rf_server_table *table)
     return table->problem[0] != 0 ? table->problem : table->lacks;
 }
 
+static bool lets_latest_win(const struct rf_server_table *table)
+{
+    return table->policy.conflict != NULL && !table->view.keeps_siblings;
+}
+
 /* What a definition may not change, or have. @param before the table in use; NULL: there is none */
 static enum rf_rc check_table(const struct rf_server_table *before,
                               const struct rf_server_table *table, char ret_why[320])
@@ -54,6 +60,7 @@ static enum rf_rc check_table(const struct rf_server_table *before,
         return RF_CONFLICT;
     }
     if (before != NULL && before->config.n != 0 &&
+        !(lets_latest_win(before) && lets_latest_win(table)) &&
         (strcmp(before->config.conflict.plugin, table->config.conflict.plugin) != 0 ||
          before->conflict_options != table->conflict_options)) {
         snprintf(
@@ -119,12 +126,21 @@ static struct rf_server_table *try_table(struct rf_catalog            *catalog,
     return made;
 }
 
+uint32_t rf_table_features(const struct rf_catalog *catalog, const struct rf_table_def *def)
+{
+    const struct rf_server_table *before = rf_catalog_find(catalog, def->config.table);
+    bool                          changes = before != NULL && before->config.n != 0 &&
+                   strcmp(before->config.conflict.plugin, def->config.conflict.plugin) != 0;
+    return def->features | (changes ? RF_FEATURE_UPDATES : 0);
+}
+
 bool rf_table_changes_plugins(const struct rf_catalog *catalog, const struct rf_table_def *def)
 {
     const struct rf_table_config *is = &def->config;
     const struct rf_server_table *before = rf_catalog_find(catalog, is->table);
     return before == NULL || before->options != rf_table_options_digest(is) ||
            strcmp(before->config.placement.plugin, is->placement.plugin) != 0 ||
+           strcmp(before->config.conflict.plugin, is->conflict.plugin) != 0 ||
            strcmp(before->config.compaction.plugin, is->compaction.plugin) != 0 ||
            strcmp(before->config.storage.plugin, is->storage.plugin) != 0;
 }

@@ -25,8 +25,9 @@ struct rf_shard_host_stats {
     struct rf_store_stats store;
     uint64_t              http_by_class[6];
     uint64_t              log_rests, job_rests;
-    uint64_t              refused;    /* requests that were turned away */
-    uint64_t              limited;    /* requests above the rate of their role or table */
+    uint64_t              refused; /* requests that were turned away */
+    uint64_t              limited; /* requests above the rate of their role or table */
+    uint64_t              updates, update_writes;
     uint64_t              merges_off; /* 1 when merges are off */
     uint64_t              hint_bytes; /* of files and memtables with hints */
     uint64_t              large_groups;

@@ -20,7 +20,7 @@
 static bool is_readable(struct rf_control_host *host, const struct rf_table_def *def,
                         const char *what, char ret_why[320])
 {
-    if (rf_releases_lack(host, def->features, ret_why)) {
+    if (rf_releases_lack(host, rf_table_features(&host->base.server->catalog, def), ret_why)) {
         return false;
     }
     const char *earlier = rf_control_lacks(host->control, RF_FEATURE_FULL_MAP, false);

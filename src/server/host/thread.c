@@ -7,7 +7,7 @@
 
 /* ---- Tasks -------------------------------------------------------------------------------- */
 
-static void free_task(struct rf_task *task)
+void rf_task_free(struct rf_task *task)
 {
     if (task->release != NULL) {
         task->release(task);
@@ -19,7 +19,7 @@ static void free_task(struct rf_task *task)
 static void push_task(struct rf_thread *from, uint32_t to, struct rf_task *task)
 {
     if (from->server->ended) { /* the receiver may be freed already */
-        free_task(task);
+        rf_task_free(task);
         return;
     }
     struct rf_thread *target = rf_server_thread(from->server, to);
@@ -57,7 +57,7 @@ void rf_task_end(struct rf_thread *thread, struct rf_task *task)
     rf_assert(!task->over);
     task->over = true;
     if (task->done == NULL) {
-        free_task(task);
+        rf_task_free(task);
     } else {
         push_task(thread, task->from, task);
     }
@@ -70,7 +70,7 @@ static void run_tasks(struct rf_thread *thread, struct rf_task *task)
         rf_assert(!task->over || task->from == thread->number);
         if (task->over) {
             task->done(task, thread);
-            free_task(task);
+            rf_task_free(task);
         } else if (task->run(task, thread)) {
             rf_task_end(thread, task);
         }
@@ -163,7 +163,7 @@ void rf_thread_fini(struct rf_thread *thread)
     struct rf_task *next = NULL;
     for (struct rf_task *task = take_tasks(thread); task != NULL; task = next) {
         next = task->next;
-        free_task(task);
+        rf_task_free(task);
     }
     rf_mem_free(thread->inbox);
     rf_mem_free(thread->to_wake);

@@ -40,6 +40,8 @@ struct rf_task {
  * sender. When the server stops, tasks that have not run are freed without `done`.
  * Thread: `from`. */
 void rf_task_send(struct rf_thread *from, uint32_t to, struct rf_task *task);
+/* Frees a task that was never sent. */
+void rf_task_free(struct rf_task *task);
 /* Ends a task whose `run` returned false. Thread: the one that ran it. */
 void rf_task_end(struct rf_thread *thread, struct rf_task *task);
 

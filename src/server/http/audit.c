@@ -34,7 +34,7 @@ static char *members_of(struct rf_slice body, const char *fields)
 
 void rf_audit_call(struct rf_exchange *exchange)
 {
-    static const char *const names[] = {"GET", "HEAD", "POST", "PUT", "DELETE"};
+    static const char *const names[] = {"GET", "HEAD", "POST", "PUT", "DELETE", "PATCH"};
     const struct rf_route   *route = exchange->route;
     struct rf_slice          path = exchange->request->path, query = rf_slice_str(""), body = query;
     char                     id[40], *members = NULL;

@@ -9,11 +9,13 @@
 #define RF_LISTED_TABLES 61u
 
 #define RF_EVENT_READERS 32u /* per thread */
+#define RF_UPDATE_BUCKETS 1024u
 
 struct rf_exchange;
 struct rf_http_conn;
 struct rf_relay;
 struct rf_http_watches;
+struct rf_update_queue;
 
 /* Operations on items that the machine works on; crowd.h. */
 struct rf_crowd {
@@ -54,6 +56,12 @@ struct rf_failure_log {
     uint64_t left_out; /* since the last line */
 };
 
+/* update_queue.h */
+struct rf_updates {
+    struct rf_update_queue *queues[RF_UPDATE_BUCKETS];
+    uint64_t                count, writes; /* since the start of the node */
+};
+
 struct rf_clients {
     struct rf_quota        quota;
     struct rf_listener     listener;
@@ -74,7 +82,8 @@ struct rf_clients {
     struct rf_usage         usage;
     struct rf_crowd         crowd;
     struct rf_http_watches *watches; /* watch.c */
-    struct rf_relay        *relays;  /* relay.h */
+    struct rf_updates       updates;
+    struct rf_relay        *relays; /* relay.h */
     uint32_t                n_relays;
     uint64_t helper;    /* the node that has performed the last request for this one; 0: none has */
     struct rf_buf body; /* scratch: of the response that is being made */

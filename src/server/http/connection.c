@@ -15,6 +15,7 @@
 #include "server/http/crowd.h"
 #include "server/http/events.h"
 #include "server/http/relay.h"
+#include "server/http/update_queue.h"
 #include "server/http/watch.h"
 
 #define SWEEP_MAX_MS 1000u
@@ -496,6 +497,7 @@ static void close_clients(struct rf_shard_host *host)
 static void fini_clients(struct rf_shard_host *host)
 {
     uv_close((uv_handle_t *)&host->clients->sweep, NULL);
+    rf_update_queues_free(host);
     rf_exchange_free_all(host);
     rf_crowd_fini(host);
     rf_events_fini(host);
@@ -513,6 +515,8 @@ static void count_answers(const struct rf_shard_host *host, struct rf_shard_host
 {
     stats->refused = host->clients->crowd.refused;
     stats->limited = host->clients->quota.refused;
+    stats->updates = host->clients->updates.count;
+    stats->update_writes = host->clients->updates.writes;
     memcpy(stats->http_by_class, host->clients->by_class, sizeof(stats->http_by_class));
 }
 

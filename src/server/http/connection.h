@@ -57,7 +57,7 @@ struct rf_http_conn {
     /* Requests that are not answered yet, in their order (exchange.c). */
     struct rf_exchange *first, *last;
     uint32_t            n_exchanges, n_waiting; /* operations that wait */
-    uint32_t            n_reads;                /* running reads of items */
+    uint32_t            n_reads;                /* running reads and updates of items */
     uint64_t            answer_size;            /* expected size of a read's answer */
     uint64_t unsent; /* bytes of answers that `protocol` keeps until the client takes them */
     /* The request that comes in. */

@@ -77,6 +77,24 @@ struct rf_exchange *rf_exchange_new(struct rf_http_conn *http)
     return exchange;
 }
 
+bool rf_exchange_init_own(struct rf_exchange *exchange, struct rf_shard_host *host,
+                          const struct rf_client_op *item)
+{
+    if (!rf_queue_keep(&host->queue, 1)) {
+        return false;
+    }
+    exchange->magic = RF_EXCHANGE_MAGIC;
+    exchange->host = host;
+    exchange->is_own = true;
+    exchange->places = 1;
+    exchange->ops = &exchange->one;
+    exchange->n_ops = 1;
+    exchange->one = (struct rf_item_op){
+        .magic = RF_ITEM_OP_MAGIC, .exchange = exchange, .client = *item, .state = RF_OP_DONE};
+    rf_blob_take(item->row.blob);
+    return true;
+}
+
 void rf_exchange_hold(struct rf_exchange *exchange, uint64_t bytes)
 {
     if (exchange->conn != NULL) {
@@ -96,6 +114,9 @@ void rf_exchange_drop_ops(struct rf_exchange *exchange)
             rf_blob_drop(op->then->row.blob);
         }
         rf_mem_free(op->then);
+        if (op->task != NULL) {
+            rf_task_free(op->task);
+        }
         rf_watch_forget(op);
         rf_mem_free(op->pager);
         rf_buf_fini(&op->result);
@@ -154,11 +175,18 @@ static uint64_t unread(const struct rf_http_conn *http)
 
 /* ---- Operations on items ------------------------------------------------------------------ */
 
-static void start(struct rf_item_op *op)
+/* The size of such an answer is not known before it comes, so a connection runs only a few at a time. */
+static bool brings_value(const struct rf_item_op *op)
+{
+    return rf_client_reads(op->client.kind) || op->is_update;
+}
+
+static void hand_over(struct rf_item_op *op)
 {
     struct rf_shard_host *host = op->exchange->host;
-    if (op->watch != NULL && !rf_watch_may_read(op->watch)) {
-        op->state = RF_OP_DONE;
+    if (op->is_update) {
+        rf_task_send(&host->base, rf_db_shard_of(host->base.server->db, op->token), op->task);
+        op->task = NULL;
         return;
     }
     struct rf_event *event =
@@ -167,9 +195,19 @@ static void start(struct rf_item_op *op)
         event->as.client = op->client;
         rf_blob_take(op->client.row.blob);
     }
+}
+
+static void start(struct rf_item_op *op)
+{
+    struct rf_shard_host *host = op->exchange->host;
+    if (op->watch != NULL && !rf_watch_may_read(op->watch)) {
+        op->state = RF_OP_DONE;
+        return;
+    }
+    hand_over(op);
     op->state = RF_OP_RUNNING;
     op->entered_us = rf_crowd_enter(host);
-    if (op->exchange->conn != NULL && rf_client_reads(op->client.kind)) {
+    if (op->exchange->conn != NULL && brings_value(op)) {
         op->exchange->conn->n_reads++;
     }
 }
@@ -212,7 +250,7 @@ static bool must_wait(const struct rf_item_op *op)
     if (op->client.kind == RF_CLIENT_LIST) { /* of all items */
         return (in_order && before != op->exchange) || !read_fits(op);
     }
-    if (only_reads(op) && !read_fits(op)) {
+    if ((only_reads(op) || op->is_update) && !read_fits(op)) {
         return true;
     }
     for (; in_order && before != op->exchange; before = before->next) {
@@ -454,7 +492,7 @@ void rf_exchange_end(struct rf_exchange *exchange)
     for (uint32_t i = 0; i < exchange->n_ops; i++) {
         const struct rf_item_op *op = &exchange->ops[i];
         http->n_waiting -= op->state == RF_OP_WAITING && !exchange->batch.is;
-        http->n_reads -= op->state == RF_OP_RUNNING && rf_client_reads(op->client.kind);
+        http->n_reads -= op->state == RF_OP_RUNNING && brings_value(op);
     }
     detach(exchange);
     rf_assert((http->first == NULL) == (http->n_exchanges == 0));
@@ -525,7 +563,7 @@ static void note_time(const struct rf_item_op *op)
     struct rf_shard_host      *host = op->exchange->host;
     bool                       read = client->kind == RF_CLIENT_GET;
     if (client->kind != RF_CLIENT_LIST && client->kind != RF_CLIENT_RESTORE && op->watch == NULL &&
-        !(read && op->then != NULL)) {
+        !(read && op->then != NULL) && !op->exchange->is_own) {
         uint64_t now_us = rf_loop_now(&host->base.loop).mono_us;
         rf_histogram_record(&host->latencies, now_us - op->entered_us);
         rf_usage_time(&host->clients->usage, client->table, client->kind,
@@ -556,12 +594,25 @@ void rf_http_reply(struct rf_shard_host *host, const struct rf_reply *reply)
     }
     op->state = RF_OP_DONE;
     note_time(op);
-    if (op->exchange->conn == NULL && !batch && only_reads(op)) {
+    if (op->exchange->conn == NULL && !batch && only_reads(op) && !op->exchange->is_own) {
         free_exchange(
             op->exchange); /* nobody waits for the answer, or for further reads of a listing */
         return;
     }
     op->on_reply(op, reply);
+}
+
+void rf_exchange_take_back(struct rf_item_op *op, uint64_t answer_size)
+{
+    struct rf_http_conn *http = op->exchange->conn;
+    rf_assert(op->magic == RF_ITEM_OP_MAGIC && op->state == RF_OP_RUNNING && op->is_update);
+    rf_crowd_leave(op->exchange->host, op->entered_us);
+    if (http != NULL) {
+        http->n_reads--;
+        note_size(http, answer_size);
+    }
+    op->state = RF_OP_DONE;
+    note_time(op);
 }
 
 /* ---- Answers ------------------------------------------------------------------------------ */

@@ -33,9 +33,11 @@ struct rf_item_op {
     uint64_t              entered_us; /* crowd.h */
     struct rf_plugin_use *conflict;   /* the table's plugin; one reference */
     bool                  siblings;   /* the table keeps them; else the latest write wins */
-    bool                  weak;  /* r= or w= below the table's quorum: "guarantee":"eventual" */
-    bool                  raw;   /* a read is answered with the bytes of the value */
-    struct rf_watch      *watch; /* the client waits for a change: watch.h. NULL: it does not */
+    bool                  weak; /* r= or w= below the table's quorum: "guarantee":"eventual" */
+    bool                  raw;  /* a read is answered with the bytes of the value */
+    bool             is_update; /* a task performs it, in place of the machine: update_queue.h */
+    struct rf_task  *task;      /* that task, until it is sent */
+    struct rf_watch *watch;     /* the client waits for a change: watch.h. NULL: it does not */
     /* A conditional write reads the item first (api/items/conditional.c). `then` keeps the write, while `client` holds the read and
      * the write in turn. NULL: the operation is no conditional write. */
     struct rf_client_op *then;
@@ -64,9 +66,10 @@ struct rf_exchange {
     struct rf_item_op *ops;
     uint32_t           n_ops;
     bool               done;
-    bool               audited; /* the log gets its outcome */
-    bool               flows;   /* its answer has begun and is not done: events.h */
-    bool               waits;   /* for changes or events, as long as the client likes */
+    bool is_own;  /* of the node, which neither counts nor frees it: rf_exchange_init_own */
+    bool audited; /* the log gets its outcome */
+    bool flows;   /* its answer has begun and is not done: events.h */
+    bool waits;   /* for changes or events, as long as the client likes */
     struct {
         bool          is; /* the operations are a batch: `ops` is on the heap */
         bool          waits;
@@ -152,6 +155,12 @@ void rf_exchange_drop_ops(struct rf_exchange *exchange);
 void rf_exchange_replace(struct rf_item_op *op, const struct rf_client_op *client);
 /* In its on_reply, in place of an answer: hands the operation to the machine again. */
 void rf_exchange_repeat(struct rf_item_op *op);
+/* The task of an update has come back, and an answer of about this size follows. */
+void rf_exchange_take_back(struct rf_item_op *op, uint64_t answer_size);
+/* Prepares zeroed memory for operations on one item that no client waits for. They run one at a time in `one`, by rf_exchange_replace and
+ * rf_exchange_repeat, until rf_exchange_drop_ops. @param item its table and key. False: no memory. */
+bool rf_exchange_init_own(struct rf_exchange *exchange, struct rf_shard_host *host,
+                          const struct rf_client_op *item);
 
 /* HTTPS for the clients of a shard's host. */
 extern const struct rf_client_ops rf_http_ops;

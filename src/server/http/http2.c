@@ -175,8 +175,8 @@ static int submit(struct rf_exchange *exchange, const struct rf_http_response *r
     if (response->cache_control != NULL) {
         fields[n++] = field("cache-control", response->cache_control);
     }
-    /* With 304 it would be the length of the item (RFC 9110, 8.6). */
-    if (response->status != 304 && !response->flows) {
+    /* With 304 it would be the length of the item, and 204 has none (RFC 9110, 8.6). */
+    if (response->status != 304 && response->status != 204 && !response->flows) {
         fields[n++] = field("content-length", length);
     }
     if (response->content_type != NULL) {

@@ -62,7 +62,8 @@ static enum rf_rc accept_head(struct rf_exchange *exchange, char ret_detail[200]
         return RF_NOT_ACCEPTABLE;
     }
     /* The part would be stored as the whole (RFC 9110, 14.5). */
-    if ((request->method == RF_HTTP_PUT || request->method == RF_HTTP_POST) &&
+    if ((request->method == RF_HTTP_PUT || request->method == RF_HTTP_POST ||
+         request->method == RF_HTTP_PATCH) &&
         rf_http_header(request, "content-range").data != NULL) {
         snprintf(ret_detail, 200, "a write cannot have a Content-Range: send the whole content");
         return RF_BAD_REQUEST;

@@ -68,13 +68,11 @@ static bool is_left_out(const struct rf_http_conn *http, struct rf_slice name)
 
 static void write_request(const struct rf_exchange *exchange, struct rf_buf *to)
 {
-    static const char *const      methods[] = {[RF_HTTP_GET] = "GET ",
-                                               [RF_HTTP_HEAD] = "GET ",
-                                               [RF_HTTP_POST] = "POST ",
-                                               [RF_HTTP_PUT] = "PUT ",
-                                               [RF_HTTP_DELETE] = "DELETE "};
+    static const char *const methods[] = {
+        [RF_HTTP_GET] = "GET ", [RF_HTTP_HEAD] = "GET ",      [RF_HTTP_POST] = "POST ",
+        [RF_HTTP_PUT] = "PUT ", [RF_HTTP_DELETE] = "DELETE ", [RF_HTTP_PATCH] = "PATCH "};
     const struct rf_http_request *request = exchange->request;
-    rf_assert(exchange->method <= RF_HTTP_DELETE);
+    rf_assert(exchange->method <= RF_HTTP_PATCH);
     rf_buf_append_str(to, methods[exchange->method]);
     rf_buf_append_slice(to, request->path);
     rf_buf_append_str(to, request->query.size == 0 ? "" : "?");
@@ -384,7 +382,7 @@ static bool ask(struct rf_shard_host *host, struct task *task)
 static bool begin(struct rf_exchange *exchange, const char *why, bool quick)
 {
     rf_assert(exchange->n_ops == 0 && !exchange->done && exchange->request != NULL);
-    if (exchange->conn->is_member || exchange->method > RF_HTTP_DELETE) {
+    if (exchange->conn->is_member || exchange->method > RF_HTTP_PATCH) {
         return false;
     }
     struct task *task = RF_NEW(struct task);

@@ -6,7 +6,7 @@
 #include "config/tree.h"
 
 #define ROUTES_MAX 128u
-#define ALL_METHODS "GET, HEAD, POST, PUT, DELETE"
+#define ALL_METHODS "GET, HEAD, POST, PUT, DELETE, PATCH"
 
 static bool matches(const char *pattern, struct rf_slice path,
                     struct rf_slice ret_captured[RF_CAPTURES_MAX])
@@ -106,7 +106,8 @@ static bool is_route_of(const struct rf_route *route, struct rf_slice path, cons
 /* The methods of the path's routes, as text for the Allow header; "": there is no such path. */
 static void list_methods(const struct rf_routes *routes, struct rf_slice path, char ret_list[200])
 {
-    static const char *const names[] = {"GET, HEAD", "HEAD", "POST", "PUT", "DELETE", "OPTIONS"};
+    static const char *const names[] = {"GET, HEAD", "HEAD",  "POST",   "PUT",
+                                        "DELETE",    "PATCH", "OPTIONS"};
     const char              *pattern = NULL;
     size_t                   at = 0;
     ret_list[0] = 0;

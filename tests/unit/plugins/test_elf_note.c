@@ -169,10 +169,10 @@ static void wrong_notes(void **state)
     struct rf_plugin_note note = good_note();
     note.major = RF_MAJOR + 1;
     set_note(&note);
-    assert_refused("built for ABI 3.1, this server has 2.1: update the server");
+    assert_refused("built for ABI 3.2, this server has 2.2: update the server");
     note.major = RF_MAJOR - 1;
     set_note(&note);
-    assert_refused("built for ABI 1.1, this server has 2.1: build it with this server's header");
+    assert_refused("built for ABI 1.2, this server has 2.2: build it with this server's header");
     note = good_note();
     note.minor = RF_MINOR + 1;
     set_note(&note);

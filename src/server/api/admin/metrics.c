@@ -246,6 +246,10 @@ static const struct metric {
     {"ringfort_requests_limited_total",
      "Requests for items that were refused, because their role or table had its rate.",
      AT(limited)},
+    {"ringfort_updates_total", "PATCH requests that this node has coordinated.", AT(updates)},
+    {"ringfort_update_writes_total",
+     "Conditional writes that were tried for them. One serves all updates that wait for an item.",
+     AT(update_writes)},
 };
 #undef AT
 _Static_assert(sizeof(struct rf_shard_host_stats) % sizeof(uint64_t) == 0,

@@ -180,7 +180,13 @@ static void make_op(struct rf_exchange *exchange, struct rf_item_op *op, uint32_
         .batch = true, .max_value_bytes = (uint64_t)exchange->host->live.max_value_bytes};
     op->exchange = exchange;
     op->magic = RF_ITEM_OP_MAGIC;
-    if (!take_kind(rf_batch_verb(batch->operations[number]), &item.kind)) {
+    struct rf_slice verb = rf_batch_verb(batch->operations[number]);
+    if (rf_slice_is(verb, "patch")) {
+        rf_api_item_problem(op, RF_BAD_REQUEST, "a batch has no updates: send each PATCH alone",
+                            RF_NOT_APPLIED);
+        return;
+    }
+    if (!take_kind(verb, &item.kind)) {
         rf_api_item_problem(op, RF_INVALID_VALUE, "\"op\" must be \"put\", \"get\" or \"delete\"",
                             RF_NOT_APPLIED);
         return;

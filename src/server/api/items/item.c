@@ -130,6 +130,10 @@ static bool check_item(struct rf_exchange *exchange, struct rf_item_request *ite
     if (item->quorum > table->n) {
         rf_item_error(item, item->kind == RF_CLIENT_GET ? "r" : "w", "is above the table's n");
     }
+    *ret_table = table;
+    if (item->update) {
+        return item->errors.size == 0 && rf_api_check_update(exchange, table, item);
+    }
     if (table->keeps_siblings) {
         check_siblings(exchange, table, item);
     } else if (item->context.size != 0) {
@@ -138,7 +142,6 @@ static bool check_item(struct rf_exchange *exchange, struct rf_item_request *ite
     if (item->timestamp_ms != 0 && !table->keeps_siblings) {
         check_timestamp(exchange->host->base.server, table, item);
     }
-    *ret_table = table;
     return item->rc == RF_OK && item->errors.size == 0;
 }
 
@@ -301,6 +304,9 @@ static bool fill_op(struct rf_exchange *exchange, struct rf_item_op *op,
     if (extras->retry.key.data != NULL) {
         add_key(exchange, &op->client, extras);
     }
+    if (item->update) {
+        return rf_api_make_update(op, item);
+    }
     return (read || exchange->precondition == NULL || rf_api_make_conditional(op)) &&
            (item->wait_ms == 0 || rf_api_make_watch(op, item));
 }
@@ -410,11 +416,17 @@ static enum rf_rc take_headers(const struct rf_exchange *exchange, struct rf_ite
     if (write && rf_api_take_retry(exchange, &extras->retry, ret_why) != RF_OK) {
         return RF_BAD_REQUEST;
     }
+    if (item->update && extras->retry.key.data != NULL) {
+        *ret_why =
+            "PATCH takes no Idempotency-Key; to repeat one safely, let it mark the item with `absent` and `add`";
+        return RF_BAD_REQUEST;
+    }
     if (write && extras->retry.key.data != NULL && exchange->precondition != NULL) {
         *ret_why = "a write has an Idempotency-Key or a condition, not both";
         return RF_BAD_REQUEST;
     }
-    if (has_body && !extras->raw && rf_api_check_json(exchange, ret_why) != RF_OK) {
+    if (has_body && !extras->raw && !item->update &&
+        rf_api_check_json(exchange, ret_why) != RF_OK) {
         return RF_UNSUPPORTED_MEDIA;
     }
     if (has_body && !encoding_ok(exchange)) {
@@ -431,12 +443,11 @@ static enum rf_rc take_headers(const struct rf_exchange *exchange, struct rf_ite
     return RF_OK;
 }
 
-/* Takes table and key from the path, and value and ttl as they are. */
-static void take_raw(const struct rf_exchange *exchange, struct rf_item_request *item)
+/* Takes table and key from the path. */
+static void take_path(const struct rf_exchange *exchange, struct rf_item_request *item)
 {
     static const char *const        names[RF_CAPTURES_MAX] = {"table", "key"};
     static const enum rf_item_field fields[RF_CAPTURES_MAX] = {RF_FIELD_TABLE, RF_FIELD_KEY};
-    struct rf_slice                 ttl = rf_http_header(exchange->request, "ringfort-ttl");
     for (uint32_t i = 0; i < RF_CAPTURES_MAX; i++) {
         struct rf_buf text = {0};
         if (rf_ok(rf_http_decode(exchange->captured[i], false, &text))) {
@@ -446,12 +457,20 @@ static void take_raw(const struct rf_exchange *exchange, struct rf_item_request 
         }
         rf_buf_fini(&text);
     }
+}
+
+/* Takes the query, and a body that is the value as it is. */
+static void take_raw(const struct rf_exchange *exchange, struct rf_item_request *item)
+{
+    struct rf_slice ttl = rf_http_header(exchange->request, "ringfort-ttl");
     if (ttl.data != NULL && rf_http_repeats(exchange->request, "ringfort-ttl")) {
         rf_item_error(item, "ttl", "stands in several headers Ringfort-TTL");
     } else if (ttl.data != NULL) {
         rf_item_take(item, RF_FIELD_TTL, ttl);
     }
-    if (item->kind == RF_CLIENT_PUT) {
+    item->raw = item->kind == RF_CLIENT_PUT;
+    rf_item_parse(item, exchange->request->query, exchange->body);
+    if (item->raw) { /* last: its blob has room for the key, which may be in the query */
         rf_item_take_raw(item, exchange->body);
     }
 }
@@ -462,15 +481,18 @@ static void start_item(struct rf_exchange *exchange, enum rf_client_kind kind, b
     struct extras          extras = {.raw = raw};
     struct rf_item_request item = {
         .kind = kind,
+        .update = exchange->method == RF_HTTP_PATCH,
         .max_value_bytes = (uint64_t)exchange->host->live.max_value_bytes,
     };
     item.rc = take_headers(exchange, &item, &extras, &why);
     if (item.rc != RF_OK) {
         snprintf(item.detail, sizeof(item.detail), "%s", why);
-    } else {
+    } else if (raw || item.update) {
         if (raw) {
-            take_raw(exchange, &item);
+            take_path(exchange, &item);
         }
+        take_raw(exchange, &item);
+    } else {
         rf_item_parse(&item, exchange->request->query, exchange->body);
     }
     if (make_op(exchange, &exchange->one, &item, &extras)) {
@@ -496,6 +518,11 @@ void rf_api_item_delete(struct rf_exchange *exchange)
     start_item(exchange, RF_CLIENT_DELETE, false);
 }
 
+void rf_api_item_patch(struct rf_exchange *exchange)
+{
+    start_item(exchange, RF_CLIENT_PUT, false);
+}
+
 void rf_api_raw_get(struct rf_exchange *exchange)
 {
     start_item(exchange, RF_CLIENT_GET, true);
@@ -509,4 +536,9 @@ void rf_api_raw_put(struct rf_exchange *exchange)
 void rf_api_raw_delete(struct rf_exchange *exchange)
 {
     start_item(exchange, RF_CLIENT_DELETE, true);
+}
+
+void rf_api_raw_patch(struct rf_exchange *exchange)
+{
+    start_item(exchange, RF_CLIENT_PUT, true);
 }

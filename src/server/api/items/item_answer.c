@@ -401,8 +401,7 @@ void rf_api_item_unmet(struct rf_item_op *op, const char *tag)
     rf_buf_fini(&extra);
 }
 
-/* The bytes of the value. */
-static void answer_value(struct rf_item_op *op, struct rf_slice value, uint64_t expiry_ms,
+void rf_api_answer_value(struct rf_item_op *op, const struct rf_slice *value, uint64_t expiry_ms,
                          const struct rf_http_field *etag)
 {
     char     ttl[24];
@@ -411,7 +410,11 @@ static void answer_value(struct rf_item_op *op, struct rf_slice value, uint64_t 
         snprintf(ttl, sizeof(ttl), "%llu", (unsigned long long)(expiry_ms - now_ms + 999) / 1000);
         op->exchange->ttl = ttl;
     }
-    rf_exchange_answer(op->exchange, 200, "application/octet-stream", value, etag);
+    if (value == NULL) {
+        rf_exchange_answer(op->exchange, 204, NULL, rf_slice(NULL, 0), etag);
+    } else {
+        rf_exchange_answer(op->exchange, 200, "application/octet-stream", *value, etag);
+    }
 }
 
 /* Answers with the bytes of the only value. False: the answer must be JSON, because there are several values, or none. */
@@ -422,7 +425,7 @@ static bool answer_raw(struct rf_item_op *op, const struct rf_reply *reply,
     struct rf_buf          context = {0};
     struct rf_buf          unused = {0};
     if (!op->siblings && (reply->row.flags & RF_ROW_SET) == 0) {
-        answer_value(op, reply->row.value, reply->row.expiry_ms, etag);
+        rf_api_answer_value(op, &reply->row.value, reply->row.expiry_ms, etag);
         return true;
     }
     uint64_t now_ms = rf_clock_now().wall_ms;
@@ -432,7 +435,7 @@ static bool answer_raw(struct rf_item_op *op, const struct rf_reply *reply,
         if (op->siblings && !rf_conflict_merges(op->conflict)) {
             put_context(&unused, op, &reply->row, &context);
         }
-        answer_value(op, shown.list[0].value.bytes, shown.list[0].value.expiry_ms, etag);
+        rf_api_answer_value(op, &shown.list[0].value.bytes, shown.list[0].value.expiry_ms, etag);
     }
     if (found) {
         rf_shown_values_fini(&shown);

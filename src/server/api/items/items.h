@@ -18,12 +18,17 @@ enum rf_rc rf_api_take_retry(const struct rf_exchange *exchange, struct rf_retry
 void       rf_api_item_get(struct rf_exchange *exchange);
 void       rf_api_item_put(struct rf_exchange *exchange);
 void       rf_api_item_delete(struct rf_exchange *exchange);
+void       rf_api_item_patch(struct rf_exchange *exchange);
 /* /api/v1/tables/{table}/items/{key}: values travel as they are. */
 void rf_api_raw_get(struct rf_exchange *exchange);
 void rf_api_raw_put(struct rf_exchange *exchange);
 void rf_api_raw_delete(struct rf_exchange *exchange);
+void rf_api_raw_patch(struct rf_exchange *exchange);
 /* item_answer.c: the reply to an operation of item.c. */
 void rf_api_item_answer(struct rf_item_op *op, const struct rf_reply *reply);
+/* Answers with the bytes of a value, and its time to live. @param value NULL: there is none, and the answer is 204 */
+void rf_api_answer_value(struct rf_item_op *op, const struct rf_slice *value, uint64_t expiry_ms,
+                         const struct rf_http_field *etag);
 /* Gives the next answer the header Ringfort-Time if clients may stamp their writes to the table, and takes it away otherwise. */
 void rf_api_offer_time(struct rf_exchange *exchange, uint64_t table);
 /* batch.c defines these two for all operations. They answer the request, or store the operation's result if it belongs to a
@@ -59,5 +64,10 @@ bool rf_api_make_watch(struct rf_item_op *op, const struct rf_item_request *item
 bool rf_api_watch_rests(struct rf_item_op *op, enum rf_rc rc, const char *tag, uint64_t expiry_ms);
 /* conditional.c: the operation, a write, is performed when the exchange's precondition holds. False: no memory. */
 bool rf_api_make_conditional(struct rf_item_op *op);
+/* update.c: may the client update this table in this way? False: `item` has the problem. */
+bool rf_api_check_update(const struct rf_exchange *exchange, const struct rf_table *table,
+                         struct rf_item_request *item);
+/* The operation, a PUT, becomes an update whose value is the patch. False: no memory. */
+bool rf_api_make_update(struct rf_item_op *op, const struct rf_item_request *item);
 
 #endif

@@ -1,0 +1,272 @@
+#include "patch.h"
+
+#include "operations.h"
+
+#define STEPS_MAX 300000 /* about 2 ms, and twice that on a busy processor */
+#define SHOWN_MAX 100u   /* bytes of a path in a message */
+
+struct document {
+    struct forest    forest;
+    struct node     *root; /* NULL: there is no item */
+    int64_t          room; /* bytes that `copy` may add */
+    bool             has_changed;
+    struct rf_error *error;
+};
+
+/* Where a pointer leads. */
+struct place {
+    struct node *
+        *link; /* to the value, or to where a new one would go. NULL: there is no such place */
+    struct node    *value;  /* NULL: there is none */
+    struct node    *parent; /* NULL: it is the whole value */
+    struct rf_bytes name;
+    bool            is_ambiguous; /* a name on the way occurs twice in its object */
+};
+
+/* ---- Refusals ---- */
+
+static struct rf_conflict_out about(struct document *document, const struct pointer *pointer,
+                                    const char *text)
+{
+    struct rf_conflict_out message = message_begin(document->error);
+    uint64_t               size = pointer->text.size < SHOWN_MAX ? pointer->text.size : SHOWN_MAX;
+    while (size < pointer->text.size && (pointer->text.data[size] & 0xc0) == 0x80) {
+        size--; /* not within a character */
+    }
+    for (uint64_t at = 0; at < size; at++) {
+        rf_put(&message,
+               pointer->text.data[at] == 0 ? (const uint8_t *)"?" : pointer->text.data + at, 1);
+    }
+    message_add(&message, size == 0 ? "the value" : size < pointer->text.size ? "..." : "");
+    message_add(&message, text);
+    return message;
+}
+
+static int32_t refuse(struct document *document, const struct pointer *pointer, const char *text)
+{
+    about(document, pointer, text);
+    return RF_REFUSED;
+}
+
+static int32_t refuse_missing(struct document *document, const struct pointer *pointer,
+                              const char *text)
+{
+    return document->root == NULL ? rf_fail(document->error, RF_REFUSED, "there is no item")
+                                  : refuse(document, pointer, text);
+}
+
+/* ---- Places ---- */
+
+static void find_member(struct forest *forest, struct place *place)
+{
+    struct node **link = &place->parent->first;
+    for (; *link != NULL && spend(forest, 1); link = &(*link)->next) {
+        if (has_name(*link, place->name)) {
+            place->is_ambiguous = place->value != NULL;
+            place->value = *link;
+            place->link = link;
+        }
+    }
+    place->link = place->value != NULL ? place->link : link;
+}
+
+/* An index is "0" or a number without a leading zero. "-" is the place behind the last element. */
+static void find_element(struct forest *forest, struct place *place)
+{
+    struct rf_bytes name = place->name;
+    bool            is_end = name.size == 1 && name.data[0] == '-';
+    uint64_t        index = 0;
+    if (name.size == 0 || name.size > 9 || (name.size > 1 && name.data[0] == '0')) {
+        return;
+    }
+    for (uint64_t at = 0; !is_end && at < name.size; at++) {
+        if (name.data[at] < '0' || name.data[at] > '9') {
+            return;
+        }
+        index = index * 10 + (uint64_t)(name.data[at] - '0');
+    }
+    struct node **link = &place->parent->first;
+    uint64_t      passed = 0;
+    for (; *link != NULL && (is_end || passed < index); link = &(*link)->next) {
+        passed++;
+    }
+    if (spend(forest, passed) && passed >= index) {
+        place->link = link;
+        place->value = *link;
+    }
+}
+
+static struct place find(struct document *document, const struct pointer *pointer)
+{
+    struct place place = {.link = &document->root, .value = document->root};
+    for (uint32_t i = 0; i < pointer->n_tokens && !place.is_ambiguous; i++) {
+        if (place.value == NULL || !is_container(place.value)) {
+            return (struct place){0};
+        }
+        place = (struct place){.parent = place.value, .name = pointer->tokens[i]};
+        (place.parent->type == RF_JSON_OBJECT ? find_member : find_element)(&document->forest,
+                                                                            &place);
+    }
+    return place;
+}
+
+/* The value takes the place of the one that is there, if any. */
+static void set(struct document *document, struct place place, struct node *value)
+{
+    value->name = place.name.data;
+    value->name_size = place.name.size & 0xfffffff;
+    value->next = place.value != NULL ? place.value->next : *place.link;
+    *place.link = value;
+    document->has_changed = true;
+}
+
+static void take_out(struct document *document, struct place place)
+{
+    *place.link = place.value->next;
+    document->has_changed = true;
+}
+
+/* ---- Operations ---- */
+
+static int32_t add(struct document *document, const struct pointer *path, struct place place,
+                   struct node *value)
+{
+    if (place.link == NULL) {
+        return refuse_missing(
+            document, path,
+            " has no place: its object or array is missing, or the array is shorter");
+    }
+    if (place.parent != NULL && place.parent->type == RF_JSON_ARRAY) {
+        place.value = NULL; /* it moves up */
+    }
+    set(document, place, value);
+    return RF_OK;
+}
+
+static int32_t increase(struct document *document, const struct operation *operation,
+                        struct place place)
+{
+    int64_t number = 0;
+    if (place.value != NULL && !integer_of(place.value, &number)) {
+        return refuse(document, &operation->path, " is not a whole number of 64 bits");
+    }
+    if (__builtin_add_overflow(number, operation->amount, &number)) {
+        return refuse(document, &operation->path, " would not fit into 64 bits");
+    }
+    if (place.link != NULL && (number < operation->min || number > operation->max)) {
+        struct rf_conflict_out message = about(document, &operation->path, " would be ");
+        rf_put_number(&message, number);
+        return RF_REFUSED;
+    }
+    struct rf_conflict_out digits = {.buffer = tree_alloc(&document->forest, 24), .capacity = 24};
+    struct node           *sum = tree_node(&document->forest);
+    rf_put_number(&digits, number);
+    *sum =
+        (struct node){.text = digits.buffer, .size = (uint32_t)digits.put, .type = RF_JSON_NUMBER};
+    if (place.value == NULL || place.link == NULL) {
+        return add(document, &operation->path, place, sum);
+    }
+    set(document, place, sum);
+    return RF_OK;
+}
+
+/* Gets the value that `move` or `copy` adds. */
+static int32_t fetch(struct document *document, const struct operation *operation,
+                     struct node **ret_value)
+{
+    struct place from = find(document, &operation->from);
+    if (from.value == NULL || from.is_ambiguous) {
+        return refuse_missing(document, &operation->from,
+                              from.is_ambiguous ? " names several members" : " does not exist");
+    }
+    if (operation->verb == MOVE) {
+        take_out(document, from);
+        *ret_value = from.value;
+        return RF_OK;
+    }
+    *ret_value = tree_copy(&document->forest, from.value, &document->room);
+    return *ret_value != NULL
+               ? RF_OK
+               : refuse(document, &operation->from,
+                        " is too large to copy: a value has at most 128 KiB and 64 levels");
+}
+
+static int32_t perform(struct document *document, const struct operation *operation)
+{
+    const struct pointer *path = &operation->path;
+    struct node          *value = operation->value;
+    enum verb             verb = operation->verb;
+    int32_t rc = verb == MOVE || verb == COPY ? fetch(document, operation, &value) : RF_OK;
+    if (rc != RF_OK) {
+        return rc;
+    }
+    struct place place = find(document, path);
+    if (place.is_ambiguous) {
+        return refuse(document, path, " names several members");
+    }
+    if (place.value == NULL && (verb == REMOVE || verb == REPLACE || verb == TEST)) {
+        return refuse_missing(document, path, " does not exist");
+    }
+    switch (verb) {
+    case REMOVE:
+        take_out(document, place);
+        return RF_OK;
+    case REPLACE:
+        set(document, place, value);
+        return RF_OK;
+    case TEST:
+        return tree_equal(&document->forest, value, place.value)
+                   ? RF_OK
+                   : refuse(document, path, " is not what the test expects");
+    case INCR:
+        return increase(document, operation, place);
+    case INIT:
+        return place.value != NULL ? RF_OK : add(document, path, place, value);
+    case ABSENT:
+        return place.value == NULL ? RF_OK : refuse(document, path, " exists");
+    case ADD:
+    case MOVE:
+    case COPY:
+    case N_VERBS:
+        break;
+    }
+    return add(document, path, place, value);
+}
+
+static int32_t read_item(struct document *document, struct rf_bytes value)
+{
+    struct rf_json json = rf_json_begin(value);
+    document->root = tree_parse(&document->forest, &json);
+    document->room -= (int64_t)value.size;
+    if (document->root == NULL) {
+        rf_json_refuse(&json, document->error, "the item's value is not JSON");
+    }
+    return document->root == NULL ? RF_REFUSED : RF_OK;
+}
+
+int32_t patch_item(const struct rf_conflict_in *in, struct rf_conflict_out *out)
+{
+    struct operations operations;
+    struct document   document = {.forest = {.arena = in->arena, .steps_left = STEPS_MAX},
+                                  .room = RF_UPDATE_MAX,
+                                  .error = &out->error};
+    int32_t           rc = operations_read(&document.forest, in->sent, &operations, &out->error);
+    if (rc == RF_OK && in->n_values != 0) {
+        rc = read_item(&document, rf_value(in, 0)->bytes);
+    }
+    for (uint32_t i = 0; rc == RF_OK && document.forest.steps_left >= 0 && i < operations.n; i++) {
+        rc = perform(&document, &operations.list[i]);
+    }
+    if (document.forest.steps_left < 0) { /* whatever else has failed for that */
+        return rf_fail(
+            &out->error, RF_BAD_VALUE,
+            "it would take too long: the item and the patch have too many values, or too many operations search long lists");
+    }
+    if (rc != RF_OK || !document.has_changed) {
+        return rc;
+    }
+    out->removes = document.root == NULL;
+    return out->removes || tree_put(document.root, out)
+               ? RF_OK
+               : rf_fail(&out->error, RF_REFUSED, "the value would have more than 64 levels");
+}

@@ -1,0 +1,250 @@
+/* The commands patch, incr and touch. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/command/command.h"
+#include "cli/command/request.h"
+#include "cli/items/cmd_item.h"
+#include "cli/term/output.h"
+#include "format/row.h"
+#include "http/json.h"
+
+#define INTEGER "it takes a whole number of 64 bits"
+
+struct integer {
+    bool      is_given;
+    long long number;
+};
+
+static struct {
+    const char    *table, *path, *returns, *if_match, *if_none_match, *key_file, *patch_file;
+    long           ttl_s, new_ttl_s;
+    struct integer by, min, max;
+    bool           raw;
+} options = {.path = ""};
+
+static bool take_integer(const char *text, struct integer *ret_integer)
+{
+    char *end = NULL;
+    errno = 0;
+    *ret_integer = (struct integer){true, strtoll(text, &end, 10)};
+    return errno == 0 && end != text && *end == 0;
+}
+
+static bool take_by(const char *text)
+{
+    return take_integer(text, &options.by);
+}
+
+static bool take_min(const char *text)
+{
+    return take_integer(text, &options.min);
+}
+
+static bool take_max(const char *text)
+{
+    return take_integer(text, &options.max);
+}
+
+static bool take_return(const char *text)
+{
+    options.returns = text;
+    return strcmp(text, "new") == 0 || strcmp(text, "old") == 0 || strcmp(text, "none") == 0;
+}
+
+static const struct rf_cli_option option_table[] = {
+    {"table", "NAME", "table; default 'default'", .text = &options.table},
+    {"by", "N", "what is added, also below 0; default 1", .take = take_by, .hint = INTEGER},
+    {"path", "POINTER", "the number within a JSON value, as /stock; default the whole value",
+     .text = &options.path},
+    {"min", "N", "refuse a result below this", .take = take_min, .hint = INTEGER},
+    {"max", "N", "refuse a result above this", .take = take_max, .hint = INTEGER},
+    {"ttl", "SECONDS", "new time to live, also with a unit, as 1h; default: the expiry stays",
+     .seconds = &options.ttl_s, .max = RF_TTL_MAX_S},
+    {"new-ttl", "SECONDS", "time to live of an item that this command makes",
+     .seconds = &options.new_ttl_s, .max = RF_TTL_MAX_S},
+    {"return", "new|old|none", "the value that is printed; default new", .take = take_return,
+     .hint = "it takes new, old or none"},
+    {"raw", NULL, "print exactly the stored bytes, without a newline at the end",
+     .flag = &options.raw},
+    {"if-match", "VERSION", "only while the item has this version (`get -o json`); '*': any",
+     .ascii = &options.if_match},
+    {"if-none-match", "'*'", "only while there is no item", .ascii = &options.if_none_match},
+    {"key-file", "FILE", "in place of KEY: all bytes of this file; '-' is standard input",
+     .text = &options.key_file, .is_word = true},
+    {"patch-file", "FILE", "in place of PATCH: all bytes of this file", .text = &options.patch_file,
+     .is_word = true},
+    {0},
+};
+
+static void add_seconds(struct rf_buf *target, const char *before, long seconds)
+{
+    if (seconds != 0) {
+        rf_buf_printf(target, "%s%ld", before, seconds);
+    }
+}
+
+/* Returns the exit code. With RF_EXIT_OK the status is 200 or 204. An update that a node may have performed is never sent again. */
+static int send_update(struct rf_cli *cli, struct rf_slice body, struct rf_http_result *result)
+{
+    struct rf_buf target = {0};
+    rf_buf_append_str(&target, "/api/v1/item?");
+    bool has_key = rf_cli_add_key(cli, options.key_file, &target);
+    rf_target_add(&target, "&table=", options.table);
+    rf_target_add(&target, "&return=", options.returns);
+    add_seconds(&target, "&ttl=", options.ttl_s);
+    add_seconds(&target, "&new_ttl=", options.new_ttl_s);
+    rf_buf_append(&target, "", 1);
+    struct rf_http_call call = {"PATCH",
+                                (const char *)target.data,
+                                body,
+                                .gets_bytes = true,
+                                .if_match = options.if_match,
+                                .if_none_match = options.if_none_match};
+    int code = has_key && !target.failed ? rf_cli_send(cli, &call, result) : RF_EXIT_FAILED;
+    rf_buf_fini(&target);
+    if (code == RF_EXIT_OK && result->status == 405 && !cli->json) {
+        rf_notice("this node runs a release before 0.3.0, which has no updates");
+        return RF_EXIT_FAILED;
+    }
+    return code == RF_EXIT_OK && result->status != 200 && result->status != 204
+               ? rf_cli_problem(cli, result)
+               : code;
+}
+
+static void print_value(const struct rf_cli *cli, const struct rf_http_result *result)
+{
+    struct rf_slice value = rf_buf_slice(&result->body);
+    struct rf_buf   json = {0};
+    if (cli->json) {
+        rf_json_open(&json, NULL, "{");
+        if (result->status == 200) {
+            rf_json_base64(&json, "value", value);
+        }
+        rf_json_close(&json, "}");
+        value = rf_buf_slice(&json);
+    }
+    if (cli->json || result->status == 200) {
+        bool is_exact = options.raw && !cli->json;
+        rf_output_exact(is_exact);
+        if (value.size != 0) {
+            fwrite(value.data, 1, value.size, stdout);
+        }
+        if (!is_exact && (value.size == 0 || value.data[value.size - 1] != '\n')) {
+            putchar('\n');
+        }
+    }
+    rf_buf_fini(&json);
+}
+
+static int run_patch(struct rf_cli *cli)
+{
+    struct rf_http_result result = {0};
+    struct rf_buf         patch = {0};
+    const char           *word = options.patch_file != NULL ? "" : cli->words[cli->n_words - 1];
+    const char           *file = strcmp(word, "-") == 0 ? word : options.patch_file;
+    int                   code = RF_EXIT_USAGE;
+    rf_buf_append_str(&patch, file == NULL ? word : "");
+    if (file != NULL && options.key_file != NULL && strcmp(file, "-") == 0 &&
+        strcmp(options.key_file, "-") == 0) {
+        rf_notice("standard input can have the key or the patch, not both");
+    } else if (file != NULL && !rf_cli_read_file(file, &patch)) {
+        code = RF_EXIT_FAILED;
+    } else if (patch.size == 0) {
+        rf_notice("the patch is empty; `ringfort touch` changes only the expiry");
+    } else {
+        code = send_update(cli, rf_buf_slice(&patch), &result);
+    }
+    if (code == RF_EXIT_OK) {
+        print_value(cli, &result);
+    }
+    rf_buf_fini(&patch);
+    rf_buf_fini(&result.body);
+    return code;
+}
+
+RF_COMMAND(patch, .name = "patch", .words = {"KEY PATCH", 2, 2}, .asks = RF_ANY_NODE,
+           .run = run_patch, .options = option_table, .stands_apart = true,
+           .takes = "table ttl new-ttl return raw if-match if-none-match key-file patch-file",
+           .help = "change a value atomically by a JSON Patch; '-' reads it from standard input",
+           .example = "patch order '[{\"op\":\"add\",\"path\":\"/state\",\"value\":\"sent\"}]'");
+
+/* Follows a JSON Pointer that the node has accepted. "-" is the element that the update has appended. */
+static json_t *follow(json_t *value, const char *pointer)
+{
+    struct rf_buf name = {0};
+    while (*pointer == '/') {
+        rf_buf_clear(&name);
+        for (pointer++; *pointer != 0 && *pointer != '/'; pointer++) {
+            rf_buf_append(&name, *pointer != '~' ? pointer : *++pointer == '0' ? "~" : "/", 1);
+        }
+        rf_buf_append(&name, "", 1);
+        const char *text = name.failed ? "" : (const char *)name.data;
+        value = !json_is_array(value) ? json_object_get(value, text)
+                : text[0] == '-'      ? json_array_get(value, json_array_size(value) - 1)
+                                      : json_array_get(value, strtoul(text, NULL, 10));
+    }
+    rf_buf_fini(&name);
+    return value;
+}
+
+static void add_integer(struct rf_buf *patch, const char *name, struct integer integer)
+{
+    if (integer.is_given) {
+        rf_buf_printf(patch, ",\"%s\":%lld", name, integer.number);
+    }
+}
+
+static int run_incr(struct rf_cli *cli)
+{
+    struct rf_http_result result = {0};
+    struct rf_buf         patch = {0};
+    rf_buf_append_str(&patch, "[{\"op\":\"incr\"");
+    rf_json_text(&patch, "path", options.path);
+    add_integer(&patch, "value", options.by);
+    add_integer(&patch, "min", options.min);
+    add_integer(&patch, "max", options.max);
+    rf_buf_append_str(&patch, "}]");
+    int     code = patch.failed ? RF_EXIT_FAILED : send_update(cli, rf_buf_slice(&patch), &result);
+    json_t *value = code != RF_EXIT_OK || result.body.size == 0
+                        ? NULL
+                        : json_loadb((const char *)result.body.data, result.body.size,
+                                     JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
+    json_t *number = follow(value, value == NULL ? "" : options.path);
+    if (json_is_integer(number)) {
+        printf(cli->json ? "{\"number\":%lld}\n" : "%lld\n", (long long)json_integer_value(number));
+    } else if (code == RF_EXIT_OK) { /* the library cannot read another part of the value */
+        print_value(cli, &result);
+    }
+    json_decref(value);
+    rf_buf_fini(&patch);
+    rf_buf_fini(&result.body);
+    return code;
+}
+
+RF_COMMAND(incr, .name = "incr", .words = {"KEY", 1, 1}, .asks = RF_ANY_NODE, .run = run_incr,
+           .options = option_table, .stands_apart = true,
+           .takes = "table by path min max ttl new-ttl if-match if-none-match key-file",
+           .help = "add to a number atomically, and print the result; a missing one counts as 0",
+           .example = "incr hits:ann --max 100 --new-ttl 1m");
+
+static int run_touch(struct rf_cli *cli)
+{
+    struct rf_http_result result = {0};
+    if (options.ttl_s == 0) {
+        rf_notice("touch needs --ttl, as in `ringfort touch session --ttl 1h`");
+        return RF_EXIT_USAGE;
+    }
+    int code = send_update(cli, rf_slice_str(""), &result);
+    if (code == RF_EXIT_OK) {
+        puts(cli->json ? "{\"touched\":true}" : "touched");
+    }
+    rf_buf_fini(&result.body);
+    return code;
+}
+
+RF_COMMAND(touch, .name = "touch", .words = {"KEY", 1, 1}, .asks = RF_ANY_NODE, .run = run_touch,
+           .options = option_table, .stands_apart = true, .takes = "table ttl if-match key-file",
+           .help = "give an item a new time to live, and keep its value",
+           .example = "touch session --ttl 1h");
