@@ -148,6 +148,9 @@ static void merge(struct rf_option_set *set, const struct rf_command *command, b
     struct rf_option_set own = rf_options_of(command);
     for (int i = 0; i < own.n; i++) {
         int at = rf_options_find(set, own.rows[i]->name);
+        if (own.rows[i]->stands_apart && !replaces) {
+            continue;
+        }
         if (at < 0) {
             rf_assert(set->n < RF_OPTION_SET_MAX);
             set->rows[set->n++] = own.rows[i];

@@ -31,7 +31,9 @@ struct rf_cli_option {
     const char *hint;    /* for a value that `take` or `list` refuses: "it takes …" */
     bool        repeats; /* `take` adds to the values before */
     bool        is_word; /* it stands for one of the command's words */
-    const char *id;      /* for `takes`, if an earlier row has the same name */
+    /* Other commands do not know it, so that it makes none of their released abbreviations ambiguous. */
+    bool        stands_apart;
+    const char *id; /* for `takes`, if an earlier row has the same name */
 };
 
 enum rf_command_asks {

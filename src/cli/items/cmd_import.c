@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "cli/command/command.h"
 #include "cli/command/request.h"
+#include "cli/items/plain.h"
 #include "cli/items/import_item.h"
 #include "cli/items/records.h"
 #include "cli/items/transfer.h"
@@ -28,11 +29,14 @@
 #define FAILURES_SHOWN 10u
 
 static struct {
-    const char *table, *cursor;
+    const char *table, *cursor, *key_field;
 } options;
 
 static const struct rf_cli_option option_table[] = {
     {"table", "NAME", "table; default 'default'", .text = &options.table},
+    {"key-field", "NAME",
+     "store each object or row of CSV as JSON, under its member or column of this name",
+     .text = &options.key_field, .stands_apart = true},
     {"cursor", "TEXT", "go on where an earlier run has stopped", .ascii = &options.cursor},
     {0},
 };
@@ -64,6 +68,7 @@ struct import {
     uint64_t           keys[KEY_PLACES]; /* a hash table: hashes of the keys of the ops; 0: free */
     uint32_t           n;
     struct rf_buf      text, body;
+    struct rf_buf      record, value; /* what was made of the last record, and of its value */
     size_t request_bytes; /* of operations in one request; it shrinks when a node refuses so many */
     bool   latest_wins;   /* in the table, as the last answer has shown */
     char   asked_table
@@ -153,8 +158,10 @@ static void print_failure(const struct import *import, const struct op *op, stru
               rf_cli_text(root, "code"));
     json_array_foreach (json_object_get(root, "errors"), i, error) {
         const char *field = rf_cli_text(error, "pointer"), *detail = rf_cli_text(error, "detail");
-        fprintf(stderr, "  %s%s %s\n", field + (field[0] == '/'),
-                strncmp(detail, "must ", 5) == 0 ? "" : ":", detail);
+        bool may_be_text = strcmp(field, "/value") == 0 && import->records.format != RF_RECORDS_CSV;
+        fprintf(stderr, "  %s%s %s%s\n", field + (field[0] == '/'),
+                strncmp(detail, "must ", 5) == 0 ? "" : ":", detail,
+                may_be_text ? "; for text, use the member \"text\"" : "");
     }
     json_decref(root);
 }
@@ -392,7 +399,7 @@ static void add_item(struct import *import, const struct rf_import_item *item)
         add_value(import, item, item->one);
     }
     while (rf_scan_element(&siblings, &sibling)) {
-        add_value(import, item, rf_import_item_sibling(sibling));
+        add_value(import, item, rf_import_item_sibling(sibling, &import->value));
     }
     if (import->n != before) {
         uint64_t hash = hash_of(item);
@@ -430,7 +437,14 @@ static int take_record(struct import *import, struct rf_slice record)
     uint64_t              number = import->records.number;
     const char           *given = options.table;
     char                  why[RF_IMPORT_WHY], table[64];
-    if (!rf_import_item_parse(record, &item, why)) {
+    _Static_assert(RF_PLAIN_WHY == RF_IMPORT_WHY, "one buffer for both");
+    if (options.key_field != NULL) {
+        if (!rf_plain_record(record, options.key_field, &import->record, why)) {
+            return refuse_record(import, why);
+        }
+        record = rf_buf_slice(&import->record);
+    }
+    if (!rf_import_item_parse(record, &import->value, &item, why)) {
         return refuse_record(import, why);
     }
     if (given != NULL && item.table.size != 0 &&
@@ -558,9 +572,10 @@ static void print_rest(const struct import *import, int code)
         rf_notice("nothing was imported");
     } else if (code != RF_EXIT_OK) {
         rf_notice(
-            "stopped at %s %llu%s; to go on, with the same input and with the same credential: import --cursor %s",
+            "stopped at %s %llu%s; to go on, with the same input and with the same credential: import --cursor %s%s",
             import->records.format <= RF_RECORDS_LINES ? "line" : "item", import->cursor.line,
-            import->has_wrong_record ? ", and all before it is done. Mend it" : "", cursor);
+            import->has_wrong_record ? ", and all before it is done. Mend it" : "", cursor,
+            options.key_field != NULL ? " and the same --key-field" : "");
     }
 }
 
@@ -576,6 +591,7 @@ static int run_import(struct rf_cli *cli)
     }
     import->transfer.input = import->input;
     import->request_bytes = SIZE_MAX;
+    import->records.csv.key_field = options.key_field;
     code = take_input(import);
     rf_transfer_fini(&import->transfer);
     print_rest(import, code);
@@ -591,12 +607,14 @@ static int run_import(struct rf_cli *cli)
     }
     rf_buf_fini(&import->text);
     rf_buf_fini(&import->body);
+    rf_buf_fini(&import->record);
+    rf_buf_fini(&import->value);
     rf_mem_free(import);
     return code;
 }
 
 RF_COMMAND(
     import, .name = "import", .words = {"[FILE]", 0, 1}, .asks = RF_ANY_NODE, .run = run_import,
-    .options = option_table, .takes = "table cursor",
+    .options = option_table, .takes = "table key-field cursor",
     .help = "write the items of an export, a JSON array or CSV; without FILE, of standard input",
     .example = "import --table carts carts.ndjson");

@@ -8,6 +8,7 @@
 #include "cli/command/command.h"
 #include "cli/command/request.h"
 #include "cli/items/cmd_item.h"
+#include "cli/items/delete_prefix.h"
 #include "cli/items/explain.h"
 #include "cli/term/output.h"
 #include "http/base64.h"
@@ -17,7 +18,7 @@
 
 static struct {
     const char *table, *idempotency_key, *context, *if_match, *if_none_match, *key_file,
-        *value_file;
+        *value_file, *prefix;
     long ttl_s, w;
     bool strong, raw, explain;
 } options;
@@ -44,6 +45,8 @@ static const struct rf_cli_option option_table[] = {
      .text = &options.key_file, .is_word = true},
     {"value-file", "FILE", "in place of VALUE: all bytes of this file", .text = &options.value_file,
      .is_word = true},
+    {"prefix", "TEXT", "in place of KEY: all keys that begin with this; it asks first",
+     .text = &options.prefix, .is_word = true},
     {0},
 };
 
@@ -275,10 +278,24 @@ RF_COMMAND(get, .name = "get", .words = {"KEY", 1, 1}, .asks = RF_ANY_NODE, .run
            .options = option_table, .takes = "table strong explain raw key-file",
            .help = "print a value", .example = "get greeting --strong");
 
+static int delete_prefix(struct rf_cli *cli)
+{
+    if (options.explain || options.idempotency_key != NULL || options.context != NULL ||
+        options.if_match != NULL || options.if_none_match != NULL) {
+        rf_notice(
+            "--explain, --idempotency-key, --context and conditions are for one KEY, not for --prefix");
+        return RF_EXIT_USAGE;
+    }
+    return rf_cli_delete_prefix(cli, options.table, options.prefix, options.w);
+}
+
 static int run_del(struct rf_cli *cli)
 {
     struct rf_http_result result = {0};
     struct rf_buf         target = {0};
+    if (options.prefix != NULL) {
+        return delete_prefix(cli);
+    }
     if (!item_target(cli, &target)) {
         return RF_EXIT_FAILED;
     }
@@ -288,7 +305,8 @@ static int run_del(struct rf_cli *cli)
     return finish(cli, code, 200, &result, "deleted");
 }
 
-RF_COMMAND(del, .name = "del", .words = {"KEY", 1, 1}, .asks = RF_ANY_NODE, .run = run_del,
-           .options = option_table,
-           .takes = "table w explain idempotency-key context if-match if-none-match key-file",
-           .help = "delete a key", .example = "del greeting");
+RF_COMMAND(
+    del, .name = "del", .words = {"KEY", 1, 1}, .asks = RF_ANY_NODE, .run = run_del,
+    .options = option_table,
+    .takes = "table w explain idempotency-key context if-match if-none-match key-file prefix yes",
+    .help = "delete a key, or all with a prefix", .example = "del greeting");

@@ -6,6 +6,7 @@
 #include "cli/command/command.h"
 #include "cli/command/request.h"
 #include "cli/items/cmd_item.h"
+#include "cli/items/plain.h"
 #include "cli/items/transfer.h"
 #include "cli/term/output.h"
 #include "http/base64.h"
@@ -18,7 +19,7 @@ static struct {
     const char        *table, *key_file, *start, *end, *cursor;
     struct rf_cli_list prefixes;
     long               limit;
-    bool               reverse, values;
+    bool               reverse, values, count, readable;
 } options;
 
 static const struct rf_cli_option option_table[] = {
@@ -35,6 +36,9 @@ static const struct rf_cli_option option_table[] = {
     {"limit", "N", "end after so many lines", .count = &options.limit, .max = LONG_MAX,
      .id = "limit/watch"},
     {"values", NULL, "print each value behind its key and a tab", .flag = &options.values},
+    {"count", NULL, "print only the number of items", .flag = &options.count, .stands_apart = true},
+    {"readable", NULL, "print values that are text or JSON as they are, and only others as base64",
+     .flag = &options.readable, .stands_apart = true},
     {"cursor", "TEXT", "go on where an earlier run has stopped", .ascii = &options.cursor},
     {0},
 };
@@ -142,6 +146,11 @@ static int get(struct rf_transfer *transfer, struct rf_buf *target, size_t from,
 static void print_page(struct rf_transfer *transfer, const json_t *page, bool json)
 {
     const json_t *items = json_object_get(page, "items");
+    if (options.count) {
+        transfer->items += json_array_size(items);
+        rf_transfer_show(transfer);
+        return;
+    }
     for (size_t i = 0; i < json_array_size(items); i++, transfer->items++) {
         if (json) {
             fputs(transfer->items == 0 ? "" : ",", stdout);
@@ -172,7 +181,8 @@ static int list_pages(struct rf_transfer *transfer, struct rf_buf *target)
             code = code != RF_EXIT_OK ? code : rf_cli_problem(cli, &transfer->client.result);
             break;
         }
-        if (cli->json) { /* from here on an error must not print an object of its own */
+        if (cli->json &&
+            !options.count) { /* from here on an error must not print an object of its own */
             fputs("{\"items\":[", stdout);
             cli->json = false;
         }
@@ -180,7 +190,9 @@ static int list_pages(struct rf_transfer *transfer, struct rf_buf *target)
         left -= (long)json_array_size(json_object_get(page, "items"));
         cursor = json_string_value(json_object_get(page, "cursor"));
     } while (cursor != NULL && left > 0 && ferror(stdout) == 0);
-    if (json && !cli->json) {
+    if (options.count && code == RF_EXIT_OK) {
+        printf(json ? "{\"count\":%llu}\n" : "%llu\n", (unsigned long long)transfer->items);
+    } else if (json && !cli->json) {
         printf("],\"complete\":%s}\n", code == RF_EXIT_OK && cursor == NULL ? "true" : "false");
     }
     json_decref(page);
@@ -196,6 +208,7 @@ static int run_ls(struct rf_cli *cli)
         return code;
     }
     rf_transfer_set_interactive(&transfer);
+    options.values = options.values && !options.count;
     add_range(&target);
     code = list_pages(&transfer, &target);
     rf_transfer_fini(&transfer);
@@ -204,7 +217,7 @@ static int run_ls(struct rf_cli *cli)
 }
 
 RF_COMMAND(ls, .name = "ls", .asks = RF_ANY_NODE, .run = run_ls, .options = option_table,
-           .takes = "table prefix start end reverse limit values",
+           .takes = "table prefix start end reverse limit values count",
            .help = "list the keys of a table; they are in order only within a key group",
            .example = "ls --prefix user: --values");
 
@@ -374,12 +387,18 @@ static int export_page(struct rf_transfer *transfer, char **cursor)
         free(next);
         return RF_EXIT_FAILED;
     }
+    struct rf_buf readable = {0};
     for (struct rf_scan items = rf_scan_of(members[0]); rf_scan_element(&items, &item);) {
+        rf_buf_clear(&readable);
+        if (options.readable && rf_plain_readable(item, &readable)) {
+            item = rf_buf_slice(&readable);
+        }
         fwrite(item.data, 1, item.size, stdout);
         putchar('\n');
         transfer->items++;
         transfer->bytes += item.size + 1;
     }
+    rf_buf_fini(&readable);
     free(*cursor);
     *cursor = next;
     return RF_EXIT_OK;
@@ -419,7 +438,7 @@ static int run_export(struct rf_cli *cli)
     rf_transfer_fini(&transfer);
     if (code != RF_EXIT_OK && cursor != NULL && fflush(stdout) == 0) {
         rf_notice("to go on%s: export --cursor %s",
-                  has_range() ? ", with the same other options" : "", cursor);
+                  has_range() || options.readable ? ", with the same other options" : "", cursor);
     }
     free(cursor);
     rf_buf_fini(&target);
@@ -427,6 +446,6 @@ static int run_export(struct rf_cli *cli)
 }
 
 RF_COMMAND(export, .name = "export", .asks = RF_ANY_NODE, .run = run_export,
-           .options = option_table, .takes = "table prefix start end reverse cursor",
+           .options = option_table, .takes = "table prefix start end reverse cursor readable",
            .help = "print the items of a table, one JSON object a line",
            .example = "export --table carts > carts.ndjson");

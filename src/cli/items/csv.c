@@ -7,6 +7,12 @@
 #include "http/json.h"
 
 #define COLUMNS "key or key_base64, value or value_base64, and perhaps ttl, expires_at and table"
+#define ANY_COLUMNS                                                                                \
+    ". To store each row as a JSON object, name the column of its key with --key-field"
+#define SOME_BLANKS                                                                                \
+    "a blank stands before the names of only some columns. In the rows it could be a part of the key or value, so remove these blanks"
+#define NOT_NAMED                                                                                  \
+    "it has text in a column that the header does not name; a value with a separator in it needs quotes"
 
 enum column {
     UNNAMED,
@@ -93,9 +99,7 @@ static bool refuse(char ret_why[RF_CSV_WHY], const char *why)
 
 static bool take_header(struct rf_csv *csv, struct rf_slice row, char ret_why[RF_CSV_WHY])
 {
-    uint32_t       seen = 0;
-    const uint8_t *first = memchr(row.data, csv->separator, row.size - 1);
-    csv->skips_blanks = first != NULL && first[1] == ' ';
+    uint32_t seen = 0;
     for (size_t at = 0; at <= row.size;) {
         const char     *why = take_field(csv, row, &at);
         struct rf_slice name = trim(rf_buf_slice(&csv->field));
@@ -104,9 +108,7 @@ static bool take_header(struct rf_csv *csv, struct rf_slice row, char ret_why[RF
             return refuse(ret_why, why != NULL ? why : "the header has more than 64 columns");
         }
         if (name.size != 0 && csv->field.data[0] == ' ') {
-            return refuse(
-                ret_why,
-                "a blank stands before the names of only some columns. In the rows it could be a part of the key or value, so remove these blanks");
+            return refuse(ret_why, SOME_BLANKS);
         }
         while (column < N_COLUMNS && !rf_spelling_is(name, columns[column].name)) {
             column++;
@@ -114,7 +116,8 @@ static bool take_header(struct rf_csv *csv, struct rf_slice row, char ret_why[RF
         if (column == N_COLUMNS || (column != UNNAMED && (seen >> column & 1) != 0)) {
             snprintf(
                 ret_why, RF_CSV_WHY,
-                "%s column '%.*s'. Input that begins with neither { nor [ is CSV, whose first row names the columns: " COLUMNS,
+                "%s column '%.*s'. Input that begins with neither { nor [ is CSV, whose first row names the columns: " COLUMNS
+                    ANY_COLUMNS,
                 column == N_COLUMNS ? "unknown" : "a second", name.size > 60 ? 60 : (int)name.size,
                 (const char *)name.data);
             return false;
@@ -124,7 +127,7 @@ static bool take_header(struct rf_csv *csv, struct rf_slice row, char ret_why[RF
     }
     if ((seen & (1u << KEY | 1u << KEY_B64 | 1u << KEY_BASE64)) == 0 ||
         (seen >> VALUE & 1) == (seen >> VALUE_BASE64 & 1)) {
-        return refuse(ret_why, "the header needs the columns " COLUMNS);
+        return refuse(ret_why, "the header needs the columns " COLUMNS ANY_COLUMNS);
     }
     return true;
 }
@@ -140,7 +143,7 @@ static const char *put_field(struct rf_csv *csv, enum column column)
         return NULL;
     }
     if (column == UNNAMED) {
-        return "it has text in a column that the header does not name; a value with a separator in it needs quotes";
+        return NOT_NAMED;
     }
     if (!rf_utf8_valid(text)) {
         return "it is not UTF-8; save the file as CSV UTF-8, or put other bytes into a column value_base64";
@@ -164,6 +167,94 @@ static const char *put_field(struct rf_csv *csv, enum column column)
     return NULL;
 }
 
+/* ---- Any columns, with a key field ---- */
+
+/* Adds a column to csv->names. Returns NULL, or what is wrong. */
+static const char *add_name(struct rf_csv *csv, struct rf_slice name)
+{
+    size_t start = csv->names.size;
+    if (!rf_utf8_valid(name)) {
+        return "it is not UTF-8; save the file as CSV UTF-8";
+    }
+    rf_json_string(&csv->names, name);
+    rf_buf_append(&csv->names, "", 1);
+    const char *names = (const char *)csv->names.data;
+    for (size_t at = 0; !csv->names.failed && name.size != 0 && at < start;
+         at += strlen(names + at) + 1) {
+        if (strcmp(names + at, names + start) == 0) {
+            return "two columns have the same name";
+        }
+    }
+    return csv->names.failed                     ? "there is not enough memory"
+           : ++csv->n_columns > RF_CSV_NAMES_MAX ? "the header has more than 16,384 columns"
+                                                 : NULL;
+}
+
+static bool take_names(struct rf_csv *csv, struct rf_slice row, char ret_why[RF_CSV_WHY])
+{
+    bool has_key = false;
+    for (size_t at = 0; at <= row.size;) {
+        const char     *why = take_field(csv, row, &at);
+        struct rf_slice name = trim(rf_buf_slice(&csv->field));
+        why = why != NULL                                   ? why
+              : name.size != 0 && csv->field.data[0] == ' ' ? SOME_BLANKS
+                                                            : add_name(csv, name);
+        if (why != NULL) {
+            return refuse(ret_why, why);
+        }
+        has_key = has_key || rf_slice_is(name, csv->key_field);
+    }
+    snprintf(ret_why, RF_CSV_WHY,
+             "the first row names the columns, and has no '%.60s' for --key-field: %.*s%s",
+             csv->key_field, row.size > 160 ? 160 : (int)row.size, (const char *)row.data,
+             row.size > 160 ? "..." : "");
+    return has_key;
+}
+
+/* A cell stays text: 007 or 1.10 as a number would lose something. Only the first column needs no name, as the index of pandas. */
+static const char *put_cells(struct rf_csv *csv, struct rf_slice row)
+{
+    const char *name = (const char *)csv->names.data, *end = name + csv->names.size;
+    for (size_t at = 0; at <= row.size; name += name < end ? strlen(name) + 1 : 0) {
+        bool        is_first = at == 0, is_named = name < end && strcmp(name, "\"\"") != 0;
+        const char *why = take_field(csv, row, &at);
+        if (why != NULL || !rf_utf8_valid(rf_buf_slice(&csv->field))) {
+            return why != NULL ? why : "it is not UTF-8; save the file as CSV UTF-8";
+        }
+        if (!is_named && trim(rf_buf_slice(&csv->field)).size == 0) {
+            continue;
+        }
+        if (!is_named && !is_first) {
+            return NOT_NAMED;
+        }
+        rf_json_item(&csv->object, name);
+        rf_buf_append_str(&csv->object, ":");
+        rf_json_string(&csv->object, rf_buf_slice(&csv->field));
+    }
+    for (; name < end; name += strlen(name) + 1) {
+        if (strcmp(name, "\"\"") != 0) {
+            return "it has fewer fields than the header";
+        }
+    }
+    return NULL;
+}
+
+/* ---- Rows ---- */
+
+static const char *put_fields(struct rf_csv *csv, struct rf_slice row)
+{
+    const char *why = NULL;
+    size_t      n = 0;
+    for (size_t at = 0; why == NULL && at <= row.size; n++) {
+        why = take_field(csv, row, &at);
+        why = why != NULL ? why : put_field(csv, n < csv->n_columns ? csv->columns[n] : UNNAMED);
+    }
+    for (; why == NULL && n < csv->n_columns; n++) {
+        why = csv->columns[n] == UNNAMED ? NULL : "it has fewer fields than the header";
+    }
+    return why;
+}
+
 /* Spreadsheets write an empty row as its separators, and Excel reads a first line such as sep=; */
 static bool is_empty(const struct rf_csv *csv, struct rf_slice row)
 {
@@ -181,24 +272,18 @@ static bool is_empty(const struct rf_csv *csv, struct rf_slice row)
 
 bool rf_csv_take_row(struct rf_csv *csv, struct rf_slice row, char ret_why[RF_CSV_WHY])
 {
-    const char *why = NULL;
-    size_t      n = 0;
     rf_buf_clear(&csv->object);
     if (is_empty(csv, row)) {
         return true;
     }
     if (csv->n_columns == 0) {
-        return take_header(csv, row, ret_why);
+        const uint8_t *first = memchr(row.data, csv->separator, row.size - 1);
+        csv->skips_blanks = first != NULL && first[1] == ' ';
+        return (csv->key_field != NULL ? take_names : take_header)(csv, row, ret_why);
     }
     rf_json_open(&csv->object, NULL, "{");
-    for (size_t at = 0; why == NULL && at <= row.size; n++) {
-        why = take_field(csv, row, &at);
-        why = why != NULL ? why : put_field(csv, n < csv->n_columns ? csv->columns[n] : UNNAMED);
-    }
+    const char *why = (csv->key_field != NULL ? put_cells : put_fields)(csv, row);
     rf_json_close(&csv->object, "}");
-    for (; why == NULL && n < csv->n_columns; n++) {
-        why = csv->columns[n] == UNNAMED ? NULL : "it has fewer fields than the header";
-    }
     why = csv->object.failed || csv->field.failed ? "there is not enough memory" : why;
     return why == NULL || refuse(ret_why, why);
 }
@@ -207,4 +292,5 @@ void rf_csv_fini(struct rf_csv *csv)
 {
     rf_buf_fini(&csv->object);
     rf_buf_fini(&csv->field);
+    rf_buf_fini(&csv->names);
 }

@@ -6,13 +6,17 @@
 #include "base/buf.h"
 
 #define RF_CSV_COLUMNS_MAX 64u
-#define RF_CSV_WHY 320u
+#define RF_CSV_NAMES_MAX 16384u /* with a key field; as many as a spreadsheet has */
+#define RF_CSV_WHY 400u
 
 enum rf_csv_state { RF_CSV_START, RF_CSV_BARE, RF_CSV_QUOTED, RF_CSV_AFTER_QUOTE };
 
 /* Begins as all zero. */
 struct rf_csv {
-    struct rf_buf     object; /* of the last row; empty for the header and for a row without text */
+    struct rf_buf object; /* of the last row; empty for the header and for a row without text */
+    /* NULL, or the column with the key. Then the columns may have any names, and `object` has a string for each. */
+    const char       *key_field;
+    struct rf_buf     names; /* of those columns, as JSON strings with a NUL behind each */
     struct rf_buf     field;
     enum rf_csv_state state;
     uint8_t           separator; /* 0: not known yet */

@@ -3,7 +3,9 @@
 #include <jansson.h>
 #include <stdio.h>
 
+#include "cli/items/plain.h"
 #include "config/spelling.h"
+#include "http/base64.h"
 #include "http/scan.h"
 
 #define MS_MIN UINT64_C(100000000000) /* 1973 in milliseconds, the year 5138 in seconds */
@@ -11,6 +13,7 @@
 /* A sibling has those before KEY. An export prints VERSION, TIMESTAMP and CONTEXT, which mean nothing in another table. */
 enum {
     VALUE,
+    TEXT,
     EXPIRES_AT,
     VERSION,
     TIMESTAMP,
@@ -22,9 +25,9 @@ enum {
     CONTEXT,
     N_MEMBERS
 };
-static const char *const names[N_MEMBERS] = {"value",    "expires_at", "version", "timestamp",
-                                             "key",      "key_b64",    "ttl",     "table",
-                                             "siblings", "context"};
+static const char *const names[N_MEMBERS] = {"value",     "text",     "expires_at", "version",
+                                             "timestamp", "key",      "key_b64",    "ttl",
+                                             "table",     "siblings", "context"};
 
 static bool refuse(char ret_why[RF_IMPORT_WHY], const char *why)
 {
@@ -38,7 +41,9 @@ static bool refuse_syntax(struct rf_slice object, char ret_why[RF_IMPORT_WHY])
     json_error_t error;
     json_t      *root = json_loadb((const char *)object.data, object.size, JSON_DECODE_ANY, &error);
     snprintf(ret_why, RF_IMPORT_WHY, "%s%s",
-             root == NULL ? "it is not JSON: " : "expected an object with \"key\" and \"value\"",
+             root == NULL                  ? "it is not JSON: "
+             : json_object_size(root) != 0 ? "it is nested more than 64 levels deep"
+                                           : "expected an object with \"key\" and \"value\"",
              root == NULL ? error.text : "");
     json_decref(root);
     return false;
@@ -56,7 +61,7 @@ static bool take_members(struct rf_slice object, uint32_t n, struct rf_slice *me
         good = rf_scan_string(&scan, &name) && rf_scan_take(&scan, ':');
         rf_scan_blanks(&scan);
         const uint8_t *start = scan.at;
-        if (!good || !rf_scan_value(&scan)) {
+        if (!good || !rf_plain_pass(&scan)) {
             return refuse_syntax(object, ret_why);
         }
         uint32_t i = 0;
@@ -64,12 +69,13 @@ static bool take_members(struct rf_slice object, uint32_t n, struct rf_slice *me
             i++;
         }
         if (i == n || (seen >> i & 1) != 0) {
-            snprintf(ret_why, RF_IMPORT_WHY, "%s member '%.*s'%s", i == n ? "unknown" : "a second",
-                     name.size > 60 ? 60 : (int)name.size, (const char *)name.data,
-                     i < n ? ""
-                     : n == N_MEMBERS
-                         ? "; known are key, key_b64, value, ttl, expires_at, table and siblings"
-                         : " in a sibling");
+            snprintf(
+                ret_why, RF_IMPORT_WHY, "%s member '%.*s'%s", i == n ? "unknown" : "a second",
+                name.size > 60 ? 60 : (int)name.size, (const char *)name.data,
+                i < n ? ""
+                : n == N_MEMBERS
+                    ? "; known are key, key_b64, value, text, ttl, expires_at, table and siblings. To store each object as a value, name its key with --key-field"
+                    : " in a sibling");
             return false;
         }
         struct rf_slice value = rf_slice(start, (size_t)(scan.at - start));
@@ -103,14 +109,43 @@ static bool take_expiry(struct rf_slice text, int64_t *ret_ms)
     return good;
 }
 
-static bool take_value(const struct rf_slice *members, struct rf_import_value *one,
-                       char ret_why[RF_IMPORT_WHY])
+/* Makes a string of base64 of the member `text`, or of a `value` that is JSON. */
+static bool encode_value(const struct rf_slice *members, struct rf_buf *room,
+                         char ret_why[RF_IMPORT_WHY])
+{
+    struct rf_buf bytes = {0};
+    const char   *fault = NULL;
+    if (members[TEXT].size != 0) {
+        fault = rf_plain_text(members[TEXT], &bytes);
+    } else {
+        rf_plain_append(members[VALUE], &bytes);
+    }
+    rf_buf_clear(room);
+    rf_buf_append_str(room, "\"");
+    rf_base64_encode(room, rf_buf_slice(&bytes));
+    rf_buf_append_str(room, "\"");
+    bool lacks_memory = bytes.failed || room->failed;
+    rf_buf_fini(&bytes);
+    if (fault != NULL) {
+        snprintf(ret_why, RF_IMPORT_WHY, "text must be a string in UTF-8: %s", fault);
+        return false;
+    }
+    return !lacks_memory || refuse(ret_why, "there is not enough memory");
+}
+
+static bool take_value(const struct rf_slice *members, struct rf_buf *room,
+                       struct rf_import_value *one, char ret_why[RF_IMPORT_WHY])
 {
     *one = (struct rf_import_value){.value = members[VALUE], .ttl = members[TTL]};
+    if ((members[VALUE].size == 0) == (members[TEXT].size == 0)) {
+        return refuse(ret_why, one->value.size == 0 ? "value is missing"
+                                                    : "value and text exclude each other");
+    }
     if (!is_string(one->value)) {
-        return refuse(ret_why, one->value.size == 0
-                                   ? "value is missing"
-                                   : "value must be a string: the base64 of the bytes");
+        if (!encode_value(members, room, ret_why)) {
+            return false;
+        }
+        one->value = rf_buf_slice(room);
     }
     if (!take_expiry(members[EXPIRES_AT], &one->expires_ms)) {
         return refuse(
@@ -121,18 +156,19 @@ static bool take_value(const struct rf_slice *members, struct rf_import_value *o
            refuse(ret_why, "ttl and expires_at exclude each other");
 }
 
-static bool check_siblings(const struct rf_slice *members, struct rf_import_item *item,
-                           char ret_why[RF_IMPORT_WHY])
+static bool check_siblings(const struct rf_slice *members, struct rf_buf *room,
+                           struct rf_import_item *item, char ret_why[RF_IMPORT_WHY])
 {
     struct rf_scan  siblings = rf_scan_of(item->siblings);
     struct rf_slice sibling;
-    if (members[VALUE].size + members[TTL].size + members[EXPIRES_AT].size != 0) {
+    if (members[VALUE].size + members[TEXT].size + members[TTL].size + members[EXPIRES_AT].size !=
+        0) {
         return refuse(ret_why, "with siblings, each of them has its own value and expires_at");
     }
     for (; rf_scan_element(&siblings, &sibling); item->n_values++) {
         struct rf_slice        own[N_MEMBERS] = {0};
         struct rf_import_value one;
-        if (!take_members(sibling, KEY, own, ret_why) || !take_value(own, &one, ret_why)) {
+        if (!take_members(sibling, KEY, own, ret_why) || !take_value(own, room, &one, ret_why)) {
             return false;
         }
     }
@@ -141,8 +177,8 @@ static bool check_siblings(const struct rf_slice *members, struct rf_import_item
            refuse(ret_why, "siblings must be a list of 1 to 1000 objects");
 }
 
-bool rf_import_item_parse(struct rf_slice record, struct rf_import_item *ret_item,
-                          char ret_why[RF_IMPORT_WHY])
+bool rf_import_item_parse(struct rf_slice record, struct rf_buf *room,
+                          struct rf_import_item *ret_item, char ret_why[RF_IMPORT_WHY])
 {
     struct rf_slice members[N_MEMBERS] = {0};
     if (!take_members(record, N_MEMBERS, members, ret_why)) {
@@ -154,7 +190,9 @@ bool rf_import_item_parse(struct rf_slice record, struct rf_import_item *ret_ite
                                   .table = members[TABLE],
                                   .siblings = members[SIBLINGS]};
     if (!is_string(item.key)) {
-        return refuse(ret_why, item.key.size == 0 ? "key is missing" : "key must be a string");
+        return refuse(ret_why, item.key.size == 0
+                                   ? "key is missing; --key-field names another member that has it"
+                                   : "key must be a string");
     }
     if (key == KEY && members[KEY_B64].size != 0) {
         return refuse(ret_why, "key and key_b64 exclude each other");
@@ -163,19 +201,19 @@ bool rf_import_item_parse(struct rf_slice record, struct rf_import_item *ret_ite
         return refuse(ret_why, "table must be a string of at most 63 bytes");
     }
     item.n_values = item.siblings.size == 0;
-    if (!(item.siblings.size == 0 ? take_value(members, &item.one, ret_why)
-                                  : check_siblings(members, &item, ret_why))) {
+    if (!(item.siblings.size == 0 ? take_value(members, room, &item.one, ret_why)
+                                  : check_siblings(members, room, &item, ret_why))) {
         return false;
     }
     *ret_item = item;
     return true;
 }
 
-struct rf_import_value rf_import_item_sibling(struct rf_slice sibling)
+struct rf_import_value rf_import_item_sibling(struct rf_slice sibling, struct rf_buf *room)
 {
     struct rf_slice        members[N_MEMBERS] = {0};
     struct rf_import_value one = {0};
     char                   why[RF_IMPORT_WHY];
-    (void)(take_members(sibling, KEY, members, why) && take_value(members, &one, why));
+    (void)(take_members(sibling, KEY, members, why) && take_value(members, room, &one, why));
     return one;
 }

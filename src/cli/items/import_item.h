@@ -1,13 +1,13 @@
-/* One record of `import` as an item. Keys and values stay as they are written: the node checks them. Thread: any. Blocks: no. */
+/* One record of `import` as an item. Keys and base64 stay as they are written: the node checks them. Thread: any. Blocks: no. */
 #ifndef RF_CLI_ITEMS_IMPORT_ITEM_H
 #define RF_CLI_ITEMS_IMPORT_ITEM_H
 
-#include "base/slice.h"
+#include "base/buf.h"
 
 #define RF_IMPORT_WHY 320u
 #define RF_IMPORT_VALUES_MAX 1000u /* of one item: they must fit into one batch */
 
-/* All slices borrow the record, and have their quotes. Size 0: the member is absent or null. */
+/* All slices have their quotes. They borrow the record, or `room` for a value that was not base64 there. Size 0: the member is absent or null. */
 struct rf_import_value {
     struct rf_slice value, ttl;
     int64_t         expires_ms; /* 0: never */
@@ -22,10 +22,10 @@ struct rf_import_item {
 };
 
 /* Checks a record with all of its siblings. False: it is no item. */
-bool rf_import_item_parse(struct rf_slice record, struct rf_import_item *ret_item,
-                          char ret_why[RF_IMPORT_WHY]);
+bool rf_import_item_parse(struct rf_slice record, struct rf_buf *room,
+                          struct rf_import_item *ret_item, char ret_why[RF_IMPORT_WHY]);
 
 /* An element of the `siblings` of an item that rf_import_item_parse has accepted. */
-struct rf_import_value rf_import_item_sibling(struct rf_slice sibling);
+struct rf_import_value rf_import_item_sibling(struct rf_slice sibling, struct rf_buf *room);
 
 #endif

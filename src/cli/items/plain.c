@@ -1,0 +1,183 @@
+#include "cli/items/plain.h"
+
+#include <stdio.h>
+
+#include "http/base64.h"
+#include "http/json.h"
+#include "plugins/call/abi.h"
+/* Jansson refuses large numbers, and would change others. This reader leaves all as they are written. */
+#include "ringfort/json.h"
+
+#define READABLE_NESTING                                                                           \
+    12u /* rf_scan_value must get through a list of siblings with such values */
+
+static struct rf_json reader_of(struct rf_slice text)
+{
+    return rf_json_begin((struct rf_bytes){text.data, text.size});
+}
+
+bool rf_plain_pass(struct rf_scan *scan)
+{
+    struct rf_bytes value;
+    rf_scan_blanks(scan);
+    if (scan->at == scan->end || *scan->at == '"') {
+        return rf_scan_value(scan);
+    }
+    struct rf_json json = reader_of(rf_slice(scan->at, (size_t)(scan->end - scan->at)));
+    bool           is_valid = rf_json_read_value(&json, &value);
+    scan->at += is_valid ? value.size : 0;
+    return is_valid;
+}
+
+const char *rf_plain_text(struct rf_slice string, struct rf_buf *content)
+{
+    struct rf_json        json = reader_of(string);
+    struct rf_json_quoted quoted;
+    if (!rf_json_read_string(&json, &quoted)) {
+        return json.error;
+    }
+    uint8_t *to = rf_buf_reserve(content, quoted.size);
+    content->size += to != NULL ? rf_json_decode(quoted, to).size : 0;
+    return NULL;
+}
+
+static bool has_line_end(struct rf_slice text)
+{
+    return memchr(text.data, '\n', text.size) != NULL || memchr(text.data, '\r', text.size) != NULL;
+}
+
+void rf_plain_append(struct rf_slice value, struct rf_buf *to)
+{
+    struct rf_scan  scan = rf_scan_of(value);
+    struct rf_slice string;
+    if (!has_line_end(value)) {
+        rf_buf_append_slice(to, value);
+        return;
+    }
+    for (rf_scan_blanks(&scan); scan.at < scan.end; rf_scan_blanks(&scan)) {
+        const uint8_t *start = scan.at;
+        if (!rf_scan_string(&scan, &string)) {
+            scan.at = start + 1;
+        }
+        rf_buf_append(to, start, (size_t)(scan.at - start));
+    }
+}
+
+/* ---- Import ---- */
+
+/* A number becomes its digits. pandas writes whole numbers as 7.0 when their column has gaps. */
+static bool put_key(struct rf_buf *record, struct rf_bytes key)
+{
+    size_t size =
+        key.size > 2 && memcmp(key.data + key.size - 2, ".0", 2) == 0 ? key.size - 2 : key.size;
+    rf_buf_append_str(record, "{\"key\":");
+    if (key.data[0] == '"') {
+        rf_buf_append(record, key.data, key.size);
+        return true;
+    }
+    for (size_t at = key.data[0] == '-'; at < size; at++) {
+        if (key.data[at] < '0' || key.data[at] > '9') {
+            return false;
+        }
+    }
+    rf_json_string(record, rf_slice(key.data, size));
+    return true;
+}
+
+bool rf_plain_record(struct rf_slice document, const char *key_field, struct rf_buf *ret_record,
+                     char ret_why[RF_PLAIN_WHY])
+{
+    struct rf_json        json = reader_of(document);
+    struct rf_json_quoted name;
+    struct rf_bytes       key = {0};
+    uint32_t              n_keys = 0;
+    for (rf_json_read_object(&json); rf_json_next_member(&json, &name);) {
+        n_keys += rf_json_equals(name, key_field) && rf_json_read_value(&json, &key);
+    }
+    rf_buf_clear(ret_record);
+    if (!rf_json_end(&json)) {
+        snprintf(ret_why, RF_PLAIN_WHY, "it is not a JSON object: %s at its byte %llu", json.error,
+                 (unsigned long long)json.at + 1);
+        return false;
+    }
+    if (n_keys != 1 || !put_key(ret_record, key)) {
+        snprintf(ret_why, RF_PLAIN_WHY, "the member '%.60s' of --key-field %s", key_field,
+                 n_keys == 0  ? "is missing"
+                 : n_keys > 1 ? "occurs twice"
+                              : "must be a string or a whole number");
+        return false;
+    }
+    rf_buf_append_str(ret_record, ",\"value\":");
+    rf_buf_append_slice(ret_record, document);
+    rf_buf_append_str(ret_record, "}");
+    snprintf(ret_why, RF_PLAIN_WHY, "there is not enough memory");
+    return !ret_record->failed;
+}
+
+/* ---- Export ---- */
+
+/* As the member `value`, a string would be base64 and null no value. An import keeps no white space around a value, and no line ends. */
+static bool can_stand_as_json(struct rf_slice value)
+{
+    struct rf_json    json = reader_of(value);
+    struct rf_bytes   whole = {0};
+    enum rf_json_type type = rf_json_peek(&json);
+    json.max_nesting = READABLE_NESTING;
+    return type != RF_JSON_STRING && type != RF_JSON_NULL && rf_json_read_value(&json, &whole) &&
+           whole.size == value.size && !has_line_end(value);
+}
+
+/* Bytes such as 00 01 are UTF-8, too. */
+static bool is_text(struct rf_slice value)
+{
+    for (size_t at = 0; at < value.size; at++) {
+        uint8_t c = value.data[at];
+        if (c < ' ' && c != '\t' && c != '\n' && c != '\r') {
+            return false;
+        }
+    }
+    return rf_utf8_valid(value);
+}
+
+/* @param string the value's base64, with its quotes */
+static void put_value(struct rf_slice string, struct rf_buf *to)
+{
+    struct rf_buf bytes = {0};
+    uint8_t      *room = rf_buf_reserve(&bytes, string.size);
+    bool          is_decoded =
+        room != NULL && string.size >= 2 &&
+        rf_ok(rf_base64_decode(rf_slice(string.data + 1, string.size - 2), room, &bytes.size));
+    struct rf_slice value = rf_buf_slice(&bytes);
+    if (is_decoded && can_stand_as_json(value)) {
+        rf_buf_append_str(to, "\"value\":");
+        rf_buf_append_slice(to, value);
+    } else if (is_decoded && is_text(value)) {
+        rf_buf_append_str(to, "\"text\":");
+        rf_json_string(to, value);
+    } else {
+        rf_buf_append_str(to, "\"value\":");
+        rf_buf_append_slice(to, string);
+    }
+    rf_buf_fini(&bytes);
+}
+
+/* In what a node writes, only the values of an item and of its siblings have a string "value" before a colon. */
+bool rf_plain_readable(struct rf_slice item, struct rf_buf *to)
+{
+    struct rf_scan  scan = rf_scan_of(item);
+    struct rf_slice string;
+    while (scan.at < scan.end) {
+        const uint8_t *start = scan.at;
+        if (*start != '"') {
+            rf_buf_append(to, scan.at++, 1);
+        } else if (!rf_scan_string(&scan, &string)) {
+            return false;
+        } else if (rf_slice_is(string, "value") && rf_scan_take(&scan, ':') &&
+                   rf_scan_string(&scan, &string)) {
+            put_value(rf_slice(string.data - 1, string.size + 2), to);
+        } else {
+            rf_buf_append(to, start, (size_t)(scan.at - start));
+        }
+    }
+    return !to->failed;
+}
