@@ -25,7 +25,7 @@ def test_there_are_enough_bad_plugins():
 
 
 @pytest.mark.scenario
-@pytest.mark.parametrize("name", BAD)
+@pytest.mark.parametrize("name", [name if i % 3 == 0 else pytest.param(name, marks=pytest.mark.slow) for i, name in enumerate(BAD)])
 def test_check_finds(name, tmp_path):
     """The check finds the fault, prints a small case, and repeats it from the file."""
     plugin = LIB / f"test-plugins/{name}.so"
@@ -53,7 +53,7 @@ def test_check_always_finds_a_call_that_is_just_too_slow(tmp_path):
         assert "FAILED" in run(BIN / "ringfort", "plugin", "check", plugin, "--replay", "bad-costly.case", cwd=tmp_path, code=1)
 
 
-@pytest.mark.parametrize("seed", range(1, 7))
+@pytest.mark.parametrize("seed", [1, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(2, 7))])
 def test_check_shrinks(seed, tmp_path):
     """C10: whichever random case fails first, the report has the smallest one: three values, of which only one has a letter."""
     report = run(BIN / "ringfort", "plugin", "check", LIB / "test-plugins/bad-middle.so", "--seed", seed, "--cases", 300,
@@ -166,7 +166,7 @@ def test_new_plugin_is_right(kind, installed, tmp_path):
     assert "include" in flags and (prefix / "include/ringfort/json.h").exists()
 
 
-@pytest.mark.parametrize("kind", ["conflict", "compaction", "placement", "hook"])
+@pytest.mark.parametrize("kind", ["conflict", *(pytest.param(kind, marks=pytest.mark.slow) for kind in ("compaction", "placement", "hook"))])
 def test_five_commands(kind, installed, tmp_path):
     """C10: from an installed tree in another folder, five commands lead to a table that uses a new plugin: new, two to build, check
     and dev, which prints the requests to try."""
@@ -209,7 +209,7 @@ def test_installed_documents(installed):
 
 
 @pytest.mark.scenario
-@pytest.mark.parametrize("page", ["tutorial", "compaction", "placement"])
+@pytest.mark.parametrize("page", ["tutorial", *(pytest.param(page, marks=pytest.mark.slow) for page in ("compaction", "placement"))])
 def test_tutorial(page, installed, tmp_path):
     """C10: the commands of these pages work from an installed tree in another folder, and print what the pages show."""
     guide = read("plugins/tutorial.md") if page == "tutorial" else read("plugins/policies.md", page.capitalize())
