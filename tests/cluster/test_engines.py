@@ -140,6 +140,7 @@ def test_memory_over_restarts():
         until(lambda: flush(first) or stats(first)["engine"]["rows"] == rows, lambda: stats(first))
         wait_healthy(cluster)
         settle(cluster)  # rows that are still in a log survive a crash
+        until(lambda: not any(stats(node)["files"] for node in cluster.nodes), "no file keeps the rows that n1 had missed", 120)
         with ThreadPoolExecutor(4) as pool:
             list(pool.map(Node.kill, cluster.nodes))
             list(pool.map(Node.start, cluster.nodes))
