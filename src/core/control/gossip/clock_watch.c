@@ -37,6 +37,7 @@ static struct rf_clock_peer *peer_of(struct rf_clock_watch *watch, uint64_t node
 void rf_clock_watch_note(struct rf_clock_watch *watch, uint64_t node, uint64_t wall_ms,
                          struct rf_time now)
 {
+    watch->first_message_us = watch->n == 0 ? now.mono_us : watch->first_message_us;
     struct rf_clock_peer *peer = peer_of(watch, node);
     int64_t               base_ms =
         rf_clock_base_ms((struct rf_time){.mono_us = now.mono_us, .wall_ms = wall_ms});
@@ -132,6 +133,14 @@ static struct rf_clock_verdict judge(const struct rf_clock_watch *watch, uint32_
     return verdict;
 }
 
+/* A node that starts on a busy machine may read the first messages of all members late, and has no earlier ones to go by. */
+static bool may_only_be_late(const struct rf_clock_watch *watch, struct rf_time now)
+{
+    int64_t ahead_ms = ahead_of_latest_ms(watch, now);
+    return !watch->verdict.compared && now.mono_us - watch->first_message_us < PERIOD_US &&
+           ahead_ms > 0 && ahead_ms < PERIOD_US / 1000;
+}
+
 bool rf_clock_watch_judge(struct rf_clock_watch *watch, uint32_t n_others, uint32_t n_alive,
                           struct rf_time now)
 {
@@ -139,6 +148,9 @@ bool rf_clock_watch_judge(struct rf_clock_watch *watch, uint32_t n_others, uint3
     struct rf_clock_verdict accepted = {.compared = true, .base_ms = watch->accepted_base_ms};
     watch->accepted = watch->accepted && !rf_clock_has_jumped(&accepted, now, watch->max_ahead_ms);
     struct rf_clock_verdict verdict = judge(watch, n_others, n_alive, now);
+    if (verdict.state == RF_CLOCK_OFF && may_only_be_late(watch, now)) {
+        verdict.state = RF_CLOCK_UNKNOWN;
+    }
     verdict.alone = n_others == 0;
     rf_assert(verdict.state != RF_CLOCK_RIGHT ||
               !rf_clock_has_jumped(&verdict, now, watch->max_ahead_ms));

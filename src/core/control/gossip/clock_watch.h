@@ -25,6 +25,7 @@ struct rf_clock_watch {
          verdict;  /* the last one; RIGHT until go_on in control.c judges, before the first view */
     bool accepted; /* by an operator, whatever the others say: this base */
     int64_t              accepted_base_ms;
+    uint64_t             first_message_us;
     uint32_t             n;
     struct rf_clock_peer peers[RF_CLOCK_PEERS];
 };

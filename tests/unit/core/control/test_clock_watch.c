@@ -176,6 +176,22 @@ static void late_messages_only(void **state)
     }
 }
 
+/* A node that has just started reads its first messages late. Its writes wait for the next ones. If those are no better, its clock is
+ * ahead after all. */
+static void late_first_messages(void **state)
+{
+    (void)state;
+    struct bench late = begin();
+    receive(&late, 1, 0, 1700, 2000);
+    receive(&late, 2, 0, 1100, 2000);
+    assert_clock(RF_CLOCK_UNKNOWN, &late, 2000);
+    struct bench ahead = late;
+    receive(&late, 1, 0, 1, 2150);
+    assert_clock(RF_CLOCK_RIGHT, &late, 2150);
+    receive(&ahead, 1, -1100, 1, 7000);
+    assert_clock(RF_CLOCK_OFF, &ahead, 7000);
+}
+
 /* Many small corrections never count as a jump. */
 static void slow_drift(void **state)
 {
@@ -220,6 +236,7 @@ int main(void)
         cmocka_unit_test(clock_without_other_members),
         cmocka_unit_test(late_messages),
         cmocka_unit_test(late_messages_only),
+        cmocka_unit_test(late_first_messages),
         cmocka_unit_test(slow_drift),
         cmocka_unit_test(confirmed_time),
     };
