@@ -193,7 +193,7 @@ install(DIRECTORY sdk DESTINATION share/ringfort PATTERN target EXCLUDE)
 # Documents refer to each other and to examples as in the sources.
 install(FILES README.md ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md SECURITY.md LICENSE DESTINATION share/doc/ringfort
     COMPONENT manual)
-install(DIRECTORY docs etc include plugins clients packaging DESTINATION share/doc/ringfort COMPONENT manual
+install(DIRECTORY docs etc examples include plugins clients packaging DESTINATION share/doc/ringfort COMPONENT manual
     PATTERN template EXCLUDE PATTERN debian EXCLUDE PATTERN __pycache__ EXCLUDE)
 install(SCRIPT cmake/unlink_sources.cmake COMPONENT manual)
 

@@ -19,6 +19,7 @@ ringfort_up() {
     export RINGFORT_DEV_DIR=$work/$1
     clusters+=("$RINGFORT_DEV_DIR")
     "$bin/ringfort" dev up --port "$2" --nodes "$nodes" >"$work/$1.env"
+    sed -i -e '/^storage: {change_log/d' "$RINGFORT_DEV_DIR"/n*/ringfort.yaml
     sed -i "$3" "$RINGFORT_DEV_DIR"/n*/ringfort.yaml
     for i in $(seq "$nodes"); do
         "$bin/ringfort" dev stop "n$i" >/dev/null

@@ -250,6 +250,7 @@ calm_down
 copy_disk none
 report_copy 'no limit'
 # What streaming alone costs: the merges that follow it wait.
+sed -i '/^storage:/d' "$RINGFORT_DEV_DIR/n3/ringfort.yaml"
 echo 'storage: {compaction: off}' >>"$RINGFORT_DEV_DIR/n3/ringfort.yaml"
 calm_down
 copy_disk none

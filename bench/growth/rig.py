@@ -123,10 +123,12 @@ class Rig(NamedTuple):
     full: bool  # larger sizes, instead of those for a quick look
 
     @contextmanager
-    def cluster(self, nodes: int = 3, threads: int = 1) -> Iterator[Cluster]:
+    def cluster(self, nodes: int = 3, threads: int = 1, change_log: str = "0") -> Iterator[Cluster]:
+        knows_it = "change_log" in subprocess.run([self.programs / "ringfort", "config", "defaults"], text=True, capture_output=True, check=False).stdout
+        settings = ["--set", f"storage.change_log={change_log}"] if knows_it else []
         with tempfile.TemporaryDirectory(prefix="ringfort-bench.") as work:
             folder = pathlib.Path(work, "cluster")
             try:
-                yield Cluster(self.programs, folder, ["--nodes", str(nodes), "--threads", str(threads)])
+                yield Cluster(self.programs, folder, ["--nodes", str(nodes), "--threads", str(threads), *settings])
             finally:
                 subprocess.run([self.programs / "ringfort", "dev", "down", "--dir", folder], capture_output=True, check=False)

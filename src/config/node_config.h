@@ -62,6 +62,7 @@ struct rf_node_config {
         int64_t block_cache_bytes; /* 0: none */
         int64_t open_files;
         int64_t wal_max_bytes;
+        int64_t change_log_bytes; /* 0: none */
         int64_t partitions;
         int64_t durability;  /* enum rf_durability, from `durability: WORD` */
         int64_t interval_ms; /* from `durability: {interval: TIME}`; 0: `durability` has the mode */

@@ -123,6 +123,18 @@ static inline uint32_t decode_four(const uint8_t *from, uint32_t *valid)
     return (a << 18) + (b << 12) + (c << 6) + d - (VALID << 18 | VALID << 12 | VALID << 6 | VALID);
 }
 
+void rf_base64_encode_url(struct rf_buf *buf, struct rf_slice bytes)
+{
+    size_t start = buf->size;
+    rf_base64_encode(buf, bytes);
+    while (buf->size > start && buf->data[buf->size - 1] == '=') {
+        buf->size--;
+    }
+    for (size_t i = start; i < buf->size; i++) {
+        buf->data[i] = buf->data[i] == '+' ? '-' : buf->data[i] == '/' ? '_' : buf->data[i];
+    }
+}
+
 struct rf_result rf_base64_decode(struct rf_slice text, uint8_t *to, size_t *ret_size)
 {
     size_t         padding = 0;

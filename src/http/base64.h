@@ -11,6 +11,8 @@ static inline size_t rf_base64_size(size_t n)
 }
 
 void rf_base64_encode(struct rf_buf *buf, struct rf_slice bytes);
+/* In the alphabet for URLs, and without padding. */
+void rf_base64_encode_url(struct rf_buf *buf, struct rf_slice bytes);
 /* Strict: no blanks, no bits left over. Writes at most text.size / 4 * 3 bytes to `to`. RF_OK, RF_INVALID_VALUE. */
 RF_CHECKED struct rf_result rf_base64_decode(struct rf_slice text, uint8_t *to, size_t *ret_size);
 /* Also takes what tools print: line breaks, no padding, and the alphabet for URLs. Blanks and leftover bits are still refused, because they

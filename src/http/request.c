@@ -117,11 +117,17 @@ static struct rf_result take_line(struct rf_slice *rest, struct rf_slice *ret_li
 
 /* ---- Request line ------------------------------------------------------------------------- */
 
-static enum rf_http_method method_of(struct rf_slice text)
+const char *rf_http_method_name(enum rf_http_method method)
 {
     static const char *const names[] = {"GET", "HEAD", "POST", "PUT", "DELETE", "PATCH", "OPTIONS"};
+    rf_assert(method < RF_HTTP_OTHER);
+    return names[method];
+}
+
+static enum rf_http_method method_of(struct rf_slice text)
+{
     for (int i = 0; i < RF_HTTP_OTHER; i++) {
-        if (rf_slice_is(text, names[i])) {
+        if (rf_slice_is(text, rf_http_method_name((enum rf_http_method)i))) {
             return (enum rf_http_method)i;
         }
     }

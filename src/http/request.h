@@ -20,6 +20,9 @@ enum rf_http_method {
     RF_HTTP_OTHER,
 };
 
+/* @param method not RF_HTTP_OTHER */
+const char *rf_http_method_name(enum rf_http_method method);
+
 struct rf_http_header {
     struct rf_slice name, value;
 };

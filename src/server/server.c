@@ -29,6 +29,7 @@
 #include "server/host/shard_host.h"
 #include "server/host/upgrade.h"
 #include "storage/file/whole_file.h"
+#include "storage/wal/change_log.h"
 
 #define EXIT_ROWS_DROPPED 3
 #define MEMORY_MIN_MIB 64u
@@ -194,6 +195,33 @@ static uint32_t count_open_files(const struct rf_node_config *config)
                           : (rlim_t)config->storage.open_files);
 }
 
+static uint64_t wall_ms(void)
+{
+    return rf_clock_now().wall_ms;
+}
+
+static bool open_change_log(struct rf_server *server)
+{
+    struct rf_change_log_config config = {
+        .fs = rf_fs_posix(),
+        .data_dir = server->config.node.data_dir,
+        .max_bytes = (uint64_t)server->config.storage.change_log_bytes,
+        .secret = rf_db_log_run(server->db)->secret,
+        .first_segment = rf_db_log_run(server->db)->first_segment,
+        .wall_ms = wall_ms,
+    };
+    if (config.max_bytes == 0) {
+        rf_change_log_remove(config.fs, config.data_dir);
+        return true;
+    }
+    if (!get_random(&config.run_id, sizeof(config.run_id))) {
+        return false;
+    }
+    server->change_log = rf_change_log_open(&config);
+    rf_db_set_change_log(server->db, server->change_log);
+    return server->change_log != NULL || fail_start("out of memory");
+}
+
 static bool open_db(struct rf_server *server)
 {
     const struct rf_node_config *config = &server->config;
@@ -251,7 +279,7 @@ static bool open_db(struct rf_server *server)
         return fail_start(rf_rc_text(added.rc));
     }
     start_hooks(server);
-    return true;
+    return open_change_log(server);
 }
 
 static bool is_dir_in_use(const struct rf_server *server)
@@ -360,6 +388,7 @@ static void stop(struct rf_server *server)
     rf_mem_free(server->control);
     rf_hooks_stop(server->catalog.hooks);
     rf_db_close(server->db);
+    rf_change_log_close(server->change_log);
     rf_catalog_fini(&server->catalog);
     rf_mem_free(server->watched.config);
     rf_buf_fini(&server->restored.bytes);

@@ -351,6 +351,11 @@ const struct rf_log_run *rf_db_log_run(const struct rf_db *db)
     return &db->log_run;
 }
 
+void rf_db_set_change_log(struct rf_db *db, struct rf_change_log *change_log)
+{
+    db->home.config.change_log = change_log;
+}
+
 uint32_t rf_db_n_partitions(const struct rf_db *db)
 {
     return db->home.identity.n_partitions;

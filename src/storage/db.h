@@ -54,7 +54,9 @@ RF_CHECKED struct rf_result rf_db_raise(struct rf_db *db, uint64_t generation);
 RF_CHECKED struct rf_result rf_db_repartition(struct rf_db *db, uint32_t n_partitions);
 /* For who reads the logs from outside (storage/wal/stream.h). Valid until the database is closed. Thread: any. */
 const struct rf_log_run *rf_db_log_run(const struct rf_db *db);
-uint32_t                 rf_db_n_partitions(const struct rf_db *db);
+/* Gives it the segments that are deleted from now on. Before any store runs a job; borrowed until the database is closed. */
+void     rf_db_set_change_log(struct rf_db *db, struct rf_change_log *change_log);
+uint32_t rf_db_n_partitions(const struct rf_db *db);
 /* Frees memory that the log and the tables need only while they are written. Call it now and then. Thread: owner. */
 void rf_store_release_idle(struct rf_store *store);
 /* The process may take so many more bytes. If that is little, the memtables get less than their budget. Thread: owner. */

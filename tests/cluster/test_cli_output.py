@@ -15,7 +15,7 @@ PLUGINS = BIN.parent / "lib/ringfort/plugins"
 
 @pytest.fixture(scope="module")
 def site():
-    with Cluster() as cluster:
+    with Cluster(settings={"storage.change_log": "256MiB"}) as cluster:
         yield cluster
 
 
@@ -43,7 +43,8 @@ def test_every_command_prints_one_json_value(site, env, tmp_path):
         del k --table t; table drop t; plugin ls; plugin reload conflict-lww; plugin new conflict mine; plugin info {PLUGINS}/compaction-stl.so
         plugin check {PLUGINS}/conflict-siblings.so --cases 5; dev env; dev cert role app; dev add; cluster status; cluster leave n4; cluster plan
         cluster cancel; bench --fill --keys 10 --connections 2; dev remove n4; dev stop n3; dev start n3; dev kill n3; dev start n3"""
-    bad = """init c n1=a; cert ls; get none; get; table apply none.yaml; table show none; config check none.yaml; storage verify none; plugin info none.so
+    bad = """changes --table none
+        init c n1=a; cert ls; get none; get; table apply none.yaml; table show none; config check none.yaml; storage verify none; plugin info none.so
         plugin check none.so; plugin enable none; compaction cancel 99; cluster join n9; cluster remove n9; cluster replace n9; cluster commit
         backup create; backup ls --from none; backup verify --from b --name none; backup restore --from b --table u; backup prune --from b
         cluster recover n9; snapshot rm a/b; dev up; dev; dev replace n9; dev down --dir none; drain --url https://127.0.0.1:1; events --url https://127.0.0.1:1"""

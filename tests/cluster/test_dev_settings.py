@@ -57,6 +57,7 @@ tls:     {{ca: ../ca.crt, cert: node.crt, key: node.key}}
 auth:    {{tokens_file: ../tokens.yaml}}
 plugins: {{dir: "{BIN.resolve()}/../lib/ringfort/plugins", allow_io: true}}
 tables_dir: ../tables.d
+storage: {{change_log: 256MiB}}
 limits: {{request_timeout: 20s}}
 """
     assert sorted(str(path.relative_to(dev.dir)) for path in dev.dir.rglob("*") if path.is_file()) == [
@@ -74,7 +75,7 @@ def test_values_are_yaml_and_the_last_one_counts(dev):
         "storage.durability=none", "storage.durability={interval: 5ms}", "auth=none", "storage.disk_reserve=1%",
         "tls.crl=" + yaml.safe_dump(odd, default_style='"').strip(), "tables_dir=a, b}"])
     config = dev.config("n1")
-    assert config["storage"] == {"memtable": "60MiB", "durability": {"interval": "5ms"}, "disk_reserve": "1%"}
+    assert config["storage"] == {"change_log": "256MiB", "memtable": "60MiB", "durability": {"interval": "5ms"}, "disk_reserve": "1%"}
     assert config["cluster"] == {"name": "dev", "gossip_interval": "1s", "dead_after": "20s", "vnodes": 8,
                                  "seeds": [f"127.0.0.1:{dev.port + 1}"]}
     assert config["node"] == {"name": "n1", "rack": "r1", "data_dir": "data", "threads": 3}

@@ -51,11 +51,12 @@ DEEP = "[" * 40 + "]" * 40
     ('\ufeffsep=;\r\n"id";name;city;\r\n;;;\r\n1;"Anna";Cork;\r\n', ANNA),
     ("id, name, city\n1, Anna, Cork", ANNA),
     ('key\tid\tnäme\n\t007\t"a ""b""\nc"\n', {"007": '{"key":"","id":"007","näme":"a \\"b\\"\\nc"}'.encode()}),
+    ("ID,Name\n1,Anna\n", {"1": b'{"ID":"1","Name":"Anna"}'}),
     (",id\n0,a\n", {"a": b'{"":"0","id":"a"}'}),
     ('{"id":"ann", "n": 1.10, "big": 123456789012345678901234567890}\r\n', {"ann": b'{"id":"ann", "n": 1.10, "big": 123456789012345678901234567890}'}),
     ('[\r\n {\r\n  "a b": {"id": 5},\r\n  "\\u0069d": 7.0\r\n }\r\n]', {"7": b'{"a b":{"id":5},"\\u0069d":7.0}'}),
     (f'{{"id":1,"v":0}}\n{{"id":1,"v":{DEEP}}}', {"1": f'{{"id":1,"v":{DEEP}}}'.encode()}),
-], ids=["csv", "spreadsheet", "blanks", "tabs", "pandas", "lines", "indented", "twice"])
+], ids=["csv", "spreadsheet", "blanks", "tabs", "capitals", "pandas", "lines", "indented", "twice"])
 def test_key_field(site, table, content, items):
     load(site, table, content, "--key-field", "id")
     assert {key: json.loads(value) for key, value in stored(site, table).items()} == {key: json.loads(value) for key, value in items.items()}
@@ -63,7 +64,7 @@ def test_key_field(site, table, content, items):
 
 
 def test_what_is_wrong_is_named(site, table):
-    for content, words in (("ID,name\n1,a\n", "has no 'id' for --key-field: ID,name"), ("id,a,a\n", "the same name"), ("id,a\n1\n", "fewer fields"),
+    for content, words in (("ID,Id\n1,a\n", "has no 'id' for --key-field: ID,Id"), ("id,a,a\n", "the same name"), ("id,a\n1\n", "fewer fields"),
                            ("id,a\n1,b,c\n", "needs quotes"), (b"id,a\n1,\xe4\n", "not UTF-8"), ('{"name":"a"}', "is missing"),
                            ('{"id":{"$oid":"5"}}', "a string or a whole number"), ('{"id":1.5}', "a whole number"), ('{"id":1,"id":2}', "twice"),
                            ('{"id":1,"a":NaN}', "not a JSON object"), ("id,a\n,b\n", "line 2 was not stored")):

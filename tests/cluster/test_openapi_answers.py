@@ -65,7 +65,7 @@ def the_other_calls(probe):
     """What surface_calls.py does through commands, or not at all. The cluster has the spare node n4."""
     ask = probe.ask
     for path in ("/openapi.json", "/console", "/console/style.css", f"{ADMIN}/health", f"{ADMIN}/history", f"{ADMIN}/nodes/n2/history",
-                 "/api/v1/ring?table=default", "/api/v1/tables/carts/items"):
+                 "/api/v1/ring?table=default", "/api/v1/tables/carts/items", "/api/v1/tables/carts/log"):
         ask(f"GET {path}")
     ask("POST /api/v1/batch", {"table": "carts", "operations": [{"op": "put", "key": "c", "value": "Yw=="}, {"op": "get", "key": "c", "r": 3},
                                                                {"op": "put", "key": "", "value": ""}]})
@@ -100,7 +100,7 @@ def the_other_calls(probe):
 
 @pytest.mark.slow
 def test_real_answers_fit_their_schemas():
-    with Cluster(settings={"cluster.dead_after": "6s"}) as cluster:
+    with Cluster(settings={"cluster.dead_after": "6s", "storage.change_log": "256MiB"}) as cluster:
         probe = Checked(cluster)
         (cluster.dir / "rows").touch()
         for calls in (*RELEASES.values(), the_other_calls):

@@ -23,7 +23,7 @@ class Gathering:
 
     def __init__(self, cluster, key):
         self.cluster, self.key, self.node = cluster, key, cluster.nodes[0]
-        self.pool, self.futures = ThreadPoolExecutor(64), []
+        self.pool, self.futures = ThreadPoolExecutor(300), []
 
     def __enter__(self):
         self.writes = self.node.metric("ringfort_update_writes_total")
@@ -61,6 +61,14 @@ def test_one_write_serves_all_and_a_refusal_spoils_nothing(three):
     assert fold.statuses == [200, 409, 422, 200, 409] and fold.writes == 1
     assert fold.answers[0].json() == fold.answers[3].json() == {"stock": 1}
     assert three.nodes[1].value("mug", table=TABLE, consistency="strong") == b'{"stock":0}'
+
+
+@pytest.mark.slow
+def test_a_fold_ends_at_256_updates(three):
+    with Gathering(three, "many") as fold:
+        for _ in range(257):
+            fold.send(COUNT)
+    assert [answer.json() for answer in fold.answers] == list(range(1, 258)) and fold.writes == 2
 
 
 def test_an_update_sees_what_was_acknowledged_before_it(three):

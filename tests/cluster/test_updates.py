@@ -1,8 +1,10 @@
 """PATCH: what one update does, through REST, the command line and the clients."""
 import asyncio
 import json
+import ssl
 import time
 
+import httpx
 import pytest
 from harness.clients import answering, options, run
 from harness.cluster import ROOT, Cluster, until
@@ -236,3 +238,12 @@ def test_a_patch_that_would_be_slow_is_refused(four):
     assert node.put("dense", json.dumps(zeros, separators=(",", ":"))).ok
     answer = patch(node, "dense", data=json.dumps([{"op": "test", "path": "", "value": zeros}], separators=(",", ":")))
     assert answer.status_code == 422 and "would take too long" in answer.text
+
+
+@pytest.mark.slow
+def test_over_http2(four):
+    node = four.nodes[0]
+    with httpx.Client(http2=True, verify=ssl.create_default_context(cafile=four.dir / "ca.crt"), headers={"Authorization": f"Bearer {four.token}"},
+                      base_url=f"{node.url}/api/v1/tables/default/items", timeout=60) as client:
+        answers = [client.patch("/http2", json=[COUNT]), client.patch("/http2?ttl=60"), client.patch("/http2", json=[{**COUNT, "max": 1}])]
+    assert [(one.http_version, one.status_code) for one in answers] == [("HTTP/2", 200), ("HTTP/2", 204), ("HTTP/2", 409)] and answers[0].text == "1"

@@ -19,8 +19,10 @@ import uuid
 from harness.clients import run
 from harness.cluster import BIN, ROOT, Cluster, Node, Threads, attempt, until
 from harness.faultlib import ConditionalLoad, RetryingLoad, check_history, final_reads, settled
-from harness.settings import SHORT_DEATH, SHORT_TIMEOUT
+from harness.settings import CHANGE_LOG, SHORT_DEATH, SHORT_TIMEOUT
 from harness.shipped import ShippedLoad
+from harness.transfer import environment
+from harness.updates import patch
 
 OLD = pathlib.Path(os.environ["RINGFORT_OLD_BIN"]).resolve()
 TABLES = {"carts": "conflict: {plugin: conflict-siblings}", "counts": "conflict: {plugin: conflict-crdt, options: {type: counter}}"}
@@ -56,6 +58,7 @@ class Upgrading(Cluster):
     def upgrade(self, node):
         config = node.dir / "ringfort.yaml"
         config.write_text(re.sub(r"(?m)^plugins: .*", f'plugins: {{dir: "{BIN.resolve().parent}/lib/ringfort/plugins"}}', config.read_text()))
+        node.configure(CHANGE_LOG)
         self.upgraded.add(node.name)
 
 
@@ -197,6 +200,18 @@ def check_backup(cluster, node):
         assert any(f"{name} runs an earlier release" in done.stderr for name in old) if old else done.returncode == 0, done.stderr
 
 
+def check_updates_and_changes(cluster, node):
+    """Nodes of the old release are replicas of an update. The feed names one of them, until there is none."""
+    old, key = [one for one in cluster.nodes if one.name not in cluster.upgraded], f"updated/{node.name}"
+    once = [{"op": "absent", "path": ""}, {"op": "incr", "path": "", "value": 7}]
+    until(lambda: patch(node, key, *once).status_code in (200, 409), "the update has an outcome")
+    assert all(until(lambda one=one: one.get(key, consistency="strong"), f"{one.name} reads it").json()["value"] == "Nw==" for one in cluster.nodes)
+    assert all(patch(one, key, *once).status_code == 405 for one in old)
+    done = subprocess.run([BIN / "ringfort", "changes", "--once", "--prefix", key], env=environment(cluster, [node.url]),
+                          text=True, capture_output=True, check=False)
+    assert any(f"the log of {one.name}: " in done.stderr for one in old) if old else '"value":"Nw=="' in done.stdout, done.stderr
+
+
 def roll(cluster, rng, loads, token):
     for turn, node in enumerate(rng.sample(cluster.nodes, len(cluster.nodes))):
         cluster.upgrade(node)
@@ -209,6 +224,7 @@ def roll(cluster, rng, loads, token):
         check_feature(cluster, node)
         check_listing(cluster)
         check_backup(cluster, node)
+        check_updates_and_changes(cluster, node)
         for one in (node, other):
             compare(one)
             check_resting(one, token)

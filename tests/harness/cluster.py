@@ -271,13 +271,16 @@ class Cluster:
         self.room = max(nodes, room)
         self.port = free_ports(2 * self.room)
         self.nodes = []
-        settings = {**self.defaults, "plugins.dir": f'"{programs.resolve().parent}/lib/ringfort/plugins"', **(settings or {})}
+        settings = {"storage.change_log": 0, **self.defaults, "plugins.dir": f'"{programs.resolve().parent}/lib/ringfort/plugins"', **(settings or {})}
         words = [word for name, value in settings.items() for word in ("--set", f"{name}={value}")]
         at_once = start and programs == BIN
         try:
             # Two threads, so that requests cross threads whatever the machine has.
             self.up = self.cli("dev", "up", "--nodes", str(nodes), "--port", str(self.port), "--threads", "2", "--keep", *words,
                                *(() if at_once else ("--no-start",)))
+            for file in self.dir.glob("n*/ringfort.yaml"):  # as on a node by default, and earlier releases do not know the setting
+                file.with_suffix(".new").write_text(re.sub(r"(?m)^storage: \{change_log: 0\}\n|change_log: 0, ", "", file.read_text()))
+                file.with_suffix(".new").replace(file)
             self.programs = programs
             self.token = (self.dir / "token").read_text().strip()
             self.nodes = [Node(self, i) for i in range(nodes)]

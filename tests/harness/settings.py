@@ -10,6 +10,8 @@ SHORT_DEATH = {"cluster.dead_after": "2s"}
 SHORT_TIMEOUT = {"limits.request_timeout": "2s"}
 # For tests that need a stopped member to count as alive.
 NO_DEATH = {"cluster.dead_after": "10m"}
+# For tests that read changes. Without it, nodes reuse the segments of their logs.
+CHANGE_LOG = {"storage.change_log": "256MiB"}
 
 
 def with_settings(text, settings):

@@ -89,7 +89,7 @@ class Maker:
             config = self.dir / name / "ringfort.yaml"
             text = config.read_text().replace("cluster: {", "cluster: {hash_secret_file: ../secret, ")
             text = text if self.early else text.replace("plugins: {", "plugins: {allow_io: true, ")
-            config.write_text(text + "storage: {partitions: 2}\n")
+            config.write_text(re.sub(r"(?m)^storage:.*\n", "", text) + "storage: {partitions: 2}\n")
         env = {**os.environ, "RINGFORT_DEV_DIR": str(self.dir)}
         for start in [subprocess.Popen([self.programs / "ringfort", "dev", "start", name], env=env) for name in NODES]:
             assert start.wait() == 0

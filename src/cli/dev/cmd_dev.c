@@ -14,7 +14,7 @@
 #include "cli/term/output.h"
 #include "cli/dev/certs.h"
 #include "cli/dev/devcluster.h"
-#include "cli/setup/save.h"
+#include "cli/command/save.h"
 #include "http/base64.h"
 #include "io/clock.h"
 

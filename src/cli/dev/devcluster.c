@@ -83,7 +83,8 @@ static bool make_config(const struct rf_devcluster *dev, struct rf_node_file *fi
                                  "tls:     {ca: ../ca.crt, cert: node.crt, key: node.key}\n"
                                  "auth:    {tokens_file: ../tokens.yaml}\n"
                                  "plugins: {dir: \"\", allow_io: false}\n"
-                                 "tables_dir: ../tables.d\n";
+                                 "tables_dir: ../tables.d\n"
+                                 "storage: {change_log: 256MiB}\n";
     struct rf_addresses seeds = {0};
     if (!rf_node_file_open(file, path_of(dev, 0, "ringfort.yaml"), form)) {
         return false;

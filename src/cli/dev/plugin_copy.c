@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/setup/save.h"
+#include "cli/command/save.h"
 #include "cli/term/output.h"
 
 static bool copy_file(const char *from, const char *to)

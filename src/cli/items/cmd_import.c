@@ -14,6 +14,7 @@
 #include "cli/items/import_item.h"
 #include "cli/items/records.h"
 #include "cli/items/transfer.h"
+#include "cli/command/save.h"
 #include "cli/term/output.h"
 #include "http/base64.h"
 #include "http/json.h"
@@ -29,7 +30,7 @@
 #define FAILURES_SHOWN 10u
 
 static struct {
-    const char *table, *cursor, *key_field;
+    const char *table, *cursor, *key_field, *save_cursor;
 } options;
 
 static const struct rf_cli_option option_table[] = {
@@ -38,6 +39,9 @@ static const struct rf_cli_option option_table[] = {
      "store each object or row of CSV as JSON, under its member or column of this name",
      .text = &options.key_field, .stands_apart = true},
     {"cursor", "TEXT", "go on where an earlier run has stopped", .ascii = &options.cursor},
+    {"save-cursor", "FILE",
+     "write each cursor of `changes` to this file, once the items before it are stored",
+     .text = &options.save_cursor, .stands_apart = true},
     {0},
 };
 
@@ -64,6 +68,7 @@ struct import {
     struct rf_records  records;
     bool               names_tables; /* a record has named its own table */
     bool               has_wrong_record;
+    bool               is_feed; /* the input is that of `changes` */
     struct op          ops[BATCH_OPS];
     uint64_t           keys[KEY_PLACES]; /* a hash table: hashes of the keys of the ops; 0: free */
     uint32_t           n;
@@ -200,7 +205,7 @@ static int take_results(struct import *import, struct rf_retries *retries)
             rf_notice("the answer is not that of a batch");
             return RF_EXIT_FAILED;
         }
-        if (rf_slice_is(one[0], "201")) {
+        if (rf_slice_is(one[0], "201") || rf_slice_is(one[0], "200")) {
             op->done = true;
             transfer->items++;
             transfer->bytes += op->size;
@@ -354,20 +359,11 @@ static void put_set(struct rf_buf *text, struct rf_slice value)
     rf_buf_fini(&change);
 }
 
-/* Adds one value of an item, unless it has expired. */
-static void add_value(struct import *import, const struct rf_import_item *item,
-                      struct rf_import_value one)
+/* Appends the value, and how long it lives. */
+static void put_value(struct import *import, const struct rf_import_item *item,
+                      struct rf_import_value one, long long ttl_s)
 {
     struct rf_buf *text = &import->text;
-    size_t         start = text->size;
-    long long      ttl_s = one.expires_ms / 1000 - import->cursor.time_s;
-    if (one.expires_ms != 0 && ttl_s < 1) {
-        import->expired++;
-        return;
-    }
-    rf_buf_append_str(text, "{\"op\":\"put\"");
-    rf_json_name(text, item->key_name);
-    rf_buf_append_slice(text, item->key);
     rf_json_name(text, "value");
     (import->is_crdt && item->siblings.size == 0 && may_be_set(one.value)
          ? put_set
@@ -377,6 +373,28 @@ static void add_value(struct import *import, const struct rf_import_item *item,
     } else if (one.ttl.size != 0) {
         rf_json_name(text, "ttl");
         rf_buf_append_slice(text, one.ttl);
+    }
+}
+
+/* Adds one value of an item, unless it has expired. In a feed it has then replaced the value before, which must not stay. */
+static void add_value(struct import *import, const struct rf_import_item *item,
+                      struct rf_import_value one)
+{
+    struct rf_buf *text = &import->text;
+    size_t         start = text->size;
+    long long      ttl_s = one.expires_ms / 1000 - import->cursor.time_s;
+    bool           has_expired = one.expires_ms != 0 && ttl_s < 1;
+    bool           deletes = item->kind == RF_IMPORT_DELETE ||
+                   (has_expired && import->is_feed && item->siblings.size == 0);
+    if (has_expired && !deletes) {
+        import->expired++;
+        return;
+    }
+    rf_buf_append_str(text, deletes ? "{\"op\":\"delete\"" : "{\"op\":\"put\"");
+    rf_json_name(text, item->key_name);
+    rf_buf_append_slice(text, item->key);
+    if (!deletes) {
+        put_value(import, item, one, ttl_s);
     }
     if (item->table.size != 0) {
         rf_json_name(text, "table");
@@ -430,6 +448,24 @@ static int refuse_record(struct import *import, const char *why)
     return code == RF_EXIT_OK ? RF_EXIT_FAILED : code;
 }
 
+/* A cursor behind an item that was refused is not saved, so that the next run brings that item again. Returns the exit code. */
+static int take_mark(struct import *import, const struct rf_import_item *mark)
+{
+    struct rf_buf text = {0};
+    import->is_feed = true;
+    if (mark->kind != RF_IMPORT_CURSOR || options.save_cursor == NULL) {
+        return RF_EXIT_OK;
+    }
+    int code = send_batch(import, import->records.number + 1);
+    if (code != RF_EXIT_OK || import->failed != 0) {
+        return code != RF_EXIT_OK ? code : RF_EXIT_FAILED;
+    }
+    rf_buf_append(&text, mark->key.data + 1, mark->key.size - 2);
+    rf_buf_append_str(&text, "\n");
+    return rf_save_text(rf_path("%s", options.save_cursor), &text, RF_MODE_PUBLIC) ? RF_EXIT_OK
+                                                                                   : RF_EXIT_FAILED;
+}
+
 /* Returns the exit code. */
 static int take_record(struct import *import, struct rf_slice record)
 {
@@ -439,13 +475,16 @@ static int take_record(struct import *import, struct rf_slice record)
     char                  why[RF_IMPORT_WHY], table[64];
     _Static_assert(RF_PLAIN_WHY == RF_IMPORT_WHY, "one buffer for both");
     if (options.key_field != NULL) {
-        if (!rf_plain_record(record, options.key_field, &import->record, why)) {
+        if (!rf_plain_record(record, import->records.csv.key_field, &import->record, why)) {
             return refuse_record(import, why);
         }
         record = rf_buf_slice(&import->record);
     }
     if (!rf_import_item_parse(record, &import->value, &item, why)) {
         return refuse_record(import, why);
+    }
+    if (item.kind >= RF_IMPORT_LISTING) {
+        return take_mark(import, &item);
     }
     if (given != NULL && item.table.size != 0 &&
         !rf_slice_is(rf_slice(item.table.data + 1, item.table.size - 2), given)) {
@@ -562,7 +601,7 @@ static void print_rest(const struct import *import, int code)
         rf_notice("%llu items were refused", (unsigned long long)import->failed);
     }
     if (code == RF_EXIT_OK && import->transfer.items + import->failed + import->expired == 0 &&
-        options.cursor == NULL) {
+        options.cursor == NULL && !import->is_feed) {
         rf_notice(
             "warning: the input was empty, or had no item; an export that fails leaves such a file");
     }
@@ -570,6 +609,8 @@ static void print_rest(const struct import *import, int code)
     if (import->has_wrong_record && import->transfer.items + import->failed == 0 &&
         options.cursor == NULL) {
         rf_notice("nothing was imported");
+    } else if (code != RF_EXIT_OK && options.save_cursor != NULL) {
+        rf_notice("to go on: changes --cursor-file %s", options.save_cursor);
     } else if (code != RF_EXIT_OK) {
         rf_notice(
             "stopped at %s %llu%s; to go on, with the same input and with the same credential: import --cursor %s%s",
@@ -591,6 +632,7 @@ static int run_import(struct rf_cli *cli)
     }
     import->transfer.input = import->input;
     import->request_bytes = SIZE_MAX;
+    import->is_feed = options.save_cursor != NULL;
     import->records.csv.key_field = options.key_field;
     code = take_input(import);
     rf_transfer_fini(&import->transfer);
@@ -615,6 +657,7 @@ static int run_import(struct rf_cli *cli)
 
 RF_COMMAND(
     import, .name = "import", .words = {"[FILE]", 0, 1}, .asks = RF_ANY_NODE, .run = run_import,
-    .options = option_table, .takes = "table key-field cursor",
-    .help = "write the items of an export, a JSON array or CSV; without FILE, of standard input",
+    .options = option_table, .takes = "table key-field cursor save-cursor",
+    .help =
+        "write the items of an export, `changes`, a JSON array or CSV; without FILE, of standard input",
     .example = "import --table carts carts.ndjson");

@@ -6,11 +6,10 @@
 #include "cli/command/command.h"
 #include "cli/command/request.h"
 #include "cli/items/cmd_item.h"
-#include "cli/items/plain.h"
+#include "cli/items/export.h"
 #include "cli/items/transfer.h"
 #include "cli/term/output.h"
 #include "http/base64.h"
-#include "http/scan.h"
 
 #define PAGE_MAX 1000L
 #define WAIT "25s" /* less than a transfer waits for an answer */
@@ -371,48 +370,6 @@ RF_COMMAND(watch, .name = "watch", .words = {"[KEY]", 0, 1}, .asks = RF_ANY_NODE
 
 /* ---- export --------------------------------------------------------------------------------- */
 
-/* Prints the items of a page, and replaces *cursor by that of the next page, or by NULL. Returns the exit code. Pages are JSON and not
- * NDJSON, because then one that was cut short cannot look like the last one. */
-static int export_page(struct rf_transfer *transfer, char **cursor)
-{
-    static const char *const names[] = {"items", "cursor"};
-    struct rf_slice          members[2] = {0};
-    struct rf_slice          item;
-    bool  good = rf_scan_members(rf_buf_slice(&transfer->client.result.body), names, 2, members);
-    char *next = good && members[1].size > 2
-                     ? strndup((const char *)members[1].data + 1, members[1].size - 2)
-                     : NULL;
-    if (!good || members[0].size == 0 || (members[1].size != 0 && next == NULL)) {
-        rf_notice("the answer is not that of a listing");
-        free(next);
-        return RF_EXIT_FAILED;
-    }
-    struct rf_buf readable = {0};
-    for (struct rf_scan items = rf_scan_of(members[0]); rf_scan_element(&items, &item);) {
-        rf_buf_clear(&readable);
-        if (options.readable && rf_plain_readable(item, &readable)) {
-            item = rf_buf_slice(&readable);
-        }
-        fwrite(item.data, 1, item.size, stdout);
-        putchar('\n');
-        transfer->items++;
-        transfer->bytes += item.size + 1;
-    }
-    rf_buf_fini(&readable);
-    free(*cursor);
-    *cursor = next;
-    return RF_EXIT_OK;
-}
-
-static void make_target(const char *cursor, struct rf_buf *target)
-{
-    rf_buf_clear(target);
-    add_range(target);
-    rf_buf_append_str(target, "&limit=1000");
-    rf_target_add(target, "&cursor=", cursor);
-    rf_buf_append(target, "", 1);
-}
-
 static int run_export(struct rf_cli *cli)
 {
     struct rf_transfer transfer;
@@ -424,17 +381,8 @@ static int run_export(struct rf_cli *cli)
     char *cursor = options.cursor == NULL ? NULL : strdup(options.cursor);
     options.values = cli->prints_lines = true;
     rf_output_exact(false);
-    do {
-        make_target(cursor, &target);
-        code = rf_transfer_send(&transfer, "GET", (const char *)target.data, rf_slice(NULL, 0));
-        if (code == RF_EXIT_OK) {
-            code = transfer.client.result.status == 200
-                       ? export_page(&transfer, &cursor)
-                       : rf_cli_problem(cli, &transfer.client.result);
-        }
-        rf_transfer_show(&transfer);
-    } while (code == RF_EXIT_OK && cursor != NULL &&
-             ferror(stdout) == 0); /* main() prints an error of the output */
+    add_range(&target);
+    code = rf_export_items(&transfer, &target, options.readable, &cursor);
     rf_transfer_fini(&transfer);
     if (code != RF_EXIT_OK && cursor != NULL && fflush(stdout) == 0) {
         rf_notice("to go on%s: export --cursor %s",

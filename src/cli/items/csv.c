@@ -1,6 +1,7 @@
 #include "cli/items/csv.h"
 
 #include <stdio.h>
+#include <strings.h>
 
 #include "config/spelling.h"
 #include "http/base64.h"
@@ -192,7 +193,8 @@ static const char *add_name(struct rf_csv *csv, struct rf_slice name)
 
 static bool take_names(struct rf_csv *csv, struct rf_slice row, char ret_why[RF_CSV_WHY])
 {
-    bool has_key = false;
+    bool     has_key = false;
+    uint32_t n_alike = 0;
     for (size_t at = 0; at <= row.size;) {
         const char     *why = take_field(csv, row, &at);
         struct rf_slice name = trim(rf_buf_slice(&csv->field));
@@ -203,6 +205,16 @@ static bool take_names(struct rf_csv *csv, struct rf_slice row, char ret_why[RF_
             return refuse(ret_why, why);
         }
         has_key = has_key || rf_slice_is(name, csv->key_field);
+        if (name.size != 0 && name.size < sizeof(csv->key_column) &&
+            name.size == strlen(csv->key_field) &&
+            strncasecmp((const char *)name.data, csv->key_field, name.size) == 0) {
+            memcpy(csv->key_column, name.data, name.size);
+            n_alike++;
+        }
+    }
+    if (!has_key && n_alike == 1) {
+        csv->key_field = csv->key_column;
+        return true;
     }
     snprintf(ret_why, RF_CSV_WHY,
              "the first row names the columns, and has no '%.60s' for --key-field: %.*s%s",

@@ -15,7 +15,9 @@ enum rf_csv_state { RF_CSV_START, RF_CSV_BARE, RF_CSV_QUOTED, RF_CSV_AFTER_QUOTE
 struct rf_csv {
     struct rf_buf object; /* of the last row; empty for the header and for a row without text */
     /* NULL, or the column with the key. Then the columns may have any names, and `object` has a string for each. */
-    const char       *key_field;
+    const char *key_field;
+    char        key_column
+        [64]; /* key_field points here if the header has it only in another case, as ID for id */
     struct rf_buf     names; /* of those columns, as JSON strings with a NUL behind each */
     struct rf_buf     field;
     enum rf_csv_state state;

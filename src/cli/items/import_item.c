@@ -23,11 +23,15 @@ enum {
     TABLE,
     SIBLINGS,
     CONTEXT,
+    DELETED,
+    LISTING,
+    CURSOR,
+    TIME,
     N_MEMBERS
 };
-static const char *const names[N_MEMBERS] = {"value",     "text",     "expires_at", "version",
-                                             "timestamp", "key",      "key_b64",    "ttl",
-                                             "table",     "siblings", "context"};
+static const char *const names[N_MEMBERS] = {
+    "value", "text",     "expires_at", "version", "timestamp", "key",    "key_b64", "ttl",
+    "table", "siblings", "context",    "deleted", "listing",   "cursor", "time"};
 
 static bool refuse(char ret_why[RF_IMPORT_WHY], const char *why)
 {
@@ -46,6 +50,17 @@ static bool refuse_syntax(struct rf_slice object, char ret_why[RF_IMPORT_WHY])
                                            : "expected an object with \"key\" and \"value\"",
              root == NULL ? error.text : "");
     json_decref(root);
+    return false;
+}
+
+static bool refuse_member(struct rf_slice name, bool is_of_item, char ret_why[RF_IMPORT_WHY])
+{
+    snprintf(
+        ret_why, RF_IMPORT_WHY, "unknown member '%.*s'%s", name.size > 60 ? 60 : (int)name.size,
+        (const char *)name.data,
+        is_of_item
+            ? "; known are key, key_b64, value, text, ttl, expires_at, table, siblings and deleted. To store each object as a value, name its key with --key-field"
+            : " in a sibling");
     return false;
 }
 
@@ -68,14 +83,11 @@ static bool take_members(struct rf_slice object, uint32_t n, struct rf_slice *me
         while (i < n && (name.data[0] != (uint8_t)names[i][0] || !rf_slice_is(name, names[i]))) {
             i++;
         }
-        if (i == n || (seen >> i & 1) != 0) {
-            snprintf(
-                ret_why, RF_IMPORT_WHY, "%s member '%.*s'%s", i == n ? "unknown" : "a second",
-                name.size > 60 ? 60 : (int)name.size, (const char *)name.data,
-                i < n ? ""
-                : n == N_MEMBERS
-                    ? "; known are key, key_b64, value, text, ttl, expires_at, table and siblings. To store each object as a value, name its key with --key-field"
-                    : " in a sibling");
+        if (i == n) {
+            return refuse_member(name, n == N_MEMBERS, ret_why);
+        }
+        if ((seen >> i & 1) != 0) {
+            snprintf(ret_why, RF_IMPORT_WHY, "a second member '%s'", names[i]);
             return false;
         }
         struct rf_slice value = rf_slice(start, (size_t)(scan.at - start));
@@ -177,12 +189,50 @@ static bool check_siblings(const struct rf_slice *members, struct rf_buf *room,
            refuse(ret_why, "siblings must be a list of 1 to 1000 objects");
 }
 
+/* Is it a line of `changes` that has no item? */
+static bool take_mark(const struct rf_slice *members, struct rf_import_item *ret_item)
+{
+    for (uint32_t i = 0; i < LISTING; i++) {
+        if (members[i].size != 0) {
+            return false;
+        }
+    }
+    *ret_item = (struct rf_import_item){.kind = is_string(members[CURSOR]) ? RF_IMPORT_CURSOR
+                                                                           : RF_IMPORT_LISTING,
+                                        .key = members[CURSOR]};
+    return is_string(members[CURSOR]) || is_string(members[LISTING]);
+}
+
+static bool take_content(const struct rf_slice *members, struct rf_buf *room,
+                         struct rf_import_item *item, char ret_why[RF_IMPORT_WHY])
+{
+    item->n_values = item->siblings.size == 0;
+    for (uint32_t i = LISTING; i < N_MEMBERS; i++) {
+        if (members[i].size != 0) {
+            return refuse_member(rf_slice_str(names[i]), true, ret_why);
+        }
+    }
+    if (rf_slice_is(members[DELETED], "true")) {
+        item->kind = RF_IMPORT_DELETE;
+        return members[VALUE].size + members[TEXT].size + members[SIBLINGS].size == 0 ||
+               refuse(ret_why, "an item that is deleted has no value");
+    }
+    if (members[DELETED].size != 0 && !rf_slice_is(members[DELETED], "false")) {
+        return refuse(ret_why, "deleted must be true or false");
+    }
+    return item->siblings.size == 0 ? take_value(members, room, &item->one, ret_why)
+                                    : check_siblings(members, room, item, ret_why);
+}
+
 bool rf_import_item_parse(struct rf_slice record, struct rf_buf *room,
                           struct rf_import_item *ret_item, char ret_why[RF_IMPORT_WHY])
 {
     struct rf_slice members[N_MEMBERS] = {0};
     if (!take_members(record, N_MEMBERS, members, ret_why)) {
         return false;
+    }
+    if (take_mark(members, ret_item)) {
+        return true;
     }
     int                   key = members[KEY].size != 0 ? KEY : KEY_B64;
     struct rf_import_item item = {.key_name = names[key],
@@ -200,9 +250,7 @@ bool rf_import_item_parse(struct rf_slice record, struct rf_buf *room,
     if (item.table.size != 0 && (!is_string(item.table) || item.table.size > 63 + 2)) {
         return refuse(ret_why, "table must be a string of at most 63 bytes");
     }
-    item.n_values = item.siblings.size == 0;
-    if (!(item.siblings.size == 0 ? take_value(members, room, &item.one, ret_why)
-                                  : check_siblings(members, room, &item, ret_why))) {
+    if (!take_content(members, room, &item, ret_why)) {
         return false;
     }
     *ret_item = item;

@@ -13,7 +13,11 @@ struct rf_import_value {
     int64_t         expires_ms; /* 0: never */
 };
 
+/* Of the other lines that `changes` prints, only a cursor has a member: `key`. */
+enum rf_import_kind { RF_IMPORT_PUT, RF_IMPORT_DELETE, RF_IMPORT_LISTING, RF_IMPORT_CURSOR };
+
 struct rf_import_item {
+    enum rf_import_kind    kind;
     const char            *key_name; /* "key" or "key_b64" */
     struct rf_slice        key, table;
     struct rf_slice        siblings; /* a list, in place of `one` */

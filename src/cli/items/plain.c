@@ -162,7 +162,7 @@ static void put_value(struct rf_slice string, struct rf_buf *to)
 }
 
 /* In what a node writes, only the values of an item and of its siblings have a string "value" before a colon. */
-bool rf_plain_readable(struct rf_slice item, struct rf_buf *to)
+static bool make_readable(struct rf_slice item, struct rf_buf *to)
 {
     struct rf_scan  scan = rf_scan_of(item);
     struct rf_slice string;
@@ -180,4 +180,16 @@ bool rf_plain_readable(struct rf_slice item, struct rf_buf *to)
         }
     }
     return !to->failed;
+}
+
+size_t rf_plain_print(struct rf_slice item, bool readable)
+{
+    struct rf_buf made = {0};
+    if (readable && make_readable(item, &made)) {
+        item = rf_buf_slice(&made);
+    }
+    fwrite(item.data, 1, item.size, stdout);
+    putchar('\n');
+    rf_buf_fini(&made);
+    return item.size + 1;
 }

@@ -1,4 +1,4 @@
-/* JSON documents and text as users have them, for `import` and `export`. Thread: any. Blocks: no. */
+/* JSON documents and text as users have them, for `import` and `export`. Thread: any. */
 #ifndef RF_CLI_ITEMS_PLAIN_H
 #define RF_CLI_ITEMS_PLAIN_H
 
@@ -16,8 +16,8 @@ void rf_plain_append(struct rf_slice value, struct rf_buf *to);
 /* Makes the record {"key":…,"value":…} of an object, whose member `key_field` is the key. False: it has no such key. */
 bool rf_plain_record(struct rf_slice document, const char *key_field, struct rf_buf *ret_record,
                      char ret_why[RF_PLAIN_WHY]);
-/* Appends an item of a listing, with values that are JSON or text as such, so that an import stores the same bytes.
- * False: it is no item. */
-bool rf_plain_readable(struct rf_slice item, struct rf_buf *to);
+/* Prints an item of a listing as a line, and returns its size.
+ * @param readable values that are JSON or text are printed as such, so that an import stores the same bytes */
+size_t rf_plain_print(struct rf_slice item, bool readable);
 
 #endif

@@ -4,7 +4,7 @@
 
 #include <openssl/x509v3.h>
 
-#include "cli/setup/save.h"
+#include "cli/command/save.h"
 
 #define RF_AUTHORITY_DAYS 3650
 

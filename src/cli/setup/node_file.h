@@ -3,7 +3,7 @@
 #ifndef RF_CLI_SETUP_NODE_FILE_H
 #define RF_CLI_SETUP_NODE_FILE_H
 
-#include "cli/setup/save.h"
+#include "cli/command/save.h"
 #include "config/schema.h"
 
 struct rf_node_file {

@@ -3,7 +3,7 @@
 #define RF_CLI_SETUP_PROFILE_H
 
 #include "cli/command/cli.h"
-#include "cli/setup/save.h"
+#include "cli/command/save.h"
 #include "config/schema.h"
 
 #define RF_PROFILE_DEFAULT "default"

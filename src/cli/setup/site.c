@@ -376,6 +376,7 @@ static bool save_node_config(const struct rf_site *site, const struct rf_site_no
         "advertise:\n  client:\n"
         "tls:\n  ca: ca.crt\n  cert: node.crt\n  key: node.key\n  crl: crl.pem\n"
         "auth:\n  tokens_file: tokens.yaml\n"
+        "storage:\n  change_log: 1GiB\n"
         "plugins:\n  dir:\n";
     const struct rf_site_settings *settings = &site->settings;
     struct rf_path                 path = rf_path("%s/%s/ringfort.yaml", site->dir, node->name);

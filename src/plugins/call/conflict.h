@@ -42,6 +42,16 @@ struct rf_shown_values {
     struct rf_shown *list; /* in the order of dots; values that were merged have the newest one */
 };
 
+/* What a client is told of such a status. */
+static inline enum rf_rc rf_conflict_rc(enum rf_store_status status)
+{
+    return status == RF_STORE_FOUND        ? RF_OK
+           : status == RF_STORE_ABSENT     ? RF_ITEM_NOT_FOUND
+           : status == RF_STORE_PLUGIN_OFF ? RF_PLUGIN_OFF
+           : status == RF_STORE_FAILED     ? RF_NO_MEMORY
+                                           : RF_PLUGIN_FAILED;
+}
+
 /* What a reader gets of a row: no expired values, and equal ones once. With the plugin switched off: all siblings.
  * @param use as above. ret_values borrows the row. FOUND, ABSENT; PLUGIN_FAILED, PLUGIN_OFF, FAILED: none. */
 enum rf_store_status rf_conflict_show(struct rf_plugin_use *use, const struct rf_row *row,

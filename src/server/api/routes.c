@@ -34,6 +34,9 @@ static const uint8_t update_errors[] = {OF_ITEMS,
                                         RF_DATA_CORRUPT,
                                         0};
 static const uint8_t list_errors[] = {OF_ITEMS, RF_NOT_ACCEPTABLE, RF_DATA_CORRUPT, 0};
+static const uint8_t log_errors[] = {RF_BAD_QUERY,          RF_TABLE_NOT_FOUND, RF_NODE_NOT_FOUND,
+                                     RF_CHANGE_LOG_OFF,     RF_STARTING,        RF_NODE_LEFT,
+                                     RF_QUORUM_UNAVAILABLE, RF_PLUGIN_OFF,      0};
 static const uint8_t batch_errors[] = {RF_BAD_QUERY, RF_BAD_JSON, RF_INVALID_VALUE,
                                        RF_UNSUPPORTED_MEDIA, 0};
 static const uint8_t of_table[] = {RF_BAD_QUERY, RF_STARTING, RF_TABLE_NOT_FOUND,
@@ -154,7 +157,7 @@ static const struct rf_route list[] = {
      .query = "key! key_b64 table w timestamp context explain", .headers = WRITE_HEADERS,
      .answer = "{\"deleted\":true,\"timestamp\":1713400000000," VERSION "}",
      .errors = write_errors},
-    {RF_HTTP_PATCH, ITEM_PATH, RF_RIGHT_ITEMS, RF_CLASS_ITEM, NULL, rf_api_item_patch,
+    {RF_HTTP_PATCH, ITEM_PATH, RF_RIGHT_ITEMS, RF_CLASS_ITEM, NULL, rf_api_item_put,
      .id = "patchItem", .summary = "Update an item atomically",
      .text =
          "The body is a JSON Patch (RFC 6902), which may also have `incr`, `init` and `absent`; or what the `update` of the table's "
@@ -178,7 +181,7 @@ static const struct rf_route list[] = {
      .query = "w timestamp explain", .headers = WRITE_HEADERS,
      .answer = "{\"deleted\":true,\"timestamp\":1713400000000," VERSION "}",
      .errors = write_errors},
-    {RF_HTTP_PATCH, RAW_PATH, RF_RIGHT_ITEMS, RF_CLASS_ITEM, NULL, rf_api_raw_patch,
+    {RF_HTTP_PATCH, RAW_PATH, RF_RIGHT_ITEMS, RF_CLASS_ITEM, NULL, rf_api_raw_put,
      .id = "patchRawItem", .summary = "Update an item atomically, as with `PATCH /api/v1/item`",
      .query = "ttl:update new_ttl return", .headers = "If-Match If-None-Match", .body = JSON_PATCH,
      .example = SALE, .answer = "{\"stock\":9}", .errors = update_errors},
@@ -196,6 +199,19 @@ static const struct rf_route list[] = {
      .answer = "{\"items\":[{\"key\":\"user:123\",\"timestamp\":1713400000000," VERSION
                "}],\"cursor\":\"0403a1b2c3d4e5f60718\"}",
      .errors = list_errors},
+    {RF_HTTP_GET, "/api/v1/tables/{table}/log", RF_RIGHT_ITEMS, RF_CLASS_ITEM, JSON, rf_api_log,
+     .id = "readLog", .shape = "LogPage",
+     .summary = "The keys that one member has written since a position",
+     .text =
+         "`ringfort changes` and the clients make a feed of this. A key may come several times and from several members, and only a read "
+         "says what it holds. A page may be empty before `at_end`. With `gap`, some keys are lost, and the table must be listed.",
+     .query = "member position newer_than prefix:log",
+     .answer =
+         "{\"changes\":[{\"key\":\"user:123\"," VERSION
+         "}],\"position\":\"AQCNxJ1eT2a0OwCBgICAEJAgA_Ke7Wo\",\"at_end\":true,"
+         "\"gap\":false,\"time\":1713400000000,\"horizon\":1712535999500,\"member_id\":\"5c83aa0000b7e11d\","
+         "\"table_id\":\"6ce5b2d6b0a0f1c3\"}",
+     .errors = log_errors},
     {RF_HTTP_POST, "/api/v1/batch", RF_RIGHT_ITEMS, RF_CLASS_ITEM, JSON, rf_api_batch,
      .id = "batch", .shape = "BatchAnswer", .summary = "Up to 1,000 operations in one request",
      .text =

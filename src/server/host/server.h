@@ -73,6 +73,7 @@ struct rf_server {
     const char                 *config_path;
     struct rf_node_config       config;
     struct rf_db               *db;
+    struct rf_change_log       *change_log; /* NULL: storage.change_log is off */
     struct rf_catalog           catalog;
     struct rf_watched           watched;
     struct rf_tls_end           tls_end; /* of the files in use */
@@ -97,6 +98,7 @@ struct rf_server {
     _Atomic int64_t  clock_ahead_ms; /* this clock minus another member's, when this one is off */
     _Atomic uint32_t n_clients;      /* connections */
     _Atomic uint32_t n_accepted;     /* links of peers so far; the threads take them in turn */
+    _Atomic uint32_t n_log_reads;    /* of the change log, under way */
     _Atomic uint64_t client_bytes;   /* what they make the node hold (server/http/admit.h) */
     _Atomic uint64_t cluster;        /* id; 0 before admission */
     uint64_t         hash_secret;

@@ -34,11 +34,9 @@ static char *members_of(struct rf_slice body, const char *fields)
 
 void rf_audit_call(struct rf_exchange *exchange)
 {
-    static const char *const names[] = {"GET", "HEAD", "POST", "PUT", "DELETE", "PATCH"};
-    const struct rf_route   *route = exchange->route;
-    struct rf_slice          path = exchange->request->path, query = rf_slice_str(""), body = query;
-    char                     id[40], *members = NULL;
-    rf_assert(exchange->method < sizeof(names) / sizeof(names[0]));
+    const struct rf_route *route = exchange->route;
+    struct rf_slice        path = exchange->request->path, query = rf_slice_str(""), body = query;
+    char                   id[40], *members = NULL;
     if (route->query != NULL && exchange->request->query.size != 0) {
         query = exchange->request->query;
     }
@@ -51,10 +49,10 @@ void rf_audit_call(struct rf_exchange *exchange)
     rf_log_always(
         "admin_call",
         "request=%s principal=\"%s\" method=%s path=\"%.*s\" role=\"%s\" query=\"%.*s\" body=\"%.*s\"",
-        id, exchange->principal, names[exchange->method], shown_size(path, PATH_SHOWN),
-        (const char *)path.data, exchange->role == NULL ? "" : exchange->role->name,
-        shown_size(query, PATH_SHOWN), (const char *)query.data, shown_size(body, BODY_SHOWN),
-        (const char *)body.data);
+        id, exchange->principal, rf_http_method_name(exchange->method),
+        shown_size(path, PATH_SHOWN), (const char *)path.data,
+        exchange->role == NULL ? "" : exchange->role->name, shown_size(query, PATH_SHOWN),
+        (const char *)query.data, shown_size(body, BODY_SHOWN), (const char *)body.data);
     free(members);
     exchange->audited = true;
 }

@@ -28,6 +28,7 @@ struct task {
     struct rf_buf       request;
     uint64_t            tried[TRIES_MAX]; /* nodes */
     uint32_t            n_tried;
+    uint64_t            only;  /* the node that must perform it; 0: any */
     bool                waits; /* the client wants to wait for something: wait=30s */
     bool                quick; /* the other member answers at once, or hangs */
     char                why[256];
@@ -68,12 +69,11 @@ static bool is_left_out(const struct rf_http_conn *http, struct rf_slice name)
 
 static void write_request(const struct rf_exchange *exchange, struct rf_buf *to)
 {
-    static const char *const methods[] = {
-        [RF_HTTP_GET] = "GET ", [RF_HTTP_HEAD] = "GET ",      [RF_HTTP_POST] = "POST ",
-        [RF_HTTP_PUT] = "PUT ", [RF_HTTP_DELETE] = "DELETE ", [RF_HTTP_PATCH] = "PATCH "};
     const struct rf_http_request *request = exchange->request;
     rf_assert(exchange->method <= RF_HTTP_PATCH);
-    rf_buf_append_str(to, methods[exchange->method]);
+    rf_buf_append_str(
+        to, rf_http_method_name(exchange->method == RF_HTTP_HEAD ? RF_HTTP_GET : exchange->method));
+    rf_buf_append_str(to, " ");
     rf_buf_append_slice(to, request->path);
     rf_buf_append_str(to, request->query.size == 0 ? "" : "?");
     rf_buf_append_slice(to, request->query);
@@ -240,7 +240,9 @@ static size_t on_data(struct rf_conn *conn, struct rf_slice bytes)
     }
     bool refused = is_refusal(&head, body);
     if (!refused || !ask(relay->host, task)) {
-        relay->host->clients->helper = refused ? 0 : relay->node;
+        if (task->only == 0) {
+            relay->host->clients->helper = refused ? 0 : relay->node;
+        }
         answer(relay, task, &head, body);
     }
     rf_buf_fini(&head);
@@ -322,7 +324,8 @@ static bool may_ask(const struct rf_shard_host *host, const struct task *task, u
 {
     const struct rf_member *member = &rf_shard_view(host->shard)->ring->members[m];
     bool                    may = member->node != rf_db_node(host->base.server->db) &&
-               member->state != RF_MEMBER_LEFT && rf_shard_alive(host->shard, m);
+               member->state != RF_MEMBER_LEFT && rf_shard_alive(host->shard, m) &&
+               (task->only == 0 || task->only == member->node);
     for (uint32_t i = 0; i < task->n_tried; i++) {
         may = may && task->tried[i] != member->node;
     }
@@ -379,7 +382,7 @@ static bool ask(struct rf_shard_host *host, struct task *task)
     return true;
 }
 
-static bool begin(struct rf_exchange *exchange, const char *why, bool quick)
+static bool begin(struct rf_exchange *exchange, const char *why, bool quick, uint64_t only)
 {
     rf_assert(exchange->n_ops == 0 && !exchange->done && exchange->request != NULL);
     if (exchange->conn->is_member || exchange->method > RF_HTTP_PATCH) {
@@ -391,9 +394,10 @@ static bool begin(struct rf_exchange *exchange, const char *why, bool quick)
     }
     task->exchange = exchange;
     struct rf_slice query = exchange->request->query;
-    task->waits = exchange->method <= RF_HTTP_HEAD && query.size != 0 &&
+    task->waits = exchange->method <= RF_HTTP_HEAD && !quick && query.size != 0 &&
                   memmem(query.data, query.size, "wait=", 5) != NULL;
     task->quick = quick;
+    task->only = only;
     snprintf(task->why, sizeof(task->why), "%s", why);
     write_request(exchange, &task->request);
     if (task->request.failed || !ask(exchange->host, task)) {
@@ -408,12 +412,17 @@ static bool begin(struct rf_exchange *exchange, const char *why, bool quick)
 
 bool rf_relay(struct rf_exchange *exchange, const char *why)
 {
-    return begin(exchange, why, false);
+    return begin(exchange, why, false, 0);
 }
 
 bool rf_relay_probe(struct rf_exchange *exchange, const char *why)
 {
-    return begin(exchange, why, true);
+    return begin(exchange, why, true, 0);
+}
+
+bool rf_relay_to(struct rf_exchange *exchange, uint64_t node, const char *why)
+{
+    return begin(exchange, why, true, node);
 }
 
 /* ---- Time ----------------------------------------------------------------------------------- */

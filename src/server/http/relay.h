@@ -1,4 +1,4 @@
-/* Requests for a table that this node cannot use, because it lacks a plugin: another member performs them, and its answer goes
+/* Requests for a table that this node cannot use, because it lacks a plugin, and those for another member's log: another member performs them, and its answer goes
  * to the client. They travel as HTTP to its port for peers, one hop at most. Thread: that of the host. */
 #ifndef RF_SERVER_HTTP_RELAY_H
 #define RF_SERVER_HTTP_RELAY_H
@@ -12,6 +12,8 @@ bool rf_relay(struct rf_exchange *exchange, const char *why);
 /* As rf_relay, for a request that members answer at once. One that has not answered after limits.request_timeout hangs: then the client gets
  * the refusal, and no other member is asked. */
 bool rf_relay_probe(struct rf_exchange *exchange, const char *why);
+/* As rf_relay_probe, for a request that only this member can perform. */
+bool rf_relay_to(struct rf_exchange *exchange, uint64_t node, const char *why);
 /* Ends what takes too long, and connections that are not used any more. Call it every second or so. */
 void rf_relay_sweep(struct rf_shard_host *host);
 /* The node stops: ends connections that are idle, and waits for a change; when its threads have ended, all. */

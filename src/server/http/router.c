@@ -106,16 +106,15 @@ static bool is_route_of(const struct rf_route *route, struct rf_slice path, cons
 /* The methods of the path's routes, as text for the Allow header; "": there is no such path. */
 static void list_methods(const struct rf_routes *routes, struct rf_slice path, char ret_list[200])
 {
-    static const char *const names[] = {"GET, HEAD", "HEAD",  "POST",   "PUT",
-                                        "DELETE",    "PATCH", "OPTIONS"};
-    const char              *pattern = NULL;
-    size_t                   at = 0;
+    const char *pattern = NULL;
+    size_t      at = 0;
     ret_list[0] = 0;
     for (uint32_t i = 0; i < routes->n; i++) {
         if (is_route_of(&routes->list[i], path, &pattern)) {
-            rf_assert(routes->list[i].method < RF_HTTP_OTHER);
-            at += (size_t)snprintf(ret_list + at, 200 - at, "%s%s", at == 0 ? "" : ", ",
-                                   names[routes->list[i].method]);
+            enum rf_http_method method = routes->list[i].method;
+            at +=
+                (size_t)snprintf(ret_list + at, 200 - at, "%s%s", at == 0 ? "" : ", ",
+                                 method == RF_HTTP_GET ? "GET, HEAD" : rf_http_method_name(method));
             rf_assert(at < 200);
         }
     }

@@ -63,14 +63,6 @@ static const struct rf_table *table_of(const struct rf_update_queue *queue)
     return view == NULL ? NULL : rf_view_table_by_id(view, queue->exchange.one.client.table);
 }
 
-/* Raises a quorum to a majority: with less, a read could miss an update that was acknowledged. */
-static uint8_t majority_for(const struct rf_table *table, bool reads)
-{
-    uint8_t majority = table == NULL ? 0 : (uint8_t)(table->n / 2 + 1);
-    return table != NULL && (reads ? table->read_quorum : table->write_quorum) < majority ? majority
-                                                                                          : 0;
-}
-
 /* After a write with an unknown outcome nothing is repeated: the next agreement may complete it, and the updates would count twice. */
 static void fail_fold(struct rf_update_queue *queue, const struct rf_reply *reply)
 {
@@ -123,7 +115,7 @@ static void write_folded(struct rf_update_queue *queue, const struct rf_folded *
     struct rf_client_op write = {
         .kind = item->exists ? RF_CLIENT_PUT : RF_CLIENT_DELETE,
         .keyed = true,
-        .quorum = majority_for(table_of(queue), false),
+        .quorum = rf_majority_for(table_of(queue), false),
         .table = op->client.table,
         .row = {.key = rf_slice(blob->data, key.size),
                 .value = rf_slice(blob->data + key.size, value.size),
@@ -147,9 +139,7 @@ static enum rf_rc take_sibling(struct rf_plugin_use *conflict, struct rf_folded 
     enum rf_store_status   status = rf_conflict_show(conflict, item->read, item->now_ms, &shown);
     item->exists = status == RF_STORE_FOUND;
     if (!item->exists) {
-        return status == RF_STORE_ABSENT   ? RF_OK
-               : status == RF_STORE_FAILED ? RF_NO_MEMORY
-                                           : RF_PLUGIN_FAILED;
+        return status == RF_STORE_ABSENT ? RF_OK : rf_conflict_rc(status);
     }
     enum rf_rc rc = shown.n == 1 ? RF_OK : RF_PLUGIN_OFF;
     item->value = shown.list[0].value.bytes;
@@ -231,7 +221,7 @@ static void begin_fold(struct rf_update_queue *queue)
     struct rf_client_op read = {
         .kind = RF_CLIENT_GET,
         .strong = true,
-        .quorum = majority_for(table_of(queue), true),
+        .quorum = rf_majority_for(table_of(queue), true),
         .table = op->client.table,
         .row = {.key = op->client.row.key, .blob = op->client.row.blob},
     };

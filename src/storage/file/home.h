@@ -17,6 +17,7 @@ enum rf_sync_mode {
     RF_SYNC_NONE, /* when it is written; it is synced with rows of other tables, or by the system */
 };
 
+struct rf_change_log;
 struct rf_log_follower;
 struct rf_open_files;
 
@@ -56,6 +57,7 @@ struct rf_db_config {
     struct rf_log_follower
         *followers; /* storage/wal/follower.h; borrowed. With some no file of the log is reused */
     const _Atomic uint32_t *n_followers; /* may grow while the database is open; NULL: none */
+    struct rf_change_log *change_log; /* see rf_db_set_change_log; no file is reused then, either */
     uint32_t
         disk_reserve; /* hundredths of a percent of the disk that are kept for merges. With less free
                               space new values are refused (RF_STORE_FULL), deletes are not */

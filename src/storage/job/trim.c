@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "storage/job/job.h"
 #include "storage/part/find.h"
-#include "storage/wal/follower.h"
+#include "storage/wal/change_log.h"
 
 /* A deletion that found no file descriptor is tried again after this time. Shard 0 also measures the disk so often. */
 #define RETRY_MS 1000u
@@ -112,12 +112,25 @@ static struct rf_result put_aside(const struct rf_job *job, const char *name, co
     return sync_wal_dir(job);
 }
 
+/* The change log takes no space that values need. */
+static void shrink_change_log(const struct rf_job *job)
+{
+    struct rf_change_log *change_log = job->home->config.change_log;
+    while (change_log != NULL && !rf_space_is_ample(job->space) &&
+           rf_change_log_shrink(change_log)) {
+        rf_space_measure(job->space);
+    }
+}
+
 /* Each removal is durable before the next one: after a crash no older segment is left without a newer one. */
 static struct rf_result remove_segment(const struct rf_job *job, const char *name, bool damaged)
 {
     char         path[WAL_PATH];
     struct rf_fs fs = job->home->config.fs;
     wal_path(job, name, path);
+    if (job->home->config.change_log != NULL) {
+        rf_change_log_keep(job->home->config.change_log, name, damaged);
+    }
     if (damaged) {
         return put_aside(job, name, path);
     }
@@ -167,6 +180,7 @@ static struct rf_result step_trim(struct rf_job *job)
     uint32_t                 n = self->n_garbage + n_old + self->n_segments + self->n_unspared;
     rf_assert(self->n_garbage <= RF_TRIM_MAX && self->n_segments <= RF_TRIM_MAX);
     job->done = self->n_done >= n;
+    shrink_change_log(job);
     if (at < self->n_garbage) {
         remove_file(job, &self->garbage[at]);
         return rf_result(RF_OK);
@@ -248,8 +262,9 @@ static void take_segments(const struct rf_jobs *jobs, struct rf_trim *self)
            rf_wal_unneeded(wal, pinned, self->n_segments, &self->segments[self->n_segments])) {
         self->n_segments++;
     }
-    self->spare = self->n_segments != 0 && rf_count_followers(&jobs->place->home->config) == 0 &&
-                  !jobs->log->resting && rf_wal_wants_spare(wal) &&
+    const struct rf_db_config *config = &jobs->place->home->config;
+    self->spare = self->n_segments != 0 && rf_count_followers(config) == 0 &&
+                  config->change_log == NULL && !jobs->log->resting && rf_wal_wants_spare(wal) &&
                   rf_space_is_ample(jobs->disk->space);
 }
 
@@ -257,8 +272,10 @@ struct rf_job *rf_trim_begin(struct rf_jobs *jobs)
 {
     release_retired(jobs);
     /* Once a second a job without work measures the disk: others fill it and make room, too. */
-    uint64_t now_ms = jobs->place->mono_ms;
-    bool     look = jobs->place->shard == 0 && jobs->place->home->config.disk_reserve != 0 &&
+    uint64_t                   now_ms = jobs->place->mono_ms;
+    const struct rf_db_config *config = &jobs->place->home->config;
+    bool                       look = jobs->place->shard == 0 &&
+                (config->disk_reserve != 0 || config->change_log != NULL) &&
                 now_ms >= jobs->trim.look_at_ms;
     bool due = jobs->trim.due && now_ms >= jobs->trim.retry_at_ms;
     if ((!due && !look) || jobs->trim.running) {

@@ -3,7 +3,7 @@
 #ifndef RF_SERVER_API_ADMIN_ADMIN_H
 #define RF_SERVER_API_ADMIN_ADMIN_H
 
-#include "server/api/admin/ask.h"
+#include "server/api/ask.h"
 
 /* health.c */
 void rf_api_health_live(struct rf_exchange *exchange);

@@ -12,6 +12,7 @@
 #include "server/api/admin/engines.h"
 #include "server/api/admin/plugins.h"
 #include "server/api/admin/verdict.h"
+#include "storage/wal/change_log.h"
 
 static void family(struct rf_buf *body, const char *name, const char *type, const char *help)
 {
@@ -448,6 +449,21 @@ static void put_refusals(struct rf_buf *body, const struct rf_server *server)
     }
 }
 
+static void put_change_log(struct rf_buf *body, const struct rf_change_log *change_log)
+{
+    struct rf_change_log_stats stats = {0};
+    uint64_t                   now_ms = rf_clock_now().wall_ms;
+    if (change_log != NULL) {
+        stats = rf_change_log_stats(change_log);
+    }
+    rf_api_metric(body, "ringfort_change_log_bytes",
+                  "Parts of the log that are kept only for readers of changes.", stats.bytes);
+    rf_api_metric(
+        body, "ringfort_change_log_age_seconds",
+        "Age of the oldest of those parts. A reader that is not further behind needs no listing.",
+        stats.oldest_ms == 0 || stats.oldest_ms > now_ms ? 0 : (now_ms - stats.oldest_ms) / 1000);
+}
+
 static void put_disk(struct rf_buf *body, const struct rf_db *db)
 {
     struct rf_disk_space disk = rf_db_disk(db);
@@ -598,6 +614,7 @@ static void answer_metrics(struct rf_exchange *exchange)
                   "0 when storage.compaction is off: files are merged only when that is asked for.",
                   stats.merges_off == 0);
     put_disk(&body, exchange->host->base.server->db);
+    put_change_log(&body, exchange->host->base.server->change_log);
     rf_api_put_plugin_metrics(&body, exchange->host->base.server);
     rf_api_put_engine_metrics(&body, exchange->host->base.server);
     rf_api_put_hook_metrics(&body, exchange->host->base.server);

@@ -3,7 +3,7 @@
 #ifndef RF_SERVER_API_ADMIN_SNAPSHOT_LIST_H
 #define RF_SERVER_API_ADMIN_SNAPSHOT_LIST_H
 
-#include "server/api/admin/ask.h"
+#include "server/api/ask.h"
 #include "storage/job/snapshot.h"
 
 #define RF_SNAPSHOTS_PATH "/admin/v1/snapshots"

@@ -44,11 +44,10 @@ static void read_present(struct rf_item_op *op)
     rf_assert(write != NULL && write->conditional && write->kind != RF_CLIENT_GET);
     const struct rf_table *table =
         rf_view_table_by_id(rf_shard_view(op->exchange->host->shard), write->table);
-    uint8_t             majority = table == NULL ? 0 : (uint8_t)(table->n / 2 + 1);
     struct rf_client_op read = {
         .kind = RF_CLIENT_GET,
         .strong = true,
-        .quorum = table != NULL && table->read_quorum < majority ? majority : 0,
+        .quorum = rf_majority_for(table, true),
         .table = write->table,
         .row = {.key = write->row.key, .blob = write->row.blob},
     };

@@ -518,11 +518,6 @@ void rf_api_item_delete(struct rf_exchange *exchange)
     start_item(exchange, RF_CLIENT_DELETE, false);
 }
 
-void rf_api_item_patch(struct rf_exchange *exchange)
-{
-    start_item(exchange, RF_CLIENT_PUT, false);
-}
-
 void rf_api_raw_get(struct rf_exchange *exchange)
 {
     start_item(exchange, RF_CLIENT_GET, true);
@@ -536,9 +531,4 @@ void rf_api_raw_put(struct rf_exchange *exchange)
 void rf_api_raw_delete(struct rf_exchange *exchange)
 {
     start_item(exchange, RF_CLIENT_DELETE, true);
-}
-
-void rf_api_raw_patch(struct rf_exchange *exchange)
-{
-    start_item(exchange, RF_CLIENT_PUT, true);
 }

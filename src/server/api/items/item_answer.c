@@ -211,15 +211,6 @@ static void answer_problem(struct rf_item_op *op, const struct rf_reply *reply, 
 
 /* ---- Tables with siblings (D23) ------------------------------------------------------------- */
 
-static enum rf_rc rc_of(enum rf_store_status status)
-{
-    return status == RF_STORE_FOUND        ? RF_OK
-           : status == RF_STORE_ABSENT     ? RF_ITEM_NOT_FOUND
-           : status == RF_STORE_PLUGIN_OFF ? RF_PLUGIN_OFF
-           : status == RF_STORE_FAILED     ? RF_NO_MEMORY
-                                           : RF_PLUGIN_FAILED;
-}
-
 static void put_sibling(struct rf_buf *body, const struct rf_item_op *op,
                         const struct rf_set_value *value)
 {
@@ -280,7 +271,7 @@ static bool put_read(struct rf_buf *body, const struct rf_item_op *op, const str
     struct rf_shown_values shown = {0};
     enum rf_store_status   status =
         rf_conflict_show(op->conflict, &reply->row, rf_clock_now().wall_ms, &shown);
-    *ret_rc = rc_of(status);
+    *ret_rc = rf_conflict_rc(status);
     if (status != RF_STORE_FOUND) {
         return false;
     }
@@ -299,7 +290,8 @@ enum rf_rc rf_api_put_listed(struct rf_buf *body, const struct rf_item_op *op,
     struct rf_shown_values shown = {0};
     bool                   set = (row->flags & RF_ROW_SET) != 0;
     if (set) {
-        enum rf_rc rc = rc_of(rf_conflict_show(op->conflict, row, rf_clock_now().wall_ms, &shown));
+        enum rf_rc rc =
+            rf_conflict_rc(rf_conflict_show(op->conflict, row, rf_clock_now().wall_ms, &shown));
         if (rc != RF_OK) {
             return rc;
         }

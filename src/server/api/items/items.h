@@ -16,14 +16,12 @@ struct rf_retry_headers {
 enum rf_rc rf_api_take_retry(const struct rf_exchange *exchange, struct rf_retry_headers *ret_retry,
                              const char **ret_why);
 void       rf_api_item_get(struct rf_exchange *exchange);
-void       rf_api_item_put(struct rf_exchange *exchange);
+void       rf_api_item_put(struct rf_exchange *exchange); /* also PATCH */
 void       rf_api_item_delete(struct rf_exchange *exchange);
-void       rf_api_item_patch(struct rf_exchange *exchange);
 /* /api/v1/tables/{table}/items/{key}: values travel as they are. */
 void rf_api_raw_get(struct rf_exchange *exchange);
-void rf_api_raw_put(struct rf_exchange *exchange);
+void rf_api_raw_put(struct rf_exchange *exchange); /* also PATCH */
 void rf_api_raw_delete(struct rf_exchange *exchange);
-void rf_api_raw_patch(struct rf_exchange *exchange);
 /* item_answer.c: the reply to an operation of item.c. */
 void rf_api_item_answer(struct rf_item_op *op, const struct rf_reply *reply);
 /* Answers with the bytes of a value, and its time to live. @param value NULL: there is none, and the answer is 204 */
@@ -45,6 +43,8 @@ enum rf_rc rf_api_put_listed(struct rf_buf *body, const struct rf_item_op *op,
                              const struct rf_row *row, bool values);
 /* list.c */
 void rf_api_list(struct rf_exchange *exchange);
+/* log.c */
+void rf_api_log(struct rf_exchange *exchange);
 /* batch.c */
 void rf_api_batch(struct rf_exchange *exchange);
 /* For it: makes an operation of a request, or its result when that is refused. @param retry of the batch

@@ -76,11 +76,7 @@ static bool ask_plugin(struct call *call, const struct rf_folded *item,
         return false;
     }
     if (status != RF_STORE_FOUND) {
-        return refuse(call,
-                      status == RF_STORE_PLUGIN_OFF ? RF_PLUGIN_OFF
-                      : status == RF_STORE_FAILED   ? RF_NO_MEMORY
-                                                    : RF_PLUGIN_FAILED,
-                      "");
+        return refuse(call, rf_conflict_rc(status), "");
     }
     if (reply->removes && !call->may_remove) {
         return refuse(call, RF_FORBIDDEN,

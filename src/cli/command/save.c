@@ -1,4 +1,4 @@
-#include "cli/setup/save.h"
+#include "cli/command/save.h"
 
 #include <errno.h>
 #include <stdarg.h>

@@ -1,4 +1,4 @@
-#include "server/api/admin/ask.h"
+#include "server/api/ask.h"
 
 #include <stdio.h>
 

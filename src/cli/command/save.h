@@ -1,6 +1,6 @@
 /* Files that the command line writes for operators. All functions print why they fail. Blocks: yes. */
-#ifndef RF_CLI_SETUP_SAVE_H
-#define RF_CLI_SETUP_SAVE_H
+#ifndef RF_CLI_COMMAND_SAVE_H
+#define RF_CLI_COMMAND_SAVE_H
 
 #include <limits.h>
 

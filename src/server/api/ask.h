@@ -1,7 +1,7 @@
 /* Requests that another thread answers, and what the routes about long jobs share. Thread, unless stated otherwise: that of the
  * exchange's host. */
-#ifndef RF_SERVER_API_ADMIN_ASK_H
-#define RF_SERVER_API_ADMIN_ASK_H
+#ifndef RF_SERVER_API_ASK_H
+#define RF_SERVER_API_ASK_H
 
 #include "server/http/exchange.h"
 

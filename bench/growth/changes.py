@@ -1,0 +1,73 @@
+"""The change feed: its delay, the rate of one reader, and what the change log costs a write"""
+import json
+import statistics
+import subprocess
+import threading
+import time
+from collections.abc import Iterator
+
+from rig import Cluster, Figure, Rig
+
+LOG = "4GiB"
+
+
+def start_reader(cluster: Cluster, *options: str) -> "subprocess.Popen[bytes]":
+    return subprocess.Popen([cluster.programs / "ringfort", "changes", *options], env=cluster.env, stdout=subprocess.PIPE)
+
+
+def delays_ms(cluster: Cluster, count: int) -> list[float]:
+    link, delays = cluster.connect(1), []
+    with start_reader(cluster, "--prefix", "delay") as reader:
+        lines = map(json.loads, reader.stdout or ())
+        next(line for line in lines if "cursor" in line)
+        for i in range(count):
+            time.sleep(0.037 * (i % 7))  # out of step with the reader's rounds
+            began = time.perf_counter()
+            cluster.request(link, "PUT", f"/api/v1/tables/default/items/delay{i}", b"v")
+            next(line for line in lines if "key" in line)
+            delays.append(1000 * (time.perf_counter() - began))
+        reader.terminate()
+    link.close()
+    return delays
+
+
+def follow(cluster: Cluster, keys: int) -> tuple[float, float]:
+    """Each key is written once. Returns the changes a second of a reader that catches up, and the reads for a change of one that keeps up."""
+    cursor = cluster.folder / "cursor"
+    cursor.write_text(cluster.cli("changes", "--once"))
+    with start_reader(cluster, "--cursor-file", str(cursor)) as reader:
+        writer = threading.Thread(target=cluster.fill, args=("default", keys, 100))
+        writer.start()
+        seen, n_lines = set(), 0
+        for line in reader.stdout or ():
+            if line.startswith(b'{"key"'):
+                seen.add(line.partition(b",")[0])
+                n_lines += 1
+            elif len(seen) == keys and not writer.is_alive():
+                break
+        reader.terminate()
+    began = time.perf_counter()
+    subprocess.run([cluster.programs / "ringfort", "changes", "--once", "--cursor-file", cursor], env=cluster.env, stdout=subprocess.DEVNULL, check=True)
+    return keys / (time.perf_counter() - began), n_lines / keys
+
+
+def write_costs(rig: Rig, change_log: str) -> tuple[float, float]:
+    """Writes a second, and microseconds of the nodes' processor time for each. The log is small, so that segments are reused if they may be."""
+    with rig.cluster(change_log=change_log) as cluster:
+        cluster.configure(lambda text: text.replace("storage: {", "storage: {wal_max: 32MiB, "))
+        cluster.fill("default", 80_000, 1000)
+        figures = cluster.bench("--mix", "0:100", "--stamps", "--connections", "64", "--value-bytes", "1000", "--seconds", "20" if rig.full else "6")
+        return figures["ops_per_s"], figures["cpu_us_per_op"]
+
+
+def measure(rig: Rig) -> Iterator[Figure]:
+    with rig.cluster(change_log=LOG) as cluster:
+        delays = delays_ms(cluster, 100 if rig.full else 30)
+        yield Figure("from a write to its line: median", statistics.median(delays), "ms")
+        yield Figure("from a write to its line: longest", max(delays), "ms", aim="below 1,000")
+        rate, reads = follow(cluster, 1_000_000 if rig.full else 200_000)
+        yield Figure("one reader that catches up", rate, "changes a second", aim="at least 10,000")
+        yield Figure("one reader that keeps up: reads", reads, "for a change", aim="at most 1.2")
+    turns = [(write_costs(rig, LOG), write_costs(rig, "0")) for _ in range(3)]
+    for i, (name, unit, aim) in enumerate([("writes of 1 KB", "a second", "at least 0.9 times"), ("a write's processor time", "µs", "at most 1.1 times")]):
+        yield Figure(name, statistics.median(on[i] for on, _ in turns), unit, statistics.median(off[i] for _, off in turns), "without a change log", aim=aim)

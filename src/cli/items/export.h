@@ -1,0 +1,12 @@
+/* Prints a listing with values, one JSON object a line, for `export` and `changes`. Thread: the main one. Blocks: yes. */
+#ifndef RF_CLI_ITEMS_EXPORT_H
+#define RF_CLI_ITEMS_EXPORT_H
+
+#include "cli/items/transfer.h"
+
+/* Returns the exit code. @param target the path and the query, without limit and cursor
+ * @param cursor of the next page, or NULL for the first and behind the last one; the caller frees it */
+int rf_export_items(struct rf_transfer *transfer, struct rf_buf *target, bool readable,
+                    char **cursor);
+
+#endif

@@ -1,0 +1,244 @@
+/* GET /api/v1/tables/{table}/log: the keys of a table that one member has written since a position. docs/changes.md has the rules by
+ * which a reader makes a feed of it. The files are read in the pool. */
+#include <stdio.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "http/base64.h"
+#include "http/json.h"
+#include "io/clock.h"
+#include "server/api/ask.h"
+#include "server/api/items/explain_json.h"
+#include "server/api/items/items.h"
+#include "server/api/pager.h"
+#include "server/api/query.h"
+#include "server/api/table_lookup.h"
+#include "server/http/access.h"
+#include "server/http/quota.h"
+#include "server/http/relay.h"
+#include "storage/wal/change_reader.h"
+
+#define LOG_BYTES (16u * 1024 * 1024) /* that one request reads */
+#define PAGE_BYTES (512u * 1024)      /* of keys and versions, after which it stops */
+#define READS_MAX 4u                  /* of a node at a time: reads of items share the pool */
+#define USAGE                                                                                      \
+    "the parameters are member (a name), position (of an earlier answer, or `end`), newer_than "   \
+    "(milliseconds since 1970) and prefix"
+
+struct log_ask {
+    struct rf_api_ask     ask;
+    uv_work_t             work;
+    struct rf_thread     *thread;
+    struct rf_role        role;
+    struct rf_list_key    prefix;
+    uint64_t              table, newer_than_ms;
+    uint64_t              lateness_ms; /* no write arrives so long after its version */
+    bool                  keeps_siblings;
+    struct rf_change_read read;
+};
+
+/* ---- In the pool ---------------------------------------------------------------------------- */
+
+/* Does a read with this version or a higher one include the row? Not so for a set, which may gain an older sibling, or for a client's
+ * timestamp, which other values may share. A read that finds no item has no version. */
+static bool has_order(const struct log_ask *self, const struct rf_row *row)
+{
+    return !self->keeps_siblings && row->flags == 0 && row->version.writer != 0;
+}
+
+static bool add_record(void *argument, const struct rf_wal_record *record)
+{
+    struct log_ask      *self = argument;
+    struct rf_buf       *body = &self->ask.body;
+    const struct rf_row *row = &record->row;
+    char                 version[RF_VERSION_TEXT];
+    if (record->table != self->table || rf_hlc_ms(row->version.hlc) <= self->newer_than_ms ||
+        !rf_slice_starts_with(row->key, rf_list_key(&self->prefix)) ||
+        !rf_role_has_key(&self->role, row->key)) {
+        return true;
+    }
+    rf_json_open(body, NULL, "{");
+    rf_json_key(body, row->key);
+    if (has_order(self, row)) {
+        rf_version_text(version, &row->version);
+        rf_json_text(body, "version", version);
+    }
+    rf_json_close(body, "}");
+    return body->size < PAGE_BYTES;
+}
+
+static void put_position(struct rf_buf *body, const struct rf_change_position *position)
+{
+    struct rf_buf bytes = {0};
+    rf_change_position_encode(position, &bytes);
+    rf_json_name(body, "position");
+    rf_buf_append_str(body, "\"");
+    rf_base64_encode_url(body, rf_buf_slice(&bytes));
+    rf_buf_append_str(body, "\"");
+    body->failed = body->failed || bytes.failed;
+    rf_buf_fini(&bytes);
+}
+
+static void read_log(uv_work_t *work)
+{
+    struct log_ask         *self = work->data;
+    struct rf_buf          *body = &self->ask.body;
+    const struct rf_server *server = self->thread->server;
+    uint64_t                now_ms = rf_clock_now().wall_ms;
+    rf_json_open(body, NULL, "{");
+    rf_json_open(body, "changes", "[");
+    struct rf_result read = rf_change_log_read(server->change_log, &self->read);
+    if (!rf_ok(read)) {
+        rf_buf_clear(body);
+        self->ask.wait.rc = RF_OVERLOADED;
+        self->ask.detail = "the log cannot be read now, for want of memory or of descriptors";
+        return;
+    }
+    rf_json_close(body, "]");
+    put_position(body, &self->read.position);
+    rf_json_bool(body, "at_end", self->read.at_end);
+    rf_json_bool(body, "gap", self->read.gap);
+    rf_json_u64(body, "time", now_ms);
+    /* A clock that is ahead would make the reader take new writes for copies. */
+    bool is_known = atomic_load(&server->clock) == RF_CLOCK_RIGHT && now_ms > self->lateness_ms;
+    rf_json_u64(body, "horizon", is_known ? now_ms - self->lateness_ms : 0);
+    rf_json_hex(body, "member_id", rf_db_node(server->db));
+    rf_json_hex(body, "table_id", self->table);
+    rf_json_close(body, "}");
+}
+
+/* ---- On the thread of the request ----------------------------------------------------------- */
+
+static void on_read(uv_work_t *work, int status)
+{
+    struct log_ask *self = work->data;
+    (void)status;
+    atomic_fetch_sub(&self->thread->server->n_log_reads, 1);
+    rf_task_end(self->thread, &self->ask.wait.task);
+}
+
+static bool begin_read(struct rf_task *task, struct rf_thread *thread)
+{
+    struct log_ask *self = (struct log_ask *)task;
+    if (atomic_fetch_add(&thread->server->n_log_reads, 1) >= READS_MAX) {
+        atomic_fetch_sub(&thread->server->n_log_reads, 1);
+        self->ask.wait.rc = RF_OVERLOADED;
+        self->ask.detail = "the node reads its log for other clients";
+        return true;
+    }
+    self->thread = thread;
+    self->work.data = self;
+    self->read.max_bytes = LOG_BYTES;
+    self->read.each = add_record;
+    self->read.argument = self;
+    int queued = uv_queue_work(&thread->loop.uv, &self->work, read_log, on_read);
+    rf_assert(queued == 0);
+    return false;
+}
+
+static bool take_position(struct rf_slice text, struct rf_change_position *position)
+{
+    uint8_t bytes[RF_HTTP_TARGET_MAX];
+    size_t  size = 0;
+    position->seeks_end = rf_slice_is(text, "end");
+    return text.size == 0 || position->seeks_end ||
+           (rf_ok(rf_base64_read(text, bytes, &size)) &&
+            rf_change_position_decode(rf_slice(bytes, size), position));
+}
+
+/* Returns NULL, or what is wrong with the query. */
+static const char *take_query(const struct rf_exchange *exchange, struct log_ask *self,
+                              char ret_member[RF_NAME_MAX + 1])
+{
+    struct rf_query query;
+    if (!rf_ok(rf_query_parse(&query, exchange->route->query, exchange->request->query)) ||
+        !rf_query_number(&query, "newer_than", &self->newer_than_ms) ||
+        !rf_list_key_set(&self->prefix, rf_query_text(&query, "prefix"))) {
+        return USAGE;
+    }
+    struct rf_slice member = rf_query_text(&query, "member");
+    if (member.size > RF_NAME_MAX) {
+        return USAGE;
+    }
+    snprintf(ret_member, RF_NAME_MAX + 1, "%.*s", (int)member.size,
+             member.size == 0 ? "" : (const char *)member.data);
+    return take_position(rf_query_text(&query, "position"), &self->read.position)
+               ? NULL
+               : "position is not one that a node has given";
+}
+
+/* RF_OK: the answer will come from that member. */
+static enum rf_rc relay(struct rf_exchange *exchange, const char *name, char ret_detail[256])
+{
+    const struct rf_view *view = rf_shard_view(exchange->host->shard);
+    if (view == NULL) {
+        return RF_STARTING;
+    }
+    for (uint32_t m = 0; m < view->ring->n_members; m++) {
+        const struct rf_member *member = &view->ring->members[m];
+        if (strcmp(member->name, name) == 0 && member->state != RF_MEMBER_LEFT) {
+            snprintf(ret_detail, 256, "%s does not answer", name);
+            return rf_relay_to(exchange, member->node, ret_detail) ? RF_OK : RF_QUORUM_UNAVAILABLE;
+        }
+    }
+    snprintf(ret_detail, 256, "the cluster has no such member");
+    return RF_NODE_NOT_FOUND;
+}
+
+/* RF_OK, or the problem with its detail in the item. */
+static enum rf_rc take_table(struct rf_exchange *exchange, struct rf_item_request *item,
+                             struct log_ask *self)
+{
+    const struct rf_server *server = exchange->host->base.server;
+    const struct rf_table  *table = rf_api_table(exchange->host, item);
+    if (table == NULL) {
+        return item->rc;
+    }
+    if (server->change_log == NULL) {
+        snprintf(
+            item->detail, sizeof(item->detail),
+            "%s keeps no change log: set storage.change_log in its configuration, and restart it",
+            server->config.node.name);
+        return RF_CHANGE_LOG_OFF;
+    }
+    self->role = *exchange->role;
+    self->table = table->id;
+    self->keeps_siblings = table->keeps_siblings;
+    self->lateness_ms =
+        table->restoring || table->tombstone_grace_ms == 0
+            ? UINT64_MAX
+            : table->tombstone_grace_ms + (uint64_t)server->config.clock.max_ahead_ms;
+    return rf_quota_table(exchange, table, item->detail);
+}
+
+void rf_api_log(struct rf_exchange *exchange)
+{
+    struct rf_item_request item = {.kind = RF_CLIENT_GET};
+    char                   member[RF_NAME_MAX + 1] = "";
+    struct log_ask        *self = rf_api_ask_new(exchange, sizeof(*self));
+    if (self == NULL) {
+        return;
+    }
+    const char *why = take_query(exchange, self, member);
+    rf_item_take(&item, RF_FIELD_TABLE, exchange->captured[0]);
+    enum rf_rc rc = why != NULL ? RF_BAD_QUERY
+                    : item.errors.size != 0
+                        ? RF_TABLE_NOT_FOUND
+                        : rf_access_item(exchange->role, RF_MAY_READ, item.table, rf_slice(NULL, 0),
+                                         item.detail);
+    bool       is_own =
+        member[0] == 0 || strcmp(member, exchange->host->base.server->config.node.name) == 0;
+    if (rc == RF_OK) {
+        rc = is_own ? take_table(exchange, &item, self) : relay(exchange, member, item.detail);
+    }
+    if (rc == RF_OK && is_own) {
+        rf_api_ask_send(&self->ask, exchange->host->base.number, begin_read);
+    } else {
+        rf_mem_free(self);
+    }
+    if (rc != RF_OK) {
+        rf_exchange_problem(exchange, rc, why != NULL || item.detail[0] == 0 ? why : item.detail,
+                            NULL);
+    }
+    rf_item_fini(&item);
+}

@@ -1,0 +1,178 @@
+#include "storage/wal/change_reader.h"
+
+#include "base/hash.h"
+#include "format/codec.h"
+#include "storage/wal/wal_tail.h"
+
+#define POSITION_FORMAT 1u
+#define CHECK_BYTES 4u
+
+struct reading {
+    struct rf_change_log   *log;
+    struct rf_change_read  *read;
+    struct rf_change_place *place; /* of the log that is being read */
+    struct rf_buf           buf;
+    uint64_t                n_bytes;
+    bool                    has_enough;
+};
+
+static void take_record(void *argument, const struct rf_wal_record *record, uint64_t seq)
+{
+    struct reading        *reading = argument;
+    struct rf_change_read *read = reading->read;
+    uint64_t               expected = reading->place->next_seq;
+    reading->place->next_seq = seq + 1;
+    if (!read->position.seeks_end) {
+        read->gap =
+            read->gap || (expected != 0 && seq != expected); /* damage has ended a segment */
+        reading->has_enough = !read->each(read->argument, record) || reading->has_enough;
+    }
+}
+
+/* RF_MORE: the read has reached its limit before the end of the segment. */
+static struct rf_result read_groups(struct reading *reading, struct rf_wal_tail *tail)
+{
+    struct rf_result result = rf_result(RF_MORE);
+    while (result.rc == RF_MORE && !reading->has_enough &&
+           reading->n_bytes < reading->read->max_bytes) {
+        tail->offset = reading->place->offset;
+        result = rf_wal_tail_read(tail, 0, &reading->buf, take_record, reading);
+        reading->n_bytes += tail->offset - reading->place->offset;
+        reading->place->offset = tail->offset;
+    }
+    return result.rc == RF_NOT_FOUND ? rf_result(RF_OK) : result;
+}
+
+/* As read_groups. @param has_ended nothing more is written to the segment */
+static struct rf_result read_segment(struct reading *reading, struct rf_segment_id id,
+                                     bool has_ended)
+{
+    struct rf_change_place *place = &reading->read->position.logs[id.log];
+    struct rf_wal_tail      tail;
+    if (id.number < place->segment) {
+        return rf_result(RF_OK); /* it was listed twice */
+    }
+    if (id.number > place->segment) { /* a run may begin with any sequence number */
+        bool is_same_run = rf_wal_run_of(id.number) == rf_wal_run_of(place->segment);
+        reading->read->gap = reading->read->gap || place->offset != 0;
+        *place = (struct rf_change_place){id.number, 0, is_same_run ? place->next_seq : 0};
+    }
+    reading->place = place;
+    struct rf_result result = rf_change_log_open_segment(reading->log, id, &tail);
+    if (rf_ok(result)) {
+        result = read_groups(reading, &tail);
+        rf_wal_tail_close(&tail);
+    }
+    if (result.rc == RF_NOT_FOUND || result.rc == RF_IO_ERROR) {
+        reading->read->gap = true;
+    } else if (!rf_ok(result)) {
+        return result;
+    }
+    if (has_ended) {
+        *place = (struct rf_change_place){id.number + 1, 0, place->next_seq};
+    }
+    return rf_result(RF_OK);
+}
+
+static struct rf_result read_segments(struct reading *reading, const struct rf_segment_id *ids,
+                                      size_t n)
+{
+    struct rf_change_position *position = &reading->read->position;
+    uint64_t                   first_of_run = rf_change_log_config(reading->log)->first_segment;
+    for (size_t i = 0; i < n; i++) {
+        bool is_last = i + 1 == n || ids[i + 1].log != ids[i].log;
+        if (!is_last && ids[i + 1].number == ids[i].number) {
+            continue;
+        }
+        bool has_ended = !is_last || ids[i].number < first_of_run;
+        if (has_ended && position->seeks_end) {
+            position->logs[ids[i].log] = (struct rf_change_place){.segment = ids[i].number + 1};
+        } else {
+            RF_TRY(read_segment(reading, ids[i], has_ended));
+        }
+    }
+    return rf_result(RF_OK);
+}
+
+/* A segment may be given up while the logs are read, so this comes last. */
+static void pass_losses(struct rf_change_log *log, const uint64_t from[RF_LOGS_MAX],
+                        struct rf_change_read *read)
+{
+    uint64_t lost[RF_LOGS_MAX];
+    rf_change_log_lost(log, lost);
+    for (uint32_t i = 0; i < RF_LOGS_MAX; i++) {
+        read->gap = read->gap || (lost[i] != 0 && lost[i] >= from[i]);
+        if (lost[i] != 0 && lost[i] >= read->position.logs[i].segment) {
+            read->position.logs[i] = (struct rf_change_place){.segment = lost[i] + 1};
+        }
+    }
+}
+
+struct rf_result rf_change_log_read(struct rf_change_log *log, struct rf_change_read *read)
+{
+    struct rf_change_position *position = &read->position;
+    struct reading             reading = {.log = log, .read = read};
+    struct rf_buf              ids = {0};
+    uint64_t                   from[RF_LOGS_MAX];
+    read->gap = position->run_id != 0 && !rf_change_log_knows_run(log, position->run_id);
+    if (read->gap) {
+        *position = (struct rf_change_position){.seeks_end = position->seeks_end};
+    }
+    position->run_id = rf_change_log_config(log)->run_id;
+    for (uint32_t i = 0; i < RF_LOGS_MAX; i++) {
+        from[i] = position->logs[i].segment;
+    }
+    struct rf_result result = rf_change_log_list(log, from, &ids);
+    if (rf_ok(result)) {
+        result = read_segments(&reading, (const void *)ids.data,
+                               ids.size / sizeof(struct rf_segment_id));
+    }
+    pass_losses(log, from, read);
+    read->at_end = rf_ok(result);
+    read->gap = read->gap && !position->seeks_end;
+    position->seeks_end = position->seeks_end && !read->at_end;
+    rf_buf_fini(&ids);
+    rf_buf_fini(&reading.buf);
+    return result.rc == RF_MORE ? rf_result(RF_OK) : result;
+}
+
+/* ---- Positions as bytes --------------------------------------------------------------------- */
+
+void rf_change_position_encode(const struct rf_change_position *position, struct rf_buf *bytes)
+{
+    rf_put_u8(bytes, POSITION_FORMAT);
+    rf_put_u8(bytes, position->seeks_end);
+    rf_put_u64(bytes, position->run_id);
+    for (uint32_t i = 0; i < RF_LOGS_MAX; i++) {
+        const struct rf_change_place *place = &position->logs[i];
+        if (place->segment != 0) {
+            rf_put_u8(bytes, (uint8_t)i);
+            rf_put_varint(bytes, place->segment);
+            rf_put_varint(bytes, place->offset);
+            rf_put_varint(bytes, place->next_seq);
+        }
+    }
+    rf_put_le(bytes, rf_hash64(rf_buf_slice(bytes), 0), CHECK_BYTES);
+}
+
+bool rf_change_position_decode(struct rf_slice bytes, struct rf_change_position *ret_position)
+{
+    if (bytes.size <= CHECK_BYTES) {
+        return false;
+    }
+    struct rf_reader reader = rf_reader(rf_slice(bytes.data, bytes.size - CHECK_BYTES));
+    if ((uint32_t)rf_hash64(reader.rest, 0) !=
+            rf_load_le(bytes.data + reader.rest.size, CHECK_BYTES) ||
+        rf_get_u8(&reader) != POSITION_FORMAT) {
+        return false;
+    }
+    *ret_position = (struct rf_change_position){.seeks_end = rf_get_u8(&reader) != 0};
+    ret_position->run_id = rf_get_u64(&reader);
+    while (reader.rest.size != 0 && !reader.bad) {
+        struct rf_change_place *place = &ret_position->logs[rf_get_u8(&reader)];
+        place->segment = rf_get_varint(&reader);
+        place->offset = rf_get_varint(&reader);
+        place->next_seq = rf_get_varint(&reader);
+    }
+    return !reader.bad;
+}
