@@ -1,10 +1,20 @@
+/// <reference lib="es2020" />
+
+// These types need neither @types/node nor the DOM's, and use them where a program has them.
+/** A Buffer of Node. */
+export type Bytes = typeof globalThis extends { Buffer: { alloc(size: number): infer B } } ? B : Uint8Array & { toString(encoding?: string): string };
+/** An AbortSignal. */
+export type Signal = typeof globalThis extends { AbortSignal: { prototype: infer S } } ? S : { readonly aborted: boolean; readonly reason: unknown };
+/** A URL. */
+export type Url = { readonly href: string };
+
 export type Key = string | Uint8Array;
 export type Value = string | Uint8Array;
 
 export interface Item {
   key: Key;
   /** Throws SiblingsError when the item has several values. */
-  value: Buffer;
+  value: Bytes;
   version: string;
   /** Milliseconds since the epoch. */
   timestamp: number;
@@ -12,20 +22,20 @@ export interface Item {
   /** Of a table with siblings: a write with it replaces what this item has. */
   context?: string;
   /** All values, when there are several. */
-  siblings: Buffer[];
+  siblings: Bytes[];
 }
 
 export interface Options {
   /** Default: $RINGFORT_TOKEN, unless another credential is given; "" sends none. */
   token?: string;
   /** A file with the token, in place of `token`. */
-  tokenFile?: string | URL;
+  tokenFile?: string | Url;
   /** The cluster's authority: PEM, or the path of its file. Default: $RINGFORT_CA, or the authorities of Node. */
-  ca?: string | Buffer | URL;
+  ca?: string | Bytes | Url;
   /** A certificate that gives a role, in the same forms. Default: $RINGFORT_CLIENT_CERT, unless another credential is given. */
-  clientCert?: string | Buffer | URL;
+  clientCert?: string | Bytes | Url;
   /** Its key, unless that is in the same file. Default: $RINGFORT_CLIENT_KEY. */
-  clientKey?: string | Buffer | URL;
+  clientKey?: string | Bytes | Url;
   /** The table of calls that name none. Default: "default". */
   table?: string;
   /** How often a request is sent at most. Default: 5. */
@@ -39,6 +49,8 @@ export interface Options {
   /** Default: true. Without stamps, the replicas agree on each write by its key alone. That costs twice as much, and a write to a busy
    * item then learns its outcome even if a replica fails during it. */
   stamps?: boolean;
+  /** The header of W3C Trace Context, or a function that returns it for the present call. Nodes put its trace id into their errors and logs. */
+  traceparent?: string | (() => string | undefined);
 }
 
 export interface WriteOptions {
@@ -70,6 +82,27 @@ export interface ListOptions {
   limit?: number;
   /** Without it the items have empty values. */
   values?: boolean;
+  /** Ends the call, which then throws the signal's reason. */
+  signal?: Signal;
+}
+
+/** A line of a feed. Between "begin" and "end" come all items that there are, so drop the other keys. Save a cursor together with what came
+ * before it; the changes up to its `time`, in milliseconds since the epoch, have come. */
+export type Change =
+  | { kind: "item"; key: Key; item: Item }
+  | { kind: "deleted"; key: Key }
+  | { kind: "begin" | "end" }
+  | { kind: "cursor"; cursor: string; time: number };
+
+/** A process can stall at any moment, also right behind a look at `held`. So pass `fence` to what the lock protects, and let that refuse
+ * numbers below the highest that it has seen. */
+export interface Lock {
+  /** Higher than that of every holder before. */
+  readonly fence: bigint;
+  /** Is it certain that nobody else has had the lock since it was taken? */
+  readonly held: boolean;
+  /** Aborted, with LockLost, when that ends. */
+  readonly signal: Signal;
 }
 
 export type Operation =
@@ -109,12 +142,18 @@ export class Conflict extends RingfortError {}
 /** An update does not fit the item's present value: a test has failed, or a number would pass its bound. */
 export class Refused extends RingfortError {}
 
+/** Somebody else has the lock. */
+export class Locked extends RingfortError {}
+
+/** The lock could not be renewed in time, so somebody else may have had it meanwhile. */
+export class LockLost extends RingfortError {}
+
 /** The item has several values, and so no `value`. */
 export class SiblingsError extends RingfortError {}
 
 export class Client {
   /** `urls` are nodes of the cluster, as a list or separated by commas. Default: $RINGFORT_URL, or https://127.0.0.1:7443. */
-  constructor(urls?: string | URL | (string | URL)[], options?: Options);
+  constructor(urls?: string | Url | (string | Url)[], options?: Options);
   constructor(options: Options);
   /** Ends the connections. Requests that are under way fail, and so does each `watch`. */
   close(): void;
@@ -124,22 +163,39 @@ export class Client {
   get(key: Key, options?: { table?: string; consistency?: "eventual" | "strong" }): Promise<Item | null>;
   /** Deletes the item, if there is one. */
   delete(key: Key, options?: Omit<WriteOptions, "ttl">): Promise<void>;
-  /** Replaces the value by change(value), again until nobody else was faster. Without `ttl` the item gets that of the table, not what is left of the old one's. */
-  update(key: Key, change: (value: Buffer | null) => Value | Promise<Value>, options?: { table?: string; ttl?: number }): Promise<Item>;
+  /** Replaces the value by change(value), again until nobody else was faster. Without `ttl` the item gets that of the table, not what is left of the old one's.
+   * After `tries` (default: 100), with random pauses between them, it throws Conflict. */
+  update(key: Key, change: (value: Bytes | null) => Value | Promise<Value>, options?: { table?: string; ttl?: number; tries?: number }): Promise<Item>;
   /** Changes the item atomically, and returns its new value; null if it has none. Throws Refused if the patch does not fit the value.
    * Text and bytes are sent as they are. An update that may have taken effect is not repeated: its error has the writeOutcome "unknown". */
-  patch(key: Key, patch: PatchOperation[] | Value, options?: UpdateOptions & { ifVersion?: string; returns?: "new" | "old" | "none" }): Promise<Buffer | null>;
+  patch(key: Key, patch: PatchOperation[] | Value, options?: UpdateOptions & { ifVersion?: string; returns?: "new" | "old" | "none" }): Promise<Bytes | null>;
   /** Adds to the number at `path` atomically; a missing one counts as 0. Throws Refused if the result would be below `min` or above `max`.
    * Nodes count with 64 bits, but what this returns is exact only up to Number.MAX_SAFE_INTEGER. */
   incr(key: Key, by?: number | bigint, options?: UpdateOptions & { path?: string; min?: number | bigint; max?: number | bigint }): Promise<number>;
   /** Gives the item a new time to live in seconds, and keeps its value. false: there is no item. */
   touch(key: Key, ttl: number, options?: { table?: string }): Promise<boolean>;
-  /** The item, and then again whenever it has changed; null: there is none. Of quick changes the last one is seen. */
-  watch(key: Key, options?: { table?: string }): AsyncGenerator<Item | null, void>;
+  /** The item, and then again whenever it has changed; null: there is none. Of quick changes the last one is seen.
+   * A `signal`, such as AbortSignal.timeout(5000), ends it: it throws the signal's reason. */
+  watch(key: Key, options?: { table?: string; signal?: Signal }): AsyncGenerator<Item | null, void>;
   /** Up to 1,000 operations, without conditions. Each has a result: an item, or an error that is returned, not thrown. */
   batch(operations: Operation[], options?: { table?: string; consistency?: "eventual" | "strong"; idempotencyKey?: string }): Promise<(Item | RingfortError)[]>;
   /** Within one key group, items come in the order of their keys' bytes. Any other listing has no particular order, and fails with `start`, `end` or `reverse`. */
   items(options?: ListOptions): AsyncGenerator<Item, void>;
   /** What `items` finds, and then again whenever that has changed: at most 1,000 items and 1 MiB. With `limit`, which needs a key group, the group may have any size. */
   watchItems(options?: ListOptions): AsyncGenerator<Item[], void>;
+  /** One page of what `items` finds: `limit` is 100 by default, and at most 1,000. It may be short or empty, but only the last one has no cursor.
+   * A cursor holds for ever, also in other processes. */
+  page(options?: ListOptions & { cursor?: string }): Promise<{ items: Item[]; cursor?: string }>;
+  /** Deletes the items whose keys begin with `prefix`, and returns their number. It is not atomic: a new item may stay. */
+  deletePrefix(prefix: Key, options?: { table?: string }): Promise<number>;
+  /** The last state of every key that changes, at least once. Without a `cursor`, or when the nodes' logs no longer reach back to it, the table is
+   * listed first. Once it has begun, it waits out any outage. With `follow: false` it ends with a cursor when all changes so far have come. */
+  changes(options?: { table?: string; prefix?: Key; cursor?: string; follow?: boolean; signal?: Signal }): AsyncGenerator<Change, void>;
+  /** Holds a lock while `work` runs, and renews it. Throws LockLost afterwards if that has failed. When this process dies, the lock is free again
+   * after `ttl` seconds (default: 30). After `wait` milliseconds without the lock (default: no limit), it throws Locked. `signal` ends the wait. */
+  lock<T>(key: Key, work: (lock: Lock) => T | Promise<T>, options?: { table?: string; ttl?: number; wait?: number; signal?: Signal }): Promise<T>;
+  /** Makes a table with the settings of a table file, such as { ttl: "30m" }. It needs the role admin. false: there is one already, and it stays as it is. */
+  createTable(name: string, settings?: Record<string, unknown>): Promise<boolean>;
+  /** Drops a table with all its items, which needs the role admin. false: there is none. */
+  dropTable(name: string): Promise<boolean>;
 }

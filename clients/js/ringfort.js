@@ -3,8 +3,14 @@ import { randomUUID } from "node:crypto";
 import { readFileSync } from "node:fs";
 import https from "node:https";
 import { setImmediate as nextPass } from "node:timers/promises";
+import { Conflict, RingfortError, SiblingsError, errorOf, printable } from "./errors.js";
+import { Feed } from "./feed.js";
+import { holdLock } from "./lock.js";
+import { pause } from "./pause.js";
 import { Ring } from "./ring.js";
 import { Stamps, mayFallBack } from "./stamps.js";
+
+export { Conflict, LockLost, Locked, Refused, RingfortError, SiblingsError } from "./errors.js";
 
 const PAGE_MAX = 1000; // items
 const WAIT_S = 30; // for one request of `watch`
@@ -14,8 +20,9 @@ const CONNECT_MS = 3000; // without any new connection to a node, after which th
 const CONNECT_CHECKS = 6; // in that time
 const IDLE_MS = 5000; // Nodes and proxies close idle connections later. A write that crossed their close would have an unknown outcome.
 const TIMEOUT_MAX_MS = 2e9; // a timer for more fires at once
+const UPDATE_PAUSE_MS = [4, 250]; // the first and the last bound of the pause between the tries of `update`
+const DELETES_MAX = 250; // in one batch of `deletePrefix`
 
-const pause = (ms) => new Promise((done) => setTimeout(done, ms));
 const variable = (name) => process.env[`RINGFORT_${name}`] || undefined;
 const isGiven = (value) => value !== undefined && value !== null;
 const toBase64 = (value) => toBytes(value).toString("base64");
@@ -49,7 +56,7 @@ function toBytes(given) {
 function optionsOf(method, given) {
   const options = given ?? {};
   if (typeof options !== "object" || Array.isArray(options) || ArrayBuffer.isView(options) || options instanceof Date) {
-    const example = { put: "ttl", update: "ttl", patch: "ttl", incr: "min", items: "prefix", watchItems: "prefix" }[method] ?? "table";
+    const example = { put: "ttl", update: "ttl", patch: "ttl", incr: "min", items: "prefix", watchItems: "prefix", page: "prefix", changes: "cursor", lock: "ttl" }[method] ?? "table";
     throw new TypeError(`${method} takes its options as an object, such as { ${example}: … }`);
   }
   return options;
@@ -65,36 +72,6 @@ function warnOfOthers(method, others) {
     if (!warned.has(name)) process.emitWarning(printable(name), "RingfortWarning");
     warned.add(name);
   }
-}
-
-/** The text for a message: without tokens, and with escapes for the characters that a terminal would obey. */
-function printable(text) {
-  const escape = (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
-  return text.replace(/rft_[0-9a-f]{8,}/g, "rft_***").replace(/[\p{Cc}\u202a-\u202e\u2066-\u2069]/gu, escape);
-}
-
-export class RingfortError extends Error {
-  constructor(status, problem) {
-    const reasons = Array.isArray(problem.errors) ? problem.errors.map((one) => `; ${one?.pointer}: ${one?.detail}`) : [];
-    super(printable(`${problem.detail ?? "no answer"} (${problem.code ?? status})${reasons.join("")}`));
-    this.name = this.constructor.name;
-    this.status = status;
-    this.problem = problem;
-    this.code = problem.code ?? "";
-    this.writeOutcome = problem.write_outcome;
-  }
-}
-
-export class Conflict extends RingfortError {}
-
-export class Refused extends RingfortError {}
-
-export class SiblingsError extends RingfortError {}
-
-/** inDoubt: an earlier try of the request may have been applied. */
-function errorOf(status, problem, inDoubt) {
-  const outcome = inDoubt && problem.write_outcome ? { write_outcome: "unknown" } : {};
-  return new (status === 412 ? Conflict : problem.code === "RF-UPDATE-REFUSED" ? Refused : RingfortError)(status, { ...problem, ...outcome });
 }
 
 function noAnswer({ method, preparesWrite }, why, inDoubt) {
@@ -151,7 +128,7 @@ function idempotencyOf(wanted, own, writes) {
 }
 
 /** Is it a write without an idempotency key? If it may have succeeded, a second one would count twice, or fail its condition. */
-const isOnce = ({ method, headers = {} }) => method !== "GET" && !("Idempotency-Key" in headers);
+const isOnce = ({ method, headers = {}, isRepeatable }) => method !== "GET" && !isRepeatable && !("Idempotency-Key" in headers);
 
 function operationOf({ op, key, value, table, consistency, ttl, context, w, ...others }) {
   warnOfOthers("an operation of batch", others);
@@ -187,13 +164,15 @@ function queryOf(params) {
 }
 
 function listingOf(method, options) {
-  const { table, prefix, start, end, reverse, limit, values = false, ...others } = optionsOf(method, options);
+  const { table, prefix, start, end, reverse, limit, values = false, signal, ...others } = optionsOf(method, options);
+  const cursor = method === "page" ? others.cursor || undefined : undefined;
+  if (method === "page") delete others.cursor;
   warnOfOthers(method, others);
   const most = limit ?? Infinity;
   if (most !== Infinity && !(Number.isInteger(most) && most >= 0)) throw new TypeError("limit is a whole number of items");
   const bytes = (key) => (isGiven(key) ? toBytes(typeof key === "number" ? String(key) : wellFormed(key)) : undefined);
-  const params = { prefix: bytes(prefix), start: bytes(start), end: bytes(end), reverse: flagOf(reverse) || undefined, values };
-  return { table, limit: most, params, needsOrder: [start, end, params.reverse].some(isGiven) };
+  const params = { prefix: bytes(prefix), start: bytes(start), end: bytes(end), reverse: flagOf(reverse) || undefined, values, cursor };
+  return { table, limit: most, params, signal, needsOrder: [start, end, params.reverse].some(isGiven) };
 }
 
 function itemsOf(page, needsOrder) {
@@ -228,11 +207,14 @@ export class Client {
   #agent;
   #times = new Stamps();
   #opened = new Map(); // URL -> number of connections so far
+  #members = []; // URLs, from the last ring
+  #membersDue = 0;
+  #traceparent;
 
   constructor(urls, options) {
     if (urls?.constructor === Object) [urls, options] = [undefined, urls];
     const { token, tokenFile, clientCert, clientKey, ca = variable("CA"), table = "default", tries = 5, timeout = 10000, route = false,
-      idempotencyKeys = true, stamps = true, ...others } =
+      idempotencyKeys = true, stamps = true, traceparent, ...others } =
       optionsOf("Client", options);
     warnOfOthers("Client", others);
     if (token !== undefined && tokenFile !== undefined) throw new TypeError("give a token or a tokenFile, not both");
@@ -243,6 +225,7 @@ export class Client {
     const key = pemOf(clientKey ?? (given ? undefined : variable("CLIENT_KEY"))) ?? cert;
     this.urls = urlList(urls).map((url) => ({ url, order: Math.random() })).sort((a, b) => a.order - b.order).map(({ url }) => url);
     this.#headers = authorizationOf(tokenFile !== undefined ? readFileSync(tokenFile) : given ? token : variable("TOKEN"));
+    this.#traceparent = typeof traceparent === "function" ? traceparent : () => traceparent;
     this.#agent = new Agent({ keepAlive: true, scheduling: "lifo", maxFreeSockets: Infinity, ca: pemOf(ca), cert, key });
     Object.assign(this, { table, tries: Number(tries), timeout: Math.min(timeout, TIMEOUT_MAX_MS), route: flagOf(route),
       idempotencyKeys: flagOf(idempotencyKeys), stamps: flagOf(stamps), closed: false, rings: new Map(), ringDue: new Map(), avoid: new Map() });
@@ -267,14 +250,15 @@ export class Client {
   }
 
   /** One try. Rejects when no whole answer comes; error.isSent: the node may have got the request. */
-  #once(url, { method, path, params = {}, json, bytes, headers = {}, waitMs = 0 }) {
+  #once(url, { method, path, params = {}, json, bytes, headers = {}, waitMs = 0, signal }, traceparent) {
     const query = queryOf(params);
     const body = bytes ?? (json && Buffer.from(JSON.stringify(json)));
     const type = body && { "Content-Type": "application/json", "Content-Length": body.length };
     return new Promise((resolve, reject) => {
       let connected = false;
       this.#agent.dropStale();
-      const request = https.request(`${url}${path}?${query}`, { method, agent: this.#agent, headers: { ...this.#headers, ...headers, ...type } });
+      const request = https.request(`${url}${path}?${query}`,
+        { method, signal, agent: this.#agent, headers: { ...this.#headers, ...(traceparent && { traceparent }), ...headers, ...type } });
       const stop = () => request.destroy(new Error("timeout"));
       const limit = setTimeout(stop, this.timeout + waitMs);
       let connecting;
@@ -301,7 +285,7 @@ export class Client {
         response.on("end", () => {
           clearTimeout(limit);
           const { statusCode: status, headers } = response, content = Buffer.concat(parts);
-          const isRaw = bytes && (status === 204 || (status === 200 && headers["content-type"] === "application/octet-stream"));
+          const isRaw = method === "PATCH" && (status === 204 || (status === 200 && headers["content-type"] === "application/octet-stream"));
           resolve({ status, headers, content: isRaw ? content : undefined, body: isRaw ? {} : this.#parse(content.toString(), status) });
         });
       });
@@ -325,30 +309,34 @@ export class Client {
   #target(nodes) {
     const now = Date.now();
     const until = (url) => Math.max(this.avoid.get(url) ?? 0, now);
-    return [...nodes, ...this.urls].reduce((best, url) => (until(url) < until(best) ? url : best));
+    return [...nodes, ...this.urls, ...this.#members].reduce((best, url) => (until(url) < until(best) ? url : best));
   }
 
   /** Tries until a node has performed or refused the request. If none does, the result is the best answer of all tries. */
   async #send(request, nodes = []) {
     let best, why, inDoubt = false;
+    const traceparent = this.#traceparent();
     for (let attempt = 1; ; attempt++) {
       // Between two passes the event loop reads its sockets, and so learns which were closed while the program was busy.
       await nextPass();
       await nextPass();
+      request.signal?.throwIfAborted();
       if (this.closed) throw noAnswer(request, "the client is closed", inDoubt);
-      const url = this.#target(nodes), began = Date.now(), isLast = attempt >= this.tries;
+      const url = this.#target(nodes), began = Date.now(), isLast = attempt >= Math.min(this.tries, request.tries ?? Infinity);
       let answer;
       try {
-        answer = await this.#once(url, request);
+        answer = await this.#once(url, request, traceparent);
         if (this.#isFinal(request, answer, isLast ? Infinity : Date.now() - began)) return { ...answer, inDoubt };
         if (answer.status >= 400 && (!best || rankOf(answer) >= rankOf(best))) best = answer;
         inDoubt ||= answer.body.write_outcome === "unknown";
       } catch (error) {
+        request.signal?.throwIfAborted();
         if (error.isSent || !inDoubt) why = error.message || error.code;
         inDoubt ||= error.isSent;
       }
+      const rest = this.#rest(url, attempt, answer);
       if (isLast || (inDoubt && isOnce(request))) break;
-      await pause(this.#rest(url, attempt, answer));
+      await pause(rest, request.signal);
     }
     if (!best) throw noAnswer(request, why, inDoubt);
     return { ...best, inDoubt };
@@ -380,6 +368,20 @@ export class Client {
     return [...nodes.slice(first), ...nodes.slice(0, first)];
   }
 
+  #takeMembers({ nodes }) {
+    const members = nodes.filter(({ state }) => state !== "left").map((node) => ({ node, order: Math.random() - node.alive }));
+    this.#members = members.sort((a, b) => a.order - b.order).map(({ node }) => `https://${node.client}`);
+    this.#membersDue = Date.now() + RING_MS;
+  }
+
+  /** Before a request that any node may get. A client that routes then outlives the nodes of `urls`. */
+  async #meetMembers({ method, signal }) {
+    if (!this.route || Date.now() < this.#membersDue) return;
+    this.#membersDue = Date.now() + 1000;
+    const answer = await this.#send({ method: "GET", path: "/api/v1/ring", preparesWrite: method !== "GET", signal });
+    if (answer.status === 200) this.#takeMembers(await this.#checked(answer));
+  }
+
   /** Sends a request about items. All its tries have the same stamp, and its answer has the time for the next one. */
   async #ofTables(tables, request, nodes) {
     const stamp = request.mayStamp && this.stamps && !isOnce(request) && this.#times.next(tables);
@@ -395,11 +397,12 @@ export class Client {
     const urlsOf = (nodes) => nodes.filter((node) => node.alive).map((node) => `https://${node.client}`);
     if (this.route && Date.now() >= (this.ringDue.get(table) ?? 0)) {
       this.ringDue.set(table, Date.now() + 1000);
-      const ring = { method: "GET", path: "/api/v1/ring", params: { table }, preparesWrite: request.method !== "GET" };
+      const ring = { method: "GET", path: "/api/v1/ring", params: { table }, preparesWrite: request.method !== "GET", signal: request.signal };
       const answer = await this.#send(ring, urlsOf(this.#nodesOf(table, key))); // the nodes of `urls` may be gone
       if (answer.status === 200) {
         this.rings.set(table, new Ring(await this.#checked(answer)));
         this.ringDue.set(table, Date.now() + RING_MS);
+        this.#takeMembers(answer.body);
       }
     }
     const nodes = this.#nodesOf(table, key, request.method === "PATCH"); // updates at one node share their writes
@@ -431,6 +434,7 @@ export class Client {
     const mayStamp = !isGiven(ownKey) && new Set(keys.map((key, i) => `${toBase64(key)} ${tables[i]}`)).size === list.length;
     const headers = idempotencyOf(this.idempotencyKeys, ownKey, list);
     const json = { operations: list, table, consistency };
+    await this.#meetMembers({ method: "POST" });
     const answer = await this.#ofTables([...new Set(tables)], { method: "POST", path: "/api/v1/batch", json, headers, mayStamp });
     const { results } = await this.#checked(answer);
     const isPassed = (_, i) => mayStamp && mayFallBack(results[i].body, answer.inDoubt);
@@ -441,10 +445,34 @@ export class Client {
       (status < 400 ? itemOf({ ...list[i], ...body }, keys[i]) : isPassed(body, i) ? again.shift() : errorOf(status, body, answer.inDoubt)));
   }
 
-  #list(table, params, waitMs) {
-    const request = { method: "GET", path: `/api/v1/tables/${encodeURIComponent(table)}/items`, params, waitMs };
+  async #list(table, params, signal, waitMs) {
+    const request = { method: "GET", path: `/api/v1/tables/${encodeURIComponent(table)}/items`, params, signal, waitMs };
     const lowest = [params.prefix, params.start].filter(isGiven).sort(Buffer.compare).pop(); // lies in the group, if the listing has one
-    return lowest?.length ? this.#ofKey(table, lowest, request) : this.#send(request);
+    if (lowest?.length) return this.#ofKey(table, lowest, request);
+    await this.#meetMembers(request);
+    return this.#send(request);
+  }
+
+  /** Waits for another version than `after`. The status is 304 when nothing has changed. */
+  #next(table, key, after, signal, waitMs = WAIT_S * 1000) {
+    const params = { ...keyOf(key), table, wait: `${Math.ceil(waitMs)}ms`, after };
+    return this.#ofKey(table, key, { method: "GET", path: "/api/v1/item", params, waitMs, signal });
+  }
+
+  /** What a batch has failed to delete gets a request of its own, with all its tries. */
+  async #deleteKeys(table, keys) {
+    const results = await this.batch(keys.map((key) => ({ op: "delete", key })), { table }).catch((error) => {
+      if (error.status !== 413) throw error;
+      return keys.map(() => error);
+    });
+    for (const key of keys.filter((_, i) => results[i] instanceof Error)) await this.delete(key, { table });
+  }
+
+  /** false: the error has the code `otherwise`, and no try of this call has caused that. */
+  async #changeTable(name, request, otherwise) {
+    await this.#meetMembers(request);
+    const answer = await this.#send({ ...request, path: `/admin/v1/tables/${encodeURIComponent(name)}`, isRepeatable: true });
+    return answer.body.code === otherwise ? answer.inDoubt : Boolean(await this.#checked(answer));
   }
 
   // ---- Methods
@@ -472,16 +500,18 @@ export class Client {
   }
 
   async update(key, change, options) {
-    const { table, ttl, ...others } = optionsOf("update", options);
+    const { table, ttl, tries = 100, ...others } = optionsOf("update", options);
     warnOfOthers("update", others);
-    for (;;) {
+    if (!(tries >= 1)) throw new TypeError("tries is a whole number from 1 on");
+    for (let attempt = 1; ; attempt++) {
       const old = await this.get(key, { table, consistency: "strong" });
       const value = await change(old && old.value);
       try {
         return await this.put(key, value, { table, ttl, ifVersion: old ? old.version : "" });
       } catch (error) {
-        if (!(error instanceof Conflict)) throw error;
+        if (!(error instanceof Conflict) || attempt >= tries) throw error;
       }
+      await pause(Math.random() * Math.min(UPDATE_PAUSE_MS[0] * 2 ** (attempt - 1), UPDATE_PAUSE_MS[1]));
     }
   }
 
@@ -516,11 +546,10 @@ export class Client {
   }
 
   async *watch(key, options) {
-    const { table, ...others } = optionsOf("watch", options);
+    const { table, signal, ...others } = optionsOf("watch", options);
     warnOfOthers("watch", others);
     for (let after; ; ) {
-      const params = { ...keyOf(key), table: table ?? this.table, wait: `${WAIT_S}s`, after };
-      const answer = await this.#ofKey(params.table, key, { method: "GET", path: "/api/v1/item", params, waitMs: WAIT_S * 1000 });
+      const answer = await this.#next(table ?? this.table, key, after, signal);
       if (answer.status === 304) continue;
       const gone = answer.body.code === "RF-ITEM-NOT-FOUND";
       const item = gone ? null : itemOf(await this.#checked(answer), key);
@@ -536,9 +565,9 @@ export class Client {
   }
 
   async *items(options) {
-    const { table, limit, params, needsOrder } = listingOf("items", options);
+    const { table, limit, params, signal, needsOrder } = listingOf("items", options);
     for (let cursor, left = limit; left > 0; ) {
-      const page = await this.#checked(this.#list(table ?? this.table, { ...params, limit: Math.min(left, PAGE_MAX), cursor }));
+      const page = await this.#checked(this.#list(table ?? this.table, { ...params, limit: Math.min(left, PAGE_MAX), cursor }, signal));
       yield* itemsOf(page, needsOrder);
       left -= page.items.length;
       cursor = page.cursor;
@@ -547,14 +576,73 @@ export class Client {
   }
 
   async *watchItems(options) {
-    const { table, limit, params, needsOrder } = listingOf("watchItems", options);
+    const { table, limit, params, signal, needsOrder } = listingOf("watchItems", options);
     const first = limit === Infinity ? undefined : limit;
     for (let after; ; ) {
-      const answer = await this.#list(table ?? this.table, { ...params, limit: first, wait: `${WAIT_S}s`, after }, WAIT_S * 1000);
+      const answer = await this.#list(table ?? this.table, { ...params, limit: first, wait: `${WAIT_S}s`, after }, signal, WAIT_S * 1000);
       if (answer.status === 304) continue;
       const page = await this.#checked(answer);
       after = page.version;
       yield itemsOf(page, needsOrder || isGiven(first));
     }
+  }
+
+  async page(options) {
+    const { table, limit, params, signal, needsOrder } = listingOf("page", options);
+    const most = limit === Infinity ? undefined : Math.min(limit, PAGE_MAX);
+    const page = await this.#checked(this.#list(table ?? this.table, { ...params, limit: most }, signal));
+    return { items: itemsOf(page, needsOrder), cursor: page.cursor };
+  }
+
+  async deletePrefix(prefix, options) {
+    const { table, ...others } = optionsOf("deletePrefix", options);
+    warnOfOthers("deletePrefix", others);
+    if (toBytes(prefix).length === 0) throw new TypeError("the prefix is empty, which would delete all items; dropTable() does that");
+    let count = 0, cursor;
+    do {
+      const page = await this.page({ table, prefix, limit: PAGE_MAX, cursor });
+      const keys = page.items.map(({ key }) => key);
+      for (let at = 0; at < keys.length; at += DELETES_MAX) await this.#deleteKeys(table, keys.slice(at, at + DELETES_MAX));
+      count += keys.length;
+      cursor = page.cursor;
+    } while (cursor);
+    return count;
+  }
+
+  async *changes(options) {
+    const { table, prefix, cursor, follow = true, signal, ...others } = optionsOf("changes", options);
+    warnOfOthers("changes", others);
+    const bytes = toBytes(wellFormed(prefix ?? ""));
+    const cluster = {
+      send: (request) => this.#checked(this.#send({ ...request, signal })),
+      takeRing: (ring) => this.route && this.#takeMembers(ring),
+      isClosed: () => this.closed,
+      itemOf,
+    };
+    yield* new Feed(cluster, { table: table ?? this.table, prefix: bytes, prefixText: bytes.toString("base64url"), cursor, follow: flagOf(follow), signal });
+  }
+
+  async lock(key, work, options) {
+    const { table, ttl = 30, wait = Infinity, signal, ...others } = optionsOf("lock", options);
+    warnOfOthers("lock", others);
+    if (typeof work !== "function") throw new TypeError("lock takes the function that needs it as its second argument");
+    if (!(ttlOf(ttl) >= 2)) throw new TypeError("the ttl of a lock is at least 2 seconds");
+    if (!(wait >= 0)) throw new TypeError("wait is a number of milliseconds");
+    const item = {
+      get: () => this.get(key, { table, consistency: "strong" }),
+      put: (value, ifVersion) => this.put(key, value, { table, ttl, ifVersion }),
+      delete: (ifVersion) => this.delete(key, { table, ifVersion }),
+      wait: (version, ms) => this.#next(table ?? this.table, key, version, signal, Math.min(ms, WAIT_S * 1000)),
+    };
+    return holdLock(item, { name: String(key), token: randomUUID(), ttlMs: ttlOf(ttl) * 1000, waitMs: Number(wait), signal }, work);
+  }
+
+  async createTable(name, settings) {
+    const json = { version: 1, table: name, ...optionsOf("createTable", settings) }; // JSON is YAML
+    return this.#changeTable(name, { method: "PUT", json, headers: { "If-None-Match": "*" } }, "RF-PRECONDITION-FAILED");
+  }
+
+  async dropTable(name) {
+    return this.#changeTable(name, { method: "DELETE" }, "RF-TABLE-NOT-FOUND");
   }
 }

@@ -58,7 +58,7 @@ def soak(name: str, arguments: str, old: str = "") -> Step:
     return Step(name, f"RINGFORT_OLD={old} " * bool(old) + f"tools/soak.sh {arguments}", ("release",))
 
 
-LINTERS = ("clang", "rust", "linters", "ruff")
+LINTERS = ("clang", "rust", "go", "linters", "ruff")
 CLUSTER_TOOLS = (*LINTERS, "c++", "chromium", "haproxy", "prometheus", "shells", "npm", "pip", "schemathesis", "moto", "openapi-python-client",
                  "openapi-typescript")
 CONTAINERS, ELSEWHERE = "tests/packages/test_containers.py", "tests/packages/test_elsewhere.py"

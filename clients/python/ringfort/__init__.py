@@ -4,22 +4,27 @@ The methods are written once, as generators: each yields requests and gets their
 how they carry them out."""
 from __future__ import annotations
 
-import base64
+import contextlib
 import dataclasses
 import datetime
 import json
 import math
 import random
-import re
 import ssl
 import sys
+import threading
 import time
 import urllib.parse
 import uuid
-from typing import TYPE_CHECKING, Any, AsyncIterator, Callable, Collection, Generator, Iterable, Iterator, Optional, Sequence, TypeVar, Union
+from typing import TYPE_CHECKING, Any, AsyncIterator, Callable, Collection, Iterable, Iterator, Optional, Sequence, Union
 
 from ._access import Path, authorization, tls_context, url_list
+from ._feed import Change, Feed
 from ._http import ConnectError, Response, TransportError, encode
+from ._lock import Lock
+from ._messages import (Conflict, Error, Item, Key, Locked, LockLost, Page, Pause, Refused, Request, SiblingsError, Steps, T, Value, _base64, _body,
+                        _bytes, _checked, _error, _item, _key, _some)
+from ._messages import _Siblings as _Siblings  # pickles of earlier releases name it
 from ._pool import AsyncPool, Pool
 from ._ring import Ring
 from ._stamps import Stamps, may_fall_back, may_stamp
@@ -27,117 +32,22 @@ from ._stamps import Stamps, may_fall_back, may_stamp
 if TYPE_CHECKING:
     from ._trio import TrioPool
 
-__all__ = ["Client", "AsyncClient", "Item", "Error", "Conflict", "Refused", "SiblingsError"]
+__all__ = ["Client", "AsyncClient", "Item", "Page", "Change", "Lock", "Error", "Conflict", "Refused", "Locked", "LockLost", "SiblingsError"]
+for _public in (Item, Page, Change, Lock, Error, Conflict, Refused, Locked, LockLost, SiblingsError):
+    _public.__module__ = __name__  # for tracebacks, pickles and help()
 
-Key = Union[str, bytes]
-Value = Union[str, bytes, bytearray, memoryview]  # text is stored as UTF-8
 Duration = Union[float, datetime.timedelta]  # a number counts seconds
-T = TypeVar("T")
-Steps = Generator["Request", Response, T]
 Patch = Union[Sequence[dict[str, Any]], Value]
-Change = Callable[[Optional[bytes]], Value]
+Modify = Callable[[Optional[bytes]], Value]
 
 PAGE_MAX = 1000  # items
 WAIT_S = 30  # for one request of `watch`
 TIMEOUT_MAX_S = 2e6  # sockets take no more
 AVOID_S = 5.0  # for which a node that did not answer is asked last
 RING_S = 60.0  # after which the ring is read again: it says which nodes are alive
-
-
-def _printable(text: str) -> str:
-    """The text for a message: without tokens, and with escapes for the characters that a terminal would obey."""
-    text = re.sub("rft_[0-9a-f]{8,}", "rft_***", text)
-    return re.sub("[\x00-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069]", lambda found: f"\\u{ord(found[0]):04x}", text)
-
-
-class Error(Exception):
-    """A request has failed. `write_outcome` is "not_applied" or "unknown" for writes. `status` is 0 when no node has answered.
-    `code` names the error, and `problem` is the server's whole answer."""
-
-    def __init__(self, status: int, problem: dict[str, Any]) -> None:
-        fields = problem.get("errors")
-        reasons = [f"; {one.get('pointer')}: {one.get('detail')}" for one in fields if isinstance(one, dict)] if isinstance(fields, list) else []
-        super().__init__(_printable(f"{problem.get('detail', 'no answer')} ({problem.get('code', status)}){''.join(reasons)}"))
-        self.status, self.problem = status, problem
-        self.code: str = problem.get("code", "")
-        self.write_outcome: Optional[str] = problem.get("write_outcome")
-
-    def __reduce__(self) -> tuple[Any, ...]:
-        """An exception is copied and pickled by its message, which this constructor does not take."""
-        return type(self), (self.status, self.problem), vars(self)
-
-
-class Conflict(Error):
-    """The item has another version than the request expects."""
-
-
-class Refused(Error):
-    """An update does not fit the item's present value: a test has failed, or a number would pass its bound."""
-
-
-class SiblingsError(Error):
-    """The item has several values, and so no `value`."""
-
-
-@dataclasses.dataclass(frozen=True)
-class Item:
-    """An item as it was read or written. `version` is for `if_version`, and `context` for tables with siblings."""
-
-    key: Key
-    value: bytes = b""
-    version: str = ""
-    timestamp: int = 0  # milliseconds since the epoch
-    expires_at: Optional[int] = None
-    context: Optional[str] = None
-    siblings: tuple[bytes, ...] = ()  # all values, when there are several
-
-
-class _Siblings(Item):
-    """An item with several values. Whoever took one value for it and wrote that back with the context would delete the others."""
-
-    def __getattribute__(self, name: str) -> Any:
-        if name == "value":
-            raise SiblingsError(300, {"code": "RF-SIBLINGS", "detail": f"the item has {len(self.siblings)} values: merge item.siblings, "
-                                                                       "and put the result with item.context"})
-        return super().__getattribute__(name)
-
-    def __repr__(self) -> str:
-        return f"Item(key={self.key!r}, siblings={self.siblings!r}, context={self.context!r})"
-
-    def __eq__(self, other: object) -> bool:
-        return isinstance(other, _Siblings) and vars(self) == vars(other)
-
-    def __hash__(self) -> int:
-        return hash((self.key, self.siblings))
-
-
-@dataclasses.dataclass(frozen=True)
-class Request:
-    method: str
-    path: str
-    params: dict[str, Any] = dataclasses.field(default_factory=dict)
-    json: Any = None
-    headers: dict[str, str] = dataclasses.field(default_factory=dict)
-    nodes: Sequence[str] = ()  # URLs that are tried first
-    wait_s: int = 0  # the answer may come so much later
-    prepares_write: bool = False  # if it fails, that write has not been sent
-    may_stamp: bool = False  # it gets a Ringfort-Stamp if the client has a time
-
-    @property
-    def once(self) -> bool:
-        """Is it a write without an idempotency key? If it may have succeeded, a second one would count twice, or fail its condition."""
-        return self.method != "GET" and "Idempotency-Key" not in self.headers
-
-
-def _bytes(given: Value) -> bytes:
-    try:
-        return given.encode() if isinstance(given, str) else memoryview(given).tobytes()  # bytes(5) would be five zeros
-    except TypeError:
-        raise TypeError(f"keys and values are str or bytes, not {type(given).__name__}") from None
-
-
-def _base64(given: Value) -> str:
-    return base64.b64encode(_bytes(given)).decode()
+UPDATE_PAUSE_S = (0.004, 0.25)  # the first and the last bound of the pause between the tries of `update`
+DELETES_MAX = 250  # in one batch of `delete_prefix`
+NO_RESPONSE = Response(0, {}, b"")  # to a pause
 
 
 def _seconds(duration: Duration) -> float:
@@ -151,16 +61,8 @@ def _ttl(ttl: Optional[Duration]) -> Optional[float]:
     return math.ceil(_seconds(ttl)) if isinstance(ttl, (float, datetime.timedelta)) else ttl
 
 
-def _key(key: Key) -> dict[str, str]:
-    return {"key": key} if isinstance(key, str) else {"key_b64": _base64(key)}
-
-
 def _urls_of(nodes: Iterable[dict[str, Any]]) -> list[str]:
     return [f"https://{node['client']}" for node in nodes if node["alive"]]
-
-
-def _some(**members: Any) -> dict[str, Any]:
-    return {name: value for name, value in members.items() if value is not None}
 
 
 def _condition(version: Optional[str]) -> dict[str, str]:
@@ -176,39 +78,24 @@ def _idempotency(wanted: bool, own: Optional[str], *writes: dict[str, Any]) -> d
     return {} if not wanted or any("w" in write for write in writes) else {"Idempotency-Key": uuid.uuid4().hex}
 
 
-def _item(body: dict[str, Any], key: Optional[Key] = None) -> Item:
-    if key is None:
-        key = body["key"] if "key" in body else base64.b64decode(body.get("key_b64", ""))
-    siblings = body.get("siblings")  # after a write: their number
-    values = tuple(base64.b64decode(one["value"]) for one in siblings) if isinstance(siblings, list) else ()
-    kind = _Siblings if values else Item
-    value = "" if body.get("merged") else body.get("value", "")  # what was written there is a change, and not the value
-    return kind(key, base64.b64decode(value), body.get("version", ""), body.get("timestamp", 0),
-                body.get("expires_at"), body.get("context"), values)
+def _deadline(timeout: Optional[Duration]) -> float:
+    return math.inf if timeout is None else time.monotonic() + _seconds(timeout)
 
 
-def _body(response: Response) -> dict[str, Any]:
-    """What is no JSON comes from a proxy, which may have passed the request on."""
-    try:
-        body = json.loads(response.content)
-    except ValueError:
-        body = None
-    if isinstance(body, dict):
-        return body
-    return {"detail": response.content.decode(errors="replace")[:200] or "an empty answer", "retryable": response.status_code in (429, 502, 503, 504),
-            "write_outcome": "unknown"}
+def _wait_s(deadline: float) -> float:
+    """For the next request of a watch."""
+    return max(0.001, min(WAIT_S, deadline - time.monotonic()))
 
 
-def _error(response: Response, status: int, problem: dict[str, Any]) -> Error:
-    if problem.get("write_outcome") and response.in_doubt:
-        problem = {**problem, "write_outcome": "unknown"}
-    return (Conflict if status == 412 else Refused if problem.get("code") == "RF-UPDATE-REFUSED" else Error)(status, problem)
+def _table_path(name: str) -> str:
+    return f"/admin/v1/tables/{urllib.parse.quote(name, safe='')}"
 
 
 class _Tries:
     """What the failed tries of a request have shown."""
 
-    def __init__(self, request: Request) -> None:
+    def __init__(self, request: Request, most: int) -> None:
+        self.most = min(most, request.tries or most)
         self._request, self._in_doubt = request, False
         self._best: Optional[Response] = None
         self._rank = 0
@@ -244,13 +131,6 @@ class _Tries:
             raise self.no_answer(self._error) from self._error
         response.in_doubt = self._in_doubt
         return response
-
-
-def _checked(response: Response) -> dict[str, Any]:
-    body = _body(response)
-    if response.status_code >= 400 or "retryable" in body:
-        raise _error(response, response.status_code, body)
-    return body
 
 
 def _member(value: Any, pointer: str) -> Any:
@@ -302,7 +182,7 @@ class _Methods:
     def __init__(self, urls: Union[str, Sequence[str], None] = None, token: Optional[str] = None, ca: Optional[Path] = None,
                  table: str = "default", tries: int = 5, timeout: Duration = 10, route: bool = False, *,
                  token_file: Optional[Path] = None, client_cert: Optional[Path] = None, client_key: Optional[Path] = None,
-                 idempotency_keys: bool = True, stamps: bool = True) -> None:
+                 idempotency_keys: bool = True, stamps: bool = True, traceparent: Union[str, Callable[[], Optional[str]], None] = None) -> None:
         """Prepares a client. It connects with its first request.
 
         Args:
@@ -320,6 +200,8 @@ class _Methods:
             idempotency_keys: With False, a write that may have been applied is not repeated: it raises `Error`.
             stamps: With False, the replicas agree on each write by its key alone. That costs twice as much, and a write to a busy
                 item then learns its outcome even if a replica fails during it.
+            traceparent: The header of W3C Trace Context, or a function that returns it for the present call. Nodes put its trace id
+                into their errors and logs.
         """
         if not isinstance(tries, int) or tries < 1:
             raise ValueError("tries is a whole number from 1 on")
@@ -329,7 +211,10 @@ class _Methods:
         random.shuffle(self._urls)
         self._table, self._tries, self._timeout, self._route = table, tries, min(_seconds(timeout), TIMEOUT_MAX_S), route
         self._keyed, self._stamped, self._stamps = idempotency_keys, stamps, Stamps()
+        self._traceparent = traceparent if callable(traceparent) else lambda: traceparent
         self._closed = False
+        self._members: list[str] = []  # URLs, from the last ring
+        self._members_due = 0.0
         self._rings: dict[str, Ring] = {}  # by table
         self._ring_due: dict[str, float] = {}  # table -> its ring is not asked for before
         self._avoid: dict[str, float] = {}  # URL -> until when
@@ -347,10 +232,11 @@ class _Methods:
         if self._closed:
             raise tries.no_answer("the client is closed")
         now = time.monotonic()
-        return min([*request.nodes, *self._urls], key=lambda url: max(self._avoid.get(url, 0), now))
+        return min([*request.nodes, *self._urls, *self._members], key=lambda url: max(self._avoid.get(url, 0), now))
 
     def _encode(self, url: str, request: Request) -> bytes:
-        return encode(url, request.method, request.path, request.params, request.json, {**self._headers, **request.headers})
+        headers = {**self._headers, **_some(traceparent=self._traceparent() or None), **request.headers}
+        return encode(url, request.method, request.path, request.params, request.json, headers)
 
     def _table_or_default(self, table: Optional[str]) -> str:
         return self._table if table is None else table
@@ -361,6 +247,19 @@ class _Methods:
         if not in_order:
             random.shuffle(nodes)
         return nodes
+
+    def _take_members(self, ring: dict[str, Any]) -> None:
+        members = sorted(ring["nodes"], key=lambda node: (not node["alive"], random.random()))
+        self._members = [f"https://{node['client']}" for node in members if node.get("state") != "left"]
+        self._members_due = time.monotonic() + RING_S
+
+    def _meet_members(self, prepares_write: bool = False) -> Steps[None]:
+        """Before a request that any node may get. A client that routes then outlives the nodes of `urls`."""
+        if self._route and time.monotonic() >= self._members_due:
+            self._members_due = time.monotonic() + 1
+            answer = yield Request("GET", "/api/v1/ring", prepares_write=prepares_write)
+            if answer.status_code == 200:
+                self._take_members(_checked(answer))
 
     def _of_tables(self, tables: Collection[str], request: Request) -> Steps[Response]:
         """Sends a request about items. All its tries have the same stamp, and its answer has the time for the next one."""
@@ -384,7 +283,9 @@ class _Methods:
             answer = yield Request("GET", "/api/v1/ring", {"table": table}, nodes=_urls_of(self._nodes_of(table, key)),
                                    prepares_write=request.method != "GET")
             if answer.status_code == 200:
-                self._rings[table], self._ring_due[table] = Ring(_checked(answer)), time.monotonic() + RING_S
+                ring = _checked(answer)
+                self._rings[table], self._ring_due[table] = Ring(ring), time.monotonic() + RING_S
+                self._take_members(ring)
         nodes = self._nodes_of(table, key, in_order=request.method == "PATCH")  # updates at one node share their writes
         response = yield from self._of_tables([table], dataclasses.replace(request, nodes=_urls_of(nodes)))
         names = response.header("Ringfort-Replicas")
@@ -439,14 +340,21 @@ class _Methods:
             return None
         return _item(_checked(response), key)
 
-    def _update(self, table: Optional[str], key: Key, change: Change, ttl: Optional[Duration]) -> Steps[Item]:
+    def _update(self, table: Optional[str], key: Key, change: Modify, ttl: Optional[Duration], tries: int) -> Steps[Item]:
+        if not isinstance(tries, int) or tries < 1:
+            raise ValueError("tries is a whole number from 1 on")
+        bound, most = UPDATE_PAUSE_S
         while True:
             old = yield from self._get(table, key, "strong")
             value = change(old.value if old else None)
             try:
                 return (yield from self._put(table, key, value, ttl, None, _condition(old.version if old else "")))
             except Conflict:
-                continue
+                tries -= 1
+                if tries == 0:
+                    raise
+            yield Pause(random.uniform(0, bound))
+            bound = min(2 * bound, most)
 
     def _patch(self, table: Optional[str], key: Key, body: bytes, condition: dict[str, str], **params: Any) -> Steps[Optional[bytes]]:
         table = self._table_or_default(table)
@@ -479,11 +387,12 @@ class _Methods:
             return False
         return True
 
-    def _next(self, table: Optional[str], key: Key, after: Optional[str]) -> Steps[tuple[list[Optional[Item]], Optional[str]]]:
+    def _next(self, table: Optional[str], key: Key, after: Optional[str], deadline: float) -> Steps[tuple[list[Optional[Item]], Optional[str]]]:
         """Waits for another version than `after`. Returns [the item or None], or [] when nothing has changed; and the version."""
         table = self._table_or_default(table)
-        params = {**_key(key), "table": table, "wait": f"{WAIT_S}s", **_some(after=after)}
-        response = yield from self._of_key(table, key, Request("GET", "/api/v1/item", params, wait_s=WAIT_S))
+        wait_s = _wait_s(deadline)
+        params = {**_key(key), "table": table, "wait": f"{math.ceil(wait_s * 1000)}ms", **_some(after=after)}
+        response = yield from self._of_key(table, key, Request("GET", "/api/v1/item", params, wait_s=wait_s))
         if response.status_code == 304:
             return [], after
         if response.status_code == 404 and _body(response).get("code") == "RF-ITEM-NOT-FOUND":
@@ -496,6 +405,7 @@ class _Methods:
         keyed = _idempotency(self._keyed, own_key, *listed)
         request = Request("POST", "/api/v1/batch", json={"operations": listed, "table": table, **_some(consistency=consistency)},
                           headers=keyed, may_stamp=bool(keyed) and own_key is None and may_stamp(listed, table))
+        yield from self._meet_members(prepares_write=True)
         response = yield from self._of_tables({str(one.get("table") or table) for one in listed}, request)
         results = [_item({**operation, **one["body"]}) if one["status"] < 400 else _error(response, one["status"], one["body"])
                    for operation, one in zip(listed, _checked(response)["results"])]
@@ -509,10 +419,11 @@ class _Methods:
                 results[i] = one
         return results
 
-    def _list(self, listing: _Listing, params: dict[str, Any], wait_s: int = 0) -> Steps[Response]:
+    def _list(self, listing: _Listing, params: dict[str, Any], wait_s: float = 0) -> Steps[Response]:
         path = f"/api/v1/tables/{urllib.parse.quote(listing.table, safe='')}/items"
         request = Request("GET", path, {**listing.params, **params}, wait_s=wait_s)
         if not listing.lowest:
+            yield from self._meet_members()
             return (yield request)
         return (yield from self._of_key(listing.table, listing.lowest, request))
 
@@ -525,15 +436,92 @@ class _Methods:
             listing.left -= len(page["items"])
         return listing.items_of(page)
 
-    def _changed_page(self, listing: _Listing) -> Steps[list[Item]]:
-        """Waits until the listing differs from what the last call has returned."""
+    def _one_page(self, listing: _Listing, cursor: Optional[str]) -> Steps[Page]:
+        if not listing.left:
+            raise ValueError(f"limit is a whole number from 1 to {PAGE_MAX}")
+        listing.params.update(_some(cursor=cursor or None))
+        items = yield from self._page(listing)
+        return Page(items, listing.params["cursor"])
+
+    def _changed_page(self, listing: _Listing, deadline: float) -> Steps[Optional[list[Item]]]:
+        """Waits until the listing differs from what the last call has returned. None: the time is over."""
         listing.needs_order = listing.needs_order or listing.left is not None
-        while True:
-            response = yield from self._list(listing, _some(wait=f"{WAIT_S}s", limit=listing.left), WAIT_S)
+        while "after" not in listing.params or time.monotonic() < deadline:
+            wait_s = _wait_s(deadline)
+            response = yield from self._list(listing, _some(wait=f"{math.ceil(wait_s * 1000)}ms", limit=listing.left), wait_s)
             if response.status_code != 304:
                 page = _checked(response)
                 listing.params["after"] = page["version"]
                 return listing.items_of(page)
+        return None
+
+    def _delete_keys(self, table: str, keys: list[Key]) -> Steps[None]:
+        """What a batch has failed to delete gets a request of its own, with all its tries."""
+        try:
+            results = yield from self._batch(table, [self.Delete(key) for key in keys], None, None)
+        except Error as error:
+            if error.status != 413:
+                raise
+            results = [error] * len(keys)
+        for key, result in zip(keys, results):
+            if isinstance(result, Error):
+                yield from self._delete(table, key, None, {}, None, None)
+
+    def _delete_prefix(self, table: Optional[str], prefix: Key) -> Steps[int]:
+        if not _bytes(prefix):
+            raise ValueError("the prefix is empty, which would delete all items; drop_table() does that")
+        listing, count = _Listing(self._table_or_default(table), prefix, False, None, None, False, None), 0
+        while listing.left != 0:
+            keys = [item.key for item in (yield from self._page(listing))]
+            for at in range(0, len(keys), DELETES_MAX):
+                yield from self._delete_keys(listing.table, keys[at:at + DELETES_MAX])
+            count += len(keys)
+        return count
+
+    def _change_table(self, request: Request, otherwise: str) -> Steps[bool]:
+        """False: the error has the code `otherwise`, and no try of this call has caused that."""
+        yield from self._meet_members(prepares_write=True)
+        response = yield request
+        if _body(response).get("code") == otherwise:
+            return response.in_doubt
+        _checked(response)
+        return True
+
+    def _create_table(self, name: str, settings: dict[str, Any]) -> Steps[bool]:
+        text = json.dumps({"version": 1, "table": name, **settings}, ensure_ascii=False, allow_nan=False)  # JSON is YAML
+        request = Request("PUT", _table_path(name), json=text.encode(), headers={"If-None-Match": "*"}, is_repeatable=True)
+        return self._change_table(request, "RF-PRECONDITION-FAILED")
+
+    def _drop_table(self, name: str) -> Steps[bool]:
+        return self._change_table(Request("DELETE", _table_path(name), is_repeatable=True), "RF-TABLE-NOT-FOUND")
+
+    def _feed(self, table: Optional[str], prefix: Key, cursor: Optional[str], follow: bool) -> Feed:
+        take_ring = self._take_members if self._route else lambda _: None
+        return Feed(self._table_or_default(table), _bytes(prefix), cursor, follow, take_ring, lambda: self._closed)
+
+    def _lock(self, table: Optional[str], key: Key, ttl: Duration) -> Lock:
+        return Lock(key, math.ceil(_seconds(ttl)), _LockedItem(self, table, key))
+
+
+@dataclasses.dataclass
+class _LockedItem:
+    """The steps that a `Lock` takes with its item."""
+
+    client: _Methods
+    table: Optional[str]
+    key: Key
+
+    def get(self) -> Steps[Optional[Item]]:
+        return self.client._get(self.table, self.key, "strong")
+
+    def put(self, value: bytes, ttl: int, if_version: str) -> Steps[Item]:
+        return self.client._put(self.table, self.key, value, ttl, None, _condition(if_version))
+
+    def delete(self, if_version: str) -> Steps[None]:
+        return self.client._delete(self.table, self.key, None, _condition(if_version), None, None)
+
+    def wait(self, version: str, deadline: float) -> Steps[object]:
+        return self.client._next(self.table, self.key, version, deadline)
 
 
 class Client(_Methods):
@@ -556,8 +544,8 @@ class Client(_Methods):
         self._pool.close()
 
     def _send(self, request: Request) -> Response:
-        tries = _Tries(request)
-        for attempt in range(self._tries):
+        tries = _Tries(request, self._tries)
+        for attempt in range(tries.most):
             url, began = self._target(request, tries), time.monotonic()
             response: Optional[Response] = None
             try:
@@ -567,15 +555,20 @@ class Client(_Methods):
                 tries.add_response(response)
             except TransportError as error:
                 tries.add_error(error)
-            if attempt + 1 == self._tries or not tries.may_go_on():
+            rest = self._rest(url, attempt, response)
+            if attempt + 1 == tries.most or not tries.may_go_on():
                 break
-            time.sleep(self._rest(url, attempt, response))
+            time.sleep(rest)
         return tries.end()
 
     def _run(self, steps: Steps[T]) -> T:
         try:
             request = next(steps)
             while True:
+                if isinstance(request, Pause):
+                    time.sleep(request.seconds)
+                    request = steps.send(NO_RESPONSE)
+                    continue
                 try:
                     response = self._send(request)
                 except Error as error:
@@ -615,14 +608,15 @@ class Client(_Methods):
         """Deletes the item, if there is one. The other arguments are those of `put`."""
         self._run(self._delete(table, key, context, _condition(if_version), w, idempotency_key))
 
-    def update(self, key: Key, change: Change, ttl: Optional[Duration] = None, *, table: Optional[str] = None) -> Item:
+    def update(self, key: Key, change: Modify, ttl: Optional[Duration] = None, *, table: Optional[str] = None, tries: int = 100) -> Item:
         """Replaces the value by change(value), again until nobody else was faster.
 
         Args:
             change: Gets the present value, or None if there is no item. It may be called several times.
             ttl: Default: the table's, not what is left of the old item's.
+            tries: After so many, with random pauses between them, `Conflict` is raised.
         """
-        return self._run(self._update(table, key, change, ttl))
+        return self._run(self._update(table, key, change, ttl, tries))
 
     def patch(self, key: Key, patch: Patch, *, ttl: Optional[Duration] = None, new_ttl: Optional[Duration] = None,
               if_version: Optional[str] = None, returns: str = "new", table: Optional[str] = None) -> Optional[bytes]:
@@ -655,11 +649,14 @@ class Client(_Methods):
         """Gives the item a new time to live, and keeps its value. False: there is no item."""
         return self._run(self._touch(table, key, ttl))
 
-    def watch(self, key: Key, *, table: Optional[str] = None) -> Iterator[Optional[Item]]:
-        """The item, and then again whenever it has changed; None: there is none. Of quick changes the last one is seen."""
+    def watch(self, key: Key, *, table: Optional[str] = None, timeout: Optional[Duration] = None) -> Iterator[Optional[Item]]:
+        """The item, and then again whenever it has changed; None: there is none. Of quick changes the last one is seen.
+
+        With `timeout`, the iteration ends after so long."""
         after: Optional[str] = None
-        while True:
-            items, after = self._run(self._next(table, key, after))
+        deadline = _deadline(timeout)
+        while after is None or time.monotonic() < deadline:
+            items, after = self._run(self._next(table, key, after, deadline))
             yield from items
 
     def batch(self, operations: Iterable[dict[str, Any]], consistency: Optional[str] = None,
@@ -685,13 +682,70 @@ class Client(_Methods):
             yield from self._run(self._page(listing))
 
     def watch_items(self, prefix: Key = "", values: bool = False, *, start: Optional[Key] = None, end: Optional[Key] = None,
-                    reverse: bool = False, limit: Optional[int] = None, table: Optional[str] = None) -> Iterator[list[Item]]:
+                    reverse: bool = False, limit: Optional[int] = None, table: Optional[str] = None,
+                    timeout: Optional[Duration] = None) -> Iterator[list[Item]]:
         """What `items` finds, as a list, and then again whenever that has changed. Of quick changes the last one is seen.
 
-        The list may have at most 1,000 items and 1 MiB. With `limit`, which needs a key group, the group may have any size."""
+        The list may have at most 1,000 items and 1 MiB. With `limit`, which needs a key group, the group may have any size.
+        With `timeout`, the iteration ends after so long."""
         listing = _Listing(self._table_or_default(table), prefix, values, start, end, reverse, limit)
-        while True:
-            yield self._run(self._changed_page(listing))
+        deadline = _deadline(timeout)
+        while (items := self._run(self._changed_page(listing, deadline))) is not None:
+            yield items
+
+    def page(self, prefix: Key = "", values: bool = False, *, start: Optional[Key] = None, end: Optional[Key] = None, reverse: bool = False,
+             limit: int = 100, cursor: Optional[str] = None, table: Optional[str] = None) -> Page:
+        """One page of what `items` finds, and the cursor of the next one. That holds for ever, also in other processes."""
+        return self._run(self._one_page(_Listing(self._table_or_default(table), prefix, values, start, end, reverse, limit), cursor))
+
+    def delete_prefix(self, prefix: Key, *, table: Optional[str] = None) -> int:
+        """Deletes the items whose keys begin with `prefix`, and returns their number. It is not atomic: a new item may stay."""
+        return self._run(self._delete_prefix(table, prefix))
+
+    def changes(self, cursor: Optional[str] = None, *, prefix: Key = "", follow: bool = True, table: Optional[str] = None) -> Iterator[Change]:
+        """The last state of every key that changes, at least once. Once it has begun, it waits out any outage.
+
+        Args:
+            cursor: Of an earlier `Change`. Without it, or when the nodes' logs no longer reach back to it, the table is listed first.
+            prefix: Only keys that begin with this.
+            follow: With False, the iteration ends with a cursor when all changes so far have come.
+        """
+        feed = self._feed(table, prefix, cursor, follow)
+        while not feed.has_ended:
+            yield from self._run(feed.step())
+
+    @contextlib.contextmanager
+    def lock(self, key: Key, ttl: Duration = 30, *, wait: Optional[Duration] = None, table: Optional[str] = None) -> Iterator[Lock]:
+        """Holds a lock for a `with` block. A thread renews it, and the end of the block raises `LockLost` if that has failed.
+
+        Args:
+            ttl: When this process dies, the lock is free again after so long.
+            wait: After so long without the lock, `Locked` is raised. Default: no limit.
+        """
+        lock, ended = self._lock(table, key, ttl), threading.Event()
+
+        def keep() -> None:
+            while not ended.wait(lock._rest_s()) and lock.held:
+                self._run(lock._renew())
+
+        try:
+            self._run(lock._acquire(_deadline(wait)))
+            threading.Thread(target=keep, name="ringfort-lock", daemon=True).start()
+            yield lock
+            lock.check()
+        finally:
+            ended.set()
+            self._run(lock._release())
+
+    def create_table(self, name: str, **settings: Any) -> bool:
+        """Makes a table, which needs the role admin. False: there is one already, and it stays as it is.
+
+        The settings are those of a table file, such as `ttl="30m"` or `key_groups={"delimiter": "/"}`."""
+        return self._run(self._create_table(name, settings))
+
+    def drop_table(self, name: str) -> bool:
+        """Drops a table with all its items, which needs the role admin. False: there is none."""
+        return self._run(self._drop_table(name))
 
 
 def _is_in_trio() -> bool:
@@ -732,8 +786,8 @@ class AsyncClient(_Methods):
         await self._current_pool().sleep(0)  # asyncio closes the sockets in its next pass
 
     async def _send(self, request: Request) -> Response:
-        pool, tries = self._current_pool(), _Tries(request)
-        for attempt in range(self._tries):
+        pool, tries = self._current_pool(), _Tries(request, self._tries)
+        for attempt in range(tries.most):
             url, began = self._target(request, tries), time.monotonic()
             response: Optional[Response] = None
             try:
@@ -743,15 +797,20 @@ class AsyncClient(_Methods):
                 tries.add_response(response)
             except TransportError as error:
                 tries.add_error(error)
-            if attempt + 1 == self._tries or not tries.may_go_on():
+            rest = self._rest(url, attempt, response)
+            if attempt + 1 == tries.most or not tries.may_go_on():
                 break
-            await pool.sleep(self._rest(url, attempt, response))
+            await pool.sleep(rest)
         return tries.end()
 
     async def _run(self, steps: Steps[T]) -> T:
         try:
             request = next(steps)
             while True:
+                if isinstance(request, Pause):
+                    await self._current_pool().sleep(request.seconds)
+                    request = steps.send(NO_RESPONSE)
+                    continue
                 try:
                     response = await self._send(request)
                 except Error as error:
@@ -777,9 +836,9 @@ class AsyncClient(_Methods):
         """Deletes the item, if there is one. The other arguments are those of `put`."""
         await self._run(self._delete(table, key, context, _condition(if_version), w, idempotency_key))
 
-    async def update(self, key: Key, change: Change, ttl: Optional[Duration] = None, *, table: Optional[str] = None) -> Item:
+    async def update(self, key: Key, change: Modify, ttl: Optional[Duration] = None, *, table: Optional[str] = None, tries: int = 100) -> Item:
         """Replaces the value by change(value), again until nobody else was faster. See `Client.update`."""
-        return await self._run(self._update(table, key, change, ttl))
+        return await self._run(self._update(table, key, change, ttl, tries))
 
     async def patch(self, key: Key, patch: Patch, *, ttl: Optional[Duration] = None, new_ttl: Optional[Duration] = None,
                     if_version: Optional[str] = None, returns: str = "new", table: Optional[str] = None) -> Optional[bytes]:
@@ -795,11 +854,14 @@ class AsyncClient(_Methods):
         """Gives the item a new time to live, and keeps its value. False: there is no item. See `Client.touch`."""
         return await self._run(self._touch(table, key, ttl))
 
-    async def watch(self, key: Key, *, table: Optional[str] = None) -> AsyncIterator[Optional[Item]]:
-        """The item, and then again whenever it has changed; None: there is none. Of quick changes the last one is seen."""
+    async def watch(self, key: Key, *, table: Optional[str] = None, timeout: Optional[Duration] = None) -> AsyncIterator[Optional[Item]]:
+        """The item, and then again whenever it has changed; None: there is none. Of quick changes the last one is seen.
+
+        With `timeout`, the iteration ends after so long."""
         after: Optional[str] = None
-        while True:
-            items, after = await self._run(self._next(table, key, after))
+        deadline = _deadline(timeout)
+        while after is None or time.monotonic() < deadline:
+            items, after = await self._run(self._next(table, key, after, deadline))
             for item in items:
                 yield item
 
@@ -817,8 +879,54 @@ class AsyncClient(_Methods):
                 yield item
 
     async def watch_items(self, prefix: Key = "", values: bool = False, *, start: Optional[Key] = None, end: Optional[Key] = None,
-                          reverse: bool = False, limit: Optional[int] = None, table: Optional[str] = None) -> AsyncIterator[list[Item]]:
+                          reverse: bool = False, limit: Optional[int] = None, table: Optional[str] = None,
+                          timeout: Optional[Duration] = None) -> AsyncIterator[list[Item]]:
         """What `items` finds, as a list, and then again whenever that has changed. See `Client.watch_items`."""
         listing = _Listing(self._table_or_default(table), prefix, values, start, end, reverse, limit)
-        while True:
-            yield await self._run(self._changed_page(listing))
+        deadline = _deadline(timeout)
+        while (items := await self._run(self._changed_page(listing, deadline))) is not None:
+            yield items
+
+    async def page(self, prefix: Key = "", values: bool = False, *, start: Optional[Key] = None, end: Optional[Key] = None, reverse: bool = False,
+                   limit: int = 100, cursor: Optional[str] = None, table: Optional[str] = None) -> Page:
+        """One page of what `items` finds, and the cursor of the next one. See `Client.page`."""
+        return await self._run(self._one_page(_Listing(self._table_or_default(table), prefix, values, start, end, reverse, limit), cursor))
+
+    async def delete_prefix(self, prefix: Key, *, table: Optional[str] = None) -> int:
+        """Deletes the items whose keys begin with `prefix`, and returns their number. See `Client.delete_prefix`."""
+        return await self._run(self._delete_prefix(table, prefix))
+
+    async def changes(self, cursor: Optional[str] = None, *, prefix: Key = "", follow: bool = True,
+                      table: Optional[str] = None) -> AsyncIterator[Change]:
+        """The last state of every key that changes, at least once. See `Client.changes`."""
+        feed = self._feed(table, prefix, cursor, follow)
+        while not feed.has_ended:
+            for change in await self._run(feed.step()):
+                yield change
+
+    @contextlib.asynccontextmanager
+    async def lock(self, key: Key, ttl: Duration = 30, *, wait: Optional[Duration] = None, table: Optional[str] = None) -> AsyncIterator[Lock]:
+        """Holds a lock for an `async with` block. A task renews it, so the block must not keep the event loop busy. See `Client.lock`."""
+        lock, pool = self._lock(table, key, ttl), self._current_pool()
+
+        async def keep() -> None:
+            while lock.held:
+                await pool.sleep(lock._rest_s())
+                await self._run(lock._renew())
+
+        try:
+            await self._run(lock._acquire(_deadline(wait)))
+            with pool.beside(keep):
+                yield lock
+            lock.check()
+        finally:
+            with pool.shielded():
+                await self._run(lock._release())
+
+    async def create_table(self, name: str, **settings: Any) -> bool:
+        """Makes a table. False: there is one already. See `Client.create_table`."""
+        return await self._run(self._create_table(name, settings))
+
+    async def drop_table(self, name: str) -> bool:
+        """Drops a table with all its items. False: there is none."""
+        return await self._run(self._drop_table(name))

@@ -13,8 +13,8 @@ import select
 import socket
 import ssl
 import time
-from collections.abc import Iterator
-from typing import Generic, TypeVar
+from collections.abc import Callable, Coroutine, Iterator
+from typing import Any, Generic, TypeVar
 
 from ._http import ConnectError, Reader, Response, TransportError, origin
 
@@ -258,6 +258,17 @@ class Pool(BasePool[_Connection]):
 
 class AsyncPool(BasePool[_AsyncConnection]):
     sleep = staticmethod(asyncio.sleep)
+    shielded = contextlib.nullcontext  # asyncio cancels a task once, and so lets it clean up
+
+    @staticmethod
+    @contextlib.contextmanager
+    def beside(work: Callable[[], Coroutine[Any, Any, None]]) -> Iterator[None]:
+        """Runs a task for the time of a `with` block."""
+        task = asyncio.get_running_loop().create_task(work())
+        try:
+            yield
+        finally:
+            task.cancel()
 
     async def _connect(self, url: str) -> _AsyncConnection:
         node, loop = origin(url), asyncio.get_running_loop()

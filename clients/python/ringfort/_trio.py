@@ -4,7 +4,7 @@ from __future__ import annotations
 import contextlib
 import socket
 import ssl
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable, Iterator
 from typing import Any, TypeVar
 
 import trio
@@ -49,6 +49,27 @@ class _Connection(SocketConnection):
 
 class TrioPool(BasePool[_Connection]):
     sleep = staticmethod(trio.sleep)
+
+    @staticmethod
+    def shielded() -> Any:
+        """Lets a `with` block clean up after a cancellation."""
+        return trio.CancelScope(shield=True)
+
+    @staticmethod
+    @contextlib.contextmanager
+    def beside(work: Callable[[], Awaitable[None]]) -> Iterator[None]:
+        """Runs a task for the time of a `with` block. A nursery would wrap the block's exceptions in a group."""
+        scope = trio.CancelScope()
+
+        async def run() -> None:
+            with scope, contextlib.suppress(Exception):  # one that leaves a system task ends the program
+                await work()
+
+        trio.lowlevel.spawn_system_task(run)
+        try:
+            yield
+        finally:
+            scope.cancel()
 
     async def _connect(self, url: str) -> _Connection:
         node, waits = origin(url), self._connect_waits(url)

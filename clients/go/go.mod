@@ -1,0 +1,3 @@
+module ringfort
+
+go 1.19

@@ -1,0 +1,287 @@
+package ringfort
+
+// Reads and writes of one item.
+
+import (
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"net/url"
+	"time"
+	"unicode/utf8"
+)
+
+const (
+	itemPath = "/api/v1/item"
+	waitMax  = 30 * time.Second // of one request of a watch
+)
+
+// Item is an item as it was read or written.
+type Item struct {
+	Key string
+	// Value is nil when the item has Siblings. After a Put to a table whose plugin merges writes it is nil, too: Get reads it.
+	Value []byte
+	// Version is for IfVersion.
+	Version   string
+	Timestamp time.Time
+	// ExpiresAt is zero for an item that stays.
+	ExpiresAt time.Time
+	// Context is of a table with siblings: a write with it replaces what this item has.
+	Context string
+	// Siblings has all values, when there are several.
+	Siblings [][]byte
+}
+
+// wireKey is a key in JSON, which has only UTF-8.
+type wireKey struct {
+	Text  string `json:"key,omitempty"`
+	Bytes []byte `json:"key_b64,omitempty"`
+}
+
+func keyOf(key string) wireKey {
+	if utf8.ValidString(key) {
+		return wireKey{Text: key}
+	}
+	return wireKey{Bytes: []byte(key)}
+}
+
+func (k wireKey) key() string { return either(k.Text, string(k.Bytes)) }
+
+type wireItem struct {
+	wireKey
+	Value            []byte
+	Version, Context string
+	Timestamp        int64
+	ExpiresAt        int64 `json:"expires_at"`
+	Merged           bool
+	Siblings         json.RawMessage // after a write, and in a listing without values: their number
+}
+
+func timeOf(milliseconds int64) time.Time {
+	if milliseconds == 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(milliseconds)
+}
+
+func (w *wireItem) item() *Item {
+	item := &Item{Key: w.key(), Value: w.Value, Version: w.Version, Context: w.Context,
+		Timestamp: timeOf(w.Timestamp), ExpiresAt: timeOf(w.ExpiresAt)}
+	var siblings []struct{ Value []byte }
+	if json.Unmarshal(w.Siblings, &siblings) == nil {
+		for _, one := range siblings {
+			item.Siblings = append(item.Siblings, one.Value)
+		}
+	}
+	return item
+}
+
+// written is the item of an answer to a write, which does not repeat the value.
+func (w *wireItem) written(key string, value []byte) *Item {
+	item := w.item()
+	item.Key = key
+	if !w.Merged {
+		item.Value = value
+	}
+	return item
+}
+
+// wireOp is the body of a write, or an operation of a batch.
+type wireOp struct {
+	wireKey
+	Op          string  `json:"op,omitempty"`
+	Table       string  `json:"table,omitempty"`
+	Value       *[]byte `json:"value,omitempty"`
+	TTL         int64   `json:"ttl,omitempty"`
+	Context     string  `json:"context,omitempty"`
+	W           int     `json:"w,omitempty"`
+	R           int     `json:"r,omitempty"`
+	Consistency string  `json:"consistency,omitempty"`
+}
+
+// valueOf keeps nil from becoming null.
+func valueOf(value []byte) *[]byte {
+	if value == nil {
+		value = []byte{}
+	}
+	return &value
+}
+
+// seconds rounds away from 0: an item lives at least as long as was asked, and a node refuses a negative time.
+func seconds(ttl time.Duration) int64 {
+	whole := int64(ttl / time.Second)
+	if rest := ttl % time.Second; rest > 0 {
+		whole++
+	} else if rest < 0 {
+		whole--
+	}
+	return whole
+}
+
+// marshal is for this package's own types, which cannot fail.
+func marshal(body any) []byte {
+	text, _ := json.Marshal(body)
+	return text
+}
+
+func (c *Client) itemQuery(key string) url.Values {
+	if utf8.ValidString(key) {
+		return url.Values{"table": {c.table}, "key": {key}}
+	}
+	return url.Values{"table": {c.table}, "key_b64": {base64.StdEncoding.EncodeToString([]byte(key))}}
+}
+
+// Consistency says which writes a read sees.
+type Consistency string
+
+const (
+	// Strong sees every acknowledged write.
+	Strong Consistency = "strong"
+	// Eventual asks one replica.
+	Eventual Consistency = "eventual"
+)
+
+// GetOptions are those of Get.
+type GetOptions struct {
+	// Consistency is by default the table's.
+	Consistency Consistency
+}
+
+// Get returns the item, or ErrNotFound. An item with several values comes together with ErrSiblings.
+func (c *Client) Get(ctx context.Context, key string, options *GetOptions) (*Item, error) {
+	query := c.itemQuery(key)
+	if consistency := orZero(options).Consistency; consistency != "" {
+		query.Set("consistency", string(consistency))
+	}
+	body, err := decode[wireItem](c.sendToKey(ctx, key, request{method: http.MethodGet, path: itemPath, query: query}))
+	if err != nil {
+		return nil, err
+	}
+	item := body.item()
+	if item.Siblings != nil {
+		return item, ErrSiblings
+	}
+	return item, nil
+}
+
+// WriteOptions are those of Put and Delete. A write whose condition does not hold fails with ErrConflict.
+type WriteOptions struct {
+	// TTL is how long the item lives, in whole seconds. Default: the table's. A delete takes none.
+	TTL time.Duration
+	// IfVersion writes only while the item has this version.
+	IfVersion string
+	// IfAbsent writes only while there is no item.
+	IfAbsent bool
+	// Context is, in a table with siblings, that of the item whose values this write replaces.
+	Context string
+	// W is how many replicas must acknowledge. Default: the table's quorum. Such a write is not repeated when its outcome is unknown.
+	W int
+	// IdempotencyKey makes all calls with it one write, also those of other processes, for limits.idempotency_window.
+	IdempotencyKey string
+}
+
+func condition(ifVersion string, ifAbsent bool) map[string]string {
+	header := map[string]string{}
+	if ifVersion != "" {
+		header["If-Match"] = `"` + ifVersion + `"`
+	}
+	if ifAbsent {
+		header["If-None-Match"] = "*"
+	}
+	return header
+}
+
+// write gives a plain write a key, which makes its tries one. That needs a majority of the replicas, so one with a W gets none.
+func (c *Client) write(ctx context.Context, method, key string, value *[]byte, o WriteOptions) (wireItem, error) {
+	r := request{method: method, path: itemPath, header: condition(o.IfVersion, o.IfAbsent),
+		body: marshal(wireOp{wireKey: keyOf(key), Table: c.table, Value: value, TTL: seconds(o.TTL), Context: o.Context, W: o.W})}
+	if o.IdempotencyKey != "" {
+		r.header["Idempotency-Key"] = o.IdempotencyKey
+	} else if len(r.header) == 0 && o.W == 0 && !c.config.NoIdempotencyKeys {
+		r.header["Idempotency-Key"], r.mayStamp = randomID(), true
+	}
+	answer, err := c.sendToKey(ctx, key, r)
+	if err == nil && mayFallBack(answer.problem, answer.inDoubt) {
+		r.mayStamp = false
+		answer, err = c.sendToKey(ctx, key, r)
+	}
+	return decode[wireItem](answer, err)
+}
+
+// Put stores a value, and returns the item with its new version.
+func (c *Client) Put(ctx context.Context, key string, value []byte, options *WriteOptions) (*Item, error) {
+	body, err := c.write(ctx, http.MethodPost, key, valueOf(value), orZero(options))
+	if err != nil {
+		return nil, err
+	}
+	return body.written(key, value), nil
+}
+
+// Delete deletes the item, if there is one.
+func (c *Client) Delete(ctx context.Context, key string, options *WriteOptions) error {
+	_, err := c.write(ctx, http.MethodDelete, key, nil, orZero(options))
+	return err
+}
+
+// UpdateOptions are those of Update.
+type UpdateOptions struct {
+	// TTL is by default the table's, not what is left of the old item's.
+	TTL time.Duration
+	// Tries is by default 100. After so many, with random pauses between them, the error is ErrConflict.
+	Tries int
+}
+
+// Update replaces the value by what change returns, again until nobody else was faster. change gets nil if there is no item.
+func (c *Client) Update(ctx context.Context, key string, change func(old []byte) ([]byte, error), options *UpdateOptions) (*Item, error) {
+	o, bound := orZero(options), 4*time.Millisecond
+	for attempt := 1; ; attempt++ {
+		old, err := c.Get(ctx, key, &GetOptions{Strong})
+		if err != nil && !errors.Is(err, ErrNotFound) {
+			return nil, err
+		}
+		value, err := change(orZero(old).Value)
+		if err != nil {
+			return nil, err
+		}
+		item, err := c.Put(ctx, key, value, &WriteOptions{TTL: o.TTL, IfVersion: orZero(old).Version, IfAbsent: old == nil})
+		if !errors.Is(err, ErrConflict) || attempt >= either(o.Tries, 100) {
+			return item, err
+		}
+		if err := sleep(ctx, randomBelow(bound)); err != nil {
+			return nil, err
+		}
+		bound = least(2*bound, 250*time.Millisecond)
+	}
+}
+
+// waitFor waits for another version than after. The status is 304 when nothing has changed.
+func (c *Client) waitFor(ctx context.Context, key, after string) (*response, error) {
+	query := c.itemQuery(key)
+	query.Set("wait", waitMax.String())
+	if after != "" {
+		query.Set("after", after)
+	}
+	return c.sendToKey(ctx, key, request{method: http.MethodGet, path: itemPath, query: query, wait: waitMax})
+}
+
+// Watch calls each with the item, and then again whenever it has changed; with nil while there is none. Of quick changes the last one
+// is seen. It returns the first error of each, of the context or of a request.
+func (c *Client) Watch(ctx context.Context, key string, each func(*Item) error) error {
+	for after := ""; ; {
+		answer, err := c.waitFor(ctx, key, after)
+		if err == nil && answer.status == 304 {
+			continue
+		}
+		body, err := decode[wireItem](answer, err)
+		if errors.Is(err, ErrNotFound) {
+			after, err = "none", each(nil)
+		} else if err == nil {
+			after, err = answer.header.Get("ETag"), each(body.item())
+		}
+		if err != nil {
+			return err
+		}
+	}
+}

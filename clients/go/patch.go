@@ -1,0 +1,133 @@
+package ringfort
+
+// Atomic updates, which the nodes perform.
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Returns says which value Patch returns.
+type Returns string
+
+// The values of Returns.
+const (
+	ReturnsNew  Returns = "new"
+	ReturnsOld  Returns = "old"
+	ReturnsNone Returns = "none"
+)
+
+// PatchOptions are those of Patch.
+type PatchOptions struct {
+	// TTL replaces the item's expiry. Default: that stays.
+	TTL time.Duration
+	// NewTTL is only for an item that this call makes. Default: the table's.
+	NewTTL time.Duration
+	// IfVersion and IfAbsent are as for Put.
+	IfVersion string
+	IfAbsent  bool
+	// Returns is by default the new value.
+	Returns Returns
+}
+
+func (c *Client) patch(ctx context.Context, key string, patch []byte, o PatchOptions) ([]byte, error) {
+	query := c.itemQuery(key)
+	for name, ttl := range map[string]time.Duration{"ttl": o.TTL, "new_ttl": o.NewTTL} {
+		if ttl != 0 {
+			query.Set(name, strconv.FormatInt(seconds(ttl), 10))
+		}
+	}
+	if o.Returns != "" {
+		query.Set("return", string(o.Returns))
+	}
+	answer, err := c.sendToKey(ctx, key, request{method: http.MethodPatch, path: itemPath, query: query, body: patch,
+		header: condition(o.IfVersion, o.IfAbsent)})
+	switch {
+	case err != nil:
+		return nil, err
+	case answer.problem != nil:
+		return nil, answer.failure(answer.problem)
+	case answer.status == 204:
+		return nil, nil
+	}
+	return answer.body, nil
+}
+
+// Patch changes the item atomically by a JSON Patch, which may also have "incr", "init" and "absent". It returns the new value, or nil
+// if there is none. A patch that does not fit the value fails with ErrRefused. One that may have taken effect is never repeated: it
+// fails with ErrUnknownOutcome.
+func (c *Client) Patch(ctx context.Context, key string, patch []byte, options *PatchOptions) ([]byte, error) {
+	if len(patch) == 0 {
+		return nil, errors.New("ringfort: the patch is empty; Touch changes only the expiry")
+	}
+	return c.patch(ctx, key, patch, orZero(options))
+}
+
+// IncrOptions are those of Incr.
+type IncrOptions struct {
+	// Path is a JSON Pointer to the number, such as "/stock". Default: the whole value.
+	Path string
+	// Min and Max bound the result: beyond them nothing changes, and the error is ErrRefused. Bound makes them.
+	Min, Max *int64
+	// TTL and NewTTL are as for Patch.
+	TTL, NewTTL time.Duration
+}
+
+// Bound is for Min and Max.
+func Bound(n int64) *int64 { return &n }
+
+// Incr adds to a number atomically, as Patch does, and returns the result. A missing number counts as 0.
+func (c *Client) Incr(ctx context.Context, key string, by int64, options *IncrOptions) (int64, error) {
+	type operation struct {
+		Op    string `json:"op"`
+		Path  string `json:"path"`
+		Value int64  `json:"value"`
+		Min   *int64 `json:"min,omitempty"`
+		Max   *int64 `json:"max,omitempty"`
+	}
+	o := orZero(options)
+	value, err := c.patch(ctx, key, marshal([]operation{{"incr", o.Path, by, o.Min, o.Max}}), PatchOptions{TTL: o.TTL, NewTTL: o.NewTTL})
+	if err != nil {
+		return 0, err
+	}
+	return numberAt(value, o.Path)
+}
+
+// numberAt follows a JSON Pointer that a node has accepted. "-" is the element that the update has appended.
+func numberAt(document []byte, pointer string) (int64, error) {
+	var value any
+	decoder := json.NewDecoder(bytes.NewReader(document))
+	decoder.UseNumber()
+	if err := decoder.Decode(&value); err != nil {
+		return 0, fmt.Errorf("ringfort: the updated value is no JSON: %w", err)
+	}
+	for _, name := range strings.Split(pointer, "/")[1:] {
+		switch parent := value.(type) {
+		case map[string]any:
+			value = parent[strings.NewReplacer("~1", "/", "~0", "~").Replace(name)]
+		case []any:
+			index, err := strconv.Atoi(name)
+			if err != nil {
+				index = len(parent) - 1
+			}
+			if index >= 0 && index < len(parent) {
+				value = parent[index]
+			}
+		}
+	}
+	number, _ := value.(json.Number)
+	return number.Int64()
+}
+
+// Touch gives the item a new time to live, and keeps its value. Without an item the error is ErrNotFound.
+func (c *Client) Touch(ctx context.Context, key string, ttl time.Duration) error {
+	_, err := c.patch(ctx, key, []byte{}, PatchOptions{TTL: ttl})
+	return err
+}

@@ -1,0 +1,40 @@
+package ringfort
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"net/url"
+)
+
+// changeTable returns false if the error has the code otherwise, and no try of this call has caused that.
+func (c *Client) changeTable(ctx context.Context, name string, r request, otherwise string) (bool, error) {
+	r.path, r.repeatable = "/admin/v1/tables/"+url.PathEscape(name), true
+	if err := c.meetMembers(ctx, &r); err != nil {
+		return false, err
+	}
+	answer, err := c.send(ctx, r)
+	if _, err = decode[struct{}](answer, err); problemOf(err).Code == otherwise {
+		return answer.inDoubt, nil
+	}
+	return err == nil, err
+}
+
+// CreateTable makes a table with the settings of a table file, such as {"ttl": "30m"}. It needs the role admin.
+// If there is one already, it stays as it is, and created is false.
+func (c *Client) CreateTable(ctx context.Context, name string, settings map[string]any) (created bool, err error) {
+	definition := map[string]any{"version": 1, "table": name}
+	for setting, value := range settings {
+		definition[setting] = value
+	}
+	body, err := json.Marshal(definition) // JSON is YAML
+	if err != nil {
+		return false, err
+	}
+	return c.changeTable(ctx, name, request{method: http.MethodPut, body: body, header: condition("", true)}, "RF-PRECONDITION-FAILED")
+}
+
+// DropTable drops a table with all its items, which needs the role admin. If there is none, dropped is false.
+func (c *Client) DropTable(ctx context.Context, name string) (dropped bool, err error) {
+	return c.changeTable(ctx, name, request{method: http.MethodDelete}, "RF-TABLE-NOT-FOUND")
+}

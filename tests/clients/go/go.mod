@@ -1,0 +1,7 @@
+module driver
+
+go 1.19
+
+require ringfort v0.0.0
+
+replace ringfort => ../../../clients/go

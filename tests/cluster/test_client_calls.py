@@ -1,0 +1,139 @@
+"""What all clients offer beside single items: locks, pages, prefixes, tables, watches that end, traces and routes."""
+import contextlib
+import itertools
+import time
+
+import pytest
+from harness.cluster import Cluster, until
+from harness.drivers import CLIENTS, Driver
+from harness.proxy import Proxy, Request
+from harness.settings import CHANGE_LOG
+from harness.transfer import lines, run
+
+pytestmark = [pytest.mark.needs("go"), pytest.mark.slow]
+each_client = pytest.mark.parametrize("name", CLIENTS)
+
+
+@pytest.fixture(scope="module")
+def four():
+    with Cluster(4) as cluster:
+        yield cluster
+
+
+@each_client
+def test_tables_pages_and_prefixes(four, name):
+    table, keys = f"orders_{name}", [f"ann/{i:04}" for i in range(1100)]
+    with Driver(name, four, table=table) as store:
+        assert store("create_table", name=table, settings={"key_groups": {"delimiter": "/"}}) is True
+        assert store("create_table", name=table, settings={}) is False
+        assert "default_tll" in store.ask("create_table", name="typo", settings={"default_tll": "1h"})["text"]
+        run(four, "import", "--table", table, stdin=lines(dict.fromkeys([*keys, "anna/1"], "v")))
+        first = store("page", prefix="ann/", limit=2, reverse=True)
+        assert first["keys"] == keys[:-3:-1]
+        assert store("page", prefix="ann/", limit=2, reverse=True, cursor=first["cursor"])["keys"] == keys[-3:-5:-1]
+        assert store("page", prefix="anna/") == {"keys": ["anna/1"], "cursor": ""}
+        assert store("items", prefix="ann/", limit=1050) == keys[:1050]
+        assert store.ask("delete_prefix", prefix="")["error"] == "usage"
+        assert store("delete_prefix", prefix="ann/") == len(keys) and store("items") == ["anna/1"]
+        assert store("drop_table", name=table) is True and store("drop_table", name=table) is False
+
+
+def test_a_prefix_on_the_command_line(four):
+    run(four, "import", "--key-field", "id", stdin="id,name\n" + "".join(f"row/{i},x\n" for i in range(1100)))
+    assert run(four, "ls", "--prefix", "row/", "--count").stdout == "1100\n"
+    run(four, "del", "--prefix", "row/1", "--yes")
+    assert run(four, "ls", "--prefix", "row/", "--count").stdout == "889\n"
+
+
+@each_client
+def test_updates_and_watches_that_end(four, name):
+    key = f"{name}/ä +&"
+    with Driver(name, four) as store:
+        assert store("touch", key=key, ttl=60) is False
+        assert store("watch", key=key, timeout=2) == [None]
+        assert store("put", key=key, value='{"a/b":[1]}') and store("incr", key=key, by=2, path="/a~1b/0") == 3
+        assert store("touch", key=key, ttl=60) is True and "expires_at" in four.nodes[0].get(key, consistency="strong").json()
+        assert store("watch_items", prefix=key, timeout=2) == [1]
+
+
+@each_client
+def test_traceparent(four, name):
+    trace = "4bf92f3577b34da6a3ce929d0e0e4736"
+    with Proxy(four) as proxy, Driver(name, four, urls=[proxy.url], traceparent=f"00-{trace}-00f067aa0ba902b7-01") as store:
+        assert store("get", key="none") is None
+        assert trace.encode() in proxy.requests[0].forward().body
+
+
+# ---- Locks
+
+def test_a_lock_goes_round(four):
+    """Renewal keeps it beyond its time to live. A release and a death both pass it on, with a higher fence."""
+    with contextlib.ExitStack() as stack:
+        drivers = [stack.enter_context(Driver(name, four)) for name in [*CLIENTS, *CLIENTS, CLIENTS[0]]]
+        fence = int(drivers[0].ask("lock", key="round", ttl=4)["fence"])
+        for turn, (holder, waiter) in enumerate(itertools.pairwise(drivers)):
+            dies = turn >= len(CLIENTS)
+            assert waiter.ask("lock", key="round", ttl=4, wait=0 if dies else 5)["error"] == "RF-LOCKED"
+            waiter.begin("lock", key="round", ttl=4)
+            if dies:
+                holder.kill()
+            else:
+                assert holder.ask() == {"result": None}
+            before, fence = fence, int(waiter.take()["fence"])
+            assert fence > before
+
+
+@each_client
+@pytest.mark.parametrize("lost", ["answer", "request"])
+def test_a_lock_settles_unknown_outcomes(four, name, lost):
+    """Every other write gets no answer: those that take the lock, renew it and release it."""
+    key, writes = f"unknown/{name}/{lost}", itertools.count()
+
+    def rule(request):
+        if request.method == "GET" or next(writes) % 2:
+            return request.forward()
+        return request.forward() and None if lost == "answer" else None
+    with Proxy(four) as proxy, Driver(name, four, urls=[proxy.url]) as store:
+        proxy.rule = rule
+        assert "fence" in store.ask("lock", key=key, ttl=6, wait=0)
+        until(lambda: sum(request.method == "POST" for request in proxy.requests) >= 4, "it is renewed")
+        assert store.ask() == {"result": None} and four.nodes[0].value(key, consistency="strong") is None
+
+
+@each_client
+@pytest.mark.parametrize("cause", ["outage", "thief"])
+def test_a_lost_lock_is_reported_and_not_released(four, name, cause):
+    key, node = f"lost/{name}/{cause}", four.nodes[0]
+    with Proxy(four) as proxy, Driver(name, four, urls=[proxy.url], tries=1) as store:
+        assert "fence" in store.ask("lock", key=key, ttl=3)
+        if cause == "outage":
+            proxy.rule = lambda _: None
+            until(lambda: node.value(key, consistency="strong") is None, "the lock expires")
+        assert node.put(key, "other").ok
+        proxy.rule, end = Request.forward, time.monotonic() + (3 if cause == "thief" else 0)
+        until(lambda: time.monotonic() >= end, "its time to live is over")
+        assert store.ask()["error"] == "RF-LOCK-LOST" and node.value(key, consistency="strong") == b"other"
+
+
+# ---- Routes
+
+def test_with_routes_all_calls_outlive_the_first_node():
+    calls = [{"call": "batch", "key": "k", "value": "1"}, {"call": "items"}, {"call": "get", "key": "k" * 300}, {"call": "drop_table", "name": "none"},
+             {"call": "delete_prefix", "prefix": "none"}]
+    with Cluster(5, CHANGE_LOG) as cluster, contextlib.ExitStack() as stack:
+        keys = ["k" * length for length in (*range(1, 20), 64, 65, 128, 129, 200, 240)]
+        drivers = [(stack.enter_context(Driver(name, cluster, urls=[cluster.nodes[0].url], route=True)), first) for name in CLIENTS for first in calls[:3]]
+        with Proxy(cluster) as proxy, Driver("go", cluster, urls=[proxy.url], route=True) as store:
+            for key in keys:
+                assert store("put", key=key, value="v", w=3) == "v"
+            before = sum(node.metric("ringfort_replica_operations_total") for node in cluster.nodes)
+            assert [store("get_eventual", key=key) for key in keys] == ["v"] * len(keys)
+            assert sum(node.metric("ringfort_replica_operations_total") for node in cluster.nodes) == before, "each read has met a replica"
+        for driver, first in drivers:
+            driver(**first)
+        cluster.nodes[0].kill()
+        for driver, _ in drivers:
+            for call in calls:
+                driver(**call)
+            driver.begin("changes", once=True, prefix="none")
+            assert driver.take() == {"listing": "begin"}

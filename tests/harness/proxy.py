@@ -1,0 +1,99 @@
+"""A proxy in front of a cluster, whose rule may drop, delay, double or answer each request."""
+import dataclasses
+import http.client
+import http.server
+import json
+import ssl
+import threading
+import urllib.parse
+
+from harness.edge import make_cert
+
+LOCK = threading.Lock()  # of the certificate's files
+
+
+@dataclasses.dataclass
+class Answer:
+    status: int
+    body: bytes
+    headers: dict = dataclasses.field(default_factory=dict)
+
+
+def problem(status, code, headers=None, **members):
+    return Answer(status, json.dumps({"code": code, "detail": "said by the proxy", **members}).encode(), headers or {})
+
+
+@dataclasses.dataclass
+class Request:
+    proxy: "Proxy"
+    method: str
+    target: str
+    headers: dict
+    body: bytes
+
+    @property
+    def route(self):
+        """The last part of the path."""
+        return urllib.parse.urlsplit(self.target).path.rpartition("/")[2]
+
+    @property
+    def query(self):
+        return dict(urllib.parse.parse_qsl(urllib.parse.urlsplit(self.target).query))
+
+    def forward(self):
+        """The answer of the first node that gives one."""
+        for node in list(self.proxy.cluster.nodes):
+            connection = http.client.HTTPSConnection("127.0.0.1", node.port, context=self.proxy.trust, timeout=60)
+            try:
+                connection.request(self.method, self.target, self.body, self.headers)
+                answer = connection.getresponse()
+                return Answer(answer.status, answer.read(), {name: value for name, value in answer.getheaders()
+                                                             if name.lower() not in ("content-length", "connection")})
+            except (OSError, http.client.HTTPException):
+                continue
+            finally:
+                connection.close()
+        return None
+
+
+class Handler(http.server.BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
+
+    def do_GET(self):
+        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        request = Request(self.server, self.command, self.path, {name.lower(): value for name, value in self.headers.items()}, body)
+        self.server.requests.append(request)
+        answer = self.server.rule(request)
+        if answer is None:
+            self.close_connection = True
+            return
+        self.send_response_only(answer.status)
+        for name, value in {**answer.headers, "Content-Length": len(answer.body)}.items():
+            self.send_header(name, str(value))
+        self.end_headers()
+        self.wfile.write(answer.body)
+    do_POST = do_PUT = do_PATCH = do_DELETE = do_GET
+
+
+class Proxy(http.server.ThreadingHTTPServer):
+    """`rule(request)` returns an Answer, or None to end the connection without one."""
+    daemon_threads = True
+
+    def __init__(self, cluster):
+        super().__init__(("127.0.0.1", 0), Handler)
+        self.cluster, self.requests, self.rule = cluster, [], Request.forward
+        self.url = f"https://127.0.0.1:{self.server_port}"
+        self.trust = ssl.create_default_context(cafile=cluster.dir / "ca.crt")
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        with LOCK:
+            context.load_cert_chain(*make_cert(cluster.dir, "ringfort://dev/role/site", cluster.dir / f"proxy-{self.server_port}"))
+        self.socket = context.wrap_socket(self.socket, server_side=True, do_handshake_on_connect=False)
+        threading.Thread(target=self.serve_forever, args=(0.05,)).start()
+
+    def handle_error(self, *_):
+        """Clients give up and are killed. A rule that fails shows as a dropped request."""
+
+    def __exit__(self, *error):
+        self.shutdown()
+        self.server_close()
