@@ -101,7 +101,8 @@ def test_first_steps_and_plugin(tmp_path):
     env = {**os.environ, "PATH": f"{BIN}:{os.environ['PATH']}", "RINGFORT_DEV_DIR": str(tmp_path / "cluster")}
     backup, = [text for kind, text in blocks if kind == "sh" and "backup create" in text]
     groups, = [text for kind, text in blocks if kind == "sh" and "key_groups" in text]
-    for script, line in ((first + backup + groups, "table earlier is restored: 1 item"), (plugin, "250")):
+    updates = "".join(text for kind, text in blocks if kind == "sh" and " mug" in text)
+    for script, line in ((first + backup + updates + groups, "table earlier is restored: 1 item"), (plugin, "250")):
         try:  # Other clusters of this machine may use the usual ports.
             done = subprocess.run(["bash", "-eu", "-c", script.replace("dev up", f"dev up --port {free_ports(8)}")], cwd=tmp_path, env=env,
                                   text=True, capture_output=True, timeout=600)
@@ -109,6 +110,7 @@ def test_first_steps_and_plugin(tmp_path):
             subprocess.run([BIN / "ringfort", "dev", "down"], env=env, capture_output=True, check=False)
         assert done.returncode == 0 and line in done.stdout.splitlines(), done.stdout + done.stderr
         assert script is plugin or done.stdout.splitlines().count("hello") == 2
+        assert script is plugin or {"9", '{"key":"mug","deleted":true}'} <= set(done.stdout.splitlines())
         assert script is plugin or done.stdout.endswith("ann/2027-02-11\nann/2027-01-05\n")
 
 

@@ -1,0 +1,113 @@
+"""A small shop on Ringfort: sessions, carts, stock and a checkout. docs/shop.md walks through it. Run it to see two customers buy."""
+from __future__ import annotations
+
+import contextlib
+import json
+import secrets
+from typing import Any
+
+from ringfort import Client, Conflict, Refused
+
+SESSION_S = 30 * 60
+BY_CUSTOMER = {"key_groups": {"delimiter": "/"}}
+TABLES: dict[str, dict[str, Any]] = {"products": {}, "sessions": {}, "carts": BY_CUSTOMER, "orders": BY_CUSTOMER, "locks": {}}
+
+
+class Shop:
+    """Names of customers and ids of orders are parts of keys and paths, so they must have neither "/" nor "~"."""
+
+    def __init__(self, store: Client) -> None:
+        self.store = store
+
+    def create_tables(self) -> None:
+        for name, settings in TABLES.items():
+            self.store.create_table(name, **settings)
+
+    def read(self, table: str, key: str) -> Any:
+        item = self.store.get(key, "strong", table=table)
+        return item and json.loads(item.value)
+
+    # ---- Sessions
+
+    def sign_in(self, customer: str) -> str:
+        session = secrets.token_hex(16)
+        self.store.put(session, json.dumps(customer), ttl=SESSION_S, table="sessions")
+        return session
+
+    def customer_of(self, session: str) -> str | None:
+        return self.read("sessions", session) if self.store.touch(session, SESSION_S, table="sessions") else None
+
+    # ---- Products and carts
+
+    def deliver(self, product: str, name: str, count: int) -> None:
+        self.store.patch(product, [{"op": "init", "path": "", "value": {"name": name, "stock": 0, "holds": {}}},
+                                   {"op": "incr", "path": "/stock", "value": count}], table="products")
+
+    def put_in_cart(self, customer: str, product: str, count: int) -> None:
+        if count < 1:
+            raise ValueError("a cart takes at least one of a product")
+        self.store.put(f"{customer}/{product}", str(count), table="carts")
+
+    def cart(self, customer: str) -> dict[str, int]:
+        items = self.store.items(f"{customer}/", values=True, table="carts")
+        return {str(item.key).partition("/")[2]: int(item.value) for item in items}
+
+    def latest_orders(self, customer: str) -> list[Any]:
+        """Ids that begin with the date give the orders their order."""
+        return [json.loads(item.value) for item in self.store.items(f"{customer}/", values=True, reverse=True, limit=20, table="orders")]
+
+    # ---- Checkout
+
+    def checkout(self, customer: str, order_id: str) -> str:
+        """Returns "placed" or "sold out". After an error or a crash, call it again with the same id: each step takes effect once."""
+        key, hold = f"{customer}/{order_id}", f"{customer}:{order_id}"
+        with self.store.lock(customer, ttl=10, table="locks"):
+            with contextlib.suppress(Conflict):
+                self.store.put(key, json.dumps({"state": "pending", "lines": self.cart(customer)}), if_version="", table="orders")
+            order = self.read("orders", key)
+            if order["state"] == "pending":
+                is_complete = all(self.take(product, hold, count) for product, count in order["lines"].items())
+                order = self.decide(key, "placed" if is_complete else "sold out")
+            for product, count in order["lines"].items():
+                self.release(product, hold, 0 if order["state"] == "placed" else count)
+            self.store.delete_prefix(f"{customer}/", table="carts")
+        return str(order["state"])
+
+    def take(self, product: str, hold: str, count: int) -> bool:
+        """The hold marks the product, so that a second try takes nothing."""
+        try:
+            self.store.patch(product, [{"op": "absent", "path": f"/holds/{hold}"},
+                                       {"op": "add", "path": f"/holds/{hold}", "value": count},
+                                       {"op": "incr", "path": "/stock", "value": -count, "min": 0}], table="products")
+        except Refused:
+            return hold in (self.read("products", product) or {"holds": {}})["holds"]
+        return True
+
+    def decide(self, key: str, state: str) -> Any:
+        """The one write that makes the order valid. Whoever comes second gets the state of the first."""
+        with contextlib.suppress(Refused):
+            self.store.patch(key, [{"op": "test", "path": "/state", "value": "pending"},
+                                   {"op": "replace", "path": "/state", "value": state}], table="orders")
+        return self.read("orders", key)
+
+    def release(self, product: str, hold: str, returned: int) -> None:
+        with contextlib.suppress(Refused):  # it has no such hold
+            self.store.patch(product, [{"op": "remove", "path": f"/holds/{hold}"},
+                                       {"op": "incr", "path": "/stock", "value": returned}], table="products")
+
+
+def main() -> None:
+    with Client(route=True) as store:
+        shop = Shop(store)
+        shop.create_tables()
+        shop.deliver("teapot", "Blue teapot", 1)
+        shop.deliver("mug", "Blue mug", 10)
+        for name in ("ann", "bob"):
+            customer = shop.customer_of(shop.sign_in(name)) or ""
+            shop.put_in_cart(customer, "mug", 2)
+            shop.put_in_cart(customer, "teapot", 1)
+            print(f"{customer}: {shop.checkout(customer, secrets.token_hex(8))}")
+
+
+if __name__ == "__main__":
+    main()
