@@ -100,6 +100,10 @@ bool tree_equal(struct forest *forest, const struct node *a, const struct node *
         if (partner == NULL || !tree_equal(forest, of_a, partner)) {
             return false;
         }
+        /* With a name twice in `a`, a member of `b` has no partner. */
+        if (partner != of_b && find_partner(forest, a, of_a, name_of(of_b)) == NULL) {
+            return false;
+        }
         start = partner->next != NULL ? partner->next : b->first;
     }
     return of_a == of_b;

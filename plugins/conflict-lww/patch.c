@@ -237,7 +237,6 @@ static int32_t read_item(struct document *document, struct rf_bytes value)
 {
     struct rf_json json = rf_json_begin(value);
     document->root = tree_parse(&document->forest, &json);
-    document->room -= (int64_t)value.size;
     if (document->root == NULL) {
         rf_json_refuse(&json, document->error, "the item's value is not JSON");
     }

@@ -51,12 +51,14 @@ DEEP = "[" * 40 + "]" * 40
     ('\ufeffsep=;\r\n"id";name;city;\r\n;;;\r\n1;"Anna";Cork;\r\n', ANNA),
     ("id, name, city\n1, Anna, Cork", ANNA),
     ('key\tid\tnäme\n\t007\t"a ""b""\nc"\n', {"007": '{"key":"","id":"007","näme":"a \\"b\\"\\nc"}'.encode()}),
+    ('"a, b",id\nx, 7\n', {" 7": b'{"a, b":"x","id":" 7"}'}),
+    ("id\na;\n", {"a;": b'{"id":"a;"}'}),
     ("ID,Name\n1,Anna\n", {"1": b'{"ID":"1","Name":"Anna"}'}),
     (",id\n0,a\n", {"a": b'{"":"0","id":"a"}'}),
     ('{"id":"ann", "n": 1.10, "big": 123456789012345678901234567890}\r\n', {"ann": b'{"id":"ann", "n": 1.10, "big": 123456789012345678901234567890}'}),
     ('[\r\n {\r\n  "a b": {"id": 5},\r\n  "\\u0069d": 7.0\r\n }\r\n]', {"7": b'{"a b":{"id":5},"\\u0069d":7.0}'}),
     (f'{{"id":1,"v":0}}\n{{"id":1,"v":{DEEP}}}', {"1": f'{{"id":1,"v":{DEEP}}}'.encode()}),
-], ids=["csv", "spreadsheet", "blanks", "tabs", "capitals", "pandas", "lines", "indented", "twice"])
+], ids=["csv", "spreadsheet", "blanks", "tabs", "quoted comma", "one column", "capitals", "pandas", "lines", "indented", "twice"])
 def test_key_field(site, table, content, items):
     load(site, table, content, "--key-field", "id")
     assert {key: json.loads(value) for key, value in stored(site, table).items()} == {key: json.loads(value) for key, value in items.items()}

@@ -170,6 +170,7 @@ def test_command_line(four, tmp_path):
     assert four.ask(node, "patch", "..", "--patch-file", file, "--return", "old", "--raw") == '{"a/b":[-2]}'
     assert four.ask(node, "touch", "hits:ann", "--ttl", "1h") == "touched\n" and is_in(3600, expiry(node, "hits:ann"))
     assert "RF-ITEM-NOT-FOUND" in four.ask(node, "touch", "..", "--ttl", "1h", code=2)
+    assert node.put("big", '{"id":18446744073709551615,"n":[0,1]}').ok and four.ask(node, "incr", "big", "--path", "/n/1") == "2\n"
     assert "needs --ttl" in four.ask(node, "touch", "hits:ann", code=64)
     assert "empty" in four.ask(node, "patch", "hits:ann", "", "--ttl", "1", code=64)
 
@@ -238,6 +239,10 @@ def test_a_patch_that_would_be_slow_is_refused(four):
     assert node.put("dense", json.dumps(zeros, separators=(",", ":"))).ok
     answer = patch(node, "dense", data=json.dumps([{"op": "test", "path": "", "value": zeros}], separators=(",", ":")))
     assert answer.status_code == 422 and "would take too long" in answer.text
+    copy = {"op": "copy", "from": "/a", "path": "/b"}
+    assert node.put("wide", json.dumps({"a": {f"{i:04}": 1 for i in range(7000)}}, separators=(",", ":"))).ok
+    assert patch(node, "wide", copy).status_code == 422, "no patch could read the result"
+    assert node.put("long", json.dumps(dict.fromkeys("ab", "x" * 50_000))).ok and patch(node, "long", copy).ok
 
 
 @pytest.mark.slow

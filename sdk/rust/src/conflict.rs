@@ -109,7 +109,8 @@ macro_rules! update_plugin {
             2,
             $name,
             rf_conflict_ops,
-            $crate::abi::rf_conflict_ops::of_update::<$plugin>()
+            $crate::abi::rf_conflict_ops::of_update::<$plugin>(),
+            $crate::abi::RF_MINOR
         );
     };
 }

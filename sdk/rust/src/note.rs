@@ -1,6 +1,6 @@
 //! Notes: data in the file, which the loader reads before any code of the plugin runs. All of this
 //! is for the macros, and runs in the compiler.
-use crate::abi::{rf_example, rf_option, rf_plugin_note, RF_MAJOR, RF_MINOR};
+use crate::abi::{rf_example, rf_option, rf_plugin_note, RF_MAJOR};
 use core::mem::size_of;
 
 /// An ELF note.
@@ -29,10 +29,10 @@ pub const fn text<const N: usize>(text: &str) -> [u8; N] {
     array
 }
 
-pub const fn plugin<Ops>(kind: u16, name: &str, version: &str) -> Note<rf_plugin_note> {
+pub const fn plugin<Ops>(minor: u16, kind: u16, name: &str, version: &str) -> Note<rf_plugin_note> {
     let body = rf_plugin_note {
         major: RF_MAJOR,
-        minor: RF_MINOR,
+        minor,
         kind,
         io_version: 0,
         ops_size: size_of::<Ops>() as u32,
@@ -66,12 +66,21 @@ macro_rules! note {
 #[doc(hidden)]
 #[macro_export]
 macro_rules! plugin {
+    // What needs nothing of ABI 2.2 also loads into a server of 2.1.
     ($kind:literal, $name:expr, $type:ident, $ops:expr) => {
+        $crate::plugin!($kind, $name, $type, $ops, 1);
+    };
+    ($kind:literal, $name:expr, $type:ident, $ops:expr, $minor:expr) => {
         #[export_name = "ringfort_plugin"]
         static RINGFORT_PLUGIN: $crate::abi::$type = $ops;
         $crate::note!(
             rf_plugin_note,
-            $crate::note::plugin::<$crate::abi::$type>($kind, $name, env!("CARGO_PKG_VERSION"))
+            $crate::note::plugin::<$crate::abi::$type>(
+                $minor,
+                $kind,
+                $name,
+                env!("CARGO_PKG_VERSION")
+            )
         );
     };
 }

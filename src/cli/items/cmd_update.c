@@ -6,6 +6,7 @@
 #include "cli/command/command.h"
 #include "cli/command/request.h"
 #include "cli/items/cmd_item.h"
+#include "cli/items/plain.h"
 #include "cli/term/output.h"
 #include "format/row.h"
 #include "http/json.h"
@@ -170,25 +171,6 @@ RF_COMMAND(patch, .name = "patch", .words = {"KEY PATCH", 2, 2}, .asks = RF_ANY_
            .help = "change a value atomically by a JSON Patch; '-' reads it from standard input",
            .example = "patch order '[{\"op\":\"add\",\"path\":\"/state\",\"value\":\"sent\"}]'");
 
-/* Follows a JSON Pointer that the node has accepted. "-" is the element that the update has appended. */
-static json_t *follow(json_t *value, const char *pointer)
-{
-    struct rf_buf name = {0};
-    while (*pointer == '/') {
-        rf_buf_clear(&name);
-        for (pointer++; *pointer != 0 && *pointer != '/'; pointer++) {
-            rf_buf_append(&name, *pointer != '~' ? pointer : *++pointer == '0' ? "~" : "/", 1);
-        }
-        rf_buf_append(&name, "", 1);
-        const char *text = name.failed ? "" : (const char *)name.data;
-        value = !json_is_array(value) ? json_object_get(value, text)
-                : text[0] == '-'      ? json_array_get(value, json_array_size(value) - 1)
-                                      : json_array_get(value, strtoul(text, NULL, 10));
-    }
-    rf_buf_fini(&name);
-    return value;
-}
-
 static void add_integer(struct rf_buf *patch, const char *name, struct integer integer)
 {
     if (integer.is_given) {
@@ -206,18 +188,14 @@ static int run_incr(struct rf_cli *cli)
     add_integer(&patch, "min", options.min);
     add_integer(&patch, "max", options.max);
     rf_buf_append_str(&patch, "}]");
-    int     code = patch.failed ? RF_EXIT_FAILED : send_update(cli, rf_buf_slice(&patch), &result);
-    json_t *value = code != RF_EXIT_OK || result.body.size == 0
-                        ? NULL
-                        : json_loadb((const char *)result.body.data, result.body.size,
-                                     JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
-    json_t *number = follow(value, value == NULL ? "" : options.path);
-    if (json_is_integer(number)) {
-        printf(cli->json ? "{\"number\":%lld}\n" : "%lld\n", (long long)json_integer_value(number));
-    } else if (code == RF_EXIT_OK) { /* the library cannot read another part of the value */
+    int code = patch.failed ? RF_EXIT_FAILED : send_update(cli, rf_buf_slice(&patch), &result);
+    struct rf_slice number = rf_plain_follow(rf_buf_slice(&result.body), options.path);
+    if (code == RF_EXIT_OK && number.size != 0) {
+        printf(cli->json ? "{\"number\":%.*s}\n" : "%.*s\n", (int)number.size,
+               (const char *)number.data);
+    } else if (code == RF_EXIT_OK) { /* the table has an update of its own */
         print_value(cli, &result);
     }
-    json_decref(value);
     rf_buf_fini(&patch);
     rf_buf_fini(&result.body);
     return code;

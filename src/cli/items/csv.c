@@ -289,8 +289,10 @@ bool rf_csv_take_row(struct rf_csv *csv, struct rf_slice row, char ret_why[RF_CS
         return true;
     }
     if (csv->n_columns == 0) {
-        const uint8_t *first = memchr(row.data, csv->separator, row.size - 1);
-        csv->skips_blanks = first != NULL && first[1] == ' ';
+        size_t second = 0;
+        csv->separator = csv->separator == 0 ? ',' : csv->separator; /* a single column */
+        csv->skips_blanks =
+            take_field(csv, row, &second) == NULL && second < row.size && row.data[second] == ' ';
         return (csv->key_field != NULL ? take_names : take_header)(csv, row, ret_why);
     }
     rf_json_open(&csv->object, NULL, "{");

@@ -1,6 +1,7 @@
 #include "cli/items/plain.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "http/base64.h"
 #include "http/json.h"
@@ -112,6 +113,46 @@ bool rf_plain_record(struct rf_slice document, const char *key_field, struct rf_
     rf_buf_append_str(ret_record, "}");
     snprintf(ret_why, RF_PLAIN_WHY, "there is not enough memory");
     return !ret_record->failed;
+}
+
+/* The member or element with this name; empty: there is none. */
+static struct rf_slice child_of(struct rf_slice parent, const char *name)
+{
+    struct rf_json        json = reader_of(parent);
+    struct rf_json_quoted member;
+    struct rf_bytes       value = {0};
+    struct rf_bytes       found = {0};
+    if (rf_json_peek(&json) == RF_JSON_ARRAY) {
+        uint64_t index = name[0] == '-' ? UINT64_MAX : strtoull(name, NULL, 10);
+        rf_json_read_array(&json);
+        for (uint64_t i = 0; i <= index && rf_json_next_element(&json); i++) {
+            found = rf_json_read_value(&json, &value) ? value : found;
+        }
+    } else {
+        for (rf_json_read_object(&json); rf_json_next_member(&json, &member);) {
+            found =
+                rf_json_read_value(&json, &value) && rf_json_equals(member, name) ? value : found;
+        }
+    }
+    return rf_slice(found.data, found.size);
+}
+
+struct rf_slice rf_plain_follow(struct rf_slice document, const char *pointer)
+{
+    struct rf_buf name = {0};
+    while (*pointer == '/' && document.size != 0) {
+        rf_buf_clear(&name);
+        for (pointer++; *pointer != 0 && *pointer != '/'; pointer++) {
+            bool is_escape = pointer[0] == '~' && pointer[1] != 0;
+            rf_buf_append(&name, !is_escape ? pointer : *++pointer == '0' ? "~" : "/", 1);
+        }
+        rf_buf_append(&name, "", 1);
+        document = name.failed ? rf_slice(NULL, 0) : child_of(document, (const char *)name.data);
+    }
+    rf_buf_fini(&name);
+    struct rf_json json = reader_of(document);
+    return document.size != 0 && rf_json_peek(&json) == RF_JSON_NUMBER ? document
+                                                                       : rf_slice(NULL, 0);
 }
 
 /* ---- Export ---- */

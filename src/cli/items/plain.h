@@ -16,6 +16,8 @@ void rf_plain_append(struct rf_slice value, struct rf_buf *to);
 /* Makes the record {"key":…,"value":…} of an object, whose member `key_field` is the key. False: it has no such key. */
 bool rf_plain_record(struct rf_slice document, const char *key_field, struct rf_buf *ret_record,
                      char ret_why[RF_PLAIN_WHY]);
+/* The number to which a JSON Pointer leads, as it is written; "-" is an array's last element. Empty: there is none. */
+struct rf_slice rf_plain_follow(struct rf_slice document, const char *pointer);
 /* Prints an item of a listing as a line, and returns its size.
  * @param readable values that are JSON or text are printed as such, so that an import stores the same bytes */
 size_t rf_plain_print(struct rf_slice item, bool readable);

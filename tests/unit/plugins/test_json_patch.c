@@ -81,6 +81,7 @@ static void follows_rfc_6902(void **state)
          "409 /baz/bat has no place"},
         {"{}", "[{'op':'add','path':'/baz','value':'qux','op':'remove'}]", "422 twice"},
         {"{'/':9,'~1':10}", "[{'op':'test','path':'/~01','value':10}]", "="},
+        {"{'a':1,'b':2}", "[{'op':'test','path':'','value':{'a':1,'a':1}}]", "409 is not what"},
         {"{'/':9,'~1':10}", "[{'op':'test','path':'/~01','value':'10'}]", "409 is not what"},
         {"['bar']", "[{'op':'add','path':'/-','value':['abc','def']}]", "['bar',['abc','def']]"},
         {"{'a':1}", "[{'op':'add','path':'/a','value':2},{'op':'add','path':'/','value':3}]",
