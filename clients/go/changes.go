@@ -217,7 +217,7 @@ func (f *feed) readLogs(ctx context.Context) (pages []*logPage, err error) {
 		}
 		if page != nil && (page.Gap || page.TableID != f.cursor.Table) {
 			f.cursor.Table = ""
-			return nil, nil
+			return nil, sleep(ctx, feedRest) // members may differ for a while
 		}
 		if page != nil {
 			pages = append(pages, page)

@@ -66,6 +66,7 @@ type Config struct {
 type Client struct {
 	*cluster
 	table string
+	hurry time.Duration // a shorter timeout, for the renewals of a lock; 0: none
 }
 
 // cluster is what the clients of all tables share.
@@ -101,12 +102,12 @@ func New(config Config) (*Client, error) {
 	}
 	shared := &cluster{config: config, transport: transport,
 		avoid: map[string]time.Time{}, rings: map[string]*ring{}, ringDue: map[string]time.Time{}}
-	return &Client{shared, config.Table}, nil
+	return &Client{cluster: shared, table: config.Table}, nil
 }
 
 // Table returns a client for another table. It shares the connections of this one.
 func (c *Client) Table(name string) *Client {
-	return &Client{c.cluster, name}
+	return &Client{cluster: c.cluster, table: name}
 }
 
 // Close ends the idle connections of this client and of those that Table has returned. Later requests fail.

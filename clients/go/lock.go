@@ -137,6 +137,12 @@ func (l *lock) acquire(ctx context.Context, wait time.Duration) error {
 
 // keep renews the lock until it is lost, or the context ends.
 func (l *lock) keep(ctx context.Context) {
+	patient := l.client
+	defer func() { l.client = patient }()
+	l.client = &Client{patient.cluster, patient.table, l.ttl / 4} // a node that hangs must leave time to ask another one
+	if l.client.hurry < time.Second {
+		l.client.hurry = time.Second
+	}
 	for ctx.Err() == nil && time.Now().Before(l.until()) {
 		held, cancel := context.WithDeadline(ctx, l.until())
 		l.renew(held)

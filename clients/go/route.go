@@ -76,7 +76,7 @@ func (c *cluster) currentRing(ctx context.Context, table string, next *request) 
 	if !isDue {
 		return known, nil
 	}
-	ask := request{method: http.MethodGet, path: "/api/v1/ring", preparesWrite: next.method != http.MethodGet}
+	ask := request{method: http.MethodGet, path: "/api/v1/ring", timeout: next.timeout, preparesWrite: next.method != http.MethodGet}
 	if table != "" {
 		ask.query = url.Values{"table": {table}}
 	}
@@ -100,6 +100,7 @@ func (c *cluster) meetMembers(ctx context.Context, next *request) error {
 
 // sendToKey sends the request to a node that has the key, when the client routes.
 func (c *Client) sendToKey(ctx context.Context, key string, r request) (*response, error) {
+	r.timeout = c.hurry
 	known, err := c.currentRing(ctx, c.table, &r)
 	if err != nil {
 		return nil, err

@@ -29,6 +29,7 @@ type request struct {
 	nodes         []string      // URLs that are tried first
 	wait          time.Duration // the answer may come so much later
 	tries         int           // at most; 0: the client's
+	timeout       time.Duration // likewise
 	preparesWrite bool          // if it fails, that write has not been sent
 	repeatable    bool          // it does no harm twice, whatever its method
 	mayStamp      bool
@@ -101,7 +102,7 @@ func least[T int | int64 | time.Duration](a, b T) T {
 // try sends the request once. Without a whole answer, sent says whether the node may have got it.
 func (c *cluster) try(ctx context.Context, node string, r *request) (answer *response, sent bool, err error) {
 	var connected atomic.Bool
-	limited, cancel := context.WithTimeout(ctx, c.config.Timeout+r.wait)
+	limited, cancel := context.WithTimeout(ctx, least(c.config.Timeout, either(r.timeout, c.config.Timeout))+r.wait)
 	defer cancel()
 	traced := httptrace.WithClientTrace(limited, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
 	target := node + r.path

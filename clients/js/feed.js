@@ -203,6 +203,7 @@ export class Feed {
     }
     if (pages.some((page) => page.gap || page.table_id !== cursor.table)) {
       cursor.table = "";
+      await pause(REST_MS, this.#terms.signal); // members may differ for a while
       return undefined;
     }
     for (const page of pages) {

@@ -9,8 +9,8 @@ const TRIES = 3; // to settle an unknown outcome, when nobody wants to wait
 
 /** @typedef {{ value: object, version: string }} Item */
 /** @typedef {object} LockedItem
- * @property {() => Promise<Item | null>} get
- * @property {(value: string, ifVersion: string) => Promise<Item>} put
+ * @property {(timeoutMs?: number) => Promise<Item | null>} get
+ * @property {(value: string, ifVersion: string, timeoutMs?: number) => Promise<{ version: string }>} put
  * @property {(ifVersion: string) => Promise<void>} delete
  * @property {(version: string, ms: number) => Promise<unknown>} wait */
 /** @typedef {{ name: string, token: string, ttlMs: number, waitMs: number, signal?: AbortSignal }} Terms */
@@ -48,12 +48,13 @@ class Lock {
     this.#ended.abort(new LockLost(412, { code: "RF-LOCK-LOST", detail: `the lock ${this.#terms.name} is not held any more` }));
   }
 
-  /** false: the item has another version, or may have now. */
-  async #write() {
+  /** false: the item has another version, or may have now.
+   * @param {number} [timeoutMs] */
+  async #write(timeoutMs) {
     const sent = performance.now(), existed = this.#mayExist;
     this.#mayExist = true;
     try {
-      this.#version = (await this.#item.put(this.#terms.token, this.#version)).version;
+      this.#version = (await this.#item.put(this.#terms.token, this.#version, timeoutMs)).version;
     } catch (error) {
       this.#mayExist = existed || isUnknown(error);
       if (error instanceof Conflict || isUnknown(error)) return false;
@@ -63,9 +64,10 @@ class Lock {
     return true;
   }
 
-  /** Returns the item of another holder. */
-  async #read() {
-    const item = await this.#item.get();
+  /** Returns the item of another holder.
+   * @param {number} [timeoutMs] */
+  async #read(timeoutMs) {
+    const item = await this.#item.get(timeoutMs);
     this.#version = item && String(item.value) === this.#terms.token ? item.version : "";
     return this.#version ? null : item;
   }
@@ -94,11 +96,12 @@ class Lock {
   }
 
   async keep() {
+    const timeoutMs = Math.max(1000, this.#terms.ttlMs / 4); // a node that hangs must leave time to ask another one
     while (this.held) {
       await pause(Math.max(RETRY_MS, this.#sent + this.#terms.ttlMs / 3 - performance.now()), this.signal);
       try {
-        if (!this.held || await this.#write()) continue;
-        await this.#read();
+        if (!this.held || await this.#write(timeoutMs)) continue;
+        await this.#read(timeoutMs);
         if (!this.#version) this.#lose();
       } catch {
         // tried again while there is time

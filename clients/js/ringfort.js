@@ -250,7 +250,7 @@ export class Client {
   }
 
   /** One try. Rejects when no whole answer comes; error.isSent: the node may have got the request. */
-  #once(url, { method, path, params = {}, json, bytes, headers = {}, waitMs = 0, signal }, traceparent) {
+  #once(url, { method, path, params = {}, json, bytes, headers = {}, waitMs = 0, timeout = Infinity, signal }, traceparent) {
     const query = queryOf(params);
     const body = bytes ?? (json && Buffer.from(JSON.stringify(json)));
     const type = body && { "Content-Type": "application/json", "Content-Length": body.length };
@@ -260,7 +260,7 @@ export class Client {
       const request = https.request(`${url}${path}?${query}`,
         { method, signal, agent: this.#agent, headers: { ...this.#headers, ...(traceparent && { traceparent }), ...headers, ...type } });
       const stop = () => request.destroy(new Error("timeout"));
-      const limit = setTimeout(stop, this.timeout + waitMs);
+      const limit = setTimeout(stop, Math.min(this.timeout, timeout) + waitMs);
       let connecting;
       const fail = (error) => {
         clearTimeout(limit);
@@ -397,7 +397,8 @@ export class Client {
     const urlsOf = (nodes) => nodes.filter((node) => node.alive).map((node) => `https://${node.client}`);
     if (this.route && Date.now() >= (this.ringDue.get(table) ?? 0)) {
       this.ringDue.set(table, Date.now() + 1000);
-      const ring = { method: "GET", path: "/api/v1/ring", params: { table }, preparesWrite: request.method !== "GET", signal: request.signal };
+      const ring = { method: "GET", path: "/api/v1/ring", params: { table }, preparesWrite: request.method !== "GET", signal: request.signal,
+        timeout: request.timeout };
       const answer = await this.#send(ring, urlsOf(this.#nodesOf(table, key))); // the nodes of `urls` may be gone
       if (answer.status === 200) {
         this.rings.set(table, new Ring(await this.#checked(answer)));
@@ -413,11 +414,16 @@ export class Client {
     return answer;
   }
 
-  async #write(method, table, key, members, condition, ownKey) {
+  async #write(method, table, key, members, condition, ownKey, timeout) {
     const headers = { ...condition, ...idempotencyOf(this.idempotencyKeys && !condition, ownKey, [members]) };
-    const request = { method, path: "/api/v1/item", json: { ...keyOf(key), ...members, table }, headers };
+    const request = { method, path: "/api/v1/item", json: { ...keyOf(key), ...members, table }, headers, timeout };
     const answer = await this.#ofKey(table, key, { ...request, mayStamp: !isGiven(ownKey) });
     return this.#checked(mayFallBack(answer.body, answer.inDoubt) ? this.#ofKey(table, key, request) : answer);
+  }
+
+  async #get(table, key, consistency, timeout) {
+    const answer = await this.#ofKey(table, key, { method: "GET", path: "/api/v1/item", params: { ...keyOf(key), table, consistency }, timeout });
+    return answer.body.code === "RF-ITEM-NOT-FOUND" ? null : itemOf(await this.#checked(answer), key);
   }
 
   async #patch(table, key, bytes, params, headers) {
@@ -488,9 +494,7 @@ export class Client {
   async get(key, options) {
     const { table, consistency, ...others } = optionsOf("get", options);
     warnOfOthers("get", others);
-    const params = { ...keyOf(key), table: table ?? this.table, consistency };
-    const answer = await this.#ofKey(params.table, key, { method: "GET", path: "/api/v1/item", params });
-    return answer.body.code === "RF-ITEM-NOT-FOUND" ? null : itemOf(await this.#checked(answer), key);
+    return this.#get(table ?? this.table, key, consistency);
   }
 
   async delete(key, options) {
@@ -629,8 +633,9 @@ export class Client {
     if (!(ttlOf(ttl) >= 2)) throw new TypeError("the ttl of a lock is at least 2 seconds");
     if (!(wait >= 0)) throw new TypeError("wait is a number of milliseconds");
     const item = {
-      get: () => this.get(key, { table, consistency: "strong" }),
-      put: (value, ifVersion) => this.put(key, value, { table, ttl, ifVersion }),
+      get: (timeout) => this.#get(table ?? this.table, key, "strong", timeout),
+      put: (value, ifVersion, timeout) =>
+        this.#write("POST", table ?? this.table, key, { value: toBase64(value), ttl: ttlOf(ttl) }, conditionOf(ifVersion), undefined, timeout),
       delete: (ifVersion) => this.delete(key, { table, ifVersion }),
       wait: (version, ms) => this.#next(table ?? this.table, key, version, signal, Math.min(ms, WAIT_S * 1000)),
     };

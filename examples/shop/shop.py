@@ -14,7 +14,7 @@ TABLES: dict[str, dict[str, Any]] = {"products": {}, "sessions": {}, "carts": BY
 
 
 class Shop:
-    """Names of customers and ids of orders are parts of keys and paths, so they must have neither "/" nor "~"."""
+    """Names of customers and ids of orders are parts of keys and paths, so they must have none of "/", "~" and ":"."""
 
     def __init__(self, store: Client) -> None:
         self.store = store
@@ -48,9 +48,9 @@ class Shop:
             raise ValueError("a cart takes at least one of a product")
         self.store.put(f"{customer}/{product}", str(count), table="carts")
 
-    def cart(self, customer: str) -> dict[str, int]:
+    def cart(self, customer: str) -> list[dict[str, Any]]:
         items = self.store.items(f"{customer}/", values=True, table="carts")
-        return {str(item.key).partition("/")[2]: int(item.value) for item in items}
+        return [{"product": str(item.key).partition("/")[2], "count": int(item.value), "version": item.version} for item in items]
 
     def latest_orders(self, customer: str) -> list[Any]:
         """Ids that begin with the date give the orders their order."""
@@ -59,18 +59,20 @@ class Shop:
     # ---- Checkout
 
     def checkout(self, customer: str, order_id: str) -> str:
-        """Returns "placed" or "sold out". After an error or a crash, call it again with the same id: each step takes effect once."""
+        """Returns "placed", "sold out" or "empty". After an error or a crash, call it again with the same id: each step takes effect once."""
         key, hold = f"{customer}/{order_id}", f"{customer}:{order_id}"
         with self.store.lock(customer, ttl=10, table="locks"):
-            with contextlib.suppress(Conflict):
-                self.store.put(key, json.dumps({"state": "pending", "lines": self.cart(customer)}), if_version="", table="orders")
-            order = self.read("orders", key)
+            if lines := self.cart(customer):
+                with contextlib.suppress(Conflict):
+                    self.store.put(key, json.dumps({"state": "pending", "lines": lines}), if_version="", table="orders")
+            order = self.read("orders", key) or {"state": "empty", "lines": []}
             if order["state"] == "pending":
-                is_complete = all(self.take(product, hold, count) for product, count in order["lines"].items())
+                is_complete = all(self.take(line["product"], hold, line["count"]) for line in order["lines"])
                 order = self.decide(key, "placed" if is_complete else "sold out")
-            for product, count in order["lines"].items():
-                self.release(product, hold, 0 if order["state"] == "placed" else count)
-            self.store.delete_prefix(f"{customer}/", table="carts")
+            for line in order["lines"]:
+                self.release(line["product"], hold, 0 if order["state"] == "placed" else line["count"])
+                with contextlib.suppress(Conflict):  # what was put into the cart since then stays
+                    self.store.delete(f"{customer}/{line['product']}", if_version=line["version"], table="carts")
         return str(order["state"])
 
     def take(self, product: str, hold: str, count: int) -> bool:

@@ -102,7 +102,8 @@ def test_a_copy_in_another_cluster(site, tmp_path):
                     finally:
                         feed.send_signal(signal.SIGINT)
             assert feed.returncode == copy.returncode == 0
-        run(other, "import", stdin='{"listing":"begin"}\n{"key":"c","value":"","expires_at":1000000000000}\n')
+        assert "stay in the copy" in run(other, "import", "--save-cursor", cursor, stdin='{"listing":"begin"}').stderr
+        assert "warning" not in run(other, "import", stdin='{"listing":"begin"}\n{"key":"c","value":"","expires_at":1000000000000}\n').stderr
         assert exported(other, "default") == {}, "what has expired on its way has replaced the value before"
         run(other, "import", "--save-cursor", cursor, stdin='{"key":"","value":""}\n{"cursor":"next"}\n', code=1)
         assert cursor.read_text() != "next\n"
@@ -155,9 +156,31 @@ def test_a_log_with_an_unknown_past_has_a_gap(configured):
     assert (keys, gap) == (["k"], False)
     restart(lambda: shutil.rmtree(node.dir / "data") or (node.dir / "copy").rename(node.dir / "data"))
     assert read(node, late)[2] and not read(node, early)[2]
+    assert node.put("before", "v").ok
+    early = read(node, early)[1]
+    node.freeze()
+    shutil.copytree(node.dir / "data", node.dir / "copy", ignore=shutil.ignore_patterns("*.sock"))  # as a snapshot of its volume
+    node.thaw()
+    assert node.put("after", "v").ok
+    late = read(node, early)[1]
+    restart(lambda: shutil.rmtree(node.dir / "data") or (node.dir / "copy").rename(node.dir / "data"))
+    assert read(node, late)[2] and not read(node, early)[2]
     restart(lambda: node.configure({"storage.change_log": 0}) or shutil.copytree(node.dir / "data/changes", node.dir / "ignored"))
     restart(lambda: node.configure(CHANGE_LOG) or (node.dir / "ignored").rename(node.dir / "data/changes"))  # as an earlier release leaves it
     assert read(node, early)[2]
+
+
+@slow
+def test_a_log_that_cannot_be_read_is_no_gap(configured):
+    """A gap would come in every round, and each would list the table."""
+    node = configured({**CHANGE_LOG, "node.threads": 1}, nodes=1).nodes[0]
+    assert node.put("k", "v").ok
+    position, segment = read(node, "end")[1], max((node.dir / "data/wal").glob("*.wal"))
+    segment.rename(node.dir / "segment")
+    segment.symlink_to(segment.name)
+    assert page(node, position=position).status_code == 503
+    (node.dir / "segment").replace(segment)
+    assert read(node, position)[::2] == ([], False)
 
 
 @slow

@@ -87,6 +87,7 @@ def test_values_are_those_of_reads(four, plugin, options, merged):
     table = new_table(four, f"conflict: {{plugin: conflict-{plugin}, options: {options}}}", kind="sets")
     with Readers(four, table) as readers:
         readers.start()
+        readers.have({})
         readers.have(put(four, table, {"k": b"1"}))
         assert four.nodes[3].put("k", "2", table=table).ok
         readers.have({"k": merged})

@@ -1,6 +1,7 @@
 """What all clients offer beside single items: locks, pages, prefixes, tables, watches that end, traces and routes."""
 import contextlib
 import itertools
+import threading
 import time
 
 import pytest
@@ -98,6 +99,17 @@ def test_a_lock_settles_unknown_outcomes(four, name, lost):
         assert "fence" in store.ask("lock", key=key, ttl=6, wait=0)
         until(lambda: sum(request.method == "POST" for request in proxy.requests) >= 4, "it is renewed")
         assert store.ask() == {"result": None} and four.nodes[0].value(key, consistency="strong") is None
+
+
+@each_client
+def test_a_lock_outlasts_a_request_that_hangs(four, name):
+    key, is_over = f"hangs/{name}", threading.Event()
+    with Proxy(four) as proxy, Driver(name, four, urls=[proxy.url], timeout=60) as store:
+        proxy.rule = lambda request: is_over.wait() and None if len(proxy.requests) == 2 else request.forward()
+        assert "fence" in store.ask("lock", key=key, ttl=12)
+        until(lambda: sum(request.method == "POST" for request in proxy.requests) >= 3, "it is renewed again")
+        is_over.set()
+        assert store.ask() == {"result": None}
 
 
 @each_client

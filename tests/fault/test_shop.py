@@ -38,6 +38,18 @@ def test_the_manual(cluster, tmp_path):
     assert quoted and quoted <= code
 
 
+def test_a_checkout_can_be_repeated(cluster):
+    with ringfort.Client(**options(cluster)) as store:
+        shop = runpy.run_path(str(SHOP / "shop.py"))["Shop"](store)
+        shop.create_tables()
+        shop.deliver("mug", "Mug", 5)
+        assert shop.checkout("ann", "1") == "empty"
+        for _ in range(2):
+            shop.put_in_cart("ann", "mug", 2)
+            assert shop.checkout("ann", "1") == "placed"
+        assert shop.read("products", "mug")["stock"] == 3 and len(shop.cart("ann")) == len(shop.latest_orders("ann")) == 1
+
+
 def insist(call, *arguments):
     while True:
         with contextlib.suppress(ringfort.Error):
@@ -96,7 +108,8 @@ def test_nothing_is_oversold(tmp_path):
         insist(lambda: store.delete("withdrawn", table="products"))
         orders = {item.key: json.loads(item.value) for item in store.items(values=True, table="orders")}
         assert {key: order["state"] for key, order in orders.items()} == answers
-        sold = sum((collections.Counter(order["lines"]) for order in orders.values() if order["state"] == "placed"), collections.Counter())
+        sold = collections.Counter(line["product"] for order in orders.values() if order["state"] == "placed"
+                                   for line in order["lines"] for _ in range(line["count"]))
         left = {product: count - sold[product] for product, count in STOCK.items()}
         assert min(left.values()) >= 0
         assert {product: shop.read("products", product) for product in STOCK} == \

@@ -549,7 +549,7 @@ class Client(_Methods):
             url, began = self._target(request, tries), time.monotonic()
             response: Optional[Response] = None
             try:
-                response = self._pool.send(url, self._encode(url, request), self._timeout + request.wait_s)
+                response = self._pool.send(url, self._encode(url, request), min(self._timeout, request.timeout) + request.wait_s)
                 if self._is_final(request, response, attempt, began):
                     return tries.end(response)
                 tries.add_response(response)
@@ -791,7 +791,7 @@ class AsyncClient(_Methods):
             url, began = self._target(request, tries), time.monotonic()
             response: Optional[Response] = None
             try:
-                response = await pool.send(url, self._encode(url, request), self._timeout + request.wait_s)
+                response = await pool.send(url, self._encode(url, request), min(self._timeout, request.timeout) + request.wait_s)
                 if self._is_final(request, response, attempt, began):
                     return tries.end(response)
                 tries.add_response(response)

@@ -188,7 +188,7 @@ class Feed:
             if page := (yield from self._read_log(member, cursor.members[member["id"]][0], horizon)):
                 pages.append(page)
         if any(page["gap"] or page["table_id"] != cursor.table_id for page in pages):
-            cursor.table_id, self._has_caught_up = "", False
+            cursor.table_id, self._has_caught_up, self._rests = "", False, True  # members may differ for a while
             return []
         for page in pages:
             cursor.pass_page(page)

@@ -3,11 +3,12 @@ whose outcome is unknown."""
 from __future__ import annotations
 
 import contextlib
+import dataclasses
 import time
 import uuid
 from typing import Protocol
 
-from ._messages import Conflict, Error, Item, Key, Locked, LockLost, Steps
+from ._messages import Conflict, Error, Item, Key, Locked, LockLost, Request, Steps, T
 
 CLOCKS_S = 0.5  # by which the clocks of the nodes may differ: the default of clock.max_ahead
 RETRY_S = 0.1  # after a write that has failed
@@ -19,6 +20,22 @@ class LockedItem(Protocol):
     def put(self, value: bytes, ttl: int, if_version: str) -> Steps[Item]: ...
     def delete(self, if_version: str) -> Steps[None]: ...
     def wait(self, version: str, deadline: float) -> Steps[object]: ...
+
+
+def _within(timeout: float, steps: Steps[T]) -> Steps[T]:
+    """The same steps, whose tries take at most so long."""
+    try:
+        step = next(steps)
+        while True:
+            try:
+                response = yield dataclasses.replace(step, timeout=timeout) if isinstance(step, Request) else step
+            except Error as error:
+                step = steps.throw(error)
+            else:
+                step = steps.send(response)
+    except StopIteration as end:
+        result: T = end.value
+        return result
 
 
 class Lock:
@@ -84,9 +101,10 @@ class Lock:
 
     def _renew(self) -> Steps[None]:
         version = self._version  # another thread may be releasing the lock
+        timeout = max(1, self._ttl / 4)  # a node that hangs must leave time to ask another one
         with contextlib.suppress(Error):
-            if version and self.held and not (yield from self._write(version)):
-                yield from self._read()
+            if version and self.held and not (yield from _within(timeout, self._write(version))):
+                yield from _within(timeout, self._read())
                 self._until = self._until if self._version else 0
 
     def _release(self) -> Steps[None]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 import base64
 import dataclasses
 import json
+import math
 import re
 from collections.abc import Generator, Sequence
 from typing import Any, NamedTuple, TypeVar, Union
@@ -115,6 +116,7 @@ class Request:
     may_stamp: bool = False  # it gets a Ringfort-Stamp if the client has a time
     is_repeatable: bool = False  # it does no harm twice, whatever its method
     tries: int | None = None  # at most; default: the client's
+    timeout: float = math.inf  # likewise
 
     @property
     def once(self) -> bool:

@@ -85,7 +85,8 @@ static bool ask_for_log(struct feed *feed, json_t *member, const char *position,
     rf_target_add(&target, "&prefix=", feed->prefix);
     rf_buf_printf(&target, "&newer_than=%lld", horizon);
     rf_buf_append(&target, "", 1);
-    struct rf_node_request request = {{"GET", (const char *)target.data}, .is_repeatable = true};
+    struct rf_node_request request = {
+        .call = {.method = "GET", .target = (const char *)target.data}, .is_repeatable = true};
     client->policy = (struct rf_retry_policy){.waits_for_limits = true, .is_quiet = true};
     bool is_answered = !target.failed && rf_node_client_send(client, &request);
     client->policy = policy;
@@ -226,6 +227,7 @@ static int follow_logs(struct feed *feed)
     uint64_t     n_before = feed->transfer.items;
     int          code = read_logs(feed, &round);
     if (code != RF_EXIT_OK || feed->cursor.table_id[0] == 0) {
+        (void)rf_pause(code == RF_EXIT_OK ? REST_US : 0, NULL); /* members may differ for a while */
         return code;
     }
     code = rf_feed_items_print(&feed->items);

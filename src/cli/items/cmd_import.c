@@ -69,11 +69,12 @@ struct import {
     bool               names_tables; /* a record has named its own table */
     bool               has_wrong_record;
     bool               is_feed; /* the input is that of `changes` */
-    struct op          ops[BATCH_OPS];
-    uint64_t           keys[KEY_PLACES]; /* a hash table: hashes of the keys of the ops; 0: free */
-    uint32_t           n;
-    struct rf_buf      text, body;
-    struct rf_buf      record, value; /* what was made of the last record, and of its value */
+    bool has_cursor; /* the feed has given one since its last listing, perhaps in an earlier run */
+    struct op     ops[BATCH_OPS];
+    uint64_t      keys[KEY_PLACES]; /* a hash table: hashes of the keys of the ops; 0: free */
+    uint32_t      n;
+    struct rf_buf text, body;
+    struct rf_buf record, value; /* what was made of the last record, and of its value */
     size_t request_bytes; /* of operations in one request; it shrinks when a node refuses so many */
     bool   latest_wins;   /* in the table, as the last answer has shown */
     char   asked_table
@@ -453,6 +454,11 @@ static int take_mark(struct import *import, const struct rf_import_item *mark)
 {
     struct rf_buf text = {0};
     import->is_feed = true;
+    if (mark->kind == RF_IMPORT_LISTING && import->has_cursor) {
+        rf_notice(
+            "warning: the feed lists its table again; items that were deleted since its last cursor stay in the copy");
+    }
+    import->has_cursor = mark->kind == RF_IMPORT_CURSOR;
     if (mark->kind != RF_IMPORT_CURSOR || options.save_cursor == NULL) {
         return RF_EXIT_OK;
     }
@@ -633,6 +639,7 @@ static int run_import(struct rf_cli *cli)
     import->transfer.input = import->input;
     import->request_bytes = SIZE_MAX;
     import->is_feed = options.save_cursor != NULL;
+    import->has_cursor = import->is_feed && access(options.save_cursor, F_OK) == 0;
     import->records.csv.key_field = options.key_field;
     code = take_input(import);
     rf_transfer_fini(&import->transfer);

@@ -63,7 +63,8 @@ static struct rf_result read_segment(struct reading *reading, struct rf_segment_
         result = read_groups(reading, &tail);
         rf_wal_tail_close(&tail);
     }
-    if (result.rc == RF_NOT_FOUND || result.rc == RF_IO_ERROR) {
+    /* The position cannot pass a segment that still grows, so a gap there would come again and again. */
+    if (result.rc == RF_NOT_FOUND || (result.rc == RF_IO_ERROR && has_ended)) {
         reading->read->gap = true;
     } else if (!rf_ok(result)) {
         return result;
@@ -94,6 +95,28 @@ static struct rf_result read_segments(struct reading *reading, const struct rf_s
     return rf_result(RF_OK);
 }
 
+/* Does each log still reach the position? A copy of the data directory from the same run may have come back, which ends before it. */
+static bool reaches_position(struct reading *reading)
+{
+    bool reaches = true;
+    for (uint32_t i = 0; reaches && i < RF_LOGS_MAX; i++) {
+        const struct rf_change_place *place = &reading->read->position.logs[i];
+        struct rf_segment_id          id = {i, place->segment};
+        struct rf_wal_tail            tail;
+        reaches = place->offset == 0;
+        if (!reaches && rf_ok(rf_change_log_open_segment(reading->log, id, &tail))) {
+            while (tail.offset < place->offset &&
+                   rf_wal_tail_read(&tail, UINT64_MAX, &reading->buf, take_record, reading).rc ==
+                       RF_MORE) {
+                /* It passes groups by their headers, and gives no record. */
+            }
+            reaches = tail.offset >= place->offset;
+            rf_wal_tail_close(&tail);
+        }
+    }
+    return reaches;
+}
+
 /* A segment may be given up while the logs are read, so this comes last. */
 static void pass_losses(struct rf_change_log *log, const uint64_t from[RF_LOGS_MAX],
                         struct rf_change_read *read)
@@ -114,11 +137,13 @@ struct rf_result rf_change_log_read(struct rf_change_log *log, struct rf_change_
     struct reading             reading = {.log = log, .read = read};
     struct rf_buf              ids = {0};
     uint64_t                   from[RF_LOGS_MAX];
-    read->gap = position->run_id != 0 && !rf_change_log_knows_run(log, position->run_id);
+    uint64_t                   run_id = rf_change_log_config(log)->run_id;
+    read->gap = position->run_id != 0 && position->run_id != run_id &&
+                !(rf_change_log_knows_run(log, position->run_id) && reaches_position(&reading));
     if (read->gap) {
         *position = (struct rf_change_position){.seeks_end = position->seeks_end};
     }
-    position->run_id = rf_change_log_config(log)->run_id;
+    position->run_id = run_id;
     for (uint32_t i = 0; i < RF_LOGS_MAX; i++) {
         from[i] = position->logs[i].segment;
     }

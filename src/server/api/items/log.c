@@ -14,13 +14,12 @@
 #include "server/api/query.h"
 #include "server/api/table_lookup.h"
 #include "server/http/access.h"
-#include "server/http/quota.h"
 #include "server/http/relay.h"
 #include "storage/wal/change_reader.h"
 
 #define LOG_BYTES (16u * 1024 * 1024) /* that one request reads */
 #define PAGE_BYTES (512u * 1024)      /* of keys and versions, after which it stops */
-#define READS_MAX 4u                  /* of a node at a time: reads of items share the pool */
+#define READS_MAX 8u                  /* of a node at a time: reads of items share the pool */
 #define USAGE                                                                                      \
     "the parameters are member (a name), position (of an earlier answer, or `end`), newer_than "   \
     "(milliseconds since 1970) and prefix"
@@ -91,7 +90,9 @@ static void read_log(uv_work_t *work)
     if (!rf_ok(read)) {
         rf_buf_clear(body);
         self->ask.wait.rc = RF_OVERLOADED;
-        self->ask.detail = "the log cannot be read now, for want of memory or of descriptors";
+        self->ask.detail = read.rc == RF_IO_ERROR
+                               ? "the disk fails to read the log"
+                               : "the log cannot be read now, for want of memory or of descriptors";
         return;
     }
     rf_json_close(body, "]");
@@ -208,7 +209,7 @@ static enum rf_rc take_table(struct rf_exchange *exchange, struct rf_item_reques
         table->restoring || table->tombstone_grace_ms == 0
             ? UINT64_MAX
             : table->tombstone_grace_ms + (uint64_t)server->config.clock.max_ahead_ms;
-    return rf_quota_table(exchange, table, item->detail);
+    return RF_OK; /* the table's rate is for its items: an idle reader must not use it up */
 }
 
 void rf_api_log(struct rf_exchange *exchange)
