@@ -33,8 +33,8 @@ if TYPE_CHECKING:
     from ._trio import TrioPool
 
 __all__ = ["Client", "AsyncClient", "Item", "Page", "Change", "Lock", "Error", "Conflict", "Refused", "Locked", "LockLost", "SiblingsError"]
-for _public in (Item, Page, Change, Lock, Error, Conflict, Refused, Locked, LockLost, SiblingsError):
-    _public.__module__ = __name__  # for tracebacks, pickles and help()
+for _public in (Item, Error, Conflict, Refused, Locked, LockLost, SiblingsError):
+    _public.__module__ = __name__  # for tracebacks, and pickles that earlier releases can read
 
 Duration = Union[float, datetime.timedelta]  # a number counts seconds
 Patch = Union[Sequence[dict[str, Any]], Value]

@@ -89,7 +89,7 @@ static const char full_node[] =
     "limits: {max_value: 8MiB, request_timeout: 2s, requests_per_second: 0, max_connections: 10000, client_memory: 256MiB,\n"
     "         max_requests: 4096, header_timeout: 10s, body_timeout: 60s, idle_timeout: 75s,\n"
     "         max_connections_per_address: 0, drain_delay: 0, idempotency_window: 15m}\n"
-    "storage: {memtable: 64MiB, memtable_total: 256MiB, block_cache: 64MiB, wal_max: 1GiB,\n"
+    "storage: {memtable: 64MiB, memtable_total: 256MiB, block_cache: 64MiB, wal_max: 1GiB, change_log: 0,\n"
     "  open_files: 4096,\n"
     "          partitions: 16, durability: group, disk_reserve: 5%, compaction: on, scrub_interval: 30d,\n"
     "          compaction_bandwidth: none}\n"
