@@ -259,7 +259,7 @@ def test_bandwidth(configured):
     cluster = quick(configured)
     writer, other, victim = cluster.nodes
     victim.kill()
-    many(lambda key: writer.put(key, "x" * 100_000), [f"k/{i}" for i in range(60)])
+    many(lambda key: writer.put(key, "x" * 100_000), [f"k/{i}" for i in range(100)])
     assert "n3 does not answer" in cluster.ask(writer, "repair", "start", "--full", code=1)
     status = cluster.ask(writer, "repair", "status")
     found = re.search(r"([1-9]\d*) of (\d+) ranges, \d+\.\d MiB/s, [1-9]\d* s left", status)
@@ -272,12 +272,15 @@ def test_bandwidth(configured):
     began = time.monotonic()
     victim.start()
     received = lambda: victim.metric("ringfort_repair_received_bytes_total")
-    until(lambda: received() >= 2_900_000, "about half of the rows")
-    # Each of the two partners keeps to the bandwidth, and may be one message of 1 MiB ahead of it. Without a limit, all rows arrive at once.
-    assert received() <= 2 * (128 * 1024 * (time.monotonic() - began) + 1024 * 1024)
+    until(received, "the first rows")
+    first = time.monotonic()
+    until(lambda: time.monotonic() > first + 5 and received() >= 1_500_000, "more rows")
+    # Rows come in the comparisons that the two partners lead, and in the node's own. Each leader keeps to the bandwidth, and may be one message
+    # of 1 MiB ahead of it. Without a limit, all rows arrive at once.
+    assert received() <= 3 * (128 * 1024 * (time.monotonic() - began) + 1024 * 1024)
     until(lambda: victim.request("GET", REPAIRS).json()["rate"] > 0, "a rate")
     assert re.search(r"equal: \d+ of [1-9]\d* ranges, \d+\.\d MiB/s", cluster.ask(victim, "repair", "status"))
     for node in cluster.nodes:
         limit(node, "none")
         assert node.request("POST", "/admin/v1/config/reload").status_code == 200
-    until(lambda: received() >= 6_000_000, "all rows")
+    until(lambda: received() >= 10_000_000, "all rows")
