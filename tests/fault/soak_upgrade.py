@@ -202,7 +202,7 @@ def check_backup(cluster, node):
 
 def check_updates_and_changes(cluster, node):
     """Nodes of the old release are replicas of an update. The feed names one of them, until there is none."""
-    old, key = [one for one in cluster.nodes if one.name not in cluster.upgraded], f"updated/{node.name}"
+    old, key = [one for one in cluster.nodes if one.name not in cluster.upgraded], f"updated-{node.name}"
     once = [{"op": "absent", "path": ""}, {"op": "incr", "path": "", "value": 7}]
     until(lambda: patch(node, key, *once).status_code in (200, 409), "the update has an outcome")
     assert all(until(lambda one=one: one.get(key, consistency="strong"), f"{one.name} reads it").json()["value"] == "Nw==" for one in cluster.nodes)
