@@ -165,13 +165,11 @@ function queryOf(params) {
 
 function listingOf(method, options) {
   const { table, prefix, start, end, reverse, limit, values = false, signal, ...others } = optionsOf(method, options);
-  const cursor = method === "page" ? others.cursor || undefined : undefined;
-  if (method === "page") delete others.cursor;
   warnOfOthers(method, others);
   const most = limit ?? Infinity;
   if (most !== Infinity && !(Number.isInteger(most) && most >= 0)) throw new TypeError("limit is a whole number of items");
   const bytes = (key) => (isGiven(key) ? toBytes(typeof key === "number" ? String(key) : wellFormed(key)) : undefined);
-  const params = { prefix: bytes(prefix), start: bytes(start), end: bytes(end), reverse: flagOf(reverse) || undefined, values, cursor };
+  const params = { prefix: bytes(prefix), start: bytes(start), end: bytes(end), reverse: flagOf(reverse) || undefined, values };
   return { table, limit: most, params, signal, needsOrder: [start, end, params.reverse].some(isGiven) };
 }
 
@@ -592,9 +590,10 @@ export class Client {
   }
 
   async page(options) {
-    const { table, limit, params, signal, needsOrder } = listingOf("page", options);
+    const { cursor, ...listing } = optionsOf("page", options);
+    const { table, limit, params, signal, needsOrder } = listingOf("page", listing);
     const most = limit === Infinity ? undefined : Math.min(limit, PAGE_MAX);
-    const page = await this.#checked(this.#list(table ?? this.table, { ...params, limit: most }, signal));
+    const page = await this.#checked(this.#list(table ?? this.table, { ...params, limit: most, cursor: cursor || undefined }, signal));
     return { items: itemsOf(page, needsOrder), cursor: page.cursor };
   }
 

@@ -103,8 +103,7 @@ static int read_log(struct feed *feed, json_t *member, const char *position, lon
     if (!rf_cli_is_true(member, "alive") || !ask_for_log(feed, member, position, horizon)) {
         return rf_is_interrupted() ? RF_EXIT_FAILED : RF_EXIT_OK;
     }
-    json_t *page =
-        json_loadb((const char *)result->body.data, result->body.size, JSON_ALLOW_NUL, NULL);
+    json_t *page = rf_cli_parse(result);
     if (result->status == 200 && rf_cli_is(page, "member_id", rf_cli_text(member, "id"))) {
         *ret_page = page;
         return RF_EXIT_OK;

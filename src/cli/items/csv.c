@@ -1,7 +1,6 @@
 #include "cli/items/csv.h"
 
 #include <stdio.h>
-#include <strings.h>
 
 #include "config/spelling.h"
 #include "http/base64.h"
@@ -206,8 +205,7 @@ static bool take_names(struct rf_csv *csv, struct rf_slice row, char ret_why[RF_
         }
         has_key = has_key || rf_slice_is(name, csv->key_field);
         if (name.size != 0 && name.size < sizeof(csv->key_column) &&
-            name.size == strlen(csv->key_field) &&
-            strncasecmp((const char *)name.data, csv->key_field, name.size) == 0) {
+            rf_spelling_is(name, csv->key_field)) {
             memcpy(csv->key_column, name.data, name.size);
             n_alike++;
         }

@@ -49,9 +49,6 @@ static struct rf_result read_segment(struct reading *reading, struct rf_segment_
 {
     struct rf_change_place *place = &reading->read->position.logs[id.log];
     struct rf_wal_tail      tail;
-    if (id.number < place->segment) {
-        return rf_result(RF_OK); /* it was listed twice */
-    }
     if (id.number > place->segment) { /* a run may begin with any sequence number */
         bool is_same_run = rf_wal_run_of(id.number) == rf_wal_run_of(place->segment);
         reading->read->gap = reading->read->gap || place->offset != 0;
@@ -83,7 +80,7 @@ static struct rf_result read_segments(struct reading *reading, const struct rf_s
     for (size_t i = 0; i < n; i++) {
         bool is_last = i + 1 == n || ids[i + 1].log != ids[i].log;
         if (!is_last && ids[i + 1].number == ids[i].number) {
-            continue;
+            continue; /* it is in both directories */
         }
         bool has_ended = !is_last || ids[i].number < first_of_run;
         if (has_ended && position->seeks_end) {
