@@ -169,7 +169,8 @@ func (l *lock) renew(held context.Context) {
 func (l *lock) release() {
 	ctx, cancel := context.WithTimeout(context.Background(), least(l.ttl, l.client.config.Timeout))
 	defer cancel()
-	for left := settleTries; l.mayExist && left > 0; left-- {
+	// One more try, since a renewal that is still on its way may fail one.
+	for left := settleTries + 1; l.mayExist && left > 0; left-- {
 		if l.version == "" {
 			if _, err := l.read(ctx); err != nil || l.version == "" {
 				return

@@ -112,7 +112,8 @@ class Lock {
   /** If this fails, the item expires. */
   async release() {
     this.#lose();
-    for (let left = this.#mayExist ? TRIES : 0; left > 0; left--) {
+    // One more try, since a renewal that is still on its way may fail one.
+    for (let left = this.#mayExist ? TRIES + 1 : 0; left > 0; left--) {
       try {
         if (!this.#version) await this.#read();
         if (this.#version) await this.#item.delete(this.#version);

@@ -88,10 +88,10 @@ def test_a_lock_goes_round(four):
 @pytest.mark.parametrize("lost", ["answer", "request"])
 def test_a_lock_settles_unknown_outcomes(four, name, lost):
     """Every other write gets no answer: those that take the lock, renew it and release it."""
-    key, writes = f"unknown/{name}/{lost}", itertools.count()
+    key, writes = f"unknown/{name}/{lost}", {"POST": itertools.count(), "DELETE": itertools.count()}
 
     def rule(request):
-        if request.method == "GET" or next(writes) % 2:
+        if request.method == "GET" or next(writes[request.method]) % 2:
             return request.forward()
         return request.forward() and None if lost == "answer" else None
     with Proxy(four) as proxy, Driver(name, four, urls=[proxy.url]) as store:
@@ -99,6 +99,26 @@ def test_a_lock_settles_unknown_outcomes(four, name, lost):
         assert "fence" in store.ask("lock", key=key, ttl=6, wait=0)
         until(lambda: sum(request.method == "POST" for request in proxy.requests) >= 4, "it is renewed")
         assert store.ask() == {"result": None} and four.nodes[0].value(key, consistency="strong") is None
+
+
+@each_client
+def test_a_release_outlasts_a_late_renewal(four, name):
+    """Every other delete is lost, and the renewal arrives just before the first one that is not."""
+    key, renewals, deletes = f"late/{name}", [], itertools.count()
+
+    def rule(request):
+        if request.method == "POST" and len(proxy.requests) > 1:
+            return renewals.append(request)
+        if request.method == "DELETE" and next(deletes) % 2 == 0:
+            return None
+        if request.method == "DELETE":
+            renewals[0].forward()
+        return request.forward()
+    with Proxy(four) as proxy, Driver(name, four, urls=[proxy.url], tries=1) as store:
+        proxy.rule = rule
+        assert "fence" in store.ask("lock", key=key, ttl=12)
+        until(lambda: renewals, "it is renewed")
+        assert store.ask() == {"result": None} and next(deletes) == 4 and four.nodes[0].value(key, consistency="strong") is None
 
 
 @each_client

@@ -110,7 +110,7 @@ class Lock:
     def _release(self) -> Steps[None]:
         """If this fails, the item expires."""
         self._until = 0
-        for _ in range(TRIES if self._may_exist else 0):
+        for _ in range(TRIES + 1 if self._may_exist else 0):  # a renewal that is still on its way may fail one
             try:
                 if not self._version:
                     yield from self._read()
