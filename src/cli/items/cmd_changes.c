@@ -46,15 +46,9 @@ struct feed {
 static int read_ring(struct feed *feed)
 {
     struct rf_node_client *client = &feed->transfer.client;
-    struct rf_buf          target = {0};
     size_t                 i = 0;
     json_t                *member = NULL;
-    rf_target_add(&target, "/api/v1/ring?table=", feed->items.table);
-    rf_buf_append(&target, "", 1);
-    int code = target.failed ? RF_EXIT_FAILED
-                             : rf_transfer_send(&feed->transfer, "GET", (const char *)target.data,
-                                                rf_slice(NULL, 0));
-    rf_buf_fini(&target);
+    int                    code = rf_transfer_ask_ring(&feed->transfer, feed->items.table);
     if (code != RF_EXIT_OK || client->result.status != 200) {
         return code != RF_EXIT_OK ? code : rf_cli_problem(feed->transfer.cli, &client->result);
     }

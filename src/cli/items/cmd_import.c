@@ -324,13 +324,7 @@ static bool may_be_set(struct rf_slice value)
 static int ask_for_plugin(struct import *import, const char table[64])
 {
     struct rf_transfer *transfer = &import->transfer;
-    struct rf_buf       target = {0};
-    rf_target_add(&target, "/api/v1/ring?table=", table);
-    rf_buf_append(&target, "", 1);
-    int code = target.failed ? RF_EXIT_FAILED
-                             : rf_transfer_send(transfer, "GET", (const char *)target.data,
-                                                rf_slice(NULL, 0));
-    rf_buf_fini(&target);
+    int                 code = rf_transfer_ask_ring(transfer, table);
     memcpy(import->asked_table, table, sizeof(import->asked_table));
     import->is_crdt =
         code == RF_EXIT_OK &&

@@ -69,3 +69,15 @@ int rf_transfer_send(struct rf_transfer *transfer, const char *method, const cha
     }
     return answered ? RF_EXIT_OK : rf_cli_no_answer(transfer->cli, &client->error);
 }
+
+int rf_transfer_ask_ring(struct rf_transfer *transfer, const char *table)
+{
+    struct rf_buf target = {0};
+    rf_target_add(&target, "/api/v1/ring?table=", table);
+    rf_buf_append(&target, "", 1);
+    int code = target.failed ? RF_EXIT_FAILED
+                             : rf_transfer_send(transfer, "GET", (const char *)target.data,
+                                                rf_slice(NULL, 0));
+    rf_buf_fini(&target);
+    return code;
+}

@@ -30,5 +30,7 @@ void rf_transfer_set_interactive(struct rf_transfer *transfer);
  * message was printed, or a signal has come. */
 int rf_transfer_send(struct rf_transfer *transfer, const char *method, const char *target,
                      struct rf_slice body);
+/* Asks for the members and a table's settings; as rf_transfer_send. */
+int rf_transfer_ask_ring(struct rf_transfer *transfer, const char *table);
 
 #endif
