@@ -69,6 +69,12 @@ def test_the_route(site):
 
 
 @slow
+def test_a_reader_leaves_the_tables_rate_to_its_items(site):
+    make_table(site, "calm", "requests_per_second: 10")
+    assert {page(site.nodes[0], "calm").status_code for _ in range(100)} == {200}
+
+
+@slow
 def test_a_cursor_file_as_people_save_it(site, tmp_path):
     make_table(site, "saved")
     line, file = run(site, "changes", "--table", "saved", "--once").stdout.splitlines()[-1], tmp_path / "cursor"

@@ -67,6 +67,7 @@ def test_conflict_template_serves(language, merged, world, tmp_path):
     """The template passes the check, and merges in a node: in C++ with a std::vector, and in Rust with a Vec."""
     plugin = build(tmp_path, "conflict", f"words-{language}", language)
     check(plugin)
+    assert language != "rust" or "ABI 2.1" in run(BIN / "ringfort", "plugin", "info", plugin, cwd=tmp_path), "without `update` it loads into 0.2.0"
     serve(world, "conflict", plugin, language)
     assert world.node.put("k", "pear apple", table=language).ok and world.node.put("k", "fig apple", table=language).ok
     assert world.node.value("k", table=language) == merged

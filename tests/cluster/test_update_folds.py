@@ -4,6 +4,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from harness.cluster import Cluster, Node, until
+from harness.edge import Raw
 from harness.settings import NO_DEATH, SHORT_TIMEOUT
 from harness.tables import make_table
 from harness.updates import COUNT, SALE, patch
@@ -69,6 +70,20 @@ def test_a_fold_ends_at_256_updates(three):
         for _ in range(257):
             fold.send(COUNT)
     assert [answer.json() for answer in fold.answers] == list(range(1, 258)) and fold.writes == 2
+
+
+@pytest.mark.slow
+def test_a_new_connection_runs_one_update_at_a_time(three):
+    """Each may bring a large value, which the node holds until the client reads it."""
+    node = three.nodes[0]
+    with Gathering(three, "first"):
+        before, raw = node.metric("ringfort_updates_total"), Raw(node.port, three.dir / "ca.crt")
+        raw.send("".join(f"PATCH /api/v1/tables/{TABLE}/items/piped{i} HTTP/1.1\r\nHost: n1\r\nAuthorization: Bearer {three.token}\r\n"
+                         f"Content-Length: {len(json.dumps([COUNT]))}\r\n\r\n{json.dumps([COUNT])}" for i in range(40)))
+        until(lambda: node.metric("ringfort_updates_total") > before, "an update waits")
+        assert node.metric("ringfort_updates_total") == before + 1
+    assert [raw.response()[0] for _ in range(40)] == [200] * 40
+    raw.close()
 
 
 def test_an_update_sees_what_was_acknowledged_before_it(three):
