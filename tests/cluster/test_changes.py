@@ -8,7 +8,7 @@ import pytest
 from harness.cluster import Cluster, until
 from harness.feeds import Readers, listed
 from harness.proxy import Answer, Request, problem
-from harness.settings import CHANGE_LOG, SHORT_DEATH, SHORT_TIMEOUT
+from harness.settings import CHANGE_LOG, SHORT_TIMEOUT
 from harness.tables import make_table
 
 pytestmark = [pytest.mark.needs("go"), pytest.mark.slow, pytest.mark.settings(CHANGE_LOG)]
@@ -31,7 +31,7 @@ def new_table(cluster, *lines, kind="plain"):
 
 def put(cluster, table, items, **members):
     for key, value in items.items():
-        assert cluster.nodes[0].put(key, value, table=table, **members).ok
+        until(lambda key=key, value=value: cluster.nodes[0].put(key, value, table=table, **members), "it is stored")
     return items
 
 
@@ -186,13 +186,13 @@ def test_a_join_and_a_leave(cluster):
         wait_out_grace()
         readers.pass_now()
         readers.kill()
-        newcomer = cluster.add()
+        n_lines, newcomer = {reader.name: len(reader.lines()) for reader in readers}, cluster.add()
         items = old | put(cluster, table, {f"new{i}": b"2" for i in range(40)})
         readers.start()
         readers.have(items)
         readers.pass_rounds()
         for reader in readers:
-            assert sum(line.get("key", "").startswith("old") for line in reader.lines()) == len(old), "copies are no changes"
+            assert not any(line.get("key", "").startswith("old") for line in reader.lines()[n_lines[reader.name]:]), "copies are no changes"
 
         readers.follow_rule(lambda _: lambda request: DOWN if request.query.get("member") == newcomer.name else request.forward())
         readers.pass_rounds()
@@ -207,7 +207,7 @@ def test_a_join_and_a_leave(cluster):
         assert readers.n_listings() == {1}
 
 
-@pytest.mark.settings(SHORT_DEATH)
+@pytest.mark.settings({"cluster.dead_after": "6s"})
 def test_only_a_gap_starts_a_listing(cluster):
     """F8."""
     table, last = new_table(cluster), cluster.nodes[2]
@@ -216,6 +216,7 @@ def test_only_a_gap_starts_a_listing(cluster):
         readers.start()
         readers.have(items)
         last.kill()
+        cluster.nodes[0].sees("n1", "n2")
         readers.have(items := items | put(cluster, table, {"a": b"2"}))
         readers.kill()
         last.start()

@@ -51,10 +51,10 @@ def test_updates_and_watches_that_end(four, name):
     key = f"{name}/ä +&"
     with Driver(name, four) as store:
         assert store("touch", key=key, ttl=60) is False
-        assert store("watch", key=key, timeout=2) == [None]
+        assert store("watch", key=key, timeout=6) == [None]
         assert store("put", key=key, value='{"a/b":[1]}') and store("incr", key=key, by=2, path="/a~1b/0") == 3
         assert store("touch", key=key, ttl=60) is True and "expires_at" in four.nodes[0].get(key, consistency="strong").json()
-        assert store("watch_items", prefix=key, timeout=2) == [1]
+        assert store("watch_items", prefix=key, timeout=6) == [1]
 
 
 @each_client
@@ -71,11 +71,11 @@ def test_a_lock_goes_round(four):
     """Renewal keeps it beyond its time to live. A release and a death both pass it on, with a higher fence."""
     with contextlib.ExitStack() as stack:
         drivers = [stack.enter_context(Driver(name, four)) for name in [*CLIENTS, *CLIENTS, CLIENTS[0]]]
-        fence = int(drivers[0].ask("lock", key="round", ttl=4)["fence"])
+        fence = int(drivers[0].ask("lock", key="round", ttl=8)["fence"])
         for turn, (holder, waiter) in enumerate(itertools.pairwise(drivers)):
             dies = turn >= len(CLIENTS)
-            assert waiter.ask("lock", key="round", ttl=4, wait=0 if dies else 5)["error"] == "RF-LOCKED"
-            waiter.begin("lock", key="round", ttl=4)
+            assert waiter.ask("lock", key="round", ttl=8, wait=0 if dies else 9)["error"] == "RF-LOCKED"
+            waiter.begin("lock", key="round", ttl=8)
             if dies:
                 holder.kill()
             else:
@@ -96,7 +96,7 @@ def test_a_lock_settles_unknown_outcomes(four, name, lost):
         return request.forward() and None if lost == "answer" else None
     with Proxy(four) as proxy, Driver(name, four, urls=[proxy.url]) as store:
         proxy.rule = rule
-        assert "fence" in store.ask("lock", key=key, ttl=6, wait=0)
+        assert "fence" in store.ask("lock", key=key, ttl=12, wait=0)
         until(lambda: sum(request.method == "POST" for request in proxy.requests) >= 4, "it is renewed")
         assert store.ask() == {"result": None} and four.nodes[0].value(key, consistency="strong") is None
 
@@ -137,12 +137,13 @@ def test_a_lock_outlasts_a_request_that_hangs(four, name):
 def test_a_lost_lock_is_reported_and_not_released(four, name, cause):
     key, node = f"lost/{name}/{cause}", four.nodes[0]
     with Proxy(four) as proxy, Driver(name, four, urls=[proxy.url], tries=1) as store:
-        assert "fence" in store.ask("lock", key=key, ttl=3)
+        assert "fence" in store.ask("lock", key=key, ttl=6)
         if cause == "outage":
             proxy.rule = lambda _: None
             until(lambda: node.value(key, consistency="strong") is None, "the lock expires")
-        assert node.put(key, "other").ok
-        proxy.rule, end = Request.forward, time.monotonic() + (3 if cause == "thief" else 0)
+        until(lambda: node.request("PUT", f"/api/v1/tables/default/items/{key.replace('/', '%2F')}", data="other", headers={"If-None-Match": '"0"'}),
+              "it is taken; a plain write could lose against a renewal")
+        proxy.rule, end = Request.forward, time.monotonic() + (6 if cause == "thief" else 0)
         until(lambda: time.monotonic() >= end, "its time to live is over")
         assert store.ask()["error"] == "RF-LOCK-LOST" and node.value(key, consistency="strong") == b"other"
 

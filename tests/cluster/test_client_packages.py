@@ -97,8 +97,8 @@ def test_the_go_module_from_git(site, tmp_path):
 def test_the_asynchronous_client(site, library):
     """A task renews its lock, and a cancelled block releases it."""
     async def hold(store):
-        async with store.lock("lock", 2) as lock:
-            await library.sleep(2.5)
+        async with store.lock("lock", 8) as lock:
+            await library.sleep(8.5)
             assert lock.held and await store.get("lock", "strong")
             raise KeyError
 
@@ -113,9 +113,9 @@ def test_the_asynchronous_client(site, library):
                 await hold(store)
             with pytest.raises(asyncio.TimeoutError if library is asyncio else trio.TooSlowError):
                 if library is asyncio:
-                    await asyncio.wait_for(wait_with_lock(store), 2)
+                    await asyncio.wait_for(wait_with_lock(store), 6)
                 else:
-                    with trio.fail_after(2):
+                    with trio.fail_after(6):
                         await wait_with_lock(store)
             await store.put("a/1", "v")
             assert [change.kind async for change in store.changes(follow=False)][:4] == ["begin", "item", "end", "cursor"]

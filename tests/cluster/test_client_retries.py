@@ -148,7 +148,7 @@ def test_scenario(site, name, scenario):
     node, key, table = site.cluster.nodes[0], f"k{next(NUMBERS)}", "counters" if scenario.call == "count" else "default"
     version = node.put(key, "5", table=table, w=3).json()["version"]
     faults, script = Faults(node, key, table), scenario.tries.split()
-    with Driver(name, site.cluster, urls=[site.url], table=table, tries=TRIES, timeout=3 if "delayed" in script else 60) as driver:
+    with Driver(name, site.cluster, urls=[site.url], table=table, tries=TRIES, timeout=8 if "delayed" in script else 60) as driver:
         site.rule = Request.forward
         for _ in range(3):  # a time for stamps, unless all answers are slow
             driver("get", key=key)

@@ -2,6 +2,7 @@
 import collections
 import concurrent.futures
 import contextlib
+import functools
 import json
 import os
 import random
@@ -89,9 +90,9 @@ def test_nothing_is_oversold(tmp_path):
 
     with Cluster(4) as cluster, ringfort.Client(**options(cluster, route=True)) as store, concurrent.futures.ThreadPoolExecutor(6) as pool:
         shop = runpy.run_path(str(SHOP / "shop.py"))["Shop"](store)
-        shop.create_tables()
+        insist(shop.create_tables)
         for product, count in {**STOCK, "withdrawn": 1}.items():
-            shop.deliver(product, product.title(), count)
+            insist(functools.partial(store.put, table="products"), product, json.dumps({"name": product.title(), "stock": count, "holds": {}}))
         customers = [pool.submit(customer, f"c{i}") for i in range(6)]
         try:
             for node in cluster.nodes:

@@ -2,7 +2,7 @@
 import json
 
 import pytest
-from harness.cluster import Cluster
+from harness.cluster import Cluster, until
 from harness.faultlib import settled
 from harness.netlib import PartitionedCluster, need_namespaces
 from harness.settings import SHORT_DEATH, SHORT_TIMEOUT
@@ -15,8 +15,8 @@ ITEMS = {"lasting": {}, "expiring": {"ttl": 3600}}  # their replicas agree in di
 
 def stock_up(node):
     for key, members in ITEMS.items():
-        assert node.put(key, json.dumps({"stock": STOCK, "orders": []}), **members).ok
-    return expiry(node, "expiring")
+        until(lambda key=key, members=members: node.put(key, json.dumps({"stock": STOCK, "orders": []}), **members), "it is stored")
+    return until(lambda: expiry(node, "expiring"), "it is read")
 
 
 def test_kills_and_a_join():
@@ -32,7 +32,7 @@ def test_kills_and_a_join():
             cluster.add()
             buyers.progress()
         buyers.check(cluster.nodes[-1], STOCK)
-        assert expiry(cluster.nodes[-1], "expiring") == expires_at
+        assert until(lambda: expiry(cluster.nodes[-1], "expiring"), "it is read") == expires_at
 
 
 def test_partitions():

@@ -122,8 +122,9 @@ class Readers(list):
 
     def until(self, condition, what):
         for reader in self:
-            until(lambda reader=reader: condition(reader) or reader.failure(), lambda reader=reader: f"{reader.name}: {what}; {reader.lines()[-5:]}")
-            assert condition(reader), f"{reader.name}: {reader.failure()}"
+            held = until(lambda reader=reader: bool(condition(reader)) or reader.failure(),
+                         lambda reader=reader: f"{reader.name}: {what}; {reader.lines()[-5:]}")
+            assert held is True or condition(reader), f"{reader.name}: {reader.failure()}"
 
     def have(self, items):
         """Waits until the mirrors equal the items, with a cursor behind them."""

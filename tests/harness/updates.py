@@ -11,9 +11,9 @@ SALE = {"op": "incr", "path": "/stock", "value": -1, "min": 0}
 COUNT = {"op": "incr", "path": ""}
 
 
-def patch(node, key, *operations, table="default", data=None, headers=None, **params):
+def patch(node, key, *operations, table="default", data=None, headers=None, timeout=30, **params):
     body = json.dumps(operations) if operations else data
-    return node.request("PATCH", f"/api/v1/tables/{table}/items/{key}", params=params, data=body, headers=headers)
+    return node.request("PATCH", f"/api/v1/tables/{table}/items/{key}", params=params, data=body, headers=headers, timeout=timeout)
 
 
 def expiry(node, key, table="default"):
