@@ -122,6 +122,7 @@ enum rf_topology_command {
     RF_TOPOLOGY_DROP,    /* drops the table `entry` */
     RF_TOPOLOGY_GRANT,   /* the role or token `entry` gets its definition: ring/map_rights.h */
     RF_TOPOLOGY_RECOVER, /* goes on without the owners that are dead, when those that live are no majority; after CONFIRM */
+    RF_TOPOLOGY_GIVE_UP, /* all members of the region with the id `node` leave for good, at once */
     RF_TOPOLOGY_CONFIRM, /* changes nothing, and is over when all live members serve requests with the present map */
 };
 
@@ -146,7 +147,7 @@ struct rf_map_command {
     uint64_t                 node, instead_of;
     struct rf_map_entry      entry; /* DEFINE, RESHAPE, DROP, GRANT */
     /* The digest of the entry against which the definition was checked: rf_map_table_digest for DEFINE and RESHAPE,
-     * rf_map_right_digest for GRANT. The command is refused if another one has changed the entry since. */
+     * rf_map_right_digest for GRANT, rf_map_tables_digest with the map's layout for GIVE_UP. The command is refused if another one has changed the entry since. */
     uint64_t before;
     /* COMMIT: the cluster may not shrink below this. The map may have got further leaves since the sender looked at it. */
     uint32_t owners_min;

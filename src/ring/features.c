@@ -17,6 +17,7 @@ static const struct {
     {RF_FEATURE_CHECKS, "checks of definitions and cursors"},
     {RF_FEATURE_STAMPS, "stamped writes"},
     {RF_FEATURE_UPDATES, "changes of a table's conflict plugin"},
+    {RF_FEATURE_REGIONS, "regions"},
 };
 
 #define N_FEATURES (sizeof(features) / sizeof(features[0]))

@@ -4,9 +4,10 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/mem.h"
-#include "base/name.h"
+#include "base/regions.h"
 #include "format/codec.h"
 #include "ring/map_pool.h"
+#include "ring/map_regions.h"
 #include "ring/map_rights.h"
 #include "ring/map_tables.h"
 
@@ -217,7 +218,7 @@ uint64_t rf_map_digest(const struct rf_map *map)
 static bool is_member(const struct rf_map_member *member)
 {
     bool texts = member->name[0] != 0 && rf_name_check(member->name) &&
-                 rf_name_check(member->rack) && rf_name_check(member->tokens_of);
+                 rf_rack_check(member->rack) && rf_name_check(member->tokens_of);
     bool numbers = member->node != 0 && (member->node & 0xff) == 0 && member->vnodes >= 1 &&
                    member->vnodes <= RF_VNODES_MAX && member->plan <= RF_PLAN_REPLACE &&
                    member->state >= RF_MEMBER_JOINING && member->state <= RF_MEMBER_LEAVING;
@@ -432,6 +433,9 @@ static const char *plan_arrival(struct rf_map *map, enum rf_map_plan plan,
         if (former == NULL || former->state != RF_MEMBER_NORMAL) {
             return "the node that is to be replaced owns no data; use join";
         }
+        if (rf_rack_region_id(former->rack) != rf_rack_region_id(member->rack)) {
+            return "the node that is to be replaced is in another region; use join and leave";
+        }
         if (former->plan != RF_PLAN_NONE || is_replaced(map, instead_of)) {
             return "a change of the node that is to be replaced is planned already; commit or cancel it "
                    "first";
@@ -519,6 +523,7 @@ const char *rf_map_finish(struct rf_map *map)
         }
     }
     (void)rf_map_tables_end(map, true);
+    rf_map_keep_first_region(map);
     return done(map, true);
 }
 

@@ -1,6 +1,7 @@
 #include "ring/map_voters.h"
 
 #include "base/assert.h"
+#include "base/regions.h"
 
 #define OLDEST_VOTERS 7u /* of maps that nodes of release 0.1 may use */
 
@@ -38,7 +39,7 @@ static uint32_t count_in_rack(const struct rf_map *map, const struct voters *vot
 }
 
 /* Each turn gives every rack one more voter. */
-static struct voters choose(const struct rf_map *map)
+static struct voters choose_in(const struct rf_map *map, uint64_t region)
 {
     bool          spread = (map->features & RF_FEATURE_FULL_MAP) != 0;
     uint32_t      max = spread ? RF_VOTERS_MAX : OLDEST_VOTERS;
@@ -47,8 +48,35 @@ static struct voters choose(const struct rf_map *map)
         for (uint32_t i = 0; i < map->n && voters.n < max; i++) {
             const struct rf_map_member *member = &map->members[i];
             if (!member->silent && !is_chosen(&voters, i) && may_vote(map, member) &&
+                rf_rack_region_id(member->rack) == region &&
                 (!spread || count_in_rack(map, &voters, member->rack) == turn)) {
                 voters.places[voters.n++] = i;
+            }
+        }
+    }
+    return voters;
+}
+
+/* Each turn gives every region one more voter. */
+static struct voters choose(const struct rf_map *map)
+{
+    struct voters of[RF_VOTERS_MAX], voters = {0};
+    uint64_t      regions[RF_VOTERS_MAX];
+    uint32_t      n = 0;
+    for (uint32_t i = 0; i < map->n && n < RF_VOTERS_MAX; i++) {
+        uint32_t at = 0;
+        regions[n] = rf_rack_region_id(map->members[i].rack);
+        while (regions[at] != regions[n]) {
+            at++;
+        }
+        if (at == n && !map->members[i].silent && may_vote(map, &map->members[i])) {
+            of[n++] = choose_in(map, regions[at]);
+        }
+    }
+    for (uint32_t turn = 0; turn < RF_VOTERS_MAX; turn++) {
+        for (uint32_t r = 0; r < n && voters.n < RF_VOTERS_MAX; r++) {
+            if (turn < of[r].n) {
+                voters.places[voters.n++] = of[r].places[turn];
             }
         }
     }

@@ -7,7 +7,7 @@
 /* Nine voters in three racks outlive the loss of a rack and of one more node. */
 #define RF_VOTERS_MAX 9u
 
-/* Returns the number of voters: all owners but the silent ones, up to RF_VOTERS_MAX. The racks take turns, each with the owner that
+/* Returns the number of voters: all owners but the silent ones, up to RF_VOTERS_MAX. The regions take turns, and within each the racks, each with the owner that
  * has been there longest. Without RF_FEATURE_FULL_MAP they are the seven oldest owners. Of a member that lost its disk the new id votes.
  * @param ret_nodes RF_VOTERS_MAX */
 uint32_t rf_map_voters(const struct rf_map *map, uint64_t *ret_nodes);

@@ -28,11 +28,18 @@ struct rf_member {
     uint8_t  state;      /* enum rf_member_state */
     uint16_t vnodes;
     char     name[RF_NAME_MAX + 1];
-    char     rack[RF_NAME_MAX + 1];
+    char     rack[RF_NAME_MAX + 1];      /* with its region: base/regions.h */
     char     tokens_of[RF_NAME_MAX + 1]; /* its tokens follow from this name; empty: from its own */
     char     peer_addr[RF_ADDR_MAX + 1];
     char     client_addr[RF_ADDR_MAX + 1];
 };
+
+/* Does a member in this state own tokens before the change under way (group 0), or after it (group 1)? */
+static inline bool rf_state_owns(uint8_t state, uint32_t group)
+{
+    return state == RF_MEMBER_NORMAL ||
+           state == (group == 0 ? RF_MEMBER_LEAVING : RF_MEMBER_ARRIVING);
+}
 
 static inline bool rf_member_has_tokens(const struct rf_member *member)
 {

@@ -81,8 +81,8 @@ static uint32_t next_in(const uint16_t *rows, size_t copies, uint32_t p, uint32_
 static uint32_t next_owned(const struct rf_table *table, enum ranges which, uint32_t p, uint32_t n,
                            uint16_t member)
 {
-    return which == ARRIVING ? next_in(table->next, table->n_next, p, n, member)
-                             : next_in(table->replicas, table->n_placed, p, n, member);
+    const struct rf_placed *owners = &table->all[which == ARRIVING];
+    return next_in(owners->rows, owners->n, p, n, member);
 }
 
 static void add_position(const struct rf_view *view, const struct rf_table *table, uint32_t p,

@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/regions.h"
 
 #define RING_MAGIC 0x52494e47u
 #define GRID_MASK 0xffffffff00000000u /* vnode tokens are multiples of 2^32 */
@@ -48,6 +49,7 @@ void rf_ring_drop(struct rf_ring *ring)
     rf_mem_free(ring->owners);
     rf_mem_free(ring->starts);
     rf_mem_free(ring->by_node);
+    rf_mem_free(ring->regions);
     rf_mem_free(ring);
 }
 
@@ -188,6 +190,14 @@ static void fill_by_node(struct rf_ring *ring)
     sort_rows(&(struct sorter){ring, node_less, node_swap, 0}, ring->n_members);
 }
 
+static void fill_regions(struct rf_ring *ring)
+{
+    for (uint32_t m = 0; m < ring->n_members; m++) {
+        ring->regions[m] = rf_rack_region_id(ring->members[m].rack);
+        ring->has_regions = ring->has_regions || ring->regions[m] != 0;
+    }
+}
+
 static uint64_t ring_digest(const struct rf_ring *ring)
 {
     uint64_t digest = ring->seed;
@@ -227,13 +237,14 @@ struct rf_result rf_ring_build(const struct rf_member *members, uint32_t n_membe
     ring->tokens = RF_NEW_ARRAY(uint64_t, ring->n_tokens + 1);
     ring->owners = RF_NEW_ARRAY(uint16_t, ring->n_tokens + 1);
     ring->by_node = RF_NEW_ARRAY(uint16_t, n_members);
+    ring->regions = RF_NEW_ARRAY(uint64_t, n_members);
     ring->shift = 63;
     while (ring->shift > 64 - START_BITS_MAX && ring->n_tokens >> (64 - ring->shift) > 1) {
         ring->shift--;
     }
     ring->starts = RF_NEW_ARRAY(uint32_t, (1u << (64 - ring->shift)) + 1);
     if (ring->members == NULL || ring->tokens == NULL || ring->owners == NULL ||
-        ring->by_node == NULL || ring->starts == NULL) {
+        ring->by_node == NULL || ring->regions == NULL || ring->starts == NULL) {
         rf_ring_drop(ring);
         return rf_result(RF_NO_MEMORY);
     }
@@ -241,6 +252,7 @@ struct rf_result rf_ring_build(const struct rf_member *members, uint32_t n_membe
     sort_rows(&(struct sorter){ring, member_less, member_swap, 0}, n_members);
     fill_tokens(ring);
     fill_by_node(ring);
+    fill_regions(ring);
     ring->digest = ring_digest(ring);
     *ret_ring = ring;
     return rf_result(RF_OK);

@@ -13,7 +13,7 @@
 #include "base/slice.h"
 #include "ring/member.h"
 
-#define RF_COPIES_MAX 8u /* of a key: `replication.n` */
+#define RF_COPIES_MAX 9u /* of a key, in all regions together */
 /* Replicas of a key. While owners change, those before and those after count. */
 #define RF_REPLICAS_MAX (2u * RF_COPIES_MAX)
 #define RF_NO_MEMBER UINT16_MAX
@@ -35,6 +35,11 @@ struct rf_ring {
     uint32_t         *starts;  /* first position whose token's top bits are at least the index */
     uint32_t          shift;   /* 64 - number of those bits: about one token per start */
     uint16_t         *by_node; /* members by ascending node id */
+    uint64_t         *regions; /* of each member: rf_region_id */
+    bool              has_regions; /* a member is outside `main` */
+    /* Both are `main`, unless the builder sets them before it makes a view. */
+    uint64_t own_region;   /* of the node that uses the ring */
+    uint64_t first_region; /* where the tables live that name no region */
 };
 
 /* Token of a key. Same on all nodes and versions (S19). */

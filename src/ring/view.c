@@ -6,10 +6,11 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "plugins/call/guard.h"
+#include "ring/sides.h"
 
 #define VIEW_MAGIC 0x56494557u
 
-/* What `replicas` and `next` of a table point into. Views share it while the ring and the table's placement stay the same. */
+/* What the rows of a table point into. Views share it while the ring and the table's placement stay the same. */
 struct rows {
     _Atomic uint32_t refs;
     uint64_t         configured; /* the table's `layout` as rf_view_build was given it */
@@ -49,6 +50,16 @@ static void drop_rows(uint16_t *members)
     }
 }
 
+static void unplace(struct rf_table *table)
+{
+    uint16_t **all[] = {&table->all[0].rows, &table->all[1].rows, &table->replicas, &table->next,
+                        &table->near};
+    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
+        drop_rows(*all[i]);
+        *all[i] = NULL;
+    }
+}
+
 struct rf_view *rf_view_take(struct rf_view *view)
 {
     rf_assert(view->magic == VIEW_MAGIC);
@@ -67,8 +78,7 @@ void rf_view_drop(struct rf_view *view)
     }
     view->magic = 0;
     for (uint32_t t = 0; view->tables != NULL && t < view->n_tables; t++) {
-        drop_rows(view->tables[t].replicas);
-        drop_rows(view->tables[t].next);
+        unplace(&view->tables[t]);
         rf_plugin_use_drop(view->tables[t].placement);
         rf_plugin_use_drop(view->tables[t].next_placement);
         rf_plugin_use_drop(view->tables[t].conflict);
@@ -79,48 +89,122 @@ void rf_view_drop(struct rf_view *view)
     rf_mem_free(view);
 }
 
-/* The owners before and after a change; without one, `before` is the view's ring, and `after` is NULL. */
-struct sides {
-    struct rf_ring *before, *after;
+/* ---- Regions and serving sets ---------------------------------------------------------------- */
+
+static struct rf_regions regions_of(const struct rf_ring *ring, const struct rf_table *table,
+                                    uint32_t group)
+{
+    uint8_t n = group != 0 && table->next_placement != NULL ? table->next_copies : table->n;
+    return rf_regions_or(rf_table_regions(table, group), ring->first_region, n);
+}
+
+/* Some neighbouring members of each row. */
+struct columns {
+    uint8_t first, n;
+    uint8_t copies; /* that the table wants there */
 };
 
-/* The ring of the owners on one side of a change: LEAVING members own their tokens before it, ARRIVING ones after it.
- * Members have the same indexes as in the whole ring. */
-static struct rf_result build_side(const struct rf_ring *ring, enum rf_member_state owner,
-                                   struct rf_ring **ret_ring)
+/* Those of the regions with the places from `first` to before `end`. */
+static struct columns columns_of(const struct rf_regions *regions, const struct rf_placed *placed,
+                                 uint32_t first, uint32_t end)
 {
-    struct rf_member *members = RF_NEW_ARRAY(struct rf_member, ring->n_members);
-    if (members == NULL) {
-        return rf_result(RF_NO_MEMORY);
+    struct columns columns = {0};
+    for (uint32_t r = 0; r < end && r < regions->n; r++) {
+        uint8_t *count = r < first ? &columns.first : &columns.n;
+        *count = (uint8_t)(*count + placed->in_region[r]);
+        columns.copies = (uint8_t)(columns.copies + (r < first ? 0 : regions->copies[r]));
     }
-    rf_assert(ring->moves && (owner == RF_MEMBER_ARRIVING || owner == RF_MEMBER_LEAVING));
-    for (uint32_t m = 0; m < ring->n_members; m++) {
-        members[m] = ring->members[m];
-        if (members[m].state == owner) {
-            members[m].state = RF_MEMBER_NORMAL;
-        } else if (members[m].state != RF_MEMBER_NORMAL) {
-            members[m].state = RF_MEMBER_JOINING;
+    return columns;
+}
+
+/* A region without owners is served by the first one that has some. */
+static struct columns serving_columns(const struct rf_ring *ring, const struct rf_table *table,
+                                      uint32_t group)
+{
+    struct rf_regions       regions = regions_of(ring, table, group);
+    const struct rf_placed *placed = &table->all[group];
+    if (!rf_regions_are_apart(&regions)) {
+        return columns_of(&regions, placed, 0, regions.n);
+    }
+    uint32_t       wanted = regions.scope == RF_QUORUM_HOME ? regions.home
+                                                            : rf_regions_find(&regions, ring->own_region);
+    struct columns columns = columns_of(&regions, placed, wanted, wanted + 1);
+    for (uint32_t r = 0; r < regions.n && columns.n == 0; r++) {
+        columns = columns_of(&regions, placed, r, r + 1);
+    }
+    return columns;
+}
+
+static struct columns near_columns(const struct rf_ring *ring, const struct rf_table *table)
+{
+    uint32_t       own = rf_regions_find(&table->regions, ring->own_region);
+    struct columns columns = columns_of(&table->regions, &table->all[0], own, own + 1);
+    return columns.n != 0 ? columns : serving_columns(ring, table, 0);
+}
+
+/* Sets all numbers of owners, and the quorums that follow from regions. False: no memory. */
+static bool count_owners(struct rf_table *table, struct rf_sides *sides)
+{
+    const struct rf_ring *ring = sides->whole;
+    bool                  moves = ring->moves || table->next_placement != NULL;
+    for (uint32_t group = 0; group <= moves; group++) {
+        struct rf_regions regions = regions_of(ring, table, group);
+        struct rf_placed *placed = &table->all[group];
+        for (uint32_t r = 0; r < regions.n; r++) {
+            const struct rf_ring *side = rf_sides_get(sides, regions.ids[r], group);
+            if (side == NULL) {
+                return false;
+            }
+            placed->in_region[r] =
+                regions.copies[r] < side->n_owners ? regions.copies[r] : (uint8_t)side->n_owners;
+            placed->n = (uint8_t)(placed->n + placed->in_region[r]);
         }
     }
-    struct rf_result result = rf_ring_build(members, ring->n_members, ring->seed, ret_ring);
-    rf_mem_free(members);
-    return result;
-}
-
-static struct rf_result build_sides(struct rf_ring *ring, struct sides *ret_sides)
-{
-    *ret_sides = (struct sides){ring->moves ? NULL : rf_ring_take(ring), NULL};
-    if (!ring->moves) {
-        return rf_result(RF_OK);
+    struct columns before = serving_columns(ring, table, 0);
+    struct columns after = serving_columns(ring, table, 1);
+    table->n_placed = before.n;
+    table->n_next = after.n;
+    table->n_near = near_columns(ring, table).n;
+    if (table->regions.n != 0) {
+        table->n = before.copies;
+        table->write_quorum = table->read_quorum = (uint8_t)(before.copies / 2 + 1);
     }
-    RF_TRY(build_side(ring, RF_MEMBER_LEAVING, &ret_sides->before));
-    return build_side(ring, RF_MEMBER_ARRIVING, &ret_sides->after);
+    if (rf_table_regions(table, 1)->n != 0) {
+        table->next_copies = after.copies;
+        table->next_write_quorum = table->next_read_quorum = (uint8_t)(after.copies / 2 + 1);
+    }
+    return true;
 }
 
-static uint8_t copies_on(uint8_t n, const struct rf_ring *side)
+/* Rows with only these members. NULL: there are none, or no memory. */
+static uint16_t *cut_rows(const struct rf_ring *ring, const struct rf_placed *placed,
+                          struct columns columns)
 {
-    return (uint8_t)(side == NULL ? 0 : n < side->n_owners ? n : side->n_owners);
+    if (placed->rows == NULL || columns.n == placed->n) {
+        return take_rows(placed->rows);
+    }
+    uint16_t *rows = new_rows((size_t)ring->n_tokens * columns.n);
+    for (size_t p = 0; rows != NULL && p < ring->n_tokens; p++) {
+        memcpy(rows + p * columns.n, placed->rows + p * placed->n + columns.first,
+               sizeof(*rows) * columns.n);
+    }
+    return rows;
 }
+
+/* False: no memory. */
+static bool cut_sets(const struct rf_ring *ring, struct rf_table *table)
+{
+    struct columns serving = serving_columns(ring, table, 0), near = near_columns(ring, table);
+    table->replicas = cut_rows(ring, &table->all[0], serving);
+    table->next = cut_rows(ring, &table->all[1], serving_columns(ring, table, 1));
+    table->near = near.first == serving.first && near.n == serving.n
+                      ? take_rows(table->replicas)
+                      : cut_rows(ring, &table->all[0], near);
+    return (table->all[0].rows == NULL || (table->replicas != NULL && table->near != NULL)) &&
+           (table->all[1].rows == NULL || table->next != NULL);
+}
+
+/* ---- Placement ------------------------------------------------------------------------------- */
 
 /* The replicas that were agreed on last, where every range is as it was. Members do not vanish, but their places
  * among the names move. NULL: there are none. */
@@ -144,41 +228,59 @@ static void keep_replicas(struct rf_view *view, struct rf_table *table,
 {
     const struct rf_ring  *ring = view->ring;
     const struct rf_table *last = before == NULL ? NULL : rf_view_table_by_id(before, table->id);
-    if (last == NULL || before->epoch != view->epoch || last->n_placed != table->n_placed ||
-        last->n_next != table->n_next || before->ring->n_tokens != ring->n_tokens ||
+    if (last == NULL || before->epoch != view->epoch || last->all[0].n != table->all[0].n ||
+        last->all[1].n != table->all[1].n || before->ring->n_tokens != ring->n_tokens ||
         memcmp(before->ring->tokens, ring->tokens, sizeof(uint64_t) * ring->n_tokens) != 0) {
         return;
     }
-    table->replicas = keep_rows(view, before, last->replicas, table->n_placed);
-    table->next = keep_rows(view, before, last->next, table->n_next);
+    for (uint32_t group = 0; group < 2; group++) {
+        table->all[group].rows =
+            keep_rows(view, before, last->all[group].rows, table->all[group].n);
+    }
 }
 
-/* The replicas on one side of a change, for each position of the whole ring. */
-static struct rf_result place_side(const struct rf_ring *ring, const struct rf_ring *side,
-                                   struct rf_plugin_use *placement, uint8_t n, uint16_t **ret_rows)
+/* Fills the columns of one region, for each position of the whole ring. */
+static struct rf_result place_region(const struct rf_ring *ring, const struct rf_ring *side,
+                                     struct rf_plugin_use *placement, struct columns columns,
+                                     const struct rf_placed *placed)
 {
-    uint32_t  copies = copies_on(n, side);
-    uint16_t *rows = new_rows((size_t)side->n_tokens * copies);
+    if (side == ring && columns.n == placed->n) {
+        return rf_ring_place(ring, placement, columns.copies, placed->rows);
+    }
+    uint16_t *rows = RF_NEW_ARRAY(uint16_t, (size_t)side->n_tokens * columns.n);
     if (rows == NULL) {
         return rf_result(RF_NO_MEMORY);
     }
-    struct rf_result placed = rf_ring_place(side, placement, n, rows);
-    if (!rf_ok(placed) || side == ring) {
-        *ret_rows = rf_ok(placed) ? rows : NULL;
-        if (!rf_ok(placed)) {
-            drop_rows(rows);
-        }
-        return placed;
-    }
-    uint16_t *spread = new_rows((size_t)ring->n_tokens * copies);
-    for (uint32_t p = 0; spread != NULL && p < ring->n_tokens; p++) {
+    struct rf_result result = rf_ring_place(side, placement, columns.copies, rows);
+    for (size_t p = 0; rf_ok(result) && p < ring->n_tokens; p++) {
         /* The position has the tokens just below its own. */
-        uint32_t from = rf_ring_find(side, ring->tokens[p] - 1);
-        memcpy(spread + (size_t)p * copies, rows + (size_t)from * copies, sizeof(*rows) * copies);
+        size_t from = side == ring ? p : rf_ring_find(side, ring->tokens[p] - 1);
+        memcpy(placed->rows + p * placed->n + columns.first, rows + from * columns.n,
+               sizeof(*rows) * columns.n);
     }
-    drop_rows(rows);
-    *ret_rows = spread;
-    return rf_result(spread == NULL ? RF_NO_MEMORY : RF_OK);
+    rf_mem_free(rows);
+    return result;
+}
+
+/* The owners on one side of a change. The plugin places each region by itself, so a change in one moves nothing in another. */
+static struct rf_result place_side(struct rf_table *table, struct rf_sides *sides, uint32_t group)
+{
+    const struct rf_ring *ring = sides->whole;
+    struct rf_regions     regions = regions_of(ring, table, group);
+    struct rf_placed     *placed = &table->all[group];
+    bool                  is_next = group != 0 && table->next_placement != NULL;
+    placed->rows = new_rows((size_t)ring->n_tokens * placed->n);
+    if (placed->rows == NULL) {
+        return rf_result(RF_NO_MEMORY);
+    }
+    for (uint32_t r = 0; r < regions.n; r++) {
+        if (placed->in_region[r] != 0) {
+            RF_TRY(place_region(ring, rf_sides_get(sides, regions.ids[r], group),
+                                is_next ? table->next_placement : table->placement,
+                                columns_of(&regions, placed, r, r + 1), placed));
+        }
+    }
+    return rf_result(RF_OK);
 }
 
 /* A hash of the map's number, the table's configuration, and the owners of all tokens. */
@@ -193,23 +295,14 @@ static uint64_t layout_of(const struct rf_view *view, const struct rf_table *tab
     for (uint32_t p = 0; table->replicas != NULL && p < ring->n_tokens; p++) {
         uint64_t row[1 + RF_REPLICAS_MAX] = {ring->tokens[p]};
         uint32_t n = 1;
-        for (uint32_t i = 0; i < table->n_placed; i++) {
-            row[n++] = ring->members[table->replicas[(size_t)p * table->n_placed + i]].node;
-        }
-        for (uint32_t i = 0; table->next != NULL && i < table->n_next; i++) {
-            row[n++] = ring->members[table->next[(size_t)p * table->n_next + i]].node;
+        for (const struct rf_placed *side = table->all; side != table->all + 2; side++) {
+            for (uint32_t i = 0; side->rows != NULL && i < side->n; i++) {
+                row[n++] = ring->members[side->rows[(size_t)p * side->n + i]].node;
+            }
         }
         digest = rf_hash64(rf_slice(row, sizeof(*row) * n), digest);
     }
     return digest == 0 ? 1 : digest;
-}
-
-static void unplace(struct rf_table *table)
-{
-    drop_rows(table->replicas);
-    drop_rows(table->next);
-    table->replicas = NULL;
-    table->next = NULL;
 }
 
 /* The table in the view before, if its plugins would be asked the same question again; else NULL. A plugin that is off is
@@ -228,45 +321,40 @@ static const struct rf_table *placed_alike(const struct rf_view *view, const str
     bool same = last->placement == table->placement && last->n == table->n &&
                 last->next_placement == table->next_placement &&
                 last->next_copies == table->next_copies &&
-                rows_of(last->replicas)->configured == table->layout;
+                memcmp(&last->next_regions, &table->next_regions, sizeof(last->regions)) == 0 &&
+                rows_of(last->all[0].rows)->configured == table->layout;
     bool off = rf_guard_is_off(table->placement) ||
                (table->next_placement != NULL && rf_guard_is_off(table->next_placement));
     return same && !off ? last : NULL;
 }
 
 static struct rf_result place_table(struct rf_view *view, struct rf_table *table,
-                                    const struct sides *sides, const struct rf_view *before)
+                                    struct rf_sides *sides, const struct rf_view *before)
 {
-    struct rf_plugin_use *next = table->next_placement;
-    struct rf_ring       *after = sides->after != NULL ? sides->after
-                                  : next != NULL       ? sides->before
-                                                       : NULL;
-    next = next != NULL ? next : table->placement;
-    uint8_t next_copies = table->next_placement != NULL ? table->next_copies : table->n;
+    bool moves = rf_table_moves(view, table);
     /* A node that still takes old rows must not work with one that serves clients already, and purges their deletes. */
     table->layout = table->restoring ? ~table->layout : table->layout;
-    table->replicas = NULL;
-    table->next = NULL;
-    table->n_placed = copies_on(table->n, sides->before);
-    table->n_next = copies_on(next_copies, after);
-    bool owned = table->n_placed != 0 && (after == NULL || table->n_next != 0);
-    if (!owned || table->placement == NULL) {
+    table->replicas = table->next = table->near = NULL;
+    table->all[0] = table->all[1] = (struct rf_placed){0};
+    if (!count_owners(table, sides)) {
+        return rf_result(RF_NO_MEMORY);
+    }
+    if (table->n_placed == 0 || (moves && table->n_next == 0) || table->placement == NULL) {
         return rf_result(RF_OK);
     }
     const struct rf_table *last = placed_alike(view, table, before);
     if (last != NULL) {
+        table->all[0].rows = take_rows(last->all[0].rows);
+        table->all[1].rows = take_rows(last->all[1].rows);
         table->replicas = take_rows(last->replicas);
         table->next = take_rows(last->next);
+        table->near = take_rows(last->near);
         table->layout = last->layout;
         return rf_result(RF_OK);
     }
-    struct rf_result placed = rf_result(RF_PLUGIN_REFUSED);
-    if (!table->misplaced) {
-        placed =
-            place_side(view->ring, sides->before, table->placement, table->n, &table->replicas);
-        if (rf_ok(placed) && after != NULL) {
-            placed = place_side(view->ring, after, next, next_copies, &table->next);
-        }
+    struct rf_result placed = rf_result(table->misplaced ? RF_PLUGIN_REFUSED : RF_OK);
+    for (uint32_t group = 0; rf_ok(placed) && group <= moves; group++) {
+        placed = place_side(table, sides, group);
     }
     if (!rf_ok(placed)) {
         unplace(table);
@@ -276,12 +364,17 @@ static struct rf_result place_table(struct rf_view *view, struct rf_table *table
         table->misplaced = true;
         keep_replicas(view, table, before);
     }
+    if (!cut_sets(view->ring, table)) {
+        return rf_result(RF_NO_MEMORY);
+    }
     if (table->replicas != NULL) {
-        rows_of(table->replicas)->configured = table->layout;
+        rows_of(table->all[0].rows)->configured = table->layout;
     }
     table->layout = layout_of(view, table);
     return rf_result(RF_OK);
 }
+
+/* ---- The view -------------------------------------------------------------------------------- */
 
 /* The place of an id among the first `n` of `by_id`, or the place where it belongs. */
 static uint32_t seek_id(const struct rf_view *view, uint32_t n, uint64_t id)
@@ -309,8 +402,8 @@ static void insert_id(struct rf_view *view, uint32_t table)
 static struct rf_result fill_tables(struct rf_view *view, const struct rf_table *tables,
                                     uint32_t n_tables, const struct rf_view *before)
 {
-    struct sides     sides;
-    struct rf_result result = build_sides(view->ring, &sides);
+    struct rf_sides  sides = {.whole = view->ring};
+    struct rf_result result = rf_result(RF_OK);
     view->tables = RF_NEW_ARRAY(struct rf_table, n_tables + 1);
     view->by_id = RF_NEW_ARRAY(uint32_t, n_tables + 1);
     if (view->tables == NULL || view->by_id == NULL) {
@@ -326,8 +419,7 @@ static struct rf_result fill_tables(struct rf_view *view, const struct rf_table 
         insert_id(view, t);
         result = place_table(view, &view->tables[t], &sides, before);
     }
-    rf_ring_drop(sides.before);
-    rf_ring_drop(sides.after);
+    rf_sides_fini(&sides);
     return result;
 }
 
@@ -352,20 +444,17 @@ struct rf_result rf_view_build(struct rf_ring *ring, uint64_t epoch, const struc
     return rf_result(RF_OK);
 }
 
-void rf_view_owners(const struct rf_table *table, uint32_t position, struct rf_owners *ret_owners)
+/* @param after NULL: nothing changes */
+static void join_owners(const uint16_t *before, uint8_t n_before, const uint16_t *after,
+                        uint8_t n_after, size_t position, struct rf_owners *ret_owners)
 {
-    const uint16_t *before = table->replicas + (size_t)position * table->n_placed;
-    rf_assert(table->replicas != NULL && table->n_placed <= RF_COPIES_MAX);
-    ret_owners->n_before = table->n_placed;
-    ret_owners->n = table->n_placed;
-    memcpy(ret_owners->members, before, sizeof(*before) * table->n_placed);
-    memset(ret_owners->groups, RF_OWNER_BEFORE, table->n_placed);
-    if (table->next == NULL) {
-        return;
-    }
-    rf_assert(table->n_next <= RF_COPIES_MAX);
-    for (uint32_t i = 0; i < table->n_next; i++) {
-        uint16_t member = table->next[(size_t)position * table->n_next + i];
+    rf_assert(before != NULL && n_before <= RF_COPIES_MAX && n_after <= RF_COPIES_MAX);
+    ret_owners->n_before = n_before;
+    ret_owners->n = n_before;
+    memcpy(ret_owners->members, before + position * n_before, sizeof(*before) * n_before);
+    memset(ret_owners->groups, RF_OWNER_BEFORE, n_before);
+    for (uint32_t i = 0; after != NULL && i < n_after; i++) {
+        uint16_t member = after[position * n_after + i];
         uint8_t  at = 0;
         while (at < ret_owners->n && ret_owners->members[at] != member) {
             at++;
@@ -376,6 +465,22 @@ void rf_view_owners(const struct rf_table *table, uint32_t position, struct rf_o
         }
         ret_owners->groups[at] |= RF_OWNER_AFTER;
     }
+}
+
+void rf_view_owners(const struct rf_table *table, uint32_t position, struct rf_owners *ret_owners)
+{
+    const struct rf_placed *all = table->all;
+    join_owners(all[0].rows, all[0].n, all[1].rows, all[1].n, position, ret_owners);
+}
+
+void rf_view_serving(const struct rf_table *table, uint32_t position, struct rf_owners *ret_owners)
+{
+    join_owners(table->replicas, table->n_placed, table->next, table->n_next, position, ret_owners);
+}
+
+void rf_view_near(const struct rf_table *table, uint32_t position, struct rf_owners *ret_owners)
+{
+    join_owners(table->near, table->n_near, NULL, 0, position, ret_owners);
 }
 
 bool rf_view_moves(const struct rf_view *view)

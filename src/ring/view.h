@@ -5,9 +5,17 @@
 #define RF_RING_VIEW_H
 
 #include "base/key_groups.h"
+#include "base/regions.h"
 #include "ring/ring.h"
 
 struct rf_rate;
+
+/* Owners of a table: a row of `n` members for each position of the ring, region by region. */
+struct rf_placed {
+    uint16_t *rows; /* NULL: there are none */
+    uint8_t   n;
+    uint8_t   in_region[RF_REGIONS_MAX]; /* by the places of struct rf_regions */
+};
 
 /* A table as requests see it. The storage side of its definition (compaction, compression) is
  * known to the host only. */
@@ -18,12 +26,13 @@ struct rf_table {
     uint64_t             layout;
     char                 name[RF_NAME_MAX + 1];
     struct rf_key_groups groups;
-    uint8_t              n;
-    uint8_t              write_quorum;
-    uint8_t              read_quorum;
-    bool                 default_strong;
-    bool                 read_repair_confirm;
-    bool                 keeps_siblings; /* rows are sets of concurrent values (format/set.h) */
+    /* With regions, rf_view_build sets these three, and those after a change, for the serving set. */
+    uint8_t n;
+    uint8_t write_quorum;
+    uint8_t read_quorum;
+    bool    default_strong;
+    bool    read_repair_confirm;
+    bool    keeps_siblings; /* rows are sets of concurrent values (format/set.h) */
     bool
         performs_once; /* with that: a write with an idempotency key may never be performed twice */
     bool     restoring;          /* it takes rows of any age from a backup, and serves no client */
@@ -39,12 +48,18 @@ struct rf_table {
     struct rf_plugin_use *next_placement; /* NULL: it does not change */
     uint8_t               next_copies;    /* as `n` */
     uint8_t               next_write_quorum, next_read_quorum;
-    /* Filled by rf_view_build: n_tokens rows of `n_placed` members; NULL without an owner. */
+    /* Filled by rf_view_build. The *serving set* are the owners that this node's requests count: all, unless the table has a quorum in
+     * each region. It has n_tokens rows of `n_placed` members; NULL without an owner. */
     uint16_t *replicas;
     uint8_t   n_placed; /* min(n, owners) */
-    /* While owners change: the replicas after that, in rows of `n_next`; else NULL. `replicas` are those before. */
+    /* While owners change: the serving set after that, in rows of `n_next`; else NULL. `replicas` is that before. */
     uint16_t *next;
     uint8_t   n_next;
+    /* For eventual reads: the owners before a change in this node's region; without any, the serving set. */
+    uint16_t         *near;
+    uint8_t           n_near;
+    struct rf_placed  all[2]; /* the owners in all regions, before a change and after it */
+    struct rf_regions regions, next_regions; /* given; the latter with next_placement */
 };
 
 struct rf_view {
@@ -87,13 +102,29 @@ static inline uint64_t rf_view_token(const struct rf_view *view, const struct rf
 /* Quorums among the owners before a change (group 0) and those after it (group 1). */
 static inline uint32_t rf_write_quorum(const struct rf_table *table, uint32_t group)
 {
-    bool next = group != 0 && table->next_placement != NULL;
+    bool next = group != 0 && (table->next_placement != NULL || table->regions.n != 0);
     return next ? table->next_write_quorum : table->write_quorum;
 }
 static inline uint32_t rf_read_quorum(const struct rf_table *table, uint32_t group)
 {
-    bool next = group != 0 && table->next_placement != NULL;
+    bool next = group != 0 && (table->next_placement != NULL || table->regions.n != 0);
     return next ? table->next_read_quorum : table->read_quorum;
+}
+/* Among so many of a set's owners is one of each quorum. */
+static inline uint32_t rf_meeting(uint32_t owners, uint32_t quorum)
+{
+    return owners >= quorum ? owners + 1 - quorum : 1;
+}
+static inline const struct rf_regions *rf_table_regions(const struct rf_table *table,
+                                                        uint32_t               group)
+{
+    return group != 0 && table->next_placement != NULL ? &table->next_regions : &table->regions;
+}
+/* May two regions decide without each other, now or after the change under way? Both could then meet the same condition. */
+static inline bool rf_table_is_local(const struct rf_table *table)
+{
+    return table->regions.scope == RF_QUORUM_LOCAL ||
+           rf_table_regions(table, 1)->scope == RF_QUORUM_LOCAL;
 }
 /* Do owners of the table change? */
 static inline bool rf_table_moves(const struct rf_view *view, const struct rf_table *table)
@@ -110,10 +141,14 @@ struct rf_owners {
     uint8_t  groups[RF_REPLICAS_MAX]; /* RF_OWNER_…; without a change only BEFORE */
     uint16_t members[RF_REPLICAS_MAX];
 };
-/* @param position rf_ring_find. The table must have replicas. */
+/* In all regions. @param position rf_ring_find. The table must have replicas. */
 void rf_view_owners(const struct rf_table *table, uint32_t position, struct rf_owners *ret_owners);
+/* The same for the serving sets. An owner that serves only after the change counts as arriving. */
+void rf_view_serving(const struct rf_table *table, uint32_t position, struct rf_owners *ret_owners);
+/* The same for `near`. */
+void rf_view_near(const struct rf_table *table, uint32_t position, struct rf_owners *ret_owners);
 
-/* The replicas of a token before a change, first choice first: table->n_placed member indices.
+/* The serving set of a token before a change, first choice first: table->n_placed member indices.
  * The table must have replicas. */
 static inline const uint16_t *rf_view_replicas(const struct rf_view  *view,
                                                const struct rf_table *table, uint64_t token)

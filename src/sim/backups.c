@@ -16,11 +16,12 @@ static void ask_next(struct rf_sim *sim, uint32_t node)
     rf_sim_ask_page(sim, &backup->listing, RF_SIM_BACKUP, rf_slice(backup->key, backup->n_key));
 }
 
-static void begin(struct rf_sim *sim)
+static void begin(struct rf_sim *sim, uint32_t node)
 {
     struct rf_sim_backup *backup = &sim->backup;
-    *backup = (struct rf_sim_backup){.listing.runs = true, .start_us = sim->now_us};
-    memcpy(backup->listing.floors, sim->floors, sizeof(sim->floors));
+    *backup =
+        (struct rf_sim_backup){.listing = {.runs = true, .node = node}, .start_us = sim->now_us};
+    memcpy(backup->listing.floors, sim->floors[rf_sim_scope(sim, node)], sizeof(sim->floors[0]));
     rf_listing_begin(&backup->listing.at, (struct rf_page){.n_partitions = rf_sim_partitions(sim)},
                      true, sim->n_keys);
 }
@@ -34,13 +35,16 @@ void rf_sim_maybe_back_up(struct rf_sim *sim, uint32_t node)
 {
     struct rf_sim_backup *backup = &sim->backup;
     if (takes_backups(sim) && !backup->listing.runs && rf_sim_random(sim, ONE_IN) == 0) {
-        begin(sim);
+        begin(sim, node);
     }
     if (backup->listing.runs && !backup->waits) {
         /* The node that no other client uses is the one that misses writes, and its own store answers first. */
         bool by_spared =
             sim->spared != sim->n_nodes && sim->nodes[sim->spared].up && rf_sim_random(sim, 2) == 0;
-        ask_next(sim, by_spared ? sim->spared : node);
+        node = by_spared ? sim->spared : node;
+        if (rf_sim_scope(sim, node) == rf_sim_scope(sim, backup->listing.node)) {
+            ask_next(sim, node);
+        }
     }
 }
 
@@ -132,7 +136,7 @@ void rf_sim_take_last_backup(struct rf_sim *sim)
         return;
     }
     rf_assert(!backup->waits);
-    begin(sim);
+    begin(sim, 0);
     for (uint32_t i = 0; i < LAST_TRIES && backup->listing.runs; i++) {
         uint32_t node = (uint32_t)rf_sim_random(sim, sim->n_nodes);
         if (!backup->waits && sim->nodes[node].up) {

@@ -185,6 +185,9 @@ void rf_sim_fault(struct rf_sim *sim)
     if (sim->options.storage) {
         disturb_engines(sim);
     }
+    if (sim->options.scenario != RF_SIM_OPERATED) {
+        rf_sim_maybe_cut(sim);
+    }
     switch (sim->options.scenario) {
     case RF_SIM_CHAOS:
     case RF_SIM_PURGE:
@@ -201,7 +204,7 @@ void rf_sim_fault(struct rf_sim *sim)
         hints(sim);
         break;
     case RF_SIM_CALM:
-        if (sim->options.storage) {
+        if (sim->options.storage || sim->options.regions) {
             rf_sim_schedule(sim, RF_SIM_FAULT, 500000);
         }
         break;
@@ -230,6 +233,8 @@ void rf_sim_fault(struct rf_sim *sim)
 void rf_sim_heal(struct rf_sim *sim)
 {
     unblock(sim);
+    rf_sim_end_region_loss(sim);
+    sim->regions.cut_until_us = 0;
     sim->loss_ppm = 0;
     sim->double_ppm = 0;
     sim->delay_us = 500;

@@ -65,7 +65,7 @@ void rf_sim_maybe_list(struct rf_sim *sim, uint32_t node)
     listing->prefix =
         rf_slice_str((sim->options.groups ? group_prefixes : prefixes)[rf_sim_random(sim, 3)]);
     listing->watched = rf_sim_random(sim, 2) == 0;
-    memcpy(listing->floors, sim->floors, sizeof(listing->floors));
+    memcpy(listing->floors, sim->floors[rf_sim_scope(sim, node)], sizeof(listing->floors));
     struct rf_page from = {.n_partitions = rf_sim_partitions(sim)};
     if (sim->options.groups && sim->n_views != 0 && rf_sim_random(sim, 3) != 0) {
         from = choose_range(sim, listing);

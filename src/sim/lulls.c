@@ -60,8 +60,10 @@ static void check_gone(struct rf_sim *sim, uint64_t *gone)
 static void lull(struct rf_sim *sim)
 {
     uint64_t gone = 0;
+    uint64_t cut_until_us = sim->regions.cut_until_us;
     sim->load = false;
     rf_sim_heal(sim);
+    sim->regions.cut_until_us = cut_until_us; /* neither side may purge meanwhile */
     /* The log so far goes. The node's own tables then keep all of it that follows, with the writes that are still held up. */
     for (uint32_t i = 0; i < sim->n_nodes; i++) {
         rf_sim_store_flush(sim->nodes[i].store);

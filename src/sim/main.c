@@ -18,7 +18,7 @@ static const char usage[] =
     "usage: ringfort-sim [--seed K] [--seeds N] [--nodes N] [--shards S] [--seconds T]\n"
     "                    [--scenario chaos|calm|hints|rot|repair|topology|operated|rack|purge] [--gossip-only] [--loss PPM]\n"
     "                    [--json FILE] [--plugins DIR] [--engine] [--siblings] [--conditional] [--twice]\n"
-    "                    [--plugin FILE] [--vnodes V] [--copies N] [--counters] [--restore] [--no-backups] [--storage] [--neighbours] [--groups]\n"
+    "                    [--plugin FILE] [--vnodes V] [--copies N] [--counters] [--restore] [--no-backups] [--storage] [--neighbours] [--groups] [--regions]\n"
     "       ringfort-sim --schedule RULE [--seed K] [--seeds N]\n"
     "       ringfort-sim --history FILE\n"
     "  --seeds N   run N seeds from --seed on; nodes and shards vary by seed unless given\n"
@@ -26,6 +26,7 @@ static const char usage[] =
     "  --storage   as --engine, and the table has storage engines that change, fail, stall and roll back\n"
     "  --neighbours  as --storage, beside a volatile table and another durable one; nodes crash together\n"
     "  --groups    a table with a few large key groups, which replicas compare and copy in tiny messages\n"
+    "  --regions   nodes and table are in regions, whose slow links are cut; the operator adds, retires and gives up regions\n"
     "  --siblings  a table that keeps concurrent values\n"
     "  --counters  a table of counters, which a plugin merges\n"
     "  --schedule  a fixed order of faults for a rule of siblings: 1, or 7 to 14\n"
@@ -42,7 +43,7 @@ struct arguments {
     uint32_t             nodes, shards, seconds, vnodes, copies, loss_ppm, schedule;
     enum rf_sim_scenario scenario;
     bool        scenario_given, gossip_only, twice, engine, siblings, conditional, counters;
-    bool        restore, no_backups, storage, neighbours, groups;
+    bool        restore, no_backups, storage, neighbours, groups, regions;
     const char *json, *plugin;
     char        plugins[4096];
 };
@@ -69,9 +70,10 @@ static void note_running(const struct rf_sim_options *options)
     }
     snprintf(running, sizeof(running),
              "\nfailed: --seed %" PRIu64
-             " --nodes %u --shards %u --seconds %u --copies %u --scenario %s%s%s%s%s%s%s\n",
+             " --nodes %u --shards %u --seconds %u --copies %u --scenario %s%s%s%s%s%s%s%s\n",
              options->seed, options->n_nodes, options->n_shards, options->seconds, options->copies,
              scenarios[options->scenario], options->groups ? " --groups" : "",
+             options->regions ? " --regions" : "",
              options->neighbours ? " --neighbours"
              : options->storage  ? " --storage"
              : options->engine   ? " --engine"
@@ -179,6 +181,8 @@ static bool parse(struct arguments *arguments, int argc, char **argv)
             arguments->engine = arguments->storage = arguments->neighbours = true;
         } else if (strcmp(argv[i], "--groups") == 0) {
             arguments->groups = true;
+        } else if (strcmp(argv[i], "--regions") == 0) {
+            arguments->regions = true;
         } else if (strcmp(argv[i], "--siblings") == 0) {
             arguments->siblings = true;
         } else if (strcmp(argv[i], "--counters") == 0) {
@@ -202,6 +206,12 @@ static bool parse(struct arguments *arguments, int argc, char **argv)
     if (arguments->restore && (arguments->scenario == RF_SIM_RACK || arguments->schedule != 0)) {
         fputs("ringfort-sim: --restore goes with neither the scenario rack nor a schedule\n",
               stderr);
+        return false;
+    }
+    if (arguments->regions &&
+        (arguments->scenario == RF_SIM_RACK ||
+         (arguments->nodes != 0 && (arguments->nodes < 7 || arguments->nodes > 60)))) {
+        fputs("ringfort-sim: --regions takes 7 to 60 nodes, and not the scenario rack\n", stderr);
         return false;
     }
     return true;
@@ -264,7 +274,9 @@ static struct rf_sim_options options_for(const struct arguments *arguments, uint
     enum rf_sim_scenario mixed = arguments->conditional ? RF_SIM_CHAOS : mix[seed / 10 % 8];
     return (struct rf_sim_options){
         .seed = seed,
-        .n_nodes = arguments->nodes != 0 ? arguments->nodes : 3 + (uint32_t)(seed / 2 % 5),
+        .n_nodes = arguments->nodes != 0 ? arguments->nodes
+                   : arguments->regions  ? rf_sim_nodes_in_regions(seed)
+                                         : 3 + (uint32_t)(seed / 2 % 5),
         .n_shards = arguments->shards != 0                   ? arguments->shards
                     : seed % 2 == 0 || arguments->nodes > 64 ? 1
                                                              : 3,
@@ -276,6 +288,7 @@ static struct rf_sim_options options_for(const struct arguments *arguments, uint
         .storage = arguments->storage,
         .neighbours = arguments->neighbours,
         .groups = arguments->groups,
+        .regions = arguments->regions,
         .siblings = arguments->siblings,
         .counters = arguments->counters,
         .conditional = arguments->conditional,
@@ -299,6 +312,8 @@ static void add_up(struct rf_sim_result *sum, const struct rf_sim_result *one)
     sum->reads_checked += one->reads_checked;
     sum->crashes += one->crashes;
     sum->partitions += one->partitions;
+    sum->cuts += one->cuts;
+    sum->regions_lost += one->regions_lost;
     sum->layouts += one->layouts;
     sum->commands += one->commands;
     sum->disks_lost += one->disks_lost;
@@ -362,27 +377,29 @@ static void print_sum(const struct arguments *arguments, const struct rf_sim_res
 {
     printf("seeds=%" PRIu64 " first=%" PRIu64 " violations=0 requests=%" PRIu64 " acked=%" PRIu64
            " failed=%" PRIu64 " unknown=%" PRIu64 " strong_reads=%" PRIu64 " crashes=%" PRIu64
-           " partitions=%" PRIu64 " layouts=%" PRIu64 " commands=%" PRIu64 " disks_lost=%" PRIu64
-           " renewed=%" PRIu64 " late=%" PRIu64 " flushes=%" PRIu64 " cold_reads=%" PRIu64
-           " damages=%" PRIu64 " rebuilt_losses=%" PRIu64 " batches=%" PRIu64 " rollbacks=%" PRIu64
-           " hedges=%" PRIu64 " fetches=%" PRIu64 " list_digests=%" PRIu64 " list_fetches=%" PRIu64
-           " restamps=%" PRIu64 " keyed=%" PRIu64 " keyed_retries=%" PRIu64 " replays=%" PRIu64
-           " conflicts=%" PRIu64 " stamped=%" PRIu64 " passed=%" PRIu64 " unsure=%" PRIu64
-           " too_hard=%" PRIu64 " read_repairs=%" PRIu64 " hints_stored=%" PRIu64
-           " hints_replayed=%" PRIu64 " hints_expired=%" PRIu64 " compared=%" PRIu64
-           " repaired=%" PRIu64 " purged=%" PRIu64 " given_up=%" PRIu64 " backups=%" PRIu64
-           " restores=%" PRIu64 " explained=%" PRIu64 " events=%" PRIu64 " messages=%" PRIu64
-           " digest=%016" PRIx64 " simulated=%.0fs time=%.1fs real_time_factor=%.1f\n",
+           " partitions=%" PRIu64 " cuts=%" PRIu64 " regions_lost=%" PRIu64 " layouts=%" PRIu64
+           " commands=%" PRIu64 " disks_lost=%" PRIu64 " renewed=%" PRIu64 " late=%" PRIu64
+           " flushes=%" PRIu64 " cold_reads=%" PRIu64 " damages=%" PRIu64 " rebuilt_losses=%" PRIu64
+           " batches=%" PRIu64 " rollbacks=%" PRIu64 " hedges=%" PRIu64 " fetches=%" PRIu64
+           " list_digests=%" PRIu64 " list_fetches=%" PRIu64 " restamps=%" PRIu64 " keyed=%" PRIu64
+           " keyed_retries=%" PRIu64 " replays=%" PRIu64 " conflicts=%" PRIu64 " stamped=%" PRIu64
+           " passed=%" PRIu64 " unsure=%" PRIu64 " too_hard=%" PRIu64 " read_repairs=%" PRIu64
+           " hints_stored=%" PRIu64 " hints_replayed=%" PRIu64 " hints_expired=%" PRIu64
+           " compared=%" PRIu64 " repaired=%" PRIu64 " purged=%" PRIu64 " given_up=%" PRIu64
+           " backups=%" PRIu64 " restores=%" PRIu64 " explained=%" PRIu64 " events=%" PRIu64
+           " messages=%" PRIu64 " digest=%016" PRIx64
+           " simulated=%.0fs time=%.1fs real_time_factor=%.1f\n",
            seeds, arguments->seed, sum->requests, sum->acked, sum->failed, sum->unknown,
-           sum->reads_checked, sum->crashes, sum->partitions, sum->layouts, sum->commands,
-           sum->disks_lost, sum->renewed, sum->late_requests, sum->flushes, sum->cold_reads,
-           sum->damages, sum->rebuilt_losses, sum->batches, sum->rollbacks, sum->hedges,
-           sum->fetches, sum->list_digests, sum->list_fetches, sum->restamps, sum->keyed,
-           sum->keyed_retries, sum->replays, sum->conflicts, sum->stamped, sum->passed, sum->unsure,
-           sum->too_hard, sum->read_repairs, sum->hints_stored, sum->hints_replayed,
-           sum->hints_expired, sum->compared, sum->repaired, sum->purged, sum->given_up,
-           sum->backups, sum->restores, sum->explained, sum->events, sum->messages, sum->digest,
-           (double)sum->simulated_us / 1e6, seconds, (double)sum->simulated_us / 1e6 / seconds);
+           sum->reads_checked, sum->crashes, sum->partitions, sum->cuts, sum->regions_lost,
+           sum->layouts, sum->commands, sum->disks_lost, sum->renewed, sum->late_requests,
+           sum->flushes, sum->cold_reads, sum->damages, sum->rebuilt_losses, sum->batches,
+           sum->rollbacks, sum->hedges, sum->fetches, sum->list_digests, sum->list_fetches,
+           sum->restamps, sum->keyed, sum->keyed_retries, sum->replays, sum->conflicts,
+           sum->stamped, sum->passed, sum->unsure, sum->too_hard, sum->read_repairs,
+           sum->hints_stored, sum->hints_replayed, sum->hints_expired, sum->compared, sum->repaired,
+           sum->purged, sum->given_up, sum->backups, sum->restores, sum->explained, sum->events,
+           sum->messages, sum->digest, (double)sum->simulated_us / 1e6, seconds,
+           (double)sum->simulated_us / 1e6 / seconds);
     FILE *file = arguments->json == NULL ? NULL : fopen(arguments->json, "w");
     if (file != NULL) {
         fprintf(file,

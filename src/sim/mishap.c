@@ -11,11 +11,13 @@ static uint64_t keys_of(const struct rf_sim *sim, const struct rf_view *view, co
 {
     uint64_t keys = 0;
     for (uint32_t k = 0; k < sim->n_keys; k++) {
-        char            space[16];
-        uint64_t        token = rf_view_token(view, &sim->table, rf_sim_key(sim, k, space));
-        const uint16_t *replicas = rf_view_replicas(view, &view->tables[0], token);
-        for (uint32_t r = 0; r < view->tables[0].n_placed; r++) {
-            keys |= (uint64_t)nodes[rf_sim_index_of(view->ring->members[replicas[r]].node)] << k;
+        char             space[16];
+        uint64_t         token = rf_view_token(view, &sim->table, rf_sim_key(sim, k, space));
+        struct rf_owners owners;
+        rf_view_owners(&view->tables[0], rf_ring_find(view->ring, token), &owners);
+        for (uint32_t r = 0; r < owners.n_before; r++) {
+            keys |= (uint64_t)nodes[rf_sim_index_of(view->ring->members[owners.members[r]].node)]
+                    << k;
         }
     }
     return keys;

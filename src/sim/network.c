@@ -40,14 +40,16 @@ static bool is_doubled(const struct rf_message *message)
 static void post(struct rf_sim *sim, struct rf_sim_node *from, struct rf_sim_node *to,
                  const struct rf_message *message, struct rf_blob *frame, bool may_double)
 {
-    if (sim->blocked != NULL && sim->blocked[from->index * sim->n_nodes + to->index] != 0) {
+    uint64_t wan_us = rf_sim_wan_delay_us(sim, from->index, to->index);
+    if (wan_us == UINT64_MAX ||
+        (sim->blocked != NULL && sim->blocked[from->index * sim->n_nodes + to->index] != 0)) {
         return;
     }
     uint32_t copies = 1;
     copies -= rf_sim_chance(sim, sim->loss_ppm);
     copies += may_double && rf_sim_chance(sim, sim->double_ppm);
     for (uint32_t i = 0; i < copies; i++) {
-        uint64_t             delay_us = draw_delay(sim, from, to);
+        uint64_t             delay_us = draw_delay(sim, from, to) + wan_us;
         struct rf_sim_event *event =
             rf_sim_schedule(sim, RF_SIM_FRAME, delay_us + rf_sim_hold_up(sim, message));
         event->node = to->index;

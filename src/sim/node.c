@@ -539,7 +539,10 @@ static void make_member(const struct rf_sim *sim, const struct rf_sim_node *node
         .vnodes = rf_sim_vnodes(sim),
     };
     snprintf(ret_member->name, sizeof(ret_member->name), "n%04u", node->index);
-    snprintf(ret_member->rack, sizeof(ret_member->rack), "r%u", node->index % rf_sim_racks(sim));
+    char rack[16];
+    snprintf(rack, sizeof(rack), "r%u", node->index % rf_sim_racks(sim));
+    (void)rf_rack_make(rf_sim_region_name(sim, rf_sim_region(sim, node->index)), rack,
+                       ret_member->rack);
     snprintf(ret_member->peer_addr, sizeof(ret_member->peer_addr), "%s", node->address);
     snprintf(ret_member->client_addr, sizeof(ret_member->client_addr), "%s", node->address);
 }

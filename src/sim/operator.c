@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "ring/map_regions.h"
 #include "ring/map_tables.h"
 #include "ring/map_voters.h"
 #include "sim/sim_private.h"
@@ -200,7 +201,7 @@ static void end_left(struct rf_sim *sim)
 
 /* ---- Commands ------------------------------------------------------------------------------- */
 
-static void give(struct rf_sim *sim, struct rf_sim_node *node, struct rf_event *event)
+void rf_sim_give(struct rf_sim *sim, struct rf_sim_node *node, struct rf_event *event)
 {
     struct answer answer = {.node = node->index, .incarnation = node->incarnation};
     rf_assert(node->up);
@@ -219,15 +220,31 @@ void rf_sim_command(struct rf_sim *sim, enum rf_topology_command what, uint64_t 
             .as.topology = {
                 .command = what, .node = id, .instead_of = instead_of, .owners_min = OWNERS_MIN}};
     if (node->up) {
-        give(sim, node, &event);
+        rf_sim_give(sim, node, &event);
     }
 }
 
-/* The definition of the table: see views.c. */
-static struct rf_slice write_definition(const struct rf_table *table, char text[5])
+/* The definition of the table in the node's map, without its `r`: see views.c. */
+static void read_shape(const struct rf_sim *sim, const struct rf_sim_node *node,
+                       char ret_shape[RF_SIM_SHAPE_SIZE])
 {
-    snprintf(text, 5, "%u%u%u%s", table->n % 10u, table->write_quorum % 10u,
-             table->read_quorum % 10u, table->restoring ? "r" : "");
+    const struct rf_map_table *defined =
+        rf_map_table(rf_control_map(node->control), sim->table.name);
+    if (defined != NULL) {
+        int size = (int)defined->text->size - (defined->text->data[defined->text->size - 1] == 'r');
+        snprintf(ret_shape, RF_SIM_SHAPE_SIZE, "%.*s", size, (const char *)defined->text->data);
+    } else if (sim->options.regions) {
+        memcpy(ret_shape, sim->regions.shape, RF_SIM_SHAPE_SIZE);
+    } else {
+        snprintf(ret_shape, RF_SIM_SHAPE_SIZE, "%u%u%u", sim->table.n % 10u,
+                 sim->table.write_quorum % 10u, sim->table.read_quorum % 10u);
+    }
+}
+
+static struct rf_slice write_definition(const char *shape, bool restoring,
+                                        char text[RF_SIM_SHAPE_SIZE])
+{
+    snprintf(text, RF_SIM_SHAPE_SIZE, "%.5s%s", shape, restoring ? "r" : "");
     return rf_slice_str(text);
 }
 
@@ -241,20 +258,55 @@ static void define(struct rf_sim *sim, struct rf_sim_node *node, enum rf_topolog
                              .entry = rf_map_entry_make(sim->table.name, text, previous),
                              .before = rf_map_table_digest(map, sim->table.name)}};
     rf_assert(event.as.topology.entry.blob != NULL);
-    give(sim, node, &event);
+    rf_sim_give(sim, node, &event);
 }
 
 void rf_sim_define_restoring(struct rf_sim *sim, bool restoring)
 {
     struct rf_sim_node *node = &sim->nodes[rf_sim_random(sim, sim->n_nodes)];
-    char                text[5];
+    char                shape[RF_SIM_SHAPE_SIZE], text[RF_SIM_SHAPE_SIZE];
     if (!node->up || node->epoch == 0) {
         return;
     }
     struct rf_table table = rf_sim_table_in(sim, rf_control_map(node->control));
     if (table.restoring) {
-        table.restoring = restoring;
-        define(sim, node, RF_TOPOLOGY_DEFINE, write_definition(&table, text), rf_slice(NULL, 0));
+        read_shape(sim, node, shape);
+        define(sim, node, RF_TOPOLOGY_DEFINE, write_definition(shape, restoring, text),
+               rf_slice(NULL, 0));
+    }
+}
+
+/* As the server, it refuses regions with too few nodes. */
+static void give_shape(struct rf_sim *sim, struct rf_sim_node *node, const char *shape)
+{
+    const struct rf_map *map = rf_control_map(node->control);
+    struct rf_table      table = rf_sim_table_in(sim, map);
+    struct rf_regions    wanted = {0};
+    struct rf_shortage   shortage;
+    char was[RF_SIM_SHAPE_SIZE], present[RF_SIM_SHAPE_SIZE], next[RF_SIM_SHAPE_SIZE];
+    if (shape[0] == 'x') {
+        rf_sim_take_regions(sim, shape, &wanted);
+    }
+    read_shape(sim, node, was);
+    if (!rf_map_lacks_room(map, &wanted, &table.regions, &shortage)) {
+        define(sim, node, RF_TOPOLOGY_RESHAPE, write_definition(shape, table.restoring, next),
+               write_definition(was, table.restoring, present));
+    }
+}
+
+void rf_sim_take_region_out(struct rf_sim *sim, struct rf_sim_node *node, uint32_t region)
+{
+    const struct rf_map *map = rf_control_map(node->control);
+    struct rf_table      table = rf_sim_table_in(sim, map);
+    char                 shape[RF_SIM_SHAPE_SIZE];
+    read_shape(sim, node, shape);
+    shape[1 + region] = '0';
+    if (!rf_map_is_moving(map)) {
+        give_shape(sim, node, shape);
+    } else if (table.next_placement == NULL ||
+               rf_regions_find(&table.next_regions, rf_sim_region_id(sim, region)) !=
+                   table.next_regions.n) {
+        rf_sim_command(sim, RF_TOPOLOGY_CANCEL, 0, 0);
     }
 }
 
@@ -267,13 +319,16 @@ static void reshape(struct rf_sim *sim)
     uint32_t                 n = sim->options.scenario == RF_SIM_OPERATED ? 3 : 6;
     struct rf_sim_node      *node = &sim->nodes[rf_sim_random(sim, sim->n_nodes)];
     const char              *shape = shapes[rf_sim_random(sim, n)];
-    char                     present[5], next[5];
-    if (!node->up || rf_control_map(node->control)->epoch == 0) {
-        return;
+    char                     regional[RF_SIM_SHAPE_SIZE];
+    if (sim->options.regions && rf_sim_chance(sim, 900000)) {
+        rf_sim_choose_shape(sim, regional);
+        shape = regional;
+    } else if (sim->options.regions) {
+        shape = shapes[0];
     }
-    struct rf_table table = rf_sim_table_in(sim, rf_control_map(node->control));
-    snprintf(next, sizeof(next), "%.3s%s", shape, table.restoring ? "r" : "");
-    define(sim, node, RF_TOPOLOGY_RESHAPE, rf_slice_str(next), write_definition(&table, present));
+    if (node->up && rf_control_map(node->control)->epoch != 0) {
+        give_shape(sim, node, shape);
+    }
 }
 
 void rf_sim_commanded(struct rf_sim *sim, const struct rf_sim_node *node, uint64_t ticket,
@@ -318,7 +373,7 @@ static void plan(struct rf_sim *sim)
 {
     const struct rf_sim_node *new = pick(sim, RF_MEMBER_JOINING);
     const struct rf_sim_node *owner = pick(sim, RF_MEMBER_NORMAL);
-    uint64_t                  dice = rf_sim_random(sim, sim->options.seed % 2 == 0 ? 4 : 3);
+    uint64_t dice = rf_sim_random(sim, sim->options.seed % 2 == 0 || sim->options.regions ? 4 : 3);
     if (dice == 0 && new != NULL) {
         rf_sim_command(sim, RF_TOPOLOGY_JOIN, new->id, 0);
     } else if (dice == 1 && new != NULL && owner != NULL) {
@@ -330,8 +385,33 @@ static void plan(struct rf_sim *sim)
     }
 }
 
+static uint32_t open_command(const struct rf_sim *sim);
+
+/* True: that was the operator's turn. */
+static bool tend_regions(struct rf_sim *sim)
+{
+    if (sim->regions.switched_off != 0) {
+        rf_sim_follow_region_loss(sim, open_command(sim) != 0);
+        return true;
+    }
+    uint64_t dice = rf_sim_random(sim, 100);
+    if (dice < 2 && sim->options.scenario == RF_SIM_TOPOLOGY && !sim->renews &&
+        !sim->restore.runs) {
+        return !is_owner_lost(sim) && is_spread(sim) && rf_sim_may_lose_region(sim);
+    }
+    if (dice < 15) {
+        reshape(sim);
+    } else if (dice < 40) {
+        rf_sim_rebuild_region(sim);
+    }
+    return false;
+}
+
 void rf_sim_operate(struct rf_sim *sim)
 {
+    if (sim->options.regions && tend_regions(sim)) {
+        return;
+    }
     uint64_t dice = rf_sim_random(sim, 100);
     if (sim->renews) {
         renew_next(sim);

@@ -69,7 +69,9 @@ static uint64_t make_backup(struct rf_sim *sim)
             sim->options.siblings ? make_set(sim, key, &value) : past_write(sim, key, 0, &value);
         rf_assert(rf_ok(rf_row_copy(&row, &sim->restore.rows[k])));
         rf_blob_drop(row.blob);
-        sim->floors[k].version = sim->restore.rows[k].version;
+        for (uint32_t scope = 0; scope < RF_SIM_REGIONS; scope++) {
+            sim->floors[scope][k].version = sim->restore.rows[k].version;
+        }
         keys |= (uint64_t)1 << k;
     }
     rf_buf_fini(&value);

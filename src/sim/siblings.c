@@ -119,13 +119,17 @@ static bool may_be_deleted(const struct rf_sim *sim, const struct rf_sim_op *wri
     return false;
 }
 
-/* Has a delete without a context removed the value before this time? */
-static bool is_deleted(const struct rf_sim *sim, const struct rf_sim_op *write, uint64_t before_us)
+/* Has a delete without a context removed the value before the read? */
+static bool is_deleted(const struct rf_sim *sim, const struct rf_sim_op *write,
+                       const struct rf_sim_op *read)
 {
     for (uint64_t i = 0; i < sim->blind.size / sizeof(uint64_t); i++) {
         const struct rf_sim_op *del = &sim->ops[number_at(&sim->blind, i)];
         if (del->key == write->key && del->state == RF_SIM_OP_ACKED && del->source == 0 &&
-            del->end_us < before_us && write->known_us != 0 && write->known_us < del->start_us) {
+            del->end_us < read->start_us && write->known_us != 0 &&
+            write->known_us < del->start_us &&
+            rf_sim_binds(sim, write->known_by, write->known_us, del->node) &&
+            rf_sim_binds(sim, del->node, del->end_us, read->node)) {
             return true;
         }
     }
@@ -136,8 +140,9 @@ static bool is_deleted(const struct rf_sim *sim, const struct rf_sim_op *write, 
 static void check_shown(struct rf_sim *sim, const struct rf_sim_op *read,
                         const struct rf_sim_op *write)
 {
-    bool replaced = write->replaced_us != 0 && write->replaced_us < read->start_us;
-    if (!write->repeated && (replaced || is_deleted(sim, write, read->start_us))) {
+    bool replaced = write->replaced_us != 0 && write->replaced_us < read->start_us &&
+                    rf_sim_binds(sim, write->replaced_by, write->replaced_us, read->node);
+    if (!write->repeated && (replaced || is_deleted(sim, write, read))) {
         rf_sim_violation(sim,
                          "key %u: the value of request %llu was replaced, and is back at node %u "
                          "(D23)",
@@ -150,7 +155,8 @@ static void check_missing(struct rf_sim *sim, const struct rf_sim_op *read, uint
 {
     for (uint64_t i = 0; i < sim->n_ops; i++) {
         const struct rf_sim_op *write = &sim->ops[i];
-        bool                    known = write->known_us != 0 && write->known_us < read->start_us;
+        bool                    known = write->known_us != 0 && write->known_us < read->start_us &&
+                     rf_sim_binds(sim, write->known_by, write->known_us, read->node);
         if (write->key == read->key && known && write->shown_by != number && write->ttl_s == 0 &&
             write->n_replacing == 0 && !may_be_deleted(sim, write)) {
             rf_sim_violation(
@@ -176,6 +182,7 @@ static void note_values(struct rf_sim *sim, const struct rf_sim_op *op, const st
             return;
         }
         write->shown_by = (uint64_t)(op - sim->ops) + 1;
+        write->known_by = write->known_us == 0 ? op->node : write->known_by;
         write->known_us = known && write->known_us == 0 ? sim->now_us : write->known_us;
     }
 }
@@ -287,6 +294,7 @@ static void check_written(struct rf_sim *sim, struct rf_sim_op *op, const struct
     }
     for (uint64_t i = 0; i < op->saw.n; i++) {
         struct rf_sim_op *write = &sim->ops[number_at(&sim->covered, op->saw.first + i)];
+        write->replaced_by = write->replaced_us == 0 ? op->node : write->replaced_by;
         write->replaced_us = write->replaced_us == 0 ? sim->now_us : write->replaced_us;
     }
     note_values(sim, op, &reply->row, true);

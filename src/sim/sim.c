@@ -249,6 +249,9 @@ static bool load_policies(struct rf_sim *sim)
             sim->options.counters || (sim->options.siblings && sim->options.seed % 2 == 1),
         .placement = placement,
     };
+    if (sim->options.regions) {
+        rf_sim_regions_init(sim);
+    }
     return true;
 }
 
@@ -373,8 +376,8 @@ static bool rows_equal(const struct rf_row *a, const struct rf_row *b)
  * three times before. The row may have versions in several damaged files, which are found one after another. */
 void rf_sim_read_key(struct rf_sim *sim, uint32_t k)
 {
-    bool rebuilds =
-        sim->options.scenario == RF_SIM_ROT && sim->table.read_quorum == sim->options.copies;
+    bool rebuilds = sim->options.scenario == RF_SIM_ROT &&
+                    (sim->table.read_quorum == sim->options.copies || sim->options.regions);
     uint32_t attempts = rebuilds ? REBUILT_ATTEMPTS : READ_ATTEMPTS;
     bool     done = false;
     for (uint32_t attempt = 0; attempt < attempts && !done; attempt++) {
@@ -429,13 +432,14 @@ static struct rf_row without_dead(const struct rf_sim *sim, struct rf_row row)
 
 static struct copies copies_of(struct rf_sim *sim, const struct rf_view *view, uint32_t k)
 {
-    char            space[16];
-    struct copies   copies = {0};
-    struct rf_slice key = rf_sim_key(sim, k, space);
-    uint64_t        token = rf_view_token(view, &sim->table, key);
-    const uint16_t *replicas = rf_view_replicas(view, &view->tables[0], token);
-    for (uint32_t r = 0; r < view->tables[0].n_placed; r++) {
-        uint32_t      n = rf_sim_node_by_id(sim, view->ring->members[replicas[r]].node);
+    char             space[16];
+    struct copies    copies = {0};
+    struct rf_slice  key = rf_sim_key(sim, k, space);
+    uint64_t         token = rf_view_token(view, &sim->table, key);
+    struct rf_owners owners;
+    rf_view_owners(&view->tables[0], rf_ring_find(view->ring, token), &owners);
+    for (uint32_t r = 0; r < owners.n_before; r++) {
+        uint32_t      n = rf_sim_node_by_id(sim, view->ring->members[owners.members[r]].node);
         struct rf_row row = {0};
         if (rf_sim_store_get(sim->nodes[n].store, RF_SIM_TABLE, key, token, &row) ==
             RF_STORE_CANNOT_SAY) {
@@ -787,6 +791,10 @@ static void end(struct rf_sim *sim)
     rf_sim_until(sim, sim->now_us + 5000000);
     if (!sim->result.violated) {
         check_replicas(sim);
+        if (sim->regions.may_be_local) {
+            rf_sim_join_promises(sim);
+            read_all(sim);
+        }
         check_idle(sim);
         check_plugins(sim);
         check_purged(sim);
@@ -835,7 +843,7 @@ struct rf_sim_result rf_sim_run(const struct rf_sim_options *options)
         if (!sim->result.violated) {
             end(sim);
         }
-        if (!options->siblings) {
+        if (!options->siblings && !sim->regions.may_be_local) {
             rf_sim_check_order(sim);
         }
         sim->result.digest = sim->result.violated ? sim->trace : final_digest(sim);

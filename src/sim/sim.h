@@ -40,6 +40,7 @@ struct rf_sim_options {
     bool neighbours;  /* with `storage`: there is a volatile table and another durable one, too */
     bool storage;     /* with `engine`: the table has storage engines with faults */
     bool groups;      /* the table has key groups, and comparisons and copies have tiny messages */
+    bool regions;     /* the nodes are in three regions, and so is the table */
     const char *plugin_dir; /* where the shipped plugins are */
     const char *plugin;     /* path of one that takes the place of a shipped one; NULL: none */
 };
@@ -55,6 +56,7 @@ struct rf_sim_result {
     uint64_t keyed_retries;
     uint64_t stamped, passed; /* stamped writes; those whose client heard that it may fall back */
     uint64_t crashes, partitions;
+    uint64_t cuts, regions_lost; /* of the links between regions; regions that were given up */
     uint64_t layouts, commands,
         disks_lost;         /* changes of owners; commands that were carried out; owners' disks */
     uint64_t renewed;       /* runs after which no first owner was left */
@@ -74,6 +76,8 @@ struct rf_sim_result {
 
 /* Is there a schedule for this rule of siblings (core/shard/README.md)? */
 bool rf_sim_has_schedule(uint32_t rule);
+/* How many nodes a run with regions has by default. */
+uint32_t rf_sim_nodes_in_regions(uint64_t seed);
 /* Runs one seed. Blocks: no (computes). */
 struct rf_sim_result rf_sim_run(const struct rf_sim_options *options);
 

@@ -170,6 +170,24 @@ struct rf_sim_restore {
     struct rf_row rows[RF_SIM_KEYS_MAX]; /* no version: the backup lacks the key */
 };
 
+/* regions.c and region_loss.c */
+#define RF_SIM_REGIONS 3u
+#define RF_SIM_SHAPE_SIZE 8u /* of a definition: views.c */
+struct rf_sim_regions {
+    bool     may_be_local;             /* the table's quorum, in this run */
+    bool     are_equal;                /* at its end: all have everything */
+    char     shape[RF_SIM_SHAPE_SIZE]; /* that the table begins with */
+    uint64_t delay_us;                 /* between two regions, one way */
+    uint64_t cut_until_us;
+    uint32_t cut_region;
+    uint32_t cut_ways;                /* 1: what it sends is lost; 2: what it gets; 3: both */
+    uint64_t void_us[RF_SIM_REGIONS]; /* what its clients were promised before then is lost */
+    uint64_t switched_off;            /* a bit for each node of the region that is being given up */
+    uint32_t lost;                    /* that region */
+    uint64_t lost_us;
+    bool     has_voided;
+};
+
 #define RF_SIM_CLIENTS_MAX 16u
 #define RF_SIM_KEYED 8u
 
@@ -222,10 +240,11 @@ struct rf_sim_op {
     uint64_t              end_us;
     uint64_t known_us; /* since then its value is acknowledged, or shown by a strong read; 0: no */
     uint64_t replaced_us; /* since then a writer that had seen its value is acknowledged; 0: no */
-    uint64_t shown_by;    /* the last read that returned its value */
-    uint32_t n_replacing; /* writers that had seen its value, and may have taken effect */
-    uint32_t n_performed; /* how often an owner has made a value of it */
-    uint64_t total;       /* counters.c: what a strong read has shown, at known_us */
+    uint32_t known_by, replaced_by; /* the coordinators of those two */
+    uint64_t shown_by;              /* the last read that returned its value */
+    uint32_t n_replacing;           /* writers that had seen its value, and may have taken effect */
+    uint32_t n_performed;           /* how often an owner has made a value of it */
+    uint64_t total;                 /* counters.c: what a strong read has shown, at known_us */
 };
 
 /* A version that was seen in some store: it must mean the same everywhere and for ever. */
@@ -296,7 +315,8 @@ struct rf_sim {
     uint64_t          keyed[RF_SIM_KEYED]; /* numbers of the last ones, which any client repeats */
     struct rf_sim_op *ops;
     uint64_t          n_ops, cap_ops;
-    struct rf_row     floors[RF_SIM_KEYS_MAX]; /* version and flags */
+    struct rf_row floors[RF_SIM_REGIONS][RF_SIM_KEYS_MAX]; /* version and flags, by rf_sim_scope */
+    struct rf_sim_regions   regions;
     struct rf_sim_listing   listing;
     struct rf_sim_backup    backup;
     struct rf_sim_restore   restore;
@@ -489,8 +509,8 @@ void rf_sim_play(struct rf_sim *sim);
 /* --- stamped.c */
 /* Makes a new write a stamped one. */
 void rf_sim_choose_stamp(struct rf_sim *sim, struct rf_sim_op *op);
-/* A strong read has shown this version, of any kind of write. */
-void rf_sim_stamp_shown(struct rf_sim *sim, struct rf_version version);
+/* A strong read through the node has shown this version, of any kind of write. */
+void rf_sim_stamp_shown(struct rf_sim *sim, uint32_t node, struct rf_version version);
 /* Checks the answer to a try with a stamp. True: it is a success. */
 bool rf_sim_check_stamped(struct rf_sim *sim, struct rf_sim_op *op, const struct rf_reply *reply);
 /* May the request fail in this way without any fault, because of its stamp? */
@@ -520,6 +540,39 @@ void rf_sim_check_order(struct rf_sim *sim);
 void rf_sim_rack(struct rf_sim *sim);
 /* Has everything happened? */
 bool rf_sim_is_rack_over(const struct rf_sim *sim);
+
+/* --- regions.c */
+uint32_t    rf_sim_region(const struct rf_sim *sim, uint32_t node); /* 0 in runs without regions */
+const char *rf_sim_region_name(const struct rf_sim *sim, uint32_t region);
+uint64_t    rf_sim_region_id(const struct rf_sim *sim, uint32_t region);
+/* Gives the table its first regions. */
+void rf_sim_regions_init(struct rf_sim *sim);
+void rf_sim_choose_shape(struct rf_sim *sim, char ret_shape[RF_SIM_SHAPE_SIZE]);
+void rf_sim_take_regions(const struct rf_sim *sim, const char *shape,
+                         struct rf_regions *ret_regions);
+/* Now and then cuts a region off. */
+void rf_sim_maybe_cut(struct rf_sim *sim);
+/* On top of the usual delay; UINT64_MAX: the link is cut. */
+uint64_t rf_sim_wan_delay_us(const struct rf_sim *sim, uint32_t from, uint32_t to);
+/* May a cut alone make requests to this node fail? */
+bool rf_sim_may_be_cut_off(const struct rf_sim *sim, uint32_t node);
+/* Nodes with the same number keep each other's promises. */
+uint32_t rf_sim_scope(const struct rf_sim *sim, uint32_t node);
+/* Must `node` keep what `giver` has promised at that time? */
+bool rf_sim_binds(const struct rf_sim *sim, uint32_t giver, uint64_t at_us, uint32_t node);
+/* The owners are lost that have kept the promises of a region's nodes. */
+void rf_sim_void_promises(struct rf_sim *sim, uint32_t region);
+/* All replicas are equal: from now on each promise binds all nodes. */
+void rf_sim_join_promises(struct rf_sim *sim);
+
+/* --- region_loss.c */
+/* Switches a random region off, unless it has no owners, or the run cannot do without it. */
+bool rf_sim_may_lose_region(struct rf_sim *sim);
+/* The operator's next command while that lasts. */
+void rf_sim_follow_region_loss(struct rf_sim *sim, bool has_open_command);
+void rf_sim_end_region_loss(struct rf_sim *sim);
+/* Plans that all nodes of a random region join, if it has no owners. */
+void rf_sim_rebuild_region(struct rf_sim *sim);
 
 /* --- lulls.c */
 /* Plays the scenario `purge`, whose load has begun. */
@@ -559,6 +612,10 @@ enum rf_member_state rf_sim_state_of(const struct rf_sim *sim, const struct rf_s
 /* Gives a command to a random node, if that is up. */
 void rf_sim_command(struct rf_sim *sim, enum rf_topology_command what, uint64_t id,
                     uint64_t instead_of);
+/* The same for any command, and a node that is up. */
+void rf_sim_give(struct rf_sim *sim, struct rf_sim_node *node, struct rf_event *event);
+/* Has the node take a region out of the table, or cancel a step that keeps it from that. */
+void rf_sim_take_region_out(struct rf_sim *sim, struct rf_sim_node *node, uint32_t region);
 /* Has a random node define the table anew, as restoring or as open, if it is restoring in that node's map. */
 void rf_sim_define_restoring(struct rf_sim *sim, bool restoring);
 /* The operator does something, or nothing. */
@@ -613,11 +670,11 @@ static inline bool rf_sim_goes_off(const struct rf_sim *sim)
 }
 
 /* Comparisons are off in the scenario `hints`, except in runs in which hints become too old to be delivered, and with
- * siblings: an owner may crash after it has performed a write, of which no hint exists then. */
+ * siblings: an owner may crash after it has performed a write, of which no hint exists then. Other regions get no hints either. */
 static inline bool rf_sim_compares(const struct rf_sim *sim)
 {
     return sim->options.scenario != RF_SIM_HINTS || rf_sim_is_forgetful(sim) ||
-           rf_sim_goes_off(sim) || sim->options.siblings;
+           rf_sim_goes_off(sim) || sim->options.siblings || sim->options.regions;
 }
 
 /* Do dead rows leave the stores within a run? Only the real database purges sets of siblings. */

@@ -44,10 +44,10 @@ static void check_unshown(struct rf_sim *sim, const struct rf_sim_op *first)
     }
 }
 
-void rf_sim_stamp_shown(struct rf_sim *sim, struct rf_version version)
+void rf_sim_stamp_shown(struct rf_sim *sim, uint32_t node, struct rf_version version)
 {
     struct rf_sim_op *first = first_try(sim, version);
-    if (first != NULL) {
+    if (first != NULL && rf_sim_binds(sim, first->node, first->start_us, node)) {
         first->stamp_shown = true;
         check_unshown(sim, first);
     }

@@ -17,27 +17,34 @@ static uint64_t members_digest(const struct rf_control *control)
     return digest;
 }
 
-/* A definition has three digits: n, write quorum, read quorum. An `r` follows while the table is restoring. */
-static void take_shape(const struct rf_blob *text, uint8_t *ret_n, uint8_t *ret_write,
-                       uint8_t *ret_read)
+/* A definition has three digits: n, write quorum, read quorum. With regions it has an `x`, the copies in each, and the quorum: `L`, `G`
+ * or the number of the home. An `r` follows while the table is restoring. */
+static void take_shape(const struct rf_sim *sim, const struct rf_blob *text, struct rf_table *table)
 {
-    rf_assert(text->size == 3 || text->size == 4);
-    *ret_n = (uint8_t)(text->data[0] - '0');
-    *ret_write = (uint8_t)(text->data[1] - '0');
-    *ret_read = (uint8_t)(text->data[2] - '0');
+    table->restoring = text->data[text->size - 1] == 'r';
+    table->regions = (struct rf_regions){0};
+    if (text->data[0] == 'x') {
+        rf_sim_take_regions(sim, (const char *)text->data, &table->regions);
+        return;
+    }
+    table->n = (uint8_t)(text->data[0] - '0');
+    table->write_quorum = (uint8_t)(text->data[1] - '0');
+    table->read_quorum = (uint8_t)(text->data[2] - '0');
 }
 
 struct rf_table rf_sim_table_in(const struct rf_sim *sim, const struct rf_map *map)
 {
     const struct rf_map_table *defined = rf_map_table(map, sim->table.name);
-    struct rf_table            table = sim->table;
+    struct rf_table            table = sim->table, next = sim->table;
     if (defined != NULL) {
-        take_shape(defined->text, &table.n, &table.write_quorum, &table.read_quorum);
-        table.restoring = defined->text->size == 4;
+        take_shape(sim, defined->text, &table);
     }
     if (defined != NULL && defined->next != NULL) {
-        take_shape(defined->next, &table.next_copies, &table.next_write_quorum,
-                   &table.next_read_quorum);
+        take_shape(sim, defined->next, &next);
+        table.next_copies = next.n;
+        table.next_write_quorum = next.write_quorum;
+        table.next_read_quorum = next.read_quorum;
+        table.next_regions = next.regions;
         table.next_placement = table.placement;
     }
     return table;
@@ -81,15 +88,26 @@ static struct rf_view *find_same(const struct rf_sim *sim, uint64_t entries)
     return NULL;
 }
 
+/* Each region has views of its own. */
+static uint32_t region_of(const struct rf_sim *sim, const struct rf_control *control)
+{
+    uint32_t node = 0;
+    while (sim->options.regions && sim->nodes[node].control != control) {
+        node++;
+    }
+    return rf_sim_region(sim, node);
+}
+
 struct rf_view *rf_sim_view_of(struct rf_sim *sim, const struct rf_control *control)
 {
-    uint64_t entries = rf_control_cluster(control) ^ rf_control_set_hash(control) ^
+    uint64_t region = region_of(sim, control);
+    uint64_t entries = region ^ rf_control_cluster(control) ^ rf_control_set_hash(control) ^
                        rf_map_digest(rf_control_map(control));
     struct rf_view *same = find_same(sim, entries);
     if (same != NULL) {
         return same;
     }
-    uint64_t digest = members_digest(control);
+    uint64_t digest = region ^ members_digest(control);
     for (uint32_t i = 0; i < sim->n_views; i++) {
         if (sim->views[i].digest == digest) {
             sim->views[i].entries = entries;

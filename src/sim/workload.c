@@ -69,11 +69,16 @@ static struct rf_row stamp_of(const struct rf_row *row)
     return (struct rf_row){.version = row->version, .flags = row->flags & RF_ROW_TOMBSTONE};
 }
 
-static void raise_floor(struct rf_sim *sim, uint32_t key, const struct rf_row *row)
+static struct rf_row *floor_of(struct rf_sim *sim, const struct rf_sim_op *op)
+{
+    return &sim->floors[rf_sim_scope(sim, op->node)][op->key];
+}
+
+static void raise_floor(struct rf_sim *sim, const struct rf_sim_op *op, const struct rf_row *row)
 {
     struct rf_row stamp = stamp_of(row);
-    if (rf_row_exists(&stamp) && rf_row_compare(&stamp, &sim->floors[key]) > 0) {
-        sim->floors[key] = stamp;
+    if (rf_row_exists(&stamp) && rf_row_compare(&stamp, floor_of(sim, op)) > 0) {
+        *floor_of(sim, op) = stamp;
     }
 }
 
@@ -411,7 +416,7 @@ uint64_t rf_sim_start_op(struct rf_sim *sim, uint32_t client, uint32_t node,
     op->client = client;
     op->node = node;
     op->start_us = sim->now_us;
-    op->floor = sim->floors[key];
+    op->floor = *floor_of(sim, op);
     bool may_expire = kind == RF_CLIENT_PUT && !sim->options.counters && !rf_sim_is_scheduled(sim);
     uint32_t expiring = sim->options.conditional ? 600000 : 150000; /* locks and leases */
     op->ttl_s = may_expire && rf_sim_chance(sim, expiring) ? 1 + rf_sim_random(sim, 20) : 0;
@@ -448,7 +453,7 @@ static uint64_t try_again(struct rf_sim *sim, uint32_t client, uint32_t node, ui
     op->client = client;
     op->node = node;
     op->start_us = sim->now_us;
-    op->floor = sim->floors[op->key];
+    op->floor = *floor_of(sim, op);
     op->only = (struct rf_version){0, 0};
     op->done_us = 0;
     op->maybe = false;
@@ -475,6 +480,14 @@ static uint64_t to_repeat(struct rf_sim *sim, uint32_t client)
     sim->clients[client].again = 0;
     return number == 0 && rf_sim_chance(sim, 40000) ? sim->keyed[rf_sim_random(sim, RF_SIM_KEYED)]
                                                     : number;
+}
+
+/* An idempotency key holds in one region, and not beyond the loss of the owners that know it. */
+static bool may_repeat(const struct rf_sim *sim, uint64_t number, uint32_t node)
+{
+    const struct rf_sim_op *first = &sim->ops[source_of(sim, &sim->ops[number - 1]) - 1];
+    return rf_sim_binds(sim, first->node, first->start_us, node) &&
+           !(sim->regions.may_be_local && sim->regions.switched_off != 0);
 }
 
 static void client_later(struct rf_sim *sim, uint32_t client, uint64_t delay_us)
@@ -509,7 +522,11 @@ void rf_sim_client_run(struct rf_sim *sim, uint32_t client)
         return;
     }
     uint32_t node = (uint32_t)rf_sim_random(sim, sim->n_nodes);
-    if (!sim->nodes[node].up || node == sim->spared || !is_open(sim, node)) {
+    uint64_t again = sim->clients[client].again;
+    bool     is_far = again != 0 &&
+                  rf_sim_scope(sim, sim->ops[again - 1].node) != rf_sim_scope(sim, node) &&
+                  rf_sim_chance(sim, 950000);
+    if (!sim->nodes[node].up || node == sim->spared || !is_open(sim, node) || is_far) {
         client_later(sim, client, 1000 + rf_sim_random(sim, 5000));
         return;
     }
@@ -518,7 +535,7 @@ void rf_sim_client_run(struct rf_sim *sim, uint32_t client)
     rf_sim_maybe_restore_late(sim, node);
     rf_sim_maybe_visit_neighbours(sim, node);
     uint64_t former = to_repeat(sim, client);
-    if (former != 0) {
+    if (former != 0 && may_repeat(sim, former, node)) {
         sim->clients[client].op = try_again(sim, client, node, former);
         return;
     }
@@ -572,7 +589,7 @@ static void check_client_stamped(struct rf_sim *sim, struct rf_sim_op *op,
                          "key %u: a client-stamped write lost, but is not called superseded (D17)",
                          op->key);
     }
-    raise_floor(sim, op->key, &reply->row);
+    raise_floor(sim, op, &reply->row);
 }
 
 /* One version for all requests with the key; one that lost is called superseded (D17). */
@@ -603,14 +620,14 @@ static void check_keyed(struct rf_sim *sim, struct rf_sim_op *op, const struct r
             op->key, (unsigned long long)number, (unsigned long long)reply->row.version.hlc,
             reply->superseded ? ", superseded" : "", (unsigned long long)op->floor.version.hlc);
     }
-    raise_floor(sim, op->key, &reply->row);
+    raise_floor(sim, op, &reply->row);
 }
 
 static void check_written(struct rf_sim *sim, struct rf_sim_op *op, const struct rf_reply *reply)
 {
     if (op->stamp.hlc != 0) {
         if (rf_sim_check_stamped(sim, op, reply)) {
-            raise_floor(sim, op->key, &reply->row);
+            raise_floor(sim, op, &reply->row);
         }
         return;
     }
@@ -645,7 +662,7 @@ static void check_written(struct rf_sim *sim, struct rf_sim_op *op, const struct
                          op->key, (unsigned long long)reply->row.version.hlc,
                          (unsigned long long)op->floor.version.hlc);
     }
-    raise_floor(sim, op->key, &reply->row);
+    raise_floor(sim, op, &reply->row);
 }
 
 /* Notes which write a strong read shows: by its version, when it is expired and comes without value;
@@ -711,8 +728,8 @@ static void check_read(struct rf_sim *sim, struct rf_sim_op *op, const struct rf
                          op->key, op->node, (unsigned long long)stamp.version.hlc,
                          (unsigned long long)op->floor.version.hlc);
     }
-    raise_floor(sim, op->key, &stamp);
-    rf_sim_stamp_shown(sim, stamp.version);
+    raise_floor(sim, op, &stamp);
+    rf_sim_stamp_shown(sim, op->node, stamp.version);
     if (sim->options.conditional && op->client < sim->n_clients) {
         rf_sim_note_expected(sim, op, reply);
     }
@@ -762,14 +779,16 @@ static bool may_fail(const struct rf_sim *sim, const struct rf_sim_node *node,
                sim->result.unknown <= 1 + sim->result.acked / 1000;
     return !rf_sim_is_calm(sim) || left || met || op->misuse ||
            rf_sim_may_refuse_stamp(sim, op, reply) || rf_sim_has_most_siblings(reply) ||
-           reply->rc == RF_PRECONDITION_FAILED || rf_sim_has_left(sim, node);
+           reply->rc == RF_PRECONDITION_FAILED || rf_sim_has_left(sim, node) ||
+           rf_sim_may_be_cut_off(sim, node->index);
 }
 
 /* A reply to a client that is not in the history. */
 static void pass_on(struct rf_sim *sim, const struct rf_sim_node *node,
                     const struct rf_reply *reply)
 {
-    bool disturbed = !rf_sim_is_calm(sim) || rf_sim_has_left(sim, node);
+    bool disturbed = !rf_sim_is_calm(sim) || rf_sim_has_left(sim, node) ||
+                     rf_sim_may_be_cut_off(sim, node->index);
     if (reply->client == RF_SIM_LISTER) {
         rf_sim_listed(sim, reply, disturbed);
     } else if (reply->client == RF_SIM_BACKUP) {

@@ -107,6 +107,9 @@ void rf_store_set_layout(struct rf_store *store, uint64_t table, uint64_t layout
             rf_stamps_forget(store, &found->parts[p], found->parts[p].recent.highest);
         }
     }
+    if (found->moves) {
+        store->dots.id = 0; /* a range that has come back may lack this store's earlier writes */
+    }
     found->moves = moves;
 }
 

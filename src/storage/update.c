@@ -2,7 +2,8 @@
  * owners, this one included, as any other row.
  *
  * A set names each write by the store that performed it, and claims to include all earlier ones of that store. So the
- * store takes a new id whenever it may lack some of them: at every start, and after every loss that it notices. */
+ * store takes a new id whenever it may lack some of them: at every start, after every loss that it notices, and after it
+ * may have got ranges. */
 #include "plugins/call/conflict.h"
 #include "storage/db_private.h"
 

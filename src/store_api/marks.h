@@ -10,7 +10,7 @@
 
 #include "format/compare.h"
 
-#define RF_PARTNERS_MAX 15u
+#define RF_PARTNERS_MAX 17u
 
 struct rf_marks; /* NULL: no ranges are known yet; nothing counts as equal */
 

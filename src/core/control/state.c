@@ -4,8 +4,9 @@
 #include "core/control/machine.h"
 
 #define STATE_FORMAT 2u
-#define STATE_FORMAT_DOUBTS 3u /* the same, followed by what put_doubts writes */
-#define MEMBER_BYTES 80u       /* about, in the map and the table together */
+#define STATE_FORMAT_DOUBTS 3u  /* the same, followed by what put_doubts writes */
+#define STATE_FORMAT_SKIPPED 4u /* as 3; the store must still forget its marks */
+#define MEMBER_BYTES 80u        /* about, in the map and the table together */
 #define RETRY_US 1000000u
 #define REST_US 10000u    /* after a write, for each member: changes of entries only */
 #define LOST_US 10000000u /* without a completion of the store */
@@ -73,9 +74,12 @@ static void get_doubts(struct rf_control *control, struct rf_reader *reader)
 
 static void encode_state(const struct rf_control *control, struct rf_buf *buf)
 {
-    bool doubts = control->witness.accepted_ms != 0 || has_rival(control);
+    /* Without the feature, the node may still go back to a release that cannot read the format. */
+    bool skipped = control->maps.skipped_to != 0 &&
+                   (rf_maps_newest(control)->features & RF_FEATURE_REGIONS) != 0;
+    bool doubts = control->witness.accepted_ms != 0 || has_rival(control) || skipped;
     rf_assert(control->cluster != 0);
-    rf_put_u8(buf, doubts ? STATE_FORMAT_DOUBTS : STATE_FORMAT);
+    rf_put_u8(buf, skipped ? STATE_FORMAT_SKIPPED : doubts ? STATE_FORMAT_DOUBTS : STATE_FORMAT);
     rf_put_u64(buf, control->cluster);
     put_map(buf, rf_maps_newest(control));
     rf_agree_put_state(&control->agree.vote, buf);
@@ -92,13 +96,16 @@ struct rf_result rf_state_load(struct rf_control *control, struct rf_slice state
 {
     struct rf_reader reader = rf_reader(state);
     uint8_t          format = rf_get_u8(&reader);
-    if (format != STATE_FORMAT && format != STATE_FORMAT_DOUBTS) {
+    if (format < STATE_FORMAT || format > STATE_FORMAT_SKIPPED) {
         return rf_result(RF_CORRUPT);
     }
     control->cluster = rf_get_u64(&reader);
     struct rf_slice map = rf_get_bytes(&reader, rf_get_u32(&reader));
     RF_TRY(rf_maps_decode(control, map, &control->maps.map));
     rf_maps_derive(control);
+    control->maps.ranges_epoch =
+        control->maps.map.epoch - 1; /* the last run may have ended before it gave them */
+    control->maps.skipped_to = format == STATE_FORMAT_SKIPPED ? control->maps.map.layout : 0;
     RF_TRY(rf_agree_get_state(control, &reader));
     uint32_t n = rf_get_u32(&reader);
     if (n > RF_MEMBERS_MAX) {
@@ -135,7 +142,7 @@ struct rf_result rf_state_load(struct rf_control *control, struct rf_slice state
     if (!rf_members_use_map(&control->members, &control->maps.map)) {
         return rf_result(RF_NO_MEMORY);
     }
-    if (format == STATE_FORMAT_DOUBTS) {
+    if (format != STATE_FORMAT) {
         get_doubts(control, &reader);
     }
     return rf_result(reader.bad ? RF_CORRUPT : RF_OK);

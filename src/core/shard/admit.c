@@ -10,6 +10,9 @@ static enum rf_rc table_refusal(const struct rf_table *table, const struct rf_cl
     if (table->restoring != (op->kind == RF_CLIENT_RESTORE)) {
         return table->restoring ? RF_TABLE_RESTORING : RF_CONFLICT;
     }
+    if (op->conditional && rf_table_is_local(table)) {
+        return RF_QUORUM_IS_LOCAL;
+    }
     return table->replicas == NULL ? RF_QUORUM_UNAVAILABLE : RF_OK;
 }
 
@@ -73,12 +76,39 @@ static uint8_t quorum_of(const struct rf_slot *slot, uint32_t group)
     return (uint8_t)(op->keyed && quorum < majority ? majority : quorum);
 }
 
+static bool is_askable(const struct rf_shard *shard, uint16_t member)
+{
+    const struct rf_peer *peer = &shard->peers.list[member];
+    return !peer->dead && rf_circuit_passes(&peer->circuit, shard->now.mono_us);
+}
+
+/* An eventual read leaves its region only when all copies there are down, and other requests leave it anyhow. */
+static void find_owners(const struct rf_shard *shard, const struct rf_slot *slot,
+                        struct rf_owners *ret_owners)
+{
+    const struct rf_table *table = slot->table;
+    uint32_t               position = rf_ring_find(slot->view->ring, slot->token);
+    if (slot->op.kind == RF_CLIENT_RESTORE) {
+        rf_view_owners(table, position, ret_owners);
+        return;
+    }
+    if (slot->ops == &rf_read_one_ops && table->near != table->replicas) {
+        rf_view_near(table, position, ret_owners);
+        for (uint32_t i = 0; i < ret_owners->n; i++) {
+            if (is_askable(shard, ret_owners->members[i])) {
+                return;
+            }
+        }
+    }
+    rf_view_serving(table, position, ret_owners);
+}
+
 /* Eventual reads ask the owners before a change only: those that are arriving may not have the key yet (M5). */
-static void place(struct rf_slot *slot)
+static void place(const struct rf_shard *shard, struct rf_slot *slot)
 {
     struct rf_owners owners;
     bool             one = slot->ops == &rf_read_one_ops;
-    rf_view_owners(slot->table, rf_ring_find(slot->view->ring, slot->token), &owners);
+    find_owners(shard, slot, &owners);
     slot->n = one ? owners.n_before : owners.n;
     slot->size = (struct rf_counts){{0, 0}};
     slot->acks = (struct rf_counts){{0, 0}};
@@ -105,7 +135,7 @@ static enum rf_rc fill_replicas(struct rf_shard *shard, struct rf_slot *slot)
     struct rf_counts taking = {{0, 0}};
     struct rf_counts full = {{0, 0}};
     struct rf_counts silent = {{0, 0}};
-    place(slot);
+    place(shard, slot);
     for (uint32_t r = 0; r < slot->n; r++) {
         struct rf_replica    *replica = &slot->replicas[r];
         const struct rf_peer *peer = &shard->peers.list[replica->member];

@@ -80,6 +80,33 @@ void rf_ask_write(struct rf_shard *shard, struct rf_slot *slot, struct rf_replic
     message->idem = slot->op.idem;
 }
 
+void rf_forward_write(struct rf_shard *shard, struct rf_slot *slot)
+{
+    const struct rf_table *table = slot->table;
+    const struct rf_ring  *ring = slot->view->ring;
+    struct rf_owners       owners;
+    if (table->replicas == table->all[0].rows && table->next == table->all[1].rows) {
+        return;
+    }
+    rf_view_owners(table, rf_ring_find(ring, slot->token), &owners);
+    for (uint32_t i = 0; i < owners.n; i++) {
+        uint64_t              node = ring->members[owners.members[i]].node;
+        const struct rf_peer *peer = rf_peer_of(shard, node);
+        if (peer == NULL || peer->dead || rf_slot_replica(slot, node) != NULL) {
+            continue;
+        }
+        rf_blob_take(slot->op.row.blob);
+        if (node == shard->config.node) {
+            store(shard, slot, RF_STORE_APPLY)->as.apply =
+                (struct rf_apply_op){.row = slot->op.row, .mode = RF_APPLY_MERGE};
+        } else {
+            struct rf_message *message = send(shard, slot, node, RF_MSG_WRITE);
+            message->mode = RF_APPLY_MERGE;
+            message->row = slot->op.row;
+        }
+    }
+}
+
 void rf_ask_update(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica *replica)
 {
     const struct rf_row *row = &slot->op.row;

@@ -7,6 +7,8 @@
 
 void rf_ask_write(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica *replica,
                   const struct rf_row *row, enum rf_apply_mode mode);
+/* Sends an acknowledged row to the live owners outside the serving set. Nobody waits for them: comparisons bring what they miss. */
+void rf_forward_write(struct rf_shard *shard, struct rf_slot *slot);
 /* To perform a write to a table with siblings: RF_STORE_UPDATE. */
 void rf_ask_update(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica *replica);
 void rf_ask_read(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica *replica,

@@ -55,7 +55,7 @@ static uint64_t find_range(const struct rf_slot *slot, uint64_t token, struct rf
 {
     const struct rf_ring *ring = slot->view->ring;
     uint32_t              position = rf_ring_find(ring, token);
-    rf_view_owners(slot->table, position, ret_owners);
+    rf_view_serving(slot->table, position, ret_owners);
     return ring->tokens[position] > token ? ring->tokens[position] - 1 : UINT64_MAX;
 }
 

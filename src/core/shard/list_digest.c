@@ -86,7 +86,7 @@ static void enter_range(struct making *making, uint64_t token)
     uint32_t              position = rf_ring_find(ring, token);
     struct rf_owners      owners;
     end_digest(making);
-    rf_view_owners(making->table, position, &owners);
+    rf_view_serving(making->table, position, &owners);
     uint16_t sender =
         rf_list_sender(ring, &owners, making->service->coordinator, making->service->list.shunned);
     making->sends = ring->members[sender].node == making->shard->config.node;

@@ -7,7 +7,7 @@
 #include "core/shard/ask.h"
 #include "core/shard/requests.h"
 
-/* Most effects that one event can cause: 3 x 16 replicas and a reply. A broken link touches many requests: it is
+/* Most effects that one event can cause: 3 x 18 replicas and a reply. A broken link touches many requests: it is
  * handled in portions, by the caller's RF_MORE loop. */
 #define EFFECTS_PER_EVENT (3u * RF_REPLICAS_MAX + 4u)
 

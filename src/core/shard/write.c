@@ -246,11 +246,13 @@ void rf_write_decided(struct rf_shard *shard, struct rf_slot *slot)
 
 /* ---- Hints ---------------------------------------------------------------------------------- */
 
-/* Returns the node that keeps a hint: the next live member on the ring that is no replica. `skip` gives each missing
+/* Returns the node that keeps a hint: the next live member on the ring that is no replica, in the target's region. `skip` gives each missing
  * replica a different one. Without such a member this node keeps the hint (S40). */
-static uint64_t stand_in(struct rf_shard *shard, struct rf_slot *slot, uint32_t skip)
+static uint64_t stand_in(struct rf_shard *shard, struct rf_slot *slot, uint64_t target,
+                         uint32_t skip)
 {
     const struct rf_ring *ring = slot->view->ring;
+    uint64_t              region = ring->regions[rf_ring_by_node(ring, target)];
     uint16_t              walked[2 * RF_REPLICAS_MAX];
     uint32_t              position = rf_ring_find(ring, slot->token);
     uint32_t              n = rf_ring_walk(ring, position, walked, 2 * RF_REPLICAS_MAX);
@@ -259,7 +261,8 @@ static uint64_t stand_in(struct rf_shard *shard, struct rf_slot *slot, uint32_t 
         const struct rf_peer *peer = rf_peer_of(shard, node);
         bool usable = node == shard->config.node || (peer != NULL && !peer->dead && !peer->broken &&
                                                      rf_peer_takes(peer, RF_CLIENT_PUT));
-        if (rf_slot_replica(slot, node) == NULL && usable && skip-- == 0) {
+        if (rf_slot_replica(slot, node) == NULL && ring->regions[walked[i]] == region && usable &&
+            skip-- == 0) {
             return node;
         }
     }
@@ -314,7 +317,8 @@ static void hint_missing(struct rf_shard *shard, struct rf_slot *slot, bool here
         struct rf_replica *replica = &slot->replicas[r];
         bool got_it = replica->state == RF_REPLICA_OK || replica->state == RF_REPLICA_NEWER;
         if (!got_it && (!replica->refused || replica->status == RF_STORE_DIFFERS)) {
-            replica->holder = here ? shard->config.node : stand_in(shard, slot, n_hints);
+            replica->holder =
+                here ? shard->config.node : stand_in(shard, slot, replica->node, n_hints);
             replica->state =
                 replica->holder == shard->config.node ? RF_REPLICA_FAILED : RF_REPLICA_HINTING;
             rf_ask_hint(shard, slot, replica->holder, replica->node);
@@ -474,6 +478,7 @@ static void advance(struct rf_shard *shard, struct rf_slot *slot)
                                     .flags = slot->op.row.flags};
         rf_slot_reply(shard, slot, slot->yields ? RF_PRECONDITION_FAILED : RF_OK,
                       slot->table->keeps_siblings ? &slot->op.row : &stamp_only);
+        rf_forward_write(shard, slot);
     }
     /* When the open answers show that no replica has stored the write, it can get a new stamp. */
     if (rf_slot_must_start_again(slot) && rf_write_waits(shard, slot)) {

@@ -176,9 +176,9 @@ static enum rf_rc place_anew(struct rf_plugin_trial *trial, const struct rf_serv
         return refuse(trial, RF_NO_MEMORY, "out of memory");
     }
     const struct rf_table *anew = &view->tables[0];
-    *ret_alike =
-        placed == NULL || (has_same_rows(view, placed->replicas, anew->replicas, anew->n_placed) &&
-                           has_same_rows(view, placed->next, anew->next, anew->n_next));
+    *ret_alike = placed == NULL ||
+                 (has_same_rows(view, placed->all[0].rows, anew->all[0].rows, anew->all[0].n) &&
+                  has_same_rows(view, placed->all[1].rows, anew->all[1].rows, anew->all[1].n));
     rf_view_drop(view);
     return RF_OK;
 }
@@ -363,6 +363,7 @@ struct rf_view *rf_plugin_trial_plan(const struct rf_plugin_trial *trial)
         tables[i] = rf_plugin_trial_moves(trial)[i].table->view;
         tables[i].next_placement = rf_plugin_trial_moves(trial)[i].use;
         tables[i].next_copies = tables[i].n;
+        tables[i].next_regions = tables[i].regions;
     }
     (void)rf_view_build(trial->view->ring, trial->view->epoch, tables, n, NULL, &view).rc;
     rf_mem_free(tables);

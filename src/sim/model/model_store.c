@@ -149,6 +149,7 @@ void rf_model_set_layout(struct rf_model_store *store, uint64_t layout, bool mov
 {
     if (store->moves && layout != store->layout) {
         raise_stamp_floor(store);
+        store->id = rf_rng_next(&(struct rf_rng){store->id}) | 1;
     }
     store->layout = layout;
     store->moves = moves;

@@ -1,7 +1,7 @@
 /* Member entries as gossip sends them and as they are kept in RF_TABLE_META. */
 #include "base/assert.h"
 #include "base/hash.h"
-#include "base/name.h"
+#include "base/regions.h"
 #include "core/control/gossip/member_codec.h"
 
 void rf_member_encode(struct rf_buf *buf, const struct rf_member *member)
@@ -30,7 +30,7 @@ static bool is_address(const char *text)
 static bool is_member(const struct rf_member *member)
 {
     bool texts = member->name[0] != 0 && rf_name_check(member->name) &&
-                 rf_name_check(member->rack) && is_address(member->peer_addr) &&
+                 rf_rack_check(member->rack) && is_address(member->peer_addr) &&
                  is_address(member->client_addr);
     bool numbers = member->node != 0 && (member->node & 0xff) == 0 &&
                    member->generation < RF_GENERATION_MAX && member->version < RF_GENERATION_MAX &&

@@ -67,6 +67,11 @@ uint32_t rf_repair_partners(const struct rf_repair *repair, uint64_t table)
     return seek_pair(repair, table, UINT64_MAX) - seek_pair(repair, table, 0);
 }
 
+const struct rf_repair_pair *rf_repair_first_pair(const struct rf_repair *repair, uint64_t table)
+{
+    return repair->pairs == NULL ? NULL : repair->pairs + seek_pair(repair, table, 0);
+}
+
 static struct rf_repair_pair *add_pair(struct rf_control *control, uint64_t table, uint64_t partner,
                                        bool wanted)
 {
@@ -137,6 +142,23 @@ static void sort_sharings(struct sharing *list, struct sharing *room, uint32_t n
     }
 }
 
+/* Most changes of owners only cut the ranges of a pair in other places. */
+static void note_widths(struct rf_repair *repair, const struct rf_repair_table *table)
+{
+    uint32_t end = seek_pair(repair, table->id, UINT64_MAX);
+    for (uint32_t p = seek_pair(repair, table->id, 0); p < end; p++) {
+        struct rf_repair_pair *pair = &repair->pairs[p];
+        struct rf_shared shared = {table, table->shared + pair->first_shared, pair->status.ranges};
+        uint64_t         width = 0;
+        for (uint32_t place = 0; place < shared.n; place++) {
+            struct rf_span span = rf_shared_span(shared, place);
+            width += span.last - span.first + 1;
+        }
+        pair->knows_marks = pair->knows_marks && width == pair->width;
+        pair->width = width;
+    }
+}
+
 /* Notes the ranges that are shared with each partner, and adds the pairs that are missing. They are added in their order: each one
  * that went between the others would move hundreds of them. */
 static bool add_pairs(struct rf_control *control, struct rf_repair_table *table, bool wanted)
@@ -163,6 +185,9 @@ static bool add_pairs(struct rf_control *control, struct rf_repair_table *table,
             pair->first_shared = i - pair->status.ranges++;
             table->shared[i] = list[i].range;
         }
+    }
+    if (added) {
+        note_widths(&control->repair, table);
     }
     rf_mem_free(list);
     return added;
@@ -274,6 +299,7 @@ struct rf_repair_extent rf_repair_note_marks(struct rf_control *control, uint64_
         }
         pair->status.oldest_equal_ms = rf_hlc_ms(extent.lowest);
         pair->status.ranges_behind = n_behind;
+        pair->knows_marks = true;
         control->repair.fell_behind = control->repair.fell_behind || n_behind != 0;
     }
     return extent;

@@ -20,10 +20,11 @@ struct rf_range_at {
 /* A table as this node stores it. */
 struct rf_repair_table {
     uint64_t        id;
-    struct rf_blob *ranges; /* rf_ranges_of; one reference */
-    uint64_t        layout; /* rows of other ranges may go under this one; 0: none may */
-    bool            given;  /* all partitions have them */
-    bool            paired; /* its pairs and `shared` fit the ranges */
+    struct rf_blob *ranges;        /* rf_ranges_of; one reference */
+    uint64_t        layout;        /* rows of other ranges may go under this one; 0: none may */
+    bool            given;         /* all partitions have them */
+    bool            has_forgotten; /* its marks, after maps that this node has skipped */
+    bool            paired;        /* its pairs and `shared` fit the ranges */
     bool held; /* they got them without the layout, so that they keep all rows (keeps_unowned) */
     /* For each range: the highest mark with any partner that was seen since the start, + 1; 0: none was seen. */
     uint64_t *newest;
@@ -63,6 +64,8 @@ struct rf_repair_pair {
     bool     full;         /* … of all rows, whatever marks exist */
     uint32_t full_next;    /* shared ranges that the full one has behind it */
     uint32_t first_shared; /* where its ranges begin in the table's `shared` */
+    uint64_t width;        /* of its ranges together, in tokens */
+    bool     knows_marks;  /* status.oldest_equal_ms is about these ranges */
     uint64_t
         wanted_ms; /* an operator waits until the pair is equal up to this time; 0: none does */
 };
@@ -89,6 +92,8 @@ struct rf_span rf_shared_span(struct rf_shared shared, uint32_t place);
 uint64_t rf_shared_digest(struct rf_shared shared);
 /* With how many partners does this node share ranges of the table? */
 uint32_t rf_repair_partners(const struct rf_repair *repair, uint64_t table);
+/* The pairs with those follow each other from here on. */
+const struct rf_repair_pair *rf_repair_first_pair(const struct rf_repair *repair, uint64_t table);
 /* The ranges in question are equal: that counts when they are all that the pair shares. */
 void rf_repair_note_equal(struct rf_control *control, struct rf_repair_pair *pair,
                           const struct rf_compare *compare);

@@ -301,7 +301,9 @@ static void gave(struct rf_control *control, struct rf_survey *survey)
 {
     rf_assert(survey == &control->repair.giving);
     struct rf_repair_table *table = rf_repair_find(&control->repair, control->repair.giving_table);
-    if (table != NULL && !survey->failed) {
+    if (table != NULL && !survey->failed && control->repair.giving_forgets) {
+        table->has_forgotten = true;
+    } else if (table != NULL && !survey->failed) {
         table->given = true;
         table->held = control->repair.giving_held;
     }
@@ -312,6 +314,29 @@ static void gave(struct rf_control *control, struct rf_survey *survey)
 static bool must_give(const struct rf_control *control, const struct rf_repair_table *table)
 {
     return !table->given || (table->held && !control->repair.keeps_unowned);
+}
+
+static bool has_skipped(const struct rf_control *control)
+{
+    return control->maps.skipped_to != 0 && control->view->epoch >= control->maps.skipped_to;
+}
+
+/* With three copies, what two partners have is on a quorum, so a copy brings it back to the one that has given it up. */
+static bool must_forget(const struct rf_control *control, const struct rf_repair_table *table)
+{
+    return has_skipped(control) && !table->given && !table->has_forgotten &&
+           rf_view_table_by_id(control->view, table->id)->all[0].n > 3;
+}
+
+static void note_all_given(struct rf_control *control)
+{
+    struct rf_maps *maps = &control->maps;
+    maps->ranges_epoch =
+        control->view->epoch == maps->map.layout ? maps->map.epoch : maps->ranges_epoch;
+    if (has_skipped(control) && control->config.unusable == NULL) {
+        maps->skipped_to = 0;
+        (void)rf_state_touch(control);
+    }
 }
 
 /* The partitions get the ranges of one table after another. True: all have them. */
@@ -335,21 +360,37 @@ static bool give_ranges(struct rf_control *control)
             repair->give_at_us = control->now.mono_us + GIVE_US;
             repair->giving_table = table->id;
             repair->giving_held = holds;
-            rf_survey_ask(control, &repair->giving, &op, gave);
+            repair->giving_forgets = must_forget(control, table);
+            struct rf_store_op forget = {
+                .kind = RF_STORE_FORGET_MARKS,
+                .table = table->id,
+                .as.forget_marks = {.peer = UINT64_MAX, .tokens = {0, UINT64_MAX}}};
+            rf_survey_ask(control, &repair->giving, repair->giving_forgets ? &forget : &op, gave);
         }
         return false;
     }
+    note_all_given(control);
     return true;
 }
 
 /* ---- When --------------------------------------------------------------------------------- */
 
+/* The lag behind a region that is away matters most. After a restart only the store knows it, so a comparison goes as far as its marks. */
+static bool wants_marks(const struct rf_control *control, const struct rf_repair_pair *pair)
+{
+    const struct rf_table *table = pair == NULL || pair->knows_marks
+                                       ? NULL
+                                       : rf_view_table_by_id(control->view, pair->status.table);
+    return table != NULL && rf_regions_are_apart(&table->regions);
+}
+
 /* Does this node ask, and can the partner answer? A restore gives every row to all replicas, and comparisons would only chase it. */
 static bool can_ask(struct rf_control *control, const struct rf_repair_pair *pair)
 {
     uint64_t partner = pair->status.partner;
-    return (partner == 0 || control->config.self.node < partner || pair->wanted) &&
-           rf_members_can_answer(&control->members, partner) &&
+    bool     asks = partner == 0 || control->config.self.node < partner || pair->wanted;
+    return ((asks && rf_members_can_answer(&control->members, partner)) ||
+            wants_marks(control, pair)) &&
            !is_restoring(control, pair->status.table);
 }
 
@@ -417,7 +458,8 @@ void rf_repair_run(struct rf_control *control)
         update_absent(control);
         update_behind(control);
     }
-    if (repair->own.used && !rf_members_can_answer(&control->members, repair->own.partner)) {
+    if (repair->own.used && !rf_members_can_answer(&control->members, repair->own.partner) &&
+        !wants_marks(control, rf_repair_pair(repair, repair->own.table, repair->own.partner))) {
         rf_compare_stop(control, &repair->own, no_answer);
         repair->absent_noted = false;
     }

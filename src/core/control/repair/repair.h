@@ -28,8 +28,9 @@ struct rf_repair {
     uint32_t               n_pairs, cap_pairs;
     struct rf_survey       giving;
     uint64_t               giving_table;
-    bool                   giving_held; /* without its layout */
-    uint64_t               give_at_us;  /* a survey has failed: the next one */
+    bool                   giving_held;    /* without its layout */
+    bool                   giving_forgets; /* the survey has its marks forgotten first */
+    uint64_t               give_at_us;     /* a survey has failed: the next one */
     struct rf_compare      own;
     uint32_t               pair;       /* of the last own comparison */
     uint64_t               next_us;    /* no pair is due before */

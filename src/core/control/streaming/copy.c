@@ -161,6 +161,7 @@ static void talked(struct rf_control *control, struct rf_compare *talk, const ch
     rf_assert(copy->busy);
     if (why == NULL && rf_forgotten_end_partner(&copy->forgotten, copy->gave == 0)) {
         copy->gave++;
+        rf_sources_note_given(&copy->sources, talk->partner);
         copy->asks_all = copy->asks_all || talk->initiator.unmerged || is_accepted(control, copy);
     } else if (copy->salvages && talk->initiator.lost) {
         copy->outdated++;
@@ -193,7 +194,8 @@ static void go_on(struct rf_control *control, struct rf_copy *copy)
     if (copy->more && copy->gave == 0) {
         rf_chunk_end_at_answer(copy);
     }
-    if (!copy->work.records && (copy->gave + 1 < copy->needed || copy->talk.initiator.unmerged)) {
+    if (!copy->work.records &&
+        (rf_sources_lacking(&copy->sources) > 1 || copy->talk.initiator.unmerged)) {
         rf_chunk_add_own(control, copy, copies_siblings(control, copy));
     }
     rf_chunk_pass_answer(copy);
@@ -318,28 +320,9 @@ static void ask_rows(struct rf_control *control, struct rf_compare *talk)
     rf_buf_fini(&sum);
 }
 
-static uint64_t partner_at(const struct rf_copy *copy, uint32_t index)
+static uint64_t partner_at(const struct rf_copy *copy, uint32_t turn)
 {
-    rf_assert(((size_t)index + 1) * 8 <= copy->partners.size);
-    uint32_t n = (uint32_t)(copy->partners.size / 8);
-    return rf_load_le(copy->partners.data + (size_t)((copy->sender + index) % n) * 8, 8);
-}
-
-/* The partner that is asked first sends the rows. The live ones take turns at that, and copies under way begin with different
- * ones. A turn of a dead one would always fall to the same neighbour. */
-static void choose_sender(struct rf_control *control, struct rf_copy *copy)
-{
-    uint32_t n = (uint32_t)(copy->partners.size / 8);
-    uint32_t n_live = 0;
-    copy->sender = 0;
-    for (uint32_t i = 0; i < n; i++) {
-        n_live += rf_members_can_answer(&control->members, partner_at(copy, i));
-    }
-    uint32_t left = n_live == 0 ? 0 : (copy->work.share.number + copy->n_chunks) % n_live + 1;
-    while (left != 0) {
-        left -= rf_members_can_answer(&control->members, partner_at(copy, 0));
-        copy->sender += left != 0;
-    }
+    return rf_sources_at(&copy->sources, turn);
 }
 
 /* Enough partners have given their rows. */
@@ -374,16 +357,6 @@ static void begin_talk(struct rf_control *control, struct rf_copy *copy, uint64_
     ask_when_due(control, copy);
 }
 
-static bool is_partner(const struct rf_copy *copy, uint64_t node)
-{
-    for (size_t at = 0; at < copy->partners.size; at += 8) {
-        if (rf_load_le(copy->partners.data + at, 8) == node) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Where a loss is accepted, a former owner that has not cleaned up yet may have the last copy of a row. Returns the next live member
  * that is no partner; 0: none is left. */
 static uint64_t next_other_member(struct rf_control *control, struct rf_copy *copy)
@@ -394,7 +367,7 @@ static uint64_t next_other_member(struct rf_control *control, struct rf_copy *co
     }
     while (copy->other < ring->n_members) {
         uint64_t node = ring->members[copy->other++].node;
-        if (node != control->config.self.node && !is_partner(copy, node) &&
+        if (node != control->config.self.node && !rf_sources_have(&copy->sources, node) &&
             rf_members_can_answer(&control->members, node)) {
             return node;
         }
@@ -407,7 +380,7 @@ static uint64_t next_other_member(struct rf_control *control, struct rf_copy *co
 static bool must_salvage(struct rf_control *control, const struct rf_copy *copy)
 {
     bool must = copy->work.of_volatile && !copy->salvages && !copy->again;
-    for (uint32_t i = 0; must && i < copy->partners.size / 8; i++) {
+    for (uint32_t i = 0; must && i < copy->sources.n; i++) {
         must = rf_members_can_answer(&control->members, partner_at(copy, i));
     }
     return must;
@@ -436,23 +409,28 @@ void rf_copy_note_given_up(struct rf_control *control, uint64_t table)
 /* The next partner that is alive; or the end of the chunk, when enough have given their rows. */
 static void ask_partner(struct rf_control *control, struct rf_copy *copy)
 {
-    uint32_t n = (uint32_t)(copy->partners.size / 8);
+    uint32_t n = copy->sources.n;
+    bool     is_enough = rf_sources_lacking(&copy->sources) == 0;
     rf_assert(copy->busy && !copy->talk.used);
     rf_assert(copy->partner <= n);
     if (!rf_chunk_is_whole(copy)) {
         finish(control, copy, 0, "not enough memory");
         return;
     }
-    if (copy->salvages ? copy->gave + copy->outdated == n
-                       : copy->gave == copy->needed && !copy->asks_all) {
+    if (copy->salvages ? copy->gave + copy->outdated == n : is_enough && !copy->asks_all) {
         judge_own(control, copy);
         return;
     }
-    while (copy->partner < n &&
-           !rf_members_can_answer(&control->members, partner_at(copy, copy->partner))) {
-        uint64_t down = partner_at(copy, copy->partner++);
+    for (; copy->partner < n; copy->partner++) {
+        uint64_t partner = partner_at(copy, copy->partner);
+        if (!copy->asks_all && !copy->salvages && !rf_sources_want(&copy->sources, partner)) {
+            continue;
+        }
+        if (rf_members_can_answer(&control->members, partner)) {
+            break;
+        }
         if (!copy->again) { /* else one that is up is still to give its rows: the copy waits for that one */
-            copy->waits_for = down;
+            copy->waits_for = partner;
             copy->why = "a partner is down";
         }
     }
@@ -460,8 +438,7 @@ static void ask_partner(struct rf_control *control, struct rf_copy *copy)
         copy->partner < n ? partner_at(copy, copy->partner++) : next_other_member(control, copy);
     if (next != 0) {
         begin_talk(control, copy, next);
-    } else if (((copy->gave >= copy->needed && !copy->salvages) || is_accepted(control, copy)) &&
-               !copy->again) {
+    } else if (((is_enough && !copy->salvages) || is_accepted(control, copy)) && !copy->again) {
         end_chunk(control, copy); /* no row is replaced: a missing partner may have it */
     } else if (must_salvage(control, copy)) {
         salvage(control, copy);
@@ -475,7 +452,7 @@ static void ask_partner(struct rf_control *control, struct rf_copy *copy)
 /* Copies the chunk. `own` has the ids of the own rows there. */
 static void ask_chunk(struct rf_control *control, struct rf_copy *copy)
 {
-    choose_sender(control, copy);
+    rf_sources_begin(&copy->sources, &control->members, copy->work.share.number + copy->n_chunks);
     copy->partner = 0;
     copy->other = 0;
     copy->again = false;
@@ -550,23 +527,6 @@ static bool is_copied(const struct rf_copy_work *work, uint32_t number,
     return false;
 }
 
-/* How many owners must give their rows, so that one of them has each write that was acknowledged, or shown by a strong read (L3), and
- * so that all quorums of the former owners contain one that has the map of the step (M6, M8)? */
-static uint32_t count_needed(const struct rf_table *table, const struct rf_copy_work *work,
-                             uint32_t n_partners)
-{
-    uint32_t owners = work->owns ? n_partners + 1 : n_partners;
-    uint32_t quorum =
-        table->read_quorum < table->write_quorum ? table->read_quorum : table->write_quorum;
-    uint32_t needed = work->records      ? owners - owners / 2 /* one of each majority */
-                      : owners >= quorum ? owners + 1 - quorum
-                                         : 1;
-    if (work->moves && work->owns) {
-        needed--; /* the node itself has lost nothing */
-    }
-    return needed < n_partners ? needed : n_partners;
-}
-
 /* The next ranges with other partners than those before. False: there are none. */
 static bool next_group(struct rf_control *control, struct rf_copy *copy)
 {
@@ -591,11 +551,8 @@ static bool next_group(struct rf_control *control, struct rf_copy *copy)
             rf_span_encode(&copy->group, span);
         }
     }
-    rf_buf_clear(&copy->partners);
-    for (uint32_t i = 0; i < chosen.n_partners; i++) {
-        rf_put_u64(&copy->partners, chosen.partners[i]);
-    }
-    copy->needed = count_needed(table, &copy->work, chosen.n_partners);
+    rf_sources_init(&copy->sources, control->view, table, &chosen,
+                    (struct rf_sources_for){copy->work.owns, copy->work.moves, copy->work.records});
     copy->share = copy->work.share;
     return true;
 }
@@ -681,7 +638,7 @@ static void next_chunk(struct rf_control *control, struct rf_copy *copy)
         finish(control, copy, 0, NULL);
         return;
     }
-    if (copy->rest.failed || copy->group.failed || copy->partners.failed) {
+    if (copy->rest.failed || copy->group.failed) {
         rewind_copy(copy); /* it is not known any more what is left */
         finish(control, copy, 0, "not enough memory");
         return;
@@ -777,7 +734,6 @@ void rf_copy_fini(struct rf_copy *copy)
 {
     rf_compare_fini(&copy->talk);
     rf_buf_fini(&copy->group);
-    rf_buf_fini(&copy->partners);
     rf_buf_fini(&copy->rest);
     rf_buf_fini(&copy->chunk);
     rf_buf_fini(&copy->own);
@@ -793,7 +749,7 @@ void rf_copy_fini(struct rf_copy *copy)
 
 void rf_copy_check(const struct rf_copy *copy)
 {
-    rf_assert(copy->partners.size % 8 == 0 && copy->forgotten.left.size % RF_ROW_ID_SIZE == 0);
+    rf_assert(copy->forgotten.left.size % RF_ROW_ID_SIZE == 0);
     rf_assert(copy->rest.size % RF_SPAN_SIZE == 0 && copy->chunk.size % RF_SPAN_SIZE == 0);
     rf_assert(copy->timeout_us >= TIMEOUT_US && copy->timeout_us <= TIMEOUT_MAX_US);
 }

@@ -5,6 +5,7 @@
 
 #include "core/control/repair/compare.h"
 #include "core/control/streaming/forgotten.h"
+#include "core/control/streaming/sources.h"
 
 struct rf_copy;
 
@@ -42,12 +43,10 @@ struct rf_copy {
     struct rf_share      share;      /* tokens that are copied now */
     uint32_t             range;      /* behind the first one of the ranges that are copied now */
     struct rf_buf        group;      /* their spans; all of them have the same partners */
-    struct rf_buf        partners;   /* u64 each */
     uint32_t             n_chunks;   /* that are done */
-    uint32_t             sender;     /* place of the partner that is asked first for this chunk */
-    uint32_t             partner;    /* the next one to ask, counted from there */
+    uint32_t             partner;    /* the turn of the next one to ask */
     uint32_t             other;      /* then the next other member, by its place in the view */
-    uint32_t             needed;     /* partners that must give their rows */
+    struct rf_sources    sources;
     bool                 again; /* a partner could give its rows later: it is to be asked again */
     bool     asks_all;          /* one of those that gave may lack rows which a further one has */
     bool     salvages;     /* too few were whole for this chunk, so all give what is left to them */

@@ -52,13 +52,14 @@ static void stop_copies(struct rf_control *control)
 /* Skips blocks of positions whose owners stay. Returns the next position, or `n`. One node that joins 1,200 changes 768 of 300,000. */
 static uint32_t next_changed(const struct rf_table *table, uint32_t p, uint32_t n)
 {
-    size_t copies = table->n_placed;
-    rf_assert(p < n && table->replicas != NULL && table->next != NULL);
-    if (table->next_placement != NULL || table->n_next != copies) {
+    const uint16_t *before = table->all[0].rows, *after = table->all[1].rows;
+    size_t          copies = table->all[0].n;
+    rf_assert(p < n && before != NULL && after != NULL);
+    if (table->next_placement != NULL || table->all[1].n != copies) {
         return p;
     }
-    while (n - p >= BLOCK && memcmp(table->replicas + p * copies, table->next + p * copies,
-                                    BLOCK * copies * sizeof(*table->next)) == 0) {
+    while (n - p >= BLOCK &&
+           memcmp(before + p * copies, after + p * copies, BLOCK * copies * sizeof(*after)) == 0) {
         p += BLOCK;
     }
     return p;

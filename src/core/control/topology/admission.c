@@ -87,6 +87,26 @@ static const char *check_partitions(struct rf_control *control, struct rf_partit
         " has another number; remove the setting from the new node, and restart it");
 }
 
+/* Earlier releases could read neither the entry of a member outside `main`, nor a map with it. */
+static const char *check_region(struct rf_control *control, const struct rf_member *asker,
+                                uint32_t features)
+{
+    const struct rf_map        *map = &control->maps.map;
+    const struct rf_map_member *former = rf_map_by_name(map, asker->name);
+    uint64_t                    region = rf_rack_region_id(asker->rack);
+    if (rf_rack_region_id(control->config.self.rack) != 0 && (features & RF_FEATURE_REGIONS) == 0) {
+        return SENTENCE(control, asker->name, " runs a release without regions; upgrade it");
+    }
+    if (region != 0 && map->epoch != 0 && (map->features & RF_FEATURE_REGIONS) == 0) {
+        return "node.region needs a release that not all members run yet: upgrade them first";
+    }
+    if (former != NULL && former->node != asker->node &&
+        rf_rack_region_id(former->rack) != region) {
+        return "the member of this name is in another region: give this node the same node.region, or another name";
+    }
+    return NULL;
+}
+
 const char *rf_admission_misfit(struct rf_control *control, const struct rf_member *asker,
                                 bool known, struct rf_reader *settings)
 {
@@ -106,11 +126,15 @@ const char *rf_admission_misfit(struct rf_control *control, const struct rf_memb
                         " runs an earlier release than all members, and would misread their map; "
                         "upgrade it");
     }
+    const char *why = check_region(control, asker, features);
+    if (why != NULL) {
+        return why;
+    }
     if (says_more && secret_check != config->secret_check) {
         return SENTENCE(control, "cluster.hash_secret_file decides where rows lie, and ",
                         config->self.name, " has another hash secret; give all nodes the same one");
     }
-    const char *why = check_partitions(control, partitions);
+    why = check_partitions(control, partitions);
     for (uint32_t t = 0; why == NULL && t < config->n_tables; t++) {
         why = check_table(control, &config->tables[t], tables, says_more);
     }

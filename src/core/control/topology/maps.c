@@ -3,6 +3,7 @@
  * maps at once. Maps travel only when somebody has an older one. */
 #include "base/mem.h"
 #include "core/control/machine.h"
+#include "ring/map_regions.h"
 #include "ring/map_rights.h"
 #include "ring/map_tables.h"
 
@@ -106,6 +107,8 @@ struct rf_result rf_control_view(const struct rf_control *control, uint64_t seed
     RF_TRY(rf_control_placed(control, &members, &n));
     struct rf_result result = rf_ring_build(members, n, seed, &ring);
     if (rf_ok(result)) {
+        ring->own_region = rf_rack_region_id(control->config.self.rack);
+        ring->first_region = rf_map_first_region(&control->maps.map);
         result = rf_view_build(ring, control->maps.map.layout, tables, n_tables, before, ret_view);
     }
     rf_ring_drop(ring);
@@ -126,6 +129,9 @@ static void take(struct rf_control *control, struct rf_map *map)
     }
     rf_map_fini(&maps->taken);
     rf_assert(map->layout <= map->epoch);
+    if (maps->map.epoch != 0 && map->layout > maps->ranges_epoch + 2) {
+        maps->skipped_to = map->layout;
+    }
     rf_map_pool_put(rf_member_pool_maps(control->members.pool), map);
     maps->taken = *map;
     maps->taken_write = rf_state_touch(control);
@@ -448,6 +454,17 @@ static bool shrinks_below(const struct rf_map *map, uint32_t owners_min)
     return after < before && after < owners_min;
 }
 
+static bool lacks_regional_owners(const struct rf_view *view, const struct rf_map *map)
+{
+    struct rf_shortage shortage;
+    bool               lacks = false;
+    for (uint32_t t = 0; view != NULL && view->ring->has_regions && t < view->n_tables; t++) {
+        const struct rf_table *table = &view->tables[t];
+        lacks = lacks || rf_map_lacks_owners(map, &table->regions, table->n, &shortage);
+    }
+    return lacks;
+}
+
 /* Arriving owners copy only the tables that they know, and the former owners delete the others. */
 static const char *commit(struct rf_control *control, uint32_t owners_min, struct rf_map *next)
 {
@@ -465,7 +482,8 @@ static const char *commit(struct rf_control *control, uint32_t owners_min, struc
                "might not copy them: shorten or remove some, and restart the node";
     }
     const char *why = rf_map_commit(next);
-    if (why == NULL && shrinks_below(next, owners_min)) {
+    if (why == NULL &&
+        (shrinks_below(next, owners_min) || lacks_regional_owners(control->view, next))) {
         return "a further leave was planned meanwhile, and a table would have fewer nodes than copies: "
                "see `ringfort cluster plan`";
     }
@@ -511,6 +529,10 @@ const char *rf_maps_change(struct rf_control *control, const struct rf_map_comma
         return change_table(command, ret_next);
     case RF_TOPOLOGY_GRANT:
         return change_right(command, ret_next);
+    case RF_TOPOLOGY_GIVE_UP:
+        return command->before != rf_map_tables_digest(ret_next, ret_next->layout)
+                   ? "a table or the owners have changed at the same time; try again"
+                   : rf_map_give_up(ret_next, command->node, rf_maps_is_down, control);
     case RF_TOPOLOGY_CONFIRM:
     default:
         rf_unreachable();

@@ -28,6 +28,10 @@ struct rf_maps {
     struct rf_map taken;   /* agreed on and newer: used when it is durable (M9); epoch 0: none */
     uint64_t      taken_write; /* number of the write of the state that makes it durable */
     bool          unplaced;    /* the table of members has not taken over the map yet: no memory */
+    /* In three maps that the store has not seen, a partner may have given up a range and got it back, without a row that the marks cover. */
+    uint64_t ranges_epoch; /* the store has got the ranges of this map */
+    uint64_t
+        skipped_to; /* durable: it must forget its marks before it gets those of this layout; 0: no */
 };
 
 /* Reads a map that is not to be changed: rf_map_pool_decode. */

@@ -1,0 +1,154 @@
+#include "ring/map_regions.h"
+
+#include "base/assert.h"
+#include "ring/map_tables.h"
+
+static bool is_in(const struct rf_map_member *member, uint64_t region)
+{
+    return rf_rack_region_id(member->rack) == region;
+}
+
+uint64_t rf_map_first_region(const struct rf_map *map)
+{
+    return map->n == 0 ? 0 : rf_rack_region_id(map->members[0].rack);
+}
+
+struct rf_slice rf_map_region_name(const struct rf_map *map, uint64_t region)
+{
+    for (uint32_t i = 0; i < map->n; i++) {
+        if (is_in(&map->members[i], region)) {
+            return rf_rack_region(map->members[i].rack);
+        }
+    }
+    return rf_slice_str("?");
+}
+
+struct rf_region_owners rf_map_region_owners(const struct rf_map *map, uint64_t region)
+{
+    struct rf_region_owners owners = {0};
+    for (uint32_t i = 0; i < map->n; i++) {
+        const struct rf_map_member *member = &map->members[i];
+        if (is_in(member, region)) { /* with a planned replacement one comes, and one goes */
+            owners.now += rf_state_owns(member->state, 0);
+            owners.after += member->plan == RF_PLAN_JOIN ||
+                            (rf_state_owns(member->state, 1) && member->plan != RF_PLAN_LEAVE);
+        }
+    }
+    return owners;
+}
+
+bool rf_map_lacks_owners(const struct rf_map *map, const struct rf_regions *named, uint32_t n,
+                         struct rf_shortage *ret_shortage)
+{
+    struct rf_regions regions = rf_regions_or(named, rf_map_first_region(map), n);
+    for (uint32_t r = 0; r < regions.n; r++) {
+        struct rf_region_owners owners = rf_map_region_owners(map, regions.ids[r]);
+        bool                    begins = owners.now == 0 && owners.after != 0;
+        if (owners.after < regions.copies[r] && (owners.after < owners.now || begins)) {
+            *ret_shortage = (struct rf_shortage){regions.ids[r], regions.copies[r], owners.after};
+            return true;
+        }
+    }
+    return false;
+}
+
+bool rf_map_lacks_room(const struct rf_map *map, const struct rf_regions *wanted,
+                       const struct rf_regions *present, struct rf_shortage *ret_shortage)
+{
+    bool has_copies = wanted->n == 0;
+    for (uint32_t r = 0; r < wanted->n; r++) {
+        struct rf_region_owners owners = rf_map_region_owners(map, wanted->ids[r]);
+        uint32_t                n = owners.now < owners.after ? owners.now : owners.after;
+        uint32_t                was = rf_regions_find(present, wanted->ids[r]);
+        bool stays = was != present->n && wanted->copies[r] <= present->copies[was] &&
+                     (wanted->scope != RF_QUORUM_GLOBAL || present->scope == RF_QUORUM_GLOBAL);
+        *ret_shortage = (struct rf_shortage){wanted->ids[r], wanted->copies[r], n};
+        if (n < wanted->copies[r] && !stays) {
+            return true;
+        }
+        has_copies = has_copies || n != 0;
+    }
+    return !has_copies;
+}
+
+const char *rf_map_needs_region(const struct rf_map *map, const struct rf_regions *named,
+                                uint64_t region)
+{
+    struct rf_regions regions = rf_regions_or(named, rf_map_first_region(map), 1);
+    bool              has_other = false;
+    if (rf_regions_find(&regions, region) == regions.n) {
+        return NULL;
+    }
+    for (uint32_t r = 0; r < regions.n; r++) {
+        has_other = has_other || (regions.ids[r] != region &&
+                                  rf_map_region_owners(map, regions.ids[r]).now != 0);
+    }
+    if (!has_other) {
+        return "has copies in no other region: drop it, and restore it from a backup";
+    }
+    return regions.scope == RF_QUORUM_GLOBAL
+               ? "is global, and the copies that are left could each miss a write: first take the region out of it with `ringfort table apply`"
+               : NULL;
+}
+
+void rf_map_keep_first_region(struct rf_map *map)
+{
+    uint32_t oldest = 0;
+    if (rf_map_region_owners(map, rf_map_first_region(map)).now != 0) {
+        return;
+    }
+    while (!rf_state_owns(map->members[oldest].state, 0)) {
+        oldest++;
+        rf_assert(oldest < map->n);
+    }
+    struct rf_map_member first = map->members[0];
+    map->members[0] = map->members[oldest];
+    map->members[oldest] = first;
+}
+
+static bool is_never_down(void *context, uint64_t node)
+{
+    (void)context;
+    (void)node;
+    return false;
+}
+
+const char *rf_map_give_up(struct rf_map *map, uint64_t region, rf_map_is_down *is_down,
+                           void *context)
+{
+    uint64_t epoch = map->epoch + 1;
+    bool     has_members = false, has_others = false, cancels = rf_map_tables_moving(map);
+    for (uint32_t i = 0; i < map->n; i++) {
+        const struct rf_map_member *member = &map->members[i];
+        if (!is_in(member, region)) {
+            has_others = has_others || rf_state_owns(member->state, 0);
+        } else if (member->state != RF_MEMBER_LEFT) {
+            if (!is_down(context, member->node)) {
+                return "a node of this region answers: switch all of them off first. To retire a region that works, take it out of "
+                       "the tables, and let its nodes leave";
+            }
+            has_members = true;
+            cancels = cancels || member->state == RF_MEMBER_ARRIVING ||
+                      member->state == RF_MEMBER_LEAVING;
+        }
+    }
+    if (!has_members || !has_others) {
+        return has_members
+                   ? "it is the last region that owns data"
+                   : "no node of this region owns data; `ringfort cluster status` shows the regions";
+    }
+    if (cancels) {
+        (void)rf_map_cancel(map, is_never_down, NULL);
+    }
+    for (uint32_t i = 0; i < map->n; i++) {
+        struct rf_map_member *member = &map->members[i];
+        if (is_in(member, region)) {
+            member->state = RF_MEMBER_LEFT;
+            member->plan = RF_PLAN_NONE;
+            member->instead_of = 0;
+        }
+    }
+    rf_map_keep_first_region(map);
+    map->epoch = map->layout = epoch;
+    return NULL;
+}

@@ -1,0 +1,175 @@
+/* `--regions`: the nodes are in three regions with slow links between them, which are cut for long.
+ *
+ * In half of the runs the table always has one quorum for all regions, and all checks hold as they are. In the others its quorum may be
+ * local. Then a promise binds only the region that has given it, until the end of the run, when all regions must have everything. */
+#include <stdio.h>
+
+#include "sim/sim_private.h"
+
+#define CUT_US 30000000u
+#define CUT_WITH_LULLS_US 400000000u /* beyond the purge of a lull */
+
+/* Other things follow from the remainders of the seed, so the regions take theirs from its hash. */
+static uint64_t dice_of(uint64_t seed, uint64_t question, uint64_t n)
+{
+    return rf_sim_mix(rf_sim_mix(seed, question), 39) % n;
+}
+
+/* Else the third one is a site of one node, which votes. */
+static bool has_three_alike(uint64_t seed)
+{
+    return dice_of(seed, 1, 4) == 0;
+}
+
+uint32_t rf_sim_nodes_in_regions(uint64_t seed)
+{
+    return has_three_alike(seed) ? 9 : 7 + (uint32_t)dice_of(seed, 2, 3);
+}
+
+uint32_t rf_sim_region(const struct rf_sim *sim, uint32_t node)
+{
+    return !sim->options.regions                ? 0
+           : has_three_alike(sim->options.seed) ? node % 3
+           : node == 6                          ? 2
+                                                : node % 2;
+}
+
+const char *rf_sim_region_name(const struct rf_sim *sim, uint32_t region)
+{
+    static const char *const names[RF_SIM_REGIONS] = {"a", "b", "c"};
+    bool is_main = region == 0 && (!sim->options.regions || dice_of(sim->options.seed, 3, 2) == 0);
+    return is_main ? RF_MAIN_REGION : names[region];
+}
+
+uint64_t rf_sim_region_id(const struct rf_sim *sim, uint32_t region)
+{
+    return rf_region_id(rf_slice_str(rf_sim_region_name(sim, region)));
+}
+
+/* ---- Shapes of the table -------------------------------------------------------------------- */
+
+void rf_sim_take_regions(const struct rf_sim *sim, const char *shape,
+                         struct rf_regions *ret_regions)
+{
+    char quorum = shape[1 + RF_SIM_REGIONS];
+    *ret_regions = (struct rf_regions){.scope = quorum == 'L'   ? RF_QUORUM_LOCAL
+                                                : quorum == 'G' ? RF_QUORUM_GLOBAL
+                                                                : RF_QUORUM_HOME};
+    for (uint32_t r = 0; r < RF_SIM_REGIONS; r++) {
+        ret_regions->home = quorum == (char)('0' + r) ? ret_regions->n : ret_regions->home;
+        if (shape[1 + r] != '0') {
+            ret_regions->ids[ret_regions->n] = rf_sim_region_id(sim, r);
+            ret_regions->copies[ret_regions->n++] = (uint8_t)(shape[1 + r] - '0');
+        }
+    }
+}
+
+/* The first ones have three copies in each set, with which the outcome of a write is always known, as runs without faults demand. */
+void rf_sim_choose_shape(struct rf_sim *sim, char ret_shape[RF_SIM_SHAPE_SIZE])
+{
+    static const char *const shapes[] = {"x3300", "x3301", "x3000", "x0301", "x3332",
+                                         "x0331", "x111G", "x330G", "x3200", "x2301",
+                                         "x221G", "x331G", "x2222", "x333G", "x030G"};
+    static const char *const locals[] = {"x330L", "x333L", "x330L", "x033L",
+                                         "x320L", "x222L", "x230L"};
+    bool                     is_calm = rf_sim_is_calm(sim);
+    snprintf(ret_shape, RF_SIM_SHAPE_SIZE, "%s",
+             sim->regions.may_be_local && rf_sim_chance(sim, 600000)
+                 ? locals[rf_sim_random(sim, is_calm ? 4 : sizeof(locals) / sizeof(locals[0]))]
+                 : shapes[rf_sim_random(sim, is_calm ? 7 : sizeof(shapes) / sizeof(shapes[0]))]);
+}
+
+void rf_sim_regions_init(struct rf_sim *sim)
+{
+    struct rf_sim_regions *self = &sim->regions;
+    uint32_t               nodes[RF_SIM_REGIONS] = {0};
+    self->may_be_local = !sim->options.conditional && dice_of(sim->options.seed, 4, 2) == 0;
+    self->delay_us = 2000 + rf_sim_random(sim, 40000);
+    for (uint32_t i = 0; i < sim->n_first; i++) {
+        nodes[rf_sim_region(sim, i)]++;
+    }
+    for (bool fits = false; !fits;) {
+        rf_sim_choose_shape(sim, self->shape);
+        rf_sim_take_regions(sim, self->shape, &sim->table.regions);
+        fits = sim->table.regions.n > 1 &&
+               (!self->may_be_local || sim->table.regions.scope == RF_QUORUM_LOCAL);
+        for (uint32_t r = 0; r < RF_SIM_REGIONS; r++) {
+            fits = fits && (uint32_t)(self->shape[1 + r] - '0') <= nodes[r];
+        }
+    }
+    sim->table.write_quorum = sim->table.read_quorum = (uint8_t)(sim->table.n / 2 + 1);
+}
+
+/* ---- Links ---------------------------------------------------------------------------------- */
+
+void rf_sim_maybe_cut(struct rf_sim *sim)
+{
+    struct rf_sim_regions *self = &sim->regions;
+    bool                   is_purge = sim->options.scenario == RF_SIM_PURGE;
+    if (!sim->options.regions || sim->now_us < self->cut_until_us || !rf_sim_chance(sim, 80000)) {
+        return;
+    }
+    self->cut_region = (uint32_t)rf_sim_random(sim, RF_SIM_REGIONS);
+    self->cut_ways = rf_sim_chance(sim, 700000) ? 3 : 1 + (uint32_t)rf_sim_random(sim, 2);
+    self->cut_until_us = sim->now_us + rf_sim_random(sim, is_purge ? CUT_WITH_LULLS_US : CUT_US);
+    sim->result.cuts++;
+}
+
+uint64_t rf_sim_wan_delay_us(const struct rf_sim *sim, uint32_t from, uint32_t to)
+{
+    const struct rf_sim_regions *self = &sim->regions;
+    uint32_t                     a = rf_sim_region(sim, from), b = rf_sim_region(sim, to);
+    uint32_t way = (a == self->cut_region ? 1u : 0u) | (b == self->cut_region ? 2u : 0u);
+    return a == b                                                            ? 0
+           : sim->now_us < self->cut_until_us && (way & self->cut_ways) != 0 ? UINT64_MAX
+                                                                             : self->delay_us;
+}
+
+bool rf_sim_may_be_cut_off(const struct rf_sim *sim, uint32_t node)
+{
+    const struct rf_regions *regions = &sim->table.regions;
+    uint32_t place = rf_regions_find(regions, rf_sim_region_id(sim, rf_sim_region(sim, node)));
+    bool     serves_itself = regions->scope == RF_QUORUM_LOCAL
+                                 ? place != regions->n
+                                 : regions->scope == RF_QUORUM_HOME && place == regions->home;
+    return sim->result.cuts != 0 && !serves_itself;
+}
+
+/* ---- Promises ------------------------------------------------------------------------------- */
+
+uint32_t rf_sim_scope(const struct rf_sim *sim, uint32_t node)
+{
+    return sim->regions.may_be_local && !sim->regions.are_equal ? rf_sim_region(sim, node) : 0;
+}
+
+bool rf_sim_binds(const struct rf_sim *sim, uint32_t giver, uint64_t at_us, uint32_t node)
+{
+    return rf_sim_scope(sim, giver) == rf_sim_scope(sim, node) &&
+           at_us >= sim->regions.void_us[rf_sim_region(sim, giver)];
+}
+
+void rf_sim_void_promises(struct rf_sim *sim, uint32_t region)
+{
+    rf_assert(sim->regions.may_be_local);
+    sim->regions.void_us[region] = sim->now_us;
+    memset(sim->floors[region], 0, sizeof(sim->floors[region]));
+    memset(sim->listing.floors, 0, sizeof(sim->listing.floors));
+    memset(sim->backup.listing.floors, 0, sizeof(sim->backup.listing.floors));
+    for (uint32_t c = 0; c < sim->n_clients; c++) {
+        if (sim->clients[c].op != 0) {
+            sim->ops[sim->clients[c].op - 1].floor = (struct rf_row){0};
+        }
+    }
+}
+
+void rf_sim_join_promises(struct rf_sim *sim)
+{
+    for (uint32_t region = 1; region < RF_SIM_REGIONS; region++) {
+        for (uint32_t k = 0; k < sim->n_keys; k++) {
+            if (rf_row_compare(&sim->floors[region][k], &sim->floors[0][k]) > 0) {
+                sim->floors[0][k] = sim->floors[region][k];
+            }
+        }
+    }
+    sim->regions.are_equal = true;
+}
