@@ -1,6 +1,6 @@
 // The members of the cluster, and the drawing of the ring.
 import {ask} from "./api.js";
-import {bytes, duration, html, note, number, percent, show, svg, table, toned} from "./dom.js";
+import {bytes, duration, html, note, number, percent, show, svg, table, toned, withCode} from "./dom.js";
 
 const COLORS = 8; // in style.css
 const SLICES = 720; // of the outer ring; a large cluster has far more ranges than the drawing has pixels
@@ -67,11 +67,31 @@ function row(node, i) {
   ];
 }
 
-export async function showNodes({nodes, ring_digest}) {
+const HEADS = ["Node", "Health", "State", "Storage", "Rack", "Share", ...FIGURES, "Address", "Release"];
+const LATE_S = 300; // as the alert RingfortRegionLags
+
+function describeLag({behind, node, seconds}) {
+  const text = seconds === null ? `not yet compared with ${behind} (${node})` : `${duration(seconds)} behind ${behind} (${node})`;
+  return html("p", {class: seconds === null || seconds > LATE_S ? "warn" : "quiet"}, text);
+}
+
+// One table for each region. `regions` lacks those in which no node owns data.
+function groupNodes(nodes, {regions = [], warnings = []}) {
+  const names = [...new Set([...regions.map(({name}) => name), ...nodes.map(({region}) => region)])];
+  const rows = nodes.map(row);
+  if (names.length < 2) return table(HEADS, rows);
+  return [
+    ...names.map(name => html("section", {"aria-label": `Region ${name}`}, html("h3", {}, `Region ${name}`),
+      regions.find(region => region.name === name)?.lags.map(describeLag), table(HEADS, rows.filter((_, i) => nodes[i].region === name)))),
+    ...warnings.map(text => html("p", {class: "warn"}, withCode(text))),
+  ];
+}
+
+export async function showNodes({nodes, ring_digest, topology}) {
   if (ring.digest !== ring_digest) {
     const answer = await ask("/admin/v1/ring"); // 503 while the node starts
     if (answer.status === 200) ring = measure(answer.body);
   }
   show("ring", drawRing(nodes), note("Outside: who owns the tokens. Inside: the shares."));
-  show("nodes", table(["Node", "Health", "State", "Storage", "Rack", "Share", ...FIGURES, "Address", "Release"], nodes.map(row)));
+  show("nodes", groupNodes(nodes, topology));
 }

@@ -38,11 +38,16 @@ function describeSize({files, file_bytes, file_rows, memtable_bytes, memtable_ro
   return [bytes(file_bytes + memtable_bytes + engine.bytes), note(`${count(file_rows + memtable_rows + engine.rows, "row")}, ${count(files, "file")}`)];
 }
 
+function describeCopies({n, write_quorum, read_quorum, regions, quorum}) {
+  if (!regions) return [n, note(`write ${write_quorum}, read ${read_quorum}`)];
+  return [Object.entries(regions).map(([name, copies]) => `${copies} in ${name}`).join(", "), note(`quorum: ${quorum}`)];
+}
+
 function tableRow(one, stats, {health, plugins}) {
   const uses = plugins.flatMap(({name, version, tables}) => tables.filter(use => use.table === one.name).map(use => ({name, version, ...use})));
   const hooks = uses.filter(use => "lag_seconds" in use);
   return [
-    html("strong", {}, one.name), describeState(one, health), [one.n, note(`write ${one.write_quorum}, read ${one.read_quorum}`)], one.durability,
+    html("strong", {}, one.name), describeState(one, health), describeCopies(one), one.durability,
     ...[one.conflict, one.placement, one.compaction].map(name => describePlugin(name, uses.find(use => use.name === name))),
     hooks.length ? hooks.map(hook => describePlugin(hook.name, hook)) : toned("quiet", "none"),
     describeStorage(one), stats && describeSize(stats),

@@ -76,6 +76,19 @@ tests:
               action: "Start it again, or replace it."
   - interval: 1m
     input_series:
+      - {series: 'ringfort_region_lag_seconds{job="ringfort", instance="a", table="t", region="us"}', values: 7+60x15}
+      - {series: 'ringfort_region_lag_seconds{job="ringfort", instance="b", table="t", region="eu"}', values: 7x15}
+    alert_rule_test:
+      - {alertname: RingfortRegionLags, eval_time: 9m}
+      - alertname: RingfortRegionLags
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ringfort, region: us}
+            exp_annotations:
+              summary: "Losing the region us now could lose more than five minutes of its writes."
+              action: "See `ringfort health` and `ringfort cluster status`."
+  - interval: 1m
+    input_series:
       - {series: 'up{job="ringfort", instance="a"}', values: 1 1 0x5}
       - {series: 'up{job="ringfort", instance="b"}', values: 1x7}
       - {series: 'up{job="other", instance="c"}', values: 0x7}

@@ -45,6 +45,13 @@ groups:
         annotations:
           summary: "Deleted items stay on disk because {{ $labels.node }} is absent."
           action: "Start it again, or replace it."
+      - alert: RingfortRegionLags
+        expr: max by (job, region) (ringfort_region_lag_seconds) > 300
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Losing the region {{ $labels.region }} now could lose more than five minutes of its writes."
+          action: "See `ringfort health` and `ringfort cluster status`."
 
   - name: ringfort-node
     rules:

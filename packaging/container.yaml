@@ -2,6 +2,7 @@
 version: 1
 node:
   name: "${RINGFORT_NODE}"
+  region: "${RINGFORT_REGION:-main}"
   rack: "${RINGFORT_RACK:-r1}"
   data_dir: /var/lib/ringfort
   threads: ${RINGFORT_THREADS:-0}

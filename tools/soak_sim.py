@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """`./dev soak sim [SEEDS]`: runs so many fresh seeds of the simulator, in all scenarios of faults, with the model store, the
-real engine, storage engines with faults, tables with siblings, counters or key groups, and conditional writes. All take backups, and a third begin with a restore.
+real engine, storage engines with faults, tables with siblings, counters or key groups, conditional writes, and regions. All take backups, and a third begin with a restore.
 `./dev soak sim SEEDS FIRST STORE...` takes only these stores, such as
 "--siblings --engine". Short runs with different sizes find more than a few long ones. Prints the command
 of each run that breaks a promise, and goes on. The exit code is 0 when there was none."""
@@ -20,6 +20,8 @@ STORES = [[], ["--engine"], ["--siblings"], ["--siblings", "--engine"], ["--cond
           ["--counters"], ["--storage"], ["--siblings", "--storage"], ["--conditional", "--storage"],
           ["--groups"], ["--groups", "--engine"], ["--groups", "--siblings", "--engine"], ["--groups", "--conditional"], ["--groups", "--storage"],
           ["--neighbours"], ["--groups", "--siblings", "--neighbours"]]
+STORES += [[*store, "--regions"] for store in ([], ["--engine"], ["--siblings"], ["--siblings", "--engine"], ["--conditional"],
+                                               ["--counters"], ["--groups", "--storage"], ["--neighbours"])]
 SECONDS = [8, 15, 20, 25, 32]
 LONGEST_S = 900  # of one run
 
@@ -31,10 +33,13 @@ def options_of(seed, stores):
     store = stores[seed // len(SCENARIOS) % len(stores)]
     if scenario == "rot" and not {"--engine", "--storage", "--neighbours"} & set(store):
         store = [*store, "--engine"]
-    options = ["--seed", str(seed), "--nodes", str(dice.choice([3, 3, 4, 5, 7])), "--shards", str(dice.choice([1, 3])),
-               "--seconds", str(dice.choice(SECONDS)), "--scenario", scenario, *store]
+    nodes = dice.choice([7, 8, 9, 9] if "--regions" in store else [3, 3, 4, 5, 7])
+    # Giving a region up and building it again takes a while.
+    seconds = dice.choice(SECONDS) * (3 if "--regions" in store and scenario == "topology" else 1)
+    options = ["--seed", str(seed), "--nodes", str(nodes), "--shards", str(dice.choice([1, 3])),
+               "--seconds", str(seconds), "--scenario", scenario, *store]
     # Without faults no request may fail, which two copies do not promise.
-    if scenario != "operated" and dice.random() < 0.2:
+    if scenario != "operated" and "--regions" not in store and dice.random() < 0.2:
         options += ["--copies", "2"]
     return [*options, "--restore"] if dice.random() < 1 / 3 else options
 
@@ -71,7 +76,7 @@ def main():
     for kind, count in sorted(kinds.items()):
         print(f"{count:6} seeds  {kind}")
     print(f"{n} seeds from {first} on, {wrong} with a violation; " + ", ".join(
-        f"{sums[name]} {name}" for name in ["acked", "strong_reads", "crashes", "partitions", "repaired", "rebuilt_losses",
+        f"{sums[name]} {name}" for name in ["acked", "strong_reads", "crashes", "partitions", "cuts", "regions_lost", "repaired", "rebuilt_losses",
                                            "purged", "backups", "restores", "too_hard"]))
     return wrong != 0
 

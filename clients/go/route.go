@@ -15,11 +15,12 @@ import (
 const ringKeep = time.Minute // then it is read again: it says which nodes are alive
 
 type member struct {
-	ID, Name, State, Client string
-	Alive                   bool
+	ID, Name, State, Region, Client string
+	Alive                           bool
 }
 
 type ring struct {
+	Region    string // of the node that has answered
 	Nodes     []member
 	N         int
 	HashSeed  string  `json:"hash_seed"`
@@ -52,13 +53,24 @@ func (r *ring) replicas(key string) []member {
 	for _, index := range r.Replicas[at%len(r.Tokens)] {
 		members = append(members, r.Nodes[index])
 	}
-	return members
+	return r.near(members)
+}
+
+// near leaves out the members of other regions, which may lack what this one has acknowledged.
+func (r *ring) near(members []member) []member {
+	var kept []member
+	for _, one := range members {
+		if one.Region == r.Region {
+			kept = append(kept, one)
+		}
+	}
+	return kept
 }
 
 func (c *cluster) takeRing(table string, read *ring) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.rings[table], c.members = read, aliveFirst(read.Nodes)
+	c.rings[table], c.members = read, aliveFirst(read.near(read.Nodes))
 	c.ringDue[table], c.ringDue[""] = time.Now().Add(ringKeep), time.Now().Add(ringKeep)
 }
 

@@ -87,10 +87,11 @@ export class Ring {
     this.tokens = BigUint64Array.from(body.tokens, ([text]) => BigInt(`0x${text}`));
     this.replicas = body.replicas;
     this.members = body.nodes;
+    this.region = body.region;
     this.groups = body.key_groups;
   }
 
-  /** The nodes that have the key: `name`, `client` (an address) and more. */
+  /** The nodes that have the key, in the region of the node that gave the ring: `name`, `client` (an address) and more. */
   nodes(key) {
     if (this.groups) key = group(key, this.groups.delimiter, this.groups.parts);
     if (key.length > HASHED || this.tokens.length === 0) return [];
@@ -101,6 +102,6 @@ export class Ring {
       if (this.tokens[middle] > wanted) high = middle;
       else low = middle + 1;
     }
-    return this.replicas[low % this.tokens.length].map((number) => this.members[number]);
+    return this.replicas[low % this.tokens.length].map((number) => this.members[number]).filter((node) => node.region === this.region);
   }
 }

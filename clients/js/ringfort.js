@@ -366,8 +366,8 @@ export class Client {
     return [...nodes.slice(first), ...nodes.slice(0, first)];
   }
 
-  #takeMembers({ nodes }) {
-    const members = nodes.filter(({ state }) => state !== "left").map((node) => ({ node, order: Math.random() - node.alive }));
+  #takeMembers({ nodes, region }) {
+    const members = nodes.filter((node) => node.state !== "left" && node.region === region).map((node) => ({ node, order: Math.random() - node.alive }));
     this.#members = members.sort((a, b) => a.order - b.order).map(({ node }) => `https://${node.client}`);
     this.#membersDue = Date.now() + RING_MS;
   }

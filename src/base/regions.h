@@ -68,4 +68,15 @@ static inline bool rf_regions_are_apart(const struct rf_regions *regions)
     return regions->n > 1 && regions->scope != RF_QUORUM_GLOBAL;
 }
 
+/* The copies of the smallest set that has a quorum of its own. */
+static inline uint32_t rf_regions_smallest_set(const struct rf_regions *regions)
+{
+    uint32_t sum = 0, least = UINT32_MAX;
+    for (uint32_t r = 0; r < regions->n; r++) {
+        sum += regions->copies[r];
+        least = regions->copies[r] < least ? regions->copies[r] : least;
+    }
+    return rf_regions_are_apart(regions) ? least : sum;
+}
+
 #endif

@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "base/hex.h"
 #include "base/mem.h"
+#include "config/regions_config.h"
 
 #define FILE_MAX (4u << 20) /* bytes; a line of a table has some 100 */
 #define OPTION "conflict."  /* before the name of an option */
@@ -37,7 +38,7 @@ void rf_fixed_put_node(struct rf_buf *text, const struct rf_node_config *config,
 {
     char value[32];
     put_line(text, "node", "", "node.name", config->node.name);
-    put_line(text, "node", "", "node.rack", config->node.rack);
+    put_line(text, "node", "", "node.rack", config->node.place);
     snprintf(value, sizeof(value), "%lld", (long long)config->cluster.vnodes);
     put_line(text, "node", "", "cluster.vnodes", value);
     snprintf(value, sizeof(value), "%016llx",
@@ -51,11 +52,25 @@ static void placement_of(const struct rf_table_config *config, char ret_text[96]
     snprintf(ret_text, 96, "%s/%016llx", config->placement.plugin, (unsigned long long)options);
 }
 
+/* "3", or with regions "main:3,us:3/local". */
+static void put_copies(struct rf_buf *text, const struct rf_table_config *config)
+{
+    char value[(RF_REGIONS_MAX + 1) * (RF_NAME_MAX + 4)];
+    int  size = 0;
+    snprintf(value, sizeof(value), "%lld", (long long)config->n);
+    for (uint32_t r = 0; r < config->regions.n; r++) {
+        bool is_last = r + 1 == config->regions.n;
+        size += snprintf(value + size, sizeof(value) - (size_t)size, "%s:%u%s%s",
+                         config->region_names[r], config->regions.copies[r], is_last ? "/" : ",",
+                         is_last ? rf_regions_config_quorum(config) : "");
+    }
+    put_line(text, "table:", config->table, COPIES, value);
+}
+
 void rf_fixed_put_table(struct rf_buf *text, const struct rf_table_config *config)
 {
     char value[96];
-    snprintf(value, sizeof(value), "%lld", (long long)config->n);
-    put_line(text, "table:", config->table, COPIES, value);
+    put_copies(text, config);
     placement_of(config, value);
     put_line(text, "table:", config->table, "placement", value);
     snprintf(value, sizeof(value), "%lldms", (long long)config->max_ttl_ms);
@@ -93,6 +108,9 @@ uint64_t rf_fixed_layout(const struct rf_table_config *config, uint64_t hash_sec
     char placement[96];
     placement_of(config, placement);
     uint64_t layout = rf_hash64(rf_slice_str(placement), hash_secret ^ (uint64_t)config->n);
+    if (config->regions.n != 0) {
+        layout = rf_hash64(rf_slice(&config->regions, sizeof(config->regions)), layout);
+    }
     return rf_has_groups(&config->groups)
                ? rf_hash64(rf_slice(&config->groups, sizeof(config->groups)), layout)
                : layout;
@@ -160,6 +178,18 @@ static const char *how_to_change(struct rf_slice setting)
                  "and the new value, and add it with `ringfort cluster join`";
 }
 
+/* One line holds two settings. Returns the one that has changed, with its former value. */
+static struct line split_place(const struct rf_node_config *config, const struct line *stored)
+{
+    struct rf_slice rack = stored->value, region = rf_slice_str(RF_MAIN_REGION);
+    if (memchr(rack.data, '/', rack.size) != NULL) {
+        region = next_word(&rack, '/');
+    }
+    return rf_slice_is(region, config->node.region)
+               ? (struct line){stored->subject, stored->setting, rack}
+               : (struct line){stored->subject, rf_slice_str("node.region"), region};
+}
+
 static void report(const struct rf_node_config *config, const struct line *stored,
                    const struct line *line, struct rf_problems *problems)
 {
@@ -195,6 +225,9 @@ static void report(const struct rf_node_config *config, const struct line *store
     } else if (rf_slice_is(stored->setting, GROUPS)) {
         rf_problem(problems, "table %.*s: set key_groups back. " RF_GROUPS_STAY, TEXT(table));
     } else if (is_table) {
+        if (strcmp(setting, COPIES) == 0 && (stored->value.size > 1 || line->value.size > 1)) {
+            snprintf(setting, sizeof(setting), "replication"); /* with regions */
+        }
         rf_problem(
             problems,
             "table %.*s: %s was %.*s when the table was made, and is %.*s now. Its rows would be looked for on "
@@ -308,6 +341,7 @@ bool rf_fixed_compare(const struct rf_node_config *config, struct rf_buf *text,
         } else if (is_longer_life(&old, &line)) {
             is_new = true;
         } else if (!rf_slice_eq(old.value, line.value)) {
+            old = rf_slice_is(old.setting, "node.rack") ? split_place(config, &old) : old;
             report(config, &old, &line, problems);
         }
     }

@@ -7,6 +7,7 @@
 #include "base/file.h"
 #include "base/hash.h"
 #include "config/environment.h"
+#include "config/regions_config.h"
 
 #define VALUE_RATE (8 << 20) /* bytes per second that replicas store at least */
 #define AT(field) (uint32_t) offsetof(struct rf_node_config, field)
@@ -20,6 +21,8 @@ const struct rf_setting rf_node_settings[] = {
     {"version", RF_SET_VERSION, AT(version), 1, 1, NULL, NULL, START, "format of this file: 1"},
     {"node.name", RF_SET_NAME, AT(node.name), 1, 63, NULL, NULL, START,
      "name of the node, unique in the cluster; its certificate must contain it"},
+    {"node.region", RF_SET_NAME, AT(node.region), 1, 61, RF_MAIN_REGION, NULL, START,
+     "the site of the node, which tables name in replication.regions; it is fixed at the first start"},
     {"node.rack", RF_SET_NAME, AT(node.rack), 1, 63, "r1", NULL, START,
      "rack or zone, for rack-aware placement"},
     {"node.data_dir", RF_SET_PATH, AT(node.data_dir), 1, RF_PATH_MAX, NULL, NULL, START,
@@ -38,6 +41,8 @@ const struct rf_setting rf_node_settings[] = {
      "a node whose heartbeat stands still for so long is suspected to be dead"},
     {"cluster.hash_secret_file", RF_SET_PATH, AT(cluster.hash_secret_file), 1, RF_PATH_MAX, "",
      NULL, START, "file with at least 16 secret bytes for the hash of keys; the same on all nodes"},
+    {"cluster.test_cut_off", RF_SET_BOOL, AT(cluster.test_cut_off), 0, 0, "false", NULL, LIVE,
+     "tests and drills only: the node drops all messages to and from other regions"},
     {"listen.client", RF_SET_ADDRESS, AT(listen.client), 1, RF_ADDRESS_MAX, "0.0.0.0:7443", NULL,
      START, "address for clients (HTTPS)"},
     {"listen.peer", RF_SET_ADDRESS, AT(listen.peer), 1, RF_ADDRESS_MAX, NULL, NULL, START,
@@ -236,6 +241,19 @@ static void check_largest_value(const struct rf_node_config *config,
     }
 }
 
+static void take_place(struct rf_node_config *config, const struct rf_document *document,
+                       struct rf_problems *problems)
+{
+    if (rf_is_quorum_word(config->node.region)) {
+        place(problems, document, "node", "region",
+              "`local` and `global` are values of replication.quorum; choose another name");
+    } else if (config->node.region[0] != 0 &&
+               !rf_rack_make(config->node.region, config->node.rack, config->node.place)) {
+        place(problems, document, "node", "region",
+              "together with node.rack it may have 62 characters");
+    }
+}
+
 /* Checks values that depend on each other. A value that is wrong by itself is empty here and was reported before. */
 static void check_together(const struct rf_node_config *config, const struct rf_document *document,
                            struct rf_problems *problems)
@@ -295,6 +313,7 @@ struct rf_result rf_node_config_read(struct rf_document    *document,
         .rc;
     if (document->whole && document->root.kind == RF_TREE_MAP) {
         check_together(&config, document, problems);
+        take_place(&config, document, problems);
         config.given.client_memory = gives(document, "limits", "client_memory");
         config.given.memtable = gives(document, "storage", "memtable");
         config.given.memtable_total = gives(document, "storage", "memtable_total");

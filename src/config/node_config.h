@@ -9,7 +9,9 @@ struct rf_node_config {
     int64_t version;
     struct {
         char    name[64];
+        char    region[62];
         char    rack[64];
+        char    place[64]; /* both, as the entries of members have them: base/regions.h */
         char    data_dir[RF_PATH_MAX + 1];
         int64_t threads; /* request threads; 0: one fewer than processors */
     } node;
@@ -20,6 +22,7 @@ struct rf_node_config {
         int64_t             gossip_interval_ms;
         int64_t             dead_after_ms;
         char                hash_secret_file[RF_PATH_MAX + 1];
+        bool test_cut_off;
     } cluster;
     struct {
         char client[RF_ADDRESS_MAX + 1];

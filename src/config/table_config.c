@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "config/environment.h"
+#include "config/regions_config.h"
 #include "config/storage_config.h"
 #include "config/tree_text.h"
 
@@ -29,6 +30,10 @@ const struct rf_setting rf_table_settings[] = {
      "acknowledgements that a write needs (W). Unless set, a majority of n where 2 does not fit n"},
     {"replication.read_quorum", RF_SET_INT, AT(read_quorum), 1, 8, "2", NULL, START,
      "answers that a strong read needs (R). Unless set, a majority of n where 2 does not fit n"},
+    {"replication.regions", RF_SET_SUBTREE, AT(regions_tree), 0, 0, "", NULL, START,
+     "the copies in each region, such as {main: 3, us: 3}, in place of n and its quorums; at most 9 in all"},
+    {"replication.quorum", RF_SET_NAME, AT(quorum), 1, 63, "", NULL, START,
+     "with regions, of which copies a request needs a majority: local (those of its own region), the name of a region, or global (all)"},
     {"replication.sloppy", RF_SET_BOOL, AT(sloppy), 0, 0, "false", NULL, NO_EFFECT,
      "hints never count as acknowledgements; a write with w=1 needs only one live replica"},
     {"replication.weak", RF_SET_BOOL, AT(weak), 0, 0, "false", NULL, START,
@@ -127,8 +132,9 @@ static void check_together(const struct rf_table_config *config, const struct rf
     const struct rf_tree *place = rf_tree_get(&document->root, "replication");
     uint32_t              line = place == NULL ? 1 : place->line;
     uint32_t              column = place == NULL ? 1 : place->column;
-    if (config->n == 0 || config->write_quorum == 0 || config->read_quorum == 0) {
-        /* one of them is wrong by itself and was reported before */
+    if (config->n == 0 || config->write_quorum == 0 || config->read_quorum == 0 ||
+        config->regions_tree != NULL) {
+        /* one of them is wrong by itself and was reported before, or the regions give them */
     } else if (config->write_quorum > config->n || config->read_quorum > config->n) {
         rf_problem_at(problems, document, line, column,
                       "replication: a quorum above n = %lld can never be met",
@@ -158,6 +164,7 @@ static struct rf_result take_document(struct rf_document     *ret_document,
     rf_restoring_take(config.restoring_tree, ret_document, &config.restoring, problems);
     if (ret_document->whole && ret_document->root.kind == RF_TREE_MAP) {
         fit_quorums(&config, ret_document, problems);
+        rf_regions_config_take(&config, ret_document, problems);
         take_groups(&config, ret_document, problems);
         check_together(&config, ret_document, problems);
     }

@@ -4,6 +4,7 @@
 #define RF_CONFIG_TABLE_CONFIG_H
 
 #include "base/key_groups.h"
+#include "base/regions.h"
 #include "config/node_config.h"
 #include "config/restoring.h"
 
@@ -46,7 +47,11 @@ struct rf_table_config {
     struct rf_restoring   restoring;
     char    delimiter[RF_DELIMITER_MAX + 1]; /* of key groups, as written; "": there are none */
     int64_t group_parts;
-    struct rf_key_groups groups; /* made of these two */
+    struct rf_key_groups  groups;       /* made of these two */
+    const struct rf_tree *regions_tree; /* borrowed from the document; NULL: it names none */
+    char                  quorum[RF_NAME_MAX + 1]; /* as written */
+    struct rf_regions     regions;                 /* made of these two */
+    char                  region_names[RF_REGIONS_MAX][RF_NAME_MAX + 1];
 };
 
 extern const struct rf_setting rf_table_settings[];

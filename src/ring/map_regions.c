@@ -91,6 +91,34 @@ const char *rf_map_needs_region(const struct rf_map *map, const struct rf_region
                : NULL;
 }
 
+static void make_first(struct rf_map *map, uint32_t member)
+{
+    struct rf_map_member first = map->members[0];
+    map->members[0] = map->members[member];
+    map->members[member] = first;
+}
+
+static bool comes_before(const struct rf_map *map, const char *rack, const char *other)
+{
+    uint64_t region = rf_rack_region_id(rack), other_region = rf_rack_region_id(other);
+    if (region == other_region) {
+        return false;
+    }
+    uint32_t n = rf_map_region_owners(map, region).now;
+    uint32_t other_n = rf_map_region_owners(map, other_region).now;
+    return n != other_n ? n > other_n
+                        : region == 0 || (other_region != 0 && strcmp(rack, other) < 0);
+}
+
+void rf_map_choose_first_region(struct rf_map *map)
+{
+    uint32_t best = 0;
+    for (uint32_t i = 1; i < map->n; i++) {
+        best = comes_before(map, map->members[i].rack, map->members[best].rack) ? i : best;
+    }
+    make_first(map, best);
+}
+
 void rf_map_keep_first_region(struct rf_map *map)
 {
     uint32_t oldest = 0;
@@ -101,9 +129,7 @@ void rf_map_keep_first_region(struct rf_map *map)
         oldest++;
         rf_assert(oldest < map->n);
     }
-    struct rf_map_member first = map->members[0];
-    map->members[0] = map->members[oldest];
-    map->members[oldest] = first;
+    make_first(map, oldest);
 }
 
 static bool is_never_down(void *context, uint64_t node)

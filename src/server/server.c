@@ -450,6 +450,7 @@ static int run_once(const char *config_path, const struct rf_process *process, e
     server->process = *process;
     raise_descriptor_limit();
     rf_clock_set_offset(server->config.clock.test_offset_ms);
+    atomic_store(&server->cut_off, server->config.cluster.test_cut_off);
     rf_log_setup((enum rf_log_level)server->config.log.level, server->config.node.name);
     rf_log_keep();
     server->n_shards = count_threads(&server->config);

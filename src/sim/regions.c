@@ -142,10 +142,16 @@ uint32_t rf_sim_scope(const struct rf_sim *sim, uint32_t node)
     return sim->regions.may_be_local && !sim->regions.are_equal ? rf_sim_region(sim, node) : 0;
 }
 
+bool rf_sim_bound(const struct rf_sim *sim, uint32_t giver, uint64_t at_us, uint32_t node)
+{
+    uint32_t region = rf_sim_region(sim, giver);
+    return (!sim->regions.may_be_local || region == rf_sim_region(sim, node)) &&
+           at_us >= sim->regions.void_us[region];
+}
+
 bool rf_sim_binds(const struct rf_sim *sim, uint32_t giver, uint64_t at_us, uint32_t node)
 {
-    return rf_sim_scope(sim, giver) == rf_sim_scope(sim, node) &&
-           at_us >= sim->regions.void_us[rf_sim_region(sim, giver)];
+    return rf_sim_bound(sim, giver, at_us, sim->regions.are_equal ? giver : node);
 }
 
 void rf_sim_void_promises(struct rf_sim *sim, uint32_t region)

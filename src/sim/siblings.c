@@ -128,7 +128,7 @@ static bool is_deleted(const struct rf_sim *sim, const struct rf_sim_op *write,
         if (del->key == write->key && del->state == RF_SIM_OP_ACKED && del->source == 0 &&
             del->end_us < read->start_us && write->known_us != 0 &&
             write->known_us < del->start_us &&
-            rf_sim_binds(sim, write->known_by, write->known_us, del->node) &&
+            rf_sim_bound(sim, write->known_by, write->known_us, del->node) &&
             rf_sim_binds(sim, del->node, del->end_us, read->node)) {
             return true;
         }

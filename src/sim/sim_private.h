@@ -560,6 +560,8 @@ bool rf_sim_may_be_cut_off(const struct rf_sim *sim, uint32_t node);
 uint32_t rf_sim_scope(const struct rf_sim *sim, uint32_t node);
 /* Must `node` keep what `giver` has promised at that time? */
 bool rf_sim_binds(const struct rf_sim *sim, uint32_t giver, uint64_t at_us, uint32_t node);
+/* The same before the end of the run, when the regions became equal. */
+bool rf_sim_bound(const struct rf_sim *sim, uint32_t giver, uint64_t at_us, uint32_t node);
 /* The owners are lost that have kept the promises of a region's nodes. */
 void rf_sim_void_promises(struct rf_sim *sim, uint32_t region);
 /* All replicas are equal: from now on each promise binds all nodes. */

@@ -1,5 +1,5 @@
 """The campaign behind `./dev soak careless [SEQUENCES [FIRST_SEED [AT_ONCE]]]`. RINGFORT_OLD_BIN is the folder with the programs of the
-last release. A sequence that fails keeps its files."""
+last release. Every fifth sequence has two regions. One that fails keeps its files."""
 import os
 import pathlib
 import random
@@ -8,6 +8,7 @@ import traceback
 from concurrent.futures import ProcessPoolExecutor, as_completed
 
 from harness.careless import Operator
+from harness.careless_regions import RegionalOperator
 
 STEPS = 3
 
@@ -15,7 +16,7 @@ STEPS = 3
 def run(seed):
     """Returns the seed, the remedies that were needed, and what went wrong, or None."""
     old = os.environ.get("RINGFORT_OLD_BIN")
-    operator = Operator(seed, pathlib.Path(old) if old else None)
+    operator = RegionalOperator(seed) if seed % 5 == 0 else Operator(seed, pathlib.Path(old) if old else None)
     try:
         with operator.site:
             operator.run(STEPS)

@@ -135,8 +135,13 @@ def updates(cluster, lacks):
     check_answer(apply(first, definition("rising", "conflict: {plugin: conflict-rising}"), "rising"), lacks, "conflict plugin")
 
 
+def regions(cluster, lacks):
+    check_setting(cluster, lacks, "spread", "replication: {regions: {main: 3}, quorum: local}", "regions")
+
+
 CASES = {"FULL_MAP": full_map, "ACCEPTED_LOSS": accepted_loss, "BACKUP": backup, "KEYED_BUNDLES": keyed_bundles, "ZSTD": zstd,
-         "ENGINES": engines, "RELOAD": reload, "KEY_GROUPS": key_groups, "CHECKS": checks, "STAMPS": stamps, "UPDATES": updates}
+         "ENGINES": engines, "RELOAD": reload, "KEY_GROUPS": key_groups, "CHECKS": checks, "STAMPS": stamps, "UPDATES": updates,
+         "REGIONS": regions}
 
 
 # The settings of tables that all releases know.

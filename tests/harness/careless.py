@@ -27,7 +27,7 @@ class Operator:
 
     def __init__(self, seed, old=None):
         self.rng, self.story, self.began = random.Random(seed), [], time.monotonic()
-        self.founders = self.rng.choice((1, 2, 3, 3, 3, 4))
+        self.founders, self.machines_max = self.rng.choice((1, 2, 3, 3, 3, 4)), MACHINES_MAX
         self.site = Site(seeds=range(self.rng.choice((1, self.founders))), has_secret=self.rng.random() < 0.5,
                          first_programs=old if old and self.rng.random() < 0.25 else BIN, racks=(3, MACHINES_MAX)[seed % 2])
         self.remedies = Remedies(self.site, self.note, self.forget_disk, self.accept_loss)
@@ -203,11 +203,11 @@ class Operator:
         return node
 
     def join(self):
-        if len(self.site.nodes) + 2 <= MACHINES_MAX:
+        if len(self.site.nodes) + 2 <= self.machines_max:
             self.commit(*[("cluster", "join", self.new_machine().name) for _ in range(self.rng.randint(1, 2))])
 
     def replace(self):
-        if len(self.site.nodes) < MACHINES_MAX:
+        if len(self.site.nodes) < self.machines_max:
             self.commit(("cluster", "replace", self.rng.choice(self.owners()).name, "--with", self.new_machine().name))
 
     def leave(self):
@@ -335,11 +335,16 @@ class Operator:
             until(lambda name=name, lines=lines: node.request("PUT", f"/admin/v1/tables/{name}", data=definition(name, lines)).ok, "a table")
         self.tables += ENGINES
 
+    def procedures(self):
+        return self.join, self.join, self.replace, self.leave, self.change_copies, self.restart, self.snapshot, self.mishap, self.blackout
+
+    def restorable(self):
+        return self.tables
+
     def run(self, steps):
         try:
             self.found()
-            others = (self.join, self.join, self.replace, self.leave, self.change_copies, self.restart, self.snapshot, self.mishap, self.blackout)
-            for procedure in [*self.rng.choices(others, k=steps - 1), self.mishap]:
+            for procedure in [*self.rng.choices(self.procedures(), k=steps - 1), self.mishap]:
                 harms = procedure in (self.mishap, self.blackout)
                 if harms:  # a backup beside it could promise nothing
                     with self.backups.beside():
@@ -348,7 +353,7 @@ class Operator:
                 with contextlib.nullcontext() if harms else self.backups.beside():
                     procedure()
                     self.settle()
-            for table in self.rng.sample(self.tables, steps - 1):
+            for table in self.rng.sample(self.restorable(), steps - 1):
                 self.backups.restore(table)
         except AssertionError as error:
             raise AssertionError("\n".join([*self.story, str(error)])) from error

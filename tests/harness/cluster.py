@@ -260,15 +260,15 @@ def attempt(call, *args, **kwargs):
 class Cluster:
     """`with Cluster() as cluster:` stops the nodes at the end, also when the test's preparation fails. There is room for so many
     nodes in the cluster's life. `programs` is the folder of the build that runs. With `start=False` the test can change the files,
-    and then calls `start_all`."""
+    and then calls `start_all`. With `regions`, each one has so many nodes."""
     defaults = PATIENT  # the marker `settings` adds to them
 
-    def __init__(self, nodes=3, settings=None, room=8, programs=BIN, start=True):
+    def __init__(self, nodes=3, settings=None, room=8, programs=BIN, start=True, regions=1):
         self.programs = BIN  # for the files: earlier releases take no settings
         self.plugins_end_nodes = False  # then a sanitizer may report what a plugin has done
         self.folder = Folder()
         self.dir = self.folder.path / "cluster"
-        self.room = max(nodes, room)
+        self.room = max(nodes * regions, room)
         self.port = free_ports(2 * self.room)
         self.nodes = []
         settings = {"storage.change_log": 0, **self.defaults, "plugins.dir": f'"{programs.resolve().parent}/lib/ringfort/plugins"', **(settings or {})}
@@ -276,14 +276,14 @@ class Cluster:
         at_once = start and programs == BIN
         try:
             # Two threads, so that requests cross threads whatever the machine has.
-            self.up = self.cli("dev", "up", "--nodes", str(nodes), "--port", str(self.port), "--threads", "2", "--keep", *words,
+            self.up = self.cli("dev", "up", "--nodes", str(nodes), "--regions", str(regions), "--port", str(self.port), "--threads", "2", "--keep", *words,
                                *(() if at_once else ("--no-start",)))
             for file in self.dir.glob("n*/ringfort.yaml"):  # as on a node by default, and earlier releases do not know the setting
                 file.with_suffix(".new").write_text(re.sub(r"(?m)^storage: \{change_log: 0\}\n|change_log: 0, ", "", file.read_text()))
                 file.with_suffix(".new").replace(file)
             self.programs = programs
             self.token = (self.dir / "token").read_text().strip()
-            self.nodes = [Node(self, i) for i in range(nodes)]
+            self.nodes = [Node(self, i) for i in range(nodes * regions)]
             if at_once:
                 self.settle()
             elif start:

@@ -29,19 +29,21 @@ class Machine(Node):
         super().__init__(site, number)
         self.process, self.programs, self.seeds, self.log_start = None, site.first_programs, site.seeds, 0
         self.data, self.vnodes, self.started = self.dir / "data", 256, 0
+        self.region = site.regions[number % len(site.regions)]
         site.cli("dev", "cert", "node", self.name)
         self.configure()
 
-    def configure(self, secret=True, files=FILES):
+    def configure(self, secret=True, files=None):
         """Writes the right files, or with the arguments wrong ones."""
         shutil.rmtree(self.dir / "tables.d", ignore_errors=True)
         (self.dir / "tables.d").mkdir(parents=True)
-        for table, lines in files.items():
+        for table, lines in (self.cluster.files if files is None else files).items():
             (self.dir / f"tables.d/{table}.yaml").write_text(definition(table, lines))
         seeds = ", ".join(f'"127.0.0.1:{self.cluster.port + 2 * number + 1}"' for number in self.seeds)
         hashing = "hash_secret_file: ../secret, " if secret == self.cluster.has_secret else ""
+        region = "" if self.region == "main" else f"region: {self.region}, "  # earlier releases do not know the setting
         (self.dir / "ringfort.yaml").write_text(
-            f"version: 1\nnode: {{name: {self.name}, rack: r{self.number % self.cluster.racks}, data_dir: data, threads: 1}}\n"
+            f"version: 1\nnode: {{name: {self.name}, {region}rack: r{self.number % self.cluster.racks}, data_dir: data, threads: 1}}\n"
             f"cluster: {{name: dev, vnodes: {self.vnodes}, {hashing}gossip_interval: 400ms, dead_after: 3s, seeds: [{seeds}]}}\n"
             f'listen: {{client: "127.0.0.1:{self.port}", peer: "127.0.0.1:{self.peer_port}"}}\n'
             f"tls: {{ca: ../ca.crt, cert: ../node-{self.name}.crt, key: ../node-{self.name}.key}}\n"
@@ -55,6 +57,11 @@ class Machine(Node):
         if self.process is not None:
             code, said = self.command("config", "reload")
             assert code == 0, said
+
+    def cut_off(self, is_cut):
+        super().configure({"cluster.test_cut_off": is_cut})
+        code, said = self.command("config", "reload")
+        assert code == 0, said
 
     def start(self):
         self.started = time.monotonic()
@@ -101,9 +108,10 @@ class Site(Cluster):
     """`ringfort dev` only makes the authority and the token."""
 
     def __init__(self, seeds, has_secret, first_programs=BIN, racks=3):
-        super().__init__(nodes=1, start=False)
+        super().__init__(nodes=1, start=False, room=9)
         shutil.rmtree(self.nodes.pop().dir)
         self.seeds, self.has_secret, self.first_programs, self.racks = seeds, has_secret, first_programs, racks
+        self.regions, self.files = ("main",), FILES  # the machines take turns among the regions
         (self.dir / "secret").write_text("0123456789abcdef0123456789abcdef")
         (self.dir / "secret").chmod(0o600)
 

@@ -57,6 +57,7 @@ struct bench {
     struct rf_view      *view;
     struct rf_plugin_use plugin;
     uint8_t              copies;
+    struct rf_regions    regions; /* in place of `copies` */
     bool                 writes_all; /* all owners must acknowledge a write; else a majority */
     bool                 siblings;   /* the table keeps them */
     bool                 restoring;
@@ -410,6 +411,7 @@ static inline void build_view(struct bench *bench, const struct rf_control *cont
                              .restoring = bench->restoring,
                              .tombstone_grace_ms = GRACE_MS};
     table.placement = &bench->plugin;
+    table.regions = bench->regions;
     table.groups = (struct rf_key_groups){bench->n_groups != 0, 1, "/"};
     take_shape(rf_control_map(control), &table);
     for (uint32_t t = 0; t < bench->n_tables; t++) {

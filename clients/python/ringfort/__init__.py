@@ -250,7 +250,8 @@ class _Methods:
 
     def _take_members(self, ring: dict[str, Any]) -> None:
         members = sorted(ring["nodes"], key=lambda node: (not node["alive"], random.random()))
-        self._members = [f"https://{node['client']}" for node in members if node.get("state") != "left"]
+        self._members = [f"https://{node['client']}" for node in members
+                         if node.get("state") != "left" and node.get("region") == ring.get("region")]
         self._members_due = time.monotonic() + RING_S
 
     def _meet_members(self, prepares_write: bool = False) -> Steps[None]:

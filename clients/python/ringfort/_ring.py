@@ -86,13 +86,14 @@ class Ring:
         self._tokens = [int(one[0], 16) for one in body["tokens"]]
         self._replicas: list[list[int]] = body["replicas"]
         self._nodes: list[dict[str, Any]] = body["nodes"]
+        self._region = body.get("region")
         self._groups: dict[str, Any] = body.get("key_groups", {})
 
     def nodes(self, key: bytes) -> Sequence[dict[str, Any]]:
-        """The nodes that have the key: `name`, `client` (an address) and more."""
+        """The nodes that have the key, in the region of the node that gave the ring: `name`, `client` (an address) and more."""
         if self._groups:
             key = group(key, self._groups["delimiter"].encode(), self._groups["parts"])
         if len(key) > HASHED or not self._tokens:
             return ()
         at = bisect.bisect_right(self._tokens, token(key, self._seed)) % len(self._tokens)
-        return [self._nodes[number] for number in self._replicas[at]]
+        return [self._nodes[number] for number in self._replicas[at] if self._nodes[number].get("region") == self._region]

@@ -13,6 +13,14 @@ secret: ""
 # At least as many as a table has copies. A further pod gets data only through `ringfort cluster join`.
 replicas: 3
 
+# For a cluster in several regions, install one release in each, with names of their own and certificates from one `ringfort init` (docs/regions.md).
+# A node keeps the region of its first start. Default: main.
+region: ""
+# Peer addresses (HOST:7444) of nodes in the other regions.
+seeds: []
+# What follows POD.RELEASE-nodes.NAMESPACE.svc in the names under which all regions reach a pod, such as clusterset.local.
+domain: ""
+
 # The zone of each pod is its rack. Kubernetes tells a pod its zone from release 1.35 on. With false, all pods are in one rack.
 # A node keeps the rack of its first start, so choose before you install.
 racksFromZones: true

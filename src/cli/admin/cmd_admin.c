@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "cli/admin/health.h"
+#include "cli/admin/regions.h"
 #include "cli/command/command.h"
 #include "cli/command/request.h"
 #include "cli/items/cmd_item.h"
@@ -129,6 +130,7 @@ static void print_tables(json_t *tables)
             printf(" (%s)", rf_cli_text(engine, "state"));
         }
         printf("\n");
+        rf_cli_print_table_regions(item);
         if (json_object_get(item, "problem") != NULL) {
             printf("  ! %s\n", rf_cli_text(item, "problem"));
         }
@@ -252,8 +254,9 @@ static int run_ring_locate(struct rf_cli *cli)
     printf("token %s, table %s\n\n%-12s %-6s %-8s %s\n", rf_cli_text(root, "token"),
            rf_cli_text(root, "table"), "NODE", "ALIVE", "RACK", "CLIENT");
     json_array_foreach (json_object_get(root, "replicas"), i, item) {
+        char place[RF_PLACE_SIZE];
         printf("%-12s %-6s %-8s %s\n", rf_cli_text(item, "node"),
-               rf_cli_is_true(item, "alive") ? "yes" : "no", rf_cli_text(item, "rack"),
+               rf_cli_is_true(item, "alive") ? "yes" : "no", rf_cli_place(item, place),
                rf_cli_text(item, "client"));
     }
     json_decref(root);

@@ -4,7 +4,9 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/name.h"
 #include "cli/admin/cmd_cluster.h"
+#include "cli/admin/regions.h"
 #include "cli/command/command.h"
 #include "cli/command/request.h"
 #include "cli/term/output.h"
@@ -16,11 +18,14 @@
 #define SOURCES_SHOWN 3u
 
 static struct {
-    const char *with;
+    const char *with, *region;
 } options;
 
 static const struct rf_cli_option option_table[] = {
     {"with", "NODE", "the node that takes its place", .text = &options.with},
+    {"region", "NAME",
+     "in place of a node: give up a whole region that is switched off, at once, with the writes that only it has",
+     .text = &options.region, .stands_apart = true},
     {0},
 };
 
@@ -248,14 +253,16 @@ static int run_cluster_status(struct rf_cli *cli)
 {
     json_t *plan = NULL, *node = NULL;
     size_t  i = 0;
+    char place[RF_PLACE_SIZE];
     int     code = rf_cli_fetch(cli, "GET", PATH, rf_slice(NULL, 0), &plan);
     if (code == RF_EXIT_OK && !cli->json) {
         printf("%-16s %-10s %-6s %s\n", "NODE", "STATE", "ALIVE", "RACK");
         json_array_foreach (json_object_get(plan, "nodes"), i, node) {
             printf("%-16s %-10s %-6s %s\n", rf_cli_text(node, "name"), rf_cli_text(node, "state"),
-                   rf_cli_is_true(node, "alive") ? "yes" : "no", rf_cli_text(node, "rack"));
+                   rf_cli_is_true(node, "alive") ? "yes" : "no", rf_cli_place(node, place));
         }
         putchar('\n');
+        rf_cli_print_regions(plan);
         print_spares(plan);
     }
     if (code == RF_EXIT_OK) {
@@ -311,8 +318,39 @@ RF_COMMAND(cluster_leave, .name = "cluster leave", .words = {"NODE", 1, 1}, .ask
            .run = run_cluster_leave, .help = "plan: a node gives up its data and leaves for good",
            .example = "cluster leave n2");
 
-RF_COMMAND(cluster_remove, .name = "cluster remove", .words = {"NODE", 1, 1}, .asks = RF_ANY_NODE,
-           .run = run_cluster_leave,
+static int give_up_region(struct rf_cli *cli)
+{
+    char    target[RF_NAME_MAX + 32];
+    json_t *plan = NULL;
+    if (!rf_is_name(options.region)) {
+        rf_notice("'%s' is no name of a region", options.region);
+        return RF_EXIT_USAGE;
+    }
+    if (!rf_cli_confirm(cli, "Give up the region %s, with the writes that only it has",
+                        options.region)) {
+        return RF_EXIT_FAILED;
+    }
+    snprintf(target, sizeof(target), "/admin/v1/regions/%s", options.region);
+    int code = rf_cli_ask(cli, "DELETE", target, rf_slice(NULL, 0), &plan);
+    if (code == RF_EXIT_OK && !cli->json) {
+        printf("the nodes of %s have left for good. To rebuild the region, join empty nodes there in one plan\n",
+               options.region);
+    }
+    json_decref(plan);
+    return code;
+}
+
+static int run_cluster_remove(struct rf_cli *cli)
+{
+    if ((options.region == NULL) == (cli->n_words == 0)) {
+        rf_notice("name a node or a region: `ringfort cluster remove NODE`, or `ringfort cluster remove --region NAME`");
+        return RF_EXIT_USAGE;
+    }
+    return options.region == NULL ? run_cluster_leave(cli) : give_up_region(cli);
+}
+
+RF_COMMAND(cluster_remove, .name = "cluster remove", .words = {"[NODE]", 0, 1}, .asks = RF_ANY_NODE,
+           .run = run_cluster_remove, .options = option_table, .takes = "region yes",
            .help = "plan: a dead node leaves; the others copy what it had",
            .example = "cluster remove n2");
 

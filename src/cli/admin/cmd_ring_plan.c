@@ -171,6 +171,35 @@ static bool take_replicas(json_t *root, struct plan *plan)
     return true;
 }
 
+/* The plugin places each region by itself. So this keeps the one that the replicas are in, as if it were the whole cluster. */
+static void keep_region(json_t *root)
+{
+    json_t *nodes = json_object_get(root, "nodes"), *tokens = json_object_get(root, "tokens");
+    json_t *replicas = json_object_get(root, "replicas"), *row = json_array_get(replicas, 0);
+    size_t  n_tokens = json_array_size(tokens);
+    const char *region = rf_cli_text_or_empty(
+        json_array_get(nodes, (size_t)json_integer_value(json_array_get(row, 0))), "region");
+    for (size_t i = n_tokens; i-- != 0;) {
+        json_t *owner = json_array_get(
+            nodes, (size_t)json_integer_value(json_array_get(json_array_get(tokens, i), 1)));
+        if (strcmp(rf_cli_text_or_empty(owner, "region"), region) != 0) {
+            json_object_set_new(owner, "state", json_string("joining"));
+            json_array_remove(tokens, i);
+            json_array_remove(replicas, i);
+        }
+    }
+    if (json_array_size(tokens) == n_tokens) {
+        return;
+    }
+    json_int_t copies = (json_int_t)json_array_size(json_array_get(replicas, 0));
+    if (copies != rf_cli_integer(root, "n")) {
+        json_object_set_new(root, "n", json_integer(copies));
+        json_object_set_new(root, "write_quorum", json_integer(copies / 2 + 1));
+    }
+    rf_notice("this is about the copies in the region %s; ask a node of another one for those there",
+              region);
+}
+
 /* Asks the node for ring and table. Returns an exit code. */
 static int fetch_ring(struct rf_cli *cli, struct plan *plan)
 {
@@ -181,7 +210,11 @@ static int fetch_ring(struct rf_cli *cli, struct plan *plan)
     rf_buf_append(&target, "", 1);
     int code = rf_cli_fetch(cli, "GET", (const char *)target.data, rf_slice(NULL, 0), &root);
     rf_buf_fini(&target);
-    if (is_moving(root)) {
+    bool moves = is_moving(root);
+    if (code == RF_EXIT_OK && !moves) {
+        keep_region(root);
+    }
+    if (moves) {
         rf_notice("data moves to other nodes now; ask again when `ringfort cluster status` "
                   "shows the end");
         code = RF_EXIT_FAILED;

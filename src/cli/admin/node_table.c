@@ -3,6 +3,7 @@
 
 #include "cli/command/cli.h"
 #include "cli/admin/health.h"
+#include "cli/admin/regions.h"
 #include "cli/command/json.h"
 
 #define CELL 264u /* an address and its NUL */
@@ -51,12 +52,13 @@ static void fill_row(char cells[COLUMNS][CELL], json_t *node)
 {
     bool        alive = rf_cli_is_true(node, "alive");
     const char *state = rf_cli_text(node, "state");
+    char place[RF_PLACE_SIZE];
     const char *texts[COLUMNS] = {
         [NODE] = rf_cli_text(node, "name"),
         [ALIVE] = alive ? "yes" : "no",
         [STATE] = !alive && strcmp(state, "normal") == 0 ? "down" : state,
         [STORAGE] = alive ? rf_cli_text(node, "storage") : NULL,
-        [RACK] = rf_cli_text(node, "rack"),
+        [RACK] = rf_cli_place(node, place),
         [CLIENT] = rf_cli_text(node, "client"),
         [PEER] = rf_cli_text(node, "peer"),
         [RELEASE] = rf_cli_text(node, "release"),

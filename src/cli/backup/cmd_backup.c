@@ -93,7 +93,7 @@ static const struct rf_cli_option option_table[] = {
     {"as", "NAME", "restore the table under this name", .text = &options.as},
     {"replace", NULL, "drop tables whose names are in use, once the backup is verified",
      .flag = &options.replace},
-    {"copies", "N", "replicas of each item; default as in the backup, but at most one on each node",
+    {"copies", "N", "replicas of each item; default as in the backup, but at most one on each node. It replaces a table's regions",
      .count = &options.copies, .max = 16},
     {"definition", "FILE", "table file whose definitions are used in place of the saved ones",
      .text = &options.definition},

@@ -27,6 +27,7 @@ struct rf_definition_edit {
     const char                *name;
     int64_t                    copies;
     const struct rf_restoring *restoring; /* NULL: the table is open */
+    bool keeps_regions; /* else `copies` replaces them */
 };
 
 /* Replaces the contents of the buffer. A definition that needs no change keeps its text, with its comments. */

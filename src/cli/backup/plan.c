@@ -64,6 +64,36 @@ static bool choose_backup(struct rf_worker *worker, struct rf_restore_plan *plan
     return plan->catalog != NULL;
 }
 
+/* @param region NULL: the one in which tables live that name none */
+static int64_t count_owners(const struct rf_restore_plan *plan, const char *region)
+{
+    size_t  i = 0;
+    json_t *owner = NULL;
+    int64_t n = 0;
+    json_array_foreach (json_object_get(plan->inventory, "owners"), i, owner) {
+        n += region != NULL ? rf_cli_is(owner, "region", region)
+                            : !json_is_false(json_object_get(owner, "in_first_region"));
+    }
+    return n;
+}
+
+static bool check_regions(struct rf_worker *worker, const struct rf_restore_plan *plan,
+                          const struct rf_target *target)
+{
+    const struct rf_table_config *config = &target->definition.config;
+    for (uint32_t r = 0; r < config->regions.n; r++) {
+        int64_t n = count_owners(plan, config->region_names[r]);
+        if (n < config->regions.copies[r]) {
+            return RF_FAIL(&worker->error, RF_CONFLICT,
+                           "the table %s has %u copies in the region %s, and the cluster has %lld "
+                           "nodes there: give --copies for one region, or another --definition",
+                           target->name, config->regions.copies[r], config->region_names[r],
+                           (long long)n);
+        }
+    }
+    return true;
+}
+
 static bool check_cluster(struct rf_worker *worker, const struct rf_restore_plan *plan)
 {
     json_t  *owners = json_object_get(plan->inventory, "owners");
@@ -79,10 +109,10 @@ static bool check_cluster(struct rf_worker *worker, const struct rf_restore_plan
                 rf_cli_text(owner, "name"));
         }
     }
-    if (worker->pool->options->copies > (long)json_array_size(owners)) {
+    if (worker->pool->options->copies > count_owners(plan, NULL)) {
         return RF_FAIL(&worker->error, RF_CONFLICT,
-                       "--copies %ld needs so many nodes with data, and the cluster has %zu",
-                       worker->pool->options->copies, json_array_size(owners));
+                       "--copies %ld needs so many nodes with data, and the cluster has %lld",
+                       worker->pool->options->copies, (long long)count_owners(plan, NULL));
     }
     rf_spelling_write_instant((int64_t)now_ms, now);
     rf_spelling_write_instant((int64_t)ended_ms, ended);
@@ -143,7 +173,7 @@ static bool add_target(struct rf_worker *worker, struct rf_restore_plan *plan, j
 {
     const struct rf_backup_options *options = worker->pool->options;
     struct rf_target               *target = &plan->targets[plan->n_targets++];
-    int64_t n_owners = (int64_t)json_array_size(json_object_get(plan->inventory, "owners"));
+    int64_t n_owners = count_owners(plan, NULL);
     target->table = table;
     snprintf(target->name, sizeof(target->name), "%s",
              name_in_cluster(options, rf_cli_text(table, "name")));
@@ -152,7 +182,13 @@ static bool add_target(struct rf_worker *worker, struct rf_restore_plan *plan, j
         return rf_fail_for_table(worker, target->name);
     }
     int64_t saved = target->definition.config.n;
+    target->keeps_regions = target->definition.config.regions.n != 0 && options->copies == 0 &&
+                            (target->state != RF_TARGET_OURS || target->present_has_regions);
+    if (target->keeps_regions && !check_regions(worker, plan, target)) {
+        return false;
+    }
     target->copies = options->copies != 0              ? options->copies
+                     : target->keeps_regions ? saved
                      : target->state == RF_TARGET_OURS ? target->present_copies
                      : saved < n_owners                ? saved
                                                        : n_owners;

@@ -23,7 +23,7 @@ static bool send_definition(struct rf_worker *worker, const struct rf_target *ta
                             struct rf_http_call call)
 {
     struct rf_buf             text = {0};
-    struct rf_definition_edit edit = {name, target->copies, restoring};
+    struct rf_definition_edit edit = {name, target->copies, restoring, target->keeps_regions};
     rf_definition_write(&target->definition, &edit, &text);
     worker->client.result.status = 0;
     call.body = rf_buf_slice(&text);
@@ -48,6 +48,7 @@ bool rf_target_look(struct rf_worker *worker, struct rf_target *target)
     target->present = present.config.restoring;
     target->present_text = rf_hash64(rf_slice_str(rf_cli_text(table, "definition")), 0);
     target->present_copies = present.config.n;
+    target->present_has_regions = present.config.regions.n != 0;
     target->state = !restoring ? RF_TARGET_OPEN
                     : strcmp(target->present.source, target->restoring.source) == 0
                         ? RF_TARGET_OURS
@@ -62,7 +63,7 @@ bool rf_target_continues(const struct rf_target *target)
     struct rf_buf text = {0};
     rf_definition_write(
         &target->definition,
-        &(struct rf_definition_edit){target->name, target->copies, &target->present}, &text);
+        &(struct rf_definition_edit){target->name, target->copies, &target->present, target->keeps_regions}, &text);
     bool same = rf_hash64(rf_buf_slice(&text), 0) == target->present_text;
     rf_buf_fini(&text);
     return same;

@@ -22,14 +22,20 @@
 #define SAY_WHY_AFTER_US 3000000u  /* why a node is not ready; a usual start is faster */
 
 static struct {
-    long               nodes, threads, port;
+    long               nodes, regions, threads, port;
     struct rf_cli_list settings;
-    const char        *dir, *plugin, *rack;
+    const char        *dir, *plugin, *rack, *region;
     bool               no_start, spare, keep;
-} options = {.nodes = 3, .port = 7443};
+} options = {.nodes = 3, .regions = 1, .port = 7443};
 
 static const struct rf_cli_option option_table[] = {
     {"nodes", "N", "number of nodes; default 3", .count = &options.nodes, .max = 32},
+    {"regions", "N", "number of regions (eu, us and za), each with --nodes nodes; default 1",
+     .count = &options.regions, .max = RF_DEV_REGIONS_MAX, .stands_apart = true},
+    {"region", "NAME", "region of the new node; default that of the first node",
+     .text = &options.region, .stands_apart = true},
+    {"region", "NAME", "lead to a node of this region", .text = &options.region,
+     .stands_apart = true, .id = "region/env"},
     {"threads", "N", "request threads of each node; default one fewer than cores",
      .count = &options.threads, .max = 64},
     {"threads", "N", "request threads of the new node; default as many as the first node",
@@ -62,7 +68,9 @@ static const char *choose_directory(void)
 
 static void fill_dev(struct rf_devcluster *dev)
 {
-    *dev = (struct rf_devcluster){.n_nodes = (uint32_t)options.nodes,
+    *dev = (struct rf_devcluster){.n_nodes = (uint32_t)(options.nodes * options.regions),
+.n_regions = (uint32_t)options.regions,
+.region = options.region,
                                   .base_port = (uint16_t)options.port,
                                   .n_threads = (uint32_t)options.threads,
                                   .settings = options.settings.items,
@@ -236,8 +244,9 @@ static void print_variable(const char *name, const char *value, const char *end)
 }
 
 /* The first node that serves requests, so none that has left; without one, the first that runs, or else n1.
- * @param except number of a node that does not count; -1: all do  @param ret_runs does the node's process run? */
-static uint32_t choose_node(const struct rf_devcluster *dev, int except, bool *ret_runs)
+ * @param except number of a node that does not count; -1: all do  @param region NULL: any
+ * @param ret_runs does the node's process run? */
+static uint32_t choose_node(const struct rf_devcluster *dev, int except, const char *region, bool *ret_runs)
 {
     struct rf_http_client client = {0};
     struct rf_err         error;
@@ -245,7 +254,8 @@ static uint32_t choose_node(const struct rf_devcluster *dev, int except, bool *r
     bool                  ready = false;
     *ret_runs = false;
     for (uint32_t i = 0; !ready && i < dev->n_nodes; i++) {
-        bool runs = (int)i != except && rf_dev_pid(dev, i) != 0;
+        bool runs = (int)i != except && rf_dev_pid(dev, i) != 0 &&
+                    (region == NULL || rf_dev_is_in(dev, i, region));
         ready = runs && is_ready(dev, i, &client, &error);
         chosen = ready || (runs && !*ret_runs) ? i : chosen;
         *ret_runs = *ret_runs || runs;
@@ -284,7 +294,8 @@ static void print_env(const struct rf_cli *cli, const struct rf_devcluster *dev,
 static void print_urls(const struct rf_devcluster *dev)
 {
     for (uint32_t i = 0; i < dev->n_nodes; i++) {
-        fprintf(stderr, "  n%-3u https://127.0.0.1:%u\n", i + 1, dev->base_port + 2 * i);
+        fprintf(stderr, "  n%-3u https://127.0.0.1:%u%s%s\n", i + 1, dev->base_port + 2 * i,
+                dev->n_regions > 1 ? " in " : "", dev->n_regions > 1 ? rf_dev_region_of(dev, i) : "");
     }
     fprintf(stderr,
             "The web console is at https://127.0.0.1:%u/console; its token is in %s/token\n",
@@ -345,6 +356,10 @@ static int bring_up(struct rf_cli *cli, struct rf_devcluster *dev)
         dev->plugin_kind = plugin.kind;
         dev->plugin_example = shortest_example(&plugin.notes);
     }
+    if (dev->n_nodes > RF_ADDRESSES_MAX) {
+        rf_notice("all regions together may have %u nodes", RF_ADDRESSES_MAX);
+        return RF_EXIT_USAGE;
+    }
     if (!rf_dev_check_settings(dev)) {
         return RF_EXIT_USAGE;
     }
@@ -391,7 +406,7 @@ static int run_dev_up(struct rf_cli *cli)
 }
 
 RF_COMMAND(dev_up, .name = "dev up", .run = run_dev_up, .options = option_table,
-           .takes = "nodes threads set no-start port dir keep plugin output",
+           .takes = "nodes regions threads set no-start port dir keep plugin output",
            .help = "start a cluster in the background",
            .example = "dev up --set storage.memtable=1MiB");
 
@@ -415,7 +430,7 @@ static int run_dev(struct rf_cli *cli)
 }
 
 RF_COMMAND(dev, .name = "dev", .run = run_dev, .options = option_table,
-           .takes = "nodes threads set port dir keep plugin output",
+           .takes = "nodes regions threads set port dir keep plugin output",
            .help = "run a cluster on this machine until Ctrl-C", .example = "dev --nodes 5");
 
 static int run_dev_down(struct rf_cli *cli)
@@ -500,21 +515,25 @@ RF_COMMAND(dev_start, .name = "dev start", .words = {"[NODE]", 0, 1}, .run = run
 
 /* ---- Growing and shrinking ---------------------------------------------------------------- */
 
-/* Points the command line to a node that runs. False: none does. @param except number of a node that is not asked */
-static bool ask_node(struct rf_cli *cli, const struct rf_devcluster *dev, int except)
+static bool point_to(struct rf_cli *cli, const struct rf_devcluster *dev, uint32_t node)
 {
-    char     path[600];
-    bool     runs = false;
-    uint32_t node = choose_node(dev, except, &runs);
-    if (!runs) {
-        rf_notice("no other node of the cluster runs");
-        return false;
-    }
+    char path[600];
     snprintf(cli->urls[0], RF_URL_SIZE, "https://127.0.0.1:%u", dev->base_port + 2 * node);
     snprintf(path, sizeof(path), "%s/token", dev->dir);
     cli->n_urls = 1;
     cli->ca = dev->ca;
     return rf_cli_take_token_file(cli, path);
+}
+
+/* Points the command line to a node that runs. False: none does. @param except number of a node that is not asked */
+static bool ask_node(struct rf_cli *cli, const struct rf_devcluster *dev, int except)
+{
+    bool     runs = false;
+    uint32_t node = choose_node(dev, except, NULL, &runs);
+    if (!runs) {
+        rf_notice("no other node of the cluster runs");
+    }
+    return runs && point_to(cli, dev, node);
 }
 
 static int run_dev_add(struct rf_cli *cli)
@@ -541,7 +560,7 @@ static int run_dev_add(struct rf_cli *cli)
 }
 
 RF_COMMAND(dev_add, .name = "dev add", .run = run_dev_add, .options = option_table,
-           .takes = "dir threads/add rack spare output",
+           .takes = "dir threads/add region rack spare output",
            .help = "start one more node, and give it its share of the data",
            .example = "dev add --rack r2");
 
@@ -605,19 +624,79 @@ RF_COMMAND(dev_replace, .name = "dev replace", .words = {"NODE", 1, 1}, .run = r
            .help = "give a node an empty disk, and watch it get its data again",
            .example = "dev replace n2");
 
+/* ---- Cutting regions off ------------------------------------------------------------------ */
+
+static int set_cut_off(struct rf_cli *cli, const struct rf_devcluster *dev, uint32_t node,
+                       bool is_cut)
+{
+    json_t *answer = NULL;
+    if (!rf_dev_set_cut_off(dev, node, is_cut) || !point_to(cli, dev, node)) {
+        return RF_EXIT_FAILED;
+    }
+    int code = rf_dev_pid(dev, node) == 0
+                   ? RF_EXIT_OK
+                   : rf_cli_fetch(cli, "POST", "/admin/v1/config/reload", rf_slice(NULL, 0), &answer);
+    json_decref(answer);
+    return code;
+}
+
+/* @param region NULL: all */
+static int cut_or_heal(struct rf_cli *cli, const char *region, bool is_cut)
+{
+    struct rf_devcluster dev;
+    uint32_t             n = 0;
+    int                  code = open_dev(&dev) ? RF_EXIT_OK : RF_EXIT_NOT_FOUND;
+    for (uint32_t i = 0; code == RF_EXIT_OK && i < dev.n_nodes; i++) {
+        if (rf_dev_exists(&dev, i) && (region == NULL || rf_dev_is_in(&dev, i, region))) {
+            code = set_cut_off(cli, &dev, i, is_cut);
+            n++;
+        }
+    }
+    if (code == RF_EXIT_OK && n == 0) {
+        rf_notice("no node is in a region '%s'; `ringfort dev up --regions 2` makes eu and us",
+                  region);
+        return RF_EXIT_NOT_FOUND;
+    }
+    return code;
+}
+
+static int run_dev_cut(struct rf_cli *cli)
+{
+    return cut_or_heal(cli, cli->words[0], true);
+}
+
+RF_COMMAND(dev_cut, .name = "dev cut", .words = {"REGION", 1, 1}, .run = run_dev_cut,
+           .options = option_table, .takes = "dir output",
+           .help = "cut the links between a region and all others", .example = "dev cut us");
+
+static int run_dev_heal(struct rf_cli *cli)
+{
+    return cut_or_heal(cli, NULL, false);
+}
+
+RF_COMMAND(dev_heal, .name = "dev heal", .run = run_dev_heal, .options = option_table,
+           .takes = "dir output", .help = "join all regions again", .example = "dev heal");
+
+/* ---- Reaching the cluster ----------------------------------------------------------------- */
+
 static int run_dev_env(struct rf_cli *cli)
 {
     struct rf_devcluster dev;
     if (!open_dev(&dev)) {
         return RF_EXIT_NOT_FOUND;
     }
-    bool runs = false;
-    print_env(cli, &dev, choose_node(&dev, -1, &runs));
+    bool     runs = false;
+    uint32_t node = choose_node(&dev, -1, options.region, &runs);
+    if (options.region != NULL && !runs) {
+        rf_notice("no node of a region '%s' runs here", options.region);
+        return RF_EXIT_NOT_FOUND;
+    }
+    print_env(cli, &dev, node);
     return RF_EXIT_OK;
 }
 
 RF_COMMAND(dev_env, .name = "dev env", .run = run_dev_env, .options = option_table,
-           .takes = "dir output", .help = "print shell variables that lead to the cluster",
+           .takes = "dir region/env output", .help = "print shell variables that lead to the cluster",
            .example = "dev env");
 
 static int run_dev_cert(struct rf_cli *cli)

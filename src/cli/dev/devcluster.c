@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/regions.h"
 #include "cli/dev/certs.h"
 #include "cli/dev/plugin_copy.h"
 #include "cli/dev/settings.h"
@@ -52,6 +53,20 @@ static void add_seed(const struct rf_devcluster *dev, uint32_t node, struct rf_a
              dev->base_port + 2 * node + 1);
 }
 
+static const char *const region_names[RF_DEV_REGIONS_MAX] = {"eu", "us", "za"};
+
+const char *rf_dev_region_of(const struct rf_devcluster *dev, uint32_t node)
+{
+    return region_names[node / (dev->n_nodes / dev->n_regions)];
+}
+
+/* "": the file names none. */
+static const char *region_in(const struct rf_node_file *file)
+{
+    const struct rf_tree *region = rf_tree_find(&file->document, "node.region");
+    return region == NULL || region->text == NULL ? "" : region->text;
+}
+
 /* Sets what belongs to one node. */
 static void place_node(const struct rf_devcluster *dev, uint32_t node, struct rf_node_file *file)
 {
@@ -61,6 +76,10 @@ static void place_node(const struct rf_devcluster *dev, uint32_t node, struct rf
     if (dev->rack != NULL) {
         snprintf(place.rack, sizeof(place.rack), "%s", dev->rack);
     }
+    snprintf(place.region, sizeof(place.region), "%s",
+             dev->n_regions > 1    ? rf_dev_region_of(dev, node)
+             : dev->region != NULL ? dev->region
+                                   : region_in(file));
     rf_site_place_node(file, &place);
     rf_node_file_set(file, "node.data_dir", "data");
 }
@@ -121,18 +140,32 @@ static bool save_node(const struct rf_devcluster *dev, uint32_t node, struct rf_
            rf_node_file_save(file, path_of(dev, node, "ringfort.yaml"), "");
 }
 
+static struct rf_path choose_replication(const struct rf_devcluster *dev)
+{
+    uint32_t nodes = dev->n_regions > 1 ? dev->n_nodes / dev->n_regions : dev->n_nodes;
+    uint32_t copies = nodes < 3 ? nodes : 3;
+    if (dev->n_regions <= 1) {
+        return rf_site_replication(copies, copies == 1);
+    }
+    struct rf_path regions = rf_path("%s: %u", region_names[0], copies);
+    for (uint32_t r = 1; r < dev->n_regions; r++) {
+        regions = rf_path("%s, %s: %u", regions.text, region_names[r], copies);
+    }
+    return rf_path("{regions: {%s}, quorum: %s}", regions.text, copies == 1 ? "global" : "local");
+}
+
 static bool save_tables(const struct rf_devcluster *dev)
 {
-    uint32_t replicas = dev->n_nodes < 3 ? dev->n_nodes : 3;
+    struct rf_path replication = choose_replication(dev);
     bool     saved = rf_save_directory(rf_path("%s/tables.d", dev->dir)) &&
-                 rf_site_save_table(dev->dir, "default", replicas, replicas == 1, "");
+                 rf_site_save_table(dev->dir, "default", replication.text, "");
     if (!saved || dev->plugin == NULL) {
         return saved;
     }
     struct rf_path policy =
         rf_path(is_kind(dev, "hook") ? "%ss: [{plugin: %s}]\n" : "%s: {plugin: %s}\n",
                 dev->plugin_kind, dev->plugin_name);
-    return rf_site_save_table(dev->dir, dev->plugin_name, replicas, replicas == 1, policy.text) &&
+    return rf_site_save_table(dev->dir, dev->plugin_name, replication.text, policy.text) &&
            rf_dev_copy_plugins(dev, rf_path("%s/plugins", dev->dir).text);
 }
 
@@ -199,7 +232,10 @@ bool rf_dev_add(struct rf_devcluster *dev)
         rf_notice("a development cluster has at most %u nodes", RF_DEV_NODES_MAX);
         return false;
     }
-    if (dev->rack != NULL && !rf_site_check_name("a rack", dev->rack)) {
+    if ((dev->rack != NULL && !rf_site_check_name("a rack", dev->rack)) ||
+        (dev->region != NULL &&
+         !(rf_site_check_name("a region", dev->region) &&
+           rf_site_check_place(dev->region, dev->rack == NULL ? "r100" : dev->rack)))) {
         return false;
     }
     struct rf_node_file file;
@@ -257,6 +293,28 @@ bool rf_dev_wipe(const struct rf_devcluster *dev, uint32_t node)
     if (saved) {
         rf_remove_tree(path_of(dev, node, "data").text);
     }
+    return saved;
+}
+
+bool rf_dev_is_in(const struct rf_devcluster *dev, uint32_t node, const char *region)
+{
+    struct rf_node_file file;
+    bool is = rf_node_file_open(&file, path_of(dev, node, "ringfort.yaml"), NULL) &&
+              strcmp(region_in(&file)[0] == 0 ? RF_MAIN_REGION : region_in(&file), region) == 0;
+    rf_document_free(&file.document);
+    return is;
+}
+
+bool rf_dev_set_cut_off(const struct rf_devcluster *dev, uint32_t node, bool is_cut)
+{
+    struct rf_node_file file;
+    struct rf_path      path = path_of(dev, node, "ringfort.yaml");
+    bool                saved = rf_node_file_open(&file, path, NULL);
+    if (saved) {
+        rf_node_file_set(&file, "cluster.test_cut_off", is_cut ? "true" : "");
+        saved = rf_node_file_save(&file, path, "");
+    }
+    rf_document_free(&file.document);
     return saved;
 }
 

@@ -11,6 +11,7 @@
 #include "base/rc.h"
 
 #define RF_DEV_NODES_MAX 128u /* over its whole life; at most 32 make the cluster */
+#define RF_DEV_REGIONS_MAX 3u
 
 struct rf_devcluster {
     char dir[512];
@@ -25,6 +26,8 @@ struct rf_devcluster {
     int                n_settings;
     uint32_t           n_threads; /* request threads of each new node; 0: not given */
     const char        *rack;      /* of a node that is added; NULL: one of its own */
+    const char *region; /* of a node that is added; NULL: that of the first node */
+    uint32_t n_regions; /* for rf_dev_create: so many share the nodes; 0 or 1: all are in `main` */
     uint16_t           base_port; /* node k: client base + 2k, peer base + 2k + 1, k from 0 */
 };
 
@@ -42,6 +45,12 @@ RF_CHECKED struct rf_result rf_dev_open(struct rf_devcluster *dev);
 RF_CHECKED bool rf_dev_start(const struct rf_devcluster *dev, uint32_t node);
 /* Is the node there, and not deleted? */
 bool rf_dev_exists(const struct rf_devcluster *dev, uint32_t node);
+/* Does the node's configuration have this region? */
+bool rf_dev_is_in(const struct rf_devcluster *dev, uint32_t node, const char *region);
+/* Sets cluster.test_cut_off in the node's configuration, or takes it out. A running node needs a reload then. */
+RF_CHECKED bool rf_dev_set_cut_off(const struct rf_devcluster *dev, uint32_t node, bool is_cut);
+/* The region of a node of a new cluster that has several. */
+const char *rf_dev_region_of(const struct rf_devcluster *dev, uint32_t node);
 /* Returns the node's process id, 0 when it does not run. */
 int rf_dev_pid(const struct rf_devcluster *dev, uint32_t node);
 /* Sends a signal and waits until the process has ended. False: it does not run, or it did not end within a minute and was killed. */

@@ -421,7 +421,7 @@ static int run_cert_node(struct rf_cli *cli)
     return with_site(cli, make_node);
 }
 
-RF_COMMAND(cert_node, .name = "cert node", .words = {"NODE[=HOST[:PORT][@RACK]]", 1, 1},
+RF_COMMAND(cert_node, .name = "cert node", .words = {"NODE[=HOST[:PORT][@[REGION/]RACK]]", 1, 1},
            .run = run_cert_node, .options = option_table, .takes = "dir san days output",
            .help = "make the folder of a new node, or a new key and certificate for a known one",
            .example = "cert node n4=10.0.0.4 --dir prod");

@@ -6,14 +6,14 @@
 #include "cli/command/command.h"
 #include "cli/command/installed.h"
 #include "cli/command/json.h"
-#include "cli/setup/site.h"
+#include "cli/setup/spread.h"
 #include "cli/term/output.h"
 
 #define PACKAGE_PLUGINS "/usr/lib/ringfort/plugins"
 #define PLAIN_IN_SHELL "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-"
 
 static struct {
-    const char *data_dir, *dir, *san;
+    const char *data_dir, *dir, *san, *quorum;
     long        port, days;
 } options = {.data_dir = RF_SITE_DATA_DIR, .port = 7443, .days = RF_SITE_DAYS};
 
@@ -32,6 +32,9 @@ static const struct rf_cli_option option_table[] = {
      .text = &options.san},
     {"days", "N", "how long the certificates are valid; default 825, and 3650 for the authority",
      .count = &options.days, .max = 36500},
+    {"quorum", "QUORUM",
+     "with regions, that of the table `default`: local, global or a region. Default: the first region",
+     .text = &options.quorum, .stands_apart = true},
     {0},
 };
 
@@ -116,24 +119,42 @@ static bool take_settings(const struct rf_cli *cli, const struct rf_site_node *n
     for (int i = 0; i < n && i < (int)RF_ADDRESSES_MAX; i++) {
         rf_site_node_address(&nodes[i], 1, settings->seeds.list[settings->seeds.n++]);
     }
-    return true;
+    return rf_site_spread(nodes, n, options.quorum, settings->replication);
 }
 
-static bool save_profile(const char *dir, const struct rf_site_node *nodes, int n)
+static bool save_profile(struct rf_path path, const struct rf_site_node *nodes, int n,
+                         const char *region)
 {
     struct rf_buf text = {0};
     rf_buf_printf(
         &text,
         "# How the command line reaches this cluster: ringfort profile use FILE\nversion: 1\nurl:\n");
-    for (int i = 0; i < n && i < RF_URLS_MAX; i++) {
+    for (int i = 0, n_urls = 0; i < n && n_urls < RF_URLS_MAX; i++) {
         char address[RF_ADDRESS_MAX + 1];
-        rf_site_node_address(&nodes[i], 0, address);
-        rf_buf_printf(&text, "  - \"https://%s\"\n", address);
+        if (strcmp(rf_site_region(&nodes[i]), region) == 0) {
+            rf_site_node_address(&nodes[i], 0, address);
+            rf_buf_printf(&text, "  - \"https://%s\"\n", address);
+            n_urls++;
+        }
     }
     rf_buf_printf(
         &text,
         "ca: ca.crt\ntoken_file: token\nconfirm: true # ask before a command destroys data\n");
-    return rf_save_text(rf_path("%s/profile.yaml", dir), &text, RF_MODE_PUBLIC);
+    return rf_save_text(path, &text, RF_MODE_PUBLIC);
+}
+
+/* A profile has the nodes of one region, since another one may not have what this one has just acknowledged. */
+static bool save_profiles(const char *dir, const struct rf_site_node *nodes, int n)
+{
+    const char *first = rf_site_region(&nodes[0]);
+    bool        saved = save_profile(rf_path("%s/profile.yaml", dir), nodes, n, first);
+    for (int i = 1; saved && i < n; i++) {
+        const char *region = rf_site_region(&nodes[i]);
+        if (strcmp(region, first) != 0) {
+            saved = save_profile(rf_path("%s/profile-%s.yaml", dir, region), nodes, n, region);
+        }
+    }
+    return saved;
 }
 
 /* The directory as a word for a shell, since the steps are meant to be pasted. */
@@ -182,6 +203,10 @@ static void print_steps(const struct rf_site *site, const struct rf_site_node *n
         "2. When all nodes run, look at the cluster:\n     ringfort profile use %s/profile.yaml\n     ringfort status\n"
         "3. Open https://%s/console, and sign in with the token in %s/token.\n",
         dir.text, address, dir.text);
+    if (site->settings.replication[0] != 0) {
+        printf("\nThe table `default` has %s.\nprofile.yaml leads to the region %s, and profile-REGION.yaml to each other one.\n",
+               site->settings.replication, rf_site_region(&nodes[0]));
+    }
 }
 
 static int print_json(const struct rf_site *site, const struct rf_site_node *nodes, int n)
@@ -209,7 +234,7 @@ static int write_cluster(const struct rf_cli *cli, const struct rf_site_settings
     for (int i = 0; made && i < n; i++) {
         made = rf_site_add_node(&site, &nodes[i], NULL, options.days);
     }
-    int code = made && save_profile(site.dir, nodes, n) ? RF_EXIT_OK : RF_EXIT_FAILED;
+    int code = made && save_profiles(site.dir, nodes, n) ? RF_EXIT_OK : RF_EXIT_FAILED;
     if (code == RF_EXIT_OK && cli->json) {
         code = print_json(&site, nodes, n);
     } else if (code == RF_EXIT_OK) {
@@ -240,7 +265,7 @@ static int run_init(struct rf_cli *cli)
     return code;
 }
 
-RF_COMMAND(init, .name = "init", .words = {"CLUSTER NODE=HOST[:PORT][@RACK]...", 2, 1025},
-           .run = run_init, .options = option_table, .takes = "dir data-dir port san days output",
+RF_COMMAND(init, .name = "init", .words = {"CLUSTER NODE=HOST[:PORT][@[REGION/]RACK]...", 2, 1025},
+           .run = run_init, .options = option_table, .takes = "dir data-dir port san days quorum output",
            .help = "write the certificates, token and configuration of a new cluster",
            .example = "init prod n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3@zone-b --dir prod");

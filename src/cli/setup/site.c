@@ -11,6 +11,7 @@
 #include "base/hex.h"
 #include "base/name.h"
 #include "cli/term/output.h"
+#include "config/regions_config.h"
 #include "io/crypto.h"
 #include "io/listener.h"
 
@@ -32,6 +33,8 @@ static const struct rf_setting site_settings[] = {
     {"port", RF_SET_INT, AT(port), 1, PORT_MAX, "7443", NULL, START,
      "for clients, where a new node names none"},
     {"replicas", RF_SET_INT, AT(replicas), 1, 3, "3", NULL, START, "of the table `default`"},
+    {"replication", RF_SET_TEXT, AT(replication), 0, RF_PATH_MAX, "", NULL, START,
+     "of that table, in a cluster with regions"},
 };
 
 /* ---- Names and hosts ---------------------------------------------------------------------- */
@@ -45,6 +48,38 @@ bool rf_site_check_name(const char *what, const char *name)
             name, what);
     }
     return good;
+}
+
+bool rf_site_check_place(const char *region, const char *rack)
+{
+    char place[RF_NAME_MAX + 1];
+    if ((region[0] != 0 && !rf_site_check_name("a region", region)) ||
+        (rack[0] != 0 && !rf_site_check_name("a rack", rack))) {
+        return false;
+    }
+    if (rf_is_quorum_word(region)) {
+        rf_notice("'%s' cannot be the name of a region: it is a value of a table's quorum", region);
+        return false;
+    }
+    if (region[0] != 0 && !rf_rack_make(region, rack[0] == 0 ? "r1" : rack, place)) {
+        rf_notice("the names of a region and a rack may have 62 characters together");
+        return false;
+    }
+    return true;
+}
+
+/* Takes RACK, REGION/RACK or REGION/. */
+static bool take_place(char *text, struct rf_site_node *node)
+{
+    char       *slash = strchr(text, '/');
+    const char *region = slash == NULL ? "" : text, *rack = slash == NULL ? text : slash + 1;
+    if (slash != NULL) {
+        *slash = 0;
+    }
+    snprintf(node->region, sizeof(node->region), "%.63s", region);
+    snprintf(node->rack, sizeof(node->rack), "%.63s", rack);
+    return rf_site_check_name(slash == NULL ? "a rack" : "a region", text) &&
+           rf_site_check_place(region, rack);
 }
 
 /* Digits and dots alone are a mistyped address, not a name. */
@@ -124,12 +159,12 @@ bool rf_site_node_parse(const char *word, struct rf_site_node *ret_node)
     const char *host = address == NULL ? NULL : split_port(address, &node.port);
     if (host == NULL || (rack != NULL && rf_is_ip_address(rack))) { /* root@10.0.0.1, as for ssh */
         rf_notice(
-            "'%s' is not a node; write NAME=HOST, as in n1=10.0.0.1, n2=db2.example.com:7443 or n3=10.0.0.3@zone-b",
+            "'%s' is not a node; write NAME=HOST, as in n1=10.0.0.1, n2=db2.example.com:7443, n3=10.0.0.3@zone-b or u1=10.1.0.1@us/zone-a",
             word);
         return false;
     }
     if (!rf_site_check_name("a node", name) || !check_host(host, false) ||
-        (rack != NULL && !rf_site_check_name("a rack", rack))) {
+        (rack != NULL && !take_place(rack, &node))) {
         return false;
     }
     if (strlen(host) >= sizeof(node.host)) {
@@ -145,7 +180,6 @@ bool rf_site_node_parse(const char *word, struct rf_site_node *ret_node)
     }
     snprintf(node.name, sizeof(node.name), "%.63s", name);
     memcpy(node.host, host, strlen(host) + 1);
-    snprintf(node.rack, sizeof(node.rack), "%s", rack == NULL ? "" : rack);
     *ret_node = node;
     return true;
 }
@@ -211,6 +245,7 @@ static bool save_settings(const struct rf_site *site)
     }
     rf_buf_printf(&text, "]\nport: %lld\nreplicas: %lld\n", (long long)settings->port,
                   (long long)settings->replicas);
+    append_text(&text, "replication", settings->replication);
     append_text(&text, "data_dir", settings->data_dir);
     append_text(&text, "plugins_dir", settings->plugins_dir);
     append_text(&text, "san", settings->san);
@@ -356,6 +391,7 @@ void rf_site_place_node(struct rf_node_file *file, const struct rf_site_node *no
                                                {"listen.peer", "advertise.peer"}};
     bool                     named = !rf_is_ip_address(node->host) && !rf_is_loopback(node->host);
     rf_node_file_set(file, "node.name", node->name);
+    rf_node_file_set(file, "node.region", node->region);
     rf_node_file_set(file, "node.rack", node->rack);
     for (long i = 0; i < 2; i++) {
         char address[RF_ADDRESS_MAX + 1];
@@ -370,7 +406,7 @@ static bool save_node_config(const struct rf_site *site, const struct rf_site_no
 {
     static const char form[] =
         "version: 1\n"
-        "node:\n  name:\n  rack:\n  data_dir:\n"
+        "node:\n  name:\n  region:\n  rack:\n  data_dir:\n"
         "cluster:\n  name:\n"
         "listen:\n  client:\n"
         "advertise:\n  client:\n"
@@ -399,16 +435,19 @@ static bool save_node_config(const struct rf_site *site, const struct rf_site_no
     return saved;
 }
 
-bool rf_site_save_table(const char *dir, const char *table, uint32_t replicas, bool with_quorums,
+struct rf_path rf_site_replication(uint32_t replicas, bool with_quorums)
+{
+    uint32_t quorum = replicas / 2 + 1;
+    return with_quorums
+               ? rf_path("{n: %u, write_quorum: %u, read_quorum: %u}", replicas, quorum, quorum)
+               : rf_path("{n: %u}", replicas);
+}
+
+bool rf_site_save_table(const char *dir, const char *table, const char *replication,
                         const char *policies)
 {
     struct rf_buf text = {0};
-    uint32_t      quorum = replicas / 2 + 1;
-    rf_buf_printf(&text, "version: 1\ntable: %s\nreplication: {n: %u", table, replicas);
-    if (with_quorums) {
-        rf_buf_printf(&text, ", write_quorum: %u, read_quorum: %u", quorum, quorum);
-    }
-    rf_buf_printf(&text, "}\n%s", policies);
+    rf_buf_printf(&text, "version: 1\ntable: %s\nreplication: %s\n%s", table, replication, policies);
     return rf_save_text(rf_path("%s/tables.d/%s.yaml", dir, table), &text, RF_MODE_PUBLIC);
 }
 
@@ -437,11 +476,14 @@ bool rf_site_add_node(struct rf_site *site, const struct rf_site_node *node, con
     struct rf_path    hosts = rf_path("%s%s%s%s%s", node->host, common[0] == 0 ? "" : ",", common,
                                    san == NULL ? "" : ",", san == NULL ? "" : san);
     struct rf_subject subject = {site->settings.name, "node", node->name, node->name, hosts.text};
+    struct rf_path replication = site->settings.replication[0] != 0
+                                     ? rf_path("%s", site->settings.replication)
+                                     : rf_site_replication((uint32_t)site->settings.replicas, true);
     /* The certificate comes last: a node counts as known once it has one, and its folder is not written again then. */
     return rf_save_directory(folder) && rf_save_directory(rf_path("%s/tables.d", folder.text)) &&
            publish_in(site, folder.text) && copy_tokens(site, folder.text) &&
            rf_site_save_table(
-               folder.text, "default", (uint32_t)site->settings.replicas, true,
+               folder.text, "default", replication.text,
                "placement: {plugin: placement-rack}\nconflict: {plugin: conflict-lww}\n") &&
            save_node_config(site, node) && rf_site_issue(site, &subject, days);
 }

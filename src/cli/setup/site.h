@@ -17,6 +17,7 @@ struct rf_site_settings {
     char                plugins_dir[RF_PATH_MAX + 1]; /* "": that of the package */
     char                san[RF_PATH_MAX + 1];
     int64_t             port, replicas;
+    char replication[RF_PATH_MAX + 1]; /* "": `replicas` says all */
 };
 
 struct rf_site {
@@ -27,11 +28,12 @@ struct rf_site {
     int                     lock_fd;
 };
 
-/* NODE=HOST[:PORT][@RACK] */
+/* NODE=HOST[:PORT][@[REGION/]RACK] */
 struct rf_site_node {
     char name[64];
     char host[RF_ADDRESS_MAX - 7]; /* without brackets; room is left for them and a port */
     char rack[64];                 /* "": the default */
+    char region[64]; /* the same */
     long port;                     /* for clients; peers use the next one. 0: none was given */
     bool shares_host;
 };
@@ -45,6 +47,8 @@ void            rf_site_close(struct rf_site *site);
 
 /* Can a node or client have this name? @param what for the message */
 RF_CHECKED bool rf_site_check_name(const char *what, const char *name);
+/* Can a node be in this region and rack? Either may be "". */
+RF_CHECKED bool rf_site_check_place(const char *region, const char *rack);
 /* Is it a list of DNS names and IP addresses, separated by commas? */
 RF_CHECKED bool rf_site_check_hosts(const char *hosts);
 RF_CHECKED bool rf_site_node_parse(const char *word, struct rf_site_node *ret_node);
@@ -54,10 +58,12 @@ void rf_site_node_address(const struct rf_site_node *node, long offset,
 
 /* Makes a token with the role admin, and writes `token` and `tokens.yaml`. @param end what follows the token in its file */
 RF_CHECKED bool rf_site_save_token(const char *dir, const char *id, const char *end);
-/* Writes tables.d/TABLE.yaml. @param with_quorums spell them out  @param policies more lines of the file */
-RF_CHECKED bool rf_site_save_table(const char *dir, const char *table, uint32_t replicas,
-                                   bool with_quorums, const char *policies);
-/* Sets the name, the rack and the addresses of a node. */
+/* The `replication` of a table in one region. @param with_quorums spell them out */
+struct rf_path rf_site_replication(uint32_t replicas, bool with_quorums);
+/* Writes tables.d/TABLE.yaml. @param policies more lines of the file */
+RF_CHECKED bool rf_site_save_table(const char *dir, const char *table, const char *replication,
+                                   const char *policies);
+/* Sets the name, the region, the rack and the addresses of a node. */
 void rf_site_place_node(struct rf_node_file *file, const struct rf_site_node *node);
 
 /* Writes the whole folder of a node. @param san further hosts, or NULL */

@@ -98,11 +98,11 @@ static const uint8_t of_snapshots[] = {
     "\"eta_seconds\":0,\"taken_at_ms\":1769903999000,\"files\":4,\"bytes\":1048576,\"rows\":9000," \
     "\"complete\":true,"                                                                           \
     "\"directory\":\"/var/lib/ringfort/snapshots/carts-20260131T235959Z\",\"errors\":[]}"
-#define NODE                                                                                                            \
-    "{\"name\":\"n2\",\"id\":\"5c83aa0000b7e11d\",\"state\":\"normal\",\"alive\":true,\"circuit_open\":false,"          \
-    "\"storage\":\"ok\",\"rack\":\"r1\",\"client\":\"10.0.0.2:7443\",\"peer\":\"10.0.0.2:7444\",\"release\":\"0.2.0\"," \
-    "\"figures\":{\"reads_per_second\":812.4,\"writes_per_second\":95.2,\"failures_per_second\":0.2,\"p50_us\":410,"    \
-    "\"p99_us\":2300,\"cpu\":0.31,\"memory_bytes\":412000000,\"data_bytes\":39000000000,"                               \
+#define NODE                                                                                                                                \
+    "{\"name\":\"n2\",\"id\":\"5c83aa0000b7e11d\",\"state\":\"normal\",\"alive\":true,\"circuit_open\":false,"                              \
+    "\"storage\":\"ok\",\"region\":\"main\",\"rack\":\"r1\",\"client\":\"10.0.0.2:7443\",\"peer\":\"10.0.0.2:7444\",\"release\":\"0.2.0\"," \
+    "\"figures\":{\"reads_per_second\":812.4,\"writes_per_second\":95.2,\"failures_per_second\":0.2,\"p50_us\":410,"                        \
+    "\"p99_us\":2300,\"cpu\":0.31,\"memory_bytes\":412000000,\"data_bytes\":39000000000,"                                                   \
     "\"disk_free_bytes\":58000000000,\"disk_total_bytes\":100000000000,\"uptime_seconds\":86400}}"
 #define HEALTH                                                                                            \
     "{\"verdict\":\"degraded\",\"cluster\":\"prod\",\"seen_by\":\"n1\",\"nodes_up\":3,\"nodes_total\":4," \
@@ -305,8 +305,9 @@ static const struct rf_route list[] = {
     {RF_HTTP_GET, "/admin/v1/ring/locate", RF_RIGHT_ADMIN, RF_CLASS_SMALL, JSON, rf_api_locate,
      .id = "locateKey", .shape = "Location", .summary = "The replicas of a key",
      .query = "key! key_b64 table",
-     .answer = "{\"table\":\"default\",\"token\":\"8a1f0c55d2e97b64\",\"replicas\":[{\"node\":"
-               "\"n2\",\"rack\":\"r1\",\"client\":\"10.0.0.2:7443\",\"alive\":true}]}",
+     .answer =
+         "{\"table\":\"default\",\"token\":\"8a1f0c55d2e97b64\",\"replicas\":[{\"node\":"
+         "\"n2\",\"region\":\"main\",\"rack\":\"r1\",\"client\":\"10.0.0.2:7443\",\"alive\":true}]}",
      .errors = of_table},
     {RF_HTTP_GET, "/admin/v1/events", RF_RIGHT_ADMIN, RF_CLASS_SMALL, RF_EVENTS_MEDIA,
      rf_events_begin, .id = "followEvents",
@@ -434,6 +435,12 @@ static const struct rf_route list[] = {
      .text = "For when they are lost for ever. The body names the nodes that are left.",
      .body = "survivors!", .example = "{\"survivors\":[\"n1\",\"n2\"]}",
      .answer = PLAN("5", "idle", ""), .errors = of_plan},
+    {RF_HTTP_DELETE, "/admin/v1/regions/{name}", RF_RIGHT_ADMIN, RF_CLASS_SMALL, JSON,
+     rf_api_region_give_up, .id = "giveUpRegion", .shape = "Plan",
+     .summary = "Give up a region that is lost for ever",
+     .text =
+         "All its nodes leave at once, and the writes that only they have are lost. They must be switched off.",
+     .answer = PLAN("6", "idle", ""), .errors = of_plan},
     {RF_HTTP_POST, "/admin/v1/decommission", RF_RIGHT_ADMIN, RF_CLASS_SMALL, JSON,
      rf_api_decommission, .id = "decommission", .shape = "Plan",
      .summary = "Let this node give up its data and leave the cluster", .query = "wait",

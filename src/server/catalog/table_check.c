@@ -22,7 +22,9 @@ static bool moves_rows(const struct rf_server_table *before, const struct rf_ser
 {
     const struct rf_table_config *was = &before->config, *is = &after->config;
     return was->n != is->n || was->write_quorum != is->write_quorum ||
-           was->read_quorum != is->read_quorum || !same_placement(before, after);
+           was->read_quorum != is->read_quorum ||
+           memcmp(&was->regions, &is->regions, sizeof(is->regions)) != 0 ||
+           !same_placement(before, after);
 }
 
 /* Compaction forgets what is older than max_ttl, since all older values have expired as well: that must stay true for items
@@ -204,7 +206,8 @@ enum rf_rc rf_table_check(struct rf_catalog *catalog, const struct rf_map_entry 
         rc = RF_CONFLICT;
     }
     bool moves = rc == RF_OK && before != NULL && before->config.n != 0 && moves_rows(before, made);
-    if (moves && made->config.n > before->config.n && made->config.n > n_owners) {
+    if (moves && made->config.regions.n == 0 && made->config.n > before->config.n &&
+        made->config.n > n_owners) {
         snprintf(
             ret_why, 320,
             "the table would have %u copies of each key, and only %u nodes have data; let other "

@@ -14,6 +14,8 @@ static const struct {
     {"storage", RF_FEATURE_ENGINES},
     {"key_groups", RF_FEATURE_KEY_GROUPS},
     {"restoring", RF_FEATURE_BACKUP},
+    {"replication.regions", RF_FEATURE_REGIONS},
+    {"replication.quorum", RF_FEATURE_REGIONS},
 };
 
 static uint32_t features_of(const struct rf_table_def *def)

@@ -179,6 +179,7 @@ static void fill_view(const struct rf_catalog *catalog, struct rf_server_table *
     table->view = (struct rf_table){
         .id = rf_table_id(config->table, incarnation),
         .groups = config->groups,
+        .regions = config->regions,
         .n = (uint8_t)config->n,
         .write_quorum = (uint8_t)config->write_quorum,
         .read_quorum = (uint8_t)config->read_quorum,

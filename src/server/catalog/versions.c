@@ -112,14 +112,15 @@ void rf_versions_encode(const struct rf_catalog *catalog, struct rf_buf *body)
     rf_put_text(body, "");
 }
 
-bool rf_versions_decode(struct rf_slice body, struct rf_buf *versions)
+bool rf_versions_decode(struct rf_slice *body, struct rf_buf *versions)
 {
-    struct rf_reader reader = rf_reader(body);
+    struct rf_reader reader = rf_reader(*body);
     size_t           size = versions->size;
     while (!reader.bad) {
         struct rf_plugin_version one = {0};
         rf_get_text(&reader, one.name, sizeof(one.name) - 1);
         if (!reader.bad && one.name[0] == 0) {
+            *body = reader.rest;
             return true;
         }
         rf_get_text(&reader, one.version, sizeof(one.version) - 1);

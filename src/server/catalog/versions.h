@@ -16,7 +16,7 @@ const struct rf_plugin *rf_versions_find(const struct rf_catalog    *catalog,
 
 /* Appends the versions that tables use, as a report has them (src/format/doc/frame.md). */
 void rf_versions_encode(const struct rf_catalog *catalog, struct rf_buf *body);
-/* Appends a struct rf_plugin_version for each. False: the bytes are damaged or missing, and nothing was added. Thread: any. */
-bool rf_versions_decode(struct rf_slice body, struct rf_buf *versions);
+/* Appends a struct rf_plugin_version for each, and leaves in `body` what follows. False: the bytes are damaged or missing, and nothing was added. Thread: any. */
+bool rf_versions_decode(struct rf_slice *body, struct rf_buf *versions);
 
 #endif

@@ -103,6 +103,7 @@ static bool fill_next(const struct rf_server_table *next, struct rf_table *table
 {
     if (next != NULL) {
         table->next_placement = next->view.placement;
+        table->next_regions = next->view.regions;
         table->next_copies = next->view.n;
         table->next_write_quorum = next->view.write_quorum;
         table->next_read_quorum = next->view.read_quorum;

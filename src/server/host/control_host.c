@@ -817,7 +817,7 @@ static struct rf_result make_machine(struct rf_control_host *host)
     rf_throttle_configure(&host->repairs.throttle, (uint64_t)config->repair.bandwidth,
                           config->repair.yield == 0);
     snprintf(control.self.name, sizeof(control.self.name), "%s", config->node.name);
-    snprintf(control.self.rack, sizeof(control.self.rack), "%s", config->node.rack);
+    snprintf(control.self.rack, sizeof(control.self.rack), "%s", config->node.place);
     snprintf(control.self.peer_addr, sizeof(control.self.peer_addr), "%s", config->advertise.peer);
     snprintf(control.self.client_addr, sizeof(control.self.client_addr), "%s",
              config->advertise.client);

@@ -157,6 +157,18 @@ static void report_link(struct rf_link *link, bool up)
     rf_shard_host_event(host, &event);
 }
 
+/* A drill: the link stays open and loses all frames, as a broken line does. */
+static bool is_cut(const struct rf_link *link)
+{
+    const struct rf_view *view = rf_shard_view(link->host->shard);
+    if (!atomic_load_explicit(&link->host->base.server->cut_off, memory_order_relaxed) ||
+        view == NULL) {
+        return false;
+    }
+    uint16_t member = rf_ring_by_node(view->ring, link->node);
+    return member != RF_NO_MEMBER && view->ring->regions[member] != view->ring->own_region;
+}
+
 /* ---- Hello -------------------------------------------------------------------------------- */
 
 static void send_hello(struct rf_link *link)
@@ -303,7 +315,9 @@ static void on_hello(struct rf_link *link, const struct rf_message *message)
     rf_log(RF_LOG_DEBUG, "peer_link_up", "peer=%s dialed=%d wire=%u", link->name, link->dialed,
            rf_wire_agree(rf_wire_versions, hello.speaks));
     if (link->dialed) {
-        rf_buf_append_slice(rf_conn_out(link->conn), rf_buf_slice(&link->pending));
+        if (!is_cut(link)) {
+            rf_buf_append_slice(rf_conn_out(link->conn), rf_buf_slice(&link->pending));
+        }
         rf_buf_fini(&link->pending);
         if (link->address == NULL && !is_side(link)) {
             report_link(link, true);
@@ -410,6 +424,8 @@ static enum rf_rc take_frames(struct rf_link *link, struct rf_blob *shared)
             on_hello(link, &message);
         } else if (link->state != LINK_UP) {
             return RF_BAD_REQUEST;
+        } else if (is_cut(link)) {
+            continue;
         } else if (rc == RF_WRONG_VERSION) {
             answer_unknown(link, &message);
         } else if (route_frame(link, &message, rest, shared) != RF_OK) {
@@ -788,7 +804,7 @@ static bool is_down(const struct rf_link *link)
  * frame is dropped. */
 static struct rf_buf *room_on(struct rf_link *link)
 {
-    if (link == NULL || is_down(link)) {
+    if (link == NULL || is_down(link) || is_cut(link)) {
         return NULL;
     }
     if (link->state == LINK_UP) {

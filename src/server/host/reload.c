@@ -294,6 +294,7 @@ static void apply(struct rf_server *server, struct rf_thread *control,
         rf_note_tls_end(server, config);
     }
     rf_clock_set_offset(config->clock.test_offset_ms);
+    atomic_store(&server->cut_off, config->cluster.test_cut_off);
     server->drain_delay_us = (uint64_t)config->limits.drain_delay_ms * 1000;
     rf_repairs_configure(server->control, config);
 }

@@ -9,6 +9,7 @@
 #include "io/clock.h"
 #include "server/catalog/versions.h"
 #include "server/host/control_host.h"
+#include "server/host/region_lags.h"
 
 #define TOLD_PER_S 12u /* members: all of 60 get the figures of each window */
 #define SECOND_US UINT64_C(1000000)
@@ -24,7 +25,7 @@ struct rf_reporter {
     uint64_t          node;
     uint64_t          heard_us;
     struct rf_figures figures;
-    struct rf_buf     plugins; /* from rf_versions_encode */
+    struct rf_buf     plugins; /* from rf_versions_encode, and rf_region_lags_encode behind it */
     float             values[RF_HISTORY_POINTS][RF_SERIES];
 };
 
@@ -141,6 +142,7 @@ static struct rf_message make_report(struct rf_control_host *host, uint32_t self
     rf_figures_encode(body, &host->reports.meter.figures);
     size_t at = body->size;
     rf_versions_encode(&host->base.server->catalog, body);
+    rf_region_lags_encode(host, body);
     if (!body->failed) {
         keep_figures(&host->reports, rf_control_member(host->control, self),
                      &host->reports.meter.figures, rf_slice(body->data + at, body->size - at));
@@ -242,15 +244,38 @@ bool rf_reports_find(struct rf_reports *reports, const struct rf_member *member,
     return found;
 }
 
+/* With the lock. @param ret_rest what follows the versions */
+static bool read_plugins(const struct rf_reports *reports, const struct rf_member *member,
+                         struct rf_buf *versions, struct rf_slice *ret_rest)
+{
+    const struct rf_reporter *reporter = find_reporter(reports, member->name);
+    if (reporter == NULL || reporter->node != member->node || !is_fresh(reports, reporter)) {
+        return false;
+    }
+    *ret_rest = rf_buf_slice(&reporter->plugins);
+    return rf_versions_decode(ret_rest, versions);
+}
+
 bool rf_reports_plugins(struct rf_reports *reports, const struct rf_member *member,
                         struct rf_buf *versions)
 {
+    struct rf_slice rest;
     uv_mutex_lock(&reports->lock);
-    const struct rf_reporter *reporter = find_reporter(reports, member->name);
-    bool                      found = reporter != NULL && reporter->node == member->node &&
-                 is_fresh(reports, reporter) &&
-                 rf_versions_decode(rf_buf_slice(&reporter->plugins), versions);
+    bool found = read_plugins(reports, member, versions, &rest);
     uv_mutex_unlock(&reports->lock);
+    return found;
+}
+
+bool rf_reports_lag(struct rf_reports *reports, const struct rf_member *member, uint64_t region,
+                    uint64_t *ret_equal_ms)
+{
+    struct rf_buf   versions = {0};
+    struct rf_slice rest;
+    uv_mutex_lock(&reports->lock);
+    bool found = read_plugins(reports, member, &versions, &rest) &&
+                 rf_region_lags_find(rest, region, ret_equal_ms);
+    uv_mutex_unlock(&reports->lock);
+    rf_buf_fini(&versions);
     return found;
 }
 

@@ -61,6 +61,9 @@ bool rf_reports_find(struct rf_reports *reports, const struct rf_member *member,
 /* Appends a struct rf_plugin_version for each plugin that the member's tables use. False: it has named none of late. Thread: any. */
 bool rf_reports_plugins(struct rf_reports *reports, const struct rf_member *member,
                         struct rf_buf *versions);
+/* As rf_control_region_equal on that member, for its worst table. False: it has named no lag behind the region of late. Thread: any. */
+bool rf_reports_lag(struct rf_reports *reports, const struct rf_member *member, uint64_t region,
+                    uint64_t *ret_equal_ms);
 /* @param name of a node; NULL: the whole cluster. Thread: any. */
 void rf_reports_history(struct rf_reports *reports, const char *name,
                         struct rf_history *ret_history);

@@ -8,6 +8,7 @@
 #include "ring/features.h"
 #include "server/catalog/table_check.h"
 #include "server/host/control_host.h"
+#include "server/host/region_change.h"
 #include "server/host/releases.h"
 
 /* A member that is silent for so long counts as one that is down: it gets the table later, and health tells if it cannot serve it. */
@@ -59,7 +60,7 @@ static struct rf_table_def *fit(const struct rf_catalog *catalog, struct rf_tabl
 {
     struct rf_table_def *def = rf_table_def_parse(entry->definition);
     struct rf_buf        text = {0};
-    if (def == NULL || n_owners == 0 || def->config.n <= n_owners) {
+    if (def == NULL || def->config.regions.n != 0 || n_owners == 0 || def->config.n <= n_owners) {
         return def;
     }
     if (!needs_one_copy(catalog, def, n_owners)) {
@@ -202,6 +203,10 @@ static bool is_served(struct rf_table_change *change, const struct rf_table_conf
     int64_t copies = config->n < n_owners ? config->n : n_owners;
     int64_t quorum =
         config->write_quorum > config->read_quorum ? config->write_quorum : config->read_quorum;
+    if (config->regions.n != 0) {
+        copies = rf_regions_smallest_set(&config->regions);
+        quorum = copies / 2 + 1;
+    }
     bool is_cut = change->refusers.size > NAMES_MAX;
     if (change->refusers.size == 0) {
         return true;
@@ -228,6 +233,7 @@ enum rf_rc rf_table_change_check(struct rf_control_host *host, struct rf_table_c
     if (rc == RF_OK && ((ret_command->command == RF_TOPOLOGY_RESHAPE &&
                          !rf_table_is_readable(host, entry->name, ret_why)) ||
                         !is_readable(host, def, "the definition", ret_why) ||
+                        rf_region_lacks_room(host, &def->config, ret_why) ||
                         !is_served(change, &def->config, n_owners, ret_why))) {
         rf_blob_drop(ret_command->entry.blob);
         ret_command->entry = (struct rf_map_entry){0};

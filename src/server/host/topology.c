@@ -6,9 +6,12 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "io/clock.h"
+#include "ring/map_regions.h"
 #include "ring/map_rights.h"
+#include "ring/map_tables.h"
 #include "ring/map_voters.h"
 #include "server/host/control_host.h"
+#include "server/host/region_change.h"
 #include "server/host/releases.h"
 #include "server/catalog/defined.h"
 #include "server/catalog/rights.h"
@@ -38,53 +41,20 @@ static uint64_t find_node(const struct rf_control_host *host, const char *name)
 
 /* ---- Copies without a node ---------------------------------------------------------------- */
 
-/* Owners when all planned changes, and those under way, are done. */
-static uint32_t count_owners_after(const struct rf_map *map)
-{
-    uint32_t n = 0;
-    for (uint32_t i = 0; i < map->n; i++) {
-        const struct rf_map_member *member = &map->members[i];
-        n += member->state == RF_MEMBER_NORMAL || member->state == RF_MEMBER_ARRIVING;
-        n += member->plan == RF_PLAN_JOIN;
-        n -= member->plan == RF_PLAN_LEAVE; /* REPLACE: one comes, one goes */
-    }
-    return n;
-}
-
+/* Of the tables that name no regions. */
 static uint32_t most_copies(const struct rf_control_host *host)
 {
     uint32_t most = 0;
     for (uint32_t t = 0; t < host->n_tables; t++) {
-        most = host->tables[t].n > most ? host->tables[t].n : most;
+        const struct rf_table *table = &host->tables[t];
+        most = table->regions.n == 0 && table->n > most ? table->n : most;
     }
     return most;
 }
 
-/* As rf_topology_lacks_owners, for any map. */
-static bool lacks_owners(const struct rf_control_host *host, const struct rf_map *map,
-                         char ret_why[320])
-{
-    uint32_t after = count_owners_after(map), before = 0;
-    ret_why[0] = 0;
-    for (uint32_t i = 0; i < map->n; i++) {
-        before += map->members[i].state == RF_MEMBER_NORMAL;
-    }
-    for (uint32_t t = 0; t < host->n_tables && after < before; t++) {
-        if (after < host->tables[t].n) {
-            snprintf(
-                ret_why, 320,
-                "the table '%s' has %u copies of each key, and %u node%s would be left; let another "
-                "node join, or replace the one that leaves",
-                host->tables[t].name, host->tables[t].n, after, after == 1 ? "" : "s");
-            return true;
-        }
-    }
-    return false;
-}
-
 bool rf_topology_lacks_owners(const struct rf_control_host *host, char ret_why[320])
 {
-    return lacks_owners(host, rf_control_map(host->control), ret_why);
+    return rf_region_lacks_owners(host, rf_control_map(host->control), ret_why);
 }
 
 /* ---- Steps that do not end ------------------------------------------------------------------ */
@@ -271,7 +241,7 @@ static bool may_begin(struct rf_control_host *host, struct rf_topology_ask *ask)
     for (uint32_t i = 0; i < n && ask->rc == RF_OK; i++) {
         (void)try_change(host, ask, &ask->changes[i], &next);
     }
-    if (ask->rc == RF_OK && n != 0 && ask->alone && lacks_owners(host, &next, ask->why)) {
+    if (ask->rc == RF_OK && n != 0 && ask->alone && rf_region_lacks_owners(host, &next, ask->why)) {
         ask->rc = RF_CONFLICT;
     }
     rf_map_fini(&next);
@@ -285,8 +255,9 @@ static bool take_definition(struct rf_control_host *host, struct rf_topology_ask
 {
     const struct rf_map *map = rf_control_map(host->control);
     if (change->command == RF_TOPOLOGY_DEFINE) {
-        ask->rc = rf_table_change_check(host, &ask->table, &change->entry, count_owners_after(map),
-                                        command, ask->why);
+        uint32_t n_owners = rf_map_region_owners(map, rf_map_first_region(map)).after;
+        ask->rc =
+            rf_table_change_check(host, &ask->table, &change->entry, n_owners, command, ask->why);
         if (ask->rc == RF_OK && rf_table_change_waits(host, &ask->table, &change->entry)) {
             rf_blob_drop(command->entry.blob);
             return false;
@@ -307,6 +278,10 @@ static bool take_definition(struct rf_control_host *host, struct rf_topology_ask
             ask->rc = RF_CONFLICT;
         }
         command->before = rf_map_right_digest(map, change->entry.name);
+    } else if (change->command == RF_TOPOLOGY_GIVE_UP) {
+        ask->rc = rf_region_may_go(host, change->node, ask->why);
+        command->node = rf_region_id(rf_slice_str(change->node));
+        command->before = rf_map_tables_digest(map, map->layout);
     }
     if (ask->rc == RF_OK && command->entry.blob == NULL) {
         command->entry = rf_map_entry_take(&change->entry);

@@ -14,8 +14,8 @@ struct rf_control_host;
 /* One command. The nodes are named as operators name them. */
 struct rf_topology_change {
     enum rf_topology_command command;
-    char                     node[RF_NAME_MAX + 1]; /* JOIN, LEAVE, REPLACE; RECOVER: see below */
-    char                     instead_of[RF_NAME_MAX + 1]; /* REPLACE */
+    char node[RF_NAME_MAX + 1]; /* JOIN, LEAVE, REPLACE; GIVE_UP: a region; RECOVER: see below */
+    char instead_of[RF_NAME_MAX + 1]; /* REPLACE */
     struct rf_map_entry entry; /* DEFINE, DROP, GRANT, RESHAPE; the sender owns its reference */
     uint64_t            before, places, next_places; /* RESHAPE, as in struct rf_map_command */
 };

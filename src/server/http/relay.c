@@ -320,12 +320,15 @@ static struct rf_relay *dial(struct rf_shard_host *host, const struct rf_member 
 
 /* ---- Who performs it ------------------------------------------------------------------------ */
 
+/* A member of another region would answer from the copies there, which may lack what this one has acknowledged. */
 static bool may_ask(const struct rf_shard_host *host, const struct task *task, uint16_t m)
 {
-    const struct rf_member *member = &rf_shard_view(host->shard)->ring->members[m];
-    bool                    may = member->node != rf_db_node(host->base.server->db) &&
-               member->state != RF_MEMBER_LEFT && rf_shard_alive(host->shard, m) &&
-               (task->only == 0 || task->only == member->node);
+    const struct rf_ring   *ring = rf_shard_view(host->shard)->ring;
+    const struct rf_member *member = &ring->members[m];
+    bool                    may =
+        member->node != rf_db_node(host->base.server->db) && member->state != RF_MEMBER_LEFT &&
+        rf_shard_alive(host->shard, m) &&
+        (task->only == 0 ? ring->regions[m] == ring->own_region : task->only == member->node);
     for (uint32_t i = 0; i < task->n_tried; i++) {
         may = may && task->tried[i] != member->node;
     }

@@ -271,6 +271,22 @@ static void a_repeated_write_has_its_first_dot(void **state)
     }
 }
 
+/* A range that was given up and has come back may lack a write of this store, which the next one would claim to include. */
+static void a_store_has_a_new_id_after_a_move(void **state)
+{
+    struct siblings *self = *state;
+    uint64_t         writers[3];
+    for (uint32_t i = 0; i < 3; i++) {
+        rf_store_set_layout(store_of(self), TEST_TABLE, 5 + i, i == 1);
+        struct rf_store_op   op = update_op("k", 10 + i, "a", NULL);
+        struct rf_store_done done = submit_update(store_of(self), &op);
+        assert_int_equal(RF_STORE_UPDATED, done.status);
+        writers[i] = done.as.update.dot.writer;
+        rf_blob_drop(rf_store_done_blob(&done));
+    }
+    assert_true(writers[1] == writers[0] && writers[2] != writers[0]);
+}
+
 /* A write that was refused for want of memory is not there after a restart, and can be repeated. Method: refuses the first block of
  * memory that a write asks for, then for another write the second one, and so on until a write needs fewer. */
 static void a_refused_write_leaves_nothing(void **state)
@@ -662,6 +678,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(late_sets_bring_no_value, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_update_is_logged_once, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_repeated_write_has_its_first_dot, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_store_has_a_new_id_after_a_move, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_refused_write_leaves_nothing, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_repeated_write_may_be_lost, set_up, tear_down),
         cmocka_unit_test_setup_teardown(each_value_has_its_own_time_to_live, set_up, tear_down),

@@ -4,6 +4,7 @@ case "${POD_IPS:-}" in *:*) export RINGFORT_ANY='[::]' ;; esac
 
 # The rack decides where data lies, so a volume that moves to another zone keeps it (src/format/doc/fixed.md).
 first=$(sed -n 's/^node node\.rack //p' /var/lib/ringfort/fixed 2>/dev/null)
+first=${first#*/} # without its region
 if [ -n "$first" ] && [ -n "${RINGFORT_RACK:-}" ] && [ "$first" != "$RINGFORT_RACK" ]; then
     echo "This pod runs in the zone $RINGFORT_RACK, and keeps the rack $first. Two copies of a key may now be in one zone." >&2
 fi

@@ -11,7 +11,7 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 
 {{/* What follows the name of a pod in its DNS name. */}}
 {{- define "ringfort.domain" -}}
-{{ .Release.Name }}-nodes.{{ .Release.Namespace }}.svc
+{{ .Release.Name }}-nodes.{{ .Release.Namespace }}.svc{{ with .Values.domain }}.{{ . }}{{ end }}
 {{- end }}
 
 {{/*
@@ -19,16 +19,23 @@ A node's configuration. The node itself fills in the variables. The seeds are na
 could find only itself, and found a cluster alone. A node takes at most 32.
 */}}
 {{- define "ringfort.config" -}}
+{{- $others := .Values.seeds | default list -}}
 version: 1
 node:
   name: ${RINGFORT_NODE}
+  {{- with .Values.region }}
+  region: {{ . | quote }}
+  {{- end }}
   rack: ${RINGFORT_RACK:-r1}
   data_dir: /var/lib/ringfort
 cluster:
   name: {{ required "set cluster to the name that you gave to `ringfort init`" .Values.cluster | quote }}
   seeds:
-    {{- range until (int (min .Values.replicas 32)) }}
+    {{- range until (int (min .Values.replicas (sub 32 (len $others)))) }}
     - {{ $.Release.Name }}-{{ . }}.{{ include "ringfort.domain" $ }}:7444
+    {{- end }}
+    {{- range $others }}
+    - {{ . | quote }}
     {{- end }}
 listen:
   client: ${RINGFORT_ANY:-0.0.0.0}:7443

@@ -15,6 +15,8 @@ data:
   {{- range $name, $table := .Values.tables }}
   {{- /* Helm reads YAML 1.1, where a bare n is false. */}}
   {{- with $table.replication }}{{ if hasKey . "false" }}{{ $_ := unset (set . "n" (get . "false")) "false" }}{{ end }}{{ end }}
+  {{- /* Helm merges the chart's own n into the table `default`. */}}
+  {{- if and (eq $name "default") (dig "replication" "regions" nil $table) }}{{ $_ := unset $table.replication "n" }}{{ end }}
   table-{{ $name }}.yaml: |
     {{- merge (dict "version" 1 "table" $name) $table | toYaml | nindent 4 }}
   {{- end }}

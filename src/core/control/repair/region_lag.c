@@ -1,4 +1,4 @@
-/* How far this node has what other regions have acknowledged (README.md). */
+/* How far this node has what other regions have acknowledged (../topology/regions.md). */
 #include "base/mem.h"
 #include "core/control/machine.h"
 

@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "core/control/machine.h"
 #include "core/control/topology/seeds.h"
+#include "ring/map_regions.h"
 #include "ring/map_tables.h"
 
 #define ALONE_ROUNDS 3u /* of gossip without a message of another member */
@@ -244,6 +245,7 @@ static void make_cluster(struct rf_control *control)
             (void)rf_twin_merge(control, member, 0);
         }
     }
+    rf_map_choose_first_region(&map);
     if (map.features != 0) {
         map.secret = control->config.secret_check;
         (void)rf_map_adopt(&map, control->config.files, control->config.n_files, false);

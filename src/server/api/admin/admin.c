@@ -9,6 +9,7 @@
 #include "server/api/admin/admin.h"
 #include "server/api/admin/engines.h"
 #include "server/api/admin/plugins.h"
+#include "server/api/admin/regions.h"
 #include "server/api/admin/verdict.h"
 #include "server/api/item_request.h"
 #include "server/api/query.h"
@@ -46,7 +47,7 @@ static void put_node(struct rf_buf *body, struct rf_shard_host *host, uint16_t m
     rf_json_bool(body, "alive", rf_shard_alive(host->shard, m));
     rf_json_bool(body, "circuit_open", rf_shard_circuit_open(host->shard, m));
     rf_json_text(body, "storage", rf_storage_state_name(rf_shard_storage(host->shard, m)));
-    rf_json_text(body, "rack", member->rack);
+    rf_api_put_place(body, member->rack);
     rf_json_text(body, "client", member->client_addr);
     rf_json_text(body, "peer", member->peer_addr);
     char release[RF_RELEASE_TEXT];
@@ -137,6 +138,7 @@ static void put_tables(struct rf_buf *body, struct rf_shard_host *host)
         rf_json_u64(body, "n", (uint64_t)table->config.n);
         rf_json_u64(body, "write_quorum", (uint64_t)table->config.write_quorum);
         rf_json_u64(body, "read_quorum", (uint64_t)table->config.read_quorum);
+        rf_api_put_table_regions(body, &table->config);
         rf_json_text(body, "conflict", table->config.conflict.plugin);
         rf_json_text(body, "concurrent_writes", concurrent_writes_of(table));
         rf_json_text(body, "placement", table->config.placement.plugin);
@@ -261,7 +263,7 @@ static void put_tokens(struct rf_buf *body, const struct rf_ring *ring)
     rf_json_close(body, "]");
 }
 
-/* The nodes of each token's range, the preferred one first. */
+/* The nodes to which a client of this region sends its requests for each token's range, the preferred one first. */
 static void put_replicas(struct rf_buf *body, const struct rf_ring *ring,
                          const struct rf_table *table)
 {
@@ -270,12 +272,12 @@ static void put_replicas(struct rf_buf *body, const struct rf_ring *ring,
     rf_json_u64(body, "write_quorum", table->write_quorum);
     rf_json_open(body, "replicas", "[");
     for (uint32_t i = 0; i < ring->n_tokens; i++) {
-        const uint16_t *replicas = table->replicas + (size_t)i * table->n_placed;
+        const uint16_t *replicas = table->near + (size_t)i * table->n_near;
         char            text[RF_COPIES_MAX * 6 + 2] = "[";
         size_t          size = 1;
-        for (uint32_t r = 0; r < table->n_placed; r++) {
+        for (uint32_t r = 0; r < table->n_near; r++) {
             size += (size_t)snprintf(text + size, sizeof(text) - size, "%u%s", replicas[r],
-                                     r + 1 == table->n_placed ? "]" : ",");
+                                     r + 1 == table->n_near ? "]" : ",");
         }
         rf_json_item(body, text);
     }
@@ -339,6 +341,7 @@ void rf_api_ring(struct rf_exchange *exchange)
     rf_json_hex(&body, "digest", view->ring->digest);
     rf_json_hex(&body, "hash_seed", view->ring->seed);
     rf_json_text(&body, "hash", "xxh3-64");
+    rf_json_text(&body, "region", exchange->host->base.server->config.node.region);
     put_nodes(&body, exchange->host, false);
     put_tokens(&body, view->ring);
     if (table != NULL) {
@@ -371,17 +374,18 @@ void rf_api_locate(struct rf_exchange *exchange)
         rf_exchange_problem(exchange, RF_QUORUM_UNAVAILABLE, NULL, NULL);
     } else {
         uint64_t        token = rf_view_token(view, table, rf_buf_slice(&item.key));
-        const uint16_t *members = rf_view_replicas(view, table, token);
+        uint32_t        n = table->all[0].n;
+        const uint16_t *members = table->all[0].rows + (size_t)rf_ring_find(view->ring, token) * n;
         rf_json_open(&body, NULL, "{");
         rf_json_text(&body, "table", table->name);
         rf_json_hex(&body, "token", token);
         rf_json_open(&body, "replicas", "[");
-        for (uint32_t i = 0; i < table->n_placed; i++) {
+        for (uint32_t i = 0; i < n; i++) {
             rf_assert(members[i] < view->ring->n_members);
             const struct rf_member *member = &view->ring->members[members[i]];
             rf_json_open(&body, NULL, "{");
             rf_json_text(&body, "node", member->name);
-            rf_json_text(&body, "rack", member->rack);
+            rf_api_put_place(&body, member->rack);
             rf_json_text(&body, "client", member->client_addr);
             rf_json_bool(&body, "alive", rf_shard_alive(exchange->host->shard, members[i]));
             rf_json_close(&body, "}");

@@ -68,6 +68,7 @@ void rf_api_plan_add(struct rf_exchange *exchange);
 void rf_api_plan_cancel(struct rf_exchange *exchange);
 void rf_api_plan_commit(struct rf_exchange *exchange);
 void rf_api_plan_recover(struct rf_exchange *exchange);
+void rf_api_region_give_up(struct rf_exchange *exchange);
 void rf_api_decommission(struct rf_exchange *exchange);
 
 /* change.c */

@@ -2,12 +2,13 @@
 
 #define ABLE (RF_ANSWERS_READS | RF_TAKES_WRITES)
 
-static uint32_t count_able(const uint16_t *replicas, uint32_t n, const uint8_t *abilities,
-                           uint8_t ability)
+/* The members of one row that have all of these abilities. */
+static uint32_t count_able(const uint16_t *rows, uint32_t n, uint32_t position,
+                           const uint8_t *abilities, uint8_t wanted)
 {
     uint32_t able = 0;
     for (uint32_t r = 0; r < n; r++) {
-        able += (abilities[replicas[r]] & ability) != 0;
+        able += (abilities[rows[(size_t)position * n + r]] & wanted) == wanted;
     }
     return able;
 }
@@ -18,14 +19,17 @@ static void add_range(struct rf_availability *sum, const struct rf_table *table,
 {
     bool lost[RF_OUTAGES] = {false};
     for (uint32_t group = 0; group < (table->next == NULL ? 1U : 2U); group++) {
-        uint32_t        n = group == 0 ? table->n_placed : table->n_next;
-        const uint16_t *row = (group == 0 ? table->replicas : table->next) + (size_t)position * n;
-        uint32_t        readers = count_able(row, n, abilities, RF_ANSWERS_READS);
-        uint32_t        writers = count_able(row, n, abilities, RF_TAKES_WRITES);
-        lost[RF_OUTAGE_READ] |= group == 0 && readers == 0;
+        const struct rf_placed *all = &table->all[group];
+        uint32_t                n = group == 0 ? table->n_placed : table->n_next;
+        const uint16_t         *rows = group == 0 ? table->replicas : table->next;
+        uint32_t readers = count_able(rows, n, position, abilities, RF_ANSWERS_READS);
+        uint32_t writers = count_able(rows, n, position, abilities, RF_TAKES_WRITES);
+        lost[RF_OUTAGE_READ] |=
+            group == 0 && readers == 0 &&
+            count_able(table->near, table->n_near, position, abilities, RF_ANSWERS_READS) == 0;
         lost[RF_OUTAGE_STRONG] |= readers < rf_read_quorum(table, group);
         lost[RF_OUTAGE_WRITE] |= writers < rf_write_quorum(table, group);
-        lost[RF_OUTAGE_COPY] |= writers < n || readers < n;
+        lost[RF_OUTAGE_COPY] |= count_able(all->rows, all->n, position, abilities, ABLE) < all->n;
     }
     for (uint32_t l = 0; l < RF_OUTAGES; l++) {
         sum->lost[l] += lost[l] ? share : 0;

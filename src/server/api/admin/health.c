@@ -84,20 +84,46 @@ struct rf_not_ready rf_api_not_ready(struct rf_shard_host *host)
     return bad_clock(server);
 }
 
-/* Owners that cannot serve such requests. @param changing LEAVING: of those before a change; ARRIVING: of those after it. */
-static uint32_t count_missing(struct rf_shard_host *host, const struct rf_view *view, bool write,
-                              enum rf_member_state changing)
+/* Owners of one region that cannot serve such requests. Most tables have the same regions, so the last count is kept. */
+struct missing {
+    struct rf_shard_host *host;
+    bool                  write;
+    uint32_t              group; /* of owners: 0 before a change, 1 after it */
+    bool                  is_counted;
+    uint64_t              region;
+    uint32_t              n;
+};
+
+static uint32_t count_missing(struct missing *self, uint64_t region)
 {
-    uint32_t missing = 0;
-    for (uint32_t m = 0; m < view->ring->n_members; m++) {
-        uint8_t state = view->ring->members[m].state;
-        bool    takes =
-            rf_shard_alive(host->shard, (uint16_t)m) &&
-            !rf_shard_circuit_open(host->shard, (uint16_t)m) &&
-            (!write || rf_storage_takes_values(rf_shard_storage(host->shard, (uint16_t)m)));
-        missing += (state == RF_MEMBER_NORMAL || state == changing) && !takes;
+    struct rf_shard      *shard = self->host->shard;
+    const struct rf_ring *ring = rf_shard_view(shard)->ring;
+    if (self->is_counted && self->region == region) {
+        return self->n;
     }
-    return missing;
+    self->is_counted = true;
+    self->region = region;
+    self->n = 0;
+    for (uint32_t m = 0; m < ring->n_members; m++) {
+        bool takes =
+            rf_shard_alive(shard, (uint16_t)m) && !rf_shard_circuit_open(shard, (uint16_t)m) &&
+            (!self->write || rf_storage_takes_values(rf_shard_storage(shard, (uint16_t)m)));
+        self->n += ring->regions[m] == region &&
+                   rf_state_owns(ring->members[m].state, self->group) && !takes;
+    }
+    return self->n;
+}
+
+/* The replicas that are left to a key if all missing owners are among its own. @param row of any key: all have the same regions */
+static uint32_t count_left(struct missing *missing, const uint16_t *row, uint32_t n)
+{
+    const uint64_t *regions = rf_shard_view(missing->host->shard)->ring->regions;
+    uint32_t        left = 0;
+    for (uint32_t i = 0, rank = 0; i < n; i++) {
+        rank = i != 0 && regions[row[i]] == regions[row[i - 1]] ? rank + 1 : 0;
+        left += rank >= count_missing(missing, regions[row[i]]);
+    }
+    return left;
 }
 
 /* Replicas that such a request needs. @param group of owners: 0 before a change, 1 after it */
@@ -132,14 +158,17 @@ static const char *cluster_problem(struct rf_shard_host *host, struct rf_slice w
     if (*ret_elsewhere) {
         return merging ? "plugin" : "table";
     }
-    uint32_t before = count_missing(host, view, write, RF_MEMBER_LEAVING);
-    uint32_t after = count_missing(host, view, write, RF_MEMBER_ARRIVING);
-    rf_assert(before <= view->ring->n_members && after <= view->ring->n_members);
+    struct missing before = {.host = host, .write = write};
+    struct missing after = {.host = host, .write = write, .group = 1};
+    bool           eventual = rf_slice_is(what, "read");
     for (uint32_t t = 0; t < view->n_tables; t++) {
         const struct rf_table *table = &view->tables[t];
-        bool                   both = table->next != NULL && !rf_slice_is(what, "read");
-        if (before + needed_for(table, what, 0) > table->n_placed ||
-            (both && after + needed_for(table, what, 1) > table->n_next)) {
+        bool                   both = table->next != NULL && !eventual;
+        if (eventual && count_left(&before, table->near, table->n_near) != 0) {
+            continue;
+        }
+        if (count_left(&before, table->replicas, table->n_placed) < needed_for(table, what, 0) ||
+            (both && count_left(&after, table->next, table->n_next) < needed_for(table, what, 1))) {
             return "quorum";
         }
     }

@@ -1,6 +1,7 @@
 /* GET /admin/v1/inventory: all that a backup has beside the rows, and what a restore must know of its cluster. */
 #include "http/json.h"
 #include "server/api/admin/admin.h"
+#include "server/api/admin/regions.h"
 
 static void put_tables(struct rf_buf *body, const struct rf_catalog *catalog)
 {
@@ -29,6 +30,8 @@ static void put_owners(struct rf_buf *body, const struct rf_shard *shard)
         if (member->state != RF_MEMBER_JOINING && member->state != RF_MEMBER_LEFT) {
             rf_json_open(body, NULL, "{");
             rf_json_text(body, "name", member->name);
+            rf_api_put_place(body, member->rack);
+            rf_json_bool(body, "in_first_region", ring->regions[m] == ring->first_region);
             rf_json_bool(body, "alive", rf_shard_alive(shard, (uint16_t)m));
             rf_json_close(body, "}");
         }

@@ -37,10 +37,11 @@ static struct rf_view *view_of_plan(struct rf_control_host *host)
             members[i] = *rf_control_member(host->control, i);
             rf_map_fill(&map, &members[i]);
         }
-        if (!rf_ok(rf_ring_build(members, n, host->view->ring->seed, &ring)) ||
-            !rf_ok(
-                rf_view_build(ring, map.layout, host->tables, host->n_tables, host->view, &view))) {
-            view = NULL;
+        if (rf_ok(rf_ring_build(members, n, host->view->ring->seed, &ring))) {
+            ring->own_region = host->view->ring->own_region;
+            ring->first_region = host->view->ring->first_region;
+            (void)rf_view_build(ring, map.layout, host->tables, host->n_tables, host->view, &view)
+                .rc;
         }
     }
     rf_ring_drop(ring);
@@ -68,25 +69,40 @@ static uint32_t count_racks(const struct rf_ring *ring, const struct rf_owners *
     return n;
 }
 
-/* The live owners before give equal parts of a range: the copies of a node begin with different ones (core/control/streaming/copy.c), and
+/* Returns the number of the live owners before that give a range to a member: those in its region, if that has any. */
+static uint32_t find_sources(const struct report *report, const struct rf_owners *owners,
+                             uint16_t member, uint16_t ret_sources[RF_COPIES_MAX])
+{
+    const uint64_t *regions = report->view->ring->regions;
+    bool            has_near = false;
+    uint32_t        n = 0;
+    for (uint32_t i = 0; i < owners->n_before; i++) {
+        has_near = has_near || regions[owners->members[i]] == regions[member];
+    }
+    for (uint32_t i = 0; i < owners->n_before; i++) {
+        uint16_t source = owners->members[i];
+        if (report->alive[source] && (!has_near || regions[source] == regions[member])) {
+            ret_sources[n++] = source;
+        }
+    }
+    return n;
+}
+
+/* The sources give equal parts of a range: the copies of a node begin with different ones (core/control/streaming/sources.c), and
  * the others give only what the first one lacks. False: no memory. */
-static bool add_sources(struct report *report, const struct rf_owners *owners, struct share *share,
+static bool add_sources(struct report *report, const struct rf_owners *owners, uint16_t member,
                         double width)
 {
-    uint32_t n_alive = 0;
+    struct share *share = &report->nodes[member];
+    uint16_t      sources[RF_COPIES_MAX];
+    uint32_t      n = find_sources(report, owners, member, sources);
     rf_assert(owners->n_before < owners->n); /* an owner arrives */
     if (share->from == NULL) {
         share->from = RF_NEW_ARRAY(float, report->view->ring->n_members);
     }
-    for (uint32_t i = 0; i < owners->n_before; i++) {
-        n_alive += report->alive[owners->members[i]];
-    }
-    for (uint32_t i = 0; i < owners->n_before && share->from != NULL; i++) {
-        uint16_t source = owners->members[i];
-        if (report->alive[source]) {
-            share->from[source] += (float)(width / n_alive);
-            report->nodes[source].gives += width / n_alive;
-        }
+    for (uint32_t i = 0; i < n && share->from != NULL; i++) {
+        share->from[sources[i]] += (float)(width / n);
+        report->nodes[sources[i]].gives += width / n;
     }
     return share->from != NULL;
 }
@@ -116,7 +132,7 @@ static bool measure(struct report *report, const struct rf_table *table)
             share->now += now ? width : 0;
             share->then += then ? width : 0;
             share->gets += then && !now ? width : 0;
-            if (then && !now && !add_sources(report, &owners, share, width)) {
+            if (then && !now && !add_sources(report, &owners, owners.members[i], width)) {
                 return false;
             }
         }

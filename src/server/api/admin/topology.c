@@ -162,6 +162,18 @@ static bool take_name(json_t *value, char ret_name[RF_NAME_MAX + 1])
 
 /* ---- After a loss ------------------------------------------------------------------------- */
 
+void rf_api_region_give_up(struct rf_exchange *exchange)
+{
+    struct rf_topology_change change = {.command = RF_TOPOLOGY_GIVE_UP};
+    struct rf_slice           name = exchange->captured[0];
+    snprintf(change.node, sizeof(change.node), "%.*s", (int)name.size, (const char *)name.data);
+    if (!rf_slice_is(name, change.node) || !rf_is_name(change.node)) {
+        rf_exchange_problem(exchange, RF_INVALID_VALUE, "this is no name of a region", NULL);
+        return;
+    }
+    give(exchange, &change, 1, false);
+}
+
 /* Takes {"survivors": ["n1", "n2"]}. */
 static bool take_survivors(json_t *root, struct topology_ask *ask)
 {

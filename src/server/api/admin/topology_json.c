@@ -8,6 +8,7 @@
 #include "ring/map_voters.h"
 #include "server/api/admin/admin.h"
 #include "server/api/admin/plan_report.h"
+#include "server/api/admin/regions.h"
 #include "server/host/control_host.h"
 #include "server/host/shard_host.h"
 
@@ -45,7 +46,7 @@ static void put_nodes(struct rf_buf *body, const struct rf_control_host *host)
         rf_json_text(body, "name", member->name);
         rf_json_text(body, "state", rf_api_member_state(member->state));
         rf_json_bool(body, "alive", rf_control_alive(host->control, i));
-        rf_json_text(body, "rack", member->rack);
+        rf_api_put_place(body, member->rack);
         for (uint32_t v = 0; v < n_voters; v++) {
             if (voters[v] == member->node) {
                 rf_json_bool(body, "votes", true);
@@ -136,6 +137,7 @@ void rf_topology_json(struct rf_control_host *host, struct rf_buf *body)
         rf_json_bool(body, "left", true);
     }
     put_nodes(body, host);
+    rf_api_put_regions(body, host);
     put_changes(body, map);
     if (rf_map_is_moving(map) ? rf_topology_is_stuck(host, why)
                               : rf_topology_lacks_owners(host, why)) {
@@ -170,6 +172,7 @@ void rf_topology_put_status(struct rf_control_host *host, struct rf_buf *body)
     rf_json_u64(body, "epoch", map->epoch);
     rf_json_text(body, "state", state_of(map));
     put_changes(body, map);
+    rf_api_put_regions(body, host);
     rf_json_open(body, "missing", "[");
     for (uint32_t i = 0; i < map->n; i++) {
         if (is_missing(host, &map->members[i])) {
@@ -204,6 +207,7 @@ void rf_topology_put_metrics(struct rf_control_host *host, struct rf_buf *body)
                   map->epoch);
     rf_api_metric(body, "ringfort_moving", "1 while data moves to other nodes.",
                   rf_map_is_moving(map));
+    rf_api_put_region_metrics(body, host);
     if (rf_control_move(host->control, 0, &move)) {
         put_family(body, host, "ringfort_move_copied_bytes",
                    "Data that a node has got in the step under way.", false);

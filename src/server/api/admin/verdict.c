@@ -16,6 +16,8 @@
 #define FULL (UINT64_C(1) << 34)
 #define READ_ONLY (UINT64_C(1) << 35)
 #define BEHIND (UINT64_C(1) << 36)
+#define AWAY                                                                                       \
+    (UINT64_C(1) << 37) /* it is down with its whole region, which is one problem for all of them */
 
 /* The worst first. In `advice`, commands stand between backticks, and @ stands for the first of the nodes. */
 static const struct trouble {
@@ -135,6 +137,33 @@ static struct rf_not_ready find_cut_off(struct rf_shard_host *host)
     return knows ? (struct rf_not_ready){NULL, NULL} : reason;
 }
 
+static bool is_away(const struct verdict *verdict, uint64_t region)
+{
+    const struct rf_ring *ring = verdict->view->ring;
+    bool                  has_owner = false;
+    for (uint32_t m = 0; m < verdict->n_members; m++) {
+        if (ring->regions[m] == region && ring->members[m].state != RF_MEMBER_LEFT) {
+            if ((verdict->troubles[m] & (DOWN | AWAY)) == 0) {
+                return false;
+            }
+            has_owner = has_owner || rf_member_has_tokens(&ring->members[m]);
+        }
+    }
+    return has_owner && region != ring->own_region;
+}
+
+static void judge_regions(struct verdict *verdict)
+{
+    const struct rf_ring *ring = verdict->view->ring;
+    verdict->any &= ~DOWN;
+    for (uint32_t m = 0; m < verdict->n_members; m++) {
+        if (verdict->troubles[m] == DOWN && is_away(verdict, ring->regions[m])) {
+            verdict->troubles[m] = AWAY;
+        }
+        verdict->any |= verdict->troubles[m] & (DOWN | AWAY);
+    }
+}
+
 static void judge_members(struct verdict *verdict, struct rf_shard_host *host, uint8_t *abilities)
 {
     for (uint32_t m = 0; m < verdict->n_members; m++) {
@@ -205,6 +234,9 @@ static bool init_verdict(struct verdict *verdict, struct rf_shard_host *host)
         return false;
     }
     judge_members(verdict, host, abilities);
+    if (view != NULL && view->ring->has_regions) {
+        judge_regions(verdict);
+    }
     for (uint32_t t = 0; view != NULL && t < view->n_tables; t++) {
         if (view->tables[t].restoring) { /* no client depends on it yet */
             verdict->restoring = true;
@@ -381,6 +413,45 @@ static void put_trouble(struct rf_buf *body, const struct verdict *verdict,
     put_problem(body, &problem);
 }
 
+/* Writes nothing unless the member is the first one of its region. */
+static void put_away(struct rf_buf *body, const struct verdict *verdict, uint32_t member)
+{
+    const struct rf_ring *ring = verdict->view->ring;
+    uint64_t              region = ring->regions[member];
+    struct rf_slice       name = rf_rack_region(ring->members[member].rack);
+    struct problem        problem = {.code = "region_unreachable"};
+    for (uint32_t m = 0; m < verdict->n_members; m++) {
+        if (verdict->troubles[m] == AWAY && ring->regions[m] == region) {
+            if (m < member) {
+                return;
+            }
+            add_name(&problem.nodes, ring->members[m].name);
+        }
+    }
+    for (uint32_t t = 0; t < verdict->n_tables; t++) {
+        const struct rf_table *table = &verdict->view->tables[t];
+        struct rf_regions regions = rf_regions_or(&table->regions, ring->first_region, table->n);
+        if (rf_regions_find(&regions, region) != regions.n) {
+            add_name(&problem.tables, table->name);
+        }
+    }
+    rf_buf_printf(&problem.text, "The region %.*s is unreachable", (int)name.size,
+                  (const char *)name.data);
+    if (problem.tables.n != 0) {
+        rf_buf_append_str(&problem.advice, "These wait for it in ");
+        put_names(&problem.advice, &problem.tables);
+        rf_buf_append_str(
+            &problem.advice,
+            ": its last writes, the removal of deleted items from disk, and, unless the "
+            "table is global, changes of owners and the rebuilding of lost disks. ");
+    }
+    rf_buf_printf(&problem.advice,
+                  "If the region is lost for ever, switch it off and run `ringfort cluster remove "
+                  "--region %.*s`.",
+                  (int)name.size, (const char *)name.data);
+    put_problem(body, &problem);
+}
+
 /* The cluster cannot tell a restore that runs from one that was interrupted. */
 static void put_restoring(struct rf_buf *body, const struct verdict *verdict)
 {
@@ -410,6 +481,11 @@ static void put_problems(struct rf_buf *body, const struct verdict *verdict,
     for (uint32_t l = 0; l < RF_OUTAGE_COPY; l++) {
         if (verdict->fails[l]) {
             put_failing(body, verdict, l);
+        }
+    }
+    for (uint32_t m = 0; m < verdict->n_members; m++) {
+        if (verdict->troubles[m] == AWAY) {
+            put_away(body, verdict, m);
         }
     }
     for (size_t t = 0; t < N_TROUBLES; t++) {
@@ -500,7 +576,7 @@ void rf_verdict_put_metrics(struct rf_buf *body, struct rf_shard_host *host)
         const struct rf_member *member = &verdict.view->ring->members[m];
         if (member->state != RF_MEMBER_LEFT) {
             rf_buf_printf(body, "ringfort_member_up{member=\"%s\"} %d\n", member->name,
-                          (verdict.troubles[m] & DOWN) == 0);
+                          (verdict.troubles[m] & (DOWN | AWAY)) == 0);
         }
     }
     rf_api_metric_family(body, "ringfort_table_unavailable_ratio",

@@ -29,8 +29,9 @@ static void name_replicas(struct rf_exchange *exchange, const struct rf_table *t
     if (table->replicas == NULL) {
         return;
     }
-    const uint16_t *members = rf_view_replicas(view, table, rf_view_token(view, table, key));
-    for (uint32_t i = 0; i < table->n_placed && at < sizeof(exchange->replicas); i++) {
+    size_t          position = rf_ring_find(view->ring, rf_view_token(view, table, key));
+    const uint16_t *members = table->near + position * table->n_near;
+    for (uint32_t i = 0; i < table->n_near && at < sizeof(exchange->replicas); i++) {
         rf_assert(members[i] < view->ring->n_members);
         const char *name = view->ring->members[members[i]].name;
         size_t      n = strlen(name);
@@ -131,6 +132,10 @@ static bool check_item(struct rf_exchange *exchange, struct rf_item_request *ite
         rf_item_error(item, item->kind == RF_CLIENT_GET ? "r" : "w", "is above the table's n");
     }
     *ret_table = table;
+    if (item->update && rf_table_is_local(table)) {
+        item->rc = RF_QUORUM_IS_LOCAL;
+        return false;
+    }
     if (item->update) {
         return item->errors.size == 0 && rf_api_check_update(exchange, table, item);
     }
@@ -325,6 +330,8 @@ static bool check_condition(const struct rf_table *table, struct rf_item_request
             rf_conflict_merges(table->conflict)
                 ? "this table's plugin merges all writes, so it takes no condition; send the change without one, and with an Idempotency-Key if it must count once"
                 : "a table with siblings takes no condition for writes; send the context of what you have read");
+    } else if (rf_table_is_local(table)) {
+        item->rc = RF_QUORUM_IS_LOCAL;
     } else if (item->timestamp_ms != 0) {
         rf_item_error(item, "timestamp", "the server stamps all writes with a condition");
     } else if (item->value_size > RF_IDEM_VALUE_MAX) {

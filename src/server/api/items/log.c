@@ -205,8 +205,11 @@ static enum rf_rc take_table(struct rf_exchange *exchange, struct rf_item_reques
     self->role = *exchange->role;
     self->table = table->id;
     self->keeps_siblings = table->keeps_siblings;
+    /* A write of another region can be read here only when it has arrived, which a cut delays without a limit. */
+    bool is_apart =
+        rf_regions_are_apart(&table->regions) || rf_regions_are_apart(rf_table_regions(table, 1));
     self->lateness_ms =
-        table->restoring || table->tombstone_grace_ms == 0
+        table->restoring || is_apart || table->tombstone_grace_ms == 0
             ? UINT64_MAX
             : table->tombstone_grace_ms + (uint64_t)server->config.clock.max_ahead_ms;
     return RF_OK; /* the table's rate is for its items: an idle reader must not use it up */

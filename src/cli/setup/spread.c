@@ -1,0 +1,77 @@
+#include "cli/setup/spread.h"
+
+#include <string.h>
+
+#include "cli/term/output.h"
+#include "config/regions_config.h"
+
+#define COPIES 3 /* in a region that has so many nodes */
+#define COPIES_MAX 9
+
+const char *rf_site_region(const struct rf_site_node *node)
+{
+    return node->region[0] == 0 ? RF_MAIN_REGION : node->region;
+}
+
+/* The nodes in the region of node i, if that is the first one there; else 0. */
+static int count_region(const struct rf_site_node *nodes, int n, int i)
+{
+    int count = 0;
+    for (int other = 0; other < n; other++) {
+        if (strcmp(rf_site_region(&nodes[other]), rf_site_region(&nodes[i])) == 0) {
+            if (other < i) {
+                return 0;
+            }
+            count++;
+        }
+    }
+    return count;
+}
+
+static bool check(const char *replication)
+{
+    struct rf_path text = rf_path("version: 1\ntable: default\nreplication: %s\n", replication);
+    struct rf_table_config config;
+    struct rf_document     document;
+    struct rf_problems     problems = {0};
+    bool good = rf_ok(rf_table_config_parse("", rf_slice_str(text.text), &config, &document, &problems));
+    if (!good) {
+        rf_notice("the table `default` cannot have %s: %s", replication,
+                  problems.n_list == 0 ? "out of memory" : problems.list[0].message);
+    }
+    rf_document_free(&document);
+    rf_problems_fini(&problems);
+    return good;
+}
+
+/* A region of one node only votes, unless all regions are so small. */
+bool rf_site_spread(const struct rf_site_node *nodes, int n, const char *quorum,
+                    char ret_replication[RF_PATH_MAX + 1])
+{
+    struct rf_buf regions = {0};
+    int           largest = 0, sum = 0;
+    ret_replication[0] = 0;
+    for (int i = 0; i < n; i++) {
+        int count = count_region(nodes, n, i);
+        largest = count > largest ? count : largest;
+    }
+    if (largest == n) {
+        if (quorum != NULL) {
+            rf_notice("--quorum needs nodes in several regions, as in u1=10.1.0.1@us/r1");
+        }
+        return quorum == NULL;
+    }
+    for (int i = 0; i < n; i++) {
+        int count = count_region(nodes, n, i), copies = count < COPIES ? count : COPIES;
+        if (count >= (largest == 1 ? 1 : 2) && sum + copies <= COPIES_MAX) {
+            rf_buf_printf(&regions, "%s\"%s\": %d", sum == 0 ? "" : ", ", rf_site_region(&nodes[i]),
+                          copies);
+            quorum = quorum != NULL ? quorum : largest == 1 ? "global" : rf_site_region(&nodes[i]);
+            sum += copies;
+        }
+    }
+    snprintf(ret_replication, RF_PATH_MAX + 1, "{regions: {%.*s}, quorum: \"%s\"}",
+             (int)regions.size, (const char *)regions.data, quorum);
+    rf_buf_fini(&regions);
+    return rf_site_check_name("a quorum", quorum) && check(ret_replication);
+}

@@ -1,0 +1,105 @@
+#include "server/host/region_change.h"
+
+#include <stdio.h>
+
+#include "ring/map_regions.h"
+#include "server/host/control_host.h"
+
+#define NAME(slice) (int)(slice).size, (const char *)(slice).data
+
+static void tell_shortage(const struct rf_map *map, const struct rf_table *table,
+                          struct rf_shortage shortage, char ret_why[320])
+{
+    struct rf_slice region = rf_map_region_name(map, shortage.region);
+    bool            begins = rf_map_region_owners(map, shortage.region).now == 0;
+    char            place[RF_NAME_MAX + 8] = "";
+    if (shortage.region != 0 || table->regions.n != 0) {
+        snprintf(place, sizeof(place), " in %.*s", NAME(region));
+    }
+    snprintf(ret_why, 320, "the table '%s' has %u copies of each key%s, and %u node%s would %s; %s",
+             table->name, shortage.copies, place, shortage.owners, shortage.owners == 1 ? "" : "s",
+             begins ? "be there" : "be left",
+             begins ? "let enough nodes of that region join in one plan"
+             : shortage.owners == 0
+                 ? "first give the table other `regions` with `ringfort table apply`"
+                 : "let another node join, or replace the one that leaves");
+}
+
+bool rf_region_lacks_owners(const struct rf_control_host *host, const struct rf_map *map,
+                            char ret_why[320])
+{
+    struct rf_shortage shortage;
+    ret_why[0] = 0;
+    for (uint32_t t = 0; t < host->n_tables; t++) {
+        const struct rf_table *table = &host->tables[t];
+        if (rf_map_lacks_owners(map, &table->regions, table->n, &shortage)) {
+            tell_shortage(map, table, shortage, ret_why);
+            return true;
+        }
+    }
+    return false;
+}
+
+bool rf_region_lacks_room(const struct rf_control_host *host, const struct rf_table_config *wanted,
+                          char ret_why[320])
+{
+    const struct rf_map          *map = rf_control_map(host->control);
+    const struct rf_server_table *table =
+        rf_catalog_find(&host->base.server->catalog, wanted->table);
+    uint64_t           first = rf_map_first_region(map);
+    struct rf_regions  after = rf_regions_or(&wanted->regions, first, (uint32_t)wanted->n);
+    struct rf_regions  before = {0};
+    struct rf_shortage shortage;
+    if (wanted->regions.n == 0 && (table == NULL || table->config.regions.n == 0)) {
+        return false;
+    }
+    if (table != NULL) {
+        before = rf_regions_or(&table->config.regions, first, (uint32_t)table->config.n);
+    }
+    if (!rf_map_lacks_room(map, &after, &before, &shortage)) {
+        return false;
+    }
+    struct rf_slice region =
+        wanted->regions.n == 0
+            ? rf_map_region_name(map, first)
+            : rf_slice_str(wanted->region_names[rf_regions_find(&after, shortage.region)]);
+    snprintf(
+        ret_why, 320,
+        "the table would have %u copies of each key in %.*s, and %u node%s data there; let nodes "
+        "with this node.region join first. `ringfort cluster status` shows the regions",
+        shortage.copies, NAME(region), shortage.owners, shortage.owners == 1 ? " has" : "s have");
+    return true;
+}
+
+static bool is_down(void *control, uint64_t node)
+{
+    return !rf_control_has_alive(control, node);
+}
+
+/* The map is asked first: nobody should be told to drop a table for a region that still answers. */
+enum rf_rc rf_region_may_go(struct rf_control_host *host, const char *name, char ret_why[320])
+{
+    const struct rf_map          *map = rf_control_map(host->control);
+    const struct rf_server_table *table = NULL;
+    uint64_t                      region = rf_region_id(rf_slice_str(name));
+    struct rf_map                 next = {0};
+    if (!rf_ok(rf_map_copy(map, &next))) {
+        return RF_NO_MEMORY;
+    }
+    const char *why = rf_map_give_up(&next, region, is_down, host->control);
+    rf_map_fini(&next);
+    if (why != NULL) {
+        snprintf(ret_why, 320, "%s: %s", name, why);
+        return RF_CONFLICT;
+    }
+    const struct rf_table_slots *tables = &host->base.server->catalog.tables;
+    for (uint32_t at = 0; (table = rf_table_slots_next(tables, &at)) != NULL;) {
+        why = table->config.n == 0 ? "has a definition that this node cannot read: ask another node"
+                                   : rf_map_needs_region(map, &table->config.regions, region);
+        if (why != NULL) {
+            snprintf(ret_why, 320, "the table '%s' %s", table->config.table, why);
+            return RF_CONFLICT;
+        }
+    }
+    return RF_OK;
+}
