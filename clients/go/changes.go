@@ -76,6 +76,7 @@ type feed struct {
 	known     known
 	members   []member // without those that have left
 	replicas  int
+	localTo   string // another region of a `local` table has other states, so it counts as another table
 	ringDue   time.Time
 	cursorDue time.Time
 }
@@ -125,6 +126,7 @@ func (f *feed) readRing(ctx context.Context) error {
 		f.takeRing(f.table, &read)
 	}
 	f.members, f.replicas, f.ringDue = nil, read.N, time.Now().Add(membersKeep)
+	f.localTo = read.LocalTo
 	horizon := f.cursor.horizon()
 	for _, one := range read.Nodes {
 		if one.State != "left" {
@@ -174,7 +176,7 @@ func (f *feed) listTable(ctx context.Context) error {
 		}
 		if page != nil {
 			f.cursor.pass(page)
-			f.cursor.Table = page.TableID
+			f.cursor.Table = page.TableID + f.localTo
 		}
 	}
 	if f.cursor.Table == "" {
@@ -215,7 +217,7 @@ func (f *feed) readLogs(ctx context.Context) (pages []*logPage, err error) {
 		if err != nil {
 			return nil, err
 		}
-		if page != nil && (page.Gap || page.TableID != f.cursor.Table) {
+		if page != nil && (page.Gap || page.TableID+f.localTo != f.cursor.Table) {
 			f.cursor.Table = ""
 			return nil, sleep(ctx, feedRest) // members may differ for a while
 		}

@@ -21,6 +21,7 @@ type member struct {
 
 type ring struct {
 	Region    string // of the node that has answered
+	LocalTo   string `json:"local_to"`
 	Nodes     []member
 	N         int
 	HashSeed  string  `json:"hash_seed"`

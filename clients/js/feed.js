@@ -96,6 +96,8 @@ export class Feed {
    * @type {Member[]} */
   #members = [];
   #nReplicas = 0;
+  /** Another region of a `local` table has other states, so it counts as another table. */
+  #localTo = "";
   #ringDue = 0;
   /** By the JSON text of a key; false: a read of all replicas has failed.
    * @type {Map<string, boolean>} */
@@ -142,11 +144,11 @@ export class Feed {
   /** A new member holds the horizon where it is, until it was read to its end. */
   async #readRing() {
     if (performance.now() < this.#ringDue) return;
-    /** @type {{ nodes: Member[], n: number }} */
+    /** @type {{ nodes: Member[], n: number, local_to?: string }} */
     const ring = await this.#insist({ method: "GET", path: "/api/v1/ring", params: { table: this.#terms.table } });
     this.#cluster.takeRing(ring);
     this.#members = ring.nodes.filter(({ state }) => state !== "left");
-    [this.#nReplicas, this.#ringDue] = [ring.n, performance.now() + RING_MS];
+    [this.#nReplicas, this.#localTo, this.#ringDue] = [ring.n, ring.local_to ?? "", performance.now() + RING_MS];
     const horizon = this.#cursor.horizon();
     for (const { id } of this.#members) this.#cursor.members[id] ??= ["", horizon];
   }
@@ -176,7 +178,7 @@ export class Feed {
       let page = await this.#readLog(member, "end", 0);
       while (page && !page.at_end) page = await this.#readLog(member, page.position, 0);
       if (page) this.#cursor.pass(page);
-      this.#cursor.table = page?.table_id ?? this.#cursor.table;
+      this.#cursor.table = page ? page.table_id + this.#localTo : this.#cursor.table;
     }
     if (!this.#cursor.table) return false;
     this.#known = new Known();
@@ -201,7 +203,7 @@ export class Feed {
       const page = await this.#readLog(member, cursor.members[member.id][0], horizon);
       if (page) pages.push(page);
     }
-    if (pages.some((page) => page.gap || page.table_id !== cursor.table)) {
+    if (pages.some((page) => page.gap || page.table_id + this.#localTo !== cursor.table)) {
       cursor.table = "";
       await pause(REST_MS, this.#terms.signal); // members may differ for a while
       return undefined;

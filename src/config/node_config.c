@@ -21,7 +21,7 @@ const struct rf_setting rf_node_settings[] = {
     {"version", RF_SET_VERSION, AT(version), 1, 1, NULL, NULL, START, "format of this file: 1"},
     {"node.name", RF_SET_NAME, AT(node.name), 1, 63, NULL, NULL, START,
      "name of the node, unique in the cluster; its certificate must contain it"},
-    {"node.region", RF_SET_NAME, AT(node.region), 1, 61, RF_MAIN_REGION, NULL, START,
+    {"node.region", RF_SET_NAME, AT(node.region), 1, 61, "main", NULL, START,
      "the site of the node, which tables name in replication.regions; it is fixed at the first start"},
     {"node.rack", RF_SET_NAME, AT(node.rack), 1, 63, "r1", NULL, START,
      "rack or zone, for rack-aware placement"},

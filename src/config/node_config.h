@@ -22,7 +22,7 @@ struct rf_node_config {
         int64_t             gossip_interval_ms;
         int64_t             dead_after_ms;
         char                hash_secret_file[RF_PATH_MAX + 1];
-        bool test_cut_off;
+        bool                test_cut_off;
     } cluster;
     struct {
         char client[RF_ADDRESS_MAX + 1];

@@ -320,6 +320,7 @@ bool rf_bundle_add(struct rf_bundle *bundle, const struct rf_message *message)
     bool                     alike = message->kind == first->kind && message->mode == first->mode &&
                  message->table == first->table && message->layout == first->layout &&
                  message->budget_ms == first->budget_ms && message->sent_ms == first->sent_ms &&
+                 message->is_optional == first->is_optional &&
                  idem_size(message) == idem_size(first) &&
                  is_same_thread(message->request_id, first->request_id);
     if (!alike || size == 0 || bundle->n == RF_BUNDLE_MAX ||

@@ -100,9 +100,10 @@ struct rf_message {
     uint64_t             wall_ms;    /* the sender's physical clock */
 
     /* WRITE, UPDATE, READ, HINT */
-    uint32_t budget_ms; /* time left until the requester gives up; 0: it does not */
-    uint32_t sent_ms;   /* the sender's monotonic clock, modulo 2^32 */
-    uint32_t waited_ms; /* not sent: since then, by the receiver's host (core/lag.h) */
+    uint32_t budget_ms;   /* time left until the requester gives up; 0: it does not */
+    uint32_t sent_ms;     /* the sender's monotonic clock, modulo 2^32 */
+    uint32_t waited_ms;   /* not sent: since then, by the receiver's host (core/lag.h) */
+    bool     is_optional; /* not sent: nobody waits for it, so a crowded link drops it first */
     uint64_t table;
     uint64_t layout;  /* struct rf_table: how the requester places the table */
     bool     traced;  /* WRITE, UPDATE, READ: the answer is to contain what the store touched */

@@ -1,6 +1,5 @@
 #include "ring/map_regions.h"
 
-#include "base/assert.h"
 #include "ring/map_tables.h"
 
 static bool is_in(const struct rf_map_member *member, uint64_t region)
@@ -91,13 +90,6 @@ const char *rf_map_needs_region(const struct rf_map *map, const struct rf_region
                : NULL;
 }
 
-static void make_first(struct rf_map *map, uint32_t member)
-{
-    struct rf_map_member first = map->members[0];
-    map->members[0] = map->members[member];
-    map->members[member] = first;
-}
-
 static bool comes_before(const struct rf_map *map, const char *rack, const char *other)
 {
     uint64_t region = rf_rack_region_id(rack), other_region = rf_rack_region_id(other);
@@ -116,20 +108,16 @@ void rf_map_choose_first_region(struct rf_map *map)
     for (uint32_t i = 1; i < map->n; i++) {
         best = comes_before(map, map->members[i].rack, map->members[best].rack) ? i : best;
     }
-    make_first(map, best);
+    struct rf_map_member first = map->members[0];
+    map->members[0] = map->members[best];
+    map->members[best] = first;
 }
 
 void rf_map_keep_first_region(struct rf_map *map)
 {
-    uint32_t oldest = 0;
-    if (rf_map_region_owners(map, rf_map_first_region(map)).now != 0) {
-        return;
+    if (rf_map_region_owners(map, rf_map_first_region(map)).now == 0) {
+        rf_map_choose_first_region(map);
     }
-    while (!rf_state_owns(map->members[oldest].state, 0)) {
-        oldest++;
-        rf_assert(oldest < map->n);
-    }
-    make_first(map, oldest);
 }
 
 static bool is_never_down(void *context, uint64_t node)

@@ -36,9 +36,9 @@ const char *rf_map_needs_region(const struct rf_map *map, const struct rf_region
  * of other regions. The caller has checked the tables. */
 const char *rf_map_give_up(struct rf_map *map, uint64_t region, rf_map_is_down *is_down,
                            void *context);
-/* For the first map: the largest region becomes the first one; of equal ones `main`, and then the first by name. */
+/* The largest region becomes the first one; of equal ones `main`, and then the first by name. */
 void rf_map_choose_first_region(struct rf_map *map);
-/* When the first region has lost its last owner, the oldest owner becomes the first member. The epoch stays. */
+/* The same, if the first region has lost its last owner. The epoch stays. */
 void rf_map_keep_first_region(struct rf_map *map);
 
 #endif

@@ -57,6 +57,18 @@ static struct voters choose_in(const struct rf_map *map, uint64_t region)
     return voters;
 }
 
+/* With three regions or more, the others keep a majority when the largest one is lost. */
+static void keep_below_half(struct voters *of, uint32_t n)
+{
+    for (uint32_t r = 0; r < n && n >= 3; r++) {
+        uint32_t others = 0;
+        for (uint32_t other = 0; other < n; other++) {
+            others += other == r ? 0 : of[other].n;
+        }
+        of[r].n = of[r].n < others ? of[r].n : others - 1;
+    }
+}
+
 /* Each turn gives every region one more voter. */
 static struct voters choose(const struct rf_map *map)
 {
@@ -73,6 +85,7 @@ static struct voters choose(const struct rf_map *map)
             of[n++] = choose_in(map, regions[at]);
         }
     }
+    keep_below_half(of, n);
     for (uint32_t turn = 0; turn < RF_VOTERS_MAX; turn++) {
         for (uint32_t r = 0; r < n && voters.n < RF_VOTERS_MAX; r++) {
             if (turn < of[r].n) {

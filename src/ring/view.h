@@ -126,6 +126,11 @@ static inline bool rf_table_is_local(const struct rf_table *table)
     return table->regions.scope == RF_QUORUM_LOCAL ||
            rf_table_regions(table, 1)->scope == RF_QUORUM_LOCAL;
 }
+/* Has none of the regions that the table names a node with data? */
+static inline bool rf_table_has_no_owner(const struct rf_table *table)
+{
+    return table->regions.n != 0 && table->all[0].n == 0;
+}
 /* Do owners of the table change? */
 static inline bool rf_table_moves(const struct rf_view *view, const struct rf_table *table)
 {

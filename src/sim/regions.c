@@ -28,10 +28,10 @@ uint32_t rf_sim_nodes_in_regions(uint64_t seed)
 
 uint32_t rf_sim_region(const struct rf_sim *sim, uint32_t node)
 {
-    return !sim->options.regions                ? 0
-           : has_three_alike(sim->options.seed) ? node % 3
-           : node == 6                          ? 2
-                                                : node % 2;
+    return !sim->options.regions                                             ? 0
+           : has_three_alike(sim->options.seed) && sim->options.n_nodes >= 9 ? node % 3
+           : node == 6                                                       ? 2
+                                                                             : node % 2;
 }
 
 const char *rf_sim_region_name(const struct rf_sim *sim, uint32_t region)

@@ -42,8 +42,9 @@ def test_every_command_prints_one_json_value(site, env, tmp_path):
         incr n --table t; patch n [] --table t; touch n --ttl 1h --table t
         del k --table t; table drop t; plugin ls; plugin reload conflict-lww; plugin new conflict mine; plugin info {PLUGINS}/compaction-stl.so
         plugin check {PLUGINS}/conflict-siblings.so --cases 5; dev env; dev cert role app; dev add; cluster status; cluster leave n4; cluster plan
-        cluster cancel; bench --fill --keys 10 --connections 2; dev remove n4; dev stop n3; dev start n3; dev kill n3; dev start n3"""
-    bad = """changes --table none
+        cluster cancel; bench --fill --keys 10 --connections 2; dev remove n4; dev stop n3; dev start n3; dev kill n3; dev start n3
+        dev cut main; dev heal"""
+    bad = """changes --table none; dev cut none; cluster remove --region none
         init c n1=a; cert ls; get none; get; table apply none.yaml; table show none; config check none.yaml; storage verify none; plugin info none.so
         plugin check none.so; plugin enable none; compaction cancel 99; cluster join n9; cluster remove n9; cluster replace n9; cluster commit
         backup create; backup ls --from none; backup verify --from b --name none; backup restore --from b --table u; backup prune --from b

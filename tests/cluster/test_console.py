@@ -347,3 +347,11 @@ def test_nodes_die(browser, cluster):
         page.shows("#table-list", "default unavailable Writes fail for all keys Strong reads fail for all keys A replica")
         first.kill()
         page.shows("#verdict", "^No status from this node")
+
+
+def test_nodes_are_grouped_by_region(browser, configured):
+    cluster = configured(nodes=2, regions=2)
+    with console(browser, cluster.nodes[0], cluster.token) as page:
+        page.shows("#nodes", r"^Region eu \S+ s behind us \(n[12]\) Node .* n1 up .* n2 up .* Region us \S+ s behind eu .* n3 up .* n4 up .* eu has 2 of the 4 voters")
+        page.go("Tables")
+        page.shows("#tables", "2 in eu, 2 in us quorum: local")

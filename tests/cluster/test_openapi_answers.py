@@ -98,6 +98,18 @@ def the_other_calls(probe):
     ask(f"POST {ADMIN}/drain")
 
 
+def the_calls_of_regions(probe):
+    ask = probe.ask
+    until(lambda: all(region["lags"] for region in ask(f"GET {ADMIN}/plan").json()["regions"]), "all regions have told their lag")
+    for path in ("status", "inventory", "ring?table=default", "ring/locate?key=k"):
+        ask(f"GET {ADMIN}/{path}")
+    assert ask(f"PATCH {ITEM}?key=count", [{"op": "incr", "path": ""}]).status_code == 422
+    assert ask(f"DELETE {ADMIN}/regions/za").status_code == 409
+    for node in probe.cluster.nodes[4:]:
+        node.kill()
+    until(lambda: ask(f"DELETE {ADMIN}/regions/za").ok, "the region is given up")
+
+
 @pytest.mark.slow
 def test_real_answers_fit_their_schemas():
     with Cluster(settings={"cluster.dead_after": "6s", "storage.change_log": "256MiB"}) as cluster:
@@ -105,6 +117,10 @@ def test_real_answers_fit_their_schemas():
         (cluster.dir / "rows").touch()
         for calls in (*RELEASES.values(), the_other_calls):
             calls(probe)
+    with Cluster(2, {"cluster.dead_after": "6s"}, regions=3) as cluster:
+        regional = Checked(cluster)
+        regional.faults, regional.succeeded = probe.faults, probe.succeeded
+        the_calls_of_regions(regional)
     assert not probe.faults, "\n".join(sorted(probe.faults))
     operations = [route for methods in probe.document["paths"].values() for route in methods.values()]
     ids = [route["operationId"] for route in operations]

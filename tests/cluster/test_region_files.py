@@ -4,7 +4,8 @@ import subprocess
 import pytest
 import yaml
 from harness.cluster import BIN, Cluster, until
-from harness.regions import define
+from harness.mishaps import launch, wait_ready
+from harness.regions import define, problems, redefine
 
 pytestmark = pytest.mark.slow
 
@@ -58,6 +59,34 @@ def test_the_region_is_fixed_at_the_first_start():
         node.start()
 
 
+def test_a_file_with_a_mistyped_region_is_named_and_can_be_mended():
+    with Cluster(start=False) as cluster:
+        (cluster.dir / "tables.d/typo.yaml").write_text("version: 1\ntable: typo\nreplication: {regions: {mian: 3}}\n")
+        cluster.start_all()
+        node = cluster.nodes[0]
+        assert "no node with data is in a region that the table names" in node.put("k", "v", table="typo").text
+        assert problems(node)["region_lacks_nodes"]["tables"] == problems(node)["writes_fail"]["tables"] == ["typo"]
+        cluster.add()
+        redefine(node, "typo", "replication: {regions: {main: 3}}")
+        until(lambda: node.put("k", "v", table="typo").ok, "the table serves")
+
+
+def test_another_region_is_admitted_when_all_members_know_regions():
+    with Cluster(3, start=False) as cluster:
+        first, old, far = cluster.nodes
+        for node in cluster.nodes:
+            node.configure({"cluster.seeds": f'["127.0.0.1:{first.peer_port}", "127.0.0.1:{old.peer_port}"]'})
+        far.configure({"node.region": "us"})
+        launch(first)
+        launch(old, server="ringfortd-featureless", RINGFORT_TEST_FEATURES="2047")
+        wait_ready(first, old)
+        launch(far)
+        far.wait_log("node.region needs a release that not all members run yet")
+        old.stop()
+        old.start()
+        wait_ready(far)
+
+
 def places(**regions):
     return [f"{region}{i}=10.{at}.0.{i + 1}@{region}/r{i}" for at, (region, n) in enumerate(regions.items()) for i in range(n)]
 
@@ -65,6 +94,7 @@ def places(**regions):
 @pytest.mark.parametrize("words, replication", [
     (places(eu=4, us=2, site=1), {"regions": {"eu": 3, "us": 2}, "quorum": "eu"}),
     ([*places(site=1, eu=3, us=3), "--quorum", "local"], {"regions": {"eu": 3, "us": 3}, "quorum": "local"}),
+    ([*places(eu=3, us=3, site=1), "--quorum", "global"], {"regions": {"eu": 3, "us": 3, "site": 1}, "quorum": "global"}),
     (places(no=1, on=1, eu=1), {"regions": {"no": 1, "on": 1, "eu": 1}, "quorum": "global"}),
     (places(eu=3), {"n": 3, "write_quorum": 2, "read_quorum": 2}),
 ])

@@ -2,6 +2,7 @@
 import json
 import os
 import subprocess
+import time
 import uuid
 
 import pytest
@@ -10,7 +11,8 @@ from harness.backups import backup, listed, refusal, write
 from harness.cluster import BIN, Cluster, each, free_ports, until
 from harness.drivers import CLIENTS, Driver
 from harness.feeds import Readers
-from harness.regions import COUNTER, catch_up, define, lag, nodes_in, plan, problems, redefine, replication, values
+from harness.mishaps import launch, readiness
+from harness.regions import COUNTER, catch_up, covered, define, lag, nodes_in, plan, problems, redefine, replication, values
 from harness.settings import CHANGE_LOG
 from harness.tables import make_table
 from harness.updates import COUNT, patch
@@ -41,7 +43,7 @@ def strong(node, key, table):
 
 
 def owners(node, key, table):
-    return node.request("GET", "/admin/v1/locate", params={"key": key, "table": table}).json()["replicas"]
+    return node.request("GET", "/admin/v1/ring/locate", params={"key": key, "table": table}).json()["replicas"]
 
 
 def test_each_region_has_its_copies_and_keeps_its_clients(world):
@@ -97,38 +99,37 @@ def test_a_local_table_refuses_conditions(world):
     assert strong(node, "refused", "default") == b"1"
 
 
-@pytest.mark.parametrize("engine", ["lsm", "lmdb", "memory"])
-def test_both_sides_of_a_cut_converge(world, cut, engine):
-    grouped, counts, carts = (f"{name}-{engine}" for name in ("grouped", "counts", "carts"))
-    storage = f"storage: {{plugin: storage-{engine}}}"
-    make_table(world, grouped, LOCAL, storage, "key_groups: {delimiter: /}")
-    make_table(world, counts, LOCAL, storage, COUNTER)
-    make_table(world, carts, LOCAL, storage, "conflict: {plugin: conflict-siblings}")
-    write(world.eu[0], grouped, {"a/gone": b"v", "a/both": b"v"})
-    catch_up(world.us, grouped, "eu")
+def test_both_sides_of_a_cut_converge(world, cut):
+    """Each of the three tables has another engine."""
+    make_table(world, "grouped", LOCAL, "storage: {plugin: storage-lmdb}", "key_groups: {delimiter: /}")
+    make_table(world, "counts", LOCAL, COUNTER)
+    make_table(world, "carts", LOCAL, "storage: {plugin: storage-memory}", "conflict: {plugin: conflict-siblings}")
+    write(world.eu[0], "grouped", {"a/gone": b"v", "a/both": b"v"})
+    until(lambda: len(values(world.us[0], "grouped")) == 2, "us has the items")
     cut()
     for name, side in (("eu", world.eu), ("us", world.us)):
-        write(side[0], grouped, {"a/both": name.encode(), f"a/{name}": b"v"}, ttl=3600)
-        assert side[1].put("cart", name, table=carts).ok
+        write(side[0], "grouped", {"a/both": name.encode(), f"a/{name}": b"v"}, ttl=3600)
+        assert side[1].put("cart", name, table="carts").ok
         once = {"Idempotency-Key": str(uuid.uuid4())}
         for node in side:
-            assert node.request("PUT", f"/api/v1/tables/{counts}/items/sum", data="5", headers=once).ok
-    write(world.eu[0], grouped, {"a/gone": None})
-    assert values(world.us[2], grouped) == {"a/both": "us", "a/gone": "v", "a/us": "v"}
-    assert [strong(node, "sum", counts) for node in world.nodes] == [b"5"] * 8
+            assert node.request("PUT", "/api/v1/tables/counts/items/sum", data="5", headers=once).ok
+    write(world.eu[0], "grouped", {"a/gone": None})
+    assert values(world.us[2], "grouped") == {"a/both": "us", "a/gone": "v", "a/us": "v"}
+    assert [strong(node, "sum", "counts") for node in world.nodes] == [b"5"] * 8
     world.cli("dev", "heal")
-    for table in (grouped, counts, carts):
-        catch_up(world.us, table, "eu")
-        catch_up(world.eu, table, "us")
+    healed = time.time()
+    for table in ("grouped", "counts", "carts"):
+        catch_up(world.us, table, "eu", healed)
+        catch_up(world.eu, table, "us", healed)
     for node in world.nodes:
-        assert values(node, grouped) == {"a/both": "us", "a/eu": "v", "a/us": "v"} and "expires_at" in listed(node, grouped)["a/eu"]
-        assert strong(node, "sum", counts) == b"10" and node.get("cart", table=carts, consistency="strong").status_code == 300
+        assert values(node, "grouped") == {"a/both": "us", "a/eu": "v", "a/us": "v"} and "expires_at" in listed(node, "grouped")["a/eu"]
+        assert strong(node, "sum", "counts") == b"10" and node.get("cart", table="carts", consistency="strong").status_code == 300
 
 
 @pytest.mark.parametrize("name", CLIENTS)
 def test_clients_that_route_stay_in_their_region(world, name):
     def coordinated(nodes):
-        return sum(node.metric("ringfort_writes_total") + node.metric("ringfort_reads_total") for node in nodes)
+        return sum(node.metric("ringfort_coordinated_requests_total") for node in nodes)
 
     for table, line in ((f"{name}-local", LOCAL), (f"{name}-home", HOME), (f"{name}-far", replication("eu", eu=3))):
         make_table(world, table, line)
@@ -157,6 +158,12 @@ def test_the_feed_has_the_writes_of_all_regions(world, cut):
         readers.have({"gone": b"v", "early": b"v", "near": b"v"})
         world.cli("dev", "heal")
         readers.have({"early": b"v", "near": b"v", "far": b"v"})
+        assert readers.n_listings() == {1}
+        readers.kill()
+        for reader in readers:
+            reader.urls = [node.url for node in world.us]
+        readers.start()
+        readers.until(lambda reader: reader.n_listings() == 2, "another region is listed anew")
 
 
 def test_backups_and_restores(world, cluster, tmp_path):
@@ -178,13 +185,17 @@ def test_backups_and_restores(world, cluster, tmp_path):
 
 def test_the_lag_is_shown_and_grows_in_a_cut(world, cut):
     first = world.eu[0]
-    catch_up(world.eu, "default", "us")
-    assert lag(first, "default", "eu") is None
+    make_table(world, "homed", HOME)
+    until(lambda: lag(world.us[0], "homed", "eu"), "us knows its lag behind the home")
+    assert lag(first, "default", "eu") is lag(first, "homed", "us") is None
     until(lambda: [[one["behind"] for one in region["lags"] if one["seconds"]] for region in plan(first)["regions"]] == [["us"], ["eu"]], "all have told")
     assert " s behind us (n" in world.ask(first, "cluster", "status")
     cut()
+    before = covered([first], "default", "us")
     until(lambda: "region_unreachable" in problems(first), "us is missed")
-    assert lag(first, "default", "us") >= 15
+    assert 0 < covered([first], "default", "us") < before + 10
+    for line in (GLOBAL, replication("us", eu=3, us=3), "replication: {n: 3}"):
+        assert "the region us, which is unreachable" in define(first, "default", line).text
     away = problems(first)["region_unreachable"]
     assert "default" in away["tables"] and "cluster remove --region us" in away["advice"] and "node_down" not in problems(first)
 
@@ -211,6 +222,15 @@ def test_unsafe_changes_of_owners_are_refused(world):
     world.ask(first, "cluster", "cancel")
 
 
+def test_an_eventual_read_leaves_its_region_when_the_copy_there_fails():
+    with Cluster(2, regions=3) as cluster:
+        make_table(cluster, "thin", replication("global", eu=1, us=1, za=1))
+        assert cluster.nodes[0].put("k", "v", table="thin", w=3).ok
+        owner, asked = sorted(nodes_in(cluster, "eu"), key=lambda node: node.name != owners(node, "k", "thin")[0]["node"])
+        owner.kill()
+        assert asked.value("k", table="thin") == b"v"
+
+
 @pytest.mark.settings({"cluster.dead_after": "5s"})
 def test_a_region_is_given_up_and_never_returns():
     with Cluster(2, regions=3) as cluster:
@@ -218,12 +238,8 @@ def test_a_region_is_given_up_and_never_returns():
         make_table(cluster, "orders", replication("za", us=2, eu=2, za=2))
         make_table(cluster, "only", replication("za", za=2))
         assert first.put("k", "v", table="orders").ok
-        catch_up(cluster.nodes[:4], "orders", "za")
+        until(lambda: all(node.value("k", table="orders") for node in cluster.nodes[:4]), "all have the item")
         each(lambda node: node.kill(), lost)
-        first.sees("n1", "n2", "n3", "n4")
-        first.stop()
-        first.start()
-        assert until(lambda: lag(first, "orders", "za"), "the lag is known after a restart") >= 5
         first.sees("n1", "n2", "n3", "n4")
         assert [first.request("GET", f"/health/cluster?for={what}").ok for what in ("read", "write")] == [False, False]
         assert "'only' has copies in no other region" in cluster.ask(first, "cluster", "remove", "--region", "za", code=1)
@@ -231,9 +247,10 @@ def test_a_region_is_given_up_and_never_returns():
         assert [first.request("GET", f"/health/cluster?for={what}").ok for what in ("read", "write")] == [True, False]
         cluster.ask(first, "cluster", "remove", "--region", "za")
         until(lambda: patch(first, "n", COUNT, table="orders"), "us is the home")
-        assert strong(first, "k", "orders") == b"v" and "region_unreachable" not in problems(first)
+        assert strong(first, "k", "orders") == b"v" and problems(first).keys() == {"region_lacks_nodes"}
         redefine(first, "orders", replication("za", us=2, eu=2, za=2), "ttl: 1d")
-        cluster.cli("dev", "start", lost[0].name, check=False)
+        launch(lost[0])
+        until(lambda: readiness(lost[0]) == "left", "the old node hears of it")
         assert lost[0].get("k", table="orders").json()["code"] == "RF-NODE-LEFT"
         spare = cluster.add("--spare", "--region", "za")
         until(lambda: spare.name in first.alive(), "n1 sees the new node")

@@ -4,13 +4,14 @@ import statistics
 import threading
 import time
 
-from harness.cluster import until
+from harness.cluster import each, until
 from harness.faultlib import idle
 from harness.regions import catch_up, lag, nodes_in, redefine, replication
+from harness.updates import COUNT, patch
 from harness.wan import WanCluster
 
 LAYOUT = ["main"] * 3 + ["us"] * 3 + ["site"]
-SETTINGS = {"cluster.gossip_interval": "1s", "cluster.dead_after": "10s", "limits.request_timeout": "5s", "node.threads": 1}
+SETTINGS = {"cluster.gossip_interval": "1s", "cluster.dead_after": "10s", "limits.request_timeout": "2s", "node.threads": 1}
 TABLES = {"one region": "replication: {n: 3}", "local": replication("local", main=3, us=3), "home here": replication("main", main=3, us=3),
           "home there": replication("us", main=3, us=3), "global": replication("global", main=3, us=3)}
 WORK = {"write": ("--mix", "0:100"), "safe write": ("--mix", "0:100", "--stamps"), "strong read": ("--mix", "100:0", "--strong"),
@@ -40,6 +41,17 @@ def latencies(cluster):
                for work, options in WORK.items() for name, table in tables.items()} for _ in range(ROUNDS)]
     for name in TABLES:
         print(f"  {name:34}" + "".join(f"{statistics.median(one[name, work] for one in rounds) / 1000:15.2f}" for work in WORK), flush=True)
+
+
+def contention(cluster):
+    """One client in each region adds to the same item."""
+    def add(node):
+        began = time.monotonic()
+        return [patch(node, "hot", COUNT, table="global").ok for _ in range(20)], time.monotonic() - began
+
+    done = each(add, [nodes_in(cluster, region)[0] for region in ("main", "us")])
+    print(f"40 updates of one item of a global table from two regions: {max(took for _, took in done):.1f} s, "
+          f"{sum(not ok for oks, _ in done for ok in oks)} failed", flush=True)
 
 
 def lag_and_bytes(cluster):
@@ -75,6 +87,7 @@ def replacing(round_trip_ms):
 def main():
     with WanCluster(LAYOUT, len(LAYOUT), SETTINGS) as cluster:
         latencies(cluster)
+        contention(cluster)
         lag_and_bytes(cluster)
     for round_trip_ms in (0, 80):
         replacing(round_trip_ms)

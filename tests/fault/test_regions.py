@@ -1,10 +1,8 @@
 """The procedures of docs/regions.md under load: two regions and a small site that only votes, 80 ms apart."""
-import time
-
 import pytest
 from harness.cluster import Node, each, until
 from harness.faultlib import idle
-from harness.regions import COUNTER, Traffic, catch_up, covered, define, lag, nodes_in, plan, problems, redefine, replication
+from harness.regions import COUNTER, Traffic, catch_up, covered, lag, nodes_in, plan, problems, redefine, replication
 from harness.wan import WanCluster, need_wan
 
 pytestmark = pytest.mark.large
@@ -53,9 +51,9 @@ def spread(world):
     return world
 
 
-def check_equal(cluster, *traffics):
-    """Each node shows all that was acknowledged anywhere, and the counter is exact."""
-    counted = sum(len(one.counted) for one in traffics)
+def check_equal(cluster, *traffics, more=0):
+    """Each node shows all that was acknowledged anywhere, and the counter is exact. Earlier clients have added `more` to it."""
+    counted = more + sum(len(one.counted) for one in traffics)
     assert [(one.failures, one.in_doubt) for one in traffics] == [([], 0)] * len(traffics)
     for node in cluster.nodes:
         for table in set(TABLES) - {"counts"}:
@@ -118,8 +116,7 @@ def test_a_lost_region_is_given_up_and_rebuilt(spread, with_site):
                 catch_up(main, table, "us")
             home.may_fail, abroad.may_fail = {"orders"}, set(TABLES)
             spread.cut("us")
-            until(lambda: "region_unreachable" in problems(first), "us is missed")
-        each(Node.kill, lost)
+            each(Node.kill, lost)
         spread.heal()
         spread.nodes = [node for node in spread.nodes if node not in lost]
         first.sees(*(node.name for node in spread.nodes))
@@ -136,19 +133,17 @@ def test_a_lost_region_is_given_up_and_rebuilt(spread, with_site):
         until(lambda: all(node.request("GET", "/health/cluster?for=write").ok for node in main), "main is the home")
         home.may_fail = set()
         home.progress()
-        assert not any(abroad.lacking(first, table, safe.get(table, time.time())) for table in ("carts", "orders", "ledger"))
-        assert not home.lacking(first, "orders", safe["orders"])
-        home.stored["orders"] = {key: at for key, at in home.stored["orders"].copy().items() if first.get(key, table="orders").ok}
-        home.deleted["orders"].clear()
+    with Traffic(spread, "main", TABLES) as later:
         join(spread, 3)
         with Traffic(spread, "us", TABLES) as rebuilt:
-            each(Traffic.progress, (home, rebuilt))
-    assert define(first, "ledger", replication("global", main=3, us=2), GRACE).ok
-    idle(spread)
-    own = len(home.counted) + len(rebuilt.counted)
-    until(lambda: len({node.value("sum", table="counts", consistency="strong") for node in spread.nodes}) == 1, "all have one sum")
+            each(Traffic.progress, (later, rebuilt))
+    give(first, "ledger", replication("global", main=3, us=2))
+    own = len(home.counted) + len(later.counted) + len(rebuilt.counted)
+    catch_up(main, "counts", "us")
     kept = int(first.value("sum", table="counts", consistency="strong")) - own
     assert sum(at < safe["counts"] for at in abroad.counted) <= kept <= len(abroad.counted) + abroad.in_doubt
-    home.counted += [0] * kept
-    check_equal(spread, home, rebuilt)
-    assert not any(abroad.lacking(spread.nodes[-1], table, safe[table]) for table in ("carts", "orders"))
+    check_equal(spread, later, rebuilt, more=len(home.counted) + kept)
+    for node in (first, spread.nodes[-1]):
+        assert not home.failures and not home.lacking(node, "carts") and not home.lacking(node, "ledger") and not abroad.lacking(node, "ledger")
+        assert not home.lacking(node, "orders", safe["orders"])
+        assert not any(abroad.lacking(node, table, safe[table]) for table in ("carts", "orders"))

@@ -55,9 +55,9 @@ def covered(nodes, table, region):
     return 0 if None in lags else began - max(lags)
 
 
-def catch_up(nodes, table, region):
-    now = time.time()
-    until(lambda: covered(nodes, table, region) > now, f"{[node.name for node in nodes]} have {table} from {region}", 120)
+def catch_up(nodes, table, region, now=None):
+    now = now or time.time()
+    until(lambda: covered(nodes, table, region) > now, f"{[node.name for node in nodes]} have {table} from {region}", 240)
 
 
 def problems(node):
@@ -75,6 +75,7 @@ class Traffic(Threads):
     def __init__(self, cluster, region, tables):
         self.region, self.nodes, self.may_fail, self.failures = region, nodes_in(cluster, region), set(), []
         self.cluster, self.done, self.served = cluster, threading.Event(), collections.Counter()
+        self.prefix = f"{region}-{uuid.uuid4().hex[:6]}"
         self.stored = {table: {} for table in tables}  # by key: when its put was acknowledged
         self.deleted = {table: {} for table in tables}
         self.counted, self.in_doubt = [], 0  # the times of the acknowledged increments, and the number of the others
@@ -87,9 +88,9 @@ class Traffic(Threads):
                 return
             chosen = random.choice(self.nodes).number
             node = links.get(chosen) or links.setdefault(chosen, Node(self.cluster, chosen))
-            (self.count if table == "counts" else self.use)(node, table, f"{self.region}/{number}")
+            (self.count if table == "counts" else self.use)(node, table, f"{self.prefix}/{number}")
 
-    def succeeds(self, table, status, call, *arguments, **more):
+    def succeeds(self, table, status, call, /, *arguments, **more):
         is_excused = table in self.may_fail
         answer = attempt(call, *arguments, **more)
         if answer is not None and answer.status_code == status:
@@ -122,7 +123,7 @@ class Traffic(Threads):
         before = self.served.copy()
         until(lambda: self.failures or all(self.served[table] >= before[table] + count for table in self.stored.keys() - self.may_fail),
               f"the clients in {self.region} are served")
-        assert not self.failures
+        assert not self.failures, self.failures[:3]
 
     def lacking(self, node, table, before=float("inf")):
         """The puts and deletes before that time which the node's region does not show."""

@@ -152,6 +152,18 @@ def test_chart():
     assert "fieldPath: \"metadata.labels" not in render(*VALUES, "--kube-version", "1.34.2", "--set", "racksFromZones=false")
 
 
+def test_chart_in_a_region(scratch):
+    (scratch / "values.yaml").write_text("region: us\ndomain: us.example\nseeds: ['far.eu.example:7444']\n"
+                                         "tables: {default: {replication: {regions: {eu: 3, us: 3}, quorum: local}}}\n")
+    found = objects("-f", scratch / "values.yaml")
+    data = found["ConfigMap", "ringfort"]["data"]
+    config = yaml.safe_load(data["ringfort.yaml"])
+    assert config["node"]["region"] == "us" and config["advertise"]["peer"].endswith(".db.svc.us.example:7444")
+    assert config["cluster"]["seeds"][2:] == ["ringfort-2.ringfort-nodes.db.svc.us.example:7444", "far.eu.example:7444"]
+    assert yaml.safe_load(data["table-default.yaml"])["replication"] == {"regions": {"eu": 3, "us": 3}, "quorum": "local"}
+    assert found["StatefulSet", "ringfort"]["spec"]["template"] != objects()["StatefulSet", "ringfort"]["spec"]["template"]
+
+
 def test_values_as_people_type_them(scratch):
     (scratch / "values.yaml").write_text("tables:\n  default: {replication: {n: 5}}\n  carts: {replication: {n: 1}}\n  plain: {}\n")
     data = objects("-f", scratch / "values.yaml")["ConfigMap", "ringfort"]["data"]

@@ -16,6 +16,9 @@
 #ifndef NODES
 #define NODES 3u
 #endif
+#ifndef RACK_OF
+#define RACK_OF(node) ""
+#endif
 #define TWIN NODES /* a machine with the id of node 2 and its own address */
 #define MACHINES (NODES + 1)
 #define QUEUE_MAX 256u
@@ -111,6 +114,7 @@ static inline struct rf_control_config config_of(uint32_t index, uint64_t genera
         .secret = index == TWIN ? 3 : index + 1, /* a copied directory has the same secret */
     };
     snprintf(config.self.name, sizeof(config.self.name), "n%u", index == TWIN ? 2 : index);
+    snprintf(config.self.rack, sizeof(config.self.rack), "%s", RACK_OF(index));
     snprintf(config.self.peer_addr, sizeof(config.self.peer_addr), "%s", addresses[index]);
     for (uint32_t i = 0; i < NODES; i++) {
         config.seeds[i] = addresses[i];

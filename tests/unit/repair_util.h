@@ -57,7 +57,7 @@ struct bench {
     struct rf_view      *view;
     struct rf_plugin_use plugin;
     uint8_t              copies;
-    struct rf_regions    regions; /* in place of `copies` */
+    struct rf_regions    regions;    /* in place of `copies` */
     bool                 writes_all; /* all owners must acknowledge a write; else a majority */
     bool                 siblings;   /* the table keeps them */
     bool                 restoring;

@@ -101,6 +101,7 @@ class Feed:
         self._page: dict[str, Any] | None = None  # during a listing: the parameters of its next page
         self._wanted: dict[Key, bool] = {}  # False: a read of all replicas has failed
         self._batch_max = BATCH_MAX
+        self._local_to = ""  # another region of a `local` table has other states, so it counts as another table
         self._rests = self._owes_cursor = self._has_caught_up = self.has_ended = False
 
     def step(self) -> Steps[list[Change]]:
@@ -131,6 +132,7 @@ class Feed:
             self._take_ring(ring)
             self._members = [member for member in ring["nodes"] if member["state"] != "left"]
             self._n_replicas, self._ring_due = ring["n"], time.monotonic() + RING_S
+            self._local_to = ring.get("local_to", "")
             horizon = self._cursor.horizon()
             for member in self._members:
                 self._cursor.members.setdefault(member["id"], ["", horizon])
@@ -162,7 +164,7 @@ class Feed:
                 page = yield from self._read_log(member, page["position"], 0)
             if page:
                 self._cursor.pass_page(page)
-                self._cursor.table_id = page["table_id"]
+                self._cursor.table_id = page["table_id"] + self._local_to
         self._rests = not self._cursor.table_id
         if self._rests:
             return []
@@ -187,7 +189,7 @@ class Feed:
         for member in self._members:
             if page := (yield from self._read_log(member, cursor.members[member["id"]][0], horizon)):
                 pages.append(page)
-        if any(page["gap"] or page["table_id"] != cursor.table_id for page in pages):
+        if any(page["gap"] or page["table_id"] + self._local_to != cursor.table_id for page in pages):
             cursor.table_id, self._has_caught_up, self._rests = "", False, True  # members may differ for a while
             return []
         for page in pages:

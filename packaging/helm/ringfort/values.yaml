@@ -16,9 +16,10 @@ replicas: 3
 # For a cluster in several regions, install one release in each, with names of their own and certificates from one `ringfort init` (docs/regions.md).
 # A node keeps the region of its first start. Default: main.
 region: ""
-# Peer addresses (HOST:7444) of nodes in the other regions.
+# Peer addresses (HOST:7444) in the other regions: of all their pods for a new cluster, and of any members for a region that is added later.
 seeds: []
-# What follows POD.RELEASE-nodes.NAMESPACE.svc in the names under which all regions reach a pod, such as clusterset.local.
+# What follows POD.RELEASE-nodes.NAMESPACE.svc in the names under which all regions reach a pod, such as the DNS domain of this Kubernetes cluster.
+# The certificates must have these names.
 domain: ""
 
 # The zone of each pod is its rack. Kubernetes tells a pod its zone from release 1.35 on. With false, all pods are in one rack.
@@ -50,7 +51,7 @@ config:
     # A pod that stops goes on answering until the Service has dropped it.
     drain_delay: 5s
 
-# The tables of a new cluster. Later, use `ringfort table apply`.
+# The tables of a new cluster. Later, use `ringfort table apply`. Helm sorts a table's `regions` by name.
 tables:
   default:
     replication: {"n": 3}

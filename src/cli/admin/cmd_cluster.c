@@ -253,7 +253,7 @@ static int run_cluster_status(struct rf_cli *cli)
 {
     json_t *plan = NULL, *node = NULL;
     size_t  i = 0;
-    char place[RF_PLACE_SIZE];
+    char    place[RF_PLACE_SIZE];
     int     code = rf_cli_fetch(cli, "GET", PATH, rf_slice(NULL, 0), &plan);
     if (code == RF_EXIT_OK && !cli->json) {
         printf("%-16s %-10s %-6s %s\n", "NODE", "STATE", "ALIVE", "RACK");
@@ -333,8 +333,9 @@ static int give_up_region(struct rf_cli *cli)
     snprintf(target, sizeof(target), "/admin/v1/regions/%s", options.region);
     int code = rf_cli_ask(cli, "DELETE", target, rf_slice(NULL, 0), &plan);
     if (code == RF_EXIT_OK && !cli->json) {
-        printf("the nodes of %s have left for good. To rebuild the region, join empty nodes there in one plan\n",
-               options.region);
+        printf(
+            "the nodes of %s have left for good. To rebuild the region, join empty nodes there in one plan\n",
+            options.region);
     }
     json_decref(plan);
     return code;
@@ -343,7 +344,8 @@ static int give_up_region(struct rf_cli *cli)
 static int run_cluster_remove(struct rf_cli *cli)
 {
     if ((options.region == NULL) == (cli->n_words == 0)) {
-        rf_notice("name a node or a region: `ringfort cluster remove NODE`, or `ringfort cluster remove --region NAME`");
+        rf_notice(
+            "name a node or a region: `ringfort cluster remove NODE`, or `ringfort cluster remove --region NAME`");
         return RF_EXIT_USAGE;
     }
     return options.region == NULL ? run_cluster_leave(cli) : give_up_region(cli);

@@ -174,9 +174,9 @@ static bool take_replicas(json_t *root, struct plan *plan)
 /* The plugin places each region by itself. So this keeps the one that the replicas are in, as if it were the whole cluster. */
 static void keep_region(json_t *root)
 {
-    json_t *nodes = json_object_get(root, "nodes"), *tokens = json_object_get(root, "tokens");
-    json_t *replicas = json_object_get(root, "replicas"), *row = json_array_get(replicas, 0);
-    size_t  n_tokens = json_array_size(tokens);
+    json_t     *nodes = json_object_get(root, "nodes"), *tokens = json_object_get(root, "tokens");
+    json_t     *replicas = json_object_get(root, "replicas"), *row = json_array_get(replicas, 0);
+    size_t      n_tokens = json_array_size(tokens);
     const char *region = rf_cli_text_or_empty(
         json_array_get(nodes, (size_t)json_integer_value(json_array_get(row, 0))), "region");
     for (size_t i = n_tokens; i-- != 0;) {
@@ -196,8 +196,9 @@ static void keep_region(json_t *root)
         json_object_set_new(root, "n", json_integer(copies));
         json_object_set_new(root, "write_quorum", json_integer(copies / 2 + 1));
     }
-    rf_notice("this is about the copies in the region %s; ask a node of another one for those there",
-              region);
+    rf_notice(
+        "this is about the copies in the region %s; ask a node of another one for those there",
+        region);
 }
 
 /* Asks the node for ring and table. Returns an exit code. */

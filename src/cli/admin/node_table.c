@@ -52,7 +52,7 @@ static void fill_row(char cells[COLUMNS][CELL], json_t *node)
 {
     bool        alive = rf_cli_is_true(node, "alive");
     const char *state = rf_cli_text(node, "state");
-    char place[RF_PLACE_SIZE];
+    char        place[RF_PLACE_SIZE];
     const char *texts[COLUMNS] = {
         [NODE] = rf_cli_text(node, "name"),
         [ALIVE] = alive ? "yes" : "no",

@@ -108,7 +108,8 @@ static bool back_up_slice(struct rf_worker *worker, void *user, size_t i)
     if (creation->only_share && !is_own(worker->pool->options, task.table, task.partition)) {
         return true;
     }
-    task.copies = rf_member_u64(task.table, "copies");
+    task.copies = rf_member_u64(
+        task.table, json_object_get(task.table, "serving") != NULL ? "serving" : "copies");
     task.copies = task.copies < n_owners ? task.copies : n_owners;
     pthread_mutex_lock(&worker->pool->lock);
     task.base_ms = rf_member_u64(creation->checkpoint, "base_ms");

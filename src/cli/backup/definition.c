@@ -98,7 +98,7 @@ void rf_definition_write(const struct rf_definition      *definition,
 {
     const struct rf_table_config *config = &definition->config;
     const struct rf_tree         *root = &definition->document.root;
-    bool                          recounts = config->regions.n != 0 ? !edit->keeps_regions : edit->copies != config->n;
+    bool recounts = config->regions.n != 0 ? !edit->keeps_regions : edit->copies != config->n;
     rf_buf_clear(ret_text);
     if (strcmp(edit->name, config->table) == 0 && !recounts && edit->restoring == NULL &&
         config->n_hooks == 0) {

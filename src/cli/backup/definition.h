@@ -26,8 +26,8 @@ bool rf_definition_fits(const struct rf_definition *saved, const struct rf_defin
 struct rf_definition_edit {
     const char                *name;
     int64_t                    copies;
-    const struct rf_restoring *restoring; /* NULL: the table is open */
-    bool keeps_regions; /* else `copies` replaces them */
+    const struct rf_restoring *restoring;     /* NULL: the table is open */
+    bool                       keeps_regions; /* else `copies` replaces them */
 };
 
 /* Replaces the contents of the buffer. A definition that needs no change keeps its text, with its comments. */

@@ -173,7 +173,7 @@ static bool add_target(struct rf_worker *worker, struct rf_restore_plan *plan, j
 {
     const struct rf_backup_options *options = worker->pool->options;
     struct rf_target               *target = &plan->targets[plan->n_targets++];
-    int64_t n_owners = count_owners(plan, NULL);
+    int64_t                         n_owners = count_owners(plan, NULL);
     target->table = table;
     snprintf(target->name, sizeof(target->name), "%s",
              name_in_cluster(options, rf_cli_text(table, "name")));
@@ -188,7 +188,7 @@ static bool add_target(struct rf_worker *worker, struct rf_restore_plan *plan, j
         return false;
     }
     target->copies = options->copies != 0              ? options->copies
-                     : target->keeps_regions ? saved
+                     : target->keeps_regions           ? saved
                      : target->state == RF_TARGET_OURS ? target->present_copies
                      : saved < n_owners                ? saved
                                                        : n_owners;

@@ -61,9 +61,10 @@ bool rf_target_look(struct rf_worker *worker, struct rf_target *target)
 bool rf_target_continues(const struct rf_target *target)
 {
     struct rf_buf text = {0};
-    rf_definition_write(
-        &target->definition,
-        &(struct rf_definition_edit){target->name, target->copies, &target->present, target->keeps_regions}, &text);
+    rf_definition_write(&target->definition,
+                        &(struct rf_definition_edit){target->name, target->copies, &target->present,
+                                                     target->keeps_regions},
+                        &text);
     bool same = rf_hash64(rf_buf_slice(&text), 0) == target->present_text;
     rf_buf_fini(&text);
     return same;

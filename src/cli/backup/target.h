@@ -18,14 +18,14 @@ struct rf_target {
     char                 name[64];
     struct rf_definition definition;
     int64_t              copies;
-    bool keeps_regions;
+    bool                 keeps_regions;
     struct rf_restoring  restoring; /* during a run, `done` is under the pool's lock */
     bool                 unsaved;   /* the cluster does not know all of `done` */
     /* As rf_target_look has found it: */
     enum rf_target_state state;
     uint64_t             incarnation;
     int64_t              present_copies;
-    bool present_has_regions;
+    bool                 present_has_regions;
     uint64_t             present_text; /* a hash of its definition */
     struct rf_restoring  present;
 };

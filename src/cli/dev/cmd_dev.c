@@ -11,6 +11,7 @@
 #include "cli/command/command.h"
 #include "cli/command/installed.h"
 #include "cli/command/json.h"
+#include "cli/command/request.h"
 #include "cli/term/output.h"
 #include "cli/dev/certs.h"
 #include "cli/dev/devcluster.h"
@@ -69,8 +70,8 @@ static const char *choose_directory(void)
 static void fill_dev(struct rf_devcluster *dev)
 {
     *dev = (struct rf_devcluster){.n_nodes = (uint32_t)(options.nodes * options.regions),
-.n_regions = (uint32_t)options.regions,
-.region = options.region,
+                                  .n_regions = (uint32_t)options.regions,
+                                  .region = options.region,
                                   .base_port = (uint16_t)options.port,
                                   .n_threads = (uint32_t)options.threads,
                                   .settings = options.settings.items,
@@ -246,7 +247,8 @@ static void print_variable(const char *name, const char *value, const char *end)
 /* The first node that serves requests, so none that has left; without one, the first that runs, or else n1.
  * @param except number of a node that does not count; -1: all do  @param region NULL: any
  * @param ret_runs does the node's process run? */
-static uint32_t choose_node(const struct rf_devcluster *dev, int except, const char *region, bool *ret_runs)
+static uint32_t choose_node(const struct rf_devcluster *dev, int except, const char *region,
+                            bool *ret_runs)
 {
     struct rf_http_client client = {0};
     struct rf_err         error;
@@ -295,7 +297,8 @@ static void print_urls(const struct rf_devcluster *dev)
 {
     for (uint32_t i = 0; i < dev->n_nodes; i++) {
         fprintf(stderr, "  n%-3u https://127.0.0.1:%u%s%s\n", i + 1, dev->base_port + 2 * i,
-                dev->n_regions > 1 ? " in " : "", dev->n_regions > 1 ? rf_dev_region_of(dev, i) : "");
+                dev->n_regions > 1 ? " in " : "",
+                dev->n_regions > 1 ? rf_dev_region_of(dev, i) : "");
     }
     fprintf(stderr,
             "The web console is at https://127.0.0.1:%u/console; its token is in %s/token\n",
@@ -633,9 +636,9 @@ static int set_cut_off(struct rf_cli *cli, const struct rf_devcluster *dev, uint
     if (!rf_dev_set_cut_off(dev, node, is_cut) || !point_to(cli, dev, node)) {
         return RF_EXIT_FAILED;
     }
-    int code = rf_dev_pid(dev, node) == 0
-                   ? RF_EXIT_OK
-                   : rf_cli_fetch(cli, "POST", "/admin/v1/config/reload", rf_slice(NULL, 0), &answer);
+    int code = rf_dev_pid(dev, node) == 0 ? RF_EXIT_OK
+                                          : rf_cli_fetch(cli, "POST", "/admin/v1/config/reload",
+                                                         rf_slice(NULL, 0), &answer);
     json_decref(answer);
     return code;
 }
@@ -696,8 +699,8 @@ static int run_dev_env(struct rf_cli *cli)
 }
 
 RF_COMMAND(dev_env, .name = "dev env", .run = run_dev_env, .options = option_table,
-           .takes = "dir region/env output", .help = "print shell variables that lead to the cluster",
-           .example = "dev env");
+           .takes = "dir region/env output",
+           .help = "print shell variables that lead to the cluster", .example = "dev env");
 
 static int run_dev_cert(struct rf_cli *cli)
 {

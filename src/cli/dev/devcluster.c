@@ -157,7 +157,7 @@ static struct rf_path choose_replication(const struct rf_devcluster *dev)
 static bool save_tables(const struct rf_devcluster *dev)
 {
     struct rf_path replication = choose_replication(dev);
-    bool     saved = rf_save_directory(rf_path("%s/tables.d", dev->dir)) &&
+    bool           saved = rf_save_directory(rf_path("%s/tables.d", dev->dir)) &&
                  rf_site_save_table(dev->dir, "default", replication.text, "");
     if (!saved || dev->plugin == NULL) {
         return saved;
@@ -299,7 +299,7 @@ bool rf_dev_wipe(const struct rf_devcluster *dev, uint32_t node)
 bool rf_dev_is_in(const struct rf_devcluster *dev, uint32_t node, const char *region)
 {
     struct rf_node_file file;
-    bool is = rf_node_file_open(&file, path_of(dev, node, "ringfort.yaml"), NULL) &&
+    bool                is = rf_node_file_open(&file, path_of(dev, node, "ringfort.yaml"), NULL) &&
               strcmp(region_in(&file)[0] == 0 ? RF_MAIN_REGION : region_in(&file), region) == 0;
     rf_document_free(&file.document);
     return is;

@@ -26,9 +26,9 @@ struct rf_devcluster {
     int                n_settings;
     uint32_t           n_threads; /* request threads of each new node; 0: not given */
     const char        *rack;      /* of a node that is added; NULL: one of its own */
-    const char *region; /* of a node that is added; NULL: that of the first node */
+    const char        *region;    /* of a node that is added; NULL: that of the first node */
     uint32_t n_regions; /* for rf_dev_create: so many share the nodes; 0 or 1: all are in `main` */
-    uint16_t           base_port; /* node k: client base + 2k, peer base + 2k + 1, k from 0 */
+    uint16_t base_port; /* node k: client base + 2k, peer base + 2k + 1, k from 0 */
 };
 
 /* Would a node accept the configuration that the settings give? It writes nothing. */

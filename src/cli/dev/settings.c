@@ -26,8 +26,8 @@ static bool is_within(const char *setting, const char *section)
 static bool check_free(const char *word, const char *setting)
 {
     static const char *const owned[] = {
-        "version", "node.name", "node.region", "node.rack", "node.data_dir", "cluster.name", "cluster.seeds",
-        "listen",  "advertise", "tls.ca",    "tls.cert",      "tls.key"};
+        "version",       "node.name", "node.region", "node.rack", "node.data_dir", "cluster.name",
+        "cluster.seeds", "listen",    "advertise",   "tls.ca",    "tls.cert",      "tls.key"};
     for (size_t i = 0; i < sizeof(owned) / sizeof(owned[0]); i++) {
         if (is_within(setting, owned[i]) || is_within(owned[i], setting)) {
             return refuse(word,

@@ -39,6 +39,7 @@ struct feed {
     json_t               *members; /* by id, without those that have left */
     uint64_t              ring_due_us, cursor_due_us;
     bool                  has_caught_up;
+    char                  local_to[64]; /* of the ring */
 };
 
 /* ---- Requests ------------------------------------------------------------------------------- */
@@ -60,11 +61,19 @@ static int read_ring(struct feed *feed)
         }
     }
     feed->items.n_replicas = rf_cli_integer(ring, "n");
+    snprintf(feed->local_to, sizeof(feed->local_to), "%s", rf_cli_text_or_empty(ring, "local_to"));
     json_decref(ring);
     rf_feed_cursor_meet(&feed->cursor, feed->members);
     feed->ring_due_us = rf_clock_now().mono_us + RING_US;
     client->policy.rounds = RF_ENDLESS; /* once it has begun, a feed outlasts any outage */
     return RF_EXIT_OK;
+}
+
+/* Another region of a `local` table has other states than those that were read here, so it counts as another table. */
+static const char *table_id_of(const struct feed *feed, json_t *page, char ret_id[96])
+{
+    snprintf(ret_id, 96, "%.16s%s", rf_cli_text(page, "table_id"), feed->local_to);
+    return ret_id;
 }
 
 /* One try with each URL, so that a member which has just failed holds nothing up. */
@@ -135,8 +144,7 @@ static int seek_end(struct feed *feed, const char *id, json_t *member)
     }
     if (page != NULL) {
         rf_feed_cursor_pass(&feed->cursor, id, page);
-        snprintf(feed->cursor.table_id, sizeof(feed->cursor.table_id), "%s",
-                 rf_cli_text(page, "table_id"));
+        (void)table_id_of(feed, page, feed->cursor.table_id);
     }
     json_decref(page);
     return code;
@@ -195,7 +203,9 @@ static int read_logs(struct feed *feed, struct round *round)
         if (page == NULL) {
             continue;
         }
-        if (rf_cli_is_true(page, "gap") || !rf_cli_is(page, "table_id", feed->cursor.table_id)) {
+        char table_id[96];
+        if (rf_cli_is_true(page, "gap") ||
+            strcmp(table_id_of(feed, page, table_id), feed->cursor.table_id) != 0) {
             feed->cursor.table_id[0] = 0;
             json_decref(page);
             break;

@@ -7,7 +7,7 @@
 #include "base/buf.h"
 
 struct rf_feed_cursor {
-    char      table_id[17]; /* "": the table has to be listed */
+    char      table_id[96]; /* with the ring's `local_to`; "": the table has to be listed */
     long long time_ms;      /* the changes before it were given */
     json_t   *members;      /* by id: [position, horizon] */
 };

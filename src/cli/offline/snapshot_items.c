@@ -16,6 +16,7 @@
 #include "io/clock.h"
 #include "plugins/call/conflict.h"
 #include "plugins/load/plugin_file.h"
+#include "ring/map_regions.h"
 #include "ring/map_tables.h"
 #include "storage/job/snapshot.h"
 #include "storage/part/merge_rows.h"
@@ -133,6 +134,7 @@ static void tell_of_gaps(const struct dump *dump)
 {
     const struct rf_table_config *config = &dump->definition.config;
     int64_t                       owners = 0, absent = 0;
+    struct rf_regions regions = rf_regions_or(&config->regions, rf_map_first_region(&dump->map), 1);
     for (uint32_t i = 0; i < dump->n_sources; i++) {
         const struct rf_snapshot_manifest *manifest = &dump->sources[i].manifest;
         if (memchr(manifest->incomplete, true, manifest->n_partitions) != NULL) {
@@ -141,7 +143,8 @@ static void tell_of_gaps(const struct dump *dump)
     }
     for (uint32_t i = 0; i < dump->map.n; i++) {
         const struct rf_map_member *member = &dump->map.members[i];
-        if (member->state == RF_MEMBER_NORMAL || member->state == RF_MEMBER_LEAVING) {
+        if (rf_state_owns(member->state, 0) &&
+            rf_regions_find(&regions, rf_rack_region_id(member->rack)) != regions.n) {
             owners++;
             absent += !has_node(dump, member->node);
         }

@@ -5,7 +5,7 @@
 
 /* The formats of the row `cluster`. All begin with the cluster's id and its map. */
 #define STATE_FORMAT_MIN 2u
-#define STATE_FORMAT_MAX 3u
+#define STATE_FORMAT_MAX 4u
 
 struct rf_result rf_snapshot_map_read(const struct rf_restore_source *source,
                                       struct rf_map                  *ret_map)

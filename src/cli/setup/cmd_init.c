@@ -204,8 +204,9 @@ static void print_steps(const struct rf_site *site, const struct rf_site_node *n
         "3. Open https://%s/console, and sign in with the token in %s/token.\n",
         dir.text, address, dir.text);
     if (site->settings.replication[0] != 0) {
-        printf("\nThe table `default` has %s.\nprofile.yaml leads to the region %s, and profile-REGION.yaml to each other one.\n",
-               site->settings.replication, rf_site_region(&nodes[0]));
+        printf(
+            "\nThe table `default` has %s.\nprofile.yaml leads to the region %s, and profile-REGION.yaml to each other one.\n",
+            site->settings.replication, rf_site_region(&nodes[0]));
     }
 }
 
@@ -266,6 +267,7 @@ static int run_init(struct rf_cli *cli)
 }
 
 RF_COMMAND(init, .name = "init", .words = {"CLUSTER NODE=HOST[:PORT][@[REGION/]RACK]...", 2, 1025},
-           .run = run_init, .options = option_table, .takes = "dir data-dir port san days quorum output",
+           .run = run_init, .options = option_table,
+           .takes = "dir data-dir port san days quorum output",
            .help = "write the certificates, token and configuration of a new cluster",
            .example = "init prod n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3@zone-b --dir prod");

@@ -447,7 +447,8 @@ bool rf_site_save_table(const char *dir, const char *table, const char *replicat
                         const char *policies)
 {
     struct rf_buf text = {0};
-    rf_buf_printf(&text, "version: 1\ntable: %s\nreplication: %s\n%s", table, replication, policies);
+    rf_buf_printf(&text, "version: 1\ntable: %s\nreplication: %s\n%s", table, replication,
+                  policies);
     return rf_save_text(rf_path("%s/tables.d/%s.yaml", dir, table), &text, RF_MODE_PUBLIC);
 }
 
@@ -476,9 +477,9 @@ bool rf_site_add_node(struct rf_site *site, const struct rf_site_node *node, con
     struct rf_path    hosts = rf_path("%s%s%s%s%s", node->host, common[0] == 0 ? "" : ",", common,
                                    san == NULL ? "" : ",", san == NULL ? "" : san);
     struct rf_subject subject = {site->settings.name, "node", node->name, node->name, hosts.text};
-    struct rf_path replication = site->settings.replication[0] != 0
-                                     ? rf_path("%s", site->settings.replication)
-                                     : rf_site_replication((uint32_t)site->settings.replicas, true);
+    struct rf_path    replication = site->settings.replication[0] != 0
+                                        ? rf_path("%s", site->settings.replication)
+                                        : rf_site_replication((uint32_t)site->settings.replicas, true);
     /* The certificate comes last: a node counts as known once it has one, and its folder is not written again then. */
     return rf_save_directory(folder) && rf_save_directory(rf_path("%s/tables.d", folder.text)) &&
            publish_in(site, folder.text) && copy_tokens(site, folder.text) &&

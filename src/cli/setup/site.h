@@ -17,7 +17,7 @@ struct rf_site_settings {
     char                plugins_dir[RF_PATH_MAX + 1]; /* "": that of the package */
     char                san[RF_PATH_MAX + 1];
     int64_t             port, replicas;
-    char replication[RF_PATH_MAX + 1]; /* "": `replicas` says all */
+    char                replication[RF_PATH_MAX + 1]; /* "": `replicas` says all */
 };
 
 struct rf_site {
@@ -33,7 +33,7 @@ struct rf_site_node {
     char name[64];
     char host[RF_ADDRESS_MAX - 7]; /* without brackets; room is left for them and a port */
     char rack[64];                 /* "": the default */
-    char region[64]; /* the same */
+    char region[64];               /* the same */
     long port;                     /* for clients; peers use the next one. 0: none was given */
     bool shares_host;
 };

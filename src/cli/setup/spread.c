@@ -1,6 +1,7 @@
 #include "cli/setup/spread.h"
 
 #include <string.h>
+#include <strings.h>
 
 #include "cli/term/output.h"
 #include "config/regions_config.h"
@@ -34,7 +35,8 @@ static bool check(const char *replication)
     struct rf_table_config config;
     struct rf_document     document;
     struct rf_problems     problems = {0};
-    bool good = rf_ok(rf_table_config_parse("", rf_slice_str(text.text), &config, &document, &problems));
+    bool                   good =
+        rf_ok(rf_table_config_parse("", rf_slice_str(text.text), &config, &document, &problems));
     if (!good) {
         rf_notice("the table `default` cannot have %s: %s", replication,
                   problems.n_list == 0 ? "out of memory" : problems.list[0].message);
@@ -44,7 +46,7 @@ static bool check(const char *replication)
     return good;
 }
 
-/* A region of one node only votes, unless all regions are so small. */
+/* A region of one node only votes, unless the table is global: then its copy decides between the others. */
 bool rf_site_spread(const struct rf_site_node *nodes, int n, const char *quorum,
                     char ret_replication[RF_PATH_MAX + 1])
 {
@@ -61,12 +63,14 @@ bool rf_site_spread(const struct rf_site_node *nodes, int n, const char *quorum,
         }
         return quorum == NULL;
     }
+    quorum = quorum == NULL && largest == 1 ? "global" : quorum;
+    int least = largest == 1 || (quorum != NULL && strcasecmp(quorum, "global") == 0) ? 1 : 2;
     for (int i = 0; i < n; i++) {
         int count = count_region(nodes, n, i), copies = count < COPIES ? count : COPIES;
-        if (count >= (largest == 1 ? 1 : 2) && sum + copies <= COPIES_MAX) {
+        if (count >= least && sum + copies <= COPIES_MAX) {
             rf_buf_printf(&regions, "%s\"%s\": %d", sum == 0 ? "" : ", ", rf_site_region(&nodes[i]),
                           copies);
-            quorum = quorum != NULL ? quorum : largest == 1 ? "global" : rf_site_region(&nodes[i]);
+            quorum = quorum != NULL ? quorum : rf_site_region(&nodes[i]);
             sum += copies;
         }
     }

@@ -136,7 +136,10 @@ static void note_clock(struct rf_control *control, const struct rf_message *mess
     if (entry != NULL && entry->shared->name_hash == message->from_name &&
         message->wall_ms < rf_hlc_ms(RF_HLC_END) && message->from != control->config.self.node &&
         rf_entry_member(entry)->state != RF_MEMBER_LEFT) {
-        rf_clock_watch_note(&control->clock_watch, message->from, message->wall_ms, control->now);
+        bool is_far = rf_rack_region_id(rf_entry_member(entry)->rack) !=
+                      rf_rack_region_id(control->config.self.rack);
+        rf_clock_watch_note(&control->clock_watch, message->from, is_far, message->wall_ms,
+                            control->now);
     }
 }
 

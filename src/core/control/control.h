@@ -162,7 +162,7 @@ struct rf_repair_status rf_control_repair(const struct rf_control *control, uint
  * fall. The other fields are 0. */
 struct rf_repair_status rf_control_repair_sum(const struct rf_control *control);
 /* This node has each item of the table whose last write another region has acknowledged before *ret_equal_ms. 0: that is not known, as on
- * a new or damaged owner. False: the node is in that region, one of the two has no copies, or the table has one quorum for all regions.
+ * a new or damaged owner. False: the node is in that region, one of the two has no copies, or that one acknowledges no write by itself.
  * @param place of the region among those of the table */
 bool rf_control_region_equal(const struct rf_control *control, uint64_t table, uint32_t place,
                              uint64_t *ret_equal_ms);

@@ -82,7 +82,7 @@ static bool is_askable(const struct rf_shard *shard, uint16_t member)
     return !peer->dead && rf_circuit_passes(&peer->circuit, shard->now.mono_us);
 }
 
-/* An eventual read leaves its region only when all copies there are down, and other requests leave it anyhow. */
+/* An eventual read leaves its region only when no copy there can answer, and other requests leave it anyhow. */
 static void find_owners(const struct rf_shard *shard, const struct rf_slot *slot,
                         struct rf_owners *ret_owners)
 {
@@ -92,7 +92,7 @@ static void find_owners(const struct rf_shard *shard, const struct rf_slot *slot
         rf_view_owners(table, position, ret_owners);
         return;
     }
-    if (slot->ops == &rf_read_one_ops && table->near != table->replicas) {
+    if (slot->ops == &rf_read_one_ops && !slot->looks_far && table->near != table->replicas) {
         rf_view_near(table, position, ret_owners);
         for (uint32_t i = 0; i < ret_owners->n; i++) {
             if (is_askable(shard, ret_owners->members[i])) {
@@ -252,6 +252,15 @@ static enum rf_rc renew(struct rf_shard *shard, struct rf_slot *slot)
     slot->view = rf_view_take(shard->view);
     slot->table = table;
     return fill_replicas(shard, slot);
+}
+
+bool rf_look_far(struct rf_shard *shard, struct rf_slot *slot)
+{
+    if (slot->looks_far || slot->table->near == slot->table->replicas) {
+        return false;
+    }
+    slot->looks_far = true;
+    return renew(shard, slot) == RF_OK;
 }
 
 void rf_start_again(struct rf_shard *shard, struct rf_slot *slot)

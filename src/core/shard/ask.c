@@ -102,6 +102,7 @@ void rf_forward_write(struct rf_shard *shard, struct rf_slot *slot)
         } else {
             struct rf_message *message = send(shard, slot, node, RF_MSG_WRITE);
             message->mode = RF_APPLY_MERGE;
+            message->is_optional = true;
             message->row = slot->op.row;
         }
     }

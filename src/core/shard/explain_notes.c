@@ -154,7 +154,7 @@ void rf_explains_check(const struct rf_explains *explains, const struct rf_slots
 /* The replica's place in the record; NULL when nothing more is noted of it. */
 static struct rf_explain_replica *record_of(struct rf_slot *slot, const struct rf_replica *replica)
 {
-    if (!rf_explains(slot)) {
+    if (!rf_explains(slot) || replica->groups == 0) { /* a performer outside the serving set */
         return NULL;
     }
     struct rf_explain_replica *record = &slot->explain->replicas[replica - slot->replicas];

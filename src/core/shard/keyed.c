@@ -268,16 +268,21 @@ static void try_again(struct rf_shard *shard, struct rf_slot *slot)
 
 /* ---- From round to round --------------------------------------------------------------------- */
 
-/* The first owner on the ring that has promised, and can store the write: the same one for most coordinators. */
+/* The first owner on the ring that has promised, and can store the write: the same one for most coordinators. During a step, one that
+ * stays is better, since the step may end before it is asked. */
 static uint64_t choose_performer(const struct rf_shard *shard, const struct rf_slot *slot)
 {
     uint64_t choice = 0;
-    for (uint32_t r = slot->n; r-- > 0;) {
+    uint32_t best = 0;
+    for (uint32_t r = 0; r < slot->n; r++) {
         const struct rf_replica *replica = &slot->replicas[r];
         const struct rf_peer    *peer = rf_peer_of_replica(shard, replica);
         bool                     able = peer != NULL && rf_peer_takes(peer, slot->op.kind);
-        if (replica->promised && !rf_is_arriving(replica) && (able || choice == 0)) {
+        uint8_t                  groups = rf_slot_owner_groups(slot, replica->node);
+        uint32_t                 rank = 1u + 2u * able + ((groups & RF_OWNER_AFTER) != 0);
+        if (replica->promised && (groups & RF_OWNER_BEFORE) != 0 && rank > best) {
             choice = replica->node;
+            best = rank;
         }
     }
     rf_assert(choice != 0); /* a majority has promised */

@@ -60,9 +60,13 @@ static bool ask_best(struct rf_shard *shard, struct rf_slot *slot)
  * outstanding. */
 static void ask_next(struct rf_shard *shard, struct rf_slot *slot)
 {
-    if (!ask_best(shard, slot) && !rf_slot_has(slot, RF_REPLICA_ASKED) &&
-        !rf_slot_start_again(shard, slot)) {
-        rf_slot_reply(shard, slot, rf_read_failure(slot, slot->acks, slot->needed), NULL);
+    if (ask_best(shard, slot) || rf_slot_has(slot, RF_REPLICA_ASKED) ||
+        rf_slot_start_again(shard, slot)) {
+        return;
+    }
+    enum rf_rc why = rf_read_failure(slot, slot->acks, slot->needed);
+    if (!rf_look_far(shard, slot) || !ask_best(shard, slot)) {
+        rf_slot_reply(shard, slot, why, NULL);
         rf_slot_release(shard, slot);
     }
 }

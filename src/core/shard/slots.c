@@ -324,6 +324,19 @@ bool rf_slot_start_again(struct rf_shard *shard, struct rf_slot *slot)
 
 /* ---- Replicas ------------------------------------------------------------------------------- */
 
+uint8_t rf_slot_owner_groups(const struct rf_slot *slot, uint64_t node)
+{
+    const struct rf_ring *ring = slot->view->ring;
+    struct rf_owners      owners;
+    rf_view_owners(slot->table, rf_ring_find(ring, slot->token), &owners);
+    for (uint32_t i = 0; i < owners.n; i++) {
+        if (ring->members[owners.members[i]].node == node) {
+            return owners.groups[i];
+        }
+    }
+    return 0;
+}
+
 struct rf_replica *rf_slot_replica(struct rf_slot *slot, uint64_t node)
 {
     for (uint32_t r = 0; r < slot->n; r++) {

@@ -175,10 +175,11 @@ struct rf_slot {
     uint64_t                  token;
     uint64_t                  deadline_us;
 
-    struct rf_counts size;   /* replicas */
-    struct rf_counts needed; /* answers */
-    struct rf_counts acks;   /* answers that count */
-    bool may_start_again;    /* a replica has another map, has left, or is busy during a change */
+    struct rf_counts size;      /* replicas */
+    struct rf_counts needed;    /* answers */
+    struct rf_counts acks;      /* answers that count */
+    bool             looks_far; /* an eventual read: no copy in its region could answer */
+    bool may_start_again; /* a replica has another map, has left, or is busy during a change */
     uint64_t
         rests_until_us; /* end of the wait in RF_SLOT_WAIT_VIEW, or of the wait in rf_write_waits */
 
@@ -316,6 +317,8 @@ struct rf_slot *rf_slot_by_id(struct rf_shard *shard, uint64_t id);
 void rf_slot_prefetch(const struct rf_shard *shard, uint64_t id);
 /* Returns the slot's replica on the node with the id `node`; NULL: that node is no replica. */
 struct rf_replica *rf_slot_replica(struct rf_slot *slot, uint64_t node);
+/* The groups (RF_OWNER_…) in which the node owns the key, also outside the serving set; 0: none. */
+uint8_t rf_slot_owner_groups(const struct rf_slot *slot, uint64_t node);
 /* Replicas that are UNASKED and have left the cluster become DOWN, and the request may start again. */
 void rf_slot_pass_over_left(struct rf_slot *slot);
 /* Joins a row with slot->joined. False: it is damaged, or there is no memory. */

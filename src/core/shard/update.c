@@ -41,12 +41,26 @@ static uint32_t informed_by(const struct rf_table *table, uint32_t group, uint32
     return acknowledged > shown ? acknowledged : shown;
 }
 
-/* The number of the owner that performs the write by agreement, from 1 on; 0: it is gone, or no owner any more. */
-static uint8_t performer_of(struct rf_slot *slot)
+/* The number of the owner that performs the write by agreement, from 1 on; 0: it is gone, or no owner any more. A step may have taken
+ * its region out of the serving set. Then it is added behind the replicas until it has performed, and counts for no quorum. */
+static uint8_t performer_of(struct rf_shard *shard, struct rf_slot *slot)
 {
-    const struct rf_replica *replica = rf_slot_replica(slot, slot->performer);
-    bool there = replica != NULL && replica->state != RF_REPLICA_DOWN && !rf_is_arriving(replica);
-    return there ? (uint8_t)(replica - slot->replicas + 1) : 0;
+    struct rf_replica *replica = rf_slot_replica(slot, slot->performer);
+    if ((rf_slot_owner_groups(slot, slot->performer) & RF_OWNER_BEFORE) == 0) {
+        return 0;
+    }
+    if (replica == NULL) {
+        const struct rf_peer *peer = rf_peer_of(shard, slot->performer);
+        if (peer == NULL || peer->dead) {
+            return 0;
+        }
+        rf_assert(slot->n < RF_REPLICAS_MAX);
+        replica = &slot->replicas[slot->n++];
+        *replica = (struct rf_replica){.node = slot->performer,
+                                       .member = rf_ring_by_node(slot->view->ring, slot->performer),
+                                       .state = RF_REPLICA_UNASKED};
+    }
+    return replica->state == RF_REPLICA_DOWN ? 0 : (uint8_t)(replica - slot->replicas + 1);
 }
 
 /* Asks all owners for their records of the idempotency key. */
@@ -290,7 +304,7 @@ static void recalled(struct rf_shard *shard, struct rf_slot *slot)
     }
     update->recalled = true;
     if (update->only == 0 && slot->performer != 0) {
-        update->only = performer_of(slot);
+        update->only = performer_of(shard, slot);
         if (update->only == 0) {
             slot->may_apply = true; /* by that owner, for a former request */
             fail(shard, slot, RF_REPLICA_TIMEOUT);
@@ -380,6 +394,9 @@ static void take_row(struct rf_shard *shard, struct rf_slot *slot, const struct 
     rf_blob_drop(op->row.blob);
     op->row = answer->row;
     op->context = rf_slice(NULL, 0);
+    if (slot->replicas[slot->n - 1].groups == 0) {
+        slot->n--; /* see performer_of */
+    }
     rf_write_decided(shard, slot);
 }
 

@@ -18,7 +18,7 @@
     RF_BAD_JSON, RF_UNSUPPORTED_MEDIA, RF_TIMESTAMP_TOO_OLD, RF_PRECONDITION_FAILED,               \
         RF_IDEMPOTENCY_CONFLICT, RF_CONTEXT_INVALID, RF_VALUE_REFUSED, RF_TOO_MANY_SIBLINGS,       \
         RF_CLOCK_OFFSET, RF_DISK_RESERVE, RF_STAMP_PASSED, RF_STAMP_AHEAD, RF_STAMP_TOO_OLD,       \
-        RF_STAMP_UNSUPPORTED
+        RF_STAMP_UNSUPPORTED, RF_QUORUM_IS_LOCAL
 
 static const uint8_t read_errors[] = {OF_ITEMS, RF_ITEM_NOT_FOUND, RF_PRECONDITION_FAILED,
                                       RF_DATA_CORRUPT, 0};
@@ -27,6 +27,7 @@ static const uint8_t update_errors[] = {OF_ITEMS,
                                         RF_ITEM_NOT_FOUND,
                                         RF_PRECONDITION_FAILED,
                                         RF_UPDATE_REFUSED,
+                                        RF_QUORUM_IS_LOCAL,
                                         RF_VALUE_REFUSED,
                                         RF_UNSUPPORTED_MEDIA,
                                         RF_CLOCK_OFFSET,

@@ -48,6 +48,10 @@ const struct rf_table *rf_api_table(struct rf_shard_host *host, struct rf_item_r
     if (table == NULL) {
         item->rc = rf_api_no_table(host->base.server, name, item->detail);
         item->elsewhere = item->rc == RF_QUORUM_UNAVAILABLE;
+    } else if (rf_table_has_no_owner(table)) {
+        item->rc = RF_QUORUM_UNAVAILABLE;
+        snprintf(item->detail, sizeof(item->detail), "%s", RF_NO_OWNER);
+        return NULL;
     } else if (table->replicas == NULL && table->misplaced) {
         item->rc = RF_QUORUM_UNAVAILABLE;
         snprintf(item->detail, sizeof(item->detail), "%s", RF_MISPLACED);

@@ -23,7 +23,9 @@
 #include "io/tls.h"
 #include "server/host/shard_host.h"
 
-#define PENDING_MAX (1024u * 1024)      /* bytes that wait for a link to come up */
+#define PENDING_MAX (1024u * 1024) /* bytes that wait for a link to come up */
+/* Clients of a `local` table can write faster than the line carries. Gossip and requests must not wait behind all those rows. */
+#define OPTIONAL_MAX (512u * 1024)
 #define BACKLOG_MAX (16u * 1024 * 1024) /* bytes that wait for a slow peer; more are dropped */
 #define HELLO_MAX 1024u                 /* bytes: names are short */
 #define STRANGER_MAX 4096u              /* bytes of a frame from a node that is no member */
@@ -802,15 +804,15 @@ static bool is_down(const struct rf_link *link)
 
 /* Returns the buffer to which a frame for the link is appended. NULL: the link is down or its backlog is full, and the
  * frame is dropped. */
-static struct rf_buf *room_on(struct rf_link *link)
+static struct rf_buf *room_on(struct rf_link *link, bool is_optional)
 {
     if (link == NULL || is_down(link) || is_cut(link)) {
         return NULL;
     }
     if (link->state == LINK_UP) {
         size_t backlog = rf_conn_backlog(link->conn);
-        bool   full =
-            backlog > BACKLOG_MAX || (backlog > PENDING_MAX && rf_headroom_for_requests() == 0);
+        bool   full = backlog > (is_optional ? OPTIONAL_MAX : BACKLOG_MAX) ||
+                    (backlog > PENDING_MAX && rf_headroom_for_requests() == 0);
         return full ? NULL : rf_conn_out(link->conn);
     }
     return link->pending.size > PENDING_MAX ? NULL : &link->pending;
@@ -830,7 +832,7 @@ static void report_if_down(struct rf_link *link)
 void rf_link_send(struct rf_shard_host *host, uint64_t node, const struct rf_bundle *bundle)
 {
     struct rf_link *link = dialed_link(host, node, NULL);
-    struct rf_buf  *room = room_on(link);
+    struct rf_buf  *room = room_on(link, bundle->messages[0]->is_optional);
     if (room != NULL) {
         rf_bundle_encode(room, bundle);
     } else {
@@ -838,10 +840,11 @@ void rf_link_send(struct rf_shard_host *host, uint64_t node, const struct rf_bun
     }
 }
 
-void rf_link_send_frame(struct rf_shard_host *host, uint64_t node, struct rf_slice frame)
+void rf_link_send_frame(struct rf_shard_host *host, uint64_t node, struct rf_slice frame,
+                        bool is_optional)
 {
     struct rf_link *link = dialed_link(host, node, NULL);
-    struct rf_buf  *room = room_on(link);
+    struct rf_buf  *room = room_on(link, is_optional);
     if (room != NULL) {
         rf_buf_append_slice(room, frame);
     } else if (link != NULL && is_down(link)) {
@@ -857,7 +860,7 @@ void rf_link_send_addr(struct rf_shard_host *host, uint64_t node, const char *ad
         link->retry_at_us = 0;
         link->of_member = true;
     }
-    struct rf_buf *room = room_on(dialed_link(host, 0, address));
+    struct rf_buf *room = room_on(dialed_link(host, 0, address), false);
     if (room != NULL) {
         rf_buf_append_slice(room, frame);
     }
@@ -866,7 +869,7 @@ void rf_link_send_addr(struct rf_shard_host *host, uint64_t node, const char *ad
 void rf_link_answer(struct rf_shard_host *host, uint64_t handle, const struct rf_bundle *bundle)
 {
     struct rf_link *link = link_by_handle(host, handle);
-    struct rf_buf  *room = link == NULL || link->state != LINK_UP ? NULL : room_on(link);
+    struct rf_buf  *room = link == NULL || link->state != LINK_UP ? NULL : room_on(link, false);
     if (room != NULL) {
         rf_bundle_encode(room, bundle);
     }
@@ -875,7 +878,7 @@ void rf_link_answer(struct rf_shard_host *host, uint64_t handle, const struct rf
 void rf_link_answer_frame(struct rf_shard_host *host, uint64_t handle, struct rf_slice frame)
 {
     struct rf_link *link = link_by_handle(host, handle);
-    struct rf_buf  *room = link == NULL || link->state != LINK_UP ? NULL : room_on(link);
+    struct rf_buf  *room = link == NULL || link->state != LINK_UP ? NULL : room_on(link, false);
     if (room != NULL) {
         rf_buf_append_slice(room, frame);
     }

@@ -50,7 +50,8 @@ bool rf_region_lacks_room(const struct rf_control_host *host, const struct rf_ta
     struct rf_regions  after = rf_regions_or(&wanted->regions, first, (uint32_t)wanted->n);
     struct rf_regions  before = {0};
     struct rf_shortage shortage;
-    if (wanted->regions.n == 0 && (table == NULL || table->config.regions.n == 0)) {
+    if (wanted->regions.n == 0 && (table == NULL || table->config.regions.n == 0) &&
+        (map->n == 0 || rf_map_region_owners(map, first).after != 0)) {
         return false;
     }
     if (table != NULL) {
@@ -69,6 +70,61 @@ bool rf_region_lacks_room(const struct rf_control_host *host, const struct rf_ta
         "with this node.region join first. `ringfort cluster status` shows the regions",
         shortage.copies, NAME(region), shortage.owners, shortage.owners == 1 ? " has" : "s have");
     return true;
+}
+
+static bool is_away(const struct rf_control *control, uint64_t region)
+{
+    const struct rf_map *map = rf_control_map(control);
+    for (uint32_t i = 0; i < map->n; i++) {
+        const struct rf_map_member *member = &map->members[i];
+        if (member->state != RF_MEMBER_LEFT && rf_rack_region_id(member->rack) == region &&
+            rf_control_has_alive(control, member->node)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+struct rf_slice rf_region_find_away(const struct rf_control_host *host,
+                                    const struct rf_regions      *among)
+{
+    const struct rf_map *map = rf_control_map(host->control);
+    uint64_t             answers = rf_rack_region_id(host->base.server->config.node.place);
+    for (uint32_t i = 0; i < map->n; i++) {
+        uint64_t region = rf_rack_region_id(map->members[i].rack);
+        if (region == answers || !rf_state_owns(map->members[i].state, 0) ||
+            (among != NULL && rf_regions_find(among, region) == among->n)) {
+            continue;
+        }
+        if (is_away(host->control, region)) {
+            return rf_rack_region(map->members[i].rack);
+        }
+        answers = region;
+    }
+    return rf_slice(NULL, 0);
+}
+
+/* The copies of a global table can come from the other regions, which is how it gets rid of a lost one. */
+bool rf_region_blocks_step(const struct rf_control_host *host, const struct rf_table_config *wanted,
+                           char ret_why[320])
+{
+    const struct rf_table_config *present =
+        &rf_catalog_find(&host->base.server->catalog, wanted->table)->config;
+    uint64_t          first = rf_map_first_region(rf_control_map(host->control));
+    struct rf_regions before = rf_regions_or(&present->regions, first, 1);
+    struct rf_regions after = rf_regions_or(&wanted->regions, first, 1);
+    struct rf_slice   away = rf_region_find_away(host, &after);
+    if (away.size == 0 && before.scope != RF_QUORUM_GLOBAL) {
+        away = rf_region_find_away(host, &before);
+    }
+    if (away.size != 0) {
+        snprintf(
+            ret_why, 320,
+            "the change needs the region %.*s, which is unreachable. Wait until it is back, or if it "
+            "is lost for ever, first run `ringfort cluster remove --region %.*s`",
+            NAME(away), NAME(away));
+    }
+    return away.size != 0;
 }
 
 static bool is_down(void *control, uint64_t node)

@@ -10,9 +10,15 @@ struct rf_control_host;
 /* Would what this map plans leave a table with fewer nodes than copies? */
 bool rf_region_lacks_owners(const struct rf_control_host *host, const struct rf_map *map,
                             char ret_why[320]);
-/* Has a region too few nodes for a definition? Only asked if that or the present one names regions. */
+/* Has a region too few nodes for a definition? A table that names no regions, and has named none, only needs one node. */
 bool rf_region_lacks_room(const struct rf_control_host *host, const struct rf_table_config *wanted,
                           char ret_why[320]);
+/* The name of a region whose owners are all down; empty: there is none. It borrows the map. @param among NULL: any region */
+struct rf_slice rf_region_find_away(const struct rf_control_host *host,
+                                    const struct rf_regions      *among);
+/* Would a step to this definition wait for such a region? Requests would then fail in the others, which need its quorum during the step. */
+bool rf_region_blocks_step(const struct rf_control_host *host, const struct rf_table_config *wanted,
+                           char ret_why[320]);
 /* RF_OK: the region may be given up with the present map. */
 enum rf_rc rf_region_may_go(struct rf_control_host *host, const char *name, char ret_why[320]);
 

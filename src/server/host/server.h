@@ -15,6 +15,8 @@
 
 /* ---- Tables ------------------------------------------------------------------------------- */
 
+#define RF_NO_OWNER                                                                                \
+    "no node with data is in a region that the table names: compare its `regions` with `ringfort cluster status`"
 #define RF_MISPLACED                                                                               \
     "its placement plugin answered wrongly and is disabled; the log of the node says more"
 
@@ -86,7 +88,7 @@ struct rf_server {
     uint64_t                    drain_delay_us; /* of the control thread; renewed by a reload */
     uint64_t     run; /* random: part of request ids, so that no other run has them */
     _Atomic bool draining;
-    _Atomic bool cut_off; /* cluster.test_cut_off */
+    _Atomic bool cut_off;    /* cluster.test_cut_off */
     bool         ended;      /* all threads have ended: mail and tasks are dropped */
     _Atomic bool state_lost; /* the node had a cluster and waits until a member admits it again */
     _Atomic bool left;       /* the node has given up its data and its place in the cluster */

@@ -50,7 +50,10 @@ static void mail_frame(struct rf_shard_host *host, uint32_t to, enum rf_mail_kin
     struct rf_blob *blob = rf_blob_end(&frame);
     struct rf_mail  mail = {
          .kind = kind,
-         .as.frame = {.node = node, .link = bundle->messages[0]->link, .blob = blob},
+         .as.frame = {.node = node,
+                      .link = bundle->messages[0]->link,
+                      .blob = blob,
+                      .is_optional = bundle->messages[0]->is_optional},
     };
     if (blob == NULL || !rf_thread_mail(&host->base, to, &mail)) {
         rf_blob_drop(blob);
@@ -508,7 +511,7 @@ static void send_frame(struct rf_shard_host *host, const struct rf_mail *mail)
 {
     struct rf_slice frame = rf_slice(mail->as.frame.blob->data, mail->as.frame.blob->size);
     if (mail->kind == RF_MAIL_SEND) {
-        rf_link_send_frame(host, mail->as.frame.node, frame);
+        rf_link_send_frame(host, mail->as.frame.node, frame, mail->as.frame.is_optional);
     } else if (mail->kind == RF_MAIL_SEND_ADDR) {
         rf_link_send_addr(host, mail->as.frame.node, mail->as.frame.text, frame);
     } else {

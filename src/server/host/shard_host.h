@@ -131,7 +131,8 @@ void rf_link_seen(struct rf_shard_host *host, uint64_t node);
 void rf_links_close(struct rf_shard_host *host);
 void rf_links_fini(struct rf_shard_host *host);
 void rf_link_send(struct rf_shard_host *host, uint64_t node, const struct rf_bundle *bundle);
-void rf_link_send_frame(struct rf_shard_host *host, uint64_t node, struct rf_slice frame);
+void rf_link_send_frame(struct rf_shard_host *host, uint64_t node, struct rf_slice frame,
+                        bool is_optional);
 /* @param node the member that had this address; 0: it is that of a seed */
 void rf_link_send_addr(struct rf_shard_host *host, uint64_t node, const char *address,
                        struct rf_slice frame);

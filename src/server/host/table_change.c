@@ -231,7 +231,8 @@ enum rf_rc rf_table_change_check(struct rf_control_host *host, struct rf_table_c
                                   ? RF_NO_MEMORY
                                   : rf_table_check(catalog, entry, def, n_owners, ret_command, ret_why);
     if (rc == RF_OK && ((ret_command->command == RF_TOPOLOGY_RESHAPE &&
-                         !rf_table_is_readable(host, entry->name, ret_why)) ||
+                         (!rf_table_is_readable(host, entry->name, ret_why) ||
+                          rf_region_blocks_step(host, &def->config, ret_why))) ||
                         !is_readable(host, def, "the definition", ret_why) ||
                         rf_region_lacks_room(host, &def->config, ret_why) ||
                         !is_served(change, &def->config, n_owners, ret_why))) {

@@ -62,11 +62,12 @@ struct rf_mail {
         struct rf_store_op   store;
         struct rf_store_done stored;
         struct {
-            uint64_t        node; /* SEND: receiver; FRAME: sender */
-            uint64_t        name; /* FRAME: hash of the name in the sender's certificate */
-            uint64_t        link; /* ANSWER, FRAME */
-            struct rf_blob *blob; /* the encoded frame; one reference */
-            const char     *text; /* SEND_ADDR: the address; lives as long as the process */
+            uint64_t        node;        /* SEND: receiver; FRAME: sender */
+            uint64_t        name;        /* FRAME: hash of the name in the sender's certificate */
+            uint64_t        link;        /* ANSWER, FRAME */
+            struct rf_blob *blob;        /* the encoded frame; one reference */
+            const char     *text;        /* SEND_ADDR: the address; lives as long as the process */
+            bool            is_optional; /* SEND: as in struct rf_message */
         } frame;
     } as;
 };

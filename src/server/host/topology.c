@@ -77,6 +77,16 @@ static bool is_waiting(const struct rf_control_host *host, char ret_why[320])
                      name);
             return true;
         }
+        struct rf_slice away = move.blocked ? rf_region_find_away(host, NULL) : rf_slice(NULL, 0);
+        if (away.size != 0) {
+            snprintf(
+                ret_why, 320,
+                "%s cannot copy all data while the region %.*s is unreachable: wait, or drop the "
+                "change with `ringfort cluster cancel`. If the region is lost for ever, give it "
+                "up with `ringfort cluster remove --region`",
+                name, (int)away.size, (const char *)away.data);
+            return true;
+        }
         if (move.blocked) {
             snprintf(ret_why, 320,
                      "%s cannot copy all data, because too many nodes that have it are down (%s): "

@@ -80,8 +80,8 @@ static void assert_problem(const char *expected)
 /* The documented defaults, written out beside the required keys. */
 static const char full_node[] =
     "version: 1\n"
-    "node: {name: n1, data_dir: /d, rack: r1, threads: 0}\n"
-    "cluster: {name: c, seeds: [\"127.0.0.1:1\"], vnodes: 256, gossip_interval: 1s, dead_after: 10s}\n"
+    "node: {name: n1, data_dir: /d, region: main, rack: r1, threads: 0}\n"
+    "cluster: {name: c, seeds: [\"127.0.0.1:1\"], vnodes: 256, gossip_interval: 1s, dead_after: 10s, test_cut_off: false}\n"
     "listen: {peer: \"127.0.0.1:1\", client: \"0.0.0.0:7443\"}\n"
     "tls: {ca: ca.crt, cert: a.crt, key: a.key}\n"
     "auth: none\n"

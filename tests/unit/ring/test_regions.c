@@ -53,10 +53,10 @@ static struct rf_view *make_view(const char *region, uint32_t owners, struct rf_
     struct rf_ring  *ring = NULL;
     struct rf_view  *view = NULL;
     for (uint32_t i = 0; i < NODES; i++) {
-        members[i] = (struct rf_member){
-            .node = (uint64_t)(i + 1) << 8,
-            .state = (owners >> i & 1) != 0 ? RF_MEMBER_NORMAL : RF_MEMBER_JOINING,
-            .vnodes = 16};
+        members[i] = (struct rf_member){.node = (uint64_t)(i + 1) << 8,
+                                        .state = (owners >> i & 1) != 0 ? RF_MEMBER_NORMAL
+                                                                        : RF_MEMBER_JOINING,
+                                        .vnodes = 16};
         snprintf(members[i].name, sizeof(members[i].name), "n%u", i);
         snprintf(members[i].rack, sizeof(members[i].rack), "%s", rack_of(i));
     }
@@ -125,10 +125,10 @@ static void a_request_counts_only_its_serving_set(void **state)
 
 static void a_step_needs_the_sets_before_and_after(void **state)
 {
-    struct rf_view *view = make_view("us", MAIN | US,
-                                     (struct rf_table){.n = 3,
-                                                       .next_placement = &plugin,
-                                                       .next_regions = both(RF_QUORUM_LOCAL)});
+    struct rf_view *view =
+        make_view("us", MAIN | US,
+                  (struct rf_table){
+                      .n = 3, .next_placement = &plugin, .next_regions = both(RF_QUORUM_LOCAL)});
     (void)state;
     assert_owners(view, rf_view_serving, RF_OWNER_BEFORE, 3, MAIN);
     assert_owners(view, rf_view_serving, RF_OWNER_AFTER, 3, US);
@@ -236,6 +236,10 @@ static void regions_take_turns_at_voting(void **state)
         in_site += voters[i] >> 8 == 15;
     }
     assert_true(in_main == 4 && in_site == 1);
+    rf_map_fini(&map);
+    map = make_map((const char *const[]){"a", "b", "c", "d", "e", "us/a", "us/b", "us/c", "site/a"},
+                   9);
+    assert_int_equal(3 + 3 + 1, rf_map_voters(&map, voters));
     rf_map_fini(&map);
 }
 

@@ -26,7 +26,7 @@ spec:
       labels:
         {{- include "ringfort.labels" . | nindent 8 }}
       annotations:
-        checksum/config: {{ toYaml .Values.config | sha256sum | quote }}
+        checksum/config: {{ print (toYaml .Values.config) (.Values.region | default "") (.Values.domain | default "") | sha256sum | quote }}
         {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
         {{- end }}

@@ -7,6 +7,8 @@
  * periods of this length counts. A busy node may read all messages of some seconds too late, and after a pause it
  * reads late ones first. */
 #define PERIOD_US 5000000u
+/* A crowded line delays all messages of other regions, which may be the majority. So a far clock that seems so little behind does not count. */
+#define FAR_DELAY_MS 10000
 
 void rf_clock_watch_init(struct rf_clock_watch *watch, uint64_t max_ahead_ms)
 {
@@ -34,7 +36,7 @@ static struct rf_clock_peer *peer_of(struct rf_clock_watch *watch, uint64_t node
     return oldest;
 }
 
-void rf_clock_watch_note(struct rf_clock_watch *watch, uint64_t node, uint64_t wall_ms,
+void rf_clock_watch_note(struct rf_clock_watch *watch, uint64_t node, bool is_far, uint64_t wall_ms,
                          struct rf_time now)
 {
     watch->first_message_us = watch->n == 0 ? now.mono_us : watch->first_message_us;
@@ -49,6 +51,7 @@ void rf_clock_watch_note(struct rf_clock_watch *watch, uint64_t node, uint64_t w
     peer->highest_ms = base_ms > peer->highest_ms ? base_ms : peer->highest_ms;
     peer->base_ms = base_ms > peer->base_ms ? base_ms : peer->base_ms;
     peer->last_message_us = now.mono_us;
+    peer->is_far = is_far;
 }
 
 struct tally {
@@ -62,7 +65,8 @@ static struct tally count_clocks(const struct rf_clock_watch *watch, struct rf_t
     for (uint32_t i = 0; i < watch->n; i++) {
         const struct rf_clock_peer *peer = &watch->peers[i];
         int64_t                     ahead_ms = peer->base_ms - rf_clock_base_ms(now);
-        if (now.mono_us - peer->last_message_us <= FORGET_US) {
+        bool may_be_late = peer->is_far && ahead_ms < -max_ms && ahead_ms > -max_ms - FAR_DELAY_MS;
+        if (now.mono_us - peer->last_message_us <= FORGET_US && !may_be_late) {
             tally.n++;
             tally.ahead += ahead_ms > max_ms;
             tally.behind += ahead_ms < -max_ms;

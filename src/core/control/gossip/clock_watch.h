@@ -17,6 +17,7 @@ struct rf_clock_peer {
     int64_t  highest_ms; /* of the current period */
     uint64_t period_us;  /* when that began */
     uint64_t last_message_us;
+    bool     is_far; /* in another region */
 };
 
 struct rf_clock_watch {
@@ -34,7 +35,7 @@ struct rf_clock_watch {
 void rf_clock_watch_init(struct rf_clock_watch *watch, uint64_t max_ahead_ms);
 
 /* Notes a member's clock. @param wall_ms its physical time when it sent a message that came in now. */
-void rf_clock_watch_note(struct rf_clock_watch *watch, uint64_t node, uint64_t wall_ms,
+void rf_clock_watch_note(struct rf_clock_watch *watch, uint64_t node, bool is_far, uint64_t wall_ms,
                          struct rf_time now);
 
 /* Renews the verdict. @param n_others members besides this node; @param n_alive those of them that are alive.

@@ -64,6 +64,11 @@ bool rf_control_region_equal(const struct rf_control *control, uint64_t id, uint
         table->regions.ids[place] == control->view->ring->own_region) {
         return false;
     }
+    if (table->regions.scope == RF_QUORUM_HOME &&
+        (table->replicas == NULL ||
+         control->view->ring->regions[table->replicas[0]] != table->regions.ids[place])) {
+        return false;
+    }
     uint32_t owners = table->all[0].in_region[place];
     uint64_t oldest = find_oldest(control, stored, table->regions.ids[place],
                                   rf_meeting(owners, table->regions.copies[place] / 2u + 1));

@@ -331,9 +331,12 @@ static bool must_forget(const struct rf_control *control, const struct rf_repair
 static void note_all_given(struct rf_control *control)
 {
     struct rf_maps *maps = &control->maps;
+    if (control->config.unusable != NULL) {
+        return; /* that table has got nothing */
+    }
     maps->ranges_epoch =
         control->view->epoch == maps->map.layout ? maps->map.epoch : maps->ranges_epoch;
-    if (has_skipped(control) && control->config.unusable == NULL) {
+    if (has_skipped(control)) {
         maps->skipped_to = 0;
         (void)rf_state_touch(control);
     }

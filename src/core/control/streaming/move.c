@@ -97,7 +97,8 @@ static bool list_reports(struct rf_control *control, const struct rf_view *view)
     }
     for (uint32_t t = 0; t < view->n_tables; t++) {
         const struct rf_table *table = &view->tables[t];
-        if (!rf_table_moves(view, table)) {
+        /* A table file may name only regions without nodes. Such a table has no rows, and must not hold up the step that mends it. */
+        if (!rf_table_moves(view, table) || rf_table_has_no_owner(table)) {
             continue;
         }
         if (table->replicas == NULL || table->next == NULL) {

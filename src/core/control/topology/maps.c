@@ -482,6 +482,10 @@ static const char *commit(struct rf_control *control, uint32_t owners_min, struc
                "might not copy them: shorten or remove some, and restart the node";
     }
     const char *why = rf_map_commit(next);
+    if (why == NULL && config->unusable != NULL && control->view != NULL &&
+        control->view->ring->has_regions) {
+        return "this node cannot use a table, and so cannot tell whether its regions keep enough nodes: ask another one";
+    }
     if (why == NULL &&
         (shrinks_below(next, owners_min) || lacks_regional_owners(control->view, next))) {
         return "a further leave was planned meanwhile, and a table would have fewer nodes than copies: "

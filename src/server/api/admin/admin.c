@@ -104,11 +104,15 @@ static void put_durability(struct rf_buf *body, const struct rf_table_policy *po
     }
 }
 
-static bool is_misplaced(const struct rf_shard_host *host, const char *name)
+/* NULL: the table has its replicas. */
+static const char *placement_problem(const struct rf_shard_host *host, const char *name)
 {
     const struct rf_view  *view = rf_shard_view(host->shard);
     const struct rf_table *table = view == NULL ? NULL : rf_view_table(view, rf_slice_str(name));
-    return table != NULL && table->misplaced;
+    return table == NULL                  ? NULL
+           : rf_table_has_no_owner(table) ? RF_NO_OWNER
+           : table->misplaced             ? RF_MISPLACED
+                                          : NULL;
 }
 
 /* What becomes of concurrent writes, which tells a client how to change an item: by condition, by context, or by operation. */
@@ -152,8 +156,8 @@ static void put_tables(struct rf_buf *body, struct rf_shard_host *host)
         }
         if (table->problem[0] != 0) {
             rf_json_text(body, "problem", table->problem);
-        } else if (is_misplaced(host, table->config.table)) {
-            rf_json_text(body, "problem", RF_MISPLACED);
+        } else if (placement_problem(host, table->config.table) != NULL) {
+            rf_json_text(body, "problem", placement_problem(host, table->config.table));
         } else if (rf_api_plugin_problem(table, problem) ||
                    rf_api_engine_problem(rf_storage_name(&table->config), &engine, problem)) {
             rf_json_text(body, "problem", problem);
@@ -270,6 +274,10 @@ static void put_replicas(struct rf_buf *body, const struct rf_ring *ring,
     rf_json_text(body, "table", table->name);
     rf_json_u64(body, "n", table->n);
     rf_json_u64(body, "write_quorum", table->write_quorum);
+    if (rf_table_is_local(table)) {
+        rf_json_name(body, "local_to");
+        rf_json_string(body, rf_rack_region(ring->members[table->replicas[0]].rack));
+    }
     rf_json_open(body, "replicas", "[");
     for (uint32_t i = 0; i < ring->n_tokens; i++) {
         const uint16_t *replicas = table->near + (size_t)i * table->n_near;

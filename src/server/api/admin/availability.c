@@ -42,6 +42,9 @@ struct rf_availability rf_availability_of(const struct rf_view *view, const stru
     const struct rf_ring  *ring = view->ring;
     struct rf_availability sum = {{0}};
     bool                   all_able = true;
+    if (rf_table_has_no_owner(table)) {
+        return (struct rf_availability){{1, 1, 1, 1}};
+    }
     if (table->replicas == NULL) {
         return sum;
     }

@@ -3,7 +3,8 @@
 #include "server/api/admin/admin.h"
 #include "server/api/admin/regions.h"
 
-static void put_tables(struct rf_buf *body, const struct rf_catalog *catalog)
+static void put_tables(struct rf_buf *body, const struct rf_catalog *catalog,
+                       const struct rf_view *view)
 {
     const struct rf_server_table *table = NULL;
     rf_json_open(body, "tables", "[");
@@ -13,6 +14,10 @@ static void put_tables(struct rf_buf *body, const struct rf_catalog *catalog)
         rf_json_text(body, "name", table->config.table);
         rf_json_hex(body, "id", table->policy.id);
         rf_json_u64(body, "copies", (uint64_t)table->config.n);
+        const struct rf_table *placed = rf_view_table_by_id(view, table->policy.id);
+        if (placed != NULL && placed->n_placed != 0) {
+            rf_json_u64(body, "serving", placed->n_placed);
+        }
         rf_json_bool(body, "restoring", rf_is_restoring(&table->config.restoring));
         rf_json_name(body, "definition");
         rf_json_string(body, text == NULL ? rf_slice_str("") : rf_slice(text->data, text->size));
@@ -60,7 +65,7 @@ void rf_api_inventory(struct rf_exchange *exchange)
     rf_json_u64(&body, "time_ms", time_ms);
     rf_json_u64(&body, "partitions", rf_db_n_partitions(server->db));
     put_owners(&body, host->shard);
-    put_tables(&body, &server->catalog);
+    put_tables(&body, &server->catalog, rf_shard_view(host->shard));
     rf_api_put_roles(&body, &host->live.auth->tokens);
     rf_api_put_tokens(&body, &host->live.auth->tokens, true);
     rf_json_close(&body, "}");

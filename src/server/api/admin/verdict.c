@@ -100,8 +100,9 @@ struct verdict {
     uint64_t                any;               /* trouble of any member */
     bool                    fails[RF_OUTAGES]; /* for some key */
     bool                    restoring;         /* some table is closed for a restore */
-    uint32_t                n_nodes, n_up;     /* without those that have left */
-    enum level              level;
+    bool       is_short;      /* some table has more copies in a region than that has owners */
+    uint32_t   n_nodes, n_up; /* without those that have left */
+    enum level level;
 };
 
 /* ---- Judging ------------------------------------------------------------------------------ */
@@ -196,6 +197,16 @@ static const struct member_alarm *next_alarm(const struct verdict *verdict, uint
     return NULL;
 }
 
+/* The place of the first region with fewer owners than the table has copies there; regions.n: there is none. */
+static uint32_t find_short_region(const struct rf_table *table)
+{
+    uint32_t r = 0;
+    while (r < table->regions.n && table->all[0].in_region[r] == table->regions.copies[r]) {
+        r++;
+    }
+    return r;
+}
+
 /* @param abilities of the members, followed by room for as many */
 static struct rf_availability judge_table(const struct verdict  *verdict,
                                           const struct rf_table *table, uint8_t *abilities)
@@ -242,6 +253,7 @@ static bool init_verdict(struct verdict *verdict, struct rf_shard_host *host)
             verdict->restoring = true;
             continue;
         }
+        verdict->is_short |= find_short_region(&view->tables[t]) != view->tables[t].regions.n;
         verdict->tables[t] = judge_table(verdict, &view->tables[t], abilities);
         for (uint32_t l = 0; l < RF_OUTAGES; l++) {
             verdict->fails[l] |= verdict->tables[t].lost[l] > 0;
@@ -250,9 +262,9 @@ static bool init_verdict(struct verdict *verdict, struct rf_shard_host *host)
     rf_mem_free(abilities);
     bool fails = verdict->cut_off.word != NULL || verdict->fails[RF_OUTAGE_READ] ||
                  verdict->fails[RF_OUTAGE_STRONG] || verdict->fails[RF_OUTAGE_WRITE];
-    verdict->level = fails                                     ? UNAVAILABLE
-                     : verdict->any != 0 || verdict->restoring ? DEGRADED
-                                                               : HEALTHY;
+    verdict->level = fails                                                          ? UNAVAILABLE
+                     : verdict->any != 0 || verdict->restoring || verdict->is_short ? DEGRADED
+                                                                                    : HEALTHY;
     return true;
 }
 
@@ -442,13 +454,31 @@ static void put_away(struct rf_buf *body, const struct verdict *verdict, uint32_
         put_names(&problem.advice, &problem.tables);
         rf_buf_append_str(
             &problem.advice,
-            ": its last writes, the removal of deleted items from disk, and, unless the "
+            ": writes that only it has, the removal of deleted items from disk, and, unless the "
             "table is global, changes of owners and the rebuilding of lost disks. ");
     }
     rf_buf_printf(&problem.advice,
                   "If the region is lost for ever, switch it off and run `ringfort cluster remove "
                   "--region %.*s`.",
                   (int)name.size, (const char *)name.data);
+    put_problem(body, &problem);
+}
+
+static void put_short(struct rf_buf *body, const struct verdict *verdict)
+{
+    struct problem problem = {.code = "region_lacks_nodes"};
+    for (uint32_t t = 0; t < verdict->n_tables; t++) {
+        const struct rf_table *table = &verdict->view->tables[t];
+        if (find_short_region(table) != table->regions.n) {
+            add_name(&problem.tables, table->name);
+        }
+    }
+    rf_buf_append_str(&problem.text, "A region has fewer nodes than copies of ");
+    put_names(&problem.text, &problem.tables);
+    rf_buf_append_str(
+        &problem.advice,
+        "Compare the copies in `ringfort status` with the regions in `ringfort cluster "
+        "status`. Let nodes join there, or change the table's regions.");
     put_problem(body, &problem);
 }
 
@@ -492,6 +522,9 @@ static void put_problems(struct rf_buf *body, const struct verdict *verdict,
         if ((verdict->any & troubles[t].bit) != 0) {
             put_trouble(body, verdict, &troubles[t]);
         }
+    }
+    if (verdict->is_short) {
+        put_short(body, verdict);
     }
     if (verdict->restoring) {
         put_restoring(body, verdict);

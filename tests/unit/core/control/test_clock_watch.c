@@ -17,6 +17,8 @@ static struct bench begin(void)
     return bench;
 }
 
+#define FAR 1000u /* nodes from this one on are in another region */
+
 static struct rf_time at(const struct bench *bench, uint64_t ms)
 {
     return (struct rf_time){.mono_us = (1000 + ms) * 1000,
@@ -27,7 +29,7 @@ static struct rf_time at(const struct bench *bench, uint64_t ms)
 static void receive(struct bench *bench, uint64_t node, int64_t error_ms, uint64_t delay_ms,
                     uint64_t now_ms)
 {
-    rf_clock_watch_note(&bench->watch, node,
+    rf_clock_watch_note(&bench->watch, node, node >= FAR,
                         (uint64_t)(EPOCH_MS + (int64_t)(now_ms - delay_ms) + error_ms),
                         at(bench, now_ms));
 }
@@ -226,6 +228,21 @@ static void confirmed_time(void **state)
     assert_int_equal(EPOCH_MS, rf_clock_confirmed_ms(&bench.watch.verdict, at(&bench, 0)));
 }
 
+/* Two members are in this region, and four behind a crowded line. They still outvote a clock that no delay explains. */
+static void slow_line(void **state)
+{
+    (void)state;
+    for (uint64_t delay_ms = 3000; delay_ms <= 60000; delay_ms *= 20) {
+        struct bench bench = begin();
+        for (uint64_t ms = 100000; ms <= 120000; ms += 1000) {
+            for (uint64_t node = FAR - 2; node < FAR + 4; node++) {
+                receive(&bench, node, 0, node >= FAR ? delay_ms : 0, ms);
+            }
+        }
+        assert_clock(delay_ms == 3000 ? RF_CLOCK_RIGHT : RF_CLOCK_OFF, &bench, 120000);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -237,6 +254,7 @@ int main(void)
         cmocka_unit_test(late_messages),
         cmocka_unit_test(late_messages_only),
         cmocka_unit_test(late_first_messages),
+        cmocka_unit_test(slow_line),
         cmocka_unit_test(slow_drift),
         cmocka_unit_test(confirmed_time),
     };

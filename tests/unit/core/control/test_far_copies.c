@@ -1,6 +1,7 @@
 /* Copies, marks and the lag of a table with a quorum in each region. Nodes 0 to 2 are in `main`, 3 to 5 in `us`, and node 6 only
  * votes. */
 #define NODES 7u
+#define RACK_OF(node) ((node) < 3 ? "r" : (node) < 6 ? "us/r" : "site/r")
 
 #include "repair_util.h"
 
@@ -43,7 +44,6 @@ static struct bench *begin(void)
     bench->cluster.host = note_maps;
     for (uint32_t i = 0; i < NODES; i++) {
         struct rf_control_config config = config_of(i, 1);
-        strcpy(config.self.rack, i < 3 ? "r" : i < 6 ? "us/r" : "site/r");
         assert_rc_ok(rf_control_new(&config, &bench->cluster.controls[i]));
     }
     pass(bench, 30);
@@ -58,20 +58,29 @@ static uint64_t lag_of(const struct bench *bench)
     return equal_ms == 0 ? UINT64_MAX : (bench->cluster.now.wall_ms - equal_ms) / 1000;
 }
 
-/* With one source in `main`, a row that `main` has acknowledged could be taken for a deleted one. */
+/* Any two nodes of `main` may be the only ones with a row. Comparisons are paused, so only the copy can bring it. */
 static void a_rebuild_needs_sources_in_each_region(void **state)
 {
     (void)state;
-    for (uint32_t n_down = 1; n_down <= 2; n_down++) {
+    for (uint32_t misses = 0; misses < 3; misses++) {
         struct bench *bench = begin();
-        for (uint32_t i = 0; i < n_down; i++) {
-            crash(bench, i);
+        uint32_t      n = 0;
+        for (uint32_t i = 0; i < NODES; i++) {
+            step(&bench->cluster, i,
+                 &(struct rf_event){.kind = RF_EV_REPAIR, .as.repair.command = RF_REPAIR_PAUSE});
         }
-        pass(bench, 15);
+        build_view(bench, bench->cluster.controls[0]);
+        for (uint32_t i = 0; i < 200; i++) {
+            write_item(bench, i, 7u & ~(1u << misses), 10);
+        }
+        const struct store *full = &bench->stores[(misses + 1) % 3];
+        for (uint32_t i = 0; i < full->n; i++) {
+            n += full->tokens[i] % CONTROL_PARTITIONS == 1;
+        }
         lose_partition(bench, 3, 1);
-        pass(bench, 90);
-        assert_int_equal(n_down == 2, bench->stores[3].loss.id != 0);
-        assert_int_equal(n_down == 2, lag_of(bench) == UINT64_MAX);
+        pass(bench, 60);
+        assert_int_equal(0, bench->stores[3].loss.id);
+        assert_true(n != 0 && bench->stores[3].n == n);
         stop(bench);
     }
 }
@@ -90,6 +99,14 @@ static void the_lag_follows_the_second_newest_owner(void **state)
     crash(bench, 1);
     pass(bench, 60);
     assert_in_range(lag_of(bench), 60, 75);
+    restart(&bench->cluster, 3,
+            2); /* now only its store knows the marks with those that are down */
+    changed[3] = true;
+    pass(bench, 30);
+    assert_in_range(lag_of(bench), 90, 105);
+    lose_partition(bench, 3, 1);
+    pass(bench, 15);
+    assert_true(lag_of(bench) == UINT64_MAX);
     stop(bench);
 }
 
