@@ -165,8 +165,9 @@ struct rf_result rf_store_forget_marks(struct rf_store *store, const struct rf_s
 {
     const struct rf_forget_marks_op *forget = &op->as.forget_marks;
     struct rf_part                  *part = part_of(store, table, op);
-    if (part->marks == NULL) {
-        return rf_result(RF_OK); /* FAILED: the ranges are not known yet */
+    if (part->marks == NULL) { /* the ranges are not known yet */
+        done->status = forget->peer == UINT64_MAX ? RF_STORE_STORED : RF_STORE_FAILED;
+        return rf_result(RF_OK);
     }
     bool changed = rf_marks_forget(part->marks, forget->peer, forget->tokens);
     return answer_when_saved(store, part, changed, done);

@@ -404,7 +404,7 @@ struct rf_raise_marks_op {
 /* The peer has lost its rows of these tokens, so the watermarks with it fall to 0 there. STORED
  * comes when that is synced. */
 struct rf_forget_marks_op {
-    /* UINT64_MAX: all peers, because this replica has lost its own rows. */
+    /* UINT64_MAX: all peers, because this replica has lost rows or skipped maps. That needs no ranges. */
     uint64_t       peer;
     struct rf_span tokens;
 };

@@ -222,6 +222,19 @@ def test_unsafe_changes_of_owners_are_refused(world):
     world.ask(first, "cluster", "cancel")
 
 
+@pytest.mark.settings({"cluster.dead_after": "5s"})
+def test_a_node_that_has_missed_a_step_and_a_table_catches_up():
+    """It must forget its marks first, and has none for that table."""
+    with Cluster(2, regions=2) as cluster:
+        first, absent = cluster.nodes[:2]
+        absent.stop()
+        first.sees("n1", "n3", "n4")
+        assert define(first, "new", replication("local", eu=2, us=2)).ok
+        cluster.add("--region", "us")
+        absent.start()
+        until(lambda: lag(absent, "new", "us"), "it compares the table")
+
+
 def test_an_eventual_read_leaves_its_region_when_the_copy_there_fails():
     with Cluster(2, regions=3) as cluster:
         make_table(cluster, "thin", replication("global", eu=1, us=1, za=1))

@@ -106,6 +106,10 @@ struct rf_result rf_model_forget_marks(struct rf_model_store *store, const struc
 {
     const struct rf_forget_marks_op *forget = &op->as.forget_marks;
     struct rf_marks                 *marks = marks_of(store, op);
+    if (marks == NULL && forget->peer == UINT64_MAX) {
+        done->status = RF_STORE_STORED;
+        return rf_result(RF_OK);
+    }
     return marks != NULL && rf_marks_forget(marks, forget->peer, forget->tokens)
                ? saved(store, op->partition, done)
                : answer(store, marks, done);

@@ -231,7 +231,7 @@ void rf_api_put_regions(struct rf_buf *body, struct rf_control_host *host)
 {
     struct rf_buf  buf = {0};
     struct regions regions = count_regions(host->control, &buf);
-    if (regions.n > 1) {
+    if (regions.list != NULL && regions.n > 1) {
         rf_json_open(body, "regions", "[");
         for (size_t i = 0; i < regions.n; i++) {
             put_region(body, host, &regions, &regions.list[i]);
