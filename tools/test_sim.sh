@@ -32,6 +32,7 @@ $sim --seed $first --seeds 2 --seconds 10 --groups
 $sim --seed $first --seeds 3 --seconds 10 --conditional
 $sim --seed $first --seeds 2 --seconds 15 --scenario topology
 $sim --seed $first --seeds 2 --seconds 5 --restore
+$sim --seed $first --seeds 2 --seconds 10 --regions
 END
 fi
 
@@ -84,6 +85,12 @@ runs() {
     sweep 24 --scenario topology
     sweep 6 --seconds 20 --scenario topology --engine
     sweep 6 --seconds 20 --scenario topology --siblings
+    # Regions are cut off for longer than tombstone_grace, added, retired and given up.
+    sweep 9 --seconds 15 --regions
+    sweep 3 --seconds 60 --regions --shards 1 --scenario topology
+    sweep 3 --seconds 15 --regions --shards 1 --scenario purge --no-backups
+    sweep 3 --seconds 10 --regions --shards 1 --scenario operated --counters
+    sweep 3 --seconds 10 --regions --shards 1 --conditional
     sweep 1 --nodes 24 --shards 1 --seconds 20 --scenario rack
     # Without faults no request may fail, and versions of each key stay in order, also in a longer run.
     sweep 3 --seconds 20 --scenario operated

@@ -76,7 +76,7 @@ def replacing(round_trip_ms):
         catch_up(nodes_in(cluster, "us"), "local", "main")
         catch_up(nodes_in(cluster, "main"), "local", "us")
         node = cluster.nodes[2]
-        node.kill()
+        node.freeze()
         until(lambda: node.name not in cluster.nodes[0].alive(), "the node is missed")
         began, before = time.monotonic(), cluster.wan_bytes()
         cluster.lose_disk(node)

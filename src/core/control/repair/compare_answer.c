@@ -511,10 +511,13 @@ static void summed_copy(struct rf_control *control, struct rf_survey *survey)
 }
 
 /* Clients wait while a message is read, encrypted or stored. So a message has no more rows than the bandwidth allows in 10 ms.
- * Smaller ones would not reach the bandwidth, since each costs two round trips and a sync of the log. */
-static uint32_t copy_bytes(const struct rf_control *control)
+ * Smaller ones would not reach the bandwidth, since each costs two round trips and a sync of the log. With regions those trips are
+ * long, so a message has twice as much. */
+static uint32_t copy_bytes(const struct rf_control *control, uint64_t table)
 {
-    uint64_t bytes = control->config.repair_bandwidth / 100;
+    const struct rf_table *found = rf_view_table_by_id(control->view, table);
+    uint64_t               bytes =
+        control->config.repair_bandwidth / (found != NULL && found->regions.n > 1 ? 50 : 100);
     return bytes == 0 || bytes > RF_COMPARE_BYTES ? RF_COMPARE_BYTES
            : bytes < COPY_BYTES_MIN               ? COPY_BYTES_MIN
                                                   : (uint32_t)bytes;
@@ -537,8 +540,8 @@ static void scan_copied(struct rf_control *control, struct rf_compare *compare)
                                          .spans = rf_buf_slice(&compare->spans)}};
     if (!sums) { /* sums have no limit: summed_copy keeps their pace */
         bool records = compare->responder.kind == RF_COMPARE_RECORDS;
-        op.as.scan.max_bytes =
-            rf_compare_max_bytes(control, records ? RF_COMPARE_RECORD_BYTES : copy_bytes(control));
+        op.as.scan.max_bytes = rf_compare_max_bytes(
+            control, records ? RF_COMPARE_RECORD_BYTES : copy_bytes(control, compare->table));
     }
     rf_survey_scan(control, &compare->survey, &op, rf_compare_keys(compare),
                    sums ? summed_copy : got_copy);
