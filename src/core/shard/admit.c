@@ -254,15 +254,6 @@ static enum rf_rc renew(struct rf_shard *shard, struct rf_slot *slot)
     return fill_replicas(shard, slot);
 }
 
-bool rf_look_far(struct rf_shard *shard, struct rf_slot *slot)
-{
-    if (slot->looks_far || slot->table->near == slot->table->replicas) {
-        return false;
-    }
-    slot->looks_far = true;
-    return renew(shard, slot) == RF_OK;
-}
-
 void rf_start_again(struct rf_shard *shard, struct rf_slot *slot)
 {
     rf_assert(slot->state == RF_SLOT_WAIT_VIEW);

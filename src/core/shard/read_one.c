@@ -57,16 +57,17 @@ static bool ask_best(struct rf_shard *shard, struct rf_slot *slot)
 }
 
 /* Asks a replica, at the start and after each failure. The read fails when no replica is left to ask and no answer is
- * outstanding. */
+ * outstanding. If those were the copies in its region, it first starts again with the serving set. */
 static void ask_next(struct rf_shard *shard, struct rf_slot *slot)
 {
-    if (ask_best(shard, slot) || rf_slot_has(slot, RF_REPLICA_ASKED) ||
-        rf_slot_start_again(shard, slot)) {
+    if (ask_best(shard, slot) || rf_slot_has(slot, RF_REPLICA_ASKED)) {
         return;
     }
-    enum rf_rc why = rf_read_failure(slot, slot->acks, slot->needed);
-    if (!rf_look_far(shard, slot) || !ask_best(shard, slot)) {
-        rf_slot_reply(shard, slot, why, NULL);
+    if (!slot->may_start_again && !slot->looks_far && slot->table->near != slot->table->replicas) {
+        slot->looks_far = slot->may_start_again = true;
+    }
+    if (!rf_slot_start_again(shard, slot)) {
+        rf_slot_reply(shard, slot, rf_read_failure(slot, slot->acks, slot->needed), NULL);
         rf_slot_release(shard, slot);
     }
 }

@@ -8,8 +8,6 @@
 void rf_admit(struct rf_shard *shard, const struct rf_client_op *op);
 /* A request in WAIT_VIEW takes the newest view, and starts again. */
 void rf_start_again(struct rf_shard *shard, struct rf_slot *slot);
-/* Gives an eventual read the serving set, after all copies in its region have failed. False: there is nobody else to ask. */
-bool rf_look_far(struct rf_shard *shard, struct rf_slot *slot);
 
 extern const struct rf_slot_ops rf_write_ops;
 extern const struct rf_slot_ops

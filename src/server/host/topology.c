@@ -83,8 +83,9 @@ static bool is_waiting(const struct rf_control_host *host, char ret_why[320])
                 ret_why, 320,
                 "%s cannot copy all data while the region %.*s is unreachable: wait, or drop the "
                 "change with `ringfort cluster cancel`. If the region is lost for ever, give it "
-                "up with `ringfort cluster remove --region`",
-                name, (int)away.size, (const char *)away.data);
+                "up with `ringfort cluster remove --region %.*s`",
+                name, (int)away.size, (const char *)away.data, (int)away.size,
+                (const char *)away.data);
             return true;
         }
         if (move.blocked) {

@@ -18,6 +18,10 @@ static void expect(uint16_t *next, const uint8_t abilities[4], const int quarter
     struct rf_table  table = {
          .write_quorum = 2, .read_quorum = 2, .replicas = replicas, .n_placed = 3, .n_next = 3};
     table.next = next;
+    table.near = replicas;
+    table.n_near = 3;
+    table.all[0] = (struct rf_placed){.rows = replicas, .n = 3};
+    table.all[1] = (struct rf_placed){.rows = next, .n = 3};
     struct rf_availability found =
         rf_availability_of(&(struct rf_view){.ring = &ring}, &table, abilities);
     for (int l = 0; l < RF_OUTAGES; l++) {

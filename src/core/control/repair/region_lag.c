@@ -12,15 +12,6 @@ static void keep_newest(uint64_t *times, uint32_t n, uint64_t time)
     }
 }
 
-static bool has_loss(const struct rf_control *control, uint64_t table)
-{
-    bool has = !control->rebuild.has_looked;
-    for (uint32_t i = 0; i < control->rebuild.n_losses && !has; i++) {
-        has = control->rebuild.losses[i].loss.table == table;
-    }
-    return has;
-}
-
 /* Each write of the region is on one of any `sources` owners there. Times are 1 higher, so that 0 stands for a range without an owner
  * in the region. */
 static uint64_t find_oldest(const struct rf_control *control, const struct rf_repair_table *table,
@@ -53,12 +44,12 @@ static uint64_t find_oldest(const struct rf_control *control, const struct rf_re
     return oldest;
 }
 
-bool rf_control_region_equal(const struct rf_control *control, uint64_t id, uint32_t place,
-                             uint64_t *ret_equal_ms)
+bool rf_repair_region_equal(const struct rf_control *control, uint64_t table_id, uint32_t place,
+                            uint64_t *ret_equal_ms)
 {
     const struct rf_table *table =
-        control->view == NULL ? NULL : rf_view_table_by_id(control->view, id);
-    const struct rf_repair_table *stored = rf_repair_table(control, id);
+        control->view == NULL ? NULL : rf_view_table_by_id(control->view, table_id);
+    const struct rf_repair_table *stored = rf_repair_table(control, table_id);
     if (table == NULL || stored == NULL || !stored->paired || table->restoring ||
         !rf_regions_are_apart(&table->regions) || place >= table->regions.n ||
         table->regions.ids[place] == control->view->ring->own_region) {
@@ -72,6 +63,6 @@ bool rf_control_region_equal(const struct rf_control *control, uint64_t id, uint
     uint32_t owners = table->all[0].in_region[place];
     uint64_t oldest = find_oldest(control, stored, table->regions.ids[place],
                                   rf_meeting(owners, table->regions.copies[place] / 2u + 1));
-    *ret_equal_ms = has_loss(control, id) ? 0 : oldest;
+    *ret_equal_ms = oldest;
     return oldest != UINT64_MAX;
 }

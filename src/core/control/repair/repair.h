@@ -80,5 +80,8 @@ uint64_t rf_repair_wake_us(const struct rf_control *control);
 /* --- compare_ranges.c */
 /* Begins a comparison; its end sets when the next one of the pair is due. */
 void rf_repair_begin(struct rf_control *control, struct rf_repair_pair *pair);
+/* As rf_control_region_equal, by the marks alone. */
+bool rf_repair_region_equal(const struct rf_control *control, uint64_t table_id, uint32_t place,
+                            uint64_t *ret_equal_ms);
 
 #endif

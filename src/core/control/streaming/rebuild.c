@@ -535,3 +535,18 @@ struct rf_rebuild_status rf_control_rebuild(const struct rf_control *control)
     status.eta_ms = rf_copy_estimate(took_ms, copy->copied, rebuild->width) - took_ms;
     return status;
 }
+
+/* Marks from before a loss claim rows that are gone. */
+bool rf_control_region_equal(const struct rf_control *control, uint64_t table, uint32_t place,
+                             uint64_t *ret_equal_ms)
+{
+    bool has_lag = rf_repair_region_equal(control, table, place, ret_equal_ms);
+    bool has_loss = !control->rebuild.has_looked;
+    for (uint32_t i = 0; i < control->rebuild.n_losses && !has_loss; i++) {
+        has_loss = control->rebuild.losses[i].loss.table == table;
+    }
+    if (has_loss) {
+        *ret_equal_ms = 0;
+    }
+    return has_lag;
+}

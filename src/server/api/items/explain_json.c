@@ -192,7 +192,7 @@ static void put_replica(struct rf_buf *to, const struct rf_explain_request *requ
         rf_json_u64(to, "walk", before);
     }
     rf_json_bool(to, "local", strcmp(name, request->coordinator) == 0);
-    if (rank >= explain->table->n_placed && explain->table->next != NULL) {
+    if (rank >= explain->table->n_placed && rank >= explain->table->n_near) {
         rf_json_bool(to, "arriving", true);
     }
     put_health(to, replica);

@@ -30,12 +30,12 @@ static void pass(struct bench *bench, uint32_t n_seconds)
     }
 }
 
-static struct bench *begin(void)
+static struct bench *begin(uint32_t n_tables)
 {
     static const struct rf_placement_ops ops = {.place = place_next};
     struct bench                        *bench = RF_NEW(struct bench);
     bench->plugin.ops = &ops;
-    bench->n_tables = 1;
+    bench->n_tables = n_tables;
     bench->regions = (struct rf_regions){.ids = {0, rf_region_id(rf_slice_str("us"))},
                                          .copies = {3, 3},
                                          .n = 2,
@@ -50,12 +50,12 @@ static struct bench *begin(void)
     return bench;
 }
 
-/* Seconds by which node 3 is behind `main`; UINT64_MAX: it has no figure. */
-static uint64_t lag_of(const struct bench *bench)
+/* Seconds by which node 3 is behind `main`. */
+static uint64_t lag_of(const struct bench *bench, uint64_t table)
 {
     uint64_t equal_ms = 0;
-    assert_true(rf_control_region_equal(bench->cluster.controls[3], TABLE, 0, &equal_ms));
-    return equal_ms == 0 ? UINT64_MAX : (bench->cluster.now.wall_ms - equal_ms) / 1000;
+    assert_true(rf_control_region_equal(bench->cluster.controls[3], table, 0, &equal_ms));
+    return (bench->cluster.now.wall_ms - equal_ms) / 1000;
 }
 
 /* Any two nodes of `main` may be the only ones with a row. Comparisons are paused, so only the copy can bring it. */
@@ -63,7 +63,7 @@ static void a_rebuild_needs_sources_in_each_region(void **state)
 {
     (void)state;
     for (uint32_t misses = 0; misses < 3; misses++) {
-        struct bench *bench = begin();
+        struct bench *bench = begin(1);
         uint32_t      n = 0;
         for (uint32_t i = 0; i < NODES; i++) {
             step(&bench->cluster, i,
@@ -88,25 +88,26 @@ static void a_rebuild_needs_sources_in_each_region(void **state)
 /* A write of `main` is on two of its three owners, so being equal with one of them says nothing. */
 static void the_lag_follows_the_second_newest_owner(void **state)
 {
-    struct bench *bench = begin();
+    struct bench *bench = begin(4);
     uint64_t      equal_ms = 0;
     (void)state;
     assert_false(rf_control_region_equal(bench->cluster.controls[3], TABLE, 1, &equal_ms));
     assert_false(rf_control_region_equal(bench->cluster.controls[6], TABLE, 0, &equal_ms));
     crash(bench, 0);
     pass(bench, 60);
-    assert_in_range(lag_of(bench), 0, 15);
+    assert_in_range(lag_of(bench, TABLE), 0, 15);
     crash(bench, 1);
     pass(bench, 60);
-    assert_in_range(lag_of(bench), 60, 75);
+    assert_in_range(lag_of(bench, TABLE), 60, 75);
     restart(&bench->cluster, 3,
             2); /* now only its store knows the marks with those that are down */
     changed[3] = true;
     pass(bench, 30);
-    assert_in_range(lag_of(bench), 90, 105);
+    assert_in_range(lag_of(bench, TABLE + 3), 90, 105);
     lose_partition(bench, 3, 1);
     pass(bench, 15);
-    assert_true(lag_of(bench) == UINT64_MAX);
+    assert_true(rf_control_region_equal(bench->cluster.controls[3], TABLE, 0, &equal_ms));
+    assert_int_equal(0, equal_ms);
     stop(bench);
 }
 
@@ -122,7 +123,7 @@ static void command(struct bench *bench, enum rf_topology_command what, uint64_t
 /* In the maps that it has not seen, a partner may have given up a range and got it back. */
 static void a_node_that_skips_maps_forgets_its_marks(void **state)
 {
-    struct bench      *bench = begin();
+    struct bench      *bench = begin(1);
     struct rf_control *frozen = bench->cluster.controls[0];
     (void)state;
     bench->cluster.controls[0] = NULL;
