@@ -6,7 +6,6 @@
 #include "config/spelling.h"
 
 #define EXAMPLE "regions: {main: 3, us: 3}"
-#define COPIES_MAX 9 /* in all regions together */
 
 static const struct rf_setting copies_row = {.type = RF_SET_INT, .min = 1, .max = 8};
 
@@ -45,10 +44,10 @@ static void take_region(struct rf_table_config *config, const struct rf_tree *en
                !rf_ok(rf_setting_parse(&copies_row, entry->text, "", &copies, why))) {
         rf_problem_at(problems, document, entry->line, entry->column, "replication.regions.%s: %s",
                       entry->key, why);
-    } else if (config->n + copies > COPIES_MAX) {
+    } else if (config->n + copies > RF_REGIONS_COPIES_MAX) {
         rf_problem_at(problems, document, entry->line, entry->column,
                       "replication.regions: a table has at most %d copies in all regions together",
-                      COPIES_MAX);
+                      RF_REGIONS_COPIES_MAX);
     } else {
         snprintf(config->region_names[regions->n], RF_NAME_MAX + 1, "%s", entry->key);
         regions->ids[regions->n] = rf_region_id(rf_slice_str(entry->key));

@@ -4,6 +4,8 @@
 
 #include "config/table_config.h"
 
+#define RF_REGIONS_COPIES_MAX 9 /* of a table, in all regions together */
+
 /* The words of `quorum`, in any case, cannot name a region. */
 bool rf_is_quorum_word(const char *name);
 

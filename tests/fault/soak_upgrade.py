@@ -2,7 +2,7 @@
 clients write and read. RINGFORT_OLD_BIN is the folder with the programs of that release.
 
 Nodes end by SIGTERM or SIGKILL in turn, so that the new build also reads unflushed logs. While both releases run, nodes of each crash and
-get their hints, and comparisons run between them. Afterwards the cluster grows, and the histories of all clients are checked."""
+get their hints, and comparisons run between them. Afterwards the cluster grows, also into a second region, and the histories of all clients are checked."""
 import base64
 import contextlib
 import itertools
@@ -19,6 +19,7 @@ import uuid
 from harness.clients import run
 from harness.cluster import BIN, ROOT, Cluster, Node, Threads, attempt, until
 from harness.faultlib import ConditionalLoad, RetryingLoad, check_history, final_reads, settled
+from harness.regions import redefine, replication
 from harness.settings import CHANGE_LOG, SHORT_DEATH, SHORT_TIMEOUT
 from harness.shipped import ShippedLoad
 from harness.transfer import environment
@@ -48,7 +49,7 @@ class Upgrading(Cluster):
 
     def __init__(self, nodes):
         self.upgraded = set()
-        super().__init__(nodes, {**SHORT_DEATH, **SHORT_TIMEOUT}, room=nodes + 1, programs=OLD)
+        super().__init__(nodes, {**SHORT_DEATH, **SHORT_TIMEOUT}, room=nodes + 3, programs=OLD)
 
     def start(self, node):
         self.programs = BIN if node.name in self.upgraded else OLD
@@ -243,11 +244,27 @@ def check_js_clients(cluster):
             show(await store.get("js", strong));""", sources) == ["23", "4", None]
 
 
+def owners(node):
+    return {(table, key): [one["node"] for one in node.request("GET", "/admin/v1/ring/locate", params={"table": table, "key": key}).json()["replicas"]]
+            for table in ("default", *TABLES) for key in RESTING[:100]}
+
+
+def add_region(cluster):
+    """The rows of the old release reach another region. The first one stays their home, so the clients' promises hold."""
+    far = [cluster.add("--region", "us") for _ in range(2)]
+    for table, text in {"default": "", **TABLES}.items():
+        redefine(cluster.nodes[0], table, replication("main", main=3, us=2), text)
+    assert all({node.name for node in far} < set(names) for names in owners(far[0]).values())
+    for node in far:
+        until(lambda node=node: all(node.value(key) == key.encode() for key in RESTING[1::10]), f"{node.name} has the old rows")
+
+
 def main():
     nodes, seed = int(sys.argv[1]), int(sys.argv[2]) if len(sys.argv) > 2 else int(time.time())
     print(f"upgrade of {nodes} nodes from {release_of(OLD)} to {release_of(BIN)}, seed {seed}", flush=True)
     with Upgrading(nodes) as cluster:
         token = prepare(cluster)
+        placed = owners(cluster.nodes[0])
         check_js_clients(cluster)
         with contextlib.ExitStack() as running:
             plain = running.enter_context(RetryingLoad(cluster, clients=3, keys=30))
@@ -262,8 +279,10 @@ def main():
             for client in shipped.clients:
                 shipped.progress(60, nodes=[client.name])
             check_js_clients(cluster)
+            assert all(owners(node) == placed for node in cluster.nodes), "the upgrade moves no row"
             cluster.programs = BIN
             cluster.add()
+            add_region(cluster)
             plain.progress(60)
         shipped.check(cluster)
         assert not plain.unserved, plain.unserved[:3]

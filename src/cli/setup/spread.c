@@ -7,7 +7,6 @@
 #include "config/regions_config.h"
 
 #define COPIES 3 /* in a region that has so many nodes */
-#define COPIES_MAX 9
 
 const char *rf_site_region(const struct rf_site_node *node)
 {
@@ -67,7 +66,7 @@ bool rf_site_spread(const struct rf_site_node *nodes, int n, const char *quorum,
     int least = largest == 1 || (quorum != NULL && strcasecmp(quorum, "global") == 0) ? 1 : 2;
     for (int i = 0; i < n; i++) {
         int count = count_region(nodes, n, i), copies = count < COPIES ? count : COPIES;
-        if (count >= least && sum + copies <= COPIES_MAX) {
+        if (count >= least && sum + copies <= RF_REGIONS_COPIES_MAX) {
             rf_buf_printf(&regions, "%s\"%s\": %d", sum == 0 ? "" : ", ", rf_site_region(&nodes[i]),
                           copies);
             quorum = quorum != NULL ? quorum : rf_site_region(&nodes[i]);
