@@ -12,7 +12,8 @@ import pytest
 import requests
 from harness.backups import backup
 from harness.cluster import Cluster, attempt, free_ports, until
-from harness.tables import apply
+from harness.regions import replication
+from harness.tables import apply, make_table
 
 pytestmark = pytest.mark.needs("prometheus")
 ETC = pathlib.Path(__file__).parents[2] / "etc"
@@ -52,11 +53,14 @@ def text_files(tmp_path_factory):
 @pytest.fixture(scope="module")
 def prometheus(tmp_path_factory, text_files):
     """It runs with etc/prometheus.yml, in which only paths and targets are changed, and a token of the role monitor.
-    The cluster has a table with a hook and an engine, and a backup."""
+    The cluster has a table with a hook and an engine, one with copies in a second region, and a backup."""
     home, port = tmp_path_factory.mktemp("prometheus"), free_ports(1)
     with Cluster(settings={"plugins.allow_io": "true"}) as cluster:
         made = apply(cluster.nodes[0], "version: 1\ntable: carts\nhooks: [{plugin: hook-changelog}]\nstorage: {plugin: storage-memory}\n")
         assert made.ok, made.text
+        for _ in range(2):
+            cluster.add("--region", "us")
+        make_table(cluster, "orders", replication("main", main=3, us=2))
         (home / "ringfort.token").write_text(cluster.ask(cluster.nodes[0], "token", "create", "prometheus", "--role", "monitor"))
         shutil.copy(cluster.dir / "ca.crt", home / "ringfort-ca.crt")
         shutil.copy(ETC / "alerts.yml", home)
@@ -70,7 +74,7 @@ def prometheus(tmp_path_factory, text_files):
             try:
                 one = Prometheus(cluster, port)
                 until(lambda: attempt(one.session.get, f"{one.url}/-/ready", timeout=30), "Prometheus is ready")
-                until(lambda: len(one.series("up == 1")) == 4, lambda: f"all nodes and the backup's file are scraped: {one.ask('targets')}")
+                until(lambda: len(one.series("up == 1")) == 6, lambda: f"all nodes and the backup's file are scraped: {one.ask('targets')}")
                 yield one
             finally:
                 process.kill()
@@ -103,7 +107,7 @@ def test_every_query_of_the_dashboard_has_a_result(prometheus):
 def test_rules_meet_real_metrics(prometheus):
     """The cases for promtool make up their series. Here the nodes have every metric that a rule names, a healthy cluster raises no
     alert of state, and an outage raises its alerts."""
-    first, second, third = prometheus.cluster.nodes
+    first, second, third = prometheus.cluster.nodes[:3]
     for metric in set(re.findall(r"\b(?:ringfort|process)_\w+", RULES)):
         until(lambda metric=metric: first.put("k", "v") and prometheus.series(metric), metric)
 

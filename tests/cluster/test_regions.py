@@ -24,10 +24,19 @@ LOCAL, HOME, GLOBAL = (replication(quorum, eu=3, us=3) for quorum in ("local", "
 
 
 @pytest.fixture(scope="module")
-def world():
+def two_regions():
     with Cluster(4, {**CHANGE_LOG, "repair.interval": "1s"}, regions=2) as cluster:
         cluster.eu, cluster.us = nodes_in(cluster, "eu"), nodes_in(cluster, "us")
         yield cluster
+
+
+@pytest.fixture
+def world(two_regions):
+    """A test's tables go with it: each makes a round of comparisons longer, and the lag takes several rounds to appear."""
+    yield two_regions
+    first = two_regions.eu[0]
+    for table in {one["name"] for one in first.status()["tables"]} - {"default"}:
+        until(lambda table=table: first.request("DELETE", f"/admin/v1/tables/{table}").status_code in (200, 404), f"{table} is dropped")
 
 
 @pytest.fixture

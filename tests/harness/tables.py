@@ -10,6 +10,7 @@ def apply(node, text=CARTS, name="carts"):
 
 def make_table(cluster, name, *lines):
     text = "\n".join(("version: 1", f"table: {name}", *lines, ""))
-    assert cluster.nodes[0].request("PUT", f"/admin/v1/tables/{name}", data=text).ok
+    made = apply(cluster.nodes[0], text, name)
+    assert made.ok, made.text
     for node in cluster.nodes:
         until(lambda: node.get("none", table=name).json()["code"] == "RF-ITEM-NOT-FOUND", f"{node.name} has the table")
