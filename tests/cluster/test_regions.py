@@ -63,6 +63,8 @@ def test_each_region_has_its_copies_and_keeps_its_clients(world):
         for node, region in ((world.eu[0], "eu"), (world.us[0], "us")):
             named = node.put(key, "v", table="placed").headers["Ringfort-Replicas"]
             assert named.split(",") == [one["node"] for one in found if one["region"] == region]
+    assert world.us[0].put("k", "v", table="placed", w=3).ok
+    assert "copies in the region that serves" in world.us[0].put("k", "v", table="placed", w=4).text
     shown = next(one for one in world.us[0].status()["tables"] if one["name"] == "placed")
     assert (shown["n"], shown["regions"], shown["quorum"]) == (5, {"eu": 3, "us": 2}, "eu")
     assert "copies: 3 in eu, 2 in us; quorum: eu" in world.ask(world.us[0], "status")

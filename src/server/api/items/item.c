@@ -129,7 +129,10 @@ static bool check_item(struct rf_exchange *exchange, struct rf_item_request *ite
         name_replicas(exchange, table, rf_buf_slice(&item->key));
     }
     if (item->quorum > table->n) {
-        rf_item_error(item, item->kind == RF_CLIENT_GET ? "r" : "w", "is above the table's n");
+        rf_item_error(item, item->kind == RF_CLIENT_GET ? "r" : "w",
+                      rf_regions_are_apart(&table->regions)
+                          ? "is above the table's copies in the region that serves the request"
+                          : "is above the table's n");
     }
     *ret_table = table;
     if (item->update && rf_table_is_local(table)) {
