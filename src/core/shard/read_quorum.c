@@ -399,8 +399,11 @@ static void on_repaired(struct rf_shard *shard, struct rf_slot *slot, struct rf_
         rf_ask_read(shard, slot, replica, false);
         return;
     }
-    replica->state =
-        answer->status == RF_STORE_STORED ? RF_REPLICA_REPAIRED : RF_REPLICA_REPAIR_FAILED;
+    /* An owner in another region can be arriving only for this coordinator, and then refuses old rows. With a newer one it needs none. */
+    bool needs_none = answer->status == RF_STORE_TOO_OLD && rf_is_arriving(replica) &&
+                      !slot->table->keeps_siblings && replica->row.version.hlc > winner->hlc;
+    replica->state = answer->status == RF_STORE_STORED || needs_none ? RF_REPLICA_REPAIRED
+                                                                     : RF_REPLICA_REPAIR_FAILED;
     evaluate(shard, slot);
 }
 

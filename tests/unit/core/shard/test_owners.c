@@ -183,6 +183,22 @@ static void rows_of_arriving_owners_do_not_win(void **state)
     }
 }
 
+/* An owner in another region is arriving only for this coordinator, so it refuses a winner that is older than tombstone_grace. */
+static void a_refused_repair_counts_only_beside_a_newer_row(void **state)
+{
+    struct bench *bench = *state;
+    for (uint32_t is_newer = 0; is_newer < 2; is_newer++) {
+        get(bench, "key", true);
+        says(bench, 4, RF_STORE_FOUND, is_newer ? 9 : 3);
+        says(bench, 1, RF_STORE_FOUND, 5);
+        says(bench, 2, RF_STORE_FOUND, 5);
+        says(bench, 4, RF_STORE_TOO_OLD, 5);
+        assert_int_equal(is_newer, bench->n_replies);
+    }
+    assert_int_equal(RF_OK, bench->reply.rc);
+    assert_int_equal(5, bench->reply.row.version.hlc);
+}
+
 /* M4: a page of a listing needs two answers of both groups, too: while nodes have different maps, those before may miss what was
  * acknowledged since. */
 static void listings_need_both_groups(void **state)
@@ -670,6 +686,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(strong_reads_need_both_groups, set_up, tear_down),
         cmocka_unit_test_setup_teardown(arriving_owners_get_what_is_read, set_up, tear_down),
         cmocka_unit_test_setup_teardown(rows_of_arriving_owners_do_not_win, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_refused_repair_counts_only_beside_a_newer_row, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(eventual_reads_ask_owners_before, set_up, tear_down),
         cmocka_unit_test_setup_teardown(listings_need_both_groups, set_up, tear_down),
         cmocka_unit_test_setup_teardown(listings_of_keys_need_values_for_a_tie, set_up, tear_down),
