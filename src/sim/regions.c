@@ -125,14 +125,19 @@ uint64_t rf_sim_wan_delay_us(const struct rf_sim *sim, uint32_t from, uint32_t t
                                                                              : self->delay_us;
 }
 
-bool rf_sim_may_be_cut_off(const struct rf_sim *sim, uint32_t node)
+bool rf_sim_needs_wan(const struct rf_sim *sim, uint32_t node)
 {
     const struct rf_regions *regions = &sim->table.regions;
     uint32_t place = rf_regions_find(regions, rf_sim_region_id(sim, rf_sim_region(sim, node)));
     bool     serves_itself = regions->scope == RF_QUORUM_LOCAL
                                  ? place != regions->n
                                  : regions->scope == RF_QUORUM_HOME && place == regions->home;
-    return sim->result.cuts != 0 && !serves_itself;
+    return sim->options.regions && !serves_itself;
+}
+
+bool rf_sim_may_be_cut_off(const struct rf_sim *sim, uint32_t node)
+{
+    return sim->result.cuts != 0 && rf_sim_needs_wan(sim, node);
 }
 
 /* ---- Promises ------------------------------------------------------------------------------- */

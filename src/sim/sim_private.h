@@ -554,6 +554,8 @@ void rf_sim_take_regions(const struct rf_sim *sim, const char *shape,
 void rf_sim_maybe_cut(struct rf_sim *sim);
 /* On top of the usual delay; UINT64_MAX: the link is cut. */
 uint64_t rf_sim_wan_delay_us(const struct rf_sim *sim, uint32_t from, uint32_t to);
+/* Do requests to this node wait for another region? */
+bool rf_sim_needs_wan(const struct rf_sim *sim, uint32_t node);
 /* May a cut alone make requests to this node fail? */
 bool rf_sim_may_be_cut_off(const struct rf_sim *sim, uint32_t node);
 /* Nodes with the same number keep each other's promises. */

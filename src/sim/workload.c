@@ -777,10 +777,13 @@ static bool may_fail(const struct rf_sim *sim, const struct rf_sim_node *node,
     /* Rivals may overtake a conditional write in all its tries (docs/conditional.md), but hardly ever. */
     bool met = op->conditional && reply->rc == RF_REPLICA_TIMEOUT && reply->outcome_unknown &&
                sim->result.unknown <= 1 + sim->result.acked / 1000;
+    /* One whose every round crosses the WAN may run out of tries or time (docs/regions.md). */
+    bool far =
+        op->conditional && reply->rc == RF_REPLICA_TIMEOUT && rf_sim_needs_wan(sim, node->index);
     /* After a cut longer than tombstone_grace, replicas take a row of another region only from a comparison (docs/regions.md). */
     bool partly = sim->result.cuts != 0 && sim->regions.may_be_local && op->kind == RF_CLIENT_GET &&
                   op->strong && reply->rc == RF_REPLICA_TIMEOUT && reply->acked >= reply->needed;
-    return !rf_sim_is_calm(sim) || left || met || partly || op->misuse ||
+    return !rf_sim_is_calm(sim) || left || met || far || partly || op->misuse ||
            rf_sim_may_refuse_stamp(sim, op, reply) || rf_sim_has_most_siblings(reply) ||
            reply->rc == RF_PRECONDITION_FAILED || rf_sim_has_left(sim, node) ||
            rf_sim_may_be_cut_off(sim, node->index);
