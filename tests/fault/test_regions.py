@@ -86,6 +86,8 @@ def test_both_sides_outlast_a_cut_longer_than_tombstone_grace(spread):
     main, us = nodes_in(spread, "main"), nodes_in(spread, "us")
     with Traffic(spread, "main", TABLES) as home, Traffic(spread, "us", TABLES) as abroad:
         each(Traffic.progress, (home, abroad))
+        catch_up(main, "carts", "us")  # new owners have no lag until their first comparisons
+        catch_up(us, "carts", "main")
         home.may_fail, abroad.may_fail = {"orders"}, {"ledger"}
         spread.cut("us")
         for side, other in ((main, "us"), (us, "main")):
