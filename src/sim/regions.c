@@ -4,6 +4,7 @@
  * local. Then a promise binds only the region that has given it, until the end of the run, when all regions must have everything. */
 #include <stdio.h>
 
+#include "ring/map_regions.h"
 #include "sim/sim_private.h"
 
 #define CUT_US 30000000u
@@ -125,14 +126,19 @@ uint64_t rf_sim_wan_delay_us(const struct rf_sim *sim, uint32_t from, uint32_t t
                                                                              : self->delay_us;
 }
 
+static bool serves_itself(const struct rf_sim *sim, const struct rf_regions *named, uint32_t node)
+{
+    struct rf_regions regions = rf_regions_or(named, rf_map_first_region(&sim->map), 1);
+    uint32_t place = rf_regions_find(&regions, rf_sim_region_id(sim, rf_sim_region(sim, node)));
+    return place != regions.n && (regions.n == 1 || regions.scope == RF_QUORUM_LOCAL ||
+                                  (regions.scope == RF_QUORUM_HOME && place == regions.home));
+}
+
 bool rf_sim_needs_wan(const struct rf_sim *sim, uint32_t node)
 {
-    const struct rf_regions *regions = &sim->table.regions;
-    uint32_t place = rf_regions_find(regions, rf_sim_region_id(sim, rf_sim_region(sim, node)));
-    bool     serves_itself = regions->scope == RF_QUORUM_LOCAL
-                                 ? place != regions->n
-                                 : regions->scope == RF_QUORUM_HOME && place == regions->home;
-    return sim->options.regions && !serves_itself;
+    struct rf_table table = rf_sim_table_in(sim, &sim->map);
+    return sim->options.regions && !(serves_itself(sim, rf_table_regions(&table, 0), node) &&
+                                     serves_itself(sim, rf_table_regions(&table, 1), node));
 }
 
 bool rf_sim_may_be_cut_off(const struct rf_sim *sim, uint32_t node)

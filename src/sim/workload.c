@@ -780,9 +780,9 @@ static bool may_fail(const struct rf_sim *sim, const struct rf_sim_node *node,
     /* One whose every round crosses the WAN may run out of tries or time (docs/regions.md). */
     bool far =
         op->conditional && reply->rc == RF_REPLICA_TIMEOUT && rf_sim_needs_wan(sim, node->index);
-    /* After a cut longer than tombstone_grace, replicas take a row of another region only from a comparison (docs/regions.md). */
-    bool partly = sim->result.cuts != 0 && sim->regions.may_be_local && op->kind == RF_CLIENT_GET &&
-                  op->strong && reply->rc == RF_REPLICA_TIMEOUT && reply->acked >= reply->needed;
+    /* A cut leaves rows on only some replicas. Beyond tombstone_grace the others take them only from a comparison (docs/regions.md). */
+    bool partly = sim->result.cuts != 0 && op->kind == RF_CLIENT_GET && op->strong &&
+                  reply->rc == RF_REPLICA_TIMEOUT && reply->acked >= reply->needed;
     return !rf_sim_is_calm(sim) || left || met || far || partly || op->misuse ||
            rf_sim_may_refuse_stamp(sim, op, reply) || rf_sim_has_most_siblings(reply) ||
            reply->rc == RF_PRECONDITION_FAILED || rf_sim_has_left(sim, node) ||
