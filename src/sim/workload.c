@@ -777,13 +777,17 @@ static bool may_fail(const struct rf_sim *sim, const struct rf_sim_node *node,
     /* Rivals may overtake a conditional write in all its tries (docs/conditional.md), but hardly ever. */
     bool met = op->conditional && reply->rc == RF_REPLICA_TIMEOUT && reply->outcome_unknown &&
                sim->result.unknown <= 1 + sim->result.acked / 1000;
-    /* One whose every round crosses the WAN may run out of tries or time (docs/regions.md). */
-    bool far =
-        op->conditional && reply->rc == RF_REPLICA_TIMEOUT && rf_sim_needs_wan(sim, node->index);
+    /* A few of those whose every round crosses the WAN run out of tries or time (docs/regions.md). */
+    bool far = op->conditional && reply->rc == RF_REPLICA_TIMEOUT &&
+               rf_sim_needs_wan(sim, node->index) &&
+               sim->result.unknown <= 5 + sim->result.acked / 20;
     /* A cut leaves rows on only some replicas. Beyond tombstone_grace the others take them only from a comparison (docs/regions.md). */
-    bool partly = sim->result.cuts != 0 && op->kind == RF_CLIENT_GET && op->strong &&
-                  reply->rc == RF_REPLICA_TIMEOUT && reply->acked >= reply->needed;
-    return !rf_sim_is_calm(sim) || left || met || far || partly || op->misuse ||
+    bool partly = sim->result.cuts != 0 && rf_sim_is_forgetful(sim) && op->kind == RF_CLIENT_GET &&
+                  op->strong && reply->rc == RF_REPLICA_TIMEOUT && reply->acked >= reply->needed;
+    /* A write that is sent again keeps its client's timestamp, which may have outlived tombstone_grace in a cut. */
+    bool stale = reply->rc == RF_TIMESTAMP_TOO_OLD && op->source != 0 &&
+                 op->timestamp_ms + sim->table.tombstone_grace_ms < sim->latest_ms;
+    return !rf_sim_is_calm(sim) || left || met || far || partly || stale || op->misuse ||
            rf_sim_may_refuse_stamp(sim, op, reply) || rf_sim_has_most_siblings(reply) ||
            reply->rc == RF_PRECONDITION_FAILED || rf_sim_has_left(sim, node) ||
            rf_sim_may_be_cut_off(sim, node->index);

@@ -13,7 +13,7 @@ import requests
 from harness.backups import backup
 from harness.cluster import Cluster, attempt, free_ports, until
 from harness.regions import replication
-from harness.tables import apply, make_table
+from harness.tables import make_table
 
 pytestmark = pytest.mark.needs("prometheus")
 ETC = pathlib.Path(__file__).parents[2] / "etc"
@@ -56,8 +56,7 @@ def prometheus(tmp_path_factory, text_files):
     The cluster has a table with a hook and an engine, one with copies in a second region, and a backup."""
     home, port = tmp_path_factory.mktemp("prometheus"), free_ports(1)
     with Cluster(settings={"plugins.allow_io": "true"}) as cluster:
-        made = apply(cluster.nodes[0], "version: 1\ntable: carts\nhooks: [{plugin: hook-changelog}]\nstorage: {plugin: storage-memory}\n")
-        assert made.ok, made.text
+        make_table(cluster, "carts", "hooks: [{plugin: hook-changelog}]", "storage: {plugin: storage-memory}")
         for _ in range(2):
             cluster.add("--region", "us")
         make_table(cluster, "orders", replication("main", main=3, us=2))
