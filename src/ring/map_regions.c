@@ -54,7 +54,7 @@ bool rf_map_lacks_owners(const struct rf_map *map, const struct rf_regions *name
 bool rf_map_lacks_room(const struct rf_map *map, const struct rf_regions *wanted,
                        const struct rf_regions *present, struct rf_shortage *ret_shortage)
 {
-    bool has_copies = wanted->n == 0;
+    bool has_copies = false;
     for (uint32_t r = 0; r < wanted->n; r++) {
         struct rf_region_owners owners = rf_map_region_owners(map, wanted->ids[r]);
         uint32_t                n = owners.now < owners.after ? owners.now : owners.after;

@@ -221,6 +221,11 @@ def test_a_table_needs_nodes_in_its_regions(world, line, why):
         assert answer.status_code == 409 and why in answer.text, answer.text
 
 
+def test_a_table_that_drops_its_regions_must_fit_into_the_first(world):
+    answer = define(world.eu[0], "default", "replication: {n: 5}")
+    assert answer.status_code == 409 and "5 copies of each key in eu, and 4 nodes have data there" in answer.text, answer.text
+
+
 def test_unsafe_changes_of_owners_are_refused(world):
     first = world.eu[0]
     for region, why in (("us", "a node of this region answers"), ("asia", "no node of this region owns data")):
