@@ -84,13 +84,10 @@ bool rf_flush_prepare(struct rf_jobs *jobs, struct rf_part *part)
 
 /* One part is prepared at a time, and the others go on filling their memtables. If all were frozen at once, the new memtables would grow
  * beside them, and in the end between the holes that they leave: the process would take half as much memory again. */
-struct rf_job *rf_flush_begin(struct rf_jobs *jobs)
+static struct rf_job *begin_next(struct rf_jobs *jobs)
 {
     struct rf_part *ready = NULL;
     struct rf_part *next = NULL;
-    if (!jobs->flush.due || jobs->flush.running != 0 || jobs->place->mono_ms < jobs->retry_at_ms) {
-        return NULL;
-    }
     for (struct rf_part *part = NULL; (part = rf_tables_next(jobs->tables, part)) != NULL;) {
         if (!rf_flush_possible(part)) {
             continue;
@@ -111,6 +108,16 @@ struct rf_job *rf_flush_begin(struct rf_jobs *jobs)
     /* The others wait for their partition, which may take long: meanwhile new flushes can be asked for. */
     jobs->flush.due = next != NULL;
     return NULL;
+}
+
+struct rf_job *rf_flush_begin(struct rf_jobs *jobs)
+{
+    if (!jobs->flush.due || jobs->flush.running != 0 || jobs->place->mono_ms < jobs->retry_at_ms) {
+        return NULL;
+    }
+    struct rf_job *job = begin_next(jobs);
+    /* Limits are not checked while flushes are due. If rows have taken all the room meanwhile, no further one is stored to check them. */
+    return !jobs->flush.due && rf_jobs_check_total(jobs) ? begin_next(jobs) : job;
 }
 
 struct rf_job *rf_jobs_flush_largest(struct rf_jobs *jobs, const struct rf_partition *partition)

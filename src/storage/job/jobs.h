@@ -139,6 +139,8 @@ bool rf_sweep_cleans_up(const struct rf_part *part);
 /* ---- limits.c: memory and log. The node's limits are shared by its stores. */
 /* After a row went into a memtable of the table: are limits reached? Marks what must be flushed. */
 void rf_jobs_check_limits(struct rf_jobs *jobs, struct rf_store_table *table);
+/* The same for all memtables together. True: a flush is due. */
+bool rf_jobs_check_total(struct rf_jobs *jobs);
 /* Bytes that the store's memtables may take; UINT64_MAX: no bound. */
 uint64_t rf_jobs_memory_max(const struct rf_jobs *jobs);
 /* As rf_store_set_headroom in db.h. */

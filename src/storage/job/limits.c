@@ -64,7 +64,7 @@ static void want_largest(struct rf_jobs *jobs, uint64_t growing, uint64_t room)
 
 /* Are all memtables together too large? Those that wait for a partition cannot be flushed now. They leave less room to the
  * others, but always a quarter, or each few rows would become a file. */
-static bool check_total(struct rf_jobs *jobs)
+bool rf_jobs_check_total(struct rf_jobs *jobs)
 {
     uint64_t limit = rf_jobs_memory_max(jobs);
     uint64_t growing = 0;
@@ -106,7 +106,7 @@ void rf_jobs_check_limits(struct rf_jobs *jobs, struct rf_store_table *table)
                    rf_place_share(jobs->place, atomic_load(&jobs->old_log->bytes));
     if (table->growing_bytes > share_of(jobs, config->memtable_max)) {
         want_flush(jobs, table);
-    } else if (!check_total(jobs) && log > share_of(jobs, config->wal_max)) {
+    } else if (!rf_jobs_check_total(jobs) && log > share_of(jobs, config->wal_max)) {
         want_oldest(jobs);
     }
 }
@@ -124,7 +124,7 @@ void rf_jobs_set_headroom(struct rf_jobs *jobs, uint64_t bytes)
     uint64_t cap = bytes == 0 ? 0 : (jobs->tables->memory + rf_place_share(jobs->place, bytes)) / 2;
     jobs->memory_cap = cap > least ? cap : least;
     if (!jobs->flush.due) {
-        (void)check_total(jobs);
+        (void)rf_jobs_check_total(jobs);
     }
 }
 

@@ -87,10 +87,30 @@ static void memtables_stay_within_the_headroom(void **state)
     rf_disk_free(disk);
 }
 
+/* A burst takes all the room between two looks for a job, while another flush is due. No later row is stored, to notice that. */
+static void full_memtables_are_flushed_without_a_write(void **state)
+{
+    (void)state;
+    struct rf_disk      *disk = rf_disk_new(1);
+    struct store_fixture fixture = {.config = small_config(rf_disk_fs(disk), "/node")};
+    unsigned             number = 0;
+    fixture.config.memtable_max = fixture.config.wal_max = 0;
+    fixture.config.memtable_total_max = 1 << 20;
+    open_db(&fixture);
+    struct rf_store *store = rf_db_store(fixture.db, 0);
+    rf_store_request_flush(store);
+    (void)fill_memtables(store, &number);
+    assert_int_equal(0, run_store_jobs(store, 1));
+    assert_int_equal(RF_STORE_STORED, put(store, "next", 1, "v"));
+    rf_db_close(fixture.db);
+    rf_disk_free(disk);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(shares_follow_partitions),
-                                       cmocka_unit_test(recent_versions_are_bounded),
-                                       cmocka_unit_test(memtables_stay_within_the_headroom)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(shares_follow_partitions), cmocka_unit_test(recent_versions_are_bounded),
+        cmocka_unit_test(memtables_stay_within_the_headroom),
+        cmocka_unit_test(full_memtables_are_flushed_without_a_write)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
