@@ -136,9 +136,12 @@ static bool serves_itself(const struct rf_sim *sim, const struct rf_regions *nam
 
 bool rf_sim_needs_wan(const struct rf_sim *sim, uint32_t node)
 {
+    if (!sim->options.regions) {
+        return false;
+    }
     struct rf_table table = rf_sim_table_in(sim, &sim->map);
-    return sim->options.regions && !(serves_itself(sim, rf_table_regions(&table, 0), node) &&
-                                     serves_itself(sim, rf_table_regions(&table, 1), node));
+    return !serves_itself(sim, rf_table_regions(&table, 0), node) ||
+           !serves_itself(sim, rf_table_regions(&table, 1), node);
 }
 
 bool rf_sim_may_be_cut_off(const struct rf_sim *sim, uint32_t node)

@@ -226,6 +226,7 @@ struct rf_sim_op {
     bool              passed,
         stamp_shown; /* first try: its client has heard RF_STAMP_PASSED; a strong read has shown it */
     bool falls_back; /* the next try has the key alone */
+    bool began_far;  /* its quorum was across the WAN when it was sent */
     /* Conditional writes; conditional.c. `only` is the version of one that is in effect. */
     bool              conditional;
     bool              lasts; /* `expects` is that of an item that does not expire */
