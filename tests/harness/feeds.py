@@ -1,6 +1,7 @@
 """The readers of a change feed, each with a mirror to which it applies its lines blindly."""
 import base64
 import contextlib
+import functools
 import json
 import time
 
@@ -10,6 +11,8 @@ from harness.proxy import Proxy
 from harness.transfer import environment, run
 
 READERS = ["cli", *CLIENTS]
+# Each look at a mirror goes through all its lines. Decoding large values again would starve the threads that take further lines from the readers.
+decoded = functools.lru_cache(maxsize=16)(base64.b64decode)
 
 
 def key_of(line):
@@ -18,7 +21,7 @@ def key_of(line):
 
 def value_of(line):
     """A set, if there are several."""
-    return base64.b64decode(line["value"]) if "value" in line else {base64.b64decode(one["value"]) for one in line["siblings"]}
+    return decoded(line["value"]) if "value" in line else {decoded(one["value"]) for one in line["siblings"]}
 
 
 def listed(cluster, table, node=0):
