@@ -25,7 +25,8 @@ LOCAL, HOME, GLOBAL = (replication(quorum, eu=3, us=3) for quorum in ("local", "
 
 @pytest.fixture(scope="module")
 def two_regions():
-    with Cluster(4, {**CHANGE_LOG, "repair.interval": "1s"}, regions=2) as cluster:
+    """Few tokens, because each comparison goes through all ranges, and eight nodes that compare so often would starve other tests."""
+    with Cluster(4, {**CHANGE_LOG, "repair.interval": "1s", "cluster.vnodes": 16}, regions=2) as cluster:
         cluster.eu, cluster.us = nodes_in(cluster, "eu"), nodes_in(cluster, "us")
         yield cluster
 

@@ -6,6 +6,8 @@ from dataclasses import dataclass
 CORES = len(os.sched_getaffinity(0))
 # Tests with real processes wait much of the time, so more of them run at once than there are cores.
 WORKERS = int(os.environ.get("RF_TEST_WORKERS", min(3 * CORES, 12)))
+# Under the thread sanitizer, even a cluster that waits takes much of a core.
+TSAN_WORKERS = min(WORKERS, 2 * CORES)
 PYTEST = "/usr/bin/python3 -m pytest -q -rsfE --durations=10"
 
 # Markers, in the syntax of `pytest -m`.
@@ -37,8 +39,9 @@ def suite(name: str, folders: tuple[str, ...], markers: str, preset: str = "dev"
     return Step(name, command, (f"{preset} programs",), tools, folders, markers)
 
 
-def in_parts(parts: int, name: str, folders: tuple[str, ...], markers: str, preset: str, more: str, tools: tuple[str, ...]) -> list[Step]:
-    return [suite(f"{name}-{k}", folders, markers, preset, f"--part {k}/{parts} {more}", tools) for k in range(1, parts + 1)]
+def in_parts(parts: int, name: str, folders: tuple[str, ...], markers: str, preset: str, more: str, tools: tuple[str, ...],
+             workers: int = WORKERS) -> list[Step]:
+    return [suite(f"{name}-{k}", folders, markers, preset, f"--part {k}/{parts} {more}", tools, workers) for k in range(1, parts + 1)]
 
 
 def unit(name: str, preset: str) -> Step:
@@ -86,7 +89,7 @@ ADDED_BY_RELEASE = {
     "large": [suite("large-cluster", ("cluster",), "large", tools=("clang", "c++", "rust")),
               suite("large-fault", ("fault",), "large", tools=("release-build",)),
               Step("large-sim", "tools/test_sim.sh sanitized", ("dev programs", "release"))],
-    "tsan": in_parts(4, "tsan", ("cluster",), IN_FULL, "tsan", TSAN_LEAVES_OUT, CLUSTER_TOOLS),
+    "tsan": in_parts(4, "tsan", ("cluster",), IN_FULL, "tsan", TSAN_LEAVES_OUT, CLUSTER_TOOLS, TSAN_WORKERS),
     "packages": [installed("debs", f"--ignore {CONTAINERS} --ignore {ELSEWHERE} --ignore {KUBERNETES} tests/packages", ("pip", "npm")),
                  installed("containers", CONTAINERS, ("helm", "docker-compose")),
                  Step("kubernetes", f"{PYTEST} {KUBERNETES}", tools=("helm", "etcd", "kubernetes")),
