@@ -21,7 +21,7 @@
 #include "format/codec.h"
 
 #define TRIES_MAX 16u
-#define REST_US 1000u /* before the third try at the longest; doubles with each */
+#define REST_US 1000u /* bounds the random part of a rest; doubles with each try */
 #define REST_DOUBLINGS 6u
 _Static_assert(3 * TRIES_MAX < RF_ID_ATTEMPTS, "the rounds of a request need different ids");
 
@@ -176,6 +176,7 @@ static void start(struct rf_shard *shard, struct rf_slot *slot)
     idem->until_ms = remembered_until_ms(shard, slot);
     *keyed = (struct rf_keyed){
         .round = RF_ROUND_PREPARING,
+        .began_us = shard->now.mono_us,
         .is_above = keyed->is_above,
         .above_hlc = above,
         .first = !first                 ? keyed->first
@@ -236,10 +237,22 @@ static void next_try(struct rf_shard *shard, struct rf_slot *slot)
     start(shard, slot);
 }
 
+/* The rival needs about as long as this try has taken, which across regions is more than the random part. A try may also have been
+ * long through a stall, so most of the time that is left is kept. Conditional writes gain nothing by waiting: new rivals keep coming. */
+static uint64_t choose_rest_us(struct rf_shard *shard, const struct rf_slot *slot)
+{
+    uint64_t now_us = shard->now.mono_us;
+    uint32_t doublings = slot->tries < REST_DOUBLINGS ? slot->tries : REST_DOUBLINGS;
+    uint64_t rival_us = slot->op.conditional ? 0 : now_us - slot->as.keyed.began_us;
+    uint64_t spare_us = slot->deadline_us > now_us ? (slot->deadline_us - now_us) / 4 : 0;
+    return (rival_us < spare_us ? rival_us : spare_us) + 1 +
+           rf_rng_below(&shard->rng, REST_US << doublings);
+}
+
 /* Another coordinator is in the way, or a replica went, or knows a newer row. The latter is no reason a second time:
  * the next stamp is above all that was acknowledged before this write began (D7), and whatever is newer then may win.
  * Else writes that others make all the time would keep this one from ending. Two that try the same write must not
- * overtake each other for ever: from the third try on each rests before, for a random time. */
+ * overtake each other for ever: from the third try on each rests before. */
 static void try_again(struct rf_shard *shard, struct rf_slot *slot)
 {
     struct rf_keyed *keyed = &slot->as.keyed;
@@ -258,10 +271,8 @@ static void try_again(struct rf_shard *shard, struct rf_slot *slot)
         fail(shard, slot, anew ? RF_PRECONDITION_FAILED : why);
         return;
     }
-    uint32_t doublings = slot->tries < REST_DOUBLINGS ? slot->tries : REST_DOUBLINGS;
     keyed->round = RF_ROUND_RESTING;
-    if (slot->tries == 1 ||
-        !rf_slot_wait(shard, slot, 1 + rf_rng_below(&shard->rng, REST_US << doublings))) {
+    if (slot->tries == 1 || !rf_slot_wait(shard, slot, choose_rest_us(shard, slot))) {
         next_try(shard, slot);
     }
 }

@@ -454,6 +454,47 @@ static void at_the_same_time(void **state)
     assert_true(stats_of(bench).idempotency_retries != 0);
 }
 
+static bool is_any(const struct delivery *one)
+{
+    (void)one;
+    return true;
+}
+
+/* What the nodes have sent arrives after this time, and their answers with the next call. */
+static void cross_slow_links(struct bench *bench, uint64_t ms)
+{
+    pass(bench, ms);
+    for (uint32_t i = 0; i < bench->n_kept; i++) {
+        bench->queue[bench->tail++ % QUEUE] = bench->kept[i];
+    }
+    bench->n_kept = 0;
+    run(bench);
+}
+
+/* Coordinators of one write that are 120 ms apart all succeed, in whichever rounds they meet. */
+static void at_the_same_time_far_apart(void **state)
+{
+    struct bench *bench = *state;
+    bench->lost = is_any;
+    for (uint32_t round = 0; round < 64; round++) {
+        const uint32_t begins[NODES] = {round % 4, round / 4 % 4, round / 16};
+        bench->n_replies = 0;
+        for (uint32_t crossing = 0; crossing < 40; crossing++) {
+            for (uint32_t node = 0; node < NODES; node++) {
+                if (begins[node] == crossing) {
+                    start(bench, node, (uint8_t)(round + 1), "a");
+                }
+            }
+            cross_slow_links(bench, 60);
+        }
+        assert_int_equal(NODES, bench->n_replies);
+        for (uint32_t i = 0; i < NODES; i++) {
+            assert_int_equal(RF_OK, bench->replies[i].rc);
+            assert_row(bench, 0, &bench->replies[i].row.version);
+        }
+    }
+}
+
 /* A replica that freezes or loses its link in any round delays no write (S133). */
 static void a_replica_goes(void **state)
 {
@@ -626,6 +667,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_promise_outlives_a_restart, set_up, tear_down),
         cmocka_unit_test_setup_teardown(ends_undecided, set_up, tear_down),
         cmocka_unit_test_setup_teardown(at_the_same_time, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(at_the_same_time_far_apart, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_replica_goes, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_majority_agrees, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_spare_promises, set_up, tear_down),
