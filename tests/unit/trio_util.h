@@ -151,6 +151,23 @@ static inline void deliver_kept(struct bench *bench)
     run(bench);
 }
 
+static inline bool is_any(const struct delivery *one)
+{
+    (void)one;
+    return true;
+}
+
+/* With `lost` set to is_any: what the nodes have sent arrives after this time, and their answers with the next call. */
+static inline void cross_slow_links(struct bench *bench, uint64_t ms)
+{
+    pass(bench, ms);
+    for (uint32_t i = 0; i < bench->n_kept; i++) {
+        bench->queue[bench->tail++ % QUEUE] = bench->kept[i];
+    }
+    bench->n_kept = 0;
+    run(bench);
+}
+
 static inline void link_breaks(struct bench *bench, uint32_t node, uint32_t peer)
 {
     struct rf_event link = {.kind = RF_EV_LINK,

@@ -177,6 +177,7 @@ static void start(struct rf_shard *shard, struct rf_slot *slot)
     *keyed = (struct rf_keyed){
         .round = RF_ROUND_PREPARING,
         .began_us = shard->now.mono_us,
+        .took_us = keyed->took_us,
         .is_above = keyed->is_above,
         .above_hlc = above,
         .first = !first                 ? keyed->first
@@ -237,13 +238,14 @@ static void next_try(struct rf_shard *shard, struct rf_slot *slot)
     start(shard, slot);
 }
 
-/* The rival needs about as long as this try has taken, which across regions is more than the random part. A try may also have been
- * long through a stall, so most of the time that is left is kept. Conditional writes gain nothing by waiting: new rivals keep coming. */
-static uint64_t choose_rest_us(struct rf_shard *shard, const struct rf_slot *slot)
+/* The rival needs about as long as our tries take, which across regions is more than the random part. Of the last two the shorter one
+ * counts, since one may have met a stall. Most of the time that is left is kept for further tries. */
+static uint64_t choose_rest_us(struct rf_shard *shard, const struct rf_slot *slot,
+                               uint64_t earlier_us)
 {
-    uint64_t now_us = shard->now.mono_us;
+    uint64_t now_us = shard->now.mono_us, last_us = slot->as.keyed.took_us;
     uint32_t doublings = slot->tries < REST_DOUBLINGS ? slot->tries : REST_DOUBLINGS;
-    uint64_t rival_us = slot->op.conditional ? 0 : now_us - slot->as.keyed.began_us;
+    uint64_t rival_us = last_us < earlier_us ? last_us : earlier_us;
     uint64_t spare_us = slot->deadline_us > now_us ? (slot->deadline_us - now_us) / 4 : 0;
     return (rival_us < spare_us ? rival_us : spare_us) + 1 +
            rf_rng_below(&shard->rng, REST_US << doublings);
@@ -271,8 +273,10 @@ static void try_again(struct rf_shard *shard, struct rf_slot *slot)
         fail(shard, slot, anew ? RF_PRECONDITION_FAILED : why);
         return;
     }
+    uint64_t earlier_us = keyed->took_us;
+    keyed->took_us = shard->now.mono_us - keyed->began_us;
     keyed->round = RF_ROUND_RESTING;
-    if (slot->tries == 1 || !rf_slot_wait(shard, slot, choose_rest_us(shard, slot))) {
+    if (slot->tries == 1 || !rf_slot_wait(shard, slot, choose_rest_us(shard, slot, earlier_us))) {
         next_try(shard, slot);
     }
 }

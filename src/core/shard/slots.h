@@ -154,6 +154,7 @@ struct rf_keyed {
     struct rf_counts compared; /* replicas that have compared their row with the stamp */
     bool     is_above;       /* a majority has: the next stamp is above all that was acknowledged */
     uint64_t began_us;       /* this try */
+    uint64_t took_us;        /* the last one that has failed */
     uint64_t newest_hlc;     /* of newer versions and ballots */
     uint64_t above_hlc;      /* the highest newest_hlc of all tries */
     struct rf_version first; /* the first ballot. Conditional: the version of the client's row */

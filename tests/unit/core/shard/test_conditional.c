@@ -104,6 +104,29 @@ static void at_the_same_time(void **state)
     }
 }
 
+/* Rivals whose rounds are slow do not use up their tries against each other while they have time. */
+static void at_the_same_time_far_apart(void **state)
+{
+    struct bench     *bench = *state;
+    struct rf_version last = nothing;
+    bench->lost = is_any;
+    for (uint32_t node = 0; node < NODES; node++) {
+        bench->shards[node]->config.request_timeout_us = 20000000;
+    }
+    for (uint32_t round = 0; round < 20; round++) {
+        bench->n_replies = 0;
+        for (uint32_t crossing = 0; bench->n_replies < 8; crossing++) {
+            if (crossing < 8) {
+                start(bench, crossing % NODES, round % 2 == 0 ? "a" : "lasting", last);
+            }
+            cross_slow_links(bench, 60);
+        }
+        assert_int_equal(1, count_replies(bench, 8, RF_OK));
+        assert_int_equal(7, count_replies(bench, 8, RF_PRECONDITION_FAILED));
+        last = row_on(bench, 0)->version;
+    }
+}
+
 /* A lock has expired. Two nodes have removed what was left of it, the third has not yet. Two clients take the lock at the same
  * moment, and have read different versions: one gets it. */
 static void an_expired_lock(void **state)
@@ -359,6 +382,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_chain, set_up, tear_down),
         cmocka_unit_test_setup_teardown(at_the_same_time, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(at_the_same_time_far_apart, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_expired_lock, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_overdue_row_is_not_completed, set_up, tear_down),
         cmocka_unit_test_setup_teardown(dies_before_the_rows, set_up, tear_down),

@@ -454,23 +454,6 @@ static void at_the_same_time(void **state)
     assert_true(stats_of(bench).idempotency_retries != 0);
 }
 
-static bool is_any(const struct delivery *one)
-{
-    (void)one;
-    return true;
-}
-
-/* What the nodes have sent arrives after this time, and their answers with the next call. */
-static void cross_slow_links(struct bench *bench, uint64_t ms)
-{
-    pass(bench, ms);
-    for (uint32_t i = 0; i < bench->n_kept; i++) {
-        bench->queue[bench->tail++ % QUEUE] = bench->kept[i];
-    }
-    bench->n_kept = 0;
-    run(bench);
-}
-
 /* Coordinators of one write that are 120 ms apart all succeed, in whichever rounds they meet. */
 static void at_the_same_time_far_apart(void **state)
 {
