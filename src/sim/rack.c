@@ -1,6 +1,7 @@
 /* The scenario `rack` (S174, S176, S178): a whole rack fails at once. While it is away a new node joins, and copies its share from the
  * replicas that are left. The placement gives other ranges to nodes of the lost rack, too, so the step ends when that returns. One of
- * its nodes has lost its disk. Then the cluster makes all replicas equal again. Clients write and read all the time, and no request may fail. */
+ * its nodes has lost its disk. Then the cluster makes all replicas equal again. Clients write and read all the time, and no request may fail
+ * but the repeat of a stamped write whose votes are split (stamped.c). */
 #include "sim/sim_private.h"
 
 #define LOST_US 5000000u
@@ -66,4 +67,9 @@ bool rf_sim_is_rack_over(const struct rf_sim *sim)
 {
     return sim->is_rack_back && rf_sim_state_of(sim, &sim->nodes[RACK]) == RF_MEMBER_NORMAL &&
            rf_sim_state_of(sim, &sim->nodes[sim->n_first]) == RF_MEMBER_NORMAL;
+}
+
+bool rf_sim_is_rack_away(const struct rf_sim *sim)
+{
+    return sim->options.scenario == RF_SIM_RACK && !sim->nodes[RACK].up;
 }

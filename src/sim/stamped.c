@@ -85,6 +85,8 @@ bool rf_sim_check_stamped(struct rf_sim *sim, struct rf_sim_op *op, const struct
     return true;
 }
 
+#define SPLIT_VOTES_US 100000u /* they end a try at once, unlike replicas that do not answer */
+
 bool rf_sim_may_refuse_stamp(const struct rf_sim *sim, const struct rf_sim_op *op,
                              const struct rf_reply *reply)
 {
@@ -94,7 +96,10 @@ bool rf_sim_may_refuse_stamp(const struct rf_sim *sim, const struct rf_sim_op *o
         stamp_ms + 1500 < RF_SIM_EPOCH_MS + sim->now_us / 1000 ||
         (rf_sim_is_operated(sim) && stamp_ms <= RF_SIM_EPOCH_MS + sim->map_taken_us / 1000 +
                                                     2 * (uint64_t)RF_SIM_MAX_AHEAD_MS);
+    /* A repeat may find its write replaced on the two replicas that are left, of which only one has held it. Only the third could decide. */
+    bool split = op->source != 0 && rf_sim_is_rack_away(sim) && reply->outcome_unknown &&
+                 sim->now_us < op->start_us + SPLIT_VOTES_US;
     return reply->rc == RF_STAMP_PASSED || reply->rc == RF_STAMP_AHEAD ||
            reply->rc == RF_STAMP_TOO_OLD || reply->rc == RF_STAMP_UNSUPPORTED ||
-           (op->stamp.hlc != 0 && forgotten && reply->rc == RF_REPLICA_TIMEOUT);
+           (op->stamp.hlc != 0 && (forgotten || split) && reply->rc == RF_REPLICA_TIMEOUT);
 }
