@@ -196,15 +196,15 @@ static struct rf_buf *make_here(struct rf_control *control, const struct rf_map 
     return body;
 }
 
-/* Sends the message to the live members; in large clusters to some. */
-static void send_all(struct rf_control *control, const struct rf_buf *body)
+/* Sends the message to the members; in large clusters to some. */
+static void send_all(struct rf_control *control, const struct rf_buf *body, bool also_dead)
 {
     const struct rf_members *members = &control->members;
     uint32_t                 n = members->n < SENT_MAX ? members->n : SENT_MAX;
     uint32_t first = members->n > SENT_MAX ? (uint32_t)rf_rng_below(&control->rng, members->n) : 0;
     for (uint32_t i = 0; i < n && body != NULL; i++) {
         uint32_t at = (first + i) % members->n;
-        if (at != members->self && members->entries[at].alive) {
+        if (at != members->self && (also_dead || members->entries[at].alive)) {
             rf_control_send(control, rf_entry_member(&members->entries[at])->node, RF_MSG_MAP,
                             body);
         }
@@ -226,7 +226,7 @@ static uint32_t group_of(const struct rf_node_entry *entry)
     return (uint32_t)(entry->shared->name_hash % GROUPS);
 }
 
-/* Sends the announcement to PASSING live members of each group, or to all live members of this node's group. */
+/* Sends the announcement to PASSING live members of each group, or to all members of this node's group. */
 static void announce(struct rf_control *control, bool to_groups)
 {
     const struct rf_members *members = &control->members;
@@ -242,8 +242,8 @@ static void announce(struct rf_control *control, bool to_groups)
         uint32_t                    at = (first + i) % members->n;
         const struct rf_node_entry *entry = &members->entries[at];
         uint32_t                    group = group_of(entry);
-        bool                        wanted = to_groups ? reached[group] < PASSING : group == own;
-        if (at != members->self && entry->alive && wanted) {
+        bool wanted = to_groups ? entry->alive && reached[group] < PASSING : group == own;
+        if (at != members->self && wanted) {
             rf_control_send(control, rf_entry_member(entry)->node, RF_MSG_MAP, body);
             reached[group]++;
             room--;
@@ -258,7 +258,7 @@ void rf_maps_announce(struct rf_control *control)
         if (control->members.n > SENT_MAX) {
             announce(control, true);
         } else {
-            send_all(control, make_soon(control, false));
+            send_all(control, make_soon(control, false), true);
         }
         rf_effect_add(control->out, RF_FX_CHANGES);
     }
@@ -282,7 +282,7 @@ void rf_maps_agreed(struct rf_control *control, struct rf_map *map)
 {
     rf_assert(map->epoch != 0);
     rf_assert(control->maps.map.epoch != 0);
-    send_all(control, make_here(control, map));
+    send_all(control, make_here(control, map), false);
     take(control, map);
 }
 

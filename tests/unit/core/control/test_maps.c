@@ -559,6 +559,29 @@ static void fresh_announcements_are_not_repeated(void **state)
     assert_int_equal(group, count_passed_on(cluster, 60000));
 }
 
+/* The news of a member's return takes seconds to reach all others, and it serves clients meanwhile. So it gets announcements also from
+ * those that still hold it dead: from the proposer, and in a large cluster from those that pass them on. */
+static void announcements_reach_the_presumed_dead(void **state)
+{
+    struct cluster    *cluster = *state;
+    struct rf_members *members = &cluster->controls[0]->members;
+    rf_members_set_alive(members, rf_members_by_node(members, node_id(1)), false);
+    cluster->n_announced[1] = 0;
+    command(cluster, 0, RF_TOPOLOGY_LEAVE, node_id(2));
+    deliver(cluster);
+    assert_int_equal(1, cluster->n_announced[1]);
+
+    for (uint32_t first = 0; first < 300; first += 20) {
+        send_members(cluster, first, 20, 20);
+    }
+    uint32_t group = count_passed_on(cluster, 200000);
+    for (uint32_t i = NODES; i < members->n; i++) {
+        rf_members_set_alive(members, &members->entries[i], false);
+    }
+    assert_int_not_equal(0, group);
+    assert_int_equal(group, count_passed_on(cluster, 200000));
+}
+
 /* A host without memory loses completions of the store: here the first one of each node. The nodes write their state again, and agree
  * on the next map. */
 static void lost_completions_stop_no_map(void **state)
@@ -756,6 +779,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(read_only_nodes_follow, set_up, tear_down),
         cmocka_unit_test_setup_teardown(announcements_survive_a_dead_member, set_up, tear_down),
         cmocka_unit_test_setup_teardown(fresh_announcements_are_not_repeated, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(announcements_reach_the_presumed_dead, set_up, tear_down),
         cmocka_unit_test_setup_teardown(lost_completions_stop_no_map, set_up, tear_down),
         cmocka_unit_test_setup_teardown(announcements_precede_the_map, set_up, tear_down),
         cmocka_unit_test_setup_teardown(repeated_questions_are_answered, set_up, tear_down),
