@@ -1,5 +1,6 @@
 /* ringfort-sim: runs seeds of the simulator. Progress on stderr, results on stdout; exit code 1 and
  * the seed when a promise is broken. */
+#include <ctype.h>
 #include <inttypes.h>
 #include <libgen.h>
 #include <signal.h>
@@ -9,6 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/buf.h"
 #include "base/log.h"
 #include "plugins/load/plugin_file.h"
 #include "sim/checker/linear.h"
@@ -45,6 +47,7 @@ struct arguments {
     bool        scenario_given, gossip_only, twice, engine, siblings, conditional, counters;
     bool        restore, no_backups, storage, neighbours, groups, regions;
     const char *json, *plugin;
+    char      **words; /* as given, up to a NULL */
     char        plugins[4096];
 };
 
@@ -53,7 +56,7 @@ static const char *const scenarios[] = {"chaos",    "calm",     "hints", "rot", 
                                         "topology", "operated", "rack",  "purge"};
 
 /* An assertion of the core ends the process: say which seed it was. */
-static char running[200];
+static char running[8192];
 
 static void on_abort(int number)
 {
@@ -61,28 +64,36 @@ static void on_abort(int number)
     (void)!write(STDERR_FILENO, running, strlen(running));
 }
 
-static void note_running(const struct rf_sim_options *options)
+/* Appends the word so that a shell reads it back. */
+static void put_word(struct rf_buf *line, const char *word)
 {
-    if (options->scenario == RF_SIM_SCHEDULE) {
-        snprintf(running, sizeof(running), "\nfailed: --seed %" PRIu64 " --schedule %u\n",
-                 options->seed, options->schedule);
-        return;
+    bool plain = true;
+    for (const char *at = word; *at != 0; at++) {
+        plain = plain && (isalnum((unsigned char)*at) || strchr("-_./", *at) != NULL);
     }
-    snprintf(running, sizeof(running),
-             "\nfailed: --seed %" PRIu64
-             " --nodes %u --shards %u --seconds %u --copies %u --scenario %s%s%s%s%s%s%s%s\n",
-             options->seed, options->n_nodes, options->n_shards, options->seconds, options->copies,
-             scenarios[options->scenario], options->groups ? " --groups" : "",
-             options->regions ? " --regions" : "",
-             options->neighbours ? " --neighbours"
-             : options->storage  ? " --storage"
-             : options->engine   ? " --engine"
-                                 : "",
-             options->counters   ? " --counters"
-             : options->siblings ? " --siblings"
-                                 : "",
-             options->conditional ? " --conditional" : "", options->restores ? " --restore" : "",
-             options->backups ? "" : " --no-backups");
+    rf_buf_append_slice(line, rf_slice_str(plain ? " " : " '"));
+    for (const char *at = word; *at != 0; at++) {
+        rf_buf_append_slice(line, *at == '\'' ? rf_slice_str("'\\''") : rf_slice(at, 1));
+    }
+    rf_buf_append_slice(line, rf_slice_str(plain ? "" : "'"));
+}
+
+/* Notes the arguments that repeat this seed alone. */
+static void note_running(const struct arguments *arguments, uint64_t seed)
+{
+    struct rf_buf line = {0};
+    for (char **word = arguments->words; *word != NULL; word++) {
+        if (strcmp(*word, "--seed") == 0 || strcmp(*word, "--seeds") == 0 ||
+            strcmp(*word, "--json") == 0) {
+            word++;
+        } else {
+            put_word(&line, *word);
+        }
+    }
+    rf_buf_append_slice(&line, rf_slice("", 1));
+    snprintf(running, sizeof(running), "\nfailed: --seed %" PRIu64 "%s\n", seed,
+             line.failed ? "" : (const char *)line.data);
+    rf_buf_fini(&line);
 }
 
 static bool parse_number(const char *text, uint64_t max, uint64_t *ret_value)
@@ -354,7 +365,7 @@ static void add_up(struct rf_sim_result *sum, const struct rf_sim_result *one)
 static bool run_seed(const struct arguments *arguments, uint64_t seed, struct rf_sim_result *sum)
 {
     struct rf_sim_options options = options_for(arguments, seed);
-    note_running(&options);
+    note_running(arguments, seed);
     struct rf_sim_result result = rf_sim_run(&options);
     add_up(sum, &result);
     sum->digest = result.digest;
@@ -513,8 +524,7 @@ static int run_scale(const struct arguments *arguments)
         .loss_ppm = arguments->loss_ppm,
         .plugin_dir = arguments->plugins,
     };
-    snprintf(running, sizeof(running), "\nfailed: --gossip-only --seed %" PRIu64 " --nodes %u\n",
-             options.seed, options.n_nodes);
+    note_running(arguments, options.seed);
     double                      start = now_s();
     struct rf_sim_gossip_result result = rf_sim_gossip(&options);
     print_gossip(arguments, &result, now_s() - start, file);
@@ -529,7 +539,7 @@ int main(int argc, char **argv)
     if (argc == 3 && strcmp(argv[1], "--history") == 0) {
         return rf_linear_judge_file(argv[2]);
     }
-    struct arguments arguments = {.seed = 1, .seeds = 1, .loss_ppm = 10000};
+    struct arguments arguments = {.seed = 1, .seeds = 1, .loss_ppm = 10000, .words = argv + 1};
     char             self[4096];
     ssize_t          n = readlink("/proc/self/exe", self, sizeof(self) - 1);
     self[n < 0 ? 0 : n] = 0;

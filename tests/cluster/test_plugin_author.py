@@ -4,6 +4,8 @@ import ctypes
 import os
 import pathlib
 import re
+import shlex
+import shutil
 import signal
 import subprocess
 import time
@@ -135,6 +137,23 @@ def test_simulator_finds_a_failure(tmp_path):
         done = subprocess.run([BIN / "ringfort", "sim", *map(str, words), LIB / f"test-plugins/{bad}.so"], text=True,
                               capture_output=True, timeout=300)
         assert done.returncode == 1 and f"{bad} has failed" in done.stderr, done.stderr
+
+
+def test_simulator_tells_how_to_repeat_a_failure(tmp_path):
+    """The arguments that it prints give the same failure again, as a shell reads them."""
+    folder = tmp_path / "Ann's plugins"
+    folder.mkdir()
+    plugin = shutil.copy(LIB / "test-plugins/bad-same-node.so", folder)
+
+    def fail(*words):
+        done = subprocess.run([BIN / "ringfort", "sim", *words], text=True, capture_output=True, timeout=300, check=False)
+        assert done.returncode == 1, done.stderr
+        return done.stderr
+
+    first = fail("--seeds", "3", "--seed", "17", "--seconds", "2", "--vnodes", "4", "--plugin", plugin)
+    words = shlex.split(re.search(r"^failed: (.*)", first, re.M)[1], comments=True)
+    assert "--vnodes" in words and "--seeds" not in words
+    assert fail(*words) == first
 
 
 def test_simulator_refuses_plugins_with_values_of_their_own():
