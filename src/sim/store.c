@@ -1,6 +1,7 @@
 #include "sim/store.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "base/assert.h"
 #include "base/hash.h"
@@ -33,6 +34,7 @@ struct rf_sim_store {
     struct rf_fs_ops           fs_ops;  /* of the disk, for the database: see rf_sim_store_get */
     struct rf_db              *db;      /* NULL while the node is down */
     struct rf_sim_engines     *engines; /* NULL: the table has no storage engine */
+    bool                       was_refused; /* a start */
     bool                       syncing[SHARDS_MAX];
     struct rf_job             *jobs[SHARDS_MAX];
     struct rf_cold_read       *reads[SHARDS_MAX][READS_MAX];
@@ -162,6 +164,21 @@ static bool snapshots_are_whole(const struct rf_sim_store *store)
     return whole;
 }
 
+/* A crash can tear the manifest's record of a file that has a bad sector. The node then refuses to start, since the file may be the only
+ * one with acknowledged writes, and the operator mends the disk. That is rare: a second refusal of one node counts as a fault. */
+static bool open_db(struct rf_sim_store *store, const struct rf_db_config *config,
+                    struct rf_err *error)
+{
+    struct rf_result result = rf_db_open(config, &store->db, error);
+    if (result.rc == RF_IO_ERROR && !store->was_refused &&
+        strstr(error->text, ".sst, and acknowledged writes may be nowhere else") != NULL) {
+        store->was_refused = true;
+        rf_disk_mend(store->disk);
+        result = rf_db_open(config, &store->db, error);
+    }
+    return rf_ok(result);
+}
+
 static bool open_store(struct rf_sim_store *store, char why[512])
 {
     struct rf_err error = {0};
@@ -208,8 +225,7 @@ static bool open_store(struct rf_sim_store *store, char why[512])
         .max_ahead_ms = store->config.max_ttl_ms == 0 ? 0 : RF_SIM_MAX_AHEAD_MS,
         .conflict = store->config.conflict,
         .compaction = store->config.compaction};
-    if (!rf_ok(rf_db_open(&config, &store->db, &error)) ||
-        !rf_ok(rf_db_add_table(store->db, &policy))) {
+    if (!open_db(store, &config, &error) || !rf_ok(rf_db_add_table(store->db, &policy))) {
         snprintf(why, 512, "the database does not open: %.480s", error.text);
         return false;
     }
