@@ -51,7 +51,7 @@ bool rf_map_lacks_owners(const struct rf_map *map, const struct rf_regions *name
     return false;
 }
 
-bool rf_map_lacks_room(const struct rf_map *map, const struct rf_regions *wanted,
+static bool lacks_room(const struct rf_map *map, const struct rf_regions *wanted,
                        const struct rf_regions *present, struct rf_shortage *ret_shortage)
 {
     bool has_copies = false;
@@ -68,6 +68,21 @@ bool rf_map_lacks_room(const struct rf_map *map, const struct rf_regions *wanted
         has_copies = has_copies || n != 0;
     }
     return !has_copies;
+}
+
+bool rf_map_lacks_room(const struct rf_map *map, const struct rf_regions *wanted, uint32_t wanted_n,
+                       const struct rf_regions *present, uint32_t present_n,
+                       struct rf_shortage *ret_shortage)
+{
+    uint64_t          first = rf_map_first_region(map);
+    struct rf_regions after = rf_regions_or(wanted, first, wanted_n);
+    struct rf_regions before =
+        present == NULL ? (struct rf_regions){0} : rf_regions_or(present, first, present_n);
+    if (wanted->n == 0 && (present == NULL || present->n == 0) &&
+        (map->n == 0 || rf_map_region_owners(map, first).after != 0)) {
+        return false;
+    }
+    return lacks_room(map, &after, &before, ret_shortage);
 }
 
 const char *rf_map_needs_region(const struct rf_map *map, const struct rf_regions *named,

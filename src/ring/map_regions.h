@@ -25,9 +25,11 @@ struct rf_shortage {
 bool rf_map_lacks_owners(const struct rf_map *map, const struct rf_regions *named, uint32_t n,
                          struct rf_shortage *ret_shortage);
 /* Has a region too few nodes for a table's new definition? One that was given up may stay in it as it is, unless the table is global or
- * would have no copy. @param wanted, present from rf_regions_or; present is all 0 for a new table */
-bool rf_map_lacks_room(const struct rf_map *map, const struct rf_regions *wanted,
-                       const struct rf_regions *present, struct rf_shortage *ret_shortage);
+ * would have no copy. A table that names no regions, before or after, only needs an owner in the first one.
+ * @param wanted, present the regions that the definitions name, each with its `n`; present is NULL for a new table */
+bool rf_map_lacks_room(const struct rf_map *map, const struct rf_regions *wanted, uint32_t wanted_n,
+                       const struct rf_regions *present, uint32_t present_n,
+                       struct rf_shortage *ret_shortage);
 /* Why a table keeps the region from being given up, as the rest of a sentence that begins with the table. NULL: it does not. */
 const char *rf_map_needs_region(const struct rf_map *map, const struct rf_regions *named,
                                 uint64_t region);

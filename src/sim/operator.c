@@ -287,12 +287,9 @@ static void give_shape(struct rf_sim *sim, struct rf_sim_node *node, const char 
     if (shape[0] == 'x') {
         rf_sim_take_regions(sim, shape, &named);
     }
-    uint64_t          first = rf_map_first_region(map);
-    struct rf_regions wanted = rf_regions_or(&named, first, (uint32_t)(shape[0] - '0'));
-    struct rf_regions held = rf_regions_or(&table.regions, first, table.n);
     read_shape(sim, node, was);
-    if ((named.n == 0 && table.regions.n == 0) ||
-        !rf_map_lacks_room(map, &wanted, &held, &shortage)) {
+    if (!rf_map_lacks_room(map, &named, (uint32_t)(shape[0] - '0'), &table.regions, table.n,
+                           &shortage)) {
         define(sim, node, RF_TOPOLOGY_RESHAPE, write_definition(shape, table.restoring, next),
                write_definition(was, table.restoring, present));
     }

@@ -46,24 +46,17 @@ bool rf_region_lacks_room(const struct rf_control_host *host, const struct rf_ta
     const struct rf_map          *map = rf_control_map(host->control);
     const struct rf_server_table *table =
         rf_catalog_find(&host->base.server->catalog, wanted->table);
-    uint64_t           first = rf_map_first_region(map);
-    struct rf_regions  after = rf_regions_or(&wanted->regions, first, (uint32_t)wanted->n);
-    struct rf_regions  before = {0};
     struct rf_shortage shortage;
-    if (wanted->regions.n == 0 && (table == NULL || table->config.regions.n == 0) &&
-        (map->n == 0 || rf_map_region_owners(map, first).after != 0)) {
-        return false;
-    }
-    if (table != NULL) {
-        before = rf_regions_or(&table->config.regions, first, (uint32_t)table->config.n);
-    }
-    if (!rf_map_lacks_room(map, &after, &before, &shortage)) {
+    if (!rf_map_lacks_room(map, &wanted->regions, (uint32_t)wanted->n,
+                           table == NULL ? NULL : &table->config.regions,
+                           table == NULL ? 0 : (uint32_t)table->config.n, &shortage)) {
         return false;
     }
     struct rf_slice region =
         wanted->regions.n == 0
-            ? rf_map_region_name(map, first)
-            : rf_slice_str(wanted->region_names[rf_regions_find(&after, shortage.region)]);
+            ? rf_map_region_name(map, shortage.region)
+            : rf_slice_str(
+                  wanted->region_names[rf_regions_find(&wanted->regions, shortage.region)]);
     snprintf(
         ret_why, 320,
         "the table would have %u copies of each key in %.*s, and %u node%s data there; let nodes "
