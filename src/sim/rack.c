@@ -68,8 +68,3 @@ bool rf_sim_is_rack_over(const struct rf_sim *sim)
     return sim->is_rack_back && rf_sim_state_of(sim, &sim->nodes[RACK]) == RF_MEMBER_NORMAL &&
            rf_sim_state_of(sim, &sim->nodes[sim->n_first]) == RF_MEMBER_NORMAL;
 }
-
-bool rf_sim_is_rack_away(const struct rf_sim *sim)
-{
-    return sim->options.scenario == RF_SIM_RACK && !sim->nodes[RACK].up;
-}

@@ -541,7 +541,6 @@ void rf_sim_check_order(struct rf_sim *sim);
 void rf_sim_rack(struct rf_sim *sim);
 /* Has everything happened? */
 bool rf_sim_is_rack_over(const struct rf_sim *sim);
-bool rf_sim_is_rack_away(const struct rf_sim *sim); /* false in other scenarios */
 
 /* --- regions.c */
 uint32_t    rf_sim_region(const struct rf_sim *sim, uint32_t node); /* 0 in runs without regions */

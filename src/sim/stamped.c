@@ -97,8 +97,8 @@ bool rf_sim_may_refuse_stamp(const struct rf_sim *sim, const struct rf_sim_op *o
         (rf_sim_is_operated(sim) && stamp_ms <= RF_SIM_EPOCH_MS + sim->map_taken_us / 1000 +
                                                     2 * (uint64_t)RF_SIM_MAX_AHEAD_MS);
     /* A repeat may find its write replaced on the two replicas that are left, of which only one has held it. Only the third could decide. */
-    bool split = op->source != 0 && rf_sim_is_rack_away(sim) && reply->outcome_unknown &&
-                 sim->now_us < op->start_us + SPLIT_VOTES_US;
+    bool split = op->source != 0 && sim->is_rack_lost && !sim->is_rack_back &&
+                 reply->outcome_unknown && sim->now_us < op->start_us + SPLIT_VOTES_US;
     return reply->rc == RF_STAMP_PASSED || reply->rc == RF_STAMP_AHEAD ||
            reply->rc == RF_STAMP_TOO_OLD || reply->rc == RF_STAMP_UNSUPPORTED ||
            (op->stamp.hlc != 0 && (forgotten || split) && reply->rc == RF_REPLICA_TIMEOUT);
