@@ -779,8 +779,8 @@ static bool may_fail(const struct rf_sim *sim, const struct rf_sim_node *node,
     bool met = op->conditional && reply->rc == RF_REPLICA_TIMEOUT && reply->outcome_unknown &&
                sim->result.unknown <= 1 + sim->result.acked / 1000;
     /* A few of those whose every round crosses the WAN run out of tries or time (docs/regions.md). */
-    bool far = op->conditional && reply->rc == RF_REPLICA_TIMEOUT &&
-               (op->began_far || rf_sim_needs_wan(sim, node->index)) &&
+    bool crosses = op->began_far || rf_sim_needs_wan(sim, node->index);
+    bool far = op->conditional && reply->rc == RF_REPLICA_TIMEOUT && crosses &&
                sim->result.unknown <= 5 + sim->result.acked / 20;
     /* A cut leaves rows on only some replicas. Beyond tombstone_grace the others take them only from a comparison (docs/regions.md). */
     bool partly = sim->result.cuts != 0 && rf_sim_is_forgetful(sim) && op->kind == RF_CLIENT_GET &&
@@ -791,7 +791,7 @@ static bool may_fail(const struct rf_sim *sim, const struct rf_sim_node *node,
     return !rf_sim_is_calm(sim) || left || met || far || partly || stale || op->misuse ||
            rf_sim_may_refuse_stamp(sim, op, reply) || rf_sim_has_most_siblings(reply) ||
            reply->rc == RF_PRECONDITION_FAILED || rf_sim_has_left(sim, node) ||
-           rf_sim_may_be_cut_off(sim, node->index) || (op->began_far && sim->result.cuts != 0);
+           (crosses && sim->result.cuts != 0);
 }
 
 /* A reply to a client that is not in the history. */
