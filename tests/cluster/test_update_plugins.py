@@ -29,6 +29,23 @@ def test_a_table_changes_its_update(three):
     assert apply(node, "version: 1\ntable: months\nconflict: {plugin: conflict-siblings}\n", "months").status_code == 409
 
 
+def test_siblings_of_an_earlier_plugin():
+    """A table file may exchange conflict-siblings for conflict-lww. An update then begins with the latest sibling, and keeps its expiry."""
+    with Cluster(4, start=False) as cluster:
+        table = cluster.dir / "tables.d" / "hits.yaml"
+        table.write_text("version: 1\ntable: hits\nconflict: {plugin: conflict-siblings}\n")
+        cluster.start_all()
+        node = cluster.nodes[0]
+        assert node.put("k", "70", table="hits").ok and node.put("k", "5", table="hits", ttl=3600).ok
+        siblings = node.get("k", table="hits", consistency="strong").json()["siblings"]
+        assert len(siblings) == 2
+        table.write_text("version: 1\ntable: hits\n")
+        cluster.restart()
+        assert until(lambda: patch(node, "k", COUNT, table="hits"), "the latest write wins").text == "6"
+        assert [patch(one, "k", COUNT, table="hits").text for one in cluster.nodes] == ["7", "8", "9", "10"]
+        assert expiry(node, "k", "hits") == max(one.get("expires_at", 0) for one in siblings)
+
+
 def test_it_has_the_time_and_decides_the_expiry(three):
     node = three.nodes[1]
     make_table(three, "leases", "conflict: {plugin: conflict-rising}")
