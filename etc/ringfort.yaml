@@ -16,6 +16,8 @@ tls:
   key: n1.key
 auth:
   tokens_file: tokens.yaml        # `auth: none` must be written out to run open
+storage:
+  change_log: 1GiB                # keeps so much of the log for `ringfort changes`; 0 turns that off
 limits:
   idempotency_window: 15m         # a retry with the same Idempotency-Key is the same write for so long
 plugins:

@@ -23,6 +23,8 @@ tls:
 auth:
   tokens_file: "${RINGFORT_FILES:-/etc/ringfort}/tokens.yaml"
 tables_dir: "${RINGFORT_FILES:-/etc/ringfort}/tables.d"
+storage:
+  change_log: ${RINGFORT_CHANGE_LOG:-1GiB}
 limits:
   drain_delay: ${RINGFORT_DRAIN_DELAY:-0}
 log:

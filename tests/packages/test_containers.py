@@ -123,6 +123,7 @@ def test_compose(image, stack, scratch):
         if first:
             nodes[0].run(*client, "put", "greeting", "hello")
         assert nodes[2].run(*client, "get", "greeting", "--strong") == "hello\n"
+        assert '"key":"greeting"' in nodes[1].run(*client, "changes", "--once")
         assert "n3" in nodes[1].run("ringfort", "status")
         for node in nodes:
             node.stop()
@@ -150,6 +151,17 @@ def test_chart():
     assert "set image.repository" in render("--set", "cluster=prod", code=1)
     assert "set racksFromZones to false" in render(*VALUES, "--kube-version", "1.34.2", code=1)
     assert "fieldPath: \"metadata.labels" not in render(*VALUES, "--kube-version", "1.34.2", "--set", "racksFromZones=false")
+
+
+def test_the_chart_has_a_change_log():
+    """Further settings of that section keep it, and it can be turned off."""
+    def storage(*words):
+        return yaml.safe_load(objects(*words)["ConfigMap", "ringfort"]["data"]["ringfort.yaml"])["storage"]
+
+    shipped = yaml.safe_load((ROOT / "etc/ringfort.yaml").read_text())["storage"]
+    assert storage() == shipped and shipped["change_log"]
+    assert storage("--set", "config.storage.block_cache=1GiB") == {**shipped, "block_cache": "1GiB"}
+    assert storage("--set", "config.storage.change_log=0") == {"change_log": 0}
 
 
 def test_chart_in_a_region(scratch):
@@ -275,6 +287,7 @@ def test_pods(image, installed, stack, scratch):
     token = (scratch / "helm/prod/token").read_text().strip()
     client = ["env", f"RINGFORT_TOKEN={token}", "ringfort", "--url", "https://ringfort.db.svc:7443", "--ca", "/etc/ringfort/secret/ca.crt"]
     pods[1].run(*client, "put", "greeting", "hello")
+    assert '"key":"greeting"' in pods[1].run(*client, "changes", "--once")
     pods[1].run(*client, "role", "set", "backup", "*", "--allow", "backup")
     saver = json.loads(pods[1].run(*client, "token", "create", "saver", "--role", "backup", "-o", "json"))["token"]
     until(lambda: all("saver" in pod.run("ringfort", "token", "ls") for pod in pods), "all nodes know the token")

@@ -29,6 +29,7 @@ racksFromZones: true
 onePerMachine: true
 
 storage:
+  # It also holds the change log, which takes up to 1GiB unless config.storage.change_log says otherwise (docs/changes.md).
   size: 20Gi
   # Default: that of the Kubernetes cluster.
   className: ""

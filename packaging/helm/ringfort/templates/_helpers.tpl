@@ -50,6 +50,8 @@ tls:
   crl: /etc/ringfort/secret/crl.pem
 auth:
   tokens_file: /etc/ringfort/secret/tokens.yaml
+storage:
+  change_log: 1GiB
 tables_dir: tables.d
 {{- end }}
 
