@@ -19,7 +19,6 @@ ringfort_up() {
     export RINGFORT_DEV_DIR=$work/$1
     clusters+=("$RINGFORT_DEV_DIR")
     "$bin/ringfort" dev up --port "$2" --nodes "$nodes" >"$work/$1.env"
-    sed -i -e '/^storage: {change_log/d' "$RINGFORT_DEV_DIR"/n*/ringfort.yaml
     sed -i "$3" "$RINGFORT_DEV_DIR"/n*/ringfort.yaml
     for i in $(seq "$nodes"); do
         "$bin/ringfort" dev stop "n$i" >/dev/null
@@ -80,7 +79,7 @@ ringfort_up ringfort "$port" ''
 . "$work/ringfort.env"
 ca=$RINGFORT_CA identity=$RINGFORT_DEV_DIR/n1/node
 if wants ringfort; then
-    ringfort_up ringfort-interval $((port + 10)) 's/^storage:.*//; $a storage: {durability: interval}'
+    ringfort_up ringfort-interval $((port + 10)) 's/^storage: {/&durability: interval, /'
     ringfort_up "ringfort-$(nproc)-threads" $((port + 20)) "s/threads: 0/threads: $(nproc)/"
     ringfort_up ringfort-6-nodes $((port + 44)) '' 6
 fi

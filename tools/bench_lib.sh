@@ -40,15 +40,9 @@ bench_end() {
     rm -rf "$work"
 }
 
-# Prints the options that give a development cluster no change log, which is the default of a node. Earlier releases have none.
-no_change_log() {
-    case $("$bin/ringfort" config defaults 2>/dev/null) in *change_log*) echo --set=storage.change_log=0 ;; esac
-}
-
 # ARGS...: runs `ringfort dev up` on `port` and sets its variables.
 bench_up() {
-    # shellcheck disable=SC2046
-    "$bin/ringfort" dev up --port "$port" $(no_change_log) "$@" >"$work/env"
+    "$bin/ringfort" dev up --port "$port" "$@" >"$work/env"
     # shellcheck source=/dev/null
     . "$work/env"
 }

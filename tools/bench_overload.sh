@@ -18,8 +18,7 @@ bench_begin
 half=$((($(nproc) + 1) / 2))
 nodes=0-$((half - 1)) client=$half-$(($(nproc) - 1))
 [ "$(nproc)" -gt 1 ] || client=0
-# shellcheck disable=SC2046
-taskset -c "$nodes" "$bin/ringfort" dev up --port "$port" $(no_change_log) >"$work/env"
+taskset -c "$nodes" "$bin/ringfort" dev up --port "$port" >"$work/env"
 # shellcheck source=/dev/null
 . "$work/env"
 pids=$(cat "$RINGFORT_DEV_DIR"/n*/pid | paste -sd,)

@@ -250,12 +250,11 @@ calm_down
 copy_disk none
 report_copy 'no limit'
 # What streaming alone costs: the merges that follow it wait.
-sed -i '/^storage:/d' "$RINGFORT_DEV_DIR/n3/ringfort.yaml"
-echo 'storage: {compaction: off}' >>"$RINGFORT_DEV_DIR/n3/ringfort.yaml"
+sed -i 's/^storage: {/&compaction: off, /' "$RINGFORT_DEV_DIR/n3/ringfort.yaml"
 calm_down
 copy_disk none
 report_copy 'no limit, merges off'
-sed -i '/^storage:/d' "$RINGFORT_DEV_DIR/n3/ringfort.yaml"
+sed -i 's/compaction: off, //' "$RINGFORT_DEV_DIR/n3/ringfort.yaml"
 "$bin/ringfort" config reload "${third[@]}" >/dev/null
 
 calm_down

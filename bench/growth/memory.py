@@ -11,7 +11,7 @@ READS = 100_000
 
 def read_us(cluster: Cluster, keys: int, cache_bytes: float) -> tuple[float, float]:
     """The processor time of a random read with a cache of this size, and the indexes and filters that it reads from files."""
-    cluster.configure(lambda text: re.sub(r"(?m)^storage:.*\n", "", text) + f"storage: {{block_cache: {int(cache_bytes) // 1024}KiB}}\n")
+    cluster.configure(lambda text: re.sub(r"(?m)^storage: \{(block_cache: \w+, )?", f"storage: {{block_cache: {int(cache_bytes) // 1024}KiB, ", text))
     load = ["bench", "--table", "items", "--keys", str(keys), "--mix", "100:0", "--connections", "16", "--requests", str(READS), "-o", "json"]
     cluster.cli(*load, "--seed", "1")  # fills the cache
     seconds, misses = cluster.cpu_seconds(), cluster.metric("ringfort_block_cache_index_misses_total")

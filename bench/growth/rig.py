@@ -114,6 +114,8 @@ class Cluster:
             link = self.connect(node)
             lines = self.request(link, "GET", "/metrics")[1].decode().splitlines()
             link.close()
+            if not any(line.startswith(f"# TYPE {name} ") for line in lines):
+                raise SystemExit(f"the nodes have no metric {name}")
             total += sum(float(line.split()[-1]) for line in lines if line.split("{")[0].split(" ")[0] == name)
         return total
 
@@ -123,9 +125,9 @@ class Rig(NamedTuple):
     full: bool  # larger sizes, instead of those for a quick look
 
     @contextmanager
-    def cluster(self, nodes: int = 3, threads: int = 1, change_log: str = "0") -> Iterator[Cluster]:
-        knows_it = "change_log" in subprocess.run([self.programs / "ringfort", "config", "defaults"], text=True, capture_output=True, check=False).stdout
-        settings = ["--set", f"storage.change_log={change_log}"] if knows_it else []
+    def cluster(self, nodes: int = 3, threads: int = 1, change_log: str = "") -> Iterator[Cluster]:
+        """It has the settings that `ringfort dev up` writes, unless `change_log` gives that log another size."""
+        settings = ["--set", f"storage.change_log={change_log}"] if change_log else []
         with tempfile.TemporaryDirectory(prefix="ringfort-bench.") as work:
             folder = pathlib.Path(work, "cluster")
             try:
