@@ -165,7 +165,7 @@ static int32_t fake_write(void *instance, const struct rf_entry *entries, uint32
     bool         lacks_space = fake->lacks_space && next.bytes > map->now.bytes;
     if (lacks_space || (fails && chance(fake, 2))) {
         clear(&next);
-        return rf_fail(error, lacks_space ? RF_NO_SPACE : RF_FAILED, "by chance");
+        return rf_fail(error, lacks_space ? (int32_t)RF_NO_SPACE : (int32_t)RF_FAILED, "by chance");
     }
     if (chance(fake, CHECKPOINT_ONE_IN)) {
         clear(&map->before);
