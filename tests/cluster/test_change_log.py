@@ -11,7 +11,7 @@ from harness.cluster import BIN, Cluster, until
 from harness.disks import small_disks
 from harness.drivers import Printer
 from harness.rights import set_role
-from harness.settings import CHANGE_LOG
+from harness.settings import CHANGE_LOG, NO_CHANGE_LOG
 from harness.tables import make_table
 from harness.transfer import environment, exported, lines, run
 
@@ -21,7 +21,7 @@ slow = pytest.mark.slow
 
 @pytest.fixture(scope="module")
 def site():
-    with Cluster(2, CHANGE_LOG) as cluster:
+    with Cluster(2) as cluster:
         yield cluster
 
 
@@ -95,7 +95,7 @@ def test_a_copy_in_another_cluster(site, tmp_path):
     node, cursor = site.nodes[0], tmp_path / "cursor"
     run(site, "import", "--table", "source", stdin=lines(dict.fromkeys("abc", "1")))
     command = [BIN / "ringfort", "changes", "--table", "source", "--cursor-file", cursor]
-    with Cluster(1) as other:
+    with Cluster(1, NO_CHANGE_LOG) as other:
         for expected, change in [({"a": "1", "b": "1", "c": "1"}, lambda: None), ({"b": "1", "c": "1"}, lambda: node.delete("a", table="source")),
                                  ({"c": "1"}, lambda: node.put("b", "2", table="source", ttl=1))]:
             change()
@@ -147,9 +147,21 @@ def test_the_oldest_links_go_at_the_limit(configured):
 
 
 @slow
+def test_without_a_change_log_segments_are_reused(configured):
+    """What their files held before does not come back after a kill."""
+    node = configured({**SMALL_LOG, **NO_CHANGE_LOG}, nodes=1).nodes[0]
+    until(lambda: fill(node, 8) or node.metric("ringfort_wal_recycled_segments_total") > 0, "a segment is reused")
+    assert node.put("k0", "last").ok and node.delete("k1").ok
+    node.kill()
+    node.start()
+    assert (node.value("k0"), node.value("k1")) == (b"last", None) and "damaged_segments=0" in node.log().rpartition("event=recovered")[2]
+    assert page(node).json()["code"] == "RF-CHANGE-LOG-OFF" and not (node.dir / "data/changes").exists()
+
+
+@slow
 def test_a_log_with_an_unknown_past_has_a_gap(configured):
     """After a run without the setting, and on a copy of the data directory that is older than the position."""
-    node = configured(CHANGE_LOG, nodes=1).nodes[0]
+    node = configured(nodes=1).nodes[0]
 
     def restart(between=lambda: None):
         node.stop()
@@ -171,7 +183,7 @@ def test_a_log_with_an_unknown_past_has_a_gap(configured):
     late = read(node, early)[1]
     restart(lambda: shutil.rmtree(node.dir / "data") or (node.dir / "copy").rename(node.dir / "data"))
     assert read(node, late)[2] and not read(node, early)[2]
-    restart(lambda: node.configure({"storage.change_log": 0}) or shutil.copytree(node.dir / "data/changes", node.dir / "ignored"))
+    restart(lambda: node.configure(NO_CHANGE_LOG) or shutil.copytree(node.dir / "data/changes", node.dir / "ignored"))
     restart(lambda: node.configure(CHANGE_LOG) or (node.dir / "ignored").rename(node.dir / "data/changes"))  # as an earlier release leaves it
     assert read(node, early)[2]
 
@@ -179,7 +191,7 @@ def test_a_log_with_an_unknown_past_has_a_gap(configured):
 @slow
 def test_a_log_that_cannot_be_read_is_no_gap(configured):
     """A gap would come in every round, and each would list the table."""
-    node = configured({**CHANGE_LOG, "node.threads": 1}, nodes=1).nodes[0]
+    node = configured({"node.threads": 1}, nodes=1).nodes[0]
     assert node.put("k", "v").ok
     position, segment = read(node, "end")[1], max((node.dir / "data/wal").glob("*.wal"))
     segment.rename(node.dir / "segment")
@@ -191,7 +203,7 @@ def test_a_log_that_cannot_be_read_is_no_gap(configured):
 
 @slow
 def test_a_full_disk_takes_the_links_and_no_write():
-    with small_disks(["n1"], "128m", nodes=1, settings={**SMALL_LOG, **CHANGE_LOG, "storage.disk_reserve": "15%"}) as cluster:
+    with small_disks(["n1"], "128m", nodes=1, settings={**SMALL_LOG, "storage.disk_reserve": "15%"}) as cluster:
         node = cluster.nodes[0]
         start = read(node, "end")[1]
         for _ in range(20):
@@ -202,7 +214,7 @@ def test_a_full_disk_takes_the_links_and_no_write():
 
 @slow
 def test_a_feed_outlasts_an_outage(configured):
-    cluster = configured(CHANGE_LOG, nodes=1)
+    cluster = configured(nodes=1)
     with Printer([BIN / "ringfort", "changes"], environment(cluster)) as feed:
         until(lambda: any("cursor" in line for line in feed.lines), "it has begun")
         cluster.nodes[0].kill()

@@ -8,10 +8,10 @@ import pytest
 from harness.cluster import Cluster, until
 from harness.feeds import Readers, listed
 from harness.proxy import Answer, Request, problem
-from harness.settings import CHANGE_LOG, SHORT_TIMEOUT
+from harness.settings import NO_CHANGE_LOG, SHORT_TIMEOUT
 from harness.tables import make_table
 
-pytestmark = [pytest.mark.needs("go"), pytest.mark.slow, pytest.mark.settings(CHANGE_LOG)]
+pytestmark = [pytest.mark.needs("go"), pytest.mark.slow]
 NUMBERS = itertools.count()
 GRACE_S = 8  # the least that SHORT_TIMEOUT allows
 DOWN = problem(503, "RF-QUORUM-UNAVAILABLE", retryable=True)
@@ -19,7 +19,7 @@ DOWN = problem(503, "RF-QUORUM-UNAVAILABLE", retryable=True)
 
 @pytest.fixture(scope="module")
 def four():
-    with Cluster(4, CHANGE_LOG) as cluster:
+    with Cluster(4) as cluster:
         yield cluster
 
 
@@ -258,7 +258,7 @@ def test_a_member_without_a_log_is_named(cluster):
         readers.follow_rule(lambda _: Request.forward)
         second = cluster.nodes[1]
         second.stop()
-        second.configure({"storage.change_log": 0})
+        second.configure(NO_CHANGE_LOG)
         second.start()
         cluster.settle()
         assert not (second.dir / "data/changes").exists()

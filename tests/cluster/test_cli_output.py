@@ -15,7 +15,7 @@ PLUGINS = BIN.parent / "lib/ringfort/plugins"
 
 @pytest.fixture(scope="module")
 def site():
-    with Cluster(settings={"storage.change_log": "256MiB"}) as cluster:
+    with Cluster() as cluster:
         yield cluster
 
 

@@ -8,7 +8,6 @@ import pytest
 from harness.cluster import Cluster, until
 from harness.drivers import CLIENTS, Driver
 from harness.proxy import Proxy, Request
-from harness.settings import CHANGE_LOG
 from harness.transfer import lines, run
 
 pytestmark = [pytest.mark.needs("go"), pytest.mark.slow]
@@ -153,7 +152,7 @@ def test_a_lost_lock_is_reported_and_not_released(four, name, cause):
 def test_with_routes_all_calls_outlive_the_first_node():
     calls = [{"call": "batch", "key": "k", "value": "1"}, {"call": "items"}, {"call": "get", "key": "k" * 300}, {"call": "drop_table", "name": "none"},
              {"call": "delete_prefix", "prefix": "none"}]
-    with Cluster(5, CHANGE_LOG) as cluster, contextlib.ExitStack() as stack:
+    with Cluster(5) as cluster, contextlib.ExitStack() as stack:
         keys = ["k" * length for length in (*range(1, 20), 64, 65, 128, 129, 200, 240)]
         drivers = [(stack.enter_context(Driver(name, cluster, urls=[cluster.nodes[0].url], route=True)), first) for name in CLIENTS for first in calls[:3]]
         with Proxy(cluster) as proxy, Driver("go", cluster, urls=[proxy.url], route=True) as store:

@@ -11,7 +11,6 @@ import trio
 from harness.clients import install, options, run
 from harness.cluster import BIN, ROOT, Cluster
 from harness.drivers import GO, GO_ENVIRONMENT
-from harness.settings import CHANGE_LOG
 from harness.transfer import environment
 
 pytestmark = pytest.mark.slow
@@ -19,7 +18,7 @@ pytestmark = pytest.mark.slow
 
 @pytest.fixture(scope="module")
 def site():
-    with Cluster(1, CHANGE_LOG) as cluster:
+    with Cluster(1) as cluster:
         yield cluster
 
 

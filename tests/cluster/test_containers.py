@@ -22,10 +22,9 @@ def node():
         yield cluster.nodes[0]
 
 
-def contained(node, prepare, more=""):
-    """Starts the node in a mount namespace of its own, after the shell commands `prepare`, with `more` in its configuration."""
-    config = node.dir / "contained.yaml"
-    config.write_text((node.dir / "ringfort.yaml").read_text() + more)
+def contained(node, prepare):
+    """Starts the node in a mount namespace of its own, after the shell commands `prepare`."""
+    config = node.dir / "ringfort.yaml"
     script = f"mount --make-rprivate /proc; mount --make-rprivate /sys; {prepare} && exec {BIN}/ringfortd --config {config}"
     with open(node.dir / "log", "ab") as log:  # unshare's own change of propagation fails in a chroot
         process = subprocess.Popen(["unshare", "--mount", "--propagation", "unchanged", "sh", "-c", script], stdin=subprocess.DEVNULL, stderr=log)
@@ -34,8 +33,8 @@ def contained(node, prepare, more=""):
 
 
 @contextlib.contextmanager
-def running(node, prepare, more=""):
-    process = contained(node, prepare, more)
+def running(node, prepare):
+    process = contained(node, prepare)
     try:
         until(lambda: process.poll() is not None or attempt(node.request, "GET", "/health/ready"), "the node is ready")
         assert process.poll() is None, node.log()[-2000:]
@@ -76,8 +75,8 @@ def test_set_budgets_stay_and_the_largest_value_fits(node):
     """A sanitizer's own memory leaves no headroom for it."""
     with running(node, limited(node, "v2", (1024 if SANITIZED else 128) * MIB)):
         assert node.put("k", b"x" * 8 * MIB).status_code == 201 and len(node.value("k")) == 8 * MIB
-    node.configure({"limits.max_value": "48MiB"})
-    with running(node, limited(node, "v2", 256 * MIB), "storage: {block_cache: 64MiB}\n"):
+    node.configure({"limits.max_value": "48MiB", "storage.block_cache": "64MiB"})
+    with running(node, limited(node, "v2", 256 * MIB)):
         assert budgets(node) == ["73MiB", "64MiB", "16MiB", "64MiB"]
 
 

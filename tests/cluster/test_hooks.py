@@ -213,7 +213,7 @@ def test_hooks_by_apply():
         assert node.request("PUT", path, data=text).ok
         world.put("key", "value")
         until(lambda: [line for line in world.changes() if line.get("key") == "key"], "the hook has the change")
-        until(lambda: node.metric("ringfort_hook_running") == 1, "the hook runs; the node notes that after it has started the process")
+        until(lambda: node.metric("ringfort_hook_running", may_lack=True) == 1, "the hook runs; the node notes that after it has started the process")
         assert node.request("PUT", path, data=text + "ttl: 1h\n").ok  # the hook goes on
         assert node.metric("ringfort_hook_restarts_total") == 0
         assert node.request("PUT", path, data=text.replace("hooks: [{plugin: hook-changelog}]\n", "")).ok
@@ -231,7 +231,8 @@ def test_more_changes_than_a_node_has_hooks(world):
             assert node.request("DELETE", path).ok
     world.put("last", "value")
     until(lambda: "last" in [line.get("key") for line in world.changes()], "the hook has the change")
-    until(lambda: node.metric("ringfort_hook_running") == 1, "the last hook runs; the one before may have taken the change as it ended")
+    until(lambda: node.metric("ringfort_hook_running", may_lack=True) == 1,
+          "the last hook runs; the one before may have taken the change as it ended")
     assert node.metric("ringfort_hook_restarts_total") == 0
 
 

@@ -430,7 +430,7 @@ def test_reload_changes_storage(own):
     mode = lambda: [(one["durability"], one.get("sync_interval_ms")) for one in node.status()["tables"]]
 
     def reload(**texts):
-        config.write_text(node_text + texts.get("of_node", ""))
+        config.write_text(with_settings(node_text, texts.get("of_node", {})))
         table.write_text(table_text + texts.get("of_table", ""))
         answer = node.request("POST", "/admin/v1/config/reload")
         assert answer.status_code == 200, answer.text
@@ -446,7 +446,7 @@ def test_reload_changes_storage(own):
         until(lambda: node.metric("ringfort_compactions_total") > before, "what is asked for is merged")
 
     assert mode() == [("group", None)] and node.metric("ringfort_compaction_on") == 1
-    assert reload(of_node="storage: {durability: {interval: 20ms}, compaction: off, compaction_bandwidth: 50MiB/s}\n") == {
+    assert reload(of_node={"storage.durability": "{interval: 20ms}", "storage.compaction": "off", "storage.compaction_bandwidth": "50MiB/s"}) == {
         "storage.durability.interval", "storage.compaction", "storage.compaction_bandwidth"}
     until(lambda: mode() == [("interval", 20)], "the node's durability")
     until(lambda: node.metric("ringfort_compaction_on") == 0, "merges are off")

@@ -112,7 +112,7 @@ def the_calls_of_regions(probe):
 
 @pytest.mark.slow
 def test_real_answers_fit_their_schemas():
-    with Cluster(settings={"cluster.dead_after": "6s", "storage.change_log": "256MiB"}) as cluster:
+    with Cluster(settings={"cluster.dead_after": "6s"}) as cluster:
         probe = Checked(cluster)
         (cluster.dir / "rows").touch()
         for calls in (*RELEASES.values(), the_other_calls):

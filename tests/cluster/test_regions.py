@@ -13,7 +13,6 @@ from harness.drivers import CLIENTS, Driver
 from harness.feeds import Readers
 from harness.mishaps import launch, readiness
 from harness.regions import COUNTER, catch_up, covered, define, lag, nodes_in, plan, problems, redefine, replication, values
-from harness.settings import CHANGE_LOG
 from harness.tables import make_table
 from harness.updates import COUNT, patch
 from harness.waiting import Waiting
@@ -26,7 +25,7 @@ LOCAL, HOME, GLOBAL = (replication(quorum, eu=3, us=3) for quorum in ("local", "
 @pytest.fixture(scope="module")
 def two_regions():
     """Few tokens, because each comparison goes through all ranges, and eight nodes that compare so often would starve other tests."""
-    with Cluster(4, {**CHANGE_LOG, "repair.interval": "1s", "cluster.vnodes": 16}, regions=2) as cluster:
+    with Cluster(4, {"repair.interval": "1s", "cluster.vnodes": 16}, regions=2) as cluster:
         cluster.eu, cluster.us = nodes_in(cluster, "eu"), nodes_in(cluster, "us")
         yield cluster
 

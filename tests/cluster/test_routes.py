@@ -2,6 +2,7 @@
 import json
 
 import pytest
+from harness.metrics import scrape
 
 
 @pytest.fixture(scope="module")
@@ -94,5 +95,5 @@ def test_examples_of_administration(shared, document):
             seen += 1
     assert seen >= 16
     metric = document["paths"]["/metrics"]["get"]["responses"]["200"]["content"]["text/plain"]["example"].split()[0]
-    assert node.metric(metric) >= 0
+    assert scrape(node)[metric]["samples"]
     assert node.request("DELETE", "/admin/v1/snapshots/example?wait=true").status_code == 200

@@ -40,7 +40,8 @@ def test_founders_agree_on_partitions(settings, expected):
 def move_to_larger_machine(node):
     """Gives it more threads, and takes storage.partitions out of its file."""
     config = node.dir / "ringfort.yaml"
-    config.write_text(re.sub(r"(?m)^storage:.*\n", "", config.read_text()))
+    config.write_text(re.sub(r", partitions: \d+", "", config.read_text()))
+    assert "partitions" not in config.read_text()
     node.configure({"node.threads": 9})
 
 

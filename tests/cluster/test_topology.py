@@ -145,7 +145,7 @@ def write_all(node, items, **members):
 
 
 def stored_bytes(node):
-    return node.metric("ringfort_sstable_bytes") + node.metric("ringfort_engine_bytes")
+    return node.metric("ringfort_sstable_bytes") + node.metric("ringfort_engine_bytes", may_lack=True)
 
 
 @pytest.mark.slow

@@ -6,10 +6,11 @@ import pytest
 
 from harness.cluster import until
 from harness.faultlib import Load, check_history, final_reads, ready, replicas_equal, settled
+from harness.settings import NO_CHANGE_LOG
 
 
 @pytest.mark.scenario
-@pytest.mark.parametrize("mode", ["{interval: 60s}", "none"])
+@pytest.mark.parametrize("mode", ["{interval: 60s}", pytest.param("none", marks=pytest.mark.settings(NO_CHANGE_LOG))])
 def test_kill_loses_nothing_unsynced(configured, mode):
     """All three nodes are killed with kill -9 one after the other, long before the next sync is due. Every acknowledged
     write is in the file and survives. The log reports that it did not end in order."""

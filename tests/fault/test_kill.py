@@ -5,7 +5,7 @@ import time
 import pytest
 from harness.cluster import until
 from harness.faultlib import SECONDS, Load, check_history, final_reads, replicas_equal, settled
-from harness.settings import SHORT_DEATH, SHORT_TIMEOUT
+from harness.settings import NO_CHANGE_LOG, SHORT_DEATH, SHORT_TIMEOUT
 
 pytestmark = pytest.mark.settings(SHORT_DEATH, SHORT_TIMEOUT)  # deaths and time-outs are part of the faults
 
@@ -39,6 +39,7 @@ def test_kill_loop(cluster):
 
 
 @pytest.mark.slow
+@pytest.mark.settings(NO_CHANGE_LOG)  # as on a node that was set up before 0.3.0
 def test_kill_two_at_once(cluster):
     """Without a quorum no write is acknowledged. When the quorum returns, all acknowledged writes exist."""
     with Load(cluster) as load:

@@ -47,8 +47,7 @@ def test_join_lost_disk_and_damage(rows, programs):
             file = max((path for path in user_files(node.dir / "data") if "snapshots" not in path.parts), key=lambda path: path.stat().st_size)
             for part in (1, 2, 3):
                 flip(file, file.stat().st_size * part // 5)
-            with open(node.dir / "ringfort.yaml", "a") as config:
-                config.write("storage: {scrub_interval: 1s}\n")
+            node.configure({"storage.scrub_interval": "1s"})
             node.start()
             until(lambda: node.metric("ringfort_damaged_blocks_total") >= 2 and node.metric("ringfort_rebuilt_ranges_total") > 0, "the damage is repaired", 300)
             until(lambda: node.metric("ringfort_damaged_ranges") == 0, "no loss is left", 300)

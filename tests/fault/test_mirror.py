@@ -8,10 +8,10 @@ import pytest
 from harness.cluster import Cluster, Node, Threads, attempt, until
 from harness.faultlib import settled
 from harness.feeds import Readers, listed
-from harness.settings import CHANGE_LOG, SHORT_DEATH, SHORT_TIMEOUT
+from harness.settings import SHORT_DEATH, SHORT_TIMEOUT
 from harness.tables import make_table
 
-pytestmark = [pytest.mark.needs("go"), pytest.mark.slow, pytest.mark.settings(CHANGE_LOG, SHORT_DEATH, SHORT_TIMEOUT)]
+pytestmark = [pytest.mark.needs("go"), pytest.mark.slow, pytest.mark.settings(SHORT_DEATH, SHORT_TIMEOUT)]
 TABLES = {"plain": "", "siblings": "conflict: {plugin: conflict-siblings}", "counters": "conflict: {plugin: conflict-crdt, options: {type: counter}}"}
 
 

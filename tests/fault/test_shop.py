@@ -18,10 +18,10 @@ from harness import manual
 from harness.clients import options
 from harness.cluster import ROOT, Cluster, until
 from harness.faultlib import settled
-from harness.settings import CHANGE_LOG, SHORT_DEATH, SHORT_TIMEOUT
+from harness.settings import SHORT_DEATH, SHORT_TIMEOUT
 from harness.transfer import environment
 
-pytestmark = [pytest.mark.settings(CHANGE_LOG), pytest.mark.slow]
+pytestmark = pytest.mark.slow
 SHOP = ROOT / "examples/shop"
 STOCK = {"mug": 100_000, "teapot": 60, "spoon": 25}
 

@@ -65,7 +65,7 @@ class RegionalOperator(Operator):
             put, delete = self.batch(node, LOCAL, [{"op": "put", "key": item, "value": value_of(item)}, {"op": "delete", "key": gone}])
             self.items |= {item} if put["status"] == 201 else set()
             self.deleted |= {gone} if delete["status"] == 200 else set()
-        until(lambda: any(attempt(node.metric, "ringfort_tombstones_blocked") for node in nodes), "the deletes are old")
+        until(lambda: any(attempt(node.metric, "ringfort_tombstones_blocked", may_lack=True) for node in nodes), "the deletes are old")
         each(lambda node: (node.command("flush"), node.command("compaction", "start")), nodes)
         each(lambda node: node.cut_off(False), nodes)
 

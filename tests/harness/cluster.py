@@ -4,6 +4,7 @@ Every cluster has its own ports, so tests never reach each other's servers. Test
 never sleep for a fixed time."""
 import base64
 import contextlib
+import functools
 import os
 import pathlib
 import re
@@ -18,6 +19,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import requests
 from harness.folders import Folder
+from harness.metrics import total
 from harness.settings import PATIENT, with_settings
 from harness.tools import ROOT
 
@@ -66,6 +68,12 @@ def free_ports(count):
         claims.extend(taken)
         return base
     raise RuntimeError("no free ports")
+
+
+@functools.cache
+def has_change_log(programs):
+    """Releases before 0.3.0 refuse to start with storage.change_log."""
+    return programs == BIN or "change_log" in subprocess.run([programs / "ringfort", "config", "defaults"], text=True, capture_output=True).stdout
 
 
 def sst_field(path, at):
@@ -140,11 +148,15 @@ class Node:
         moment."""
         until(lambda: self.alive() == set(names), f"{self.name} considers {names} alive")
 
-    def metric(self, name):
-        """The sum of a metric over its labels. It contains everything that was answered before."""
-        text = self.request("GET", "/metrics").text
-        return sum(float(line.split()[-1]) for line in text.splitlines()
-                   if line.split("{")[0].split(" ")[0] == name)
+    def metric(self, name, may_lack=False):
+        """The sum of a metric over its labels. It contains everything that was answered before. An unknown name raises LookupError, or with
+        `may_lack` gives 0: a node has the metrics of hooks, engines and partners only while it has any."""
+        try:
+            return total(self.request("GET", "/metrics").text, name)
+        except LookupError:
+            if may_lack:
+                return 0
+            raise
 
     def configure(self, settings):
         """Changes the node's file. The node reads it at its next start or reload."""
@@ -271,16 +283,16 @@ class Cluster:
         self.room = max(nodes * regions, room)
         self.port = free_ports(2 * self.room)
         self.nodes = []
-        settings = {"storage.change_log": 0, **self.defaults, "plugins.dir": f'"{programs.resolve().parent}/lib/ringfort/plugins"', **(settings or {})}
+        settings = {**self.defaults, "plugins.dir": f'"{programs.resolve().parent}/lib/ringfort/plugins"', **(settings or {})}
         words = [word for name, value in settings.items() for word in ("--set", f"{name}={value}")]
         at_once = start and programs == BIN
         try:
             # Two threads, so that requests cross threads whatever the machine has.
             self.up = self.cli("dev", "up", "--nodes", str(nodes), "--regions", str(regions), "--port", str(self.port), "--threads", "2", "--keep", *words,
                                *(() if at_once else ("--no-start",)))
-            for file in self.dir.glob("n*/ringfort.yaml"):  # as on a node by default, and earlier releases do not know the setting
-                file.with_suffix(".new").write_text(re.sub(r"(?m)^storage: \{change_log: 0\}\n|change_log: 0, ", "", file.read_text()))
-                file.with_suffix(".new").replace(file)
+            if not has_change_log(programs):
+                for file in self.dir.glob("n*/ringfort.yaml"):
+                    file.write_text(re.sub(r"(?m)^storage: \{change_log: \w+\}\n|change_log: \w+, ", "", file.read_text()))
             self.programs = programs
             self.token = (self.dir / "token").read_text().strip()
             self.nodes = [Node(self, i) for i in range(nodes * regions)]

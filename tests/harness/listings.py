@@ -1,6 +1,8 @@
 """Filling a table, and listing it."""
 import base64
 
+from harness.metrics import scrape
+
 ITEMS = "/api/v1/tables/default/items"
 
 
@@ -27,5 +29,4 @@ def fill(node, n, **members):
 
 def steps(cluster):
     """The rounds of listings that the nodes have coordinated. Each counts as a read, and asks a node at most once."""
-    return sum(float(line.split()[-1]) for node in cluster.nodes for line in node.request("GET", "/metrics").text.splitlines()
-               if line.startswith('ringfort_coordinated_requests_total{op="get"}'))
+    return sum(scrape(node)["ringfort_coordinated_requests_total"]["samples"][("op", "get"),] for node in cluster.nodes)

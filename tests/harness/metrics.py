@@ -1,4 +1,4 @@
-"""A strict reader of /metrics."""
+"""Strict readers of /metrics."""
 import re
 
 NAME = re.compile(r"[a-zA-Z_:][a-zA-Z0-9_:]*")
@@ -48,6 +48,15 @@ def parse(text):
         assert labels not in now["samples"], f"twice: {line}"
         now["samples"][labels] = float(found[3])
     return families
+
+
+def total(text, name):
+    """The sum of a metric over its labels. A family that is declared but has no label yet gives 0. An unknown name raises LookupError,
+    since a 0 would let an assertion pass without the metric."""
+    values = re.findall(rf"(?m)^{re.escape(name)}(?:\{{.*\}})? (\S+)$", text)
+    if not values and not re.search(rf"(?m)^# TYPE {re.escape(name)} (counter|gauge)$", text):
+        raise LookupError(f"there is no metric {name} in the answer that begins with {text[:200]!r}")
+    return sum(map(float, values))
 
 
 def scrape(node):

@@ -10,7 +10,9 @@ SHORT_DEATH = {"cluster.dead_after": "2s"}
 SHORT_TIMEOUT = {"limits.request_timeout": "2s"}
 # For tests that need a stopped member to count as alive.
 NO_DEATH = {"cluster.dead_after": "10m"}
-# For tests that read changes. Without it, nodes reuse the segments of their logs.
+# Without a change log, nodes reuse the segments of their write-ahead logs.
+NO_CHANGE_LOG = {"storage.change_log": 0}
+# What `ringfort dev up` writes, for a node that has had no change log.
 CHANGE_LOG = {"storage.change_log": "256MiB"}
 
 
