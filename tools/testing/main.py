@@ -30,7 +30,7 @@ def parse() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="./dev test", formatter_class=argparse.RawDescriptionHelpFormatter,
                                      description=__doc__.format(groups=", ".join(["check", *ADDED_BY_FULL, *ADDED_BY_RELEASE])))
     parser.add_argument("words", nargs="*", metavar="WHAT")
-    parser.add_argument("--build", default="quick", choices=["quick", "dev", "tsan", "release", "coverage"], help="for files and names; dev has sanitizers")
+    parser.add_argument("--build", default="quick", choices=["quick", "dev", "tsan", "release", "coverage", "aarch64"], help="for files and names; dev has sanitizers")
     parser.add_argument("--engine", choices=ENGINES, help="for files and names: all tables keep their rows in this storage engine")
     parser.add_argument("--resume", action=argparse.BooleanOptionalAction, help="leave out what has passed for these sources; release does so by itself")
     parser.add_argument("--list", action="store_true", help="only print the steps, with their commands")

@@ -343,7 +343,7 @@ static bool serves(const struct rf_devcluster *dev, uint32_t node, int pid)
     static const char option[] = "--config";
     char              path[1024], words[4096] = "";
     struct stat       ours, theirs;
-    (void)waitpid(pid, NULL, WNOHANG); /* a zombie child of this process */
+    bool              is_child = waitpid(pid, NULL, WNOHANG) == 0; /* it also reaps one */
     snprintf(path, sizeof(path), "/proc/%d/cmdline", pid);
     FILE *file = fopen(path, "re");
     if (file == NULL) {
@@ -357,6 +357,9 @@ static bool serves(const struct rf_devcluster *dev, uint32_t node, int pid)
         char program[8];
         snprintf(path, sizeof(path), "/proc/%d/exe", pid);
         return readlink(path, program, sizeof(program)) > 0;
+    }
+    if (is_child && config == NULL) {
+        return true; /* under qemu-user, posix_spawn returns before the child has its own words */
     }
     snprintf(path, sizeof(path), "/proc/%d/cwd", pid);
     int  cwd = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
