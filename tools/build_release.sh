@@ -2,6 +2,7 @@
 # Builds an earlier release from git, once, and prints the folder with its programs: tools/build_release.sh COMMIT
 set -euo pipefail
 cd "$(dirname "$(readlink -f "$0")")/.."
+umask 022 # earlier releases refuse plugins that the group may write
 commit=$1
 place=$PWD/build/releases/$commit
 if [ ! -e "$place/built" ]; then

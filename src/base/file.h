@@ -22,6 +22,11 @@ FILE *rf_file_open(const char *path, enum rf_file_content content, char ret_why[
 /* Would rf_file_open succeed? For libraries that open a file by its name. */
 bool rf_file_check(const char *path, enum rf_file_content content, char ret_why[RF_FILE_WHY]);
 
+/* May anybody but root, the owner and this process's user write the open file or directory? The group may write it only if that is the
+ * user's private group, as under the umask 002 that many systems give their users. In doubt the result is true, with a reason.
+ * Thread: any. Blocks: on the system's database of accounts, if the group may write. */
+bool rf_file_has_other_writers(int fd, char ret_why[RF_FILE_WHY]);
+
 /* Deletes as much of a directory as it can. It follows no symbolic link. */
 void rf_remove_tree(const char *dir);
 

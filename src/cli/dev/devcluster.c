@@ -9,8 +9,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/pidfd.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
@@ -254,8 +254,15 @@ bool rf_dev_add(struct rf_devcluster *dev)
 static bool is_private(const struct rf_devcluster *dev)
 {
     struct stat status;
-    return lstat(dev->dir, &status) == 0 && S_ISDIR(status.st_mode) && status.st_uid == geteuid() &&
-           (status.st_mode & (S_IWGRP | S_IWOTH)) == 0;
+    char        why[RF_FILE_WHY];
+    int         fd = open(dev->dir, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (fd < 0) {
+        return false;
+    }
+    bool is = fstat(fd, &status) == 0 && status.st_uid == geteuid() &&
+              !rf_file_has_other_writers(fd, why);
+    close(fd);
+    return is;
 }
 
 struct rf_result rf_dev_open(struct rf_devcluster *dev)
@@ -425,44 +432,53 @@ static bool wait_end(int process)
     return ready == 1;
 }
 
-/* Sends a signal, and returns a pidfd of the process. -1: it does not run. */
-static int send_signal(const struct rf_devcluster *dev, uint32_t node, int signal_number)
+struct process {
+    int pid;
+    int fd; /* a pidfd; -1: the process does not run */
+};
+
+/* glibc has functions for pidfds only since 2.36. */
+static void signal_process(struct process process, int signal_number)
 {
-    int pid = rf_dev_pid(dev, node);
-    int process = pid == 0 ? -1 : pidfd_open(pid, 0);
-    if (process >= 0) {
-        (void)pidfd_send_signal(process, signal_number, NULL, 0);
+    (void)syscall(SYS_pidfd_send_signal, process.fd, signal_number, NULL, 0);
+}
+
+static struct process send_signal(const struct rf_devcluster *dev, uint32_t node, int signal_number)
+{
+    struct process process = {.pid = rf_dev_pid(dev, node)};
+    process.fd = process.pid == 0 ? -1 : (int)syscall(SYS_pidfd_open, process.pid, 0);
+    if (process.fd >= 0) {
+        signal_process(process, signal_number);
     }
     return process;
 }
 
 /* Kills a node that does not end within a minute. That is a failure: it hung. Closes the pidfd. */
-static bool finish(int process)
+static bool finish(struct process process)
 {
-    bool ended = wait_end(process);
+    bool ended = wait_end(process.fd);
     if (!ended) {
-        (void)pidfd_send_signal(process, SIGKILL, NULL, 0);
+        signal_process(process, SIGKILL);
     }
-    (void)waitid(P_PIDFD, (id_t)process, &(siginfo_t){0},
-                 WEXITED | WNOHANG); /* if it is a child of this process */
-    close(process);
+    (void)waitpid(process.pid, NULL, WNOHANG); /* if it is a child of this process */
+    close(process.fd);
     return ended;
 }
 
 bool rf_dev_signal(const struct rf_devcluster *dev, uint32_t node, int signal_number)
 {
-    int process = send_signal(dev, node, signal_number);
-    return process >= 0 && finish(process);
+    struct process process = send_signal(dev, node, signal_number);
+    return process.fd >= 0 && finish(process);
 }
 
 void rf_dev_stop_all(const struct rf_devcluster *dev)
 {
-    int processes[RF_DEV_NODES_MAX];
+    struct process processes[RF_DEV_NODES_MAX];
     for (uint32_t i = 0; i < dev->n_nodes; i++) {
         processes[i] = send_signal(dev, i, SIGTERM);
     }
     for (uint32_t i = 0; i < dev->n_nodes; i++) {
-        if (processes[i] >= 0) {
+        if (processes[i].fd >= 0) {
             (void)finish(processes[i]);
         }
     }

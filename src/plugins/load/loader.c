@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/file.h"
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -61,8 +62,10 @@ static struct rf_result check_owner(int fd, const char *what, const char *path, 
                       "server's user",
                       what, path);
     }
-    if ((status.st_mode & (S_IWGRP | S_IWOTH)) != 0) {
-        return refuse(why, "the %s %s may be written by others; chmod go-w it", what, path);
+    char cause[RF_FILE_WHY];
+    if (rf_file_has_other_writers(fd, cause)) {
+        return refuse(why, "the %s %s may be written by others; chmod go-w it (%s)", what, path,
+                      cause);
     }
     return rf_result(RF_OK);
 }
