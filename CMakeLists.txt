@@ -1,5 +1,5 @@
-cmake_minimum_required(VERSION 3.25)
-project(ringfort VERSION 0.3.0 LANGUAGES C)
+cmake_minimum_required(VERSION 3.22)
+project(ringfort VERSION 0.4.0 LANGUAGES C)
 
 set(CMAKE_C_STANDARD 17)
 set(CMAKE_C_STANDARD_REQUIRED ON)
@@ -21,20 +21,46 @@ option(RF_COVERAGE "Coverage counters" OFF)
 option(RF_FUZZ "Build the libFuzzer targets (clang)" OFF)
 option(RF_SLOW_ASSERTS "Assertions that cost more than what they guard" OFF)
 
+# docs/install.md names these lowest versions, too.
+if((CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_C_COMPILER_VERSION VERSION_LESS 11) OR
+   (CMAKE_C_COMPILER_ID STREQUAL "Clang" AND CMAKE_C_COMPILER_VERSION VERSION_LESS 14))
+    message(FATAL_ERROR "Ringfort needs gcc 11 or clang 14, and this compiler is ${CMAKE_C_COMPILER_VERSION}")
+endif()
+include(CheckCSourceCompiles)
+check_c_source_compiles("#include <features.h>
+    int main(void) { _Static_assert(__GLIBC_PREREQ(2, 34), \"\"); }" RF_HAS_GLIBC)
+if(NOT RF_HAS_GLIBC)
+    unset(RF_HAS_GLIBC CACHE)
+    message(FATAL_ERROR "Ringfort needs glibc 2.34 or later")
+endif()
 find_package(PkgConfig REQUIRED)
 find_package(Threads REQUIRED)
-pkg_check_modules(OPENSSL REQUIRED IMPORTED_TARGET openssl)
-pkg_check_modules(UV REQUIRED IMPORTED_TARGET libuv)
-pkg_check_modules(YAML REQUIRED IMPORTED_TARGET yaml-0.1)
-pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson>=2.14)
-pkg_check_modules(LZ4 REQUIRED IMPORTED_TARGET liblz4)
-pkg_check_modules(ZSTD REQUIRED IMPORTED_TARGET libzstd)
-pkg_check_modules(XXHASH REQUIRED IMPORTED_TARGET libxxhash)
-pkg_check_modules(ISAL REQUIRED IMPORTED_TARGET libisal)
-pkg_check_modules(CURL REQUIRED IMPORTED_TARGET libcurl>=7.80)
-pkg_check_modules(NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2)
-pkg_check_modules(EXPAT REQUIRED IMPORTED_TARGET expat)
-pkg_check_modules(LMDB REQUIRED IMPORTED_TARGET lmdb)
+pkg_check_modules(OPENSSL REQUIRED IMPORTED_TARGET openssl>=3.0)
+pkg_check_modules(UV REQUIRED IMPORTED_TARGET libuv>=1.42)
+pkg_check_modules(YAML REQUIRED IMPORTED_TARGET yaml-0.1>=0.2.2)
+pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson>=2.13)
+pkg_check_modules(LZ4 REQUIRED IMPORTED_TARGET liblz4>=1.9.3)
+pkg_check_modules(ZSTD REQUIRED IMPORTED_TARGET libzstd>=1.4.8)
+pkg_check_modules(XXHASH REQUIRED IMPORTED_TARGET libxxhash>=0.8) # before that, XXH3 gave other hashes
+pkg_check_modules(ISAL REQUIRED IMPORTED_TARGET libisal>=2.30)
+pkg_check_modules(CURL REQUIRED IMPORTED_TARGET libcurl>=7.76)
+pkg_check_modules(NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2>=1.43)
+pkg_check_modules(EXPAT REQUIRED IMPORTED_TARGET expat>=2.2)
+pkg_check_modules(LMDB REQUIRED IMPORTED_TARGET lmdb>=0.9.24)
+
+include(CheckSymbolExists)
+include(CMakePushCheckState)
+cmake_push_check_state(RESET)
+# Some systems turn fortification on themselves, and at a higher level.
+set(CMAKE_REQUIRED_FLAGS -O2)
+check_symbol_exists(_FORTIFY_SOURCE features.h RF_IS_FORTIFIED)
+# This came with nghttp2 1.57, and distributions have added it to earlier versions.
+set(CMAKE_REQUIRED_LIBRARIES PkgConfig::NGHTTP2)
+check_symbol_exists(nghttp2_option_set_stream_reset_rate_limit nghttp2/nghttp2.h RF_HAS_RESET_LIMIT)
+cmake_pop_check_state()
+if(RF_HAS_RESET_LIMIT)
+    set_source_files_properties(src/server/http/http2.c PROPERTIES COMPILE_DEFINITIONS RF_HAS_RESET_LIMIT)
+endif()
 
 # Compiler flags for all sources. Assertions stay on in every build. Only the presets make warnings errors, since each new compiler has new ones.
 # Users build the preset `release` too, so that one does it only where the variable CI is set.
@@ -45,7 +71,7 @@ target_include_directories(rf_flags INTERFACE ${CMAKE_SOURCE_DIR}/src ${CMAKE_SO
 target_compile_options(rf_flags INTERFACE -Wall -Wextra -Wshadow -Wconversion
     -Wstrict-prototypes -Wmissing-prototypes -Wvla -Wundef -Wformat=2 -Wswitch-enum
     -fno-omit-frame-pointer -fstack-protector-strong
-    $<$<CONFIG:Release>:-D_FORTIFY_SOURCE=2>)
+    $<$<AND:$<CONFIG:Release>,$<NOT:$<BOOL:${RF_IS_FORTIFIED}>>>:-D_FORTIFY_SOURCE=2>)
 target_link_options(rf_flags INTERFACE -Wl,-z,relro,-z,now)
 # gcc copies and clears structs of some hundred bytes, such as events, with `rep` instructions, which start slowly. The C library
 # chooses the best instructions for the processor.
@@ -143,6 +169,8 @@ function(rf_plugin_of name folder)
         -Wstrict-prototypes -Wmissing-prototypes -fvisibility=hidden)
     set_target_properties(${name} PROPERTIES PREFIX ""
         LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/lib/ringfort/${folder})
+    # A node refuses plugins that others may write, which the umask may allow.
+    add_custom_command(TARGET ${name} POST_BUILD VERBATIM COMMAND chmod go-w $<TARGET_FILE:${name}> $<TARGET_FILE_DIR:${name}>)
 endfunction()
 function(rf_plugin name)
     file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/plugins/${name}/*.c)

@@ -76,6 +76,7 @@ void rf_http_client_fini(struct rf_http_client *client)
 /* ---- Callbacks ---------------------------------------------------------------------------- */
 
 /* libcurl sends a request again by itself when a kept connection breaks. The first one may have taken effect, so only the caller can decide that. */
+#if CURL_AT_LEAST_VERSION(7, 80, 0)
 static int before_sending(void *user, char *peer, char *local, int peer_port, int local_port)
 {
     struct exchange *exchange = user;
@@ -87,6 +88,37 @@ static int before_sending(void *user, char *peer, char *local, int peer_port, in
     exchange->result->sent = true;
     return again ? CURL_PREREQFUNC_ABORT : CURL_PREREQFUNC_OK;
 }
+
+static CURLcode perform_once(CURL *curl, struct exchange *exchange)
+{
+    curl_easy_setopt(curl, CURLOPT_PREREQFUNCTION, before_sending);
+    curl_easy_setopt(curl, CURLOPT_PREREQDATA, exchange);
+    return curl_easy_perform(curl);
+}
+#else
+/* Earlier versions have no callback before a request, but sending it again takes a new connection. A proxy's CONNECT counts as sent, too. */
+static bool has_sent(CURL *curl)
+{
+    long size = 0;
+    return curl_easy_getinfo(curl, CURLINFO_REQUEST_SIZE, &size) != CURLE_OK || size != 0;
+}
+
+static int before_connecting(void *curl, curl_socket_t fd, curlsocktype purpose)
+{
+    (void)fd;
+    (void)purpose;
+    return has_sent(curl) ? CURL_SOCKOPT_ERROR : CURL_SOCKOPT_OK;
+}
+
+static CURLcode perform_once(CURL *curl, struct exchange *exchange)
+{
+    curl_easy_setopt(curl, CURLOPT_SOCKOPTFUNCTION, before_connecting);
+    curl_easy_setopt(curl, CURLOPT_SOCKOPTDATA, curl);
+    CURLcode code = curl_easy_perform(curl);
+    exchange->result->sent = has_sent(curl);
+    return code;
+}
+#endif
 
 static int on_progress(void *user, curl_off_t down_total, curl_off_t down, curl_off_t up_total,
                        curl_off_t up)
@@ -201,8 +233,6 @@ static void set_connection(CURL *curl, struct exchange *exchange)
 
 static void set_callbacks(CURL *curl, struct exchange *exchange)
 {
-    curl_easy_setopt(curl, CURLOPT_PREREQFUNCTION, before_sending);
-    curl_easy_setopt(curl, CURLOPT_PREREQDATA, exchange);
     curl_easy_setopt(curl, CURLOPT_XFERINFOFUNCTION, on_progress);
     curl_easy_setopt(curl, CURLOPT_XFERINFODATA, exchange);
     curl_easy_setopt(curl, CURLOPT_NOPROGRESS, 0L);
@@ -291,7 +321,7 @@ static CURLcode perform(struct exchange *exchange, const struct rf_http_call *ca
             curl_easy_setopt(curl, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)call->body.size);
             curl_easy_setopt(curl, CURLOPT_POSTFIELDS, (const char *)call->body.data);
         }
-        code = curl_easy_perform(curl);
+        code = perform_once(curl, exchange);
         curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, NULL);
         curl_easy_setopt(curl, CURLOPT_NOPROGRESS,
                          1L); /* closing a connection would call it, too */

@@ -20,10 +20,11 @@ static char *members_of(struct rf_slice body, const char *fields)
     json_t *all = json_loadb((const char *)body.data, body.size, 0, NULL), *taken = json_object();
     for (size_t size = 0; *fields != 0; fields += size + strspn(fields + size, "! ")) {
         size = strcspn(fields, "! ");
-        size_t  name_size = strcspn(fields, ":! ");
-        json_t *member = json_object_getn(all, fields, name_size);
-        if (member != NULL && !rf_slice_is(rf_slice(fields, name_size), "sha256")) {
-            json_object_setn(taken, fields, name_size, member);
+        char name[64];
+        snprintf(name, sizeof(name), "%.*s", (int)strcspn(fields, ":! "), fields);
+        json_t *member = json_object_get(all, name);
+        if (member != NULL && strcmp(name, "sha256") != 0) {
+            json_object_set(taken, name, member);
         }
     }
     char *text = all == NULL ? NULL : json_dumps(taken, JSON_COMPACT);

@@ -592,8 +592,10 @@ static bool make_session(struct rf_http_conn *http)
         nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, on_body);
         nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, on_stream_close);
         nghttp2_option_set_no_closed_streams(option, 1); /* they would only take memory */
+#ifdef RF_HAS_RESET_LIMIT
         /* The library would end a connection after 500 cancelled requests, however many are answered. */
         nghttp2_option_set_stream_reset_rate_limit(option, UINT32_MAX, UINT32_MAX);
+#endif
         made = nghttp2_session_server_new2(&http->http2->session, callbacks, http, option) == 0;
     }
     nghttp2_session_callbacks_del(callbacks);
@@ -608,7 +610,9 @@ bool rf_http2_begin(struct rf_http_conn *http)
         {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, streams},
         {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, WINDOW},
         {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, RF_HTTP_HEAD_MAX},
+#if NGHTTP2_VERSION_NUM >= 0x013100
         {NGHTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1},
+#endif
     };
     http->http2 = RF_NEW(struct rf_http2_session);
     if (http->http2 == NULL) {

@@ -106,9 +106,14 @@ static bool enter(struct rf_slice *path, const char *start)
 
 static bool take_credential(void *user, struct rf_slice path, struct rf_slice text)
 {
-    return !enter(&path, "/" ASSUME "Response/" ASSUME "Result/Credentials/") || text.size == 0 ||
-           json_object_setn_new(user, (const char *)path.data, path.size,
-                                json_stringn((const char *)text.data, text.size)) == 0;
+    char name[64];
+    if (!enter(&path, "/" ASSUME "Response/" ASSUME "Result/Credentials/") || text.size == 0 ||
+        path.size >= sizeof(name)) {
+        return true;
+    }
+    memcpy(name, path.data, path.size);
+    name[path.size] = 0;
+    return json_object_set_new(user, name, json_stringn((const char *)text.data, text.size)) == 0;
 }
 
 bool rf_s3_credentials_parse(struct rf_slice bytes, json_t *credentials)
