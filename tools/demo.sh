@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs the demonstration: tools/demo.sh BIN. Each step is a real request to real processes. A wrong result ends the
-# script with an error.
+# script with an error, and the files of the nodes stay.
 set -euo pipefail
 bin=$1
 dir=$(mktemp -d "${TMPDIR:-/tmp}/ringfort-demo.XXXXXX")
@@ -9,7 +9,16 @@ backups=$(mktemp -d "${TMPDIR:-/tmp}/ringfort-demo-backups.XXXXXX")
 port=${RINGFORT_DEMO_PORT:-17443}
 ringfort() { "$bin/ringfort" "$@"; }
 node_url() { echo "https://127.0.0.1:$((port + 2 * ($1 - 1)))"; }
-end() { RINGFORT_DEV_DIR=$dir ringfort dev down >/dev/null 2>&1 || true; rm -rf "$backups"; }
+end() {
+    local code=$?
+    ringfort dev down --keep --dir "$dir" >/dev/null 2>&1 || true
+    rm -rf "$backups"
+    if [ "$code" = 0 ]; then
+        rm -rf "$dir"
+    elif [ -d "$dir" ]; then
+        printf '\nThe demo has failed. The logs of its nodes are kept: %s/n*/log\n' "$dir" >&2
+    fi
+}
 trap end EXIT
 
 bold='' plain=''
@@ -22,7 +31,7 @@ expect() { # WHAT WANTED GOT
 }
 
 step "1. Three nodes with mutual TLS between them"
-variables=$(ringfort dev up --dir "$dir" --port "$port")
+variables=$(ringfort dev up --keep --dir "$dir" --port "$port")
 eval "$variables"
 ringfort status
 
@@ -92,7 +101,7 @@ expect "strong read after the restore" milk "$(ringfort get --table carts ann --
 
 step "Go on by hand"
 cat <<TEXT
-  $bin/ringfort dev          # runs a cluster until Ctrl-C and prints the variables below
+  $(printf %q "$bin")/ringfort dev          # runs a cluster until Ctrl-C and prints the variables below
 
   curl --cacert \$RINGFORT_CA -H "Authorization: Bearer \$RINGFORT_TOKEN" \\
        -d '{"key":"user:123","value":"SGVsbG8=","ttl":86400}' \$RINGFORT_URL/api/v1/item

@@ -102,11 +102,9 @@ def test_cancel_and_leave(cluster):
     assert cluster.cli("dev", "remove", "n3", check=False).returncode == 1  # two nodes would be left for three copies
     assert first.request("GET", PLAN).json()["state"] == "idle"  # the refused change is not planned any more
     last.stop()
-    starting = threading.Thread(target=lambda: cluster.cli("dev", "start", "n4", check=False))  # waits until it is ready
-    starting.start()
+    assert "node n4 cannot become ready: the node has left" in cluster.cli("dev", "start", "n4", check=False).stderr
     until(lambda: has_left(last), "n4 has not forgotten that")
     last.kill()
-    starting.join()
     assert first.value("k", consistency="strong") == b"v"
 
 

@@ -15,6 +15,7 @@
 #include "cli/term/output.h"
 #include "cli/dev/certs.h"
 #include "cli/dev/devcluster.h"
+#include "cli/dev/node_log.h"
 #include "cli/command/save.h"
 #include "http/base64.h"
 #include "io/clock.h"
@@ -108,24 +109,32 @@ static bool open_dev(struct rf_devcluster *dev)
 
 /* ---- Waiting and printing ----------------------------------------------------------------- */
 
-/* Copies the reason of /health/ready. */
-static void read_reason(struct rf_slice body, struct rf_err *error)
+struct readiness {
+    struct rf_err error;      /* why the node is not ready, for people */
+    char          reason[32]; /* the word of /health/ready for that; empty without an answer */
+};
+
+static void read_reason(struct rf_slice body, struct readiness *readiness)
 {
     json_t     *root = json_loadb((const char *)body.data, body.size, 0, NULL);
     const char *detail = json_string_value(json_object_get(root, "detail"));
-    rf_err_set(error, RF_STARTING, "%s", detail == NULL ? "the server gives no reason" : detail);
+    rf_err_set(&readiness->error, RF_STARTING, "%s",
+               detail == NULL ? "the server gives no reason" : detail);
+    snprintf(readiness->reason, sizeof(readiness->reason), "%s", rf_cli_text(root, "reason"));
     json_decref(root);
 }
 
-/* Is the node ready? If not, the error says why.
+/* Is the node ready? If not, `readiness` says why.
  * @param client zeroed at first, and kept between calls, because a TLS context and a handshake cost more than all else here */
 static bool is_ready(const struct rf_devcluster *dev, uint32_t node, struct rf_http_client *client,
-                     struct rf_err *error)
+                     struct readiness *readiness)
 {
     struct rf_http_result result = {0};
     struct rf_http_call   ready = {.method = "GET", .target = "/health/ready"};
+    struct rf_err        *error = &readiness->error;
     char                  url[64];
     snprintf(url, sizeof(url), "https://127.0.0.1:%u", dev->base_port + 2 * node);
+    readiness->reason[0] = 0;
     bool answered =
         rf_ok(client->curl != NULL
                   ? rf_http_client_point(client, url, error)
@@ -133,29 +142,37 @@ static bool is_ready(const struct rf_devcluster *dev, uint32_t node, struct rf_h
                                         error)) &&
         rf_ok(rf_http_client_do(client, &ready, &result, error));
     if (answered && result.status != 200) {
-        read_reason(rf_buf_slice(&result.body), error);
+        read_reason(rf_buf_slice(&result.body), readiness);
     }
     rf_buf_fini(&result.body);
     return answered && result.status == 200;
 }
 
-/* Prints the last line of the node's log, which has the reason of its end. */
-static void print_last_line(const struct rf_devcluster *dev, uint32_t node)
+/* Does the reason last until somebody acts? Other reasons end when further nodes come up, or when time passes. */
+static bool is_lasting(const struct rf_devcluster *dev, uint32_t node, const char *reason)
 {
-    char  path[600];
-    char  line[1024] = "";
-    char  last[1024] = "it has no log";
-    FILE *file = NULL;
-    snprintf(path, sizeof(path), "%s/n%u/log", dev->dir, node + 1);
-    file = fopen(path, "re");
-    while (file != NULL && fgets(line, sizeof(line), file) != NULL) {
-        memcpy(last, line, sizeof(last));
+    if (strcmp(reason, "no_table") == 0) {
+        return rf_dev_log_has_error(dev, node, "table=");
     }
-    if (file != NULL) {
-        fclose(file);
+    if (strcmp(reason, "refused") == 0) { /* only a refusal of the node's data has this advice */
+        return rf_dev_log_has_error(dev, node, " an empty ");
     }
-    last[strcspn(last, "\n")] = 0;
-    fprintf(stderr, "  %s\n", last);
+    if (strcmp(reason, "cluster_state_lost") == 0) { /* another member would admit it again */
+        return dev->n_nodes == 1;
+    }
+    return strcmp(reason, "left") == 0 || strcmp(reason, "second_cluster") == 0 ||
+           strcmp(reason, "read_only") == 0;
+}
+
+/* If the node has ended, prints why. */
+static bool has_ended(const struct rf_devcluster *dev, uint32_t node)
+{
+    if (rf_dev_pid(dev, node) != 0) {
+        return false;
+    }
+    rf_notice("node n%u ended:", node + 1);
+    rf_dev_log_print_reason(dev, node);
+    return true;
 }
 
 /* Signals that end the command. While they are blocked, it can still tidy up. */
@@ -168,36 +185,42 @@ static sigset_t end_signals(void)
     return signals;
 }
 
-/* Waits until these nodes are ready, or a blocked signal comes. Watches all of them at once: one may never get ready because another one has
- * ended. */
+/* Waits until these nodes are ready, one of them cannot become so, or a blocked signal comes. Watches all processes at once: one node may
+ * never get ready because another one has ended. */
 static bool wait_ready(const struct rf_devcluster *dev, const uint32_t *nodes, uint32_t n,
                        struct rf_http_client *client)
 {
-    struct rf_err error = {0}, said = {0};
-    uint64_t      start_us = rf_clock_now().mono_us;
-    sigset_t      signals = end_signals();
-    uint32_t      ready = 0; /* number of nodes that are ready, counted from the first */
+    struct readiness now = {0}, said = {0};
+    uint64_t         start_us = rf_clock_now().mono_us;
+    sigset_t         signals = end_signals();
+    uint32_t         ready = 0; /* number of nodes that are ready, counted from the first */
     while (ready < n) {
         for (uint32_t i = 0; i < n; i++) {
-            if (rf_dev_pid(dev, nodes[i]) == 0) {
-                rf_notice("node n%u ended:", nodes[i] + 1);
-                print_last_line(dev, nodes[i]);
+            if (has_ended(dev, nodes[i])) {
                 return false;
             }
         }
-        if (is_ready(dev, nodes[ready], client, &error)) {
+        uint32_t node = nodes[ready];
+        if (is_ready(dev, node, client, &now)) {
             ready++;
             continue;
         }
+        if (is_lasting(dev, node, now.reason)) {
+            rf_notice("node n%u cannot become ready: %s", node + 1, now.error.text);
+            rf_dev_log_print_reason(dev, node);
+            return false;
+        }
         uint64_t waited_us = rf_clock_now().mono_us - start_us;
-        if (waited_us > SAY_WHY_AFTER_US && strcmp(error.text, said.text) != 0) {
-            rf_notice("node n%u is not ready yet: %s", nodes[ready] + 1, error.text);
-            said = error;
+        if (waited_us > SAY_WHY_AFTER_US && strcmp(now.error.text, said.error.text) != 0) {
+            rf_notice("node n%u is not ready yet: %s", node + 1, now.error.text);
+            if (rf_dev_log_has_error(dev, node, "")) {
+                rf_dev_log_print_reason(dev, node);
+            }
+            said = now;
         }
         if (waited_us > READY_WITHIN_US) {
-            rf_notice("node n%u is not ready after %u s:", nodes[ready] + 1,
-                      READY_WITHIN_US / 1000000u);
-            print_last_line(dev, nodes[ready]);
+            rf_notice("node n%u is not ready after %u s:", node + 1, READY_WITHIN_US / 1000000u);
+            rf_dev_log_print_reason(dev, node);
             return false;
         }
         if (sigtimedwait(&signals, NULL, &(struct timespec){.tv_nsec = 10000000}) > 0) {
@@ -214,6 +237,7 @@ static bool start_nodes(const struct rf_devcluster *dev, const uint32_t *nodes, 
     struct rf_http_client client = {0};
     bool                  good = true;
     for (uint32_t i = 0; good && i < n; i++) {
+        rf_dev_log_begin(dev, nodes[i]);
         good = rf_dev_start(dev, nodes[i]);
     }
     good = good && wait_ready(dev, nodes, n, &client);
@@ -251,14 +275,14 @@ static uint32_t choose_node(const struct rf_devcluster *dev, int except, const c
                             bool *ret_runs)
 {
     struct rf_http_client client = {0};
-    struct rf_err         error;
+    struct readiness      readiness;
     uint32_t              chosen = 0;
     bool                  ready = false;
     *ret_runs = false;
     for (uint32_t i = 0; !ready && i < dev->n_nodes; i++) {
         bool runs = (int)i != except && rf_dev_pid(dev, i) != 0 &&
                     (region == NULL || rf_dev_is_in(dev, i, region));
-        ready = runs && is_ready(dev, i, &client, &error);
+        ready = runs && is_ready(dev, i, &client, &readiness);
         chosen = ready || (runs && !*ret_runs) ? i : chosen;
         *ret_runs = *ret_runs || runs;
     }
@@ -559,7 +583,8 @@ static int run_dev_add(struct rf_cli *cli)
         return RF_EXIT_FAILED;
     }
     fprintf(stderr, "  %-4s https://127.0.0.1:%u\n", name, dev.base_port + 2 * node);
-    return options.spare ? RF_EXIT_OK : rf_cli_change(cli, "join", name);
+    code = options.spare ? RF_EXIT_OK : rf_cli_change(cli, "join", name);
+    return code != RF_EXIT_OK && has_ended(&dev, node) ? RF_EXIT_FAILED : code;
 }
 
 RF_COMMAND(dev_add, .name = "dev add", .run = run_dev_add, .options = option_table,
@@ -614,12 +639,14 @@ static int run_dev_replace(struct rf_cli *cli)
         return RF_EXIT_FAILED;
     }
     fprintf(stderr, "%s is killed, and its disk is empty; it starts again\n", cli->words[0]);
-    code = start_and_wait(&dev, node);
-    code = code == RF_EXIT_OK ? rf_cli_follow(cli) : code;
+    if (start_and_wait(&dev, node) != RF_EXIT_OK) {
+        return RF_EXIT_FAILED;
+    }
+    code = rf_cli_follow(cli);
     if (code == RF_EXIT_OK) {
         fprintf(stderr, "%s has its data again\n", cli->words[0]);
     }
-    return code;
+    return code != RF_EXIT_OK && has_ended(&dev, node) ? RF_EXIT_FAILED : code;
 }
 
 RF_COMMAND(dev_replace, .name = "dev replace", .words = {"NODE", 1, 1}, .run = run_dev_replace,
