@@ -1,5 +1,6 @@
 """The fixtures of all tests with real processes."""
 import contextlib
+import os
 
 import pytest
 
@@ -10,6 +11,8 @@ from harness.cluster import Cluster  # noqa: E402
 
 pytest_plugins = ["harness.costs", "harness.failures", "harness.on_engine", "harness.selection"]
 carts, world = siblings.carts, plugins.world
+
+os.umask(0o022)  # nodes refuse plugins that others may write; test_users.py tries another umask
 
 
 @pytest.fixture(autouse=True)

@@ -9,7 +9,10 @@ trap 'rm -rf "$work"' EXIT
 # The build `quick` has no link-time optimization and no sanitizer, so its libraries contain the real symbols.
 ./dev build quick rf_core
 ld -r -o "$work/core.o" --whole-archive build/quick/librf_{base,format,store_api,ring,core}.a
-nm -u "$work/core.o" | awk '$2 != "_GLOBAL_OFFSET_TABLE_" {print $2}' | sort >"$work/needed"
+# Compilers add names of their own: for the stack protector, for atomics on aarch64, and for fortified or simpler forms of a function.
+nm -u "$work/core.o" | awk '{print $2}' |
+    sed -E '/^(_GLOBAL_OFFSET_TABLE_|__stack_chk_(fail|guard)|__aarch64_(cas|swp|ld[a-z]+)[0-9]+_[a-z_]+)$/d; s/^__(.+)_chk$/\1/; s/^bcmp$/memcmp/' |
+    sort -u >"$work/needed"
 grep -v '^#' docs/core-symbols.txt | sort >"$work/allowed"
 extra=$(comm -23 "$work/needed" "$work/allowed")
 if [ -n "$extra" ]; then

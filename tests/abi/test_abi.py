@@ -168,6 +168,17 @@ def test_names_that_compilers_add(compiler, tmp_path):
     assert code != 2, text
 
 
+@pytest.mark.parametrize("name", [pytest.param("conflict-json-merge", marks=pytest.mark.slow), "placement-rack"])
+def test_hardened_plugins(name, tmp_path):
+    """A plugin loads and runs with the flags that Ubuntu's compiler sets by default."""
+    hardening = ["-U_FORTIFY_SOURCE", "-D_FORTIFY_SOURCE=3", "-fstack-protector-strong", "-fstack-clash-protection", "-Wl,-z,relro,-z,now",
+                 "-fcf-protection" if platform.machine() == "x86_64" else "-mbranch-protection=standard"]
+    subprocess.run(["gcc", "-O1", *hardening, f"-I{ROOT}/include", "-fPIC", "-shared", *ROOT.glob(f"plugins/{name}/*.c"), "-o", tmp_path / f"{name}.so"],
+                   check=True)
+    code, text = check(tmp_path / f"{name}.so")
+    assert code == 0 and "FAILED" not in text, text
+
+
 def build(folder, *flags):
     plugin = folder / "conflict-table.so"
     subprocess.run(["gcc", "-std=c11", *STRICT, "-fPIC", "-shared", "-fvisibility=hidden", *flags,

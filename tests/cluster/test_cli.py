@@ -516,7 +516,7 @@ def test_dev_trusts_only_its_own_directory(run, lonely, tmp_path):
     strange.mkdir(0o700)
     for name in ("cluster", "token"):
         (strange / name).write_text((lonely.dir / name).read_text())
-    done = subprocess.run(["bash", "-euc", f'eval "$({BIN}/ringfort dev env --dir "$1")"; printf %s "$RINGFORT_DEV_DIR|$RINGFORT_CA|$RINGFORT_TOKEN"', "-", strange.name],
+    done = subprocess.run(["bash", "-euc", f'eval "$("{BIN}/ringfort" dev env --dir "$1")"; printf %s "$RINGFORT_DEV_DIR|$RINGFORT_CA|$RINGFORT_TOKEN"', "-", strange.name],
                           cwd=tmp_path, capture_output=True, text=True, check=True)
     assert done.stdout == f"{strange}|{strange}/ca.crt|{lonely.token}"
 

@@ -41,7 +41,7 @@ def apply(env, tmp_path, name, more=""):
 
 def test_table_files_from_pipes(env):
     assert "made" in run(env, "table", "apply", "-", input="version: 1\ntable: piped\n").stdout
-    script = f"{BIN}/ringfort table apply <(printf 'version: 1\\ntable: piped\\n')"
+    script = f"'{BIN}/ringfort' table apply <(printf 'version: 1\\ntable: piped\\n')"
     assert "unchanged" in subprocess.check_output(["/bin/bash", "-c", script], env=env, text=True)
 
 

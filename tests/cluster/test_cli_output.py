@@ -4,6 +4,7 @@ import os
 import pathlib
 import pty
 import re
+import shlex
 import subprocess
 
 import pytest
@@ -40,8 +41,8 @@ def test_every_command_prints_one_json_value(site, env, tmp_path):
         snapshot ls; storage verify {data}/snapshots/s; storage restore {data}/snapshots/s --data-dir restored; storage dump restored/identity; snapshot rm s
         backup create --to b; backup ls --from b; backup verify --from b; backup restore --from b --table t --as u; backup prune --from b --keep 1d
         incr n --table t; patch n [] --table t; touch n --ttl 1h --table t
-        del k --table t; table drop t; plugin ls; plugin reload conflict-lww; plugin new conflict mine; plugin info {PLUGINS}/compaction-stl.so
-        plugin check {PLUGINS}/conflict-siblings.so --cases 5; dev env; dev cert role app; dev add; cluster status; cluster leave n4; cluster plan
+        del k --table t; table drop t; plugin ls; plugin reload conflict-lww; plugin new conflict mine; plugin info '{PLUGINS}/compaction-stl.so'
+        plugin check '{PLUGINS}/conflict-siblings.so' --cases 5; dev env; dev cert role app; dev add; cluster status; cluster leave n4; cluster plan
         cluster cancel; bench --fill --keys 10 --connections 2; dev remove n4; dev stop n3; dev start n3; dev kill n3; dev start n3
         dev cut main; dev heal"""
     bad = """changes --table none; dev cut none; cluster remove --region none
@@ -52,7 +53,7 @@ def test_every_command_prints_one_json_value(site, env, tmp_path):
     tried = []
     for lines, succeeds in ((good, True), (bad, False)):
         for line in re.split(r"[;\n] *", lines):
-            done = subprocess.run([BIN / "ringfort", *line.split(), "-o", "json"], env=env, cwd=tmp_path, text=True, capture_output=True,
+            done = subprocess.run([BIN / "ringfort", *shlex.split(line), "-o", "json"], env=env, cwd=tmp_path, text=True, capture_output=True,
                                   input='{"key":"k","value":"dg=="}\n', timeout=300, check=False)
             assert (done.returncode == 0) == succeeds or line == "health", (line, done.stderr)
             try:

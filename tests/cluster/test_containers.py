@@ -25,7 +25,7 @@ def node():
 def contained(node, prepare):
     """Starts the node in a mount namespace of its own, after the shell commands `prepare`."""
     config = node.dir / "ringfort.yaml"
-    script = f"mount --make-rprivate /proc; mount --make-rprivate /sys; {prepare} && exec {BIN}/ringfortd --config {config}"
+    script = f"mount --make-rprivate /proc; mount --make-rprivate /sys; {prepare} && exec '{BIN}/ringfortd' --config '{config}'"
     with open(node.dir / "log", "ab") as log:  # unshare's own change of propagation fails in a chroot
         process = subprocess.Popen(["unshare", "--mount", "--propagation", "unchanged", "sh", "-c", script], stdin=subprocess.DEVNULL, stderr=log)
     (node.dir / "pid").write_text(f"{process.pid}\n")

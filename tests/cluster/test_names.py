@@ -49,7 +49,7 @@ class Named:
 
     def start(self):
         for node in self.nodes:
-            command = f"mount --bind {self.hosts} /etc/hosts && exec {BIN}/ringfortd --config {node.dir}/ringfort.yaml"
+            command = f"mount --bind {self.hosts} /etc/hosts && exec '{BIN}/ringfortd' --config {node.dir}/ringfort.yaml"
             with open(node.dir / "log", "ab") as log:
                 self.running.append(subprocess.Popen(["unshare", "-m", "sh", "-c", command], stdin=subprocess.DEVNULL,
                                                      stdout=subprocess.DEVNULL, stderr=log))
@@ -161,7 +161,7 @@ def test_listen_binds_every_address_of_a_name(tmp_path):
         node.stop()
         config.write_text(re.sub(r"listen: .*", f'listen: {{client: "own.test:{node.port}", peer: "own.test:{node.peer_port}"}}\n'
                                  f'advertise: {{client: "127.0.0.1:{node.port}", peer: "127.0.0.1:{node.peer_port}"}}', config.read_text()))
-        command = ["unshare", "-m", "sh", "-c", f"mount --bind {hosts} /etc/hosts && exec {BIN}/ringfortd --config {config}"]
+        command = ["unshare", "-m", "sh", "-c", f"mount --bind {hosts} /etc/hosts && exec '{BIN}/ringfortd' --config {config}"]
         with socket.create_server((own[1], node.port)):
             refused = subprocess.run(command, capture_output=True, text=True, timeout=60)
         assert refused.returncode == 1 and "Address already in use" in refused.stderr, refused.stderr

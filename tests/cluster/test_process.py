@@ -11,6 +11,7 @@ import pytest
 from harness.cluster import BIN, Cluster, until
 
 SIGPIPE_IGNORED = 1 << (signal.SIGPIPE - 1)
+NEEDS_ROOT = pytest.mark.skipif(os.geteuid() != 0, reason="namespaces need root")
 
 
 @pytest.fixture(scope="module")
@@ -67,6 +68,7 @@ def test_hangup_during_the_start(node):
     end(process)
 
 
+@NEEDS_ROOT
 def test_stop_of_process_1(node):
     """SIGTERM ends the server during its start, also as process 1 of a container, where the kernel discards signals
     without a handler."""
@@ -142,7 +144,8 @@ def test_request_threads_use_sched_batch_only_under_load(node):
     end(process)
 
 
-def test_threads_follow_the_processors(node):
+@pytest.mark.parametrize("how", ["all", "one", pytest.param("hidden", marks=NEEDS_ROOT)])
+def test_threads_follow_the_processors(node, how):
     """With node.threads 0 the server has one request thread fewer than the processors that the process may use, at
     least one, whatever /proc/stat contains."""
     config = node.dir / "ringfort.yaml"
@@ -151,9 +154,9 @@ def test_threads_follow_the_processors(node):
     allowed = sorted(os.sched_getaffinity(0))
     hidden = ["unshare", "--mount", "--propagation", "unchanged", "sh", "-c",  # other propagation fails in a chroot
               'mount --make-private /proc && mount --bind /dev/null /proc/stat && exec "$@"', "sh"]
-    for prefix, expected in (([], len(allowed)), (["taskset", "-c", str(allowed[0])], 1), (hidden, len(allowed))):
-        size = len(node.log())
-        process = start(node, prefix=prefix)
-        assert processors_and_threads(node, size) == (expected, max(1, expected - 1))
-        end(process)
+    prefix, expected = {"all": ([], len(allowed)), "one": (["taskset", "-c", str(allowed[0])], 1), "hidden": (hidden, len(allowed))}[how]
+    size = len(node.log())
+    process = start(node, prefix=prefix)
+    assert processors_and_threads(node, size) == (expected, max(1, expected - 1))
+    end(process)
     config.write_text(before)

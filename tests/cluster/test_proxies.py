@@ -58,6 +58,13 @@ def proxy(cluster, frame):
                     for part in frame(pieces()):
                         self.wfile.write(part)
             self.close_connection = frame is not in_chunks or self.path.endswith("events")
+
+        def finish(self):
+            """Without the alert that closes TLS, a body of unknown length counts as cut short (RFC 9112, 9.8)."""
+            super().finish()
+            with contextlib.suppress(OSError):
+                self.connection.unwrap()
+
         do_POST = do_PUT = do_DELETE = do_GET
         disable_nagle_algorithm = True
 

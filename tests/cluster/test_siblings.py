@@ -204,7 +204,7 @@ def test_the_command_line(carts):
     env = carts.cli("dev", "env").stdout
 
     def run(line):
-        return subprocess.run(["bash", "-euc", f"{env}\nPATH={BIN}:$PATH\n{line}"], text=True,
+        return subprocess.run(["bash", "-euc", f"{env}\nPATH='{BIN}':$PATH\n{line}"], text=True,
                               capture_output=True)
     put(carts.nodes[0], "n", "one")
     put(carts.nodes[1], "n", "two")

@@ -459,11 +459,15 @@ def greeted_by(node, other):
     return False
 
 
-def test_strangers_on_the_peer_port(cluster):
+def test_strangers_on_the_peer_port(cluster, request):
     """Connections to the peer port that send no HELLO are closed after a timeout. Until then they do not exclude real peers, however many
     there are."""
     n1, n2, n3 = cluster.nodes
-    strangers = [socket.create_connection(("127.0.0.1", n1.peer_port), timeout=30) for _ in range(1200)]
+    limits = resource.getrlimit(resource.RLIMIT_NOFILE)
+    request.addfinalizer(lambda: resource.setrlimit(resource.RLIMIT_NOFILE, limits))
+    resource.setrlimit(resource.RLIMIT_NOFILE, (limits[1], limits[1]))  # the usual soft limit is 1,024
+    count = min(1200, limits[1] - len(os.listdir("/proc/self/fd")) - 50)
+    strangers = [socket.create_connection(("127.0.0.1", n1.peer_port), timeout=30) for _ in range(count)]
     try:
         assert all(greeted_by(n1, n2) for _ in range(8))  # by both threads
         n3.kill()

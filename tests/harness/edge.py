@@ -1,11 +1,14 @@
 """Helpers for tests of edge cases: raw TLS connections, certificates made with openssl, single server processes."""
 import json
 import os
+import pathlib
 import signal
 import socket
 import ssl
 import struct
 import subprocess
+import tempfile
+import time
 
 from harness.cluster import BIN, Cluster, until
 
@@ -18,7 +21,7 @@ def make_ca(folder):
     """Creates an unknown certificate authority and returns its folder."""
     folder.mkdir(parents=True, exist_ok=True)
     run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "2",
-        "-subj", "/CN=foreign CA", "-keyout", folder / "ca.key", "-out", folder / "ca.crt")
+        "-subj", "/CN=foreign CA", "-addext", "keyUsage=critical,keyCertSign,cRLSign", "-keyout", folder / "ca.key", "-out", folder / "ca.crt")
     return folder
 
 
@@ -29,8 +32,14 @@ def make_cert(ca, uri, out, days=2):
     names.write_text(f"subjectAltName=URI:{uri},DNS:localhost,IP:127.0.0.1\nextendedKeyUsage=serverAuth,clientAuth\n")
     run("openssl", "req", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=test",
         "-keyout", key, "-out", out.with_suffix(".csr"))
-    run("openssl", "x509", "-req", "-in", out.with_suffix(".csr"), "-CA", ca / "ca.crt", "-CAkey", ca / "ca.key",
-        "-set_serial", str(int.from_bytes(os.urandom(8), "big") >> 1), "-days", str(days), "-extfile", names, "-out", crt)
+    # `openssl x509` of version 3.0 takes no dates, and that of 3.5 no negative days.
+    with tempfile.TemporaryDirectory() as records:
+        config = pathlib.Path(records, "ca.conf")
+        config.with_name("index").touch()
+        config.write_text(f"[ca]\ndefault_ca=d\n[d]\ndatabase={records}/index\nnew_certs_dir={records}\nrand_serial=yes\ndefault_md=sha256\n"
+                          "policy=p\n[p]\ncommonName=supplied\n")
+        run("openssl", "ca", "-batch", "-notext", "-config", config, "-in", out.with_suffix(".csr"), "-cert", ca / "ca.crt", "-keyfile", ca / "ca.key",
+            "-enddate", time.strftime("%Y%m%d%H%M%SZ", time.gmtime(time.time() + days * 86400)), "-extfile", names, "-out", crt)
     return crt, key
 
 
