@@ -8,7 +8,7 @@ cluster:
   name: prod
   seeds: ["10.0.0.1:7444", "10.0.0.2:7444", "10.0.0.3:7444"]   # asked at the first start
 listen:
-  client: "0.0.0.0:7443"          # HTTPS
+  client: "*:7443"                # HTTPS, at all addresses in IPv4 and IPv6
   peer: "10.0.0.1:7444"           # mutual TLS
 tls:
   ca: ca.crt

@@ -10,8 +10,8 @@ cluster:
   name: "${RINGFORT_CLUSTER}"
   seeds: ${RINGFORT_SEEDS}
 listen:
-  client: "0.0.0.0:7443"
-  peer: "0.0.0.0:7444"
+  client: "*:7443"
+  peer: "*:7444"
 advertise:
   client: "${RINGFORT_HOST}:7443"
   peer: "${RINGFORT_HOST}:7444"

@@ -44,11 +44,11 @@ const struct rf_setting rf_node_settings[] = {
     {"cluster.test_cut_off", RF_SET_BOOL, AT(cluster.test_cut_off), 0, 0, "false", NULL, LIVE,
      "tests and drills only: the node drops all messages to and from other regions"},
     {"listen.client", RF_SET_ADDRESS, AT(listen.client), 1, RF_ADDRESS_MAX, "0.0.0.0:7443", NULL,
-     START, "address for clients (HTTPS)"},
+     START, "address for clients (HTTPS); the host * stands for all addresses, in IPv4 and IPv6"},
     {"listen.peer", RF_SET_ADDRESS, AT(listen.peer), 1, RF_ADDRESS_MAX, NULL, NULL, START,
-     "address for the other nodes (mutual TLS)"},
+     "address for the other nodes (mutual TLS); with the host *, set advertise.peer"},
     {"advertise.client", RF_SET_ADDRESS, AT(advertise.client), 1, RF_ADDRESS_MAX, "", NULL, START,
-     "address at which clients reach the node; default: listen.client, or with 0.0.0.0 the host of the peer address"},
+     "address at which clients reach the node; default: listen.client, or with * or 0.0.0.0 the host of the peer address"},
     {"advertise.peer", RF_SET_ADDRESS, AT(advertise.peer), 1, RF_ADDRESS_MAX, "", NULL, START,
      "address at which the other nodes reach this one; default: listen.peer"},
     {"tls.ca", RF_SET_PATH, AT(tls.ca), 1, RF_PATH_MAX, NULL, NULL, LIVE,
@@ -170,7 +170,8 @@ static void place(struct rf_problems *problems, const struct rf_document *docume
  * machine. */
 static const char *port_of(const char *address, bool *ret_any)
 {
-    *ret_any = strncmp(address, "0.0.0.0:", 8) == 0 || strncmp(address, "[::]:", 5) == 0;
+    *ret_any = strncmp(address, "*:", 2) == 0 || strncmp(address, "0.0.0.0:", 8) == 0 ||
+               strncmp(address, "[::]:", 5) == 0;
     const char *colon = strrchr(address, ':');
     return colon == NULL ? "" : colon;
 }

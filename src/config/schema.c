@@ -216,7 +216,11 @@ static struct rf_result parse_text(const struct rf_setting *row, const char *tex
     }
     if (row->type == RF_SET_ADDRESS && !is_address(text)) {
         snprintf(why, 160, "expected an address host:port, such as \"10.0.0.1:7444\"%s",
-                 strchr(text, ':') == NULL ? "; the port is missing" : "");
+                 strchr(text, ':') == NULL ? "; the port is missing"
+                 : text[0] != '[' && strchr(text, ':') != strrchr(text, ':') &&
+                         strchr(text, '/') == NULL
+                     ? "; IPv6 needs brackets: \"[fd00::1]:7444\""
+                     : "");
         return rf_result(RF_CONFIG_INVALID);
     }
     if (text[0] == 0) {

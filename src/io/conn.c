@@ -12,7 +12,8 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "io/clock.h"
-#include "io/listener.h"
+#include "io/dial.h"
+#include "io/resolver.h"
 #include "io/tls.h"
 
 #define KEEPALIVE_S 30u
@@ -55,16 +56,13 @@ struct rf_conn {
     bool                            linger, lingering;
     bool                            gathers; /* rf_conn_gather */
     bool                            ended;   /* the other side sends no more */
-    uint8_t          hello[HELLO_HEADER];    /* the first bytes from the other side … */
-    uint8_t          n_hello;                /* … as far as they have come */
-    uv_shutdown_t    shutdown;
-    char             why[256];
-    char             remote[64];
-    struct rf_conn  *next_dirty;
-    uv_connect_t     connect;
-    uv_getaddrinfo_t resolve;
-    uint32_t         attempt; /* which address of the name is dialed */
-    bool             resolving;
+    uint8_t         hello[HELLO_HEADER];     /* the first bytes from the other side … */
+    uint8_t         n_hello;                 /* … as far as they have come */
+    uv_shutdown_t   shutdown;
+    char            why[256];
+    char            remote[RF_ENDPOINT_TEXT];
+    struct rf_conn *next_dirty;
+    struct rf_dial *dial; /* until rf_conn_confirm */
 };
 
 /* Old errors of the thread would be taken for one of the next call. Emptying an empty queue costs ten times as much
@@ -211,7 +209,7 @@ void rf_loop_fini(struct rf_loop *loop)
 
 static void free_if_done(struct rf_conn *conn)
 {
-    if (!conn->closed || conn->busy != 0 || conn->resolving) {
+    if (!conn->closed || conn->busy != 0) {
         return;
     }
     conn->callbacks->on_close(conn, conn->why);
@@ -247,6 +245,14 @@ static void unlink_dirty(struct rf_conn *conn)
     conn->dirty = false;
 }
 
+static void end_dial(struct rf_conn *conn, bool is_right)
+{
+    if (conn->dial != NULL) {
+        rf_dial_end(conn->dial, is_right);
+        conn->dial = NULL;
+    }
+}
+
 static void close_now(struct rf_conn *conn, const char *why)
 {
     if (conn->closing) {
@@ -257,9 +263,7 @@ static void close_now(struct rf_conn *conn, const char *why)
         snprintf(conn->why, sizeof(conn->why), "%s", why);
     }
     unlink_dirty(conn);
-    if (conn->resolving) {
-        uv_cancel((uv_req_t *)&conn->resolve);
-    }
+    end_dial(conn, false);
     uv_close((uv_handle_t *)&conn->tcp, on_closed);
 }
 
@@ -292,24 +296,20 @@ static struct rf_conn *new_conn(struct rf_loop *loop, SSL_CTX *context,
     return conn;
 }
 
-static void note_remote(struct rf_conn *conn)
+/* Takes over the socket of a connection. False: the connection is being closed. */
+static bool open_socket(struct rf_conn *conn, int fd)
 {
-    struct sockaddr_storage address;
-    int                     size = sizeof(address);
-    char                    host[46] = "?";
-    uint16_t                port = 0;
-    if (uv_tcp_getpeername(&conn->tcp, (struct sockaddr *)&address, &size) == 0) {
-        if (address.ss_family == AF_INET6) {
-            const struct sockaddr_in6 *in6 = (const void *)&address;
-            uv_ip6_name(in6, host, sizeof(host));
-            port = ntohs(in6->sin6_port);
-        } else if (address.ss_family == AF_INET) {
-            const struct sockaddr_in *in4 = (const void *)&address;
-            uv_ip4_name(in4, host, sizeof(host));
-            port = ntohs(in4->sin_port);
-        }
+    union rf_endpoint remote = {0};
+    int               rc = uv_tcp_open(&conn->tcp, fd);
+    if (rc != 0) {
+        close(fd);
+        close_now(conn, uv_strerror(rc));
+        return false;
     }
-    snprintf(conn->remote, sizeof(conn->remote), "%s:%u", host, port);
+    uv_tcp_nodelay(&conn->tcp, 1);
+    (void)getpeername(fd, &remote.any, &(socklen_t){sizeof(remote)});
+    rf_endpoint_text(&remote, conn->remote);
+    return true;
 }
 
 /* ---- Writing ------------------------------------------------------------------------------ */
@@ -834,15 +834,9 @@ struct rf_conn *rf_conn_accept(struct rf_loop *loop, int fd, SSL_CTX *context,
     if (conn->ssl != NULL) {
         SSL_set_accept_state(conn->ssl);
     }
-    int rc = uv_tcp_open(&conn->tcp, fd);
-    if (rc != 0) {
-        close(fd);
-        close_now(conn, uv_strerror(rc));
-        return conn;
+    if (open_socket(conn, fd)) {
+        start_reading(conn);
     }
-    uv_tcp_nodelay(&conn->tcp, 1);
-    note_remote(conn);
-    start_reading(conn);
     return conn;
 }
 
@@ -862,65 +856,21 @@ void rf_conn_give_up_after(struct rf_conn *conn, uint32_t timeout_ms)
     (void)uv_tcp_keepalive(&conn->tcp, 1, KEEPALIVE_S);
 }
 
-/* uv_strerror makes up a text for codes that it does not know, 0 among them, and leaks it. */
-static const char *why_not(int status)
+static void on_dialed(void *user, int fd, const char *why)
 {
-    return status == 0 ? "closed while connecting" : uv_strerror(status);
+    struct rf_conn *conn = user;
+    if (fd < 0) {
+        close_now(conn, why);
+    } else if (open_socket(conn, fd)) {
+        start_reading(conn);
+        (void)handshake(conn);
+        send_cipher(conn);
+    }
 }
 
-static void on_connected(uv_connect_t *request, int status)
+struct rf_conn *rf_conn_dial(struct rf_loop *loop, const char *address, SSL_CTX *context,
+                             const struct rf_conn_callbacks *callbacks, void *user)
 {
-    struct rf_conn *conn = request->data;
-    if (status != 0 || conn->closing) {
-        close_now(conn, why_not(status));
-        return;
-    }
-    conn->busy++;
-    uv_tcp_nodelay(&conn->tcp, 1);
-    note_remote(conn);
-    start_reading(conn);
-    (void)handshake(conn);
-    send_cipher(conn);
-    conn->busy--;
-    free_if_done(conn);
-}
-
-static const struct addrinfo *nth_address(const struct addrinfo *found, uint32_t attempt)
-{
-    uint32_t n = 0;
-    for (const struct addrinfo *at = found; at != NULL; at = at->ai_next) {
-        n++;
-    }
-    for (attempt %= n; attempt != 0; attempt--) {
-        found = found->ai_next;
-    }
-    return found;
-}
-
-static void on_resolved(uv_getaddrinfo_t *request, int status, struct addrinfo *found)
-{
-    struct rf_conn *conn = request->data;
-    conn->resolving = false;
-    if (status == 0 && !conn->closing) {
-        conn->connect.data = conn;
-        const struct addrinfo *chosen = nth_address(found, conn->attempt);
-        int rc = uv_tcp_connect(&conn->connect, &conn->tcp, chosen->ai_addr, on_connected);
-        if (rc != 0) {
-            close_now(conn, uv_strerror(rc));
-        }
-    } else {
-        close_now(conn, why_not(status));
-    }
-    uv_freeaddrinfo(found);
-    free_if_done(conn);
-}
-
-struct rf_conn *rf_conn_dial(struct rf_loop *loop, const char *address, uint32_t attempt,
-                             SSL_CTX *context, const struct rf_conn_callbacks *callbacks,
-                             void *user)
-{
-    char            host[256];
-    char            port[8];
     struct rf_conn *conn = new_conn(loop, context, callbacks, user);
     if (conn == NULL) {
         return NULL;
@@ -928,21 +878,17 @@ struct rf_conn *rf_conn_dial(struct rf_loop *loop, const char *address, uint32_t
     if (conn->ssl != NULL) {
         SSL_set_connect_state(conn->ssl);
     }
-    conn->attempt = attempt;
-    snprintf(conn->remote, sizeof(conn->remote), "%.63s", address);
-    if (!rf_split_address(address, host, port)) {
-        close_now(conn, "not an address");
-        return conn;
-    }
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
-    conn->resolve.data = conn;
-    conn->resolving = true;
-    int rc = uv_getaddrinfo(&loop->uv, &conn->resolve, on_resolved, host, port, &hints);
-    if (rc != 0) {
-        conn->resolving = false;
-        close_now(conn, uv_strerror(rc));
+    snprintf(conn->remote, sizeof(conn->remote), "%.79s", address);
+    conn->dial = rf_dial_begin(&loop->uv, address, on_dialed, conn);
+    if (conn->dial == NULL) {
+        close_now(conn, "no memory");
     }
     return conn;
+}
+
+void rf_conn_confirm(struct rf_conn *conn)
+{
+    end_dial(conn, true);
 }
 
 void rf_conn_close(struct rf_conn *conn, const char *why)

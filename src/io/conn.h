@@ -93,19 +93,19 @@ struct rf_conn_callbacks {
  * The connection stops reading while more than 4 MiB wait for a slow reader. */
 struct rf_conn *rf_conn_accept(struct rf_loop *loop, int fd, SSL_CTX *context,
                                const struct rf_conn_callbacks *callbacks, void *user);
-/* Dials host:port. NULL without memory; other failures come through on_close.
- * @param attempt of the addresses behind a name it takes the first for 0, the next one for 1, and so on around.
+/* Dials host:port, at all addresses of a name (io/dial.h). NULL without memory; other failures come through on_close.
  * @param context NULL: no TLS, plain TCP. */
-struct rf_conn *rf_conn_dial(struct rf_loop *loop, const char *address, uint32_t attempt,
-                             SSL_CTX *context, const struct rf_conn_callbacks *callbacks,
-                             void *user);
+struct rf_conn *rf_conn_dial(struct rf_loop *loop, const char *address, SSL_CTX *context,
+                             const struct rf_conn_callbacks *callbacks, void *user);
+/* The one who was dialed has answered. After a connection that ends without this call, the next dial of the name begins with another address. */
+void rf_conn_confirm(struct rf_conn *conn);
 
 /* From now on the connection belongs to somebody else. Only in on_ready of an accepted connection. */
 void rf_conn_hand_over(struct rf_conn *conn, const struct rf_conn_callbacks *callbacks, void *user);
 
 void *rf_conn_user(const struct rf_conn *conn);
 SSL  *rf_conn_ssl(struct rf_conn *conn); /* NULL without TLS */
-/* "10.0.0.1:12345" of the other side. */
+/* "10.0.0.1:12345" or "[fd00::1]:12345" of the other side. */
 const char *rf_conn_remote(const struct rf_conn *conn);
 
 /* Where to append plaintext; it is sent at the end of the turn. */

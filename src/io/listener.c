@@ -109,7 +109,9 @@ bool rf_split_address(const char *address, char ret_host[256], char ret_port[8])
     return true;
 }
 
-static int bound_socket(const struct addrinfo *found, bool share, const char **ret_step)
+/* @param is_any IPv4 gets a socket of its own, so that net.ipv6.bindv6only does not matter. */
+static int bound_socket(const struct addrinfo *found, bool share, bool is_any,
+                        const char **ret_step)
 {
     int one = 1;
     int fd = socket(found->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
@@ -120,6 +122,8 @@ static int bound_socket(const struct addrinfo *found, bool share, const char **r
     *ret_step = "bind";
     if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one)) != 0 ||
         (share && setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &one, sizeof(one)) != 0) ||
+        (is_any && found->ai_family == AF_INET6 &&
+         setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &one, sizeof(one)) != 0) ||
         bind(fd, found->ai_addr, found->ai_addrlen) != 0) {
         close(fd);
         return -1;
@@ -154,7 +158,9 @@ static struct rf_result open_sockets(const char *address, bool share, int ret_fd
     struct addrinfo  hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE};
     uint32_t         n = 0;
     bool             failed = false;
-    if (!rf_split_address(address, host, port) || getaddrinfo(host, port, &hints, &found) != 0) {
+    bool             is_any = strncmp(address, "*:", 2) == 0;
+    if (!rf_split_address(address, host, port) ||
+        getaddrinfo(is_any ? NULL : host, port, &hints, &found) != 0) {
         snprintf(why, 256, "cannot resolve the address %.180s", address);
         return rf_result(RF_IO_ERROR);
     }
@@ -163,7 +169,7 @@ static struct rf_result open_sockets(const char *address, bool share, int ret_fd
         if (rf_address_is_repeated(found, at)) {
             continue;
         }
-        int fd = bound_socket(at, share, &step);
+        int fd = bound_socket(at, share, is_any, &step);
         if (fd < 0) {
             failed = errno != EADDRNOTAVAIL && errno != EAFNOSUPPORT;
             snprintf(why, 256, "cannot listen on %.120s: %s: %m", address, step);

@@ -28,7 +28,7 @@ struct rf_listener {
 };
 
 /* Listens on host:port with SO_REUSEPORT, so that every thread has a listener of its own. A name stands for all of
- * its addresses that this machine has.
+ * its addresses that this machine has, and * for all addresses of the machine, in IPv4 and IPv6.
  * `listener` stays where it is until the loop has run after rf_listener_close.
  * RF_OK, or RF_IO_ERROR with a sentence; after a failure the listener is closed. */
 RF_CHECKED struct rf_result rf_listen(struct rf_listener *listener, uv_loop_t *loop,

@@ -45,7 +45,7 @@ def test_files_of_a_cluster(run, tmp_path):
     n1, n2, n3 = (config(site / name) for name in ("n1", "n2", "007"))
     assert n1["cluster"] == {"name": "prod", "seeds": ["10.0.0.1:7444", "db2.example.com:8444", "[fd00::3]:7444"]}
     assert n1["listen"] == {"client": "10.0.0.1:7443", "peer": "10.0.0.1:7444"}
-    assert n2["listen"]["peer"] == "0.0.0.0:8444" and n2["advertise"]["client"] == "db2.example.com:8443"
+    assert n2["listen"]["peer"] == "*:8444" and n2["advertise"]["client"] == "db2.example.com:8443"
     assert n3["node"] == {"name": "007", "rack": "no", "data_dir": "/var/lib/ringfort"}
     assert verdict(site, site / "n2/node.crt").endswith(": OK\n")
     names = openssl("x509", "-in", site / "n2/node.crt", "-noout", "-ext", "subjectAltName")

@@ -9,6 +9,7 @@ import subprocess
 
 import pytest
 from harness.cluster import BIN, Cluster, attempt, until
+from harness.edge import has_ipv6
 
 NAME = "seeds.test"
 
@@ -135,14 +136,6 @@ def test_every_address_of_a_name_is_tried(tmp_path):
             until(lambda: node.put("k", "v", w=3).status_code == 201, "it reaches both others")
     finally:
         named.close()
-
-
-def has_ipv6():
-    try:
-        socket.create_server(("::1", 0), family=socket.AF_INET6).close()
-    except OSError:
-        return False
-    return True
 
 
 def accepts(host, port):

@@ -185,6 +185,23 @@ def test_a_silent_node_is_given_up_before_the_timeout(connect, monkeypatch):
         connect(urls=url, tries=1, timeout=3600)("get", "a")
 
 
+def test_a_silent_address_of_a_name_is_overtaken(connect, monkeypatch):
+    """The kernel drops the packets of further clients while the queue of a socket is full. Another address refuses."""
+    monkeypatch.setattr(ringfort._pool, "CONNECT_S", 3600)
+    with serving(lambda head: OK) as server:
+        port, look_up = server.server_address[1], socket.getaddrinfo
+
+        def three_addresses(host, port, family=0, type=0, proto=0, flags=0):
+            is_ours = host in ("three.test", b"three.test") and not flags & socket.AI_NUMERICHOST
+            return [look_up(one, port, family, type, proto, flags)[0] for one in (["127.0.0.2", "127.0.0.3", "127.0.0.1"] if is_ours else [host])]
+
+        monkeypatch.setattr(socket, "getaddrinfo", three_addresses)
+        call = connect(urls=f"http://three.test:{port}", tries=1, timeout=3600)
+        with (concurrent.futures.ThreadPoolExecutor() as pool, socket.create_server(("127.0.0.2", port), backlog=0),
+              socket.create_connection(("127.0.0.2", port))):
+            assert pool.submit(call, "get", "a").result(60).value == b"1"  # the kernel would give the first address up after two minutes
+
+
 def test_a_handshake_waits_while_others_complete(shared, tmp_path, connect, monkeypatch):
     """As the last one of a burst does. The node holds it back for three times the checks that a silent node gets."""
     context, go_on = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), threading.Event()

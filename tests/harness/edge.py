@@ -13,6 +13,14 @@ import time
 from harness.cluster import BIN, Cluster, until
 
 
+def has_ipv6():
+    try:
+        socket.create_server(("::1", 0), family=socket.AF_INET6).close()
+    except OSError:
+        return False
+    return True
+
+
 def run(*words):
     subprocess.run(words, check=True, capture_output=True)
 

@@ -241,7 +241,7 @@ def run_backup_job(image, network, scratch, token):
 
 def test_pods(image, installed, stack, scratch):
     """With the manual's Secret the pods pass their probes and have their zones as racks. The CronJob backs them up.
-    One listens on IPv6, and one comes back with another address and zone."""
+    They listen on IPv6, too, and one comes back with another address and zone."""
     (make_secret,) = [text for text in blocks("docs/install.md", "sh") if "secret" in text]
     installed.run(f"mkdir helm; cd helm\n{make_secret}", "alice")
     shutil.move(installed.path / "home/alice/helm", scratch)
@@ -259,8 +259,7 @@ def test_pods(image, installed, stack, scratch):
     network = stack.enter_context(Network(4))
 
     def start(number, place):
-        fields = {"metadata.name": f"ringfort-{number}", "metadata.labels['topology.kubernetes.io/zone']": f"zone-{place}",
-                  "status.podIPs": f"10.0.0.{place + 1}" + ",fd00::1" * (number == 1)}
+        fields = {"metadata.name": f"ringfort-{number}", "metadata.labels['topology.kubernetes.io/zone']": f"zone-{place}"}
         env = {one["name"]: fields[one["valueFrom"]["fieldRef"]["fieldPath"]] for one in container["env"]}
         volumes["data"] = scratch / f"data-{number}"
         run("install", "-d", "-g", group, "-m", "2775", volumes["data"], volumes["data"] / "lost+found")

@@ -10,6 +10,7 @@ import contextlib
 import math
 import os
 import select
+import selectors
 import socket
 import ssl
 import time
@@ -21,6 +22,7 @@ from ._http import ConnectError, Reader, Response, TransportError, origin
 IDLE_S = 5.0  # Nodes and proxies close idle connections later. A write that crossed their close would have an unknown outcome.
 CONNECT_S = 3.0  # without any new connection to a node, after which those that are being opened are given up
 CONNECT_CHECKS = 6  # in that time
+STAGGER_S = 0.25  # of silence at one address of a name, before the next one is tried beside it (RFC 8305)
 
 
 def _is_quiet(descriptor: int) -> bool:
@@ -30,6 +32,37 @@ def _is_quiet(descriptor: int) -> bool:
     poll = select.poll()
     poll.register(descriptor, select.POLLIN)
     return not poll.poll(0)
+
+
+def _dial(host: str, port: int, timeout: float) -> socket.socket:
+    """As `socket.create_connection`, which waits for the whole time-out at each silent address before it tries the next."""
+    untried = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)
+    error: OSError = TimeoutError("timed out")
+    with selectors.DefaultSelector() as attempts, contextlib.ExitStack() as losers:
+        while untried or attempts.get_map():
+            if untried:
+                family, kind, protocol, _, address = untried.pop(0)
+                try:
+                    attempt = losers.enter_context(socket.socket(family, kind, protocol))
+                    attempt.setblocking(False)
+                    with contextlib.suppress(BlockingIOError):
+                        attempt.connect(address)
+                except OSError as failure:
+                    error = failure
+                    continue
+                attempts.register(attempt, selectors.EVENT_WRITE, attempt)
+            ended = attempts.select(STAGGER_S if untried else timeout)
+            if not ended and not untried:
+                raise TimeoutError("timed out")
+            for key, _ in ended:
+                attempts.unregister(key.data)
+                code = key.data.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
+                if code == 0:
+                    winner = socket.socket(key.data.family, key.data.type, key.data.proto, key.data.detach())
+                    winner.settimeout(timeout)
+                    return winner
+                error = OSError(code, os.strerror(code))
+    raise error
 
 
 class SocketConnection:
@@ -231,7 +264,7 @@ class BasePool(Generic[C]):
 class Pool(BasePool[_Connection]):
     def _connect(self, url: str) -> _Connection:
         node, waits = origin(url), self._connect_waits(url)
-        connection = _Connection(socket.create_connection((node.host, node.port), self._connect_timeout), url, self._tls)
+        connection = _Connection(_dial(node.host, node.port, self._connect_timeout), url, self._tls)
         try:
             while not connection.handshake(next(waits)):
                 pass
@@ -272,7 +305,7 @@ class AsyncPool(BasePool[_AsyncConnection]):
 
     async def _connect(self, url: str) -> _AsyncConnection:
         node, loop = origin(url), asyncio.get_running_loop()
-        racing = {"happy_eyeballs_delay": 0.25} if isinstance(loop, asyncio.BaseEventLoop) else {}  # uvloop does not have it
+        racing = {"happy_eyeballs_delay": STAGGER_S} if isinstance(loop, asyncio.BaseEventLoop) else {}  # uvloop does not have it
         task = loop.create_task(loop.create_connection(_AsyncConnection, node.host, node.port, ssl=self._tls if node.tls else None,
                                                        **racing))  # type: ignore[call-overload]
         task.add_done_callback(lambda done: done.cancelled() or done.exception())  # after a cancellation, nobody else reads the error

@@ -319,6 +319,7 @@ static void on_ready(struct rf_conn *io)
 {
     struct load_conn *conn = rf_conn_user(io);
     conn->conn = io;
+    rf_conn_confirm(io);
     conn->thread->n_ready++;
 }
 
@@ -395,7 +396,7 @@ static bool connect_all(struct load_thread *thread)
             uv_run(&thread->loop.uv, UV_RUN_ONCE);
         }
         ok = ok && thread->n_broken == 0; /* the run will not start */
-        if (!ok || rf_conn_dial(&thread->loop, config->addresses[a], 0, thread->contexts[a],
+        if (!ok || rf_conn_dial(&thread->loop, config->addresses[a], thread->contexts[a],
                                 &callbacks, conn) == NULL) {
             thread->n_broken++;
         }

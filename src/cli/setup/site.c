@@ -384,7 +384,7 @@ bool rf_site_publish(const struct rf_site *site)
 /* ---- The folder of a node ----------------------------------------------------------------- */
 
 /* On a machine, its own name often stands for a loopback address (Debian writes 127.0.1.1 into /etc/hosts). So a node with a DNS name
- * listens on all addresses, and tells the others its name. */
+ * listens on all addresses of both families, and tells the others its name. */
 void rf_site_place_node(struct rf_node_file *file, const struct rf_site_node *node)
 {
     static const char *const settings[2][2] = {{"listen.client", "advertise.client"},
@@ -397,7 +397,7 @@ void rf_site_place_node(struct rf_node_file *file, const struct rf_site_node *no
         char address[RF_ADDRESS_MAX + 1];
         rf_site_node_address(node, i, address);
         rf_node_file_set(file, settings[i][0],
-                         named ? rf_path("0.0.0.0:%ld", node->port + i).text : address);
+                         named ? rf_path("*:%ld", node->port + i).text : address);
         rf_node_file_set(file, settings[i][1], named ? address : "");
     }
 }

@@ -13,6 +13,7 @@
 #include "io/fs_posix.h"
 #include "plugins/call/blame.h"
 #include "plugins/call/quarantine.h"
+#include "io/resolver.h"
 #include "server/host/apply_map.h"
 #include "server/host/shard_host.h"
 #include "server/host/rates.h"
@@ -682,6 +683,18 @@ static void on_rates(uv_timer_t *timer)
     }
 }
 
+static void log_name(const char *address, const struct rf_resolved *resolved)
+{
+    if (resolved->failure == 0) {
+        rf_log(RF_LOG_INFO, "name_resolved", "address=%s", address);
+    } else {
+        rf_log(RF_LOG_WARN, "name_unresolved", "address=%s why=\"%s\" text=\"%s\"", address,
+               rf_resolver_why(resolved->failure),
+               resolved->n != 0 ? "this node goes on using the last known addresses"
+                                : "this node cannot reach that one, and keeps looking the name up");
+    }
+}
+
 static void on_watch(uv_timer_t *timer)
 {
     struct rf_control_host *host = timer->data;
@@ -699,6 +712,7 @@ static void on_watch(uv_timer_t *timer)
     rf_repairs_tick(host, &latencies);
     rf_plugin_reload_tick(host);
     rf_reports_tick(host, &latencies);
+    rf_resolver_report(log_name);
     log_forgotten(host);
     rf_topology_watch(host);
     if (host->view_missing) {

@@ -314,6 +314,7 @@ static void on_hello(struct rf_link *link, const struct rf_message *message)
     link->state = LINK_UP;
     link->failures = 0;
     link->attempt = 0;
+    rf_conn_confirm(link->conn);
     rf_log(RF_LOG_DEBUG, "peer_link_up", "peer=%s dialed=%d wire=%u", link->name, link->dialed,
            rf_wire_agree(rf_wire_versions, hello.speaks));
     if (link->dialed) {
@@ -665,8 +666,7 @@ static void dial(struct rf_link *link, const char *address)
     link->refused = false;
     link->begun_us = rf_clock_now().mono_us;
     snprintf(link->dialed_at, sizeof(link->dialed_at), "%s", address);
-    link->conn = rf_conn_dial(&host->base.loop, address, link->attempt, host->peers.client_tls,
-                              &callbacks, link);
+    link->conn = rf_conn_dial(&host->base.loop, address, host->peers.client_tls, &callbacks, link);
     if (link->conn == NULL) {
         link->state = LINK_IDLE;
     }

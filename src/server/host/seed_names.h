@@ -12,15 +12,13 @@ struct rf_seed_name {
     struct rf_control_host *host;
     const char             *name; /* host:port; NULL: an address, which is not looked up */
     uint32_t                setting;
-    uv_getaddrinfo_t        request;
-    bool                    busy;
-    int                     failure; /* that was logged last; 0: none since it was found */
+    uint64_t                n_lookups; /* whose results the machine has got */
+    int                     failure;   /* that was logged last; 0: none since it was found */
 };
 
 struct rf_seed_names {
     struct rf_seed_name list[RF_SEEDS_MAX];
     uv_timer_t          timer;
-    bool                closed;
     char              **addresses; /* all that were ever found: links and messages name them */
     uint32_t            n_addresses, cap_addresses;
 };

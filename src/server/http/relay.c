@@ -187,6 +187,7 @@ static void on_ready(struct rf_conn *conn)
         return;
     }
     relay->ready = true;
+    rf_conn_confirm(conn);
     send_task(relay);
 }
 
@@ -306,7 +307,7 @@ static struct rf_relay *dial(struct rf_shard_host *host, const struct rf_member 
     }
     *relay = (struct rf_relay){.host = host, .node = member->node, .next = host->clients->relays};
     snprintf(relay->name, sizeof(relay->name), "%s", member->name);
-    relay->conn = rf_conn_dial(&host->base.loop, member->peer_addr, 0, host->peers.client_tls,
+    relay->conn = rf_conn_dial(&host->base.loop, member->peer_addr, host->peers.client_tls,
                                &callbacks, relay);
     if (relay->conn == NULL) {
         rf_mem_free(relay);

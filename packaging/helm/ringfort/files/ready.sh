@@ -3,7 +3,7 @@
 # So such a node passes while a later pod does not exist. No pod is updated while one is missing.
 answer=$(curl --silent --show-error --fail-with-body --unix-socket /var/lib/ringfort/admin.sock http://localhost/health/ready) && exit 0
 echo "$answer"
-case "$answer" in *'"starting"'* | *'"clock_unknown"'* | *'"cluster_state_lost"'*) ;; *) exit 1 ;; esac
+case "$answer" in *'"starting"'* | *'"clock_unknown"'* | *'"names_unresolved"'* | *'"cluster_state_lost"'*) ;; *) exit 1 ;; esac
 
 # shellcheck disable=SC2046  # this pod's name in DNS, and the later ones
 set -- $(sed -n "/^$RINGFORT_NODE\./,\$p" /etc/ringfort/config/pods)

@@ -1,6 +1,5 @@
 #!/bin/sh
 # Starts the node of a pod.
-case "${POD_IPS:-}" in *:*) export RINGFORT_ANY='[::]' ;; esac
 
 # The rack decides where data lies, so a volume that moves to another zone keeps it (src/format/doc/fixed.md).
 first=$(sed -n 's/^node node\.rack //p' /var/lib/ringfort/fixed 2>/dev/null)

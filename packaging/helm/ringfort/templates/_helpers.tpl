@@ -38,8 +38,8 @@ cluster:
     - {{ . | quote }}
     {{- end }}
 listen:
-  client: ${RINGFORT_ANY:-0.0.0.0}:7443
-  peer: ${RINGFORT_ANY:-0.0.0.0}:7444
+  client: "*:7443"
+  peer: "*:7444"
 advertise:
   client: ${RINGFORT_NODE}.{{ include "ringfort.domain" . }}:7443
   peer: ${RINGFORT_NODE}.{{ include "ringfort.domain" . }}:7444

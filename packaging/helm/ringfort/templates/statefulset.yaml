@@ -61,9 +61,6 @@ spec:
             - name: RINGFORT_NODE
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
-            - name: POD_IPS
-              valueFrom:
-                fieldRef: {fieldPath: status.podIPs}
             {{- if .Values.racksFromZones }}
             - name: RINGFORT_RACK
               valueFrom:

@@ -1,6 +1,9 @@
 /* /health: may this node get requests, and can the cluster serve them? */
+#include <netdb.h>
+
 #include "base/assert.h"
 #include "http/json.h"
+#include "io/resolver.h"
 #include "server/api/admin/admin.h"
 #include "server/api/admin/verdict.h"
 #include "server/api/query.h"
@@ -32,6 +35,31 @@ static uint32_t count_usable_tables(const struct rf_view *view)
         n += view->tables[t].replicas != NULL;
     }
     return n;
+}
+
+/* Do names keep this node from all other owners of its region? It has no address for one that is alive, or that may be, since DNS does not
+ * answer. A dead member whose name does not exist is simply down, as a stopped container is. One owner within reach is enough, so that
+ * the wrong name of one member takes no other one out of service. */
+static bool is_cut_off_by_names(struct rf_shard_host *host, const struct rf_ring *ring)
+{
+    bool lacks_address = false;
+    for (uint16_t m = 0; m < ring->n_members; m++) {
+        const struct rf_member *member = &ring->members[m];
+        struct rf_resolved      name;
+        if (member->node == rf_db_node(host->base.server->db) || !rf_member_has_tokens(member) ||
+            ring->regions[m] != ring->own_region) {
+            continue;
+        }
+        rf_resolver_peek(member->peer_addr, &name);
+        bool is_alive = rf_shard_alive(host->shard, m);
+        if (name.n != 0 && is_alive) {
+            return false;
+        }
+        lacks_address = lacks_address ||
+                        (name.n == 0 && (name.failure == EAI_AGAIN ||
+                                         (is_alive && (name.failure != 0 || name.is_pending))));
+    }
+    return lacks_address;
 }
 
 /* Why the node should get no requests: a word for programs and what to do for people; NULL when it is
@@ -73,6 +101,12 @@ struct rf_not_ready rf_api_not_ready(struct rf_shard_host *host)
     if (rf_catalog_count(&server->catalog) != 0 && count_usable_tables(view) == 0) {
         return (struct rf_not_ready){
             "no_table", "no table can be used; see the problems of the tables in the status"};
+    }
+    if (is_cut_off_by_names(host, view->ring)) {
+        return (struct rf_not_ready){
+            "names_unresolved",
+            "this node reaches no other member, because it finds no addresses for their names; check "
+            "its DNS. It goes on by itself when DNS answers"};
     }
     /* A rolling restart must not take the next replica yet. While an owner is down, the rows cannot come. */
     if (bad_clock(server).word == NULL && atomic_load(&server->n_refilling) != 0 &&

@@ -1,0 +1,21 @@
+"""IPv4 and IPv6 on loopback, without root. test_dns.py has real networks."""
+import socket
+
+import pytest
+from harness.cluster import Cluster
+from harness.edge import has_ipv6, start_fails
+
+
+@pytest.mark.skipif(not has_ipv6(), reason="needs IPv6")
+def test_star_listens_on_both_families():
+    """Others are told the host of the peer address. A port that is taken in one family only is refused."""
+    with Cluster(1, start=False) as cluster:
+        (node,) = cluster.nodes
+        node.configure({"listen.client": f'"*:{node.port}"'})
+        with socket.create_server(("::1", node.port), family=socket.AF_INET6):
+            code, said = start_fails(node.dir / "ringfort.yaml")
+        assert code == 1 and "Address already in use" in said
+        node.start()
+        for host in ("127.0.0.1", "::1"):
+            socket.create_connection((host, node.port)).close()
+        assert node.status()["nodes"][0]["client"] == f"127.0.0.1:{node.port}"
