@@ -3,6 +3,7 @@
 
 #include <dlfcn.h>
 #include <errno.h>
+#include <linux/rseq.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
@@ -10,9 +11,6 @@
 #include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
-#if __has_include(<sys/rseq.h>)
-#include <sys/rseq.h>
-#endif
 #ifdef __SANITIZE_ADDRESS__
 #include <sanitizer/asan_interface.h>
 #endif
@@ -49,12 +47,17 @@
 /* The thread sanitizer writes to its own memory when a plugin calls memcpy, so the plugin needs all rights. It also
  * delays signals, except those that a fault may cause. */
 #ifdef THREAD_SANITIZER
-#define WITH_KEYS false
 #define SIGNAL_LATE SIGTRAP
 #else
-#define WITH_KEYS true
 #define SIGNAL_LATE SIGVTALRM
 #endif
+/* Some other processors give keys too, but switch.c cannot use them. */
+#if defined(__x86_64__) && !defined(THREAD_SANITIZER)
+#define WITH_KEYS true
+#else
+#define WITH_KEYS false
+#endif
+#define RSEQ_SIGNATURE 0x53053053 /* with which glibc registers the area on x86-64 */
 
 static const int faults[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGABRT, SIGSYS};
 #define N_FAULTS (sizeof(faults) / sizeof(faults[0]))
@@ -262,15 +265,18 @@ static sigset_t other_signals(void)
  * the plugin's rights: the process would die. Without the area, sched_getcpu is a system call. */
 static bool leave_rseq(void)
 {
-#ifdef RSEQ_SIG
-    struct rseq *area = (struct rseq *)(void *)((char *)__builtin_thread_pointer() + __rseq_offset);
-    if (__rseq_size != 0 && (int32_t)area->cpu_id >= 0) {
-        (void)syscall(SYS_rseq, area, sizeof(*area), RSEQ_FLAG_UNREGISTER, RSEQ_SIG);
+    /* Looked up at run time: glibc has the area and these names from 2.35 on, and a build for 2.34 may run there. */
+    const ptrdiff_t *offset = dlsym(RTLD_DEFAULT, "__rseq_offset");
+    const unsigned  *size = dlsym(RTLD_DEFAULT, "__rseq_size");
+    if (offset == NULL || size == NULL || *size == 0) {
+        return true;
     }
-    return __rseq_size == 0 || (int32_t)area->cpu_id < 0;
-#else
-    return false;
-#endif
+    struct rseq *area = (struct rseq *)(void *)((char *)__builtin_thread_pointer() + *offset);
+    if ((int32_t)area->cpu_id >= 0) { /* glibc registers at least 32 bytes, whatever it uses */
+        (void)syscall(SYS_rseq, area, *size < 32 ? 32 : *size, RSEQ_FLAG_UNREGISTER,
+                      RSEQ_SIGNATURE);
+    }
+    return (int32_t)area->cpu_id < 0;
 }
 
 /* Memory between two parts that nobody may use. The plugin can write it. NULL: no memory. */

@@ -82,6 +82,69 @@ uintptr_t rf_switch_instruction(const void *context)
     return (uintptr_t)((const ucontext_t *)context)->uc_mcontext.gregs[REG_RIP];
 }
 
+#elif defined(__aarch64__)
+
+/* As on x86-64, without rights. `hint 34` marks a target of calls, for processors that check branches. */
+__asm__(".text\n"
+        ".balign 4\n"
+        ".globl rf_switch_enter\n"
+        ".type rf_switch_enter,%function\n"
+        "rf_switch_enter:\n"
+        "  hint 34\n"
+        "  stp x29, x30, [sp, -176]!\n"
+        "  stp x19, x20, [sp, 16]\n  stp x21, x22, [sp, 32]\n  stp x23, x24, [sp, 48]\n"
+        "  stp x25, x26, [sp, 64]\n  stp x27, x28, [sp, 80]\n"
+        "  stp d8, d9, [sp, 96]\n  stp d10, d11, [sp, 112]\n"
+        "  stp d12, d13, [sp, 128]\n  stp d14, d15, [sp, 144]\n"
+        "  mrs x9, fpcr\n"
+        "  str x9, [sp, 160]\n"
+        "  mov x9, sp\n"
+        "  str x9, [x0]\n"
+        "  ldr x9, [x0, 8]\n"
+        "  mov sp, x9\n"
+        "  mov w9, 1\n"
+        "  str w9, [x0, 20]\n"
+        "  mov x16, x1\n"
+        "  mov x0, x2\n"
+        "  mov x1, x3\n"
+        "  blr x16\n"
+        ".globl rf_switch_back\n"
+        "rf_switch_back:\n"
+        "  hint 34\n"
+        "  adrp x9, :gottprel:rf_switch_mine\n"
+        "  ldr x9, [x9, :gottprel_lo12:rf_switch_mine]\n"
+        "  mrs x10, tpidr_el0\n"
+        "  ldr x9, [x10, x9]\n"
+        "  str wzr, [x9, 20]\n"
+        "  ldr x9, [x9]\n"
+        "  mov sp, x9\n"
+        "  ldr x9, [sp, 160]\n"
+        "  mrs x10, fpcr\n"
+        "  cmp x9, x10\n"
+        "  b.eq 1f\n" /* to write the register is slow */
+        "  msr fpcr, x9\n"
+        "1: ldp x19, x20, [sp, 16]\n  ldp x21, x22, [sp, 32]\n  ldp x23, x24, [sp, 48]\n"
+        "  ldp x25, x26, [sp, 64]\n  ldp x27, x28, [sp, 80]\n"
+        "  ldp d8, d9, [sp, 96]\n  ldp d10, d11, [sp, 112]\n"
+        "  ldp d12, d13, [sp, 128]\n  ldp d14, d15, [sp, 144]\n"
+        "  ldp x29, x30, [sp], 176\n"
+        "  ret\n"
+        ".size rf_switch_enter, .-rf_switch_enter\n");
+
+bool rf_switch_leave(void *context)
+{
+    mcontext_t *registers = &((ucontext_t *)context)->uc_mcontext;
+    registers->pc = (uintptr_t)rf_switch_back;
+    registers->sp = rf_switch_mine->caller;
+    registers->pstate &= ~(3ull << 10); /* BTYPE: the signal may have followed an indirect branch */
+    return true;
+}
+
+uintptr_t rf_switch_instruction(const void *context)
+{
+    return (uintptr_t)((const ucontext_t *)context)->uc_mcontext.pc;
+}
+
 #else
 
 static __thread jmp_buf entered;
@@ -119,9 +182,11 @@ uintptr_t rf_switch_instruction(const void *context)
     return 0;
 }
 
+#endif
+
+#if !defined(__x86_64__)
 void rf_switch_handler(int number, siginfo_t *info, void *context)
 {
     rf_switch_signal(number, info, context);
 }
-
 #endif

@@ -1,5 +1,5 @@
-/* Runs a function on another stack with fewer rights, and ends it from a signal handler. Assembler for x86-64. On
- * other processors the function runs on the caller's stack and cannot be ended. */
+/* Runs a function on another stack with fewer rights, and ends it from a signal handler. Assembler for x86-64 and
+ * aarch64; only x86-64 can take rights away. On other processors the function runs on the caller's stack and cannot be ended. */
 #ifndef RF_PLUGINS_CALL_SWITCH_H
 #define RF_PLUGINS_CALL_SWITCH_H
 
