@@ -154,7 +154,7 @@ rf_room(sim rf_base rf_format rf_config rf_ring rf_core rf_storage rf_plugins_lo
 
 add_executable(ringfortd src/server/main.c)
 target_link_libraries(ringfortd PRIVATE rf_server)
-add_executable(ringfort-plugin-host src/hooks/main.c) # the process of a hook
+add_executable(ringfort-plugin-host src/hooks/main.c) # the process of a hook, or the helper of a policy
 target_link_libraries(ringfort-plugin-host PRIVATE rf_hooks)
 
 # Everything that tests with real processes need: all but the unit tests.
@@ -172,9 +172,11 @@ function(rf_plugin_of name folder)
     # A node refuses plugins that others may write, which the umask may allow.
     add_custom_command(TARGET ${name} POST_BUILD VERBATIM COMMAND chmod go-w $<TARGET_FILE:${name}> $<TARGET_FILE_DIR:${name}>)
 endfunction()
+# The loader knows shipped plugins by this symbol, so that a changed copy under the same name is contained like any other plugin.
+file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/shipped.c CONTENT "__attribute__((visibility(\"default\"))) const char ringfort_shipped = 1;\n")
 function(rf_plugin name)
     file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/plugins/${name}/*.c)
-    rf_plugin_of(${name} plugins ${sources})
+    rf_plugin_of(${name} plugins ${sources} ${CMAKE_BINARY_DIR}/shipped.c)
 endfunction()
 rf_plugin(compaction-leveled)
 rf_plugin(compaction-stl)
@@ -308,4 +310,4 @@ target_link_libraries(bench_start PRIVATE rf_storage rf_io)
 add_executable(bench_compaction EXCLUDE_FROM_ALL bench/compaction.c)
 target_link_libraries(bench_compaction PRIVATE rf_storage rf_plugins_load rf_io rocksdb m)
 add_executable(bench_guard EXCLUDE_FROM_ALL bench/guard.c)
-target_link_libraries(bench_guard PRIVATE rf_plugins_call)
+target_link_libraries(bench_guard PRIVATE rf_plugins_load)

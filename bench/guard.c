@@ -1,5 +1,6 @@
-/* Measures the processor time of a guarded call into a plugin, and of one that traps or loops (C6).
- * Usage: bench_guard [--json FILE] */
+/* Measures the processor time of a guarded call into a plugin, and of one that traps or loops (C6). Then the time of
+ * a call in a helper process, with conflict-siblings from the folder PLUGINS.
+ * Usage: bench_guard PLUGINS [--json FILE] */
 #define _GNU_SOURCE /* pkey_alloc */
 #include <pthread.h>
 #include <stdio.h>
@@ -12,12 +13,16 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "plugins/call/conflict_ask.h"
+#include "plugins/call/helpers.h"
 #include "plugins/call/quarantine.h"
+#include "plugins/load/loader.h"
 
 #define ROUNDS 3000u /* short ones, so that some are not interrupted; the fastest counts */
 #define CALLS 1000u
 #define TRAPS 10000u
 #define LOOPS 20u
+#define MERGES 5001u
 
 static volatile int zero;
 
@@ -98,7 +103,7 @@ static double measure_bad(int32_t (*function)(const void *, void *), uint32_t n,
 }
 
 struct figures {
-    double plain_ns, guarded_ns, trap_ns, loop_ms;
+    double plain_ns, guarded_ns, trap_ns, loop_ms, helper_us;
 };
 
 static void *measure(void *figures_)
@@ -138,23 +143,95 @@ static void print_without_keys(void)
     wait(NULL);
 }
 
+static int compare_times(const void *a, const void *b)
+{
+    return (*(const double *)a > *(const double *)b) - (*(const double *)a < *(const double *)b);
+}
+
+static double wall_us(void)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return (double)now.tv_sec * 1e6 + (double)now.tv_nsec / 1e3;
+}
+
+/* The median time for which a merge of two values holds up its caller. In a pause between calls, the processors fall asleep. */
+static double measure_merges_us(struct rf_plugin_use *siblings, size_t size, unsigned pause_us)
+{
+    static double         times_us[MERGES];
+    static uint8_t        bytes[64u << 10];
+    const struct rf_value values[] = {{.bytes = {bytes, size}}, {.bytes = {bytes, size}}};
+    for (uint32_t i = 0; i < MERGES; i++) {
+        struct rf_conflict_in    in = {.size = sizeof(in),
+                                       .value_size = sizeof(values[0]),
+                                       .options = siblings->options,
+                                       .values = values,
+                                       .n_values = 2};
+        struct rf_conflict_reply reply;
+        if (pause_us != 0) {
+            usleep(pause_us);
+        }
+        double begin_us = wall_us();
+        rf_assert(rf_conflict_ask(siblings, RF_OP_MERGE, &in, &reply) == RF_STORE_FOUND);
+        times_us[i] = wall_us() - begin_us;
+        rf_conflict_reply_fini(&reply);
+    }
+    qsort(times_us, MERGES, sizeof(times_us[0]), compare_times);
+    return times_us[MERGES / 2];
+}
+
+/* Prints the cases, and returns how many us a helper adds in the first. */
+static double measure_helper(const char *dir)
+{
+    static const struct {
+        size_t   size;
+        unsigned pause_us;
+    } cases[] = {{100, 0}, {100, 1000}, {64u << 10, 0}};
+    char                    why[512];
+    double                  added_us = 0;
+    const struct rf_plugin *plugin = NULL;
+    struct rf_plugin_use   *siblings = NULL;
+    struct rf_problems      problems = {0};
+    struct rf_registry     *registry = rf_registry_new(dir);
+    rf_assert(
+        rf_ok(rf_registry_get(registry, RF_KIND_CONFLICT, "conflict-siblings", &plugin, why)));
+    rf_assert(rf_ok(rf_plugin_use_new(plugin, "bench", 1, NULL, NULL, &siblings, &problems)));
+    struct rf_helpers *helpers = rf_helpers_new(plugin->fd, why);
+    rf_assert(helpers != NULL);
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        siblings->helpers = NULL;
+        double inside_us = measure_merges_us(siblings, cases[i].size, cases[i].pause_us);
+        siblings->helpers = helpers;
+        double helper_us = measure_merges_us(siblings, cases[i].size, cases[i].pause_us);
+        printf(
+            "a merge of two values of %zu bytes, after a pause of %u us: %.1f us, in a helper %.1f us\n",
+            cases[i].size, cases[i].pause_us, inside_us, helper_us);
+        added_us = i == 0 ? helper_us - inside_us : added_us;
+    }
+    rf_helpers_free(helpers);
+    rf_plugin_use_drop(siblings);
+    rf_registry_free(registry);
+    return added_us;
+}
+
 static void write_json(const char *path, const struct figures *figures)
 {
     FILE *to = path == NULL ? NULL : fopen(path, "ae");
     if (to != NULL) {
         fprintf(to,
                 "{\"bench\":\"guard\",\"plain_ns\":%.1f,\"guarded_ns\":%.1f,\"trap_ns\":%.0f,"
-                "\"loop_ms\":%.1f}\n",
-                figures->plain_ns, figures->guarded_ns, figures->trap_ns, figures->loop_ms);
+                "\"loop_ms\":%.1f,\"helper_us\":%.1f}\n",
+                figures->plain_ns, figures->guarded_ns, figures->trap_ns, figures->loop_ms,
+                figures->helper_us);
         fclose(to);
     }
 }
 
 int main(int argc, char **argv)
 {
-    const char *json = argc == 3 && strcmp(argv[1], "--json") == 0 ? argv[2] : NULL;
-    if (argc != 1 && json == NULL) {
-        fprintf(stderr, "usage: bench_guard [--json FILE]\n");
+    const char *json = argc == 4 && strcmp(argv[2], "--json") == 0 ? argv[3] : NULL;
+    if (argc != 2 && json == NULL) {
+        fprintf(stderr, "usage: bench_guard PLUGINS [--json FILE]\n");
         return 64;
     }
     rf_log_setup(RF_LOG_ERROR + 1, NULL); /* a line is made, but not written */
@@ -168,6 +245,7 @@ int main(int argc, char **argv)
         printf("this processor has no protection keys: a call that traps ends the process\n");
     }
     printf("a call that never returns ends after %.0f ms\n", figures.loop_ms);
+    figures.helper_us = measure_helper(argv[1]);
     write_json(json, &figures);
     return 0;
 }

@@ -7,4 +7,4 @@ shift
 . "$(dirname "$(readlink -f "$0")")/bench_lib.sh"
 bench_options "$@"
 bench_begin
-"$bin/bench_guard" --json "$keep"
+"$bin/bench_guard" "$bin/../lib/ringfort/plugins" --json "$keep"

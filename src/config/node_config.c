@@ -152,6 +152,8 @@ const struct rf_setting rf_node_settings[] = {
      START, "directory of plugin files"},
     {"plugins.allow_io", RF_SET_BOOL, AT(plugins.allow_io), 0, 0, "false", NULL, START,
      "tables may have hooks, and storage engines other than the shipped ones: plugins that use files and sockets"},
+    {"plugins.trusted", RF_SET_NAMES, AT(plugins.trusted), 0, 0, "", NULL, START,
+     "policies that run inside the node even where no protection keys contain them; a crash of one then ends the node"},
     {"tables_dir", RF_SET_PATH, AT(tables_dir), 1, RF_PATH_MAX, "tables.d", NULL, START,
      "directory of table files"},
 };

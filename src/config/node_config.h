@@ -89,8 +89,9 @@ struct rf_node_config {
         int64_t format;
     } log;
     struct {
-        char dir[RF_PATH_MAX + 1];
-        bool allow_io;
+        char                dir[RF_PATH_MAX + 1];
+        bool                allow_io;
+        struct rf_addresses trusted;
     } plugins;
     char tables_dir[RF_PATH_MAX + 1];
     struct {

@@ -281,6 +281,7 @@ static struct rf_result parse_number(const struct rf_setting *row, const char *t
     case RF_SET_BOOL:
     case RF_SET_ADDRESSES:
     case RF_SET_ORIGINS:
+    case RF_SET_NAMES:
     case RF_SET_SUBTREE:
     case RF_SET_NONE_OR_MAP:
     default:
@@ -299,6 +300,12 @@ static struct rf_result parse_number(const struct rf_setting *row, const char *t
         return rf_result(RF_CONFIG_INVALID);
     }
     return rf_result(RF_OK);
+}
+
+static bool is_list(const struct rf_setting *row)
+{
+    return row->type == RF_SET_ADDRESSES || row->type == RF_SET_ORIGINS ||
+           row->type == RF_SET_NAMES;
 }
 
 struct rf_result rf_setting_parse(const struct rf_setting *row, const char *text,
@@ -325,8 +332,7 @@ struct rf_result rf_setting_parse(const struct rf_setting *row, const char *text
         memcpy(target, &none, sizeof(none));
         return rf_result(RF_OK);
     }
-    if (row->type == RF_SET_ADDRESSES || row->type == RF_SET_ORIGINS ||
-        row->type == RF_SET_SUBTREE) {
+    if (is_list(row) || row->type == RF_SET_SUBTREE) {
         return refuse(ret_why, row->type == RF_SET_SUBTREE ? "expected a map" : "expected a list");
     }
     int64_t value = 0;
@@ -412,20 +418,24 @@ static void drop_default_port(char *origin)
     }
 }
 
-/* Adds a word of a list. False: it is no address, or the list is full. */
-static bool add_address(struct rf_addresses *addresses, bool origin, const char *word, size_t n)
+/* Adds a word of a list. False: it is not of the list's type, or the list is full. */
+static bool add_address(struct rf_addresses *addresses, enum rf_setting_type type, const char *word,
+                        size_t n)
 {
     if (addresses->n == RF_ADDRESSES_MAX || n > RF_ADDRESS_MAX) {
         return false;
     }
     char  *text = addresses->list[addresses->n];
-    bool   bare = !origin && (memchr(word, ':', n) == NULL || word[n - 1] == ']');
+    bool   bare = type == RF_SET_ADDRESSES && (memchr(word, ':', n) == NULL || word[n - 1] == ']');
     size_t size =
         (size_t)snprintf(text, RF_ADDRESS_MAX + 1, "%.*s%s", (int)n, word, bare ? PEER_PORT : "");
-    if (size > RF_ADDRESS_MAX || !(origin ? is_origin(text) : is_address(text))) {
+    bool fits = type == RF_SET_ORIGINS ? is_origin(text)
+                : type == RF_SET_NAMES ? rf_is_name(text)
+                                       : is_address(text);
+    if (size > RF_ADDRESS_MAX || !fits) {
         return false;
     }
-    if (origin) {
+    if (type == RF_SET_ORIGINS) {
         drop_default_port(text);
     }
     addresses->n++;
@@ -433,12 +443,13 @@ static bool add_address(struct rf_addresses *addresses, bool origin, const char 
 }
 
 /* One text may hold several addresses, because an environment variable cannot be a list. */
-static bool add_addresses(struct rf_addresses *addresses, bool origins, const struct rf_tree *item)
+static bool add_addresses(struct rf_addresses *addresses, enum rf_setting_type type,
+                          const struct rf_tree *item)
 {
     bool good = item->kind == RF_TREE_SCALAR;
     for (const char *at = item->text; good && *(at += strspn(at, SEPARATORS)) != 0;) {
         size_t n = strcspn(at, SEPARATORS);
-        good = add_address(addresses, origins, at, n);
+        good = add_address(addresses, type, at, n);
         at += n;
     }
     return good;
@@ -449,7 +460,6 @@ static void take_addresses(struct checker *checker, const struct rf_setting *row
 {
     struct rf_addresses *addresses =
         (struct rf_addresses *)(void *)((uint8_t *)checker->target + row->offset);
-    bool origins = row->type == RF_SET_ORIGINS;
     bool list = entry->kind == RF_TREE_LIST;
     addresses->n = 0;
     for (uint32_t i = 0; i < (list ? entry->n_children : 1); i++) {
@@ -457,15 +467,17 @@ static void take_addresses(struct checker *checker, const struct rf_setting *row
         if (item->refused) {
             return;
         }
-        if (!add_addresses(addresses, origins, item)) {
+        if (!add_addresses(addresses, row->type, item)) {
             rf_problem_at(checker->problems, checker->document, item->line, item->column,
                           "%s: expected at most 32 %s", row->path,
-                          origins ? "origins, such as https://app.example.com, in lower case"
-                                  : "addresses host:port");
+                          row->type == RF_SET_ORIGINS
+                              ? "origins, such as https://app.example.com, in lower case"
+                          : row->type == RF_SET_NAMES ? "names of letters, digits and . _ -"
+                                                      : "addresses host:port");
             return;
         }
     }
-    if (addresses->n == 0 && !origins) {
+    if (addresses->n == 0 && row->type == RF_SET_ADDRESSES) {
         rf_problem_at(checker->problems, checker->document, entry->line, entry->column,
                       "%s: at least one seed is needed", row->path);
     }
@@ -477,7 +489,8 @@ static void take_leaf(struct checker *checker, const struct rf_setting *row,
     char why[160];
     checker->seen[row - checker->rows] = true;
     if (entry->refused || (entry->kind == RF_TREE_EMPTY &&
-                           (row->type == RF_SET_SUBTREE || row->type == RF_SET_ORIGINS))) {
+                           (row->type == RF_SET_SUBTREE || row->type == RF_SET_ORIGINS ||
+                            row->type == RF_SET_NAMES))) {
         return;
     }
     if (entry->kind == RF_TREE_EMPTY) {
@@ -489,7 +502,7 @@ static void take_leaf(struct checker *checker, const struct rf_setting *row,
         memcpy((uint8_t *)checker->target + row->offset, &entry, sizeof(entry));
         return;
     }
-    if (row->type == RF_SET_ADDRESSES || row->type == RF_SET_ORIGINS) {
+    if (is_list(row)) {
         take_addresses(checker, row, entry);
         return;
     }
@@ -655,6 +668,7 @@ static size_t value_size(const struct rf_setting *row)
         return sizeof(bool);
     case RF_SET_ADDRESSES:
     case RF_SET_ORIGINS:
+    case RF_SET_NAMES:
         return sizeof(struct rf_addresses);
     case RF_SET_INT:
     case RF_SET_SIZE:

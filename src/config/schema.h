@@ -19,6 +19,7 @@ enum rf_setting_type {
     RF_SET_CHOICE,      /* int64_t index into choices "a|b|c" */
     RF_SET_ADDRESSES,   /* struct rf_addresses: a list, or a text with commas */
     RF_SET_ORIGINS,     /* struct rf_addresses: a list of https://host[:port], or "*" */
+    RF_SET_NAMES,       /* struct rf_addresses: a list of what RF_SET_NAME takes */
     RF_SET_VERSION,     /* int64_t: must be 1 */
     RF_SET_SUBTREE,     /* const struct rf_tree *: the caller checks it */
     RF_SET_NONE_OR_MAP, /* bool: true for the word `none`; the keys of a map have their own rows */

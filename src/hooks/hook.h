@@ -7,10 +7,11 @@
 
 #include "config/schema.h"
 #include "plugins/call/guard.h"
+#include "plugins/call/spawn.h"
 #include "storage/wal/stream.h"
 
-#define RF_HOOK_FD 3            /* of the shared memory in the hook's process */
-#define RF_HOOK_GOODBYE_MS 5000 /* after the server has ended, a hook may work for so long */
+#define RF_HOOK_FD RF_PLUGIN_HOST_FD /* of the shared memory in the hook's process */
+#define RF_HOOK_GOODBYE_MS 5000      /* after the server has ended, a hook may work for so long */
 #define RF_HOOK_PATH (RF_PATH_MAX + 256u)
 
 struct rf_hook_task {

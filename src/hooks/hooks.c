@@ -1,11 +1,10 @@
-#define _GNU_SOURCE /* memfd_create, seals, pipe2, posix_spawn_file_actions_addclosefrom_np */
+#define _GNU_SOURCE /* memfd_create, seals, pipe2 */
 #include "hooks/hooks.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
 #include <signal.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -48,7 +47,6 @@ struct hook {
 
 struct rf_hooks {
     char                   data_dir[RF_PATH_MAX + 1];
-    char                   program[RF_PATH_MAX + 1];
     struct hook            list[SLOTS];
     struct rf_log_follower followers[SLOTS];
     uint32_t               n;         /* slots that were ever used */
@@ -64,21 +62,9 @@ struct rf_hooks {
     pthread_t         thread;
 };
 
-extern char **environ;
-
 static uint64_t now_ms(void)
 {
     return rf_clock_now().mono_us / 1000;
-}
-
-static void find_program(char ret_path[RF_PATH_MAX + 1])
-{
-    char    self[900] = "";
-    ssize_t n = readlink("/proc/self/exe", self, sizeof(self) - 1);
-    self[n < 0 ? 0 : n] = 0;
-    char *slash = strrchr(self, '/');
-    snprintf(ret_path, RF_PATH_MAX + 1, "%.*s/ringfort-plugin-host",
-             slash == NULL ? 0 : (int)(slash - self), self);
 }
 
 struct rf_hooks *rf_hooks_new(const char *data_dir)
@@ -86,7 +72,6 @@ struct rf_hooks *rf_hooks_new(const char *data_dir)
     struct rf_hooks *hooks = RF_NEW(struct rf_hooks);
     if (hooks != NULL) {
         snprintf(hooks->data_dir, sizeof(hooks->data_dir), "%s", data_dir);
-        find_program(hooks->program);
         (void)pthread_mutex_init(&hooks->lock, NULL);
         (void)pthread_mutex_init(&hooks->shown, NULL);
         for (uint32_t i = 0; i < SLOTS; i++) {
@@ -294,48 +279,21 @@ struct rf_result rf_hooks_add(struct rf_hooks *hooks, const char *table, const c
 
 /* ---- Processes ---------------------------------------------------------------------------- */
 
-/* The process gets three descriptors and nothing else of the server: a pipe that ends with it, its log, the memory. */
-static int spawn(const struct rf_hooks *hooks, const struct hook *hook, int server, pid_t *ret_pid)
-{
-    char *const                argv[] = {(char *)(uintptr_t)hooks->program, NULL};
-    posix_spawn_file_actions_t files;
-    posix_spawnattr_t          attributes;
-    sigset_t                   none, all;
-    sigemptyset(&none);
-    sigfillset(&all);
-    (void)posix_spawn_file_actions_init(&files);
-    (void)posix_spawnattr_init(&attributes);
-    int failed = posix_spawn_file_actions_adddup2(&files, server, STDIN_FILENO);
-    failed = failed != 0 ? failed
-                         : posix_spawn_file_actions_adddup2(&files, STDERR_FILENO, STDOUT_FILENO);
-    failed = failed != 0 ? failed
-                         : posix_spawn_file_actions_adddup2(&files, hook->present.fd, RF_HOOK_FD);
-    failed =
-        failed != 0 ? failed : posix_spawn_file_actions_addclosefrom_np(&files, RF_HOOK_FD + 1);
-    /* A group of its own: Ctrl-C on a terminal ends the server, which ends its hooks in order. */
-    (void)posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF |
-                                                    POSIX_SPAWN_SETPGROUP);
-    (void)posix_spawnattr_setsigmask(&attributes, &none);
-    (void)posix_spawnattr_setsigdefault(&attributes, &all);
-    failed = failed != 0 ? failed
-                         : posix_spawn(ret_pid, hooks->program, &files, &attributes, argv, environ);
-    (void)posix_spawn_file_actions_destroy(&files);
-    (void)posix_spawnattr_destroy(&attributes);
-    return failed;
-}
-
-static void start_process(const struct rf_hooks *hooks, struct hook *hook)
+/* The process gets a pipe that ends with the server, and the memory. */
+static void start_process(struct hook *hook)
 {
     int ends[2] = {-1, -1};
     int failed = pipe2(ends, O_CLOEXEC) == 0 ? 0 : errno;
     hook->started_ms = now_ms();
     if (failed == 0) {
-        failed = spawn(hooks, hook, ends[0], &hook->pid);
+        failed = rf_plugin_host_spawn(NULL, ends[0], hook->present.fd, &hook->pid);
         (void)close(ends[0]);
     }
     if (failed != 0) {
+        char program[RF_PLUGIN_HOST_PATH_SIZE];
+        rf_plugin_host_path(program);
         rf_log(RF_LOG_ERROR, "hook_not_started", "table=%s plugin=%s program=%s why=\"%s\"",
-               hook->present.shared->task.table, hook->present.shared->task.plugin, hooks->program,
+               hook->present.shared->task.table, hook->present.shared->task.plugin, program,
                strerror(failed));
         if (ends[1] >= 0) {
             (void)close(ends[1]);
@@ -396,7 +354,7 @@ static void look_after(struct rf_hooks *hooks, struct hook *hook)
         release_if_ended(hooks, hook);
     } else if (!paused && hook->present.shared->task.content_hash != 0 &&
                now_ms() >= hook->start_at_ms) {
-        start_process(hooks, hook);
+        start_process(hook);
     }
 }
 

@@ -158,6 +158,7 @@ static bool open_own(struct rf_sim *sim)
         rf_sim_violation(sim, "%s is refused: %s", sim->options.plugin, why);
         return false;
     }
+    rf_guard_expect_faults(); /* a failure of the plugin is a violation */
     sim->own_registry = rf_registry_new(sim->own.dir);
     rf_assert(sim->own_registry != NULL);
     if (sim->own.notes.note.kind != RF_KIND_CONFLICT) {

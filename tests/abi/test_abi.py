@@ -208,6 +208,7 @@ def test_operations_of_another_size(flags, tmp_path):
 def test_check_with_large_pages(tmp_path):
     """`plugin check` closes the variables of a plugin also where pages have 64 KiB."""
     subprocess.run(["gcc", *STRICT, f"-I{ROOT}/src", "-fPIE", "-pie", "-Wl,--wrap=sysconf,--wrap=mprotect,-z,max-page-size=65536",
-                    ROOT / "tests/abi/large_pages.c", ROOT / "src/cli/plugin_check/closed.c", "-o", tmp_path / "large"], check=True)
+                    ROOT / "tests/abi/large_pages.c", ROOT / "src/cli/plugin_check/closed.c", ROOT / "src/plugins/call/variables.c",
+                    "-o", tmp_path / "large"], check=True)
     done = subprocess.run([tmp_path / "large"], capture_output=True, text=True)
     assert done.returncode == 0, done.stderr

@@ -5,7 +5,7 @@ import shutil
 import subprocess
 
 import pytest
-from harness.cluster import BIN, FENCED, attempt, has_ended, until
+from harness.cluster import BIN, attempt, has_ended, until
 from harness.data_files import levels_of_tables
 from harness.edge import start_fails
 
@@ -115,7 +115,6 @@ def test_a_strategy_sees_deletes(world):
     until(lambda: any(5 in levels for levels in levels_of_tables(world.node.dir / "data").values()), "the plugin's merge has run")
 
 
-@pytest.mark.skipif(not FENCED, reason="the processor has no protection keys")
 def test_a_crash_costs_only_the_plugin(world):
     build(world.plugins, "compaction-deletes", DELETES % ("", "*(volatile int *)8 = 1"))
     world.start("compaction: {plugin: compaction-deletes}\n")
@@ -124,9 +123,20 @@ def test_a_crash_costs_only_the_plugin(world):
     assert world.node.value("k0", table="bad") == b"v"
 
 
+def test_a_plugin_without_a_fence_gets_a_helper(world):
+    """snprintf writes outside the plugin's memory, so protection keys cannot contain its caller on any processor."""
+    world.cluster.plugins_end_nodes = True  # a sanitizer reports the helper's fault
+    build(world.plugins, "compaction-deletes", DELETES % ("#include <stdio.h>", 'snprintf((char *)8, n + 9, "%u", n)'))
+    world.start("compaction: {plugin: compaction-deletes}\n")
+    assert flush_with_deletes(world.node).ok
+    world.node.wait_log("event=plugin_failed plugin=compaction-deletes")
+    assert world.node.value("k0", table="bad") == b"v"
+
+
 def test_a_crash_without_a_fence_ends_the_node_once(world):
-    """A plugin that imports snprintf may have changed the server's memory, so the node must not go on."""
+    """A trusted plugin that imports snprintf may have changed the server's memory, so the node must not go on."""
     world.cluster.plugins_end_nodes = True
+    world.node.configure({"plugins.trusted": "[compaction-deletes]"})
     build(world.plugins, "compaction-deletes", DELETES % ("#include <stdio.h>", 'snprintf((char *)8, n + 9, "%u", n)'))
     world.start("compaction: {plugin: compaction-deletes}\n")
     attempt(flush_with_deletes, world.node)

@@ -6,22 +6,19 @@ import shutil
 import threading
 
 import pytest
-from harness.cluster import BIN, FENCED, Cluster, Node, Supervisor, attempt, bad_plugins, until
+from harness.cluster import BIN, Cluster, Node, Supervisor, attempt, bad_plugins, until
 
 LIB = BIN.parent / "lib/ringfort"
 WRITES = 150
 EXPECTED = {  # these fail often enough to be switched off; the others answer wrongly within the rules, or seldom
     "bad-endless", "bad-huge", "bad-input", "bad-loop", "bad-memory", "bad-nothing", "bad-range", "bad-recursion", "bad-same-node",
     "bad-trap", "bad-twice"}
-if not FENCED:
-    EXPECTED -= {"bad-input", "bad-memory"}  # nothing notices their stray writes
 
 
 @pytest.fixture
 def cluster():
     """Three nodes with a table for each faulty plugin, beside `default`."""
     with Cluster() as one:
-        one.plugins_end_nodes = not FENCED
         plugins = one.dir / "plugins"
         plugins.mkdir(mode=0o755)
         for path in [*LIB.glob("plugins/*.so"), *LIB.glob("test-plugins/bad-*.so")]:
@@ -51,8 +48,7 @@ def failed(cluster):
 @pytest.mark.slow
 def test_bad_plugins(cluster):
     """Reads and writes of `default` go on while every faulty plugin is asked. All acknowledged writes are there afterwards,
-    and the plugins that fault are known by name. No process has ended; without protection keys a fault ends the node, and
-    the next start leaves the plugin off."""
+    and the plugins that fault are known by name. No node has ended."""
     tables = list(bad_plugins())
     assert len(tables) >= 15
     done = threading.Event()
@@ -92,4 +88,4 @@ def test_bad_plugins(cluster):
         for i in range(WRITES):
             until(lambda: has(cluster.nodes[(i + 1) % 3], i), "the write is there")
         assert not failed(cluster) & {"conflict-lww", "compaction-stl"}
-    assert not FENCED or not any(supervisor.restarts.values()), supervisor.restarts
+    assert not any(supervisor.restarts.values()), supervisor.restarts

@@ -10,7 +10,7 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from harness.cluster import BIN, FENCED, Cluster, Node, Threads, until
+from harness.cluster import BIN, Cluster, Node, Threads, until
 
 ROOT = pathlib.Path(__file__).parents[2]
 RELOAD = "/admin/v1/plugins/reload"
@@ -227,8 +227,7 @@ def test_a_refused_file_changes_nothing(world):
                 (world.conflict("picky", "2", check="return RF_FAILED"), "refuses its options"),
                 (world.conflict("picky", "2", mode=2), "another default"),
                 (world.conflict("picky", "2", capabilities="0"), "other capabilities")]
-    if FENCED:
-        mistakes += [(world.conflict("picky", "2", check="return *(volatile int *)0"), "SIGSEGV")] * 4
+    mistakes += [(world.conflict("picky", "2", check="return *(volatile int *)0"), "SIGSEGV")] * 4
     for content, words in mistakes:
         world.install("picky", content, [third])
         answer = first.request("POST", RELOAD, params={"plugin": "picky"})

@@ -1,12 +1,12 @@
 """A plugin that faults or loops inside the server ends its own call only. After three failures it is switched off for its
 table, until an operator enables it or replaces its file (C6)."""
-import pathlib
 import subprocess
 
 import pytest
 import requests
-from harness.cluster import FENCED, ROOT, until
+from harness.cluster import ROOT, has_ended, until
 from harness.edge import Process
+from harness.without_keys import without_keys
 
 PICK = """#include <ringfort/plugin.h>
 static int32_t pick(const struct rf_compaction_in *in, struct rf_compaction_out *out)
@@ -19,7 +19,7 @@ static int32_t merge(const struct rf_conflict_in *in, struct rf_conflict_out *ou
 { (void)in; (void)out; %s }
 RF_CONFLICT_PLUGIN("conflict-bad", "1", .capabilities = RF_MERGES, .merge = merge, .change = merge);
 """
-FAULT, REASON = ("__builtin_trap();", "SIG") if FENCED else ("return RF_FAILED;", "it failed")
+FAULT, REASON = "__builtin_trap();", "SIG"
 CHECK_LOOPS = """static int32_t check(const void *options, struct rf_error *error)
 { (void)error; for (volatile int turns = 0; options != 0; turns = 1) { } return RF_OK; }
 #undef RF_COMPACTION_PLUGIN
@@ -83,12 +83,13 @@ def test_quarantine(world):  # noqa: F811
     assert node.value("k", table="bad") == node.value("k") == b"v1"
 
 
-@pytest.mark.skipif(FENCED, reason="the processor has protection keys: no fault ends the node")
-def test_a_fault_without_fences(world):  # noqa: F811
-    """Without protection keys a fault ends the node. The next start leaves the plugin off, and nothing of the other table is
-    lost."""
+def test_a_fault_without_fences(world, tmp_path):  # noqa: F811
+    """Without protection keys a fault of a trusted plugin ends the node. The next start leaves the plugin off, and nothing of the other
+    table is lost."""
     build(world, "__builtin_trap();")
-    world.start("compaction: {plugin: compaction-bad}\n")
+    world.node.configure({"plugins.trusted": "[compaction-bad]"})
+    with without_keys(tmp_path):
+        world.start("compaction: {plugin: compaction-bad}\n")
     assert not world.node.status()["plugins_fenced"]
     kept = 0
     with pytest.raises(requests.exceptions.ConnectionError):
@@ -97,7 +98,8 @@ def test_a_fault_without_fences(world):  # noqa: F811
             kept += 1
             assert world.node.put("k", "v", table="bad").status_code == 201
             assert world.node.request("POST", "/admin/v1/flush").status_code == 200
-    until(lambda: not pathlib.Path(f"/proc/{world.node.pid}").exists(), "the node has ended")
+    until(lambda: has_ended(world.node), "the node has ended")
+    assert "event=plugin_crashed plugin=compaction-bad table=bad operation=pick" in world.node.log()
     world.node.start()
     assert "is switched off" in world.problem() and "SIG" in world.problem()
     assert all(world.node.value(f"k{i}") == b"v" for i in range(kept))

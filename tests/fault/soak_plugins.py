@@ -19,7 +19,7 @@ import tempfile
 import threading
 import time
 
-from harness.cluster import BIN, FENCED, Cluster, Node, Supervisor, attempt, bad_plugins, until
+from harness.cluster import BIN, Cluster, Node, Supervisor, attempt, bad_plugins, until
 from harness.settings import SHORT_DEATH, SHORT_TIMEOUT
 
 ROOT = pathlib.Path(__file__).parents[2]
@@ -165,8 +165,7 @@ def report(cluster, name, kind, figures, beside_good):
 
 
 def each(names):
-    """Beside a good table with the same load the p99 is what a faulty plugin is compared with. Without protection keys a
-    fault ends a node, which is started again; its clients' requests fail meanwhile, as in any crash."""
+    """Beside a good table with the same load the p99 is what a faulty plugin is compared with."""
     kinds = {name: kind for name, kind in bad_plugins().items() if not names or name in names}
     assert set(names) <= set(kinds), f"there is no such plugin: {set(names) - set(kinds)}"
     kept, good, found, too_slow = {}, [], {}, []
@@ -189,7 +188,7 @@ def each(names):
                 if not report(cluster, name, kinds[name], measure_plugin(cluster, supervisor, name, kept), beside_good):
                     too_slow.append(name)
             check_kept(cluster, kept)
-        assert not FENCED or not any(supervisor.restarts.values()), "a node has ended"
+        assert not any(supervisor.restarts.values()), "a node has ended"
     if too_slow:
         sys.exit(f"the p99 of `default` is more than {LIMIT} times as high beside: {', '.join(too_slow)}")
 
@@ -209,7 +208,7 @@ def thousands(failures):
     """The nodes count the failures. A loop takes 20 to 30 ms of processor time, so 10,000 of them take minutes."""
     kept = {}
     with Cluster(settings={**SHORT_DEATH, **SHORT_TIMEOUT}) as cluster:
-        names = ("bad-trap", "bad-loop") if FENCED else ("bad-loop",)
+        names = ("bad-trap", "bad-loop")
         add_tables(cluster, dict.fromkeys(names, "conflict"))
         pids = [node.pid for node in cluster.nodes]
         p99_us(cluster, "--fill")

@@ -26,8 +26,6 @@ from harness.tools import ROOT
 BIN = pathlib.Path(os.environ.get("RINGFORT_BIN", ROOT / "build/quick/bin"))
 RELEASE = ROOT / "build/release/bin"  # for tests with needs("release-build")
 SANITIZED = BIN.parent.name in ("dev", "tsan")  # then the allocator is the sanitizer's, which holds freed memory back
-# Without protection keys a fault of a plugin ends the process. The thread sanitizer cannot use them.
-FENCED = "ospke" in pathlib.Path("/proc/cpuinfo").read_text() and "tsan" not in BIN.parts
 
 
 def until(condition, what, seconds=60):

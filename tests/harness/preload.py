@@ -11,10 +11,12 @@ from harness.cluster import ROOT
 @contextlib.contextmanager
 def preloaded(folder, source, **variables):
     """Processes that start meanwhile use the functions of this C text in place of those of their libraries, and get these variables."""
-    subprocess.run(["cc", "-shared", "-fPIC", "-o", folder / "preload.so", "-x", "c", "-", "-ldl"], input=source, text=True, check=True)
+    earlier = os.environ.get("LD_PRELOAD", "").split()
+    library = folder / f"preload{len(earlier) or ''}.so"
+    subprocess.run(["cc", "-shared", "-fPIC", "-o", library, "-x", "c", "-", "-ldl"], input=source, text=True, check=True)
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("ASAN_OPTIONS", "verify_asan_link_order=0:" + os.environ.get("ASAN_OPTIONS", ""))
-        for name, value in {"LD_PRELOAD": folder / "preload.so", **variables}.items():
+        for name, value in {"LD_PRELOAD": " ".join([str(library), *earlier]), **variables}.items():
             patch.setenv(name, str(value))
         yield
 

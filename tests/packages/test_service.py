@@ -9,7 +9,6 @@ import pytest
 from harness.roots import ROOT, Network, blocks, child_of, package, run, shell, until
 
 MANUAL = "docs/production.md"
-KEYS = "ospke" in pathlib.Path("/proc/cpuinfo").read_text()
 CGROUPS = pathlib.Path("/sys/fs/cgroup")
 HIERARCHIES = [path for path in (CGROUPS, CGROUPS / "systemd", CGROUPS / "unified") if (path / "cgroup.procs").exists()]
 CRASHING = """#include <ringfort/plugin.h>
@@ -170,9 +169,8 @@ def test_hook(machines):
     assert n1.service("MainPID") == pid
 
 
-@pytest.mark.skipif(not KEYS, reason="the processor has no protection keys")
 def test_crashing_plugin(machines, tmp_path):
-    """The filter of system calls allows protection keys, so a plugin that crashes does not end the node."""
+    """The filter of system calls allows protection keys and helper processes, so a plugin that crashes does not end the node."""
     operator, *nodes = machines
     (tmp_path / "crashing.c").write_text(CRASHING)
     for node in nodes:
@@ -180,7 +178,7 @@ def test_crashing_plugin(machines, tmp_path):
     pids = [node.service("MainPID") for node in nodes]
     apply_table(operator, "bids", "conflict: {plugin: crashing}")
     operator.run("ringfort put --table bids k 1 || :; ringfort put --table bids k 2 || :; ringfort get --table bids k --strong", "alice", code=None)
-    until(lambda: any("SIGILL" in node.run("journalctl -u ringfort") for node in nodes), "the plugin has crashed")
+    until(lambda: any("event=plugin_failed plugin=crashing" in node.run("journalctl -u ringfort") for node in nodes), "the plugin has crashed")
     assert operator.run("ringfort get greeting --strong", "alice") == "hello\n"
     assert [node.service("MainPID") for node in nodes] == pids
 

@@ -37,6 +37,27 @@ static void print_plugin(json_t *plugin)
     }
 }
 
+/* One line with the plugins in use that are contained in this way. A node of an earlier release does not say. */
+static void print_contained(json_t *plugins, const char *containment, const char *heading)
+{
+    size_t  i = 0, n = 0;
+    json_t *plugin = NULL, *last = NULL;
+    json_array_foreach (plugins, i, plugin) {
+        const char *name = rf_cli_text(plugin, "name");
+        if (strcmp(rf_cli_text(plugin, "containment"), containment) != 0 ||
+            json_array_size(json_object_get(plugin, "tables")) == 0 ||
+            (last != NULL && strcmp(rf_cli_text(last, "name"), name) == 0)) {
+            continue; /* a hook comes once for each table */
+        }
+        printf("%s%s%s", n++ == 0 ? heading : ", ", name,
+               strcmp(containment, "none") != 0    ? ""
+               : rf_cli_is_true(plugin, "shipped") ? " (shipped)"
+                                                   : " (trusted)");
+        last = plugin;
+    }
+    fputs(n == 0 ? "" : "\n", stdout);
+}
+
 static void print_nodes(json_t *nodes)
 {
     size_t n = json_array_size(nodes);
@@ -153,6 +174,9 @@ static int run_plugin_ls(struct rf_cli *cli)
         json_array_foreach (plugins, i, plugin) {
             print_plugin(plugin);
         }
+        print_contained(plugins, "keys", "contained by protection keys: ");
+        print_contained(plugins, "process", "contained in processes of their own: ");
+        print_contained(plugins, "none", "not contained, so a crash ends the node: ");
         print_versions(root);
     }
     json_decref(root);

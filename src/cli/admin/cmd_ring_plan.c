@@ -391,6 +391,7 @@ static int run_ring_plan(struct rf_cli *cli)
         code = fetch_ring(cli, &plan);
     }
     if (code == RF_EXIT_OK) {
+        rf_guard_expect_faults();
         registry = rf_registry_new(file.dir);
         struct rf_plugin_use *use = load_plugin(registry, file.name);
         if (use == NULL || !make_plan(use, &plan)) {

@@ -257,6 +257,7 @@ static const char *type_name(enum rf_setting_type type)
         [RF_SET_CHOICE] = "one of",
         [RF_SET_ADDRESSES] = "list of host:port",
         [RF_SET_ORIGINS] = "list of https://host",
+        [RF_SET_NAMES] = "list of names",
         [RF_SET_VERSION] = "1",
         [RF_SET_SUBTREE] = "map, declared by the plugin",
         [RF_SET_NONE_OR_MAP] = "none, or a map",

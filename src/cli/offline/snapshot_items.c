@@ -201,6 +201,7 @@ static bool load_plugin(struct dump *dump)
         return fail("the conflict plugin of the table %s is %s, not %s", dump->table,
                     config->plugin, dump->plugin_file.name);
     }
+    rf_guard_expect_faults(); /* a failure of the plugin ends the command, with its reason */
     dump->registry = rf_registry_new(dump->plugin_file.dir);
     if (dump->registry == NULL) {
         return fail(RF_NO_MEMORY_TEXT);

@@ -1,6 +1,6 @@
 /* Where the processor has no protection keys, a plugin can write to the memory of the process. The check closes what a
- * plugin may not write with the rights of pages, so that it finds the same faults everywhere. Servers do not, because
- * two system calls for each call of a plugin would be too slow. Thread: one at a time. */
+ * plugin may not write with the rights of pages, so that it finds the same faults everywhere. The helper processes
+ * of a node do the same. Thread: one at a time. */
 #ifndef RF_CLI_PLUGIN_CHECK_CLOSED_H
 #define RF_CLI_PLUGIN_CHECK_CLOSED_H
 

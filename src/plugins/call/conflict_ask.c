@@ -83,15 +83,6 @@ static enum rf_store_status take_fate(const struct question        *question,
                                        : RF_STORE_FOUND;
 }
 
-static const void *function_of(const struct question *question)
-{
-    const struct rf_conflict_ops *ops = question->use->ops;
-    return question->operation == RF_OP_MERGE    ? (const void *)(uintptr_t)ops->merge
-           : question->operation == RF_OP_CHANGE ? (const void *)(uintptr_t)ops->change
-           : question->operation == RF_OP_UPDATE ? (const void *)(uintptr_t)ops->update
-                                                 : (const void *)(uintptr_t)ops->show;
-}
-
 /* Calls the plugin once. @param capacity bytes for a new value. *ret_again: that is too little, and was raised. */
 static enum rf_store_status ask_once(struct question *question, uint64_t *capacity, bool *ret_again,
                                      struct rf_conflict_reply *reply)
@@ -110,7 +101,8 @@ static enum rf_store_status ask_once(struct question *question, uint64_t *capaci
     question->in->arena = &rf_plugin_arena;
     *out = (struct rf_conflict_out){
         .size = sizeof(*out), .kept = kept, .buffer = buffer, .capacity = *capacity};
-    enum rf_call call = rf_guard_call(question->use, question->operation, function_of(question),
+    enum rf_call call = rf_guard_call(question->use, question->operation,
+                                      rf_guard_function(question->use->ops, question->operation),
                                       question->in, out, &rc);
     if (call != RF_CALL_OK) {
         return call == RF_CALL_OFF ? RF_STORE_PLUGIN_OFF : RF_STORE_PLUGIN_FAILED;

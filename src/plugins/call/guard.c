@@ -16,9 +16,11 @@
 #endif
 
 #include "base/assert.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "plugins/call/arena.h"
 #include "plugins/call/blame.h"
+#include "plugins/call/helpers.h"
 #include "plugins/call/quarantine.h"
 #include "plugins/call/switch.h"
 
@@ -32,6 +34,9 @@
 #define SLOW_SHARE 100u
 #define SLOW_AT_ONCE 20u
 #define REST_MS 10000u
+/* Shipped plugins bound their work by refusing large input, so on a slow processor they are slow like the rest of the server, and
+ * not faulty. This limit only ends a call that would never return. */
+#define SHIPPED_BUDGET_MS 10000u
 
 #ifndef sigev_notify_thread_id
 #define sigev_notify_thread_id _sigev_un._tid
@@ -83,7 +88,7 @@ struct guard_thread {
     void                       *signal_stack;
     stack_t                     former_signal_stack;
     uint8_t                    *memory; /* of rf_guard_memory */
-    size_t                      memory_size;
+    size_t                      memory_size, block_size;
     struct rf_thread_arena      arena;
     /* The timer counts the thread's processor time, and looks at the thread every RF_SLOW_MS. A call starts it, and it stops
      * when there was no other call since the last look, so that most calls need no system call. */
@@ -97,7 +102,7 @@ struct guard_thread {
     volatile int       signal;      /* 0: it returned */
     volatile uintptr_t address;     /* of the memory, or of the instruction */
     volatile uintptr_t instruction; /* that was running */
-    char               reason[256];
+    char               reason[RF_REASON_SIZE];
 };
 
 static pthread_once_t   once = PTHREAD_ONCE_INIT;
@@ -116,6 +121,37 @@ const char *rf_operation_name(enum rf_operation operation)
 {
     rf_assert(operation < RF_OPERATIONS);
     return operations[operation].name;
+}
+
+const void *rf_guard_function(const void *ops, enum rf_operation operation)
+{
+    const struct rf_conflict_ops *conflict = ops;
+    switch (operation) {
+    case RF_OP_CHECK:
+        return (const void *)(uintptr_t)conflict->check; /* at the same place in all kinds */
+    case RF_OP_MERGE:
+        return (const void *)(uintptr_t)conflict->merge;
+    case RF_OP_CHANGE:
+        return (const void *)(uintptr_t)conflict->change;
+    case RF_OP_SHOW:
+        return (const void *)(uintptr_t)conflict->show;
+    case RF_OP_UPDATE:
+        return (const void *)(uintptr_t)conflict->update;
+    case RF_OP_PICK:
+        return (const void *)(uintptr_t)((const struct rf_compaction_ops *)ops)->pick;
+    case RF_OP_PLACE:
+        return (const void *)(uintptr_t)((const struct rf_placement_ops *)ops)->place;
+    case RF_OP_STORAGE:
+    case RF_OPERATIONS:
+    default:
+        rf_unreachable();
+    }
+}
+
+uint32_t rf_guard_budget_ms(const struct rf_plugin_use *use, enum rf_operation operation)
+{
+    rf_assert(operation < RF_OPERATIONS);
+    return use->is_shipped ? SHIPPED_BUDGET_MS : operations[operation].budget_ms;
 }
 
 /* `place` runs on the control thread. */
@@ -424,6 +460,7 @@ void *rf_guard_memory(size_t size)
     }
     /* The block ends at the closed part, so that a write behind it traps. */
     uint8_t *block = thread->memory + thread->memory_size - (size + 15) / 16 * 16;
+    thread->block_size = size;
     return memset(block, 0, size);
 }
 
@@ -451,13 +488,13 @@ static void blame_for_time(struct rf_plugin_use *use, enum rf_operation operatio
     rf_guard_blame(use, operation, why);
 }
 
-static enum rf_call end_badly(struct guard_thread *thread, struct rf_plugin_use *use,
-                              enum rf_operation operation)
+/* Puts the signal that has ended the call into words. */
+static enum rf_call end_badly(struct guard_thread *thread)
 {
     bool late = thread->signal == SIGXCPU;
     if (late) {
         snprintf(thread->reason, sizeof(thread->reason), "%s of %u ms", describe(SIGXCPU),
-                 operations[operation].budget_ms);
+                 thread->budget_ms);
     } else {
         Dl_info   file = {0};
         uintptr_t instruction = thread->instruction;
@@ -478,11 +515,6 @@ static enum rf_call end_badly(struct guard_thread *thread, struct rf_plugin_use 
             known ? " of " : "", known ? name + 1 : "",
             global ? ": it writes to a global or static variable" : "");
     }
-    if (late) {
-        blame_for_time(use, operation, thread->reason);
-    } else {
-        rf_guard_blame(use, operation, thread->reason);
-    }
     return late ? RF_CALL_TIMEOUT : RF_CALL_TRAPPED;
 }
 
@@ -501,15 +533,12 @@ static void charge(struct rf_plugin_use *use, enum rf_operation operation, uint3
     }
 }
 
-enum rf_call rf_guard_call(struct rf_plugin_use *use, enum rf_operation operation,
-                           const void *function, const void *in, void *out, int32_t *ret_rc)
+struct rf_call_end rf_guard_run(const struct rf_plugin_use *use, enum rf_operation operation,
+                                const void *function, const void *in, void *out)
 {
     struct guard_thread *thread = my_thread();
     sigset_t             former_mask;
-    rf_assert(operation < RF_OPERATIONS && function != NULL);
-    if (rf_guard_is_off(use) || (thread == NULL && (thread = make_thread()) == NULL)) {
-        return RF_CALL_OFF;
-    }
+    rf_assert(thread != NULL && function != NULL); /* rf_guard_memory has made the thread's part */
     if (thread->main) {
         sigset_t set = other_signals();
         (void)pthread_sigmask(SIG_BLOCK, &set, &former_mask);
@@ -520,7 +549,7 @@ enum rf_call rf_guard_call(struct rf_plugin_use *use, enum rf_operation operatio
     thread->operation = operation;
     thread->call++;
     thread->looks = 0;
-    thread->budget_ms = operations[operation].budget_ms;
+    thread->budget_ms = rf_guard_budget_ms(use, operation);
     if (!thread->ticks) {
         set_timer(thread, RF_SLOW_MS);
     }
@@ -531,17 +560,49 @@ enum rf_call rf_guard_call(struct rf_plugin_use *use, enum rf_operation operatio
     }
     const char *given_up = rf_thread_arena_end(&thread->arena);
     if (thread->signal != 0) {
-        return end_badly(thread, use, operation);
+        return (struct rf_call_end){.how = end_badly(thread), .signal = thread->signal};
     }
     if (given_up != NULL) {
-        rf_guard_blame(use, operation, given_up);
-        return RF_CALL_TRAPPED;
+        snprintf(thread->reason, sizeof(thread->reason), "%s", given_up);
+        return (struct rf_call_end){.how = RF_CALL_TRAPPED};
     }
-    if (thread->looks != 0 && delays_requests(operation)) {
-        charge(use, operation, thread->looks);
+    return (struct rf_call_end){.how = RF_CALL_OK, .rc = rc, .looks = thread->looks};
+}
+
+/* The machine lacks something, which is no failure of the plugin. The table does without it for a while, so that not every
+ * request waits for a process that cannot start. */
+static void rest_without_helper(struct rf_plugin_use *use, const char *why)
+{
+    atomic_store_explicit(&use->rests_until_ms, now_ms() + REST_MS, memory_order_relaxed);
+    rf_log(RF_LOG_ERROR, "plugin_helper_not_started",
+           "plugin=%s table=%s why=\"%s\" text=\"the plugin is tried again in %u s\"", use->plugin,
+           use->table, why, REST_MS / 1000);
+}
+
+enum rf_call rf_guard_call(struct rf_plugin_use *use, enum rf_operation operation,
+                           const void *function, const void *in, void *out, int32_t *ret_rc)
+{
+    struct guard_thread *thread = my_thread();
+    if (rf_guard_is_off(use) || (thread == NULL && (thread = make_thread()) == NULL)) {
+        return RF_CALL_OFF;
     }
-    *ret_rc = rc;
-    return RF_CALL_OK;
+    struct rf_call_end end =
+        use->helpers == NULL
+            ? rf_guard_run(use, operation, function, in, out)
+            : rf_helpers_run(use, operation, in, out, thread->block_size, thread->reason);
+    if (end.how == RF_CALL_OK) {
+        if (end.looks != 0 && delays_requests(operation) && !use->is_shipped) {
+            charge(use, operation, end.looks);
+        }
+        *ret_rc = end.rc;
+    } else if (end.how == RF_CALL_TIMEOUT) {
+        blame_for_time(use, operation, thread->reason);
+    } else if (end.how == RF_CALL_TRAPPED) {
+        rf_guard_blame(use, operation, thread->reason);
+    } else {
+        rest_without_helper(use, thread->reason);
+    }
+    return end.how;
 }
 
 void rf_guard_blame(struct rf_plugin_use *use, enum rf_operation operation, const char *why)

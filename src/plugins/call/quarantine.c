@@ -273,6 +273,13 @@ void rf_quarantine_blame_deaths(const struct rf_plugin_use *const *uses, uint32_
             switch_off(&copy, uses[i], operation, why);
         }
         (void)write_file(&copy);
+        /* After the file, since the log's functions are not made for signal handlers. */
+        for (uint32_t i = 0; i < n; i++) {
+            rf_log(RF_LOG_ERROR, "plugin_crashed",
+                   "plugin=%s table=%s operation=%s why=\"%s\" text=\"the plugin runs inside this "
+                   "process, which ends now; the next start leaves the plugin off\"",
+                   uses[i]->plugin, uses[i]->table, rf_operation_name(operation), why);
+        }
     }
 }
 

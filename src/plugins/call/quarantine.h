@@ -40,7 +40,7 @@ bool rf_quarantine_find(const struct rf_plugin_use *use, struct rf_quarantined *
 
 /* Logs a failure. The third one within ten minutes switches the plugin off. */
 void rf_quarantine_count(struct rf_plugin_use *use, enum rf_operation operation, const char *why);
-/* For a signal handler: a plugin is about to end the process. Writes the file. Blocks. */
+/* For a signal handler: a plugin is about to end the process. Writes the file, and logs it. Blocks. */
 void rf_quarantine_blame_death(const struct rf_plugin_use *use, enum rf_operation operation,
                                const char *why);
 /* The same for several plugins, of which any may be the cause. */

@@ -20,6 +20,7 @@
 #include "plugins/load/elf_imports.h"
 #include "plugins/call/arena.h"
 #include "plugins/call/engine.h"
+#include "plugins/call/helpers.h"
 #include "plugins/call/quarantine.h"
 
 #define PLUGINS_MAX 128u             /* with each version counted */
@@ -30,6 +31,7 @@ struct rf_registry {
     pthread_mutex_t   lock; /* for changes of the list, and for other threads that read it */
     struct rf_plugin *plugins[PLUGINS_MAX];
     uint32_t          n;
+    const struct rf_addresses *trusted; /* NULL: no plugin gets helper processes */
 };
 
 static const char *const kind_names[] = {"?",         "compaction", "conflict",
@@ -87,9 +89,10 @@ static struct rf_result read_all(int fd, const char *path, struct rf_buf *bytes,
     if (fstat(fd, &status) != 0 || !S_ISREG(status.st_mode) || status.st_size > FILE_MAX) {
         return refuse(why, "%s is not a regular file of at most 64 MiB", path);
     }
-    ssize_t got = 1;
+    size_t  before = bytes->size;
+    ssize_t got = 1; /* helper processes share the position in a sealed copy, so it is not used */
     while (got > 0 && rf_buf_reserve(bytes, 65536) != NULL) {
-        got = read(fd, bytes->data + bytes->size, 65536);
+        got = pread(fd, bytes->data + bytes->size, 65536, (off_t)(bytes->size - before));
         bytes->size += got > 0 ? (size_t)got : 0;
     }
     if (got != 0) {
@@ -165,6 +168,7 @@ static void unload(const struct rf_plugin *plugin)
 {
     char path[64];
     snprintf(path, sizeof(path), "/proc/self/fd/%d", plugin->fd);
+    rf_helpers_free(plugin->helpers);
     dlclose(plugin->handle);
     if (dlopen(path, RTLD_NOW | RTLD_LOCAL | RTLD_NOLOAD) == NULL) {
         close(plugin->fd);
@@ -174,9 +178,6 @@ static void unload(const struct rf_plugin *plugin)
 struct rf_result rf_plugin_bytes(const struct rf_plugin *plugin, struct rf_buf *bytes,
                                  char ret_why[512])
 {
-    if (lseek(plugin->fd, 0, SEEK_SET) != 0) {
-        return refuse(ret_why, "cannot read %s: %s", plugin->path, strerror(errno));
-    }
     return read_all(plugin->fd, plugin->path, bytes, ret_why);
 }
 
@@ -240,6 +241,7 @@ static struct rf_result take_ops(void *handle, struct rf_plugin *plugin, char wh
         return refuse(why, "it does not export ringfort_plugin");
     }
     plugin->symbol = ops;
+    plugin->is_shipped = dlsym(handle, "ringfort_shipped") != NULL; /* CMakeLists.txt adds it */
     if (plugin->notes.note.major == 1) {
         const char *fault = rf_abi1_adapt(ops, plugin);
         return fault == NULL ? rf_result(RF_OK) : refuse(why, "%s", fault);
@@ -295,12 +297,33 @@ static struct rf_result check_note(const struct rf_plugin *plugin, enum rf_kind 
     return rf_result(RF_OK);
 }
 
+/* Reads the notes and checks the imports. @param name NULL: any */
+static struct rf_result inspect_bytes(struct rf_plugin *plugin, enum rf_kind kind, const char *name,
+                                      struct rf_slice bytes, char why[512])
+{
+    char reason[256] = "";
+    if (!rf_ok(rf_plugin_notes_read(bytes, &plugin->notes, reason))) {
+        return refuse(why, "%s: %s", plugin->path, reason);
+    }
+    RF_TRY(check_note(plugin, kind, name == NULL ? plugin->notes.note.name : name, why));
+    bool policy = plugin->notes.note.kind < RF_KIND_HOOK; /* hooks and engines may use anything */
+    bool old = plugin->notes.note.major == 1;
+    if (policy && !rf_ok(rf_plugin_imports_check(bytes, NULL, reason))) {
+        if (!old || !rf_ok(rf_plugin_imports_check(bytes, rf_abi1_symbols, reason))) {
+            return refuse(why, "%s: %s", plugin->path, reason);
+        }
+        plugin->notes.unfenced = true;
+    }
+    plugin->notes.capabilities = old ? 0 : rf_plugin_capabilities(bytes);
+    plugin->notes.content_hash = rf_hash64(bytes, 0);
+    return rf_result(RF_OK);
+}
+
 /* Makes all checks that need no code of the plugin. `bytes` then holds the file.
  * @param dir NULL: plugin->path is set already */
 static struct rf_result inspect_file(struct rf_plugin *plugin, const char *dir, enum rf_kind kind,
                                      const char *name, struct rf_buf *bytes, char why[512])
 {
-    char reason[256] = "";
     if (strchr(name, '/') != NULL || name[0] == '.') {
         return refuse(why, "'%s' is a path; plugins are named, not addressed", name);
     }
@@ -309,21 +332,23 @@ static struct rf_result inspect_file(struct rf_plugin *plugin, const char *dir, 
         RF_TRY(rf_plugin_dir_check(dir, why));
     }
     RF_TRY(read_plugin(plugin->path, bytes, why));
-    if (!rf_ok(rf_plugin_notes_read(rf_buf_slice(bytes), &plugin->notes, reason))) {
-        return refuse(why, "%s: %s", plugin->path, reason);
+    return inspect_bytes(plugin, kind, name, rf_buf_slice(bytes), why);
+}
+
+struct rf_result rf_plugin_load_copy(int fd, struct rf_plugin *ret_plugin, char ret_why[512])
+{
+    struct rf_buf bytes = {0};
+    *ret_plugin = (struct rf_plugin){.fd = fd};
+    snprintf(ret_plugin->path, sizeof(ret_plugin->path), "/proc/self/fd/%d", fd);
+    struct rf_result result = rf_plugin_bytes(ret_plugin, &bytes, ret_why);
+    if (rf_ok(result)) {
+        result = inspect_bytes(ret_plugin, (enum rf_kind)0, NULL, rf_buf_slice(&bytes), ret_why);
     }
-    RF_TRY(check_note(plugin, kind, name, why));
-    bool policy = plugin->notes.note.kind < RF_KIND_HOOK; /* hooks and engines may use anything */
-    bool old = plugin->notes.note.major == 1;
-    if (policy && !rf_ok(rf_plugin_imports_check(rf_buf_slice(bytes), NULL, reason))) {
-        if (!old || !rf_ok(rf_plugin_imports_check(rf_buf_slice(bytes), rf_abi1_symbols, reason))) {
-            return refuse(why, "%s: %s", plugin->path, reason);
-        }
-        plugin->notes.unfenced = true;
-    }
-    plugin->notes.capabilities = old ? 0 : rf_plugin_capabilities(rf_buf_slice(bytes));
-    plugin->notes.content_hash = rf_hash64(rf_buf_slice(bytes), 0);
-    return rf_result(RF_OK);
+    rf_buf_fini(&bytes);
+    RF_TRY(result);
+    ret_plugin->handle = dlopen(ret_plugin->path, RTLD_NOW | RTLD_LOCAL);
+    return ret_plugin->handle == NULL ? refuse(ret_why, "it cannot be loaded: %s", dlerror())
+                                      : take_ops(ret_plugin->handle, ret_plugin, ret_why);
 }
 
 struct rf_result rf_plugin_inspect(const char *dir, enum rf_kind kind, const char *name,
@@ -358,12 +383,18 @@ struct rf_registry *rf_registry_new(const char *dir)
 void rf_registry_free(struct rf_registry *registry)
 {
     for (uint32_t i = 0; registry != NULL && i < registry->n; i++) {
+        rf_helpers_free(registry->plugins[i]->helpers);
         rf_mem_free(registry->plugins[i]);
     }
     if (registry != NULL) {
         pthread_mutex_destroy(&registry->lock);
     }
     rf_mem_free(registry);
+}
+
+void rf_registry_use_helpers(struct rf_registry *registry, const struct rf_addresses *trusted)
+{
+    registry->trusted = trusted;
 }
 
 uint32_t rf_registry_count(const struct rf_registry *registry)
@@ -385,17 +416,49 @@ struct rf_plugin_version rf_plugin_version_of(const struct rf_plugin *plugin)
     return version;
 }
 
+static bool is_policy(const struct rf_plugin *plugin)
+{
+    return plugin->notes.note.kind < RF_KIND_HOOK;
+}
+
+static enum rf_containment containment_of(const struct rf_plugin *plugin)
+{
+    return plugin->helpers != NULL ? RF_CONTAINED_BY_PROCESS
+           : is_policy(plugin) && !plugin->notes.unfenced && rf_guard_protects()
+               ? RF_CONTAINED_BY_KEYS
+               : RF_CONTAINED_NOT;
+}
+
 bool rf_registry_describe(struct rf_registry *registry, uint32_t index,
-                          struct rf_plugin_version *ret_version, bool *ret_current)
+                          struct rf_plugin_state *ret_state)
 {
     pthread_mutex_lock(&registry->lock);
     bool found = index < registry->n;
     if (found) {
-        *ret_version = rf_plugin_version_of(registry->plugins[index]);
-        *ret_current = registry->plugins[index]->is_current;
+        const struct rf_plugin *plugin = registry->plugins[index];
+        *ret_state = (struct rf_plugin_state){.version = rf_plugin_version_of(plugin),
+                                              .containment = containment_of(plugin),
+                                              .is_current = plugin->is_current,
+                                              .is_shipped = plugin->is_shipped};
     }
     pthread_mutex_unlock(&registry->lock);
     return found;
+}
+
+/* Gives a loaded policy its helper processes, if nothing else contains it. */
+static struct rf_result contain(const struct rf_registry *registry, struct rf_plugin *plugin,
+                                char why[512])
+{
+    char reason[RF_REASON_SIZE];
+    bool stays = registry->trusted == NULL || !is_policy(plugin) || plugin->is_shipped ||
+                 containment_of(plugin) != RF_CONTAINED_NOT;
+    for (uint32_t i = 0; !stays && i < registry->trusted->n; i++) {
+        stays = strcmp(registry->trusted->list[i], plugin->notes.note.name) == 0;
+    }
+    if (!stays && (plugin->helpers = rf_helpers_new(plugin->fd, reason)) == NULL) {
+        return refuse(why, "%s; with its name in plugins.trusted, the plugin needs none", reason);
+    }
+    return rf_result(RF_OK);
 }
 
 /* Loads the checked bytes, unless they are loaded already. The registry owns `plugin` if that is what it returns. */
@@ -416,8 +479,8 @@ static struct rf_result add_plugin(struct rf_registry *registry, struct rf_plugi
     if (plugin->handle == NULL) {
         return rf_result(RF_PLUGIN_REFUSED);
     }
-    if (!rf_ok(take_ops(plugin->handle, plugin, why))) {
-        if (plugin->notes.note.kind < RF_KIND_HOOK) { /* the others may have started threads */
+    if (!rf_ok(take_ops(plugin->handle, plugin, why)) || !rf_ok(contain(registry, plugin, why))) {
+        if (is_policy(plugin)) { /* the others may have started threads */
             unload(plugin);
         }
         return rf_result(RF_PLUGIN_REFUSED);
@@ -619,7 +682,9 @@ struct rf_result rf_plugin_use_new(const struct rf_plugin *plugin, const char *t
         return rf_result(RF_NO_MEMORY);
     }
     use->ops = &plugin->ops;
+    use->helpers = plugin->helpers;
     use->unfenced = plugin->notes.unfenced;
+    use->is_shipped = plugin->is_shipped;
     use->table_id = table_id;
     use->content_hash = plugin->notes.content_hash;
     snprintf(use->plugin, sizeof(use->plugin), "%s", plugin->notes.note.name);

@@ -20,11 +20,16 @@ struct rf_plugin {
     } ops; /* copy of the plugin's table; functions that an older plugin does not have are NULL */
     const void *symbol; /* `ringfort_plugin`: an address inside the loaded file */
     const struct rf_abi1_ops
-         *abi1;       /* of a plugin of ABI 1.0; `ops` then has the adapter's functions */
-    void *handle;     /* of dlopen */
-    int   fd;         /* the sealed copy of its file */
-    bool  is_current; /* rf_registry_get returns it */
+         *abi1;                 /* of a plugin of ABI 1.0; `ops` then has the adapter's functions */
+    void *handle;               /* of dlopen */
+    int   fd;                   /* the sealed copy of its file */
+    bool  is_current;           /* rf_registry_get returns it */
+    bool  is_shipped;           /* it was built with the server; its name alone does not say so */
+    struct rf_helpers *helpers; /* the processes that run its calls; NULL: this one does */
 };
+
+/* What keeps a fault of a plugin from ending the node. */
+enum rf_containment { RF_CONTAINED_NOT, RF_CONTAINED_BY_KEYS, RF_CONTAINED_BY_PROCESS };
 
 /* Which file of a plugin is meant. The hash tells apart two files that name the same version. */
 struct rf_plugin_version {
@@ -32,11 +37,21 @@ struct rf_plugin_version {
     uint64_t content_hash;
 };
 
+/* What other threads may know of a loaded version. */
+struct rf_plugin_state {
+    struct rf_plugin_version version;
+    enum rf_containment      containment;
+    bool                     is_current, is_shipped;
+};
+
 struct rf_registry;
 
 /* @param dir directory of the files NAME.so; borrowed. Returns NULL without memory. */
 struct rf_registry *rf_registry_new(const char *dir);
 void                rf_registry_free(struct rf_registry *registry);
+/* For a node: from now on, a policy that protection keys cannot contain runs in helper processes, unless it is shipped.
+ * @param trusted names of those that stay in this process all the same; borrowed */
+void rf_registry_use_helpers(struct rf_registry *registry, const struct rf_addresses *trusted);
 
 /* Returns the current version of a plugin; loads it if necessary. RF_OK, or RF_PLUGIN_REFUSED with a sentence. The plugin
  * lives as long as the registry, or until rf_registry_unload. */
@@ -55,11 +70,15 @@ void rf_registry_make_current(struct rf_registry *registry, const struct rf_plug
 void rf_registry_unload(struct rf_registry *registry, uint32_t index);
 /* Copies what is known of a loaded version. False: the index is past the last one. Thread: any. Blocks: no. */
 bool                     rf_registry_describe(struct rf_registry *registry, uint32_t index,
-                                              struct rf_plugin_version *ret_version, bool *ret_current);
+                                              struct rf_plugin_state *ret_state);
 struct rf_plugin_version rf_plugin_version_of(const struct rf_plugin *plugin);
 /* Appends the bytes that were loaded, whatever has become of the file. RF_OK, or RF_PLUGIN_REFUSED with a sentence. */
 RF_CHECKED struct rf_result rf_plugin_bytes(const struct rf_plugin *plugin, struct rf_buf *bytes,
                                             char ret_why[512]);
+
+/* For a helper process: loads the sealed copy of a plugin that its node has checked. RF_OK, or RF_PLUGIN_REFUSED with a sentence. */
+RF_CHECKED struct rf_result rf_plugin_load_copy(int fd, struct rf_plugin *ret_plugin,
+                                                char ret_why[512]);
 
 /* May plugins be taken from the directory? RF_OK or RF_PLUGIN_REFUSED with a sentence. */
 RF_CHECKED struct rf_result rf_plugin_dir_check(const char *dir, char ret_why[512]);

@@ -14,6 +14,9 @@ bool rf_catalog_init(struct rf_catalog *catalog, const struct rf_node_config *co
         .hooks = rf_hooks_new(config->node.data_dir),
         .rights.requests_per_second = config->limits.requests_per_second,
     };
+    if (catalog->registry != NULL) {
+        rf_registry_use_helpers(catalog->registry, &config->plugins.trusted);
+    }
     rf_fixed_put_node(&catalog->fixed, config, hash_secret);
     return rf_table_slots_init(&catalog->tables) && catalog->hooks != NULL;
 }

@@ -91,6 +91,8 @@ PLUGIN static int32_t lose_registers(const void *in, void *out)
     (void)in, (void)out;
 #ifdef __x86_64__
     __asm__ volatile("mov $0x10, %%rbx\n mov $0x20, %%r12\n mov $0x30, %%r15\n std" ::: "memory");
+#elif defined(__aarch64__)
+    __asm__ volatile("mov x19, 0x10\n mov x20, 0x20\n mov x28, 0x30\n fmov d8, x19" ::: "memory");
 #endif
     return 0;
 }
@@ -382,6 +384,28 @@ static void test_without_keys(void **state)
     assert_int_equal(run(expect_end_by_new_file), 0);
 }
 
+static void trap_where_it_is_expected(void)
+{
+    int32_t rc = 0;
+    take_all_keys();
+    rf_guard_expect_faults();
+    struct rf_plugin_use use = use_of("bad");
+    function *const      traps[] = {null_write,  trap,          recursion,
+                                    smash_stack, jump_anywhere, write_behind_answer};
+    for (size_t i = 0; i < sizeof(traps) / sizeof(traps[0]); i++) {
+        rf_assert(call(&use, traps[i], &rc) == RF_CALL_TRAPPED && rf_quarantine_end(&use) == 0);
+        rf_assert(call(&use, lose_registers, &rc) == RF_CALL_OK &&
+                  call(&use, good, &rc) == RF_CALL_OK);
+    }
+}
+
+/* Helper processes and `plugin check` need no keys to leave a call that traps, even one that has used up its stack. */
+static void test_calls_end_without_keys(void **state)
+{
+    (void)state;
+    assert_int_equal(run(trap_where_it_is_expected), 0);
+}
+
 /* ---- Slow calls --------------------------------------------------------------------------- */
 
 static void call_slowly(void)
@@ -407,6 +431,31 @@ static void test_slow_calls(void **state)
 {
     (void)state;
     assert_int_equal(run(call_slowly), 0);
+}
+
+/* As a large value on a slow processor. */
+PLUGIN static int32_t takes_too_long(const void *in, void *out)
+{
+    return takes_long(in, out) + takes_long(in, out) + takes_long(in, out) + takes_long(in, out);
+}
+
+static void call_shipped_slowly(void)
+{
+    int32_t              rc = 0;
+    struct rf_plugin_use use = use_of("shipped");
+    use.is_shipped = true;
+    use.slow_until_ms = UINT64_MAX / 2;
+    for (uint32_t i = 0; i < 4; i++) {
+        rf_assert(call(&use, takes_too_long, &rc) == RF_CALL_OK);
+    }
+    rf_assert(use.failures[RF_OP_MERGE] == 0);
+}
+
+/* No legal value gets a shipped plugin switched off, however slow the processor is. */
+static void test_shipped_plugins_may_be_slow(void **state)
+{
+    (void)state;
+    assert_int_equal(run(call_shipped_slowly), 0);
 }
 
 /* ---- Quarantine --------------------------------------------------------------------------- */
@@ -547,7 +596,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_bad_calls_end),
         cmocka_unit_test(test_without_keys),
+        cmocka_unit_test(test_calls_end_without_keys),
         cmocka_unit_test(test_slow_calls),
+        cmocka_unit_test(test_shipped_plugins_may_be_slow),
         cmocka_unit_test(test_quarantine),
         cmocka_unit_test(test_starts_that_fail),
         cmocka_unit_test(test_second_process),

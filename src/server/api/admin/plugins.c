@@ -95,12 +95,17 @@ static void put_use(struct rf_buf *body, const struct rf_plugin_use *use, bool f
     rf_json_close(body, "}");
 }
 
+static const char *const containments[] = {[RF_CONTAINED_NOT] = "none",
+                                           [RF_CONTAINED_BY_KEYS] = "keys",
+                                           [RF_CONTAINED_BY_PROCESS] = "process"};
+
 /* A hook in one table, in the form of the other plugins. A failure is an end of its process. */
 static void put_hook(struct rf_buf *body, struct rf_hook_status hook)
 {
     rf_json_open(body, NULL, "{");
     rf_json_text(body, "name", hook.plugin);
     rf_json_text(body, "version", hook.version);
+    rf_json_text(body, "containment", containments[RF_CONTAINED_BY_PROCESS]);
     rf_json_open(body, "tables", "[");
     rf_json_open(body, NULL, "{");
     rf_json_text(body, "table", hook.table);
@@ -113,9 +118,10 @@ static void put_hook(struct rf_buf *body, struct rf_hook_status hook)
 
 /* Leaves out a former version that no table uses. */
 static void put_plugin(struct rf_buf *body, const struct rf_server *server,
-                       const struct rf_plugin_version *plugin, bool current)
+                       const struct rf_plugin_state *state)
 {
-    struct rf_buf uses = {0};
+    const struct rf_plugin_version *plugin = &state->version;
+    struct rf_buf                   uses = {0};
     for (uint32_t u = 0; u < server->catalog.tables.n * KINDS; u++) {
         const struct rf_plugin_use *use = listed_at(server, u);
         if (use != NULL && use->content_hash == plugin->content_hash) {
@@ -124,11 +130,13 @@ static void put_plugin(struct rf_buf *body, const struct rf_server *server,
                         atomic_load(&server->catalog.tables.list[u / KINDS].other_placement));
         }
     }
-    if (current || uses.size != 0) {
+    if (state->is_current || uses.size != 0) {
         rf_json_open(body, NULL, "{");
         rf_json_text(body, "name", plugin->name);
         rf_json_text(body, "version", plugin->version);
         rf_json_hex(body, "content_hash", plugin->content_hash);
+        rf_json_text(body, "containment", containments[state->containment]);
+        rf_json_bool(body, "shipped", state->is_shipped);
         rf_json_open(body, "tables", "[");
         rf_buf_append_slice(body, rf_buf_slice(&uses));
         rf_json_close(body, "]");
@@ -140,13 +148,11 @@ static void put_plugin(struct rf_buf *body, const struct rf_server *server,
 
 void rf_api_put_plugins(struct rf_buf *body, const struct rf_server *server)
 {
-    struct rf_plugin_version plugin;
-    bool                     current = false;
+    struct rf_plugin_state plugin;
     rf_json_bool(body, "plugins_fenced", rf_guard_protects());
     rf_json_open(body, "plugins", "[");
-    for (uint32_t i = 0; rf_registry_describe(server->catalog.registry, i, &plugin, &current);
-         i++) {
-        put_plugin(body, server, &plugin, current);
+    for (uint32_t i = 0; rf_registry_describe(server->catalog.registry, i, &plugin); i++) {
+        put_plugin(body, server, &plugin);
     }
     for (uint32_t i = 0; i < rf_hooks_count(server->catalog.hooks); i++) {
         struct rf_hook_status status = rf_hooks_status(server->catalog.hooks, i);

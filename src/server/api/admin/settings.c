@@ -51,6 +51,7 @@ static void put_setting(struct rf_buf *body, const struct rf_setting *row, const
         break;
     case RF_SET_ADDRESSES:
     case RF_SET_ORIGINS:
+    case RF_SET_NAMES:
         put_addresses(body, row->path, value);
         break;
     case RF_SET_NONE_OR_MAP:

@@ -1,0 +1,14 @@
+/* The inside of a policy's helper process: it answers the requests of helpers.c on standard input, each with a call under the
+ * guard. Thread: the only one. Blocks: until the node has closed the socket. */
+#ifndef RF_PLUGINS_CALL_HELPER_LOOP_H
+#define RF_PLUGINS_CALL_HELPER_LOOP_H
+
+#include "plugins/call/guard.h"
+
+/* @param ops of the loaded plugin. @param unfenced as in struct rf_plugin_use; then it may also write its own variables.
+ * @param address any inside the plugin's file. Returns the exit code. */
+int rf_helper_serve(const void *ops, bool unfenced, const void *address);
+/* Tells the node why this process cannot serve. Returns the exit code. */
+int rf_helper_refuse(const char *why);
+
+#endif

@@ -1,0 +1,223 @@
+#include "plugins/call/helper_wire.h"
+
+#include <errno.h>
+#include <sys/socket.h>
+
+#include "base/assert.h"
+#include "plugins/call/arena.h"
+#include "plugins/call/compaction.h"
+
+#define ALIGNMENT 16u
+
+_Static_assert(sizeof(struct rf_conflict_in) == 104 && sizeof(struct rf_conflict_out) == 296 &&
+                   sizeof(struct rf_compaction_call) == 72 && sizeof(struct rf_placement_in) == 80,
+               "pack each new pointer of the ABI, and change RF_HELPER_PROTOCOL");
+
+/* ---- Packing ------------------------------------------------------------------------------ */
+
+struct packer {
+    struct rf_buf  *request;
+    struct rf_buf   pointers; /* struct rf_helper_pointer */
+    struct rf_slice answer;
+};
+
+/* Returns where the copy lies in the request. */
+static uint64_t put(struct packer *packer, const void *data, size_t size)
+{
+    static const uint8_t padding[ALIGNMENT];
+    rf_buf_append(packer->request, padding, -packer->request->size % ALIGNMENT);
+    uint64_t at = packer->request->size;
+    rf_buf_append(packer->request, data, size);
+    return at;
+}
+
+/* Makes the pointer at `at` one to `base` + `offset`. */
+static void point(struct packer *packer, uint64_t at, enum rf_helper_base base, uintptr_t offset)
+{
+    struct rf_helper_pointer pointer = {at, base};
+    if (!packer->request->failed) {
+        memcpy(packer->request->data + at, &offset, sizeof(offset));
+        rf_buf_append(&packer->pointers, &pointer, sizeof(pointer));
+    }
+}
+
+/* Copies what the pointer at `at` points to, unless that is NULL. Returns where the copy lies. */
+static uint64_t follow(struct packer *packer, uint64_t at, const void *data, size_t size)
+{
+    if (data == NULL) {
+        return 0;
+    }
+    uint64_t copy_at = put(packer, data, size);
+    point(packer, at, RF_BASE_REQUEST, copy_at);
+    return copy_at;
+}
+
+static void follow_text(struct packer *packer, uint64_t at, const char *text)
+{
+    (void)follow(packer, at, text, text == NULL ? 0 : strlen(text) + 1);
+}
+
+static void point_to_answer(struct packer *packer, uint64_t at, const void *place)
+{
+    point(packer, at, RF_BASE_ANSWER, (uintptr_t)place - (uintptr_t)packer->answer.data);
+}
+
+/* Where a member of `in` or `out` lies in the request. */
+#define IN_AT(member) (head->in_at + (uint64_t)((const char *)&in->member - (const char *)in))
+#define OUT_AT(member) (head->out_at + (uint64_t)((const char *)&out->member - (const char *)out))
+
+static void put_structs(struct packer *packer, struct rf_helper_request *head, const void *in,
+                        size_t in_size, size_t out_size)
+{
+    head->in_at = put(packer, in, in_size);
+    head->out_at = put(packer, packer->answer.data, out_size);
+    head->out_size = out_size;
+}
+
+static void pack_conflict(struct packer *packer, struct rf_helper_request *head,
+                          const struct rf_conflict_in *in, const struct rf_conflict_out *out)
+{
+    put_structs(packer, head, in, sizeof(*in), sizeof(*out));
+    point(packer, IN_AT(options), RF_BASE_OPTIONS, 0);
+    point(packer, IN_AT(arena), RF_BASE_ARENA, 0);
+    point_to_answer(packer, IN_AT(scratch), in->scratch);
+    point_to_answer(packer, OUT_AT(kept), out->kept);
+    point_to_answer(packer, OUT_AT(buffer), out->buffer);
+    (void)follow(packer, IN_AT(key.data), in->key.data, in->key.size);
+    (void)follow(packer, IN_AT(sent.data), in->sent.data, in->sent.size);
+    uint64_t at = follow(packer, IN_AT(values), in->values, in->n_values * sizeof(*in->values));
+    for (uint32_t i = 0; i < in->n_values; i++, at += sizeof(*in->values)) {
+        struct rf_bytes bytes = in->values[i].bytes;
+        (void)follow(packer, at + offsetof(struct rf_value, bytes.data), bytes.data, bytes.size);
+    }
+}
+
+static void pack_compaction(struct packer *packer, struct rf_helper_request *head,
+                            const struct rf_compaction_call *in,
+                            const struct rf_compaction_out  *out)
+{
+    uint32_t n = in->in.n_runs;
+    put_structs(packer, head, in, sizeof(*in), sizeof(*out));
+    point(packer, IN_AT(in.options), RF_BASE_OPTIONS, 0);
+    point(packer, IN_AT(in.arena), RF_BASE_ARENA, 0);
+    point_to_answer(packer, IN_AT(in.scratch), in->in.scratch);
+    point_to_answer(packer, OUT_AT(inputs), out->inputs);
+    (void)follow(packer, IN_AT(in.runs), in->in.runs, n * sizeof(*in->in.runs));
+    (void)follow(packer, IN_AT(tombstones), in->tombstones, n * sizeof(*in->tombstones));
+}
+
+static void pack_placement(struct packer *packer, struct rf_helper_request *head,
+                           const struct rf_placement_in *in, const struct rf_placement_out *out)
+{
+    put_structs(packer, head, in, sizeof(*in), sizeof(*out));
+    point(packer, IN_AT(options), RF_BASE_OPTIONS, 0);
+    point(packer, IN_AT(arena), RF_BASE_ARENA, 0);
+    point_to_answer(packer, IN_AT(scratch), in->scratch);
+    point_to_answer(packer, OUT_AT(replicas), out->replicas);
+    (void)follow(packer, IN_AT(tokens), in->tokens, in->n_positions * sizeof(*in->tokens));
+    (void)follow(packer, IN_AT(owners), in->owners, in->n_positions * sizeof(*in->owners));
+    uint64_t at = follow(packer, IN_AT(nodes), in->nodes, in->n_nodes * sizeof(*in->nodes));
+    for (uint32_t i = 0; i < in->n_nodes; i++, at += sizeof(*in->nodes)) {
+        follow_text(packer, at + offsetof(struct rf_node, name), in->nodes[i].name);
+    }
+    at = follow(packer, IN_AT(racks), (const void *)in->racks, in->n_racks * sizeof(*in->racks));
+    for (uint32_t i = 0; in->racks != NULL && i < in->n_racks; i++, at += sizeof(*in->racks)) {
+        follow_text(packer, at, in->racks[i]);
+    }
+}
+
+bool rf_helper_request_pack(struct rf_buf *request, const struct rf_plugin_use *use,
+                            enum rf_operation operation, const void *in, struct rf_slice answer)
+{
+    struct packer            packer = {.request = request, .answer = answer};
+    const void              *out = answer.data;
+    struct rf_helper_request head = {
+        .operation = operation,
+        .options_size = rf_helper_trim(rf_slice(use->options, sizeof(use->options))),
+        .answer_size = answer.size};
+    rf_buf_clear(request);
+    rf_buf_append(request, &head, sizeof(head));
+    head.options_at = put(&packer, use->options, head.options_size);
+    if (operation == RF_OP_PICK) {
+        pack_compaction(&packer, &head, in, out);
+    } else if (operation == RF_OP_PLACE) {
+        pack_placement(&packer, &head, in, out);
+    } else if (operation != RF_OP_CHECK) {
+        pack_conflict(&packer, &head, in, out);
+    }
+    head.n_pointers = packer.pointers.size / sizeof(struct rf_helper_pointer);
+    head.pointers_at = put(&packer, packer.pointers.data, packer.pointers.size);
+    head.size = request->size;
+    bool is_whole = !request->failed && !packer.pointers.failed;
+    if (is_whole) {
+        memcpy(request->data, &head, sizeof(head));
+    }
+    rf_buf_fini(&packer.pointers);
+    return is_whole;
+}
+
+void rf_helper_request_unpack(struct rf_helper_request *request, const void *options,
+                              const void *answer)
+{
+    uint8_t                        *bytes = (uint8_t *)request;
+    const struct rf_helper_pointer *pointers = (const void *)(bytes + request->pointers_at);
+    const void *const               bases[RF_BASES] = {[RF_BASE_REQUEST] = request,
+                                                       [RF_BASE_ANSWER] = answer,
+                                                       [RF_BASE_OPTIONS] = options,
+                                                       [RF_BASE_ARENA] = &rf_plugin_arena};
+    for (uint64_t i = 0; i < request->n_pointers; i++) {
+        uintptr_t address = 0;
+        rf_assert(pointers[i].at + sizeof(address) <= request->size && pointers[i].base < RF_BASES);
+        memcpy(&address, bytes + pointers[i].at, sizeof(address));
+        address += (uintptr_t)bases[pointers[i].base];
+        memcpy(bytes + pointers[i].at, &address, sizeof(address));
+    }
+}
+
+size_t rf_helper_trim(struct rf_slice bytes)
+{
+    static const uint8_t zeros[64];
+    size_t               size = bytes.size;
+    while (size >= sizeof(zeros) &&
+           memcmp(bytes.data + size - sizeof(zeros), zeros, sizeof(zeros)) == 0) {
+        size -= sizeof(zeros);
+    }
+    while (size > 0 && bytes.data[size - 1] == 0) {
+        size--;
+    }
+    return size;
+}
+
+/* ---- The socket --------------------------------------------------------------------------- */
+
+/* May the transfer go on after a call of send or recv that has returned this? */
+static bool goes_on(ssize_t moved, rf_helper_patience *has_patience, void *user)
+{
+    return moved > 0 || (moved < 0 && (errno == EINTR || (errno == EAGAIN && has_patience(user))));
+}
+
+bool rf_helper_send(int socket, const void *data, size_t size, rf_helper_patience *has_patience,
+                    void *user)
+{
+    for (size_t done = 0; done < size;) {
+        ssize_t moved = send(socket, (const char *)data + done, size - done, MSG_NOSIGNAL);
+        if (!goes_on(moved, has_patience, user)) {
+            return false;
+        }
+        done += moved > 0 ? (size_t)moved : 0;
+    }
+    return true;
+}
+
+bool rf_helper_receive(int socket, void *data, size_t size, rf_helper_patience *has_patience,
+                       void *user)
+{
+    for (size_t done = 0; done < size;) {
+        ssize_t moved = recv(socket, (char *)data + done, size - done, 0);
+        if (!goes_on(moved, has_patience, user)) {
+            return false;
+        }
+        done += moved > 0 ? (size_t)moved : 0;
+    }
+    return true;
+}

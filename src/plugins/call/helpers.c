@@ -1,0 +1,271 @@
+#include "plugins/call/helpers.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <stdio.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/log.h"
+#include "plugins/call/helper_wire.h"
+#include "plugins/call/spawn.h"
+
+#define IDLE_MAX 256u            /* helpers of one plugin that wait for a call */
+#define REQUEST_KEPT (64u << 10) /* bytes; a larger buffer is given back after its call */
+/* A helper limits its calls itself. The node only has to notice one that is frozen or broken, and looks at it this often. */
+#define LOOK_MS 100u
+#define CALL_SLACK_MS 1000u   /* for which it may stand still, or compute beyond the call's limit */
+#define START_SLACK_MS 20000u /* the same at its start, which may wait for a busy disk */
+
+struct helper {
+    pid_t         pid;
+    int           socket;
+    struct rf_buf request;
+};
+
+struct rf_helpers {
+    int                      file;
+    _Atomic(struct helper *) idle[IDLE_MAX]; /* a thread owns the helper that it takes out */
+};
+
+/* ---- Waiting ------------------------------------------------------------------------------ */
+
+struct wait {
+    pid_t    pid;
+    uint64_t budget_ms, slack_ms;
+    uint64_t first_ns, last_ns; /* the helper's processor time at the first look, and at the last */
+    uint64_t still_ms;          /* since it has last computed */
+};
+
+/* Counts looks and not the clock's time, so that a pause of the whole machine ends no helper. */
+static bool has_patience(void *user)
+{
+    struct wait    *wait = user;
+    clockid_t       clock = 0;
+    struct timespec used;
+    if (clock_getcpuclockid(wait->pid, &clock) != 0 || clock_gettime(clock, &used) != 0) {
+        return false;
+    }
+    uint64_t used_ns = (uint64_t)used.tv_sec * 1000000000 + (uint64_t)used.tv_nsec;
+    wait->still_ms = used_ns == wait->last_ns ? wait->still_ms + LOOK_MS : 0;
+    wait->first_ns = wait->first_ns == 0 ? used_ns : wait->first_ns;
+    wait->last_ns = used_ns;
+    return wait->still_ms < wait->slack_ms &&
+           (used_ns - wait->first_ns) / 1000000 < wait->budget_ms + wait->slack_ms;
+}
+
+/* A plugin may have damaged its helper, so nothing of a reply is believed unchecked. False: there is no valid reply. */
+static bool receive_reply(const struct helper *helper, struct wait *wait, void *answer,
+                          size_t answer_size, struct rf_helper_reply *reply)
+{
+    if (!rf_helper_receive(helper->socket, reply, sizeof(*reply), has_patience, wait) ||
+        (uint32_t)reply->end.how > RF_CALL_OFF || reply->size > answer_size) {
+        return false;
+    }
+    reply->reason[sizeof(reply->reason) - 1] = 0;
+    return rf_helper_receive(helper->socket, answer, reply->size, has_patience, wait);
+}
+
+/* ---- Processes ---------------------------------------------------------------------------- */
+
+/* Ends the process, and frees the helper. Returns the status of waitpid. */
+static int stop(struct helper *helper)
+{
+    int status = 0;
+    /* Only a child that nobody has reaped is sure to have its number still. */
+    if (helper->pid != 0 && waitpid(helper->pid, &status, WNOHANG) == 0) {
+        (void)kill(helper->pid, SIGKILL);
+        while (waitpid(helper->pid, &status, 0) < 0 && errno == EINTR) {
+        }
+    }
+    if (helper->socket >= 0) {
+        (void)close(helper->socket);
+    }
+    rf_buf_fini(&helper->request);
+    rf_mem_free(helper);
+    return status;
+}
+
+/* Ends a helper that has given no valid reply, and says what became of it. */
+static void give_up(struct helper *helper, char ret_why[RF_REASON_SIZE])
+{
+    int status = stop(helper);
+    if (WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL) {
+        snprintf(ret_why, RF_REASON_SIZE, "its helper process was killed, or did not answer");
+    } else {
+        snprintf(ret_why, RF_REASON_SIZE, "its helper process ended with %s %d",
+                 WIFSIGNALED(status) ? "signal" : "exit code",
+                 WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
+    }
+}
+
+/* Returns 0, or an errno. */
+static int spawn(struct helper *helper, int file)
+{
+    struct timeval look = {.tv_usec = LOOK_MS * 1000L};
+    int            ends[2];
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) {
+        return errno;
+    }
+    helper->socket = ends[0];
+    int failed = setsockopt(ends[0], SOL_SOCKET, SO_RCVTIMEO, &look, sizeof(look)) != 0 ||
+                         setsockopt(ends[0], SOL_SOCKET, SO_SNDTIMEO, &look, sizeof(look)) != 0
+                     ? errno
+                     : rf_plugin_host_spawn(RF_HELPER_PROTOCOL, ends[1], file, &helper->pid);
+    (void)close(ends[1]);
+    return failed;
+}
+
+/* Returns a helper that has loaded the plugin. NULL: `ret_why` has the reason. */
+static struct helper *start(int file, char ret_why[RF_REASON_SIZE])
+{
+    struct helper *helper = RF_NEW(struct helper);
+    if (helper == NULL) {
+        snprintf(ret_why, RF_REASON_SIZE, "there is no memory for its helper process");
+        return NULL;
+    }
+    helper->socket = -1;
+    int failed = spawn(helper, file);
+    if (failed != 0) {
+        char program[RF_PLUGIN_HOST_PATH_SIZE];
+        rf_plugin_host_path(program);
+        snprintf(ret_why, RF_REASON_SIZE, "its helper process %.160s cannot be started: %s",
+                 program, strerror(failed));
+        (void)stop(helper);
+        return NULL;
+    }
+    struct wait            wait = {.pid = helper->pid, .slack_ms = START_SLACK_MS};
+    struct rf_helper_reply reply;
+    if (!receive_reply(helper, &wait, NULL, 0, &reply)) {
+        give_up(helper, ret_why);
+        return NULL;
+    }
+    if (reply.end.how != RF_CALL_OK) {
+        memcpy(ret_why, reply.reason, RF_REASON_SIZE);
+        (void)stop(helper);
+        return NULL;
+    }
+    return helper;
+}
+
+/* NULL: none is idle. */
+static struct helper *take_idle(struct rf_helpers *helpers)
+{
+    struct helper *helper = NULL;
+    for (uint32_t i = 0; helper == NULL && i < IDLE_MAX; i++) {
+        if (atomic_load_explicit(&helpers->idle[i], memory_order_relaxed) != NULL) {
+            helper = atomic_exchange(&helpers->idle[i], NULL);
+        }
+    }
+    return helper;
+}
+
+static void put_idle(struct rf_helpers *helpers, struct helper *helper)
+{
+    if (helper->request.cap > REQUEST_KEPT) {
+        rf_buf_fini(&helper->request);
+    }
+    for (uint32_t i = 0; i < IDLE_MAX; i++) {
+        struct helper *none = NULL;
+        if (atomic_compare_exchange_strong(&helpers->idle[i], &none, helper)) {
+            return;
+        }
+    }
+    (void)stop(helper);
+}
+
+struct rf_helpers *rf_helpers_new(int file, char ret_why[RF_REASON_SIZE])
+{
+    struct rf_helpers *helpers = RF_NEW(struct rf_helpers);
+    if (helpers == NULL) {
+        snprintf(ret_why, RF_REASON_SIZE, "there is no memory for its helper process");
+        return NULL;
+    }
+    helpers->file = file;
+    helpers->idle[0] = start(file, ret_why);
+    if (helpers->idle[0] == NULL) {
+        rf_mem_free(helpers);
+        return NULL;
+    }
+    return helpers;
+}
+
+void rf_helpers_free(struct rf_helpers *helpers)
+{
+    for (struct helper *helper; helpers != NULL && (helper = take_idle(helpers)) != NULL;) {
+        (void)stop(helper);
+    }
+    rf_mem_free(helpers);
+}
+
+/* ---- Calls -------------------------------------------------------------------------------- */
+
+/* Sends the helper's request. False: there is no valid reply, and the answer's memory may have a part of one. */
+static bool ask(const struct helper *helper, uint32_t budget_ms, void *answer, size_t answer_size,
+                struct rf_helper_reply *reply)
+{
+    struct wait wait = {.pid = helper->pid, .budget_ms = budget_ms, .slack_ms = CALL_SLACK_MS};
+    memset(answer, 0, answer_size);
+    return rf_helper_send(helper->socket, helper->request.data, helper->request.size, has_patience,
+                          &wait) &&
+           receive_reply(helper, &wait, answer, answer_size, reply);
+}
+
+/* Gives the request of a helper that was lost to a new one. The kernel or an operator may have killed the first, which is no
+ * fault of the plugin; and a policy is a pure function, so a second call does no harm. NULL: none can be started. */
+static struct helper *replace(const struct rf_plugin_use *use, struct helper *lost,
+                              char ret_why[RF_REASON_SIZE])
+{
+    struct rf_buf request = lost->request;
+    lost->request = (struct rf_buf){0};
+    give_up(lost, ret_why);
+    rf_log(RF_LOG_WARN, "plugin_helper_lost",
+           "plugin=%s table=%s why=\"%s\" text=\"a new process repeats the call\"", use->plugin,
+           use->table, ret_why);
+    struct helper *helper = start(use->helpers->file, ret_why);
+    if (helper == NULL) {
+        rf_buf_fini(&request);
+        return NULL;
+    }
+    helper->request = request;
+    return helper;
+}
+
+struct rf_call_end rf_helpers_run(const struct rf_plugin_use *use, enum rf_operation operation,
+                                  const void *in, void *answer, size_t answer_size,
+                                  char ret_reason[RF_REASON_SIZE])
+{
+    struct rf_helper_reply reply;
+    uint32_t               budget_ms = rf_guard_budget_ms(use, operation);
+    struct helper         *helper = take_idle(use->helpers);
+    if (helper == NULL && (helper = start(use->helpers->file, ret_reason)) == NULL) {
+        return (struct rf_call_end){.how = RF_CALL_OFF};
+    }
+    if (!rf_helper_request_pack(&helper->request, use, operation, in,
+                                rf_slice(answer, answer_size))) {
+        snprintf(ret_reason, RF_REASON_SIZE, "there is no memory for a copy of its input");
+        put_idle(use->helpers, helper);
+        return (struct rf_call_end){.how = RF_CALL_OFF};
+    }
+    if (!ask(helper, budget_ms, answer, answer_size, &reply)) {
+        if ((helper = replace(use, helper, ret_reason)) == NULL) {
+            return (struct rf_call_end){.how = RF_CALL_OFF};
+        }
+        if (!ask(helper, budget_ms, answer, answer_size, &reply)) {
+            give_up(helper, ret_reason);
+            /* Other tables may have waited for seconds, so the plugin rests as after a loop. */
+            return (struct rf_call_end){.how = RF_CALL_TIMEOUT};
+        }
+    }
+    if (reply.end.how != RF_CALL_OK) {
+        memcpy(ret_reason, reply.reason, RF_REASON_SIZE);
+    }
+    if (reply.end.signal != 0) {
+        (void)stop(helper); /* the plugin may have overwritten anything there */
+    } else {
+        put_idle(use->helpers, helper);
+    }
+    return reply.end;
+}
