@@ -693,6 +693,11 @@ void rf_sim_work(struct rf_sim *sim, struct rf_sim_node *node, uint32_t shard)
                                 clock_of(sim, node).wall_ms);
     }
     rf_sim_store_work(node->store, shard, now);
+    struct rf_sim_feed *feed = rf_sim_store_feed(node->store);
+    const char         *broken = feed != NULL && shard == 0 ? rf_sim_feed_turn(feed) : NULL;
+    if (broken != NULL) {
+        rf_sim_violation(sim, "node %u: %s", node->index, broken);
+    }
     if (sim->options.storage) {
         take_done(sim, node, shard);
     }
@@ -829,6 +834,9 @@ static void drop_store(struct rf_sim *sim, struct rf_sim_node *node)
         sim->result.batches += rf_sim_engines_batches(rf_sim_store_engines(node->store));
         sim->result.rollbacks += rf_sim_engines_rollbacks(rf_sim_store_engines(node->store));
     }
+    struct rf_sim_feed_stats feed = rf_sim_feed_stats(rf_sim_store_feed(node->store));
+    sim->result.feed_survivors += feed.survivors;
+    sim->result.feed_gaps += feed.gaps;
     rf_sim_store_free(node->store);
     node->store = NULL;
 }

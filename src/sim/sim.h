@@ -64,6 +64,7 @@ struct rf_sim_result {
     uint64_t hedges, fetches, list_digests, list_fetches, explained;
     uint64_t flushes, cold_reads, damages, rebuilt_losses; /* of the real database */
     uint64_t batches, rollbacks;                           /* of storage engines */
+    uint64_t feed_survivors, feed_gaps;                    /* struct rf_sim_feed_stats */
     uint64_t compared, repaired; /* comparisons of replicas, and rows that these sent */
     uint64_t given_up;           /* rows that former owners have deleted */
     uint64_t purged;             /* dead rows that all replicas had (model store) */

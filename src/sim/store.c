@@ -17,6 +17,7 @@
 #define SEGMENT_BYTES (32u * 1024)
 #define MEMTABLE_BYTES (64u * 1024)
 #define WAL_BYTES (256u * 1024)
+#define SMALL_CHANGE_LOG 2u            /* segments */
 #define COLD_ONE_IN 3u                 /* reads of files that must wait for the disk */
 #define ROW_CACHE_BYTES (128u * 1024)  /* on every second node */
 #define BLOCK_CACHE_BYTES (64u * 1024) /* per shard, on two of three nodes */
@@ -34,6 +35,7 @@ struct rf_sim_store {
     struct rf_fs_ops           fs_ops;  /* of the disk, for the database: see rf_sim_store_get */
     struct rf_db              *db;      /* NULL while the node is down */
     struct rf_sim_engines     *engines; /* NULL: the table has no storage engine */
+    struct rf_sim_feed        *feed;    /* NULL: the node has no change log */
     bool                       was_refused; /* a start */
     bool                       syncing[SHARDS_MAX];
     struct rf_job             *jobs[SHARDS_MAX];
@@ -44,6 +46,20 @@ struct rf_sim_store {
 };
 
 /* ---- Life --------------------------------------------------------------------------------- */
+
+static uint32_t segment_bytes(const struct rf_sim_store_config *config)
+{
+    return config->short_segments ? SEGMENT_BYTES / 64 : SEGMENT_BYTES;
+}
+
+/* Of seven nodes, two have no change log and so reuse their segments, and two have one that soon drops segments. Short segments would
+ * make thousands of files in a log without a limit. */
+static struct rf_sim_feed *choose_feed(const struct rf_sim_store_config *config)
+{
+    bool     is_small = config->seed % 7 < 4 || config->short_segments;
+    uint64_t max_bytes = is_small ? (uint64_t)SMALL_CHANGE_LOG * segment_bytes(config) : UINT64_MAX;
+    return config->seed % 7 < 2 ? NULL : rf_sim_feed_new(config->seed, config->table, max_bytes);
+}
 
 struct rf_sim_store *rf_sim_store_new(const struct rf_sim_store_config *config)
 {
@@ -56,6 +72,7 @@ struct rf_sim_store *rf_sim_store_new(const struct rf_sim_store_config *config)
         rf_assert(store->disk != NULL);
         rf_disk_cold_one_in(store->disk, COLD_ONE_IN);
         store->engines = config->storage ? rf_sim_engines_new(config->seed, config->table) : NULL;
+        store->feed = choose_feed(config);
         return store;
     }
     /* Runs with faults fill the memo. In a calm one, a write that it has forgotten would fail. */
@@ -122,6 +139,9 @@ static void close_db(struct rf_sim_store *store)
     }
     rf_db_close(store->db);
     store->db = NULL;
+    if (store->feed != NULL) {
+        rf_sim_feed_close(store->feed);
+    }
 }
 
 void rf_sim_store_free(struct rf_sim_store *store)
@@ -131,6 +151,7 @@ void rf_sim_store_free(struct rf_sim_store *store)
     }
     close_db(store);
     rf_sim_engines_free(store->engines);
+    rf_sim_feed_free(store->feed);
     rf_disk_free(store->disk);
     for (uint32_t s = 0; s < store->config.n_shards; s++) {
         rf_model_free(store->models[s]);
@@ -200,7 +221,7 @@ static bool open_store(struct rf_sim_store *store, char why[512])
         .dir = "/data",
         .n_partitions = store->config.n_partitions,
         .n_shards = store->config.n_shards,
-        .segment_max = store->config.short_segments ? SEGMENT_BYTES / 64 : SEGMENT_BYTES,
+        .segment_max = segment_bytes(&store->config),
         .wal_allocate = store->config.short_segments ? 0 : SEGMENT_BYTES / 4,
         .random = store->config.node,
         .secret = store->config.seed,
@@ -228,6 +249,9 @@ static bool open_store(struct rf_sim_store *store, char why[512])
     if (!open_db(store, &config, &error) || !rf_ok(rf_db_add_table(store->db, &policy))) {
         snprintf(why, 512, "the database does not open: %.480s", error.text);
         return false;
+    }
+    if (store->feed != NULL) {
+        rf_sim_feed_open(store->feed, store->db, &config);
     }
     if (rf_db_node(store->db) != store->config.node) {
         snprintf(why, 512, "the database has lost its identity");
@@ -267,6 +291,11 @@ bool rf_sim_store_open(struct rf_sim_store *store, char why[512])
     return opened;
 }
 
+struct rf_sim_feed *rf_sim_store_feed(const struct rf_sim_store *store)
+{
+    return store == NULL ? NULL : store->feed;
+}
+
 struct rf_sim_engines *rf_sim_store_engines(const struct rf_sim_store *store)
 {
     return store == NULL ? NULL : store->engines;
@@ -299,6 +328,9 @@ void rf_sim_store_crash(struct rf_sim_store *store, struct rf_rng *rng, bool pow
     } else {
         rf_disk_kill(store->disk);
     }
+    if (power_cut && store->feed != NULL) {
+        rf_sim_feed_note_power_cut(store->feed);
+    }
 }
 
 /* ---- Operations --------------------------------------------------------------------------- */
@@ -306,8 +338,17 @@ void rf_sim_store_crash(struct rf_sim_store *store, struct rf_rng *rng, bool pow
 struct rf_result rf_sim_store_submit(struct rf_sim_store *store, uint32_t shard,
                                      struct rf_store_op *op, struct rf_store_done *ret_done)
 {
-    return store->config.engine ? rf_lsm_ops.submit(rf_db_store(store->db, shard), op, ret_done)
-                                : rf_model_ops.submit(store->models[shard], op, ret_done);
+    if (!store->config.engine) {
+        return rf_model_ops.submit(store->models[shard], op, ret_done);
+    }
+    if (store->feed != NULL) {
+        rf_sim_feed_note_op(store->feed, op);
+    }
+    struct rf_result result = rf_lsm_ops.submit(rf_db_store(store->db, shard), op, ret_done);
+    if (rf_ok(result) && store->feed != NULL) {
+        rf_sim_feed_note_done(store->feed, ret_done);
+    }
+    return result;
 }
 
 void rf_sim_store_set_outage(struct rf_sim_store *store, uint32_t shard, bool lasts,
@@ -329,8 +370,13 @@ void rf_sim_store_set_layout(struct rf_sim_store *store, uint32_t shard, uint64_
 uint32_t rf_sim_store_poll(struct rf_sim_store *store, uint32_t shard,
                            struct rf_store_done *ret_done, uint32_t max)
 {
-    return store->config.engine ? rf_lsm_ops.poll(rf_db_store(store->db, shard), ret_done, max)
-                                : rf_model_ops.poll(store->models[shard], ret_done, max);
+    uint32_t n = store->config.engine
+                     ? rf_lsm_ops.poll(rf_db_store(store->db, shard), ret_done, max)
+                     : rf_model_ops.poll(store->models[shard], ret_done, max);
+    for (uint32_t i = 0; i < n && store->feed != NULL; i++) {
+        rf_sim_feed_note_done(store->feed, &ret_done[i]);
+    }
+    return n;
 }
 
 bool rf_sim_store_sync_begin(struct rf_sim_store *store, uint32_t shard, uint64_t mono_us)
@@ -494,6 +540,9 @@ void rf_sim_store_lose_log(struct rf_sim_store *store)
     struct rf_fs fs = rf_disk_fs(store->disk);
     rf_assert(store->db == NULL);
     rf_assert(rf_ok(fs.ops->list(fs.context, "/data/wal", remove_from_log, &fs)));
+    if (store->feed != NULL) {
+        rf_sim_feed_allow_gaps(store->feed);
+    }
 }
 
 void rf_sim_store_set_token_seed(struct rf_sim_store *store, uint64_t seed)
@@ -509,6 +558,9 @@ void rf_sim_store_set_full(struct rf_sim_store *store, bool full)
     if (store->config.engine) {
         uint64_t used = rf_disk_used(store->disk);
         rf_disk_set_capacity(store->disk, full ? used + used * DISK_RESERVE / 20000 : UINT64_MAX);
+    }
+    if (full && store->feed != NULL) {
+        rf_sim_feed_allow_gaps(store->feed);
     }
     for (uint32_t s = 0; s < store->config.n_shards && !store->config.engine; s++) {
         rf_model_set_full(store->models[s], full);

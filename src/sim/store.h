@@ -7,6 +7,7 @@
 #include "store_api/store_op.h"
 #include "plugins/load/loader.h"
 #include "sim/engines.h"
+#include "sim/feed.h"
 
 #define RF_SIM_TIMEOUT_US 2000000u     /* of requests */
 #define RF_SIM_IDEM_WINDOW_MS 3600000u /* longer than a run */
@@ -73,6 +74,8 @@ void rf_sim_store_merge(struct rf_sim_store *store);
 /* Despite `waits_for_orders`, the real database merges as its plugin decides, until the node stops. */
 void rf_sim_store_merge_freely(struct rf_sim_store *store);
 
+/* NULL: the node has no change log. */
+struct rf_sim_feed *rf_sim_store_feed(const struct rf_sim_store *store);
 /* NULL: the table has no storage engine. */
 struct rf_sim_engines *rf_sim_store_engines(const struct rf_sim_store *store);
 

@@ -1,0 +1,257 @@
+/* The change log on a simulated disk whose power fails between any two calls, also during a start. */
+#include "store_util.h"
+
+#include "base/log.h"
+#include "base/rng.h"
+#include "sim/disk.h"
+#include "storage/wal/change_reader.h"
+
+#define SEEDS 60u
+#define ROUNDS 4u
+#define ROUND_WRITES 300u
+#define WRITES (ROUNDS * ROUND_WRITES)
+#define SMALL_BYTES 12000u /* about three segments */
+
+/* Write number i has the key i and the version i + 1. */
+struct fixture {
+    struct store_fixture      base;
+    struct rf_disk           *disk;
+    struct rf_rng             rng;
+    uint64_t                  max_bytes;
+    struct rf_change_log     *log;
+    struct rf_change_position position;
+    unsigned                  n_sent;
+    bool                      is_owed[WRITES], was_given[WRITES];
+    bool                      has_gap; /* since the last check */
+};
+
+struct totals {
+    unsigned gaps, rounds_with_links;
+};
+
+static struct rf_store *store_of(struct fixture *fixture)
+{
+    return rf_db_store(fixture->base.db, 0);
+}
+
+static uint64_t fixed_wall_ms(void)
+{
+    return 1;
+}
+
+static void open_log(struct fixture *fixture)
+{
+    const struct rf_log_run *run = rf_db_log_run(fixture->base.db);
+    fixture->log = rf_change_log_open(&(struct rf_change_log_config){
+        .fs = fixture->base.config.fs,
+        .data_dir = fixture->base.config.dir,
+        .max_bytes = fixture->max_bytes,
+        .secret = run->secret,
+        .first_segment = run->first_segment,
+        .run_id = rf_rng_next(&fixture->rng) | 1,
+        .wall_ms = fixed_wall_ms,
+    });
+    assert_non_null(fixture->log);
+    rf_db_set_change_log(fixture->base.db, fixture->log);
+}
+
+static void cut_power(struct fixture *fixture)
+{
+    rf_disk_stop_after(fixture->disk, 1);
+    rf_db_close(fixture->base.db);
+    rf_change_log_close(fixture->log);
+    rf_disk_crash(fixture->disk);
+}
+
+static void write_one(struct fixture *fixture)
+{
+    char                 key[16], value[128];
+    struct rf_store_done done = {0};
+    unsigned             number = fixture->n_sent++;
+    snprintf(key, sizeof(key), "%u", number);
+    snprintf(value, sizeof(value), "%0*u", 1 + (int)rf_rng_below(&fixture->rng, 120), number);
+    struct rf_row row = row_of(key, number + 1, value);
+    if (start_apply(store_of(fixture), TEST_TABLE, &row, RF_APPLY_MERGE, &done).rc == RF_PENDING) {
+        done = finish_one(store_of(fixture));
+    }
+    fixture->is_owed[number] = done.status == RF_STORE_STORED;
+}
+
+/* Flushes, so that segments are retired. */
+static void run_jobs(struct fixture *fixture)
+{
+    struct rf_job *job = NULL;
+    bool           is_fine = true;
+    rf_store_request_flush(store_of(fixture));
+    while (is_fine && (job = rf_store_job_begin(store_of(fixture))) != NULL) {
+        while (!rf_job_step(job)) {
+        }
+        is_fine = rf_ok(rf_store_job_end(store_of(fixture), job));
+    }
+}
+
+static bool take_record(void *argument, const struct rf_wal_record *record)
+{
+    struct fixture *fixture = argument;
+    if (record->table == TEST_TABLE) {
+        assert_in_range(record->row.version.hlc, 1, fixture->n_sent);
+        fixture->was_given[record->row.version.hlc - 1] = true;
+    }
+    return true;
+}
+
+/* Returns whether the page has reached the end. A read that fails leaves the position as it was. */
+static bool read_page(struct fixture *fixture, uint64_t max_bytes)
+{
+    struct rf_change_read read = {.position = fixture->position,
+                                  .max_bytes = max_bytes,
+                                  .each = take_record,
+                                  .argument = fixture};
+    if (!rf_ok(rf_change_log_read(fixture->log, &read)) || rf_disk_stopped(fixture->disk)) {
+        return false;
+    }
+    fixture->position = read.position;
+    fixture->has_gap = fixture->has_gap || read.gap;
+    return read.at_end;
+}
+
+/* Half of the rounds end while segments are retired, which takes few of all calls. */
+static void write_until_the_disk_stops(struct fixture *fixture)
+{
+    unsigned last = (unsigned)rf_rng_below(&fixture->rng, ROUND_WRITES);
+    for (unsigned i = 0; i < ROUND_WRITES && !rf_disk_stopped(fixture->disk); i++) {
+        if (i == last) {
+            rf_disk_stop_after(fixture->disk, 1 + rf_rng_below(&fixture->rng, 60));
+        }
+        if (i % 100 == 99 || (i == last && i % 2 == 0)) {
+            run_jobs(fixture);
+        }
+        write_one(fixture);
+        if (rf_rng_below(&fixture->rng, 400) == 0) {
+            (void)read_page(fixture, 1);
+        }
+    }
+}
+
+/* What the reader has got is in the store, and it has got what was acknowledged, unless it was told of a gap. */
+static void check_reader(struct fixture *fixture, struct totals *totals)
+{
+    char key[16];
+    for (unsigned pages = 0; !read_page(fixture, 8000); pages++) {
+        assert_true(pages < WRITES);
+    }
+    for (unsigned i = 0; i < fixture->n_sent; i++) {
+        snprintf(key, sizeof(key), "%u", i);
+        assert_true(fixture->was_given[i] || !fixture->is_owed[i] || fixture->has_gap);
+        if (fixture->was_given[i]) {
+            struct rf_store_done done = read_key(store_of(fixture), TEST_TABLE, rf_slice_str(key));
+            assert_int_equal(RF_STORE_FOUND, done.status);
+            rf_blob_drop(rf_store_done_blob(&done));
+        }
+        fixture->is_owed[i] = fixture->was_given[i] = false;
+    }
+    totals->gaps += fixture->has_gap;
+    totals->rounds_with_links += rf_change_log_stats(fixture->log).bytes != 0;
+    fixture->has_gap = false;
+}
+
+/* The reader follows it from its first start. */
+static void open_node(struct fixture *fixture, uint64_t seed, uint64_t max_bytes)
+{
+    *fixture =
+        (struct fixture){.disk = rf_disk_new(seed), .rng = {.state = seed}, .max_bytes = max_bytes};
+    fixture->base.config = small_config(rf_disk_fs(fixture->disk), "/node");
+    fixture->base.config.n_partitions = 1;
+    fixture->base.config.wal_allocate = seed % 2 == 0 ? 0 : 2048;
+    fixture->base.config.secret = seed;
+    open_db(&fixture->base);
+    open_log(fixture);
+    assert_true(read_page(fixture, UINT64_MAX));
+}
+
+static struct totals run_seeds(uint64_t max_bytes, bool cuts_starts)
+{
+    struct totals totals = {0};
+    rf_log_setup((enum rf_log_level)(RF_LOG_ERROR + 1), NULL);
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        struct fixture fixture;
+        open_node(&fixture, seed, max_bytes);
+        for (unsigned round = 0; round < ROUNDS; round++) {
+            write_until_the_disk_stops(&fixture);
+            cut_power(&fixture);
+            if (cuts_starts) {
+                open_db(&fixture.base);
+                rf_disk_stop_after(fixture.disk, 1 + rf_rng_below(&fixture.rng, 80));
+                open_log(&fixture);
+                run_jobs(&fixture);
+                cut_power(&fixture);
+            }
+            open_db(&fixture.base);
+            open_log(&fixture);
+            if (round == ROUNDS - 1 || rf_rng_below(&fixture.rng, 2) == 0) {
+                check_reader(&fixture, &totals);
+            }
+        }
+        cut_power(&fixture);
+        rf_disk_free(fixture.disk);
+    }
+    assert_true(totals.rounds_with_links > SEEDS);
+    return totals;
+}
+
+/* A log with room enough gives every acknowledged write, and no power cut causes a gap. */
+static void power_cuts_lose_no_change(void **state)
+{
+    (void)state;
+    assert_int_equal(0, run_seeds(UINT64_MAX, false).gaps);
+}
+
+/* A log that drops segments says so, also when the power fails as it drops one. */
+static void dropped_segments_are_a_gap(void **state)
+{
+    (void)state;
+    assert_true(run_seeds(SMALL_BYTES, false).gaps > SEEDS / 2);
+}
+
+/* A start that ends before it has recorded its run makes earlier positions unknown. That costs a listing, and loses nothing. */
+static void power_cuts_during_a_start(void **state)
+{
+    (void)state;
+    (void)run_seeds(UINT64_MAX, true);
+    (void)run_seeds(SMALL_BYTES, true);
+}
+
+/* In a table that does not sync its writes, a power cut takes back nothing that a reader has got. */
+static void what_was_read_stays(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 10; seed++) {
+        struct fixture fixture;
+        struct totals  totals = {0};
+        open_node(&fixture, seed, UINT64_MAX);
+        struct rf_table_policy policy = {.id = TEST_TABLE, .sync = RF_SYNC_NONE};
+        assert_rc_ok(rf_store_tune(store_of(&fixture), &policy));
+        for (unsigned i = 0; i < 20; i++) {
+            write_one(&fixture);
+        }
+        assert_true(read_page(&fixture, UINT64_MAX) && fixture.was_given[19]);
+        cut_power(&fixture);
+        open_db(&fixture.base);
+        open_log(&fixture);
+        check_reader(&fixture, &totals);
+        assert_int_equal(0, totals.gaps);
+        cut_power(&fixture);
+        rf_disk_free(fixture.disk);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(power_cuts_lose_no_change),
+        cmocka_unit_test(dropped_segments_are_a_gap),
+        cmocka_unit_test(power_cuts_during_a_start),
+        cmocka_unit_test(what_was_read_stays),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
