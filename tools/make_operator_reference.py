@@ -280,7 +280,7 @@ def cli_page() -> str:
         sys.exit("EXIT_CODES in tools/make_operator_reference.py does not match src/cli/command/cli.h")
 
     def option_table(options: Iterable[Option]) -> str:
-        return table(["option", "meaning"], ([f"`{one.usage}`", sentence(one.help)] for one in dict.fromkeys(options)))
+        return table(["option", "meaning"], ([f"`{one.usage}`".replace("|", "\\|"), sentence(one.help)] for one in dict.fromkeys(options)))
 
     def cells(command: Command) -> list[str]:
         return [f"`{command.name} {command.words}".strip().replace("|", "\\|") + "`", sentence(command.help), command.asks,

@@ -65,9 +65,10 @@ def example(value):
 
 
 def shared_fields(routes: list[dict[str, Any]]) -> list[tuple[str, str]]:
-    """The names and meanings of the fields that several of these routes have."""
+    """The names and meanings of the fields that several of these routes have. A name with several meanings is shared in its most common one."""
     counts = collections.Counter(field for route in routes for field in dict.fromkeys((name, meaning) for name, _, meaning in fields_of(route)))
-    return [field for field, count in counts.items() if count > 1]
+    usual = {name: meaning for (name, meaning), _ in reversed(counts.most_common())}
+    return [(name, meaning) for (name, meaning), count in counts.items() if count > 1 and usual[name] == meaning]
 
 
 def field_lines(route: dict[str, Any], shared: list[tuple[str, str]]) -> Iterator[str]:
