@@ -169,6 +169,7 @@ def test_create_is_killed_at_each_stage(site, relay, tmp_path):
     site.ask(site.nodes[0], "table", "drop", "copy")
 
 
+@pytest.mark.slow
 def test_known_rows_come_as_names(site, relay, tmp_path):
     """A later backup gets little more than the changes, and all rows from a node that refuses the parameter for that, as release 0.2 does."""
     node = site.nodes[0]
@@ -213,6 +214,7 @@ def test_a_node_is_killed_at_each_stage_of_create(site, relay, tmp_path):
     assert [one["items"] for one in backup("verify", "--from", tmp_path)["backups"]] == [n_items] * len(CREATE_STAGES)
 
 
+@pytest.mark.slow
 def test_a_table_is_dropped_during_create(site, relay, tmp_path):
     """A table that is made in its place is saved with its own rows."""
     node = site.nodes[0]

@@ -94,8 +94,8 @@ def test_a_value_that_would_not_fit_is_refused(node):
         assert node.put("k", "small").ok
 
 
-@pytest.mark.parametrize("size, connections", [pytest.param(65536, 300, marks=pytest.mark.scenario),
-                                               pytest.param(16_000, 900, marks=pytest.mark.slow)])
+@pytest.mark.slow
+@pytest.mark.parametrize("size, connections", [(65536, 300), (16_000, 900)])
 def test_writers_cannot_drive_a_node_over_its_limit(node, size, connections):
     """The limit is only told, not enforced, so the peak shows whether the system would have killed the node."""
     folder = node.cluster.dir

@@ -93,7 +93,7 @@ def test_deleted_rows_leave_the_engine(shared, engine):
 
 
 @pytest.mark.scenario
-@pytest.mark.parametrize("engine", SHIPPED)
+@pytest.mark.parametrize("engine", ["storage-lmdb", pytest.param("storage-memory", marks=pytest.mark.slow)])
 def test_a_full_engine_refuses_values(shared, engine):
     """Nothing is evicted, other tables go on, and deletes or a larger limit end it."""
     node, table, items = shared.nodes[0], f"full-{engine}", {f"key{i}": bytes(10000) for i in range(400)}

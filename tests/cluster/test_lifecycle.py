@@ -604,7 +604,7 @@ def test_files_that_the_user_may_not_read(own):
     node.stop()
     start = ["setpriv", "--bounding-set=-dac_override,-dac_read_search"] if os.geteuid() == 0 else []
     data = node.dir / "data"
-    log = max(data.rglob("*.wal"), key=lambda path: path.stat().st_size)
+    log = max(data.glob("wal/*.wal"), key=lambda path: path.stat().st_size)
     for path in (data, data / "fixed", data / "LOCK", data / "identity", log, user_files(data)[0], user_files(data)[0].parent / "manifest"):
         mode = path.stat().st_mode
         path.chmod(0)

@@ -73,6 +73,7 @@ def test_values_travel_once(five):
     assert max(between - before, link_bytes(ports) - between) < 1.2 * 4096 * 1000
 
 
+@pytest.mark.slow
 def test_watchers_share_their_reads(five):
     """A write wakes forty watchers with a few listings, and these look the keys up without a scan of the table."""
     path, (n1, n2, *_) = make_table(five, "watched"), five.nodes

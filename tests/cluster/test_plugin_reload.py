@@ -396,6 +396,7 @@ def test_restarts_with_a_new_placement(world):
     loads[0].verify()
 
 
+@pytest.mark.slow
 def test_a_step_that_waits_for_the_plugin(world):
     """n4 lacks the placement that a table is to get. The step can end after a reload there."""
     first, load = world.nodes[0], filled(world, "before")
@@ -433,6 +434,7 @@ def test_a_join_that_waits_for_the_plugin():
         assert [second.value(f"k{i}", table="only", consistency="strong") for i in range(30)] == [b"1:v"] * 30
 
 
+@pytest.mark.slow
 def test_a_cancelled_move(world):
     """n4 is slow to copy a large table. A third version is refused meanwhile, and after the cancel the first one still finds all rows."""
     first, last, load = world.nodes[0], world.nodes[3], filled(world, "undone")

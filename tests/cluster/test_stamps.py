@@ -208,6 +208,7 @@ def test_the_table_is_made_anew_with_siblings(story, lost):
     assert story.stamped() == [True, bool(lost), False]
 
 
+@pytest.mark.slow
 def test_writes_with_a_key_alone(story):
     assert story.play(["a", "a"]) + story.play("b", ["c"], stamps=False) + story.play("d", ["e"], own="order-7") == ["ok"] * 6
     assert story.node.delete("d", table=story.table).ok

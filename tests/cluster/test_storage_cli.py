@@ -59,7 +59,7 @@ def places(data):
     """A position in every kind of file and part, with a word of the expected message."""
     table = user_table(data)
     index, section = sst_field(table, 112), sst_file.read_sections(table.read_bytes())[0][0]
-    wal = max(data.rglob("*.wal"), key=lambda path: path.stat().st_size)
+    wal = max(data.glob("wal/*.wal"), key=lambda path: path.stat().st_size)
     return [(table, 30, "block"), (table, index + 20, "index"), (table, section["index"] + 10, "index"),
             (table, section["filter"] + 30, "filter"),
             (table, table.stat().st_size - 100, "footer"), (table.parent / "manifest", 60, "manifest"),

@@ -99,6 +99,7 @@ def test_each_thread_has_its_own_link():
         until(all_carry_values, lambda: received(cluster, 1))
 
 
+@pytest.mark.slow
 def test_a_thread_takes_little_memory():
     """Neither its mailboxes nor its unused places for requests count much, after traffic between all threads."""
     def resident(threads):

@@ -19,7 +19,7 @@ def written(cluster, count=60):
     for i in range(count):
         assert n1.put(f"key/{i}", f"value {i}", w=3).status_code == 201
     n3.kill()
-    return sorted((n3.dir / "data").rglob("*.wal"), key=lambda path: len(groups(path)))[-1]
+    return sorted((n3.dir / "data/wal").glob("*.wal"), key=lambda path: len(groups(path)))[-1]
 
 
 def groups(path):
@@ -147,7 +147,7 @@ def test_damaged_identity(cluster):
 
 
 @pytest.mark.scenario
-@pytest.mark.parametrize("place", ["block", "footer", "index", "section", "filter"])
+@pytest.mark.parametrize("place", ["block", *(pytest.param(one, marks=pytest.mark.slow) for one in ("footer", "index", "section", "filter"))])
 def test_damaged_table_files(cluster, place):
     """n3 detects bad bytes in all its table files (S137) and never returns them (S138). Clients get every value from
     the other nodes, with every consistency (S139). n3 copies the lost rows, and then answers alone (S140), also after its

@@ -21,7 +21,7 @@ def only_unknown(load, freezes):
 
 
 @pytest.mark.scenario
-@pytest.mark.parametrize("victim", [0, 2])
+@pytest.mark.parametrize("victim", [0, pytest.param(2, marks=pytest.mark.slow)])
 def test_frozen_node(configured, victim):
     """Writes and strong reads continue through the other two nodes, even before the frozen node counts as dead. None of
     them waits for it until the timeout (10 s here). Requests to it do not fill the request table either: 64 entries
