@@ -280,16 +280,23 @@ if(CMOCKA_FOUND AND CMAKE_BUILD_TYPE STREQUAL "Debug" AND NOT RF_FUZZ)
     endif()
 endif()
 
-# Fuzz targets: each tests/fuzz/fuzz_NAME.c is one libFuzzer program (preset `fuzz`, clang).
-if(RF_FUZZ)
+# Fuzz targets: each tests/fuzz/fuzz_NAME.c is one libFuzzer program (preset `fuzz`, clang). In the build `dev` it only replays
+# the files that it is given.
+if(RF_ASAN)
     file(GLOB fuzz_targets CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/fuzz/fuzz_*.c)
     add_custom_target(fuzzers)
+    add_library(replay_files OBJECT tests/fuzz/replay.c)
+    target_link_libraries(replay_files PRIVATE rf_flags)
     foreach(source ${fuzz_targets})
         get_filename_component(name ${source} NAME_WE)
-        add_executable(${name} ${source})
+        add_executable(${name} EXCLUDE_FROM_ALL ${source})
         target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR}/tests/fuzz)
         target_link_libraries(${name} PRIVATE rf_server)
-        target_link_options(${name} PRIVATE -fsanitize=fuzzer)
+        if(RF_FUZZ)
+            target_link_options(${name} PRIVATE -fsanitize=fuzzer)
+        else()
+            target_link_libraries(${name} PRIVATE replay_files)
+        endif()
         add_dependencies(fuzzers ${name})
     endforeach()
     # One file of the command line, so that the others need not be compiled once more.

@@ -14,7 +14,7 @@ import sys
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 sys.path.append(str(ROOT / "tools/testing"))
 
-from steps import CORES, ENGINES, FOLDERS, IN_DEFAULT, IN_FULL, on_engine, suite, unit  # noqa: E402
+from steps import BEYOND_DEFAULT, CORES, ENGINES, FOLDERS, IN_DEFAULT, on_engine, suite, unit  # noqa: E402
 
 BUILD = pathlib.Path("build/coverage")
 LOW_PERCENT = 85
@@ -22,7 +22,7 @@ UNCOUNTED = """Not counted: what runs in fuzzers, in the release build, in a pro
 processes that run hooks (src/hooks) and those in which `plugin check` tries a plugin (src/cli/plugin_check)."""
 TIERS = {
     "default": [unit("", "coverage").command, "tools/test_sim.sh default", suite("", FOLDERS, IN_DEFAULT).command],
-    "full": ["tools/test_sim.sh sanitized", suite("", FOLDERS, f"(slow or needs) and {IN_FULL}").command,
+    "full": ["tools/test_sim.sh commit", suite("", FOLDERS, BEYOND_DEFAULT).command,
              *(on_engine("", engine, "sample", "coverage").command for engine in ENGINES)],
 }
 Lines = dict[str, tuple[int, int]]  # of each file or folder: reached, and all
@@ -34,7 +34,7 @@ def run(tier: str) -> bool:
     print(f"== running {tier} ({log})", flush=True)
     programs = str(ROOT / BUILD / "bin")
     with log.open("w") as output:
-        codes = [subprocess.run(command, shell=True, stdout=output, stderr=output, env={**os.environ, "RINGFORT_BIN": programs, "RF_FAST_BIN": programs},
+        codes = [subprocess.run(command, shell=True, stdout=output, stderr=output, env={**os.environ, "RINGFORT_BIN": programs},
                                 check=False).returncode for command in TIERS[tier]]
     if any(codes):
         print("some of its tests have failed; what they ran counts all the same")

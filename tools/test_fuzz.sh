@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Runs fuzz targets: tools/test_fuzz.sh [NAME|all] [SECONDS]. `peers` sends random and wrong frames to a real cluster.
+# `replay` only gives each target its seeds, after `./dev build dev fuzzers`. That needs no clang.
 #
 # Without SECONDS, each target runs its seeds and a few seconds of other inputs, about half a minute for all. These are the
 # same in each run, so that the test run depends on the code only; RF_FUZZ_SEED=SEED takes others.
@@ -12,9 +13,16 @@ if [ "$name" = peers ]; then
     ./dev build dev programs || exit 1
     RINGFORT_BIN=$PWD/build/dev/bin RF_FUZZ_SECONDS=${seconds:-60} exec /usr/bin/python3 -m pytest -q -s -p no:cacheprovider tests/cluster/test_hostile_peers.py -k lying
 fi
-./dev build fuzz fuzzers || exit 1
 export ASAN_OPTIONS=detect_leaks=1 UBSAN_OPTIONS=print_stacktrace=1
 failed=0
+if [ "$name" = replay ]; then
+    for source in tests/fuzz/fuzz_*.c; do
+        this=$(basename "$source" .c)
+        "${RINGFORT_BIN:-build/dev/bin}/$this" "tests/fuzz/corpus/${this#fuzz_}"/* || { failed=1; echo "$this FAILED"; }
+    done
+    exit $failed
+fi
+./dev build fuzz fuzzers || exit 1
 seed=${RF_FUZZ_SEED:-1}
 targets=(build/fuzz/bin/fuzz_*)
 each=$((30 / ${#targets[@]} > 1 ? 30 / ${#targets[@]} : 1)) # seconds

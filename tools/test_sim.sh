@@ -3,7 +3,8 @@
 # power failures. Equal seeds must give equal digests. tools/test_sim.sh MODE:
 #   few        a few seeds of each kind
 #   default    a third of the seeds of each sweep, from seed 1, so that the result depends on the code alone
-#   full       all seeds, from one that the commit gives; and clusters of up to 1,200 nodes
+#   commit     as many, from a seed that the commit gives, or without git the sources
+#   full       all seeds, from that one; and clusters of up to 1,200 nodes
 #   sanitized  the sweeps of `full`, for a build with sanitizers
 # RF_SIM_SEED sets the first seed, and RF_SIM_SEEDS the number of seeds in the largest sweep.
 #
@@ -12,14 +13,18 @@ set -euo pipefail
 cd "$(dirname "$(readlink -f "$0")")/.."
 
 mode=${1:-default} first=1 seeds=${RF_SIM_SEEDS:-240}
-sim=${RINGFORT_BIN:-build/quick/bin}/ringfort-sim fast=$sim
+# The paths are quoted, because a shell reads the commands again.
+printf -v sim %q "${RINGFORT_BIN:-build/quick/bin}/ringfort-sim"
+fast=$sim
 case $mode in
-few | default) ;;
-full | sanitized)
-    fast=${RF_FAST_BIN:-build/release/bin}/ringfort-sim
-    commit=$(git rev-parse HEAD 2>/dev/null) && first=$((16#${commit:0:7} + 1)) ;;
-*) echo "usage: tools/test_sim.sh few|default|full|sanitized" >&2; exit 64 ;;
+few | default | commit) ;;
+full | sanitized) printf -v fast %q "${RF_FAST_BIN:-build/release/bin}/ringfort-sim" ;;
+*) echo "usage: tools/test_sim.sh few|default|commit|full|sanitized" >&2; exit 64 ;;
 esac
+if [ "$mode" != few ] && [ "$mode" != default ]; then
+    { [ -e .git ] && digest=$(git rev-parse HEAD 2>/dev/null); } || digest=$(tools/list_files.sh '^src/' | xargs -d '\n' cat | sha256sum)
+    first=$((16#${digest:0:7} + 1))
+fi
 first=${RF_SIM_SEED:-$first}
 
 if [ "$mode" = few ]; then
@@ -38,7 +43,7 @@ fi
 
 sweep() { # SEEDS OPTION...
     local all=$1 at
-    [ "$mode" != default ] || all=$(((all + 2) / 3))
+    case $mode in default | commit) all=$(((all + 2) / 3)) ;; esac
     shift
     for ((at = 0; at < all; at += 20)); do
         echo "$sim --seed $((first + at)) --seeds $((all - at < 20 ? all - at : 20)) $*"
@@ -111,8 +116,10 @@ echo "The first seed is $first."
 output=$(runs | tools/side_by_side.sh) || { printf '%s\n' "$output"; exit 1; }
 printf '%s\n' "$output"
 # The runs must reach what they are for: expired hints (S44), rows that comparisons brought, purged rows, rebuilt losses, backups, restores,
-# storage engines that roll back, stamps that are passed, and digests of listings that match and that do not.
-for counter in hints_expired repaired purged rebuilt_losses backups restores rollbacks passed list_digests list_fetches; do
+# storage engines that roll back, stamps that are passed, digests of listings that match and that do not, changes that are read after a
+# power cut, and gaps. The few seeds of `commit` may miss one of these by chance.
+[ "$mode" != commit ] || exit 0
+for counter in hints_expired repaired purged rebuilt_losses backups restores rollbacks passed list_digests list_fetches feed_survivors feed_gaps; do
     if [ "$seeds" -ge 30 ] && ! grep -q " $counter=[1-9]" <<<"$output"; then
         echo "$counter is 0 in all runs: the scenarios do not reach what they are for" >&2
         exit 1

@@ -10,6 +10,7 @@ import pytest
 from harness.cluster import Cluster, until
 from harness.edge import Raw, crc32c, frame, frames, hello, make_cert
 
+pytestmark = pytest.mark.bad_input
 WRITE, WRITE_ACK, READ, READ_ACK, HINT, UNKNOWN, SYN, ACK, DELTA, ASK, SAY, PROBE, PROBE_ACK = 2, 3, 4, 5, 6, 8, 32, 33, 34, 35, 36, 37, 38
 LIST, LIST_ACK, CHANGED = 11, 12, 13
 BUNDLED = 0x8000

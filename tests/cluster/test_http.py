@@ -12,6 +12,8 @@ from harness.cluster import until
 from harness.edge import Raw, one_node
 from harness.sst_file import xxh3
 
+pytestmark = pytest.mark.bad_input
+
 
 @pytest.fixture
 def raw(shared):

@@ -18,6 +18,7 @@ from harness.cluster import until
 from harness.edge import one_node, options, reconfigure
 from hyperframe.frame import ContinuationFrame, HeadersFrame, PingFrame
 
+pytestmark = pytest.mark.bad_input
 MB = 1_000_000
 
 

@@ -10,6 +10,7 @@ import time
 import pytest
 from harness.cluster import BIN, Cluster, until
 
+pytestmark = pytest.mark.bad_input
 INPUTS = pathlib.Path(__file__).parents[1] / "inputs"
 ORDERS = "version: 1\ntable: orders\n"
 

@@ -8,6 +8,8 @@ import pytest
 from harness.cluster import Cluster, free_ports, until
 from harness.edge import Process, frame, hello, make_ca, make_cert, reconfigure, refused, run
 
+pytestmark = pytest.mark.bad_input
+
 
 @pytest.mark.smoke
 def test_wrong_ca(shared, tmp_path):

@@ -20,6 +20,7 @@ class Project:
         for name in ("tools/list_files.sh", "tools/soak.sh", "tests/tools.txt", "tests/tsan.supp", "tests/pytest.ini", "tests/conftest.py"):
             shutil.copy(ROOT / name, path / name)
         self.write("tests/costs.txt", "")
+        self.write("tests/times.txt", "")
         self.write("dev", '#!/bin/sh\necho "$@" >>build/asked\n').chmod(0o755)  # it installs and builds nothing
         (path / "build/quick").mkdir(parents=True)
         (path / "build/quick/bin").symlink_to(BIN)
@@ -113,6 +114,31 @@ def test_tests_without_a_tier_are_named(project):
     for name in ("cluster/check_b.py", "elsewhere/test_c.py", "abi/test_d.py::test_it", "unit/wal_test.c"):
         assert f"tests/{name} belongs to no tier" in said
     assert "tests/abi/test_d.py imports test_e" in said
+
+
+@pytest.mark.slow
+def test_a_test_that_leaves_full_or_the_sanitizers_is_named(project):
+    """One that needs the optimized build belongs to `release` alone."""
+    project.write("tests/cluster/test_a.py", "import pytest\n@pytest.mark.slow\ndef test_slow():\n    pass\n"
+                  '@pytest.mark.needs("release-build")\ndef test_optimized():\n    pass\n')
+    project.run("tiers")
+    project.amend("steps", 'FULL = DEFAULT\nRELEASE = [step for step in RELEASE if not step.name.startswith("cluster")]')
+    assert project.run("tiers", code=1).splitlines() == ["tests/cluster/test_a.py::test_slow is in no step of full",
+                                                         "tests/cluster/test_a.py::test_slow is in no step of release that has sanitizers"]
+
+
+@pytest.mark.slow
+def test_the_times_of_full_are_recorded_and_have_a_budget(project):
+    """Only the record has to keep the budget, and no run. A later build with nothing to do does not replace the first one's time."""
+    project.write("tests/cluster/test_a.py", "import pytest\n@pytest.mark.slow\ndef test_a():\n    pass\n")
+    project.write("dev", "#!/bin/sh\n[ -e build/built ] || sleep 2\ntouch build/built\n")
+    project.amend("steps", 'ONE = Step("one", "sleep 1", ("quick",))\nFULL.append(ONE)\nGROUPS["default"] = [ONE]')
+    project.amend("times", "BUDGET_S = 2")
+    assert "for the build quick" in project.run() and project.run() and project.run("tiers")
+    assert "not measured: structure" in project.run("times", code=1)
+    recorded = {name: int(seconds) for name, seconds in re.findall(r"(?m)^(\w\S*) +(\d+)$", (project.path / "tests/times.txt").read_text())}
+    assert recorded.keys() == {"one", "build/quick"} and recorded["one"] >= 1 and recorded["build/quick"] >= 2
+    assert "and may take 0:02" in project.run("tiers", code=1)
 
 
 @pytest.mark.slow

@@ -2,7 +2,6 @@
  * client and the storage do, the rest are frames. Routes and storage are replaced by short functions, and there is no TLS. */
 #include "fuzz.h"
 
-#include <sanitizer/allocator_interface.h>
 #include <signal.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -13,6 +12,9 @@
 #include "server/http/crowd.h"
 #include "server/http/events.h"
 #include "server/http/watch.h"
+
+/* The sanitizers of gcc and clang both have it, but gcc has no header for it. */
+size_t __sanitizer_get_current_allocated_bytes(void);
 
 #define VALUE_MAX (64u * 1024)
 #define CLIENT_MEMORY (1024u * 1024)

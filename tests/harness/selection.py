@@ -22,6 +22,12 @@ def pytest_ignore_collect(collection_path, config):
     return None
 
 
+def pytest_itemcollected(item):
+    """Only the tier `release` makes the optimized build."""
+    if any("release-build" in mark.args for mark in item.iter_markers("needs")):
+        item.add_marker(pytest.mark.large)
+
+
 @pytest.hookimpl(trylast=True)
 def pytest_collection_modifyitems(config, items):
     """The longest files come first, so that the workers end together."""

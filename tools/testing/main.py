@@ -6,7 +6,8 @@
   a file     tests/unit/storage/test_wal.c, tests/cluster/test_items.py, tests/cluster/test_items.py::test_ttl
   a name     test_wal, test_ttl: all unit programs, cases of them, Python files and Python functions of that name
 
-`tiers` checks that every test belongs to a tier. `costs [FILE...]` measures the new tests of the default tier, or those in these files."""
+`tiers` checks that every test belongs to a tier. `costs [FILE...]` measures the new tests of the default tier, or those in these files.
+`times` records in tests/times.txt how long the steps and builds of the last runs have taken."""
 import argparse
 import os
 import pathlib
@@ -20,6 +21,7 @@ sys.path.append(str(ROOT / "tests"))
 
 import by_name  # noqa: E402
 import tiers  # noqa: E402
+import times  # noqa: E402
 from runner import Result, Runner  # noqa: E402
 from steps import ADDED_BY_FULL, ADDED_BY_RELEASE, ENGINES, GROUPS, Step  # noqa: E402
 
@@ -28,9 +30,10 @@ USAGE_ERROR, INTERRUPTED = 64, 130
 
 def parse() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="./dev test", formatter_class=argparse.RawDescriptionHelpFormatter,
-                                     description=__doc__.format(groups=", ".join(["check", *ADDED_BY_FULL, *ADDED_BY_RELEASE])))
+                                     description=__doc__.format(groups=", ".join(["check", "sanitized", *ADDED_BY_FULL, *ADDED_BY_RELEASE])))
     parser.add_argument("words", nargs="*", metavar="WHAT")
-    parser.add_argument("--build", default="quick", choices=["quick", "dev", "tsan", "release", "coverage", "aarch64"], help="for files and names; dev has sanitizers")
+    parser.add_argument("--build", default="quick", choices=["quick", "dev", "tsan", "release", "coverage", "aarch64"],
+                        help="for files and names; dev has sanitizers")
     parser.add_argument("--engine", choices=ENGINES, help="for files and names: all tables keep their rows in this storage engine")
     parser.add_argument("--resume", action=argparse.BooleanOptionalAction, help="leave out what has passed for these sources; release does so by itself")
     parser.add_argument("--list", action="store_true", help="only print the steps, with their commands")
@@ -51,12 +54,12 @@ def plan(options: argparse.Namespace) -> dict[Step, str]:
     return steps
 
 
-def print_table(results: list[Result], seconds: float) -> None:
+def print_table(results: list[Result], seconds: float, builds: dict[str, int]) -> None:
     width = max(len(one.step) for one in results)
     print()
     for one in results:
         print(f"{one.verdict:8} {one.step:{width}} {one.seconds // 60:3}:{one.seconds % 60:02}  {one.note}".rstrip())
-    print(f"This run took {int(seconds) // 60}:{int(seconds) % 60:02} with its builds.")
+    print(f"This run took {times.clock(seconds)}" + "".join(f", {times.clock(one)} of it for the build {preset}" for preset, one in builds.items()) + ".")
     print(f"{sum(one.verdict == 'ok' for one in results)} passed, {sum(one.verdict == 'FAILED' for one in results)} failed")
 
 
@@ -67,6 +70,8 @@ def main() -> int:
         return tiers.check()
     if options.words[:1] == ["costs"]:
         return tiers.record(options.words[1:])
+    if options.words == ["times"]:
+        return times.record()
     try:
         steps = plan(options)
     except LookupError as error:
@@ -86,9 +91,9 @@ def main() -> int:
         for step, again in steps.items():
             results.append(runner.run(step, again))
     except KeyboardInterrupt:
-        print_table(results + [Result(step.name, "not run") for step in list(steps)[len(results):]], time.monotonic() - began)
+        print_table(results + [Result(step.name, "not run") for step in list(steps)[len(results):]], time.monotonic() - began, runner.build_seconds)
         return INTERRUPTED
-    print_table(results, time.monotonic() - began)
+    print_table(results, time.monotonic() - began, runner.build_seconds)
     return any(one.verdict != "ok" for one in results)
 
 

@@ -9,6 +9,7 @@ import subprocess
 import time
 from typing import NamedTuple
 
+import times
 from harness.tools import TOOLS
 from steps import Step
 
@@ -63,6 +64,7 @@ class Runner:
         self.resume, self.is_strict = resume, is_strict
         self.sources = digest_of_sources()
         self.built: dict[str, bool] = {}
+        self.build_seconds: dict[str, int] = {}  # of each preset, in this run
         LOGS.mkdir(parents=True, exist_ok=True)
 
     def record_of(self, step: Step) -> pathlib.Path:
@@ -82,13 +84,16 @@ class Runner:
 
     def build(self, what: str) -> bool:
         if what not in self.built:
-            print(f"== building {what} (build/{what.split()[0]}.log)", flush=True)
+            preset, began = what.split()[0], time.monotonic()
+            print(f"== building {what} (build/{preset}.log)", flush=True)
             self.built[what] = subprocess.run(["./dev", "build", *what.split()], check=False).returncode == 0
+            self.build_seconds[preset] = self.build_seconds.get(preset, 0) + round(time.monotonic() - began)
+            times.note_build(preset, self.build_seconds[preset])
         return self.built[what]
 
     def obstacle(self, step: Step) -> str:
         """Makes the step's builds. Returns why it cannot run; empty if it can."""
-        for what in (*step.builds, *(["release"] if "release-build" in step.tools else [])):
+        for what in step.all_builds():
             if not self.build(what):
                 return f"the build {what.split()[0]} has failed"
         # Elsewhere the tests that need a tool from PyPI or npm are skipped, since a machine with a Debian mirror may not reach those.
@@ -108,6 +113,7 @@ class Runner:
         code = execute(step.command, log, environment, LIMIT_S)
         seconds, output = round(time.monotonic() - began), log.read_text(errors="replace")
         if code == 0:
+            times.note_step(step, seconds)
             remarks = re.findall(r"^(?:SKIPPED|WARNING).*", output, re.M)
             print("".join(f"{line}\n" for line in remarks), end="")
             # What has left something out would not pass in a release.

@@ -1,7 +1,7 @@
 """What there is to run: the steps, the groups of steps, and the three tiers."""
 import os
 import shlex
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 CORES = len(os.sched_getaffinity(0))
 # Tests with real processes wait much of the time, so more of them run at once than there are cores.
@@ -13,6 +13,8 @@ PYTEST = "/usr/bin/python3 -m pytest -q -rsfE --durations=10"
 # Markers, in the syntax of `pytest -m`.
 IN_FULL = "not large and not timing and not s3"
 IN_DEFAULT = f"not slow and not needs and {IN_FULL}"
+BEYOND_DEFAULT = f"(slow or needs) and {IN_FULL}"
+WITHOUT_TOOLS = f"not needs and {IN_FULL}"
 FOLDERS = ("abi", "cluster", "fault")
 ENGINES = ("storage-lmdb", "storage-memory")
 # Threads of libuv's pool end with the process. A plugin's trap ends the process under the thread sanitizer, and its own memory and its
@@ -27,8 +29,11 @@ class Step:
     command: str  # for bash, in the root of the sources
     builds: tuple[str, ...] = ()  # "PRESET [TARGET...]". The first one is under test: RINGFORT_BIN names it
     tools: tuple[str, ...] = ()  # of tests/tools.txt
-    folders: tuple[str, ...] = ()  # of tests/, if it runs pytest
+    folders: tuple[str, ...] = ()  # of tests/, if it runs pytest on them as they are
     markers: str = ""  # which tests of these folders
+
+    def all_builds(self) -> tuple[str, ...]:
+        return self.builds + ("release",) * ("release-build" in self.tools)
 
 
 def suite(name: str, folders: tuple[str, ...], markers: str, preset: str = "dev", more: str = "", tools: tuple[str, ...] = (),
@@ -49,7 +54,7 @@ def unit(name: str, preset: str) -> Step:
 
 
 def on_engine(name: str, engine: str, choice: str, preset: str) -> Step:
-    return suite(name, ("cluster",), f"not needs and {IN_FULL}", preset, f"--engine {engine} --choose {choice}")
+    return replace(suite(name, ("cluster",), WITHOUT_TOOLS, preset, f"--engine {engine} --choose {choice}"), folders=())
 
 
 def installed(name: str, paths: str, tools: tuple[str, ...]) -> Step:
@@ -68,28 +73,35 @@ CONTAINERS, ELSEWHERE = "tests/packages/test_containers.py", "tests/packages/tes
 KUBERNETES = "tests/packages/test_kubernetes.py"
 STRUCTURE = Step("structure", "tools/check_structure.sh", ("quick programs",))
 UNIT_QUICK = unit("unit-quick", "quick")
+UNIT = unit("unit", "dev")
 LINT = Step("lint-all", "./dev lint", ("quick programs",), LINTERS)
 
 DEFAULT = [STRUCTURE, UNIT_QUICK, Step("sim-quick", "tools/test_sim.sh default", ("quick programs",)),
            suite("processes", FOLDERS, IN_DEFAULT, "quick")]
+# Sanitizers make a test more than twice as dear, so `full` gives them only the tests that are most likely to meet a memory fault.
 ADDED_BY_FULL = {
     "lint": [Step("lint-quick", "RF_ANALYZER=off ./dev lint", ("quick programs",), LINTERS)],
-    "unit": [unit("unit", "dev")],
-    "abi": [suite("abi", ("abi",), IN_FULL, tools=("clang", "c++"), workers=0)],
-    "sim": [Step("sim", "tools/test_sim.sh full", ("release",))],
-    "fuzz": [Step("fuzz", "tools/test_fuzz.sh", ("fuzz fuzzers",), ("clang",))],
-    "cluster": [*in_parts(2, "cluster", ("cluster",), IN_FULL, "dev", "", CLUSTER_TOOLS),
-                *(on_engine(f"sample-{engine}", engine, "sample", "dev") for engine in ENGINES)],
-    "fault": [suite("fault", ("fault",), IN_FULL, tools=("release-build",))],
+    "unit": [UNIT],
+    "corpora": [Step("corpora", "tools/test_fuzz.sh replay", ("dev fuzzers",))],
+    "bad-input": [suite("bad-input", FOLDERS, f"(bad_input or smoke) and {WITHOUT_TOOLS}")],
+    "sim-commit": [Step("sim-commit", "tools/test_sim.sh commit", ("quick programs",))],
+    "slow": [suite("slow", FOLDERS, BEYOND_DEFAULT, "quick", tools=CLUSTER_TOOLS)],
+    "samples": [on_engine(f"sample-{engine}", engine, "sample", "quick") for engine in ENGINES],
 }
 ADDED_BY_RELEASE = {
+    "abi": [suite("abi", ("abi",), IN_FULL, tools=("clang", "c++"), workers=0)],
+    "cluster": [*in_parts(2, "cluster", ("cluster",), IN_FULL, "dev", "", CLUSTER_TOOLS),
+                *(on_engine(f"sanitized-{engine}", engine, "sample", "dev") for engine in ENGINES)],
+    "fault": [suite("fault", ("fault",), IN_FULL, tools=("go",))],
+    "sim": [Step("sim", "tools/test_sim.sh full", ("release",))],
+    "fuzz": [Step("fuzz", "tools/test_fuzz.sh", ("fuzz fuzzers",), ("clang",))],
     "clang": [Step("clang", "./dev build clang", tools=("clang",)), LINT],
     "s3": [suite("s3", ("cluster",), "s3", tools=("rclone", "moto"), workers=0)],
-    "engines": [on_engine(f"on-{engine}", engine, "all", "dev") for engine in ENGINES],
+    "engines": [on_engine(f"on-{engine}", engine, "all", "quick") for engine in ENGINES],
     "large": [suite("large-cluster", ("cluster",), "large", tools=("clang", "c++", "rust")),
               suite("large-fault", ("fault",), "large", tools=("release-build",)),
               Step("large-sim", "tools/test_sim.sh sanitized", ("dev programs", "release"))],
-    "tsan": in_parts(4, "tsan", ("cluster",), IN_FULL, "tsan", TSAN_LEAVES_OUT, CLUSTER_TOOLS, TSAN_WORKERS),
+    "tsan": in_parts(4, "tsan", ("cluster",), WITHOUT_TOOLS, "tsan", TSAN_LEAVES_OUT, (), TSAN_WORKERS),
     "packages": [installed("debs", f"--ignore {CONTAINERS} --ignore {ELSEWHERE} --ignore {KUBERNETES} tests/packages", ("pip", "npm")),
                  installed("containers", CONTAINERS, ("helm", "docker-compose")),
                  Step("kubernetes", f"{PYTEST} {KUBERNETES}", tools=("helm", "etcd", "kubernetes")),
@@ -103,8 +115,10 @@ ADDED_BY_RELEASE = {
                   soak("changes", "changes 1")],
 }
 FULL = DEFAULT + [step for steps in ADDED_BY_FULL.values() for step in steps]
-RELEASE = FULL + [step for steps in ADDED_BY_RELEASE.values() for step in steps]
+# Each other step of `full` has one here that runs the same tests and more.
+RELEASE = [*DEFAULT, UNIT] + [step for steps in ADDED_BY_RELEASE.values() for step in steps]
 CHECK = [LINT, UNIT_QUICK, Step("sim-few", "tools/test_sim.sh few", ("quick programs",)), suite("smoke", FOLDERS, f"smoke and {IN_DEFAULT}", "quick")]
 
-GROUPS = {**{step.name: [step] for step in RELEASE + CHECK}, **ADDED_BY_FULL, **ADDED_BY_RELEASE,
+GROUPS = {**{step.name: [step] for step in FULL + RELEASE + CHECK}, **ADDED_BY_FULL, **ADDED_BY_RELEASE,
+          "sanitized": [UNIT, *(step for group in ("abi", "cluster", "fault") for step in ADDED_BY_RELEASE[group])],
           "default": DEFAULT, "full": FULL, "release": RELEASE, "check": CHECK}

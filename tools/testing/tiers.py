@@ -1,4 +1,5 @@
-"""Checks that every test belongs to a tier, and that the costs of the default tier are known and bearable."""
+"""Checks that every test belongs to a tier, and that the costs of the default tier and of `full` are known and bearable."""
+import collections
 import json
 import pathlib
 import re
@@ -7,10 +8,11 @@ import subprocess
 import tempfile
 import time
 
+import times
 from by_name import cases_in
 from harness.costs import FILE, Cost, recorded
 from harness.tools import TOOLS
-from steps import FOLDERS, IN_DEFAULT, PYTEST, RELEASE, WORKERS
+from steps import FOLDERS, FULL, IN_DEFAULT, IN_FULL, PYTEST, RELEASE, WORKERS, Step
 
 TESTS = pathlib.Path("tests")
 # What one test of the default tier may cost without the marker `scenario`, and a program of unit tests, in seconds.
@@ -32,14 +34,24 @@ def inventory() -> dict[str, list[str]]:
 
 
 def is_selected(expression: str, markers: list[str]) -> bool:
-    """The expressions of steps have only the form `a and not b`."""
-    return all((term.removeprefix("not ") in markers) != term.startswith("not ") for term in expression.split(" and "))
+    """An expression of `pytest -m` is one of Python, too."""
+    return bool(eval(expression, {}, collections.defaultdict(bool, dict.fromkeys(markers, True))))
+
+
+def is_run(test: str, markers: list[str], steps: list[Step]) -> bool:
+    return any(test.split("/")[0] in step.folders and is_selected(step.markers, markers) for step in steps)
+
+
+def left_out(tests: dict[str, list[str]]) -> list[str]:
+    """Tests of `full` that it does not run, or that `release` does not run with sanitizers."""
+    sanitized = [step for step in RELEASE if step.builds[:1] == ("dev programs",)]
+    return [f"tests/{test} is in no step of {what}" for test, markers in tests.items() if test.split("/")[0] in FOLDERS and is_selected(IN_FULL, markers)
+            for what, steps in (("full", FULL), ("release that has sanitizers", sanitized)) if not is_run(test, markers, steps)]
 
 
 def homeless(tests: dict[str, list[str]]) -> list[str]:
     """Tests that no step of a tier runs."""
-    problems = [f"tests/{test} belongs to no tier" for test, markers in tests.items()
-                if not any(test.split("/")[0] in step.folders and is_selected(step.markers, markers) for step in RELEASE)]
+    problems = [f"tests/{test} belongs to no tier" for test, markers in tests.items() if not is_run(test, markers, RELEASE)]
     campaigns = pathlib.Path("tools/soak.sh").read_text()
     for path in map(pathlib.Path, subprocess.check_output(["tools/list_files.sh", r"^tests/.*\.(c|py)$"], text=True).splitlines()):
         text = path.read_text()
@@ -75,7 +87,7 @@ def unmeasured(counts: dict[str, int], costs: dict[str, Cost]) -> list[str]:
 def check() -> int:
     tests, costs = inventory(), recorded()
     counts, total = default_files(tests), sum(cost.processor for cost in costs.values())
-    problems = homeless(tests)
+    problems = homeless(tests) + left_out(tests) + times.problems()
     problems += [f"tests/{file} has other tests than tests/costs.txt records: run ./dev test costs" for file in unmeasured(counts, costs)]
     if total > BUDGET_S:
         problems.append(f"the default tier costs {total:.0f} s of processor time, and may cost {BUDGET_S}: give some tests the marker `slow`")
