@@ -286,7 +286,7 @@ static void start_process(struct hook *hook)
     int failed = pipe2(ends, O_CLOEXEC) == 0 ? 0 : errno;
     hook->started_ms = now_ms();
     if (failed == 0) {
-        failed = rf_plugin_host_spawn(NULL, ends[0], hook->present.fd, &hook->pid);
+        failed = rf_plugin_host_spawn(NULL, ends[0], STDERR_FILENO, hook->present.fd, &hook->pid);
         (void)close(ends[0]);
     }
     if (failed != 0) {

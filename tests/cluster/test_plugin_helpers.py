@@ -102,7 +102,7 @@ def test_the_limits_are_those_of_the_node(world, value, reason):
 
 @pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGSTOP])
 def test_a_lost_helper_is_no_failure(world, how):
-    """The kernel may kill a helper for its memory. A new one repeats the call, also one that is larger than the socket's buffer."""
+    """The kernel may kill a helper for its memory. A new one repeats the call, also one that is larger than a pipe's buffer."""
     build(world.plugins)
     world.start(TABLE)
     node = world.node

@@ -1,5 +1,5 @@
-/* The inside of a policy's helper process: it answers the requests of helpers.c on standard input, each with a call under the
- * guard. Thread: the only one. Blocks: until the node has closed the socket. */
+/* The inside of a policy's helper process: it answers the requests of helpers.c from standard input, each with a call under the
+ * guard. Thread: the only one. Blocks: until the node has closed the pipe. */
 #ifndef RF_PLUGINS_CALL_HELPER_LOOP_H
 #define RF_PLUGINS_CALL_HELPER_LOOP_H
 

@@ -1,7 +1,8 @@
 #include "plugins/call/helper_wire.h"
 
 #include <errno.h>
-#include <sys/socket.h>
+#include <poll.h>
+#include <unistd.h>
 
 #include "base/assert.h"
 #include "plugins/call/arena.h"
@@ -156,12 +157,12 @@ bool rf_helper_request_pack(struct rf_buf *request, const struct rf_plugin_use *
     return is_whole;
 }
 
-void rf_helper_request_unpack(struct rf_helper_request *request, const void *options,
-                              const void *answer)
+void rf_helper_request_unpack(struct rf_helper_request *request, const void *view,
+                              const void *options, const void *answer)
 {
     uint8_t                        *bytes = (uint8_t *)request;
     const struct rf_helper_pointer *pointers = (const void *)(bytes + request->pointers_at);
-    const void *const               bases[RF_BASES] = {[RF_BASE_REQUEST] = request,
+    const void *const               bases[RF_BASES] = {[RF_BASE_REQUEST] = view,
                                                        [RF_BASE_ANSWER] = answer,
                                                        [RF_BASE_OPTIONS] = options,
                                                        [RF_BASE_ARENA] = &rf_plugin_arena};
@@ -188,36 +189,30 @@ size_t rf_helper_trim(struct rf_slice bytes)
     return size;
 }
 
-/* ---- The socket --------------------------------------------------------------------------- */
+/* ---- The pipes ---------------------------------------------------------------------------- */
 
-/* May the transfer go on after a call of send or recv that has returned this? */
-static bool goes_on(ssize_t moved, rf_helper_patience *has_patience, void *user)
+static bool transfer(int pipe, short direction, char *data, size_t size, rf_helper_wait *wait,
+                     void *user)
 {
-    return moved > 0 || (moved < 0 && (errno == EINTR || (errno == EAGAIN && has_patience(user))));
-}
-
-bool rf_helper_send(int socket, const void *data, size_t size, rf_helper_patience *has_patience,
-                    void *user)
-{
-    for (size_t done = 0; done < size;) {
-        ssize_t moved = send(socket, (const char *)data + done, size - done, MSG_NOSIGNAL);
-        if (!goes_on(moved, has_patience, user)) {
+    while (size != 0) {
+        ssize_t moved = direction == POLLOUT ? write(pipe, data, size) : read(pipe, data, size);
+        if (moved > 0) {
+            data += moved;
+            size -= (size_t)moved;
+        } else if (moved == 0 ||
+                   (errno != EINTR && (errno != EAGAIN || !wait(user, pipe, direction)))) {
             return false;
         }
-        done += moved > 0 ? (size_t)moved : 0;
     }
     return true;
 }
 
-bool rf_helper_receive(int socket, void *data, size_t size, rf_helper_patience *has_patience,
-                       void *user)
+bool rf_helper_send(int pipe, const void *data, size_t size, rf_helper_wait *wait, void *user)
 {
-    for (size_t done = 0; done < size;) {
-        ssize_t moved = recv(socket, (char *)data + done, size - done, 0);
-        if (!goes_on(moved, has_patience, user)) {
-            return false;
-        }
-        done += moved > 0 ? (size_t)moved : 0;
-    }
-    return true;
+    return transfer(pipe, POLLOUT, (char *)(uintptr_t)data, size, wait, user);
+}
+
+bool rf_helper_receive(int pipe, void *data, size_t size, rf_helper_wait *wait, void *user)
+{
+    return transfer(pipe, POLLIN, data, size, wait, user);
 }

@@ -1,4 +1,4 @@
-/* What a node and the helper process of a policy say to each other over their socket. The helper sends one reply when it has
+/* What a node and the helper process of a policy say to each other over two pipes. The helper sends one reply when it has
  * loaded the plugin, and then one for each request. Thread: any. */
 #ifndef RF_PLUGINS_CALL_HELPER_WIRE_H
 #define RF_PLUGINS_CALL_HELPER_WIRE_H
@@ -41,20 +41,20 @@ struct rf_helper_reply {
 RF_CHECKED bool rf_helper_request_pack(struct rf_buf *request, const struct rf_plugin_use *use,
                                        enum rf_operation operation, const void *in,
                                        struct rf_slice answer);
-/* Makes the pointers of a request true for the place where it lies now. */
-void rf_helper_request_unpack(struct rf_helper_request *request, const void *options,
-                              const void *answer);
+/* Turns the numbers in the pointers of a request into addresses. @param view where the plugin sees the request */
+void rf_helper_request_unpack(struct rf_helper_request *request, const void *view,
+                              const void *options, const void *answer);
 
 /* How many bytes remain without the zeros at the end? */
 size_t rf_helper_trim(struct rf_slice bytes);
 
-/* Asked whenever the socket's time-out passes. False: give up. */
-typedef bool rf_helper_patience(void *user);
-/* Send or receive exactly so many bytes. False: the other process has ended, or patience has. Blocks.
- * @param has_patience may be NULL for a socket without a time-out */
-RF_CHECKED bool rf_helper_send(int socket, const void *data, size_t size,
-                               rf_helper_patience *has_patience, void *user);
-RF_CHECKED bool rf_helper_receive(int socket, void *data, size_t size,
-                                  rf_helper_patience *has_patience, void *user);
+/* Waits until a pipe is ready for these events of poll. False: give up. */
+typedef bool rf_helper_wait(void *user, int pipe, short events);
+/* Send or receive exactly so many bytes. False: the other process has ended, or `wait` gave up. Blocks.
+ * @param wait may be NULL for a pipe that blocks */
+RF_CHECKED bool rf_helper_send(int pipe, const void *data, size_t size, rf_helper_wait *wait,
+                               void *user);
+RF_CHECKED bool rf_helper_receive(int pipe, void *data, size_t size, rf_helper_wait *wait,
+                                  void *user);
 
 #endif

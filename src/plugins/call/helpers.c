@@ -1,9 +1,11 @@
+#define _GNU_SOURCE /* pipe2 */
 #include "plugins/call/helpers.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
-#include <sys/socket.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
@@ -12,8 +14,8 @@
 #include "plugins/call/helper_wire.h"
 #include "plugins/call/spawn.h"
 
-#define IDLE_MAX 256u            /* helpers of one plugin that wait for a call */
-#define REQUEST_KEPT (64u << 10) /* bytes; a larger buffer is given back after its call */
+#define IDLE_MAX 256u           /* helpers of one plugin that wait for a call */
+#define REQUEST_KEPT (1u << 20) /* bytes; a larger buffer is given back after its call */
 /* A helper limits its calls itself. The node only has to notice one that is frozen or broken, and looks at it this often. */
 #define LOOK_MS 100u
 #define CALL_SLACK_MS 1000u   /* for which it may stand still, or compute beyond the call's limit */
@@ -21,7 +23,7 @@
 
 struct helper {
     pid_t         pid;
-    int           socket;
+    int           requests, replies; /* pipes, which cost half of what a socket does; -1: none */
     struct rf_buf request;
 };
 
@@ -40,9 +42,8 @@ struct wait {
 };
 
 /* Counts looks and not the clock's time, so that a pause of the whole machine ends no helper. */
-static bool has_patience(void *user)
+static bool is_working(struct wait *wait)
 {
-    struct wait    *wait = user;
     clockid_t       clock = 0;
     struct timespec used;
     if (clock_getcpuclockid(wait->pid, &clock) != 0 || clock_gettime(clock, &used) != 0) {
@@ -56,19 +57,32 @@ static bool has_patience(void *user)
            (used_ns - wait->first_ns) / 1000000 < wait->budget_ms + wait->slack_ms;
 }
 
+static bool wait_for(void *user, int pipe, short events)
+{
+    return poll(&(struct pollfd){.fd = pipe, .events = events}, 1, LOOK_MS) != 0 ||
+           is_working(user);
+}
+
 /* A plugin may have damaged its helper, so nothing of a reply is believed unchecked. False: there is no valid reply. */
 static bool receive_reply(const struct helper *helper, struct wait *wait, void *answer,
                           size_t answer_size, struct rf_helper_reply *reply)
 {
-    if (!rf_helper_receive(helper->socket, reply, sizeof(*reply), has_patience, wait) ||
+    if (!rf_helper_receive(helper->replies, reply, sizeof(*reply), wait_for, wait) ||
         (uint32_t)reply->end.how > RF_CALL_OFF || reply->size > answer_size) {
         return false;
     }
     reply->reason[sizeof(reply->reason) - 1] = 0;
-    return rf_helper_receive(helper->socket, answer, reply->size, has_patience, wait);
+    return rf_helper_receive(helper->replies, answer, reply->size, wait_for, wait);
 }
 
 /* ---- Processes ---------------------------------------------------------------------------- */
+
+static void close_pipe(int pipe)
+{
+    if (pipe >= 0) {
+        (void)close(pipe);
+    }
+}
 
 /* Ends the process, and frees the helper. Returns the status of waitpid. */
 static int stop(struct helper *helper)
@@ -80,9 +94,8 @@ static int stop(struct helper *helper)
         while (waitpid(helper->pid, &status, 0) < 0 && errno == EINTR) {
         }
     }
-    if (helper->socket >= 0) {
-        (void)close(helper->socket);
-    }
+    close_pipe(helper->requests);
+    close_pipe(helper->replies);
     rf_buf_fini(&helper->request);
     rf_mem_free(helper);
     return status;
@@ -104,17 +117,17 @@ static void give_up(struct helper *helper, char ret_why[RF_REASON_SIZE])
 /* Returns 0, or an errno. */
 static int spawn(struct helper *helper, int file)
 {
-    struct timeval look = {.tv_usec = LOOK_MS * 1000L};
-    int            ends[2];
-    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) {
-        return errno;
-    }
-    helper->socket = ends[0];
-    int failed = setsockopt(ends[0], SOL_SOCKET, SO_RCVTIMEO, &look, sizeof(look)) != 0 ||
-                         setsockopt(ends[0], SOL_SOCKET, SO_SNDTIMEO, &look, sizeof(look)) != 0
-                     ? errno
-                     : rf_plugin_host_spawn(RF_HELPER_PROTOCOL, ends[1], file, &helper->pid);
-    (void)close(ends[1]);
+    int requests[2] = {-1, -1}, replies[2] = {-1, -1};
+    int failed =
+        pipe2(requests, O_CLOEXEC) != 0 || pipe2(replies, O_CLOEXEC) != 0 ||
+                fcntl(requests[1], F_SETFL, O_NONBLOCK) != 0 ||
+                fcntl(replies[0], F_SETFL, O_NONBLOCK) != 0
+            ? errno
+            : rf_plugin_host_spawn(RF_HELPER_PROTOCOL, requests[0], replies[1], file, &helper->pid);
+    helper->requests = requests[1];
+    helper->replies = replies[0];
+    close_pipe(requests[0]);
+    close_pipe(replies[1]);
     return failed;
 }
 
@@ -126,7 +139,6 @@ static struct helper *start(int file, char ret_why[RF_REASON_SIZE])
         snprintf(ret_why, RF_REASON_SIZE, "there is no memory for its helper process");
         return NULL;
     }
-    helper->socket = -1;
     int failed = spawn(helper, file);
     if (failed != 0) {
         char program[RF_PLUGIN_HOST_PATH_SIZE];
@@ -208,7 +220,7 @@ static bool ask(const struct helper *helper, uint32_t budget_ms, void *answer, s
 {
     struct wait wait = {.pid = helper->pid, .budget_ms = budget_ms, .slack_ms = CALL_SLACK_MS};
     memset(answer, 0, answer_size);
-    return rf_helper_send(helper->socket, helper->request.data, helper->request.size, has_patience,
+    return rf_helper_send(helper->requests, helper->request.data, helper->request.size, wait_for,
                           &wait) &&
            receive_reply(helper, &wait, answer, answer_size, reply);
 }

@@ -1,5 +1,6 @@
 /* The helper processes of one policy, as the node sees them. They run the plugin where protection keys cannot contain it. A
- * helper serves one call at a time, so there are as many as threads have called at once. Thread: any, unless stated otherwise. */
+ * helper serves one call at a time, so there are as many as threads have called at once. The process must ignore SIGPIPE.
+ * Thread: any, unless stated otherwise. */
 #ifndef RF_PLUGINS_CALL_HELPERS_H
 #define RF_PLUGINS_CALL_HELPERS_H
 

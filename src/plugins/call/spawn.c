@@ -18,18 +18,17 @@ void rf_plugin_host_path(char ret_path[RF_PLUGIN_HOST_PATH_SIZE])
              slash == NULL ? 0 : (int)(slash - self), self);
 }
 
-static int give_files(posix_spawn_file_actions_t *files, int input, int task)
+static int give_files(posix_spawn_file_actions_t *files, int input, int output, int task)
 {
     int failed = posix_spawn_file_actions_adddup2(files, input, STDIN_FILENO);
-    failed = failed != 0 ? failed
-                         : posix_spawn_file_actions_adddup2(files, STDERR_FILENO, STDOUT_FILENO);
+    failed = failed != 0 ? failed : posix_spawn_file_actions_adddup2(files, output, STDOUT_FILENO);
     failed =
         failed != 0 ? failed : posix_spawn_file_actions_adddup2(files, task, RF_PLUGIN_HOST_FD);
     return failed != 0 ? failed
                        : posix_spawn_file_actions_addclosefrom_np(files, RF_PLUGIN_HOST_FD + 1);
 }
 
-int rf_plugin_host_spawn(const char *argument, int input, int task, pid_t *ret_pid)
+int rf_plugin_host_spawn(const char *argument, int input, int output, int task, pid_t *ret_pid)
 {
     char                       program[RF_PLUGIN_HOST_PATH_SIZE];
     char *const                argv[] = {program, (char *)(uintptr_t)argument, NULL};
@@ -46,7 +45,7 @@ int rf_plugin_host_spawn(const char *argument, int input, int task, pid_t *ret_p
                                                     POSIX_SPAWN_SETPGROUP);
     (void)posix_spawnattr_setsigmask(&attributes, &none);
     (void)posix_spawnattr_setsigdefault(&attributes, &all);
-    int failed = give_files(&files, input, task);
+    int failed = give_files(&files, input, output, task);
     failed =
         failed != 0 ? failed : posix_spawn(ret_pid, program, &files, &attributes, argv, environ);
     (void)posix_spawn_file_actions_destroy(&files);

@@ -11,8 +11,8 @@
 
 /* The program lies beside that of this process. */
 void rf_plugin_host_path(char ret_path[RF_PLUGIN_HOST_PATH_SIZE]);
-/* The process gets three descriptors and nothing else of the server: `input` as standard input, the log, and `task` as
+/* The process gets these descriptors and nothing else of the server: standard input and output, the log, and `task` as
  * RF_PLUGIN_HOST_FD. @param argument NULL: none. Returns 0, or an errno. */
-int rf_plugin_host_spawn(const char *argument, int input, int task, pid_t *ret_pid);
+int rf_plugin_host_spawn(const char *argument, int input, int output, int task, pid_t *ret_pid);
 
 #endif
