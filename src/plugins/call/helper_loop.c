@@ -20,17 +20,16 @@ struct input {
 
 /* The input is mapped twice. To change the rights of one mapping for each call would take longer than all the rest. */
 struct inbox {
-    int                 fd;
-    size_t              size;
-    struct input       *writable;
-    const struct input *read_only; /* the plugin's view */
+    int           fd;
+    size_t        size;
+    struct input *writable;
+    struct input *read_only; /* the plugin's view */
 };
 
-static void *map(const struct inbox *inbox, const void *before, size_t size, int rights)
+static void *map(const struct inbox *inbox, void *before, size_t size, int rights)
 {
-    void *memory = before == NULL
-                       ? mmap(NULL, size, rights, MAP_SHARED, inbox->fd, 0)
-                       : mremap((void *)(uintptr_t)before, inbox->size, size, MREMAP_MAYMOVE);
+    void *memory = before == NULL ? mmap(NULL, size, rights, MAP_SHARED, inbox->fd, 0)
+                                  : mremap(before, inbox->size, size, MREMAP_MAYMOVE);
     return memory == MAP_FAILED ? NULL : memory;
 }
 

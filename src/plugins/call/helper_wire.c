@@ -191,28 +191,33 @@ size_t rf_helper_trim(struct rf_slice bytes)
 
 /* ---- The pipes ---------------------------------------------------------------------------- */
 
-static bool transfer(int pipe, short direction, char *data, size_t size, rf_helper_wait *wait,
-                     void *user)
+/* Counts what a write or read has moved, and waits if the pipe was not ready. False: the transfer cannot go on. */
+static bool advance(size_t *done, ssize_t moved, int pipe, short events, rf_helper_wait *wait,
+                    void *user)
 {
-    while (size != 0) {
-        ssize_t moved = direction == POLLOUT ? write(pipe, data, size) : read(pipe, data, size);
-        if (moved > 0) {
-            data += moved;
-            size -= (size_t)moved;
-        } else if (moved == 0 ||
-                   (errno != EINTR && (errno != EAGAIN || !wait(user, pipe, direction)))) {
+    *done += moved > 0 ? (size_t)moved : 0;
+    return moved > 0 ||
+           (moved < 0 && (errno == EINTR || (errno == EAGAIN && wait(user, pipe, events))));
+}
+
+bool rf_helper_send(int pipe, const void *data, size_t size, rf_helper_wait *wait, void *user)
+{
+    for (size_t done = 0; done < size;) {
+        ssize_t moved = write(pipe, (const char *)data + done, size - done);
+        if (!advance(&done, moved, pipe, POLLOUT, wait, user)) {
             return false;
         }
     }
     return true;
 }
 
-bool rf_helper_send(int pipe, const void *data, size_t size, rf_helper_wait *wait, void *user)
-{
-    return transfer(pipe, POLLOUT, (char *)(uintptr_t)data, size, wait, user);
-}
-
 bool rf_helper_receive(int pipe, void *data, size_t size, rf_helper_wait *wait, void *user)
 {
-    return transfer(pipe, POLLIN, data, size, wait, user);
+    for (size_t done = 0; done < size;) {
+        ssize_t moved = read(pipe, (char *)data + done, size - done);
+        if (!advance(&done, moved, pipe, POLLIN, wait, user)) {
+            return false;
+        }
+    }
+    return true;
 }

@@ -3,7 +3,6 @@
 
 #include <signal.h>
 #include <spawn.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -28,10 +27,10 @@ static int give_files(posix_spawn_file_actions_t *files, int input, int output, 
                        : posix_spawn_file_actions_addclosefrom_np(files, RF_PLUGIN_HOST_FD + 1);
 }
 
-int rf_plugin_host_spawn(const char *argument, int input, int output, int task, pid_t *ret_pid)
+int rf_plugin_host_spawn(char *argument, int input, int output, int task, pid_t *ret_pid)
 {
     char                       program[RF_PLUGIN_HOST_PATH_SIZE];
-    char *const                argv[] = {program, (char *)(uintptr_t)argument, NULL};
+    char *const                argv[] = {program, argument, NULL};
     posix_spawn_file_actions_t files;
     posix_spawnattr_t          attributes;
     sigset_t                   none, all;

@@ -13,6 +13,6 @@
 void rf_plugin_host_path(char ret_path[RF_PLUGIN_HOST_PATH_SIZE]);
 /* The process gets these descriptors and nothing else of the server: standard input and output, the log, and `task` as
  * RF_PLUGIN_HOST_FD. @param argument NULL: none. Returns 0, or an errno. */
-int rf_plugin_host_spawn(const char *argument, int input, int output, int task, pid_t *ret_pid);
+int rf_plugin_host_spawn(char *argument, int input, int output, int task, pid_t *ret_pid);
 
 #endif

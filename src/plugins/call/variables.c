@@ -18,10 +18,10 @@ static int close_variables(struct dl_phdr_info *file, size_t size, void *base)
     }
     for (uint32_t i = 0; i < file->dlpi_phnum; i++) {
         const ElfW(Phdr) *part = &file->dlpi_phdr[i];
-        uintptr_t start = (file->dlpi_addr + part->p_vaddr) / page_size * page_size;
-        uintptr_t end = file->dlpi_addr + part->p_vaddr + part->p_memsz;
+        size_t start = part->p_vaddr / page_size * page_size;
+        size_t end = part->p_vaddr + part->p_memsz;
         if (part->p_type == PT_LOAD && (part->p_flags & PF_W) != 0) {
-            rf_assert(mprotect((void *)start, end - start, PROT_READ) == 0);
+            rf_assert(mprotect((char *)base + start, end - start, PROT_READ) == 0);
         }
     }
     return 1;
