@@ -94,6 +94,7 @@ REFUSED = {
     "storage=3": "expected a map",
     "limits.max_value=64MiB": "allow it with limits.request_timeout",
     "http.cors_origins=[https://a.example, nonsense]": "origins",
+    "plugins.trusted=[mine, /opt/mine.so]": "names of letters",
     "http.cors_origins=" + "[" * 16 + "]" * 16: "list of lists",
     "http.cors_origins=[a": "did not find expected",
     "plugins.dir=${RINGFORT_NOT_SET}": "is not set",

@@ -57,6 +57,12 @@ def on_engine(name: str, engine: str, choice: str, preset: str) -> Step:
     return replace(suite(name, ("cluster",), WITHOUT_TOOLS, preset, f"--engine {engine} --choose {choice}"), folders=())
 
 
+def without_keys(name: str, files: str, preset: str, tools: tuple[str, ...] = ()) -> Step:
+    """Tests of plugins as on a processor without protection keys. `files` are in tests/cluster, without `test_` and `.py`."""
+    paths = " ".join(f"tests/cluster/test_{file}.py" for file in files.split())
+    return replace(suite(name, (), IN_FULL, preset, f"--without-keys {paths}", tools), markers="")
+
+
 def installed(name: str, paths: str, tools: tuple[str, ...]) -> Step:
     return Step(name, f"./dev package && {PYTEST} {paths}", ("release",), ("systems", *tools), ("packages",), IN_FULL)
 
@@ -70,6 +76,7 @@ LINTERS = ("clang", "rust", "go", "linters", "ruff")
 CLUSTER_TOOLS = (*LINTERS, "c++", "chromium", "haproxy", "prometheus", "shells", "npm", "pip", "schemathesis", "moto", "openapi-python-client",
                  "openapi-typescript")
 CONTAINERS, ELSEWHERE = "tests/packages/test_containers.py", "tests/packages/test_elsewhere.py"
+FAULTY_PLUGINS = "bad_plugins quarantine"
 KUBERNETES = "tests/packages/test_kubernetes.py"
 STRUCTURE = Step("structure", "tools/check_structure.sh", ("quick programs",))
 UNIT_QUICK = unit("unit-quick", "quick")
@@ -86,6 +93,7 @@ ADDED_BY_FULL = {
     "bad-input": [suite("bad-input", FOLDERS, f"(bad_input or smoke) and {WITHOUT_TOOLS}")],
     "sim-commit": [Step("sim-commit", "tools/test_sim.sh commit", ("quick programs",))],
     "slow": [suite("slow", FOLDERS, BEYOND_DEFAULT, "quick", tools=CLUSTER_TOOLS)],
+    "without-keys": [without_keys("without-keys", FAULTY_PLUGINS, "quick")],
     "samples": [on_engine(f"sample-{engine}", engine, "sample", "quick") for engine in ENGINES],
 }
 ADDED_BY_RELEASE = {
@@ -98,6 +106,8 @@ ADDED_BY_RELEASE = {
     "clang": [Step("clang", "./dev build clang", tools=("clang",)), LINT],
     "s3": [suite("s3", ("cluster",), "s3", tools=("rclone", "moto"), workers=0)],
     "engines": [on_engine(f"on-{engine}", engine, "all", "quick") for engine in ENGINES],
+    "helpers": [without_keys("helpers", f"{FAULTY_PLUGINS} abi1 plugins plugin_author plugin_languages plugin_reload update_plugins", "dev",
+                             ("clang", "c++", "rust"))],
     "large": [suite("large-cluster", ("cluster",), "large", tools=("clang", "c++", "rust")),
               suite("large-fault", ("fault",), "large", tools=("release-build",)),
               Step("large-sim", "tools/test_sim.sh sanitized", ("dev programs", "release"))],

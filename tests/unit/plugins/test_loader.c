@@ -178,6 +178,29 @@ static void a_fifo_is_no_plugin(void **state)
     alarm(0);
 }
 
+static bool is_shipped(struct rf_registry *from, const char *name)
+{
+    const struct rf_plugin *plugin = NULL;
+    struct rf_plugin_use   *use = NULL;
+    struct rf_problems      problems = {0};
+    assert_rc(RF_OK, rf_registry_get(from, RF_KIND_CONFLICT, name, &plugin, why));
+    assert_rc(RF_OK, rf_plugin_use_new(plugin, "t", 1, NULL, NULL, &use, &problems));
+    bool found = use->is_shipped;
+    rf_plugin_use_drop(use);
+    return found;
+}
+
+/* The guard gives shipped plugins more time, wherever their files lie. */
+static void shipped_plugins_are_known(void **state)
+{
+    struct rf_registry *others = rf_registry_new(RF_TEST_PLUGINS);
+    (void)state;
+    copy_plugin("conflict-lww", NULL);
+    assert_true(is_shipped(registry, "conflict-lww"));
+    assert_false(is_shipped(others, "conflict-largest"));
+    rf_registry_free(others);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -186,6 +209,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(names_are_no_paths, set_up, tear_down),
         cmocka_unit_test_setup_teardown(options_lie_in_their_struct, set_up, tear_down),
         cmocka_unit_test_setup_teardown(operations_match_the_note, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(shipped_plugins_are_known, set_up, tear_down),
     };
     return cmocka_run_group_tests_name("loader", tests, NULL, NULL);
 }
