@@ -227,7 +227,7 @@ def test_proxy(site, env):
         serving.start()
         said = run(proxied, "status", "--url", "https://db.invalid", code=69).stderr
     assert asked[0].startswith("CONNECT db.invalid:7443 ") and site.token not in asked[0]
-    assert "TLS with db.invalid:7443 failed" in said and "host name" in said
+    assert "TLS with db.invalid:7443 failed" in said and re.search("host ?name", said)
     assert "a proxy is set" in run(proxied, "status", "--url", "https://db.invalid", code=69).stderr
 
 

@@ -145,10 +145,10 @@ static void keys_are_decoded_only_if_the_server_says_so(void **state)
     struct rf_s3_page page = {0};
     (void)state;
     assert_true(rf_s3_page_parse(rf_slice_str(START "</ListBucketResult>"), &page));
-    assert_string_equal(page.keys.data, "a+b%2B%01");
+    assert_string_equal((const char *)page.keys.data, "a+b%2B%01");
     assert_true(rf_s3_page_parse(
         rf_slice_str(START "<EncodingType>url</EncodingType></ListBucketResult>"), &page));
-    assert_string_equal(page.keys.data, "a b+\x01");
+    assert_string_equal((const char *)page.keys.data, "a b+\x01");
     rf_s3_page_fini(&page);
 }
 
